@@ -110,8 +110,8 @@ func (c *Config) add(source string, p config.Properties) {
 // defaults for the listener and the log directory, which are of no use in a container.
 func (c *Config) Effective() map[string]string {
 	p := maps.Clone(c.Properties)
-	for name := range c.env {
-		if key, ok := propertyOf(name); ok && isForImage(name) {
+	for name, value := range c.env {
+		if key, ok := propertyOf(name); ok && isForImage(name, value) {
 			delete(p, key)
 		}
 	}

@@ -68,7 +68,7 @@ func TestPropertiesMatchKafkasImage(t *testing.T) {
 
 func TestEverySettingHasAVariable(t *testing.T) {
 	for _, o := range config.Broker() {
-		if key, _ := propertyOf(Variable(o.Key)); key != o.Key || isForImage(Variable(o.Key)) {
+		if key, _ := propertyOf(Variable(o.Key)); key != o.Key || isForImage(Variable(o.Key), o.Default) {
 			t.Errorf("%s does not set %s", Variable(o.Key), o.Key)
 		}
 	}
@@ -106,6 +106,11 @@ func TestMessages(t *testing.T) {
 		`KAFKA_SSL_KEY_PASSWORD=\uhunter2`:      "KAFKA_SSL_KEY_PASSWORD: line 1: malformed",
 		"KAFKA_SSL_KEY_CREDENTIALS=hunter2":     "KAFKA_SSL_KEY_CREDENTIALS must name a readable file in /etc/kafka/secrets/",
 		"KAFKA_SSL_TRUSTSTORE_FILENAME=a":       "ignored unless KAFKA_SSL_CLIENT_AUTH",
+		"KAFKA_ADVERTISED_PORT=9092":            "KAFKA_ADVERTISED_PORT is ignored",
+		"KAFKA_PORT=9092":                       "KAFKA_PORT is ignored",
+		"KAFKA_PORT=tcp://192.0.2.1:9092":       "",
+		"KAFKA_UI_SERVICE_PORT_HTTP=80":         "",
+		"KAFKA_PORT_9092_TCP_PORT=9092":         "",
 		"KAFKA_PORT_9092_TCP_ADDR=192.0.2.1":    "",
 		"KAFKA_HEADLESS_SERVICE_HOST=192.0.2.1": "",
 	} {

@@ -29,13 +29,14 @@ func Variable(key string) string {
 	return "KAFKA_" + strings.ToUpper(strings.NewReplacer(".", "_", "_", "__", "-", "___").Replace(key))
 }
 
-// serviceLink matches the variables that Kubernetes sets for a service whose name starts with kafka.
-var serviceLink = regexp.MustCompile(`_SERVICE_(HOST$|PORT)|_PORT(_\d+_(TCP|UDP).*)?$`)
+// serviceLink matches the NAME=VALUE pairs that Kubernetes sets for a service whose name starts with kafka.
+var serviceLink = regexp.MustCompile(`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
 
 // isForImage reports whether a variable becomes a property that is not meant for the node.
-func isForImage(name string) bool {
+func isForImage(name, value string) bool {
 	key, _ := propertyOf(name)
-	return !config.Recognized(key) && (serviceLink.MatchString(name) || slices.ContainsFunc(secrets, func(s secret) bool { return s.from == name }))
+	return !config.Recognized(key) && (name == "KAFKA_JMX_PORT" || serviceLink.MatchString(name+"="+value) ||
+		slices.ContainsFunc(secrets, func(s secret) bool { return s.from == name }))
 }
 
 // addVariable parses a variable as a line of a properties file, so backslashes in its value are escapes.
@@ -54,7 +55,7 @@ func (c *Config) addVariable(name string) error {
 		c.Warnings = append(c.Warnings, name+" has several lines, and only the first is its value; join them, or end each with a backslash")
 	case name == "KAFKA_JMX_PORT":
 		c.Warnings = append(c.Warnings, name+" is ignored: Quire has no JMX; set KAFKA_ADMIN_LISTENER=:9644 for Prometheus metrics")
-	case !config.Recognized(key) && !isForImage(name):
+	case !config.Recognized(key) && !isForImage(name, c.env[name]):
 		c.Warnings = append(c.Warnings, name+" is ignored: there is no such setting; "+suggest(key))
 	}
 	return nil
