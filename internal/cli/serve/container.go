@@ -35,7 +35,7 @@ The container image's entry points. "run" starts a node from KAFKA_* variables a
 `
 
 // readyLines are the lines of Kafka's log that Testcontainers and start scripts wait for.
-const readyLines = "Transitioning from RECOVERY to RUNNING.\nKafka Server started\n"
+const readyLines = "Transitioning from RECOVERY to RUNNING.\nKafka Server started (kafka.server.KafkaRaftServer)\n"
 
 const healthTimeout = 4 * time.Second
 
@@ -91,6 +91,18 @@ func runContainer(env command.Env, root string, environ []string) int {
 	return launch{report: report, log: log, container: c}.run(env)
 }
 
+// containerReady announces a node that serves. If the node did not get the default admin port, the health check must not
+// ask there: containers that share a network would judge each other.
+func (l launch) containerReady(stdout io.Writer, adminAddr string) {
+	if _, set := l.container.Properties["admin.listener"]; !set && adminAddr == "" {
+		l.container.Properties["admin.listener"] = ""
+		if err := l.container.Save(); err != nil {
+			l.log.Warn("the health check may ask another node; set KAFKA_ADMIN_LISTENER to a free address", "error", err)
+		}
+	}
+	fmt.Fprint(stdout, readyLines)
+}
+
 // lacksVoters reports whether a controller would be formatted without knowing its quorum. It would become a cluster of its own.
 func lacksVoters(properties map[string]string) bool {
 	l := config.Layers{Static: config.Complete(properties)}
@@ -105,14 +117,24 @@ func lacksVoters(properties map[string]string) bool {
 
 // containerHealth asks /readyz. Without an admin listener it connects to each listener, which a broker opens once it is ready.
 func containerHealth(root string, environ []string) error {
-	properties, err := runningProperties(root, environ)
+	properties, saved, err := runningProperties(root, environ)
 	if err != nil {
 		return err
 	}
 	l := config.Layers{Static: config.Complete(properties)}
-	if host, port, err := net.SplitHostPort(l.Of("admin.listener").Text); err == nil && port != "0" {
-		return askReady(localAddress(host, port))
+	host, port, err := net.SplitHostPort(l.Of("admin.listener").Text)
+	if err != nil || port == "0" {
+		return dialListeners(l)
 	}
+	if _, set := properties["admin.listener"]; saved && !set { // until this node has started, the default port may be another's
+		if err := dialListeners(l); err != nil {
+			return err
+		}
+	}
+	return askReady(localAddress(host, port))
+}
+
+func dialListeners(l config.Layers) error {
 	listeners, err := config.Listeners(l.Static, "listeners")
 	if err != nil {
 		return err
@@ -131,19 +153,21 @@ func containerHealth(root string, environ []string) error {
 }
 
 // runningProperties prefers the saved file, because a start script may have set variables that this process lacks.
-func runningProperties(root string, environ []string) (map[string]string, error) {
+func runningProperties(root string, environ []string) (properties map[string]string, saved bool, err error) {
 	file, err := serverconfig.Read(filepath.Join(root, container.FinalFile))
 	if err == nil {
-		return config.ResolveProviders(file.Values)
+		properties, err = config.ResolveProviders(file.Values)
+		return properties, true, err
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+		return nil, false, err
 	}
 	c, err := container.Load(root, environ)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return config.ResolveProviders(c.Effective())
+	properties, err = config.ResolveProviders(c.Effective())
+	return properties, false, err
 }
 
 func localAddress(host, port string) string {
