@@ -124,6 +124,19 @@ func TestFaultsReachAConsumer(t *testing.T) {
 	}
 }
 
+func TestTopicSelectsAnOpenShareSession(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		c := b.client(t, kgo.ShareGroup("s"), kgo.ConsumeTopics("a"))
+		c.PollFetches(within(t, 30*time.Second)) // from now on, its requests name no topic
+		other := b.Inject(quiretest.Fault{API: kmsg.ShareFetch, Topic: "b", Delay: time.Second})
+		own := b.Inject(quiretest.Fault{API: kmsg.ShareFetch, Topic: "a", Delay: time.Second})
+		c.PollFetches(within(t, 30*time.Second))
+		if own.Hits() == 0 || other.Hits() != 0 {
+			t.Errorf("%d hits for its topic, and %d for another", own.Hits(), other.Hits())
+		}
+	})
+}
+
 func TestFaultsSpareReplication(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var faults quiretest.Faults

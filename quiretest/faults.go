@@ -26,7 +26,7 @@ import (
 type Fault struct {
 	// API selects the requests. The zero value is kmsg.Produce.
 	API kmsg.Key
-	// Topic, if set, selects only requests that name it. The fault applies to the whole request.
+	// Topic, if set, selects only requests that name it, or whose fetch or share session has it. The fault applies to the whole request.
 	Topic string
 	// ClientID and Node, if set, select only one client's requests, and only requests to one node.
 	ClientID string
@@ -48,6 +48,7 @@ type Fault struct {
 type Faults struct {
 	mu     sync.Mutex
 	active []*Injection
+	shares shareSessions
 }
 
 // An Injection is a fault that was added to a set.
@@ -84,7 +85,8 @@ func (i *Injection) Remove() {
 var errInjected = errors.New("a test injected a fault")
 
 // take counts and returns the fault that applies to a request, with the decoded request. That is nil if none applies.
-func (f *Faults) take(n *node.Node, req *wire.Request) (Fault, kmsg.Request) {
+func (f *Faults) take(ctx context.Context, n *node.Node, req *wire.Request) (Fault, kmsg.Request) {
+	session := f.shares.topics(ctx, req)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	client := *cmp.Or(req.ClientID, new(""))
@@ -102,7 +104,8 @@ func (f *Faults) take(n *node.Node, req *wire.Request) (Fault, kmsg.Request) {
 		if fetch, ok := r.(*kmsg.FetchRequest); ok && fetch.SessionEpoch > 0 && (fault.Topic != "" || fault.Err != nil) {
 			return Fault{Err: kerr.FetchSessionIDNotFound}, r
 		}
-		if fault.Topic != "" && !namesTopic(reflect.ValueOf(r).Elem(), "", fault.Topic, n.Image()) {
+		if fault.Topic != "" && !namesTopic(reflect.ValueOf(r).Elem(), "", fault.Topic, n.Image()) &&
+			!namesTopic(reflect.ValueOf(session), "", fault.Topic, n.Image()) {
 			continue
 		}
 		if i.hits.Add(1) == int64(fault.Times) {
@@ -115,7 +118,7 @@ func (f *Faults) take(n *node.Node, req *wire.Request) (Fault, kmsg.Request) {
 
 func (f *Faults) intercept(n *node.Node, next wire.Handler) wire.Handler {
 	return func(ctx context.Context, req *wire.Request) wire.Response {
-		fault, r := f.take(n, req)
+		fault, r := f.take(ctx, n, req)
 		if r == nil {
 			return next(ctx, req)
 		}
