@@ -1,5 +1,11 @@
 """Java and franz-go read a mostly remote topic on three nodes, through kills of the leader and outages of a real S3 server."""
-import glob, os, random, re, signal, subprocess, urllib.request
+import glob
+import os
+import random
+import re
+import signal
+import subprocess
+import urllib.request
 
 from node import PATIENCE, Checks, Failed, Node, Process, free_port, here, java, main, quire, wait
 

@@ -1,5 +1,10 @@
 """Nodes that either Apache Kafka or Quire runs, on the same directory and properties."""
-import os, queue, re, signal, socket, subprocess
+import os
+import queue
+import re
+import signal
+import socket
+import subprocess
 from pathlib import Path
 
 from node import Failed, Process, cache, free_port, quire, wait

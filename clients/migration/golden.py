@@ -1,5 +1,9 @@
 """Each data directory that Kafka left in ../shared/golden opens in Quire, takes writes, and opens in Kafka again."""
-import collections, json, os, re, shutil
+import collections
+import json
+import os
+import re
+import shutil
 from pathlib import Path
 
 from cluster import KAFKA, QUIRE, Client, Server, check_kafka_logs, run, start, stop, write_properties

@@ -4,7 +4,10 @@ from functools import partial
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent.parent))
-import cluster, golden, node, switch
+import cluster
+import golden
+import node
+import switch
 
 MODES = {
     "plain": partial(switch.rolling, controllers=3, dynamic=True),

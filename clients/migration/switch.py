@@ -1,5 +1,6 @@
 """A cluster goes from Kafka to Quire and back while clients run."""
-import re, shutil
+import re
+import shutil
 
 from cluster import KAFKA, QUIRE, Client, Cluster, check_kafka_logs, run, start, stop
 from node import Failed, quire
