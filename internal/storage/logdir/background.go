@@ -160,9 +160,22 @@ func (m *Manager) retainLog(h *heldLog) {
 	if !ok || h.log.Err() != nil || m.cleaner.Busy(h.tp) {
 		return
 	}
+	// A tiered log's segments do not show its start. With an old one, those that go without a copy would leave a gap.
+	if h.log.Tiered() && h.dir.savedStart(h) < h.log.StartOffset() {
+		if err := m.writeLogStarts(h.dir); err != nil { // a full disk needs the deletion all the more
+			m.log.Error("checkpoint write failed", "directory", h.dir.path, "error", err)
+		}
+	}
 	if _, err := h.log.DeleteOldSegments(hw); err != nil {
 		m.log.Error("could not delete old segments", "partition", h.tp.String(), "error", err)
 	}
+}
+
+// savedStart returns the log start offset that the checkpoint has for a log, or 0.
+func (d *dataDir) savedStart(h *heldLog) Offset {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return h.saved[logStarts].offset
 }
 
 func (m *Manager) expireProducers(ctx context.Context) {

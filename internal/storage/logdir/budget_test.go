@@ -84,3 +84,29 @@ func TestShedDoesNotCountOnSegmentsThatAreNotUploaded(t *testing.T) {
 		}
 	})
 }
+
+// Otherwise a crash would bring back the old start, and leave offsets after it that are in neither tier.
+func TestTieredLogStartIsSavedBeforeSegmentsGo(t *testing.T) {
+	w := cleaning(t, nil)
+	w.o.ConfigFor = func(string) storage.Config {
+		c := storage.DefaultConfig()
+		c.RetentionMs, c.LocalRetentionMs, c.LocalRetentionBytes, c.Tiered = -1, -1, -1, true
+		return c
+	}
+	w.bubble(func(t *testing.T) {
+		w.watermarks()
+		m := w.start()
+		l := created(t, m, "t")
+		fill(t, l, 20)
+		if _, err := l.DeleteRecords(20); err != nil {
+			t.Fatal(err)
+		}
+		m.applyRetention(t.Context())
+		m.Abort()
+		m = w.start()
+		defer m.Abort()
+		if l = m.Log(l.Partition()); l.FirstSegment() != 20 || l.StartOffset() != 20 {
+			t.Errorf("the log starts at %d, and its segments at %d", l.StartOffset(), l.FirstSegment())
+		}
+	})
+}
