@@ -2,10 +2,12 @@ package objectstore
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"os"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
@@ -16,13 +18,39 @@ type credentialSource struct {
 	credentials.Provider
 	name  string
 	empty atomic.Bool
+
+	late chan credentialLookup // of a lookup that timed out, which still owns Provider; guarded by the SDK's lock
 }
 
-func (s *credentialSource) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
-	v, err := s.Provider.RetrieveWithCredContext(c)
-	s.empty.Store(v.AccessKeyID == "" && v.SecretAccessKey == "")
-	return v, err
+type credentialLookup struct {
+	value credentials.Value
+	err   error
 }
+
+// lookupTimeout bounds one source. The SDK runs a credential_process without a deadline, under a lock that every call needs. keeps I2
+const lookupTimeout = stallTimeout * 3 / 4
+
+func (s *credentialSource) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
+	r := credentialLookup{err: errors.New("the lookup has not ended")}
+	if s.late == nil {
+		done := make(chan credentialLookup, 1)
+		go func() {
+			v, err := s.Provider.RetrieveWithCredContext(c)
+			done <- credentialLookup{v, err}
+		}()
+		select {
+		case r = <-done:
+		case <-time.After(lookupTimeout):
+			s.late = done
+		}
+	} else if len(s.late) > 0 {
+		r, s.late = <-s.late, nil
+	}
+	s.empty.Store(r.value.AccessKeyID == "" && r.value.SecretAccessKey == "")
+	return r.value, r.err
+}
+
+func (s *credentialSource) IsExpired() bool { return s.late != nil || s.Provider.IsExpired() }
 
 // credentialSources are tried in order.
 type credentialSources []*credentialSource

@@ -15,9 +15,12 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/quire-log/quire/internal/vfs"
 )
@@ -195,4 +198,36 @@ func TestMissingDirectoryIsNotAnEmptyStore(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// A hungProvider is like a credential_process that does not exit.
+type hungProvider struct {
+	credentials.Static
+	release chan struct{}
+	calls   atomic.Int32
+}
+
+func (p *hungProvider) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	p.calls.Add(1)
+	<-p.release
+	return credentials.Value{AccessKeyID: "id", SecretAccessKey: "secret"}, nil
+}
+
+// The SDK holds a lock during a lookup, for which other calls wait whatever their context says.
+func TestHungCredentialLookupEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &hungProvider{release: make(chan struct{})}
+		sources := credentialSources{{Provider: p, name: "a process"}}
+		chain, began := sources.chain(), time.Now()
+		for range 10 {
+			if v, _ := chain.GetWithContext(nil); v.AccessKeyID != "" || time.Since(began) >= stallTimeout || sources.missing() == "" {
+				t.Errorf("%q after %v", v.AccessKeyID, time.Since(began))
+			}
+		}
+		close(p.release)
+		synctest.Wait()
+		if v, err := chain.GetWithContext(nil); v.AccessKeyID != "id" || p.calls.Load() != 1 {
+			t.Errorf("%q, %v after %d lookups", v.AccessKeyID, err, p.calls.Load())
+		}
+	})
 }
