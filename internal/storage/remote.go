@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"math"
+	"slices"
 	"sort"
 	"sync/atomic"
 
@@ -29,11 +30,41 @@ func (s *RemoteSegment) EpochAt(offset Offset) Epoch { return epochAt(s.Epochs, 
 type RemoteSegments struct {
 	// Segments are ordered by Base. They may overlap, and may come from leaders whose records this log does not have.
 	Segments []*RemoteSegment
-	// DeletedEnd is the highest End of the segments that were deleted.
-	DeletedEnd Offset
-	Reader     RemoteReader
+	Deleted  RemoteDeletions
+	Reader   RemoteReader
 	// Fenced reports whether the segments are safe from the cleanup after an earlier time without tiering.
 	Fenced func() bool
+}
+
+// RemoteDeletions summarize the finished segments that were deleted. They are immutable.
+type RemoteDeletions []remoteDeletion
+
+// A remoteDeletion is a segment's end and the leader epoch of its last offset.
+type remoteDeletion struct {
+	end   Offset
+	epoch Epoch
+}
+
+// With adds a segment. It keeps no entry that another reaches in both end and epoch, so only unclean elections leave several.
+func (all RemoteDeletions) With(s *RemoteSegment) RemoteDeletions {
+	added := remoteDeletion{s.End, s.EpochAt(s.End - 1)}
+	if slices.ContainsFunc(all, func(d remoteDeletion) bool { return d.end >= added.end && d.epoch >= added.epoch }) {
+		return all
+	}
+	return append(slices.DeleteFunc(slices.Clone(all), func(d remoteDeletion) bool { return d.end <= added.end && d.epoch <= added.epoch }), added)
+}
+
+// DeletedEnd returns the offset below which the deletions show the log's records to be deleted. A deletion says nothing
+// about records of a later epoch, which an unclean election may have put at the same offsets.
+func (l *Log) DeletedEnd(all RemoteDeletions) (end Offset) {
+	history := l.epochs.list()
+	for _, d := range all {
+		if i := slices.IndexFunc(history, func(e EpochEntry) bool { return e.Epoch > d.epoch }); i >= 0 {
+			d.end = min(d.end, history[i].StartOffset)
+		}
+		end = max(end, d.end)
+	}
+	return end
 }
 
 // A remoteRange is offsets of this log that one remote segment holds.
@@ -143,7 +174,7 @@ func (l *Log) SetRemote(segs *RemoteSegments) error {
 	}
 	l.remote.segments.Store(segs)
 	// The checkpoint of the log start offset may be old. Absent segments alone never move it: their metadata may be lost.
-	deleted := segs.DeletedEnd
+	deleted := l.DeletedEnd(segs.Deleted)
 	if history := l.epochs.list(); len(history) > 0 {
 		deleted = max(deleted, history[0].StartOffset)
 	}

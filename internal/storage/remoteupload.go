@@ -74,7 +74,8 @@ func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 	var fault error
 	in.Split(func(data []byte, _ bool) (int, []byte, error) {
 		e, err := record.FirstEntry(data)
-		if errors.Is(err, io.ErrUnexpectedEOF) {
+		// A corrupt length must not make the scanner buffer the rest of the segment.
+		if size, _ := record.EntrySize(data); errors.Is(err, io.ErrUnexpectedEOF) && size <= u.Bytes-next.Position {
 			return 0, nil, nil
 		}
 		if fault = err; fault == nil {

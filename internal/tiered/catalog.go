@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -21,6 +23,8 @@ type journal interface {
 	append(ctx context.Context, b record.Batch) (storage.Offset, error)
 	// read returns committed batches from an offset on, of which the last may be partial, and the high watermark.
 	read(ctx context.Context, from storage.Offset) ([]byte, storage.Offset, error)
+	// start returns the log start offset.
+	start(ctx context.Context) (storage.Offset, error)
 }
 
 // journalTimeout bounds one read or append.
@@ -40,10 +44,10 @@ type catalog struct {
 }
 
 type remotePartition struct {
-	segments   map[[16]byte]segment
-	deletedEnd storage.Offset
-	tieredAt   metadata.Offset         // the highest of all locators
-	published  *storage.RemoteSegments // nil after a change
+	segments  map[[16]byte]segment
+	deleted   storage.RemoteDeletions
+	tieredAt  metadata.Offset         // the highest of all locators
+	published *storage.RemoteSegments // nil after a change
 }
 
 type segment struct {
@@ -74,6 +78,16 @@ func (c *catalog) catchUp(ctx context.Context) error {
 	for {
 		limited, cancel := context.WithTimeout(ctx, journalTimeout)
 		batches, end, err := c.journal.read(limited, c.next)
+		if c.next == 0 && (errors.Is(err, kerr.OffsetOutOfRange) || errors.As(err, new(*storage.OutOfRangeError))) {
+			// Kafka's retention has deleted the first records. A log that needs their segments reports the gap.
+			if start, startErr := c.journal.start(limited); startErr != nil {
+				err = errors.Join(err, startErr)
+			} else if start > 0 {
+				c.next = start
+				cancel()
+				continue
+			}
+		}
 		if cancel(); err != nil {
 			return err
 		}
@@ -141,7 +155,7 @@ func (c *catalog) apply(e event) {
 	case e.kind != updateRecord || !known || e.state <= s.state, s.state == copyFinished && p.spares(e.segment.Locator):
 		return
 	case s.state == copyFinished:
-		p.deletedEnd = max(p.deletedEnd, s.End)
+		p.deleted = p.deleted.With(s.RemoteSegment)
 	}
 	s.abandoned, s.state, p.published = s.state == copyStarted && e.state == deleteStarted, e.state, nil
 	if p.segments[s.ID] = s; s.state == deleteFinished {
@@ -177,12 +191,17 @@ func (c *catalog) record(ctx context.Context, e event) error {
 // update records a state, and returns the state that the segment has afterwards.
 func (c *catalog) update(ctx context.Context, p partitionID, id [16]byte, state int8, custom []byte) (int8, error) {
 	err := c.record(ctx, event{updateRecord, p, storage.RemoteSegment{ID: id, Locator: custom}, state})
+	return c.state(p, id), err
+}
+
+// state returns the state of a segment that was recorded.
+func (c *catalog) state(p partitionID, id [16]byte) int8 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s, known := c.partition(p).segments[id]; known {
-		return s.state, err
+		return s.state
 	}
-	return deleteFinished, err
+	return deleteFinished
 }
 
 // list returns those of Quire's segments that pick accepts, by base offset.
@@ -209,7 +228,7 @@ func (c *catalog) finished(id partitionID, reader storage.RemoteReader, image fu
 	p := c.partition(id)
 	if p.published == nil {
 		tieredAt := p.tieredAt
-		p.published = &storage.RemoteSegments{DeletedEnd: p.deletedEnd, Reader: reader, Fenced: func() bool { return fenced(image(), id, tieredAt) }}
+		p.published = &storage.RemoteSegments{Deleted: p.deleted, Reader: reader, Fenced: func() bool { return fenced(image(), id, tieredAt) }}
 		for _, s := range p.list(func(s segment) bool { return s.state == copyFinished }) {
 			p.published.Segments = append(p.published.Segments, s.RemoteSegment)
 		}

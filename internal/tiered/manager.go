@@ -42,7 +42,7 @@ type Manager struct {
 	*tier
 	o        Options
 	interval time.Duration
-	tasks    map[any]*task // by *storage.Log, or by topicJournal; belongs to Run
+	tasks    map[any]*task // by *storage.Log, by topicJournal, or by *tier for the failed uploads; belongs to Run
 	running  sync.WaitGroup
 	warnings rate.Sometimes
 
@@ -158,6 +158,10 @@ func (m *Manager) startTasks(img *metadata.Image) {
 			}
 		})
 	}
+	start(m.tier, partitionID{}, func() error {
+		_ = m.checkFailedUploads() // which has reported the error for its partition
+		return nil
+	})
 	for _, p := range m.o.Replicas.Partitions() {
 		id, log := partitionID{p.TopicPartition(), p.TopicID()}, p.Log()
 		if log != nil && log.Err() == nil && log.Tiered() {

@@ -55,3 +55,43 @@ func TestRecordsThatOnlyAPluginCanReadAreRefused(t *testing.T) {
 		}
 	}
 }
+
+// Under Kafka, remote.log.metadata.topic.retention.ms may have deleted the first records.
+func TestMetadataTopicThatStartsAboveZero(t *testing.T) {
+	dir, store, must := t.TempDir(), t.TempDir(), storagetest.Must
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	run := func(use func(*kgo.Client, *kadm.Client)) {
+		n, err := quire.Start(ctx, quire.Options{Log: slog.New(slog.DiscardHandler), Properties: map[string]string{
+			"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": dir, "log.segment.bytes": "1048576",
+			"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + store, "remote.log.manager.task.interval.ms": "20",
+		}})
+		must(t, err)
+		defer func() { must(t, n.Close(t.Context())) }()
+		cl, err := kgo.NewClient(kgo.SeedBrokers(n.Addr()), kgo.ClientID("__remote_log_metadata_client_1_producer"),
+			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(20*time.Millisecond), kgo.UnknownTopicRetries(-1))
+		must(t, err)
+		defer cl.Close()
+		use(cl, kadm.NewClient(cl))
+	}
+	twoSegments := func(cl *kgo.Client, topic string) {
+		for range 2 {
+			must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Key: make([]byte, 600_000)}).FirstErr())
+		}
+	}
+	run(func(cl *kgo.Client, adm *kadm.Client) {
+		must(t, storagetest.ErrOf(adm.CreateTopic(ctx, 1, 1, nil, tiered.MetadataTopic)))
+		twoSegments(cl, tiered.MetadataTopic)
+	})
+	must(t, os.Remove(dir+"/"+tiered.MetadataTopic+"-0/00000000000000000000.log"))
+	run(func(cl *kgo.Client, adm *kadm.Client) {
+		must(t, storagetest.ErrOf(adm.CreateTopic(ctx, 1, 1, map[string]*string{"remote.storage.enable": new("true")}, "t")))
+		for twoSegments(cl, "t"); ; time.Sleep(10 * time.Millisecond) {
+			listed, err := adm.ListLatestRemoteOffsets(ctx, "t")
+			must(t, err)
+			if o, ok := listed.Lookup("t", 0); ok && o.Err == nil && o.Offset == 0 {
+				return
+			}
+		}
+	})
+}

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -27,6 +30,9 @@ type tier struct {
 	onFailure             func(partitionID, error)
 
 	copiedBytes, fetchedBytes, deletedSegments, failures atomic.Int64
+
+	failedMu sync.Mutex
+	failed   []failedUpload
 }
 
 func newTier(ctx context.Context, store objectstore.Store, settings func() config.Layers, onFailure func(partitionID, error)) *tier {
@@ -65,9 +71,12 @@ const leftoversMax = 3
 // lead deletes a partition's expired and unfinished segments, and uploads the next one if there is any.
 func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 	start := l.log.StartOffset()
+	firstEpoch := l.log.EpochAt(start)
 	for _, s := range c.segments(l.partitionID, func(s segment) bool {
 		// A segment of a later epoch shows that this leader was replaced, and that its log start offset may mean nothing.
-		return s.EpochAt(s.End-1) <= l.epoch && (s.state != copyFinished || s.End <= start)
+		// One that ends before the log's first epoch has none of its records, even if an unclean election left it higher offsets.
+		last := s.EpochAt(s.End - 1)
+		return last <= l.epoch && (s.state != copyFinished || s.End <= start || 0 <= last && last < firstEpoch)
 	}) {
 		if err = t.remove(c, l.partitionID, s, s.Locator); err != nil {
 			break
@@ -85,7 +94,7 @@ func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 }
 
 // upload copies one segment. After an error, the next call of lead removes what it left. keeps I2, I3
-func (t *tier) upload(c *catalog, l leadership, u *storage.Upload) error {
+func (t *tier) upload(c *catalog, l leadership, u *storage.Upload) (err error) {
 	if err := t.copyQuota.Wait(t.ctx, int(u.Bytes)); err != nil {
 		return err
 	}
@@ -98,6 +107,11 @@ func (t *tier) upload(c *catalog, l leadership, u *storage.Upload) error {
 	if err := c.record(t.ctx, event{segmentRecord, l.partitionID, *s, copyStarted}); err != nil {
 		return err
 	}
+	defer func() {
+		if err != nil {
+			t.addFailedUploads(failedUpload{c, l.partitionID, storage.RemoteSegment{ID: s.ID, Base: s.Base}, time.Now()})
+		}
+	}()
 	var puts errgroup.Group
 	puts.Go(func() error { return t.store.Put(t.ctx, l.key(s, logSuffix), u.Content, crc) })
 	puts.Go(func() error { return objectstore.PutBytes(t.ctx, t.store, l.key(s, manifestSuffix), manifest) })
@@ -116,6 +130,44 @@ func (t *tier) upload(c *catalog, l leadership, u *storage.Upload) error {
 		return t.deleteObjects(l.partitionID, s)
 	}
 	t.copiedBytes.Add(s.Bytes)
+	return nil
+}
+
+// A failedUpload may have written objects after another broker gave it up and deleted them. Only this broker can know that.
+type failedUpload struct {
+	catalog   *catalog
+	partition partitionID
+	segment   storage.RemoteSegment // its ID and Base
+	at        time.Time
+}
+
+// failedUploadLifetime bounds the tries for a failed upload, since its journal may have been deleted.
+const failedUploadLifetime = 24 * time.Hour
+
+func (t *tier) addFailedUploads(uploads ...failedUpload) {
+	t.failedMu.Lock()
+	defer t.failedMu.Unlock()
+	t.failed = append(t.failed, uploads...)
+}
+
+// checkFailedUploads deletes the objects of those whose deletion has begun. A deletion that begins later finds them all.
+// It reports the first error and stops, and tries that upload last the next time.
+func (t *tier) checkFailedUploads() error {
+	t.failedMu.Lock()
+	uploads := t.failed
+	t.failed = nil
+	t.failedMu.Unlock()
+	for i, u := range uploads {
+		err := u.catalog.refresh(t.ctx)
+		if err == nil && u.catalog.state(u.partition, u.segment.ID) >= deleteStarted {
+			err = t.deleteObjects(u.partition, &u.segment)
+		}
+		if err != nil {
+			left := append(uploads[i+1:], u)
+			t.addFailedUploads(slices.DeleteFunc(left, func(u failedUpload) bool { return time.Since(u.at) > failedUploadLifetime })...)
+			return t.note(u.partition, fmt.Errorf("removing what a failed upload left: %w", err))
+		}
+	}
 	return nil
 }
 

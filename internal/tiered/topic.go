@@ -106,6 +106,18 @@ func (j topicJournal) read(ctx context.Context, from storage.Offset) ([]byte, st
 	return p.RecordBatches, storage.Offset(p.HighWatermark), kerr.ErrorForCode(p.ErrorCode)
 }
 
+func (j topicJournal) start(ctx context.Context) (storage.Offset, error) {
+	const earliest = -2
+	resp, err := (&kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
+		Topic: MetadataTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: j.partition, CurrentLeaderEpoch: -1, Timestamp: earliest}},
+	}}}).RequestWith(ctx, j)
+	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return 0, cmp.Or(err, errNoPartition)
+	}
+	p := resp.Topics[0].Partitions[0]
+	return storage.Offset(p.Offset), kerr.ErrorForCode(p.ErrorCode)
+}
+
 func readLog(log *storage.Log, from, end storage.Offset) ([]byte, error) {
 	d, err := log.Read(from, storage.ReadOptions{MaxBytes: journalReadBytes, Limit: end, MinOneBatch: true})
 	defer d.Release()
