@@ -17,7 +17,7 @@ func (h *Transactions) handleDescribeTransactions(_ context.Context, req *wire.R
 	if err := req.Decode(&m); err != nil {
 		return wire.Close(err)
 	}
-	complete := coordinator.SeeksProducers(&m.UnknownTags)
+	complete := coordinator.IsProducerLookup(&m.UnknownTags)
 	resp := m.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	for _, id := range m.TransactionalIDs {
 		t := kmsg.NewDescribeTransactionsResponseTransactionState()

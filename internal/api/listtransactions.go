@@ -18,7 +18,7 @@ func (h *Transactions) handleListTransactions(_ context.Context, req *wire.Reque
 	if err := req.Decode(&m); err != nil {
 		return wire.Close(err)
 	}
-	complete := coordinator.SeeksProducers(&m.UnknownTags)
+	complete := coordinator.IsProducerLookup(&m.UnknownTags)
 	if complete && !req.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		return wire.Reply(errorResponse(&m, kerr.ClusterAuthorizationFailed))
 	}

@@ -80,7 +80,7 @@ func (t *Transactions) describeRemote(ctx context.Context, leader, partition int
 	if err != nil {
 		return nil, err
 	}
-	if listed.ErrorCode == 0 && !SeeksProducers(&listed.UnknownTags) {
+	if listed.ErrorCode == 0 && !IsProducerLookup(&listed.UnknownTags) {
 		return nil, errKafkaCoordinator
 	}
 	if listed.ErrorCode != 0 || len(listed.TransactionStates) == 0 {
@@ -106,6 +106,6 @@ func (t *Transactions) describeRemote(ctx context.Context, leader, partition int
 	return all, nil
 }
 
-// SeeksProducers reports whether a ListTransactions or DescribeTransactions request comes from findProducers. It must get a
+// IsProducerLookup reports whether a ListTransactions or DescribeTransactions request comes from findProducers. It must get a
 // complete response or an error, because a transaction that is left out would be aborted as hanging.
-func SeeksProducers(tags *kmsg.Tags) bool { return tagValue(tags, epochsTag) != nil }
+func IsProducerLookup(tags *kmsg.Tags) bool { return tagValue(tags, epochsTag) != nil }

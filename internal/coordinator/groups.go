@@ -134,8 +134,8 @@ func (g *Groups) ConsumerGroupDescribe(name string) (kmsg.ConsumerGroupDescribeR
 	})
 }
 
-// DeleteGroup deletes an empty group and returns the error code for it.
-func (g *Groups) DeleteGroup(name string) (int16, *kerr.Error) {
+// deleteGroup deletes an empty group and returns the error code for it.
+func (g *Groups) deleteGroup(name string) (int16, *kerr.Error) {
 	return submit(g, name, func(m *groupMachine, now time.Time, reply func(int16)) effect {
 		return m.effect(m.DeleteGroup(now, name, reply))
 	}).wait()

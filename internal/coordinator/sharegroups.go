@@ -224,6 +224,6 @@ func (g *ShareGroups) DeleteGroup(ctx context.Context, name string) int16 {
 				return group.Refusal{Code: r.Code}
 			}
 		}
-		return group.Refusal{Code: codeOr(g.groups.DeleteGroup(name))}
+		return group.Refusal{Code: codeOr(g.groups.deleteGroup(name))}
 	}).Code
 }

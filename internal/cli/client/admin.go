@@ -282,21 +282,21 @@ func (a *Admin) HasNode(id int32) (bool, error) {
 	return false, nil
 }
 
-// NoNodeUnless is the failure of a call that no broker answered: err where the one that was reached would have none of this client.
-func NoNodeUnless(err error, call string) error {
+// AuthErrorOrTimeout is the error of a call that reached no broker: err if TLS or SASL failed, otherwise NodeAssignmentTimeout.
+func AuthErrorOrTimeout(err error, call string) error {
 	if e, ok := errors.AsType[*javacompat.Exception](err); ok && (e.Class == sslAuthentication || e.Class == saslAuthentication) {
 		return err
 	}
-	return NoNode(call)
+	return NodeAssignmentTimeout(call)
 }
 
-// NoNode is what Java's client says, after its time is over, of a call to a broker that there is not.
-func NoNode(call string) *javacompat.Exception {
+// NodeAssignmentTimeout is the TimeoutException that Java's client throws when it finds no broker for a call.
+func NodeAssignmentTimeout(call string) *javacompat.Exception {
 	return javacompat.Throw(javacompat.KafkaErrors+"TimeoutException", "Timed out waiting for a node assignment. Call: "+call)
 }
 
-// Reached reports whether any connection has succeeded.
-func (a *Admin) Reached() bool { return a.dial.reached.Load() }
+// HasConnected reports whether any connection has succeeded.
+func (a *Admin) HasConnected() bool { return a.dial.reached.Load() }
 
 // UsesControllers reports whether requests go to the controllers (--bootstrap-controller).
 func (a *Admin) UsesControllers() bool { return a.controllers != nil }

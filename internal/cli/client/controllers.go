@@ -92,8 +92,8 @@ func (r *controllerRoute) close() {
 // anySeed is one of the addresses that the user gave.
 func (a *Admin) anySeed() *kgo.Broker { return a.Client.SeedBrokers()[0] }
 
-// BrokersOnly is Java's complaint about a call that controllers do not serve; nil when brokers are asked.
-func (a *Admin) BrokersOnly() error {
+// RequireBrokers returns Java's error for a call that controllers do not serve, or nil if this client talks to brokers.
+func (a *Admin) RequireBrokers() error {
 	if a.controllers == nil {
 		return nil
 	}

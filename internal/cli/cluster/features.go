@@ -145,7 +145,7 @@ func describeFeatures(a *client.Admin, env command.Env, values *argparse.Values)
 			return javacompat.ExecutionException(e)
 		}
 		if !there {
-			return javacompat.ExecutionException(client.NoNode("describeFeatures"))
+			return javacompat.ExecutionException(client.NodeAssignmentTimeout("describeFeatures"))
 		}
 		resp, err = client.CallBroker[*kmsg.ApiVersionsResponse](a, "describeFeatures", int32(id), req)
 	} else {

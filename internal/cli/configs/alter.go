@@ -320,7 +320,7 @@ func javaDouble(text string) (float64, error) {
 
 // quotas asks for the quotas of the entities named, or of all of the types.
 func (c *configsCommand) quotas() ([]kmsg.DescribeClientQuotasResponseEntry, error) {
-	if err := c.BrokersOnly(); err != nil {
+	if err := c.RequireBrokers(); err != nil {
 		return nil, executionError(err)
 	}
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
@@ -437,7 +437,7 @@ func (c *configsCommand) alterCredentials(ch *configChange, set, remove []string
 		}
 		req.Upsertions = append(req.Upsertions, u)
 	}
-	if err := c.BrokersOnly(); err != nil {
+	if err := c.RequireBrokers(); err != nil {
 		return executionError(err)
 	}
 	resp, err := client.Call[*kmsg.AlterUserSCRAMCredentialsResponse](c.Admin, "alterUserScramCredentials", req)
@@ -454,7 +454,7 @@ func (c *configsCommand) alterCredentials(ch *configChange, set, remove []string
 
 // describeCredentials prints a line for each user named, or each there is, that has credentials.
 func (c *configsCommand) describeCredentials() error {
-	if err := c.BrokersOnly(); err != nil {
+	if err := c.RequireBrokers(); err != nil {
 		return executionError(err)
 	}
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()

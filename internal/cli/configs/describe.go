@@ -193,7 +193,7 @@ func executionError(err error) error {
 }
 
 func (c *configsCommand) topicNames() ([]string, error) {
-	if err := c.BrokersOnly(); err != nil {
+	if err := c.RequireBrokers(); err != nil {
 		return nil, executionError(err)
 	}
 	resp, err := c.Metadata("listTopics", nil)
@@ -222,7 +222,7 @@ func (c *configsCommand) brokerIDs() ([]string, error) {
 
 // listConfigResources lists the resources of a type that have values of their own.
 func listConfigResources(a *client.Admin, typ kmsg.ConfigResourceType) ([]string, error) {
-	if err := a.BrokersOnly(); err != nil {
+	if err := a.RequireBrokers(); err != nil {
 		return nil, err
 	}
 	req := kmsg.NewPtrListConfigResourcesRequest()

@@ -302,8 +302,8 @@ func allConsumerGroups(a *client.Admin, types, states []string) ([]kmsg.ListGrou
 func requestGroups(a *client.Admin, req *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, error) {
 	resp, err := client.Call[*kmsg.ListGroupsResponse](a, "listGroups", req)
 	if err != nil {
-		if !a.Reached() {
-			err = javacompat.Throw(javacompat.KafkaException, "Failed to find brokers to send ListGroups").CausedBy(client.NoNodeUnless(err, "findAllBrokers"))
+		if !a.HasConnected() {
+			err = javacompat.Throw(javacompat.KafkaException, "Failed to find brokers to send ListGroups").CausedBy(client.AuthErrorOrTimeout(err, "findAllBrokers"))
 		}
 		return nil, err
 	}

@@ -228,7 +228,7 @@ func partitionsOfTopic(a *client.Admin, topic string) ([]client.TopicPartition, 
 			}
 		}
 		if time.Now().After(deadline) {
-			return nil, javacompat.ExecutionException(client.NoNode("topicMetadata"))
+			return nil, javacompat.ExecutionException(client.NodeAssignmentTimeout("topicMetadata"))
 		}
 	}
 }

@@ -311,7 +311,7 @@ type replicaDirs struct {
 // dirsOf asks brokers for the directories of replicas. What is not in the answer is not in the result.
 func (r *reassignment) dirsOf(replicas map[partitionReplica]string) (map[partitionReplica]replicaDirs, error) {
 	if len(replicas) > 0 {
-		if err := r.BrokersOnly(); err != nil {
+		if err := r.RequireBrokers(); err != nil {
 			return nil, javacompat.ExecutionException(err)
 		}
 	}

@@ -255,7 +255,7 @@ func printOffsets(a *client.Admin, env command.Env, q *offsetsQuery) error {
 		return javacompat.ExecutionException(err)
 	}
 	for _, p := range leaderless {
-		lines = append(lines, line{key: fmt.Sprintf("%s-%d", p.Topic, p.Partition), err: client.NoNode(findLeaders)})
+		lines = append(lines, line{key: fmt.Sprintf("%s-%d", p.Topic, p.Partition), err: client.NodeAssignmentTimeout(findLeaders)})
 	}
 	resp := kmsg.NewPtrListOffsetsResponse()
 	if len(req.Topics) > 0 {

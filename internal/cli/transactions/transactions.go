@@ -126,8 +126,8 @@ type listedTransaction struct {
 func (t *transactionsCommand) listTransactions(req *kmsg.ListTransactionsRequest) ([]listedTransaction, error) {
 	cluster, err := t.DescribeCluster(client.BrokerEndpoints, false)
 	if err != nil {
-		if !t.Reached() {
-			err = client.NoNodeUnless(err, "listTransactions(api=METADATA)")
+		if !t.HasConnected() {
+			err = client.AuthErrorOrTimeout(err, "listTransactions(api=METADATA)")
 		}
 		return nil, err
 	}
@@ -251,7 +251,7 @@ func (t *transactionsCommand) producersOn(partitions []client.TopicPartition, br
 			return nil, err
 		}
 		if !there {
-			return nil, client.NoNode("describeProducers(api=DESCRIBE_PRODUCERS)")
+			return nil, client.NodeAssignmentTimeout("describeProducers(api=DESCRIBE_PRODUCERS)")
 		}
 		byBroker[broker] = partitions
 	} else {
@@ -299,7 +299,7 @@ func producersRefused(e *kerr.Error, message *string, at client.TopicPartition, 
 	case kerr.NotLeaderForPartition.Code:
 		return javacompat.Throw(javacompat.ErrorClass(e), fmt.Sprintf("Failed to describe active producers for partition %s on brokerId %d", at, broker))
 	case kerr.UnknownTopicOrPartition.Code:
-		return client.NoNode("describeProducers(api=DESCRIBE_PRODUCERS)") // after asking until its time is over
+		return client.NodeAssignmentTimeout("describeProducers(api=DESCRIBE_PRODUCERS)") // after asking until its time is over
 	case kerr.TopicAuthorizationFailed.Code:
 		return javacompat.Throw(javacompat.ErrorClass(e), fmt.Sprintf("Failed to describe active producers for partition `%s` due to authorization failure on topic `%s`", at, at.Topic))
 	}
@@ -332,7 +332,7 @@ func (t *transactionsCommand) leadersOf(call string, partitions []client.TopicPa
 	for _, at := range partitions {
 		if _, ok := leaders[at]; !ok {
 			// Java's client asks for the leader until its time is over.
-			return nil, client.NoNode(call + "(api=METADATA)")
+			return nil, client.NodeAssignmentTimeout(call + "(api=METADATA)")
 		}
 	}
 	return leaders, nil
