@@ -124,6 +124,7 @@ func monitoringPage(t *testing.T) string {
 	for _, route := range served {
 		page += fmt.Sprintf("| `%s` | %s | %s |\n", route, routes[route][0], routes[route][1])
 	}
-	return page + "\n## Metrics\n\nLabels are `api`, `error`, `dir`, `group`, `topic` and `partition`, where they apply. The standard `go_*` and `process_*` metrics are also served.\n" +
+	return page + "\n## Metrics\n\nLabels are `api`, `error`, `dir`, `group`, `topic`, `partition`, `kind`, `type`, `listener`, `store`, `quota`, `user`, `client_id` and `ip`, where they apply.\n" +
+		"The standard `go_*` and `process_*` metrics are also served.\n" +
 		"[Limits](limits.md) lists the bounds on the number of series.\n\n| Metric | Meaning |\n|---|---|\n" + strings.Join(metrics, "")
 }

@@ -23,7 +23,7 @@ func (a *Server) dataFindings() []Finding {
 		return findings.Merge(slices.Concat(a.diskFindings(), a.logFindings(img), a.groupFindings(img)))
 	})
 	if !ok {
-		return []Finding{findings.New(false, findings.Pending, fmt.Sprintf("broker %d is still checking its logs and groups", a.node.ID), "ask again shortly")}
+		return []Finding{findings.New(false, findings.Pending, fmt.Sprintf("broker %d is still checking its logs and groups", a.node.ID), "retry shortly")}
 	}
 	return all
 }

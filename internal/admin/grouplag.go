@@ -196,10 +196,10 @@ func newLagMetrics(a *Server) *lagMetrics {
 	return &lagMetrics{
 		server:    a,
 		committed: desc("quire_group_committed_offset", "Offset that a group has committed.", of...),
-		records:   desc("quire_group_lag_records", "Records from what a group has committed, or the log's start, to what consumers may see.", of...),
+		records:   desc("quire_group_lag_records", "Readable records after a group's committed offset, or after the log start offset if that is higher.", of...),
 		age:       desc("quire_group_lag_seconds", "Age of the first record that a group has not consumed; 0 if there is none.", of...),
-		beyondEnd: desc("quire_group_offsets_beyond_log_end", "Committed offsets, among those shown, that are beyond the end of their partition."),
-		complete:  desc("quire_group_lag_complete", "1 if all partitions that groups have committed on are shown, 0 if there are too many or a leader did not answer."),
+		beyondEnd: desc("quire_group_offsets_beyond_log_end", "Reported committed offsets that are beyond the log end offset."),
+		complete:  desc("quire_group_lag_complete", "1 if the lag of every committed offset is reported, 0 if there are too many or a leader did not respond."),
 	}
 }
 

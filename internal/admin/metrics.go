@@ -47,11 +47,11 @@ func newMetrics(a *Server) *metrics {
 	}
 	m.requests = counter("quire_requests_total", "Requests handled, by API.")
 	m.errors = counter("quire_request_errors_total", "Error codes in responses, by API and error name. Each partition counts separately.", "error")
-	m.closed = counter("quire_requests_refused_total", "Requests that ended their connection, by API.")
+	m.closed = counter("quire_requests_refused_total", "Requests that caused their connection to be closed, by API.")
 	m.bytesIn = counter("quire_request_bytes_total", "Bytes of request bodies, by API.")
 	m.bytesOut = counter("quire_streamed_bytes_total", "Bytes of streamed responses, such as fetched records, by API.")
 	m.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "quire_request_seconds", Help: "Time that a request's handler took, waiting included, by API.",
+		Name: "quire_request_seconds", Help: "Request handling time, including waits, by API.",
 		Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10},
 	}, []string{"api"})
 	m.registry.MustRegister(newTLSMetrics(a.node.TLS))
@@ -60,17 +60,17 @@ func newMetrics(a *Server) *metrics {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, nil)
 	}
-	m.desc.connections = desc("quire_connections", "Connections of clients.")
-	m.desc.topics = desc("quire_topics", "Topics of the cluster.")
-	m.desc.partitions = desc("quire_partitions", "Partitions that this node has a replica of.")
-	m.desc.metadataOffset = desc("quire_metadata_offset", "Last offset of the metadata log that is applied.")
-	m.desc.dirTotal = desc("quire_dir_total_bytes", "Size of the volume that holds a data directory.", "dir")
-	m.desc.dirUsable = desc("quire_dir_usable_bytes", "Bytes that may still be used on the volume that holds a data directory.", "dir")
-	m.desc.dirOnline = desc("quire_dir_online", "1 if a data directory is in use, 0 if it has failed.", "dir")
-	m.desc.logStart = desc("quire_log_start_offset", "First offset of a partition's log.", "topic", "partition")
-	m.desc.logEnd = desc("quire_log_end_offset", "Offset that the next record of a partition gets.", "topic", "partition")
-	m.desc.highWatermark = desc("quire_high_watermark", "First offset of a partition that consumers do not see yet.", "topic", "partition")
-	m.desc.logBytes = desc("quire_log_bytes", "Bytes of a partition's segments.", "topic", "partition")
+	m.desc.connections = desc("quire_connections", "Open client connections.")
+	m.desc.topics = desc("quire_topics", "Topics in the cluster.")
+	m.desc.partitions = desc("quire_partitions", "Partitions with a replica on this node.")
+	m.desc.metadataOffset = desc("quire_metadata_offset", "Last applied offset of the metadata log.")
+	m.desc.dirTotal = desc("quire_dir_total_bytes", "Size of the volume that holds a log directory.", "dir")
+	m.desc.dirUsable = desc("quire_dir_usable_bytes", "Usable free space on the volume that holds a log directory.", "dir")
+	m.desc.dirOnline = desc("quire_dir_online", "1 if a log directory is online, 0 if it is offline.", "dir")
+	m.desc.logStart = desc("quire_log_start_offset", "Log start offset of a partition.", "topic", "partition")
+	m.desc.logEnd = desc("quire_log_end_offset", "Log end offset of a partition: the offset of its next record.", "topic", "partition")
+	m.desc.highWatermark = desc("quire_high_watermark", "High watermark of a partition: the first offset that consumers cannot read yet.", "topic", "partition")
+	m.desc.logBytes = desc("quire_log_bytes", "Total size of a partition's segments.", "topic", "partition")
 	m.registry.MustRegister(m, &a.traffic, storageMetrics{a, newStorageDescs()}, newLagMetrics(a), clusterMetrics{a}, shareMetrics{a}, tieredMetrics{a}, findingMetrics{a})
 	m.registry.MustRegister(quotaMetrics{a.node.Quotas})
 	return m

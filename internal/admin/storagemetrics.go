@@ -23,19 +23,19 @@ func newStorageDescs() (d storageDescs) {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, nil)
 	}
-	d.full = desc("quire_dir_full", "1 while produce to a data directory is refused because its disk is full.", "dir")
-	d.fullIn = desc("quire_dir_full_in_seconds", "When a data directory will be full at the rate of the last minutes; absent when it does not fill.", "dir")
-	d.future = desc("quire_future_batches_total", "Batches that were taken though their newest record is dated more than a second ahead of this node's clock, by topic; absent when there was none.", "topic")
-	d.futureRefused = desc("quire_future_batches_refused_total", "Batches that were refused for records dated further ahead than message.timestamp.after.max.ms, by topic; absent when there was none.", "topic")
+	d.full = desc("quire_dir_full", "1 while produce to a log directory is refused because its disk is full.", "dir")
+	d.fullIn = desc("quire_dir_full_in_seconds", "Time until a log directory is full at its recent growth rate; absent if it is not filling.", "dir")
+	d.future = desc("quire_future_batches_total", "Accepted batches whose largest timestamp is more than a second ahead of this node's clock, by topic; absent if there are none.", "topic")
+	d.futureRefused = desc("quire_future_batches_refused_total", "Batches rejected for a timestamp beyond message.timestamp.after.max.ms, by topic; absent if there are none.", "topic")
 	d.growth = desc("quire_topic_growth_bytes_per_second", "Growth rate of a topic over the last few minutes. Only the fastest-growing topics are listed.", "topic")
-	d.uncleanable = desc("quire_cleaner_uncleanable_partitions", "Partitions whose last cleaning failed; each is tried again.")
-	d.cleaning = desc("quire_cleaner_running", "Partitions that are being cleaned.")
-	d.cleanN = desc("quire_cleaner_cleaned_partitions", "Partitions that were cleaned since the start.")
-	d.cleanedAge = desc("quire_cleaner_last_end_seconds", "Time since the last cleaning ended, of any partition.")
-	d.cleanSeconds = desc("quire_cleaner_last_max_seconds", "Longest of the partitions' last cleanings.")
-	d.cleanRead = desc("quire_cleaner_last_bytes_before", "Bytes before the partitions' last cleanings, together.")
-	d.cleanKept = desc("quire_cleaner_last_bytes_after", "Bytes after the partitions' last cleanings, together.")
-	d.shrunk = desc("quire_cleaner_last_full_maps", "Last cleanings for whose keys the map was too small, so that they take several rounds.")
+	d.uncleanable = desc("quire_cleaner_uncleanable_partitions", "Partitions whose last compaction failed; each is retried.")
+	d.cleaning = desc("quire_cleaner_running", "Partitions being compacted.")
+	d.cleanN = desc("quire_cleaner_cleaned_partitions", "Partitions compacted since startup.")
+	d.cleanedAge = desc("quire_cleaner_last_end_seconds", "Time since the most recent compaction of any partition ended.")
+	d.cleanSeconds = desc("quire_cleaner_last_max_seconds", "Longest duration among each partition's last compaction.")
+	d.cleanRead = desc("quire_cleaner_last_bytes_before", "Size before each partition's last compaction, summed.")
+	d.cleanKept = desc("quire_cleaner_last_bytes_after", "Size after each partition's last compaction, summed.")
+	d.shrunk = desc("quire_cleaner_last_full_maps", "Partitions whose last compaction filled the offset map, so that they need several rounds.")
 	return d
 }
 

@@ -49,7 +49,7 @@ func (h *Metadata) describeConfigs(session acl.Session, img *metadata.Image, r *
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = in.ResourceType, in.ResourceName
 		var entries []config.Entry
-		err := invalidRequest("More than %d entries in one answer: ask for fewer resources at a time", describedEntriesMax)
+		err := invalidRequest("More than %d entries in one response: request fewer resources at a time", describedEntriesMax)
 		if denied := session.CheckConfigs(acl.DescribeConfigs, int8(in.ResourceType), in.ResourceName); denied != nil {
 			err = &badRequest{denied.Code, acl.Message(denied)}
 		} else if room > 0 {

@@ -153,7 +153,7 @@ func (p *jaasParser) next() (jaasToken, error) {
 		}
 		t.kind, t.text = jaasWord, p.text[from:p.at]
 	default:
-		return t, t.fault("a character that needs quotes")
+		return t, t.fault("a special character must be quoted")
 	}
 	return t, nil
 }
@@ -288,7 +288,7 @@ func moduleClass(mechanism string) string {
 func parseModule(text, class string) (LoginModule, error) {
 	m, err := ParseJAAS(text)
 	if err == nil && class != "" && m.Class != class {
-		err = fmt.Errorf("the login module must be %s: there is no Java to load another", class)
+		err = fmt.Errorf("the login module must be %s: Quire cannot load Java classes", class)
 	}
 	return m, err
 }

@@ -45,7 +45,7 @@ func TestParseJAASErrors(t *testing.T) {
 		{`a.B required k="hunter2;`, 16, "quote"},
 		{`a.B required k="hunter2\`, 16, "quote"},
 		{"a.B required k=\"hun\nter2\";", 16, "quote"},
-		{"a.B required k=hunter2!;", 23, "quotes"},
+		{"a.B required k=hunter2!;", 23, "must be quoted"},
 		{"a.B required; c.D required k=hunter2;", 15, "one login module"},
 		{"a.B required /* k=hunter2;", 14, "comment"},
 	} {

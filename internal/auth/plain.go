@@ -55,11 +55,11 @@ func (e *plainExchange) Step(token []byte) (answer []byte, done bool, err error)
 	case !utf8.Valid(token):
 		return nil, false, Refuse(plainName, "the token is not UTF-8")
 	case len(parts) != 3:
-		return nil, false, Refuse(plainName, "the token does not have three parts")
+		return nil, false, Refuse(plainName, "the PLAIN message does not have three fields")
 	case parts[1] == "":
-		return nil, false, Refuse(plainName, "no user is named")
+		return nil, false, Refuse(plainName, "the user name is empty")
 	case parts[2] == "":
-		return nil, false, Refuse(plainName, "no password is given")
+		return nil, false, Refuse(plainName, "the password is empty")
 	}
 	authzid, user := parts[0], parts[1]
 	e.result.Claimed = user
@@ -68,7 +68,7 @@ func (e *plainExchange) Step(token []byte) (answer []byte, done bool, err error)
 	}
 	if authzid != "" && authzid != user {
 		return nil, false, &Failure{"Authentication failed: Client requested an authorization id that is different from username",
-			"PLAIN: the client wants to act as another user"}
+			"PLAIN: the authorization id differs from the user name"}
 	}
 	e.result.Principal = User(user)
 	return []byte{}, true, nil

@@ -178,9 +178,9 @@ func (e *scramExchange) verify(token []byte) (answer []byte, reason string) {
 	case reason != "":
 		return nil, reason
 	case m.binding != base64.StdEncoding.EncodeToString([]byte(e.first.header)):
-		return nil, "the last message repeats another header than the first one had"
+		return nil, "the client-final message has a different GS2 header than the client-first message"
 	case m.nonce != e.nonce && m.nonce != e.first.nonce+e.nonce: // old librdkafka repeats its own part; the proof still covers ours
-		return nil, "the last message has another nonce"
+		return nil, "the client-final message has a different nonce"
 	}
 	// The proof is the client's key under a pad that only who knows the stored key can take off.
 	h := e.scram.hash

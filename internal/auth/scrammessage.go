@@ -21,45 +21,45 @@ type scramFirst struct {
 // parseScramFirst returns why the message is none, or "". Unknown extensions are passed over, but for the mandatory m=.
 func parseScramFirst(s string) (_ *scramFirst, reason string) {
 	if !utf8.ValidString(s) {
-		return nil, "the first message is not UTF-8"
+		return nil, "the client-first message is not UTF-8"
 	}
 	flag, rest, _ := strings.Cut(s, ",")
 	switch {
 	case strings.HasPrefix(flag, "p="):
-		return nil, "the client asks for channel binding, which is not offered"
+		return nil, "the client requests channel binding, which is not supported"
 	case flag != "n" && flag != "y":
-		return nil, "the first message has no header"
+		return nil, "the client-first message has no GS2 header"
 	}
 	authzid, bare, ok := strings.Cut(rest, ",")
 	if !ok {
-		return nil, "the first message has no header"
+		return nil, "the client-first message has no GS2 header"
 	}
 	m := &scramFirst{header: s[:len(s)-len(bare)], bare: bare}
 	parts := strings.Split(bare, ",")
 	name, isName := strings.CutPrefix(parts[0], "n=")
 	if strings.HasPrefix(parts[0], "m=") {
-		return nil, "the client demands an extension that is not known"
+		return nil, "the client requires an unknown extension"
 	}
 	if m.user, ok = unescapeName(name); !isName || !ok || m.user == "" {
-		return nil, "the first message names no user"
+		return nil, "the client-first message has no user name"
 	}
 	if len(parts) < 2 {
-		return nil, "the first message has no nonce"
+		return nil, "the client-first message has no nonce"
 	}
 	if m.nonce, ok = strings.CutPrefix(parts[1], "r="); !ok || !printable(m.nonce) {
-		return nil, "the first message has no nonce"
+		return nil, "the client-first message has no nonce"
 	}
 	for _, extension := range parts[2:] {
 		key, value, ok := strings.Cut(extension, "=")
 		if !ok || key == "" {
-			return nil, "an extension of the first message has no value"
+			return nil, "an extension of the client-first message has no value"
 		}
 		m.tokenAuth = m.tokenAuth || key == "tokenauth" && strings.EqualFold(value, "true")
 	}
 	if authzid != "" {
 		as, ok := strings.CutPrefix(authzid, "a=")
 		if as, ok2 := unescapeName(as); !ok || !ok2 || as != m.user {
-			return nil, "the client wants to act as another user"
+			return nil, "the authorization id differs from the user name"
 		}
 	}
 	return m, ""
@@ -76,7 +76,7 @@ type scramFinal struct {
 func parseScramFinal(s string) (m scramFinal, reason string) {
 	at := strings.LastIndex(s, ",p=")
 	if at < 0 {
-		return m, "the last message has no proof"
+		return m, "the client-final message has no proof"
 	}
 	var err error
 	proof := s[at+len(",p="):]
@@ -87,13 +87,13 @@ func parseScramFinal(s string) (m scramFinal, reason string) {
 	parts := strings.Split(m.withoutProof, ",")
 	var ok bool
 	if m.binding, ok = strings.CutPrefix(parts[0], "c="); !ok {
-		return m, "the last message does not repeat the header"
+		return m, "the client-final message has no channel binding attribute"
 	}
 	if len(parts) < 2 {
-		return m, "the last message has no nonce"
+		return m, "the client-final message has no nonce"
 	}
 	if m.nonce, ok = strings.CutPrefix(parts[1], "r="); !ok {
-		return m, "the last message has no nonce"
+		return m, "the client-final message has no nonce"
 	}
 	return m, ""
 }

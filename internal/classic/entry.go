@@ -203,7 +203,7 @@ type InnerError struct {
 }
 
 func (e *InnerError) Error() string {
-	return fmt.Sprintf("no valid entry at byte %d of the inflated payload: %v", e.Pos, e.Err)
+	return fmt.Sprintf("no valid entry at byte %d of the decompressed payload: %v", e.Pos, e.Err)
 }
 func (e *InnerError) Unwrap() error { return e.Err }
 
@@ -246,10 +246,10 @@ func appendEntry(dst []byte, m Message) []byte {
 // Pack compresses payloads into one message of magic 1, as 0.7's producers did.
 func Pack(codec record.Codec, payloads ...[]byte) (Message, error) {
 	if codec != record.Gzip && codec != record.Snappy {
-		return Message{}, fmt.Errorf("messages are packed by gzip or snappy, not %v", codec)
+		return Message{}, fmt.Errorf("messages are compressed with gzip or snappy, not %v", codec)
 	}
 	if len(payloads) == 0 {
-		return Message{}, errors.New("no messages to pack")
+		return Message{}, errors.New("no messages to compress")
 	}
 	var run []byte
 	for _, p := range payloads {

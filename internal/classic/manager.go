@@ -105,7 +105,7 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 func (m *Manager) keep(tp TopicPartition, l *Log, err error) {
 	if err != nil {
 		m.failed[tp] = err
-		m.log.Error("log was not opened", "partition", tp.String(), "error", err)
+		m.log.Error("cannot open a log", "partition", tp.String(), "error", err)
 	} else {
 		m.logs[tp] = l
 	}
@@ -143,7 +143,7 @@ func ListPartitions(fsys vfs.FS, dir string) ([]PartitionDir, error) {
 	})
 	for i := 1; i < len(dirs); i++ {
 		if dirs[i].Partition == dirs[i-1].Partition {
-			return nil, &DirError{dir, fmt.Errorf("%s and %s are the same partition: move away the one that is not wanted", path.Base(dirs[i-1].Dir), path.Base(dirs[i].Dir))}
+			return nil, &DirError{dir, fmt.Errorf("%s and %s are the same partition: move one of them away", path.Base(dirs[i-1].Dir), path.Base(dirs[i].Dir))}
 		}
 	}
 	return dirs, nil
@@ -235,7 +235,7 @@ func (m *Manager) clean(ctx context.Context) {
 			m.log.Info("segment was deleted", "partition", l.partition.String(), "file", s.Name, "bytes", s.Bytes)
 		}
 		if err != nil {
-			m.log.Error("segments were not deleted", "partition", l.partition.String(), "error", err)
+			m.log.Error("cannot delete segments", "partition", l.partition.String(), "error", err)
 		}
 	}
 }

@@ -103,7 +103,7 @@ func listFiles(fsys vfs.FS, dir string) ([]fileInfo, error) {
 	})
 	for i := 1; i < len(files); i++ {
 		if files[i].base == files[i-1].base {
-			return nil, &DirError{dir, fmt.Errorf("%s and %s have the same offset: move away the one that is not wanted", files[i-1].name, files[i].name)}
+			return nil, &DirError{dir, fmt.Errorf("%s and %s have the same offset: move one of them away", files[i-1].name, files[i].name)}
 		}
 	}
 	return files, nil

@@ -91,12 +91,12 @@ func (s *Server) Serve(l net.Listener) error {
 			if s.isClosed() || errors.Is(err, net.ErrClosed) {
 				return nil
 			}
-			s.o.Log.Error("connection was not accepted", "error", err)
+			s.o.Log.Error("failed to accept a connection", "error", err)
 			time.Sleep(acceptPause)
 			continue
 		}
 		if !s.add(c, true) {
-			s.o.Log.Warn("connection was refused: there are too many", "client", c.RemoteAddr().String(), "max", s.o.ConnectionsMax)
+			s.o.Log.Warn("refused a connection: too many connections", "client", c.RemoteAddr().String(), "max", s.o.ConnectionsMax)
 			_ = c.Close()
 		}
 	}
@@ -325,7 +325,7 @@ func (s *Server) offsets(r request) []byte {
 		var err error
 		if offsets, err = l.OffsetsBefore(r.time, int(min(r.max, offsetsMax))); err != nil {
 			code = Code(err)
-			s.o.Log.Error("offsets were not found", "partition", r.tp.String(), "error", err)
+			s.o.Log.Error("offset lookup failed", "partition", r.tp.String(), "error", err)
 		}
 	case r.max > 0 && (r.time == LatestTime || r.time == EarliestTime):
 		offsets = []Offset{0} // of a log that has nothing yet

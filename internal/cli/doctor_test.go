@@ -15,7 +15,7 @@ func TestDoctorOfNode(t *testing.T) {
 	address := quiretest.Start(t).Addr()
 	tool(t, address, "", "kafka-topics", "--create", "--topic", "large", "--config", "max.message.bytes=5000000")
 	said := own(t, "doctor", "--bootstrap-server", address)
-	for _, want := range []string{"broker 1 advertises the address " + address + ", which answers from here", "1 partition of 1 topic, each with a leader", "topic large takes messages of 5000000 bytes, more than followers fetch at once"} {
+	for _, want := range []string{"broker 1 advertises the address " + address + ", which answers from here", "1 partition of 1 topic, each with a leader", "topic large accepts messages of 5000000 bytes, more than followers fetch at once"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("not said: %s\n%s", want, said)
 		}
@@ -48,7 +48,7 @@ func TestDoctorOfChangedFile(t *testing.T) {
 	expect(t, 0, "no problem", "doctor", saved(t, base+x+","+y))
 	expect(t, 1, y+" is missing from log.dirs", "doctor", saved(t, base+x))
 	expect(t, 1, y+" has no metadata log", "doctor", saved(t, base+y))
-	expect(t, 1, "of admin.listener is taken", "doctor", saved(t, base+x+","+y+"\nadmin.listener="+taken.Addr().String()))
+	expect(t, 1, "of admin.listener is in use", "doctor", saved(t, base+x+","+y+"\nadmin.listener="+taken.Addr().String()))
 }
 
 func TestDoctorCountsFencedBrokers(t *testing.T) {

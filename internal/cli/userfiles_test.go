@@ -83,7 +83,7 @@ func TestPasswordFromProviderOrJAASFile(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "-Xmx1g -Djava.security.auth.login.config="+
 		saved(t, "KafkaClient {"+plainLogin+"username=a password=secret;}; KafkaServer {"+plainLogin+"user_a=secret;};"))
 	list(0, "", "")
-	expect(t, 0, "a node starts", "config", "check", saved(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0\nsasl.enabled.mechanisms=PLAIN"))
+	expect(t, 0, "the configuration is valid", "config", "check", saved(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0\nsasl.enabled.mechanisms=PLAIN"))
 }
 
 func TestInputFilesAsSaved(t *testing.T) {
@@ -119,5 +119,5 @@ func TestBrokerReadsControllerLoginFromJAASFile(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "")
 	expect(t, 1, "listener.name.c.plain.sasl.jaas.config", "config", "check", file)
 	t.Setenv("KAFKA_OPTS", "-Djava.security.auth.login.config="+saved(t, "KafkaServer {"+plainLogin+"username=a password=b;};"))
-	expect(t, 0, "a node starts", "config", "check", file)
+	expect(t, 0, "the configuration is valid", "config", "check", file)
 }

@@ -27,7 +27,7 @@ func TestReferencePage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("%s is not what the tables say; run: go test ./internal/config -run ReferencePage -update", path)
+		t.Errorf("%s is not what the tables say; run make docs", path)
 	}
 }
 
@@ -35,7 +35,7 @@ func reference() []byte {
 	var b bytes.Buffer
 	b.WriteString(`# Configuration
 
-Generated from the tables in ` + "`internal/config`" + ` by ` + "`go test ./internal/config -run ReferencePage -update`" + `; do not edit by hand.
+Generated from the tables in ` + "`internal/config`" + ` by ` + "`make docs`" + `; do not edit by hand.
 
 A value comes from the first of these that has it: the topic (or group) itself, the broker's own dynamic value, the cluster's dynamic default,
 ` + "`server.properties`" + ` and ` + "`--override`" + `, the default. A dynamic change applies before it is acknowledged. A change to a setting that Quire reads only at startup (` + "`" + strings.Join(atStart, "`, `") + "`" + `)

@@ -184,7 +184,7 @@ func unknown(key string) string {
 	case strings.HasPrefix(key, "zookeeper."):
 		return key + ": unknown, since Kafka 4 has no ZooKeeper"
 	case ok && len(o.Broker) > 0:
-		return fmt.Sprintf("%s: unknown here, it is an option of topics; the broker's is %s", key, o.Broker[0])
+		return fmt.Sprintf("%s: this is a topic config; the broker config is %s", key, o.Broker[0])
 	}
 	if near := Nearest(Broker(), key); near != "" {
 		return fmt.Sprintf("%s: unknown; did you mean %s?", key, near)

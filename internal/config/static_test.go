@@ -96,7 +96,7 @@ func TestWarnings(t *testing.T) {
 	want := []string{
 		"colour: unknown",
 		"log.retention.hurs: unknown; did you mean log.retention.hours?",
-		"retention.ms: unknown here, it is an option of topics; the broker's is log.retention.ms",
+		"retention.ms: this is a topic config; the broker config is log.retention.ms",
 		"zookeeper.connect: unknown, since Kafka 4 has no ZooKeeper",
 		"accepted without effect in this version: num.io.threads",
 		"listener.name.a.ssl.key.password: ignored; the prefix must name a listener in lower case",

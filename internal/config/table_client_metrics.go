@@ -5,7 +5,7 @@ var clientMetricsOptions = []Option{
 	{Key: "interval.ms", Type: Int, Default: "300000", Check: between(100, 3600000), NoEffect: noTelemetry,
 		Doc: "How often matching clients push their metrics."},
 	{Key: "match", Type: List, NoEffect: noTelemetry,
-		Doc: "Which clients, as conditions like client_id=REGEX, separated by commas; all must hold, none means every client."},
+		Doc: "Client selectors such as client_id=REGEX, separated by commas. All must match; empty matches every client."},
 	{Key: "metrics", Type: List, NoEffect: noTelemetry,
 		Doc: "Prefixes of the metrics that clients push; * means all."},
 }

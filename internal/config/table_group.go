@@ -11,7 +11,7 @@ var groupOptions = []Option{
 	{Key: "share.assignment.interval.ms", Type: Int, Default: "1000", Check: atLeast(0), Broker: []string{"group.share.assignment.interval.ms"},
 		Doc: "Minimum time between assignments of the group."},
 	{Key: "share.auto.offset.reset", Type: String, Default: "latest", Check: offsetReset,
-		Doc: "Where a partition's delivery begins: earliest, latest, or by_duration: with an ISO 8601 duration back from now."},
+		Doc: "Initial start offset of a share partition: earliest, latest, or by_duration: with an ISO 8601 duration back from now."},
 	{Key: "share.delivery.count.limit", Type: Int, Default: "5", Check: atLeast(1), Broker: []string{"group.share.delivery.count.limit"},
 		Doc: "Maximum delivery attempts of a record."},
 	{Key: "share.heartbeat.interval.ms", Type: Int, Default: "5000", Check: atLeast(1), Broker: []string{"group.share.heartbeat.interval.ms"},

@@ -13,7 +13,7 @@ func (c *Controller) activate(epoch metadata.Epoch) error {
 	err := c.quorum.Write(c.ctx, epoch, func(s metalog.State) (batches []record.Batch, err error) {
 		d := draft{s.Image, s.End}
 		if s.InTransaction {
-			abort := &kmeta.AbortTransactionRecord{Reason: new("the controller that began it is gone")}
+			abort := &kmeta.AbortTransactionRecord{Reason: new("Controller failover")}
 			b, err := encodeBatch([]kmeta.Record{abort}, s.Image.MetadataVersion())
 			if err != nil {
 				return nil, err

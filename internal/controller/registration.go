@@ -141,7 +141,7 @@ func (c *Controller) UnregisterBroker(ctx context.Context, r *kmsg.UnregisterBro
 		case b == nil:
 			return nil, refuse(kerr.BrokerIDNotRegistered, fmt.Sprintf("Broker ID %d is not currently registered", r.BrokerID))
 		case c.options.Liveness.Local(b) && !c.hasRemoteBrokers(d.img):
-			return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("Broker ID %d is the node that answers: it cannot be unregistered while it runs.", b.ID))
+			return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("Broker ID %d is the node that serves this request: it cannot be unregistered while it runs.", b.ID))
 		}
 		return append(c.election(d.img).leave(b.ID, true), &kmeta.UnregisterBrokerRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch}), nil
 	}))

@@ -114,7 +114,7 @@ func (c *Controller) commit(group []*operation) {
 func decideSafely(decide func(draft) ([]kmeta.Record, error), d draft) (recs []kmeta.Record, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			recs, err = nil, fmt.Errorf("a decision of the controller panicked: %v\n%s", p, debug.Stack())
+			recs, err = nil, fmt.Errorf("a controller operation panicked: %v\n%s", p, debug.Stack())
 		}
 	}()
 	return decide(d)

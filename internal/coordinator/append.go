@@ -51,7 +51,7 @@ const batchKeptMax = 256 << 10
 const recordOverhead = 36
 
 // errForeign: somebody else has written into the log, so the machine has not seen all of it.
-var errForeign = errors.New("another writer appended between")
+var errForeign = errors.New("another writer appended to the coordinator's partition")
 
 // begin looks up what the next batches have to heed.
 func (l *shardLog) begin(p *replica.Partition) {

@@ -34,11 +34,11 @@ func (n *Node) format(fsys vfs.FS, dirs []string, nodeID int32) (logdir.Meta, er
 	}
 	for _, dir := range bare {
 		if err := Format(fsys, dir, meta.ClusterID, meta.NodeID); errors.Is(err, fs.ErrExist) {
-			return meta, fmt.Errorf("%s: formatting: %w, but it is no directory: a file, or a symbolic link to nothing, is in its place", dir, err)
+			return meta, fmt.Errorf("%s: formatting: %w, but it is not a directory: a file, or a symbolic link to nothing, is in its place", dir, err)
 		} else if err != nil {
 			return meta, fmt.Errorf("%s: formatting: %w", dir, err)
 		}
-		n.log.Info("formatted a data directory", "dir", dir, "cluster", meta.ClusterID, "node", meta.NodeID)
+		n.log.Info("formatted a log directory", "dir", dir, "cluster", meta.ClusterID, "node", meta.NodeID)
 	}
 	return meta, nil
 }
@@ -79,11 +79,11 @@ func (n *Node) planFormat(fsys vfs.FS, dirs []string, nodeID int32) (logdir.Meta
 	}
 	if !found && len(bare) > 0 && n.options.ClusterID == "" && n.settings().Clustered() {
 		return meta, nil, &logdir.DirError{Dir: bare[0], Err: errors.New("it is not formatted, and a node of a cluster does not choose a cluster id by itself: " +
-			"mount what belongs there, or run `quire kafka-storage format --cluster-id ID --config FILE` with the id that all nodes share")}
+			"mount the right volume, or run `quire kafka-storage format --cluster-id ID --config FILE` with the id that all nodes share")}
 	}
 	if found && len(bare) > 0 && begun(fsys, dirs) {
 		// It may be a disk that is not mounted: formatted, it would hide what it holds.
-		return meta, nil, &logdir.DirError{Dir: bare[0], Err: fmt.Errorf("no `meta.properties` found in %s, though other data directories have one: mount what belongs there, or, if it is new, run `quire kafka-storage format --ignore-formatted --cluster-id %s --config FILE`", bare[0], meta.ClusterID)}
+		return meta, nil, &logdir.DirError{Dir: bare[0], Err: fmt.Errorf("no `meta.properties` found in %s, though other log directories have one: mount the right volume, or, if it is new, run `quire kafka-storage format --ignore-formatted --cluster-id %s --config FILE`", bare[0], meta.ClusterID)}
 	}
 	return meta, bare, nil
 }
@@ -126,7 +126,7 @@ func empty(fsys vfs.FS, dir string) error {
 	}
 	for _, e := range entries {
 		if e.IsDir() && strings.Contains(e.Name(), "-") {
-			return fmt.Errorf("%s: no meta.properties, but %s is there: put meta.properties back, or move what is there away", dir, path.Join(dir, e.Name()))
+			return fmt.Errorf("%s: no meta.properties, but the directory holds %s: restore meta.properties, or move the contents away", dir, path.Join(dir, e.Name()))
 		}
 	}
 	return nil

@@ -90,7 +90,7 @@ func TestTakenPort(t *testing.T) {
 		t.Errorf("start on a taken port: %v", err)
 	}
 	if _, err := fs.Stat("data"); err == nil {
-		t.Error("the data directory was touched")
+		t.Error("the log directory was touched")
 	}
 }
 
@@ -115,6 +115,6 @@ func TestTakenAdminPortLeavesDirectoriesUntouched(t *testing.T) {
 	fsys := vfs.NewMem()
 	_, err = Start(t.Context(), Options{FS: fsys, Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": taken.Addr().String()}})
 	if _, missing := fsys.Stat("data"); err == nil || missing == nil {
-		t.Errorf("start: %v; data directory: %v", err, missing)
+		t.Errorf("start: %v; log directory: %v", err, missing)
 	}
 }

@@ -33,7 +33,7 @@ func (n *Node) prepareLogins() error {
 	}
 	for key := range n.static {
 		if base, _ := config.Base(key); base == "sasl.jaas.config" && !n.readsJAAS(key) {
-			n.log.Warn("not read: a listener's logins are configured by listener.name.LISTENER.MECHANISM.sasl.jaas.config, in lower case", "key", key)
+			n.log.Warn("ignored a JAAS setting: configure a listener with listener.name.LISTENER.MECHANISM.sasl.jaas.config, in lower case", "key", key)
 		}
 	}
 	return nil

@@ -90,7 +90,7 @@ func (n *Node) Done() <-chan struct{} { return n.stopped }
 
 func (n *Node) stopIfFailed() {
 	if cause := context.Cause(n.running); cause != context.Canceled {
-		n.log.Error("this node stops", "error", cause)
+		n.log.Error("stopping after a fatal error", "error", cause)
 		n.abort(cause)
 	}
 }

@@ -48,7 +48,7 @@ func (q *Quorum) runTicks() {
 func (q *Quorum) driveAndLog(input func() error) {
 	if err := q.drive(input); err != nil {
 		if s := q.status.Load(); s.Err == nil && !s.Stalled {
-			q.o.Logger.Error("a step of the controller quorum failed", "error", err)
+			q.o.Logger.Error("the controller quorum failed to process an event", "error", err)
 		}
 	}
 }

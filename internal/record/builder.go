@@ -144,7 +144,7 @@ func AppendEmpty(dst []byte, of Batch) []byte {
 // level is as Compress has it. Of its header only what must changes: a batch without a producer has no sequence either, whatever it said.
 func AppendCompressed(dst []byte, of Batch, c Codec, level int) ([]byte, error) {
 	if of.Codec() != None {
-		return dst, fmt.Errorf("record: a batch that is compressed already, by %s", of.Codec())
+		return dst, fmt.Errorf("record: the batch is already compressed with %s", of.Codec())
 	}
 	start := len(dst)
 	dst, err := Compress(append(dst, of[:HeaderSize]...), of.Payload(), c, level)

@@ -39,7 +39,7 @@ const DefaultLevel = -1 << 31
 type TooLargeError struct{ Limit int }
 
 func (e *TooLargeError) Error() string {
-	return fmt.Sprintf("records inflate to more than %d bytes", e.Limit)
+	return fmt.Sprintf("records decompress to more than %d bytes", e.Limit)
 }
 
 // An inflater is a payload as a stream of what it inflates to. It is taken from a pool by openInflater and given back by
@@ -129,7 +129,7 @@ func openDeflater(c Codec, level int, dst []byte) (deflater, error) {
 	case Zstd:
 		return openZstdDeflater(level, dst), nil
 	}
-	return nil, fmt.Errorf("record: compressing by %v", c)
+	return nil, fmt.Errorf("record: unsupported codec %v", c)
 }
 
 // Compress appends src compressed to dst. level is the codec's own; DefaultLevel means Kafka's default.

@@ -93,7 +93,7 @@ func checkHeader(b Batch, rules *Rules) error {
 		}
 		return invalid(fault, "Malformed batch in topic partition %s: %v", rules.Partition, err)
 	case len(whole) < len(b):
-		return invalid(FaultInvalid, "%d bytes after the only batch that topic partition %s takes at a time", len(b)-len(whole), rules.Partition)
+		return invalid(FaultInvalid, "%d bytes after the first batch; topic partition %s accepts one batch per request", len(b)-len(whole), rules.Partition)
 	case b.BaseOffset() != 0:
 		return invalid(FaultInvalid, "The baseOffset of the record batch in the append to %s should be 0, but it is %d", rules.Partition, b.BaseOffset())
 	case len(b) > rules.MaxBytes:
@@ -296,7 +296,7 @@ func (v *validation) refuse(err error) error {
 	case errors.As(err, &structure):
 		return &InvalidError{Fault: FaultInvalid, Message: string(structure)}
 	case errors.As(err, &large):
-		return invalid(FaultTooLarge, "The records in topic partition %s inflate to more than %d bytes", v.rules.Partition, large.Limit)
+		return invalid(FaultTooLarge, "The records in topic partition %s decompress to more than %d bytes", v.rules.Partition, large.Limit)
 	}
 	return invalid(FaultInvalid, "The records in topic partition %s cannot be inflated: %v", v.rules.Partition, err)
 }

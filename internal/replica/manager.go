@@ -283,7 +283,7 @@ func (m *Manager) drop(p *Partition) {
 	p.leave()
 	m.assignFetchers(p)
 	if err := m.o.Logs.DeleteLog(p.tp); err != nil {
-		m.o.Log.Error("a deleted partition's directory stays", "partition", p.tp.String(), "error", err)
+		m.o.Log.Error("cannot remove the directory of a deleted partition", "partition", p.tp.String(), "error", err)
 	}
 }
 

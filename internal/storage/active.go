@@ -203,9 +203,9 @@ func (l *Log) rollCause(n int64, maxTime int64, last Offset, cfg *Config) (strin
 	}
 	switch {
 	case a.indexes.OffsetsFull():
-		return fmt.Sprintf("segment.index.bytes %d is used up by the offset index", cfg.IndexBytesMax), nil
+		return fmt.Sprintf("segment.index.bytes %d is reached by the offset index", cfg.IndexBytesMax), nil
 	case a.indexes.TimesFull():
-		return fmt.Sprintf("segment.index.bytes %d is used up by the time index", cfg.IndexBytesMax), nil
+		return fmt.Sprintf("segment.index.bytes %d is reached by the time index", cfg.IndexBytesMax), nil
 	case last-a.seg.base >= index.DeltaLimit:
 		return fmt.Sprintf("offset %d is too far from the base", last), nil
 	}

@@ -106,4 +106,4 @@ func (e *TopicIDError) Error() string {
 }
 
 // ErrDiskWatermark is why a client's append was refused before the disk was really full.
-var ErrDiskWatermark = errors.New("the data directory has less free space than disk.watermark.bytes: produce is refused until there is more")
+var ErrDiskWatermark = errors.New("the log directory has less free space than disk.watermark.bytes: produce is refused until space is freed")

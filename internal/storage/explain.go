@@ -127,7 +127,7 @@ func explainRetention(s retentionState) RetentionReport {
 				floor = v.Earliest
 			}
 			if s.cfg.RetentionBytes < 0 && s.cfg.RetentionMs < 0 {
-				keep("retention.ms", "-1", "there is no limit of age, and retention.bytes=-1 sets none of size")
+				keep("retention.ms", "-1", "there is no limit on age, and retention.bytes=-1 sets no limit on size")
 			}
 		}
 		if v.Goes != nil {
@@ -142,7 +142,7 @@ func explainRetention(s retentionState) RetentionReport {
 			keep("", "", "it is active and empty: the next record goes here")
 		}
 		if waits && v.Goes != nil {
-			keep("", "", "segments are deleted oldest first: it waits for one before it")
+			keep("", "", "segments are deleted oldest first: an earlier segment is still retained")
 			v.Goes = nil
 		}
 		if v.Goes != nil && g.Active {
@@ -202,7 +202,7 @@ func ageBounds(c *Config, checkMs int64) AgeBounds {
 	if checkMs >= 0 {
 		looked = fmt.Sprintf("retention is checked every %s (log.retention.check.interval.ms)", FormatAge(checkMs))
 	}
-	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s: its segment takes records for up to %s (segment.ms), its age counts from the newest of them, and %s",
+	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s: its segment stays active for up to %s (segment.ms), its age counts from the newest of them, and %s",
 		FormatAge(b.Least), FormatAge(b.Most), FormatAge(c.SegmentMs), looked)
 	if c.RetentionBytes >= 0 {
 		b.Least = 0

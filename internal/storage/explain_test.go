@@ -31,7 +31,7 @@ func TestExplainRetention(t *testing.T) {
 			s.cfg.RetentionMs = testHour
 			s.segments[0].LargestTimestamp = now + 9*testHour
 		},
-			[]string{"kept: dated 9h0m0s ahead", "kept: waits for one before it", "kept: expires in 1h0m0s"}},
+			[]string{"kept: dated 9h0m0s ahead", "kept: an earlier segment is still retained", "kept: expires in 1h0m0s"}},
 		{"by size", func(s *retentionState) { s.cfg.RetentionMs, s.cfg.RetentionBytes = -1, 150 },
 			[]string{"goes: would still have that much", "kept: once the log has 50 bytes more", "kept: once the log has 50 bytes more"}},
 		{"no limits", func(s *retentionState) { s.cfg.RetentionMs = -1 },

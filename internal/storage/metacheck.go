@@ -79,7 +79,7 @@ func (m MetadataCheck) Run() error {
 		return nil
 	}
 	if there := m.SomePartition; there != "" {
-		return fmt.Errorf("the metadata log is missing or empty, but %s is there: without it every partition would be stray. Nothing was changed: put %s back from a backup, or set metadata.log.dir to where it is; to begin a new cluster, move the partitions' directories away",
+		return fmt.Errorf("the metadata log is missing or empty, but %s exists: without it every partition would be stray. Nothing was changed: restore %s from a backup, or set metadata.log.dir to its location; to begin a new cluster, move the partitions' directories away",
 			there, logfile.MetadataPartition)
 	}
 	return nil

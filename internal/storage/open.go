@@ -304,7 +304,7 @@ func (op *opening) load() error {
 // removeAfter durably removes the segments after number i. It runs before segment i is cut: otherwise an interruption would
 // leave a gap that looks like one of compaction.
 func (op *opening) removeAfter(segs []*Segment, i int) error {
-	op.event("recover", segs[i+1].base, "%d segments from %s on removed: they follow bytes that were cut", len(segs)-i-1, segs[i+1].name(logfile.LogSuffix))
+	op.event("recover", segs[i+1].base, "%d segments from %s on removed: they follow the truncation point", len(segs)-i-1, segs[i+1].name(logfile.LogSuffix))
 	for _, gone := range segs[i+1:] {
 		if err := op.removeFiles(gone); err != nil {
 			return err

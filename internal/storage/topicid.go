@@ -21,7 +21,7 @@ func ParseTopicID(s string) (TopicID, error) {
 	// Not strict: Java's decoder, too, passes over the last character's four spare bits.
 	n, err := base64.RawURLEncoding.Decode(id[:], []byte(s))
 	if err == nil && n != len(id) { // the decoder skips line ends
-		err = errors.New("line end within")
+		err = errors.New("the id contains a line break")
 	}
 	if err != nil {
 		return TopicID{}, fmt.Errorf("id %q: %w", s, err)

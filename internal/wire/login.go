@@ -148,7 +148,7 @@ func (c *Conn) Login(token []byte) (answer []byte, holds time.Duration, err erro
 	if err == nil && s.user != "" && s.user != result.Principal.Name {
 		answer, err = nil, &auth.Failure{
 			Message: "Cannot change principals during re-authentication from " + c.principal.String() + " to " + result.Principal.String(),
-			Reason:  "another user than before",
+			Reason:  "the principal changed during re-authentication",
 		}
 	}
 	if err != nil {

@@ -126,7 +126,7 @@ func classicLogs(name string) ([]classicLog, error) {
 		return nil, err
 	}
 	if len(dirs) == 0 {
-		return nil, fmt.Errorf("%s: neither a file of a log (such as 00000000000.kafka) nor a partition's directory (such as my_topic_0) is here", name)
+		return nil, fmt.Errorf("%s: found no segment file (such as 00000000000.kafka) and no partition directory (such as my_topic_0)", name)
 	}
 	logs := make([]classicLog, len(dirs))
 	for i, d := range dirs {

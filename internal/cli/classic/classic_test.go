@@ -199,7 +199,7 @@ func TestClassicImportInterrupted(t *testing.T) {
 			break
 		}
 		interruptions++
-		if run > 100 || !strings.Contains(stderr.String(), "interrupted; run it again to go on") {
+		if run > 100 || !strings.Contains(stderr.String(), "interrupted; run it again to resume") {
 			t.Fatalf("run %d: exit code %d\n%s%s", run, code, stdout.String(), stderr.String())
 		}
 	}
@@ -232,7 +232,7 @@ func TestClassicImportInvalid(t *testing.T) {
 		t.Errorf("%d messages", len(got))
 	}
 	code, _, stderr = classicTool(t, "", "import", dir, "--topic", "t", "--bootstrap-server", address, "--skip-invalid")
-	if code != 1 || !strings.Contains(stderr, "1 places were not valid and left out") {
+	if code != 1 || !strings.Contains(stderr, "1 invalid entries or ranges were skipped") {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
 	if got := readImported(t, address, "t", 0); !slices.Equal(got, slices.Delete(slices.Clone(want), 1, 2)) {
@@ -360,7 +360,7 @@ func TestClassicWrongUse(t *testing.T) {
 		{nil, 2, "Usage: quire classic"},
 		{[]string{"frobnicate"}, 2, `no command "frobnicate"`},
 		{[]string{"dump"}, 2, "expected one directory, got 0"},
-		{[]string{"dump", empty}, 1, "neither a file of a log"},
+		{[]string{"dump", empty}, 1, "found no segment file"},
 		{[]string{"verify", filepath.Join(empty, "nowhere")}, 1, "no such file"},
 		{[]string{"dump", empty, "--payload", "xml"}, 2, "one of auto, text, hex, none"},
 		{[]string{"append", empty + "/t"}, 2, "named TOPIC_NUMBER"},
@@ -396,7 +396,7 @@ func TestClassicServe(t *testing.T) {
 		code <- Run(command.Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr, Interrupted: func() <-chan os.Signal { return signals }},
 			[]string{"serve", root, "--listen", "127.0.0.1:0"})
 	}()
-	ready := regexp.MustCompile(`find 1 logs at (127\.0\.0\.1:\d+);`)
+	ready := regexp.MustCompile(`Serving 1 logs to Kafka 0\.7 clients at (127\.0\.0\.1:\d+);`)
 	for deadline := time.Now().Add(time.Minute); !ready.MatchString(stdout.String()); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("never ready:\n%s", stderr.String())

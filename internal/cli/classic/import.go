@@ -54,10 +54,10 @@ func classicImport(env command.Env, args []string) int {
 		"partition n. An interrupted import resumes without duplicates: each batch is a transaction, and a new run fences the\nprevious one. Consume with isolation.level=read_committed. The import stops at an invalid entry.")
 	topic := f.String("topic", "", "`TOPIC` to produce into; it is created if it is missing")
 	server := f.String("bootstrap-server", "", "`HOST:PORT,...` to connect to")
-	partition := f.Int32("partition", -1, "`N` of the topic's partition to produce into, of a single log (default: the one that the directory is named for)")
+	partition := f.Int32("partition", -1, "target partition `N`, when importing one log (default: the number in the directory name)")
 	f.Lookup("partition").DefValue = "0" // the text says the default
 	skip := f.Bool("skip-invalid", false, "skip invalid entries and report them on standard error")
-	properties := f.String("command-config", "", "`FILE` of properties for the client")
+	properties := f.String("command-config", "", "client properties `FILE`")
 	dir, code, ok := f.dir(args)
 	if !ok {
 		return code
@@ -115,12 +115,12 @@ func classicImport(env command.Env, args []string) int {
 	complaints.close()
 	switch {
 	case interrupted:
-		fmt.Fprintf(env.Stderr, "%s: interrupted; run it again to go on\n", f.name)
+		fmt.Fprintf(env.Stderr, "%s: interrupted; run it again to resume\n", f.name)
 		return 1
 	case err != nil:
 		return f.failed(err)
 	case i.skipped > 0:
-		fmt.Fprintf(env.Stderr, "%s: %d places were not valid and left out\n", f.name, i.skipped)
+		fmt.Fprintf(env.Stderr, "%s: %d invalid entries or ranges were skipped\n", f.name, i.skipped)
 		return 1
 	}
 	return 0
@@ -147,7 +147,7 @@ func importJobs(logs []classicLog, partition int32) ([]importJob, error) {
 		jobs = append(jobs, importJob{l, to})
 	}
 	if len(topics) > 1 {
-		return nil, fmt.Errorf("logs of several topics are here, and one topic to import them into: import each partition's directory, or a directory with one of them (%v)", slices.Sorted(maps.Keys(topics)))
+		return nil, fmt.Errorf("the directory holds logs of several topics: import each partition's directory, or a directory that holds one topic (%v)", slices.Sorted(maps.Keys(topics)))
 	}
 	return jobs, nil
 }
@@ -254,7 +254,7 @@ func (i *importer) log(ctx context.Context, job importJob) error {
 	defer producer.Close()
 	last, found, err := i.lastImported(ctx, kadm.NewClient(producer), job)
 	if err != nil {
-		return fmt.Errorf("looking in %s, partition %d, for what is imported: %w", i.topic, job.partition, err)
+		return fmt.Errorf("finding the last imported record in %s, partition %d: %w", i.topic, job.partition, err)
 	}
 	s, err := classic.Scan(vfs.OS(), job.path)
 	if err != nil {

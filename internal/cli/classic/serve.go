@@ -48,7 +48,7 @@ func classicServe(env command.Env, args []string) int {
 		return f.failed(errors.Join(err, m.Close()))
 	}
 	server := classic.NewServer(m, classic.ServerOptions{Log: log})
-	fmt.Fprintf(env.Stdout, "Clients of Kafka 0.7 find %d logs at %s; Ctrl-C or SIGTERM stops.\n", len(m.Logs()), l.Addr())
+	fmt.Fprintf(env.Stdout, "Serving %d logs to Kafka 0.7 clients at %s; Ctrl-C or SIGTERM stops.\n", len(m.Logs()), l.Addr())
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	select {

@@ -31,9 +31,9 @@ func Incomplete(body []byte) error {
 	slices.Sort(causes)
 	switch {
 	case len(causes) > 0:
-		return fmt.Errorf("the answer is incomplete: %s", strings.Join(slices.Compact(causes), "; "))
+		return fmt.Errorf("the response is incomplete: %s", strings.Join(slices.Compact(causes), "; "))
 	case object.Complete != nil && !*object.Complete:
-		return errors.New("the answer is incomplete: a partition leader is unavailable, or there are too many partitions to show")
+		return errors.New("the response is incomplete: a partition leader is unavailable, or there are too many partitions to show")
 	}
 	return nil
 }

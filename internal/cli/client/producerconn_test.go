@@ -208,7 +208,7 @@ func TestProducerConnRefuses(t *testing.T) {
 	}{
 		{"cut", whole[:len(whole)-40], "produce request to 127.0.0.1:9092: "},
 		{"client id beyond the end", append(bytes.Clone(whole[:requestClientIDAt]), 0x7f, 0xff), "produce request to 127.0.0.1:9092: a header of 32782 bytes in 14"},
-		{"compressed", format.AppendRequest(nil, &compressed, 1), "produce request to 127.0.0.1:9092: partition 5: record: a batch that is compressed already, by gzip"},
+		{"compressed", format.AppendRequest(nil, &compressed, 1), "produce request to 127.0.0.1:9092: partition 5: record: the batch is already compressed with gzip"},
 		{"more than a batch", format.AppendRequest(nil, &twice, 1), "produce request to 127.0.0.1:9092: partition 5: 2 bytes after a batch of 69"},
 	} {
 		out := &sent{}

@@ -76,7 +76,7 @@ func TestDoctorPorts(t *testing.T) {
 	d, out := newDoctor()
 	d.timeout = time.Millisecond // nothing answers on that port
 	d.ports(static("PLAINTEXT://"+taken.Addr().String(), "PLAINTEXT://"+taken.Addr().String()), false)
-	if !strings.Contains(out.String(), "PROBLEM  port       "+taken.Addr().String()+" of listener PLAINTEXT is taken") {
+	if !strings.Contains(out.String(), "PROBLEM  port       "+taken.Addr().String()+" of listener PLAINTEXT is in use") {
 		t.Errorf("a port that is taken:\n%s", out)
 	}
 	free, err := net.Listen("tcp", "127.0.0.1:0")

@@ -48,7 +48,7 @@ func (d *doctor) ports(static map[string]string, running bool) {
 		case errors.Is(err, syscall.EADDRINUSE) && running:
 			d.ok("port", "%s is in use, probably by the running node", address)
 		case errors.Is(err, syscall.EADDRINUSE):
-			d.problem("port", "stop what listens there (ss -ltnp shows it), or change listeners", "%s of listener %s is taken", address, a.Name)
+			d.problem("port", "stop the process that listens there (ss -ltnp shows it), or change listeners", "%s of listener %s is in use", address, a.Name)
 		default:
 			d.problem("port", "a listener's host must be a local address, and ports below 1024 need privileges", "%s of listener %s: %v", address, a.Name, err)
 		}
@@ -75,7 +75,7 @@ func (d *doctor) httpPort(key, address string, running bool) {
 	case running:
 		d.ok("port", "%s is in use, probably by the running node", address)
 	default:
-		d.problem("port", "stop what listens there (ss -ltnp shows it), or change "+key, "%s of %s is taken", address, key)
+		d.problem("port", "stop the process that listens there (ss -ltnp shows it), or change "+key, "%s of %s is in use", address, key)
 	}
 }
 
@@ -133,7 +133,7 @@ func (d *doctor) leadsBack(address string, l net.Listener) error {
 		}
 		in, err := l.Accept()
 		if err != nil {
-			return errors.New("something answers there, but it is not this machine's listener")
+			return errors.New("another server responds at that address, not this machine's listener")
 		}
 		got := make([]byte, len(token))
 		_ = in.SetDeadline(deadline)

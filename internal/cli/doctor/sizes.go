@@ -65,18 +65,18 @@ func (d *doctor) sizes(b brokerSizes, topics []topicSizes, clients []clientSizes
 	limit := func(whose string, messageMax, segmentMax int64) {
 		if messageMax > b.requestMax-requestSlack {
 			d.problem("sizes", fmt.Sprintf("raise socket.request.max.bytes above %d", messageMax),
-				"%s takes messages of %d bytes, but %s ends connections whose requests exceed socket.request.max.bytes=%d", whose, messageMax, b.name, b.requestMax)
+				"%s accepts messages of %d bytes, but %s closes connections whose requests exceed socket.request.max.bytes=%d", whose, messageMax, b.name, b.requestMax)
 		}
 		if messageMax > b.replicaFetch+record.LogOverhead { // Kafka's defaults differ by that much
 			d.warn("sizes", fmt.Sprintf("raise replica.fetch.max.bytes to %d", messageMax),
-				"%s takes messages of %d bytes, more than followers fetch at once (replica.fetch.max.bytes=%d): each such message is fetched alone", whose, messageMax, b.replicaFetch)
+				"%s accepts messages of %d bytes, more than followers fetch at once (replica.fetch.max.bytes=%d): each such message is fetched alone", whose, messageMax, b.replicaFetch)
 		}
 		if messageMax > segmentMax {
-			d.problem("sizes", fmt.Sprintf("raise the size of segments above %d", messageMax), "%s takes messages of %d bytes, but a segment holds %d: larger ones are refused", whose, messageMax, segmentMax)
+			d.problem("sizes", fmt.Sprintf("raise the size of segments above %d", messageMax), "%s accepts messages of %d bytes, but a segment holds %d: larger ones are refused", whose, messageMax, segmentMax)
 		}
 		if messageMax > b.fetchMax {
 			d.warn("sizes", fmt.Sprintf("raise the broker's fetch.max.bytes to %d", messageMax),
-				"%s takes messages of %d bytes, more than a fetch is answered with (fetch.max.bytes=%d): each such message is fetched alone", whose, messageMax, b.fetchMax)
+				"%s accepts messages of %d bytes, more than a fetch response holds (fetch.max.bytes=%d): each such message is fetched alone", whose, messageMax, b.fetchMax)
 		}
 	}
 	limit("message.max.bytes: "+b.name, b.messageMax, b.segmentMax)
@@ -102,7 +102,7 @@ func (d *doctor) sizes(b brokerSizes, topics []topicSizes, clients []clientSizes
 			d.problem("sizes", fmt.Sprintf("raise buffer.memory to %d", c.requestMax), "%s: max.request.size=%d does not fit buffer.memory=%d", c.name, c.requestMax, c.bufferMax)
 		}
 		if few := min(c.fetchMax, c.partitionFetchMax); few < b.messageMax {
-			d.ok("sizes", "%s fetches %d bytes of a partition at once; a larger message comes alone", c.name, few)
+			d.ok("sizes", "%s fetches %d bytes of a partition at once; a larger message is fetched alone", c.name, few)
 		}
 	}
 	if d.problems+d.warnings == before {

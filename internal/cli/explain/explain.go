@@ -261,13 +261,13 @@ func showReports(w io.Writer, body []byte) error {
 			fmt.Fprintf(w, "%s: %s: %s\n", r.Partition, due, r.Says)
 			fmt.Fprintf(w, "  clean up to offset %d (%d bytes), dirty up to %d (%d bytes), ratio %.3f\n", r.FirstDirtyOffset, r.CleanBytes, r.FirstUncleanableOffset, r.DirtyBytes, r.DirtyRatio)
 			if r.Bound != "" {
-				fmt.Fprintf(w, "  nothing beyond: %s\n", r.Bound)
+				fmt.Fprintf(w, "  the rest is uncleanable: %s\n", r.Bound)
 			}
 			if r.LastEnd > 0 {
 				fmt.Fprintf(w, "  last cleaned %s: %s\n", timeText(r.LastEnd), r.LastDid)
 			}
 			if r.Error != "" {
-				fmt.Fprintf(w, "  FAILED %d times, tried again at %s: %s\n", r.Failures, timeText(r.RetryAt), r.Error)
+				fmt.Fprintf(w, "  FAILED %d times, next retry at %s: %s\n", r.Failures, timeText(r.RetryAt), r.Error)
 			}
 			fmt.Fprintf(w, "  tombstones and markers stay for %s\n", r.Tombstones)
 		} else {

@@ -23,7 +23,7 @@ func Group(env command.Env, args []string) int {
 	run := map[string]command.Func{"reset": groupReset, "lag": groupLag, "events": groupEvents}
 	switch {
 	case len(args) == 0:
-		return c.UsageError("which command?")
+		return c.UsageError("expected a command")
 	case run[args[0]] != nil:
 		return run[args[0]](env, args[1:])
 	}
@@ -32,7 +32,7 @@ func Group(env command.Env, args []string) int {
 		return code
 	}
 	if len(words) == 0 {
-		return c.UsageError("which command?")
+		return c.UsageError("expected a command")
 	}
 	return c.UsageError("no command %q", words[0])
 }

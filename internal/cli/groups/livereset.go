@@ -36,7 +36,7 @@ Exit code: 0 success, 1 failure, 2 usage error.
 const resetMembersMax = 20
 
 // errStillMembers: the group got members again each time before its offsets could be written.
-var errStillMembers = errors.New("members joined again each time before the offsets could be written; nothing was changed")
+var errStillMembers = errors.New("members rejoined before the offsets could be committed, on every attempt; nothing was changed")
 
 // groupReset is `quire group reset`.
 func groupReset(env command.Env, args []string) int {
@@ -90,17 +90,17 @@ func groupReset(env command.Env, args []string) int {
 	case len(words) > 0:
 		return own.UsageError("unexpected argument %q", words[0])
 	case *group == "":
-		return own.UsageError("which --group?")
+		return own.UsageError("--group is required")
 	case len(ways) == 0:
 		return own.UsageError("expected one of --%s", strings.Join(resetWays, ", --"))
 	case len(ways) > 1:
-		return own.UsageError("only one of %s", strings.Join(ways, ", "))
+		return own.UsageError("give only one of %s", strings.Join(ways, ", "))
 	case f.Changed("topic") && f.Changed("all-topics"):
-		return own.UsageError("either --topic or --all-topics")
+		return own.UsageError("give either --topic or --all-topics")
 	case !scoped && !f.Changed("from-file"):
 		return own.UsageError("expected --topic or --all-topics")
 	case f.Changed("dry-run") && *execute:
-		return own.UsageError("either --execute or --dry-run")
+		return own.UsageError("give either --execute or --dry-run")
 	}
 	set, err := consumerGroupsParser().Parse(jopt)
 	if err != nil {
@@ -143,14 +143,14 @@ func (r *liveReset) run(execute bool, timeout time.Duration) error {
 	}
 	rows, err := r.resetPlan(r.id, commits)
 	if err != nil && isKafkaError(err, kerr.UnknownTopicOrPartition) {
-		return fmt.Errorf("there is no such topic or partition (kafka-topics --list shows which there are): %s", command.PlainText(err))
+		return fmt.Errorf("unknown topic or partition (see kafka-topics --list): %s", command.PlainText(err))
 	}
 	if err != nil {
 		return err
 	}
 	slices.SortFunc(rows, client.ComparePartitionOffsets)
 	if len(rows) == 0 {
-		return fmt.Errorf("there is no partition to move group %s in", r.id)
+		return fmt.Errorf("group %s has no partition to reset", r.id)
 	}
 	r.show(g, commits, rows)
 	if !execute {
@@ -179,7 +179,7 @@ func (r *liveReset) group() (*consumerGroup, error) {
 				return nil, fmt.Errorf("%s is a %s group; use kafka-%[2]s-groups --reset-offsets", r.id, kind)
 			}
 		}
-		return &consumerGroup{id: r.id, state: "not there yet"}, nil
+		return &consumerGroup{id: r.id, state: "new"}, nil
 	}
 	return g, err
 }

@@ -61,7 +61,7 @@ func askGroups(env command.Env, args []string, name, about, path string, show fu
 	case 1:
 		query.Set("group", words[0])
 	default:
-		return own.UsageError("one group at a time")
+		return own.UsageError("expected at most one group")
 	}
 	body, status, err := target.Get(path, query)
 	switch {

@@ -416,7 +416,7 @@ func (s *perfSender) refresh(ctx context.Context) error {
 		return err
 	}
 	if len(resp.Topics) != 1 {
-		return fmt.Errorf("%d topics in an answer about %s", len(resp.Topics), s.topic)
+		return fmt.Errorf("%d topics in the response for %s", len(resp.Topics), s.topic)
 	}
 	t := &resp.Topics[0]
 	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {

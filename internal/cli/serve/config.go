@@ -72,10 +72,10 @@ func printCheck(env command.Env, p *serverconfig.File) bool {
 		fmt.Fprintf(env.Stdout, "%s: warning: %s\n", p.Position(key), w)
 	}
 	if len(r.Errors) > 0 {
-		fmt.Fprintf(env.Stdout, "%s: no node starts with this file: %s\n", p.Name, command.Count(int64(len(r.Errors)), "error"))
+		fmt.Fprintf(env.Stdout, "%s: the configuration is invalid: %s\n", p.Name, command.Count(int64(len(r.Errors)), "error"))
 		return false
 	}
-	fmt.Fprintf(env.Stdout, "%s: %s, a node starts with this file\n", p.Name, command.Count(int64(len(p.Values)), "setting"))
+	fmt.Fprintf(env.Stdout, "%s: %s, the configuration is valid\n", p.Name, command.Count(int64(len(p.Values)), "setting"))
 	return true
 }
 

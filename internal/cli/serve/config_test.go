@@ -31,7 +31,7 @@ func TestConfigCheck(t *testing.T) {
 	want := `FILE:5: error: log.segment.bytes=1: Value must be at least 1048576
 FILE:4: error: num.io.threads=zero: Not a number of type INT
 FILE:3: warning: log.retenton.hours: unknown; did you mean log.retention.hours?
-FILE: no node starts with this file: 2 errors
+FILE: the configuration is invalid: 2 errors
 `
 	if got := strings.ReplaceAll(stdout, name, "FILE"); code != command.ExitFailure || got != want {
 		t.Errorf("code %d, printed\n%s", code, got)
@@ -54,7 +54,7 @@ FILE: no node starts with this file: 2 errors
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
 	name = propertiesIn(t, "log.retention.hours=24\n")
-	if code, stdout, _ := runConfig("check", name); code != command.ExitOK || stdout != name+": 1 setting, a node starts with this file\n" {
+	if code, stdout, _ := runConfig("check", name); code != command.ExitOK || stdout != name+": 1 setting, the configuration is valid\n" {
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
 }

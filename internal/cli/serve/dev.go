@@ -44,7 +44,7 @@ func Dev(env command.Env, args []string) int {
 	case *brokers < 1 || *brokers > devBrokersMax:
 		return c.UsageError("--brokers %d: expected 1 to %d", *brokers, devBrokersMax)
 	case int(*port)+*brokers-1 > math.MaxUint16:
-		return c.UsageError("--port %d leaves no room for %d brokers", *port, *brokers)
+		return c.UsageError("--port %d is too high for %d brokers", *port, *brokers)
 	}
 	signals := env.Signals()
 	dir, err := os.MkdirTemp("", "quire-dev-")
@@ -67,7 +67,7 @@ func Dev(env command.Env, args []string) int {
 	if err != nil {
 		return c.Fail(err)
 	}
-	fmt.Fprintf(env.Stdout, `A node serves Kafka clients at %[1]s. It and its data are gone when you end it with Ctrl-C.
+	fmt.Fprintf(env.Stdout, `A node serves Kafka clients at %[1]s. Ctrl-C stops it and deletes its data.
 Try, in another terminal:
 
   quire kafka-topics --bootstrap-server %[1]s --create --topic orders --partitions 3

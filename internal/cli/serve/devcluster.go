@@ -22,7 +22,7 @@ func devCluster(c devRun, o localcluster.Options) int {
 	for _, id := range cluster.IDs() {
 		fmt.Fprintf(&nodes, "  broker %d: %s, metrics at http://%s/metrics\n", id, cluster.Addr(id), cluster.Node(id).AdminAddr())
 	}
-	fmt.Fprintf(c.Env.Stdout, `%d brokers serve Kafka clients. They and their data are gone when you end them with Ctrl-C.
+	fmt.Fprintf(c.Env.Stdout, `%d brokers serve Kafka clients. Ctrl-C stops them and deletes their data.
 
 %s
 Try, in another terminal:

@@ -115,7 +115,7 @@ func (l launch) run(env command.Env) int {
 		}
 		fmt.Fprintln(env.Stdout, "Ctrl-C or SIGTERM stops it cleanly, a second one at once.")
 		if l.container != nil {
-			fmt.Fprint(env.Stdout, readyLines)
+			l.containerReady(env.Stdout, s.node.AdminAddr())
 		}
 		select {
 		case sig := <-signals:
@@ -223,9 +223,9 @@ func serveProperties(env command.Env, args []string) (*serverconfig.File, int) {
 
 func greeting(address string, properties map[string]string) string {
 	if (config.Layers{Static: config.Complete(properties)}).HasRole("broker") {
-		return fmt.Sprintf("Kafka clients find this node at %s; its data is in %s.", address, dataDirs(properties))
+		return fmt.Sprintf("Kafka clients can connect at %s; its data is in %s.", address, dataDirs(properties))
 	}
-	return fmt.Sprintf("Other nodes find this controller at %s; its metadata is in %s. Kafka clients connect to the brokers.",
+	return fmt.Sprintf("Other nodes can reach this controller at %s; its metadata is in %s. Kafka clients connect to the brokers.",
 		address, cmp.Or(properties["metadata.log.dir"], dataDirs(properties)))
 }
 

@@ -36,7 +36,7 @@ func TestServe(t *testing.T) {
 				t.Fatalf("never ready:\n%s", stderr.String())
 			}
 		}
-		if !regexp.MustCompile(`^Kafka clients find this node at 127\.0\.0\.1:\d+; its data is in `).MatchString(stdout.String()) {
+		if !regexp.MustCompile(`^Kafka clients can connect at 127\.0\.0\.1:\d+; its data is in `).MatchString(stdout.String()) {
 			t.Errorf("it says\n%s", stdout.String())
 		}
 		signals <- syscall.SIGTERM

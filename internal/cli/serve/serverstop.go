@@ -28,8 +28,8 @@ type nodeProcess struct {
 
 const serverStopUsage = `Usage: kafka-server-stop [--process-role ROLES | --node-id ID]
 
-  --process-role ROLES  stop the nodes whose process.roles these are
-  --node-id ID          stop the node of this id
+  --process-role ROLES  stop the nodes with these process.roles
+  --node-id ID          stop the node with this id
   --help                show this and stop nothing
 
 Sends SIGTERM, or $SIGNAL, to the nodes that run on this machine.
@@ -45,7 +45,7 @@ func ServerStop(env command.Env, args []string) int {
 			fmt.Fprint(env.Stdout, serverStopUsage)
 			return 0
 		case name != "--process-role" && name != "--node-id" || !joined && i+1 == len(args):
-			fmt.Fprintf(env.Stderr, "kafka-server-stop: %s is not understood\n%s", args[i], serverStopUsage)
+			fmt.Fprintf(env.Stderr, "kafka-server-stop: invalid argument %s\n%s", args[i], serverStopUsage)
 			return 1
 		case !joined:
 			i++

@@ -97,7 +97,7 @@ func (w *verifiedLog) batch(walk *logfile.Walker, each func(*logfile.Header)) (p
 	if n, err := w.f.ReadAt(head, pos); err != nil && !errors.Is(err, io.EOF) {
 		return pos, err.Error()
 	} else if n < record.MinEntry {
-		return pos, fmt.Sprintf("the file ends after %d bytes of a batch header: a write that was cut short", n)
+		return pos, fmt.Sprintf("the file ends after %d bytes of a batch header: a torn write", n)
 	}
 	size, err := record.EntrySize(head)
 	switch {
@@ -106,7 +106,7 @@ func (w *verifiedLog) batch(walk *logfile.Walker, each func(*logfile.Header)) (p
 	case err != nil:
 		return pos, err.Error()
 	case size > w.size-pos:
-		return pos, fmt.Sprintf("the file ends %d bytes before this batch of %d does: a write that was cut short, or a bad length", size-(w.size-pos), size)
+		return pos, fmt.Sprintf("the file ends %d bytes before this batch of %d does: a torn write, or a bad length", size-(w.size-pos), size)
 	}
 	if magic := int8(head[record.MinEntry-1]); magic < 0 || magic > 2 {
 		return pos + record.MinEntry - 1, fmt.Sprintf("magic %d, which no version of Kafka has", magic)

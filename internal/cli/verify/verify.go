@@ -37,7 +37,7 @@ func Run(env command.Env, args []string) int {
 	case !ok:
 		return code
 	case len(dirs) == 0:
-		return c.UsageError("which directory?")
+		return c.UsageError("expected a directory")
 	}
 	v := &verifier{out: env.Stdout, bar: newProgress(env.Stderr)}
 	for _, dir := range dirs {
@@ -109,7 +109,7 @@ func (v *verifier) plan(dir string) error {
 			partition, _ := logdir.PartitionDirectory(e.Name())
 			return e.IsDir() && partition
 		}) {
-		return fmt.Errorf("%s is neither a data directory (it has no meta.properties and no partitions) nor that of a partition", dir)
+		return fmt.Errorf("%s is neither a log directory (it has no meta.properties and no partitions) nor a partition directory", dir)
 	}
 	if err := v.lock(dir); err != nil {
 		return err

@@ -48,15 +48,15 @@ func TestVerifyTorn(t *testing.T) {
 	dir := filepath.Join(golden.Unpack(t, "plain-torn"), "data")
 	code, stdout, _ := runVerify(dir)
 	stdout = strings.ReplaceAll(stdout, dir+"/", "")
-	want := `from-gzip-0/00000000000000000000.log: byte 97: the file ends 2130702224 bytes before this batch of 2130706444 does: a write that was cut short, or a bad length (good up to offset 0)
+	want := `from-gzip-0/00000000000000000000.log: byte 97: the file ends 2130702224 bytes before this batch of 2130706444 does: a torn write, or a bad length (good up to offset 0)
 from-lz4-0/00000000000000009999.index: its segment's 00000000000000009999.log is missing
 from-snappy-0/00000000000000000777.snapshot: byte 0: crc 48674bc7, want 01020304
-idempotent-0/00000000000000000000.log: byte 1127: the file ends 53 bytes before this batch of 83 does: a write that was cut short, or a bad length (good up to offset 30)
-load-0/00000000000000000000.log: byte 133091: the file ends 7 bytes before this batch of 1804 does: a write that was cut short, or a bad length (good up to offset 620)
+idempotent-0/00000000000000000000.log: byte 1127: the file ends 53 bytes before this batch of 83 does: a torn write, or a bad length (good up to offset 30)
+load-0/00000000000000000000.log: byte 133091: the file ends 7 bytes before this batch of 1804 does: a torn write, or a bad length (good up to offset 620)
 load-1/00000000000000000000.log: byte 134727: zeros where a batch should begin: space that was never written (good up to offset 626)
 load-2/00000000000000000000.log: byte 72598: the stored checksum 8d420cfc does not match the batch (good up to offset 352)
 load-preallocated-0/00000000000000000000.log: byte 382136: zeros where a batch should begin: space that was never written (good up to offset 1820)
-load-zstd-0/00000000000000000000.log: byte 35608: the file ends 241 bytes before this batch of 268 does: a write that was cut short, or a bad length (good up to offset 1940)
+load-zstd-0/00000000000000000000.log: byte 35608: the file ends 241 bytes before this batch of 268 does: a torn write, or a bad length (good up to offset 1940)
 out-of-order-0/00000000000000000000.log: byte 1033: the batch begins at offset 3, though the one before it ends at 17 (good up to offset 17)
 segments-time-0/00000000000000000108.index: byte 0: it points at position 256, where no batch begins
 shapes-0/00000000000000000000.log: byte 146: the stored checksum 81c62c97 does not match the batch (good up to offset 1)

@@ -293,7 +293,7 @@ func (c *consumerGroup) watchRevocation(now time.Time, m *consumerMember) {
 	}
 	if m.revocation == nil {
 		id := m.id
-		m.revocation = &timer{fire: func(now time.Time) Effect { return c.fence(now, id, "rebalance timeout: partitions were not given up") }}
+		m.revocation = &timer{fire: func(now time.Time) Effect { return c.fence(now, id, "rebalance timeout: partitions were not revoked") }}
 	}
 	if m.revocation.index == 0 {
 		c.s.arm(m.revocation, now.Add(time.Duration(m.rebalanceTimeoutMs)*time.Millisecond))

@@ -378,7 +378,7 @@ func TestTwoMembers(t *testing.T) {
 	w.want("left out: empty, not null", fmt.Sprintf("%d %#v", b.sync.ErrorCode, b.sync.MemberAssignment), "0 []byte{}")
 	w.want("stable", w.s.DescribeGroup(w.now, "g", 6).State, "Stable")
 	a.sendJoin()
-	w.want("the leader joins again", b.heartbeat(), codeRebalance)
+	w.want("the leader rejoined", b.heartbeat(), codeRebalance)
 	w.pass(9 * time.Second)
 	b.heartbeat()
 	w.pass(9 * time.Second)

@@ -353,7 +353,7 @@ func (d *draft) subscribe() {
 	}
 	switch {
 	case d.isNew:
-		d.bumped = "a new member joins"
+		d.bumped = "a new member joined"
 	case subscription:
 		d.bumped = "a member's subscription changed"
 	}

@@ -126,12 +126,12 @@ func (c *classicGroup) joinGroup(now time.Time, client Client, req *kmsg.JoinGro
 	case c.state == stateEmpty:
 		return refuse(codeUnknownMember, req.MemberID)
 	case c.state == statePreparing:
-		return c.updateMember(now, m, req, reply, "a member joins again")
+		return c.updateMember(now, m, req, reply, "a member rejoined")
 	case !m.same(req.Protocols):
 		return c.updateMember(now, m, req, reply, "a member's metadata changed")
 	case c.state == stateStable && m.id == c.leader:
 		// It may know of partitions that nobody else has noticed.
-		return c.updateMember(now, m, req, reply, "the leader joins again")
+		return c.updateMember(now, m, req, reply, "the leader rejoined")
 	}
 	// Its answer got lost.
 	return answer(c.joinAnswer(m))
@@ -205,7 +205,7 @@ func (c *classicGroup) addMember(now time.Time, id string, client Client, req *k
 	c.holdJoin(m, req.Version, reply)
 	c.s.arm(&m.session, now.Add(newMemberJoinTimeout))
 	c.s.event(Event{Group: c.g.name, Kind: EventJoined, Member: m.id, Instance: m.instance, Generation: c.generation})
-	return c.rebalanceOrComplete(now, "a new member joins")
+	return c.rebalanceOrComplete(now, "a new member joined")
 }
 
 func (c *classicGroup) updateMember(now time.Time, m *classicMember, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse), cause string) Effect {

@@ -167,7 +167,7 @@ func (c *consumerGroup) downgrade(now time.Time, gone map[string]struct{}, told 
 			g.watch(now)
 			s.event(Event{Group: name, Kind: EventMigrated, Cause: "to the classic protocol"})
 			if g.classic.state == stateStable {
-				g.classic.prepare(now, "the group turned classic") // nobody has joined yet, so nothing completes
+				g.classic.prepare(now, "the group was downgraded to the classic protocol") // nobody has joined yet, so nothing completes
 			}
 		}
 	}}

@@ -227,7 +227,7 @@ func (c *classicGroup) sessionTimeUp(now time.Time, m *classicMember) Effect {
 	cause := "session timeout"
 	switch waits := m.join != nil || m.sync != nil; {
 	case m.isNew:
-		cause = "no first generation within five minutes"
+		cause = "a new member did not complete its join within five minutes"
 	case waits:
 		c.heartbeat(now, m)
 		return Effect{}
@@ -330,7 +330,7 @@ func (s *Shard) LeaveGroup(now time.Time, req *kmsg.LeaveGroupRequest, reply fun
 	case c.state == statePreparing:
 		return done(c.maybeComplete(now))
 	}
-	return done(c.prepare(now, "a member leaves"))
+	return done(c.prepare(now, "a member left"))
 }
 
 // leavers are who a request is about.

@@ -65,7 +65,7 @@ func (s *Shard) replayOffset(e *Entry) error {
 	if !ok || !ok2 || len(rest) != 4 {
 		_, err := kmeta.ReadKey(kmeta.OffsetsLog, e.Key)
 		if err == nil {
-			err = errors.New("key of an offset that is no key")
+			err = errors.New("malformed offset commit key")
 		}
 		return err
 	}

@@ -142,7 +142,7 @@ func (d *shareDraft) subscribe(client Client, req *kmsg.ShareGroupHeartbeatReque
 	}
 	switch {
 	case was == nil:
-		d.cause = "a new member joins"
+		d.cause = "a new member joined"
 	case !slices.Equal(m.SubscribedTopicNames, was.SubscribedTopicNames):
 		d.cause = "a member's subscription changed"
 	case m.ClientID == was.ClientID && m.ClientHost == was.ClientHost && samePtr(m.RackID, was.RackID):

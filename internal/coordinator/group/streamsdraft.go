@@ -90,7 +90,7 @@ func (d *streamsDraft) update(now time.Time, client Client, req *kmsg.StreamsGro
 	}
 	switch {
 	case d.members[d.id] == nil:
-		d.cause, d.events = "a new member joins", append(d.events, Event{Kind: EventJoined, Member: d.id})
+		d.cause, d.events = "a new member joined", append(d.events, Event{Kind: EventJoined, Member: d.id})
 	case !bytes.Equal(before, kmeta.AppendVersioned(nil, m, 0)):
 		d.cause = "a member's metadata changed"
 	default:

@@ -144,7 +144,7 @@ func (s *Shard) Loaded(now time.Time) {
 	s.nextAbort, s.nextTidy = now.Add(s.opts.Config.AbortInterval), now.Add(s.opts.Config.ExpiryInterval)
 	for _, t := range s.ids {
 		if t.state.prepared() {
-			s.opts.OnEvent(Event{t.id, EventResumed, t.producerID, t.epoch, "the coordinator ended while it was " + t.state.String()})
+			s.opts.OnEvent(Event{t.id, EventResumed, t.producerID, t.epoch, "the coordinator stopped in state " + t.state.String()})
 			m := t.markers()
 			m.Resumed = true
 			s.opts.Markers(m)

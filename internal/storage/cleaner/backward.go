@@ -38,7 +38,7 @@ const (
 )
 
 // errBackward lets go of filling the map from the end.
-var errBackward = errors.New("not from the end")
+var errBackward = errors.New("the offset map cannot be built backwards")
 
 // A backUnit is a piece of a segment, of whole batches.
 type backUnit struct {

@@ -171,7 +171,7 @@ type cleanSteps struct {
 }
 
 // errPassEnds ends a pass early, and is no failure.
-var errPassEnds = errors.New("the pass ends")
+var errPassEnds = errors.New("the pass ended early")
 
 // A cleanDrive is one pass on its way.
 type cleanDrive struct {

@@ -48,9 +48,9 @@ func planClean(now int64, v cleanView) (p cleanPlan) {
 		p.First = v.start
 		p.CheckpointInvalid = v.checkpoint >= 0
 	}
-	p.Limit, p.Bound = active.base, fmt.Sprintf("the active segment begins at %d: it is closed by segment.ms or segment.bytes when the next record comes", active.base)
+	p.Limit, p.Bound = active.base, fmt.Sprintf("the active segment begins at %d: it rolls on the next append once segment.ms or segment.bytes is reached", active.base)
 	if v.stable < p.Limit {
-		p.Limit, p.Bound = v.stable, fmt.Sprintf("the last stable offset is %d: a transaction is open, or not all replicas have what follows", v.stable)
+		p.Limit, p.Bound = v.stable, fmt.Sprintf("the last stable offset is %d: a transaction is open, or later records are not fully replicated", v.stable)
 	}
 	floor := 0
 	for i, s := range v.segments {
@@ -96,7 +96,7 @@ func planClean(now int64, v cleanView) (p cleanPlan) {
 	p.Must = earliest < now-max(v.cfg.MaxCompactionLagMs, 0)
 	switch {
 	case p.Dirty == 0 || p.Limit <= p.First:
-		p.Why = "nothing that may be cleaned is dirty: " + p.Bound
+		p.Why = "the cleanable section has no dirty records: " + p.Bound
 	case p.Must:
 		p.Due, p.Why = true, fmt.Sprintf("max.compaction.lag.ms %d has elapsed: the oldest dirty segment begins at timestamp %d", v.cfg.MaxCompactionLagMs, earliest)
 	case p.Ratio > v.cfg.MinCleanableDirtyRatio:

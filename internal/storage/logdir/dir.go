@@ -232,7 +232,7 @@ func (d *dataDir) offline() error {
 // fail takes the directory offline, until the prober brings it online.
 func (d *dataDir) fail(err error) {
 	if d.failure.CompareAndSwap(nil, &err) {
-		d.log.Error("data directory is offline; its partitions are unavailable until it recovers", "directory", d.path, "error", err)
+		d.log.Error("log directory is offline; its partitions are unavailable until it recovers", "directory", d.path, "error", err)
 		if d.failed != nil {
 			d.failed()
 		}

@@ -104,22 +104,22 @@ func (m *Manager) watchDisk(d *dataDir, makeReserve bool) {
 	switch {
 	case !was && usage.Usable < watermark:
 		w.full.Store(true)
-		m.log.Error("a data directory is full: produce and replication to its partitions are refused until space is freed", "directory", d.path, "usable", usage.Usable, "watermark", watermark)
+		m.log.Error("a log directory is full: produce and replication to its partitions are refused until space is freed", "directory", d.path, "usable", usage.Usable, "watermark", watermark)
 		m.o.Events(storage.Event{Kind: "disk-full", Offset: -1, Cause: fmt.Sprintf("%s has %d bytes left, less than disk.watermark.bytes allows (%d)", d.path, usage.Usable, watermark)})
 	case was && usage.Usable >= back:
 		w.full.Store(false)
 		w.samples = nil // what filled it has gone
-		m.log.Info("a data directory has free space again; produce is accepted", "directory", d.path, "usable", usage.Usable)
+		m.log.Info("a log directory has free space again; produce is accepted", "directory", d.path, "usable", usage.Usable)
 		m.o.Events(storage.Event{Kind: "disk-freed", Offset: -1, Cause: fmt.Sprintf("%s has %d bytes left", d.path, usage.Usable)})
 	}
 	switch {
 	case w.full.Load() && usage.Usable < watermark/4 && w.reserved:
 		if err := m.o.FS.Remove(path.Join(d.path, reserveFile)); err == nil || errors.Is(err, fs.ErrNotExist) {
 			w.reserved, w.stuck = false, false
-			m.log.Warn("released the reserve file of a full data directory", "directory", d.path, "bytes", reserve)
+			m.log.Warn("released the reserve file of a full log directory", "directory", d.path, "bytes", reserve)
 		} else if !w.stuck {
 			w.stuck = true // it is tried again, and said no more
-			m.log.Error("the reserve of a full data directory could not be released", "directory", d.path, "bytes", reserve, "error", err)
+			m.log.Error("the reserve of a full log directory could not be released", "directory", d.path, "bytes", reserve, "error", err)
 		}
 	case makeReserve && !w.full.Load() && !w.reserved && reserve > 0 && usage.Usable > watermark+reserve:
 		if w.reserved = m.writeReserve(d, reserveFile, reserve); w.reserved {
@@ -230,7 +230,7 @@ func (m *Manager) forecast(d *dataDir, room int64) {
 	w.fullIn, w.filling = fullIn(now.Sub(first.at), first.usable-room, room)
 	if w.filling && w.fullIn < forecastWarns && room > 0 && now.Sub(w.warned) >= time.Hour {
 		w.warned = now
-		m.log.Warn("a data directory is filling up", "directory", d.path, "full_in", w.fullIn.Round(time.Minute), "bytes_left", room, "filled_by", d.growth.says(float64(room)/w.fullIn.Seconds()))
+		m.log.Warn("a log directory is filling up", "directory", d.path, "full_in", w.fullIn.Round(time.Minute), "bytes_left", room, "filled_by", d.growth.says(float64(room)/w.fullIn.Seconds()))
 	}
 }
 

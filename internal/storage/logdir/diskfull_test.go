@@ -60,7 +60,7 @@ func TestDiskFullIsAMode(t *testing.T) {
 		if s := m.DiskStates()[0]; !s.Full || !s.Filling {
 			t.Errorf("state %+v", s)
 		}
-		w.wantSaid("a data directory is filling up", "full_in", "filled_by=\"orders 15")
+		w.wantSaid("a log directory is filling up", "full_in", "filled_by=\"orders 15")
 		if g := m.FastestTopics(5); len(g) != 1 || g[0].Topic != "orders" || g[0].BytesPerSecond < 40_000 || g[0].BytesPerSecond > 50_000 {
 			t.Errorf("growth %+v", g)
 		}

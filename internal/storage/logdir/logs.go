@@ -250,7 +250,7 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew bool) (*st
 	for {
 		d := m.claim(tried)
 		if d == nil {
-			return nil, &storage.FailedError{Partition: tp, Err: errors.Join(append(errs, errors.New("no data directory is online"))...)}
+			return nil, &storage.FailedError{Partition: tp, Err: errors.Join(append(errs, errors.New("no log directory is online"))...)}
 		}
 		err := m.createIn(d, tp, id)
 		m.mu.Lock()

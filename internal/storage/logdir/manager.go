@@ -153,7 +153,7 @@ func (e *DirsOfflineError) Error() string {
 // metadata directory is not it.
 func OpenManager(o ManagerOptions) (_ *Manager, err error) {
 	if len(o.Dirs) == 0 {
-		return nil, errors.New("no data directory is configured: set log.dirs")
+		return nil, errors.New("no log directory is configured: set log.dirs")
 	}
 	if o.MetadataDir == "" {
 		o.MetadataDir = o.Dirs[0]
@@ -256,7 +256,7 @@ func (m *Manager) checkDirs() (err error) {
 				continue
 			}
 			if other := holders[f.tp]; other != nil {
-				return &DirError{d.path, fmt.Errorf("found %s, and in %s too: move away the one that is not wanted", f.name, other.path)}
+				return &DirError{d.path, fmt.Errorf("found %s, and in %s too: move one of them away", f.name, other.path)}
 			}
 			holders[f.tp] = d
 		}
@@ -450,7 +450,7 @@ func (m *Manager) Dirs() []DirInfo {
 		info := DirInfo{Path: d.path, ID: d.id(), Err: d.offline(), Failed: map[TopicPartition]error{}}
 		if info.Err == nil {
 			if usage, err := m.o.FS.Usage(d.path); err != nil {
-				m.log.Warn("size of a data directory's volume is unknown", "directory", d.path, "error", err)
+				m.log.Warn("size of a log directory's volume is unknown", "directory", d.path, "error", err)
 			} else {
 				info.Usage = usage
 			}
@@ -561,13 +561,13 @@ func (m *Manager) closeDir(d *dataDir, brokerEpoch int64) error {
 		d.writeCleaner())
 	switch {
 	case offline != nil:
-		m.log.Error("data directory is offline and not marked clean", "directory", d.path, "error", offline)
+		m.log.Error("log directory is offline and not marked clean", "directory", d.path, "error", offline)
 		return nil // that its logs failed was said when they did
 	case err != nil:
-		m.log.Error("data directory is not marked clean: the next start recovers its logs", "directory", d.path, "error", err)
+		m.log.Error("log directory is not marked clean: the next start recovers its logs", "directory", d.path, "error", err)
 		return err
 	case unrecovered:
-		m.log.Warn("data directory is not marked clean because some logs were not recovered", "directory", d.path)
+		m.log.Warn("log directory is not marked clean because some logs were not recovered", "directory", d.path)
 		return nil
 	}
 	return writeCleanMark(m.o.FS, d.path, brokerEpoch)

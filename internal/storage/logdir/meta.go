@@ -40,7 +40,7 @@ const (
 	keyDirectoryID   = "directory.id"
 	formatHint       = "have you run `kafka-storage.sh` to format the directory?"
 	movedDataAdvice  = "if you moved your data, make sure that the configured node id matches; a new node needs new directories"
-	wrongClusterHint = "check log.dirs, metadata.log.dir and what is mounted there"
+	wrongClusterHint = "check log.dirs, metadata.log.dir and the mounted volumes"
 )
 
 var metaLoader = properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}

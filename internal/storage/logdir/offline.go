@@ -149,7 +149,7 @@ func (p *prober) look(ctx context.Context, m *Manager, every time.Duration) (bac
 		}
 		if err := m.bringOnline(ctx, d); err != nil {
 			pace.again(every, probePauseMax)
-			m.log.Info("a data directory is still offline", "directory", d.path, "error", err, "again_in", pace.pause)
+			m.log.Info("a log directory is still offline", "directory", d.path, "error", err, "again_in", pace.pause)
 			continue
 		}
 		delete(p.dirs, d)
@@ -292,7 +292,7 @@ func (d *dataDir) tryFile(name string) error {
 		return err
 	}
 	if !bytes.Equal(wrote[:], read[:]) {
-		return fmt.Errorf("%s: what was read is not what was written", name)
+		return fmt.Errorf("%s: the data read back differs from the data written", name)
 	}
 	return d.fs.SyncDir(d.path)
 }
@@ -320,7 +320,7 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 		return nil
 	}
 	begun := time.Now()
-	m.log.Info("a data directory works again: its logs are recovered", "directory", d.path, "logs", len(found), "had_failed", why)
+	m.log.Info("a log directory is accessible again: recovering its logs", "directory", d.path, "logs", len(found), "had_failed", why)
 	there := map[TopicPartition]bool{}
 	var group errgroup.Group
 	group.SetLimit(max(1, m.o.RecoveryThreads))
@@ -353,7 +353,7 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 	m.forgetGone(d)
 	d.failure.Store(nil)
 	m.watchDisk(d, true)
-	m.log.Info("a data directory is online again", "directory", d.path, "logs", len(found), "took", time.Since(begun))
+	m.log.Info("a log directory is online again", "directory", d.path, "logs", len(found), "took", time.Since(begun))
 	m.o.Events(storage.Event{Kind: "dir-online", Offset: -1, Cause: fmt.Sprintf("%s works again; %d logs were recovered; it had failed: %v", d.path, len(found), why)})
 	return nil
 }
@@ -489,13 +489,13 @@ func (m *Manager) lose(d *dataDir, h *heldLog) {
 	mine := m.logs[h.tp] == h
 	if mine {
 		delete(m.logs, h.tp)
-		m.failed[h.tp] = failedLog{d, h.tp.String(), fmt.Errorf("%s is not there any more: %w", path.Join(d.path, h.tp.String()), fs.ErrNotExist), true}
+		m.failed[h.tp] = failedLog{d, h.tp.String(), fmt.Errorf("%s no longer exists: %w", path.Join(d.path, h.tp.String()), fs.ErrNotExist), true}
 	}
 	m.mu.Unlock()
 	if !mine {
 		return
 	}
 	h.log.Abandon()
-	m.log.Error("a partition is missing from its recovered data directory and stays offline", "partition", h.tp.String(), "directory", d.path)
+	m.log.Error("a partition is missing from its recovered log directory and stays offline", "partition", h.tp.String(), "directory", d.path)
 	m.o.Events(storage.Event{Partition: h.tp, Kind: "log-failed", Offset: -1, Cause: fmt.Sprintf("its directory is missing from %s", d.path)})
 }

@@ -114,7 +114,7 @@ func TestDirectoryIsTakenBack(t *testing.T) {
 		if l := w.create(m, "t", 1); l != now {
 			t.Error("CreateLog gives another")
 		}
-		w.wantSaid("data directory is offline", "/b")
+		w.wantSaid("log directory is offline", "/b")
 		w.wantSaid("online again", "/b")
 		w.close(m, 7)
 		if !w.exists("/a/.kafka_cleanshutdown") || !w.exists("/b/.kafka_cleanshutdown") || w.exists("/b/"+probeFile+".tmp") {

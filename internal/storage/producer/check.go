@@ -70,7 +70,7 @@ func checkData(p *entry, b record.Batch, offset Offset, o Rules) Verdict {
 	id, epoch, first := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
 	if p == nil {
 		if o.FromClient && o.VerifyUnknownProducer && first != 0 {
-			return refuse(OutOfOrderSequence, "producer %d is not known here and began with sequence %d at offset %d, want 0", id, first, offset)
+			return refuse(OutOfOrderSequence, "producer %d is unknown to this partition and began with sequence %d at offset %d, want 0", id, first, offset)
 		}
 		return Verdict{}
 	}
