@@ -1,5 +1,5 @@
-// Package api handles Kafka requests, with a file for each API. Handlers are methods of five structs, each of which names
-// what it depends on: Data, Metadata, Groups, Transactions and Controller. table.go lists the APIs and their versions.
+// Package api handles Kafka requests, with a file for each API. Handlers are methods of six structs, each of which names
+// what it depends on: Data, Metadata, Groups, Shares, Transactions and Controller. table.go lists the APIs and their versions.
 //
 //	I1  a request reads one metadata image from start to end, unless it waits
 //	I2  only errorCode turns errors of lower layers into Kafka error codes

@@ -1,5 +1,5 @@
 // Package client builds admin clients, producers and consumers from Java client properties, on top of franz-go. It also
-// queries a node's admin HTTP listener.
+// queries a node's admin routes, over HTTP or through a broker's Kafka listener.
 //
 //	I1  config providers are resolved before a connection is configured
 //	I2  errors carry the exception that Java's client would throw, and never a password

@@ -1,5 +1,5 @@
 // Package migrate is `quire migrate`, which tells whether a node of Apache Kafka can switch to Quire.
 //
 //	I1  it writes and locks nothing, so the node may be running
-//	I2  it judges files by the code that a start uses
+//	I2  it checks files with the code that startup uses
 package migrate

@@ -1,5 +1,5 @@
-// Package serverconfig reads and validates a server.properties for serve, config and doctor.
+// Package serverconfig reads and validates a server.properties for the commands that start or check a node.
 //
-//	I1  all three decide by File.Validate, so they agree
+//	I1  they all decide by File.Validate, so they agree
 //	I2  validation binds no port and writes no file
 package serverconfig
