@@ -19,9 +19,9 @@ func (s *Shard) DescribeGroup(_ time.Time, name string, version int16) kmsg.Desc
 	g := s.groups[name]
 	if g == nil || g.consumer != nil || g.other != nil {
 		if version >= 6 {
-			d.ErrorCode, d.ErrorMessage = codeNoGroup, ptr(fmt.Sprintf("Group %s not found.", name))
+			d.ErrorCode, d.ErrorMessage = codeNoGroup, new(fmt.Sprintf("Group %s not found.", name))
 			if g != nil {
-				d.ErrorMessage = ptr(fmt.Sprintf("Group %s is not a classic group.", name))
+				d.ErrorMessage = new(fmt.Sprintf("Group %s is not a classic group.", name))
 			}
 		}
 		return d

@@ -253,14 +253,12 @@ func (c *classicGroup) syncAnswer(m *classicMember, code int16) *kmsg.SyncGroupR
 		return &kmsg.SyncGroupResponse{ErrorCode: code, MemberAssignment: []byte{}}
 	}
 	m.synced = true
-	resp := &kmsg.SyncGroupResponse{ProtocolType: ptr(c.protocolType), Protocol: ptr(c.protocol), MemberAssignment: m.assignment}
+	resp := &kmsg.SyncGroupResponse{ProtocolType: new(c.protocolType), Protocol: new(c.protocol), MemberAssignment: m.assignment}
 	if resp.MemberAssignment == nil {
 		resp.MemberAssignment = []byte{} // for a member that the leader left out; null is for nobody
 	}
 	return resp
 }
-
-func ptr[T any](v T) *T { return &v }
 
 // answerAll answers everything that waits.
 func (c *classicGroup) answerAll(code int16) {

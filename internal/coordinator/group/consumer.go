@@ -402,9 +402,9 @@ func (s *Shard) ConsumerGroupDescribe(_ time.Time, name string) kmsg.ConsumerGro
 	}
 	g := s.groups[name]
 	if g == nil || g.consumer == nil {
-		d.ErrorCode, d.ErrorMessage = codeNoGroup, ptr(fmt.Sprintf("Group %s not found.", name))
+		d.ErrorCode, d.ErrorMessage = codeNoGroup, new(fmt.Sprintf("Group %s not found.", name))
 		if g != nil {
-			d.ErrorMessage = ptr(fmt.Sprintf("Group %s is not a consumer group.", name))
+			d.ErrorMessage = new(fmt.Sprintf("Group %s is not a consumer group.", name))
 		}
 		return d
 	}
@@ -418,10 +418,10 @@ func (s *Shard) ConsumerGroupDescribe(_ time.Time, name string) kmsg.ConsumerGro
 			SubscribedTopics: append([]string{}, m.topics...), Assignment: describe(image, m.assigned), TargetAssignment: describe(image, c.target[id]), MemberType: 1,
 		}
 		if m.instance != "" {
-			out.InstanceID = ptr(m.instance)
+			out.InstanceID = new(m.instance)
 		}
 		if m.regex != "" {
-			out.SubscribedTopicRegex = ptr(m.regex)
+			out.SubscribedTopicRegex = new(m.regex)
 		}
 		if m.classic != nil {
 			out.MemberType = 0

@@ -30,7 +30,7 @@ func (c *consumerGroup) leave(now time.Time, req *kmsg.ConsumerGroupHeartbeatReq
 	if m == nil {
 		return refuse(codeUnknownMember, fmt.Sprintf("Member %s is not a member of group %s.", req.MemberID, c.g.name))
 	}
-	resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, MemberID: ptr(m.id), MemberEpoch: req.MemberEpoch}
+	resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, MemberID: new(m.id), MemberEpoch: req.MemberEpoch}
 	var e Effect
 	if req.MemberEpoch == staticLeaveEpoch {
 		away := *m

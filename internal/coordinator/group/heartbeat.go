@@ -24,7 +24,7 @@ func (s *Shard) ConsumerGroupHeartbeat(now time.Time, client Client, req *kmsg.C
 	refuse := func(code int16, format string, args ...any) Effect {
 		resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: code}
 		if format != "" {
-			resp.ErrorMessage = ptr(fmt.Sprintf(format, args...))
+			resp.ErrorMessage = new(fmt.Sprintf(format, args...))
 		}
 		return Effect{Then: func(error) { reply(resp) }}
 	}
@@ -264,13 +264,13 @@ func (m *consumerMember) take(client Client, req *kmsg.ConsumerGroupHeartbeatReq
 		m.instance = strings.Clone(*req.InstanceID)
 	}
 	if req.RackID != nil {
-		m.rack = ptr(strings.Clone(*req.RackID))
+		m.rack = new(strings.Clone(*req.RackID))
 	}
 	if req.RebalanceTimeoutMillis != -1 {
 		m.rebalanceTimeoutMs = req.RebalanceTimeoutMillis
 	}
 	if req.ServerAssignor != nil {
-		m.assignor = ptr(strings.Clone(*req.ServerAssignor))
+		m.assignor = new(strings.Clone(*req.ServerAssignor))
 	}
 	if req.SubscribedTopicNames != nil {
 		m.topics = make([]string, 0, len(req.SubscribedTopicNames))

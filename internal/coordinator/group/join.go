@@ -140,7 +140,7 @@ func (c *classicGroup) joinGroup(now time.Time, client Client, req *kmsg.JoinGro
 // joinAnswer tells a member the present generation; only the leader learns who the members are.
 func (c *classicGroup) joinAnswer(m *classicMember) *kmsg.JoinGroupResponse {
 	resp := &kmsg.JoinGroupResponse{
-		Generation: c.generation, ProtocolType: ptr(c.protocolType), Protocol: ptr(c.protocol), LeaderID: c.leader, MemberID: m.id,
+		Generation: c.generation, ProtocolType: new(c.protocolType), Protocol: new(c.protocol), LeaderID: c.leader, MemberID: m.id,
 		Members: []kmsg.JoinGroupResponseMember{},
 	}
 	if m.id == c.leader {

@@ -145,7 +145,7 @@ func (c *consumerGroup) downgrade(now time.Time, gone map[string]struct{}, told 
 			}
 		}
 		if v.Leader == nil {
-			v.Leader = ptr(id)
+			v.Leader = new(id)
 		}
 		v.Members = append(v.Members, to)
 	}
@@ -328,7 +328,7 @@ func (c *consumerGroup) classicJoin(now time.Time, client Client, req *kmsg.Join
 	d.reconcile(nil)
 	m := d.m
 	resp := forVersion(&kmsg.JoinGroupResponse{
-		Generation: m.epoch, ProtocolType: ptr(kmeta.ConsumerProtocolType), Protocol: ptr(m.classic.SupportedProtocols[0].Name),
+		Generation: m.epoch, ProtocolType: new(kmeta.ConsumerProtocolType), Protocol: new(m.classic.SupportedProtocols[0].Name),
 		MemberID: m.id, Members: []kmsg.JoinGroupResponseMember{},
 	}, req.Version)
 	return Effect{Records: d.recs, Then: func(err error) {
@@ -383,7 +383,7 @@ func (c *consumerGroup) classicSync(now time.Time, req *kmsg.SyncGroupRequest, s
 			version = 0
 		}
 		a := kmeta.ConsumerAssignment{AssignedPartitions: byName(c.s.opts.Image(), m.assigned)}
-		resp.ProtocolType, resp.Protocol = ptr(kmeta.ConsumerProtocolType), ptr(m.classic.SupportedProtocols[0].Name)
+		resp.ProtocolType, resp.Protocol = new(kmeta.ConsumerProtocolType), new(m.classic.SupportedProtocols[0].Name)
 		resp.MemberAssignment = kmeta.AppendAssignment(nil, &a, version)
 	}
 	return Effect{Then: func(error) { send(resp) }}

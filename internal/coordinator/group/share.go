@@ -56,7 +56,7 @@ type Refusal struct {
 }
 
 func refusal(code int16, format string, args ...any) Refusal {
-	return Refusal{code, ptr(fmt.Sprintf(format, args...))}
+	return Refusal{code, new(fmt.Sprintf(format, args...))}
 }
 
 // share returns nil unless g is a share group. g may be nil.
