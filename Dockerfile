@@ -16,10 +16,11 @@ COPY packaging/image/ /etc/kafka/docker/
 COPY LICENSE /opt/kafka/
 # A new volume takes the mode of its mount point, so these directories are open to any uid.
 RUN echo 'appuser:x:1000:1000::/home/appuser:/bin/bash' >>/etc/passwd && echo 'appuser:x:1000:' >>/etc/group \
-    && quire link /opt/kafka/bin \
+    && quire link /opt/kafka/bin && mv /etc/kafka/docker/tool /opt/kafka/ \
+    && for tool in /opt/kafka/bin/kafka-*; do ln -sf ../tool "$tool" || exit; done \
     && mkdir -p /home/appuser /etc/kafka/secrets /mnt/shared/config \
     && mkdir -p -m 777 /opt/kafka/config /var/lib/kafka/data /tmp/kraft-combined-logs /tmp/kafka-logs \
-    && chmod -R a+rX /etc/kafka && chmod 755 /etc/kafka/docker/run \
+    && chmod -R a+rX /etc/kafka && chmod 755 /etc/kafka/docker/run /opt/kafka/tool \
     && chown -hR 1000:1000 /home/appuser /etc/kafka /mnt/shared/config /opt/kafka /var/lib/kafka
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/kafka/bin
 USER 1000:1000

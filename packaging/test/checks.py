@@ -98,6 +98,28 @@ def defaults():
         assert (volume / ".kafka_cleanshutdown").stat().st_uid != 0
 
 
+def tools_are_scripts():
+    """Kafka's tools are shell scripts, and many commands name the shell."""
+    node = Container(Network("broker"), "broker").await_health()
+    round_trip("localhost:9092", lambda name, *args, **options: node.exec("bash", f"/opt/kafka/bin/{name}", *args, **options))
+    contains(node.exec("sh", "-c", "cd /opt/kafka/bin && sh kafka-topics.sh --bootstrap-server localhost:9092 --list"), "round-trip")
+
+
+def shared_network():
+    """With network_mode: host, only the first node gets the default admin port. Each health check must judge its own node."""
+    network = Network("host")
+    first = Container(network, "host").await_health()
+    waiting = Container(network, "host", {
+        "KAFKA_NODE_ID": 2, "KAFKA_PROCESS_ROLES": "broker", "KAFKA_LISTENERS": "PLAINTEXT://:9292",
+        "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER", "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9293"})
+    eventually(lambda: (waiting.root / "opt/kafka/config/server.properties").stat())
+    waiting.exec("quire", "container", "health", code=1)  # it has no controller
+    second = Container(network, "host", {"KAFKA_LISTENERS": "PLAINTEXT://:9192"})
+    eventually(lambda: contains(second.log.read_text(), "Kafka Server started"))
+    stop(waiting, first)
+    second.exec("quire", "container", "health")
+
+
 def testcontainers():
     """Follows the steps of Testcontainers for Java: the start script arrives once the mapped port is known."""
     network, script = Network("3f2a9c"), "/tmp/testcontainers_start.sh"
@@ -112,7 +134,8 @@ def testcontainers():
     file = Path(f"{node.root}{script}")
     file.write_text("#!/bin/bash\nexport KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:22001,BROKER://3f2a9c:9093\n/etc/kafka/docker/run\n")
     file.chmod(0o777)
-    eventually(lambda: contains(node.log.read_text(), "Transitioning from RECOVERY to RUNNING"))
+    eventually(lambda: contains(node.log.read_text(), "Transitioning from RECOVERY to RUNNING", "Kafka Server started"))
+    contains(node.log.read_text(), "started (kafka.server.KafkaRaftServer)")  # for hand-written wait strategies
     round_trip("localhost:22001")
     contains(node.await_health().exec("ls", "/tmp/kafka-logs"), "round-trip-0")
     subprocess.run([*node.exec_prefix(), "kafka-server-stop.sh"])  # the container may end before the tool does
@@ -188,6 +211,16 @@ def archive():
     serves(home / "bin", [home / "bin/quire", "serve"])
 
 
+def other_systems():
+    """Windows and macOS are only compiled for. The archive is made by the tar that macOS has."""
+    run("go", "build", "./...", cwd=REPO, env=os.environ | {"GOOS": "windows", "GOARCH": "amd64", "CGO_ENABLED": "0"})
+    home = directory()
+    (home / "tar").symlink_to("/usr/bin/bsdtar")
+    run(REPO / "packaging/dist", env=os.environ | {
+        "TARGETS": "darwin/arm64", "VERSION": "1.2.3-test", "DIST": str(home), "PATH": f"{home}:{os.environ['PATH']}"})
+    contains(run("tar", "-tvf", *home.glob("*.tar.gz")), "root/root", "_darwin_arm64/bin/kafka-topics.sh -> quire")
+
+
 def packages():
     unit, settings = Path("/usr/lib/systemd/system/quire.service"), Path("/etc/quire/server.properties")
     rpm = ["rpm", f"--dbpath={directory()}", "--nodeps"]
@@ -222,7 +255,8 @@ def go_install():
     serves(home, [home / "quire", "serve"])
 
 
-CHECKS = {f.__name__: f for f in (lab, tutorial, defaults, testcontainers, bad_input, kubernetes, archive, packages, go_install)}
+CHECKS = {f.__name__: f for f in (lab, tutorial, defaults, tools_are_scripts, shared_network, testcontainers, bad_input, kubernetes,
+                                  archive, other_systems, packages, go_install)}
 
 
 def run_here(name):
