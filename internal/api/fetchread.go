@@ -125,7 +125,7 @@ func (h *Data) readPartition(head *fetchRequest, img *metadata.Image, part *fetc
 		return r // there is something, but not to be seen yet
 	}
 	o := storage.ReadOptions{MaxBytes: limit, Limit: end, MinOneBatch: first}
-	if log.Tiered() && offset < log.FirstSegment() {
+	if log.Tiered() && offset < log.FirstBaseOffset() {
 		boundRemoteRead(head, log, &o)
 	}
 	data, err := log.Read(offset, o)
@@ -141,7 +141,7 @@ func (h *Data) readPartition(head *fetchRequest, img *metadata.Image, part *fetc
 			code = codeUnknownTopicOrPartition
 		}
 		if code == codeUnknownServerError || code == codeKafkaStorageError {
-			log.Suspect()
+			log.RequestScrub()
 			h.Log.Error("a fetch failed", "partition", p.TopicPartition().String(), "offset", offset, "error", err)
 		}
 		return fetchFailed(code)

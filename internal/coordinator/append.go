@@ -179,7 +179,7 @@ func (l *shardLog) write() error {
 	if err == nil && len(batch) > l.maxBatch {
 		err = &record.InvalidError{Fault: record.FaultTooLarge, Message: fmt.Sprintf("a coordinator's record makes a batch of %d bytes, max.message.bytes is %d", len(batch), l.maxBatch)}
 	}
-	var a storage.Appended
+	var a storage.AppendInfo
 	if err == nil {
 		a, err = l.replica.AppendInEpoch(l.epoch, batch, -1, storage.AppendOptions{Origin: storage.FromCoordinator})
 	}
@@ -202,7 +202,7 @@ func (l *shardLog) appendMarker(e *markerEvent) error {
 }
 
 // appended notes how an append went. Between two of them the machine has replayed either all of what was written, or none of it.
-func (l *shardLog) appended(a storage.Appended, err error) error {
+func (l *shardLog) appended(a storage.AppendInfo, err error) error {
 	if err != nil {
 		// Replayed and not written, or written in part and not replayed. keeps I1
 		l.stale = l.stale || l.next != l.base

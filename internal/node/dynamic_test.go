@@ -19,7 +19,7 @@ func acting(n *Node) string {
 	var b strings.Builder
 	log := n.replicas.Partition("orders", 0).Log()
 	fmt.Fprintf(&b, "log %+v\n", log.Config()) // as the log itself has it
-	cleaner, percent, delay := n.logs.Acting()
+	cleaner, percent, delay := n.logs.DynamicSettings()
 	fmt.Fprintf(&b, "cleaner %+v, percent %v, delay %d\n", cleaner, percent, delay)
 	fmt.Fprintf(&b, "groups %+v\n", coordinator.GroupConfig(n.layers(img)))
 	fmt.Fprintf(&b, "verifies %v, in sync %d\n", n.transactions.VerificationEnabled(), n.minISR(img, "orders"))

@@ -56,7 +56,7 @@ func TestExplainOverHTTP(t *testing.T) {
 	if code := askExplain(t, n, "/explain/retention?topic=orders", &retention); code != 200 || len(retention) != 1 || len(retention[0].Report.Segments) != 2 {
 		t.Fatalf("%d %+v", code, retention)
 	}
-	kept := retention[0].Report.Segments[0].Kept
+	kept := retention[0].Report.Segments[0].KeptBy
 	if len(kept) == 0 || kept[0].Setting != "retention.ms" || kept[0].Value != "7200000" || !strings.Contains(kept[0].Says, "is 1h") {
 		t.Errorf("kept by %+v", kept)
 	}

@@ -81,10 +81,10 @@ func (n *Node) openLogs(ctx context.Context) error {
 		Disk: logdir.DiskOptions{
 			WatermarkBytes: ms("disk.watermark.bytes"), ReserveBytes: ms("disk.reserve.bytes"), CheckMs: ms("disk.check.interval.ms"),
 		},
-		ConfigFor: func(topic string) storage.Config { return n.configs.of(n.newest.Load(), topic) },
-		Events:    n.event,
-		Returned:  n.takeBack,
-		Log:       n.loggers.named(loggerStorage),
+		ConfigFor:  func(topic string) storage.Config { return n.configs.of(n.newest.Load(), topic) },
+		Events:     n.event,
+		BackOnline: n.takeBack,
+		Log:        n.loggers.named(loggerStorage),
 		HighWatermark: func(tp storage.TopicPartition) (storage.Offset, bool) {
 			if n.replicas == nil { // a start that failed, before there were any
 				return 0, false
@@ -133,7 +133,7 @@ func (n *Node) usableDirectories() (ids [][16]byte) {
 func (n *Node) takeBack() {
 	if n.broker != nil {
 		n.broker.AddDirectories(n.usableDirectories())
-		n.replicas.Retake()
+		n.replicas.BringOnline()
 	}
 }
 

@@ -11,28 +11,28 @@ import (
 
 // Append appends as the leader of the current epoch. With acks -1 it first demands min.insync.replicas
 // (*NotEnoughReplicasError). It does not wait for followers: see AwaitCommit.
-func (p *Partition) Append(b record.Batch, acks int16, o storage.AppendOptions) (storage.Appended, error) {
+func (p *Partition) Append(b record.Batch, acks int16, o storage.AppendOptions) (storage.AppendInfo, error) {
 	return p.AppendInEpoch(-1, b, acks, o)
 }
 
 // AppendInEpoch is Append, but fails with a *NotLeaderError unless epoch is the current leader epoch.
-func (p *Partition) AppendInEpoch(epoch Epoch, b record.Batch, acks int16, o storage.AppendOptions) (storage.Appended, error) {
+func (p *Partition) AppendInEpoch(epoch Epoch, b record.Batch, acks int16, o storage.AppendOptions) (storage.AppendInfo, error) {
 	p.retry()
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	s := p.state.Load()
 	if err := p.check(s, -1); err != nil {
-		return storage.Appended{}, err
+		return storage.AppendInfo{}, err
 	}
 	if epoch >= 0 && epoch != s.leaderEpoch {
-		return storage.Appended{}, p.notLeader(s)
+		return storage.AppendInfo{}, p.notLeader(s)
 	}
 	if s.isr != nil {
 		if size := int(s.isr.size.Load()); acks == -1 && size < s.requiredISR() {
-			return storage.Appended{}, &NotEnoughReplicasError{p.tp, size, s.requiredISR()}
+			return storage.AppendInfo{}, &NotEnoughReplicasError{p.tp, size, s.requiredISR()}
 		}
 		if o.Origin == storage.FromClient && p.inDoubt(s) {
-			return storage.Appended{}, p.notLeader(s)
+			return storage.AppendInfo{}, p.notLeader(s)
 		}
 	}
 	o.LeaderEpoch = s.leaderEpoch

@@ -206,7 +206,7 @@ func (m *Manager) apply(was, img *metadata.Image, changed []*metadata.Topic) {
 // checkComplete notices at a start that a replica's log is missing, or ends below the high watermark
 // of the last stop. keeps I6
 func (m *Manager) checkComplete(p *Partition, said *metadata.Partition) {
-	if !m.o.Logs.Complete(p.tp) {
+	if !m.o.Logs.ReachesHighWatermark(p.tp) {
 		p.change(func(s *state) error {
 			s.shorter, s.shorterIn = true, said.LeaderEpoch
 			return nil
@@ -240,8 +240,8 @@ func (m *Manager) follow(img *metadata.Image, p *Partition, said *metadata.Parti
 	}
 }
 
-// Retake has the partitions that are offline serve again from logs that were taken back; others stay as they are.
-func (m *Manager) Retake() {
+// BringOnline makes offline partitions serve again if their logs are back online.
+func (m *Manager) BringOnline() {
 	var work errgroup.Group
 	work.SetLimit(openAtOnce)
 	for _, p := range m.Partitions() {

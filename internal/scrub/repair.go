@@ -41,7 +41,7 @@ type segment struct {
 // A repair is a corrupt segment with its first damage. Only runRepairs changes it.
 type repair struct {
 	segment
-	damage storage.Damage
+	damage storage.CorruptRange
 	due    time.Time
 	pause  time.Duration       // 0 before the first failure
 	tried  *metadata.Partition // a new leader or ISR ends the pause
@@ -51,7 +51,7 @@ func (s *Scrubber) report(r *repair, kind, cause string) {
 	s.o.Events(storage.Event{Partition: r.partition.TopicPartition(), Kind: kind, Offset: r.damage.From, Cause: cause})
 }
 
-func (s *Scrubber) schedule(p *replica.Partition, d storage.Damage) {
+func (s *Scrubber) schedule(p *replica.Partition, d storage.CorruptRange) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r := (&repair{segment: segment{p, d.Segment}, damage: d}); s.damaged[r.segment] == nil {

@@ -113,9 +113,9 @@ func (s *Scrubber) runSuspects(ctx context.Context) {
 			if behind := slowestFollower(p, log.EndOffset()); behind < 0 || behind != k.behind {
 				k.behind, k.stalled = behind, 0
 			} else if k.stalled++; k.stalled == stallTicks {
-				log.Suspect()
+				log.RequestScrub()
 			}
-			if time.Since(k.scanned) >= rescanPause && log.TakeSuspect() {
+			if time.Since(k.scanned) >= rescanPause && log.TakeScrubRequest() {
 				s.scan(ctx, p)
 				k.scanned = time.Now()
 			}
@@ -152,7 +152,7 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 	})
 	if err != nil && ctx.Err() == nil && !p.Gone() {
 		s.o.Log.Warn("the scrub of a partition failed and is retried", "partition", p.TopicPartition().String(), "error", err)
-		log.Suspect()
+		log.RequestScrub()
 	}
 	for _, d := range damage {
 		s.schedule(p, d)

@@ -149,7 +149,7 @@ func (p *partition) acquire(c groupConfig, d sharepartition.Demand, v *logView) 
 		return nil, nil
 	}
 	if v.err != nil && !errors.As(v.err, new(*storage.RemoteError)) && r.CheckLeader(s.leaderEpoch) == nil {
-		v.log.Suspect()
+		v.log.RequestScrub()
 		p.m.options.Log.Error("a share fetch failed", "partition", r.TopicPartition().String(), "group", p.key.GroupID, "error", v.err)
 	}
 	return nil, v.err

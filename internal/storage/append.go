@@ -33,8 +33,8 @@ type AppendOptions struct {
 	Verification *Verification
 }
 
-// Appended is where a batch went.
-type Appended struct {
+// AppendInfo says where a batch was appended.
+type AppendInfo struct {
 	BaseOffset, LastOffset Offset
 	LogAppendTime          int64 // ms; -1 unless the topic's times are the broker's; for a duplicate, the first one's
 	LogStart               Offset
@@ -58,13 +58,13 @@ var scratch = sync.Pool{New: func() any { return new([]byte) }}
 // Append writes one batch at the end, with its base offset, epoch and, by the topic's rules, times stamped in. batch is changed in place
 // and not kept. Errors: *record.InvalidError, *SequenceError, *RecordListTooLargeError, *DiskFullError, *FailedError.
 // When flush.messages demands it, it returns only after an fsync that covers the batch (concurrent appends share one).
-func (l *Log) Append(batch record.Batch, o AppendOptions) (Appended, error) {
+func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 	cfg := l.config.Load()
 	now := nowMs()
 	appendTime := int64(-1)
 	if o.Origin == FromClient {
 		if l.diskFull() {
-			return Appended{}, &DiskFullError{l.partition, ErrDiskWatermark}
+			return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 		}
 		// Neither offsets nor the log's state matter here, so producers of one partition are validated side by side.
 		buf := scratch.Get().(*[]byte)
@@ -73,7 +73,7 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (Appended, error) {
 		if err != nil {
 			l.future.refused(err, batch, cfg, now)
 			l.noteOversized(err, batch, cfg, now)
-			return Appended{}, err
+			return AppendInfo{}, err
 		}
 		if v.Rewritten && cap(v.Batch) <= logfile.PooledMax {
 			*buf = v.Batch
@@ -83,7 +83,7 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (Appended, error) {
 			appendTime = now
 		}
 	} else if b, err := record.FirstBatch(batch); err != nil || len(b) != len(batch) || b.LastOffsetDelta() < 0 {
-		return Appended{}, &record.InvalidError{Fault: record.FaultInvalid, Message: "not exactly one complete batch"}
+		return AppendInfo{}, &record.InvalidError{Fault: record.FaultInvalid, Message: "not exactly one complete batch"}
 	}
 
 	l.mu.Lock()
@@ -91,7 +91,7 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (Appended, error) {
 	l.mu.Unlock()
 	if err != nil {
 		l.noteOversized(err, batch, cfg, now)
-		return Appended{}, err
+		return AppendInfo{}, err
 	}
 	if !a.Duplicate {
 		a.LogAppendTime = appendTime
@@ -101,15 +101,15 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (Appended, error) {
 	}
 	// A duplicate waits too: the fsync of the original may still be running.
 	if err := l.flushIfDue(cfg, a.LastOffset+1); err != nil {
-		return Appended{}, err
+		return AppendInfo{}, err
 	}
 	return a, nil
 }
 
 // append is Append of a sound batch. mu is held. The order is Kafka's: epoch, size, roll, producer.
-func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (Appended, error) {
+func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, error) {
 	if err := l.usable(); err != nil {
-		return Appended{}, err
+		return AppendInfo{}, err
 	}
 	base := l.EndOffset()
 	b.SetBaseOffset(base)
@@ -119,10 +119,10 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (Appended, er
 		l.epochs.assign(o.LeaderEpoch, base)
 	}
 	if len(b) > int(cfg.SegmentBytes) {
-		return Appended{}, &RecordListTooLargeError{l.partition, len(b), cfg.SegmentBytes}
+		return AppendInfo{}, &RecordListTooLargeError{l.partition, len(b), cfg.SegmentBytes}
 	}
 	if err := l.rollIfDue(base, int64(len(b)), b.MaxTimestamp(), last, cfg); err != nil {
-		return Appended{}, err
+		return AppendInfo{}, err
 	}
 	if b.HasProducer() {
 		v, err := l.producers.Check(b, producer.Rules{
@@ -131,25 +131,25 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (Appended, er
 		})
 		switch {
 		case err != nil:
-			return Appended{}, &record.InvalidError{Fault: record.FaultInvalid, Message: err.Error()}
+			return AppendInfo{}, &record.InvalidError{Fault: record.FaultInvalid, Message: err.Error()}
 		case v.Fault != 0:
-			return Appended{}, &SequenceError{l.partition, v.Fault, v.Message}
+			return AppendInfo{}, &SequenceError{l.partition, v.Fault, v.Message}
 		case v.Duplicate:
-			return Appended{BaseOffset: v.FirstOffset, LastOffset: v.LastOffset, LogAppendTime: v.Timestamp, LogStart: l.StartOffset(), Duplicate: true}, nil
+			return AppendInfo{BaseOffset: v.FirstOffset, LastOffset: v.LastOffset, LogAppendTime: v.Timestamp, LogStart: l.StartOffset(), Duplicate: true}, nil
 		}
 	}
 	pos := l.active.seg.size.Load()
 	if err := l.write(b, pos); err != nil {
-		return Appended{}, err
+		return AppendInfo{}, err
 	}
 	l.index(found{pos, int64(len(b)), base, last}, b.MaxTimestamp(), cfg)
 	if b.HasProducer() {
 		if err := l.noteProducer(b, o.NewEpochPerTransaction); err != nil {
-			return Appended{}, err
+			return AppendInfo{}, err
 		}
 	}
 	l.publish(last+1, pos+int64(len(b)))
-	return Appended{BaseOffset: base, LastOffset: last, LogAppendTime: -1, LogStart: l.StartOffset()}, nil
+	return AppendInfo{BaseOffset: base, LastOffset: last, LogAppendTime: -1, LogStart: l.StartOffset()}, nil
 }
 
 // rollIfDue begins a new segment if the rules demand it of a set of n bytes that begins at first. mu is held.

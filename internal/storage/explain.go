@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A Because is a setting that decides about data: the key to look up where its value came from.
-type Because struct {
+// A RetentionReason says which setting keeps or deletes a segment.
+type RetentionReason struct {
 	Setting string `json:"setting,omitempty"`
 	Value   string `json:"value,omitempty"`
 	Says    string `json:"says"`
@@ -20,16 +20,16 @@ type SegmentReport struct {
 	Bytes      int64  `json:"bytes"`
 	Active     bool   `json:"active"`
 	// LargestTimestamp counts for retention.ms: of its records or, when none has one, the file's.
-	LargestTimestamp int64     `json:"largestTimestamp"`
-	Future           bool      `json:"future"` // that lies ahead of the clock, and holds up all that follows
-	Kept             []Because `json:"keptBy"` // none: it goes at the next check
-	Goes             *Because  `json:"goesBy,omitempty"`
+	LargestTimestamp int64             `json:"largestTimestamp"`
+	Future           bool              `json:"future"` // that lies ahead of the clock, and holds up all that follows
+	KeptBy           []RetentionReason `json:"keptBy"` // none: it goes at the next check
+	DeletedBy        *RetentionReason  `json:"goesBy,omitempty"`
 	// Earliest is when time alone lets it go, in ms; -1: time alone never does.
 	Earliest int64 `json:"earliest"`
 
 	// For a tiered log: where the segment is, and what decides about its local copy.
-	Location  string    `json:"location,omitempty"`
-	LocalCopy []Because `json:"localCopy,omitempty"`
+	Location  string            `json:"location,omitempty"`
+	LocalCopy []RetentionReason `json:"localCopy,omitempty"`
 }
 
 // A RetentionReport says why a partition's data is still there.
@@ -89,11 +89,11 @@ func explainRetention(s retentionState) RetentionReport {
 		v := SegmentReport{BaseOffset: g.BaseOffset, EndOffset: next, Bytes: g.Bytes, Active: g.Active, LargestTimestamp: g.LargestTimestamp,
 			Future: g.LargestTimestamp > s.now, Earliest: -1}
 		keep := func(setting, value, says string, args ...any) {
-			v.Kept = append(v.Kept, Because{setting, value, fmt.Sprintf(says, args...)})
+			v.KeptBy = append(v.KeptBy, RetentionReason{setting, value, fmt.Sprintf(says, args...)})
 		}
 		goes := func(setting, value, says string, args ...any) {
-			if v.Goes == nil {
-				v.Goes = &Because{setting, value, fmt.Sprintf(says, args...)}
+			if v.DeletedBy == nil {
+				v.DeletedBy = &RetentionReason{setting, value, fmt.Sprintf(says, args...)}
 			}
 		}
 		if !g.Active && next <= s.start {
@@ -130,26 +130,26 @@ func explainRetention(s retentionState) RetentionReport {
 				keep("retention.ms", "-1", "there is no limit on age, and retention.bytes=-1 sets no limit on size")
 			}
 		}
-		if v.Goes != nil {
-			v.Kept = nil
+		if v.DeletedBy != nil {
+			v.KeptBy = nil
 		}
 		if s.hw < next {
 			keep("", "", "the high watermark %d is below its end %d: not all replicas are known to have it", s.hw, next)
-			v.Goes = nil
+			v.DeletedBy = nil
 		}
 		if g.Active && g.Bytes == 0 {
-			v.Kept, v.Goes, v.Earliest = nil, nil, -1
+			v.KeptBy, v.DeletedBy, v.Earliest = nil, nil, -1
 			keep("", "", "it is active and empty: the next record goes here")
 		}
-		if waits && v.Goes != nil {
+		if waits && v.DeletedBy != nil {
 			keep("", "", "segments are deleted oldest first: an earlier segment is still retained")
-			v.Goes = nil
+			v.DeletedBy = nil
 		}
-		if v.Goes != nil && g.Active {
-			v.Goes.Says += "; an empty segment takes its place first"
+		if v.DeletedBy != nil && g.Active {
+			v.DeletedBy.Says += "; an empty segment takes its place first"
 		}
-		waits = waits || v.Goes == nil
-		if v.Goes != nil {
+		waits = waits || v.DeletedBy == nil
+		if v.DeletedBy != nil {
 			v.Earliest = s.now
 		}
 		r.Segments = append(r.Segments, v)

@@ -51,11 +51,11 @@ func TestExplainRetention(t *testing.T) {
 		r := explainRetention(s)
 		for i, v := range r.Segments {
 			got := "kept:"
-			for _, k := range v.Kept {
+			for _, k := range v.KeptBy {
 				got += " " + k.Says
 			}
-			if v.Goes != nil {
-				got = "goes: " + v.Goes.Says
+			if v.DeletedBy != nil {
+				got = "goes: " + v.DeletedBy.Says
 			}
 			kind, says, _ := strings.Cut(c.want[i], ": ")
 			if !strings.HasPrefix(got, kind) || !strings.Contains(got, says) {
@@ -89,7 +89,7 @@ func testExplainAgreesWithRetention(t *testing.T) {
 		r := explainRetention(retentionState{partition: testPartition, now: now, cfg: c, start: l.StartOffset(), end: l.EndOffset(), hw: hw, segments: l.Segments()})
 		want := 0
 		for _, s := range r.Segments {
-			if s.Goes != nil {
+			if s.DeletedBy != nil {
 				want++
 			}
 		}

@@ -16,18 +16,18 @@ import (
 // may have been appended when a disk error is returned.
 //
 // Errors: *CorruptError, *UnexpectedOffsetError, *DiskFullError, *FailedError.
-func (l *Log) AppendAsFollower(batches []byte) (Appended, error) {
+func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 	cfg := l.config.Load()
 	sets, err := l.splitSets(batches, cfg)
 	if err != nil {
-		return Appended{}, err
+		return AppendInfo{}, err
 	}
 	if len(sets) == 0 {
 		end := l.EndOffset()
-		return Appended{BaseOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStart: l.StartOffset()}, l.Err()
+		return AppendInfo{BaseOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStart: l.StartOffset()}, l.Err()
 	}
 	if !l.metadata && l.diskFull() {
-		return Appended{}, &DiskFullError{l.partition, ErrDiskWatermark}
+		return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 	}
 	l.mu.Lock()
 	for i := 0; i < len(sets) && err == nil; i++ {
@@ -36,9 +36,9 @@ func (l *Log) AppendAsFollower(batches []byte) (Appended, error) {
 	end := l.EndOffset()
 	l.mu.Unlock()
 	if err = cmp.Or(err, l.flushIfDue(cfg, end)); err != nil { // the next fetch acknowledges a prefix too
-		return Appended{}, err
+		return AppendInfo{}, err
 	}
-	return Appended{BaseOffset: sets[0].first, LastOffset: end - 1, LogAppendTime: -1, LogStart: l.StartOffset()}, nil
+	return AppendInfo{BaseOffset: sets[0].first, LastOffset: end - 1, LogAppendTime: -1, LogStart: l.StartOffset()}, nil
 }
 
 // A batchSet is consecutive batches that fit one segment, or one larger batch.

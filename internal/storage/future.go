@@ -26,7 +26,7 @@ type futureClock struct {
 }
 
 // noteFuture counts a batch that was taken, and warns.
-func (l *Log) noteFuture(a Appended, ahead int64, cfg *Config, now int64) {
+func (l *Log) noteFuture(a AppendInfo, ahead int64, cfg *Config, now int64) {
 	n := l.future.taken.Add(1)
 	said := l.future.said.Load()
 	if said != 0 && now-said < futurePause || !l.future.said.CompareAndSwap(said, now) {

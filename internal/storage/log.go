@@ -50,7 +50,7 @@ type LogOptions struct {
 // Its bytes are published in this order: written to the file, then end rises, then the active segment's size. So whoever reads
 // a size first and end after it finds no byte within the size that belongs to an offset at or beyond end (I5).
 type Log struct {
-	suspect atomic.Bool // see Suspect
+	suspect atomic.Bool // see RequestScrub
 
 	partition TopicPartition
 	name      string // partition's, as messages have it
@@ -58,7 +58,7 @@ type Log struct {
 	events    func(Event)
 	failed    func() // see LogOptions
 	compacts  func() // see LogOptions
-	placement atomic.Pointer[Placement]
+	placement atomic.Pointer[LogDir]
 	at        *logfile.Dir
 	topicID   TopicID
 	// rewriting holds a token during a compaction, a repair or a move.
@@ -265,8 +265,8 @@ func (l *Log) Size() int64 {
 	return n
 }
 
-// FirstSegment is the base offset of the oldest segment.
-func (l *Log) FirstSegment() Offset { return l.list()[0].base }
+// FirstBaseOffset is the base offset of the oldest segment.
+func (l *Log) FirstBaseOffset() Offset { return l.list()[0].base }
 
 // A SegmentInfo describes a segment as it is now.
 type SegmentInfo struct {

@@ -178,7 +178,7 @@ func TestFailedWriteLeavesNoTrace(t *testing.T) {
 	cfg := testConfig()
 	cfg.SegmentBytes = 1 << 20
 	l := openTest(t, mem, cfg)
-	put := func(sequence int32) (Appended, error) {
+	put := func(sequence int32) (AppendInfo, error) {
 		return l.Append(batch(5, 1000, by(1, 0, sequence)), AppendOptions{})
 	}
 	if _, err := put(0); err != nil {

@@ -148,7 +148,7 @@ func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset
 func (l *Log) firstRecord(e record.Entry, s *Segment, pos int64, from Offset, ms int64) (TimestampOffset, error) {
 	offset, at, err := e.FindTime(from, ms, record.DefaultInflateMax)
 	if err != nil {
-		l.Suspect()
+		l.RequestScrub()
 		return noOffset, &CorruptError{l.partition, s.name(logfile.LogSuffix), pos, e.BaseOffset() - 1, err}
 	}
 	if offset < 0 {

@@ -14,8 +14,8 @@ import (
 	"github.com/quire-log/quire/internal/vfs"
 )
 
-// A Placement is what a log needs of the log directory that holds it. See LogOptions.
-type Placement struct {
+// A LogDir is what a log needs of the log directory that holds it. See LogOptions.
+type LogDir struct {
 	SyncParent func() error
 	DiskFull   *atomic.Bool
 }
@@ -167,9 +167,9 @@ func (m *Move) write(name string, src io.ReaderAt, pos, size int64, pace func(in
 	return errors.Join(err, f.Close())
 }
 
-// A Switch is the log directory's part in finishing a move. Its functions run with the log locked.
-type Switch struct {
-	Placement
+// A MoveTarget is the log directory's part in finishing a move. Its functions run with the log locked.
+type MoveTarget struct {
+	LogDir
 	// Dir is the log's directory after Commit.
 	Dir string
 	// Prepare runs once the copy is complete and durable. After an error the log stays where it is.
@@ -179,7 +179,7 @@ type Switch struct {
 }
 
 // Finish blocks appends, copies the rest, and switches the log to the copy. Regions of the old files stay readable.
-func (m *Move) Finish(to Switch) error {
+func (m *Move) Finish(to MoveTarget) error {
 	l := m.l
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
@@ -207,7 +207,7 @@ func (m *Move) Finish(to Switch) error {
 		return l.fail(err)
 	}
 	l.at.SetName(to.Dir)
-	l.placement.Store(&to.Placement)
+	l.placement.Store(&to.LogDir)
 	active := segs[len(segs)-1]
 	f, err := active.Acquire()
 	if err != nil {

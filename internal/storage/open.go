@@ -20,7 +20,7 @@ import (
 func OpenLog(o LogOptions) (*Log, error) {
 	at := logfile.NewDir(o.FS, path.Clean(o.Dir))
 	l := &Log{partition: o.Partition, name: o.Partition.String(), metadata: o.Metadata, events: o.Events, failed: o.Failed, compacts: o.Compacts, rewriting: make(chan struct{}, 1), at: at, epochs: newEpochCache(at)}
-	l.placement.Store(&Placement{o.SyncParent, o.DiskFull})
+	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull})
 	l.flushMsChanged, l.flushSlots = make(chan struct{}, 1), o.FlushSlots
 	if l.flushSlots == nil {
 		l.flushSlots = make(chan struct{}, 1)

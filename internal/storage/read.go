@@ -167,7 +167,7 @@ func (l *Log) checkEnd(s *Segment, f vfs.File, offset Offset) error {
 	defer l.mu.Unlock()
 	b, ok, err := l.locate(s, f, offset, s.size.Load())
 	if end := l.EndOffset(); err == nil && ok && b.last >= end {
-		l.Suspect()
+		l.RequestScrub()
 		err = &CorruptError{l.partition, s.name(logfile.LogSuffix), b.pos, offset - 1, fmt.Errorf("a batch claims the offsets %d to %d of a log that ends at %d", b.first, b.last, end)}
 	}
 	return err

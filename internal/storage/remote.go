@@ -88,7 +88,7 @@ type remoteState struct {
 }
 
 // LocalStartOffset is the first offset on the local disk.
-func (l *Log) LocalStartOffset() Offset { return max(l.StartOffset(), l.FirstSegment()) }
+func (l *Log) LocalStartOffset() Offset { return max(l.StartOffset(), l.FirstBaseOffset()) }
 
 // Tiered reports whether remote.storage.enable is set.
 func (l *Log) Tiered() bool { return l.config.Load().Tiered }
@@ -181,13 +181,13 @@ func (l *Log) SetRemote(segs *RemoteSegments) error {
 	if ranges := l.remoteView().after(l.StartOffset()); len(ranges) > 0 {
 		deleted = min(deleted, ranges[0].from)
 	}
-	if err := l.raiseStart(min(deleted, l.FirstSegment()), "the records below it were deleted earlier"); err != nil {
+	if err := l.raiseStart(min(deleted, l.FirstBaseOffset()), "the records below it were deleted earlier"); err != nil {
 		return err
 	}
 	if err := l.expireRemote(); err != nil {
 		return err
 	}
-	if _, end := l.remoteView().contiguous(l.StartOffset(), l.FirstSegment()); end < l.FirstSegment() {
+	if _, end := l.remoteView().contiguous(l.StartOffset(), l.FirstBaseOffset()); end < l.FirstBaseOffset() {
 		return l.notRemote(end)
 	}
 	return nil
@@ -199,7 +199,7 @@ func (l *Log) leaveRemote() {
 	defer l.mu.Unlock()
 	l.remote.segments.Store(nil)
 	if l.usable() == nil {
-		_ = l.raiseStart(l.FirstSegment(), "remote.storage.enable was turned off") // an error has failed the log
+		_ = l.raiseStart(l.FirstBaseOffset(), "remote.storage.enable was turned off") // an error has failed the log
 	}
 }
 

@@ -160,7 +160,7 @@ func (l *Log) readRemote(offset Offset, o ReadOptions) (Data, error) {
 	if o.MaxBytes > locateChunk { // not just a look at one header
 		var next []*RemoteSegment
 		for _, r := range ranges[:min(len(ranges), readAheadSegments)] {
-			if r.from < l.FirstSegment() {
+			if r.from < l.FirstBaseOffset() {
 				next = append(next, r.RemoteSegment)
 			}
 		}
@@ -238,7 +238,7 @@ func (l *Log) RemoteLookupDeadline(begin time.Time) time.Time {
 // RemoteMaxTimestamp returns the largest timestamp of the remote segment that holds an offset, without reading it.
 // It is false for an offset that is also local.
 func (l *Log) RemoteMaxTimestamp(offset Offset) (ms int64, ok bool) {
-	ranges, _ := l.remoteView().contiguous(offset, min(offset+1, l.FirstSegment()))
+	ranges, _ := l.remoteView().contiguous(offset, min(offset+1, l.FirstBaseOffset()))
 	if len(ranges) == 0 {
 		return 0, false
 	}

@@ -6,7 +6,7 @@ import (
 
 // remoteOnly describes the remote segments below the local ones, up to a gap, and returns where they end.
 func (l *Log) remoteOnly() (infos []SegmentInfo, end Offset) {
-	local := l.FirstSegment()
+	local := l.FirstBaseOffset()
 	ranges, end := l.remoteView().contiguous(l.StartOffset(), local)
 	for _, r := range ranges {
 		// Replicas roll at different offsets, so segments can overlap. Counting both whole would delete too early.
@@ -42,9 +42,9 @@ func (l *Log) expireRemote() error {
 
 // Where a segment of a tiered log is.
 const (
-	OnlyLocal      = "local"
-	LocalAndRemote = "local and remote"
-	OnlyRemote     = "remote"
+	onlyLocal      = "local"
+	localAndRemote = "local and remote"
+	onlyRemote     = "remote"
 )
 
 // A RemoteFailure is the last thing that went wrong with a log's remote storage.
@@ -99,17 +99,17 @@ func (l *Log) explainTiers(s retentionState) RetentionReport {
 	r := explainRetention(s)
 	r.Remote = status
 	for i := range remote {
-		r.Segments[i].Location = OnlyRemote
+		r.Segments[i].Location = onlyRemote
 	}
 	for i, onDisk := range explainRetention(local).Segments {
 		g := &r.Segments[len(remote)+i]
-		if g.Location = OnlyLocal; g.Active || g.EndOffset > status.CopiedEnd {
-			g.LocalCopy = []Because{{Says: "it stays until it is closed, below the last stable offset, and uploaded"}}
+		if g.Location = onlyLocal; g.Active || g.EndOffset > status.CopiedEnd {
+			g.LocalCopy = []RetentionReason{{Says: "it stays until it is closed, below the last stable offset, and uploaded"}}
 			continue
 		}
-		if g.Location, g.LocalCopy = LocalAndRemote, onDisk.Kept; onDisk.Goes != nil {
-			onDisk.Goes.Says += ", so it is deleted at the next check"
-			g.LocalCopy = []Because{*onDisk.Goes}
+		if g.Location, g.LocalCopy = localAndRemote, onDisk.KeptBy; onDisk.DeletedBy != nil {
+			onDisk.DeletedBy.Says += ", so it is deleted at the next check"
+			g.LocalCopy = []RetentionReason{*onDisk.DeletedBy}
 		}
 		for j, b := range g.LocalCopy {
 			if b.Setting != "" {

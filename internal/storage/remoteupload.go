@@ -97,6 +97,6 @@ func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 	if fault == nil && (in.Err() != nil || next.Position == u.Bytes) {
 		return in.Err()
 	}
-	u.log.Suspect()
+	u.log.RequestScrub()
 	return &CorruptError{u.log.partition, u.segment.FileName(), next.Position, next.Offset - 1, cmp.Or(fault, io.ErrUnexpectedEOF)}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/quire-log/quire/internal/vfs"
 )
 
-// ErrReplicaDiffers means that a replica's batches cannot replace the damaged ones: it lacks them, has diverged, or has
-// compacted them differently. Try another replica, or truncate to Damage.From and fetch from there as a follower.
-var ErrReplicaDiffers = errors.New("the replica does not hold the damaged batches")
+// errReplicaDiffers means that a replica's batches cannot replace the damaged ones: it lacks them, has diverged, or has
+// compacted them differently. Try another replica, or truncate to CorruptRange.From and fetch from there as a follower.
+var errReplicaDiffers = errors.New("the replica does not hold the damaged batches")
 
 // Repair replaces damaged batches by those of another replica. fetch returns that replica's batches from an offset on, as a
 // Fetch response does; it is called without the log's lock, as often as needed. Each batch is verified before it is used.
@@ -21,7 +21,7 @@ var ErrReplicaDiffers = errors.New("the replica does not hold the damaged batche
 // Repair checks d's segment again and fixes all of its damage, so a second call for the same segment, or one for a deleted
 // segment, does nothing. It writes a copy of the segment with new indexes and swaps it in as compaction does (I9), which needs
 // free space for that copy. An active segment is rolled first. Damaged batches below the log start offset are dropped.
-func (l *Log) Repair(ctx context.Context, d Damage, fetch func(ctx context.Context, from Offset) ([]byte, error)) error {
+func (l *Log) Repair(ctx context.Context, d CorruptRange, fetch func(ctx context.Context, from Offset) ([]byte, error)) error {
 	if err := l.beginRewrite(ctx); err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ type repair struct {
 	out   *CleanedSegment
 }
 
-func (r *repair) write(s *Segment, damage []Damage) error {
+func (r *repair) write(s *Segment, damage []CorruptRange) error {
 	f, err := s.Acquire()
 	if err != nil {
 		return err
@@ -116,13 +116,13 @@ func (r *repair) add(e record.Entry) error {
 		return err
 	}
 	if e.BaseOffset() < r.out.next || !r.out.Fits(len(e), e.LastOffset()) {
-		return fmt.Errorf("%w: offsets %d to %d do not fit after %d", ErrReplicaDiffers, e.BaseOffset(), e.LastOffset(), r.out.next-1)
+		return fmt.Errorf("%w: offsets %d to %d do not fit after %d", errReplicaDiffers, e.BaseOffset(), e.LastOffset(), r.out.next-1)
 	}
 	return r.out.Append(e)
 }
 
 // replace appends the other replica's batches for d.
-func (r *repair) replace(d Damage) error {
+func (r *repair) replace(d CorruptRange) error {
 	from, before, gaps := max(d.From, r.l.StartOffset()), r.out.Size(), false
 	var fetched []byte
 	for next := from; next < d.To; {
@@ -144,7 +144,7 @@ func (r *repair) replace(d Damage) error {
 			err = fmt.Errorf("its batch ends at offset %d", e.LastOffset())
 		}
 		if err != nil {
-			return fmt.Errorf("%w: at offset %d: %w", ErrReplicaDiffers, next, err)
+			return fmt.Errorf("%w: at offset %d: %w", errReplicaDiffers, next, err)
 		}
 		if err := r.add(e); err != nil {
 			return err
@@ -154,7 +154,7 @@ func (r *repair) replace(d Damage) error {
 	}
 	// Batches from another stage of compaction could lack a tombstone that this replica needs, or bring back a deleted key.
 	if n := r.out.Size() - before; from < d.To && n != d.Len && (gaps || r.l.config.Load().Compact) {
-		return fmt.Errorf("%w: it has %d bytes there, not %d", ErrReplicaDiffers, n, d.Len)
+		return fmt.Errorf("%w: it has %d bytes there, not %d", errReplicaDiffers, n, d.Len)
 	}
 	return nil
 }

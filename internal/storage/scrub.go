@@ -14,8 +14,8 @@ import (
 	"github.com/quire-log/quire/internal/vfs"
 )
 
-// A Damage is a run of bytes in a segment that does not hold valid batches.
-type Damage struct {
+// A CorruptRange is a run of bytes in a segment that does not hold valid batches.
+type CorruptRange struct {
 	// From and To bound the affected offsets: [From, To). Where a length field is damaged, the range reaches to the next
 	// index entry, so it may include valid batches.
 	From, To Offset
@@ -24,7 +24,7 @@ type Damage struct {
 	Err      error  // the first fault found
 }
 
-func (d Damage) String() string {
+func (d CorruptRange) String() string {
 	return fmt.Sprintf("%s: %d damaged bytes at position %d, offsets %d to %d: %v", logfile.Name(d.Segment, logfile.LogSuffix), d.Len, d.Pos, d.From, d.To-1, d.Err)
 }
 
@@ -39,8 +39,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 //
 // throttle, if not nil, is called before each read; its error ends the scrub. Appends and reads continue meanwhile. A segment
 // that is deleted, compacted or truncated during its turn is skipped.
-func (l *Log) Scrub(ctx context.Context, throttle func(bytes int) error) ([]Damage, error) {
-	var all []Damage
+func (l *Log) Scrub(ctx context.Context, throttle func(bytes int) error) ([]CorruptRange, error) {
+	var all []CorruptRange
 	for _, s := range l.list() {
 		damage, err := l.scrubSegment(ctx, s, throttle)
 		if err != nil && !errors.Is(err, errSegmentGone) {
@@ -75,7 +75,7 @@ func paced(ctx context.Context, throttle func(bytes int) error) func(int) error 
 	}
 }
 
-func (l *Log) scrubSegment(ctx context.Context, s *Segment, throttle func(int) error) (_ []Damage, err error) {
+func (l *Log) scrubSegment(ctx context.Context, s *Segment, throttle func(int) error) (_ []CorruptRange, err error) {
 	l.mu.Lock()
 	c := scrubber{l: l, s: s, size: s.Size(), limit: l.EndOffset(), pace: paced(ctx, throttle)}
 	segs, truncations, err := l.list(), l.truncations, l.usable()
@@ -105,19 +105,19 @@ func (l *Log) scrubSegment(ctx context.Context, s *Segment, throttle func(int) e
 	return damage, nil
 }
 
-func (c *scrubber) run() (all []Damage) {
+func (c *scrubber) run() (all []CorruptRange) {
 	next := c.s.base
-	var afterGap *Damage // begins at the previous batch, if offsets were skipped before that
+	var afterGap *CorruptRange // begins at the previous batch, if offsets were skipped before that
 	for pos := int64(0); pos < c.size && c.err == nil; {
 		b, fault := c.check(pos)
 		if fault == nil && b.first >= next {
 			if afterGap = nil; b.first > next {
-				afterGap = &Damage{From: next, Pos: pos}
+				afterGap = &CorruptRange{From: next, Pos: pos}
 			}
 			pos, next = pos+b.size, b.last+1
 			continue
 		}
-		d := Damage{From: next, Pos: pos}
+		d := CorruptRange{From: next, Pos: pos}
 		if fault == nil {
 			fault = fmt.Errorf("base offset %d follows offset %d", b.first, next-1)
 			if afterGap != nil { // either of the two base offsets may be wrong
@@ -227,8 +227,8 @@ func (l *Log) checkEpoch(e record.Entry) error {
 	return nil
 }
 
-// Suspect notes that a reader met corruption, so that the log is scrubbed soon.
-func (l *Log) Suspect() { l.suspect.Store(true) }
+// RequestScrub notes that a reader met corruption, so that the log is scrubbed soon.
+func (l *Log) RequestScrub() { l.suspect.Store(true) }
 
-// TakeSuspect reports whether Suspect was called since the last TakeSuspect.
-func (l *Log) TakeSuspect() bool { return l.suspect.Swap(false) }
+// TakeScrubRequest reports whether RequestScrub was called since the last TakeScrubRequest.
+func (l *Log) TakeScrubRequest() bool { return l.suspect.Swap(false) }

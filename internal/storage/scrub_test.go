@@ -115,7 +115,7 @@ func TestRepairRefusesOtherBatches(t *testing.T) {
 		"other boundaries": batch(2, 1000), "compacted further": record.AppendEmpty(nil, batch(1, 1000)),
 	} {
 		err := l.Repair(t.Context(), found[0], func(context.Context, Offset) ([]byte, error) { return b, nil })
-		if !errors.Is(err, ErrReplicaDiffers) || segmentBytes(t, l) != before {
+		if !errors.Is(err, errReplicaDiffers) || segmentBytes(t, l) != before {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

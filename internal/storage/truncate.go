@@ -31,7 +31,7 @@ func (l *Log) Truncate(offset Offset) error {
 	if offset < l.StartOffset() {
 		return l.restartAt(offset, fmt.Sprintf("truncated to %d, below its start %d", offset, l.StartOffset()))
 	}
-	if offset < l.FirstSegment() && l.Tiered() {
+	if offset < l.FirstBaseOffset() && l.Tiered() {
 		return l.restartWith(RemoteStart{LogStart: l.StartOffset(), LocalStart: offset, Epochs: l.epochs.list()}, "truncated below its local segments")
 	}
 	offset, err := l.batchBoundary(offset)

@@ -266,7 +266,7 @@ func (c *Cleaner) cleanOne(ctx context.Context, round *cleanRound, worker int) (
 
 // planFor decides about cleaning a log now.
 func planFor(h Partition) (cleanPlan, error) {
-	v, err := viewOf(h.Log(), h.CleanedTo(), h.HighWatermark())
+	v, err := viewOf(h.Log(), h.FirstDirtyOffset(), h.HighWatermark())
 	if err != nil {
 		return cleanPlan{}, err
 	}

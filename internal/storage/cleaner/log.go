@@ -6,7 +6,7 @@ import (
 
 // Log is what compaction needs of a *storage.Log.
 type Log interface {
-	Suspect()
+	RequestScrub()
 	Partition() TopicPartition
 	Config() storage.Config
 	Err() error
@@ -23,8 +23,8 @@ type Partition interface {
 	Log() Log
 	// HighWatermark is 0 if it is unknown.
 	HighWatermark() Offset
-	// CleanedTo is the entry in cleaner-offset-checkpoint, or -1.
-	CleanedTo() Offset
+	// FirstDirtyOffset is the entry in cleaner-offset-checkpoint, or -1.
+	FirstDirtyOffset() Offset
 	SetCleanedTo(Offset) error
 	// Removed reports whether the log was deleted or reopened.
 	Removed() bool

@@ -337,7 +337,7 @@ func (c *cleanRound) entryError(u *cleanUnit, e *cleanEntry, err error) error {
 	var format *record.FormatError
 	var large *record.TooLargeError
 	if errors.As(err, &format) || errors.As(err, &large) {
-		c.l.Suspect()
+		c.l.RequestScrub()
 		return &storage.CorruptError{Partition: c.l.Partition(), File: u.s.FileName(), Pos: u.pos + int64(e.at), After: e.after, Err: err}
 	}
 	return err
@@ -567,7 +567,7 @@ func (r *cleanReader) gone(err error) error {
 }
 
 func (r *cleanReader) corrupt(err error) error {
-	r.c.l.Suspect()
+	r.c.l.RequestScrub()
 	return &storage.CorruptError{Partition: r.c.l.Partition(), File: r.s.FileName(), Pos: r.pos, After: r.after, Err: err}
 }
 

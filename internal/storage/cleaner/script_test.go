@@ -71,7 +71,7 @@ func (s *cleanScript) run(d *datadriven.TestData) string {
 			b.Add(r)
 		}
 		bytes, err := b.Batch(nil)
-		var at storage.Appended
+		var at storage.AppendInfo
 		if err == nil {
 			at, err = s.l.Append(bytes, storage.AppendOptions{Origin: storage.FromCoordinator}) // so that a record without key gets in, as before the topic was compacted
 		}

@@ -136,7 +136,7 @@ func logStart(h *heldLog) (Offset, bool) {
 	if start == 0 {
 		return 0, false // no segment begins below
 	}
-	if start <= h.log.FirstSegment() && !h.log.Tiered() {
+	if start <= h.log.FirstBaseOffset() && !h.log.Tiered() {
 		return 0, false
 	}
 	return start, true

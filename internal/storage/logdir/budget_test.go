@@ -105,8 +105,8 @@ func TestTieredLogStartIsSavedBeforeSegmentsGo(t *testing.T) {
 		m.Abort()
 		m = w.start()
 		defer m.Abort()
-		if l = m.Log(l.Partition()); l.FirstSegment() != 20 || l.StartOffset() != 20 {
-			t.Errorf("the log starts at %d, and its segments at %d", l.StartOffset(), l.FirstSegment())
+		if l = m.Log(l.Partition()); l.FirstBaseOffset() != 20 || l.StartOffset() != 20 {
+			t.Errorf("the log starts at %d, and its segments at %d", l.StartOffset(), l.FirstBaseOffset())
 		}
 	})
 }

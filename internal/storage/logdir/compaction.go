@@ -58,7 +58,7 @@ type cleanable struct {
 }
 
 func (c cleanable) Log() cleaner.Log            { return c.h.log }
-func (c cleanable) CleanedTo() Offset           { return c.h.dir.cleanedTo(c.h.tp) }
+func (c cleanable) FirstDirtyOffset() Offset    { return c.h.dir.cleanedTo(c.h.tp) }
 func (c cleanable) SetCleanedTo(o Offset) error { return c.m.setCleaned(c.h, o) }
 func (c cleanable) Removed() bool               { return c.m.Log(c.h.tp) != c.h.log }
 func (c cleanable) ApplyRetention()             { c.m.retainLog(c.h) }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/segments"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
@@ -57,9 +58,9 @@ type ManagerOptions struct {
 	// ConfigFor gives the settings of a topic; it is asked when a log is opened. nil: the defaults.
 	ConfigFor func(topic string) storage.Config
 	Events    func(storage.Event) // may be nil; must not block
-	// Returned is called after logs or directories that had failed are in use again, so that who serves partitions asks for their logs
+	// BackOnline is called after logs or directories that had failed are in use again, so that who serves partitions asks for their logs
 	// again. May be nil. The Manager holds no lock while it runs, and waits for it when it closes.
-	Returned func()
+	BackOnline func()
 	// HighWatermark tells a partition's, for retention and the checkpoint; nil, false: unknown, and what the last stop knew counts.
 	// The Manager holds no lock while it runs.
 	HighWatermark func(TopicPartition) (Offset, bool)
@@ -164,8 +165,8 @@ func OpenManager(o ManagerOptions) (_ *Manager, err error) {
 	if o.ConfigFor == nil {
 		o.ConfigFor = func(string) storage.Config { return storage.DefaultConfig() }
 	}
-	if o.Returned == nil {
-		o.Returned = func() {}
+	if o.BackOnline == nil {
+		o.BackOnline = func() {}
 	}
 	if o.Events == nil {
 		o.Events = func(storage.Event) {}
@@ -316,8 +317,8 @@ func (m *Manager) beginDirs() error {
 // SetDeleteDelay changes for how many ms the directories of partitions that are deleted from now on stay.
 func (m *Manager) SetDeleteDelay(ms int64) { m.deleteDelay.Store(ms) }
 
-// Acting tells what SetCleaner, SetDiskPercent and SetDeleteDelay said last.
-func (m *Manager) Acting() (c cleaner.Settings, diskPercent float64, deleteDelayMs int64) {
+// DynamicSettings tells what SetCleaner, SetDiskPercent and SetDeleteDelay said last.
+func (m *Manager) DynamicSettings() (c cleaner.Settings, diskPercent float64, deleteDelayMs int64) {
 	return m.cleaner.Settings(), math.Float64frombits(m.diskPercent.Load()), m.deleteDelay.Load()
 }
 
@@ -359,8 +360,8 @@ func (m *Manager) heldIn(d *dataDir, held []*heldLog) []*heldLog {
 	return held
 }
 
-// Complete reports whether the partition has an open log that reached its stored high watermark when it was opened.
-func (m *Manager) Complete(tp TopicPartition) bool {
+// ReachesHighWatermark reports whether the partition has an open log that reached its stored high watermark when it was opened.
+func (m *Manager) ReachesHighWatermark(tp TopicPartition) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.logs[tp] != nil && !m.logs[tp].short
@@ -407,7 +408,7 @@ func (m *Manager) MetadataLog(c storage.Config) (*storage.Log, error) {
 		FS:        m.o.FS,
 		Dir:       path.Join(m.metadataDir.path, logfile.MetadataPartition.String()),
 		Partition: logfile.MetadataPartition,
-		TopicID:   MetadataTopicID,
+		TopicID:   storage.TopicID(kmeta.MetadataTopicID),
 		Config:    c,
 		Metadata:  true,
 		Events:    m.o.Events,
@@ -420,9 +421,6 @@ func (m *Manager) MetadataLog(c storage.Config) (*storage.Log, error) {
 	m.metadataLog = l
 	return l, nil
 }
-
-// MetadataTopicID is the id of the metadata topic, in every cluster.
-var MetadataTopicID = storage.TopicID{15: 1}
 
 // errEnded answers those who come after Close or Abort.
 var errEnded = errors.New("the log manager is closed")

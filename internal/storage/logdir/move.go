@@ -161,9 +161,9 @@ func (m *Manager) finishMove(v *move) error {
 		return fmt.Errorf("%s: the log was deleted or reopened during the move: %w", tp, fs.ErrNotExist)
 	}
 	deleted, committed := logfile.FormatDirName(tp, logfile.DirDeleted), false
-	err := v.copy.Load().Finish(storage.Switch{
-		Placement: storage.Placement{SyncParent: v.to.syncNames, DiskFull: &v.to.disk.full},
-		Dir:       path.Join(v.to.path, tp.String()),
+	err := v.copy.Load().Finish(storage.MoveTarget{
+		LogDir: storage.LogDir{SyncParent: v.to.syncNames, DiskFull: &v.to.disk.full},
+		Dir:    path.Join(v.to.path, tp.String()),
 		Prepare: func() error {
 			v.to.inherit(old)
 			if err := cmp.Or(v.to.offline(), m.writeCheckpoints(v.to)); err != nil {

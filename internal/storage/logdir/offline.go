@@ -118,7 +118,7 @@ func (p *prober) run(ctx context.Context, m *Manager) {
 		case <-tick.C:
 		}
 		if p.look(ctx, m, every) {
-			m.o.Returned()
+			m.o.BackOnline()
 		}
 	}
 }

@@ -55,7 +55,7 @@ func TestDirectoryIsTakenBack(t *testing.T) {
 	w := twoDirectories(t)
 	w.bubble(func(t *testing.T) {
 		returned := 0
-		w.o.Returned = func() { returned++ }
+		w.o.BackOnline = func() { returned++ }
 		m := w.start()
 		m.Start()
 		a, b := w.create(m, "t", 0), w.create(m, "t", 1)
@@ -485,7 +485,7 @@ func TestUnmountedDirectoryIsTakenBack(t *testing.T) {
 		}
 	}
 	back := make(chan struct{}, 1)
-	m, err := OpenManager(ManagerOptions{FS: vfs.OS(), Dirs: []string{first, data}, NodeID: 1, RecoveryThreads: 1, Disk: DiskOptions{CheckMs: 10}, Returned: func() { back <- struct{}{} }})
+	m, err := OpenManager(ManagerOptions{FS: vfs.OS(), Dirs: []string{first, data}, NodeID: 1, RecoveryThreads: 1, Disk: DiskOptions{CheckMs: 10}, BackOnline: func() { back <- struct{}{} }})
 	if err != nil {
 		t.Fatal(err)
 	}

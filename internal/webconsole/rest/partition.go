@@ -105,7 +105,7 @@ func explainRetention(c *call) (any, error) {
 		return nil, err
 	}
 	for _, s := range v.Segments {
-		if s.Goes == nil {
+		if s.DeletedBy == nil {
 			v.OldestKept, err = l.FirstTimestampFrom(s.BaseOffset)
 			break
 		}
