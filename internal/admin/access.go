@@ -66,7 +66,7 @@ func (a *Access) guard(bound net.Addr, next http.Handler) http.Handler {
 			return
 		case scrape:
 		case c.config != nil && c.state == nil:
-			http.Error(w, "this listener uses TLS: use an https URL", http.StatusBadRequest)
+			http.Error(w, "this listener uses TLS: use an https URL, or --bootstrap-server in Quire's commands", http.StatusBadRequest)
 			return
 		case a.users != nil && !a.login(c, r):
 			w.Header().Set("WWW-Authenticate", `Basic realm="Quire", charset="UTF-8"`)

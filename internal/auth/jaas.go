@@ -3,6 +3,7 @@ package auth
 import (
 	"fmt"
 	"strings"
+	"unicode"
 )
 
 // A LoginModule is the one entry that a value of sasl.jaas.config may hold:
@@ -59,6 +60,11 @@ func (p *jaasParser) module(t jaasToken) (m LoginModule, err error) {
 	switch flag := strings.ToLower(t.text); {
 	case t.kind == jaasWord && (flag == "required" || flag == "requisite" || flag == "sufficient" || flag == "optional"):
 	default:
+		for _, r := range m.Class + t.text {
+			if r > unicode.MaxASCII && !unicode.IsPrint(r) {
+				return m, t.fault(fmt.Sprintf("the invisible character %U is in the login module's class or flag", r))
+			}
+		}
 		return m, t.fault("required, requisite, sufficient or optional is expected after the login module's class")
 	}
 	for {

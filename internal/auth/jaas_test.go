@@ -36,6 +36,7 @@ func TestParseJAASErrors(t *testing.T) {
 		{";", 1, "class is expected"},
 		{"a.B", 4, "required"},
 		{"a.B needed;", 5, "required"},
+		{"a.B\u00a0required k=v;", 15, "invisible character U+00A0"},
 		{"a.B required", 13, "semicolon"},
 		{"a.B required k=hunter2", 23, "semicolon"},
 		{"a.B required hunter2;", 21, "equals sign"},

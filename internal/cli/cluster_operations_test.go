@@ -15,7 +15,7 @@ func TestOwnCommandsCoverTheCluster(t *testing.T) {
 	tool(t, c.Addr(1), "", "kafka-consumer-groups", "--group", "billing", "--topic", "orders", "--reset-offsets", "--to-earliest", "--execute")
 	for _, address := range c.Addrs() {
 		expect(t, 0, "orders-0: broker 3 leads since 2", "explain", "leader", "orders-0", "--bootstrap-server", address)
-		expect(t, 0, "orders-0: offsets 0 to 2", "explain", "retention", "orders", "--bootstrap-server", address)
+		expect(t, 0, "orders-0: log start offset 0, log end offset 2", "explain", "retention", "orders", "--bootstrap-server", address)
 		expect(t, 0, `"records": 2`, "group", "lag", "billing", "--json", "--bootstrap-server", address)
 	}
 	c.Stop(3)

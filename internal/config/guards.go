@@ -26,6 +26,13 @@ func checkProtection(o *Option, key, value string) error {
 	return nil
 }
 
+// An InvisibleKeyError is a key that looks like a known one and is not.
+type InvisibleKeyError struct{ Key, Visible string }
+
+func (e *InvisibleKeyError) Error() string {
+	return fmt.Sprintf("the key %+q has invisible or non-ASCII characters, so %s would not be set", e.Key, e.Visible)
+}
+
 // checkGuards refuses properties that would leave the node less protected than they say.
 func checkGuards(static map[string]string, _ Layers) error {
 	for _, key := range slices.Sorted(maps.Keys(static)) {
@@ -38,7 +45,7 @@ func checkGuards(static map[string]string, _ Layers) error {
 				return r
 			}, key)
 			if _, ok := BrokerOption(visible); ok {
-				return fmt.Errorf("the key %+q has invisible or non-ASCII characters, so %s would not be set", key, visible)
+				return &InvisibleKeyError{key, visible}
 			}
 			continue
 		}
@@ -137,7 +144,10 @@ func ignoredPrefixes(l Layers) (warnings []string) {
 	protocols, _ := protocolMap(l) // validated by checkListeners
 	for _, key := range slices.Sorted(maps.Keys(l.Static)) {
 		if rest, ok := strings.CutPrefix(key, "listener.name."); ok {
-			if name, _, _ := strings.Cut(rest, "."); name != strings.ToLower(name) || protocols[strings.ToUpper(name)] == "" && !strings.EqualFold(name, AdminListener) && !strings.EqualFold(name, ConsoleListener) {
+			switch name, _, _ := strings.Cut(rest, "."); {
+			case protocols[strings.ToUpper(name)] == "" && !strings.EqualFold(name, AdminListener) && !strings.EqualFold(name, ConsoleListener):
+				warnings = append(warnings, printable(key)+": ignored; no listener is named "+printable(strings.ToUpper(name)))
+			case name != strings.ToLower(name):
 				warnings = append(warnings, printable(key)+": ignored; the prefix must name a listener in lower case")
 			}
 		}

@@ -99,7 +99,7 @@ func TestWarnings(t *testing.T) {
 		"retention.ms: this is a topic config; the broker config is log.retention.ms",
 		"zookeeper.connect: unknown, since Kafka 4 has no ZooKeeper",
 		"accepted without effect in this version: num.io.threads",
-		"listener.name.a.ssl.key.password: ignored; the prefix must name a listener in lower case",
+		"listener.name.a.ssl.key.password: ignored; no listener is named A",
 	}
 	if d := cmp.Diff(want, warnings); d != "" {
 		t.Error(d)

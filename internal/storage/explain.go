@@ -198,12 +198,12 @@ func ageBounds(c *Config, checkMs int64) AgeBounds {
 		return b
 	}
 	b := AgeBounds{Least: c.RetentionMs, Most: add(add(c.RetentionMs, c.SegmentMs), max(checkMs, 0))}
-	looked := "retention is checked every log.retention.check.interval.ms"
+	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s", FormatAge(b.Least), FormatAge(b.Most))
 	if checkMs >= 0 {
-		looked = fmt.Sprintf("retention is checked every %s (log.retention.check.interval.ms)", FormatAge(checkMs))
+		b.Says += " (retention.ms + segment.ms + log.retention.check.interval.ms)"
+	} else {
+		b.Says += " (retention.ms + segment.ms), at the next retention check"
 	}
-	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s: its segment stays active for up to %s (segment.ms), its age counts from the newest of them, and %s",
-		FormatAge(b.Least), FormatAge(b.Most), FormatAge(c.SegmentMs), looked)
 	if c.RetentionBytes >= 0 {
 		b.Least = 0
 		b.Says += fmt.Sprintf("; it is deleted earlier when the log has more than retention.bytes=%d", c.RetentionBytes)

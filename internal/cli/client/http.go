@@ -41,7 +41,7 @@ func (c Properties) getAdminHTTP(base, path string, query url.Values) ([]byte, i
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: config.Client(req.URL.Hostname())}
 	resp, err := (&http.Client{Transport: transport, Timeout: adminQueryTimeout}).Do(req)
 	if err != nil {
-		return nil, 0, fmt.Errorf("cannot query the node (is it running, and is --admin-url its admin.listener?): %w", err)
+		return nil, 0, fmt.Errorf("cannot query the node; give its admin.listener as --admin-url, or a broker as --bootstrap-server: %w", err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusUnauthorized {

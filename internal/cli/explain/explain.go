@@ -271,7 +271,7 @@ func showReports(w io.Writer, body []byte) error {
 			}
 			fmt.Fprintf(w, "  tombstones and markers stay for %s\n", r.Tombstones)
 		} else {
-			fmt.Fprintf(w, "%s: offsets %d to %d, %d bytes, cleanup.policy=%s (%s)\n", r.Partition, r.LogStartOffset, r.LogEndOffset, r.Bytes, r.CleanupPolicy, from["cleanup.policy"])
+			fmt.Fprintf(w, "%s: log start offset %d, log end offset %d, %d bytes, cleanup.policy=%s (%s)\n", r.Partition, r.LogStartOffset, r.LogEndOffset, r.Bytes, r.CleanupPolicy, from["cleanup.policy"])
 			fmt.Fprintf(w, "  timestamp source: %s\n  %s\n", r.Clock, r.Age.Says)
 			showRemote(w, r.Remote)
 			for _, s := range r.Segments {

@@ -44,7 +44,7 @@ func TestExplain(t *testing.T) {
 		want []string // lines of the output, or of the complaint
 	}{
 		{"retention a-b-3", 0, []string{
-			"a-b-3: offsets 0 to 30, 200 bytes, cleanup.policy=delete (the default)",
+			"a-b-3: log start offset 0, log end offset 30, 200 bytes, cleanup.policy=delete (the default)",
 			"    deleted at the next check: retention.ms=5 (set on the topic): it is old",
 			"  segment 20 to 30, 100 bytes, newest record 1970-01-01 00:00:01 UTC, active",
 			"    kept: retention.ms=86400000 (set on the topic): it is young",

@@ -3,6 +3,7 @@ package serve
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -45,9 +46,12 @@ func Config(env command.Env, args []string) int {
 		return c.Fail(err)
 	}
 	if words[0] == "show" {
-		if file.Values, err = config.ResolveProviders(file.Values); err != nil {
+		resolved, err := config.ResolveProviders(file.Values)
+		if err != nil {
 			return c.Fail(err)
 		}
+		printProblems(env.Stderr, file)
+		file.Values = resolved
 		printSettings(env, file, *effective)
 		return command.ExitOK
 	}
@@ -57,22 +61,29 @@ func Config(env command.Env, args []string) int {
 	return command.ExitFailure
 }
 
-// printCheck prints the errors and warnings of a file, and reports whether a node starts with it.
-func printCheck(env command.Env, p *serverconfig.File) bool {
+// printProblems prints the errors and warnings of a file, and counts the errors.
+func printProblems(out io.Writer, p *serverconfig.File) int {
 	r := p.Validate()
 	for _, err := range r.Errors {
 		if e, ok := errors.AsType[*config.InvalidError](err); ok {
-			fmt.Fprintf(env.Stdout, "%s: error: %s=%s: %s\n", p.Position(e.Key), e.Key, e.Value, config.Rule(e))
+			fmt.Fprintf(out, "%s: error: %s=%s: %s\n", p.Position(e.Key), e.Key, e.Value, config.Rule(e))
+		} else if e, ok := errors.AsType[*config.InvisibleKeyError](err); ok {
+			fmt.Fprintf(out, "%s: error: %v\n", p.Position(e.Key), e)
 		} else {
-			fmt.Fprintf(env.Stdout, "%s: error: %v\n", p.Name, err)
+			fmt.Fprintf(out, "%s: error: %v\n", p.Name, err)
 		}
 	}
 	for _, w := range slices.Concat(p.Warnings, r.Warnings, r.Unmet) {
 		key, _, _ := strings.Cut(w, ":")
-		fmt.Fprintf(env.Stdout, "%s: warning: %s\n", p.Position(key), w)
+		fmt.Fprintf(out, "%s: warning: %s\n", p.Position(key), w)
 	}
-	if len(r.Errors) > 0 {
-		fmt.Fprintf(env.Stdout, "%s: the configuration is invalid: %s\n", p.Name, command.Count(int64(len(r.Errors)), "error"))
+	return len(r.Errors)
+}
+
+// printCheck prints the problems of a file, and reports whether a node starts with it.
+func printCheck(env command.Env, p *serverconfig.File) bool {
+	if count := printProblems(env.Stdout, p); count > 0 {
+		fmt.Fprintf(env.Stdout, "%s: the configuration is invalid: %s\n", p.Name, command.Count(int64(count), "error"))
 		return false
 	}
 	fmt.Fprintf(env.Stdout, "%s: %s, the configuration is valid\n", p.Name, command.Count(int64(len(p.Values)), "setting"))

@@ -113,7 +113,7 @@ func (l launch) run(env command.Env) int {
 		if url := s.node.ConsoleURL(); url != "" {
 			fmt.Fprintf(env.Stdout, "The web console is at %s\n", url)
 		}
-		fmt.Fprintln(env.Stdout, "Ctrl-C or SIGTERM stops it cleanly, a second one at once.")
+		fmt.Fprintln(env.Stdout, "Ctrl-C or SIGTERM shuts it down cleanly. A second signal stops it immediately.")
 		if l.container != nil {
 			l.containerReady(env.Stdout, s.node.AdminAddr())
 		}
