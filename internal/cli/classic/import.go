@@ -439,7 +439,7 @@ func (i *importer) lastImported(ctx context.Context, admin *kadm.Client, job imp
 	to := end
 	for window := int64(resumeWindow); !found && to > start; window *= resumeGrowth {
 		from := max(start, to-window)
-		if last, found, err = i.lastWithin(ctx, admin, job, from, to); err != nil {
+		if last, found, err = i.lastWithin(ctx, admin, job, from, to, resumePatience); err != nil {
 			return last, false, err
 		}
 		to = from
@@ -481,8 +481,18 @@ func (i *importer) askBounds(ctx context.Context, admin *kadm.Client, partition 
 	return s.Offset, e.Offset, nil
 }
 
+// checkLocal fails for an offset that is only in remote storage, where empty fetches do not show that no records are left.
+func (i *importer) checkLocal(ctx context.Context, admin *kadm.Client, partition int32, offset int64) error {
+	starts, err := admin.ListLocalLogStartOffsets(ctx, i.topic)
+	local, _ := starts.Lookup(i.topic, partition)
+	if err = cmp.Or(err, local.Err); err == nil && offset < local.Offset {
+		return fmt.Errorf("%s-%d: offset %d is in remote storage, which does not answer", i.topic, partition, offset)
+	}
+	return err
+}
+
 // lastWithin finds the last record of the job's source among those from one offset up to another.
-func (i *importer) lastWithin(ctx context.Context, admin *kadm.Client, job importJob, from, to int64) (last importedAt, found bool, err error) {
+func (i *importer) lastWithin(ctx context.Context, admin *kadm.Client, job importJob, from, to int64, patience time.Duration) (last importedAt, found bool, err error) {
 	consumer, err := kgo.NewClient(append(slices.Concat(i.conn, client.FetchBudgetOptions()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{i.topic: {job.partition: kgo.NewOffset().At(from)}}),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -494,7 +504,7 @@ func (i *importer) lastWithin(ctx context.Context, admin *kadm.Client, job impor
 	defer consumer.Close()
 	silences := 0
 	for next := from; next < to; {
-		poll, cancel := context.WithTimeout(ctx, resumePatience)
+		poll, cancel := context.WithTimeout(ctx, patience)
 		fetches := consumer.PollFetches(poll)
 		silent := poll.Err() != nil && ctx.Err() == nil
 		cancel()
@@ -505,7 +515,7 @@ func (i *importer) lastWithin(ctx context.Context, admin *kadm.Client, job impor
 			// The last offsets may have no records any more, or the broker hangs; to begin too early would write records twice. So it
 			// is asked for something else, and if it answers, once more for records.
 			if silences++; silences > 1 {
-				return last, found, nil
+				return last, found, i.checkLocal(ctx, admin, job.partition, next)
 			}
 			if _, _, err := i.bounds(ctx, admin, job.partition); err != nil {
 				return last, false, err
