@@ -54,6 +54,9 @@ func (a *Server) logFindings(img *metadata.Image) (all []Finding) {
 			if r == nil {
 				continue
 			}
+			if log := r.Log(); log != nil {
+				all = append(all, findings.UnconfirmedCopy(log, a.node.ID)...)
+			}
 			bounds, notLeader := r.Bounds()
 			if p.Log, p.Bounds, p.CleanerErr = r.Log(), bounds, cleanerErrs[r.TopicPartition()]; notLeader != nil || p.Log == nil {
 				continue

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quire-log/quire/internal/findings"
+	"github.com/quire-log/quire/internal/objectstore"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -21,7 +22,7 @@ func (a *Server) storeFindings(ctx context.Context) []Finding {
 	if err := a.node.Tiered.Probe(ctx); err != nil {
 		return []Finding{{
 			Problem: true, Subject: "tiering", Kind: findings.RemoteStorage,
-			Text: fmt.Sprintf("the test of remote storage failed on broker %d: %v", a.node.ID, err), Fix: findings.RemoteStorageFix,
+			Text: fmt.Sprintf("the test of remote storage failed on broker %d: %v", a.node.ID, err), Fix: findings.RemoteStorageFix(objectstore.Damaged(err)),
 		}}
 	}
 	return nil

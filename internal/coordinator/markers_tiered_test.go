@@ -30,7 +30,7 @@ func TestLocalSegmentsDecideOnAResentMarker(t *testing.T) {
 		begin(producer, 1)
 	}
 	must(t, log.SetRemote(&storage.RemoteSegments{Segments: []*storage.RemoteSegment{{End: 2, Epochs: []storage.EpochEntry{{}}}}, Fenced: func() bool { return true }}))
-	must(t, storagetest.ErrOf(log.DeleteOldSegments(log.EndOffset())))
+	must(t, log.ConfirmCopies(func(*storage.RemoteSegment) error { return nil }), storagetest.ErrOf(log.DeleteOldSegments(log.EndOffset())))
 	if log.SetRemote(&storage.RemoteSegments{}) == nil {
 		t.Fatal("no offset is missing")
 	}

@@ -139,3 +139,16 @@ func TestSlowChecksHoldUpNobody(t *testing.T) {
 		}
 	})
 }
+
+func TestRemoteStorageAdvice(t *testing.T) {
+	cfg := storage.DefaultConfig()
+	cfg.Tiered, cfg.IndexBytesMax = true, 1200
+	p := Partition{Log: storagetest.Open(t, storagetest.NewMem(t), cfg), Now: time.Now().UnixMilli()}
+	defer p.Log.Abandon()
+	for _, damaged := range []bool{false, true} {
+		p.Log.NoteRemoteFailure(errors.New("failed"), damaged)
+		if got, err := p.Check(); err != nil || len(got) != 1 || strings.Contains(got[0].Fix, "kafka-delete-records") != damaged {
+			t.Errorf("damaged %v: %+v, %v", damaged, got, err)
+		}
+	}
+}

@@ -172,13 +172,31 @@ func hangingTransaction(p *Partition, _ *storage.Config) (text, fix string, err 
 	return "", "", nil
 }
 
-// RemoteStorageFix is the fix of a RemoteStorage finding.
-const RemoteStorageFix = "check the store, remote.log.storage.url and the broker's credentials; restore a lost object, or give its records up with kafka-delete-records"
+// RemoteStorageFix is the fix of a RemoteStorage finding. damaged means that an object is missing or corrupt.
+func RemoteStorageFix(damaged bool) string {
+	if damaged {
+		return "check that all brokers use the store that has the object; if it is lost, restore it, or give its records up with kafka-delete-records"
+	}
+	return "check the store, remote.log.storage.url and the broker's credentials"
+}
+
+// UnconfirmedCopy reports a replica, leader or follower, that cannot find a recorded copy in its broker's store.
+func UnconfirmedCopy(log *storage.Log, broker int32) []Finding {
+	s, tp := log.RemoteStatus(), log.Partition()
+	if s == nil || s.Unconfirmed == "" {
+		return nil
+	}
+	return []Finding{{
+		Problem: true, Kind: RemoteStorage, Subject: "tiering", Topic: tp.Topic, Partition: new(tp.Partition),
+		Text: fmt.Sprintf("%s: broker %d keeps its local segments: %s", tp, broker, s.Unconfirmed),
+		Fix:  "check that the store works and that all brokers share it: the same bucket and prefix, or one shared directory",
+	}}
+}
 
 func remoteStorageFails(p *Partition, _ *storage.Config) (text, fix string, err error) {
 	s := p.Log.RemoteStatus()
-	if s == nil || s.LastFailure == nil || p.Now-s.LastFailure.At > 2*minuteMs {
+	if s == nil || s.Unconfirmed != "" || s.LastFailure == nil || p.Now-s.LastFailure.At > 2*minuteMs { // UnconfirmedCopy reports the second
 		return "", "", nil
 	}
-	return fmt.Sprintf("remote storage failed %s ago, and %d segments wait for their upload: %s", storage.FormatAge(max(p.Now-s.LastFailure.At, 0)), s.LagSegments, s.LastFailure.Error), RemoteStorageFix, nil
+	return fmt.Sprintf("remote storage failed %s ago, and %d segments wait for their upload: %s", storage.FormatAge(max(p.Now-s.LastFailure.At, 0)), s.LagSegments, s.LastFailure.Error), RemoteStorageFix(s.LastFailure.Damaged), nil
 }

@@ -16,8 +16,8 @@ import (
 // The lookup's error is not kept: it can quote a line of the credentials file. keeps I4
 type credentialSource struct {
 	credentials.Provider
-	name  string
-	empty atomic.Bool
+	name           string
+	noID, noSecret atomic.Bool
 
 	late chan credentialLookup // of a lookup that timed out, which still owns Provider; guarded by the SDK's lock
 }
@@ -46,18 +46,28 @@ func (s *credentialSource) RetrieveWithCredContext(c *credentials.CredContext) (
 	} else if len(s.late) > 0 {
 		r, s.late = <-s.late, nil
 	}
-	s.empty.Store(r.value.AccessKeyID == "" && r.value.SecretAccessKey == "")
+	s.noID.Store(r.value.AccessKeyID == "")
+	s.noSecret.Store(r.value.SecretAccessKey == "")
 	return r.value, r.err
 }
 
 func (s *credentialSource) IsExpired() bool { return s.late != nil || s.Provider.IsExpired() }
+
+// environment ignores the white space around a variable, such as the line end of the file that it was read from.
+type environment struct{ credentials.EnvAWS }
+
+func (e *environment) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
+	v, err := e.EnvAWS.RetrieveWithCredContext(c)
+	v.AccessKeyID, v.SecretAccessKey, v.SessionToken = strings.TrimSpace(v.AccessKeyID), strings.TrimSpace(v.SecretAccessKey), strings.TrimSpace(v.SessionToken)
+	return v, err
+}
 
 // credentialSources are tried in order.
 type credentialSources []*credentialSource
 
 func newCredentialSources(transport http.RoundTripper) credentialSources {
 	all := credentialSources{
-		{Provider: &credentials.EnvAWS{}, name: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"},
+		{Provider: &environment{}, name: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"},
 		{Provider: &credentials.FileAWSCredentials{}, name: "the shared credentials file"},
 	}
 	role := cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"))
@@ -76,11 +86,18 @@ func (all credentialSources) chain() *credentials.Credentials {
 	return credentials.NewChainCredentials(providers)
 }
 
-// missing returns a message if no source had credentials, or "".
+// missing returns a message if no source had credentials or the first had only half of them, or "".
 func (all credentialSources) missing() string {
 	var names []string
 	for _, s := range all {
-		if names = append(names, s.name); !s.empty.Load() {
+		switch noID, noSecret := s.noID.Load(), s.noSecret.Load(); {
+		case noID && noSecret:
+			names = append(names, s.name)
+		case noID:
+			return "the access key ID is missing from " + s.name
+		case noSecret:
+			return "the secret access key is missing from " + s.name
+		default:
 			return ""
 		}
 	}

@@ -91,10 +91,15 @@ func (d *directory) Read(ctx context.Context, key string, pos int64, parts ...[]
 		own = slices.Grow(own[:0], len(p))[:len(p)]
 		err := d.run(ctx, "reading", key, func(_ context.Context, name string, progress func()) error {
 			f, err := d.files.OpenFile(name, os.O_RDONLY, 0)
-			if err != nil {
+			if errors.Is(err, fs.ErrNotExist) {
+				return DamagedError{err}
+			} else if err != nil {
 				return err
 			}
 			_, err = io.ReadFull(download{io.NewSectionReader(f, pos, int64(len(own))), progress}, own)
+			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+				err = errShort
+			}
 			return errors.Join(err, f.Close())
 		})
 		if err != nil {

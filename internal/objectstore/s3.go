@@ -40,13 +40,19 @@ func openBucket(u *url.URL) (Store, error) {
 	if err = cmp.Or(err, s3utils.CheckValidBucketName(u.Host)); err != nil {
 		return nil, err
 	}
-	for name := range query {
+	for name, values := range query {
 		if name != "endpoint" && name != "region" && name != "path-style" {
 			return nil, fmt.Errorf("unknown parameter %q: expected endpoint, region or path-style", name)
 		}
+		if len(values) > 1 || values[0] == "" {
+			return nil, fmt.Errorf("the parameter %s is empty or repeated", name)
+		}
+		if strings.Contains(values[0], "=") {
+			return nil, fmt.Errorf(`the value of %s has a "=": separate parameters with "&"`, name)
+		}
 	}
 	endpoint, err := url.Parse(cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
-	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || strings.Trim(endpoint.Path, "/") != "" {
+	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Hostname() == "" || strings.Trim(endpoint.Path, "/") != "" {
 		return nil, errors.New("the endpoint must be http://HOST[:PORT] or https://HOST[:PORT]")
 	}
 	lookup, ok := map[string]minio.BucketLookupType{"": minio.BucketLookupAuto, "true": minio.BucketLookupPath, "false": minio.BucketLookupDNS}[query.Get("path-style")]
@@ -144,9 +150,14 @@ func (b *bucket) Read(ctx context.Context, key string, pos int64, parts ...[]byt
 		if err := o.SetRange(pos, end-1); err != nil {
 			return err
 		}
-		body, _, _, err := b.client.GetObject(ctx, b.name, path.Join(b.prefix, key), o)
-		if err != nil {
+		body, info, _, err := b.client.GetObject(ctx, b.name, path.Join(b.prefix, key), o)
+		if refusal := minio.ToErrorResponse(err); refusal.Code == minio.NoSuchKey || refusal.StatusCode == http.StatusRequestedRangeNotSatisfiable {
+			return DamagedError{err}
+		} else if err != nil {
 			return err
+		}
+		if 0 <= info.Size && info.Size < end-pos {
+			err = errShort
 		}
 		for i := 0; i < len(parts) && err == nil; i++ {
 			_, err = io.ReadFull(download{body, progress}, parts[i])

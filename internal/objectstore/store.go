@@ -4,13 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"net/url"
 	"path"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -33,17 +35,49 @@ const stallTimeout = 20 * time.Second
 
 var errStalled = fmt.Errorf("the store made no progress for %v", stallTimeout)
 
+// Typos that would otherwise become part of the prefix, or of a parameter's value.
+var (
+	misplacedSpace     = regexp.MustCompile(`^s3://[^/]*\s|\s/*(\?|$)|\?.*\s`)
+	misplacedParameter = regexp.MustCompile(`^s3://[^?]*([&;,\s](endpoint|region|path-style)=|endpoint=http)`)
+)
+
+// A DamagedError means that the store answers, but an object is missing or corrupt.
+type DamagedError struct{ Err error }
+
+func (e DamagedError) Error() string { return e.Err.Error() }
+func (e DamagedError) Unwrap() error { return e.Err }
+
+var errShort = DamagedError{errors.New("the object is too short")}
+
+// Damaged reports whether err has a DamagedError.
+func Damaged(err error) bool { return errors.As(err, new(DamagedError)) }
+
 // Open returns the store of an s3:// or file:// URL, without contacting it.
 func Open(address string, files vfs.FS) (Store, error) {
 	if dir, ok := strings.CutPrefix(address, "file://"); ok && dir != "" {
+		if !filepath.IsAbs(dir) && !path.IsAbs(dir) {
+			if _, err := files.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+				return nil, fmt.Errorf("the relative directory %s does not exist; an absolute path needs three slashes: file:///%[1]s", dir)
+			}
+		}
 		return &directory{files, path.Clean(dir), make(chan struct{}, directoryCallsMax)}, nil
 	}
 	u, err := url.Parse(address)
 	switch {
 	case strings.Contains(address, "@"):
 		return nil, errors.New("the URL must not hold credentials: use AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile or a role")
+	case misplacedSpace.MatchString(address):
+		return nil, errors.New("the URL has a space outside the prefix, or at its end")
+	case misplacedParameter.MatchString(address):
+		return nil, errors.New(`the first parameter must follow a "?": s3://BUCKET/PREFIX?endpoint=URL&path-style=true`)
+	case strings.Count(address, "?") > 1:
+		return nil, errors.New(`the URL has a second "?": separate parameters with "&"`)
+	case strings.Contains(address, "#"):
+		return nil, errors.New(`the URL has a "#": a comment needs a line of its own`)
 	case err != nil || u.Scheme != "s3" || u.Host == "":
 		return nil, errors.New("expected s3://BUCKET/PREFIX or file://DIRECTORY")
+	case strings.Contains(u.Host, ":"):
+		return nil, errors.New("s3:// is followed by the bucket, not by the server: s3://BUCKET/PREFIX?endpoint=http://HOST:PORT")
 	}
 	return openBucket(u)
 }
@@ -64,7 +98,9 @@ func verify(ctx context.Context, s Store, key string, size int64, checksum uint3
 	buf := make([]byte, min(size, 1<<20))
 	for pos := int64(0); pos < size; pos += int64(len(buf)) {
 		buf = buf[:min(int64(len(buf)), size-pos)]
-		if err := s.Read(ctx, key, pos, buf); err != nil {
+		if err := s.Read(ctx, key, pos, buf); Damaged(err) {
+			return errors.New(err.Error()) // the write has failed, and nothing is lost
+		} else if err != nil {
 			return err
 		}
 		crc = Checksum(crc, buf)
@@ -75,9 +111,10 @@ func verify(ctx context.Context, s Store, key string, size int64, checksum uint3
 	return nil
 }
 
-// Probe writes, reads and deletes a small object.
-func Probe(ctx context.Context, s Store) error {
-	key := "probe-" + rand.Text()
+// Probe writes, reads and deletes a small object. Each caller has its own constant name, so that its next probe removes
+// an object that arrived after a timeout.
+func Probe(ctx context.Context, s Store, name string) error {
+	key := "probe-" + name
 	if err := PutBytes(ctx, s, key, []byte(key)); err != nil {
 		return err
 	}

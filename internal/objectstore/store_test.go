@@ -114,7 +114,7 @@ func TestLifeOfAnObject(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, p := t.Context(), make([]byte, 3)
-			must(t, Probe(ctx, s), PutBytes(ctx, s, "a/empty", nil), PutBytes(ctx, s, "a/b", []byte("0123456")), s.Read(ctx, "a/b", 2, p[:1], p[1:]))
+			must(t, Probe(ctx, s, "test"), PutBytes(ctx, s, "a/empty", nil), PutBytes(ctx, s, "a/b", []byte("0123456")), s.Read(ctx, "a/b", 2, p[:1], p[1:]))
 			if string(p) != "234" || s.Read(ctx, "a/b", 5, p) == nil {
 				t.Errorf("read %q, or beyond the end", p)
 			}
@@ -162,7 +162,7 @@ func TestMissingCredentialsAreNamed(t *testing.T) {
 	s := serve(t, &mockS3{})
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
-	for _, err := range []error{Probe(t.Context(), s), s.Read(t.Context(), "a", 0, []byte{0}), s.Delete(t.Context(), "a")} {
+	for _, err := range []error{Probe(t.Context(), s, "test"), s.Read(t.Context(), "a", 0, []byte{0}), s.Delete(t.Context(), "a")} {
 		if err == nil || !strings.Contains(err.Error(), "no credentials") {
 			t.Error(err)
 		}
@@ -173,11 +173,22 @@ func TestInvalidURL(t *testing.T) {
 	isolate(t)
 	const endpoint = "?endpoint=http://127.0.0.1"
 	for address, want := range map[string]string{
-		"file://":                                  "expected s3://",
-		"s3://id:secret@bucket" + endpoint:         "credentials",
-		"s3://bucket" + endpoint + "/path":         "the endpoint",
-		"s3://bucket" + endpoint + "&key=secret":   `"key"`,
-		"s3://bucket" + endpoint + "&path-style=1": "path-style",
+		"file://":                                                    "expected s3://",
+		"s3://id:secret@bucket" + endpoint:                           "credentials",
+		"s3://bucket" + endpoint + "/path":                           "the endpoint",
+		"s3://bucket" + endpoint + "&key=secret":                     `"key"`,
+		"s3://bucket" + endpoint + "&path-style=1":                   "path-style",
+		"s3://bkt/p&endpoint=http://127.0.0.1:24000&path-style=true": `follow a "?"`,
+		"s3://bkt&region=x":                                          `follow a "?"`,
+		"s3://bkt/p?endpoint=":                                       "endpoint is empty",
+		"s3://bkt/p?region=a&region=b":                               "repeated",
+		"s3://bkt/p?region=a,path-style=true":                        `with "&"`,
+		"s3://127.0.0.1:24000/bkt":                                   "not by the server",
+		"s3://bkt/p" + endpoint + ":24000?path-style=true":           `second "?"`,
+		"s3://bkt/p " + endpoint:                                     "space",
+		"s3://bkt/p" + endpoint + " &region=x":                       "space",
+		"s3://bkt/p#comment":                                         "comment",
+		"file://tmp/x/store":                                         "file:///tmp/x/store",
 	} {
 		if _, err := Open(address, vfs.OS()); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", address, err)
@@ -230,4 +241,45 @@ func TestHungCredentialLookupEnds(t *testing.T) {
 			t.Errorf("%q, %v after %d lookups", v.AccessKeyID, err, p.calls.Load())
 		}
 	})
+}
+
+func TestUnusualURL(t *testing.T) {
+	isolate(t)
+	for _, address := range []string{"file://.", "s3://bkt/region=eu/a b&c?endpoint=http://127.0.0.1"} {
+		open(t, address)
+	}
+}
+
+func TestCredentialVariables(t *testing.T) {
+	s := serve(t, &mockS3{})
+	t.Setenv("AWS_ACCESS_KEY_ID", "test\r\n")
+	must(t, Probe(t.Context(), s, "test"))
+	s = serve(t, &mockS3{})
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+	if err := Probe(t.Context(), s, "test"); err == nil || !strings.Contains(err.Error(), "secret access key is missing") {
+		t.Error(err)
+	}
+}
+
+func TestOnlyAMissingOrShortObjectIsDamaged(t *testing.T) {
+	ctx, p := t.Context(), make([]byte, 2)
+	for _, s := range []Store{open(t, "file://"+t.TempDir()), serve(t, &mockS3{})} {
+		must(t, PutBytes(ctx, s, "a", []byte{0}))
+		for _, err := range []error{s.Read(ctx, "b", 0, p), s.Read(ctx, "a", 0, p), s.Read(ctx, "a", 5, p)} {
+			if !Damaged(err) {
+				t.Errorf("%T: %v", s, err)
+			}
+		}
+	}
+	refuses := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
+	for _, s := range []Store{open(t, "file://"+t.TempDir()+"/unmounted"), serve(t, refuses)} {
+		if err := s.Read(ctx, "a", 0, p); err == nil || Damaged(err) {
+			t.Errorf("%T: %v", s, err)
+		}
+	}
+}
+
+func TestProbeRemovesALateProbe(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(dir+"/probe-test", nil, 0o644), Probe(t.Context(), open(t, "file://"+dir), "test"), os.Remove(dir))
 }

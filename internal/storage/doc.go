@@ -14,7 +14,7 @@
 //	I11 the .txnindex of a closed segment or a cleanly closed log is complete and durable; recovery rebuilds the active one
 //	I12 a Region never returns bytes that were written after a truncation
 //	I13 a remote segment counts only as far as its leader epochs agree with the log's; local retention deletes only what such
-//	    segments hold, and a read of an offset that is in neither tier fails
+//	    segments hold and this broker has seen in its store, and a read of an offset that is in neither tier fails
 //
 // One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's error codes.
 // Package logdir owns the logs of a node, and package cleaner compacts them.

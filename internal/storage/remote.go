@@ -85,6 +85,7 @@ type remoteState struct {
 	segments atomic.Pointer[RemoteSegments] // nil until they are known
 	view     atomic.Pointer[remoteView]
 	failure  atomic.Pointer[RemoteFailure]
+	copies   atomic.Pointer[confirmedCopies]
 }
 
 // LocalStartOffset is the first offset on the local disk.
@@ -161,6 +162,42 @@ func (l *Log) OldestRemoteSegment() *RemoteSegment {
 // CopiedEnd is the first local offset that remote storage is not known to hold.
 func (l *Log) CopiedEnd() Offset {
 	_, end := l.remoteView().contiguous(l.LocalStartOffset(), math.MaxInt64)
+	return min(end, l.EndOffset())
+}
+
+// confirmedCopies are the result of ConfirmCopies. They are immutable.
+type confirmedCopies struct {
+	ids map[[16]byte]bool
+	err error
+}
+
+// ConfirmCopies calls find once for each remote segment that holds local records, up to the first error. The metadata shows
+// only that a copy is in the store of the broker that uploaded it, so local retention waits for find. keeps I13
+func (l *Log) ConfirmCopies(find func(*RemoteSegment) error) error {
+	before, now := l.remote.copies.Load(), &confirmedCopies{ids: map[[16]byte]bool{}}
+	ranges, _ := l.remoteView().contiguous(l.LocalStartOffset(), l.EndOffset())
+	for _, r := range ranges {
+		if before == nil || !before.ids[r.ID] {
+			if now.err = find(r.RemoteSegment); now.err != nil {
+				break
+			}
+		}
+		now.ids[r.ID] = true
+	}
+	l.remote.copies.Store(now)
+	return now.err
+}
+
+// ConfirmedEnd is the first local offset whose copy ConfirmCopies has not found.
+func (l *Log) ConfirmedEnd() Offset {
+	end, confirmed := l.LocalStartOffset(), l.remote.copies.Load()
+	ranges, _ := l.remoteView().contiguous(end, math.MaxInt64)
+	for _, r := range ranges {
+		if confirmed == nil || !confirmed.ids[r.ID] {
+			break
+		}
+		end = r.to
+	}
 	return min(end, l.EndOffset())
 }
 

@@ -49,24 +49,28 @@ const (
 
 // A RemoteFailure is the last thing that went wrong with a log's remote storage.
 type RemoteFailure struct {
-	At    int64  `json:"at"` // ms
-	Error string `json:"error"`
+	At      int64  `json:"at"` // ms
+	Error   string `json:"error"`
+	Damaged bool   `json:"damaged,omitempty"` // an object is missing or corrupt
 }
 
 // NoteRemoteFailure records an error for RemoteStatus.
-func (l *Log) NoteRemoteFailure(err error) {
-	l.remote.failure.Store(&RemoteFailure{nowMs(), err.Error()})
+func (l *Log) NoteRemoteFailure(err error, damaged bool) {
+	l.remote.failure.Store(&RemoteFailure{nowMs(), err.Error(), damaged})
 }
 
 // A RemoteStatus describes the tiers of a log.
 type RemoteStatus struct {
-	LocalStart  Offset         `json:"localStartOffset"`
-	CopiedEnd   Offset         `json:"copiedEndOffset"`
-	Segments    int            `json:"segments"`
-	Bytes       int64          `json:"bytes"`
-	LagSegments int            `json:"lagSegments"` // closed, and not copied yet
-	LagBytes    int64          `json:"lagBytes"`
-	LastFailure *RemoteFailure `json:"lastFailure,omitempty"`
+	LocalStart   Offset         `json:"localStartOffset"`
+	CopiedEnd    Offset         `json:"copiedEndOffset"`
+	Segments     int            `json:"segments"`
+	Bytes        int64          `json:"bytes"`
+	LagSegments  int            `json:"lagSegments"` // closed, and not copied yet
+	LagBytes     int64          `json:"lagBytes"`
+	LastFailure  *RemoteFailure `json:"lastFailure,omitempty"`
+	CopyDisabled bool           `json:"copyDisabled,omitempty"`
+	// Unconfirmed says why this replica cannot find a recorded copy, and so keeps its local segments.
+	Unconfirmed string `json:"unconfirmed,omitempty"`
 }
 
 // RemoteStatus returns nil unless the log is tiered.
@@ -75,10 +79,14 @@ func (l *Log) RemoteStatus() *RemoteStatus {
 		return nil
 	}
 	s := &RemoteStatus{LocalStart: l.LocalStartOffset(), CopiedEnd: l.CopiedEnd(), LastFailure: l.remote.failure.Load()}
+	s.CopyDisabled = l.config.Load().RemoteCopyDisabled
+	if c := l.remote.copies.Load(); c != nil && c.err != nil {
+		s.Unconfirmed = c.err.Error()
+	}
 	for _, r := range l.remoteView().after(l.StartOffset()) {
 		s.Segments, s.Bytes = s.Segments+1, s.Bytes+r.Bytes
 	}
-	if segs := l.list(); !l.config.Load().RemoteCopyDisabled {
+	if segs := l.list(); !s.CopyDisabled {
 		for _, seg := range segs[segmentAt(segs, s.CopiedEnd) : len(segs)-1] {
 			s.LagSegments, s.LagBytes = s.LagSegments+1, s.LagBytes+seg.Size()
 		}
@@ -101,13 +109,24 @@ func (l *Log) explainTiers(s retentionState) RetentionReport {
 	for i := range remote {
 		r.Segments[i].Location = onlyRemote
 	}
+	confirmed := l.ConfirmedEnd()
 	for i, onDisk := range explainRetention(local).Segments {
 		g := &r.Segments[len(remote)+i]
-		if g.Location = onlyLocal; g.Active || g.EndOffset > status.CopiedEnd {
+		if g.Location = localAndRemote; g.Active || g.EndOffset > status.CopiedEnd {
+			g.Location = onlyLocal
+		}
+		switch {
+		case status.CopyDisabled:
+			g.LocalCopy = []RetentionReason{{Says: "uploads are off (remote.log.copy.disable=true), so it stays until its records are deleted"}}
+			continue
+		case g.Location == onlyLocal:
 			g.LocalCopy = []RetentionReason{{Says: "it stays until it is closed, below the last stable offset, and uploaded"}}
 			continue
+		case g.EndOffset > confirmed:
+			g.LocalCopy = []RetentionReason{{Says: "it stays until this broker has found the copy in its store"}}
+			continue
 		}
-		if g.Location, g.LocalCopy = localAndRemote, onDisk.KeptBy; onDisk.DeletedBy != nil {
+		if g.LocalCopy = onDisk.KeptBy; onDisk.DeletedBy != nil {
 			onDisk.DeletedBy.Says += ", so it is deleted at the next check"
 			g.LocalCopy = []RetentionReason{*onDisk.DeletedBy}
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quire-log/quire/internal/objectstore"
 	"github.com/quire-log/quire/internal/ratelimit"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -99,6 +101,11 @@ func TestObjectsThatArriveAfterTheirDeletionAreRemoved(t *testing.T) {
 				t.Error("a failed deletion was not reported")
 			}
 			w.stepsLeft = -1
+			late := maps.Clone(w.objects)
+			if must(t, old.checkFailedUploads(), old.checkFailedUploads()); len(w.objects) > 0 || len(old.failed) != 1 {
+				t.Fatalf("%d objects and %d failed uploads are left", len(w.objects), len(old.failed))
+			}
+			w.objects, old.failed[0].deleted = late, time.Now().Add(-lateArrivalWait) // the store completes requests that timed out
 			if must(t, old.checkFailedUploads()); len(w.objects) > 0 || len(old.failed) > 0 {
 				t.Errorf("%d objects and %d failed uploads are left", len(w.objects), len(old.failed))
 			}
@@ -179,4 +186,23 @@ func TestQuotas(t *testing.T) {
 		}
 		time.Sleep(time.Hour) // for the loads in the background
 	})
+}
+
+func TestReplicaWithAnotherStoreKeepsItsSegments(t *testing.T) {
+	w := newWorld()
+	leader, b := w.newBroker(t), w.newBroker(t)
+	leader.fill(1, 20, 400)
+	b.fill(1, 20, 400)
+	b.store = newWorld()
+	must(t, leader.work(), b.catalog.refresh(b.ctx))
+	err := b.inform()
+	must(t, storagetest.ErrOf(b.log.DeleteOldestSegments(b.log.EndOffset(), 100)))
+	if s := b.log.RemoteStatus(); err == nil || objectstore.Damaged(err) || s.LocalStart != 0 || s.Unconfirmed == "" {
+		t.Errorf("%v, %+v", err, s)
+	}
+	b.store, w.reads = w, 0
+	must(t, b.inform(), b.inform(), storagetest.ErrOf(b.log.DeleteOldSegments(b.log.EndOffset())))
+	if s := b.log.RemoteStatus(); s.LocalStart != s.CopiedEnd || s.Unconfirmed != "" || w.reads != 2*s.Segments {
+		t.Errorf("%+v after %d reads", s, w.reads)
+	}
 }

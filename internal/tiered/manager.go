@@ -75,7 +75,7 @@ func NewManager(ctx context.Context, o Options) *Manager {
 
 func (m *Manager) report(id partitionID, err error) {
 	if p := m.o.Replicas.PartitionByID(id.topicID, id.Partition); p != nil && p.Log() != nil {
-		p.Log().NoteRemoteFailure(err)
+		p.Log().NoteRemoteFailure(err, objectstore.Damaged(err))
 	}
 	m.warnings.Do(func() {
 		m.o.Log.Warn("a tiered storage operation failed and is retried", "partition", id.String(), "error", err)
@@ -94,7 +94,7 @@ func (m *Manager) Stats() Stats {
 func (m *Manager) Probe(ctx context.Context) error {
 	result := m.probe.DoChan("", func() (any, error) {
 		if time.Since(m.probedAt) > probeInterval {
-			m.probeErr, m.probedAt = cmp.Or(objectstore.Probe(m.ctx, m.store), m.probeSegment()), time.Now()
+			m.probeErr, m.probedAt = cmp.Or(objectstore.Probe(m.ctx, m.store, fmt.Sprint("broker-", m.o.NodeID)), m.probeSegment()), time.Now()
 		}
 		return nil, m.probeErr
 	})
@@ -122,10 +122,21 @@ func (m *Manager) probeSegment() error {
 	return nil
 }
 
+// probeAtStart warns of a store that does not work. A stop gives it a moment to remove its object.
+func (m *Manager) probeAtStart() {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(m.ctx))
+	defer cancel()
+	defer context.AfterFunc(m.ctx, func() { time.AfterFunc(time.Second, cancel) })()
+	if err := objectstore.Probe(ctx, m.store, fmt.Sprint("start-", m.o.NodeID)); err != nil && ctx.Err() == nil {
+		m.o.Log.Warn("the test of remote storage failed; tiered topics keep their segments on disk until it works", "error", err)
+	}
+}
+
 // Run starts the tasks that are due, until the Manager's context ends.
 func (m *Manager) Run() {
 	defer m.store.Close()
 	defer m.running.Wait()
+	m.running.Go(m.probeAtStart)
 	for {
 		img, changed := m.o.Image.Watch()
 		if img.Broker(m.o.NodeID).Active() {
@@ -182,13 +193,14 @@ func (m *Manager) maintain(p *replica.Partition, id partitionID, log *storage.Lo
 	unfenced := c.fence(m.ctx, m.o.Image.Load(), id) // which does not keep remote segments from being read
 	for uploaded := true; ; {
 		missing := log.SetRemote(c.finished(id, reader{m.tier, id}, m.o.Image.Load)) // which does not keep newer segments from being uploaded
+		unconfirmed := m.confirmCopies(c, id, log)                                   // nor does this
 		img := m.o.Image.Load()
 		_, epoch := p.Leader()
 		if p.Gone() {
 			return nil
 		}
 		if !uploaded || p.CheckCurrentLeader(epoch) != nil || p.Log() != log || !img.Tiered(id.topicID) {
-			return errors.Join(err, missing, unfenced)
+			return errors.Join(err, missing, unfenced, unconfirmed)
 		}
 		slots := m.copierSlots()
 		slots <- struct{}{} // for one segment, so that partitions take turns

@@ -73,7 +73,7 @@ func readChecked(ctx context.Context, store objectstore.Store, key string, pos i
 	}
 	for i, p := range parts {
 		if objectstore.Checksum(0, p) != crcs[i] {
-			return fmt.Errorf("%s is corrupt: wrong checksum for the %d bytes at %d", key, len(p), pos)
+			return objectstore.DamagedError{Err: fmt.Errorf("%s is corrupt: wrong checksum for the %d bytes at %d", key, len(p), pos)}
 		}
 		pos += int64(len(p))
 	}

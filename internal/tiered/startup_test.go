@@ -1,6 +1,7 @@
 package tiered_test
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"os"
@@ -94,4 +95,16 @@ func TestMetadataTopicThatStartsAboveZero(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestBrokenStoreIsLoggedAtTheStart(t *testing.T) {
+	var log bytes.Buffer
+	n, err := quire.Start(t.Context(), quire.Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Properties: map[string]string{
+		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": t.TempDir(),
+		"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + t.TempDir() + "/unmounted",
+	}})
+	storagetest.Must(t, err)
+	if storagetest.Must(t, n.Close(t.Context())); strings.Count(log.String(), "mount its disk") != 1 {
+		t.Error(&log)
+	}
 }

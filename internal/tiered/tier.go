@@ -28,6 +28,7 @@ type tier struct {
 	spans                 *cache[spanKey, []byte]
 	manifests             *cache[[16]byte, *manifest]
 	onFailure             func(partitionID, error)
+	confirming            chan struct{} // bounds the calls of findCopy
 
 	copiedBytes, fetchedBytes, deletedSegments, failures atomic.Int64
 
@@ -40,7 +41,7 @@ func newTier(ctx context.Context, store objectstore.Store, settings func() confi
 		return ratelimit.New(func() int64 { return settings().Of(key).Int64() })
 	}
 	return &tier{
-		ctx: ctx, store: store, onFailure: onFailure,
+		ctx: ctx, store: store, onFailure: onFailure, confirming: make(chan struct{}, confirmingMax),
 		copyQuota: limiter("remote.log.manager.copy.max.bytes.per.second"), fetchQuota: limiter("remote.log.manager.fetch.max.bytes.per.second"),
 		blocks: newCache[blockKey, []byte](blockCacheBytes), manifests: newCache[[16]byte, *manifest](manifestCacheBytes),
 		spans: newCache[spanKey, []byte](spanCacheBytes),
@@ -83,7 +84,7 @@ func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 		}
 	}
 	if err != nil && len(c.segments(l.partitionID, func(s segment) bool { return s.abandoned || s.state == copyStarted })) >= leftoversMax {
-		return false, fmt.Errorf("uploads failed, and resume once their objects are removed: %w", err)
+		return false, fmt.Errorf("uploads are paused while the store fails, and resume by themselves: %w", err)
 	}
 	u, uploadErr := l.log.NextUpload(l.highWatermark)
 	if u != nil {
@@ -109,7 +110,7 @@ func (t *tier) upload(c *catalog, l leadership, u *storage.Upload) (err error) {
 	}
 	defer func() {
 		if err != nil {
-			t.addFailedUploads(failedUpload{c, l.partitionID, storage.RemoteSegment{ID: s.ID, Base: s.Base}, time.Now()})
+			t.addFailedUploads(failedUpload{c, l.partitionID, storage.RemoteSegment{ID: s.ID, Base: s.Base}, time.Now(), time.Time{}})
 		}
 	}()
 	var puts errgroup.Group
@@ -133,13 +134,45 @@ func (t *tier) upload(c *catalog, l leadership, u *storage.Upload) (err error) {
 	return nil
 }
 
-// A failedUpload may have written objects after another broker gave it up and deleted them. Only this broker can know that.
+const confirmingMax = 16
+
+// confirmCopies lets a replica give up the local segments whose copies are in this broker's store.
+func (t *tier) confirmCopies(c *catalog, p partitionID, log *storage.Log) error {
+	return log.ConfirmCopies(func(s *storage.RemoteSegment) error {
+		err := t.findCopy(p, s)
+		if err == nil || c.refresh(t.ctx) == nil && c.state(p, s.ID) != copyFinished && s.End <= log.StartOffset() { // it has just expired
+			return nil
+		}
+		// Not %w: the records are still on disk, so nothing is lost.
+		return fmt.Errorf("cannot find the copy of offsets %d to %d in this broker's store: %v", s.Base, s.End-1, err)
+	})
+}
+
+// findCopy reads the last byte of a segment and of its manifest.
+func (t *tier) findCopy(p partitionID, s *storage.RemoteSegment) (err error) {
+	t.confirming <- struct{}{}
+	defer func() { <-t.confirming }()
+	if s.Bytes > 0 {
+		err = t.store.Read(t.ctx, p.key(s, logSuffix), s.Bytes-1, []byte{0})
+	}
+	if l, _ := locatorOf(s); err == nil {
+		err = t.store.Read(t.ctx, p.key(s, manifestSuffix), int64(l.manifest.Bytes)-1, []byte{0})
+	}
+	return err
+}
+
+// A failedUpload may write objects after their deletion: another broker gave it up while it ran, or the store completes a
+// request that timed out. Only this broker can know that.
 type failedUpload struct {
 	catalog   *catalog
 	partition partitionID
 	segment   storage.RemoteSegment // its ID and Base
 	at        time.Time
+	deleted   time.Time // when its objects were first deleted
 }
+
+// lateArrivalWait is the time between the two deletions of a failed upload's objects.
+const lateArrivalWait = 5 * time.Minute
 
 // failedUploadLifetime bounds the tries for a failed upload, since its journal may have been deleted.
 const failedUploadLifetime = 24 * time.Hour
@@ -150,7 +183,7 @@ func (t *tier) addFailedUploads(uploads ...failedUpload) {
 	t.failed = append(t.failed, uploads...)
 }
 
-// checkFailedUploads deletes the objects of those whose deletion has begun. A deletion that begins later finds them all.
+// checkFailedUploads deletes the objects of those whose deletion has begun, and once more after lateArrivalWait.
 // It reports the first error and stops, and tries that upload last the next time.
 func (t *tier) checkFailedUploads() error {
 	t.failedMu.Lock()
@@ -158,9 +191,20 @@ func (t *tier) checkFailedUploads() error {
 	t.failed = nil
 	t.failedMu.Unlock()
 	for i, u := range uploads {
+		if time.Since(u.deleted) < lateArrivalWait {
+			t.addFailedUploads(u)
+			continue
+		}
 		err := u.catalog.refresh(t.ctx)
-		if err == nil && u.catalog.state(u.partition, u.segment.ID) >= deleteStarted {
-			err = t.deleteObjects(u.partition, &u.segment)
+		switch state := u.catalog.state(u.partition, u.segment.ID); {
+		case err != nil:
+		case state == copyStarted && time.Since(u.at) < failedUploadLifetime:
+			t.addFailedUploads(u)
+		case state >= deleteStarted:
+			if err = t.deleteObjects(u.partition, &u.segment); err == nil && u.deleted.IsZero() {
+				u.deleted = time.Now()
+				t.addFailedUploads(u)
+			}
 		}
 		if err != nil {
 			left := append(uploads[i+1:], u)

@@ -144,7 +144,8 @@ func (b *broker) start(w *world) {
 }
 
 func (b *broker) inform() error {
-	return b.log.SetRemote(b.catalog.finished(b.partitionID, reader{b.tier, b.partitionID}, func() *metadata.Image { return b.image }))
+	err := b.log.SetRemote(b.catalog.finished(b.partitionID, reader{b.tier, b.partitionID}, func() *metadata.Image { return b.image }))
+	return errors.Join(err, b.confirmCopies(b.catalog, b.partitionID, b.log))
 }
 
 func (b *broker) configure(change func(*storage.Config)) {

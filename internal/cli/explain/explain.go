@@ -355,7 +355,11 @@ func showRemote(w io.Writer, s *storage.RemoteStatus) {
 		return
 	}
 	fmt.Fprintf(w, "  remote: %d segments, %d bytes, up to offset %d; local from offset %d\n", s.Segments, s.Bytes, s.CopiedEnd, s.LocalStart)
-	fmt.Fprintf(w, "  upload lag: %d segments, %d bytes\n", s.LagSegments, s.LagBytes)
+	if s.CopyDisabled {
+		fmt.Fprintln(w, "  uploads are off: remote.log.copy.disable=true")
+	} else {
+		fmt.Fprintf(w, "  upload lag: %d segments, %d bytes\n", s.LagSegments, s.LagBytes)
+	}
 	if f := s.LastFailure; f != nil {
 		fmt.Fprintf(w, "  last remote error, at %s: %q\n", timeText(f.At), f.Error)
 	}

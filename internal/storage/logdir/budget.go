@@ -61,7 +61,7 @@ func (m *Manager) chooseToShed(held []*heldLog, bytes int64) map[*heldLog]int {
 			continue
 		}
 		if h.log.Tiered() {
-			hw = min(hw, h.log.CopiedEnd())
+			hw = min(hw, h.log.ConfirmedEnd())
 		}
 		segs := h.log.LogSegments()
 		newest := int64(math.MinInt64)
