@@ -19,7 +19,7 @@ declare namespace Api {
   interface TopicSummary extends Replication { name: string; partitions: number; replicationFactor: number; offsets: number; bytes: number; cleanupPolicy?: string; retentionMs?: number }
   interface Topics extends Gaps { total: number; topics: TopicSummary[] }
   interface Topic extends Gaps, TopicSummary { id: string; partitionList: PartitionRow[] }
-  interface PartitionRow { partition: number; leader: number; replicas: number[]; isr: number[]; logStartOffset: number; highWatermark: number; bytes: number }
+  interface PartitionRow { partition: number; leader: number; replicas: number[]; isr: number[]; logStartOffset: number; highWatermark: number; bytes: number; remoteBytes?: number }
   interface Config { key: string; value: string | null; source: string; doc?: string; synonyms?: Config[] }
   interface Commits extends Gaps { groups: { group: string; partition: number; offset: number }[] }
 

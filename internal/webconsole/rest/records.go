@@ -3,22 +3,28 @@ package rest
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"hash/crc32"
+	"net/http"
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
 )
 
 const (
 	// inflatedBytesMax bounds the decompressed size of a batch that the console reads.
 	inflatedBytesMax = 32 << 20
 	fetchBytes       = 128 << 10
+	// remoteWait bounds the wait for one read of remote storage. With stepTime it stays below gatherTimeout.
+	remoteWait = 2 * time.Second
 	// A list has the start of each key and value, and of the first headers.
 	previewBytes   = 512
 	previewHeaders = 8
@@ -80,7 +86,7 @@ func viewRecord(partition int32, e record.Entry, r *record.Record, bytesMax, hea
 // fetch sends one Fetch as the caller and visits its records within [from, to) until visit returns false.
 // It returns the offset at which to go on, and the bytes that it went through.
 func (c *call) fetch(t *metadata.Topic, partition int32, from, to record.Offset, visit func(record.Entry, *record.Record) bool) (next record.Offset, size int, _ error) {
-	batches, err := c.fetchBatches(t, partition, from)
+	batches, err := c.awaitBatches(t, partition, from, to)
 	if err != nil {
 		return from, 0, err
 	}
@@ -108,6 +114,33 @@ func (c *call) fetch(t *metadata.Topic, partition int32, from, to record.Offset,
 		next, batches = e.LastOffset()+1, batches[len(e):]
 	}
 	return min(next, to), size, nil
+}
+
+// awaitBatches returns nothing only if the log has no batch from an offset on. A fetch cannot tell that: it is also empty
+// while remote storage has not answered. Nor does it say why remote storage failed. So the log is asked for both.
+func (c *call) awaitBatches(t *metadata.Topic, partition int32, from, to record.Offset) ([]byte, error) {
+	for deadline, late := time.Now().Add(remoteWait), false; ; late = time.Now().After(deadline) {
+		batches, fetchErr := c.fetchBatches(t, partition, from)
+		if refusal, ok := errors.AsType[*statusError](fetchErr); len(batches) > 0 || fetchErr != nil && (!ok || refusal.Code != kerr.KafkaStorageError.Message) {
+			return batches, fetchErr
+		}
+		l, leads := c.ledLog(t, partition)
+		if !leads || l.bounds.HighWatermark < to && from+1 < to { // a search's end is an earlier high watermark
+			return nil, cmp.Or(fetchErr, unavailable("the leader of %s-%d is changing: try again", t.Name, partition))
+		}
+		data, err := l.Read(from, storage.ReadOptions{MaxBytes: fetchBytes, Limit: l.bounds.HighWatermark, MinOneBatch: true, RemoteDeadline: deadline})
+		empty := data.Size == 0
+		switch data.Release(); {
+		case fetchErr != nil && errors.As(err, new(*storage.RemoteError)) && !errors.Is(err, storage.ErrRemotePending):
+			return nil, &statusError{http.StatusServiceUnavailable, err.Error(), kerr.KafkaStorageError.Message}
+		case errors.Is(err, storage.ErrRemotePending):
+			return nil, err
+		case fetchErr != nil || err != nil || empty:
+			return nil, cmp.Or(fetchErr, err)
+		case late:
+			return nil, &storage.RemoteError{Partition: l.Partition(), Offset: from, Err: storage.ErrRemotePending}
+		}
+	}
 }
 
 func (c *call) fetchBatches(t *metadata.Topic, partition int32, from record.Offset) ([]byte, error) {

@@ -3,6 +3,7 @@ package rest
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -14,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
 )
 
 // A search goes in steps, one per request, so that the caller sees progress and stops by not asking again.
@@ -65,6 +67,7 @@ type run struct {
 	Begin, Next, End record.Offset
 	Records          []recordView
 	Error            string
+	Pending          bool // the error is that remote storage has not answered yet, so the rest remains to be searched
 }
 
 type searchResult struct {
@@ -104,7 +107,8 @@ func (s *search) join(runs []*run, gaps Gaps) (any, error) {
 		}
 		if v.Scanned += int64(max(r.Next-r.Begin, r.Begin-r.Next)); r.Error != "" {
 			v.Missing = append(v.Missing, fmt.Sprintf("%s-%d: %s", s.topic.Name, r.Partition, r.Error))
-		} else {
+		}
+		if r.Error == "" || r.Pending {
 			v.Remaining += int64(max(r.End-r.Next, r.Next-r.End))
 		}
 	}
@@ -124,7 +128,7 @@ func (s *search) step() (runs []*run, _ error) {
 		}
 		r := &run{Partition: n, Begin: -1, Next: -1}
 		if err := s.scan(l, r); err != nil {
-			r.Error = err.Error()
+			r.Error, r.Pending = err.Error(), errors.Is(err, storage.ErrRemotePending)
 		}
 		if runs = append(runs, r); len(r.Records) > 0 {
 			matched = append(matched, r)

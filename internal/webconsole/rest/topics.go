@@ -161,6 +161,7 @@ type partitionRow struct {
 	LogStart      storage.Offset `json:"logStartOffset"`
 	HighWatermark storage.Offset `json:"highWatermark"`
 	Bytes         int64          `json:"bytes"`
+	RemoteBytes   int64          `json:"remoteBytes,omitempty"`
 }
 
 type topicDetail struct {
@@ -177,7 +178,7 @@ func describeTopic(c *call) (any, error) {
 	}
 	rows := make([]partitionRow, len(t.Partitions))
 	for n, p := range t.Partitions {
-		rows[n] = partitionRow{int32(n), p.Leader, p.Replicas, append([]int32{}, p.ISR...), -1, -1, -1}
+		rows[n] = partitionRow{int32(n), p.Leader, p.Replicas, append([]int32{}, p.ISR...), -1, -1, -1, 0}
 	}
 	share := func() (led []partitionRow, _ error) {
 		withBytes := c.seesCluster()
@@ -185,6 +186,9 @@ func describeTopic(c *call) (any, error) {
 			row := rows[n]
 			if row.LogStart, row.HighWatermark = l.bounds.Start, l.bounds.HighWatermark; withBytes {
 				row.Bytes = l.Size()
+				if remote := l.RemoteStatus(); remote != nil {
+					row.RemoteBytes = remote.Bytes
+				}
 			}
 			led = append(led, row)
 		}
