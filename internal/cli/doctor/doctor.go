@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/objectstore"
 )
 
 const doctorAbout = `Example:
@@ -153,5 +156,22 @@ func (d *doctor) node(file *serverconfig.File, clients []clientSizes) {
 	}
 	if layers.HasRole("broker") {
 		d.sizes(brokerSizesOf(layers), nil, clients)
+	}
+	d.remoteStore(layers)
+}
+
+// remoteStore tests the store of tiered storage, if the node has one.
+func (d *doctor) remoteStore(l config.Layers) {
+	store, err := node.OpenRemoteStore(l)
+	if store != nil {
+		defer store.Close()
+		ctx, cancel := context.WithTimeoutCause(context.Background(), d.timeout, fmt.Errorf("no answer within %v", d.timeout))
+		defer cancel()
+		err = objectstore.Probe(ctx, store, "doctor-"+l.Of("node.id").Text)
+	}
+	if err != nil {
+		d.problem("tiering", "check the store and remote.log.storage.url, and run doctor with the broker's user and credentials", "the test of remote storage failed: %v", err)
+	} else if store != nil {
+		d.ok("tiering", "an object was written, read and deleted in %s", l.Of("remote.log.storage.url").Text)
 	}
 }

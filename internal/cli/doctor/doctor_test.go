@@ -173,3 +173,20 @@ func TestDoctorReplication(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctorGroupsEqualBrokers(t *testing.T) {
+	got := groupSizes([]brokerSizes{{name: "1"}, {name: "2", fetchMax: 1}, {name: "3"}})
+	if len(got) != 2 || got[0].name != "each of brokers 1, 3" || got[1].name != "broker 2" {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestDoctorTestsTheStore(t *testing.T) {
+	for dir, problems := range map[string]int64{t.TempDir(): 0, t.TempDir() + "/unmounted": 1} {
+		d, out := newDoctor()
+		d.remoteStore(config.Layers{Static: map[string]string{"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + dir}})
+		if d.problems != problems || !strings.Contains(out.String(), dir) {
+			t.Errorf("%d problems:\n%s", d.problems, out)
+		}
+	}
+}

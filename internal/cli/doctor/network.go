@@ -278,6 +278,7 @@ func (d *doctor) brokerSizes(a *client.Admin, meta *kmsg.MetadataResponse, clien
 		}
 	}
 	var brokerConfigs []map[string]string
+	var limits []brokerSizes
 	for _, b := range meta.Brokers {
 		name := strconv.Itoa(int(b.NodeID))
 		values, err := describeConfigs(a, kmsg.ConfigResourceTypeBroker, []string{name}, b.NodeID)
@@ -288,8 +289,11 @@ func (d *doctor) brokerSizes(a *client.Admin, meta *kmsg.MetadataResponse, clien
 		v := values[name]
 		brokerConfigs = append(brokerConfigs, v)
 		d.brokerHealth(a, meta, b.NodeID, v)
-		d.sizes(brokerSizes{"broker " + name, sizeSetting(v, "message.max.bytes"), sizeSetting(v, "replica.fetch.max.bytes"), sizeSetting(v, "fetch.max.bytes"),
-			sizeSetting(v, "socket.request.max.bytes"), sizeSetting(v, "log.segment.bytes")}, topics, clients)
+		limits = append(limits, brokerSizes{name, sizeSetting(v, "message.max.bytes"), sizeSetting(v, "replica.fetch.max.bytes"), sizeSetting(v, "fetch.max.bytes"),
+			sizeSetting(v, "socket.request.max.bytes"), sizeSetting(v, "log.segment.bytes")})
+	}
+	for _, b := range groupSizes(limits) {
+		d.sizes(b, topics, clients)
 	}
 	d.replication(meta, registeredBrokers(a, meta), brokerConfigs, described)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
@@ -16,6 +17,24 @@ import (
 type brokerSizes struct {
 	name                                                       string // as messages have it
 	messageMax, replicaFetch, fetchMax, requestMax, segmentMax int64
+}
+
+// groupSizes joins the brokers that have the same limits, so that each problem is printed once. Their names are their IDs.
+func groupSizes(brokers []brokerSizes) (groups []brokerSizes) {
+	ids := map[brokerSizes][]string{}
+	for _, b := range brokers {
+		id := b.name
+		if b.name = ""; ids[b] == nil {
+			groups = append(groups, b)
+		}
+		ids[b] = append(ids[b], id)
+	}
+	for i, g := range groups {
+		if groups[i].name = "broker " + ids[g][0]; len(ids[g]) > 1 {
+			groups[i].name = "each of brokers " + strings.Join(ids[g], ", ")
+		}
+	}
+	return groups
 }
 
 // topicSizes are those of a topic, where they are its own.
