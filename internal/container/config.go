@@ -22,6 +22,7 @@ const (
 	DefaultFile = "/etc/kafka/docker/server.properties"
 	MountedFile = "/mnt/shared/config/server.properties"
 	FinalFile   = "/opt/kafka/config/server.properties"
+	DataVolume  = "/var/lib/kafka/data"
 	secretsDir  = "/etc/kafka/secrets/"
 )
 
@@ -34,23 +35,34 @@ type Config struct {
 	LogLevel   string // a Log4j level, or ""
 	Properties map[string]string
 	Warnings   []string
+	Ignored    []string // the keys of Properties that Warnings reports as ignored
 
-	root string
-	env  map[string]string
+	root    string
+	env     map[string]string
+	sources map[string]string // by key
 }
 
 var listenerHost = regexp.MustCompile(`://(\[[^]]*]|[^:]*):`)
 
-// Load reads variables in the form of os.Environ, and the image's files under root.
-func Load(root string, environ []string) (*Config, error) {
+// Variables parses the form of os.Environ, and removes what a Windows env file adds: a byte order mark and carriage returns.
+func Variables(environ []string) map[string]string {
 	env := map[string]string{}
 	for _, pair := range environ {
+		pair, marked := strings.CutPrefix(pair, "\ufeff")
 		name, value, _ := strings.Cut(pair, "=")
-		env[name] = strings.TrimSuffix(value, "\r") // from an env file with CRLF
+		if _, set := env[name]; !set || !marked { // any other line overrides the file's first
+			env[name] = strings.TrimSuffix(value, "\r")
+		}
 	}
+	return env
+}
+
+// Load reads variables in the form of os.Environ, and the image's files under root.
+func Load(root string, environ []string) (*Config, error) {
+	env, derived := Variables(environ), false
 	c := &Config{
 		ClusterID: cmp.Or(strings.TrimSpace(env["CLUSTER_ID"]), defaultClusterID), LogLevel: strings.TrimSpace(env["KAFKA_LOG4J_ROOT_LOGLEVEL"]),
-		Properties: map[string]string{}, root: root, env: env,
+		Properties: map[string]string{}, root: root, env: env, sources: map[string]string{},
 	}
 	if strings.ContainsAny(c.ClusterID, `"'`) {
 		c.Warnings = append(c.Warnings, "CLUSTER_ID contains quotes, which become part of the id; docker run --env-file does not remove them")
@@ -60,6 +72,7 @@ func Load(root string, environ []string) (*Config, error) {
 		delete(env, "KAFKA_ADVERTISED_LISTENERS")
 	case advertised != "" && env["KAFKA_LISTENERS"] == "":
 		env["KAFKA_LISTENERS"] = listenerHost.ReplaceAllString(advertised, "://0.0.0.0:")
+		derived = true
 	}
 	if err := c.resolveSecrets(); err != nil {
 		return nil, err
@@ -76,6 +89,9 @@ func Load(root string, environ []string) (*Config, error) {
 		if err := c.addVariable(name); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
+	}
+	if derived && c.sources["listeners"] == "KAFKA_LISTENERS" {
+		c.sources["listeners"] = "KAFKA_ADVERTISED_LISTENERS"
 	}
 	if len(c.Properties) == 0 {
 		if err := c.addFile(DefaultFile); err != nil {
@@ -100,11 +116,16 @@ func (c *Config) addFile(name string) error {
 }
 
 func (c *Config) add(source string, p config.Properties) {
-	maps.Copy(c.Properties, p.Values)
+	for key, value := range p.Values {
+		c.Properties[key], c.sources[key] = value, source
+	}
 	for _, w := range p.Warnings {
 		c.Warnings = append(c.Warnings, source+": "+w)
 	}
 }
+
+// Source returns the variable or file that set a key, or else the variable that would.
+func (c *Config) Source(key string) string { return cmp.Or(c.sources[key], Variable(key)) }
 
 // Effective returns the properties to start the node with. It leaves out what only the image reads, and replaces Quire's
 // defaults for the listener and the log directory, which are of no use in a container.

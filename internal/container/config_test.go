@@ -46,7 +46,7 @@ func TestPropertiesMatchKafkasImage(t *testing.T) {
 				t.Errorf("-Kafka +Quire:\n%s", diff)
 			}
 			must(t, c.Save())
-			saved := Config{root: c.root, Properties: map[string]string{}}
+			saved := Config{root: c.root, Properties: map[string]string{}, sources: map[string]string{}}
 			must(t, saved.addFile(FinalFile))
 			if diff := cmp.Diff(c.Effective(), saved.Properties); diff != "" {
 				t.Errorf("-effective +saved:\n%s", diff)

@@ -20,3 +20,28 @@ func TestDockerMistakesAreNamed(t *testing.T) {
 		t.Errorf("a directory in place of the file: %v", err)
 	}
 }
+
+func TestByteOrderMarkBeforeAName(t *testing.T) {
+	const first = "\ufeffKAFKA_LOG_DIRS=/a\r"
+	for want, env := range map[string][]string{"/a": {first}, "/b": {first, "KAFKA_LOG_DIRS=/b"}, "/c": {"KAFKA_LOG_DIRS=/c", first}} {
+		c, err := Load(tree(t, nil), env)
+		must(t, err)
+		if c.Properties["log.dirs"] != want || len(c.Warnings) > 0 {
+			t.Errorf("%q: %q, %q", env, c.Properties, c.Warnings)
+		}
+	}
+}
+
+func TestSpaceInAName(t *testing.T) {
+	for variable, applied := range map[string]bool{
+		"KAFKA_NUM_PARTITIONS =3": true, "KAFKA_NUM_PARTITIONS\t=3": true, " KAFKA_NUM_PARTITIONS=3": false,
+		"CLUSTER_ID =3": false, "KAFKA_LOG4J_ROOT_LOGLEVEL =WARN": false,
+	} {
+		c, err := Load(tree(t, nil), []string{variable})
+		must(t, err)
+		warnings := strings.Join(c.Warnings, "\n")
+		if (c.Properties["num.partitions"] == "3") != applied || (warnings == "") != applied || !applied && !strings.Contains(warnings, "remove the space") {
+			t.Errorf("%q: %q, %q", variable, c.Properties, warnings)
+		}
+	}
+}

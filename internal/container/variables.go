@@ -1,6 +1,7 @@
 package container
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -42,7 +43,12 @@ func isForImage(name, value string) bool {
 // addVariable parses a variable as a line of a properties file, so backslashes in its value are escapes.
 func (c *Config) addVariable(name string) error {
 	key, ok := propertyOf(name)
+	trimmed := strings.TrimSpace(name)
+	spaced := fmt.Sprintf("%q is ignored: remove the space from its name", name)
 	if !ok {
+		if trimmed != name && (trimmed == "CLUSTER_ID" || strings.HasPrefix(trimmed, "KAFKA_")) {
+			c.Warnings = append(c.Warnings, spaced)
+		}
 		return nil
 	}
 	p, err := config.ParseProperties(strings.NewReader(key + "=" + c.env[name]))
@@ -50,12 +56,21 @@ func (c *Config) addVariable(name string) error {
 		return err
 	}
 	c.add(name, p)
+	for parsed, line := range p.Lines {
+		if line == 1 {
+			key = parsed // it ends at a space or colon in the name
+		}
+	}
 	switch {
 	case len(p.Values) > 1:
 		c.Warnings = append(c.Warnings, name+" has several lines, and only the first is its value; join them, or end each with a backslash")
 	case name == "KAFKA_JMX_PORT":
 		c.Warnings = append(c.Warnings, name+" is ignored: Quire has no JMX; set KAFKA_ADMIN_LISTENER=:9644 for Prometheus metrics")
-	case !config.Recognized(key) && !isForImage(name, c.env[name]):
+	case config.Recognized(key) || isForImage(name, c.env[name]):
+	case trimmed != name:
+		c.Ignored, c.Warnings = append(c.Ignored, key), append(c.Warnings, spaced)
+	default:
+		c.Ignored = append(c.Ignored, key)
 		c.Warnings = append(c.Warnings, name+" is ignored: there is no such setting; "+suggest(key))
 	}
 	return nil
