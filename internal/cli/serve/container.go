@@ -46,6 +46,9 @@ func Container(env command.Env, args []string) int {
 	case !ok:
 		return code
 	case slices.Equal(words, []string{"run"}):
+		if err := exportCleanNames(); err != nil {
+			return c.Fail(err)
+		}
 		return runContainer(env, "/", os.Environ())
 	case !slices.Equal(words, []string{"health"}):
 		return c.UsageError("expected run or health")
@@ -54,6 +57,18 @@ func Container(env command.Env, args []string) int {
 		return c.Fail(err)
 	}
 	return command.ExitOK
+}
+
+// exportCleanNames lets the node find a variable that it reads itself, such as KAFKA_OPTS, despite a byte order mark.
+func exportCleanNames() error {
+	for name, value := range container.Variables(os.Environ()) {
+		if _, set := os.LookupEnv(name); !set && name != "" {
+			if err := os.Setenv(name, value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func runContainer(env command.Env, root string, environ []string) int {
@@ -71,6 +86,9 @@ func runContainer(env command.Env, root string, environ []string) int {
 	}
 	file := serverconfig.File{Properties: config.Properties{Values: c.Effective()}}
 	report := file.Validate()
+	if len(report.Errors) == 0 {
+		c.Warnings = append(c.Warnings, unusedVolume(root, report.Resolved)...)
+	}
 	for _, w := range slices.Concat(c.Warnings, report.Unmet) {
 		slog.New(slog.NewTextHandler(env.Stderr, nil)).Warn(w) // at any log level: it often explains the error below
 	}
@@ -79,16 +97,21 @@ func runContainer(env command.Env, root string, environ []string) int {
 			"for a dynamic quorum, format the volume first with kafka-storage.sh"))
 	}
 	for _, err := range report.Errors {
-		if invalid, ok := errors.AsType[*config.InvalidError](err); ok {
-			err = fmt.Errorf("%s: %w", container.Variable(invalid.Key), err)
-		}
-		fmt.Fprintln(env.Stderr, "quire:", err)
+		fmt.Fprintln(env.Stderr, "quire:", blame(c, err))
 	}
 	if len(report.Errors) > 0 {
 		return command.ExitFailure
 	}
 	log := slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: level}))
-	return launch{report: report, log: log, container: c}.run(env)
+	for _, key := range c.Ignored {
+		delete(report.Properties, key) // or the node would warn again
+	}
+	l, stderr := launch{report: report, log: log, container: c}, env.Stderr
+	var failure strings.Builder
+	env.Stderr = &failure // run writes there only why the start failed
+	code := l.run(env)
+	fmt.Fprint(stderr, l.explain(failure.String()))
+	return code
 }
 
 // containerReady announces a node that serves. If the node did not get the default admin port, the health check must not
@@ -99,6 +122,11 @@ func (l launch) containerReady(stdout io.Writer, adminAddr string) {
 		if err := l.container.Save(); err != nil {
 			l.log.Warn("the health check may ask another node; set KAFKA_ADMIN_LISTENER to a free address", "error", err)
 		}
+	}
+	console := config.Layers{Static: config.Complete(l.report.Resolved)}.Of("console.listener").Text
+	if host, _, err := net.SplitHostPort(console); err == nil && config.IsLoopback(host) {
+		fmt.Fprintln(stdout, "To reach the web console from outside the container, set KAFKA_CONSOLE_LISTENER=:8085 and publish that port. "+
+			"Without a SASL listener, also set KAFKA_CONSOLE_ALLOW_INSECURE=true.")
 	}
 	fmt.Fprint(stdout, readyLines)
 }

@@ -22,6 +22,14 @@ func (s stopWhenReady) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+func runUntilReady(root string, variables []string) (code int, log string) {
+	var stderr clitest.LockedBuffer
+	signals := make(stopWhenReady, 1)
+	code = runContainer(command.Env{Stdout: signals, Stderr: &stderr, Interrupted: func() <-chan os.Signal { return signals }}, root,
+		append([]string{"KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0", "KAFKA_ADMIN_LISTENER=", "KAFKA_CONSOLE_LISTENER="}, variables...))
+	return code, stderr.String()
+}
+
 func TestContainerRun(t *testing.T) {
 	root := t.TempDir()
 	for _, step := range []struct {
@@ -35,11 +43,7 @@ func TestContainerRun(t *testing.T) {
 		{"CLUSTER_ID=second", 1, "Set CLUSTER_ID=first"},
 		{"CLUSTER_ID=first KAFKA_PROCESS_ROLES=broker,controller KAFKA_LOG4J_ROOT_LOGLEVEL=error KAFKA_NODEID=1", 0, "did you mean KAFKA_NODE_ID?"},
 	} {
-		var stderr clitest.LockedBuffer
-		signals := make(stopWhenReady, 1)
-		code := runContainer(command.Env{Stdout: signals, Stderr: &stderr, Interrupted: func() <-chan os.Signal { return signals }}, root,
-			append(strings.Fields(step.variables), "KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0", "KAFKA_ADMIN_LISTENER=", "KAFKA_CONSOLE_LISTENER=", "KAFKA_LOG_DIRS="+root))
-		log := stderr.String()
+		code, log := runUntilReady(root, append(strings.Fields(step.variables), "KAFKA_LOG_DIRS="+root))
 		if code != step.code || !strings.Contains(log, step.want) || strings.Contains(step.variables, "LOGLEVEL") && strings.Contains(log, "level=INFO") {
 			t.Errorf("%s: exit code %d, want %d and %q in\n%s", step.variables, code, step.code, step.want, log)
 		}

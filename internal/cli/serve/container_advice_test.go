@@ -1,0 +1,84 @@
+package serve
+
+import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/quire-log/quire/internal/cli/serverconfig"
+	"github.com/quire-log/quire/internal/container"
+	"github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/webconsole"
+)
+
+func TestContainerNamesTheFix(t *testing.T) {
+	const volume = "/var/lib/kafka/data"
+	for _, q := range []struct {
+		stored, variables string // stored is the cluster id of node 1 in the volume
+		code              int
+		want, not         string
+	}{
+		{"a", "", 0, "set KAFKA_LOG_DIRS=" + volume, "quire:"},
+		{"a", "CLUSTER_ID=a KAFKA_LOG_DIRS=VOLUME/", 0, "", "set KAFKA_LOG_DIRS"},
+		{"", "", 0, "", "set KAFKA_LOG_DIRS"},
+		{`"a"`, "CLUSTER_ID=a KAFKA_LOG_DIRS=VOLUME", 1, `includes the quotes. Set CLUSTER_ID='"a"'`, `CLUSTER_ID="a"`},
+		{`'a'`, "CLUSTER_ID=a KAFKA_LOG_DIRS=VOLUME", 1, `includes the quotes. Set CLUSTER_ID="'a'"`, `CLUSTER_ID='a'`},
+		{"a", "CLUSTER_ID=a KAFKA_LOG_DIRS=VOLUME KAFKA_NODE_ID=2", 1, "Set KAFKA_NODE_ID=1 ", "CLUSTER_ID"},
+		{"", `KAFKA_LOG4J_ROOT_LOGLEVEL="DEBUG"`, 0, "is ignored: use TRACE, DEBUG", "level=DEBUG"},
+		{"", "KAFKA_NUM_PARTITION=3", 0, "did you mean KAFKA_NUM_PARTITIONS?", "num.partition"},
+		{"", "KAFKA_LISTENERS= KAFKA_ADVERTISED_LISTENERS=HOST://localhost:1", 1, "add HOST:PLAINTEXT to KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", "KAFKA_LISTENERS"},
+		{"", "KAFKA_LISTENERS= KAFKA_ADVERTISED_LISTENERS=localhost:1", 1, "KAFKA_ADVERTISED_LISTENERS: Unable to parse", "KAFKA_LISTENERS"},
+	} {
+		root := t.TempDir()
+		if q.stored != "" {
+			if err := node.Format(vfs.OS(), root+volume, q.stored, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		code, log := runUntilReady(root, append([]string{"KAFKA_LOG_DIRS=" + filepath.Join(root, "other")},
+			strings.Fields(strings.ReplaceAll(q.variables, "VOLUME", root+volume))...))
+		if code != q.code || !strings.Contains(log, q.want) || strings.Contains(log, q.not) {
+			t.Errorf("%s: exit code %d, want %d, %q and no %q in\n%s", q.variables, code, q.code, q.want, q.not, log)
+		}
+	}
+}
+
+func launchWith(t *testing.T, variables ...string) launch {
+	c, err := container.Load(t.TempDir(), variables)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return launch{container: c, report: serverconfig.Report{Resolved: c.Effective()}}
+}
+
+func TestContainerExplainsAFailedStart(t *testing.T) {
+	for _, q := range []struct {
+		variable  string
+		err       error
+		want, not string
+	}{
+		{`KAFKA_LOG_DIRS="/a"`, fmt.Errorf(`"/a": %w`, fs.ErrPermission), "Remove the quotes from KAFKA_LOG_DIRS", "chown"},
+		{`KAFKA_METADATA_LOG_DIR='/a'`, fmt.Errorf(`'/a': %w`, syscall.EROFS), "Remove the quotes from KAFKA_METADATA_LOG_DIR", "Mount"},
+		{"KAFKA_LOG_DIRS=/a", fmt.Errorf("/a: %w", fs.ErrPermission), "chown", "quotes"},
+		{"KAFKA_CONSOLE_LISTENER=:8085", webconsole.Exposure{}.Check(nil), "set KAFKA_CONSOLE_ALLOW_INSECURE=true", "console.allow"},
+	} {
+		l := launchWith(t, q.variable)
+		if got := l.explain(fmt.Sprintf("quire: %v\n%s", q.err, l.advice(q.err))); !strings.Contains(got, q.want) || strings.Contains(got, q.not) {
+			t.Errorf("%s: want %q and no %q in\n%s", q.variable, q.want, q.not, got)
+		}
+	}
+}
+
+func TestContainerSaysHowToPublishTheConsole(t *testing.T) {
+	for variable, want := range map[string]bool{"KAFKA_NODE_ID=1": true, "KAFKA_CONSOLE_LISTENER=:8085": false, "KAFKA_CONSOLE_LISTENER=": false} {
+		var out strings.Builder
+		launchWith(t, variable).containerReady(&out, "127.0.0.1:9644")
+		if strings.Contains(out.String(), "KAFKA_CONSOLE_LISTENER=:8085") != want {
+			t.Errorf("%s: %s", variable, &out)
+		}
+	}
+}
