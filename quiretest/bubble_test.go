@@ -79,7 +79,6 @@ func TestFaultsSelectRequests(t *testing.T) {
 			}
 			return r.Offset
 		}
-		b.Inject(quiretest.Fault{Node: 2, Err: kerr.InvalidRecord})
 		b.Inject(quiretest.Fault{ClientID: "other", Err: kerr.InvalidRecord})
 		denied := b.Inject(quiretest.Fault{Topic: "a", Err: kerr.TopicAuthorizationFailed})
 		send("a", kerr.TopicAuthorizationFailed)

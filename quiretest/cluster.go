@@ -3,8 +3,11 @@ package quiretest
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,10 +17,15 @@ import (
 // startTimeout bounds the start of a cluster's nodes.
 const startTimeout = 2 * time.Minute
 
+// majorityWait is how long a Restart of too few nodes waits for calls from other goroutines to make up a majority.
+const majorityWait = 5 * time.Second
+
 // A Cluster is several nodes, each a broker and a controller. Node ids count from 1.
 type Cluster struct {
-	t     testing.TB
-	nodes *localcluster.Cluster
+	t        testing.TB
+	nodes    *localcluster.Cluster
+	starting []atomic.Int32 // the Restart calls in progress, by id-1
+	patience time.Duration
 }
 
 // StartCluster starts n nodes and closes them when the test ends. With three or more, topics have three
@@ -41,7 +49,11 @@ func StartCluster(t testing.TB, n int, opts ...Option) *Cluster {
 			t.Errorf("closing the cluster: %v", err)
 		}
 	})
-	return &Cluster{t, nodes}
+	c := &Cluster{t: t, nodes: nodes, starting: make([]atomic.Int32, n), patience: majorityWait}
+	if inBubble() { // where waiting is cheap
+		c.patience = startTimeout
+	}
+	return c
 }
 
 func (c *Cluster) check(ids ...int) {
@@ -87,13 +99,37 @@ func (c *Cluster) Kill(id int) {
 }
 
 // Restart starts nodes again, and first stops those that run. It returns when they serve, which needs
-// a majority of the nodes: if none runs, name enough of them in one call.
+// a majority of the nodes: if none runs, name enough of them in one call, or the test fails.
 func (c *Cluster) Restart(ids ...int) {
 	c.t.Helper()
 	c.check(ids...)
 	ctx, cancel := context.WithTimeout(c.t.Context(), startTimeout)
 	defer cancel()
+	for _, id := range ids {
+		c.starting[id-1].Add(1)
+		defer c.starting[id-1].Add(-1)
+	}
+	defer time.AfterFunc(c.patience, func() {
+		if !c.hasMajority() {
+			cancel()
+		}
+	}).Stop()
 	if err := c.nodes.Restart(ctx, ids...); err != nil {
+		if !c.hasMajority() {
+			all := strings.ReplaceAll(strings.Trim(fmt.Sprint(c.nodes.IDs()), "[]"), " ", ", ")
+			err = fmt.Errorf("a node cannot serve until a majority runs; restart enough nodes together, as in Restart(%s): %w", all, err)
+		}
 		c.t.Fatal(err)
 	}
+}
+
+// hasMajority reports whether most nodes are running or starting.
+func (c *Cluster) hasMajority() bool {
+	up := 0
+	for _, id := range c.nodes.IDs() {
+		if c.starting[id-1].Load() > 0 || c.nodes.Node(id) != nil {
+			up++
+		}
+	}
+	return up > len(c.starting)/2
 }

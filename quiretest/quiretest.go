@@ -8,7 +8,9 @@ package quiretest
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -39,21 +41,44 @@ func WithTopic(name string, partitions int32, configs ...string) Option {
 	for _, c := range configs {
 		key, value, found := strings.Cut(c, "=")
 		config := kmsg.CreateTopicsRequestTopicConfig{Name: key}
-		if found { // otherwise the controller refuses it by name
+		if found { // otherwise the start fails
 			config.Value = &value
 		}
 		topic.Configs = append(topic.Configs, config)
 	}
-	return func(o *quire.Options) { o.TestHooks.Topics = append(o.TestHooks.Topics, topic) }
+	return func(o *quire.Options) {
+		if !slices.ContainsFunc(o.TestHooks.Topics, func(t kmsg.CreateTopicsRequestTopic) bool { return t.Topic == name }) {
+			o.TestHooks.Topics = append(o.TestHooks.Topics, topic)
+		}
+	}
 }
+
+// inBubble reports whether the caller runs in a synctest bubble. Only there does the time lack a monotonic reading.
+func inBubble() bool { return !strings.Contains(time.Now().String(), " m=") }
+
+// testOf maps the *quire.Options that are being set up to their testing.TB, which an Option does not receive.
+var testOf sync.Map
 
 // options applies opts to the defaults, with which a new group waits for nothing.
 func options(t testing.TB, properties map[string]string, opts []Option) quire.Options {
+	t.Helper()
 	properties["group.initial.rebalance.delay.ms"] = "0"
 	o := quire.Options{InMemory: true, Properties: properties, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
 	o.TestHooks.Interceptors = append(o.TestHooks.Interceptors, awaitCoordinator)
+	testOf.Store(&o, t)
+	defer testOf.Delete(&o)
 	for _, opt := range opts {
 		opt(&o)
+	}
+	if o.TestHooks.Network == nil && inBubble() {
+		t.Fatal("sockets would stop the clock of this synctest bubble: pass quiretest.OnNetwork(quiretest.NewNetwork()), and give clients that network's dialer")
+	}
+	for _, topic := range o.TestHooks.Topics {
+		for _, c := range topic.Configs {
+			if c.Value == nil {
+				t.Fatalf(`WithTopic(%q): the config %q has no value; use "key=value"`, topic.Topic, c.Name)
+			}
+		}
 	}
 	return o
 }

@@ -1,0 +1,7 @@
+package quiretest
+
+// WithoutPatience makes Restart wait for no other call.
+func (c *Cluster) WithoutPatience() *Cluster {
+	c.patience = 0
+	return c
+}
