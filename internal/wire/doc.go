@@ -11,7 +11,8 @@
 //	I6  Shutdown returns after all goroutines of connections have ended
 //	I7  on a SASL listener, only ApiVersions, SaslHandshake and SaslAuthenticate are handled before authentication, and those
 //	    frames are limited to Login.TokenBytesMax
-//	I8  a connection that always has another request is served in turns with the other connections that have one
+//	I8  a connection that always has another request is served in turns with the other connections that have one. Under a
+//	    backlog, none starts a second turn before the others have started theirs
 //
 // One goroutine serves a connection: it reads a frame, handles it and writes the response. A second one runs only while Deferred
 // responses are pending. The sweeper periodically closes idle and stalled connections, and cancels handlers whose client is gone.

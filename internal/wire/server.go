@@ -73,8 +73,7 @@ type Server struct {
 	ids           atomic.Uint64
 	overRate      atomic.Int32 // refused connections that are not closed yet
 	draining      atomic.Bool
-	turns         atomic.Uint64 // counts the turns of all connections
-	poller        pollBarrier
+	rounds        rounds
 
 	ctx    context.Context // ends with Shutdown: the parent of every connection's
 	cancel context.CancelFunc
@@ -217,7 +216,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		}
 	})
 	s.goroutines.Wait()
-	if err := s.poller.close(); stop() {
+	if err := s.rounds.poller.close(); stop() {
 		return err
 	}
 	return ctx.Err()

@@ -18,6 +18,8 @@ type turn struct {
 	over  bool          // the next request starts a new turn
 	read  bool          // the next request was not in the buffer
 	alone bool          // no other connection got a turn during the last yield
+
+	admitted chan struct{} // by a round; nil until it first joins one
 }
 
 // takeTurn is called before a request is handled. At the end of a turn, it lets other connections go first. keeps I8
@@ -32,18 +34,18 @@ func (c *Conn) takeTurn(now time.Duration) {
 	if t.read = false; !t.over && now-t.start < limit {
 		return
 	}
-	if !t.over {
+	if !t.over || c.socket != nil && s.rounds.required(now) {
 		c.flushBeforeWait() // keeps I5
-		before := s.turns.Load()
+		before := s.rounds.turns.Load()
 		if c.socket == nil {
 			runtime.Gosched()
-		} else if err := s.poller.await(); err != nil {
+		} else if err := s.rounds.join(t); err != nil {
 			s.faults.report("cannot share time evenly between connections", "error", err)
 			runtime.Gosched()
 		}
 		c.request.Received = time.Now() // the wait does not count toward the request quota
-		t.alone, now = s.turns.Load() == before, c.request.Received.Sub(s.start)
+		t.alone, now = s.rounds.turns.Load() == before, c.request.Received.Sub(s.start)
 	}
-	s.turns.Add(1)
+	s.rounds.turns.Add(1)
 	t.start, t.over = now, false
 }

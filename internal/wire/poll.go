@@ -4,39 +4,18 @@ import (
 	"errors"
 	"os"
 	"runtime"
-	"sync"
 )
 
-// A pollBarrier lets goroutines wait until the Go runtime has polled the network.
+// A poller lets one goroutine at a time wait until the Go runtime has polled the network.
 //
 // runtime.Gosched is no substitute. The runtime polls only when no goroutine is runnable, or every 10 ms, so a goroutine that
 // yields that way runs again before the connections whose requests have arrived meanwhile.
-type pollBarrier struct {
-	mu     sync.Mutex
-	polled chan struct{} // nil: nobody waits
-
-	r, w *os.File // a pipe, which belongs to the goroutine that made polled
+type poller struct {
+	r, w *os.File // a pipe
 }
 
-func (p *pollBarrier) await() error {
-	p.mu.Lock()
-	if polled := p.polled; polled != nil {
-		p.mu.Unlock()
-		<-polled
-		return nil
-	}
-	p.polled = make(chan struct{})
-	p.mu.Unlock()
-	err := p.poll()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	close(p.polled)
-	p.polled = nil
-	return err
-}
-
-// poll makes the pipe readable and waits for the runtime to notice.
-func (p *pollBarrier) poll() (err error) {
+// await makes the pipe readable and waits for the runtime to notice.
+func (p *poller) await() (err error) {
 	if runtime.GOOS == "windows" { // pipes are not polled there
 		runtime.Gosched()
 		return nil
@@ -66,9 +45,7 @@ func (p *pollBarrier) poll() (err error) {
 }
 
 // close releases the pipe. Nobody may be waiting.
-func (p *pollBarrier) close() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (p *poller) close() error {
 	r, w := p.r, p.w
 	if p.r, p.w = nil, nil; r == nil {
 		return nil
