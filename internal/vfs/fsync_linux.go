@@ -1,0 +1,47 @@
+package vfs
+
+import (
+	"io/fs"
+	"syscall"
+	_ "unsafe" // for go:linkname
+)
+
+// Sync is os.File.Sync, but frees the goroutine's processor at once. Otherwise the runtime takes it back only when its
+// monitor notices, and as many fsyncs as there are processors stop the whole node until then (docs/decisions/0032).
+func (f *osFile) Sync() error {
+	errno := syscall.EINTR
+	raw, err := f.SyscallConn()
+	if err == nil {
+		err = raw.Control(func(fd uintptr) {
+			for errno == syscall.EINTR {
+				errno = blockingFsync(fd)
+			}
+		})
+	}
+	switch {
+	case err != nil: // the only cause is that f is closed
+		return &fs.PathError{Op: "sync", Path: f.Name(), Err: fs.ErrClosed}
+	case errno != 0:
+		return &fs.PathError{Op: "sync", Path: f.Name(), Err: errno}
+	}
+	return nil
+}
+
+// blockingFsync has no processor between its first and last call, so it must not grow its stack or be instrumented.
+//
+//go:nosplit
+//go:norace
+func blockingFsync(fd uintptr) syscall.Errno {
+	entersyscallblock()
+	_, _, errno := syscall.RawSyscall(syscall.SYS_FSYNC, fd, 0, 0)
+	exitsyscall()
+	return errno
+}
+
+// The runtime keeps these two stable for other packages: go.dev/issue/67401.
+
+//go:linkname entersyscallblock runtime.entersyscallblock
+func entersyscallblock()
+
+//go:linkname exitsyscall runtime.exitsyscall
+func exitsyscall()
