@@ -12,13 +12,13 @@ import (
 const (
 	// failureLifetime is how long readers get a load's error before it is tried again.
 	failureLifetime = time.Second
-	// aheadLifetime is how long an entry that was read ahead is kept for its reader.
+	// aheadLifetime is how long an entry that was read ahead, or read in part, is kept for its reader.
 	aheadLifetime = 10 * time.Second
 )
 
 // A cache loads values in the background, so that a load outlives a reader that gives up. keeps I6
 type cache[K comparable, V any] struct {
-	capacity int64 // of the entries' costs; read-ahead may use two thirds
+	capacity int64 // of the entries' costs; a sixth is kept free of read-ahead
 
 	mu      sync.Mutex
 	entries map[K]*entry[V]
@@ -46,6 +46,32 @@ func (e *entry[V]) awaited() bool {
 	return e.unread && (e.loading || e.err == nil && time.Since(e.used) < aheadLifetime)
 }
 
+// wanted reports whether a reader is likely to come for the entry. Read-ahead does not evict such an entry.
+func (e *entry[V]) wanted() bool {
+	return e.awaited() || e.err == nil && time.Since(e.used) < aheadLifetime
+}
+
+// release makes an entry that its reader has passed one of the first to be evicted.
+func (c *cache[K, V]) release(key K) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[key]; e != nil && !e.unread && e.wanted() {
+		e.used = time.Now().Add(-aheadLifetime)
+	}
+}
+
+// wantedKeys lists the entries that readers are likely to come for.
+func (c *cache[K, V]) wantedKeys() (keys []K) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, e := range c.entries {
+		if e.wanted() {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
 func (c *cache[K, V]) notify() {
 	close(c.changed)
 	c.changed = make(chan struct{})
@@ -54,18 +80,19 @@ func (c *cache[K, V]) notify() {
 // makeRoom evicts the least recently used entries until cost fits. mu is held.
 func (c *cache[K, V]) makeRoom(cost int64, ahead bool) (evicted []V, ok bool) {
 	for {
-		var total, awaited int64
+		var total, wanted int64
 		var victim *entry[V]
 		var victimKey K
 		for key, e := range c.entries {
-			if total += e.cost; e.awaited() {
-				awaited += e.cost
-			} else if !e.loading && e.readers == 0 && (victim == nil || e.used.Before(victim.used)) {
+			if total += e.cost; e.wanted() {
+				wanted += e.cost
+			}
+			if !e.awaited() && !e.loading && e.readers == 0 && (victim == nil || e.used.Before(victim.used)) {
 				victim, victimKey = e, key
 			}
 		}
 		switch {
-		case ahead && awaited+cost > c.capacity*2/3:
+		case ahead && wanted+cost > c.capacity*5/6:
 			return evicted, false
 		case total+cost <= c.capacity || victim == nil:
 			return evicted, total+cost <= c.capacity

@@ -14,13 +14,14 @@ const (
 	manifestsMax       = 256
 	spanCacheBytes     = 16 << 20
 	spansMax           = 64
-	readAheadBlocks    = 16
-	runBlocks          = 4 // are read ahead by one request
+	readAheadBlocks    = 20 // for all partitions, with the blocks that are being read
+	runBlocks          = 4  // are read ahead by one request
 )
 
 type blockKey struct {
-	segment [16]byte
-	n       int64
+	partition partitionID
+	segment   [16]byte
+	n         int64
 }
 
 // A spanKey names a read that timed out.
@@ -100,21 +101,33 @@ func (r reader) ReadAt(deadline time.Time, s *storage.RemoteSegment, p []byte, p
 		return span, r.copyBlocks(time.Now().Add(time.Hour), s, span, pos)
 	}
 	if r.spans.has(key) {
+		defer r.spans.release(key)
 		return r.spans.use(deadline, key, cost, load, func(span []byte) { copy(p, span) })
 	}
+	r.release(s, pos)
 	waits := time.Now().Before(deadline)
 	err := r.copyBlocks(deadline, s, p, pos)
 	if waits && errors.Is(err, storage.ErrRemotePending) {
 		// Other readers may evict each block before the next try has them all. So the read goes on in the background.
 		r.spans.readAhead(key, cost, load)
 	}
+	if err == nil && pos+int64(len(p)) == s.Bytes {
+		r.release(s, s.Bytes+blockBytes-1)
+	}
 	return err
+}
+
+// release gives up the blocks that a sequential reader has just passed when it reaches pos.
+func (r reader) release(s *storage.RemoteSegment, pos int64) {
+	for n := max(pos-storage.RemoteReadMax-blockBytes, 0) / blockBytes; n < pos/blockBytes; n++ {
+		r.blocks.release(blockKey{r.partition, s.ID, n})
+	}
 }
 
 func (r reader) copyBlocks(deadline time.Time, s *storage.RemoteSegment, p []byte, pos int64) error {
 	for len(p) > 0 {
 		n := pos / blockBytes
-		err := r.blocks.use(deadline, blockKey{s.ID, n}, blockBytes, r.blockLoader(s, n), func(block []byte) {
+		err := r.blocks.use(deadline, blockKey{r.partition, s.ID, n}, blockBytes, r.blockLoader(s, n), func(block []byte) {
 			copied := copy(p, block[pos%blockBytes:])
 			p, pos = p[copied:], pos+int64(copied)
 		})
@@ -125,17 +138,27 @@ func (r reader) copyBlocks(deadline time.Time, s *storage.RemoteSegment, p []byt
 	return nil
 }
 
+// readAheadShare divides the read-ahead among the partitions that are being read.
+func (r reader) readAheadShare() (blocks int) {
+	partitions := map[partitionID]bool{r.partition: true}
+	for _, key := range r.blocks.wantedKeys() {
+		partitions[key.partition] = true
+	}
+	return readAheadBlocks/len(partitions) - 1
+}
+
 func (r reader) ReadAhead(segments []*storage.RemoteSegment, pos int64) {
 	if len(segments) > 1 { // so that its first blocks need not wait for it
 		cost, load := r.manifestLoader(segments[1])
 		r.manifests.readAhead(segments[1].ID, cost, load)
 	}
-	left, n := readAheadBlocks, pos/blockBytes+1
+	left, n := r.readAheadShare(), pos/blockBytes+1
+	runMax := int64(min(runBlocks, max(left/2, 1)))
 	for _, s := range segments {
 		for n*blockBytes < s.Bytes {
 			var run []blockKey
-			for end := n - n%runBlocks + runBlocks; n < end && n*blockBytes < s.Bytes; n++ {
-				run = append(run, blockKey{s.ID, n})
+			for end := n - n%runMax + runMax; n < end && n*blockBytes < s.Bytes; n++ {
+				run = append(run, blockKey{r.partition, s.ID, n})
 			}
 			load := func(first blockKey, blocks [][]byte) error { return r.loadBlocks(s, first.n, blocks) }
 			if left -= len(run); left < 0 || !r.blocks.readAheadRun(run, blockBytes, load) {
