@@ -14,11 +14,13 @@ const (
 	failureLifetime = time.Second
 	// aheadLifetime is how long an entry that was read ahead, or read in part, is kept for its reader.
 	aheadLifetime = 10 * time.Second
+	// heldMax leaves room for loads when more partitions are read than the cache has blocks.
+	heldMax = 16
 )
 
 // A cache loads values in the background, so that a load outlives a reader that gives up. keeps I6
 type cache[K comparable, V any] struct {
-	capacity int64 // of the entries' costs; a sixth is kept free of read-ahead
+	capacity int64 // of the entries' costs
 
 	mu      sync.Mutex
 	entries map[K]*entry[V]
@@ -33,6 +35,7 @@ type entry[V any] struct {
 	unread  bool
 	readers int
 	used    time.Time
+	held    time.Time // when a sequential reader was last at it
 }
 
 // A loader returns a value. It may reuse the memory of an evicted one, which may be zero.
@@ -42,34 +45,48 @@ func newCache[K comparable, V any](capacity int64) *cache[K, V] {
 	return &cache[K, V]{capacity: capacity, entries: map[K]*entry[V]{}, changed: make(chan struct{})}
 }
 
-func (e *entry[V]) awaited() bool {
-	return e.unread && (e.loading || e.err == nil && time.Since(e.used) < aheadLifetime)
+// pending reports whether the entry is loading, or was read ahead for a reader that may still come.
+func (e *entry[V]) pending() bool {
+	return e.loading || e.unread && e.err == nil && time.Since(e.used) < aheadLifetime
 }
 
-// wanted reports whether a reader is likely to come for the entry. Read-ahead does not evict such an entry.
-func (e *entry[V]) wanted() bool {
-	return e.awaited() || e.err == nil && time.Since(e.used) < aheadLifetime
-}
+// wanted reports whether the entry is pending or held.
+func (e *entry[V]) wanted() bool { return e.pending() || time.Since(e.held) < aheadLifetime }
 
-// release makes an entry that its reader has passed one of the first to be evicted.
-func (c *cache[K, V]) release(key K) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if e := c.entries[key]; e != nil && !e.unread && e.wanted() {
-		e.used = time.Now().Add(-aheadLifetime)
-	}
-}
-
-// wantedKeys lists the entries that readers are likely to come for.
-func (c *cache[K, V]) wantedKeys() (keys []K) {
+// hold marks the entries that a sequential reader is at. It returns the keys of all marked entries.
+func (c *cache[K, V]) hold(current func(K) bool) (held []K) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for key, e := range c.entries {
-		if e.wanted() {
-			keys = append(keys, key)
+		if time.Since(e.held) < aheadLifetime {
+			held = append(held, key)
 		}
 	}
-	return keys
+	for key, e := range c.entries {
+		if len(held) < heldMax && current(key) {
+			e.held, held = time.Now(), append(held, key)
+		}
+	}
+	return held
+}
+
+// release undoes hold.
+func (c *cache[K, V]) release(passed func(K) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, e := range c.entries {
+		if passed(key) {
+			e.held = time.Time{}
+		}
+	}
+}
+
+// evictsBefore orders entries for eviction.
+func (e *entry[V]) evictsBefore(other *entry[V]) bool {
+	if e.wanted() != other.wanted() {
+		return other.wanted()
+	}
+	return e.used.Before(other.used)
 }
 
 func (c *cache[K, V]) notify() {
@@ -77,17 +94,17 @@ func (c *cache[K, V]) notify() {
 	c.changed = make(chan struct{})
 }
 
-// makeRoom evicts the least recently used entries until cost fits. mu is held.
+// makeRoom evicts the least recently used entries until cost fits. Read-ahead evicts no wanted entry, and may not
+// grow those beyond five sixths of the cache. mu is held.
 func (c *cache[K, V]) makeRoom(cost int64, ahead bool) (evicted []V, ok bool) {
 	for {
 		var total, wanted int64
 		var victim *entry[V]
 		var victimKey K
 		for key, e := range c.entries {
-			if total += e.cost; e.wanted() {
+			if total += e.cost; ahead && e.wanted() {
 				wanted += e.cost
-			}
-			if !e.awaited() && !e.loading && e.readers == 0 && (victim == nil || e.used.Before(victim.used)) {
+			} else if !e.pending() && e.readers == 0 && (victim == nil || e.evictsBefore(victim)) {
 				victim, victimKey = e, key
 			}
 		}

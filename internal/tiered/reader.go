@@ -101,27 +101,16 @@ func (r reader) ReadAt(deadline time.Time, s *storage.RemoteSegment, p []byte, p
 		return span, r.copyBlocks(time.Now().Add(time.Hour), s, span, pos)
 	}
 	if r.spans.has(key) {
-		defer r.spans.release(key)
 		return r.spans.use(deadline, key, cost, load, func(span []byte) { copy(p, span) })
 	}
-	r.release(s, pos)
+	r.blocks.release(func(key blockKey) bool { return key.segment == s.ID && key.n < pos/blockBytes })
 	waits := time.Now().Before(deadline)
 	err := r.copyBlocks(deadline, s, p, pos)
 	if waits && errors.Is(err, storage.ErrRemotePending) {
 		// Other readers may evict each block before the next try has them all. So the read goes on in the background.
 		r.spans.readAhead(key, cost, load)
 	}
-	if err == nil && pos+int64(len(p)) == s.Bytes {
-		r.release(s, s.Bytes+blockBytes-1)
-	}
 	return err
-}
-
-// release gives up the blocks that a sequential reader has just passed when it reaches pos.
-func (r reader) release(s *storage.RemoteSegment, pos int64) {
-	for n := max(pos-storage.RemoteReadMax-blockBytes, 0) / blockBytes; n < pos/blockBytes; n++ {
-		r.blocks.release(blockKey{r.partition, s.ID, n})
-	}
 }
 
 func (r reader) copyBlocks(deadline time.Time, s *storage.RemoteSegment, p []byte, pos int64) error {
@@ -138,21 +127,29 @@ func (r reader) copyBlocks(deadline time.Time, s *storage.RemoteSegment, p []byt
 	return nil
 }
 
-// readAheadShare divides the read-ahead among the partitions that are being read.
-func (r reader) readAheadShare() (blocks int) {
+// advance keeps the blocks that a sequential read from pos may need again, and returns how many more it may read ahead.
+// The partitions that are being read share those evenly.
+func (r reader) advance(s *storage.RemoteSegment, pos int64) (blocks int) {
+	r.blocks.release(func(key blockKey) bool { return key.partition == r.partition })
+	current := func(key blockKey) bool {
+		return key.segment == s.ID && key.n >= pos/blockBytes && key.n <= (pos+storage.RemoteReadMax)/blockBytes
+	}
 	partitions := map[partitionID]bool{r.partition: true}
-	for _, key := range r.blocks.wantedKeys() {
+	for _, key := range r.blocks.hold(current) {
 		partitions[key.partition] = true
 	}
-	return readAheadBlocks/len(partitions) - 1
+	return max(readAheadBlocks/len(partitions)-1, 1)
 }
 
 func (r reader) ReadAhead(segments []*storage.RemoteSegment, pos int64) {
+	if len(segments) == 0 {
+		return
+	}
 	if len(segments) > 1 { // so that its first blocks need not wait for it
 		cost, load := r.manifestLoader(segments[1])
 		r.manifests.readAhead(segments[1].ID, cost, load)
 	}
-	left, n := r.readAheadShare(), pos/blockBytes+1
+	left, n := r.advance(segments[0], pos), pos/blockBytes+1
 	runMax := int64(min(runBlocks, max(left/2, 1)))
 	for _, s := range segments {
 		for n*blockBytes < s.Bytes {

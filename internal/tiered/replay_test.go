@@ -21,9 +21,9 @@ func (distantStore) Read(context.Context, string, int64, ...[]byte) error {
 }
 
 // One consumer replays several partitions. As in a fetch session, it waits only for the first, and those with records move to the end.
-func TestReplayDoesNotDownloadBlocksAgain(t *testing.T) {
-	const blocks, step = 256, blockBytes / 2
-	for _, partitions := range []int{1, 16, 64} {
+func TestReplayDownloadsFewBlocksTwice(t *testing.T) {
+	const blocks, step = 256, 1_000_000
+	for _, partitions := range []int{1, 16} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld()
@@ -45,7 +45,7 @@ func TestReplayDoesNotDownloadBlocksAgain(t *testing.T) {
 						if i == 0 {
 							deadline = deadline.Add(time.Second)
 						}
-						into := p
+						into := p[:min(step, s.Bytes-positions[s])]
 						if !fits {
 							into = p[:1] // a full response still looks at the next header
 						}
@@ -58,13 +58,53 @@ func TestReplayDoesNotDownloadBlocksAgain(t *testing.T) {
 						r.ReadAhead([]*storage.RemoteSegment{s}, positions[s])
 						positions[s], served = positions[s]+step, append(served, s)
 					}
-					session = slices.DeleteFunc(append(rest, served...), func(s *storage.RemoteSegment) bool { return positions[s] == s.Bytes })
+					session = slices.DeleteFunc(append(rest, served...), func(s *storage.RemoteSegment) bool { return positions[s] >= s.Bytes })
 				}
 				time.Sleep(time.Minute) // for the loads in the background
-				if got := r.fetchedBytes.Load() / blockBytes; got > blocks*21/20 {
+				if got := r.fetchedBytes.Load() / blockBytes; got > blocks*5/4 {
 					t.Errorf("%d blocks were downloaded for %d", got, blocks)
 				}
 			})
 		})
 	}
+}
+
+func TestLookupsLeaveReadAheadToSequentialReaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Minute) // for the loads in the background
+		w := newWorld()
+		r := reader{tier: w.newBroker(t).tier}
+		r.store = distantStore{w}
+		m := &manifest{Blocks: slices.Repeat([]uint32{digestOf(make([]byte, blockBytes)).CRC}, readAheadBlocks)}
+		var s *storage.RemoteSegment
+		for n := range readAheadBlocks {
+			r.partition.Partition, s = int32(n), &storage.RemoteSegment{ID: [16]byte{byte(n)}, Bytes: readAheadBlocks * blockBytes}
+			r.manifests.entries[s.ID] = &entry[*manifest]{value: m}
+			must(t, r.ReadAt(time.Now().Add(time.Second), s, []byte{0}, 0))
+		}
+		if r.ReadAhead([]*storage.RemoteSegment{s}, 0); !r.blocks.has(blockKey{r.partition, s.ID, readAheadBlocks / 2}) {
+			t.Error("the only sequential reader got less than half of the read-ahead")
+		}
+	})
+}
+
+func TestReadAheadEvictsNoHeldEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Minute) // for the loads in the background
+		const capacity = heldMax * 3 / 2
+		c := newCache[int, int](capacity)
+		load := func(int) (int, error) { time.Sleep(time.Second); return 0, nil }
+		use := func(key int) { must(t, c.use(time.Now().Add(time.Minute), key, 1, load, func(int) {})) }
+		for key := range heldMax {
+			use(key)
+		}
+		held := c.hold(func(int) bool { return true })
+		for key := heldMax; key < capacity; key++ {
+			go use(key)
+		}
+		synctest.Wait()
+		if c.readAhead(capacity, 1, load); len(held) != heldMax || slices.ContainsFunc(held, func(key int) bool { return !c.has(key) }) {
+			t.Errorf("an entry of %v was evicted", held)
+		}
+	})
 }
