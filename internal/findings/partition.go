@@ -189,7 +189,7 @@ func UnconfirmedCopy(log *storage.Log, broker int32) []Finding {
 	return []Finding{{
 		Problem: true, Kind: RemoteStorage, Subject: "tiering", Topic: tp.Topic, Partition: new(tp.Partition),
 		Text: fmt.Sprintf("%s: broker %d keeps its local segments: %s", tp, broker, s.Unconfirmed),
-		Fix:  "check that the store works and that all brokers share it: the same bucket and prefix, or one shared directory",
+		Fix:  "check that the store works and that all brokers share it: the same bucket and prefix, or one shared directory. If the object was deleted, restore it",
 	}}
 }
 
