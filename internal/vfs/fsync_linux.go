@@ -33,7 +33,7 @@ func (f *osFile) Sync() error {
 //go:norace
 func blockingFsync(fd uintptr) syscall.Errno {
 	entersyscallblock()
-	_, _, errno := syscall.RawSyscall(syscall.SYS_FSYNC, fd, 0, 0)
+	_, _, errno := syscall.RawSyscall6(syscall.SYS_FSYNC, fd, 0, 0, 0, 0, 0)
 	exitsyscall()
 	return errno
 }
