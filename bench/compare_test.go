@@ -49,6 +49,8 @@ func compare(b *testing.B, size int, workloads []namedWorkload) {
 	kafka, quire := newCluster(b, "kafka", size), newCluster(b, "quire", size)
 	for _, c := range []*cluster{kafka, quire} {
 		c.addTLSListeners()
+		// Quire lets the kernel size its socket buffers. Kafka's fixed defaults would hold it back.
+		c.set("socket.send.buffer.bytes=-1\nsocket.receive.buffer.bytes=-1\nreplica.socket.receive.buffer.bytes=-1\n")
 		c.start([]int{0, 1, 2}[:size]...)
 	}
 	// The first workload also compiles the code that all share, in every JVM.

@@ -174,7 +174,7 @@ func (c *cluster) replay(topic string, end int64) error {
 	return nil
 }
 
-// produceP99 sends a small batch each millisecond while something else runs.
+// produceP99 sends a small batch one millisecond after each response, while something else runs.
 func (c *cluster) produceP99(during func() error) float64 {
 	ctx, done := context.WithCancel(c.b.Context())
 	var other errgroup.Group
