@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"runtime"
+	"sync"
 )
 
 // A poller lets one goroutine at a time wait until the Go runtime has polled the network.
@@ -11,7 +12,8 @@ import (
 // runtime.Gosched is no substitute. The runtime polls only when no goroutine is runnable, or every 10 ms, so a goroutine that
 // yields that way runs again before the connections whose requests have arrived meanwhile.
 type poller struct {
-	r, w *os.File // a pipe
+	r, w    *os.File   // a pipe
+	closing sync.Mutex // Shutdown may be called twice at once
 }
 
 // await makes the pipe readable and waits for the runtime to notice.
@@ -46,6 +48,8 @@ func (p *poller) await() (err error) {
 
 // close releases the pipe. Nobody may be waiting.
 func (p *poller) close() error {
+	p.closing.Lock()
+	defer p.closing.Unlock()
 	r, w := p.r, p.w
 	if p.r, p.w = nil, nil; r == nil {
 		return nil
