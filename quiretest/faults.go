@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,7 +29,6 @@ type Fault struct {
 	// Topic, if set, selects only requests that name it, or whose fetch or share session has it. The fault applies to the whole request.
 	Topic string
 	// ClientID and Node, if set, select only one client's requests, and only requests to one node.
-	// If no node has that id, the test fails when it ends.
 	ClientID string
 	Node     int
 	// Times is how many requests the fault applies to. With 0, it applies until it is removed.
@@ -51,8 +49,6 @@ type Faults struct {
 	mu     sync.Mutex
 	active []*Injection
 	shares shareSessions
-	nodes  []*node.Node // that have used the set
-	named  []int        // every Fault.Node so far
 }
 
 // An Injection is a fault that was added to a set.
@@ -64,24 +60,7 @@ type Injection struct {
 
 // WithFaults subjects requests to f.
 func WithFaults(f *Faults) Option {
-	return func(o *quire.Options) {
-		o.TestHooks.Interceptors = append(o.TestHooks.Interceptors, f.intercept)
-		if t, ok := testOf.Load(o); ok {
-			t.(testing.TB).Cleanup(func() { f.checkNodes(t.(testing.TB)) })
-		}
-	}
-}
-
-// checkNodes reports faults for nodes that never ran. It runs at the test's end, because a fault may precede its node.
-func (f *Faults) checkNodes(t testing.TB) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, id := range f.named {
-		if len(f.nodes) > 0 && !slices.ContainsFunc(f.nodes, func(n *node.Node) bool { return int(n.ID()) == id }) {
-			t.Errorf("a fault selects node %d, but no node with that id uses these Faults; leave Fault.Node 0 to select all nodes", id)
-		}
-	}
-	f.named = nil
+	return func(o *quire.Options) { o.TestHooks.Interceptors = append(o.TestHooks.Interceptors, f.intercept) }
 }
 
 // Inject adds a fault for requests that arrive from now on. Of several faults that select a request, the oldest applies.
@@ -90,9 +69,6 @@ func (f *Faults) Inject(fault Fault) *Injection {
 	defer f.mu.Unlock()
 	i := &Injection{fault: fault, set: f}
 	f.active = append(f.active, i)
-	if fault.Node != 0 && !slices.Contains(f.named, fault.Node) {
-		f.named = append(f.named, fault.Node)
-	}
 	return i
 }
 
@@ -141,11 +117,6 @@ func (f *Faults) take(ctx context.Context, n *node.Node, req *wire.Request) (Fau
 }
 
 func (f *Faults) intercept(n *node.Node, next wire.Handler) wire.Handler {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if !slices.Contains(f.nodes, n) { // it is called for each API
-		f.nodes = append(f.nodes, n)
-	}
 	return func(ctx context.Context, req *wire.Request) wire.Response {
 		fault, r := f.take(ctx, n, req)
 		if r == nil {

@@ -41,11 +41,6 @@ func fails(t *testing.T, want string, test func(testing.TB)) {
 
 func TestMistakesAreNamed(t *testing.T) {
 	fails(t, `"key=value"`, func(t testing.TB) { quiretest.Start(t, quiretest.WithTopic("a", 1, "retention.ms", "1")) })
-	fails(t, "node 7", func(t testing.TB) {
-		var faults quiretest.Faults
-		quiretest.Start(t, quiretest.WithFaults(&faults))
-		faults.Inject(quiretest.Fault{Node: 7}).Remove()
-	})
 	synctest.Test(t, func(t *testing.T) {
 		fails(t, "OnNetwork", func(t testing.TB) { quiretest.Start(t) })
 		fails(t, "OnNetwork", func(t testing.TB) { quiretest.StartCluster(t, 3) })

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -56,17 +55,12 @@ func WithTopic(name string, partitions int32, configs ...string) Option {
 // inBubble reports whether the caller runs in a synctest bubble. Only there does the time lack a monotonic reading.
 func inBubble() bool { return !strings.Contains(time.Now().String(), " m=") }
 
-// testOf maps the *quire.Options that are being set up to their testing.TB, which an Option does not receive.
-var testOf sync.Map
-
 // options applies opts to the defaults, with which a new group waits for nothing.
 func options(t testing.TB, properties map[string]string, opts []Option) quire.Options {
 	t.Helper()
 	properties["group.initial.rebalance.delay.ms"] = "0"
 	o := quire.Options{InMemory: true, Properties: properties, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
 	o.TestHooks.Interceptors = append(o.TestHooks.Interceptors, awaitCoordinator)
-	testOf.Store(&o, t)
-	defer testOf.Delete(&o)
 	for _, opt := range opts {
 		opt(&o)
 	}
