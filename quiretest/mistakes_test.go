@@ -2,6 +2,8 @@ package quiretest_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
@@ -41,10 +43,18 @@ func fails(t *testing.T, want string, test func(testing.TB)) {
 
 func TestMistakesAreNamed(t *testing.T) {
 	fails(t, `"key=value"`, func(t testing.TB) { quiretest.Start(t, quiretest.WithTopic("a", 1, "retention.ms", "1")) })
-	synctest.Test(t, func(t *testing.T) {
-		fails(t, "OnNetwork", func(t testing.TB) { quiretest.Start(t) })
-		fails(t, "OnNetwork", func(t testing.TB) { quiretest.StartCluster(t, 3) })
-	})
+}
+
+// The first release starts a node on sockets in a bubble.
+func TestSocketsInABubbleOnlyWarn(t *testing.T) {
+	stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	check(t, err)
+	defer func(real *os.File) { os.Stderr = real; check(t, stderr.Close()) }(os.Stderr)
+	os.Stderr = stderr
+	synctest.Test(t, func(t *testing.T) { quiretest.Start(t) })
+	if text, err := os.ReadFile(stderr.Name()); !strings.Contains(string(text), "OnNetwork") {
+		t.Errorf("it printed %q (%v)", text, err)
+	}
 }
 
 func TestFirstWithTopicWins(t *testing.T) {

@@ -7,7 +7,9 @@ package quiretest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -65,7 +67,8 @@ func options(t testing.TB, properties map[string]string, opts []Option) quire.Op
 		opt(&o)
 	}
 	if o.TestHooks.Network == nil && inBubble() {
-		t.Fatal("sockets would stop the clock of this synctest bubble: pass quiretest.OnNetwork(quiretest.NewNetwork()), and give clients that network's dialer")
+		// A test that waits for no timer works. One that hangs prints no t.Log.
+		fmt.Fprintln(os.Stderr, t.Name()+": sockets stop the clock of a synctest bubble: pass quiretest.OnNetwork(quiretest.NewNetwork()), and give clients that network's dialer")
 	}
 	for _, topic := range o.TestHooks.Topics {
 		for _, c := range topic.Configs {
