@@ -194,7 +194,7 @@ func TestCrashAnywhere(t *testing.T) {
 				}
 				for err == nil {
 					err = w.step()
-					if os.Getenv("CRASH_SEED") != "" {
+					if only != "" && l.active.file != nil {
 						f, _ := l.active.file.Size()
 						tell(Event{Kind: "step", Offset: l.EndOffset(), Cause: fmt.Sprint(w.acked, l.RecoveryPoint(), l.Size(), f, err)})
 					}

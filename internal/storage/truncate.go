@@ -39,7 +39,8 @@ func (l *Log) Truncate(offset Offset) error {
 		return l.diskError(err)
 	}
 	if offset < l.StartOffset() {
-		return l.restartAt(l.StartOffset(), "truncated inside its first batch")
+		start := RemoteStart{LogStart: l.StartOffset(), LocalStart: l.StartOffset()}
+		return l.restartAfter(segmentAt(l.list(), offset)+1, start, "truncated inside its first batch")
 	}
 	l.event("truncate", offset, "requested; the log ended at %d", l.EndOffset())
 	l.truncations++
@@ -200,20 +201,43 @@ func (l *Log) TruncateFullyAndStartAt(offset Offset) error {
 	return l.restartAt(offset, "requested")
 }
 
+// cutFile durably removes the batches that reach offset from a segment that is about to be discarded. mu is held.
+func (l *Log) cutFile(s *Segment, offset Offset) error {
+	f, err := s.Acquire()
+	if err != nil {
+		return err
+	}
+	defer s.Release()
+	b, ok, err := l.locate(s, f, offset, s.size.Load())
+	if !ok {
+		return err
+	}
+	s.size.Store(b.pos)
+	s.view.Store(s.viewOf(f).Cut(b.pos))
+	return cutDurably(f, b.pos)
+}
+
 // restartAt is TruncateFullyAndStartAt with mu held. When it fails, so has the log.
 func (l *Log) restartAt(offset Offset, cause string) error {
 	return l.restartWith(RemoteStart{LogStart: offset, LocalStart: offset}, cause)
 }
 
 // restartWith is restartAt for a log that may keep earlier records in remote storage.
-func (l *Log) restartWith(s RemoteStart, cause string) error {
+func (l *Log) restartWith(s RemoteStart, cause string) error { return l.restartAfter(0, s, cause) }
+
+// restartAfter is restartWith, but the n oldest segments go only once the new one is durable. A crash in between then
+// leaves a log that knows where it ended. Those segments must begin below the log start offset.
+func (l *Log) restartAfter(n int, s RemoteStart, cause string) error {
 	offset := s.LocalStart
 	l.event("truncate", offset, "emptied, to start at %d: %s", offset, cause)
 	l.truncations++
 	gone := l.list()
 	l.active.seg.Release()
 	l.active = activeSegment{}
-	err := l.discardTail(gone)
+	err := l.discardTail(gone[n:])
+	if err == nil && n > 0 {
+		err = l.cutFile(gone[n-1], offset)
+	}
 	if err == nil {
 		err = l.producers.RemoveSnapshots(func(Offset) bool { return true })
 	}
@@ -249,6 +273,11 @@ func (l *Log) restartWith(s RemoteStart, cause string) error {
 	l.synced = offset
 	l.recoveryPoint.Store(int64(offset))
 	l.segments.Store([]*Segment{next.seg})
+	for i := range n { // oldest first: a hole could hide a transaction's marker
+		if err := l.discardTail(gone[i : i+1]); err != nil {
+			return l.fail(err)
+		}
+	}
 	if err := l.epochs.saveIfRoom(math.MaxInt64); err != nil {
 		return l.diskError(err)
 	}
