@@ -15,7 +15,7 @@ run: ## build, and start a node on ./data
 	@./bin/quire serve
 
 test: check ## the Go tests
-	GORACE=atexit_sleep_ms=50 $(GO) test $(RACE) -vet=off -timeout 30m ./...
+	GORACE=atexit_sleep_ms=50 $(GO) test $(RACE) -tags invariants -vet=off -timeout 30m ./...
 
 test-long: ## the randomized tests with their full seed counts
 	GO=$(GO) .ci/test-long

@@ -9,6 +9,7 @@ import (
 // layers lists the packages from the lowest layer up, one a line. A blank line starts the next layer.
 // A package imports only from lower layers. "dir/*" covers each package under dir that has no line of its own.
 const layers = `
+internal/invariants
 internal/textfile
 
 internal/auth
