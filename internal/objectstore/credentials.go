@@ -3,23 +3,82 @@ package objectstore
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	ini "gopkg.in/ini.v1"
 )
 
-// A credentialSource remembers whether its last lookup failed. The SDK's chain hides that, and sends unsigned requests.
-// The lookup's error is not kept: it can quote a line of the credentials file. keeps I4
+// A credentialChain tries its sources in order. Unlike the SDK's chain it stops at a source that is configured and fails, so a
+// broker never acts under another identity than the one it was given. The SDK's lock guards all but unsigned. keeps I5
+type credentialChain struct {
+	sources  []*credentialSource
+	current  *credentialSource
+	unsigned atomic.Pointer[string] // why the last lookup found no credentials, or nil
+}
+
+// An unconfiguredError lets the chain go on to the next source.
+type unconfiguredError struct{ error }
+
+func newCredentialChain(transport http.RoundTripper) *credentialChain {
+	c := &credentialChain{sources: []*credentialSource{
+		{Provider: &environment{}, name: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"},
+		{Provider: &profile{}, name: "the shared credentials file"},
+	}}
+	role := &credentials.IAM{Client: &http.Client{Transport: transport, Timeout: stallTimeout / 4}}
+	if cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")) != "" {
+		c.sources = append(c.sources, &credentialSource{Provider: role, name: "the web identity or container role"})
+	} else if !strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
+		role.Endpoint = os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT")
+		c.sources = append(c.sources, &credentialSource{Provider: role, name: "the instance role", optional: true})
+	}
+	return c
+}
+
+func (c *credentialChain) Retrieve() (credentials.Value, error) {
+	return c.RetrieveWithCredContext(nil)
+}
+
+func (c *credentialChain) IsExpired() bool { return c.current == nil || c.current.IsExpired() }
+
+// RetrieveWithCredContext returns anonymous credentials if no source is configured, for a server that needs none.
+func (c *credentialChain) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	c.current = nil
+	c.unsigned.Store(nil)
+	var tried []string
+	for _, s := range c.sources {
+		switch v, err := s.lookUp(cc); {
+		case err != nil && (s.optional || errors.As(err, new(unconfiguredError))):
+			tried = append(tried, fmt.Sprintf("%s [%v]", s.name, err))
+		case err != nil:
+			return v, fmt.Errorf("cannot get credentials from %s: %w", s.name, err)
+		case v.AccessKeyID == "" && v.SecretAccessKey == "":
+			tried = append(tried, s.name)
+		case v.AccessKeyID == "":
+			return v, errors.New("the access key ID is missing from " + s.name)
+		case v.SecretAccessKey == "":
+			return v, errors.New("the secret access key is missing from " + s.name)
+		default:
+			c.current = s
+			return v, nil
+		}
+	}
+	c.unsigned.Store(new("no credentials were found in " + strings.Join(tried, ", nor in ")))
+	return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
+}
+
 type credentialSource struct {
 	credentials.Provider
-	name           string
-	noID, noSecret atomic.Bool
-
-	late chan credentialLookup // of a lookup that timed out, which still owns Provider; guarded by the SDK's lock
+	name     string
+	optional bool                  // any failure may mean that there is no such source
+	late     chan credentialLookup // of a lookup that timed out, which still owns Provider
 }
 
 type credentialLookup struct {
@@ -30,12 +89,12 @@ type credentialLookup struct {
 // lookupTimeout bounds one source. The SDK runs a credential_process without a deadline, under a lock that every call needs. keeps I2
 const lookupTimeout = stallTimeout * 3 / 4
 
-func (s *credentialSource) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
-	r := credentialLookup{err: errors.New("the lookup has not ended")}
+func (s *credentialSource) lookUp(c *credentials.CredContext) (credentials.Value, error) {
+	r := credentialLookup{err: fmt.Errorf("the lookup has not ended after %v", lookupTimeout)}
 	if s.late == nil {
 		done := make(chan credentialLookup, 1)
 		go func() {
-			v, err := s.Provider.RetrieveWithCredContext(c)
+			v, err := s.RetrieveWithCredContext(c)
 			done <- credentialLookup{v, err}
 		}()
 		select {
@@ -46,12 +105,8 @@ func (s *credentialSource) RetrieveWithCredContext(c *credentials.CredContext) (
 	} else if len(s.late) > 0 {
 		r, s.late = <-s.late, nil
 	}
-	s.noID.Store(r.value.AccessKeyID == "")
-	s.noSecret.Store(r.value.SecretAccessKey == "")
 	return r.value, r.err
 }
-
-func (s *credentialSource) IsExpired() bool { return s.late != nil || s.Provider.IsExpired() }
 
 // environment ignores the white space around a variable, such as the line end of the file that it was read from.
 type environment struct{ credentials.EnvAWS }
@@ -62,44 +117,45 @@ func (e *environment) RetrieveWithCredContext(c *credentials.CredContext) (crede
 	return v, err
 }
 
-// credentialSources are tried in order.
-type credentialSources []*credentialSource
+// profile checks the shared files before the SDK reads them. The SDK ignores role_arn, and its errors quote lines of the files. keeps I4
+type profile struct{ credentials.FileAWSCredentials }
 
-func newCredentialSources(transport http.RoundTripper) credentialSources {
-	all := credentialSources{
-		{Provider: &environment{}, name: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"},
-		{Provider: &credentials.FileAWSCredentials{}, name: "the shared credentials file"},
-	}
-	role := cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"))
-	if role != "" || !strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
-		client := &http.Client{Transport: transport, Timeout: stallTimeout / 4}
-		all = append(all, &credentialSource{Provider: &credentials.IAM{Client: client}, name: "a web identity, container or instance role"})
-	}
-	return all
-}
-
-func (all credentialSources) chain() *credentials.Credentials {
-	var providers []credentials.Provider
-	for _, s := range all {
-		providers = append(providers, s)
-	}
-	return credentials.NewChainCredentials(providers)
-}
-
-// missing returns a message if no source had credentials or the first had only half of them, or "".
-func (all credentialSources) missing() string {
-	var names []string
-	for _, s := range all {
-		switch noID, noSecret := s.noID.Load(), s.noSecret.Load(); {
-		case noID && noSecret:
-			names = append(names, s.name)
-		case noID:
-			return "the access key ID is missing from " + s.name
-		case noSecret:
-			return "the secret access key is missing from " + s.name
-		default:
-			return ""
+func (p *profile) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
+	named := strings.TrimSpace(os.Getenv("AWS_PROFILE"))
+	p.Profile = cmp.Or(named, "default")
+	found, problems := false, ""
+	for _, file := range [][2]string{{"AWS_SHARED_CREDENTIALS_FILE", "credentials"}, {"AWS_CONFIG_FILE", "config"}} {
+		name := os.Getenv(file[0])
+		if name == "" {
+			home, err := os.UserHomeDir()
+			if err != nil {
+				continue
+			}
+			name = filepath.Join(home, ".aws", file[1])
+		}
+		parsed, err := ini.Load(name)
+		if _, unread := errors.AsType[*fs.PathError](err); unread && (errors.Is(err, fs.ErrNotExist) || os.Getenv(file[0]) == "") {
+			problems += "; " + err.Error()
+			continue
+		} else if unread {
+			return credentials.Value{}, err
+		} else if err != nil {
+			return credentials.Value{}, fmt.Errorf("%s has a line that is neither [PROFILE] nor KEY = VALUE", name)
+		}
+		for _, section := range parsed.Sections() {
+			if strings.TrimSpace(strings.TrimPrefix(section.Name(), "profile ")) != p.Profile {
+				continue
+			}
+			if found = true; section.HasKey("role_arn") {
+				return credentials.Value{}, fmt.Errorf("the profile %q in %s has role_arn, which is not supported: use credential_process", p.Profile, name)
+			}
 		}
 	}
-	return "no credentials were found in " + strings.Join(names, ", nor in ")
+	switch {
+	case found:
+		return p.FileAWSCredentials.RetrieveWithCredContext(c)
+	case named != "":
+		return credentials.Value{}, fmt.Errorf("AWS_PROFILE is %q, and there is no such profile%s", named, problems)
+	}
+	return credentials.Value{}, unconfiguredError{errors.New("there is no default profile" + problems)}
 }

@@ -63,9 +63,14 @@ func (d *directory) Put(ctx context.Context, key string, content *io.SectionRead
 		if err := d.files.MkdirAll(path.Dir(name), 0o755); err != nil {
 			return err
 		}
-		f, err := d.files.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+		f, err := d.files.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 		if err != nil {
 			return err
+		}
+		// The owner object is overwritten at the same size, and must not look missing meanwhile.
+		info, err := d.files.Stat(name)
+		if err == nil && info.Size() > content.Size() {
+			err = f.Truncate(content.Size())
 		}
 		const syncBytes = 64 << 20 // so that no single fsync looks like a stall
 		for pos := int64(0); pos < content.Size() && err == nil; pos += syncBytes {

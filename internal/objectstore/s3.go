@@ -15,11 +15,14 @@ import (
 	"net/url"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	minio "github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -29,20 +32,21 @@ const attempts = 3
 type bucket struct {
 	client       *minio.Core
 	transport    *http.Transport
-	credentials  credentialSources
+	credentials  *credentialChain
+	encryption   encrypt.ServerSide // nil: the bucket's default
 	name, prefix string
 	checksCRC    atomic.Bool // the server confirmed the CRC-32C of the last object
 }
 
-// openBucket takes s3://BUCKET/PREFIX?endpoint=URL&region=NAME&path-style=BOOL.
+// openBucket takes s3://BUCKET/PREFIX?endpoint=URL&region=NAME&path-style=BOOL&sse=ALGORITHM&sse-kms-key-id=KEY.
 func openBucket(u *url.URL) (Store, error) {
 	query, err := url.ParseQuery(u.RawQuery)
 	if err = cmp.Or(err, s3utils.CheckValidBucketName(u.Host)); err != nil {
 		return nil, err
 	}
 	for name, values := range query {
-		if name != "endpoint" && name != "region" && name != "path-style" {
-			return nil, fmt.Errorf("unknown parameter %q: expected endpoint, region or path-style", name)
+		if !slices.Contains([]string{"endpoint", "region", "path-style", "sse", "sse-kms-key-id"}, name) {
+			return nil, fmt.Errorf("unknown parameter %q: expected endpoint, region, path-style, sse or sse-kms-key-id", name)
 		}
 		if len(values) > 1 || values[0] == "" {
 			return nil, fmt.Errorf("the parameter %s is empty or repeated", name)
@@ -51,7 +55,8 @@ func openBucket(u *url.URL) (Store, error) {
 			return nil, fmt.Errorf(`the value of %s has a "=": separate parameters with "&"`, name)
 		}
 	}
-	endpoint, err := url.Parse(cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
+	explicit := cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
+	endpoint, err := url.Parse(cmp.Or(explicit, "https://s3.amazonaws.com"))
 	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Hostname() == "" || strings.Trim(endpoint.Path, "/") != "" {
 		return nil, errors.New("the endpoint must be http://HOST[:PORT] or https://HOST[:PORT]")
 	}
@@ -63,23 +68,56 @@ func openBucket(u *url.URL) (Store, error) {
 	if b.transport, err = minio.DefaultTransport(secure); err != nil {
 		return nil, err
 	}
-	b.credentials = newCredentialSources(b.transport)
+	if b.encryption, err = parseEncryption(query.Get("sse"), query.Get("sse-kms-key-id")); err != nil {
+		return nil, err
+	}
+	b.credentials = newCredentialChain(b.transport)
 	b.client, err = minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: b.credentials.chain(), Secure: secure, Transport: b.transport, BucketLookup: lookup, MaxRetries: attempts,
-		Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Creds: credentials.New(b.credentials), Secure: secure, Transport: b.transport, BucketLookup: lookup, MaxRetries: attempts,
+		Region: cmp.Or(query.Get("region"), s3utils.GetRegionFromURL(*endpoint), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 	})
 	if err != nil {
 		return nil, err
 	}
+	// The SDK derives an AWS host from the region, and by default takes the dual-stack one, which misses a VPC endpoint.
+	b.client.SetS3EnableDualstack(explicit == "" || strings.Contains(endpoint.Host, ".dualstack."))
 	return b, nil
+}
+
+// An encryption asks the server to encrypt an object. The SDK's own types lack aws:kms:dsse.
+type encryption struct{ algorithm, keyID string }
+
+func parseEncryption(algorithm, keyID string) (encrypt.ServerSide, error) {
+	switch kms := algorithm == "aws:kms" || algorithm == "aws:kms:dsse"; {
+	case !kms && algorithm != "" && algorithm != "AES256":
+		return nil, errors.New("sse must be AES256, aws:kms or aws:kms:dsse")
+	case !kms && keyID != "":
+		return nil, errors.New("sse-kms-key-id needs sse=aws:kms or sse=aws:kms:dsse")
+	case algorithm == "":
+		return nil, nil
+	}
+	return encryption{algorithm, keyID}, nil
+}
+
+func (e encryption) Type() encrypt.Type {
+	if e.algorithm == "AES256" {
+		return encrypt.S3
+	}
+	return encrypt.KMS
+}
+
+func (e encryption) Marshal(h http.Header) {
+	if h.Set(encrypt.SseGenericHeader, e.algorithm); e.keyID != "" {
+		h.Set(encrypt.SseKmsKeyID, e.keyID)
+	}
 }
 
 // run adds to a refusal why the request was not signed.
 func (b *bucket) run(ctx context.Context, verb, key string, call func(ctx context.Context, progress func()) error) error {
 	err := watched(ctx, verb, "s3://"+path.Join(b.name, b.prefix, key), call)
 	if refusal, _ := errors.AsType[minio.ErrorResponse](err); refusal.StatusCode == http.StatusForbidden {
-		if why := b.credentials.missing(); why != "" {
-			return fmt.Errorf("%w (%s)", err, why)
+		if why := b.credentials.unsigned.Load(); why != nil {
+			return fmt.Errorf("%w (%s)", err, *why)
 		}
 	}
 	return err
@@ -100,7 +138,7 @@ func (b *bucket) Put(ctx context.Context, key string, content *io.SectionReader,
 	crc := base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, checksum))
 	err := b.run(ctx, "writing", key, func(ctx context.Context, progress func()) (err error) {
 		stored, err = b.client.PutObject(ctx, b.name, path.Join(b.prefix, key), io.NewSectionReader(source{content, ctx, progress}, 0, content.Size()), content.Size(), "", "",
-			minio.PutObjectOptions{DisableContentSha256: true, UserMetadata: map[string]string{minio.ChecksumCRC32C.Key(): crc}})
+			minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: b.encryption, UserMetadata: map[string]string{minio.ChecksumCRC32C.Key(): crc}})
 		return err
 	})
 	if err != nil {
@@ -140,7 +178,20 @@ func (b *bucket) readBack(ctx context.Context, key string, size int64, checksum 
 	})
 }
 
+// Read tells a missing object from missing permissions by whether the owner object can be read.
 func (b *bucket) Read(ctx context.Context, key string, pos int64, parts ...[]byte) error {
+	err := b.read(ctx, key, pos, parts...)
+	refusal, _ := errors.AsType[minio.ErrorResponse](err)
+	switch {
+	case refusal.Code != minio.AccessDenied || strings.Contains(strings.ToLower(refusal.Message), "kms"): // only an object that exists has a key
+		return err
+	case key != OwnerKey && b.read(ctx, OwnerKey, 0, []byte{0}) == nil:
+		return DamagedError{fmt.Errorf("%w (other objects can be read, so this one is missing; with the permission s3:ListBucket, S3 would say so)", err)}
+	}
+	return fmt.Errorf("%w (%w)", err, ErrDeniedOrMissing)
+}
+
+func (b *bucket) read(ctx context.Context, key string, pos int64, parts ...[]byte) error {
 	return b.run(ctx, "reading", key, func(ctx context.Context, progress func()) error {
 		var o minio.GetObjectOptions
 		end := pos

@@ -38,7 +38,7 @@ var errStalled = fmt.Errorf("the store made no progress for %v", stallTimeout)
 // Typos that would otherwise become part of the prefix, or of a parameter's value.
 var (
 	misplacedSpace     = regexp.MustCompile(`^s3://[^/]*\s|\s/*(\?|$)|\?.*\s`)
-	misplacedParameter = regexp.MustCompile(`^s3://[^?]*([&;,\s](endpoint|region|path-style)=|endpoint=http)`)
+	misplacedParameter = regexp.MustCompile(`^s3://[^?]*([&;,\s](endpoint|region|path-style|sse|sse-kms-key-id)=|endpoint=http)`)
 )
 
 // A DamagedError means that the store answers, but an object is missing or corrupt.
@@ -48,6 +48,12 @@ func (e DamagedError) Error() string { return e.Err.Error() }
 func (e DamagedError) Unwrap() error { return e.Err }
 
 var errShort = DamagedError{errors.New("the object is too short")}
+
+// OwnerKey names the object that says which cluster uses the store.
+const OwnerKey = "owner"
+
+// ErrDeniedOrMissing is a refused read that may be of an object which does not exist.
+var ErrDeniedOrMissing = errors.New("the object may be missing: without the permission s3:ListBucket, S3 also answers that with Access Denied")
 
 // Damaged reports whether err has a DamagedError.
 func Damaged(err error) bool { return errors.As(err, new(DamagedError)) }

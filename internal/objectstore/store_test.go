@@ -179,6 +179,8 @@ func TestInvalidURL(t *testing.T) {
 		"s3://bucket" + endpoint + "&key=secret":                     `"key"`,
 		"s3://bucket" + endpoint + "&path-style=1":                   "path-style",
 		"s3://bkt/p&endpoint=http://127.0.0.1:24000&path-style=true": `follow a "?"`,
+		"s3://bucket" + endpoint + "&sse=aes":                        "AES256, aws:kms",
+		"s3://bucket" + endpoint + "&sse-kms-key-id=k":               "needs sse=aws:kms",
 		"s3://bkt&region=x":                                          `follow a "?"`,
 		"s3://bkt/p?endpoint=":                                       "endpoint is empty",
 		"s3://bkt/p?region=a&region=b":                               "repeated",
@@ -228,10 +230,9 @@ func (p *hungProvider) RetrieveWithCredContext(*credentials.CredContext) (creden
 func TestHungCredentialLookupEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &hungProvider{release: make(chan struct{})}
-		sources := credentialSources{{Provider: p, name: "a process"}}
-		chain, began := sources.chain(), time.Now()
+		chain, began := credentials.New(&credentialChain{sources: []*credentialSource{{Provider: p, name: "a process"}}}), time.Now()
 		for range 10 {
-			if v, _ := chain.GetWithContext(nil); v.AccessKeyID != "" || time.Since(began) >= stallTimeout || sources.missing() == "" {
+			if v, err := chain.GetWithContext(nil); v.AccessKeyID != "" || time.Since(began) >= stallTimeout || err == nil {
 				t.Errorf("%q after %v", v.AccessKeyID, time.Since(began))
 			}
 		}
