@@ -35,8 +35,9 @@ type shards[M machine] struct {
 	work   sync.WaitGroup // loads, timers, and who carries events out for others
 	loads  chan struct{}  // as many loads run at once as it has room
 
-	wake atomic.Int64  // when the timers' goroutine gets up, ns
-	kick chan struct{} // of capacity 1
+	began time.Time     // see elapsed
+	wake  atomic.Int64  // when the timers' goroutine gets up, as elapsed
+	kick  chan struct{} // of capacity 1
 
 	// mu guards the fields below. It is held by applies, one at a time; a shard's own lock is taken under it.
 	mu      sync.Mutex
@@ -52,10 +53,14 @@ const loadsAtOnce = 4
 
 const never = math.MaxInt64
 
+// elapsed is a time in nanoseconds since run. Unlike Unix time it follows the monotonic clock, so a step of the wall clock moves no deadline.
+func (c *shards[M]) elapsed(t time.Time) int64 { return int64(max(t.Sub(c.began), 0)) }
+
 // run makes the shards follow images from now on: begin is the first.
 func (c *shards[M]) run(begin *metadata.Image) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.loads, c.kick = make(chan struct{}, loadsAtOnce), make(chan struct{}, 1)
+	c.began = time.Now()
 	c.wake.Store(never)
 	c.apply(begin, nil)
 	c.work.Go(c.serveTimers)
@@ -168,7 +173,7 @@ func (c *shards[M]) serveTimers() {
 		c.wake.Store(next)
 		wait := time.Duration(math.MaxInt64)
 		if next != never {
-			wait = time.Until(time.Unix(0, next))
+			wait = time.Duration(next - c.elapsed(time.Now()))
 		}
 		timer.Reset(wait)
 		select {
@@ -185,7 +190,7 @@ func (c *shards[M]) serveTimers() {
 			for _, d := range changes {
 				s.do(&event[M]{decide: func(m M, now time.Time) effect { m.onImage(now, d); return effect{} }})
 			}
-			if s.due.Load() <= time.Now().UnixNano() {
+			if s.due.Load() <= c.elapsed(time.Now()) {
 				s.do(&event[M]{ticks: true})
 			}
 		}

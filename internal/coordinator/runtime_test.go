@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
@@ -322,7 +323,7 @@ func TestShardHeldReplies(t *testing.T) {
 		t.Error(what)
 	}
 	_, code := execute(t.Context(), c, 0, func(m *counter, now time.Time, reply func(bool)) effect {
-		m.due = now.Add(5 * time.Millisecond)
+		m.due = golden.StepWallClock(t, now, time.Hour).Add(5 * time.Millisecond) // the clock is then set back
 		reply(true)
 		return effect{}
 	})

@@ -19,7 +19,7 @@ type shard[M machine] struct {
 	owner     *shards[M]
 	partition int32
 	cancel    context.CancelFunc // ends ctx
-	due       atomic.Int64       // when its machine has something to do, ns; never
+	due       atomic.Int64       // when its machine has something to do, as shards.elapsed; never
 
 	// mu guards the fields below. Nothing is taken under it.
 	mu    sync.Mutex
@@ -206,7 +206,7 @@ func (s *shard[M]) process(events []*event[M]) {
 		return
 	}
 	if due, ok := s.m.nextTimer(); ok {
-		ns := due.UnixNano()
+		ns := s.owner.elapsed(due)
 		s.due.Store(ns)
 		if ns < s.owner.wake.Load() {
 			s.owner.wakeTimers()

@@ -403,3 +403,11 @@ func TestTxnCommitToConsumerGroup(t *testing.T) {
 	w.want("without a member", w.s.mayCommitTxn(&kmsg.TxnOffsetCommitRequest{Group: "g", Generation: -1}).all, 0)
 	w.want("with a wrong epoch", w.s.mayCommitTxn(&kmsg.TxnOffsetCommitRequest{Group: "g", MemberID: "m", Generation: 99}).all, codeIllegalGeneration)
 }
+
+func TestAssignmentAfterTheClockWasSetBack(t *testing.T) {
+	w := newWorld(t)
+	w.s.config.ConsumerAssignmentInterval = time.Second
+	w.heartbeat("g", "a", 0, subscribe("orders"))
+	w.now = w.now.Add(-time.Hour)
+	w.want("the epoch of the new member", w.heartbeat("g", "b", 0, subscribe("orders")).MemberEpoch, 3)
+}

@@ -477,7 +477,8 @@ func topicsHash(all map[string]*metadata.Topic) int64 {
 // assign makes a new target if the group is past the last one, and that is long enough ago.
 func (d *draft) assign() {
 	c := d.c
-	if d.epoch <= c.assignmentEpoch || c.assignmentEpoch > 0 && d.now.UnixMilli()-c.assignedMs < c.s.assignmentInterval(c.g.name).Milliseconds() {
+	age := d.now.UnixMilli() - c.assignedMs // negative after the clock was set back
+	if d.epoch <= c.assignmentEpoch || c.assignmentEpoch > 0 && age >= 0 && age < c.s.assignmentInterval(c.g.name).Milliseconds() {
 		return
 	}
 	image := c.s.opts.Image()

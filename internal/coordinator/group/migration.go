@@ -120,6 +120,7 @@ func (c *consumerGroup) mayDowngrade(gone map[string]struct{}) bool {
 // becomes its generation as it is: members may still commit what they read before they hear that they must join.
 func (c *consumerGroup) downgrade(now time.Time, gone map[string]struct{}, told func(error)) Effect {
 	s, name := c.s, c.g.name
+	s.downgradedAt = now
 	image := s.opts.Image()
 	var recs []Record
 	v := &kmeta.GroupMetadataValue{ProtocolType: kmeta.ConsumerProtocolType, Generation: c.epoch, CurrentStateTimestamp: now.UnixMilli()}

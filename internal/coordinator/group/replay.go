@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"time"
 
 	"github.com/quire-log/quire/internal/kmeta"
 )
@@ -252,7 +251,7 @@ func (s *Shard) replayClassic(name string, v *kmeta.GroupMetadataValue) {
 	case v != nil && g.classic == nil:
 		// A consumer group turned classic.
 		g.classic = newClassicGroup(g)
-		g.classic.load(time.UnixMilli(v.CurrentStateTimestamp), v)
+		g.classic.load(s.downgradedAt, v)
 	}
 	g.keepOrForget()
 }

@@ -68,7 +68,9 @@ type Shard struct {
 	recent *group                // one of groups, or nil: of the offset that was replayed last
 	topics map[string]*topicName // of topics with offsets
 	timers timerHeap
-	places []place // while loading, with an Ahead; nil until there is one
+	// downgradedAt starts the sessions of the classic group whose record is replayed next. The record has only the wall time.
+	downgradedAt time.Time
+	places       []place // while loading, with an Ahead; nil until there is one
 
 	lastMember kmeta.ConsumerGroupMemberMetadataValue // the member of a consumer group that was replayed last, as far as others may say the same
 

@@ -84,7 +84,7 @@ func (s *Shard) EndTxn(now time.Time, req End, freshID int64, reply func(Ended))
 		last = t.epoch
 		n.epoch++
 	}
-	return s.prepare(t.id, n, last, func(err error) {
+	return s.prepare(now, t.id, n, last, func(err error) {
 		if err != nil {
 			reply(Ended{Code: codeOf(err), ProducerID: noProducer, ProducerEpoch: noEpoch})
 			return
@@ -121,12 +121,12 @@ func (s *Shard) fence(now time.Time, t *transaction, freshID int64, then func(er
 	if s.fenceNeedsID(t) {
 		n.nextID = freshID
 	}
-	return s.prepare(t.id, n, last, then)
+	return s.prepare(now, t.id, n, last, then)
 }
 
 // prepare is the effect that decides a transaction. Once it is committed, markers are asked for (I3).
-func (s *Shard) prepare(id string, n transit, last int16, then func(error)) Effect {
-	return s.write(id, n, last, func(err error) {
+func (s *Shard) prepare(now time.Time, id string, n transit, last int16, then func(error)) Effect {
+	return s.write(now, id, n, last, func(err error) {
 		if err == nil {
 			t := transaction{id: id, transit: n}
 			s.opts.Markers(t.markers())
@@ -159,7 +159,7 @@ func (s *Shard) MarkersWritten(now time.Time, m Markers, reply func(code int16))
 		return answer(func() { reply(0) })
 	}
 	t := s.ids[m.TransactionalID]
-	return s.write(t.id, t.completed(now), t.lastEpoch, func(err error) { reply(codeOf(err)) })
+	return s.write(now, t.id, t.completed(now), t.lastEpoch, func(err error) { reply(codeOf(err)) })
 }
 
 // AwaitsMarkers reports whether the transaction that m ends is still prepared.

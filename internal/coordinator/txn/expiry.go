@@ -53,11 +53,11 @@ func (s *Shard) Tick(now time.Time) Effect {
 const noTimeout = math.MaxInt32
 
 func (t *transaction) timedOut(now time.Time) bool {
-	return t.state == Ongoing && t.timeoutMs != noTimeout && now.Sub(t.startTime()) > time.Duration(t.timeoutMs)*time.Millisecond
+	return t.state == Ongoing && t.timeoutMs != noTimeout && now.Sub(t.startedAt) > time.Duration(t.timeoutMs)*time.Millisecond
 }
 
 func (t *transaction) expired(now time.Time, after time.Duration) bool {
-	return t.state.idle() && now.Sub(time.UnixMilli(t.lastUpdate)) >= after
+	return t.state.idle() && now.Sub(t.updatedAt) >= after
 }
 
 // having are the transactions that match, by id.
@@ -86,7 +86,7 @@ func (s *Shard) findTimedOut(now time.Time) {
 				}
 			}
 			s.opts.OnEvent(Event{t.id, EventTimedOut, t.producerID, t.epoch,
-				fmt.Sprintf("it was open for %d ms, and its timeout is %d ms", now.UnixMilli()-t.start, t.timeoutMs)})
+				fmt.Sprintf("it was open for %d ms, and its timeout is %d ms", now.Sub(t.startedAt).Milliseconds(), t.timeoutMs)})
 			return s.fence(now, t, freshID, func(error) {}) // if it failed, the next look finds it again
 		})
 	}
@@ -122,7 +122,7 @@ func (s *Shard) forget(now time.Time, expired []*transaction) Effect {
 		}
 		e.Records = append(e.Records, Record{Key: kmeta.AppendKey(nil, &kmeta.TransactionLogKey{TransactionalID: t.id})})
 		s.opts.OnEvent(Event{t.id, EventExpired, t.producerID, t.epoch,
-			fmt.Sprintf("it was last used %d ms ago, and transactional.id.expiration.ms is %d", now.UnixMilli()-t.lastUpdate, s.opts.Config.Expiration.Milliseconds())})
+			fmt.Sprintf("it was last used %d ms ago, and transactional.id.expiration.ms is %d", now.Sub(t.updatedAt).Milliseconds(), s.opts.Config.Expiration.Milliseconds())})
 	}
 	return e
 }

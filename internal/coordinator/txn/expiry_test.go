@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -12,7 +13,7 @@ func (b *bench) open(timeoutMs int32, epoch int16) Producer {
 	r := b.init(Init{"x", timeoutMs, noProducer, noEpoch})
 	n := b.s.ids["x"].transit
 	n.epoch = epoch
-	b.do(b.s.write("x", n, noEpoch, nil))
+	b.do(b.s.write(b.now, "x", n, noEpoch, nil))
 	p := Producer{"x", r.ProducerID, epoch}
 	b.add(p, []kmeta.TxnPartitions{{Topic: "t", PartitionIDs: []int32{0}}}, V2)
 	return p
@@ -48,6 +49,29 @@ func TestProducerResumesAfterTimeout(t *testing.T) {
 		}
 		if r := b.init(Init{"x", 1000, p.ID, p.Epoch}); r.Code != c.code || (grant{r.ProducerID, r.ProducerEpoch}) != c.want {
 			t.Errorf("%+v: InitProducerId returned %+v", c, r)
+		}
+	}
+}
+
+func TestTimeoutsIgnoreTheWallClock(t *testing.T) {
+	for _, step := range []time.Duration{30 * 24 * time.Hour, -30 * 24 * time.Hour} {
+		for _, reloaded := range []bool{false, true} {
+			b := newBench(t)
+			b.now = time.Now()
+			b.start()
+			p := b.open(60_000, 0)
+			b.init(Init{"idle", 1000, noProducer, noEpoch})
+			if reloaded {
+				b.start()
+			}
+			b.now = golden.StepWallClock(t, b.now, step)
+			b.add(p, []kmeta.TxnPartitions{{Topic: "t", PartitionIDs: []int32{1}}}, V2)
+			b.pass(50 * time.Second)
+			early := b.s.Describe("x").State
+			b.pass(2 * time.Hour)
+			if late := b.s.Describe("x").State; early != Ongoing || late != PrepareAbort || b.s.Len() != 2 {
+				t.Errorf("after a step of %v: %s, then %s, with %d ids", step, early, late, b.s.Len())
+			}
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (s *Shard) InitProducerID(now time.Time, req Init, freshID int64, reply fun
 	}
 	id := strings.Clone(req.TransactionalID)
 	grant := func(n transit, last int16) Effect {
-		return s.write(id, n, last, func(err error) {
+		return s.write(now, id, n, last, func(err error) {
 			if err != nil {
 				reply(Initialised{Code: codeOf(err), ProducerID: noProducer, ProducerEpoch: noEpoch})
 				return

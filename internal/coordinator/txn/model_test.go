@@ -208,7 +208,7 @@ func TestModel(t *testing.T) {
 				}
 				n := x.transit
 				n.epoch, n.state, n.partitions, n.start = exhausted-rapid.Int16Range(0, 2).Draw(t, "left"), Empty, nil, noTimestamp
-				c.do(c.s.write(x.id, n, noEpoch, func(err error) {
+				c.do(c.s.write(c.now, x.id, n, noEpoch, func(err error) {
 					if err == nil {
 						c.grantTo(x.id, grant{n.producerID, n.epoch}, false)
 					}

@@ -36,7 +36,7 @@ func (s *Shard) AddPartitions(now time.Time, p Producer, partitions []kmeta.TxnP
 	if t.state != Ongoing {
 		n.start = n.lastUpdate
 	}
-	return s.write(t.id, n, t.lastEpoch, func(err error) { reply(codeOf(err)) })
+	return s.write(now, t.id, n, t.lastEpoch, func(err error) { reply(codeOf(err)) })
 }
 
 // VerifyPartition tells whether a partition is part of the producer's open transaction, and changes nothing.

@@ -83,7 +83,7 @@ func (b *bench) command(t *testing.T, d *datadriven.TestData) {
 		d.ScanArgs(t, "epoch", &epoch)
 		n := b.s.ids[id].transit
 		n.epoch = epoch
-		b.do(b.s.write(id, n, noEpoch, nil))
+		b.do(b.s.write(b.now, id, n, noEpoch, nil))
 	case "init":
 		r := b.init(Init{TransactionalID: id, TimeoutMs: timeout, ProducerID: p.ID, ProducerEpoch: p.Epoch})
 		fmt.Fprintf(&b.out, "%s", codeName(r.Code))

@@ -91,7 +91,8 @@ type Shard struct {
 	ids  map[string]*transaction
 
 	// adopt is the lastEpoch of the transaction whose record was decided on last. The record is replayed before the next decision.
-	adopt int16
+	adopt     int16
+	decidedAt time.Time // of that record
 
 	loaded              bool
 	nextAbort, nextTidy time.Time // when to look for what has timed out, and for what is expired
@@ -131,7 +132,11 @@ func (s *Shard) Replay(r Record) error {
 	if t.state < Empty || t.state >= dead {
 		return fmt.Errorf("transactional id %q: a record of state %s", t.id, t.state)
 	}
-	if old := s.ids[t.id]; !s.loaded || old != nil && old.inherited && t.state != Empty {
+	old := s.ids[t.id]
+	if t.anchor(s.decidedAt); old != nil && old.state == Ongoing && old.start == t.start {
+		t.startedAt = old.startedAt
+	}
+	if !s.loaded || old != nil && old.inherited && t.state != Empty {
 		t.inherited = true
 	}
 	s.ids[t.id] = t
@@ -143,7 +148,7 @@ func (s *Shard) Loaded(now time.Time) {
 	s.loaded = true
 	s.nextAbort, s.nextTidy = now.Add(s.opts.Config.AbortInterval), now.Add(s.opts.Config.ExpiryInterval)
 	for _, t := range s.ids {
-		if t.state.prepared() {
+		if t.anchor(now); t.state.prepared() {
 			s.opts.OnEvent(Event{t.id, EventResumed, t.producerID, t.epoch, "the coordinator stopped in state " + t.state.String()})
 			m := t.markers()
 			m.Resumed = true
@@ -162,8 +167,8 @@ func (s *Shard) SetConfig(c Config) { s.opts.Config = c }
 func (s *Shard) Len() int { return len(s.ids) }
 
 // write is the effect that makes n the next state of an id. then is called as an effect's Then.
-func (s *Shard) write(id string, n transit, lastEpoch int16, then func(error)) Effect {
-	s.adopt = lastEpoch
+func (s *Shard) write(now time.Time, id string, n transit, lastEpoch int16, then func(error)) Effect {
+	s.adopt, s.decidedAt = lastEpoch, now
 	return Effect{Records: []Record{n.record(id, s.opts.Version())}, Then: then, Sync: n.state == Empty || n.state == PrepareAbort}
 }
 

@@ -32,6 +32,8 @@ type transaction struct {
 	lastEpoch int16
 	// inherited: the id was loaded from the log and has not been initialised since.
 	inherited bool
+	// startedAt and updatedAt are start and lastUpdate on the monotonic clock, so that a step of the wall clock ends nothing early or late.
+	startedAt, updatedAt time.Time
 }
 
 // A transit is what a transaction is to become: the content of its next record.
@@ -56,7 +58,11 @@ func (t *transit) exhaustedEpoch() bool { return t.epoch >= exhausted }
 // names the one before must not go on with it.
 func (t *transit) fenced() bool { return t.epoch > exhausted && !t.state.prepared() }
 
-func (t *transit) startTime() time.Time { return time.UnixMilli(t.start) }
+// anchor sets startedAt and updatedAt by how far the wall clock has moved at now. A timestamp in the future counts as now.
+func (t *transaction) anchor(now time.Time) {
+	at := func(ms int64) time.Time { return now.Add(-max(now.Sub(time.UnixMilli(ms)), 0)) }
+	t.startedAt, t.updatedAt = at(t.start), at(t.lastUpdate)
+}
 
 // has tells whether the transaction has a partition.
 func (t *transit) has(topic string, partition int32) bool {
