@@ -132,4 +132,6 @@ var brokerLog = []Option{
 		Doc: "Percentage of its volume that a log directory may use. Above it, the oldest segments of topics with the delete policy are deleted. 0 means no limit."},
 	{Key: "unclean.leader.election.enable", Type: Boolean, Default: "false", Mode: ClusterWide,
 		Doc: "Whether a replica that may lack acknowledged records can become leader when no other is left. It keeps the topic available and may lose data."},
+	{Key: "unsafe.internal.topic.changes.enable", Type: Boolean, Default: "false", Mode: ClusterWide, Own: true,
+		Doc: "Whether an internal topic may be deleted, get more partitions, or follow a cleanup policy or retention that drops its records. Each loses committed offsets or other coordinator state."},
 }

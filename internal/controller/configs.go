@@ -382,7 +382,7 @@ func (c *Controller) checkValues(img *metadata.Image, ch *configChange, after ma
 		if err := CheckTopicName(ch.name); err != nil {
 			return err
 		}
-		return cmp.Or(config.ValidateTopicOn(after, c.Layers(img, c.options.NodeID)), checkTieringChange(ch.name, img.Configs(ch.resource, ch.name), after))
+		return c.checkTopicConfigs(img, ch.name, img.Configs(ch.resource, ch.name), after)
 	case metadata.ClientMetricsResource:
 		if ch.name == "" {
 			return refuse(kerr.InvalidRequest, "Default client metrics resources are not allowed.")
@@ -400,6 +400,14 @@ func (c *Controller) checkValues(img *metadata.Image, ch *configChange, after ma
 		return config.ValidateGroup(after, c.Layers(img, c.options.NodeID))
 	}
 	return nil
+}
+
+// checkTopicConfigs checks a topic's overrides. before is nil for a new topic.
+func (c *Controller) checkTopicConfigs(img *metadata.Image, topic string, before, after map[string]string) error {
+	if err := config.ValidateTopicOn(after, c.Layers(img, c.options.NodeID)); err != nil {
+		return err
+	}
+	return cmp.Or(checkTieringChange(topic, before, after), c.checkInternalConfigs(img, topic, before, after))
 }
 
 // clearELR returns the records that forget who was eligible to lead, where recs change how many replicas must be in sync:

@@ -36,7 +36,7 @@ func (c *Controller) CreatePartitions(ctx context.Context, r *kmsg.CreatePartiti
 				add(t.Topic, refuse(kerr.InvalidRequest, "Duplicate topic name."))
 				seen[t.Topic] = 0
 			case n == 1:
-				more, err := createPartitions(d.img, m, t, partitionsMax-len(recs))
+				more, err := c.createPartitions(d.img, m, t, partitionsMax-len(recs))
 				recs = append(recs, more...)
 				add(t.Topic, err)
 			}
@@ -57,7 +57,7 @@ func (c *Controller) CreatePartitions(ctx context.Context, r *kmsg.CreatePartiti
 }
 
 // createPartitions decides one topic of a request; room is how many partitions may still come.
-func createPartitions(img *metadata.Image, m *mutator, t *kmsg.CreatePartitionsRequestTopic, room int) ([]kmeta.Record, error) {
+func (c *Controller) createPartitions(img *metadata.Image, m *mutator, t *kmsg.CreatePartitionsRequestTopic, room int) ([]kmeta.Record, error) {
 	if !m.Allowed(acl.Alter, acl.Topic, t.Topic) {
 		return nil, refuse(kerr.TopicAuthorizationFailed, "")
 	}
@@ -73,6 +73,9 @@ func createPartitions(img *metadata.Image, m *mutator, t *kmsg.CreatePartitionsR
 		return nil, refuse(kerr.InvalidPartitions, fmt.Sprintf("Topic already has %d partition(s).", now))
 	case int(t.Count) < now:
 		return nil, refuse(kerr.InvalidPartitions, fmt.Sprintf("The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, now, t.Count))
+	}
+	if err := c.checkInternal(img, kerr.InvalidPartitions, t.Topic, "Adding partitions to"); err != nil {
+		return nil, err
 	}
 	more := int(t.Count) - now
 	if more > room {

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -132,6 +131,8 @@ func (c *Controller) createTopic(img *metadata.Image, m *mutator, t *kmsg.Create
 	if other, ok := collisions[collisionKey(t.Topic)]; ok && other != t.Topic {
 		return nil, none, refuse(kerr.InvalidTopicException, fmt.Sprintf("Topic '%s' collides with existing topic: %s", t.Topic, other))
 	}
+	t = new(*t)
+	t.Configs = withInternalConfigs(t)
 	overrides, err := c.checkOverrides(img, t)
 	if err != nil {
 		return nil, none, err
@@ -198,7 +199,7 @@ func (c *Controller) checkOverrides(img *metadata.Image, t *kmsg.CreateTopicsReq
 		}
 		overrides[kv.Name] = *kv.Value
 	}
-	return overrides, cmp.Or(config.ValidateTopicOn(overrides, c.Layers(img, c.options.NodeID)), checkTieringChange(t.Topic, nil, overrides))
+	return overrides, c.checkTopicConfigs(img, t.Topic, nil, overrides)
 }
 
 // assign decides on which brokers each partition of a new topic lies.

@@ -40,7 +40,7 @@ func (c *Controller) DeleteTopics(ctx context.Context, r *kmsg.DeleteTopicsReque
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		var recs []kmeta.Record
 		m := c.mutator(ctx, r.Version >= 5)
-		recs, resp.Topics = deleteTopics(d.img, m, asked)
+		recs, resp.Topics = c.deleteTopics(d.img, m, asked)
 		resp.ThrottleMillis = m.throttleMs
 		return recs, nil
 	})
@@ -62,7 +62,7 @@ func deleted(name *string, id kmeta.UUID, err error) kmsg.DeleteTopicsResponseTo
 }
 
 // deleteTopics decides a request on an image: who asks for the same topic twice gets neither.
-func deleteTopics(img *metadata.Image, m *mutator, asked []kmsg.DeleteTopicsRequestTopic) (recs []kmeta.Record, answers []kmsg.DeleteTopicsResponseTopic) {
+func (c *Controller) deleteTopics(img *metadata.Image, m *mutator, asked []kmsg.DeleteTopicsRequestTopic) (recs []kmeta.Record, answers []kmsg.DeleteTopicsResponseTopic) {
 	names, ids := map[string]int{}, map[kmeta.UUID]int{}
 	for _, t := range asked {
 		switch {
@@ -98,7 +98,7 @@ func deleteTopics(img *metadata.Image, m *mutator, asked []kmsg.DeleteTopicsRequ
 			case ids[topic.ID] > 0:
 				err = refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 			default:
-				err = m.chargeDeletion(img, topic)
+				err = c.chargeDeletion(img, m, topic)
 			}
 			if err != nil {
 				answers = append(answers, deleted(t.Topic, kmeta.UUID{}, err))
@@ -122,7 +122,7 @@ func deleteTopics(img *metadata.Image, m *mutator, asked []kmsg.DeleteTopicsRequ
 			case !m.may(acl.Delete, topic.Name):
 				err = kerr.TopicAuthorizationFailed
 			default:
-				err = m.chargeDeletion(img, topic)
+				err = c.chargeDeletion(img, m, topic)
 			}
 			if err != nil {
 				var name *string

@@ -1,8 +1,6 @@
 package controller
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/metadata"
@@ -11,7 +9,7 @@ import (
 // checkTieringChange refuses to give up a topic's remote data by accident, and to tier a topic that brokers load their state from.
 func checkTieringChange(topic string, before, after map[string]string) error {
 	switch {
-	case metadata.IsTrue(after[metadata.TieredKey]) && slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state", metadata.RemoteLogMetadataTopic}, topic):
+	case metadata.IsTrue(after[metadata.TieredKey]) && internalTopics[topic].holds != "":
 		return refuse(kerr.InvalidConfig, "An internal topic cannot use remote log storage.")
 	case metadata.IsTrue(before[metadata.TieredKey]) && !metadata.IsTrue(after[metadata.TieredKey]) && !metadata.IsTrue(after["remote.log.delete.on.disable"]):
 		return refuse(kerr.InvalidConfig, "It is invalid to disable remote storage without deleting remote data. "+
@@ -22,9 +20,12 @@ func checkTieringChange(topic string, before, after map[string]string) error {
 }
 
 // chargeDeletion is the last check of a topic's deletion. It keeps the only list of the remote segments while it is in use.
-func (m *mutator) chargeDeletion(img *metadata.Image, t *metadata.Topic) error {
+func (c *Controller) chargeDeletion(img *metadata.Image, m *mutator, t *metadata.Topic) error {
 	if t.Name == metadata.RemoteLogMetadataTopic && len(img.TieredTopics()) > 0 {
 		return refuse(kerr.InvalidRequest, t.Name+" cannot be deleted while a topic has remote.storage.enable=true: its remote segments would no longer be found.")
+	}
+	if err := c.checkInternal(img, kerr.InvalidRequest, t.Name, "Deleting"); err != nil {
+		return err
 	}
 	return m.charge(len(t.Partitions))
 }

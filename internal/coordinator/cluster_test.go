@@ -50,6 +50,7 @@ func startCluster(t *testing.T) *cluster {
 			return map[string]string{
 				"advertised.listeners": "PLAINTEXT://" + c.proxies[id].Addr().String(), "admin.listener": "127.0.0.1:0",
 				"offsets.commit.timeout.ms": "60000", "group.initial.rebalance.delay.ms": "0", "replica.fetch.backoff.ms": "20",
+				"unsafe.internal.topic.changes.enable": "true", // a test deletes the transaction log
 			}
 		},
 	})

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/controller"
+	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -131,8 +133,12 @@ func (l *logConfigs) of(img *metadata.Image, topic string) storage.Config {
 	for key := range overrides {
 		draft.set(key, overrides, layers)
 	}
-	if topic == tiered.MetadataTopic { // whoever created it, it is the only list of the remote segments
+	switch {
+	case topic == tiered.MetadataTopic: // whoever created it, it is the only list of the remote segments
 		draft.Delete, draft.Compact, draft.FlushMessages = false, false, 1
+	case coordinator.IsInternalTopic(topic) && !layers.Of(controller.UnsafeInternalChangesKey).Bool():
+		// Broker defaults, retention.disk.percent and overrides that are already stored must not drop coordinator state either.
+		draft.Delete, draft.Compact = false, topic != coordinator.ShareStateTopic && (draft.Compact || draft.Delete)
 	}
 	return draft.finish()
 }

@@ -86,7 +86,7 @@ func TestLagNeedsNoRemoteRead(t *testing.T) {
 }
 
 func TestClientsCannotChangeRemoteLogMetadata(t *testing.T) {
-	n, c := tieredNode(t)
+	n, c := tieredNode(t, "unsafe.internal.topic.changes.enable", "true")
 	c.expects(&kmsg.ProduceRequest{Version: 9, Acks: 1, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: tiered.MetadataTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: pack(t, nil, "x")}}},
 	}}, kerr.InvalidTopicException)
