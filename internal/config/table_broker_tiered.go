@@ -46,6 +46,8 @@ var brokerTiered = []Option{
 		NoEffect: "Remote reads are bounded by memory, not by a queue."},
 	{Key: "remote.log.reader.threads", Type: Int, Default: "10", Check: atLeast(1), Mode: ClusterWide, NoEffect: noThreadPools,
 		Doc: "Threads that read from remote storage."},
+	{Key: "remote.log.storage.adopt", Type: String, Mode: ClusterWide, Own: true,
+		Doc: "Takes the remote store from another cluster. The value is the owner's token, which the refusal shows. The former owner is refused from then on."},
 	{Key: "remote.log.storage.manager.class.name", Type: String, NoDefault: true, NoEffect: noRemotePlugins,
 		Doc: "Java class of the RemoteStorageManager."},
 	{Key: "remote.log.storage.manager.class.path", Type: String, NoDefault: true, NoEffect: noRemotePlugins,

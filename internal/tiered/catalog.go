@@ -1,6 +1,7 @@
 package tiered
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -36,11 +37,12 @@ type catalog struct {
 	broker  int32
 	skipped func(error) // is told of each record that cannot be decoded
 
-	mu         sync.Mutex // held while the journal is read
-	next       storage.Offset
-	readAt     time.Time // when the last read began
-	readErr    error
-	partitions map[partitionID]*remotePartition
+	mu          sync.Mutex // held while the journal is read
+	start, next storage.Offset
+	readAt      time.Time // when the last read began
+	readErr     error
+	partitions  map[partitionID]*remotePartition
+	tokens      map[string]bool // of the cluster's claims on the store
 }
 
 type remotePartition struct {
@@ -57,7 +59,7 @@ type segment struct {
 }
 
 func newCatalog(j journal, broker int32) *catalog {
-	return &catalog{journal: j, broker: broker, skipped: func(error) {}, partitions: map[partitionID]*remotePartition{}}
+	return &catalog{journal: j, broker: broker, skipped: func(error) {}, tokens: map[string]bool{}, partitions: map[partitionID]*remotePartition{}}
 }
 
 // refresh replays what was committed before the call. Callers that wait for one read share the next.
@@ -83,7 +85,7 @@ func (c *catalog) catchUp(ctx context.Context) error {
 			if start, startErr := c.journal.start(limited); startErr != nil {
 				err = errors.Join(err, startErr)
 			} else if start > 0 {
-				c.next = start
+				c.start, c.next = start, start
 				cancel()
 				continue
 			}
@@ -112,7 +114,7 @@ func (c *catalog) replay(batches []byte) error {
 			err = cmp.Or(e.Check(), records.ResetEntry(e, record.DefaultInflateMax))
 		}
 		for err == nil && records.Next() {
-			err = c.replayRecord(records.Record().Offset, records.Record().Value)
+			err = c.replayRecord(records.Record().Offset, records.Record().Key, records.Record().Value)
 		}
 		if err = cmp.Or(err, records.Err()); err != nil {
 			return err
@@ -123,7 +125,10 @@ func (c *catalog) replay(batches []byte) error {
 
 // replayRecord skips what no broker can have written. Every broker skips the same, and has acted on none of it (I1).
 // A record of a newer version is different: it may delete a segment that this broker would go on relying on.
-func (c *catalog) replayRecord(offset storage.Offset, value []byte) error {
+func (c *catalog) replayRecord(offset storage.Offset, key, value []byte) error {
+	if token, ok := bytes.CutPrefix(key, []byte(tokenPrefix)); ok {
+		c.tokens[string(token)] = true
+	}
 	switch e, err := decodeEvent(value); {
 	case err == nil:
 		c.apply(e)
@@ -133,6 +138,13 @@ func (c *catalog) replayRecord(offset storage.Offset, value []byte) error {
 		c.skipped(fmt.Errorf("skipped the record at offset %d, which is not remote log metadata: %w", offset, err))
 	}
 	return nil
+}
+
+// hasToken reports whether the journal has a token that was written at an offset, or no longer has that offset.
+func (c *catalog) hasToken(token string, at storage.Offset) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.tokens[token] || at < c.start
 }
 
 func (c *catalog) partition(id partitionID) *remotePartition {
@@ -165,27 +177,33 @@ func (c *catalog) apply(e event) {
 
 // record appends an event, and returns once it is replayed.
 func (c *catalog) record(ctx context.Context, e event) error {
-	b, now := record.NewBuilder(), time.Now()
-	b.Add(record.Record{Timestamp: now.UnixMilli(), Value: e.encode(c.broker, now)})
+	_, err := c.append(ctx, record.Record{Value: e.encode(c.broker, time.Now())})
+	return err
+}
+
+func (c *catalog) append(ctx context.Context, r record.Record) (storage.Offset, error) {
+	b := record.NewBuilder()
+	r.Timestamp = time.Now().UnixMilli()
+	b.Add(r)
 	batch, err := b.Batch(nil)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	limited, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	end, err := c.journal.append(limited, batch)
 	if err != nil {
-		return fmt.Errorf("writing to %s: %w", MetadataTopic, err)
+		return 0, fmt.Errorf("writing to %s: %w", MetadataTopic, err)
 	}
 	if err := c.refresh(ctx); err != nil {
-		return err
+		return 0, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.next < end {
-		return errors.New("the new leader of " + MetadataTopic + " does not show the record yet")
+		return 0, errors.New("the new leader of " + MetadataTopic + " does not show the record yet")
 	}
-	return nil
+	return end - 1, nil
 }
 
 // update records a state, and returns the state that the segment has afterwards.

@@ -8,4 +8,5 @@
 //	I5  every byte that is read is checked against a checksum that is rooted in the segment's record
 //	I6  the caches and the calls in flight are bounded, and no reader waits beyond its deadline
 //	I7  a local segment is given up for its copy only when no sweeper from before the topic was last tiered can delete that copy
+//	I8  only the cluster that owns the store uploads to it, and it deletes there only while one of its running brokers holds the claim
 package tiered

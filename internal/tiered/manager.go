@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/objectstore"
 	"github.com/quire-log/quire/internal/peer"
@@ -28,6 +30,7 @@ import (
 // Options are the parts of a broker that tiered storage uses.
 type Options struct {
 	NodeID       int32
+	ClusterID    string
 	Store        objectstore.Store
 	Image        *watch.Value[*metadata.Image] // which Replicas has applied
 	Config       func(*metadata.Image) config.Layers
@@ -41,6 +44,7 @@ type Options struct {
 type Manager struct {
 	*tier
 	o        Options
+	owner    *ownership
 	interval time.Duration
 	tasks    map[any]*task // by *storage.Log, by topicJournal, or by *tier for the failed uploads; belongs to Run
 	running  sync.WaitGroup
@@ -69,8 +73,38 @@ func NewManager(ctx context.Context, o Options) *Manager {
 		o: o, catalogs: map[topicJournal]*catalog{}, warnings: rate.Sometimes{Interval: 10 * time.Second},
 		interval: time.Duration(min(settings().Of("remote.log.manager.task.interval.ms").Int64(), math.MaxInt32)) * time.Millisecond,
 	}
-	m.tier = newTier(ctx, o.Store, settings, m.report)
+	m.owner = &ownership{
+		ctx: ctx, store: o.Store, clusterID: o.ClusterID, broker: o.NodeID, poll: min(m.interval, ownerPollMax), image: o.Image.Load,
+		catalog: func(topicID kmeta.UUID) *catalog { return m.catalog(topicJournal{&m.o, topicID, 0}) },
+		adopt:   func() string { return settings().Of(AdoptKey).Text },
+		hasSegments: func() bool {
+			return slices.ContainsFunc(o.Replicas.Partitions(), func(p *replica.Partition) bool {
+				log := p.Log()
+				return log != nil && log.OldestRemoteSegment() != nil
+			})
+		},
+	}
+	m.tier = newTier(ctx, o.Store, settings, m.report, m.owner.permit)
 	return m
+}
+
+// keepOwnership runs until the Manager's context ends.
+func (m *Manager) keepOwnership() {
+	warnings := rate.Sometimes{Interval: time.Minute}
+	for {
+		img, err := m.o.Image.Await(m.ctx, func(img *metadata.Image) bool { return img.Broker(m.o.NodeID).Active() })
+		if err != nil {
+			return
+		}
+		if err := m.owner.keep(); isForeign(err) {
+			warnings.Do(func() { m.o.Log.Error("remote storage is refused", "error", err) })
+		} else if img.Topic(MetadataTopic) != nil {
+			_ = m.note(partitionID{}, err) // which logs it; the next round tries again
+		}
+		if !peer.Sleep(m.ctx, m.owner.poll, nil) || m.ctx.Err() != nil {
+			return
+		}
+	}
 }
 
 func (m *Manager) report(id partitionID, err error) {
@@ -94,7 +128,10 @@ func (m *Manager) Stats() Stats {
 func (m *Manager) Probe(ctx context.Context) error {
 	result := m.probe.DoChan("", func() (any, error) {
 		if time.Since(m.probedAt) > probeInterval {
-			m.probeErr, m.probedAt = cmp.Or(objectstore.Probe(m.ctx, m.store, fmt.Sprint("broker-", m.o.NodeID)), m.probeSegment()), time.Now()
+			if m.probeErr = objectstore.Probe(m.ctx, m.store, fmt.Sprint("broker-", m.o.NodeID)); m.probeErr == nil {
+				m.probeErr = cmp.Or(m.owner.permit(false), m.probeSegment())
+			}
+			m.probedAt = time.Now()
 		}
 		return nil, m.probeErr
 	})
@@ -137,6 +174,7 @@ func (m *Manager) Run() {
 	defer m.store.Close()
 	defer m.running.Wait()
 	m.running.Go(m.probeAtStart)
+	m.running.Go(m.keepOwnership)
 	for {
 		img, changed := m.o.Image.Watch()
 		if img.Broker(m.o.NodeID).Active() {

@@ -28,7 +28,8 @@ type tier struct {
 	spans                 *cache[spanKey, []byte]
 	manifests             *cache[[16]byte, *manifest]
 	onFailure             func(partitionID, error)
-	confirming            chan struct{} // bounds the calls of findCopy
+	permit                func(deleting bool) error // see ownership.permit
+	confirming            chan struct{}             // bounds the calls of findCopy
 
 	copiedBytes, fetchedBytes, deletedSegments, failures atomic.Int64
 
@@ -36,12 +37,12 @@ type tier struct {
 	failed   []failedUpload
 }
 
-func newTier(ctx context.Context, store objectstore.Store, settings func() config.Layers, onFailure func(partitionID, error)) *tier {
+func newTier(ctx context.Context, store objectstore.Store, settings func() config.Layers, onFailure func(partitionID, error), permit func(deleting bool) error) *tier {
 	limiter := func(key string) *ratelimit.Limiter {
 		return ratelimit.New(func() int64 { return settings().Of(key).Int64() })
 	}
 	return &tier{
-		ctx: ctx, store: store, onFailure: onFailure, confirming: make(chan struct{}, confirmingMax),
+		ctx: ctx, store: store, onFailure: onFailure, permit: permit, confirming: make(chan struct{}, confirmingMax),
 		copyQuota: limiter("remote.log.manager.copy.max.bytes.per.second"), fetchQuota: limiter("remote.log.manager.fetch.max.bytes.per.second"),
 		blocks: newCache[blockKey, []byte](blockCacheBytes), manifests: newCache[[16]byte, *manifest](manifestCacheBytes),
 		spans: newCache[spanKey, []byte](spanCacheBytes),
@@ -83,6 +84,11 @@ func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 			break
 		}
 	}
+	if errors.Is(err, errClaimPending) {
+		err = nil
+	} else if isForeign(err) {
+		return false, err
+	}
 	if err != nil && len(c.segments(l.partitionID, func(s segment) bool { return s.abandoned || s.state == copyStarted })) >= leftoversMax {
 		return false, fmt.Errorf("uploads are paused while the store fails, and resume by themselves: %w", err)
 	}
@@ -96,6 +102,9 @@ func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 
 // upload copies one segment. After an error, the next call of lead removes what it left. keeps I2, I3
 func (t *tier) upload(c *catalog, l leadership, u *storage.Upload) (err error) {
+	if err := t.permit(false); err != nil {
+		return err
+	}
 	if err := t.copyQuota.Wait(t.ctx, int(u.Bytes)); err != nil {
 		return err
 	}
@@ -215,8 +224,11 @@ func (t *tier) checkFailedUploads() error {
 	return nil
 }
 
-// remove deletes a segment, unless it was seen as unfinished and has finished since, or the custom metadata spares it. keeps I2
+// remove deletes a segment, unless it was seen as unfinished and has finished since, or the custom metadata spares it. keeps I2, I8
 func (t *tier) remove(c *catalog, p partitionID, s segment, custom []byte) error {
+	if err := t.permit(true); err != nil {
+		return err
+	}
 	if s.state < deleteStarted {
 		if s.state == copyStarted {
 			custom = []byte(onlyIfUnfinished)
@@ -249,7 +261,9 @@ func (t *tier) removeUntiered(c *catalog, image func() *metadata.Image) error {
 			// An image older than the upload may not have the topic yet.
 			l, _ := locatorOf(s.RemoteSegment)
 			if img := image(); img.Offset() >= l.seen && !img.Tiered(p.topicID) {
-				if err := t.remove(c, p, s, untieredAt(img.Offset())); err != nil {
+				if err := t.remove(c, p, s, untieredAt(img.Offset())); errors.Is(err, errClaimPending) {
+					return nil
+				} else if err != nil {
 					return err
 				}
 			}

@@ -139,7 +139,7 @@ func (b *broker) start(w *world) {
 	b.log = storagetest.Open(b, b.disk, cfg)
 	b.Cleanup(b.log.Abandon)
 	b.TopicPartition, b.highWatermark, b.catalog = b.log.Partition(), b.log.EndOffset, newCatalog(w, 1)
-	b.tier = newTier(b.Context(), w, func() config.Layers { return config.Layers{} }, func(partitionID, error) {})
+	b.tier = newTier(b.Context(), w, func() config.Layers { return config.Layers{} }, func(partitionID, error) {}, func(bool) error { return nil })
 	must(b, b.catalog.refresh(b.ctx), b.inform())
 }
 

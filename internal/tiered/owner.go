@@ -1,0 +1,214 @@
+package tiered
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/objectstore"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// The owner object keeps a copy of a cluster from deleting the original's segments (I8). A copy may have the same cluster id, so
+// the object also has a token that was first written to partition 0 of MetadataTopic: a copy lacks the tokens that were made
+// after it. docs/decisions/0033-a-remote-store-has-one-owner.md has the reasons.
+
+const (
+	// AdoptKey is the broker setting that takes a store from the owner whose token it names.
+	AdoptKey = "remote.log.storage.adopt"
+
+	ownerBytes      = 1024 // the object is padded, since a read needs its size
+	challengeSuffix = ".challenge"
+	tokenPrefix     = "quire-owner:" // of a record's key; its value is null, which other readers of the topic skip
+	ownerPollMax    = 10 * time.Second
+)
+
+// A claim is the content of the owner object. The zero claim stands for a store without one.
+type claim struct {
+	ClusterID string         `json:"clusterId"`
+	TopicID   string         `json:"metadataTopicId"`
+	Token     string         `json:"token"`
+	Offset    storage.Offset `json:"offset"` // of the token's record
+	// The broker registration that holds the claim, and how often that broker looks for a challenge.
+	Broker      int32 `json:"brokerId"`
+	BrokerEpoch int64 `json:"brokerEpoch"`
+	PollMs      int64 `json:"pollMs"`
+
+	key string
+}
+
+// held reports whether the broker that wrote the claim still runs in the cluster of img. In a copy it does not.
+func (c claim) held(img *metadata.Image) bool {
+	b := img.Broker(c.Broker)
+	return b != nil && !b.Fenced && b.Epoch == c.BrokerEpoch
+}
+
+// A foreignError refuses a store that belongs to another cluster.
+type foreignError struct{ owner, token string }
+
+func (e foreignError) Error() string {
+	return fmt.Sprintf("the remote store belongs to %s, so this cluster uploads and deletes nothing there. Give this cluster its own "+
+		"remote.log.storage.url, with a copy of the objects. If the owner is gone for good, adopt the store with %s=%s", e.owner, AdoptKey, e.token)
+}
+
+func isForeign(err error) bool { return errors.As(err, new(foreignError)) }
+
+// errClaimPending delays deletions until a running broker holds the claim. It is not a failure.
+var errClaimPending = errors.New("no running broker holds the claim on the remote store yet")
+
+// An ownership is one broker's part in its cluster's claim on the store.
+type ownership struct {
+	ctx         context.Context
+	store       objectstore.Store
+	clusterID   string
+	broker      int32
+	poll        time.Duration
+	image       func() *metadata.Image
+	catalog     func(topicID kmeta.UUID) *catalog // of partition 0
+	adopt       func() string                     // the value of AdoptKey
+	hasSegments func() bool
+
+	reading singleflight.Group
+
+	// The rest belongs to keep.
+	challenged string // the token of the claim that this broker waits to replace
+	waitUntil  time.Time
+}
+
+// permit returns nil if this broker may upload, or delete what others may have uploaded. keeps I8
+func (o *ownership) permit(deleting bool) error {
+	c, err := o.current()
+	if err == nil && deleting && !c.held(o.image()) {
+		return errClaimPending
+	}
+	return err
+}
+
+// current returns this cluster's claim. It claims a store that has no owner, unless no topic was ever tiered.
+func (o *ownership) current() (claim, error) {
+	c, err, _ := o.reading.Do("", func() (any, error) {
+		topic := o.image().Topic(MetadataTopic)
+		c, err := o.find(topic)
+		if err != nil || c.Token == "" && topic == nil {
+			return c, err
+		}
+		if c.Token != "" {
+			if err = o.check(c, topic); !isForeign(err) || o.adopt() != c.Token {
+				return c, err
+			}
+		}
+		return o.renew(c.key)
+	})
+	return c.(claim), err
+}
+
+// find reads the owner object. Unrelated clusters that shared a prefix before stores had owners get one each.
+func (o *ownership) find(topic *metadata.Topic) (claim, error) {
+	c, err := o.read(objectstore.OwnerKey, topic != nil)
+	if err != nil || c.Token == "" || topic == nil || c.TopicID == topic.ID.String() {
+		return c, err
+	}
+	own, err := o.read(objectstore.OwnerKey+"-"+topic.ID.String(), true)
+	if err != nil || own.Token != "" || o.hasSegments() {
+		return own, err
+	}
+	return c, nil
+}
+
+// read returns a claim without a token if the object does not exist. Unless sure is set, a denied read counts as that.
+func (o *ownership) read(key string, sure bool) (claim, error) {
+	c, text := claim{key: key}, make([]byte, ownerBytes)
+	err := o.store.Read(o.ctx, key, 0, text)
+	if errors.Is(err, objectstore.ErrDeniedOrMissing) && sure {
+		if err := objectstore.Probe(o.ctx, o.store, fmt.Sprint("owner-", o.broker)); err != nil {
+			return c, errors.New(err.Error()) // not damaged: no segment is lost
+		}
+		err = o.store.Read(o.ctx, key, 0, text)
+	}
+	switch {
+	case objectstore.Damaged(err) || errors.Is(err, objectstore.ErrDeniedOrMissing):
+		return c, nil
+	case err == nil && (json.Unmarshal(text, &c) != nil || c.Token == ""):
+		err = fmt.Errorf("the object %q in the remote store is corrupt: if no other cluster uses the store, delete that object", key)
+	}
+	return c, err
+}
+
+// check returns a foreignError unless this cluster wrote c.
+func (o *ownership) check(c claim, topic *metadata.Topic) error {
+	switch {
+	case c.ClusterID != o.clusterID:
+		return foreignError{"cluster " + c.ClusterID, c.Token}
+	case topic == nil || c.TopicID != topic.ID.String():
+		return foreignError{"a cluster with the same id and another " + MetadataTopic, c.Token}
+	}
+	journal := o.catalog(topic.ID)
+	if !journal.hasToken(c.Token, c.Offset) {
+		if err := journal.refresh(o.ctx); err != nil {
+			return err
+		}
+	}
+	if !journal.hasToken(c.Token, c.Offset) {
+		return foreignError{"a cluster with the same id, of which this one is a copy or an older backup", c.Token}
+	}
+	return nil
+}
+
+// renew makes this broker the holder, with a new token. All copies of the cluster that exist by now are refused from then on.
+func (o *ownership) renew(key string) (claim, error) {
+	img := o.image()
+	topic, self := img.Topic(MetadataTopic), img.Broker(o.broker)
+	if topic == nil || self == nil {
+		return claim{}, nil // the first upload claims the store
+	}
+	c := claim{o.clusterID, topic.ID.String(), kmeta.RandomUUID().String(), 0, o.broker, self.Epoch, o.poll.Milliseconds(), key}
+	var err error
+	if c.Offset, err = o.catalog(topic.ID).append(o.ctx, record.Record{Key: []byte(tokenPrefix + c.Token)}); err != nil {
+		return claim{}, err
+	}
+	return c, o.write(key, c)
+}
+
+func (o *ownership) write(key string, c claim) error {
+	text, err := json.Marshal(c)
+	if err != nil || len(text) > ownerBytes {
+		return errors.Join(err, errors.New("the cluster id is too long for the owner object"))
+	}
+	return objectstore.PutBytes(o.ctx, o.store, key, append(text, bytes.Repeat([]byte{' '}, ownerBytes-len(text))...))
+}
+
+// keep runs once in each poll interval. A holder that has stopped in this cluster may still run in the cluster that this one was
+// copied from. So a broker first writes a challenge, which a running holder answers by renewing, and takes over only if none does.
+func (o *ownership) keep() error {
+	c, err := o.current()
+	switch held := c.held(o.image()); {
+	case err != nil || c.Token == "":
+		return err
+	case held && c.Broker == o.broker:
+		challenge, err := o.read(c.key+challengeSuffix, false)
+		if err == nil && challenge.Token == c.Token {
+			_, err = o.renew(c.key)
+		}
+		return err
+	case held:
+		o.challenged = ""
+	case o.challenged != c.Token:
+		if err := o.write(c.key+challengeSuffix, c); err != nil {
+			return err
+		}
+		// A holder's poll can be late by one interval.
+		wait := 3*min(time.Duration(c.PollMs)*time.Millisecond, ownerPollMax) + time.Second
+		o.challenged, o.waitUntil = c.Token, time.Now().Add(wait)
+	case time.Now().After(o.waitUntil):
+		_, err = o.renew(c.key)
+	}
+	return err
+}
