@@ -62,7 +62,7 @@ func (t releasedTest) must(results ...any) {
 }
 
 func (t releasedTest) client(addr string, opts ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.FetchMaxWait(100*time.Millisecond))...)
+	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(20*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))...)
 	t.must(err)
 	t.Cleanup(c.Close)
 	return c
@@ -115,7 +115,10 @@ func TestReleasedData(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for dir, check := range map[string]func(releasedTest, string){"stopped": releasedTest.checkNode, "killed": releasedTest.checkNode, "classic_0": releasedTest.checkClassic} {
+		for dir, check := range map[string]func(releasedTest, string){"stopped": releasedTest.checkNode, "killed": releasedTest.checkNode, "classic_0": releasedTest.checkClassic, "cluster": releasedTest.checkCluster} {
+			if dir == "cluster" && strings.Contains(name, "0fb0aed") { // which had no clusters
+				continue
+			}
 			t.Run(filepath.Base(name)+"/"+dir, func(t *testing.T) { check(newReleasedTest(t), filepath.Join(root, dir)) })
 		}
 	}
@@ -125,12 +128,17 @@ func (t releasedTest) checkNode(dir string) {
 	n, err := quire.Start(t.ctx, quire.Options{Properties: releasedProperties(dir, "127.0.0.1:0")})
 	t.must(err)
 	t.Cleanup(func() { t.must(n.Close(context.Background())) })
-	successor := t.client(n.Addr(), kgo.TransactionalID("writer")) // aborts the open transaction
+	t.checkTopics(n.Addr())
+}
+
+// checkTopics finds what writeTopics left.
+func (t releasedTest) checkTopics(addr string) {
+	successor := t.client(addr, kgo.TransactionalID("writer")) // aborts the open transaction
 	t.must(successor.BeginTransaction())
 	t.produce(successor, "payments", 0, "end=1")
 	t.must(successor.EndTransaction(t.ctx, kgo.TryCommit))
 
-	admin := kadm.NewClient(t.client(n.Addr()))
+	admin := kadm.NewClient(t.client(addr))
 	offsets, err := admin.FetchOffsets(t.ctx, "readers")
 	t.must(err)
 	configs, err := admin.DescribeTopicConfigs(t.ctx, "table")
@@ -139,11 +147,11 @@ func (t releasedTest) checkNode(dir string) {
 		t.Error("the topic lost cleanup.policy=compact")
 	}
 	for want, got := range map[string]string{
-		"0:a=1 1:b=2 2:c=3":                  t.consume(n.Addr(), "orders", 0, kgo.ReadUncommitted()),
-		"0:d=4":                              t.consume(n.Addr(), "orders", 1, kgo.ReadUncommitted()),
-		releasedTable:                        t.consume(n.Addr(), "table", 0, kgo.ReadUncommitted()),
-		"0:committed=1":                      t.consume(n.Addr(), "payments", 0, kgo.ReadCommitted()),
-		"0:committed=1 2:aborted=1 4:open=1": t.consume(n.Addr(), "payments", 0, kgo.ReadUncommitted()),
+		"0:a=1 1:b=2 2:c=3":                  t.consume(addr, "orders", 0, kgo.ReadUncommitted()),
+		"0:d=4":                              t.consume(addr, "orders", 1, kgo.ReadUncommitted()),
+		releasedTable:                        t.consume(addr, "table", 0, kgo.ReadUncommitted()),
+		"0:committed=1":                      t.consume(addr, "payments", 0, kgo.ReadCommitted()),
+		"0:committed=1 2:aborted=1 4:open=1": t.consume(addr, "payments", 0, kgo.ReadUncommitted()),
 		"offset 2":                           fmt.Sprint("offset ", offsets["orders"][0].At),
 	} {
 		if got != want {
@@ -176,6 +184,7 @@ func (t releasedTest) writeArchive() {
 	root := t.TempDir()
 	t.writeNode(filepath.Join(root, "stopped"), syscall.SIGTERM)
 	t.writeNode(filepath.Join(root, "killed"), syscall.SIGKILL)
+	t.writeCluster(filepath.Join(root, "cluster"))
 	for _, codec := range []string{"none", "gzip", "snappy"} {
 		cmd := exec.Command(*releasedBinary, "classic", "append", filepath.Join(root, "classic_0"), "--codec", codec, "--segment-bytes", "40")
 		cmd.Stdin = strings.NewReader(codec + "\nlast\n")
@@ -200,10 +209,19 @@ func (t releasedTest) writeNode(dir string, stop os.Signal) {
 	for c.Ping(t.ctx) != nil {
 		t.must(t.ctx.Err())
 	}
+	t.writeTopics(addr, 1)
+	t.must(node.Process.Signal(stop))
+	if err := node.Wait(); stop == syscall.SIGTERM {
+		t.must(err)
+	}
+}
+
+func (t releasedTest) writeTopics(addr string, replicas int16) {
+	c := t.client(addr)
 	admin := kadm.NewClient(c)
-	t.must(admin.CreateTopic(t.ctx, 2, 1, map[string]*string{"compression.type": new("zstd"), "segment.ms": new("1500")}, "orders"))
-	t.must(admin.CreateTopic(t.ctx, 1, 1, nil, "payments"))
-	t.must(admin.CreateTopic(t.ctx, 1, 1, map[string]*string{
+	t.must(admin.CreateTopic(t.ctx, 2, replicas, map[string]*string{"compression.type": new("zstd"), "segment.ms": new("1500")}, "orders"))
+	t.must(admin.CreateTopic(t.ctx, 1, replicas, nil, "payments"))
+	t.must(admin.CreateTopic(t.ctx, 1, replicas, map[string]*string{
 		"cleanup.policy": new("compact"), "segment.ms": new("1"), "min.cleanable.dirty.ratio": new("0"), "delete.retention.ms": new("100000000000000"),
 	}, "table"))
 	t.produce(c, "orders", 0, "a=1 b=2 c=3 end=1")
@@ -219,9 +237,5 @@ func (t releasedTest) writeNode(dir string, stop os.Signal) {
 		if outcome != "open" {
 			t.must(writer.EndTransaction(t.ctx, outcome == "committed"))
 		}
-	}
-	t.must(node.Process.Signal(stop))
-	if err := node.Wait(); stop == syscall.SIGTERM {
-		t.must(err)
 	}
 }

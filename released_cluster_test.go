@@ -1,0 +1,115 @@
+package quire_test
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/localcluster"
+)
+
+// releasedClusterProperties are for a directory that has the nodes' data in 1, 2 and 3, and the remote segments in store.
+func releasedClusterProperties(dir string) map[string]string {
+	p := releasedProperties("", "")
+	delete(p, "log.dirs")
+	delete(p, "listeners")
+	maps.Copy(p, map[string]string{
+		"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + filepath.Join(dir, "store"),
+		"rlmm.config.remote.log.metadata.topic.num.partitions": "1", "remote.log.manager.task.interval.ms": "20",
+		"log.initial.task.delay.ms": "0", "log.retention.check.interval.ms": "20", "log.segment.delete.delay.ms": "0",
+		"offsets.topic.replication.factor": "3", "transaction.state.log.replication.factor": "3", "disk.reserve.bytes": "0",
+	})
+	return p
+}
+
+func (t releasedTest) await(done func() bool) {
+	t.Helper()
+	for ; !done(); time.Sleep(10 * time.Millisecond) {
+		t.must(t.ctx.Err())
+	}
+}
+
+func (t releasedTest) count(dir, pattern string) int {
+	names, err := filepath.Glob(filepath.Join(dir, pattern))
+	t.must(err)
+	return len(names)
+}
+
+func (t releasedTest) checkCluster(dir string) {
+	c, err := localcluster.Start(t.ctx, localcluster.Options{
+		Nodes: 3, Dir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Properties: func(int) map[string]string { return releasedClusterProperties(dir) },
+	})
+	t.must(err)
+	t.Cleanup(func() { t.must(c.Close()) })
+	t.checkTopics(c.Addr(1))
+	client := t.client(c.Addr(1))
+	admin := kadm.NewClient(client)
+	t.await(func() bool {
+		topics, err := admin.ListTopicsWithInternal(t.ctx)
+		inSync := err == nil
+		topics.EachPartition(func(p kadm.PartitionDetail) { inSync = inSync && len(p.ISR) == 3 })
+		return inSync
+	})
+	for partition := range int32(3) { // one for each broker
+		if got, want := t.consume(c.Addr(1), "archive", partition, kgo.ReadCommitted()), "0:a=1 1:b=2 2:c=3"; got != want {
+			t.Errorf("archive-%d has %q, want %q", partition, got, want)
+		}
+	}
+
+	// The store has no owner yet, and the cluster goes on using it.
+	before := t.count(dir, "store/*/*.log")
+	t.must(client.ProduceSync(t.ctx, &kgo.Record{Topic: "archive", Timestamp: time.Now().Add(30 * time.Minute)}).FirstErr())
+	t.await(func() bool { return t.count(dir, "store/*/*.log") > before })
+	t.must(admin.DeleteTopic(t.ctx, "archive"))
+	t.await(func() bool { return t.count(dir, "store/*/*") == 0 })
+}
+
+// writeCluster kills node 3, and then stops the others.
+func (t releasedTest) writeCluster(dir string) {
+	t.must(os.MkdirAll(filepath.Join(dir, "store"), 0o755))
+	var addrs, voters []string // of the brokers, then of the controllers
+	var reserved []net.Listener
+	for i := range 6 {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		t.must(err)
+		if reserved, addrs = append(reserved, l), append(addrs, l.Addr().String()); i >= 3 {
+			voters = append(voters, fmt.Sprint(i-2, "@", addrs[i]))
+		}
+	}
+	var nodes []*exec.Cmd
+	for i := range 3 {
+		file := filepath.Join(t.TempDir(), "server.properties")
+		properties := fmt.Sprintf("node.id=%d\nlog.dirs=%s/%[1]d\nlisteners=PLAINTEXT://%[3]s,CONTROLLER://%s\ncontroller.quorum.voters=%s\n"+
+			"process.roles=broker,controller\ncontroller.listener.names=CONTROLLER\nconsole.listener=\n", i+1, dir, addrs[i], addrs[i+3], strings.Join(voters, ","))
+		for key, value := range releasedClusterProperties(dir) {
+			properties += key + "=" + value + "\n"
+		}
+		t.must(reserved[i].Close(), reserved[i+3].Close(), os.WriteFile(file, []byte(properties), 0o644))
+		t.must(exec.Command(*releasedBinary, "kafka-storage", "format", "--config", file, "--cluster-id", "cmVsZWFzZWQtY2x1c3Rlcg").Run())
+		nodes = append(nodes, exec.CommandContext(t.ctx, *releasedBinary, "serve", file))
+		t.must(nodes[i].Start())
+	}
+	c := t.client(addrs[0])
+	admin := kadm.NewClient(c)
+	t.await(func() bool { brokers, _ := admin.ListBrokers(t.ctx); return len(brokers) == 3 })
+	t.writeTopics(addrs[0], 3)
+	t.must(admin.CreateTopic(t.ctx, 3, 3, map[string]*string{"remote.storage.enable": new("true"), "local.retention.bytes": new("1"), "segment.ms": new("500")}, "archive"))
+	for partition := range int32(3) {
+		t.produce(c, "archive", partition, "a=1 b=2 c=3 end=1")
+	}
+	t.await(func() bool { return t.count(dir, "store/*/*.log") == 9 && t.count(dir, "?/archive-?/*.log") == 9 }) // only the active segments are local
+	t.must(nodes[2].Process.Kill(), nodes[0].Process.Signal(syscall.SIGTERM), nodes[1].Process.Signal(syscall.SIGTERM), nodes[0].Wait(), nodes[1].Wait())
+	if nodes[2].Wait() == nil {
+		t.Fatal("node 3 was not killed")
+	}
+}
