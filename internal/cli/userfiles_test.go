@@ -57,6 +57,9 @@ func TestConfigCheckAndServeAgree(t *testing.T) {
 	for text, warning := range map[string]string{
 		"num.partitions=1\nnum.partitions=2":        "on line 4 and again on line 5",
 		"broker.rack=a # north":                     "part of the value",
+		`log.dirs=C:\kafka\data`:                    "a single backslash",
+		`log.dirs=C:\temp`:                          "a single backslash",
+		"log.dirs=/a, ~/b":                          "not expanded",
 		"listener.name.PLAINTEXT.max.connections=1": "lower case",
 		"offsets.topic.replication.factor=3":        "consumer groups hang",
 	} {
@@ -94,8 +97,21 @@ func TestInputFilesAsSaved(t *testing.T) {
 	for text, want := range map[string]string{
 		"\ufeffv,0,2\r\n": "g v 0 2", "v,0,2 \n": "g v 0 2", ",,\rv,0,2,\r": "g v 0 2",
 		"v,0,1,200\n": "Too many entries", "v,0\n": "line 1 has no offset", "v;0;2\n": "separated by commas",
+		"v,0,1\nv,0,2\n": "lines 1 and 2 both set v-0", "v,0,1\nv,1,x\n": "; line: 2]", "v,0,1\nw,0,2\n": "line 2: there is no topic w",
 	} {
 		expect(t, 0, want, "kafka-consumer-groups", server, "--group", "g", "--reset-offsets", "--dry-run", "--from-file", saved(t, text))
+	}
+	for text, want := range map[string]string{
+		"v,0,\n": "line 1: the offset is empty", "v,0,1\nw,0,2\n": "line 2: there is no topic w", "v,7,1\n": "line 1: topic v has no partition 7",
+	} {
+		expect(t, 1, want, "group", "reset", server, "--group", "g", "--execute", "--from-file", saved(t, text))
+	}
+	expect(t, 0, "v 0 - 2", "group", "reset", server, "--group", "g", "--from-file", saved(t, "\ufeffTOPIC;PARTITION;OFFSET\r\nv;0;2\r\n"))
+	expect(t, 1, "line: 2, column: 3; no comma may follow", "kafka-delete-records", server, "--offset-json-file", saved(t, "{\"partitions\":[\r\n{},\r\n]}"))
+	for entry, want := range map[string]string{
+		`"v","partition":0,"replicas":[ 1.0]`: "partitions[0].replicas[0]; line: 2, column: 32]", `" v","partition":0,"replicas":[1]`: `" v"; line: 2, column: 1]`,
+	} {
+		expect(t, 1, want, "kafka-reassign-partitions", server, "--execute", "--reassignment-json-file", saved(t, "{\"partitions\":[{\"topic\":\n"+entry+"}]}"))
 	}
 	expect(t, 0, "low_watermark: 1", "kafka-delete-records", server, "--offset-json-file",
 		saved(t, "\ufeff"+`{"version":1,"partitions":[{"topic":"v","partition":0,"offset":1}]}`))

@@ -2,10 +2,7 @@ package groups
 
 import (
 	"cmp"
-	"encoding/csv"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -305,39 +302,25 @@ func (c *groupsCommand) resetFromFile(id string) ([]client.PartitionOffset, erro
 	if err != nil {
 		return nil, javacompat.RuntimeException(err)
 	}
-	reader := csv.NewReader(strings.NewReader(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)))
-	reader.FieldsPerRecord = -1
-	reader.TrimLeadingSpace = true
-	var rows []client.PartitionOffset
+	lines, err := readRows(text, ',')
+	if err != nil {
+		return nil, javacompat.Throw("java.lang.RuntimeException", err.Error())
+	}
+	var rows []resetRow
 	grouped, found := len(c.set.All("group")) != 1, false
 	var complaint *javacompat.Exception // of a plan that does not have the shorter form
-	for first := true; ; {
-		fields, err := reader.Read()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return nil, javacompat.Throw("java.lang.RuntimeException", err.Error())
-		}
-		line, _ := reader.FieldPos(0)
-		for i := range fields {
-			fields[i] = strings.TrimSpace(fields[i])
-		}
-		for len(fields) > 0 && fields[len(fields)-1] == "" { // spreadsheets pad rows
-			fields = fields[:len(fields)-1]
-		}
-		if len(fields) == 0 {
-			continue
-		}
+	for i, l := range lines {
+		line, fields, source := l.line, l.cells, fmt.Sprintf("%s; line: %d", path, l.line)
 		if len(fields) == 1 {
 			return nil, javacompat.Throw("java.lang.RuntimeException", fmt.Sprintf("%s, line %d: expected TOPIC,PARTITION,OFFSET separated by commas, found %q", path, line, fields[0]))
 		}
-		if first {
-			first = false
+		if i == 0 {
 			grouped = grouped || len(fields) == 4 && fields[0] == id // the topic's name may be a number
 			if complaint = cmp.Or(notAnInt(fields, 1), notAnInt(fields, 2)); complaint != nil {
 				grouped = true
-				fmt.Fprintln(c.env.Stderr, complaint)
+				if fmt.Fprintln(c.env.Stderr, complaint); len(fields) < 4 { // else it has the longer form, and is not wrong
+					fmt.Fprintf(c.env.Stderr, " at [Source: %s]\n", source)
+				}
 			}
 		}
 		owner := id
@@ -345,7 +328,7 @@ func (c *groupsCommand) resetFromFile(id string) ([]client.PartitionOffset, erro
 			owner, fields = fields[0], fields[1:]
 		}
 		if wrong := cmp.Or(notAnInt(fields, 1), notAnInt(fields, 2)); wrong != nil {
-			return nil, javacompat.RuntimeException(wrong)
+			return nil, javacompat.RuntimeException(wrong.At(source))
 		}
 		if len(fields) > 3 {
 			return nil, javacompat.Throw("java.lang.RuntimeException", fmt.Sprintf("%s, line %d: Too many entries: %q follows the offset", path, line, fields[3]))
@@ -360,8 +343,9 @@ func (c *groupsCommand) resetFromFile(id string) ([]client.PartitionOffset, erro
 		fields = append(fields, make([]string, 3)...) // of a short line the rest is null, which is 0
 		partition, _ := strconv.ParseInt(fields[1], 10, 32)
 		offset, _ := strconv.ParseInt(fields[2], 10, 64)
-		row := client.PartitionOffset{TopicPartition: client.TopicPartition{Topic: fields[0], Partition: int32(partition)}, Offset: offset}
-		if i := slices.IndexFunc(rows, func(r client.PartitionOffset) bool { return r.TopicPartition == row.TopicPartition }); i >= 0 {
+		row := resetRow{client.PartitionOffset{TopicPartition: client.TopicPartition{Topic: fields[0], Partition: int32(partition)}, Offset: offset}, line}
+		if i := slices.IndexFunc(rows, func(r resetRow) bool { return r.TopicPartition == row.TopicPartition }); i >= 0 {
+			fmt.Fprintf(c.env.Stderr, "Warning: %s, lines %d and %d both set %s; the last is used.\n", path, rows[i].line, line, row.TopicPartition)
 			rows[i] = row
 		} else {
 			rows = append(rows, row)
@@ -374,8 +358,14 @@ func (c *groupsCommand) resetFromFile(id string) ([]client.PartitionOffset, erro
 		printGroupError(c.env, "No reset plan for group "+id+" found")
 		return nil, nil
 	}
-	javacompat.HashMapOrder(rows, client.PartitionOffset.JavaHash, javacompat.HashMapCapacity)
-	return c.walk().within(rows)
+	offsets := offsetsOfRows(rows)
+	javacompat.HashMapOrder(offsets, client.PartitionOffset.JavaHash, javacompat.HashMapCapacity)
+	if offsets, err = c.walk().within(offsets); err != nil && strings.Contains(err.Error(), javacompat.KafkaErrors+"UnknownTopicOrPartition") {
+		if missing := checkRowsExist(c.Admin, rows); missing != nil {
+			err = javacompat.AsException(err).At(fmt.Sprintf("%s; %v", path, missing))
+		}
+	}
+	return offsets, err
 }
 
 // notAnInt complains of a field that is no number; the second is a partition, the third an offset.

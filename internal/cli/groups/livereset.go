@@ -141,7 +141,12 @@ func (r *liveReset) run(execute bool, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	rows, err := r.resetPlan(r.id, commits)
+	var rows []client.PartitionOffset
+	if paths := r.set.All("from-file"); len(paths) > 0 {
+		rows, err = r.planFromFile(paths[0])
+	} else {
+		rows, err = r.resetPlan(r.id, commits)
+	}
 	if err != nil && isKafkaError(err, kerr.UnknownTopicOrPartition) {
 		return fmt.Errorf("unknown topic or partition (see kafka-topics --list): %s", command.PlainText(err))
 	}

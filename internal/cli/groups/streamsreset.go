@@ -369,22 +369,22 @@ func readStreamsPlan(path string) (map[client.TopicPartition]int64, error) {
 		return nil, javacompat.FileError(path, err)
 	}
 	plan := map[client.TopicPartition]int64{}
-	for line := range strings.Lines(strings.ReplaceAll(string(text), "\r", "\n")) {
-		line = strings.TrimSpace(line)
+	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
+		line, source := strings.TrimSpace(line), fmt.Sprintf("%s; line: %d", path, i+1)
 		if line == "" {
 			continue
 		}
 		words := strings.Split(line, ",")
 		if len(words) != 3 {
-			return nil, javacompat.Throw(javacompat.IllegalArgument, "Invalid line in "+path+", expected topic,partition,offset: "+line)
+			return nil, javacompat.Throw(javacompat.IllegalArgument, "Invalid line in "+path+", expected topic,partition,offset: "+line).At(source)
 		}
 		partition, err := strconv.ParseInt(strings.TrimSpace(words[1]), 10, 32)
 		if err != nil {
-			return nil, javacompat.Throw(javacompat.NumberFormat, fmt.Sprintf("For input string: \"%s\"", words[1]))
+			return nil, javacompat.Throw(javacompat.NumberFormat, fmt.Sprintf("For input string: \"%s\"", words[1])).At(source)
 		}
 		offset, err := javacompat.ParseInt(strings.TrimSpace(words[2]), 64)
 		if err != nil {
-			return nil, err
+			return nil, javacompat.AsException(err).At(source)
 		}
 		plan[client.TopicPartition{Topic: strings.TrimSpace(words[0]), Partition: int32(partition)}] = offset
 	}

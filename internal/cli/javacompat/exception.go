@@ -13,8 +13,9 @@ import (
 // An Exception is a failure as Kafka's tools tell it: the class of the exception, its message, and what caused it.
 type Exception struct {
 	Class, Message string
-	Cause          error // nil: nothing but itself
-	Blank          bool  // the message is there, and empty
+	Cause          error  // nil: nothing but itself
+	Blank          bool   // the message is there, and empty
+	Source         string // where in an input file the cause is; Trace shows it as Jackson does
 }
 
 func Throw(class, message string) *Exception { return &Exception{Class: class, Message: message} }
@@ -25,12 +26,21 @@ func (e *Exception) CausedBy(cause error) *Exception {
 	return e
 }
 
+// At returns e with its Source.
+func (e *Exception) At(source string) *Exception {
+	e.Source = source
+	return e
+}
+
 // Unwrap returns the cause.
 func (e *Exception) Unwrap() error { return e.Cause }
 
 // Trace is what is left of a stack trace without its frames: the exception and its causes.
 func (e *Exception) Trace() string {
 	text := e.Error()
+	if e.Source != "" {
+		text += "\n at [Source: " + e.Source + "]"
+	}
 	if e.Cause != nil {
 		text += "\nCaused by: " + AsException(e.Cause).Trace()
 	}

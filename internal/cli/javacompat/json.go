@@ -1,11 +1,13 @@
 package javacompat
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"math"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -14,28 +16,49 @@ import (
 // Some tools take a file of JSON, and answer for what is wrong with it in the words of Jackson, the library that Kafka
 // reads JSON with.
 
-// A JSONValue is a piece of JSON: nil, bool, json.Number, string, []any or map[string]any.
-type JSONValue struct{ v any }
+// A JSONValue is a value in a JSON text. Its errors say where it is.
+type JSONValue struct {
+	raw  string // "" for an empty text
+	text string
+	at   int    // of raw in text
+	path string // such as partitions[0].topic
+}
 
 const jacksonOffsetUnknown = "[Source: REDACTED (`StreamReadFeature.INCLUDE_SOURCE_IN_LOCATION` disabled); line: %d, column: %d]"
 
-// ParseJSON reads the first value of a text. An empty text is a value too, and no kind of it. The error is Jackson's complaint.
-func ParseJSON(text string) (JSONValue, error) {
-	var v any
+// ParseJSON reads the first value of a text. An empty text is a value too, and no kind of it. If the text is not JSON, the
+// exception has the given class, and the given message or else Jackson's.
+func ParseJSON(text, class, message string) (JSONValue, error) {
+	var raw json.RawMessage
 	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.UseNumber()
-	switch err := decoder.Decode(&v); {
-	case err == nil:
-		return JSONValue{v}, nil
-	case errors.Is(err, io.EOF):
-		return JSONValue{missingJSON{}}, nil
-	default:
-		return JSONValue{}, errors.New(jacksonComplaint(text, err))
+	err := decoder.Decode(&raw)
+	if err == nil || errors.Is(err, io.EOF) {
+		return JSONValue{raw: string(raw), text: text, at: int(decoder.InputOffset()) - len(raw)}, nil
 	}
+	source := position(text, len(text)) + "; the text ends too early"
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		at := max(int(syntax.Offset)-1, 0)
+		source = position(text, at) + "; " + syntax.Error()
+		if before := strings.TrimSpace(text[:at]); strings.HasSuffix(before, ",") && strings.ContainsRune("]}", rune(text[at])) {
+			source = position(text, strings.LastIndexByte(text[:at], ',')) + "; no comma may follow the last item"
+		}
+	}
+	return JSONValue{}, Throw(class, cmp.Or(message, jacksonComplaint(text, err))).At(source)
 }
 
-// missingJSON is what there is in an empty text.
-type missingJSON struct{}
+func position(text string, at int) string {
+	before := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text[:at])
+	return fmt.Sprintf("line: %d, column: %d", strings.Count(before, "\n")+1, utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:])+1)
+}
+
+// FindJSONString returns the Source of a string's first occurrence in a JSON text.
+func FindJSONString(text, value string) string {
+	quoted := `"` + value + `"`
+	if at := strings.Index(text, quoted); at >= 0 {
+		return quoted + "; " + position(text, at)
+	}
+	return quoted
+}
 
 // jacksonComplaint says what is wrong with a text as Jackson does, as far as Go's decoder tells.
 func jacksonComplaint(text string, err error) string {
@@ -110,46 +133,68 @@ func jacksonEnd(text string) string {
 	return fmt.Sprintf("Unexpected end-of-input: expected close marker for %s (start marker at "+jacksonOffsetUnknown+")", inner.kind, inner.line, inner.column)
 }
 
-// text is the JSON itself, as Jackson prints it.
-func (j JSONValue) text() string {
-	if _, ok := j.v.(missingJSON); ok {
-		return ""
-	}
-	return JSONText(j.v)
+// Source says where the value is, for Exception.At.
+func (j JSONValue) Source() string {
+	return strings.TrimPrefix(j.path+"; ", "; ") + position(j.text, j.at)
 }
 
-func (j JSONValue) Object() (map[string]any, error) {
-	o, ok := j.v.(map[string]any)
-	if !ok {
-		return nil, JSONMappingError("Expected JSON object, received " + j.text())
+func (j JSONValue) mappingError(message string) error {
+	return Throw("com.fasterxml.jackson.databind.JsonMappingException", message).At(j.Source())
+}
+
+// unexpected is Jackson's complaint about a value of another kind.
+func (j JSONValue) unexpected(kind string) error {
+	var compact bytes.Buffer
+	_ = json.Compact(&compact, []byte(j.raw)) // fails only for an empty text
+	return j.mappingError("Expected " + kind + ", received " + compact.String())
+}
+
+// parts returns the values in an object or array, and the keys of an object.
+func (j JSONValue) parts(opening, kind string) (keys []string, values []JSONValue, err error) {
+	if !strings.HasPrefix(j.raw, opening) {
+		return nil, nil, j.unexpected(kind)
 	}
-	return o, nil
+	decoder := json.NewDecoder(strings.NewReader(j.raw))
+	for _, err = decoder.Token(); err == nil && decoder.More(); {
+		path := fmt.Sprintf("%s[%d]", j.path, len(values))
+		if opening == "{" {
+			key, err := decoder.Token()
+			if err != nil {
+				return nil, nil, err
+			}
+			keys, path = append(keys, fmt.Sprint(key)), strings.TrimPrefix(fmt.Sprint(j.path, ".", key), ".")
+		}
+		var raw json.RawMessage
+		err = decoder.Decode(&raw)
+		values = append(values, JSONValue{string(raw), j.text, j.at + int(decoder.InputOffset()) - len(raw), path})
+	}
+	return keys, values, err
+}
+
+// Object returns the fields of an object. Of a repeated one, the last counts.
+func (j JSONValue) Object() (map[string]JSONValue, error) {
+	keys, values, err := j.parts("{", "JSON object")
+	fields := make(map[string]JSONValue, len(keys))
+	for i, key := range keys {
+		fields[key] = values[i]
+	}
+	return fields, err
 }
 
 // Field returns a part of an object, which must be there.
 func (j JSONValue) Field(name string) (JSONValue, error) {
 	o, err := j.Object()
-	if err != nil {
-		return JSONValue{}, err
-	}
 	v, ok := o[name]
-	if !ok {
-		return JSONValue{}, JSONMappingError("No such field exists: `" + name + "`")
+	if err == nil && !ok {
+		err = j.mappingError("No such field exists: `" + name + "`")
 	}
-	return JSONValue{v}, nil
+	return v, err
 }
 
 // Array returns the parts of a list; kind is what the complaint calls it.
 func (j JSONValue) Array(kind string) ([]JSONValue, error) {
-	list, ok := j.v.([]any)
-	if !ok {
-		return nil, JSONMappingError("Expected " + kind + ", received " + j.text())
-	}
-	all := make([]JSONValue, len(list))
-	for i, v := range list {
-		all[i].v = v
-	}
-	return all, nil
+	_, values, err := j.parts("[", kind)
+	return values, err
 }
 
 // What complaints call a list, depending on how it is asked for.
@@ -158,17 +203,28 @@ const (
 	jacksonListOf = "`JSON array` value"
 )
 
-func (j JSONValue) Str() (string, error) {
-	s, ok := j.v.(string)
-	if !ok {
-		return "", JSONMappingError("Expected `String` value, received " + j.text())
+func (j JSONValue) Str() (s string, err error) {
+	if !strings.HasPrefix(j.raw, `"`) {
+		return "", j.unexpected("`String` value")
 	}
-	return s, nil
+	err = json.Unmarshal([]byte(j.raw), &s)
+	return s, err
 }
 
 func (j JSONValue) Int32() (int32, error) {
-	n, err := JSONInt(j.v, "Integer", math.MaxInt32)
-	return int32(n), err
+	n, err := strconv.ParseInt(j.raw, 10, 32)
+	if err != nil {
+		return 0, j.unexpected("`Integer` value")
+	}
+	return int32(n), nil
+}
+
+func (j JSONValue) Int64() (int64, error) {
+	n, err := strconv.ParseInt(j.raw, 10, 64)
+	if err != nil {
+		return 0, j.unexpected("`Long` value")
+	}
+	return n, nil
 }
 
 // Int32s reads a list of numbers.
@@ -211,27 +267,5 @@ func (j JSONValue) Version() (int32, error) {
 	if !ok {
 		return 1, nil
 	}
-	return JSONValue{v}.Int32()
-}
-
-func JSONMappingError(message string) error {
-	return Throw("com.fasterxml.jackson.databind.JsonMappingException", message)
-}
-
-func JSONText(v any) string {
-	text, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Sprint(v)
-	}
-	return string(text)
-}
-
-// JSONInt reads a whole number of at most limit.
-func JSONInt(v any, typ string, limit int64) (int64, error) {
-	if n, ok := v.(json.Number); ok {
-		if i, err := n.Int64(); err == nil && i <= limit && i >= -limit-1 {
-			return i, nil
-		}
-	}
-	return 0, JSONMappingError(fmt.Sprintf("Expected `%s` value, received %s", typ, JSONText(v)))
+	return v.Int32()
 }

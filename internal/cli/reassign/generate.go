@@ -72,9 +72,9 @@ func (r *reassignment) generate(text string) error {
 
 // parseTopicsToMove reads names of topics.
 func parseTopicsToMove(text string) ([]string, error) {
-	js, err := javacompat.ParseJSON(text)
+	js, err := javacompat.ParseJSON(text, adminOperation, "The input string is not a valid JSON")
 	if err != nil {
-		return nil, javacompat.Throw(adminOperation, "The input string is not a valid JSON")
+		return nil, err
 	}
 	version, err := js.Version()
 	if err != nil {

@@ -155,9 +155,9 @@ func electionScope(set *jopt.OptionSet) ([]client.TopicPartition, error) {
 }
 
 func parseElections(text string) ([]client.TopicPartition, error) {
-	js, err := javacompat.ParseJSON(text)
+	js, err := javacompat.ParseJSON(text, adminOperation, "Replica election data is empty")
 	if err != nil {
-		return nil, javacompat.Throw(adminOperation, "Replica election data is empty")
+		return nil, err
 	}
 	if _, err := js.Object(); err != nil {
 		return nil, javacompat.RuntimeException(err)

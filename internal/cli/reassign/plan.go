@@ -55,9 +55,9 @@ func unsupportedJSONVersion(version int32) error {
 }
 
 func parseReassignment(text string) (*reassignPlan, error) {
-	js, err := javacompat.ParseJSON(text)
+	js, err := javacompat.ParseJSON(text, adminOperation, "")
 	if err != nil {
-		return nil, javacompat.Throw(adminOperation, err.Error())
+		return nil, err
 	}
 	version, err := js.Version()
 	if err != nil {
@@ -117,7 +117,7 @@ func parsePlanned(e javacompat.JSONValue) (p plannedPartition, dirs []string, er
 	}
 	if len(dirs) != len(p.replicas) {
 		return p, nil, javacompat.Throw(adminCommandFailed, fmt.Sprintf("Size of replicas list [%s] is different from size of log dirs list [%s] for partition %s",
-			command.JoinIDs(p.replicas, ", "), strings.Join(dirs, ", "), p.at))
+			command.JoinIDs(p.replicas, ", "), strings.Join(dirs, ", "), p.at)).At(list.Source())
 	}
 	return p, dirs, nil
 }
@@ -249,7 +249,7 @@ func (r *reassignment) describeReplicas(topics []string) (replicas map[client.To
 			continue
 		}
 		if e := javacompat.BrokerError(t.ErrorCode, nil); e != nil {
-			return nil, nil, nil, javacompat.ExecutionException(e)
+			return nil, nil, nil, javacompat.ExecutionException(e).At(javacompat.FindJSONString(r.file, *t.Topic))
 		}
 		for _, p := range t.Partitions {
 			replicas[client.TopicPartition{Topic: *t.Topic, Partition: p.Partition}] = p.Replicas

@@ -67,8 +67,9 @@ var reassignActions = []struct {
 // reassignment is one call of kafka-reassign-partitions, with its client.
 type reassignment struct {
 	*client.Admin
-	env command.Env
-	set *jopt.OptionSet
+	env  command.Env
+	set  *jopt.OptionSet
+	file string // the JSON text, for errors
 }
 
 // Run is kafka-reassign-partitions.
@@ -140,7 +141,7 @@ func reassign(env command.Env, set *jopt.OptionSet, action string) error {
 		return err
 	}
 	defer admin.Close()
-	r := &reassignment{admin, env, set}
+	r := &reassignment{Admin: admin, env: env, set: set}
 	if action == "list" {
 		return r.list()
 	}
@@ -156,6 +157,7 @@ func reassign(env command.Env, set *jopt.OptionSet, action string) error {
 	if err != nil {
 		return err
 	}
+	r.file = text
 	switch action {
 	case "verify":
 		return r.verify(text)

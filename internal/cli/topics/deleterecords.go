@@ -1,10 +1,8 @@
 package topics
 
 import (
-	"bytes"
-	"encoding/json"
+	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -68,53 +66,37 @@ func deleteRecords(env command.Env, args []string) error {
 // parseOffsetFile reads which partitions are to begin where. Every partition may be named once.
 func parseOffsetFile(text []byte) ([]client.PartitionOffset, error) {
 	const operation = "org.apache.kafka.tools.AdminOperationException"
-	var root any
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	if decoder.Decode(&root) != nil {
-		return nil, javacompat.Throw(operation, "The input string is not a valid JSON")
+	root, err := javacompat.ParseJSON(string(text), operation, "The input string is not a valid JSON")
+	if err != nil {
+		return nil, err
 	}
-	object, _ := root.(map[string]any)
-	if version, ok := object["version"]; ok {
-		if n, err := javacompat.JSONInt(version, "version", math.MaxInt32); err != nil {
-			return nil, err
-		} else if n != 1 {
-			return nil, javacompat.Throw(operation, fmt.Sprintf("Not supported version field value %d", n))
-		}
+	if version, err := root.Version(); err != nil {
+		return nil, err
+	} else if version != 1 {
+		return nil, javacompat.Throw(operation, fmt.Sprintf("Not supported version field value %d", version))
 	}
-	list, ok := object["partitions"]
-	if !ok {
+	list, err := root.Field("partitions")
+	if err != nil {
 		return nil, javacompat.Throw(operation, "Missing partitions field")
 	}
-	entries, ok := list.([]any)
-	if !ok {
-		return nil, javacompat.JSONMappingError("Expected JSON array, received " + javacompat.JSONText(list))
+	entries, err := list.Array(javacompat.JSONArray)
+	if err != nil {
+		return nil, err
 	}
 	var rows []client.PartitionOffset
 	var twice []string
 	for _, e := range entries {
-		fields, ok := e.(map[string]any)
-		if !ok {
-			return nil, javacompat.JSONMappingError("Expected JSON object, received " + javacompat.JSONText(e))
-		}
-		for _, name := range []string{"topic", "partition", "offset"} {
-			if _, ok := fields[name]; !ok {
-				return nil, javacompat.JSONMappingError("No such field exists: `" + name + "`")
-			}
-		}
-		topic, ok := fields["topic"].(string)
-		if !ok {
-			return nil, javacompat.JSONMappingError("Expected `String` value, received " + javacompat.JSONText(fields["topic"]))
-		}
-		partition, err := javacompat.JSONInt(fields["partition"], "Integer", math.MaxInt32)
-		if err != nil {
+		var row client.PartitionOffset
+		topic, noTopic := e.Field("topic")
+		partition, noPartition := e.Field("partition")
+		offset, noOffset := e.Field("offset")
+		var invalid [3]error
+		row.Topic, invalid[0] = topic.Str()
+		row.Partition, invalid[1] = partition.Int32()
+		row.Offset, invalid[2] = offset.Int64()
+		if err := cmp.Or(noTopic, invalid[0], noPartition, invalid[1], noOffset, invalid[2]); err != nil {
 			return nil, err
 		}
-		offset, err := javacompat.JSONInt(fields["offset"], "Long", math.MaxInt64)
-		if err != nil {
-			return nil, err
-		}
-		row := client.PartitionOffset{TopicPartition: client.TopicPartition{Topic: topic, Partition: int32(partition)}, Offset: offset}
 		if slices.ContainsFunc(rows, func(r client.PartitionOffset) bool { return r.TopicPartition == row.TopicPartition }) && !slices.Contains(twice, row.String()) {
 			twice = append(twice, row.String())
 		}
