@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/invariants"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -96,11 +97,19 @@ func (l *shardLog) take(m machine, e effect, now time.Time, shared bool) error {
 	return nil
 }
 
+// checkInvariants runs after each round of events, unless the machine is stale.
+func (l *shardLog) checkInvariants() {
+	invariants.Check(l.next == l.base && l.builder.Len()+len(l.unapplied) == 0, "coordinator I1: the machine is at offset %d and its log at %d", l.next, l.base)
+	invariants.Check(len(l.thens)+len(l.released) == 0, "coordinator I4: %d effects and %d replies are left over", len(l.thens), len(l.released))
+}
+
 // apply replays one record, at the offset that it has or is about to get.
 func (l *shardLog) apply(m machine, r coordRecord) {
 	// An error is of bytes that cannot be read, and the machine has made these a moment ago.
 	l.entry = coordEntry{r, l.next, l.producer}
-	_ = m.replay(&l.entry)
+	if err := m.replay(&l.entry); invariants.Enabled {
+		invariants.Check(err == nil, "coordinator I1: a machine cannot replay its own record: %v", err)
+	}
 	l.next++
 }
 
@@ -156,6 +165,9 @@ func (l *shardLog) tell(err error) {
 	if err == nil && !committed {
 		l.uncommitted.add(l.ctx, l.position(), slices.Clone(l.released))
 	} else {
+		if invariants.Enabled && err == nil {
+			invariants.Check(l.next <= l.base, "coordinator I2: a reply is released at offset %d, and depends on records up to %d", l.base, l.next)
+		}
 		finishAll(l.released, err)
 	}
 	clear(l.released)

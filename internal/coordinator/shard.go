@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/invariants"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -204,6 +205,9 @@ func (s *shard[M]) process(events []*event[M]) {
 	s.flush(s.m)
 	if s.stale {
 		return
+	}
+	if invariants.Enabled {
+		s.checkInvariants()
 	}
 	if due, ok := s.m.nextTimer(); ok {
 		ns := s.owner.elapsed(due)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/acl"
+	"github.com/quire-log/quire/internal/invariants"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -141,6 +142,9 @@ func (s *Shard) OnImage(now time.Time, d *metadata.Delta) {
 
 // NextTimer is when Tick has something to do. It may be early, never late.
 func (s *Shard) NextTimer() (time.Time, bool) {
+	if invariants.Enabled { // callers ask after each event
+		s.checkInvariants()
+	}
 	if len(s.timers) == 0 {
 		return time.Time{}, false
 	}

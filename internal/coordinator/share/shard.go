@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/invariants"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -138,6 +139,9 @@ func initialize(now time.Time, r Request, e *entry) []Record {
 }
 
 func (s *Shard) update(now time.Time, r Request, e *entry) []Record {
+	if invariants.Enabled {
+		checkUpdate(r.Key, e.State, e.updated(r.State))
+	}
 	if e.updates >= s.options.UpdatesPerSnapshot {
 		return []Record{snapshot(r.Key, e.updated(r.State), e.snapshotEpoch+1, now.UnixMilli(), now)}
 	}

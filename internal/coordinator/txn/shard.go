@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quire-log/quire/internal/invariants"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -168,6 +169,9 @@ func (s *Shard) Len() int { return len(s.ids) }
 
 // write is the effect that makes n the next state of an id. then is called as an effect's Then.
 func (s *Shard) write(now time.Time, id string, n transit, lastEpoch int16, then func(error)) Effect {
+	if invariants.Enabled {
+		checkTransition(id, s.ids[id], n)
+	}
 	s.adopt, s.decidedAt = lastEpoch, now
 	return Effect{Records: []Record{n.record(id, s.opts.Version())}, Then: then, Sync: n.state == Empty || n.state == PrepareAbort}
 }

@@ -1,0 +1,25 @@
+package share
+
+import (
+	"slices"
+
+	"github.com/quire-log/quire/internal/invariants"
+)
+
+// checkUpdate checks the state that a Read or a Write leads to.
+func checkUpdate(key Key, before, after State) {
+	next := after.StartOffset
+	for _, b := range after.Batches {
+		invariants.Check(next <= b.FirstOffset && b.FirstOffset <= b.LastOffset, "share I2: %s starts at %d and has %v", key, after.StartOffset, after.Batches)
+		next = b.LastOffset + 1
+	}
+	invariants.Check(after.StartOffset >= before.StartOffset, "share I3: the start of %s goes back from %d to %d", key, before.StartOffset, after.StartOffset)
+	complete := func(b Batch) bool { return b.DeliveryState == Acknowledged || b.DeliveryState == Archived }
+	for _, was := range before.Batches {
+		reopened := complete(was) && slices.ContainsFunc(after.Batches, func(is Batch) bool {
+			return !complete(is) && is.FirstOffset <= was.LastOffset && was.FirstOffset <= is.LastOffset
+		})
+		invariants.Check(!reopened, "share I3: in %s, offsets of %v are no longer complete", key, was)
+	}
+	invariants.Check(after.LeaderEpoch >= before.LeaderEpoch, "share I4: the leader epoch of %s goes back from %d to %d", key, before.LeaderEpoch, after.LeaderEpoch)
+}
