@@ -88,7 +88,7 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 
 	l.mu.Lock()
 	a, err := l.append(batch, o, cfg)
-	l.mu.Unlock()
+	l.unlock()
 	if err != nil {
 		l.noteOversized(err, batch, cfg, now)
 		return AppendInfo{}, err

@@ -58,17 +58,17 @@ func (c *epochCache) latest() Epoch {
 	return -1
 }
 
-// assigned returns what the list is once e begins at start, and whether that differs from what it was: entries of later
-// epochs or offsets are contradicted, and go.
-func assigned(l []checkpoint.EpochEntry, e Epoch, start Offset) ([]checkpoint.EpochEntry, bool) {
-	if n := len(l); n > 0 && l[n-1].Epoch == e && start >= l[n-1].StartOffset {
-		return l, false
-	}
+// assigned returns the list once offset start is in epoch e, and whether it changed. Entries of later epochs or offsets
+// are dropped. An epoch that began earlier keeps its start: a replica that led without writing may fetch more of it.
+func assigned(l []EpochEntry, e Epoch, start Offset) ([]EpochEntry, bool) {
 	n := len(l)
-	for n > 0 && (l[n-1].Epoch >= e || l[n-1].StartOffset >= start) {
+	for n > 0 && (l[n-1].Epoch > e || l[n-1].StartOffset > start || l[n-1].StartOffset == start && l[n-1].Epoch != e) {
 		n--
 	}
-	return append(l[:n:n], checkpoint.EpochEntry{Epoch: e, StartOffset: start}), true
+	if n > 0 && l[n-1].Epoch == e {
+		return l[:n:n], n < len(l)
+	}
+	return append(l[:n:n], EpochEntry{Epoch: e, StartOffset: start}), true
 }
 
 // assign begins a leader epoch at start, or finds out while recovering that it began there.
@@ -93,15 +93,21 @@ func (c *epochCache) cutEnd(end Offset) {
 	c.entries.Store(&l)
 }
 
-// cutStart makes the log begin at start: the leader epoch that covers it begins there, those before are gone.
+// cutStart forgets the offsets below start.
 func (c *epochCache) cutStart(start Offset) {
-	l := c.list()
-	n := sort.Search(len(l), func(i int) bool { return l[i].StartOffset > start })
-	if n == 0 || n == 1 && l[0].StartOffset == start {
-		return
+	if l := c.list(); len(l) > 0 && l[0].StartOffset < start {
+		l = startingAt(l, start)
+		c.entries.Store(&l)
 	}
-	kept := append([]checkpoint.EpochEntry{{Epoch: l[n-1].Epoch, StartOffset: start}}, l[n:]...)
-	c.entries.Store(&kept)
+}
+
+// startingAt returns the entries from start on. The epoch that covers start begins there.
+func startingAt(l []EpochEntry, start Offset) []EpochEntry {
+	n := sort.Search(len(l), func(i int) bool { return l[i].StartOffset > start })
+	if n == 0 {
+		return l
+	}
+	return append([]EpochEntry{{Epoch: l[n-1].Epoch, StartOffset: start}}, l[n:]...)
 }
 
 // save makes the file right, and durable, as far as lines that begin below offset are concerned: nothing is written if it is.

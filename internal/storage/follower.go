@@ -34,7 +34,7 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 		err = l.appendSet(sets[i], cfg)
 	}
 	end := l.EndOffset()
-	l.mu.Unlock()
+	l.unlock()
 	if err = cmp.Or(err, l.flushIfDue(cfg, end)); err != nil { // the next fetch acknowledges a prefix too
 		return AppendInfo{}, err
 	}

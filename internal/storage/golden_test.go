@@ -167,6 +167,7 @@ func TestGoldenRecovered(t *testing.T) {
 				if base == "__cluster_metadata-0" || differs[name+"/"+base] {
 					continue
 				}
+				wrongEpoch := base == "from-none-0" && name == "plain-torn" // one batch claims leader epoch 4096
 				t.Run(base, func(t *testing.T) {
 					l := storagetest.OpenGolden(t, filepath.Dir(dir), base, cfg, nil)
 					for _, e := range []storage.Epoch{0, 2} { // the epoch before the kill is led on until the next is elected
@@ -174,7 +175,7 @@ func TestGoldenRecovered(t *testing.T) {
 							t.Fatal(err)
 						}
 					}
-					if damage, err := l.Scrub(t.Context(), nil); len(damage) > 0 || err != nil {
+					if damage, err := l.Scrub(t.Context(), nil); len(damage) > 0 != wrongEpoch || err != nil {
 						t.Errorf("scrub: %v, %v", damage, err)
 					}
 					// A leader epoch without records is in Kafka's file, and would not be in ours (decision 2): write it all the same.
@@ -186,7 +187,7 @@ func TestGoldenRecovered(t *testing.T) {
 					}
 					storagetest.WantSums(t, root, dir, want, func(n string) bool {
 						// Kafka lost the line of the first leader epoch here, which our file has still.
-						return n == ".hidden" || base == "from-none-0" && name == "plain-torn" && n == logfile.LeaderEpochs
+						return n == ".hidden" || wrongEpoch && n == logfile.LeaderEpochs
 					})
 				})
 			}

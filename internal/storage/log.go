@@ -84,6 +84,8 @@ type Log struct {
 
 	remote remoteState
 	epochs *epochCache // changed under mu
+	// epochsUncheckedTo is the offset up to which CheckEpochs has yet to compare epochs and batches, or -1.
+	epochsUncheckedTo atomic.Int64
 	// mu guards the fields below and all that changes the log: appends, rolls, truncations, deletions. It is held over writes,
 	// not over fsyncs of data. indexMu and the segments' locks may be taken under it.
 	mu          sync.Mutex
@@ -241,7 +243,7 @@ func (l *Log) Bounds(highWatermark func() Offset) Bounds {
 // AssignEpoch begins a leader epoch at the log's end. Nothing is written yet: see epochCache.
 func (l *Log) AssignEpoch(e Epoch) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.unlock()
 	if err := l.usable(); err != nil {
 		return err
 	}
@@ -254,7 +256,19 @@ func (l *Log) LatestEpoch() Epoch          { return l.epochs.latest() }
 func (l *Log) EpochAt(offset Offset) Epoch { return l.epochs.epochAt(offset) }
 
 // EndOffsetForEpoch answers OffsetForLeaderEpoch: the largest epoch known that is not above e, and where it ends. (-1, -1): unknown.
-func (l *Log) EndOffsetForEpoch(e Epoch) (Epoch, Offset) { return l.epochs.endOf(e, l.EndOffset()) }
+func (l *Log) EndOffsetForEpoch(e Epoch) (Epoch, Offset) {
+	epoch, end := l.epochs.endOf(e, l.EndOffset())
+	if end < 0 || int64(end) > l.epochsUncheckedTo.Load() {
+		return epoch, end
+	}
+	if l.CheckEpochs() != nil {
+		l.RequestScrub() // it checks again, and reports the error
+	}
+	return l.epochs.endOf(e, l.EndOffset())
+}
+
+// Epochs returns the leader epoch cache, which the caller must not change.
+func (l *Log) Epochs() []EpochEntry { return l.epochs.list() }
 
 // Size is the bytes of all .log files.
 func (l *Log) Size() int64 {

@@ -40,7 +40,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if err != nil {
 		l.shut()
 	}
-	l.mu.Unlock()
+	l.unlock()
 	if err != nil {
 		l.background.Stop()
 		return nil, fmt.Errorf("%s: opening %s: %w", o.Partition, o.Dir, err)
@@ -122,6 +122,9 @@ func (op *opening) run() error {
 		break
 	}
 	if err := op.settle(); err != nil {
+		return err
+	}
+	if err := op.checkNewestEpochs(); err != nil {
 		return err
 	}
 	if err := op.checkTxnIndexes(); err != nil {
@@ -295,10 +298,11 @@ func (op *opening) load() error {
 		}
 		segs = op.segments.Load()
 	}
-	if epochsLost && len(segs) > 0 {
-		return op.epochsFromBatches()
+	if epochsLost {
+		op.epochs.cutEnd(0) // recovery has seen only the last segments
+		_, err = op.rebuildEpochs()
 	}
-	return nil
+	return err
 }
 
 // removeAfter durably removes the segments after number i. It runs before segment i is cut: otherwise an interruption would
@@ -344,31 +348,6 @@ func (op *opening) loadEpochs() (lost bool, err error) {
 		return true, nil
 	}
 	return len(op.epochs.list()) == 0, err
-}
-
-// epochsFromBatches fills an epoch cache that was lost.
-func (op *opening) epochsFromBatches() error {
-	for _, s := range op.segments.Load() {
-		if s.size.Load() == 0 {
-			continue
-		}
-		f, err := s.Acquire()
-		if err != nil {
-			return err
-		}
-		scan := scanHeaders(f, 0, s.size.Load(), logfile.ScanChunk)
-		for scan.advance() {
-			if e := scan.header.LeaderEpoch(); e > op.epochs.latest() {
-				op.epochs.assign(e, scan.first)
-			}
-		}
-		scan.close()
-		s.Release()
-		if scan.err != nil {
-			return scan.err
-		}
-	}
-	return nil
 }
 
 // settle derives everything else from the segments.

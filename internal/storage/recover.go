@@ -60,9 +60,9 @@ func (op *opening) recoverSegment(segs []*Segment, i int, unflushed bool, why st
 		expect = b.last + 1
 		batches++
 		builder.Add(b.pos, b.size, b.last, e.MaxTimestamp())
-		// The lines of what an unclean stop left unflushed may be missing, or older ones stand in their place: the batches
-		// know better. After a clean stop the lines are whole, and what follows this segment is not read again.
-		if epoch := e.LeaderEpoch(); epoch > op.epochs.latest() || !op.clean && epoch >= 0 && epoch != op.epochs.epochAt(b.first) {
+		// The entries for unflushed batches may be missing or outdated. Assigning drops all later entries, which is
+		// right only here, where all later segments are read too.
+		if epoch := e.LeaderEpoch(); unflushed && epoch >= 0 && (epoch != op.epochs.epochAt(b.first) || epoch != op.epochs.epochAt(b.last)) {
 			op.epochs.assign(epoch, b.first)
 		}
 		if e.Magic() < 2 {

@@ -102,7 +102,7 @@ func (l *Log) DeleteOldSegments(hw Offset) (int, error) { return l.DeleteOldestS
 // DeleteOldestSegments is DeleteOldSegments that lets go of so many of the oldest segments besides, if cleanup.policy has delete.
 func (l *Log) DeleteOldestSegments(hw Offset, shed int) (int, error) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.unlock()
 	total := 0
 	v := retentionView{l: l}
 	for _, p := range policies {
@@ -231,7 +231,7 @@ func (l *Log) raiseStart(start Offset, cause string) error {
 // DeleteRecords raises the log start offset to offset, never lowers it, and returns the log start. Whole segments below it go with DeleteOldSegments.
 func (l *Log) DeleteRecords(offset Offset) (Offset, error) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.unlock()
 	if err := l.usable(); err != nil {
 		return 0, err
 	}

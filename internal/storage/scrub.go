@@ -41,12 +41,16 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // that is deleted, compacted or truncated during its turn is skipped.
 func (l *Log) Scrub(ctx context.Context, throttle func(bytes int) error) ([]CorruptRange, error) {
 	var all []CorruptRange
+	epochsErr := l.CheckEpochs() // otherwise a wrong cache would make sound batches look corrupt
 	for _, s := range l.list() {
 		damage, err := l.scrubSegment(ctx, s, throttle)
 		if err != nil && !errors.Is(err, errSegmentGone) {
 			return all, err
 		}
 		all = append(all, damage...)
+	}
+	if len(all) == 0 {
+		return nil, epochsErr
 	}
 	return all, nil
 }

@@ -17,7 +17,7 @@ import (
 // A crash leaves a prefix of the old log.
 func (l *Log) Truncate(offset Offset) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.unlock()
 	if err := l.usable(); err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (l *Log) rewindProducers(end Offset) error {
 // TruncateFullyAndStartAt empties the log, which then starts and ends at offset.
 func (l *Log) TruncateFullyAndStartAt(offset Offset) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.unlock()
 	if err := l.usable(); err != nil {
 		return err
 	}

@@ -1,0 +1,215 @@
+package storage
+
+import (
+	"errors"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// A leader-epoch-checkpoint can be well-formed and wrong, and replicas that truncate by it diverge. So it is
+// compared with the batches (I14). Epochs never fall within a log, so the batches next to each entry decide.
+//
+// Opening a log checks only its last segment with records, to keep the start fast. The older ones are checked
+// by CheckEpochs, at the latest when a lookup depends on them.
+
+// EventEpochsRebuilt is the kind of the event that reports a corrected leader epoch cache.
+const EventEpochsRebuilt = "epochs-rebuilt"
+
+// CheckEpochs compares the leader epoch cache with the segments that opening the log did not check, and rebuilds
+// it from the batches if they disagree. After one success it does nothing.
+func (l *Log) CheckEpochs() error {
+	if l.epochsUncheckedTo.Load() < 0 {
+		return nil
+	}
+	agree, err := l.epochsAgree(l.list())
+	if err == nil && !agree {
+		l.mu.Lock()
+		if err = l.usable(); err == nil {
+			err = l.correctEpochs()
+		}
+		l.mu.Unlock()
+	}
+	if err == nil {
+		l.epochsUncheckedTo.Store(-1)
+	}
+	return err
+}
+
+// checkNewestEpochs checks the last segment with records, and leaves those before it to CheckEpochs.
+func (op *opening) checkNewestEpochs() error {
+	op.epochsUncheckedTo.Store(-1)
+	segs := op.segments.Load()
+	n := len(segs) - 1
+	for n > 0 && segs[n].Size() == 0 {
+		n--
+	}
+	agree, err := op.epochsAgree(segs[n:])
+	switch {
+	case err != nil:
+		return err
+	case !agree:
+		return op.correctEpochs()
+	case n > 0:
+		op.epochsUncheckedTo.Store(int64(segs[n].base))
+	}
+	return nil
+}
+
+// epochsAgree compares the cache with the first batch of each segment, the batches around each entry, and the last batch.
+func (l *Log) epochsAgree(segs []*Segment) (bool, error) {
+	for i, s := range segs {
+		last := i == len(segs)-1 || segs[i+1].Size() == 0
+		stops := []Offset{s.base}
+		for _, e := range l.epochs.list() {
+			if e.StartOffset > s.base && (last || e.StartOffset <= segs[i+1].base) {
+				stops = append(stops, e.StartOffset)
+			}
+		}
+		if last {
+			stops = append(stops, l.EndOffset())
+		}
+		agree, err := l.epochsAgreeAt(s, stops)
+		if errors.Is(err, errSegmentGone) || errors.Is(err, io.ErrUnexpectedEOF) { // deleted or truncated meanwhile
+			continue
+		}
+		if err != nil || !agree {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// epochsAgreeAt checks the batches of s on both sides of each of the ascending offsets.
+func (l *Log) epochsAgreeAt(s *Segment, stops []Offset) (bool, error) {
+	if s.Size() == 0 {
+		return true, nil
+	}
+	f, err := s.Acquire()
+	if err != nil {
+		return false, err
+	}
+	defer s.Release()
+	scan := scanHeaders(f, 0, s.Size(), locateChunk)
+	defer scan.close()
+	for _, stop := range stops {
+		if stop > s.base {
+			x, err := l.indexesOf(s)
+			if err != nil {
+				return false, err
+			}
+			before, _, err := x.Lookup(stop - 1)
+			if err != nil && !logfile.NeedsRebuild(err) {
+				return false, err
+			}
+			scan.at = max(scan.at, int64(before.Pos))
+		}
+		for scan.advance() {
+			epoch := scan.header.LeaderEpoch()
+			if epoch >= 0 && scan.last >= l.StartOffset() && epoch != l.EpochAt(scan.last) {
+				return false, nil
+			}
+			if scan.first >= stop {
+				break
+			}
+		}
+	}
+	return true, scan.err
+}
+
+// correctEpochs replaces the cache by what the batches say, unless their epochs fall somewhere. The CRC does not
+// cover a batch's epoch, so then a batch is more likely corrupt than the cache, and a scrub will find it. mu is held.
+func (l *Log) correctEpochs() error {
+	was := l.epochs.list()
+	rising, err := l.rebuildEpochs()
+	if err != nil || !rising {
+		l.RequestScrub()
+		return err
+	}
+	if now := l.epochs.list(); !slices.Equal(was, now) {
+		l.event(EventEpochsRebuilt, -1, "%s disagreed with the batches and was rebuilt from them: it had %v, and has %v (epoch, start offset)",
+			logfile.LeaderEpochs, was, now)
+	}
+	if err := l.epochs.saveIfRoom(math.MaxInt64); err != nil {
+		return l.diskError(err)
+	}
+	return nil
+}
+
+// rebuildEpochs reads the epochs from the batches. It keeps the entries that no batch contradicts: those of remote
+// segments, of gaps that compaction left, and of a leader that has not written yet. If the batches' epochs do not
+// rise, only an empty cache is replaced. mu is held.
+func (l *Log) rebuildEpochs() (rising bool, err error) {
+	old := l.epochs.list()
+	var rebuilt []EpochEntry
+	latest, gapStart := Epoch(-1), Offset(0)
+	keepInGap := func(gapEnd Offset, next Epoch) {
+		for _, e := range old {
+			if gapStart <= e.StartOffset && e.StartOffset <= gapEnd && latest < e.Epoch && e.Epoch <= next {
+				rebuilt = append(rebuilt, e)
+			}
+		}
+	}
+	rising = true
+	err = l.scanEpochChanges(func(b found, epoch Epoch) {
+		if epoch > latest {
+			keepInGap(b.first, epoch)
+			rebuilt, _ = assigned(rebuilt, epoch, b.first)
+			latest = epoch
+		}
+		rising = rising && (epoch == latest || epoch < 0)
+		gapStart = b.last + 1
+	})
+	if err != nil || !rising && len(old) > 0 {
+		return rising, err
+	}
+	keepInGap(math.MaxInt64, math.MaxInt32)
+	rebuilt = startingAt(rebuilt, l.StartOffset())
+	l.epochs.entries.Store(&rebuilt)
+	return rising, nil
+}
+
+// scanEpochChanges calls each with the batches of the log, but skips the rest of a segment if the next one begins in the same epoch.
+func (l *Log) scanEpochChanges(each func(b found, epoch Epoch)) error {
+	segs := slices.DeleteFunc(slices.Clone(l.list()), func(s *Segment) bool { return s.Size() == 0 })
+	firstEpochs := make([]Epoch, len(segs))
+	for i, s := range segs {
+		err := eachHeader(s, locateChunk, func(scan *headerScan) bool {
+			firstEpochs[i] = scan.header.LeaderEpoch()
+			return false
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for i, s := range segs {
+		changes := i == len(segs)-1 || firstEpochs[i] != firstEpochs[i+1]
+		err := eachHeader(s, logfile.ScanChunk, func(scan *headerScan) bool {
+			each(scan.found, scan.header.LeaderEpoch())
+			return changes
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachHeader calls each at the batches of s for as long as it returns true.
+func eachHeader(s *Segment, chunk int, each func(*headerScan) bool) error {
+	f, err := s.Acquire()
+	if err != nil {
+		return err
+	}
+	defer s.Release()
+	scan := scanHeaders(f, 0, s.Size(), chunk)
+	defer scan.close()
+	for scan.advance() {
+		if !each(&scan) {
+			break
+		}
+	}
+	return scan.err
+}
