@@ -17,11 +17,12 @@ import (
 
 // A verifiedPartition is the directory of a partition. Its segments are read in order, the lowest first.
 type verifiedPartition struct {
-	v    *verifier
-	dir  string
-	logs []string
-	txns producer.TxnIndexChecker
-	end  record.Offset // of the segment before; -1: this is the first
+	v      *verifier
+	dir    string
+	logs   []string
+	txns   producer.TxnIndexChecker
+	epochs epochCheck
+	end    record.Offset // of the segment before; -1: this is the first
 }
 
 // segment reads a segment's log and holds its indexes against it.
@@ -54,6 +55,7 @@ func (p *verifiedPartition) segment(name string) {
 		oc.batch(b)
 		tc.batch(b)
 		p.txns.Add(v.buf)
+		p.epochs.batch(v, record.Entry(v.buf))
 	})
 	if whole { // what lies behind a bad byte is not known
 		oc.finish(w.end)

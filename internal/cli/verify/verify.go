@@ -184,6 +184,7 @@ func (v *verifier) planPartition(dir string) error {
 	}
 	p := &verifiedPartition{v: v, dir: dir, end: -1}
 	p.txns.LogStart, _ = logdir.CheckpointedLogStart(vfs.OS(), dir) // planFile reports a bad checkpoint
+	p.epochs = newEpochCheck(dir, p.txns.LogStart)
 	v.partitions++
 	for _, e := range entries {
 		name := filepath.Join(dir, e.Name())

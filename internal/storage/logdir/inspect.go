@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"path"
 
 	"github.com/quire-log/quire/internal/storage"
@@ -36,12 +37,25 @@ func PartitionDirectory(name string) (partition, deleted bool) {
 
 // CheckpointedLogStart returns the log start offset that is stored for the partition in dir, or 0 if there is none.
 func CheckpointedLogStart(fsys vfs.FS, dir string) (Offset, error) {
+	return checkpointed(fsys, dir, checkpoint.LogStartFile)
+}
+
+func checkpointed(fsys vfs.FS, dir, file string) (Offset, error) {
 	tp, _, _ := logfile.ParseDirName(path.Base(dir))
-	starts, err := checkpoint.ReadOffsets(fsys, path.Join(dir, "..", checkpoint.LogStartFile))
+	offsets, err := checkpoint.ReadOffsets(fsys, path.Join(dir, "..", file))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
-	return starts[tp], err
+	return offsets[tp], err
+}
+
+// DurableOffset returns the offset below which the files of the partition in dir are complete: the recovery point,
+// or the highest offset if the node stopped cleanly.
+func DurableOffset(fsys vfs.FS, dir string) (Offset, error) {
+	if _, clean, err := readCleanMark(fsys, path.Join(dir, "..")); clean || err != nil {
+		return math.MaxInt64, err
+	}
+	return checkpointed(fsys, dir, checkpoint.RecoveryPointFile)
 }
 
 // A StoredPartition is a partition's directory.

@@ -1,0 +1,43 @@
+package verify
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/vfs"
+)
+
+func TestVerifyComparesEpochsWithBatches(t *testing.T) {
+	for _, c := range []struct {
+		checkpoint   string
+		clean, wrong bool
+	}{
+		{"0\n2\n0 0\n1 2\n", true, false},
+		{"0\n2\n0 0\n1 3\n", true, true},
+		{"0\n2\n0 0\n1 3\n", false, true},
+		{"0\n2\n0 1\n1 2\n", true, true},
+		{"0\n1\n0 0\n", true, true},
+		{"0\n1\n0 0\n", false, false}, // the newest epoch is written with the next flush
+	} {
+		data := t.TempDir()
+		o := storagetest.Options(vfs.OS(), storagetest.Config())
+		o.Dir = filepath.Join(data, "t-0")
+		l, err := storage.OpenLog(o)
+		storagetest.Must(t, err)
+		for _, epoch := range []storage.Epoch{0, 0, 1, 1} {
+			storagetest.Must(t, storagetest.ErrOf(l.Append(storagetest.Batch(t, 10), storage.AppendOptions{LeaderEpoch: epoch})))
+		}
+		storagetest.Must(t, l.Close(), os.WriteFile(filepath.Join(o.Dir, "leader-epoch-checkpoint"), []byte(c.checkpoint), 0o600))
+		if c.clean {
+			storagetest.Must(t, os.WriteFile(filepath.Join(data, ".kafka_cleanshutdown"), nil, 0o600))
+		}
+		code, stdout, stderr := runVerify(o.Dir)
+		if (code == 1) != c.wrong || strings.Contains(stdout, "leader-epoch-checkpoint: it has") != c.wrong {
+			t.Errorf("%+v: code %d\n%s%s", c, code, stdout, stderr)
+		}
+	}
+}
