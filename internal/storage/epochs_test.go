@@ -121,3 +121,12 @@ func TestRecoveryOfAnOldSegmentKeepsLaterEpochs(t *testing.T) {
 	defer l.Abandon()
 	wantEpochs(t, l.Epochs(), "[{1 4} {3 200} {5 400}]")
 }
+
+func TestTruncationBeyondTheEndDropsAnEmptyEpoch(t *testing.T) {
+	l := openTest(t, newMem(t), testConfig())
+	defer l.Abandon()
+	must(t, errOf(l.AppendAsFollower(leaderBatches(0, 1, 1))))
+	must(t, l.AssignEpoch(2))
+	must(t, l.Truncate(l.EndOffset()+1))
+	wantEpochs(t, l.Epochs(), "[{1 0}]")
+}

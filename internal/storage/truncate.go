@@ -22,7 +22,7 @@ func (l *Log) Truncate(offset Offset) error {
 		return err
 	}
 	if offset >= l.EndOffset() {
-		l.epochs.cutEnd(offset)
+		l.epochs.cutEnd(l.EndOffset())
 		if err := l.epochs.saveIfRoom(math.MaxInt64); err != nil {
 			return l.diskError(err)
 		}
