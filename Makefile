@@ -35,6 +35,12 @@ check: ## formatting, vet, staticcheck, layers
 test-clients: build ## clients of other languages, and Apache Kafka's own tools, against this build
 	./clients/run
 
+.PHONY: test-oracle
+SEQUENCES ?= 300
+test-oracle: ## the same random operations on Quire's log and on Kafka's; takes SEQUENCES
+	clients/install
+	QUIRE_KAFKA_LIBS=$(CURDIR)/clients/.cache/java/libs $(GO) test -tags invariants -count=1 -timeout 60m ./internal/storage -run KafkaOracle -oracle-sequences $(SEQUENCES)
+
 test-console: build ## the web console: types, lint, and every view in Chromium with axe
 	.ci/test-console
 
