@@ -36,18 +36,6 @@ func LoadJAASFile(jvmOptions string) (JAASFile, error) {
 	return file, err
 }
 
-// SystemProperties returns the -Dname=value pairs of JVM options.
-func SystemProperties(jvmOptions string) map[string]string {
-	system := map[string]string{}
-	for _, word := range strings.Fields(jvmOptions) {
-		if pair, ok := strings.CutPrefix(word, "-D"); ok {
-			key, value, _ := strings.Cut(pair, "=")
-			system[key] = value
-		}
-	}
-	return system
-}
-
 // parseJAASFile reads sections of the form NAME { MODULE; ... };
 func parseJAASFile(text string, system map[string]string) (JAASFile, error) {
 	p := jaasParser{text: text, braces: true}

@@ -18,6 +18,12 @@ type Exchange interface {
 	Result() Result
 }
 
+// A Revocable is an Exchange whose credential can change while the node runs.
+type Revocable interface {
+	// Revoked reports whether the credential that was proven has been deleted or replaced since.
+	Revoked() bool
+}
+
 // A Result is what an Exchange has found so far.
 type Result struct {
 	Claimed   string    // the unproven name that the client gave, for the audit log

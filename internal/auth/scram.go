@@ -140,6 +140,12 @@ func (e *scramExchange) Result() (r Result) {
 	return r
 }
 
+// Revoked is for a user's password. A delegation token counts as revoked.
+func (e *scramExchange) Revoked() bool {
+	now, known := e.scram.credential(e.first)
+	return !known || !hmac.Equal(now.StoredKey, e.credential.StoredKey)
+}
+
 func (e *scramExchange) Step(token []byte) (answer []byte, done bool, err error) {
 	e.step++
 	var reason string

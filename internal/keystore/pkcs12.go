@@ -5,6 +5,7 @@ import (
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/asn1"
 	"errors"
 	"fmt"
 
@@ -24,13 +25,23 @@ func checkPKCS12(b []byte, path, key string) error {
 	return nil
 }
 
+// hasMAC reports whether a store is sealed with a password. A malformed one counts as sealed.
+func hasMAC(b []byte) bool {
+	var parts []asn1.RawValue // the version, the content and the MAC
+	_, err := asn1.Unmarshal(b, &parts)
+	return err != nil || len(parts) != 2
+}
+
 // PKCS12Certificates returns the certificates of a truststore in PKCS #12.
 func PKCS12Certificates(b []byte, path, password string) (certs []*x509.Certificate, err error) {
 	if err := checkPKCS12(b, path, "ssl.truststore.type"); err != nil {
 		return nil, err
 	}
 	defer recoverAsError(&err)
-	certs, err = pkcs12.DecodeTrustStore(b, password)
+	if certs, err = pkcs12.DecodeTrustStore(b, password); err != nil && !hasMAC(b) {
+		password = "" // Java opens such a store with any password
+		certs, err = pkcs12.DecodeTrustStore(b, password)
+	}
 	if err != nil && !errors.Is(err, pkcs12.ErrIncorrectPassword) {
 		// One file often serves as keystore and truststore.
 		if _, first, others, err := pkcs12.DecodeChain(b, password); err == nil {
@@ -52,6 +63,9 @@ func PKCS12Identity(b []byte, path, password string) (cert *tls.Certificate, err
 	}
 	defer recoverAsError(&err)
 	private, first, others, err := pkcs12.DecodeChain(b, password)
+	if err != nil && !hasMAC(b) {
+		private, first, others, err = pkcs12.DecodeChain(b, "")
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,8 @@ func recoverAs(err *error, message string) {
 
 // loadConfig reads the krb5.conf that KAFKA_OPTS or KRB5_CONFIG names, or the system's if there is one.
 func loadConfig() (c *config.Config, err error) {
-	named := cmp.Or(auth.SystemProperties(os.Getenv("KAFKA_OPTS"))["java.security.krb5.conf"], os.Getenv("KRB5_CONFIG"))
+	system := auth.SystemProperties(auth.JVMOptions())
+	named := cmp.Or(system["java.security.krb5.conf"], os.Getenv("KRB5_CONFIG"))
 	file := cmp.Or(named, "/etc/krb5.conf")
 	sections := map[string]string{}
 	if _, err := os.Stat(file); named != "" || !errors.Is(err, os.ErrNotExist) {
@@ -40,6 +41,7 @@ func loadConfig() (c *config.Config, err error) {
 	if _, skipped := errors.AsType[config.UnsupportedDirective](err); err != nil && !skipped {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
+	c.LibDefaults.DefaultRealm = cmp.Or(system["java.security.krb5.realm"], c.LibDefaults.DefaultRealm) // it decides whom the rule DEFAULT admits
 	return c, nil
 }
 

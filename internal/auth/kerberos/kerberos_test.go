@@ -105,3 +105,16 @@ func FuzzTokens(f *testing.F) {
 		}
 	})
 }
+
+func TestKeyVersionNeedNotBeTheKDCs(t *testing.T) {
+	r := newRealm(t)
+	own := keytab.New()
+	for version, password := range []string{"older", "kafka/host", "newer"} {
+		r.must(own.AddEntry("kafka/host", "HOME", password, time.Now(), uint8(version+5), etypeID.AES128_CTS_HMAC_SHA1_96))
+	}
+	b, err := own.Marshal()
+	r.must(errors.Join(err, os.WriteFile(r.server.keytab, b, 0o600)))
+	_, token := r.login("ann@HOME", "kafka/host", time.Hour)
+	_, _, err = r.server.Begin().Step(token)
+	r.must(err)
+}

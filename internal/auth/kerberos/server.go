@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/asn1tools"
+	"github.com/jcmturner/gokrb5/v8/config"
 	"github.com/jcmturner/gokrb5/v8/crypto"
 	"github.com/jcmturner/gokrb5/v8/iana"
 	"github.com/jcmturner/gokrb5/v8/iana/asnAppTag"
 	"github.com/jcmturner/gokrb5/v8/iana/flags"
 	"github.com/jcmturner/gokrb5/v8/iana/keyusage"
 	"github.com/jcmturner/gokrb5/v8/iana/msgtype"
+	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 
@@ -25,11 +27,12 @@ import (
 
 // A Server is the mechanism of one listener. It never contacts the KDC.
 type Server struct {
-	keytab  string
-	service types.PrincipalName
-	realm   string
-	skew    time.Duration
-	rules   *namerules.Kerberos
+	keytab    string
+	service   types.PrincipalName
+	realm     string
+	skew      time.Duration
+	rules     *namerules.Kerberos
+	permitted []int32 // encryption types; nil: all
 }
 
 // NewServer reads a listener's sasl.* properties and JAAS options.
@@ -43,6 +46,9 @@ func NewServer(properties, jaas map[string]string) (*Server, error) {
 	}
 	service, realm := types.ParseSPNString(jaas["principal"])
 	s := &Server{keytab: jaas["keyTab"], service: service, realm: cmp.Or(realm, conf.LibDefaults.DefaultRealm), skew: conf.LibDefaults.Clockskew}
+	if !slices.Equal(conf.LibDefaults.PermittedEnctypes, config.New().LibDefaults.PermittedEnctypes) && !slices.Contains(conf.LibDefaults.PermittedEnctypes, "DEFAULT") {
+		s.permitted = conf.LibDefaults.PermittedEnctypeIDs
+	}
 	s.rules, err = namerules.ParseKerberos(cmp.Or(properties["sasl.kerberos.principal.to.local.rules"], "DEFAULT"), cmp.Or(conf.LibDefaults.DefaultRealm, realm))
 	if err != nil {
 		return nil, err
@@ -83,7 +89,10 @@ func (s *Server) verify(token []byte) (*messages.APReq, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := req.Ticket.DecryptEncPart(keys, &s.service); err != nil || req.Ticket.Realm != s.realm {
+	if s.permitted != nil && !slices.Contains(s.permitted, req.Ticket.EncPart.EType) {
+		return nil, fmt.Errorf("the ticket's encryption type %d is not among permitted_enctypes of krb5.conf", req.Ticket.EncPart.EType)
+	}
+	if keys = s.keyOf(&req.Ticket, keys); keys == nil {
 		return nil, fmt.Errorf("no key of %s@%s decrypts the ticket for %.200q (key version %d, encryption type %d)", s.service.PrincipalNameString(), s.realm,
 			req.Ticket.SName.PrincipalNameString()+"@"+req.Ticket.Realm, req.Ticket.EncPart.KVNO, req.Ticket.EncPart.EType)
 	}
@@ -95,6 +104,19 @@ func (s *Server) verify(token []byte) (*messages.APReq, error) {
 		return nil, cmp.Or(err, errors.New("the ticket is not valid"))
 	}
 	return req, replays.add(req.EncryptedAuthenticator.Cipher, s.skew)
+}
+
+// keyOf returns a keytab with the service's key that decrypts a ticket, or nil. Key versions are not compared, because a
+// keytab that was made from a password need not have the KDC's.
+func (s *Server) keyOf(t *messages.Ticket, keys *keytab.Keytab) *keytab.Keytab {
+	for _, entry := range keys.Entries {
+		one := keytab.New()
+		entry.KVNO = uint32(t.EncPart.KVNO)
+		if one.Entries = append(one.Entries, entry); t.Realm == s.realm && t.DecryptEncPart(one, &s.service) == nil {
+			return one
+		}
+	}
+	return nil
 }
 
 type exchange struct {
