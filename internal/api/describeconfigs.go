@@ -101,14 +101,14 @@ func (h *Metadata) describeResource(img *metadata.Image, layers config.Layers, k
 		return config.DescribeTopic(img.Configs(metadata.TopicResource, name), layers), nil
 	case resourceBroker:
 		if name == "" {
-			return config.DescribeBrokerDefault(layers.DynamicDefault), nil
+			return config.Conceal(config.DescribeBrokerDefault(layers.DynamicDefault)), nil
 		}
 		if id, err := strconv.ParseInt(name, 10, 32); err != nil {
 			return nil, invalidRequest("Broker id must be an integer, but it is: %s", name)
 		} else if int32(id) != h.ID {
 			return nil, invalidRequest("Unexpected broker id, expected %d or empty string, but received %s", h.ID, name)
 		}
-		return config.DescribeBroker(layers), nil
+		return config.Conceal(config.DescribeBroker(layers)), nil
 	case resourceBrokerLogger:
 		if name == "" {
 			return nil, invalidRequest("Broker id must not be empty")

@@ -23,7 +23,7 @@ type Identity struct {
 
 // NewAuthority creates a self-signed authority.
 func NewAuthority(name string, lifetime time.Duration) (*Identity, error) {
-	return create(nil, name, lifetime, &x509.Certificate{IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign})
+	return create(nil, name, lifetime, &x509.Certificate{IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign})
 }
 
 // Issue creates a client certificate, which is also a server certificate for hosts.

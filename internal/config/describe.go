@@ -132,3 +132,27 @@ func sorted(entries []Entry) []Entry {
 	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
 	return entries
 }
+
+// Conceal withholds the values that Kafka's DescribeConfigs does: it has no type for a key that only a plug-in reads, and
+// treats such a key as a secret.
+func Conceal(entries []Entry) []Entry {
+	for i := range entries {
+		if e := &entries[i]; readByPlugin(e.Key) {
+			e.Type, e.Text, e.Null, e.Sensitive, e.Synonyms = Unknown, "", true, true, slices.Clone(e.Synonyms)
+			for j := range e.Synonyms {
+				e.Synonyms[j].Text, e.Synonyms[j].Null = "", true
+			}
+		}
+	}
+	return entries
+}
+
+// perMechanism are the keys that Kafka knows with the prefix of a SASL mechanism.
+var perMechanism = []string{"sasl.jaas.config", "sasl.login.callback.handler.class", "sasl.login.class", "sasl.server.callback.handler.class", "connections.max.reauth.ms"}
+
+func readByPlugin(key string) bool {
+	base, prefixed := Base(key)
+	hasMechanism := prefixed && strings.Count(strings.TrimSuffix(key, base), ".") > strings.Count("listener.name.NAME.", ".")
+	return base == "super.users" || base == "allow.everyone.if.no.acl.found" || strings.HasPrefix(base, "rlmm.config.") ||
+		hasMechanism && !slices.Contains(perMechanism, base)
+}

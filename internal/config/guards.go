@@ -10,22 +10,6 @@ import (
 	"strings"
 )
 
-// protections are settings that protect data or access, with what would happen if one were ignored.
-// While its row is Inert, any value but the default is refused.
-var protections = map[string]string{
-	"security.providers": "cannot load Java security providers",
-}
-
-// checkProtection refuses a valid value that asks for a protection which this version lacks.
-func checkProtection(o *Option, key, value string) error {
-	if risk := protections[o.Key]; risk != "" && o.Inert() {
-		if text, _ := o.parse(value); text != o.Default {
-			return invalid(key, text, "this version of Quire "+risk)
-		}
-	}
-	return nil
-}
-
 // An InvisibleKeyError is a key that looks like a known one and is not.
 type InvisibleKeyError struct{ Key, Visible string }
 
@@ -34,7 +18,7 @@ func (e *InvisibleKeyError) Error() string {
 }
 
 // checkGuards refuses properties that would leave the node less protected than they say.
-func checkGuards(static map[string]string, _ Layers) error {
+func checkGuards(static map[string]string, l Layers) error {
 	for _, key := range slices.Sorted(maps.Keys(static)) {
 		o, ok := BrokerOption(key)
 		if !ok {
@@ -47,6 +31,10 @@ func checkGuards(static map[string]string, _ Layers) error {
 			if _, ok := BrokerOption(visible); ok {
 				return &InvisibleKeyError{key, visible}
 			}
+		}
+		if err := checkIgnoredGuard(key, l); err != nil {
+			return err
+		} else if !ok {
 			continue
 		}
 		if err := checkProtection(o, key, static[key]); err != nil {

@@ -57,6 +57,25 @@ func Complete(static map[string]string) map[string]string {
 	return full
 }
 
+// InternalTopicDefaults returns what replaces the single-node defaults in Complete(static) once other brokers have joined:
+// Kafka's defaults, as far as that many brokers can meet them.
+func InternalTopicDefaults(static map[string]string, brokers int) map[string]string {
+	full, defaults := Complete(static), map[string]string{}
+	implied := func(key string) bool { return static[key] == "" && full[key] != "" }
+	replicas := min(max(brokers, 1), InternalReplicas)
+	for key := range singleNode {
+		if topic, isFactor := strings.CutSuffix(key, "replication.factor"); isFactor && implied(key) {
+			if defaults[key] = strconv.Itoa(replicas); implied(topic + "min.isr") {
+				defaults[topic+"min.isr"] = strconv.Itoa(max(replicas-1, 1))
+			}
+		}
+	}
+	return defaults
+}
+
+// InternalReplicas is Kafka's default replication factor of internal topics.
+const InternalReplicas = 3
+
 // A ListenerAddress is one of listeners or advertised.listeners.
 type ListenerAddress struct {
 	Name     string // upper case, such as PLAINTEXT
@@ -159,12 +178,13 @@ func CheckStatic(static map[string]string) (warnings []string, err error) {
 	if len(inert) > 0 {
 		warnings = append(warnings, IgnoredWarning+strings.Join(inert, ", "))
 	}
+	l := Layers{Static: Complete(static)}
 	for _, check := range crossChecks {
-		if err := check(static, Layers{Static: Complete(static)}); err != nil {
+		if err := check(static, l); err != nil {
 			return warnings, err
 		}
 	}
-	return slices.Concat(warnings, ignoredPlugins(static), ignoredPrefixes(Layers{Static: Complete(static)})), nil
+	return slices.Concat(warnings, ignoredPlugins(static), ignoredPrefixes(l), exposedAdmin(l)), nil
 }
 
 // Recognized reports whether a key of server.properties is a setting, or belongs to a plug-in.

@@ -116,6 +116,8 @@ var brokerSecurity = []Option{
 		Doc: "Cipher suites to accept; empty means Go's defaults."},
 	{Key: "ssl.client.auth", Type: String, Default: "none", Check: anyOf("required", "requested", "none"), Mode: PerBroker,
 		Doc: "Whether a client certificate is required, requested or not used."},
+	{Key: "ssl.crl.location", Type: String, NoDefault: true, Own: true,
+		Doc: "File with certificate revocation lists, as PEM or DER. If set, a peer needs a current list from each authority in its chain, and must be on none."},
 	{Key: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3", Mode: PerBroker,
 		Doc: "Enabled TLS versions."},
 	{Key: "ssl.endpoint.identification.algorithm", Type: String, Default: "https", Mode: PerBroker,

@@ -20,6 +20,26 @@ func (n *Node) layers(img *metadata.Image) config.Layers {
 	}
 }
 
+// internalTopicLayers returns layers for those who create internal topics. A node that seems alone by its own settings can be
+// joined by brokers, and those topics then get replicas on them.
+func (n *Node) internalTopicLayers() func(*metadata.Image) config.Layers {
+	var static [config.InternalReplicas + 1]map[string]string // by the number of brokers
+	for brokers := range static {
+		static[brokers] = maps.Clone(n.static)
+		maps.Copy(static[brokers], config.InternalTopicDefaults(n.options.Properties, brokers))
+	}
+	return func(img *metadata.Image) config.Layers {
+		l, brokers := n.layers(img), 0
+		for range img.Brokers() {
+			if brokers++; brokers == config.InternalReplicas {
+				break
+			}
+		}
+		l.Static = static[brokers]
+		return l
+	}
+}
+
 // followConfigs has what is no log's act on the broker's dynamic values. Logs follow through replicas.
 func (n *Node) followConfigs(img *metadata.Image, d *metadata.Delta) {
 	n.logConfigChanges(d)

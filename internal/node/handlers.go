@@ -13,7 +13,7 @@ func (n *Node) image() *metadata.Image { return n.published.Load() }
 
 func (n *Node) apiNode(image func() *metadata.Image) *api.Node {
 	return &api.Node{
-		ID: n.id, ClusterID: n.clusterID, Image: image, Config: n.layers, Advertised: n.advertised, Log: n.log,
+		ID: n.id, ClusterID: n.clusterID, Image: image, Config: n.internalTopicLayers(), Advertised: n.advertised, Log: n.log,
 		Authorizer: n.authorizer, Audit: n.audit, Quotas: n.quotas,
 		TLS:          api.TLS{Check: n.checkTLS, Reload: n.reloadTLS},
 		KRaftVersion: func() int16 { return n.quorum.Status().Load().Voters.KRaftVersion },

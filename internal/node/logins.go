@@ -143,6 +143,9 @@ func (n *Node) mechanism(l *listener, name string) (m auth.Mechanism, err error)
 			return nil, fmt.Errorf("%s: %w", key, err)
 		}
 	}
+	if err := auth.CheckJVMAllows(name, n.saslSettings(l.name, name)); err != nil {
+		return nil, fmt.Errorf("listener %s: %w", l.name, err)
+	}
 	switch name {
 	case "PLAIN":
 		if !configured {

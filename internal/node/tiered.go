@@ -48,7 +48,7 @@ func OpenRemoteStore(l config.Layers) (objectstore.Store, error) {
 // newTiered needs the replica manager, and must precede its first fetch.
 func (n *Node) newTiered(store objectstore.Store) *tiered.Manager {
 	return tiered.NewManager(n.running, tiered.Options{
-		NodeID: n.id, ClusterID: n.clusterID, Store: store, Image: n.published, Config: n.layers, Replicas: n.replicas, Brokers: n.toBrokers,
+		NodeID: n.id, ClusterID: n.clusterID, Store: store, Image: n.published, Config: n.internalTopicLayers(), Replicas: n.replicas, Brokers: n.toBrokers,
 		CreateTopics: n.createTopics, Log: n.loggers.named(loggerStorage),
 	})
 }

@@ -47,6 +47,9 @@ func (n *Node) prepareTLS() error {
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", name, err)
 		}
+		if err := tlsSettings(s, name).CheckJava(); err != nil {
+			return fmt.Errorf("listener %s: %w", name, err)
+		}
 		if served[name] && len(r.Config().Server().Certificates) == 0 {
 			return fmt.Errorf("listener %s uses TLS but has no certificate: set ssl.keystore.location, or start from `quire init --secure DIR`", name)
 		}
@@ -62,6 +65,32 @@ func tlsSettings(l config.Layers, listener string) tlsconfig.Settings {
 		s["ssl.client.auth"] = l.WithPrefix("ssl.", config.ListenerPrefix(listener))["ssl.client.auth"]
 	}
 	return s
+}
+
+// TLSDifferences lists where the TLS listeners of a node admit other peers than Kafka's, each as "LISTENERS: text".
+func TLSDifferences(l config.Layers) (all []string, _ error) {
+	listeners, err := config.Listeners(l.Static, "listeners")
+	if err != nil {
+		return nil, err
+	}
+	affected := map[string][]string{}
+	for _, a := range listeners {
+		if !encrypts(a.Protocol) {
+			continue
+		}
+		differences, err := tlsSettings(l, a.Name).Differences()
+		if err != nil {
+			return nil, fmt.Errorf("listener %s: %w", a.Name, err)
+		}
+		for _, text := range differences {
+			affected[text] = append(affected[text], a.Name)
+		}
+	}
+	for text, names := range affected {
+		all = append(all, strings.Join(names, ", ")+": "+text)
+	}
+	slices.Sort(all)
+	return all, nil
 }
 
 // watchStores applies the dynamic TLS settings in the local metadata, and then follows changes of the files.

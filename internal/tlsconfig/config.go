@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -21,6 +22,7 @@ type Config struct {
 	trusted    []*x509.Certificate // nil: the system's
 	verifyHost bool
 	rules      namerules.SSL
+	revocation *revocation // nil: none is checked
 }
 
 // A ValueError is an unusable value of one setting.
@@ -67,6 +69,10 @@ func Load(s Settings) (_ *Config, err error) {
 		base.RootCAs = pool(c.trusted)
 		base.ClientCAs = base.RootCAs
 	}
+	if c.revocation, err = s.revocation(); err != nil {
+		return nil, err
+	}
+	base.VerifyPeerCertificate = func(_ [][]byte, chains [][]*x509.Certificate) error { return c.revocation.check(chains) }
 	if base.Certificates, err = s.keystore(); err != nil {
 		return nil, err
 	}
@@ -85,7 +91,8 @@ func (c *Config) Client(host string) *tls.Config {
 	// Go's own verification has neither a check of the chain alone nor Java's fallback to the common name. keeps I1
 	own.ServerName, own.InsecureSkipVerify = host, true
 	own.VerifyConnection = func(s tls.ConnectionState) error {
-		if err := c.verifyChain(s.PeerCertificates, x509.ExtKeyUsageServerAuth); err != nil || !c.verifyHost {
+		chains, err := c.verifyChain(s.PeerCertificates, x509.ExtKeyUsageServerAuth)
+		if err = cmp.Or(err, c.revocation.check(chains)); err != nil || !c.verifyHost {
 			return err
 		}
 		leaf := *s.PeerCertificates[0]
@@ -97,9 +104,8 @@ func (c *Config) Client(host string) *tls.Config {
 	return own
 }
 
-func (c *Config) verifyChain(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: c.base.RootCAs, Intermediates: pool(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}})
-	return err
+func (c *Config) verifyChain(chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+	return chain[0].Verify(x509.VerifyOptions{Roots: c.base.RootCAs, Intermediates: pool(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}})
 }
 
 // User maps a client's certificate to a user name by ssl.principal.mapping.rules.
@@ -168,7 +174,7 @@ func (s Settings) setVersions(c *tls.Config) error {
 }
 
 // setCipherSuites skips the suites that only Java has, and disables a version for which no suite is listed.
-// Go offers no choice among the suites of TLS 1.3.
+// Go offers no choice among the suites of TLS 1.3, so a listener can only refuse a client that offers no listed one.
 func (s Settings) setCipherSuites(c *tls.Config) error {
 	names := s.list("ssl.cipher.suites")
 	if len(names) == 0 {
@@ -185,6 +191,13 @@ func (s Settings) setCipherSuites(c *tls.Config) error {
 	if len(versions) == 0 {
 		return UnsupportedError("Unsupported CipherSuite: " + strings.Join(names, ", "))
 	}
-	c.MinVersion, c.MaxVersion = slices.Min(versions), slices.Max(versions)
+	if c.MinVersion, c.MaxVersion = slices.Min(versions), slices.Max(versions); c.MaxVersion == tls.VersionTLS13 {
+		c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			if !slices.ContainsFunc(hello.CipherSuites, func(id uint16) bool { return slices.Contains(c.CipherSuites, id) }) {
+				return nil, errors.New("the client offers none of ssl.cipher.suites")
+			}
+			return nil, nil
+		}
+	}
 	return nil
 }

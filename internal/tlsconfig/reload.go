@@ -43,7 +43,7 @@ func (r *Reloader) Config() *Config { return r.current.Load() }
 func (s Settings) fingerprint() [sha256.Size]byte {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q", s)
-	for _, file := range []string{s["ssl.keystore.location"], s.orJVMTruststore()["ssl.truststore.location"]} {
+	for _, file := range []string{s["ssl.keystore.location"], s.orJVMTruststore()["ssl.truststore.location"], s[crlKey]} {
 		if file != "" {
 			b, err := keystore.ReadFile(file)
 			fmt.Fprintln(h, sha256.Sum256(b), err)
@@ -120,10 +120,11 @@ func (r *Reloader) checkSuccessor(next *Config, s Settings) error {
 
 func (c *Config) trustsItself() error {
 	chain := chainOf(c.base.Certificates[0])
-	if err := c.verifyChain(chain, x509.ExtKeyUsageServerAuth); err != nil || c.base.ClientAuth == tls.NoClientCert {
+	if _, err := c.verifyChain(chain, x509.ExtKeyUsageServerAuth); err != nil || c.base.ClientAuth == tls.NoClientCert {
 		return err
 	}
-	return c.verifyChain(chain, x509.ExtKeyUsageClientAuth)
+	_, err := c.verifyChain(chain, x509.ExtKeyUsageClientAuth)
+	return err
 }
 
 // CheckValidity refuses a certificate that has expired or is not valid yet.

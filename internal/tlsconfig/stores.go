@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/quire-log/quire/internal/auth"
@@ -33,7 +32,7 @@ func (e *StoreError) Unwrap() error { return e.Err }
 
 // orJVMTruststore returns s, or if that names no truststore the one in KAFKA_OPTS, which Java then trusts instead of the system's.
 func (s Settings) orJVMTruststore() Settings {
-	system := auth.SystemProperties(os.Getenv("KAFKA_OPTS"))
+	system := auth.SystemProperties(auth.JVMOptions())
 	store := system["javax.net.ssl.trustStore"]
 	if store == "" || s["ssl.truststore.location"] != "" || s["ssl.truststore.certificates"] != "" {
 		return s

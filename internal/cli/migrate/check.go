@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/auth"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
@@ -126,6 +127,7 @@ func (r *report) check(file *serverconfig.File) {
 	}
 	r.checkDefaults(valid.Resolved)
 	r.checkDynamic(l)
+	r.checkTLS(l)
 	r.checkData(found, l)
 	if r.next = "Stop Kafka on this node"; l.HasRole("controller") && l.Clustered() {
 		r.next = "Kafka and Quire cannot share a quorum: stop Kafka on all controllers"
@@ -135,7 +137,7 @@ func (r *report) check(file *serverconfig.File) {
 
 func (r *report) noteJVM() {
 	r.differ("There is no JMX. Prometheus metrics are served at admin.listener, and the log goes to standard error.")
-	for option := range strings.FieldsSeq(os.Getenv("KAFKA_OPTS")) {
+	for option := range strings.FieldsSeq(auth.JVMOptions()) {
 		if strings.HasPrefix(option, "-javaagent:") {
 			agent, _, _ := strings.Cut(option, "=") // its arguments may hold secrets
 			r.differ("KAFKA_OPTS: %s is not loaded, so its metrics or traces end.", agent)
@@ -232,6 +234,16 @@ func (r *report) checkDynamic(l config.Layers) {
 		} else if !slices.Contains(refused, key) {
 			r.block("dynamic config: Quire would not apply %q: move it to server.properties, and remove it with kafka-configs --delete-config", key)
 		}
+	}
+}
+
+func (r *report) checkTLS(l config.Layers) {
+	differences, err := node.TLSDifferences(l)
+	if err != nil {
+		r.block("%v", err)
+	}
+	for _, text := range differences {
+		r.differ("TLS on %s", text)
 	}
 }
 

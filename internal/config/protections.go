@@ -1,0 +1,135 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// guardKeys matches the settings that decide who gets access, which cluster a node belongs to, or whether data is kept.
+var guardKeys = regexp.MustCompile(`^(ssl|sasl|security|authorizer|principal|super|allow|audit|admin|console|delegation|listener|listeners|` +
+	`inter\.broker|controller\.(quorum\.(voters|bootstrap|auto)|listener)|process|connections\.max\.reauth|max\.connections?|` +
+	`log\.(dirs?|retention|flush|cleanup|local)|metadata\.log\.dir|min\.insync|unclean|delete\.topic|auto\.create|offsets\.retention|remote\.log\.storage)(\.|$)|` +
+	`\.(replication\.factor|min\.isr|policy\.class\.name)$`)
+
+// Protects reports whether a key is a setting that protects data or access.
+func Protects(key string) bool {
+	o, ok := BrokerOption(key)
+	return ok && guardKeys.MatchString(o.Key)
+}
+
+// openIfMisspelt are the settings without which a node works as usual, so that nobody notices their loss.
+var openIfMisspelt = []string{"authorizer.class.name", "ssl.client.auth", "ssl.crl.location", "admin.users", "sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer"}
+
+// GuardMeant returns the setting that protects data or access of which a key is another spelling, or "".
+func GuardMeant(key string) string {
+	key = strings.Trim(strings.ToLower(key), `"'`)
+	for _, spelling := range []string{key, strings.NewReplacer("_", ".", "-", ".").Replace(key)} {
+		if spelling = strings.TrimPrefix(strings.TrimPrefix(spelling, "kafka."), "cfg."); Protects(spelling) {
+			return spelling
+		}
+	}
+	const typosMax = 2
+	base, _ := Base(key)
+	for _, guard := range openIfMisspelt {
+		if distance(base, guard, typosMax+1) <= typosMax {
+			return strings.TrimSuffix(key, base) + guard
+		}
+	}
+	return ""
+}
+
+// checkProtection refuses a valid value that asks for a protection which this version lacks.
+func checkProtection(o *Option, key, value string) error {
+	if text, _ := o.parse(value); o.Key == "security.providers" && text != o.Default {
+		return invalid(key, text, "this version of Quire cannot load Java security providers")
+	}
+	return nil
+}
+
+// NeedsJavaProvider returns the key among a listener's ssl.* settings that has other code than the JDK's check peers, or "".
+func NeedsJavaProvider(ssl map[string]string) string {
+	for key, plain := range map[string][]string{"ssl.provider": {"", "SUNJSSE"}, "ssl.trustmanager.algorithm": {"", "PKIX", "SUNPKIX", "X509", "X.509", "SUNX509"}} {
+		if !slices.Contains(plain, strings.ToUpper(ssl[key])) {
+			return key
+		}
+	}
+	return ""
+}
+
+var pluginEncryption = regexp.MustCompile(`^rsm\.config\.(.*\.)?(encryption|sse|kms)(\.|$)`)
+
+// checkIgnoredGuard refuses a key without effect that was meant to protect data or access. Its value may be a secret.
+func checkIgnoredGuard(key string, l Layers) error {
+	value := trim(l.Static[key])
+	refused := func(rule string) error {
+		return &InvalidError{key, "[hidden]", printable(key) + " protects data or access, and would be ignored: " + rule}
+	}
+	_, known := BrokerOption(key)
+	base, prefixed := Base(key)
+	switch meant := GuardMeant(key); {
+	case value == "":
+	case pluginEncryption.MatchString(key):
+		if l.Of("remote.log.storage.system.enable").Bool() && !strings.EqualFold(value, "false") && l.Static["rsm.config.encryption.enabled"] != "false" {
+			return refused("Quire loads no storage plug-in; have the store encrypt, and remove the setting")
+		}
+	case meant == "" || meant == key || l.Static[meant] != "":
+	case !known, prefixed && slices.Contains(openIfMisspelt, base) && value != "none":
+		return refused("write it as " + meant)
+	}
+	return nil
+}
+
+// exposedAdmin warns of an admin listener that gives other machines what the Kafka listeners would refuse them.
+func exposedAdmin(l Layers) []string {
+	host, _, err := net.SplitHostPort(l.Of("admin.listener").Text)
+	if err != nil || IsLoopback(host) {
+		return nil
+	}
+	listeners, _ := Listeners(l.Static, "listeners") // validated by checkListeners
+	secured := l.Of("authorizer.class.name").Text != "" || slices.ContainsFunc(listeners, func(a ListenerAddress) bool { return a.Protocol != "PLAINTEXT" })
+	encrypted := slices.ContainsFunc(listeners, func(a ListenerAddress) bool { return strings.HasSuffix(a.Protocol, "SSL") })
+	tls, login := l.Of("admin.ssl.enable").Bool(), l.Static["admin.users"] != ""
+	switch {
+	case secured && !login && !(tls && l.Static[ListenerPrefix(AdminListener)+"ssl.client.auth"] == "required"):
+		return []string{"admin.listener: anyone who reaches it reads group offsets, topic configs and ACL decisions without a login; set admin.users, which leaves probes and /metrics open"}
+	case encrypted && !tls:
+		return []string{"admin.listener: the passwords of admin.users cross the network unencrypted; set admin.ssl.enable=true"}
+	}
+	return nil
+}
+
+// numberedBroker matches a host name such as kafka-2.
+var numberedBroker = regexp.MustCompile(`(?i)^[a-z_-]*(?:kafka|broker)[a-z_-]*0*(\d+)(\.|$)`)
+
+// CheckZooKeeper refuses the properties of a ZooKeeper broker that seems to be one of several: each would form its own cluster.
+func CheckZooKeeper(static map[string]string) error {
+	if trim(static["zookeeper.connect"]) == "" || static["process.roles"] != "" {
+		return nil
+	}
+	l := Layers{Static: Complete(static)}
+	var sign string
+	id := l.Of("node.id")
+	advertised, _ := Listeners(l.Static, "advertised.listeners") // validated by checkListeners
+	for _, a := range advertised {
+		if m := numberedBroker.FindStringSubmatch(a.Host); m != nil && (m[1] != "1" || id.Text == "0") {
+			sign = "the host name " + a.Host
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(static)) {
+		if o, ok := Lookup(Broker(), key); ok && (strings.HasSuffix(key, ".replication.factor") || key == "min.insync.replicas") && BrokerValue(o, l).Int64() > 1 {
+			sign = key + "=" + l.Static[key]
+		}
+	}
+	if !id.Null && id.Int64() > 1 {
+		sign = "the broker id " + id.Text
+	}
+	if sign == "" {
+		return nil
+	}
+	return &InvalidError{"zookeeper.connect", l.Static["zookeeper.connect"], fmt.Sprintf("%s suggests several brokers, but Quire has no ZooKeeper, so each would form a cluster of its own: "+
+		"set process.roles=broker,controller and set controller.quorum.voters=ID@HOST:PORT,... on each, or remove this setting if there is only one broker", sign)}
+}
