@@ -37,6 +37,13 @@ groups:
         annotations:
           summary: A disk takes no writes
           description: *details
+      - alert: QuireInternalTopicLacksReplicas
+        expr: quire_findings{kind="internal_replicas"} > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: An internal topic has too few replicas
+          description: *details
       - alert: QuireDiskFilling
         expr: quire_findings{kind="disk_filling"} > 0
         for: 5m

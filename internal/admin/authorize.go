@@ -3,8 +3,12 @@ package admin
 import (
 	"fmt"
 	"net/http"
+	"regexp"
+	"strings"
 
 	"github.com/quire-log/quire/internal/acl"
+	"github.com/quire-log/quire/internal/coordinator/group"
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // seesEverything reports whether a session is a broker's, or an administrator's who could grant itself any permission.
@@ -51,5 +55,25 @@ func hiddenLag(r *http.Request, l GroupLag) bool {
 
 func hiddenEvent(r *http.Request, e GroupEvent) bool {
 	ofGroup := e.Group != "" || e.Kind != eventOutOfRange && e.Kind != eventUnreachable // the empty id is a valid group
+	if e.Kind == group.EventBeyondEnd {                                                 // its cause begins with the partition
+		e.Topic = partitionSuffix.ReplaceAllString(topicWord.FindString(e.Cause), "")
+	}
 	return ofGroup && hidden(r, acl.Group, e.Group) || e.Topic != "" && hidden(r, acl.Topic, e.Topic)
+}
+
+var (
+	topicWord       = regexp.MustCompile(`[\w.-]*[\w-]`)
+	partitionSuffix = regexp.MustCompile(`-\d+$`)
+)
+
+// withoutHiddenTopics is for text in which clients name topics, such as their reasons to join or leave a group.
+func withoutHiddenTopics(r *http.Request, img *metadata.Image, text string) string {
+	return topicWord.ReplaceAllStringFunc(text, func(word string) string {
+		for _, name := range []string{word, partitionSuffix.ReplaceAllString(word, "")} {
+			if img.Topic(name) != nil && hidden(r, acl.Topic, name) {
+				return "[hidden]" + strings.TrimPrefix(word, name)
+			}
+		}
+		return word
+	})
 }

@@ -93,5 +93,9 @@ func (a *Server) groupEvents(r *http.Request) []GroupEvent {
 		list = a.groupOfClients(name, list)
 	}
 	list = slices.DeleteFunc(list, func(e GroupEvent) bool { return hiddenEvent(r, e) })
+	img := a.node.Image()
+	for i := range list {
+		list[i].Cause = withoutHiddenTopics(r, img, list[i].Cause)
+	}
 	return list[max(len(list)-groupEventsMax, 0):]
 }

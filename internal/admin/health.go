@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/findings"
 	"github.com/quire-log/quire/internal/history"
 	"github.com/quire-log/quire/internal/metadata"
@@ -36,7 +39,7 @@ func (a *Server) showHealth(w http.ResponseWriter, r *http.Request) { writeJSON(
 
 func (a *Server) clusterFindings(ctx context.Context) []Finding {
 	img := a.node.Image()
-	return slices.Concat(a.voterFindings(ctx), brokerFindings(img), a.partitionFindings(img))
+	return slices.Concat(a.voterFindings(ctx), brokerFindings(img), a.partitionFindings(img), internalTopicFindings(img))
 }
 
 func (a *Server) health(r *http.Request) []Finding {
@@ -69,14 +72,55 @@ func (a *Server) nodeFindings() []Finding {
 }
 
 func (a *Server) voterFindings(ctx context.Context) (all []Finding) {
-	if a.node.Quorum.Sole() || a.node.Quorum.Status().Load().Leader < 0 { // nodeFindings reports a missing leader
+	img := a.node.Image()
+	if a.node.Quorum.Sole() && len(slices.Collect(img.Controllers())) < 2 || a.node.Quorum.Status().Load().Leader < 0 { // nodeFindings reports a missing leader
 		return nil
 	}
 	q, err := a.describeQuorum(ctx)
 	if err != nil {
 		return []Finding{findings.New(true, findings.Quorum, "the active controller does not answer: "+err.Error(), "start a majority of the controllers, and check the network to their listeners")}
 	}
-	return quorumFindings(q)
+	return append(quorumFindings(q), toleranceFindings(img, q)...)
+}
+
+func toleranceFindings(img *metadata.Image, q *kmsg.DescribeQuorumResponseTopicPartition) []Finding {
+	var now int64 // by the leader's clock
+	hosts, votes := map[string]int{}, map[int32]bool{}
+	for _, v := range q.CurrentVoters {
+		now, votes[v.ReplicaID] = max(now, v.LastFetchTimestamp), true
+		if c := img.Controller(v.ReplicaID); c != nil && len(c.Endpoints) > 0 {
+			if host := c.Endpoints[0].Host; host != "" && !config.IsLoopback(host) && !net.ParseIP(host).IsUnspecified() {
+				hosts[host]++
+			}
+		}
+	}
+	var observers []int32
+	for _, o := range q.Observers {
+		if img.Controller(o.ReplicaID) != nil && !votes[o.ReplicaID] && now-o.LastFetchTimestamp <= voterPatience.Milliseconds() {
+			observers = append(observers, o.ReplicaID)
+		}
+	}
+	slices.Sort(observers)
+	return findings.Voters(len(q.CurrentVoters), observers, hosts)
+}
+
+// IsInternal reports whether a topic holds the state of a coordinator or of tiered storage.
+func IsInternal(topic string) bool {
+	return coordinator.IsInternalTopic(topic) || topic == metadata.RemoteLogMetadataTopic
+}
+
+func internalTopicFindings(img *metadata.Image) (all []Finding) {
+	brokers := len(slices.Collect(img.Brokers()))
+	for t := range img.Topics() {
+		if IsInternal(t.Name) {
+			fewest := brokers
+			for _, p := range t.Partitions {
+				fewest = min(fewest, len(p.Replicas))
+			}
+			all = append(all, findings.InternalTopic(t.Name, fewest, brokers)...)
+		}
+	}
+	return all
 }
 
 func quorumFindings(q *kmsg.DescribeQuorumResponseTopicPartition) (all []Finding) {

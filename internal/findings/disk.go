@@ -31,8 +31,13 @@ func (d Disk) Check() []Finding {
 	case d.Filling && d.FullIn < fillingWithin:
 		f.Problem, f.Kind = false, DiskFilling
 		f.Text += "will be full in " + storage.FormatAge(d.FullIn.Milliseconds()) + " at the current rate"
-		if len(d.Fastest) > 0 {
+		switch {
+		case d.Foreign:
+			f.Text, f.Fix = f.Text+"; most of the growth is not Quire's", "find what else writes to this volume, or give the log directory a volume of its own"
+		case len(d.Fastest) > 0:
 			f.Text += "; the fastest-growing topic is " + d.Fastest[0].Topic
+		default:
+			f.Fix = "find what fills the volume, and free disk space"
 		}
 	default:
 		return nil

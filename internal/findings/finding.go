@@ -24,6 +24,7 @@ const (
 	KeysMoved          Kind = "keys_moved"
 	HangingTransaction Kind = "hanging_transaction"
 	RemoteStorage      Kind = "remote_storage"
+	InternalReplicas   Kind = "internal_replicas"
 
 	// Pending stands in for findings that are not computed yet.
 	Pending Kind = "pending"
@@ -32,7 +33,7 @@ const (
 // Kinds lists every Kind but Pending.
 var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, FutureTimestamps,
-	GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage,
+	GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, InternalReplicas,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

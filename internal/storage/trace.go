@@ -7,12 +7,14 @@ import (
 	"sort"
 	"time"
 
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/index"
 )
 
 // A LookupTrace shows how a lookup reached its batch: the segment, the index searches and the scan.
 type LookupTrace struct {
 	Offset       Offset         `json:"offset"`
+	Removed      bool           `json:"removed"` // the offset that was asked for has no record
 	Segment      Offset         `json:"segment"` // base offset
 	File         string         `json:"file"`
 	FileBytes    int64          `json:"fileBytes"`
@@ -31,14 +33,57 @@ type ScannedBatch struct {
 	MaxTimestamp int64  `json:"maxTimestamp"`
 }
 
-const scannedMax = 100
+const (
+	scannedMax          = 100
+	tracedBatchBytesMax = 64 << 20 // decompressed
+)
 
 // ErrOnlyRemote is the error of a trace below the local segments.
 var ErrOnlyRemote = errors.New("only in remote storage, so there are no local files to search")
 
-// TraceOffset traces a Read that misses the cache of recent batches. It returns nil if there is no batch below limit.
+// TraceOffset traces a Read that misses the cache of recent batches. It returns nil if there is no record below limit.
 func (l *Log) TraceOffset(offset, limit Offset) (*LookupTrace, error) {
-	return l.trace(offset, limit, nil)
+	for next := offset; next < limit; {
+		e, err := l.firstLocalEntry(next, limit)
+		if e == nil {
+			return nil, err
+		}
+		var reader record.Reader
+		err = cmp.Or(e.Check(), reader.ResetEntry(e, tracedBatchBytesMax))
+		for err == nil && reader.Next() {
+			if found := reader.Record().Offset; found >= offset {
+				return l.trace(offset, found, limit, nil)
+			}
+		}
+		if err = cmp.Or(err, reader.Err()); err != nil {
+			return nil, err
+		}
+		next = max(next, e.LastOffset()) + 1 // compaction has emptied the batch, or its end
+	}
+	return nil, nil
+}
+
+// firstLocalEntry returns the first local batch that ends at or after an offset, or nil.
+func (l *Log) firstLocalEntry(offset, limit Offset) (record.Entry, error) {
+	d, err := l.readLocalBatch(offset, limit)
+	if err != nil || d.Size == 0 {
+		return nil, err
+	}
+	defer d.Release()
+	batch := make([]byte, d.Regions[0].Len)
+	if _, err := d.Regions[0].File.ReadAt(batch, d.Regions[0].Pos); err != nil {
+		return nil, err
+	}
+	return record.FirstEntry(batch)
+}
+
+func (l *Log) readLocalBatch(offset, limit Offset) (Data, error) {
+	d, err := l.Read(offset, ReadOptions{Limit: limit, MinOneBatch: true, RemoteDeadline: time.Now().Add(inspectWait)})
+	if err == nil && d.Size > 0 && d.Remote() {
+		d.Release()
+		err = fmt.Errorf("offset %d is %w", offset, ErrOnlyRemote)
+	}
+	return d, err
 }
 
 // TraceTime traces OffsetForTime. It returns nil if there is no such record below limit.
@@ -47,24 +92,22 @@ func (l *Log) TraceTime(ms int64, limit Offset) (*LookupTrace, error) {
 	if err != nil || found.Offset < 0 {
 		return nil, err
 	}
-	return l.trace(found.Offset, limit, &ms)
+	return l.trace(found.Offset, found.Offset, limit, &ms)
 }
 
-func (l *Log) trace(offset, limit Offset, ms *int64) (*LookupTrace, error) {
-	d, err := l.Read(offset, ReadOptions{Limit: limit, MinOneBatch: true, RemoteDeadline: time.Now().Add(inspectWait)})
+// trace shows how a lookup of offset reaches the record at found.
+func (l *Log) trace(offset, found, limit Offset, ms *int64) (*LookupTrace, error) {
+	d, err := l.readLocalBatch(found, limit)
 	if err != nil || d.Size == 0 {
 		return nil, err
 	}
 	defer d.Release()
-	if d.Remote() {
-		return nil, fmt.Errorf("offset %d is %w", offset, ErrOnlyRemote)
-	}
 	s, batch := d.held, d.Regions[0]
 	x, err := l.indexesOf(s)
 	if err != nil {
 		return nil, err
 	}
-	t := &LookupTrace{Offset: max(offset, d.First), Segment: s.base, File: s.FileName(), FileBytes: s.Size()}
+	t := &LookupTrace{Offset: found, Removed: found > offset, Segment: s.base, File: s.FileName(), FileBytes: s.Size()}
 	if ms != nil {
 		times, err := x.TraceLookupTime(*ms)
 		if err != nil {
@@ -72,7 +115,7 @@ func (l *Log) trace(offset, limit Offset, ms *int64) (*LookupTrace, error) {
 		}
 		t.TimeIndex, offset = &times, max(Offset(times.Result), l.StartOffset())
 	}
-	if t.OffsetIndex, err = x.TraceLookup(offset); err != nil {
+	if t.OffsetIndex, err = x.TraceLookup(max(offset, s.base)); err != nil {
 		return nil, err
 	}
 	scan := scanHeaders(batch.File, t.OffsetIndex.Result, batch.Pos+batch.Len, locateChunk)

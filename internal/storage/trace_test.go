@@ -33,3 +33,16 @@ func TestTraceLeadsFromTheIndexToTheBatch(t *testing.T) {
 		t.Errorf("at the limit: %+v, %v", got, err)
 	}
 }
+
+func TestTracePassesRemovedRecords(t *testing.T) {
+	l := storagetest.Open(t, storagetest.NewMem(t), storagetest.Config())
+	defer l.Abandon()
+	b := record.NewBuilder()
+	b.AddAt(0, record.Record{})
+	b.AddAt(5, record.Record{})
+	batch, err := b.Batch(nil)
+	storagetest.Must(t, err, storagetest.ErrOf(l.AppendAsFollower(batch)))
+	if got, err := l.TraceOffset(1, 6); err != nil || got.Offset != 5 || !got.Removed {
+		t.Errorf("%+v, %v", got, err)
+	}
+}

@@ -45,14 +45,16 @@ func TestAccess(t *testing.T) {
 func TestSessionsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s sessions
-		alice, bob := s.begin("alice", time.Hour), s.begin("bob", time.Hour)
+		listeners := []Listener{{Login: &wire.Login{Mechanisms: []auth.Mechanism{auth.NewPlain(nil)}}}}
+		begin := func(user string) string { return s.begin(session{user: user, expires: time.Now().Add(time.Hour)}) }
+		alice, bob := begin("alice"), begin("bob")
 		for range sessionsMax {
-			s.begin("bob", time.Hour)
+			begin("bob")
 		}
-		if s.user(alice) != "alice" || s.user(bob) != "" || s.user("") != "" {
+		if s.user(alice, listeners) != "alice" || s.user(bob, listeners) != "" || s.user("", listeners) != "" {
 			t.Error("a user's logins must displace only that user's sessions")
 		}
-		if time.Sleep(time.Hour); s.user(alice) != "" {
+		if time.Sleep(time.Hour); s.user(alice, listeners) != "" {
 			t.Error("a session outlives its life")
 		}
 	})

@@ -18,7 +18,7 @@ declare namespace Api {
   /** bytes is -1, and the configs are absent, if the user may not see them. */
   interface TopicSummary extends Replication { name: string; partitions: number; replicationFactor: number; offsets: number; bytes: number; cleanupPolicy?: string; retentionMs?: number }
   interface Topics extends Gaps { total: number; topics: TopicSummary[] }
-  interface Topic extends Gaps, TopicSummary { id: string; partitionList: PartitionRow[] }
+  interface Topic extends Gaps, TopicSummary { id: string; internal: boolean; partitionList: PartitionRow[] }
   interface PartitionRow { partition: number; leader: number; replicas: number[]; isr: number[]; logStartOffset: number; highWatermark: number; bytes: number; remoteBytes?: number }
   interface Config { key: string; value: string | null; source: string; doc?: string; synonyms?: Config[] }
   interface Commits extends Gaps { groups: { group: string; partition: number; offset: number }[] }
@@ -30,7 +30,7 @@ declare namespace Api {
   interface Partition { leader: number; logStartOffset: number; lastStableOffset: number; highWatermark: number; logEndOffset: number; segments: Segment[]; replication?: Replicas }
   interface Segment { baseOffset: number; endOffset: number; bytes: number; largestTimestamp: number; active: boolean }
   interface Replicas { leaderEpoch: number; minIsr: number; replicas: { broker: number; inSync: boolean; state?: string; logEndOffset: number; lag: number }[]; history: { at: number; broker: number; kind: string; cause?: string }[] }
-  interface Lookup { offset: number; segment: number; file: string; fileBytes: number; timeIndex?: IndexSearch; offsetIndex: IndexSearch; scanned: ScannedBatch[]; scannedCount: number }
+  interface Lookup { offset: number; removed?: boolean; segment: number; file: string; fileBytes: number; timeIndex?: IndexSearch; offsetIndex: IndexSearch; scanned: ScannedBatch[]; scannedCount: number }
   interface IndexSearch { target: number; entries: number; probes: { key: number; value: number; above: boolean }[]; result: number }
   interface ScannedBatch { position: number; bytes: number; baseOffset: number; lastOffset: number; maxTimestamp: number }
   interface Rule { setting?: string; value?: string; says: string }

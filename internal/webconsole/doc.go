@@ -4,4 +4,5 @@
 //	I2  a page of another origin can neither read from the API nor change anything through it
 //	I3  connections, requests in progress, request bodies and sessions are bounded
 //	I4  without a request, nothing runs but the accept loop
+//	I5  a session ends when the credential that began it is deleted or replaced
 package webconsole

@@ -45,7 +45,7 @@ func (s *Server) run(r *http.Request, request rest.Request) (status int, body []
 }
 
 func (s *Server) caller(r *http.Request, listeners []Listener) (rest.Caller, error) {
-	c := rest.Caller{Address: remoteAddress(r), User: s.sessions.user(s.token(r))}
+	c := rest.Caller{Address: remoteAddress(r), User: s.sessions.user(s.token(r), listeners)}
 	if user, password, given := r.BasicAuth(); given && c.User == "" && NeedsLogin(listeners) {
 		if _, err := s.login(r, listeners, user, password); err != nil {
 			return c, err
@@ -75,11 +75,11 @@ func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, listeners 
 		if err = cmp.Or(err, rest.Decode(body, &given)); err != nil {
 			return err
 		}
-		life, err := s.login(r, listeners, given.User, given.Password)
+		login, err := s.login(r, listeners, given.User, given.Password)
 		if err != nil {
 			return err
 		}
-		caller.User, cookie.Value = given.User, s.sessions.begin(given.User, life)
+		caller.User, cookie.Value = given.User, s.sessions.begin(login)
 		http.SetCookie(w, cookie)
 	case http.MethodDelete:
 		s.sessions.end(s.token(r))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/quire-log/quire"
@@ -69,6 +70,53 @@ func TestLogin(t *testing.T) {
 	eve.want("GET /cluster", 403, "User:eve lacks")
 	eve.want("DELETE /session", 200, "")
 	eve.want("GET /cluster", 401, "sign in")
+}
+
+func TestSessionEndsWithItsCredential(t *testing.T) {
+	n, c := start(t, secured)
+	root := kadm.NewClient(kafka(t, n.Addr(), asRoot()))
+	password := func(text string) []kadm.UpsertSCRAM {
+		return []kadm.UpsertSCRAM{{User: "eve", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: text}}
+	}
+	signIn := func(password string) console {
+		c.as("eve", password).await("GET /topics", 200, "")
+		resp, _ := c.send(`POST /session {"user":"eve","password":"` + password + `"}`)
+		eve := c.with("Cookie", resp.Cookies()[0].Name+"="+resp.Cookies()[0].Value)
+		eve.want("GET /topics", 200, "")
+		return eve
+	}
+	_, err := root.AlterUserSCRAMs(t.Context(), nil, password("first"))
+	must(t, err)
+	first := signIn("first")
+	_, err = root.AlterUserSCRAMs(t.Context(), nil, password("second"))
+	must(t, err)
+	second := signIn("second")
+	first.want("GET /topics", 401, "sign in")
+	_, err = root.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "eve", Mechanism: kadm.ScramSha256}}, nil)
+	must(t, err)
+	second.await("GET /topics", 401, "sign in")
+}
+
+func TestGroupEventsNameOnlyVisibleTopics(t *testing.T) {
+	n, c := start(t, secured)
+	root, client := c.as("root", "pw"), kafka(t, n.Addr(), asRoot())
+	root.want(`POST /topics {"name":"secret"}`, 200, "")
+	root.want("GET /topics/__consumer_offsets", 404, "")
+	commit(t, client, "g", "secret", 1)
+	root.want("GET /topics/__consumer_offsets", 200, `"internal":true`)
+	_, err := kadm.NewClient(client).CreateACLs(t.Context(),
+		kadm.NewACLs().Groups("g").Allow("User:bob").AllowHosts().ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe))
+	must(t, err)
+	join := kmsg.NewPtrJoinGroupRequest()
+	join.Group, join.InstanceID, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = "g", new("i"), 60_000, 60_000
+	join.ProtocolType, join.Protocols = "other", []kmsg.JoinGroupRequestProtocol{{Name: "p"}}
+	_, err = join.RequestWith(t.Context(), client)
+	must(t, err)
+	leave := kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{InstanceID: new("i"), Reason: new("lost secret-0")}}}
+	_, err = leave.RequestWith(t.Context(), client)
+	must(t, err)
+	root.want("GET /groups/g/events", 200, "lost secret-0")
+	c.as("bob", "pw").want("GET /groups/g/events", 200, "lost [hidden]-0")
 }
 
 // documentedRequests has a request for every route but /session. A test of package rest keeps the page complete.

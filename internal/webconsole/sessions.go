@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/quire-log/quire/internal/auth"
 )
 
 // Beyond these, a login ends the oldest session of its user, or of all.
@@ -21,18 +23,27 @@ type sessions struct {
 }
 
 type session struct {
-	token   [sha256.Size]byte // hashed, so that the time of a comparison reveals nothing
-	user    string
-	expires time.Time
+	token    [sha256.Size]byte // hashed, so that the time of a comparison reveals nothing
+	user     string
+	expires  time.Time
+	listener string // whose login it passed
+	exchange auth.Exchange
 }
 
-func (s *sessions) begin(user string, life time.Duration) (token string) {
+// valid reports whether the login behind a session would still succeed. keeps I5
+func (x session) valid(listeners []Listener) bool {
+	credential, revocable := x.exchange.(auth.Revocable)
+	return time.Now().Before(x.expires) && !(revocable && credential.Revoked()) &&
+		slices.ContainsFunc(listeners, func(l Listener) bool { return l.Name == x.listener && l.takesPassword() })
+}
+
+func (s *sessions) begin(login session) (token string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, own := time.Now(), []int{}
 	s.all = slices.DeleteFunc(s.all, func(x session) bool { return !now.Before(x.expires) })
 	for i, x := range s.all {
-		if x.user == user {
+		if x.user == login.user {
 			own = append(own, i)
 		}
 	}
@@ -42,7 +53,8 @@ func (s *sessions) begin(user string, life time.Duration) (token string) {
 		s.all = slices.Delete(s.all, 0, 1)
 	}
 	token = rand.Text()
-	s.all = append(s.all, session{sha256.Sum256([]byte(token)), user, now.Add(life)})
+	login.token = sha256.Sum256([]byte(token))
+	s.all = append(s.all, login)
 	return token
 }
 
@@ -51,13 +63,14 @@ func hasToken(token string) func(session) bool {
 	return func(x session) bool { return x.token == hashed }
 }
 
-// user returns "" for an unknown or expired token.
-func (s *sessions) user(token string) string {
+// user returns "" for the token of no valid session.
+func (s *sessions) user(token string, listeners []Listener) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if i := slices.IndexFunc(s.all, hasToken(token)); i >= 0 && time.Now().Before(s.all[i].expires) {
+	if i := slices.IndexFunc(s.all, hasToken(token)); i >= 0 && s.all[i].valid(listeners) {
 		return s.all[i].user
 	}
+	s.all = slices.DeleteFunc(s.all, hasToken(token))
 	return ""
 }
 

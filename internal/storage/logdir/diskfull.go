@@ -67,6 +67,7 @@ type diskWatch struct {
 	samples    []diskSample // of the last forecastSpan, the oldest first
 	fullIn     time.Duration
 	filling    bool // fullIn is known
+	foreign    bool // most of that growth is outside the logs
 	warned     time.Time
 }
 
@@ -228,6 +229,7 @@ func (m *Manager) forecast(d *dataDir, room int64) {
 	w.samples = append(w.samples, diskSample{now, room})
 	first := w.samples[0]
 	w.fullIn, w.filling = fullIn(now.Sub(first.at), first.usable-room, room)
+	w.foreign = w.filling && d.growth.isBelow(float64(first.usable-room)/now.Sub(first.at).Seconds()/2)
 	if w.filling && w.fullIn < forecastWarns && room > 0 && now.Sub(w.warned) >= time.Hour {
 		w.warned = now
 		m.log.Warn("a log directory is filling up", "directory", d.path, "full_in", w.fullIn.Round(time.Minute), "bytes_left", room, "filled_by", d.growth.says(float64(room)/w.fullIn.Seconds()))
@@ -252,6 +254,7 @@ type DiskState struct {
 	Full    bool
 	FullIn  time.Duration // at the rate of the last minutes
 	Filling bool          // FullIn is known
+	Foreign bool          // most of the growth is outside the logs
 }
 
 // DiskStates describes the data directories, in the order of log.dirs.
@@ -260,7 +263,7 @@ func (m *Manager) DiskStates() []DiskState {
 	for _, d := range m.dirs[:len(m.o.Dirs)] {
 		w := &d.disk
 		w.mu.Lock()
-		states = append(states, DiskState{d.path, w.full.Load(), w.fullIn, w.filling})
+		states = append(states, DiskState{d.path, w.full.Load(), w.fullIn, w.filling, w.foreign})
 		w.mu.Unlock()
 	}
 	return states

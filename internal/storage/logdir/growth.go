@@ -95,6 +95,19 @@ func (m *Manager) FastestTopics(n int) []TopicGrowth {
 	return fastest(rates, n)
 }
 
+// isBelow reports whether the logs are known to grow by less than a rate.
+func (g *growth) isBelow(bytesPerSecond float64) bool {
+	g.mu.Lock()
+	known := len(g.samples) > 1
+	g.mu.Unlock()
+	rates := map[string]float64{}
+	g.rates(rates)
+	for _, rate := range rates {
+		bytesPerSecond -= max(rate, 0)
+	}
+	return known && bytesPerSecond > 0
+}
+
 // says names what fills a disk by so many bytes a second: the topics that grow most, and what is in no log here when that is more than
 // all of them are.
 func (g *growth) says(filling float64) string {

@@ -47,7 +47,9 @@ func (c *call) classicMembers(g *groupDetail) error {
 			continue
 		}
 		for _, t := range a.Topics {
-			assigned[t.Topic] = t.Partitions
+			if c.seesTopic(t.Topic) { // the other describe requests check this themselves
+				assigned[t.Topic] = t.Partitions
+			}
 		}
 	}
 	return kafkaError(d.ErrorCode, d.ErrorMessage)

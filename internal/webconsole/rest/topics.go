@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/acl"
+	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -167,8 +168,9 @@ type partitionRow struct {
 type topicDetail struct {
 	Gaps
 	topicSummary
-	ID   string         `json:"id"`
-	Rows []partitionRow `json:"partitionList"`
+	ID       string         `json:"id"`
+	Internal bool           `json:"internal"`
+	Rows     []partitionRow `json:"partitionList"`
 }
 
 func describeTopic(c *call) (any, error) {
@@ -202,7 +204,7 @@ func describeTopic(c *call) (any, error) {
 				size.Offsets, size.Bytes = size.Offsets+int64(row.HighWatermark-row.LogStart), size.Bytes+row.Bytes
 			}
 		}
-		return topicDetail{gaps, c.summarizer()(size), t.ID.String(), rows}, nil
+		return topicDetail{gaps, c.summarizer()(size), t.ID.String(), admin.IsInternal(t.Name), rows}, nil
 	})
 }
 

@@ -59,7 +59,7 @@ function Consumers({ name, partitionList }) {
 export function Topic({ name, tab }) {
   /** @type {Resource<Api.Topic>} */
   const resource = useApi(topicPath(name));
-  return html`${heading(name, [['/topics', 'Topics']], resource.data && [growButton(resource.data), deleteButton(resource.data)])}
+  return html`${heading(name, [['/topics', 'Topics']], resource.data && !resource.data.internal && [growButton(resource.data), deleteButton(resource.data)])}
     ${loaded(resource, (topic) => [
     stats({
       Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Offsets: count(topic.offsets),

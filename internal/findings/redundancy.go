@@ -1,0 +1,37 @@
+package findings
+
+import (
+	"fmt"
+
+	"github.com/quire-log/quire/internal/config"
+)
+
+// InternalTopic reports an internal topic whose smallest replica set is smaller than the cluster could give it.
+func InternalTopic(name string, replicas, brokers int) []Finding {
+	want := min(brokers, config.InternalReplicas)
+	if replicas >= want {
+		return nil
+	}
+	f := New(false, InternalReplicas, fmt.Sprintf("%s has partitions with replication factor %d, although the cluster has %d brokers: losing %[2]d of them loses that state", name, replicas, brokers),
+		fmt.Sprintf("give it %d replicas with kafka-reassign-partitions", want))
+	f.Subject, f.Topic = "replicas", name
+	return []Finding{f}
+}
+
+// Voters reports a quorum that survives no failure, although it has several controllers. observers are the controllers that
+// run but do not vote. hosts counts the voters by host, without loopback.
+func Voters(voters int, observers []int32, hosts map[string]int) []Finding {
+	switch {
+	case voters < 3 && len(observers) > 0:
+		return []Finding{New(false, Quorum, fmt.Sprintf("the controllers %v are observers, and the quorum of %d survives no voter's failure", observers, voters),
+			"run kafka-metadata-quorum add-controller on each of them; their logs say why, if controller.quorum.auto.join.enable has not")}
+	case voters == 2:
+		return []Finding{New(false, Quorum, "the quorum has two voters and needs both, so it survives no failure", "add a third controller, and stop no voter until then")}
+	}
+	for host, n := range hosts {
+		if voters > 2 && 2*n > voters {
+			return []Finding{New(false, Quorum, fmt.Sprintf("%d of the %d voters are on %s, so the quorum does not survive that host's failure", n, voters, host), "move voters to other hosts")}
+		}
+	}
+	return nil
+}
