@@ -40,6 +40,8 @@ type Config struct {
 	root    string
 	env     map[string]string
 	sources map[string]string // by key
+	mounts  map[string]bool   // by mount point: whether it is a volume of the user's
+	logDir  string            // if the container sets none
 }
 
 var listenerHost = regexp.MustCompile(`://(\[[^]]*]|[^:]*):`)
@@ -98,7 +100,26 @@ func Load(root string, environ []string) (*Config, error) {
 			return nil, err
 		}
 	}
-	return c, nil
+	if err := c.setLogDir(); err != nil {
+		return nil, err
+	}
+	return c, c.checkGuards()
+}
+
+func (c *Config) setLogDir() (err error) {
+	if err := c.readMounts(); err != nil {
+		return err
+	}
+	switch p := c.Properties; {
+	case c.sources["log.dirs"] == DefaultFile:
+		c.logDir, err = c.chooseLogDir(p["log.dirs"])
+	case p["log.dirs"] != "" || p["log.dir"] != "":
+	case p["process.roles"] == "": // Kafka would not start; behave like the image without variables
+		c.logDir, err = c.chooseLogDir("/tmp/kraft-combined-logs")
+	default:
+		c.logDir, err = c.chooseLogDir("/tmp/kafka-logs")
+	}
+	return err
 }
 
 func (c *Config) addFile(name string) error {
@@ -136,15 +157,11 @@ func (c *Config) Effective() map[string]string {
 			delete(p, key)
 		}
 	}
-	dir := "/tmp/kafka-logs"      // Kafka's default
-	if p["process.roles"] == "" { // Kafka would not start; behave like the image without variables
-		dir = "/tmp/kraft-combined-logs"
-		if p["listeners"] == "" && p["advertised.listeners"] == "" {
-			p["advertised.listeners"] = "PLAINTEXT://localhost:9092"
-		}
+	if p["process.roles"] == "" && p["listeners"] == "" && p["advertised.listeners"] == "" { // like the image without variables
+		p["advertised.listeners"] = "PLAINTEXT://localhost:9092"
 	}
-	if p["log.dirs"] == "" && p["log.dir"] == "" {
-		p["log.dirs"] = dir
+	if c.logDir != "" {
+		p["log.dirs"] = c.logDir
 	}
 	p["listeners"] = cmp.Or(p["listeners"], "PLAINTEXT://:9092")
 	return p

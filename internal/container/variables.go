@@ -1,6 +1,7 @@
 package container
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -28,6 +29,27 @@ func propertyOf(name string) (key string, ok bool) {
 // Variable returns the name of the variable that sets a key.
 func Variable(key string) string {
 	return "KAFKA_" + strings.ToUpper(strings.NewReplacer(".", "_", "_", "__", "-", "___").Replace(key))
+}
+
+// settingAdvice matches the advice to set a key.
+var settingAdvice = regexp.MustCompile(`\b(set|or) ([a-z0-9.]+)=`)
+
+// Explain states an error in terms of the container's variables and files.
+func (c *Config) Explain(err error) string {
+	text := settingAdvice.ReplaceAllStringFunc(err.Error(), func(advice string) string {
+		if m := settingAdvice.FindStringSubmatch(advice); config.Recognized(m[2]) {
+			return m[1] + " " + Variable(m[2]) + "="
+		}
+		return advice
+	})
+	invalid, ok := errors.AsType[*config.InvalidError](err)
+	if !ok {
+		return text
+	}
+	if name, ok := strings.CutPrefix(invalid.Message, "No security protocol defined for listener "); ok {
+		text += "; add " + name + ":PLAINTEXT to KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, which must give every listener's protocol"
+	}
+	return c.Source(invalid.Key) + ": " + text
 }
 
 // serviceLink matches the NAME=VALUE pairs that Kubernetes sets for a service whose name starts with kafka.

@@ -138,7 +138,7 @@ def testcontainers():
     eventually(lambda: contains(node.log.read_text(), "Transitioning from RECOVERY to RUNNING", "Kafka Server started"))
     contains(node.log.read_text(), "started (kafka.server.KafkaRaftServer)")  # for hand-written wait strategies
     round_trip("localhost:22001")
-    contains(node.await_health().exec("ls", "/tmp/kafka-logs"), "round-trip-0")
+    contains(node.await_health().exec("ls", "/var/lib/kafka/data"), "round-trip-0")
     subprocess.run([*node.exec_prefix(), "kafka-server-stop.sh"])  # the container may end before the tool does
     node.wait(0)
 
@@ -156,7 +156,7 @@ def bad_input():
         ({"volumes": {DATA: directory()}}, "chown -R 1000"),
         ({"volumes": {DATA: directory(0o700)}}, "chown -R 1000"),
         ({"env": {"KAFKA_LOG_DIRS": "/data/kafka"}}, "cannot write to /data/kafka"),
-        ({"read_only": True}, f"Mount a writable volume at {DATA}"),
+        ({"read_only": True, "env": {"KAFKA_LOG_DIRS": DATA}}, f"Mount a writable volume at {DATA}"),
     ]:
         contains(Container(network, "broker", **options).wait(1), advice)
 

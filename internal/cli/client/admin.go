@@ -195,13 +195,13 @@ func (a *Admin) call(name string, req kmsg.Request) (kmsg.Response, error) {
 	for backoff := DialBackoffMin; ; backoff = min(2*backoff, DialBackoffMax) {
 		resp, err := a.request(ctx, req)
 		var dialed *net.OpError
-		switch {
+		switch refused := loginFailure(a.Client, err); {
 		case (errors.Is(err, kerr.CoordinatorNotAvailable) || err == nil && coordinatorPending(resp)) && ctx.Err() == nil:
 			lastCause = ": the coordinator is unavailable or still loading"
 		case err == nil:
 			return resp, nil
-		case loginFailure(err) != nil:
-			return nil, loginFailure(err)
+		case refused != nil:
+			return nil, refused
 		case errors.As(err, &dialed) && ctx.Err() == nil:
 			lastCause = ": " + err.Error()
 		case !a.dial.reached.Load():

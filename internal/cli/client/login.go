@@ -3,24 +3,56 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/quire-log/quire/internal/cli/javacompat"
 )
 
 // loginFailure is what a broker said of a login that it refused, or why there was no handshake; nil if err is anything else.
-func loginFailure(err error) *javacompat.Exception {
+func loginFailure(cl *kgo.Client, err error) *javacompat.Exception {
+	if errors.Is(err, kerr.UnsupportedSaslMechanism) {
+		if e := unsupportedMechanism(cl); e != nil {
+			return e
+		}
+	}
 	if isHandshakeFailure(err) {
 		return javacompat.AsException(err)
 	}
 	for _, refusal := range []error{kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState} {
 		if errors.Is(err, refusal) {
 			return javacompat.AsException(err)
+		}
+	}
+	return nil
+}
+
+// unsupportedMechanism asks again for the broker's mechanisms, which franz-go leaves out of its error. It returns nil if that fails.
+func unsupportedMechanism(cl *kgo.Client) *javacompat.Exception {
+	mechanisms, _ := cl.OptValue(kgo.SASL).([]sasl.Mechanism)
+	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
+	dial, _ := cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+	anonymous, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.Dialer(dial), kgo.DisableClientMetrics())
+	if err != nil {
+		return nil
+	}
+	defer anonymous.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+	defer cancel()
+	for _, seed := range anonymous.SeedBrokers() {
+		for _, m := range mechanisms {
+			if resp, err := (&kmsg.SASLHandshakeRequest{Mechanism: m.Name()}).RequestWith(ctx, seed); err == nil && resp.ErrorCode == kerr.UnsupportedSaslMechanism.Code {
+				return javacompat.Throw(javacompat.KafkaErrors+"UnsupportedSaslMechanismException", fmt.Sprintf(
+					"Client SASL mechanism '%s' not enabled in the server, enabled mechanisms are [%s]", m.Name(), strings.Join(resp.SupportedMechanisms, ", ")))
+			}
 		}
 	}
 	return nil
@@ -41,5 +73,5 @@ func CheckLogin(cl *kgo.Client) *javacompat.Exception {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return loginFailure(cl.Ping(ctx))
+	return loginFailure(cl, cl.Ping(ctx))
 }

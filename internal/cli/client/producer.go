@@ -172,7 +172,7 @@ func (p *Producer) awaitTopic(topic string) error {
 	req.Topics = append(req.Topics, t)
 	for {
 		resp, err := req.RequestWith(ctx, p.Client)
-		if e := loginFailure(err); e != nil {
+		if e := loginFailure(p.Client, err); e != nil {
 			return e
 		}
 		if err == nil && len(resp.Topics) == 1 {

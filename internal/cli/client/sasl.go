@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"os"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
@@ -19,7 +18,7 @@ func (c Properties) login() (sasl.Mechanism, error) {
 	}
 	text, ok := c["sasl.jaas.config"]
 	if !ok {
-		file, err := auth.LoadJAASFile(os.Getenv("KAFKA_OPTS"))
+		file, err := auth.LoadJAASFile(auth.JVMOptions())
 		if err != nil {
 			return nil, javacompat.Throw("java.lang.SecurityException", err.Error())
 		}

@@ -4,13 +4,17 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/container"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/objectstore"
 )
@@ -24,7 +28,7 @@ Usage: quire doctor [FILE] [--bootstrap-server HOST:PORT]
 Checks system limits, the clock, log directories, free space, fsync latency, ports, advertised addresses, replication factors
 and message size limits. FILE is the server.properties of a running or stopped node. --bootstrap-server checks a running
 Quire or Kafka cluster and its partitions; of Quire also the quorum, fenced brokers and the findings of the web console.
-With neither, it checks this machine and the default configuration.
+With neither, it checks this machine and the default configuration, or in the container image the container's node.
 Exit code: 0 no problem, 1 a problem was found, 2 usage error.
 `
 
@@ -33,8 +37,10 @@ type doctor struct {
 	env                command.Env
 	timeout            time.Duration   // of each dial and question
 	dial               client.DialFunc // with TLS if --command-config asks for it
+	inContainer        bool            // published ports are out of reach
 	problems, warnings int64
 	partitionsReported bool // by health, with their causes
+	replicasReported   bool // of internal topics, by health
 }
 
 // Run is `quire doctor`.
@@ -78,17 +84,30 @@ func Run(env command.Env, args []string) int {
 	d := &doctor{env: env, timeout: *timeout, dial: new(net.Dialer).DialContext}
 	d.machine()
 	if *bootstrap == "" || len(words) == 1 {
-		file, err := serverconfig.Read(c.Flags.Arg(0))
+		file, ofContainer, err := nodeFile("/", c.Flags.Arg(0))
 		if err != nil {
 			return c.Fail(err)
 		}
-		d.node(file, clients)
+		d.inContainer = ofContainer
+		if address := d.node(file, clients); ofContainer {
+			*bootstrap = address
+		}
 	}
 	if *bootstrap != "" {
 		login["bootstrap.servers"] = *bootstrap
 		d.cluster(login, clients)
 	}
 	return d.end()
+}
+
+// nodeFile reads the named file. Without a name in the container image, it returns the settings of the container's node.
+func nodeFile(root, name string) (file *serverconfig.File, ofContainer bool, err error) {
+	if _, err = os.Stat(filepath.Join(root, container.DefaultFile)); err != nil || name != "" {
+		file, err = serverconfig.Read(name)
+		return file, false, err
+	}
+	file, _, err = serverconfig.OfContainer(root, os.Environ())
+	return file, true, err
 }
 
 func (d *doctor) say(state, subject, format string, a ...any) {
@@ -130,8 +149,8 @@ func (d *doctor) end() int {
 	return command.ExitOK
 }
 
-// node looks at a node by its server.properties.
-func (d *doctor) node(file *serverconfig.File, clients []clientSizes) {
+// node looks at a node by its server.properties. If it runs and brokers reach it without a login, it returns that address.
+func (d *doctor) node(file *serverconfig.File, clients []clientSizes) (address string) {
 	r := file.Validate()
 	for _, w := range slices.Concat(file.Warnings, r.Warnings) {
 		d.warn("config", "", "%s: %s", file.Name, w)
@@ -140,7 +159,7 @@ func (d *doctor) node(file *serverconfig.File, clients []clientSizes) {
 		d.problem("config", "quire config check "+file.Name+" shows the line", "%s: %v", file.Name, err)
 	}
 	if len(r.Errors) > 0 {
-		return
+		return ""
 	}
 	for _, text := range r.Unmet {
 		d.problem("config", replicationAdvice, "%s: %s", file.Name, text)
@@ -158,6 +177,16 @@ func (d *doctor) node(file *serverconfig.File, clients []clientSizes) {
 		d.sizes(brokerSizesOf(layers), nil, clients)
 	}
 	d.remoteStore(layers)
+	advertised, _ := config.Listeners(static, "advertised.listeners") // Validate has parsed it
+	for _, a := range advertised {
+		if running && a.Name == layers.InterBrokerListener() && a.Protocol == "PLAINTEXT" && layers.Of("authorizer.class.name").Text == "" {
+			address = net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port)))
+			if _, err := d.probe(address); err == nil { // otherwise it was reported above
+				return address
+			}
+		}
+	}
+	return ""
 }
 
 // remoteStore tests the store of tiered storage, if the node has one.

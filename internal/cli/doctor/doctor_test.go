@@ -165,7 +165,7 @@ func TestDoctorReplication(t *testing.T) {
 		meta.Topics = append(meta.Topics, kmsg.MetadataResponseTopic{Topic: &name, IsInternal: true, Partitions: []kmsg.MetadataResponseTopicPartition{{Replicas: replicas}}})
 	}
 	broker := map[string]string{"default.replication.factor": "3"}
-	for registered, want := range map[int][2]int64{2: {1, 0}, 3: {0, 2}} {
+	for registered, want := range map[int][2]int64{2: {1, 1}, 3: {0, 2}} {
 		d, out := newDoctor()
 		d.replication(meta, registered, []map[string]string{broker, broker}, map[string]map[string]string{"lax": {"min.insync.replicas": "1"}})
 		if want != [2]int64{d.problems, d.warnings} {

@@ -34,6 +34,7 @@ func (d *doctor) health(login client.Properties) {
 			report = d.problem
 		}
 		report(f.Subject, f.Fix, "%s", f.Text)
+		d.replicasReported = d.replicasReported || f.Kind == findings.InternalReplicas
 		d.partitionsReported = d.partitionsReported || f.Subject == admin.SubjectPartitions
 	}
 }

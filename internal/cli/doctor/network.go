@@ -101,6 +101,10 @@ func (d *doctor) advertised(a config.ListenerAddress, advertised []config.Listen
 	}
 	address := net.JoinHostPort(told.Host, strconv.Itoa(int(told.Port)))
 	if err := d.leadsBack(address, l); err != nil && !(err == errUsesTLS && strings.HasSuffix(a.Protocol, "SSL")) {
+		if d.inContainer && (told.Port != a.Port || config.IsLoopback(told.Host) || net.ParseIP(told.Host) != nil || told.Host == "host.docker.internal") {
+			d.say("note", "address", "%s of listener %s may be a published port, which cannot be checked from inside the container", address, a.Name)
+			return
+		}
 		d.problem("address", "set advertised.listeners to an address that clients can reach", "%s of listener %s: %v", address, a.Name, err)
 		return
 	}
@@ -193,7 +197,11 @@ func (d *doctor) cluster(login client.Properties, clients []clientSizes) {
 	for address := range strings.SplitSeq(login["bootstrap.servers"], ",") {
 		took, err := d.probe(strings.TrimSpace(address))
 		if err != nil {
-			d.problem("broker", "check that the broker is running and listens on this address", "%s: %v", address, err)
+			advice := "check that the broker is running and listens on this address"
+			if _, unreachable := errors.AsType[*net.OpError](err); strings.Contains(err.Error(), "TLS") || !unreachable && login["security.protocol"] != "" {
+				advice = "pass the listener's TLS and SASL settings with --command-config FILE"
+			}
+			d.problem("broker", advice, "%s: %v", address, err)
 			continue
 		}
 		answering = append(answering, address)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/findings"
 )
 
 const replicationAdvice = "lower the replication factor, or add brokers"
@@ -29,11 +30,14 @@ func (d *doctor) replication(meta *kmsg.MetadataResponse, registered int, broker
 		}
 		name := *t.Topic
 		internal = append(internal, name)
-		switch {
-		case registered < 3:
-		case slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.Replicas) == 1 }):
-			d.warn("config", "give it three replicas with kafka-reassign-partitions", "%s has partitions with one replica: they are unavailable whenever their broker stops", name)
-		case topicConfigs[name]["min.insync.replicas"] == "1":
+		fewest := registered
+		for _, p := range t.Partitions {
+			fewest = min(fewest, len(p.Replicas))
+		}
+		switch few := findings.InternalTopic(name, fewest, registered); {
+		case len(few) > 0 && !d.replicasReported:
+			d.warn(few[0].Subject, few[0].Fix, "%s", few[0].Text)
+		case fewest >= config.InternalReplicas && topicConfigs[name]["min.insync.replicas"] == "1":
 			d.warn("config", "with three replicas, run kafka-configs --alter --topic "+name+" --add-config min.insync.replicas=2", "%s has min.insync.replicas=1: one failed broker can lose acknowledged commits", name)
 		}
 	}

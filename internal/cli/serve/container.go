@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,8 +19,6 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/container"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 const containerAbout = `Example:
@@ -74,7 +70,7 @@ func exportCleanNames() error {
 func runContainer(env command.Env, root string, environ []string) int {
 	c, err := container.Load(root, environ)
 	if err != nil {
-		fmt.Fprintln(env.Stderr, "quire:", err)
+		fmt.Fprintln(env.Stderr, "quire:", strings.ReplaceAll(err.Error(), "\n", "\nquire: "))
 		return command.ExitFailure
 	}
 	level, ok := node.LogLevel(cmp.Or(c.LogLevel, "INFO"))
@@ -82,12 +78,16 @@ func runContainer(env command.Env, root string, environ []string) int {
 		c.Warnings = append(c.Warnings, "KAFKA_LOG4J_ROOT_LOGLEVEL is ignored: use TRACE, DEBUG, INFO, WARN, ERROR or FATAL")
 	}
 	if err := c.Save(); err != nil {
+		if err := c.CheckUnread(container.FinalFile); err != nil { // the user has mounted a file there
+			fmt.Fprintln(env.Stderr, "quire:", err)
+			return command.ExitFailure
+		}
 		c.Warnings = append(c.Warnings, fmt.Sprintf("the node starts without writing %s: %v; settings are read from %s only", container.FinalFile, err, container.MountedFile))
 	}
 	file := serverconfig.File{Properties: config.Properties{Values: c.Effective()}}
 	report := file.Validate()
 	if len(report.Errors) == 0 {
-		c.Warnings = append(c.Warnings, unusedVolume(root, report.Resolved)...)
+		c.Warnings = append(c.Warnings, c.UnusedVolumes(serverconfig.LogDirs(config.Layers{Static: config.Complete(report.Resolved)}))...)
 	}
 	for _, w := range slices.Concat(c.Warnings, report.Unmet) {
 		slog.New(slog.NewTextHandler(env.Stderr, nil)).Warn(w) // at any log level: it often explains the error below
@@ -97,7 +97,7 @@ func runContainer(env command.Env, root string, environ []string) int {
 			"for a dynamic quorum, format the volume first with kafka-storage.sh"))
 	}
 	for _, err := range report.Errors {
-		fmt.Fprintln(env.Stderr, "quire:", blame(c, err))
+		fmt.Fprintln(env.Stderr, "quire:", c.Explain(err))
 	}
 	if len(report.Errors) > 0 {
 		return command.ExitFailure
@@ -106,12 +106,7 @@ func runContainer(env command.Env, root string, environ []string) int {
 	for _, key := range c.Ignored {
 		delete(report.Properties, key) // or the node would warn again
 	}
-	l, stderr := launch{report: report, log: log, container: c}, env.Stderr
-	var failure strings.Builder
-	env.Stderr = &failure // run writes there only why the start failed
-	code := l.run(env)
-	fmt.Fprint(stderr, l.explain(failure.String()))
-	return code
+	return launch{report: report, log: log, container: c}.run(env)
 }
 
 // containerReady announces a node that serves. If the node did not get the default admin port, the health check must not
@@ -137,15 +132,16 @@ func lacksVoters(properties map[string]string) bool {
 	if !l.HasRole("controller") || len(l.Voters()) > 0 || properties["process.roles"] == "" && !l.Clustered() {
 		return false
 	}
-	return !slices.ContainsFunc(serverconfig.LogDirs(l), func(dir string) bool {
-		_, formatted, err := logdir.Formatted(vfs.OS(), dir)
-		return formatted || err != nil // the node reports the error
-	})
+	return serverconfig.IsNew(l)
 }
 
 // containerHealth asks /readyz. Without an admin listener it connects to each listener, which a broker opens once it is ready.
 func containerHealth(root string, environ []string) error {
-	properties, saved, err := runningProperties(root, environ)
+	file, saved, err := serverconfig.OfContainer(root, environ)
+	if err != nil {
+		return err
+	}
+	properties, err := config.ResolveProviders(file.Values)
 	if err != nil {
 		return err
 	}
@@ -178,24 +174,6 @@ func dialListeners(l config.Layers) error {
 		conn.Close()
 	}
 	return nil
-}
-
-// runningProperties prefers the saved file, because a start script may have set variables that this process lacks.
-func runningProperties(root string, environ []string) (properties map[string]string, saved bool, err error) {
-	file, err := serverconfig.Read(filepath.Join(root, container.FinalFile))
-	if err == nil {
-		properties, err = config.ResolveProviders(file.Values)
-		return properties, true, err
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return nil, false, err
-	}
-	c, err := container.Load(root, environ)
-	if err != nil {
-		return nil, false, err
-	}
-	properties, err = config.ResolveProviders(c.Effective())
-	return properties, false, err
 }
 
 func localAddress(host, port string) string {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -22,6 +23,7 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/container"
 	"github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/vfs"
 )
 
@@ -101,7 +103,7 @@ func (l launch) run(env command.Env) int {
 		if errors.Is(s.err, context.Canceled) {
 			return 0
 		}
-		fmt.Fprintf(env.Stderr, "quire: %v\n%s", s.err, l.advice(s.err))
+		fmt.Fprint(env.Stderr, l.failure(s.err))
 		return 1
 	}
 	if starting.Err() == nil {
@@ -134,34 +136,59 @@ func warnOfFewFiles(log *slog.Logger) {
 	}
 }
 
-// advice returns a line on how to fix a failed start, or "".
-func (l launch) advice(err error) string {
-	if other, ok := errors.AsType[*node.OtherClusterError](err); ok {
-		return fmt.Sprintf("Set CLUSTER_ID=%s to use this data, or mount another volume.\n", other.Stored)
-	}
-	if errors.Is(err, syscall.EADDRINUSE) {
-		key, example := "listeners", "PLAINTEXT://127.0.0.1:19092"
-		if strings.Contains(err.Error(), "admin.listener: ") {
-			key, example = "admin.listener", "127.0.0.1:19644"
-		} else if strings.Contains(err.Error(), "console.listener: ") {
-			key, example = "console.listener", "127.0.0.1:18085"
-		}
-		if l.container != nil {
-			return fmt.Sprintf("The address is in use. Stop the other process, or change %s.\n", container.Variable(key))
-		}
-		return fmt.Sprintf("The address is in use. Stop the other process, or change %s, for example --override %s=%s\n", key, key, example)
-	}
+// failure returns the message of a failed start, with a line on how to fix it where that is known.
+func (l launch) failure(err error) string {
 	if l.container == nil {
+		return fmt.Sprintf("quire: %v\n%s", err, l.addressAdvice(err))
+	}
+	return fmt.Sprintf("quire: %s\n%s", l.container.Explain(err), cmp.Or(l.addressAdvice(err), l.volumeAdvice(err)))
+}
+
+func (l launch) addressAdvice(err error) string {
+	if !errors.Is(err, syscall.EADDRINUSE) {
 		return ""
 	}
-	for _, dir := range serverconfig.LogDirs(config.Layers{Static: config.Complete(l.report.Resolved)}) {
-		switch {
-		case !strings.Contains(err.Error(), path.Clean(dir)):
-		case errors.Is(err, syscall.EROFS):
-			return fmt.Sprintf("Mount a writable volume at %s.\n", dir)
-		case errors.Is(err, fs.ErrPermission):
-			return fmt.Sprintf("The container runs as uid %d, which cannot write to %s. Run chown -R %[1]d on the volume, "+
-				"run the container as the volume's owner with --user, or set fsGroup in Kubernetes.\n", os.Getuid(), dir)
+	key, example := "listeners", "PLAINTEXT://127.0.0.1:19092"
+	if strings.Contains(err.Error(), "admin.listener: ") {
+		key, example = "admin.listener", "127.0.0.1:19644"
+	} else if strings.Contains(err.Error(), "console.listener: ") {
+		key, example = "console.listener", "127.0.0.1:18085"
+	}
+	if l.container != nil {
+		return fmt.Sprintf("The address is in use. Stop the other process, or change %s.\n", container.Variable(key))
+	}
+	return fmt.Sprintf("The address is in use. Stop the other process, or change %s, for example --override %s=%s\n", key, key, example)
+}
+
+func (l launch) volumeAdvice(err error) string {
+	if other, ok := errors.AsType[*node.OtherClusterError](err); ok {
+		quoted := "'" + other.Stored + "'"
+		if strings.Contains(other.Stored, "'") {
+			quoted = strconv.Quote(other.Stored)
+		} else if !strings.Contains(other.Stored, `"`) {
+			return fmt.Sprintf("Set CLUSTER_ID=%s to use this data, or mount another volume.\n", other.Stored)
+		}
+		return fmt.Sprintf("The stored id includes the quotes. Set CLUSTER_ID=%s in a shell, or CLUSTER_ID: %[1]s in a compose file, to use this data, or mount another volume.\n", quoted)
+	}
+	settings := config.Layers{Static: config.Complete(l.report.Resolved)}
+	if refused, ok := errors.AsType[*logdir.DirError](err); ok {
+		meta, formatted, _ := logdir.Formatted(vfs.OS(), refused.Dir) // err already says why it is unreadable
+		if id := settings.Of("node.id"); formatted && !id.Null && id.Int64() != int64(meta.NodeID) {
+			return fmt.Sprintf("Set KAFKA_NODE_ID=%d to use this data, or mount another volume.\n", meta.NodeID)
+		}
+	}
+	for _, key := range []string{"log.dirs", "log.dir", "metadata.log.dir"} {
+		for _, dir := range command.SplitList(l.report.Resolved[key]) {
+			switch readOnly := errors.Is(err, syscall.EROFS); {
+			case !strings.Contains(err.Error(), path.Clean(dir)) || !readOnly && !errors.Is(err, fs.ErrPermission):
+			case strings.ContainsAny(dir, `"'`):
+				return "Remove the quotes from " + l.container.Source(key) + ": they are part of the path.\n"
+			case readOnly:
+				return fmt.Sprintf("Mount a writable volume at %s.\n", dir)
+			default:
+				return fmt.Sprintf("The container runs as uid %d, which cannot write to %s. Run chown -R %[1]d on the volume, "+
+					"run the container as the volume's owner with --user, or set fsGroup in Kubernetes.\n", os.Getuid(), dir)
+			}
 		}
 	}
 	return ""

@@ -2,9 +2,12 @@ package serverconfig
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/auth"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/container"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/vfs"
@@ -39,6 +43,19 @@ func Read(name string) (*File, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return &File{p, name}, nil
+}
+
+// OfContainer returns the settings of the container's node. It prefers the saved file, because a start script may have set
+// variables that this process lacks.
+func OfContainer(root string, environ []string) (file *File, saved bool, err error) {
+	if file, err = Read(filepath.Join(root, container.FinalFile)); !errors.Is(err, fs.ErrNotExist) {
+		return file, true, err
+	}
+	c, err := container.Load(root, environ)
+	if err != nil {
+		return nil, false, err
+	}
+	return &File{config.Properties{Values: c.Effective()}, "the container's variables"}, false, nil
 }
 
 // OverrideHelp describes the flag --override.
@@ -72,7 +89,7 @@ type Report struct {
 	Resolved   map[string]string // the same after config providers
 	Errors     []error           // each stops the start
 	Warnings   []string          // about keys; a node logs these itself
-	Unmet      []string          // replication factors that a single node cannot meet
+	Unmet      []string          // settings that need more than a single node
 }
 
 // Validate makes every check that needs no port and changes no file. serve, config check and doctor all decide by it.
@@ -96,6 +113,12 @@ func (p *File) Validate() (r Report) {
 		return r
 	}
 	layers := config.Layers{Static: config.Complete(r.Resolved)}
+	if err := config.CheckZooKeeper(r.Resolved); err != nil && IsNew(layers) {
+		fails(err)
+		return r
+	} else if err != nil { // stopping would not undo the split
+		r.Unmet = append(r.Unmet, "zookeeper.connect: "+err.Error())
+	}
 	if _, err := node.OpenRemoteStore(layers); fails(err) {
 		return r
 	}
@@ -110,7 +133,7 @@ func (p *File) Validate() (r Report) {
 		return r
 	}
 	if !layers.Clustered() {
-		r.Unmet = config.UnmetReplication(layers.Static, 1)
+		r.Unmet = append(r.Unmet, config.UnmetReplication(layers.Static, 1)...)
 	}
 	return r
 }
@@ -138,7 +161,7 @@ func jaasProperties(l config.Layers) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	load := sync.OnceValues(func() (auth.JAASFile, error) { return auth.LoadJAASFile(os.Getenv("KAFKA_OPTS")) })
+	load := sync.OnceValues(func() (auth.JAASFile, error) { return auth.LoadJAASFile(auth.JVMOptions()) })
 	mechanisms := map[string][]string{} // by listener
 	for _, a := range listeners {
 		own := l.Static["listener.name."+strings.ToLower(a.Name)+".sasl.enabled.mechanisms"]
@@ -173,6 +196,14 @@ func LogDirs(l config.Layers) []string {
 		dirs = append(dirs, meta.Text)
 	}
 	return dirs
+}
+
+// IsNew reports whether none of a node's directories is formatted.
+func IsNew(l config.Layers) bool {
+	return !slices.ContainsFunc(LogDirs(l), func(dir string) bool {
+		_, formatted, err := logdir.Formatted(vfs.OS(), dir)
+		return formatted || err != nil // the node reports the error
+	})
 }
 
 // OpenFilesMin is the descriptor limit that a node with a few hundred partitions and clients needs.

@@ -67,7 +67,7 @@ func TestContainerExplainsAFailedStart(t *testing.T) {
 		{"KAFKA_CONSOLE_LISTENER=:8085", webconsole.Exposure{}.Check(nil), "set KAFKA_CONSOLE_ALLOW_INSECURE=true", "console.allow"},
 	} {
 		l := launchWith(t, q.variable)
-		if got := l.explain(fmt.Sprintf("quire: %v\n%s", q.err, l.advice(q.err))); !strings.Contains(got, q.want) || strings.Contains(got, q.not) {
+		if got := l.failure(q.err); !strings.Contains(got, q.want) || strings.Contains(got, q.not) {
 			t.Errorf("%s: want %q and no %q in\n%s", q.variable, q.want, q.not, got)
 		}
 	}

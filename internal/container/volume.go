@@ -1,0 +1,125 @@
+package container
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// otherImagesDirs are the default log directories of Confluent's, Bitnami's, Debezium's and wurstmeister's images.
+var otherImagesDirs = []string{DataVolume, "/bitnami/kafka/data", "/kafka/data"}
+
+// perBrokerDirs are where the last two keep a broker's data.
+var perBrokerDirs = []string{"/kafka/data/*", "/kafka/kafka-logs*"}
+
+// anonymousVolume matches the source of a volume that the container engine made for a VOLUME of the image.
+var anonymousVolume = regexp.MustCompile(`/volumes/[0-9a-f]{64}(/_data)?$`)
+
+// readMounts notes which mount points the user asked for, and can outlive the container.
+func (c *Config) readMounts() error {
+	table, err := os.ReadFile(filepath.Join(c.root, "/proc/self/mountinfo"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	c.mounts = map[string]bool{}
+	for line := range strings.Lines(string(table)) {
+		mount, filesystem, _ := strings.Cut(line, " - ")
+		if fields := strings.Fields(mount); len(fields) > 4 {
+			const source, target = 3, 4
+			scratch := strings.HasPrefix(filesystem, "tmpfs ") && fields[target] == "/tmp"
+			c.mounts[fields[target]] = !scratch && !anonymousVolume.MatchString(fields[source])
+		}
+	}
+	return nil
+}
+
+// onVolume reports whether the mount that holds dir is one of the user's.
+func (c *Config) onVolume(dir string) bool {
+	for ; dir != "/"; dir = path.Dir(dir) {
+		if named, mounted := c.mounts[dir]; mounted {
+			return named
+		}
+	}
+	return false
+}
+
+// holdsData also counts a directory that cannot be read or has lost its meta.properties: the node then says what is wrong.
+func (c *Config) holdsData(dir string) bool {
+	entries, err := os.ReadDir(filepath.Join(c.root, dir))
+	return errors.Is(err, fs.ErrPermission) || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return e.Name() == "meta.properties" || e.Name() == "__cluster_metadata-0"
+	})
+}
+
+// volumes returns the log directories of other images that hold data, and then those that are on an empty volume.
+func (c *Config) volumes() (used, empty []string) {
+	dirs := slices.Clone(otherImagesDirs)
+	for _, pattern := range perBrokerDirs {
+		found, _ := fs.Glob(os.DirFS(c.root), pattern[1:]) // the patterns are valid
+		for _, dir := range found {
+			dirs = append(dirs, "/"+dir)
+		}
+	}
+	for i, dir := range dirs {
+		top, _, _ := strings.Cut(dir[1:], "/")
+		_, err := os.Stat(filepath.Join(c.root, top)) // the image has no /bitnami or /kafka of its own
+		if c.holdsData(dir) {
+			used = append(used, dir)
+		} else if i < len(otherImagesDirs) && (c.onVolume(dir) || dir != DataVolume && err == nil) {
+			empty = append(empty, dir)
+		}
+	}
+	return used, empty
+}
+
+// chooseLogDir returns the log directory of a container that sets none. apache is the default of apache/kafka. keeps I3
+func (c *Config) chooseLogDir(apache string) (string, error) {
+	used, empty := c.volumes()
+	switch _, err := os.Stat(filepath.Join(c.root, DataVolume)); {
+	case c.holdsData(apache):
+		return apache, nil
+	case len(used) > 1:
+		return "", fmt.Errorf("%s each hold a node's data: set KAFKA_LOG_DIRS to the one to use", strings.Join(used, " and "))
+	case len(used) == 1:
+		return used[0], nil
+	case c.mounts[apache]:
+		return apache, nil
+	case len(empty) > 0:
+		return empty[0], nil
+	case err == nil && !c.onVolume(apache):
+		return DataVolume, nil
+	}
+	return apache, nil
+}
+
+// UnusedVolumes returns a warning for each volume that is meant for a node's data, but holds none of logDirs.
+func (c *Config) UnusedVolumes(logDirs []string) (warnings []string) {
+	isUsed := func(volume string) bool {
+		return slices.ContainsFunc(logDirs, func(dir string) bool {
+			own, _ := os.Stat(dir) // the node reports the error
+			other, _ := os.Stat(filepath.Join(c.root, volume))
+			return strings.HasPrefix(path.Clean(dir)+"/", volume+"/") || os.SameFile(own, other)
+		})
+	}
+	used, empty := c.volumes()
+	for _, dir := range slices.DeleteFunc(used, isUsed) {
+		warnings = append(warnings, fmt.Sprintf("%s holds a node's data but is not a log directory; to use it, set KAFKA_LOG_DIRS=%[1]s", dir))
+	}
+	if slices.ContainsFunc(logDirs, func(dir string) bool { return path.IsAbs(dir) && c.onVolume(path.Clean(dir)) }) {
+		return warnings
+	}
+	for _, dir := range slices.DeleteFunc(empty, isUsed) {
+		warnings = append(warnings, fmt.Sprintf("the data in %s is lost with this container, and the volume at %s is unused: "+
+			"stop the container, copy the data to the volume, and set KAFKA_LOG_DIRS=%[2]s", strings.Join(logDirs, ","), dir))
+	}
+	if parent := path.Dir(DataVolume); c.mounts[parent] {
+		warnings = append(warnings, fmt.Sprintf("the volume at %s gets no data, because the image has a volume of its own below it: mount it at %s", parent, DataVolume))
+	}
+	return warnings
+}
