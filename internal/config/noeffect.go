@@ -11,7 +11,7 @@ const (
 	noBufferCache   = "It tunes a buffer cache of Kafka's coordinator runtime."
 	noEventQueue    = "It tunes the log lines of Kafka's controller event queue."
 	fixedTransfers  = "Metadata is transferred in pieces of 1 MiB, or one larger batch."
-	raftTimers      = "It times KRaft's protocol. Quire's voters send heartbeats every 100 ms, and elect after 0.7 to 1.4 s of silence."
+	raftTimers      = "It times KRaft's protocol. Quire's voters follow controller.quorum.fetch.timeout.ms and controller.quorum.election.timeout.ms."
 	noReporters     = "Java reporters are not loaded. Prometheus metrics are served at admin.listener."
 	noSampling      = "All metrics are always recorded, and Prometheus computes rates from the counters."
 	noRemotePlugins = "Tiered storage is built in and loads no plug-ins; see remote.log.storage.url."

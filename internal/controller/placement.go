@@ -49,14 +49,18 @@ type candidate struct {
 	rack     int // an index
 	inactive int // 1 if it is fenced or stopping
 	follows  int // replicas given to it as a follower
-	taken    int // the last partition that it was chosen for
 }
 
-// place chooses replicas. Active brokers lead in turn. Each follower goes to the rack with the fewest
-// replicas of the partition; among those, to an active broker; among those, to the least used one.
-// As in Kafka, fenced brokers count, so that topics can be created during a restart.
-func place(img *metadata.Image, partitions, factor int) ([][]int32, error) {
-	var all, leaders []*candidate
+// A placer chooses the replicas of one topic. As in Kafka, fenced brokers count, so that topics can be created during a restart.
+type placer struct {
+	all, active []*candidate
+	racks       int
+	// successors counts the partitions by their first two replicas. The second takes over when the first fails.
+	successors map[[2]int32]int
+}
+
+func newPlacer(img *metadata.Image) *placer {
+	p := &placer{successors: map[[2]int32]int{}}
 	racks := map[string]int{}
 	for b := range img.Brokers() {
 		if allCordoned(b) {
@@ -66,39 +70,77 @@ func place(img *metadata.Image, partitions, factor int) ([][]int32, error) {
 		if _, ok := racks[rack]; !ok {
 			racks[rack] = len(racks)
 		}
-		c := &candidate{id: b.ID, rack: racks[rack], inactive: 1, taken: -1}
-		if all = append(all, c); b.Active() {
-			c.inactive, leaders = 0, append(leaders, c)
+		c := &candidate{id: b.ID, rack: racks[rack], inactive: 1}
+		p.all = append(p.all, c)
+		if b.Active() {
+			c.inactive = 0
+			p.active = append(p.active, c)
 		}
 	}
+	p.racks = len(racks)
+	return p
+}
+
+// place chooses the replicas of new partitions. Active brokers lead in turn.
+func place(img *metadata.Image, partitions, factor int) ([][]int32, error) {
+	p := newPlacer(img)
 	switch prefix := fmt.Sprintf("Unable to replicate the partition %d time(s): ", factor); {
-	case len(leaders) == 0:
+	case len(p.active) == 0:
 		return nil, refuse(kerr.InvalidReplicationFactor, prefix+"All brokers are currently fenced, or have all their log directories cordoned.")
-	case factor > len(all):
-		return nil, refuse(kerr.InvalidReplicationFactor, prefix+fmt.Sprintf("The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", factor, len(all)))
+	case factor > len(p.all):
+		return nil, refuse(kerr.InvalidReplicationFactor, prefix+fmt.Sprintf("The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", factor, len(p.all)))
 	}
-	first, inRack := rand.IntN(len(leaders)), make([]int, len(racks))
+	first := rand.IntN(len(p.active))
 	assignments := make([][]int32, partitions)
 	for n := range assignments {
-		if n%len(leaders) == 0 { // so that a failed leader's partitions spread over the other brokers
-			rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		if n%len(p.active) == 0 { // ties fall differently in each round, and in each topic
+			rand.Shuffle(len(p.all), func(i, j int) { p.all[i], p.all[j] = p.all[j], p.all[i] })
 		}
-		clear(inRack)
-		for next := leaders[(first+n)%len(leaders)]; ; next.follows++ {
-			next.taken = n
-			inRack[next.rack]++
-			if assignments[n] = append(assignments[n], next.id); len(assignments[n]) >= factor {
-				break
-			}
-			next = nil
-			for _, c := range all {
-				if c.taken != n && (next == nil || cmp.Or(inRack[c.rack]-inRack[next.rack], c.inactive-next.inactive, c.follows-next.follows) < 0) {
-					next = c
-				}
-			}
-		}
+		assignments[n] = p.replicas(p.active[(first+n)%len(p.active)], factor)
 	}
 	return assignments, nil
+}
+
+// replicas gives a leader its followers. Each goes to the rack with the fewest replicas of the partition; among those, to an
+// active broker; among those, to the least used one. Then the follower that has succeeded this leader least often goes first.
+func (p *placer) replicas(leader *candidate, factor int) []int32 {
+	chosen, inRack := []*candidate{leader}, make([]int, p.racks)
+	inRack[leader.rack]++
+	succeeds := func(c *candidate) int { return p.successors[[2]int32{leader.id, c.id}] }
+	better := func(a, b *candidate) bool {
+		if order := cmp.Or(inRack[a.rack]-inRack[b.rack], a.inactive-b.inactive, a.follows-b.follows); order != 0 {
+			return order < 0
+		}
+		return len(chosen) == 1 && succeeds(a) < succeeds(b)
+	}
+	for len(chosen) < factor {
+		var best *candidate
+		for _, c := range p.all {
+			if (best == nil || better(c, best)) && !slices.Contains(chosen, c) {
+				best = c
+			}
+		}
+		best.follows++
+		inRack[best.rack]++
+		chosen = append(chosen, best)
+	}
+	if followers := chosen[1:]; len(followers) > 0 {
+		sameRack := func(c *candidate) int {
+			if c.rack == leader.rack {
+				return 1
+			}
+			return 0
+		}
+		slices.SortStableFunc(followers, func(a, b *candidate) int {
+			return cmp.Or(sameRack(a)-sameRack(b), a.inactive-b.inactive, succeeds(a)-succeeds(b))
+		})
+		p.successors[[2]int32{leader.id, followers[0].id}]++
+	}
+	ids := make([]int32, len(chosen))
+	for i, c := range chosen {
+		ids[i] = c.id
+	}
+	return ids
 }
 
 func allCordoned(b *metadata.Broker) bool {

@@ -110,9 +110,10 @@ func (c *Controller) pause(d time.Duration) bool {
 
 // runSessions fences brokers that are dead, each on the image that the last fencing left.
 func (c *Controller) runSessions() {
+	defer c.options.Liveness.Wait()
 	timeout := c.sessionTimeout()
 	for c.pause(liveness.Tick) {
-		c.options.Liveness.Tick()
+		c.options.Liveness.Tick(c.ctx)
 		c.sessions.tick()
 		for c.active() {
 			dead, why := c.findDead(c.Image(), timeout)
@@ -140,28 +141,18 @@ func (c *Controller) runSessions() {
 	}
 }
 
-// findDead returns an unfenced broker that should be fenced, and why. When most brokers are silent at
-// once, the fault is more likely the controller's network, so they keep their whole session.
+// findDead returns an unfenced broker that should be fenced, and why.
 func (c *Controller) findDead(img *metadata.Image, timeout time.Duration) (*metadata.Broker, string) {
-	var silent []*metadata.Broker
-	unfenced := 0
 	for b := range img.Brokers() {
-		if b.Fenced {
+		if b.Fenced || c.options.Liveness.Local(b) {
 			continue
 		}
-		unfenced++
-		switch verdict := c.options.Liveness.Verdict(b); {
-		case c.options.Liveness.Local(b):
-		case verdict == liveness.Disconnected:
-			return b, "its connection closed, and it did not reconnect"
-		case !c.sessions.valid(b, timeout):
-			return b, "no heartbeat within broker.session.timeout.ms"
-		case verdict == liveness.Silent:
-			silent = append(silent, b)
+		if cause := c.options.Liveness.Dead(b); cause != "" {
+			return b, cause
 		}
-	}
-	if len(silent) > 0 && len(silent) <= unfenced/2 {
-		return silent[0], "it stopped pinging the controller"
+		if !c.sessions.valid(b, timeout) {
+			return b, "no heartbeat within broker.session.timeout.ms"
+		}
 	}
 	return nil, ""
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/liveness"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metalog"
+	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/quorum"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -83,7 +85,7 @@ func (s *site) openOn(fs vfs.FS, log *storage.Log) (err error) {
 	if err != nil {
 		return err
 	}
-	qo := quorum.Options{NodeID: 1, FS: fs, Log: s.metalog, Logger: o.Logger, Controller: true}
+	qo := quorum.Options{Dialer: &peer.Dialer{}, NodeID: 1, FS: fs, Log: s.metalog, Logger: o.Logger, Controller: true}
 	for _, v := range s.metalog.Voters().Members {
 		qo.DirectoryID = v.VoterDirectoryID
 	}
@@ -95,7 +97,7 @@ func (s *site) openOn(fs vfs.FS, log *storage.Log) (err error) {
 		return err
 	}
 	s.process = kmeta.RandomUUID()
-	o.Liveness = liveness.NewMonitor(s.metalog.Image, s.process)
+	o.Liveness = liveness.NewMonitor(liveness.MonitorOptions{Image: s.metalog.Image, Local: s.process, Probe: func(context.Context, int32) error { return io.EOF }})
 	s.Controller = Start(o)
 	return s.write(s.t.Context(), func(draft) ([]kmeta.Record, error) { return nil, nil })
 }

@@ -21,16 +21,13 @@ import (
 	"github.com/quire-log/quire/internal/watch"
 )
 
-// requestTimeout bounds one registration or heartbeat, so that a lost one is repeated within the session.
-const requestTimeout = 4 * time.Second
-
 // Options of a Broker.
 type Options struct {
 	Registration kmsg.BrokerRegistrationRequest
 	Controller   kmsg.Requestor
 	Quorum       *watch.Value[quorum.Status]
 	Published    *watch.Value[*metadata.Image]
-	Dialer       *peer.Dialer
+	Pings        liveness.PingerOptions
 	Bootstrap    []string      // controller.quorum.bootstrap.servers
 	Interval     time.Duration // broker.heartbeat.interval.ms
 	// Failed is called when the broker has lost its registration.
@@ -61,7 +58,7 @@ func Register(ctx context.Context, o Options) (*Broker, error) {
 	if err := b.awaitRegistration(ctx); err != nil {
 		return nil, err
 	}
-	b.pinger = liveness.NewPinger(o.Dialer, o.Registration.BrokerID, o.Registration.IncarnationID)
+	b.pinger = liveness.NewPinger(o.Pings)
 	pings, stopPings := context.WithCancel(context.Background())
 	heartbeats, stopHeartbeats := context.WithCancel(pings)
 	b.stopPings, b.stopHeartbeats = stopPings, stopHeartbeats
@@ -103,8 +100,11 @@ var registrationAdvice = map[int16]string{
 	kerr.InvalidRegistration.Code:         "another broker has the id of one of its log directories; format a copied directory again",
 }
 
+// requestTimeout bounds one registration or heartbeat, with its retries.
+func (b *Broker) requestTimeout() time.Duration { return 2 * b.o.Pings.Dialer.Timeout() }
+
 func (b *Broker) register(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, b.requestTimeout())
 	defer cancel()
 	req := b.o.Registration
 	b.mu.Lock()
@@ -203,7 +203,7 @@ func (b *Broker) followQuorum(ctx context.Context) {
 }
 
 func (b *Broker) runHeartbeats(ctx context.Context) {
-	backoff := peer.Backoff{Max: b.o.Interval}
+	backoff := peer.Backoff{Max: b.o.Interval / 4}
 	for failing := false; ctx.Err() == nil; {
 		_, published := b.o.Published.Watch()
 		err := b.keepSession(ctx)
@@ -255,7 +255,7 @@ func (b *Broker) keepSession(ctx context.Context) error {
 }
 
 func (b *Broker) heartbeat(ctx context.Context, shutdown bool) (*kmsg.BrokerHeartbeatResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, b.requestTimeout())
 	defer cancel()
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.WantShutdown = b.o.Registration.BrokerID, b.Epoch(), shutdown

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/liveness"
+	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/quorum"
 	"github.com/quire-log/quire/internal/watch"
 )
@@ -32,7 +34,7 @@ func TestRegistrationRetries(t *testing.T) {
 			kerr.InconsistentClusterID:       kerr.InconsistentClusterID,
 			kerr.ClusterAuthorizationFailed:  kerr.ClusterAuthorizationFailed,
 		} {
-			b := &Broker{o: Options{Controller: &refusesOnce{first.Code}, Quorum: watch.New(quorum.Status{}), Log: slog.New(slog.DiscardHandler)}}
+			b := &Broker{o: Options{Pings: liveness.PingerOptions{Dialer: &peer.Dialer{}}, Controller: &refusesOnce{first.Code}, Quorum: watch.New(quorum.Status{}), Log: slog.New(slog.DiscardHandler)}}
 			if err := b.awaitRegistration(t.Context()); !errors.Is(err, want) {
 				t.Errorf("after %s: %v, want %v", first.Message, err, want)
 			}

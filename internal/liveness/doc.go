@@ -1,25 +1,39 @@
 // Package liveness detects a dead broker in about a second, long before its session expires. Each
-// broker pings every voter, so a newly elected controller already knows who is silent.
+// broker pings every voter, so a newly elected controller already knows who is silent. A voter that
+// misses a broker asks other brokers, the witnesses, whether they reach it. See docs/decisions/0007.
 //
 //	I1  silence is counted in ticks of the controller, so the controller's own pauses do not count
 //	I2  a broker that does not ping, such as a Java broker, is never suspected
 //	I3  each false suspicion doubles the silence allowed to that broker
 //	I4  a broker knows that it is isolated before a controller suspects it of silence
+//	I5  a broker that a witness reaches is not declared dead
+//	I6  while most brokers are missing, one is declared dead only if its address refuses another broker
 //
 // Data safety never depends on these timers: a leader that was wrongly replaced cannot commit.
 package liveness
 
-import "time"
-
-const (
-	pingInterval = 100 * time.Millisecond
-	// Tick is how often Monitor.Tick is called.
-	Tick = 50 * time.Millisecond
-	// reconnectGrace is how long a broker whose connection closed has to ping again. The kernel closes
-	// the connections of a process that dies; a live broker reconnects with its next ping.
-	reconnectGrace = 300 * time.Millisecond
-	// silenceLimit is how long a broker with an open connection may be silent.
-	silenceLimit = 1500 * time.Millisecond
-	// lease is how long an answered ping proves that the broker is not suspected. keeps I4
-	lease = 1200 * time.Millisecond
+import (
+	"cmp"
+	"time"
 )
+
+// Tick is how often Monitor.Tick is called.
+const Tick = 50 * time.Millisecond
+
+// A Timeout is broker.ping.timeout.ms, from which the other timers follow. Zero selects the default.
+type Timeout time.Duration
+
+// silence is how long a broker with an open connection may be silent.
+func (t Timeout) silence() time.Duration { return cmp.Or(time.Duration(t), 1500*time.Millisecond) }
+
+func (t Timeout) pingInterval() time.Duration { return t.silence() / 15 }
+
+// reconnectGrace is how long a broker whose connection closed has to ping again. The kernel closes
+// the connections of a process that dies; a live broker reconnects with its next ping.
+func (t Timeout) reconnectGrace() time.Duration { return t.silence() / 5 }
+
+// lease is how long an answered ping proves that the broker is not suspected. keeps I4
+func (t Timeout) lease() time.Duration { return t.silence() * 4 / 5 }
+
+// probeWait is how long a witness waits for a broker's answer, beside the round trips of a new connection.
+func (t Timeout) probeWait() time.Duration { return 2 * t.pingInterval() }

@@ -2,80 +2,100 @@ package liveness
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kbin"
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A Verdict is what a controller believes of a broker.
+// A Verdict is what a controller sees of a broker's pings.
 type Verdict int
 
 const (
 	Unknown Verdict = iota // it has never pinged this controller
 	Alive
 	Silent       // its host or the network may be down
-	Disconnected // its process has probably ended
+	Disconnected // its process may have ended
 )
 
 const (
-	// falseAlarmsMax doublings take silenceLimit beyond Kafka's default session timeout.
+	// falseAlarmsMax doublings take the default timeout beyond Kafka's default session timeout.
 	falseAlarmsMax = 3
 	// forgiveAfter is how long a broker must stay unsuspected to get the normal limits back.
 	forgiveAfter = time.Minute
+	// witnessesMax bounds the brokers that are asked to probe the suspects.
+	witnessesMax = 5
+	// thisNode is the controller itself among the witnesses.
+	thisNode = -1
 )
+
+// MonitorOptions configure a Monitor.
+type MonitorOptions struct {
+	Image func() *metadata.Image
+	// Local is the incarnation id of this process, whose broker is always alive.
+	Local   kmeta.UUID
+	Timeout Timeout
+	Probe   Probe
+}
 
 // A Monitor is the controller's side. It is safe for concurrent use.
 type Monitor struct {
-	image func() *metadata.Image
-	local kmeta.UUID
+	o       MonitorOptions
+	witness *witness // belongs to the caller of Tick
 
 	mu      sync.Mutex
 	brokers map[int32]*contact // registered brokers only
+	// These are as of the last tick.
+	witnesses   []int32
+	mostMissing bool
 }
 
 type contact struct {
 	incarnation kmeta.UUID
 	conn        context.Context // of its last ping; nil before the first
+	witness     bool            // it probes other brokers when it is asked to
 	silent      time.Duration
-	closed      time.Duration // the part of silent since conn ended
-	fenced      bool          // on suspicion, since it was last heard
+	closed      time.Duration     // the part of silent since conn ended
+	reports     map[int32]outcome // the latest of each witness, since it was last heard
+	fenced      bool              // on suspicion, since it was last heard
+	ended       bool              // and a witness confirmed that its process is gone
 	falseAlarms int
 	trusted     time.Duration // since the last false alarm
 }
 
-// NewMonitor returns a monitor for which the broker of this process, with incarnation id local, is always alive.
-func NewMonitor(image func() *metadata.Image, local kmeta.UUID) *Monitor {
-	return &Monitor{image: image, local: local, brokers: map[int32]*contact{}}
+// NewMonitor returns a monitor that has heard no broker.
+func NewMonitor(o MonitorOptions) *Monitor {
+	return &Monitor{o: o, witness: newWitness(o.Probe), brokers: map[int32]*contact{}}
 }
 
-// Ping handles the body of a peer.PingKey request: broker id int32, incarnation id uuid. The response
-// is one boolean, true if the broker is fenced. conn ends when the connection closes.
+// Ping handles the body of a peer.PingKey request. conn ends when the connection closes.
 func (m *Monitor) Ping(conn context.Context, body []byte) ([]byte, error) {
-	r := kbin.Reader{Src: body}
-	id, incarnation := r.Int32(), kmeta.UUID(r.Uuid())
-	if !r.Ok() {
-		return nil, errors.New("malformed ping")
+	p, err := decodePing(body)
+	if err != nil {
+		return nil, err
 	}
-	b := m.image().Broker(id)
-	if b == nil || b.IncarnationID != incarnation {
-		return kbin.AppendBool(nil, true), nil
+	img := m.o.Image()
+	b := img.Broker(p.broker)
+	if b == nil || b.IncarnationID != p.incarnation {
+		return pong{fenced: true}.encode(), nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contact(b)
 	if c == nil {
-		c = &contact{incarnation: incarnation}
-		m.brokers[id] = c
+		c = &contact{incarnation: p.incarnation}
+		m.brokers[b.ID] = c
 	}
-	c.conn = conn
-	c.heard()
-	return kbin.AppendBool(nil, b.Fenced), nil
+	c.conn, c.witness = conn, p.witness
+	m.heard(c)
+	m.note(b.ID, p.reports)
+	answer := pong{fenced: b.Fenced}
+	if slices.Contains(m.witnesses, b.ID) {
+		answer.suspects = m.suspects(img)
+	}
+	return answer.encode(), nil
 }
 
 func (m *Monitor) contact(b *metadata.Broker) *contact {
@@ -85,11 +105,37 @@ func (m *Monitor) contact(b *metadata.Broker) *contact {
 	return nil
 }
 
-func (c *contact) heard() {
-	if c.fenced && c.silent < 2*silenceLimit<<c.falseAlarms { // a longer silence was a real outage. keeps I3
+func (m *Monitor) heard(c *contact) {
+	if c.fenced && c.silent < 2*m.o.Timeout.silence()<<c.falseAlarms { // a longer silence was a real outage. keeps I3
 		c.falseAlarms, c.trusted = min(c.falseAlarms+1, falseAlarmsMax), 0
 	}
-	c.silent, c.closed, c.fenced = 0, 0, false
+	c.silent, c.closed, c.reports, c.fenced, c.ended = 0, 0, nil, false, false
+}
+
+// missing is true well before a verdict, so that the witnesses have reported by then.
+func (m *Monitor) missing(c *contact) bool {
+	return c.silent >= m.o.Timeout.silence()/2 || c.conn != nil && c.conn.Err() != nil
+}
+
+// suspects are the unfenced brokers that are missing.
+func (m *Monitor) suspects(img *metadata.Image) (ids []int32) {
+	for b := range img.Brokers() {
+		if c := m.contact(b); c != nil && !b.Fenced && m.missing(c) && len(ids) < suspectsMax && !m.Local(b) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+func (m *Monitor) note(witness int32, reports []report) {
+	for _, r := range reports {
+		if c := m.brokers[r.broker]; c != nil && m.missing(c) {
+			if c.reports == nil {
+				c.reports = map[int32]outcome{}
+			}
+			c.reports[witness] = r.outcome
+		}
+	}
 }
 
 // Heard notes a heartbeat, which shows life as a ping does.
@@ -97,7 +143,7 @@ func (m *Monitor) Heard(b *metadata.Broker) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if c := m.contact(b); c != nil {
-		c.heard()
+		m.heard(c)
 	}
 }
 
@@ -106,13 +152,13 @@ func (m *Monitor) Fenced(b *metadata.Broker) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if c := m.contact(b); c != nil {
-		c.fenced = true
+		c.fenced, c.ended = true, m.confirmedEnd(c)
 	}
 }
 
-// Tick advances the monitor's clock. keeps I1
-func (m *Monitor) Tick() {
-	img := m.image()
+// Tick advances the monitor's clock, and starts this node's own probes, which end with ctx. keeps I1
+func (m *Monitor) Tick(ctx context.Context) {
+	img := m.o.Image()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for b := range img.Brokers() {
@@ -131,26 +177,93 @@ func (m *Monitor) Tick() {
 			c.falseAlarms = 0
 		}
 	}
+	m.survey(img)
+	m.note(thisNode, m.witness.take())
+	m.witness.ask(ctx, m.suspects(img), m.o.Timeout.probeWait())
 }
 
-// Local reports whether the broker runs in this process.
-func (m *Monitor) Local(b *metadata.Broker) bool { return b.IncarnationID == m.local }
+// survey chooses the witnesses, and counts the missing brokers. One that was just fenced on a mere suspicion still
+// counts, or else an outage that reaches the brokers one after another would never be that of most.
+func (m *Monitor) survey(img *metadata.Image) {
+	total, missing := 0, 0
+	m.witnesses = m.witnesses[:0]
+	for b := range img.Brokers() {
+		c := m.contact(b)
+		if b.Fenced && (c == nil || !c.fenced || c.ended || c.silent > m.o.Timeout.silence()<<falseAlarmsMax) {
+			continue
+		}
+		total++
+		switch {
+		case c == nil || m.Local(b):
+		case m.missing(c):
+			missing++
+		case c.witness && len(m.witnesses) < witnessesMax:
+			m.witnesses = append(m.witnesses, b.ID)
+		}
+	}
+	m.mostMissing = missing > total/2
+}
 
-// Verdict judges the process that holds a registration.
+// Wait returns when the probes that Tick started have ended.
+func (m *Monitor) Wait() { m.witness.running.Wait() }
+
+// Local reports whether the broker runs in this process.
+func (m *Monitor) Local(b *metadata.Broker) bool { return b.IncarnationID == m.o.Local }
+
+// Verdict judges the process that holds a registration by its pings alone.
 func (m *Monitor) Verdict(b *metadata.Broker) Verdict {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return m.verdict(b)
+}
+
+func (m *Monitor) verdict(b *metadata.Broker) Verdict {
 	switch c := m.contact(b); {
 	case m.Local(b):
 		return Alive
 	case c == nil: // keeps I2
 		return Unknown
-	case c.closed >= reconnectGrace<<c.falseAlarms:
+	case c.closed >= m.o.Timeout.reconnectGrace()<<c.falseAlarms:
 		return Disconnected
-	case c.silent >= silenceLimit<<c.falseAlarms:
+	case c.silent >= m.o.Timeout.silence()<<c.falseAlarms:
 		return Silent
 	case c.conn == nil:
 		return Unknown
 	}
 	return Alive
+}
+
+// Dead says why a broker should be fenced before its session expires, or returns "".
+func (m *Monitor) Dead(b *metadata.Broker) (cause string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch verdict := m.verdict(b); {
+	case verdict == Disconnected && m.confirmed(m.contact(b)):
+		return "its connection closed, and it did not reconnect"
+	case verdict == Silent && m.confirmed(m.contact(b)):
+		return "it stopped pinging the controller"
+	}
+	return ""
+}
+
+// confirmed reports whether the fault is the broker's, and not on the controller's side.
+func (m *Monitor) confirmed(c *contact) bool {
+	switch {
+	case c.reports[thisNode] == reached || m.reported(c, reached): // keeps I5
+		return false
+	case m.confirmedEnd(c):
+		return true
+	case m.mostMissing: // keeps I6
+		return false
+	case len(m.witnesses) == 0:
+		return c.reports[thisNode] != 0
+	}
+	return m.reported(c, refused) || m.reported(c, unanswered)
+}
+
+func (m *Monitor) confirmedEnd(c *contact) bool { return c.closed > 0 && m.reported(c, refused) }
+
+// reported tells whether one of the present witnesses last reported o.
+func (m *Monitor) reported(c *contact, o outcome) bool {
+	return slices.ContainsFunc(m.witnesses, func(id int32) bool { return c.reports[id] == o })
 }

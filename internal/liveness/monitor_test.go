@@ -2,6 +2,7 @@ package liveness
 
 import (
 	"context"
+	"io"
 	"testing"
 	"time"
 
@@ -18,35 +19,37 @@ func TestVerdicts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := NewMonitor(func() *metadata.Image { return img }, kmeta.UUID{9})
+	m := NewMonitor(MonitorOptions{Image: func() *metadata.Image { return img }, Local: kmeta.UUID{9}, Probe: func(context.Context, int32) error { return io.EOF }})
+	defer m.Wait()
+	silenceLimit, reconnectGrace := m.o.Timeout.silence(), m.o.Timeout.reconnectGrace()
 	after := func(d time.Duration, id int32, want Verdict) {
 		t.Helper()
 		for range d / Tick {
-			m.Tick()
+			m.Tick(t.Context())
 		}
 		if got := m.Verdict(img.Broker(id)); got != want {
 			t.Fatalf("broker %d: verdict %d, want %d", id, got, want)
 		}
 	}
-	ping := func(conn context.Context, incarnation byte) {
-		if _, err := m.Ping(conn, NewPinger(nil, 1, kmeta.UUID{incarnation}).body); err != nil {
+	send := func(conn context.Context, incarnation byte) {
+		if _, err := m.Ping(conn, ping{broker: 1, incarnation: kmeta.UUID{incarnation}}.encode()); err != nil {
 			t.Fatal(err)
 		}
 	}
 	after(Tick, 1, Unknown)
 	after(silenceLimit, 1, Silent) // it died before this controller started
 	after(time.Minute, 2, Unknown) // keeps I2
-	ping(t.Context(), 7)
+	send(t.Context(), 7)
 	after(0, 1, Silent) // that was another process
 
 	conn, hangUp := context.WithCancel(t.Context())
-	ping(conn, 1)
+	send(conn, 1)
 	hangUp()
 	after(reconnectGrace-Tick, 1, Alive)
 	after(Tick, 1, Disconnected)
 
 	m.Fenced(img.Broker(1))
-	ping(t.Context(), 1)
+	send(t.Context(), 1)
 	after(2*silenceLimit-Tick, 1, Alive) // keeps I3
 	after(Tick, 1, Silent)
 }

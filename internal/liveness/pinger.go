@@ -10,23 +10,30 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/peer"
 )
 
-// pingTimeout is when a ping's connection is replaced.
-const pingTimeout = 2 * time.Second
-
 // never is when a Kafka controller fences a broker for missing pings. Its pauses and restarts must not stop writes.
-const never = math.MaxInt64 - lease
+const never = math.MaxInt64 / 2
+
+// connectRoundTrips is what a new connection needs with TLS and a SCRAM login.
+const connectRoundTrips = 7
+
+// PingerOptions configure a Pinger.
+type PingerOptions struct {
+	Dialer      *peer.Dialer // towards controllers
+	BrokerID    int32
+	Incarnation kmeta.UUID
+	Timeout     Timeout
+	Probe       Probe
+}
 
 // A Pinger is the broker's side. It is safe for concurrent use.
 type Pinger struct {
-	dialer   *peer.Dialer
-	body     []byte
+	o        PingerOptions
 	start    time.Time
 	leaseEnd atomic.Int64 // as a duration since start
 	running  sync.WaitGroup
@@ -43,8 +50,8 @@ type voter struct {
 }
 
 // NewPinger returns a pinger without voters.
-func NewPinger(d *peer.Dialer, brokerID int32, incarnation kmeta.UUID) *Pinger {
-	p := &Pinger{dialer: d, body: kbin.AppendUuid(kbin.AppendInt32(nil, brokerID), incarnation), start: time.Now(), voters: map[string]*voter{}}
+func NewPinger(o PingerOptions) *Pinger {
+	p := &Pinger{o: o, start: time.Now(), voters: map[string]*voter{}}
 	p.leaseEnd.Store(math.MaxInt64)
 	return p
 }
@@ -82,7 +89,7 @@ func (p *Pinger) renew() {
 		times = append(times, v.harmless)
 	}
 	slices.Sort(times)
-	p.leaseEnd.Store(int64(times[len(times)-p.needed] + lease))
+	p.leaseEnd.Store(int64(times[len(times)-p.needed] + p.o.Timeout.lease()))
 }
 
 // Isolated reports whether a majority of the voters may have fenced this broker.
@@ -96,10 +103,12 @@ func (p *Pinger) Close() {
 
 func (p *Pinger) run(ctx context.Context, address string, v *voter) {
 	var conn *peer.Conn
+	w := newWitness(p.o.Probe)
+	defer w.running.Wait()
 	for ctx.Err() == nil {
 		sent, connected := time.Since(p.start), conn != nil
 		var harmless bool
-		conn, harmless = p.ping(ctx, address, conn)
+		conn, harmless = p.ping(ctx, address, conn, w)
 		p.mu.Lock()
 		switch wasKafka := v.harmless == never; {
 		case conn == nil && wasKafka: // it counts as Kafka until Quire answers there
@@ -111,7 +120,7 @@ func (p *Pinger) run(ctx context.Context, address string, v *voter) {
 		p.renew()
 		p.mu.Unlock()
 		if broke := connected && conn == nil; !broke {
-			peer.Sleep(ctx, pingInterval, nil)
+			peer.Sleep(ctx, p.o.Timeout.pingInterval(), w.finished)
 		}
 	}
 	if conn != nil {
@@ -120,23 +129,34 @@ func (p *Pinger) run(ctx context.Context, address string, v *voter) {
 }
 
 // ping returns the connection to use next, nil after a failure.
-func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn) (_ *peer.Conn, harmless bool) {
-	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
-	defer cancel()
+func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *witness) (_ *peer.Conn, harmless bool) {
+	reports := w.take()
 	if conn == nil {
 		var err error
-		if conn, err = p.dialer.Connect(ctx, address); err != nil {
+		if conn, err = p.o.Dialer.Connect(ctx, address); err != nil {
 			return nil, errors.Is(err, syscall.ECONNREFUSED) // a voter that does not run fences nobody
 		}
 	}
-	var req kmsg.Request = &peer.Private{APIKey: peer.PingKey, Body: p.body}
+	var req kmsg.Request = &peer.Private{APIKey: peer.PingKey, Body: ping{broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports}.encode()}
 	if conn.Serves(kmsg.Vote) { // a Java controller does not know pings
 		req = &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire", ClientSoftwareVersion: "1"}
 	}
+	sent := time.Now()
 	resp, err := conn.Request(ctx, req)
 	if err != nil {
 		return nil, false
 	}
-	pong, ok := resp.(*peer.Private)
-	return conn, !ok || len(pong.Body) > 0 && pong.Body[0] == 0
+	private, ok := resp.(*peer.Private)
+	if !ok {
+		return conn, true
+	}
+	answer, err := decodePong(private.Body)
+	if err != nil {
+		conn.Close()
+		return nil, false
+	}
+	if !slices.ContainsFunc(reports, func(r report) bool { return r.outcome != reached }) { // else a refusal would be probed again without a pause
+		w.ask(ctx, answer.suspects, min(p.o.Timeout.probeWait()+connectRoundTrips*time.Since(sent), 2*p.o.Timeout.silence()))
+	}
+	return conn, !answer.fenced
 }

@@ -35,10 +35,23 @@ func (n *Node) readiness() error {
 		return n.quorum.Problem()
 	case !n.image().Broker(n.id).Active():
 		return errors.New("the broker is fenced")
-	case n.broker.Isolated():
-		return errors.New("the broker has lost contact with the controllers, and may be fenced")
+	case n.broker.Isolated() && n.cutOff():
+		return errors.New("the broker has lost contact with the controllers and with its followers, and may be fenced")
 	}
 	return nil
+}
+
+// cutOff reports whether the broker refuses writes on all the replicated partitions that it leads. Without a controller
+// alone it still serves, and failing every broker's readiness would take the whole cluster out of service.
+func (n *Node) cutOff() (refuses bool) {
+	for _, p := range n.replicas.Partitions() {
+		if p.InDoubt() {
+			refuses = true
+		} else if leader, _ := p.Leader(); leader == n.id && len(p.Followers()) > 0 {
+			return false
+		}
+	}
+	return refuses
 }
 
 // listenAdmin opens admin.listener, if it is not empty. A default port that is in use does not stop the start, so that a

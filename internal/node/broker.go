@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/lifecycle"
+	"github.com/quire-log/quire/internal/liveness"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metalog"
 	"github.com/quire-log/quire/internal/peer"
@@ -39,8 +40,9 @@ func (n *Node) registerBroker(ctx context.Context) (err error) {
 	}
 	n.broker, err = lifecycle.Register(ctx, lifecycle.Options{
 		Registration: r, Controller: n.toController, Quorum: n.quorum.Status(), Published: n.published,
-		Dialer: &n.controllerDialer, Bootstrap: n.settings().BootstrapServers(),
-		Interval: n.duration("broker.heartbeat.interval.ms"), Failed: n.fail, Log: n.log,
+		Pings:     liveness.PingerOptions{Dialer: &n.controllerDialer, BrokerID: n.id, Incarnation: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe()},
+		Bootstrap: n.settings().BootstrapServers(),
+		Interval:  n.duration("broker.heartbeat.interval.ms"), Failed: n.fail, Log: n.log,
 	})
 	if err != nil {
 		return err

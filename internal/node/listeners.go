@@ -3,13 +3,13 @@ package node
 import (
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -27,6 +27,7 @@ type listener struct {
 	protocol       string      // by listener.security.protocol.map
 	login          *wire.Login // nil: clients need not say who they are
 	bound          net.Listener
+	simulated      bool // its network has no name server
 }
 
 // parseListeners takes listeners, advertised.listeners and controller.listener.names, which CheckStatic has found to be in order.
@@ -45,7 +46,9 @@ func parseListeners(static map[string]string) ([]*listener, error) {
 		l := &listener{name: a.Name, host: a.Host, port: int(a.Port), dynamic: a.Port == 0, protocol: a.Protocol, controller: slices.Contains(controllers, a.Name)}
 		switch i := slices.IndexFunc(advertised, func(b config.ListenerAddress) bool { return b.Name == a.Name }); {
 		case i >= 0:
-			l.advertisedHost, l.advertisedPort = advertised[i].Host, int(advertised[i].Port)
+			if l.advertisedPort = int(advertised[i].Port); !wildcard(advertised[i].Host) {
+				l.advertisedHost = advertised[i].Host
+			}
 		case (len(advertised) == 0 || l.controller) && !wildcard(l.host): // a controller's need not be advertised
 			l.advertisedHost, l.advertisedPort = l.host, l.port
 		}
@@ -65,13 +68,7 @@ func splitList(text string) []string {
 }
 
 // wildcard tells whether a host to bind means every address, which no client could dial.
-func wildcard(host string) bool {
-	if host == "" {
-		return true
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsUnspecified()
-}
+func wildcard(host string) bool { return peer.IsWildcard(host) }
 
 func (l *listener) address() string { return net.JoinHostPort(l.host, strconv.Itoa(l.port)) }
 
@@ -84,7 +81,8 @@ func (l *listener) bind(listen func(network, address string) (net.Listener, erro
 	if err != nil {
 		return fmt.Errorf("listener %s: %w", l.name, err)
 	}
-	l.bound = nl
+	_, tcp := nl.(*net.TCPListener)
+	l.bound, l.simulated = nl, !tcp
 	if _, port := splitAddr(nl.Addr()); port != 0 {
 		l.port = int(port)
 		if l.advertisedPort == 0 {
@@ -98,11 +96,7 @@ func (l *listener) bind(listen func(network, address string) (net.Listener, erro
 func (l *listener) endpoint() metadata.Endpoint {
 	host := l.advertisedHost
 	if host == "" {
-		if name, err := os.Hostname(); err == nil {
-			host = name
-		} else {
-			host = "localhost"
-		}
+		host = l.machineName()
 	}
 	port := l.advertisedPort
 	if port == 0 {

@@ -56,12 +56,9 @@ func (n *Node) peerLogin(listenerName, mechanismKey string) (sasl.Mechanism, err
 
 // prepareDialers completes the dialers once the node knows its id.
 func (n *Node) prepareDialers() {
-	const timeout = "socket.connection.setup.timeout.ms"
 	for _, d := range []*peer.Dialer{&n.controllerDialer, &n.brokerDialer} {
 		d.Dial, d.ClientID = n.options.Dial, peer.ClientID(n.id)
-		if _, set := n.static[timeout]; set {
-			d.ConnectTimeout = n.duration(timeout)
-		}
+		d.Silence, d.ConnectTimeout = n.duration("controller.quorum.request.timeout.ms"), n.durationIfSet("socket.connection.setup.timeout.ms")
 	}
 	n.brokerDialer.Image = n.newest.Load
 }

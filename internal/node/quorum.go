@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,6 +45,8 @@ func (n *Node) joinQuorum(ctx context.Context) (err error) {
 		Logger: n.loggers.named(loggerController), Dialer: &n.controllerDialer,
 		Controller: n.isController(), Listener: settings.ControllerListener(), HasPartitions: n.logs.HasPartitions(),
 	}
+	o.Timers = quorum.Timers{Fetch: n.durationIfSet("controller.quorum.fetch.timeout.ms"), Election: n.durationIfSet("controller.quorum.election.timeout.ms")}
+	o.HostGuessed = slices.ContainsFunc(n.listeners, func(l *listener) bool { return l.name == o.Listener && l.advertisedHost == "" })
 	if settings.Clustered() {
 		o.Bootstrap = settings.BootstrapServers()
 	}
@@ -125,7 +128,7 @@ func (n *Node) startController() (err error) {
 			return err
 		}
 	}
-	monitor := liveness.NewMonitor(n.metadataLog.Image, n.incarnation)
+	monitor := liveness.NewMonitor(liveness.MonitorOptions{Image: n.metadataLog.Image, Local: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe()})
 	n.controller = controller.Start(controller.Options{
 		NodeID: n.id, ClusterID: n.clusterID, Quorum: n.quorum, Liveness: monitor, Quotas: n.quotas,
 		Bootstrap: bootstrap, Static: n.static, Logger: n.loggers.named(loggerController),
@@ -142,6 +145,23 @@ func (n *Node) startController() (err error) {
 	}, n.loggers.named(loggerWire))
 	n.limitConnections(n.metadataLog.Image())
 	return n.listen(n.controllerWire, true)
+}
+
+// durationIfSet is 0 for a setting that server.properties leaves out. Quire's default is then shorter than Kafka's.
+func (n *Node) durationIfSet(key string) time.Duration {
+	if _, set := n.static[key]; !set {
+		return 0
+	}
+	return n.duration(key)
+}
+
+func (n *Node) pingTimeout() liveness.Timeout {
+	return liveness.Timeout(n.duration("broker.ping.timeout.ms"))
+}
+
+// probe lets this node be a witness. It keeps no connection open.
+func (n *Node) probe() liveness.Probe {
+	return peer.NewBrokers(&n.brokerDialer, n.settings().InterBrokerListener(), n.metadataLog.Image).Probe
 }
 
 // endpoints are the controller listeners or the broker listeners, as other nodes reach them.
@@ -192,7 +212,7 @@ func (n *Node) watchQuorum() {
 			n.fail(s.Err)
 			return
 		}
-		if problem := n.quorum.Problem(); problem == nil {
+		if problem := cmp.Or(n.quorum.Problem(), n.quorum.MissingVote()); problem == nil {
 			seconds = 0
 		} else if seconds++; seconds%repeat == patience {
 			n.log.Warn(problem.Error())

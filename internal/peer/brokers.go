@@ -36,6 +36,15 @@ func (b *Brokers) Request(ctx context.Context, brokerID int32, req kmsg.Request)
 	return b.pool.Request(ctx, address, req)
 }
 
+// Probe reports whether a broker answers.
+func (b *Brokers) Probe(ctx context.Context, brokerID int32) error {
+	conn, err := b.Connect(ctx, brokerID)
+	if err == nil {
+		conn.Close()
+	}
+	return err
+}
+
 // Connect opens a connection that the caller owns, for long polls.
 func (b *Brokers) Connect(ctx context.Context, brokerID int32) (*Conn, error) {
 	address, err := b.address(brokerID)
@@ -60,6 +69,9 @@ func (b *Brokers) address(brokerID int32) (string, error) {
 
 // Close closes the pooled connections.
 func (b *Brokers) Close() { b.pool.Close() }
+
+// IsWildcard reports whether a host means every address of a machine. It can be bound, but not dialled from elsewhere.
+func IsWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
 // Address joins a host and a port.
 func Address(host string, port uint16) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }

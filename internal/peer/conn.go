@@ -23,8 +23,6 @@ import (
 )
 
 const (
-	// connectTimeout bounds dialling, version negotiation and the login together.
-	connectTimeout = 5 * time.Second
 	// bufferKeptMax is the largest buffer that a connection keeps after a small response.
 	bufferKeptMax = 16 << 20
 )
@@ -36,19 +34,26 @@ type Dialer struct {
 	ClientID string
 	SASL     sasl.Mechanism      // nil: no login
 	TLS      *tlsconfig.Reloader // nil: plaintext
-	// ConnectTimeout replaces connectTimeout if it is positive.
+	// Silence is how long an expected response may bring no byte before its connection counts as dead; 0: defaultSilence.
+	Silence time.Duration
+	// ConnectTimeout bounds dialling, version negotiation and the login together; 0: two and a half times Silence.
 	ConnectTimeout time.Duration
 	// Image, if not nil, gives the metadata.version that limits the versions of requests between brokers.
 	Image func() *metadata.Image
 	// Refused, if not nil, is told when a node was reached but the TLS handshake or the login failed.
 	Refused func(address string, err error)
+
+	slow slowPeers
 }
 
 // A Conn is a connection to another node. One goroutine uses it at a time.
 type Conn struct {
 	address     string
 	conn        net.Conn
-	reader      *bufio.Reader
+	reader      *bufio.Reader // over silence
+	silence     silenceReader
+	timeout     time.Duration
+	slow        *slowPeers
 	format      *kmsg.RequestFormatter
 	versions    map[int16]int16        // the highest version of each API on the other node
 	image       func() *metadata.Image // may be nil
@@ -60,17 +65,18 @@ type Conn struct {
 
 // Connect dials address, negotiates versions and logs in.
 func (d *Dialer) Connect(ctx context.Context, address string) (*Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(max(d.ConnectTimeout, 0), connectTimeout))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(max(d.ConnectTimeout, 0), d.Timeout()*5/2))
 	defer cancel()
 	dial := d.Dial
 	if dial == nil {
-		dial = new(net.Dialer).DialContext
+		dial = d.netDialer().DialContext
 	}
 	conn, err := dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
 	c := &Conn{address: address, conn: conn, image: d.Image, mechanism: d.SASL, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
+	c.timeout, c.slow = d.Timeout(), &d.slow
 	if err := c.open(ctx, d.TLS); err != nil {
 		c.Close()
 		if d.Refused != nil && (d.TLS != nil || d.SASL != nil) && ctx.Err() != context.Canceled {
@@ -89,7 +95,8 @@ func (c *Conn) open(ctx context.Context, config *tlsconfig.Reloader) error {
 		}
 		c.conn = secure
 	}
-	c.reader = bufio.NewReader(c.conn)
+	c.silence.conn = c.conn
+	c.reader = bufio.NewReader(&c.silence)
 	if err := c.negotiate(ctx); err != nil || c.mechanism == nil {
 		return err
 	}
@@ -97,7 +104,7 @@ func (c *Conn) open(ctx context.Context, config *tlsconfig.Reloader) error {
 }
 
 func (c *Conn) negotiate(ctx context.Context) error {
-	resp, err := c.exchange(ctx, kmsg.NewPtrApiVersionsRequest(), true)
+	resp, err := c.exchange(ctx, kmsg.NewPtrApiVersionsRequest())
 	if err != nil {
 		return err
 	}
@@ -111,6 +118,9 @@ func (c *Conn) negotiate(ctx context.Context) error {
 
 // Address is what the connection was dialled with.
 func (c *Conn) Address() string { return c.address }
+
+// SetSilence replaces the dialer's Silence for this connection.
+func (c *Conn) SetSilence(d time.Duration) { c.timeout = d }
 
 // Serves reports whether the other node lists an API.
 func (c *Conn) Serves(key kmsg.Key) bool {
@@ -136,25 +146,13 @@ func (c *Conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 		req.SetVersion(min(version, req.MaxVersion()))
 		dropNewerTags(req)
 	}
-	return c.exchange(ctx, req, true)
+	return c.exchange(ctx, req)
 }
 
-// Send writes a request that has no response.
-func (c *Conn) Send(ctx context.Context, req *Private) error {
-	if c.expiring() { // AwaitClose would take the responses of a new login
-		c.Close()
-		return errors.New("the SASL session is about to expire")
-	}
-	_, err := c.exchange(ctx, req, false)
-	return err
-}
-
-func (c *Conn) exchange(ctx context.Context, req kmsg.Request, answered bool) (resp kmsg.Response, err error) {
+func (c *Conn) exchange(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
 	stop := context.AfterFunc(ctx, c.Close)
-	c.correlation++
-	c.out = c.format.AppendRequest(c.out[:0], req, c.correlation)
-	if _, err = c.conn.Write(c.out); err == nil && answered {
-		if err = c.readFrame(); err == nil {
+	if err = c.write(req); err == nil {
+		if err = c.awaitResponse(req); err == nil {
 			resp, err = DecodeResponse(req, c.correlation, c.in)
 		}
 	}
@@ -166,6 +164,28 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request, answered bool) (r
 		return nil, fmt.Errorf("request to %s: %w", c.address, err)
 	}
 	return resp, nil
+}
+
+func (c *Conn) write(req kmsg.Request) error {
+	c.correlation++
+	c.out = c.format.AppendRequest(c.out[:0], req, c.correlation)
+	_, err := c.conn.Write(c.out)
+	return err
+}
+
+func (c *Conn) awaitResponse(req kmsg.Request) error {
+	kind, began := requestKind{c.address, req.Key()}, time.Now()
+	var limit time.Duration
+	wait, known := expectedWait(req)
+	if known {
+		limit = wait + c.slow.limit(kind, c.timeout)
+	}
+	if err := c.silence.setLimit(limit); err != nil {
+		return err
+	}
+	err := c.readFrame()
+	c.slow.note(kind, err, time.Since(began) < wait+c.timeout/2)
+	return err
 }
 
 // readFrame reads one response into c.in. The buffer grows with the bytes that arrive, not with the
@@ -218,10 +238,4 @@ func DecodeResponse(req kmsg.Request, correlation int32, frame []byte) (kmsg.Res
 // Close closes the connection. It may be called from any goroutine, and more than once.
 func (c *Conn) Close() {
 	_ = c.conn.Close() // nothing is buffered, and the outcome of every request is already reported
-}
-
-// AwaitClose returns when either side has closed a connection that is only used with Send. It may run beside Send.
-func (c *Conn) AwaitClose() {
-	_, _ = c.reader.Peek(1) // no byte is expected, so any result ends the connection
-	c.Close()
 }

@@ -39,7 +39,7 @@ func TestReauthentication(t *testing.T) {
 			t.Fatalf("%d logins, want 6: %v", logins, err)
 		}
 		time.Sleep(time.Minute)
-		if conn.Send(t.Context(), &Private{APIKey: RaftKey}) == nil {
+		if conn.Stream().Send(t.Context(), &Private{APIKey: RaftKey}) == nil {
 			t.Error("a message was sent into an expired session")
 		}
 	})

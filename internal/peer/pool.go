@@ -103,7 +103,7 @@ func (p *Pool) enter(address string) *host {
 func (p *Pool) takeLive(ctx context.Context, h *host) *Conn {
 	c := p.takeIdle(h)
 	if c.Conn != nil && time.Since(c.since) > trustedFor {
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		ctx, cancel := context.WithTimeout(ctx, p.dialer.Timeout()/2)
 		defer cancel()
 		if c.renew(ctx) != nil || c.negotiate(ctx) != nil {
 			c.Close()

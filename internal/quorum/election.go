@@ -10,16 +10,6 @@ import (
 	"github.com/quire-log/quire/internal/peer"
 )
 
-const (
-	tickInterval   = 100 * time.Millisecond
-	heartbeatTicks = 1
-	// A follower starts an election after between one and two election timeouts without a leader.
-	electionTicks   = 7
-	electionTimeout = electionTicks * tickInterval
-	// campaignStagger separates the early elections of two voters, so that they do not split the vote.
-	campaignStagger = 75 * time.Millisecond
-)
-
 // runTicks is raft's clock. It counts ticks, not time, so a pause of this process starts no election.
 func (q *Quorum) runTicks() {
 	for {
@@ -27,9 +17,9 @@ func (q *Quorum) runTicks() {
 		if err != nil || s.Err != nil {
 			return
 		}
-		interval := tickInterval
+		interval := q.o.Timers.tick()
 		if s.Leader < 0 { // epochs without a leader suggest disks that are too slow for the timeout
-			interval <<= min(max(s.Epoch-q.log.EpochBefore(s.End)-1, 0), 3)
+			interval = q.o.Timers.election() / electionTicks << min(max(s.Epoch-q.log.EpochBefore(s.End)-1, 0), 3)
 		}
 		if !peer.Sleep(q.ctx, interval, nil) {
 			return
@@ -60,7 +50,8 @@ func (q *Quorum) planCampaign(absent int32) {
 		return
 	}
 	rank := slices.Index(slices.DeleteFunc(q.voters.IDs(), func(id int32) bool { return id == absent }), q.o.NodeID)
-	q.campaign = time.AfterFunc(campaignStagger/3+time.Duration(rank)*campaignStagger, func() {
+	stagger := q.o.Timers.election() * 3 / 4 / electionTicks // so that two voters do not split the vote
+	q.campaign = time.AfterFunc(stagger/3+time.Duration(rank)*stagger, func() {
 		q.driveAndLog(func() error {
 			planned := q.campaign != nil
 			if q.campaign = nil; !planned || q.raft.BasicStatus().RaftState == raft.StateCandidate {
@@ -78,7 +69,7 @@ func (q *Quorum) transferLeadership(except int32) bool {
 	}
 	var best, match uint64
 	q.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if p := q.peers[nodeID(id)]; p != nil && nodeID(id) != except && time.Since(p.heardAt) < electionTimeout && pr.Match > match {
+		if p := q.peers[nodeID(id)]; p != nil && nodeID(id) != except && time.Since(p.heardAt) < q.o.Timers.fetch() && pr.Match > match {
 			best, match = id, pr.Match
 		}
 	})

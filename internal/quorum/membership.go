@@ -30,9 +30,6 @@ func refuse(e *kerr.Error, format string, args ...any) error {
 	return &Refusal{e.Code, fmt.Sprintf(format, args...)}
 }
 
-// liveWithin is how recently a node must have been heard from to count for a change of the voters.
-const liveWithin = 3 * time.Second
-
 var supportedKRaftVersions = kmeta.KRaftVersionRange{MaxSupportedVersion: 1}
 
 func votersBatch(members []kmeta.QuorumVoter, before ...kmeta.ControlRecord) ([]record.Batch, error) {
@@ -102,14 +99,17 @@ func (q *Quorum) checkReady(ctx context.Context, voter kmeta.QuorumVoter) error 
 		return err
 	}
 	key := replicaKey{voter.VoterID, voter.VoterDirectoryID}
-	ctx, cancel := context.WithTimeout(ctx, liveWithin)
+	ctx, cancel := context.WithTimeout(ctx, q.liveWithin())
 	defer cancel()
 	address := endpointAddress(voter.Endpoints, q.o.Listener)
 	if err := q.probe(ctx, address, key); err != nil {
+		if !routable(address) {
+			err = errors.New("that is a wildcard address: name the controller's host in its advertised.listeners")
+		}
 		return refuse(kerr.RequestTimedOut, "Aborted add voter operation for %s since it cannot be used at %s: %v", key, address, err)
 	}
-	for time.Since(q.observers.all()[key].caughtUpAt) > liveWithin {
-		if !peer.Sleep(ctx, tickInterval, nil) {
+	for time.Since(q.observers.all()[key].caughtUpAt) > q.liveWithin() {
+		if !peer.Sleep(ctx, pollInterval, nil) {
 			return refuse(kerr.RequestTimedOut, "Aborted add voter operation for %s since it is lagging behind", key)
 		}
 	}
@@ -118,24 +118,21 @@ func (q *Quorum) checkReady(ctx context.Context, voter kmeta.QuorumVoter) error 
 
 // probe checks that the node at address is the given one, and that it can send raft messages to this node.
 func (q *Quorum) probe(ctx context.Context, address string, key replicaKey) error {
-	conn, err := q.o.Dialer.Connect(ctx, address)
-	for errors.Is(err, syscall.ECONNREFUSED) && peer.Sleep(ctx, tickInterval, nil) { // it may just be starting
-		conn, err = q.o.Dialer.Connect(ctx, address)
+	stream, err := q.openStream(ctx, address)
+	for errors.Is(err, syscall.ECONNREFUSED) && peer.Sleep(ctx, pollInterval, nil) { // it may just be starting
+		stream, err = q.openStream(ctx, address)
 	}
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	if conn.Serves(kmsg.Vote) {
-		return ErrKafkaVoter
-	}
+	defer stream.Close()
 	q.mu.Lock()
-	greeting := message{kind: kindGreeting, clusterID: q.o.ClusterID, from: q.self(), to: key, address: endpointAddress(q.o.Endpoints, q.o.Listener), position: q.position()}
+	greeting := message{kind: kindGreeting, clusterID: q.o.ClusterID, from: q.self(), to: key, address: q.ownAddress(), position: q.position()}
 	q.mu.Unlock()
 	body, err := greeting.encode()
-	for began := time.Now(); err == nil; {
-		err = conn.Send(ctx, &peer.Private{APIKey: peer.RaftKey, Body: body})
-		peer.Sleep(ctx, tickInterval/5, nil)
+	for began := time.Now(); err == nil && ctx.Err() == nil; {
+		err = stream.Send(ctx, &peer.Private{APIKey: peer.RaftKey, Body: body})
+		peer.Sleep(ctx, pollInterval/5, nil)
 		if heard, at := q.lastHeard(key.id); heard == key && !at.Before(began) {
 			return nil
 		}
@@ -163,7 +160,7 @@ func (q *Quorum) RemoveVoter(ctx context.Context, req *kmsg.RemoveRaftVoterReque
 		rest := slices.DeleteFunc(slices.Clone(v.Members), func(m kmeta.QuorumVoter) bool { return m.VoterID == key.id })
 		live := 0
 		for _, m := range rest {
-			if heard, at := q.lastHeard(m.VoterID); v.has(heard) && time.Since(at) < electionTimeout {
+			if heard, at := q.lastHeard(m.VoterID); v.has(heard) && time.Since(at) < q.o.Timers.fetch() {
 				live++
 			}
 		}
@@ -195,11 +192,16 @@ func (q *Quorum) UpdateVoter(ctx context.Context, req *kmsg.UpdateRaftVoterReque
 	if err := q.checkListener(voter); err != nil {
 		return err
 	}
-	reach, cancel := context.WithTimeout(ctx, time.Second)
+	reach, cancel := context.WithTimeout(ctx, q.liveWithin())
 	defer cancel()
 	if err := q.probe(reach, endpointAddress(voter.Endpoints, q.o.Listener), key); err != nil {
 		return refuse(kerr.RequestTimedOut, "Cannot reach voter %s at its new address: %v", key, err)
 	}
+	return q.replaceVoter(ctx, voter)
+}
+
+func (q *Quorum) replaceVoter(ctx context.Context, voter kmeta.QuorumVoter) error {
+	key := replicaKey{voter.VoterID, voter.VoterDirectoryID}
 	return q.writeVoters(ctx, func(v *VoterSet) ([]record.Batch, error) {
 		if !v.has(key) {
 			return nil, refuse(kerr.VoterNotFound, "Voter %s is not in the set of voters %s", key, v)
@@ -210,32 +212,13 @@ func (q *Quorum) UpdateVoter(ctx context.Context, req *kmsg.UpdateRaftVoterReque
 	})
 }
 
-// updateOwnVoter tells the leader this voter's address, if the voters record has another.
-func (q *Quorum) updateOwnVoter(leader leaderHint) error {
-	if v := q.status.Load().Voters; v.KRaftVersion == 0 || !q.votesIn(v) || v.Address(q.o.NodeID) == endpointAddress(q.o.Endpoints, q.o.Listener) {
-		return nil
-	}
-	req := &kmsg.UpdateRaftVoterRequest{ClusterID: &q.o.ClusterID, CurrentLeaderEpoch: int32(leader.epoch), VoterID: q.o.NodeID, VoterDirectoryID: q.o.DirectoryID}
-	req.KRaftVersionFeature.MaxSupportedVersion = supportedKRaftVersions.MaxSupportedVersion
-	for _, e := range q.o.Endpoints {
-		req.Listeners = append(req.Listeners, kmsg.UpdateRaftVoterRequestListener{Name: e.Name, Host: e.Host, Port: e.Port})
-	}
-	ctx, cancel := context.WithTimeout(q.ctx, fetchTimeout)
-	defer cancel()
-	resp, err := q.pool.Request(ctx, leader.address, req)
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(resp.(*kmsg.UpdateRaftVoterResponse).ErrorCode)
-}
-
 // UpgradeBatch returns the control batch that moves a static quorum to kraft.version 1. It is for use within Write.
 func (q *Quorum) UpgradeBatch() ([]record.Batch, error) {
 	members := slices.Clone(q.status.Load().Voters.Members)
 	for i := range members {
 		m := &members[i]
 		key, at := q.lastHeard(m.VoterID)
-		if time.Since(at) > liveWithin {
+		if time.Since(at) > q.liveWithin() {
 			return nil, fmt.Errorf("voter %d is not running, so its directory id is unknown", m.VoterID)
 		}
 		if err := q.checkListener(*m); err != nil {

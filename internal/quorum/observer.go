@@ -17,9 +17,8 @@ import (
 )
 
 const (
-	// fetchWait is the long poll of an observer, and fetchTimeout when it gives up on a silent leader.
-	fetchWait    = 400 * time.Millisecond
-	fetchTimeout = 1400 * time.Millisecond
+	// fetchWait is the long poll of an observer.
+	fetchWait = 400 * time.Millisecond
 	// snapshotBytesMax bounds a snapshot that is downloaded.
 	snapshotBytesMax = 2 << 30
 )
@@ -38,41 +37,43 @@ type leaderHint struct {
 // removed, or have moved to another address.
 type observer struct {
 	q        *Quorum
-	leader   leaderHint // whom to ask next; without an address, the next seed
-	verified leaderHint // the last leader that was seen to run Quire
-	failures int        // in a row
+	leader   leaderHint     // whom to ask next; without an address, the next seed
+	conn     *peer.Conn     // nil after a failure
+	dials    map[string]int // failed attempts in a row, by address
+	failures int            // in a row
 	// resume is where to fetch from after the end of the log turned out to diverge; -1: from the end.
 	resume  Offset
 	foreign map[string]bool // seeds that belong to another cluster
 }
 
 func (q *Quorum) runObserver() {
-	o := &observer{q: q, resume: -1, foreign: map[string]bool{}}
-	backoff := peer.Backoff{Max: tickInterval}
+	o := &observer{q: q, resume: -1, foreign: map[string]bool{}, dials: map[string]int{}}
+	defer o.disconnect()
+	backoff := peer.Backoff{Max: pollInterval}
 	for q.ctx.Err() == nil {
+		if q.status.Load().Leader == q.o.NodeID {
+			o.disconnect()
+		}
 		s, err := q.status.Await(q.ctx, func(s Status) bool { return s.Leader != q.o.NodeID })
 		if err != nil || s.Err != nil {
 			return
 		}
 		q.mu.Lock()
 		seeds := q.seeds()
-		unheard := q.votesIn(q.voters) && time.Since(q.pushedAt) > 2*electionTimeout
-		needed := !q.votesIn(q.voters) || q.needSnapshot || unheard
+		needed := !q.votesIn(q.voters) || q.needSnapshot || q.unheard()
 		q.needSnapshot = false
 		q.mu.Unlock()
 		if !needed || len(seeds) == 0 {
 			o.leader = leaderHint{s.Leader, s.Epoch, s.LeaderAddress}
-			peer.Sleep(q.ctx, 2*tickInterval, nil)
+			o.disconnect()
+			peer.Sleep(q.ctx, 2*pollInterval, nil)
 			continue
 		}
 		if o.leader.address == "" {
 			o.leader = leaderHint{id: -1, address: seeds[o.failures%len(seeds)]}
 		}
 		asked := o.leader.address
-		if err = o.fetch(len(seeds)); err == nil && unheard {
-			err = q.updateOwnVoter(o.leader)
-		}
-		if err == nil {
+		if err = o.fetch(); err == nil {
 			o.failures = 0
 			backoff.Reset()
 			continue
@@ -80,6 +81,11 @@ func (q *Quorum) runObserver() {
 		o.failed(asked, len(seeds), err)
 		backoff.Wait(q.ctx, nil)
 	}
+}
+
+// unheard reports whether this is a voter to which no leader has sent anything for a while. mu is held.
+func (q *Quorum) unheard() bool {
+	return q.votesIn(q.voters) && time.Since(q.pushedAt) > 2*q.o.Timers.fetch()
 }
 
 // seeds are the addresses of other controllers. mu is held.
@@ -115,7 +121,53 @@ func (o *observer) failed(address string, seeds int, err error) {
 
 var errRedirected = errors.New("another node leads the quorum")
 
-func (o *observer) fetch(seeds int) error {
+func (o *observer) disconnect() {
+	if o.conn != nil {
+		o.conn.Close()
+		o.conn = nil
+	}
+}
+
+// connect gives up early on a silent host, to try the next. Every fourth attempt waits longer, in case the network is only slow.
+func (o *observer) connect() (err error) {
+	address, timeout := o.leader.address, o.q.o.Dialer.Timeout()
+	limit := timeout * 7 / 10
+	if o.dials[address]%4 == 3 {
+		limit *= 4
+	}
+	ctx, cancel := context.WithTimeout(o.q.ctx, limit)
+	defer cancel()
+	if o.conn, err = o.q.o.Dialer.Connect(ctx, address); err != nil {
+		o.dials[address]++
+		return err
+	}
+	delete(o.dials, address)
+	o.conn.SetSilence(timeout / 2)
+	return nil
+}
+
+// request asks the presumed leader. It may take any time while the response makes progress.
+func (o *observer) request(req kmsg.Request) (kmsg.Response, error) {
+	if o.conn == nil || o.conn.Address() != o.leader.address {
+		o.disconnect()
+		if err := o.connect(); err != nil {
+			return nil, err
+		}
+	}
+	// Kafka has taken over the quorum since this node's start. It would count the fetches as a voter's, although this node can never vote.
+	if o.q.o.Controller && o.leader.id >= 0 && o.conn.Serves(kmsg.Vote) {
+		err := kafkaVoter(o.leader.address)
+		o.q.leave(err)
+		return nil, err
+	}
+	resp, err := o.conn.Request(o.q.ctx, req)
+	if err != nil {
+		o.disconnect()
+	}
+	return resp, err
+}
+
+func (o *observer) fetch() error {
 	q := o.q
 	p := kmsg.NewFetchRequestTopicPartition()
 	q.mu.Lock()
@@ -136,17 +188,7 @@ func (o *observer) fetch(seeds int) error {
 	}
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: metadataTopic, TopicID: metadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 
-	// Now and then a failing observer waits longer, in case the network is only slow.
-	timeout := fetchTimeout
-	if o.failures%(20*seeds+1) == 20*seeds {
-		timeout *= 4
-	}
-	ctx, cancel := context.WithTimeout(q.ctx, timeout)
-	defer cancel()
-	if err := o.refuseKafkaLeader(ctx); err != nil {
-		return err
-	}
-	answer, err := q.pool.Request(ctx, o.leader.address, req)
+	answer, err := o.request(req)
 	if err != nil {
 		return err
 	}
@@ -195,7 +237,7 @@ func (o *observer) partitionOf(resp *kmsg.FetchResponse) (*kmsg.FetchResponseTop
 	}
 	said.address = o.q.status.Load().Voters.Address(said.id)
 	for _, b := range resp.Brokers {
-		if b.NodeID == said.id && (said.address == "" || o.q.status.Load().Voters.KRaftVersion > 0) {
+		if b.NodeID == said.id && (!routable(said.address) || o.q.status.Load().Voters.KRaftVersion > 0) {
 			said.address = peer.Address(b.Host, uint16(b.Port))
 		}
 	}
@@ -231,9 +273,7 @@ func (o *observer) fetchSnapshot(id metalog.SnapshotID) error {
 		req := kmsg.NewPtrFetchSnapshotRequest()
 		req.ClusterID, req.ReplicaID, req.MaxBytes = &q.o.ClusterID, q.o.NodeID, metalog.ReadBytes
 		req.Topics = []kmsg.FetchSnapshotRequestTopic{{Topic: metadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{p}}}
-		ctx, cancel := context.WithTimeout(q.ctx, 4*fetchTimeout)
-		answer, err := q.pool.Request(ctx, o.leader.address, req)
-		cancel()
+		answer, err := o.request(req)
 		if err != nil {
 			return err
 		}

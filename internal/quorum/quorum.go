@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metalog"
@@ -35,10 +36,13 @@ type Options struct {
 	Log         *metalog.Log
 	Logger      *slog.Logger
 	Dialer      *peer.Dialer
+	Timers      Timers
 
 	Controller bool                  // process.roles has controller
 	Listener   string                // the first of controller.listener.names
 	Endpoints  []kmeta.VoterEndpoint // this node's controller listeners, as advertised
+	// HostGuessed means that the configuration names no host for Listener, so that Endpoints have the machine's name.
+	HostGuessed bool
 	// StaticVoters are the voters while the log names none.
 	StaticVoters []kmeta.QuorumVoter
 	// Bootstrap are the addresses of controller.quorum.bootstrap.servers that are other nodes.
@@ -58,6 +62,8 @@ type Status struct {
 	Voters             *VoterSet
 	// Stalled means that the last write found the disk full, so that this node's metadata falls behind.
 	Stalled bool
+	// Unheard means that this voter fetches the log, because the leader does not reach it.
+	Unheard bool
 	// Err is why this node has left the quorum for good.
 	Err error
 }
@@ -69,8 +75,10 @@ type Quorum struct {
 	status *watch.Value[Status]
 	pool   *peer.Pool
 	writes chan struct{} // held from a decision to its commit
+	inbox  chan func()   // inputs from other voters, in the order of their arrival
 
 	observers observerTable
+	refusals  rate.Sometimes
 
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -100,6 +108,7 @@ type Quorum struct {
 // Open reads quorum-state and finds the voters. A sole voter's log is replayed when it returns.
 func Open(ctx context.Context, o Options) (*Quorum, error) {
 	q := &Quorum{o: o, log: o.Log, pool: peer.NewPool(o.Dialer), writes: make(chan struct{}, 1), peers: map[int32]*peerState{}}
+	q.inbox, q.refusals.Interval = make(chan func(), inboxLength), 10*time.Second
 	q.observers.progress = map[replicaKey]progress{}
 	stored, err := q.loadElection()
 	if err != nil {
@@ -136,8 +145,10 @@ func (q *Quorum) Start() error {
 		return nil
 	})
 	if err == nil {
+		q.background.Go(q.runInbox)
 		q.background.Go(q.runTicks)
 		q.background.Go(q.runObserver)
+		q.background.Go(q.publishAddress)
 	}
 	return err
 }
@@ -157,7 +168,7 @@ func (q *Quorum) Resign(ctx context.Context) {
 	if err := q.drive(func() error { handedOver = q.transferLeadership(-1); return nil }); err != nil || !handedOver {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
+	ctx, cancel := context.WithTimeout(ctx, q.o.Timers.fetch())
 	defer cancel()
 	if _, err := q.status.Await(ctx, func(s Status) bool { return s.Leader >= 0 && s.Leader != q.o.NodeID }); err != nil {
 		q.o.Logger.Warn("no other voter has taken over the leadership of the quorum")
@@ -185,7 +196,7 @@ func (q *Quorum) leave(cause error) {
 func (q *Quorum) publish() {
 	s := Status{
 		Epoch: q.election.LeaderEpoch, Leader: -1, HighWatermark: q.log.Committed(), End: q.stable,
-		Voters: q.voters, Stalled: q.stalled, Err: q.err,
+		Voters: q.voters, Stalled: q.stalled, Unheard: q.fetchedFrom.epoch == q.election.LeaderEpoch && q.unheard(), Err: q.err,
 	}
 	if q.err == nil {
 		s.Leader = nodeID(q.raft.BasicStatus().Lead)

@@ -11,23 +11,61 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
+// inboxLength bounds the messages that wait while this node writes to its disk. Raft repeats what is dropped.
+const inboxLength = 256
+
 // Receive handles the body of a peer.RaftKey request. conn ends when the connection that carried it
-// closes. An error says why the message was refused.
+// closes. An error says why the message was refused. It does not wait for the disk, or else the sender
+// would take a slow fsync for a dead connection.
 func (q *Quorum) Receive(conn context.Context, body []byte) error {
+	m, err := q.admit(body)
+	if m == nil {
+		return err
+	}
+	select {
+	case q.inbox <- func() { q.logRefusal(m, q.deliver(conn, m)) }:
+	default:
+	}
+	return nil
+}
+
+func (q *Quorum) runInbox() {
+	for {
+		select {
+		case <-q.ctx.Done():
+			return
+		case input := <-q.inbox:
+			input()
+		}
+	}
+}
+
+func (q *Quorum) logRefusal(m *message, err error) {
+	if err != nil {
+		q.refusals.Do(func() { q.o.Logger.Warn("refused a raft message", "from", m.from.id, "error", err) })
+	}
+}
+
+// admit returns the message in body, or nil if it is not for this node.
+func (q *Quorum) admit(body []byte) (*message, error) {
 	m, err := decodeMessage(bytes.Clone(body))
 	switch {
 	case err != nil:
-		return fmt.Errorf("malformed raft message: %w", err)
+		return nil, fmt.Errorf("malformed raft message: %w", err)
 	case m.clusterID != q.o.ClusterID:
-		return fmt.Errorf("node %d has cluster id %q, but this node has %q: format all nodes with the same cluster id", m.from.id, m.clusterID, q.o.ClusterID)
+		return nil, fmt.Errorf("node %d has cluster id %q, but this node has %q: format all nodes with the same cluster id", m.from.id, m.clusterID, q.o.ClusterID)
 	case m.from.id == q.o.NodeID:
-		return fmt.Errorf("the node at %q has node.id %d too: give each node its own", m.address, q.o.NodeID)
+		return nil, fmt.Errorf("the node at %q has node.id %d too: give each node its own", m.address, q.o.NodeID)
 	case m.to.id != q.o.NodeID:
-		return fmt.Errorf("node %d takes this node, %d, for voter %d: check the addresses of the voters", m.from.id, q.o.NodeID, m.to.id)
+		return nil, fmt.Errorf("node %d takes this node, %d, for voter %d: check the addresses of the voters", m.from.id, q.o.NodeID, m.to.id)
 	case m.to.directory != kmeta.UUID{} && m.to.directory != q.o.DirectoryID:
-		return nil // it is for this node's former disk, which Problem reports. keeps I5
+		return nil, nil // it is for this node's former disk, which Problem reports. keeps I5
 	}
-	err = q.drive(func() error { return q.receive(conn, m) })
+	return m, nil
+}
+
+func (q *Quorum) deliver(conn context.Context, m *message) error {
+	err := q.drive(func() error { return q.receive(conn, m) })
 	if s := q.status.Load(); s.Stalled || s.Err != nil {
 		return nil // the fault is this node's, and is logged
 	}
@@ -41,10 +79,15 @@ func (q *Quorum) receive(conn context.Context, m *message) error {
 		return nil
 	}
 	p := q.peer(m.from.id)
-	p.directory, p.address, p.position, p.heardAt, p.askedAt = m.from.directory, m.address, m.position, time.Now(), time.Time{}
+	p.directory, p.address, p.position, p.heardAt = m.from.directory, m.address, m.position, time.Now()
 	if p.conn != conn {
 		p.forgetConn()
-		p.conn, p.unwatch = conn, context.AfterFunc(conn, func() { q.disconnected(m.from.id) })
+		p.conn, p.unwatch = conn, context.AfterFunc(conn, func() {
+			select {
+			case q.inbox <- func() { q.disconnected(m.from.id) }: // after the connection's last message
+			case <-q.ctx.Done():
+			}
+		})
 		if m.kind != kindRaft {
 			q.planCampaign(-1) // the newcomer may complete a majority
 		}
@@ -120,7 +163,7 @@ func (q *Quorum) step(p *peerState, m *message) error {
 func (q *Quorum) disconnected(id int32) {
 	q.driveAndLog(func() error {
 		if p := q.peers[id]; p != nil && p.conn != nil && p.conn.Err() != nil {
-			p.heardAt = p.heardAt.Add(-electionTimeout) // no longer a candidate for a transfer
+			p.heardAt = p.heardAt.Add(-q.o.Timers.fetch()) // no longer a candidate for a transfer
 		}
 		if q.raft.BasicStatus().Lead != raftID(id) {
 			return nil

@@ -77,9 +77,18 @@ func encoded(t testing.TB, m *message) []byte {
 	return body
 }
 
+// receiveNow is Receive without the queue.
+func (q *Quorum) receiveNow(body []byte) error {
+	m, err := q.admit(body)
+	if m == nil {
+		return err
+	}
+	return q.deliver(context.Background(), m)
+}
+
 func (q *Quorum) mustReceive(t testing.TB, m *message) {
 	t.Helper()
-	if err := q.Receive(context.Background(), encoded(t, m)); err != nil {
+	if err := q.receiveNow(encoded(t, m)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -120,7 +129,7 @@ func badMessages(t testing.TB) map[string]*message {
 func TestBadMessagesChangeNothing(t *testing.T) {
 	for want, m := range badMessages(t) {
 		q := follower(t, vfs.NewMem())
-		if err := q.Receive(t.Context(), encoded(t, m)); err == nil || !strings.Contains(err.Error(), want) {
+		if err := q.receiveNow(encoded(t, m)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
 		if s := q.Status().Load(); s.Err != nil || s.End != 6 || s.HighWatermark != 3 {
@@ -138,7 +147,7 @@ func FuzzReceive(f *testing.F) {
 	f.Add(encoded(f, raftMessage(pb.MsgVote, 2, 6, 1, 0)))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		q := follower(t, vfs.NewMem())
-		refusal := q.Receive(context.Background(), body)
+		refusal := q.receiveNow(body)
 		s := q.Status().Load()
 		if _, err := q.awaitReplay(t.Context(), s.HighWatermark); err != nil || s.Err != nil || s.HighWatermark < 3 || s.End < s.HighWatermark {
 			t.Fatalf("status %+v, replay %v, refusal %v", s, err, refusal)

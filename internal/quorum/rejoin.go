@@ -19,12 +19,10 @@ import (
 // tell which, so until it has caught up with a leader it supports a candidate in two cases only (I6):
 //
 //   - it has heard from every other voter, and none has a longer log than the candidate;
-//   - no voter that it has heard from within foundingDelay has any log, so the cluster is new.
-const (
-	// rejoinFile marks that state across restarts. It is empty, and Kafka ignores it.
-	rejoinFile    = "quire-catching-up"
-	foundingDelay = 3 * time.Second
-)
+//   - no voter that it has heard from within liveWithin has any log, so the cluster is new.
+//
+// rejoinFile marks that state across restarts. It is empty, and Kafka ignores it.
+const rejoinFile = "quire-catching-up"
 
 type rejoinState struct {
 	since time.Time
@@ -109,7 +107,7 @@ func (q *Quorum) maySupport(candidate logPosition) bool {
 		switch p := q.peers[id]; {
 		case id == q.o.NodeID:
 		case p == nil || p.heardAt.Before(q.rejoin.since):
-			return !q.clusterExists() && time.Since(q.rejoin.since) > foundingDelay
+			return !q.clusterExists() && time.Since(q.rejoin.since) > q.liveWithin()
 		case candidate.before(p.position):
 			return false
 		}
@@ -143,6 +141,15 @@ func (q *Quorum) Problem() error {
 	return err
 }
 
+// MissingVote is not nil on a controller that only observes. The quorum works, but survives fewer failures than it seems to.
+func (q *Quorum) MissingVote() error {
+	if v := q.status.Load().Voters; q.o.Controller && len(v.Members) > 0 && !q.votesIn(v) {
+		return fmt.Errorf("this node has the controller role, but only the voters %v can elect a controller: "+
+			"run `kafka-metadata-quorum add-controller` for it, or set controller.quorum.auto.join.enable=true", v.IDs())
+	}
+	return nil
+}
+
 // refuseSecondCluster stops a sole voter with an empty log if one of its bootstrap servers already has a cluster of its id.
 func (q *Quorum) refuseSecondCluster(ctx context.Context) error {
 	if q.log.End() > 0 {
@@ -150,7 +157,7 @@ func (q *Quorum) refuseSecondCluster(ctx context.Context) error {
 	}
 	pool := peer.NewPool(q.o.Dialer)
 	defer pool.Close()
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	ctx, cancel := context.WithTimeout(ctx, q.o.Dialer.Timeout())
 	defer cancel()
 	var asking errgroup.Group
 	for _, address := range q.o.Bootstrap {

@@ -2,6 +2,9 @@ package quorum
 
 import (
 	"context"
+	"errors"
+	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,9 +19,6 @@ const (
 	peersMax = 64
 	// queueLength bounds the messages that wait for one peer. Raft repeats what is dropped.
 	queueLength = 64
-	// silenceMax is how long a peer may leave messages unanswered before its connection is replaced.
-	// After a network partition, TCP would wait much longer before it sends again.
-	silenceMax = 3 * time.Second
 	// slowDiskMax is how long a node that waits for its disk goes on telling its peers that it is alive.
 	slowDiskMax = 5 * time.Second
 )
@@ -29,13 +29,13 @@ type peerState struct {
 	address             string // as it says itself
 	position            logPosition
 	heardAt, caughtUpAt time.Time
-	askedAt             time.Time // of the oldest request without an answer
-	granted             Epoch     // in which it last voted for this node
+	granted             Epoch // in which it last voted for this node
 
 	conn    context.Context // of its latest message
 	unwatch func() bool
 
 	link        *link
+	moved       bool   // the link uses address, because the one in the voter set failed
 	heartbeat   []byte // the latest heartbeat, or answer to one, that was sent to it
 	heartbeatAt time.Time
 }
@@ -50,7 +50,7 @@ func (p *peerState) dropLink() {
 	if p.link != nil {
 		p.link.stop()
 	}
-	p.link, p.askedAt = nil, time.Time{}
+	p.link = nil
 }
 
 func (q *Quorum) peer(id int32) *peerState {
@@ -73,10 +73,24 @@ func (q *Quorum) address(id int32) string {
 	if id == q.fetchedFrom.id && q.fetchedFrom.epoch == q.election.LeaderEpoch && q.fetchedFrom.address != "" {
 		return q.fetchedFrom.address
 	}
-	if address := q.voters.Address(id); address != "" || q.peers[id] == nil {
-		return address
+	listed, own := q.voters.Address(id), ""
+	p := q.peers[id]
+	if id == q.o.NodeID {
+		own = q.ownAddress()
+	} else if p != nil {
+		own = p.address
 	}
-	return q.peers[id].address
+	if own != "" && (!routable(listed) || p != nil && p.moved) {
+		return own
+	}
+	return listed
+}
+
+func (q *Quorum) ownAddress() string { return endpointAddress(q.o.Endpoints, q.o.Listener) }
+
+func routable(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	return err == nil && !peer.IsWildcard(host)
 }
 
 func (q *Quorum) greetVoters() {
@@ -107,15 +121,18 @@ func (q *Quorum) sendRaft(r *pb.Message) {
 
 // send queues a message. It never waits.
 func (q *Quorum) send(to int32, m *message) {
-	p, address, now := q.peer(to), q.address(to), time.Now()
+	p := q.peer(to)
+	if p.link != nil && p.link.failed.Swap(false) {
+		p.moved = !p.moved
+	}
+	address := q.address(to)
 	if address == "" {
 		return
 	}
 	voter, _ := q.voters.find(to)
 	m.clusterID, m.from, m.to = q.o.ClusterID, q.self(), replicaKey{to, voter.VoterDirectoryID}
-	m.address, m.position = endpointAddress(q.o.Endpoints, q.o.Listener), q.position()
-	isAnswer := m.isAnswer()
-	if isAnswer {
+	m.address, m.position = q.ownAddress(), q.position()
+	if m.isAnswer() {
 		m.to.directory = p.directory // of who asked, who may have replaced the voter that this node knows
 	}
 	body, err := m.encode()
@@ -123,17 +140,14 @@ func (q *Quorum) send(to int32, m *message) {
 		q.o.Logger.Error("cannot encode a raft message", "error", err)
 		return
 	}
-	if p.link != nil && (p.link.address != address || !p.askedAt.IsZero() && now.Sub(p.askedAt) > silenceMax) {
+	if p.link != nil && p.link.address != address {
 		p.dropLink()
 	}
 	if p.link == nil {
 		p.link = q.startLink(address)
 	}
-	if !isAnswer && p.askedAt.IsZero() {
-		p.askedAt = now
-	}
 	if t := m.raft.GetType(); t == pb.MsgHeartbeat || t == pb.MsgHeartbeatResp {
-		p.heartbeat, p.heartbeatAt = body, now
+		p.heartbeat, p.heartbeatAt = body, time.Now()
 	}
 	p.link.put(body)
 }
@@ -152,7 +166,7 @@ func (q *Quorum) keepAlive() (stop func()) {
 	}
 	ctx, cancel := context.WithTimeout(q.ctx, slowDiskMax)
 	q.background.Go(func() {
-		for peer.Sleep(ctx, tickInterval, nil) {
+		for peer.Sleep(ctx, q.o.Timers.tick(), nil) {
 			for l, body := range heartbeats {
 				l.put(body)
 			}
@@ -166,6 +180,7 @@ type link struct {
 	address string
 	queue   chan []byte
 	stop    context.CancelFunc
+	failed  atomic.Bool // an attempt to connect has failed
 }
 
 func (l *link) put(body []byte) {
@@ -183,10 +198,10 @@ func (q *Quorum) startLink(address string) *link {
 }
 
 func (q *Quorum) runLink(ctx context.Context, l *link) {
-	var conn *peer.Conn
+	var stream *peer.Stream
 	defer func() {
-		if conn != nil {
-			conn.Close()
+		if stream != nil {
+			stream.Close()
 		}
 	}()
 	for {
@@ -196,23 +211,40 @@ func (q *Quorum) runLink(ctx context.Context, l *link) {
 			return
 		case req.Body = <-l.queue:
 		}
-		if conn != nil && conn.Send(ctx, req) == nil {
+		if stream != nil && stream.Send(ctx, req) == nil {
 			continue
 		}
 		var err error
-		if conn, err = q.o.Dialer.Connect(ctx, l.address); err == nil && conn.Serves(kmsg.Vote) {
-			q.o.Logger.Error("cannot use a voter", "address", l.address, "error", ErrKafkaVoter)
-			return
+		if stream, err = q.openStream(ctx, l.address); err == nil {
+			err = stream.Send(ctx, req)
 		}
-		if err == nil {
-			q.background.Go(conn.AwaitClose)
-			err = conn.Send(ctx, req)
+		if errors.Is(err, ErrKafkaVoter) {
+			q.o.Logger.Error("cannot use a voter", "address", l.address, "error", err)
+			peer.Sleep(ctx, 2*q.o.Dialer.Timeout(), nil)
 		}
 		if err != nil {
 			q.o.Logger.Debug("cannot reach a voter", "address", l.address, "error", err)
+			l.failed.Store(true)
 			for len(l.queue) > 0 {
 				<-l.queue
 			}
 		}
 	}
+}
+
+// openStream connects to a controller. The stream closes itself when its connection is dead.
+func (q *Quorum) openStream(ctx context.Context, address string) (*peer.Stream, error) {
+	conn, err := q.o.Dialer.Connect(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	if conn.Serves(kmsg.Vote) {
+		conn.Close()
+		return nil, ErrKafkaVoter
+	}
+	stream := conn.Stream()
+	q.background.Go(func() {
+		q.o.Logger.Debug("a connection to a voter ended", "address", address, "error", stream.Monitor())
+	})
+	return stream, nil
 }

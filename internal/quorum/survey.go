@@ -28,7 +28,7 @@ func foreignCluster(address, clusterID string) error {
 // Survey asks the controllers at addresses whether a node of clusterID can join them. It fails if most belong to another
 // cluster, or if the node is a controller and one of them runs Kafka. Controllers that do not answer are no obstacle.
 func Survey(ctx context.Context, d *peer.Dialer, addresses []string, clusterID string, controller bool) error {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Timeout())
 	defer cancel()
 	problems := make([]error, len(addresses))
 	var asking sync.WaitGroup
@@ -58,25 +58,5 @@ func Survey(ctx context.Context, d *peer.Dialer, addresses []string, clusterID s
 			return err
 		}
 	}
-	return nil
-}
-
-// refuseKafkaLeader ends a controller whose quorum Kafka has taken over since its start. Kafka would count its fetches as a
-// voter's, although it can never vote.
-func (o *observer) refuseKafkaLeader(ctx context.Context) error {
-	if !o.q.o.Controller || o.leader.id < 0 || o.leader == o.verified {
-		return nil
-	}
-	conn, err := o.q.o.Dialer.Connect(ctx, o.leader.address)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	if conn.Serves(kmsg.Vote) {
-		err = kafkaVoter(o.leader.address)
-		o.q.leave(err)
-		return err
-	}
-	o.verified = o.leader
 	return nil
 }

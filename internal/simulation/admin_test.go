@@ -95,12 +95,20 @@ func TestHealthAsTheClusterFails(t *testing.T) {
 	})
 }
 
-func TestBrokerThatMayBeFencedIsNotReady(t *testing.T) {
+func TestBrokerIsReadyWhileItServes(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		thaw := c.net.freeze(1)
 		time.Sleep(10 * time.Second)
-		c.shows(A, "/readyz", "status 503", "fenced")
+		c.shows(A, "/readyz", "status 200")
+		c.must(errorOf(c.produce(A, "t", plain, "x")))
 		thaw()
+		time.Sleep(10 * time.Second)
+		c.heal()
+		c.must(c.create("u", []int32{A, B, C}))
+		rejoin := c.net.isolate(A)
+		time.Sleep(10 * time.Second)
+		c.shows(A, "/readyz", "status 503", "fenced")
+		rejoin()
 		time.Sleep(10 * time.Second)
 		c.shows(A, "/readyz", "status 200")
 	})

@@ -79,7 +79,7 @@ func TestMixedQuorumIsRefused(t *testing.T) {
 func TestSilentKafkaControllerDoesNotIsolate(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		stop := c.kafkaController(1)
-		pinger := liveness.NewPinger(c.dialer, 4, kmeta.RandomUUID())
+		pinger := liveness.NewPinger(liveness.PingerOptions{Dialer: c.dialer, BrokerID: 4, Incarnation: kmeta.RandomUUID()})
 		defer pinger.Close()
 		pinger.SetVoters([]string{address(1, controllerPort)}, 1)
 		time.Sleep(time.Second)

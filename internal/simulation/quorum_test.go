@@ -82,6 +82,29 @@ func TestShortFaultsMoveNoLeader(t *testing.T) {
 	})
 }
 
+func TestControllerOutageMovesNoLeader(t *testing.T) {
+	for name, groups := range map[string][][]int32{"together": {{A, B, C}}, "in turn": {{A}, {B}, {C}}} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				time.Sleep(time.Second)
+				var releases []func()
+				for _, brokers := range groups {
+					releases = append(releases, c.net.hold(func(p packet) bool { return p.to == 1 && slices.Contains(brokers, p.from) }))
+					c.net.reset(1)
+					time.Sleep(time.Second)
+				}
+				for _, release := range releases {
+					time.Sleep(500 * time.Millisecond)
+					release()
+				}
+				if time.Sleep(10 * time.Second); c.partition("t").PartitionEpoch != 0 {
+					c.t.Errorf("LIVENESS: the partition changed: %+v", c.partition("t"))
+				}
+			})
+		})
+	}
+}
+
 func TestSingleNodeGrowsAndShrinks(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.add(1, "controller.quorum.voters=", "min.insync.replicas=1")
@@ -103,6 +126,8 @@ func TestSingleNodeGrowsAndShrinks(t *testing.T) {
 		c.must(c.upgradeKRaft())
 		c.expectError(c.addVoter(3), kerr.RequestTimedOut)
 		c.heal()
+		time.Sleep(2 * time.Second)
+		c.shows(1, "/health", "controller 2 is an observer")
 		c.must(errors.Join(c.addVoter(2), c.addVoter(3), c.reassign("t", 1, 2, 3)))
 		c.expectError(c.addVoter(3), kerr.DuplicateVoter)
 		c.expectVoters(1, 2, 3)

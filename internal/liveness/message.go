@@ -1,0 +1,75 @@
+package liveness
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/quire-log/quire/internal/kmeta"
+)
+
+// suspectsMax bounds the brokers that one pong asks about.
+const suspectsMax = 32
+
+// A ping is the body of a peer.PingKey request. The first release sends and reads only the first line:
+//
+//	broker id int32 | incarnation id uuid |
+//	count int8 | count times: broker id int32, outcome int8
+type ping struct {
+	broker      int32
+	incarnation kmeta.UUID
+	witness     bool // it has the second line
+	reports     []report
+}
+
+// A pong is the body of the response. The first release sends and reads only the first field:
+//
+//	fenced bool | count int8 | count times: broker id int32
+type pong struct {
+	fenced   bool
+	suspects []int32 // to be probed
+}
+
+func (p ping) encode() []byte {
+	b := kbin.AppendInt8(kbin.AppendUuid(kbin.AppendInt32(nil, p.broker), p.incarnation), int8(len(p.reports)))
+	for _, r := range p.reports {
+		b = kbin.AppendInt8(kbin.AppendInt32(b, r.broker), int8(r.outcome))
+	}
+	return b
+}
+
+func decodePing(body []byte) (ping, error) {
+	r := kbin.Reader{Src: body}
+	p := ping{broker: r.Int32(), incarnation: r.Uuid()}
+	if p.witness = len(r.Src) > 0; p.witness {
+		for range r.Int8() {
+			p.reports = append(p.reports, report{r.Int32(), outcome(r.Int8())})
+		}
+	}
+	if !r.Ok() {
+		return ping{}, errors.New("malformed ping")
+	}
+	return p, nil
+}
+
+func (p pong) encode() []byte {
+	b := kbin.AppendInt8(kbin.AppendBool(nil, p.fenced), int8(len(p.suspects)))
+	for _, id := range p.suspects {
+		b = kbin.AppendInt32(b, id)
+	}
+	return b
+}
+
+func decodePong(body []byte) (pong, error) {
+	r := kbin.Reader{Src: body}
+	p := pong{fenced: r.Bool()}
+	if len(r.Src) > 0 {
+		for range min(r.Int8(), suspectsMax) {
+			p.suspects = append(p.suspects, r.Int32())
+		}
+	}
+	if !r.Ok() {
+		return pong{}, errors.New("malformed answer to a ping")
+	}
+	return p, nil
+}

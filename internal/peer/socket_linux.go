@@ -1,0 +1,23 @@
+package peer
+
+import (
+	"errors"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// limitRetransmission replaces Linux's limit of about 15 minutes. Keepalives are not sent while data is unacknowledged.
+func limitRetransmission(limit time.Duration) func(network, address string, c syscall.RawConn) error {
+	return func(_, _ string, c syscall.RawConn) error {
+		var setErr error
+		err := c.Control(func(fd uintptr) {
+			setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(min(limit, time.Hour).Milliseconds()))
+		})
+		if errors.Is(setErr, unix.ENOPROTOOPT) { // some sandboxes lack the option
+			return err
+		}
+		return errors.Join(err, setErr)
+	}
+}

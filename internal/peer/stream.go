@@ -1,0 +1,76 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// slowestRate, in bytes per second, gives a probe the time that the requests before it may need.
+const slowestRate = 64 << 10
+
+// A Stream is a connection for requests without a response. Nothing would show that they are lost, so it sends
+// ApiVersions requests between them, and closes itself when one gets no answer. keeps I5
+type Stream struct {
+	conn     *Conn
+	writing  sync.Mutex
+	unprobed atomic.Int64 // bytes sent since the last probe
+}
+
+// Stream takes over the connection. The caller must run Monitor.
+func (c *Conn) Stream() *Stream { return &Stream{conn: c} }
+
+// Send writes one request. After an error the stream is closed.
+func (s *Stream) Send(ctx context.Context, req *Private) error {
+	s.unprobed.Add(int64(len(req.Body)))
+	defer context.AfterFunc(ctx, s.Close)()
+	return s.write(req)
+}
+
+func (s *Stream) write(req kmsg.Request) (err error) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if s.conn.expiring() { // Monitor would take the responses of a new login
+		err = errors.New("the SASL session is about to expire")
+	} else {
+		err = s.conn.write(req)
+	}
+	if err != nil {
+		s.Close()
+	}
+	return err
+}
+
+// Monitor probes the connection until it is dead or closed, and returns the cause.
+func (s *Stream) Monitor() error {
+	c := s.conn
+	defer c.Close()
+	kind := requestKind{c.address, RaftKey}
+	err := c.silence.setLimit(0)
+	for err == nil {
+		began := time.Now()
+		probe := time.AfterFunc(c.timeout/2, func() { s.probe(kind) })
+		err = c.readFrame()
+		probe.Stop()
+		if c.slow.note(kind, err, time.Since(began) < c.timeout); err == nil {
+			err = c.conn.SetReadDeadline(time.Time{})
+		}
+	}
+	return err
+}
+
+func (s *Stream) probe(kind requestKind) {
+	c := s.conn
+	limit := c.slow.limit(kind, c.timeout) + time.Duration(s.unprobed.Swap(0))*time.Second/slowestRate
+	// The deadline comes first, because the write may wait behind a Send that is stuck.
+	if c.conn.SetReadDeadline(time.Now().Add(limit)) != nil || s.write(&kmsg.ApiVersionsRequest{}) != nil {
+		s.Close()
+	}
+}
+
+// Close closes the connection. It may be called from any goroutine, and more than once.
+func (s *Stream) Close() { s.conn.Close() }
