@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/liveness"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -30,7 +31,10 @@ func (c *Controller) runElections() {
 	if c.static("auto.leader.rebalance.enable").Bool() {
 		c.background.Go(func() {
 			every("leader.imbalance.check.interval.seconds", time.Second, "preferred",
-				func(p *metadata.Partition) bool { return p.Leader >= 0 && p.Leader != p.Replicas[0] },
+				func(p *metadata.Partition) bool {
+					preferred := c.Image().Broker(p.Replicas[0])
+					return p.Leader >= 0 && p.Leader != p.Replicas[0] && preferred != nil && c.options.Liveness.Disk(preferred) == liveness.DiskHealthy
+				},
 				func(ch *partitionChange) { ch.preferred, ch.unclean = true, false })
 		})
 	}

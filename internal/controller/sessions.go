@@ -112,7 +112,10 @@ func (c *Controller) pause(d time.Duration) bool {
 func (c *Controller) runSessions() {
 	defer c.options.Liveness.Wait()
 	timeout := c.sessionTimeout()
-	for c.pause(liveness.Tick) {
+	for ticks := 0; c.pause(liveness.Tick); ticks++ {
+		if ticks%10 == 0 {
+			c.relieveStalled()
+		}
 		c.options.Liveness.Tick(c.ctx)
 		c.sessions.tick()
 		for c.active() {

@@ -14,12 +14,13 @@ const suspectsMax = 32
 // A ping is the body of a peer.PingKey request. The first release sends and reads only the first line:
 //
 //	broker id int32 | incarnation id uuid |
-//	count int8 | count times: broker id int32, outcome int8
+//	count int8 | count times: broker id int32, outcome int8 | disk state int8
 type ping struct {
 	broker      int32
 	incarnation kmeta.UUID
 	witness     bool // it has the second line
 	reports     []report
+	disk        DiskState
 }
 
 // A pong is the body of the response. The first release sends and reads only the first field:
@@ -35,7 +36,7 @@ func (p ping) encode() []byte {
 	for _, r := range p.reports {
 		b = kbin.AppendInt8(kbin.AppendInt32(b, r.broker), int8(r.outcome))
 	}
-	return b
+	return kbin.AppendInt8(b, int8(p.disk))
 }
 
 func decodePing(body []byte) (ping, error) {
@@ -45,6 +46,7 @@ func decodePing(body []byte) (ping, error) {
 		for range r.Int8() {
 			p.reports = append(p.reports, report{r.Int32(), outcome(r.Int8())})
 		}
+		p.disk = DiskState(r.Int8())
 	}
 	if !r.Ok() {
 		return ping{}, errors.New("malformed ping")

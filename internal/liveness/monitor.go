@@ -38,6 +38,7 @@ type MonitorOptions struct {
 	Local   kmeta.UUID
 	Timeout Timeout
 	Probe   Probe
+	Disk    *DiskCheck // of this process
 }
 
 // A Monitor is the controller's side. It is safe for concurrent use.
@@ -56,6 +57,7 @@ type contact struct {
 	incarnation kmeta.UUID
 	conn        context.Context // of its last ping; nil before the first
 	witness     bool            // it probes other brokers when it is asked to
+	disk        DiskState
 	silent      time.Duration
 	closed      time.Duration     // the part of silent since conn ended
 	reports     map[int32]outcome // the latest of each witness, since it was last heard
@@ -88,7 +90,7 @@ func (m *Monitor) Ping(conn context.Context, body []byte) ([]byte, error) {
 		c = &contact{incarnation: p.incarnation}
 		m.brokers[b.ID] = c
 	}
-	c.conn, c.witness = conn, p.witness
+	c.conn, c.witness, c.disk = conn, p.witness, p.disk
 	m.heard(c)
 	m.note(b.ID, p.reports)
 	answer := pong{fenced: b.Fenced}
@@ -209,6 +211,19 @@ func (m *Monitor) Wait() { m.witness.running.Wait() }
 
 // Local reports whether the broker runs in this process.
 func (m *Monitor) Local(b *metadata.Broker) bool { return b.IncarnationID == m.o.Local }
+
+// Disk is what a broker last said of its disks.
+func (m *Monitor) Disk(b *metadata.Broker) DiskState {
+	if m.Local(b) {
+		return m.o.Disk.State()
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c := m.contact(b); c != nil {
+		return c.disk
+	}
+	return DiskHealthy
+}
 
 // Verdict judges the process that holds a registration by its pings alone.
 func (m *Monitor) Verdict(b *metadata.Broker) Verdict {

@@ -29,6 +29,7 @@ type PingerOptions struct {
 	Incarnation kmeta.UUID
 	Timeout     Timeout
 	Probe       Probe
+	Disk        *DiskCheck
 }
 
 // A Pinger is the broker's side. It is safe for concurrent use.
@@ -137,7 +138,7 @@ func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *w
 			return nil, errors.Is(err, syscall.ECONNREFUSED) // a voter that does not run fences nobody
 		}
 	}
-	var req kmsg.Request = &peer.Private{APIKey: peer.PingKey, Body: ping{broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports}.encode()}
+	var req kmsg.Request = &peer.Private{APIKey: peer.PingKey, Body: ping{broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports, disk: p.o.Disk.State()}.encode()}
 	if conn.Serves(kmsg.Vote) { // a Java controller does not know pings
 		req = &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire", ClientSoftwareVersion: "1"}
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quire-log/quire/internal/invariants"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -263,6 +264,9 @@ func (l *Log) Truncate(offset Offset) error {
 	defer l.mu.Unlock()
 	if offset >= l.end {
 		return nil
+	}
+	if invariants.Enabled {
+		invariants.Check(offset >= l.Committed(), "metalog I2: truncation to %d, below the committed offset %d", offset, l.Committed())
 	}
 	err := l.o.Log.Truncate(offset)
 	l.end = l.o.Log.EndOffset()

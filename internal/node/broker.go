@@ -40,7 +40,7 @@ func (n *Node) registerBroker(ctx context.Context) (err error) {
 	}
 	n.broker, err = lifecycle.Register(ctx, lifecycle.Options{
 		Registration: r, Controller: n.toController, Quorum: n.quorum.Status(), Published: n.published,
-		Pings:     liveness.PingerOptions{Dialer: &n.controllerDialer, BrokerID: n.id, Incarnation: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe()},
+		Pings:     liveness.PingerOptions{Dialer: &n.controllerDialer, BrokerID: n.id, Incarnation: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(), Disk: &n.dataDisks},
 		Bootstrap: n.settings().BootstrapServers(),
 		Interval:  n.duration("broker.heartbeat.interval.ms"), Failed: n.fail, Log: n.log,
 	})
@@ -71,7 +71,7 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 	size := func(key string) int32 { return int32(n.value(key).Int64()) }
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.id, Logs: n.logs, ConfigFor: n.configs.of, MinISR: n.minISR, Log: n.loggers.named(loggerReplica),
-		Controller: n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.broker.Isolated,
+		Controller: n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.mayBeReplaced,
 		RemoteStart: n.remoteStart,
 		LagMax:      n.duration("replica.lag.time.max.ms"),
 		Fetch: replica.FetchOptions{
@@ -93,6 +93,11 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 	n.followStorage(img)
 	n.replicas.Load(img)
 	return n.startTiered()
+}
+
+// mayBeReplaced reports whether other brokers may have taken over without this one's knowing. A stalled disk can keep the news from it.
+func (n *Node) mayBeReplaced() bool {
+	return n.broker.Isolated() || n.dataDisks.State() == liveness.DiskStalled
 }
 
 // hosts reports whether img gives this broker a replica of the partition.

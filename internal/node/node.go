@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/history"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/lifecycle"
+	"github.com/quire-log/quire/internal/liveness"
 	"github.com/quire-log/quire/internal/logmove"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metalog"
@@ -71,13 +72,14 @@ type Node struct {
 	configs     logConfigs
 	events      storage.EventRing
 
-	metadataLog      *metalog.Log
-	history          *history.History
-	quorum           *quorum.Quorum
-	controller       *controller.Controller // nil without the controller role
-	controllerWire   *wire.Server           // likewise
-	controllerDialer peer.Dialer
-	toController     *controller.Client
+	metadataLog             *metalog.Log
+	history                 *history.History
+	quorum                  *quorum.Quorum
+	controller              *controller.Controller // nil without the controller role
+	controllerWire          *wire.Server           // likewise
+	controllerDialer        peer.Dialer
+	toController            *controller.Client
+	dataDisks, metadataDisk liveness.DiskCheck
 
 	broker       *lifecycle.Broker // nil without the broker role
 	brokerDialer peer.Dialer

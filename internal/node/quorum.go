@@ -47,6 +47,10 @@ func (n *Node) joinQuorum(ctx context.Context) (err error) {
 	}
 	o.Timers = quorum.Timers{Fetch: n.durationIfSet("controller.quorum.fetch.timeout.ms"), Election: n.durationIfSet("controller.quorum.election.timeout.ms")}
 	o.HostGuessed = slices.ContainsFunc(n.listeners, func(l *listener) bool { return l.name == o.Listener && l.advertisedHost == "" })
+	o.Disk = func() (slow, stalled bool) {
+		state := n.metadataDisk.State()
+		return state != liveness.DiskHealthy, state == liveness.DiskStalled
+	}
 	if settings.Clustered() {
 		o.Bootstrap = settings.BootstrapServers()
 	}
@@ -70,6 +74,9 @@ func (n *Node) joinQuorum(ctx context.Context) (err error) {
 		}
 	}
 	n.toController = controller.NewClient(n.quorum, n.controller, &n.controllerDialer)
+	if err := n.watchDisks(); err != nil {
+		return err
+	}
 	n.background.Go(n.watchQuorum)
 	n.background.Go(n.watchMetadataLog)
 	if n.isController() && n.value("controller.quorum.auto.join.enable").Bool() {
@@ -128,7 +135,7 @@ func (n *Node) startController() (err error) {
 			return err
 		}
 	}
-	monitor := liveness.NewMonitor(liveness.MonitorOptions{Image: n.metadataLog.Image, Local: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe()})
+	monitor := liveness.NewMonitor(liveness.MonitorOptions{Image: n.metadataLog.Image, Local: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(), Disk: &n.dataDisks})
 	n.controller = controller.Start(controller.Options{
 		NodeID: n.id, ClusterID: n.clusterID, Quorum: n.quorum, Liveness: monitor, Quotas: n.quotas,
 		Bootstrap: bootstrap, Static: n.static, Logger: n.loggers.named(loggerController),
@@ -145,6 +152,39 @@ func (n *Node) startController() (err error) {
 	}, n.loggers.named(loggerWire))
 	n.limitConnections(n.metadataLog.Image())
 	return n.listen(n.controllerWire, true)
+}
+
+// watchDisks times the disks, once there is another node that could take over.
+func (n *Node) watchDisks() error {
+	dirs, metadataDir, err := n.directories()
+	if err != nil {
+		return err
+	}
+	watch := func(check *liveness.DiskCheck, dir string) {
+		n.background.Go(func() {
+			if _, err := n.metadataLog.State().Await(n.running, func(s metalog.State) bool { return n.hasPeers(s.Image) }); err == nil {
+				check.Watch(n.running, n.options.FS, dir)
+			}
+		})
+	}
+	if n.isController() {
+		watch(&n.metadataDisk, path.Join(metadataDir, storage.MetadataPartition.String()))
+	}
+	if n.settings().HasRole("broker") {
+		for _, dir := range dirs {
+			watch(&n.dataDisks, dir)
+		}
+	}
+	return nil
+}
+
+func (n *Node) hasPeers(img *metadata.Image) bool {
+	for b := range img.Brokers() {
+		if b.ID != n.id {
+			return true
+		}
+	}
+	return !n.quorum.Sole()
 }
 
 // durationIfSet is 0 for a setting that server.properties leaves out. Quire's default is then shorter than Kafka's.

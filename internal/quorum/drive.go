@@ -7,11 +7,13 @@ import (
 	"log"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quire-log/quire/internal/invariants"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -51,6 +53,9 @@ func (q *Quorum) drive(input func() error) (err error) {
 		case readError:
 			err = q.diskFailed(p.error)
 		default: // keeps I7
+			if text, ok := p.(string); ok && strings.HasPrefix(text, invariants.Prefix) {
+				panic(p)
+			}
 			err = errors.Join(fmt.Errorf("a message contradicts this node's metadata log: %v", p), q.restartRaft())
 		}
 	}()
@@ -59,6 +64,9 @@ func (q *Quorum) drive(input func() error) (err error) {
 		if err := q.handleReady(); err != nil {
 			return q.diskFailed(err)
 		}
+	}
+	if invariants.Enabled && err == nil && q.err == nil {
+		q.checkState()
 	}
 	return err
 }
@@ -90,6 +98,9 @@ func (q *Quorum) handleReady() error {
 		}
 	}
 	for _, m := range rd.Messages {
+		if invariants.Enabled {
+			q.checkDurable(m)
+		}
 		q.sendRaft(m)
 	}
 	q.raft.Advance(rd)

@@ -12,6 +12,7 @@ import (
 
 // runTicks is raft's clock. It counts ticks, not time, so a pause of this process starts no election.
 func (q *Quorum) runTicks() {
+	var lastWrite time.Duration
 	for {
 		s, err := q.status.Await(q.ctx, func(s Status) bool { return !s.Active || !q.soleIn(s.Voters) })
 		if err != nil || s.Err != nil {
@@ -20,12 +21,15 @@ func (q *Quorum) runTicks() {
 		interval := q.o.Timers.tick()
 		if s.Leader < 0 { // epochs without a leader suggest disks that are too slow for the timeout
 			interval = q.o.Timers.election() / electionTicks << min(max(s.Epoch-q.log.EpochBefore(s.End)-1, 0), 3)
+			interval = max(interval, min(lastWrite, slowDiskMax)*2/electionTicks) // the voters store their votes as slowly
 		}
 		if !peer.Sleep(q.ctx, interval, nil) {
 			return
 		}
 		q.driveAndLog(func() error {
+			lastWrite = q.lastWrite
 			q.raft.Tick()
+			q.yieldIfStalled()
 			if q.rejoin != nil {
 				q.greetVoters()
 			}

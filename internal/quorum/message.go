@@ -18,6 +18,8 @@ import (
 //
 //	kind int8 | cluster id string | from int32, uuid | to int32, uuid | sender's address string |
 //	sender's last epoch int32, log end int64 | raft message without entries, bytes | record batches
+//
+// In place of batches, the answer to a heartbeat has one byte if the sender's disk is slow. The first release ignores it.
 type message struct {
 	kind      messageKind
 	clusterID string
@@ -26,6 +28,7 @@ type message struct {
 	position  logPosition
 	raft      *pb.Message // for kindRaft
 	batches   []record.Batch
+	slowDisk  bool
 }
 
 type messageKind int8
@@ -63,6 +66,9 @@ func (m *message) encode() ([]byte, error) {
 	for _, batch := range m.batches {
 		b = append(b, batch...)
 	}
+	if m.slowDisk && r.GetType() == pb.MsgHeartbeatResp {
+		b = append(b, 1)
+	}
 	return b, err
 }
 
@@ -96,6 +102,7 @@ func decodeMessage(data []byte) (*message, error) {
 	case pb.MsgApp:
 		return m, addEntries(m.raft, r.Src)
 	case pb.MsgHeartbeat, pb.MsgHeartbeatResp:
+		m.slowDisk = len(r.Src) > 0
 		m.raft.Context = nil // only ReadIndex uses it
 	case pb.MsgAppResp, pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgTimeoutNow:
 	default:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -41,6 +42,8 @@ type Options struct {
 	Controller bool                  // process.roles has controller
 	Listener   string                // the first of controller.listener.names
 	Endpoints  []kmeta.VoterEndpoint // this node's controller listeners, as advertised
+	// Disk, if not nil, reports the state of the metadata disk without waiting for it.
+	Disk func() (slow, stalled bool)
 	// HostGuessed means that the configuration names no host for Listener, so that Endpoints have the machine's name.
 	HostGuessed bool
 	// StaticVoters are the voters while the log names none.
@@ -78,6 +81,7 @@ type Quorum struct {
 	inbox  chan func()   // inputs from other voters, in the order of their arrival
 
 	observers observerTable
+	successor atomic.Pointer[successor]
 	refusals  rate.Sometimes
 
 	ctx        context.Context
@@ -85,7 +89,8 @@ type Quorum struct {
 	background sync.WaitGroup
 
 	// mu guards the fields below. It is held over writes to the disk, but not over network calls.
-	mu           sync.Mutex
+	mu           longLock
+	lastWrite    time.Duration // how long the latest write to the disk took
 	raft         *raft.RawNode
 	stable       Offset // the log end that raft knows to be stored
 	voters       *VoterSet
@@ -109,6 +114,7 @@ type Quorum struct {
 func Open(ctx context.Context, o Options) (*Quorum, error) {
 	q := &Quorum{o: o, log: o.Log, pool: peer.NewPool(o.Dialer), writes: make(chan struct{}, 1), peers: map[int32]*peerState{}}
 	q.inbox, q.refusals.Interval = make(chan func(), inboxLength), 10*time.Second
+	q.mu = make(longLock, 1)
 	q.observers.progress = map[replicaKey]progress{}
 	stored, err := q.loadElection()
 	if err != nil {

@@ -19,8 +19,6 @@ const (
 	peersMax = 64
 	// queueLength bounds the messages that wait for one peer. Raft repeats what is dropped.
 	queueLength = 64
-	// slowDiskMax is how long a node that waits for its disk goes on telling its peers that it is alive.
-	slowDiskMax = 5 * time.Second
 )
 
 // A peerState is what is known of another controller. It is guarded by Quorum.mu.
@@ -135,6 +133,7 @@ func (q *Quorum) send(to int32, m *message) {
 	if m.isAnswer() {
 		m.to.directory = p.directory // of who asked, who may have replaced the voter that this node knows
 	}
+	m.slowDisk, _ = q.disk()
 	body, err := m.encode()
 	if err != nil {
 		q.o.Logger.Error("cannot encode a raft message", "error", err)
@@ -150,29 +149,6 @@ func (q *Quorum) send(to int32, m *message) {
 		p.heartbeat, p.heartbeatAt = body, time.Now()
 	}
 	p.link.put(body)
-}
-
-// keepAlive repeats the latest heartbeats until stop is called, so that a slow fsync causes no
-// election. Raft allows the network to repeat any message.
-func (q *Quorum) keepAlive() (stop func()) {
-	heartbeats := map[*link][]byte{}
-	for _, p := range q.peers {
-		if p.link != nil && time.Since(p.heartbeatAt) < slowDiskMax && (q.leads() || p == q.peers[q.status.Load().Leader]) {
-			heartbeats[p.link] = p.heartbeat
-		}
-	}
-	if len(heartbeats) == 0 {
-		return func() {}
-	}
-	ctx, cancel := context.WithTimeout(q.ctx, slowDiskMax)
-	q.background.Go(func() {
-		for peer.Sleep(ctx, q.o.Timers.tick(), nil) {
-			for l, body := range heartbeats {
-				l.put(body)
-			}
-		}
-	})
-	return cancel
 }
 
 // A link sends messages to one address, in order, over one connection.

@@ -86,9 +86,13 @@ func (c *cluster) create(topic string, replicas []int32, settings ...string) err
 }
 
 func (c *cluster) configure(kind kmsg.ConfigResourceType, name, key, value string) error {
+	return c.configureVia(c.anyBroker(), kind, name, key, value)
+}
+
+func (c *cluster) configureVia(via route, kind kmsg.ConfigResourceType, name, key, value string) error {
 	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
 		{ResourceType: kind, ResourceName: name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}}},
-	}}).RequestWith(c.t.Context(), c.anyBroker())
+	}}).RequestWith(c.t.Context(), via)
 	if err != nil {
 		return err
 	}

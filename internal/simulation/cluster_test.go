@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -49,6 +50,7 @@ type host struct {
 	started    chan error                // nil unless its process runs
 	cancel     context.CancelFunc
 	powerOn    func()
+	latency    atomic.Int64 // of an fsync
 }
 
 // simulate runs test in a bubble with an empty cluster. The nodes' log is shown if it fails.
@@ -56,6 +58,7 @@ func simulate(t *testing.T, seed uint64, test func(*cluster)) {
 	// Two collections empty every sync.Pool, whose channels must not pass from one bubble to the next.
 	runtime.GC()
 	runtime.GC()
+	cryptotest.SetGlobalRandom(t, seed) // ids, and raft's election timeouts
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0)), net: newNetwork(seed), hosts: map[int32]*host{}, voters: 3, log: slog.New(slog.NewTextHandler(&log, nil))}
@@ -138,7 +141,7 @@ func (c *cluster) boot(ids ...int32) {
 		ctx, cancel := context.WithCancel(context.Background())
 		h.clients.Store(peer.NewPool(c.dialer))
 		h.started, h.cancel = make(chan error, 1), cancel
-		o := node.Options{Properties: h.properties, FS: h.fs, Log: c.log.With("node", id), Listen: c.net.listen, Dial: c.net.dialer(id)}
+		o := node.Options{Properties: h.properties, FS: slowDisk{h.fs, &h.latency}, Log: c.log.With("node", id), Listen: c.net.listen, Dial: c.net.dialer(id)}
 		go func(started chan error) {
 			n, err := node.Start(ctx, o)
 			h.node.Store(n)
@@ -176,6 +179,7 @@ func (c *cluster) end(id int32, how string) *node.Node {
 		return nil
 	}
 	c.log.Info("SIMULATION: "+how, "node", id)
+	h.latency.Store(0)
 	h.cancel()
 	if err := <-h.started; err != nil && !errors.Is(err, context.Canceled) && h.powerOn == nil {
 		c.t.Errorf("the start of node %d: %v", id, err)
@@ -229,7 +233,7 @@ func (c *cluster) await(what string, done func() bool) time.Duration {
 					c.t.Logf("%s-%d: %+v", t.Name, n, *p)
 				}
 			}
-			c.t.Fatalf("timed out waiting until %s", what)
+			c.t.Fatalf("LIVENESS: timed out waiting until %s", what)
 		}
 		time.Sleep(10*time.Millisecond + time.Since(began)/50)
 	}

@@ -43,14 +43,15 @@ type packet struct {
 // A network delivers packets in order after a random delay. As in TCP, a partition holds packets back and loses none.
 type network struct {
 	mu        sync.Mutex
-	random    *rand.Rand
+	seed      uint64
+	roundTrip time.Duration // between nodes, beside the random delay
 	listeners map[string]*listener
 	conns     map[*conn]bool
 	holds     map[*func(packet) bool]bool
 }
 
 func newNetwork(seed uint64) *network {
-	return &network{random: rand.New(rand.NewPCG(seed, 1)), listeners: map[string]*listener{}, conns: map[*conn]bool{}, holds: map[*func(packet) bool]bool{}}
+	return &network{seed: seed, listeners: map[string]*listener{}, conns: map[*conn]bool{}, holds: map[*func(packet) bool]bool{}}
 }
 
 // hold keeps back the packets that match, until release is called.
@@ -82,14 +83,41 @@ func (n *network) isolate(host int32) func() {
 
 // reset breaks all connections of a host, and drops what is in flight.
 func (n *network) reset(host int32) {
+	n.resetIf(func(p packet) bool { return p.from == host || p.to == host })
+}
+
+func (n *network) resetIf(match func(packet) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.conns {
-		if c.out.from == host || c.out.to == host {
+		if match(c.out) {
 			c.inbox = []packet{c.other.out}
 			c.wake()
 		}
 	}
+}
+
+// silence makes the present connections that match lose all packets for good, in both directions or in a random one.
+func (n *network) silence(match func(packet) bool, both bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		if !c.out.response && match(c.out) {
+			requests := n.draw(c.out)%2 == 0
+			c.dead, c.other.dead = c.dead || both || requests, c.other.dead || both || !requests
+		}
+	}
+}
+
+// draw depends on the packet and the time, and not on the order in which goroutines run.
+func (n *network) draw(p packet) uint64 {
+	return rand.NewPCG(n.seed^uint64(time.Now().UnixNano()), uint64(p.from)<<48|uint64(p.to)<<32|uint64(p.port)<<16|uint64(uint16(p.key))).Uint64()
+}
+
+func (n *network) setRoundTrip(d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.roundTrip = d
 }
 
 func (n *network) held(p packet) bool {
@@ -180,6 +208,7 @@ type conn struct {
 	inbox    []packet
 	signal   chan struct{}
 	deadline time.Time
+	dead     bool // what this end writes is lost
 }
 
 func (c *conn) wake() {
@@ -241,8 +270,14 @@ func (c *conn) Write(b []byte) (int, error) {
 }
 
 func (c *conn) send(data []byte) {
+	if c.dead {
+		return
+	}
 	p := c.out
-	p.data, p.due = data, time.Now().Add(time.Duration(100+c.net.random.IntN(3000))*time.Microsecond)
+	p.data, p.due = data, time.Now().Add(100*time.Microsecond+time.Duration(c.net.draw(p)%uint64(3*time.Millisecond)))
+	if p.from != clientHost && p.to != clientHost {
+		p.due = p.due.Add(c.net.roundTrip / 2)
+	}
 	c.other.inbox = append(c.other.inbox, p)
 	c.other.wake()
 }

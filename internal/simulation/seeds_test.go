@@ -5,7 +5,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -33,14 +35,16 @@ func TestSeeds(t *testing.T) {
 // A schedule injects faults that must lose no acknowledged write.
 type schedule struct {
 	*cluster
-	flushes  bool // every write is flushed, so that any number of nodes may crash
-	dynamic  bool // kraft.version is 1
-	victim   int32
-	releases []func()
+	flushes          bool // every write is flushed, so that any number of nodes may crash
+	dynamic          bool // kraft.version is 1
+	brokers          []int32
+	committedRecords map[string][]stored
+	victim           int32
+	releases         []func()
 }
 
 func runSchedule(c *cluster) {
-	s := &schedule{cluster: c, flushes: c.random.IntN(2) == 0, dynamic: c.random.IntN(2) == 0}
+	s := &schedule{cluster: c, flushes: c.random.IntN(2) == 0, dynamic: c.random.IntN(2) == 0, committedRecords: map[string][]stored{}}
 	nodes := 3 + c.random.Int32N(3)
 	c.voters = 3 + c.random.Int32N(nodes-2)
 	settings := []string{"leader.imbalance.check.interval.seconds=5", "metadata.max.retention.bytes=1", "initial.broker.registration.timeout.ms=300000",
@@ -50,14 +54,33 @@ func runSchedule(c *cluster) {
 		settings = append(settings, "log.flush.interval.messages=1")
 	}
 	c.log.Info("SIMULATION", "nodes", nodes, "voters", c.voters, "flushes", s.flushes, "dynamic", s.dynamic)
-	c.launch(nodes, settings...)
+	var dedicated int32 // controllers that are no brokers
+	if c.random.IntN(3) == 0 {
+		c.voters, dedicated, nodes = 3, 3, 6
+	}
+	for id := int32(1); id <= nodes; id++ {
+		if id <= dedicated {
+			c.add(id, append(settings, "process.roles=controller")...)
+		} else {
+			c.add(id, settings...)
+			s.brokers = append(s.brokers, id)
+		}
+	}
+	c.heal()
 	if s.dynamic {
 		c.must(c.upgradeKRaft())
 	}
-	stop, check := c.startWorkload()
+	stop, check := c.startWorkload(s.threeBrokers)
 	defer stop()
 	time.Sleep(time.Second)
-	for range 3 {
+	if c.random.IntN(4) == 0 {
+		roundTrip := time.Duration(c.random.IntN(301)) * time.Millisecond
+		c.log.Info("SIMULATION", "round trip", roundTrip, "dedicated controllers", dedicated)
+		c.net.setRoundTrip(roundTrip)
+	}
+	s.livenessRound()
+	for range 2 {
+		s.heal()
 		s.round()
 	}
 	if c.random.IntN(3) == 0 {
@@ -66,6 +89,13 @@ func runSchedule(c *cluster) {
 	time.Sleep(time.Second)
 	stop()
 	check()
+	c.t.Logf("history %08x", crc32.ChecksumIEEE(fmt.Append(nil, s.committedRecords)))
+}
+
+func (s *schedule) threeBrokers() []int32 {
+	ids := slices.Clone(s.brokers)
+	s.random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+	return ids[:3]
 }
 
 func (s *schedule) anyNode() int32 { return 1 + s.random.Int32N(int32(len(s.hosts))) }
@@ -84,6 +114,7 @@ func (s *schedule) round() {
 	for range 2 + s.random.IntN(5) {
 		s.fault()
 		time.Sleep(time.Duration(s.random.Int64N(int64(5*time.Second) >> s.random.IntN(7))))
+		s.checkReplicas()
 	}
 	for _, release := range s.releases {
 		release()
@@ -103,7 +134,7 @@ func (s *schedule) fault() {
 		s.log.Info("SIMULATION: "+what, "a", a, "b", b)
 		s.releases = append(s.releases, release)
 	}
-	switch s.random.IntN(14) {
+	switch s.random.IntN(16) {
 	case 0:
 		s.kill(crashes)
 	case 1:
@@ -144,9 +175,14 @@ func (s *schedule) fault() {
 			s.releases = s.releases[1:]
 		}
 	case 12:
-		ids := s.ids()
-		s.random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
-		s.log.Info("SIMULATION: reassign", "replicas", ids[:3], "error", s.reassign("a", ids[:3]...))
+		ids := s.threeBrokers()
+		s.log.Info("SIMULATION: reassign", "replicas", ids, "error", s.reassign("a", ids...))
+	case 14:
+		s.log.Info("SIMULATION: connections die in one direction", "a", a, "b", b)
+		s.net.silence(func(p packet) bool { return p.from == b && p.to == a }, false)
+	case 15:
+		s.log.Info("SIMULATION: move to a new address", "node", crashes)
+		s.move(crashes)
 	case 13:
 		if s.dynamic && a <= s.voters {
 			err := s.addVoter(a)

@@ -27,9 +27,9 @@ type workload struct {
 }
 
 // startWorkload returns the function that stops the clients, and the one that then checks their histories.
-func (c *cluster) startWorkload() (stop, check func()) {
+func (c *cluster) startWorkload(replicas func() []int32) (stop, check func()) {
 	for _, topic := range topics {
-		c.must(c.create(topic, nil, "segment.ms=4000"))
+		c.must(c.create(topic, replicas(), "segment.ms=4000"))
 	}
 	c.createCoordinators()
 	ctx, cancel := context.WithCancel(c.t.Context())

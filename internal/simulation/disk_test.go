@@ -1,0 +1,47 @@
+package simulation
+
+import (
+	"io/fs"
+	"path"
+	"sync/atomic"
+	"time"
+
+	"github.com/quire-log/quire/internal/liveness"
+	"github.com/quire-log/quire/internal/vfs"
+)
+
+// A slowDisk delays the fsyncs of the metadata log, of quorum-state and of the disk check. Partitions are spared: they hold
+// a sync.Mutex during an fsync, and the simulated clock stands still while a goroutine waits for one.
+type slowDisk struct {
+	vfs.FS
+	latency *atomic.Int64
+}
+
+func (d slowDisk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	f, err := d.FS.OpenFile(name, flag, perm)
+	base := path.Base(name)
+	if err == nil && (base == liveness.DiskCheckFile || path.Base(path.Dir(name)) == "__cluster_metadata-0" && (path.Ext(base) == ".log" || base == "quorum-state.tmp")) {
+		return slowFile{f, d.latency}, nil
+	}
+	return f, err
+}
+
+type slowFile struct {
+	vfs.File
+	latency *atomic.Int64
+}
+
+func (f slowFile) Sync() error {
+	for began := time.Now(); time.Since(began) < time.Duration(f.latency.Load()); {
+		time.Sleep(250 * time.Millisecond)
+	}
+	return f.File.Sync()
+}
+
+// slowDown makes fsyncs take latency, until restore is called.
+func (c *cluster) slowDown(latency time.Duration, ids ...int32) (restore func()) {
+	for _, id := range ids {
+		c.hosts[id].latency.Store(int64(latency))
+	}
+	return func() { c.slowDown(0, ids...) }
+}
