@@ -127,7 +127,7 @@ func TestSingleNodeGrowsAndShrinks(t *testing.T) {
 		c.expectError(c.addVoter(3), kerr.RequestTimedOut)
 		c.heal()
 		time.Sleep(2 * time.Second)
-		c.shows(1, "/health", "controller 2 is an observer")
+		c.shows(1, "/health", "are observers")
 		c.must(errors.Join(c.addVoter(2), c.addVoter(3), c.reassign("t", 1, 2, 3)))
 		c.expectError(c.addVoter(3), kerr.DuplicateVoter)
 		c.expectVoters(1, 2, 3)
