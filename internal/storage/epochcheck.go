@@ -46,6 +46,9 @@ func (op *opening) checkNewestEpochs() error {
 	for n > 0 && segs[n].Size() == 0 {
 		n--
 	}
+	if epochs := op.epochs.list(); len(epochs) > 0 && epochs[0].StartOffset > op.StartOffset() {
+		n = 0 // a crash can undo DeleteRecords, whose epochs are already gone
+	}
 	agree, err := op.epochsAgree(segs[n:])
 	switch {
 	case err != nil:
