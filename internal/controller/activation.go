@@ -37,8 +37,8 @@ func (c *Controller) activate(epoch metadata.Epoch) error {
 
 // active reports whether this is the active controller, with all committed metadata in its image.
 func (c *Controller) active() bool {
-	if c.refusal != nil {
-		return false
+	if c.refusal != nil || c.direct != nil {
+		return c.refusal == nil
 	}
 	s := c.quorum.Status().Load()
 	return s.Active && int32(s.Epoch) == c.epoch.Load()

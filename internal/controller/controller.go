@@ -34,6 +34,7 @@ type Controller struct {
 	options Options
 	logger  *slog.Logger
 	quorum  *quorum.Quorum
+	direct  DirectLog // takes the place of the quorum; see Unreplicated
 	// refusal, if not nil, is the result of every operation. See Refuse.
 	refusal error
 
@@ -75,7 +76,12 @@ func (c *Controller) static(key string) config.Value {
 }
 
 // Image is the newest committed image.
-func (c *Controller) Image() *metadata.Image { return c.quorum.Log().Image() }
+func (c *Controller) Image() *metadata.Image {
+	if c.direct != nil {
+		return c.direct.Image()
+	}
+	return c.quorum.Log().Image()
+}
 
 // Layers are the values that apply to a broker under img.
 func (c *Controller) Layers(img *metadata.Image, brokerID int32) config.Layers {

@@ -42,6 +42,9 @@ func (c *Controller) write(ctx context.Context, decide func(draft) ([]kmeta.Reco
 	if c.refusal != nil {
 		return c.refusal
 	}
+	if c.direct != nil {
+		return c.writeDirect(decide)
+	}
 	op := &operation{decide: decide, done: make(chan error, 1)}
 	select {
 	case c.operations <- op:
