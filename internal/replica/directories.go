@@ -39,22 +39,9 @@ func (p *Partition) unusable(s *state, now time.Time) bool {
 		return true
 	}
 	// The last in-sync replica stays, so that clients can read and delete records.
-	full := now.Sub(time.Unix(0, p.refusedAt.Load())) < fullDiskMemory
+	refused := p.refusedAt.Load()
+	full := refused != nil && now.Sub(*refused) < fullDiskMemory
 	return full && slices.ContainsFunc(s.meta.ISR, func(id int32) bool { return id != p.nodeID })
-}
-
-// wouldEraseOthers reports whether the replica was lost with its disk, while its partition has no leader and
-// another replica still has a disk. Elected as the last known leader, it would make the others truncate their
-// whole logs. It stays assigned to the former disk, where it cannot be elected, until another replica leads.
-func (p *Partition) wouldEraseOthers(s *state, img *metadata.Image) bool {
-	online := func(id int32) bool {
-		b := img.Broker(id)
-		return b != nil && b.HasOnline(s.meta.Directory(id))
-	}
-	if s.leader >= 0 || s.log != nil && s.log.EndOffset() > 0 || slices.Contains(s.meta.ELR, p.nodeID) {
-		return false
-	}
-	return !s.meta.Directory(p.nodeID).IsReserved() && !online(p.nodeID) && slices.ContainsFunc(s.meta.Replicas, online)
 }
 
 func (m *Manager) runDirectoryReports() {
@@ -88,7 +75,15 @@ func (c directoryChange) needsElection() bool {
 
 // ReportDirectories tells the controller of each replica whose directory differs from the metadata's.
 func (m *Manager) ReportDirectories(ctx context.Context) error {
-	for changes := range slices.Chunk(m.directoryChanges(), partitionsPerRequest) {
+	select {
+	case m.reporting <- struct{}{}:
+		defer func() { <-m.reporting }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	due, held := m.directoryChanges()
+	due = append(due, m.withoutRecordsElsewhere(ctx, held)...)
+	for changes := range slices.Chunk(due, partitionsPerRequest) {
 		if err := m.assignDirectories(ctx, changes); err != nil {
 			return err
 		}
@@ -99,16 +94,15 @@ func (m *Manager) ReportDirectories(ctx context.Context) error {
 				return err
 			}
 		}
-		m.directoriesMu.Lock()
 		for _, c := range changes {
 			c.partition.reported = c.directoryReport
 		}
-		m.directoriesMu.Unlock()
 	}
 	return nil
 }
 
-func (m *Manager) directoryChanges() (changes []directoryChange) {
+// directoryChanges returns what is to be reported, and what may be only if no other replica has records.
+func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 	ids := map[string]kmeta.UUID{}
 	for _, d := range m.o.Logs.Dirs() {
 		ids[path.Clean(d.Path)] = kmeta.UUID(d.ID)
@@ -116,19 +110,11 @@ func (m *Manager) directoryChanges() (changes []directoryChange) {
 	img := m.image.Load()
 	recorded := img.MetadataVersion() >= metadata.DirectoriesLevel
 	now := time.Now()
-	m.directoriesMu.Lock()
-	defer m.directoriesMu.Unlock()
 	for _, p := range m.Partitions() {
 		s := p.state.Load()
 		want := directoryReport{meta: s.meta}
 		switch {
 		case s.gone:
-		case p.wouldEraseOthers(s, img):
-			if p.reported != want {
-				p.reported = want
-				m.o.Log.Warn("a partition has no leader, and this broker's copy was on a disk that is gone: start the other replicas; "+
-					"if none is elected, run `kafka-leader-election --election-type unclean`", "partition", p.tp.String())
-			}
 		case p.unusable(s, now):
 			if recorded || s.electable(p.nodeID) && (len(s.meta.ISR) > 1 || s.err == errShorter) {
 				want.directory = metadata.LostDirectory
@@ -136,11 +122,15 @@ func (m *Manager) directoryChanges() (changes []directoryChange) {
 		case recorded && s.healthy():
 			want.directory = ids[path.Dir(s.log.Dir())]
 		}
-		if want.directory != (kmeta.UUID{}) && want.directory != s.meta.Directory(p.nodeID) && want != p.reported {
+		switch {
+		case want.directory == (kmeta.UUID{}) || want.directory == s.meta.Directory(p.nodeID) || want == p.reported:
+		case want.directory != metadata.LostDirectory && p.mayEraseOthers(s, img):
+			held = append(held, directoryChange{p, want})
+		default:
 			changes = append(changes, directoryChange{p, want})
 		}
 	}
-	return changes
+	return changes, held
 }
 
 func (m *Manager) assignDirectories(ctx context.Context, changes []directoryChange) error {

@@ -53,7 +53,7 @@ type fetcher struct {
 	interrupt context.CancelFunc  // ends the current request or pause
 
 	// The rest belongs to run.
-	conn                    *peer.Conn
+	conn                    connection
 	items                   map[partitionID]*fetchItem
 	forgotten               []partitionID
 	sessionID, sessionEpoch int32
@@ -89,7 +89,7 @@ func (f *failures) add(longest time.Duration) (pause time.Duration, warn bool) {
 
 // assignFetchers gives each partition the fetcher of its present leader.
 func (m *Manager) assignFetchers(partitions ...*Partition) {
-	if m.o.Brokers == nil {
+	if m.network == nil {
 		return
 	}
 	m.fetchersMu.Lock()
@@ -140,7 +140,7 @@ func (m *Manager) fetcherFor(key fetcherKey) *fetcher {
 			assigned: map[*Partition]Epoch{}, changes: map[*Partition]bool{}, items: map[partitionID]*fetchItem{},
 		}
 		m.fetchers[key] = f
-		m.background.Go(func() { f.run(ctx) })
+		m.spawn(func() { f.run(ctx) })
 	}
 	return f
 }
@@ -210,7 +210,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 		return nil
 	}
 	if f.conn == nil {
-		if f.conn, err = f.m.o.Brokers.Connect(ctx, f.key.leader); err != nil {
+		if f.conn, err = f.m.network.Connect(ctx, f.key.leader); err != nil {
 			return err
 		}
 	}
@@ -234,7 +234,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 			item := f.items[partitionID{t.TopicID, r.Partition}]
 			switch {
 			case item == nil || !item.inSession:
-			case len(r.RecordBatches) > 0 && item.p.Log().Config().FlushMessages < math.MaxInt64:
+			case len(f.items) > 1 && len(r.RecordBatches) > 0 && item.p.Log().Config().FlushMessages < math.MaxInt64:
 				flushing.Go(func() error { // so that the fsyncs of several partitions overlap
 					f.apply(ctx, item, r)
 					return nil
@@ -327,7 +327,7 @@ func (f *fetcher) listOffset(ctx context.Context, item *fetchItem, timestamp int
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: item.p.tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
 		{Partition: item.p.tp.Partition, CurrentLeaderEpoch: int32(item.sent.leaderEpoch), Timestamp: timestamp},
 	}}}
-	resp, err := f.m.o.Brokers.Request(ctx, f.key.leader, req)
+	resp, err := f.m.network.Request(ctx, f.key.leader, req)
 	if err != nil {
 		return 0, err
 	}

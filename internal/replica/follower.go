@@ -65,6 +65,12 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 			return errOutdated
 		}
 		if len(batches) > 0 {
+			if Offset(r.LogStartOffset) >= asked.end && asked.start < asked.end && overlaps(batches, asked.end) {
+				// The logs diverge below the leader's start, where it has no epochs to compare, and its first batch overlaps this log.
+				if err := p.m.o.Logs.TruncateFullyAndStartAt(p.tp, asked.end); err != nil {
+					return err
+				}
+			}
 			if _, err := log.AppendAsFollower(batches); err != nil {
 				return err
 			}
@@ -79,6 +85,12 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 		}
 		return nil
 	})
+}
+
+// overlaps reports whether the first batch is sound and begins below end.
+func overlaps(batches []byte, end Offset) bool {
+	first, err := record.FirstEntry(batches)
+	return err == nil && first.Check() == nil && first.BaseOffset() < end
 }
 
 // wholeBatches drops the partial batch that a size limit leaves at the end of a response.

@@ -221,16 +221,21 @@ func (m *Manager) runISRChecks() {
 			return
 		case <-tick.C:
 		}
-		now := time.Now()
-		for _, p := range m.Partitions() {
-			p.retry() // without a leader, no client or fetcher does
-			s := p.state.Load()
-			if s.isr != nil {
-				p.checkISR(now)
-			}
-			if lost := s.meta.Directory(p.nodeID) == metadata.LostDirectory; lost != p.unusable(s, now) {
-				signal(m.directoriesDue)
-			}
+		m.checkPartitions(time.Now())
+	}
+}
+
+// checkPartitions shrinks ISRs, and notices replicas whose directory has to be reported.
+func (m *Manager) checkPartitions(now time.Time) {
+	for _, p := range m.Partitions() {
+		p.retry() // without a leader, no client or fetcher does
+		s := p.state.Load()
+		if s.isr != nil {
+			p.checkISR(now)
+		}
+		lost := s.meta.Directory(p.nodeID) == metadata.LostDirectory
+		if lost != p.unusable(s, now) || p.mayEraseOthers(s, m.image.Load()) {
+			signal(m.directoriesDue)
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (p *Partition) writeError(err error) error {
 		return &OfflineError{p.tp, err}
 	}
 	if full, ok := errors.AsType[*storage.DiskFullError](err); ok && !full.NoDescriptor() {
-		p.refusedAt.Store(time.Now().UnixNano())
+		p.refusedAt.Store(new(time.Now()))
 	}
 	return err
 }

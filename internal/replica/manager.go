@@ -29,7 +29,8 @@ const openAtOnce = 64
 
 // A Manager has this node's partitions.
 type Manager struct {
-	o Options
+	o       Options
+	network network // nil without Options.Brokers
 
 	// mu guards the two maps. The topics in them are replaced, never changed. Nothing is taken under it, and no disk waits under it.
 	mu     sync.RWMutex
@@ -42,14 +43,16 @@ type Manager struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	background sync.WaitGroup
-	replicated sync.Once // starts the periodic work with the first partition that has other replicas
+	spawn      func(func()) // background.Go, except in the deterministic test, which runs the rounds of each loop itself
+	replicated sync.Once    // starts the periodic work with the first partition that has other replicas
 
 	fetchersMu sync.Mutex
 	fetchers   map[fetcherKey]*fetcher
 
 	isrChanges isrQueue
 
-	directoriesMu  sync.Mutex
+	reporting      chan struct{} // holds a token during ReportDirectories
+	surveyed       time.Time     // when other replicas were last asked for their records; guarded by reporting
 	directoriesDue chan struct{}
 
 	leaderThrottle, followerThrottle throttle
@@ -85,6 +88,18 @@ type Options struct {
 }
 
 func NewManager(o Options) *Manager {
+	m := newManager(o)
+	m.spawn = m.background.Go
+	if o.Brokers != nil {
+		m.network = peerNetwork{o.Brokers}
+	}
+	if o.Controller != nil {
+		m.spawn(m.runDirectoryReports)
+	}
+	return m
+}
+
+func newManager(o Options) *Manager {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
@@ -93,13 +108,10 @@ func NewManager(o Options) *Manager {
 	}
 	m := &Manager{
 		o: o, topics: map[string]*topic{}, byID: map[kmeta.UUID]*topic{}, fetchers: map[fetcherKey]*fetcher{},
-		isrChanges: isrQueue{due: make(chan struct{}, 1)}, directoriesDue: make(chan struct{}, 1),
+		isrChanges: isrQueue{due: make(chan struct{}, 1)}, directoriesDue: make(chan struct{}, 1), reporting: make(chan struct{}, 1),
 	}
 	m.image.Store(metadata.Empty())
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	if o.Controller != nil {
-		m.background.Go(m.runDirectoryReports)
-	}
 	return m
 }
 
@@ -173,6 +185,10 @@ func (m *Manager) apply(was, img *metadata.Image, changed []*metadata.Topic) {
 				continue
 			}
 			touched = append(touched, p)
+			if len(changed) == 1 && len(t.Partitions) == 1 {
+				m.follow(img, p, said, minISR, isNew)
+				continue
+			}
 			work.Go(func() error {
 				m.follow(img, p, said, minISR, isNew)
 				return nil
@@ -193,8 +209,8 @@ func (m *Manager) apply(was, img *metadata.Image, changed []*metadata.Topic) {
 		s := p.state.Load()
 		if len(s.meta.Replicas) > 1 && m.o.Controller != nil {
 			m.replicated.Do(func() {
-				m.background.Go(m.runISRChecks)
-				m.background.Go(m.runISRChanges)
+				m.spawn(m.runISRChecks)
+				m.spawn(m.runISRChanges)
 			})
 		}
 		if self, dir := img.Broker(m.o.NodeID), s.meta.Directory(m.o.NodeID); !s.healthy() || dir.IsReserved() || self != nil && !self.HasOnline(dir) {
@@ -204,23 +220,32 @@ func (m *Manager) apply(was, img *metadata.Image, changed []*metadata.Topic) {
 }
 
 // checkComplete notices at a start that a replica's log is missing, or ends below the high watermark
-// of the last stop. keeps I6
+// of the last stop. keeps I6, I9
 func (m *Manager) checkComplete(p *Partition, said *metadata.Partition) {
-	if !m.o.Logs.ReachesHighWatermark(p.tp) {
-		p.change(func(s *state) error {
-			s.shorter, s.shorterIn = true, said.LeaderEpoch
-			return nil
-		})
-	}
+	shorter, self := !m.o.Logs.ReachesHighWatermark(p.tp), m.image.Load().Broker(p.nodeID)
+	offline := self != nil && !self.HasOnline(said.Directory(p.nodeID))
+	// A power cut can take the unflushed records of all replicas at once. The partition must then recover by itself.
+	lostUnflushed := shorter && m.o.Logs.Log(p.tp) != nil && m.o.Logs.PreviousBrokerEpoch() < 0
+	p.change(func(s *state) error {
+		s.shorter, s.shorterIn = shorter, said.LeaderEpoch
+		s.recreated = (shorter || offline) && !lostUnflushed
+		return nil
+	})
 }
 
 // follow makes one partition what the image says of it. What fails leaves it offline.
 func (m *Manager) follow(img *metadata.Image, p *Partition, said *metadata.Partition, minISR int, isNew bool) {
 	log := p.Log()
-	if log == nil || log.Err() != nil {
+	expected := log != nil || m.expectsLog(p.tp, said)
+	if m.creationWaits(p, said, img) {
+		p.fail(errShorter)
+		log = nil
+	} else if log == nil || log.Err() != nil {
 		create := m.o.Logs.CreateLog
 		if isNew {
 			create = m.o.Logs.CreateNewLog
+		} else if !expected {
+			create = m.o.Logs.CreateFirstLog
 		}
 		var err error
 		if log, err = create(p.tp, storage.TopicID(p.id)); err == nil {
@@ -235,9 +260,17 @@ func (m *Manager) follow(img *metadata.Image, p *Partition, said *metadata.Parti
 			log = nil
 		}
 	}
-	if err := p.lead(log, said, minISR); err != nil {
+	if err := p.lead(log, said, minISR); err != nil && (expected || err != errShorter) {
 		m.o.Log.Error("a partition is offline", "partition", p.tp.String(), "epoch", said.LeaderEpoch, "error", err)
 	}
+}
+
+// expectsLog reports whether this broker had a log of the partition, rather than being assigned it while it was down.
+// It decides only what is logged: a missing log is treated as lost either way.
+func (m *Manager) expectsLog(tp TopicPartition, meta *metadata.Partition) bool {
+	dir, self := meta.Directory(m.o.NodeID), m.image.Load().Broker(m.o.NodeID)
+	onFormerDisk := self != nil && dir != metadata.LostDirectory && !self.HasOnline(dir)
+	return onFormerDisk || m.o.Logs.WasCheckpointed(tp) || len(meta.Replicas) == 1 && m.o.Logs.PreviousBrokerEpoch() < 0
 }
 
 // BringOnline makes offline partitions serve again if their logs are back online.
@@ -245,6 +278,9 @@ func (m *Manager) BringOnline() {
 	var work errgroup.Group
 	work.SetLimit(openAtOnce)
 	for _, p := range m.Partitions() {
+		if m.creationWaits(p, p.Metadata(), m.image.Load()) {
+			continue
+		}
 		work.Go(func() error {
 			p.retake(func() (*storage.Log, error) { return m.o.Logs.CreateLog(p.tp, storage.TopicID(p.id)) })
 			return nil

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quire-log/quire/internal/invariants"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -28,13 +29,14 @@ type Partition struct {
 	retried pace
 
 	highWatermark atomic.Int64
-	refusedAt     atomic.Int64 // when an append last found the disk full, in Unix nanoseconds
+	refusedAt     atomic.Pointer[time.Time] // when an append last found the disk full
 
 	waiters   waiterList // woken by the high watermark
 	followers waiterList // woken by appends
 
-	fetcher  *fetcher        // nil unless it follows; guarded by Manager.fetchersMu
-	reported directoryReport // guarded by Manager.directoriesMu
+	fetcher  *fetcher            // nil unless it follows; guarded by Manager.fetchersMu
+	reported directoryReport     // guarded by Manager.reporting
+	warnedIn *metadata.Partition // under which mayEraseOthers was last logged; guarded by Manager.reporting
 }
 
 // A state is immutable.
@@ -60,6 +62,8 @@ type state struct {
 	// shorter means that the log lost records in epoch shorterIn (I6).
 	shorter   bool
 	shorterIn Epoch
+	// recreated means that the log, if empty, may be the replacement of a lost one (I9). It ends once there is a leader.
+	recreated bool
 }
 
 func newPartition(m *Manager, tp TopicPartition, id kmeta.UUID) *Partition {
@@ -89,10 +93,28 @@ func (p *Partition) change(f func(*state) error) error {
 	if next.leading && next.healthy() {
 		p.advance(&next, next.epochStart)
 	}
+	if invariants.Enabled {
+		p.checkInvariants(&next)
+	}
 	p.mu.Unlock()
 	p.waiters.wake()
 	p.followers.wake()
 	return err
+}
+
+// checkInvariants checks a new state. mu is held, so no append runs.
+func (p *Partition) checkInvariants(s *state) {
+	if !s.healthy() || s.gone {
+		return
+	}
+	hw, end := p.HighWatermark(), s.log.EndOffset()
+	invariants.Check(hw <= end, "replica I2: %s has high watermark %d and ends at %d", p.tp, hw, end)
+	if s.leading {
+		latest := s.log.LatestEpoch()
+		invariants.Check(s.leader == p.nodeID && latest == s.leaderEpoch,
+			"replica I1: %s is led here, with leader %d in epoch %d and epoch %d in its log", p.tp, s.leader, s.leaderEpoch, latest)
+		invariants.Check(!s.shorter, "replica I6: %s is led with a log that lost records", p.tp)
+	}
 }
 
 // agrees tells whether the partition is already what the controller says of it.
@@ -113,7 +135,7 @@ func (p *Partition) lead(log *storage.Log, said *metadata.Partition, minISR int)
 // takeRole makes the replica the leader or a follower, as s.meta says. mu is held. keeps I1, I6
 func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	if s.lost(log) && !s.shorter {
-		s.shorter, s.shorterIn = true, s.leaderEpoch
+		s.shorter, s.shorterIn, s.recreated = true, s.leaderEpoch, true
 	}
 	newEpoch := s.leaderEpoch != s.meta.LeaderEpoch
 	s.leader, s.leaderEpoch = s.meta.Leader, s.meta.LeaderEpoch
@@ -130,6 +152,7 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	if log != s.log {
 		p.take(s, log)
 	}
+	s.recreated = s.recreated && s.leader < 0
 	// A replica outside the ISR may lack any tombstone or marker, even one that it once fetched.
 	if len(s.meta.Replicas) > max(len(s.meta.ISR), 1) {
 		log.SetReplicatedOffset(0)
@@ -259,11 +282,11 @@ func (p *Partition) retry() {
 const retryPause = 100 * time.Millisecond
 
 // A pace lets one through, and the next a pause later. The zero one lets the first through.
-type pace struct{ last atomic.Int64 }
+type pace struct{ last atomic.Pointer[time.Time] }
 
 func (p *pace) due() bool {
-	last, now := p.last.Load(), time.Now().UnixNano()
-	return now-last >= int64(retryPause) && p.last.CompareAndSwap(last, now)
+	last := p.last.Load()
+	return (last == nil || time.Since(*last) >= retryPause) && p.last.CompareAndSwap(last, new(time.Now()))
 }
 
 // leave is the end of the partition on this node.

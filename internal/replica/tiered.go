@@ -63,7 +63,7 @@ func (f *fetcher) lookUpRemoteStart(ctx context.Context, item *fetchItem) (stora
 		return storage.RemoteStart{}, err
 	}
 	start, err := f.m.o.RemoteStart(ctx, item.p, localStart, func(epoch Epoch, end Offset) (bool, error) {
-		resp, err := f.m.o.Brokers.Request(ctx, f.key.leader, &kmsg.OffsetForLeaderEpochRequest{
+		resp, err := f.m.network.Request(ctx, f.key.leader, &kmsg.OffsetForLeaderEpochRequest{
 			ReplicaID: f.m.o.NodeID, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: item.p.tp.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{
 				{Partition: item.p.tp.Partition, CurrentLeaderEpoch: int32(item.sent.leaderEpoch), LeaderEpoch: int32(epoch)},
 			}}},

@@ -85,6 +85,15 @@ func (m *Manager) eachDir(write func(*dataDir) error) func(context.Context) {
 	}
 }
 
+// Maintain runs one round of the periodic work on the caller's goroutine, for deterministic tests that do not call Start.
+func (m *Manager) Maintain(ctx context.Context) {
+	if m.prober.look(ctx, m, millis(m.o.Disk.CheckMs)) {
+		m.o.BackOnline()
+	}
+	m.applyRetention(ctx)
+	m.eachDir(m.writeCheckpoints)(ctx)
+}
+
 func (m *Manager) writeCheckpoints(d *dataDir) error {
 	return errors.Join(m.writeRecoveryPoints(d), m.writeLogStarts(d), m.writeHighWatermarks(d))
 }

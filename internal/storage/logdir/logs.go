@@ -208,15 +208,28 @@ func (m *Manager) rename(d *dataDir, name, newName string) error {
 // CreateLog makes and opens a partition's log in the directory with the fewest partitions. An open log of the same topic id is returned as it is.
 // Errors: *TopicIDError, *FailedError when there is a log that could not be opened, *DirsOfflineError when there may be one: see CreateNewLog.
 func (m *Manager) CreateLog(tp TopicPartition, id storage.TopicID) (*storage.Log, error) {
-	return m.create(tp, id, false)
+	return m.create(tp, id, false, true)
 }
 
 // CreateNewLog is CreateLog for a partition that has just come into being, so that no directory which is offline can hold it.
 func (m *Manager) CreateNewLog(tp TopicPartition, id storage.TopicID) (*storage.Log, error) {
-	return m.create(tp, id, true)
+	return m.create(tp, id, true, false)
 }
 
-func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew bool) (*storage.Log, error) {
+// CreateFirstLog is CreateLog for a partition that was assigned while the node was down. It reports no lost log.
+func (m *Manager) CreateFirstLog(tp TopicPartition, id storage.TopicID) (*storage.Log, error) {
+	return m.create(tp, id, false, false)
+}
+
+// WasCheckpointed reports whether the high watermark checkpoints of the last run name the partition.
+func (m *Manager) WasCheckpointed(tp TopicPartition) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	_, ok := m.restored[tp]
+	return ok
+}
+
+func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected bool) (*storage.Log, error) {
 	stripe := m.stripe(tp)
 	stripe.Lock()
 	defer stripe.Unlock()
@@ -257,7 +270,7 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew bool) (*st
 		d.claims--
 		m.mu.Unlock()
 		if err == nil {
-			if !isNew {
+			if expected {
 				m.missed(d, tp)
 			}
 			return m.Log(tp), nil

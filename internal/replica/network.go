@@ -1,0 +1,30 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/peer"
+)
+
+// A network reaches the other brokers. The deterministic test has its own.
+type network interface {
+	Request(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
+	Connect(ctx context.Context, broker int32) (connection, error)
+}
+
+type connection interface {
+	kmsg.Requestor
+	Close()
+}
+
+type peerNetwork struct{ *peer.Brokers }
+
+func (n peerNetwork) Connect(ctx context.Context, broker int32) (connection, error) {
+	conn, err := n.Brokers.Connect(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
+}
