@@ -1,0 +1,69 @@
+package replica_test
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// parseSteps reads steps such as "replace disk 1 0": the kind, the broker and the argument.
+func parseSteps(t *testing.T, script string) (steps []step) {
+	for text := range strings.SplitSeq(script, ",") {
+		words := strings.Fields(text)
+		n := len(words) - 2
+		kind := slices.IndexFunc(stepKinds, func(k *stepKind) bool { return k.name == strings.Join(words[:n], " ") })
+		broker, brokerErr := strconv.Atoi(words[n])
+		arg, argErr := strconv.Atoi(words[n+1])
+		if kind < 0 || brokerErr != nil || argErr != nil {
+			t.Fatalf("malformed step %q", text)
+		}
+		steps = append(steps, step{stepKinds[kind], broker - 1, uint32(arg)})
+	}
+	return steps
+}
+
+func TestPastFaults(t *testing.T) {
+	const lastReplicaStanding = "produce 1 0, catch up 2 0, stop 2 0, publish 1 0, "
+	two := settings{brokers: 3, replicas: 2, minISR: 1, elr: true, fetchBytes: 1 << 20, reckless: true}
+	withoutELR := two
+	withoutELR.elr = false
+	for name, c := range map[string]struct {
+		settings
+		script string
+	}{
+		"new disk after an I/O error":           {two, lastReplicaStanding + "toggle io errors 1 0, produce 1 0, report 1 0, replace disk 1 0, start 2 0"},
+		"log removed after a stop":              {two, lastReplicaStanding + "stop 1 0, remove log 1 0, start 2 0"},
+		"log removed after a kill":              {two, lastReplicaStanding + "remove log 1 1, register 1 0, kill 1 0, start 1 0, kill 1 0"},
+		"log removed, without an ELR":           {withoutELR, lastReplicaStanding + "stop 1 0, remove log 1 0, start 2 0"},
+		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
+	} {
+		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
+			var trace strings.Builder
+			if violation := (history{c.settings, parseSteps(t, c.script)}).run(pool, &trace); violation != "" {
+				t.Errorf("%s:\n%s%s", name, &trace, violation)
+			}
+			return true
+		})
+	}
+}
+
+func TestOnlyALostLogIsReportedAsMissing(t *testing.T) {
+	eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
+		c := &cluster{settings: settings{brokers: 3, replicas: 2, minISR: 1, elr: true, fetchBytes: 1 << 20, reckless: true}, pool: pool}
+		defer c.close()
+		c.create()
+		c.stop(c.hosts[2], 0)
+		c.reassignTo([]int32{1, 3})
+		if c.start(c.hosts[2]); c.missingLogs != 0 {
+			t.Error("a partition that was assigned to a stopped broker is reported as lost")
+		}
+		for _, s := range parseSteps(t, "remove log 1 0, start 1 0, publish 1 0") {
+			s.kind.run(c, c.hosts[s.broker], s.arg)
+		}
+		if c.missingLogs != 1 {
+			t.Errorf("a removed log is reported %d times", c.missingLogs)
+		}
+		return true
+	})
+}

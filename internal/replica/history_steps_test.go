@@ -1,0 +1,320 @@
+package replica_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// A stepKind is something that can happen in a history, to broker h if it concerns one. arg makes its other choices.
+type stepKind struct {
+	name   string
+	weight int
+	run    func(c *cluster, h *host, arg uint32)
+}
+
+// commonWeight is the weight from which no history goes without a kind of step.
+const commonWeight = 6
+
+// running skips a step unless the broker runs.
+func running(run func(c *cluster, p *process, arg uint32)) func(*cluster, *host, uint32) {
+	return func(c *cluster, h *host, arg uint32) {
+		if h.process != nil {
+			run(c, h.process, arg)
+		}
+	}
+}
+
+var stepKinds = []*stepKind{
+	{"produce", 12, (*cluster).produce},
+	{"fetch", 10, running(func(c *cluster, p *process, _ uint32) { c.round(p, p.fetchLoop()) })},
+	{"catch up", 8, func(c *cluster, h *host, _ uint32) { c.catchUp(h) }},
+	{"publish", 6, func(c *cluster, _ *host, _ uint32) { c.publish() }},
+	{"start", 6, func(c *cluster, h *host, _ uint32) { c.start(h); c.unfence(h) }},
+	{"depose", 6, (*cluster).depose},
+	{"settle", 2, func(c *cluster, _ *host, _ uint32) { c.settle() }},
+	{"apply", 4, func(c *cluster, h *host, arg uint32) { c.apply(h, 1+int(arg%4)) }},
+	{"fetch hop", 5, running(func(c *cluster, p *process, _ uint32) { c.hop(p, p.fetchLoop()) })},
+	{"isr hop", 4, running(func(c *cluster, p *process, _ uint32) { c.hop(p, changingISR) })},
+	{"change isr", 3, running(func(c *cluster, p *process, _ uint32) { c.round(p, changingISR) })},
+	{"report", 2, running(func(c *cluster, p *process, _ uint32) { p.replicas.StepChecks(); c.round(p, reporting) })},
+	{"any hop", 3, running(func(c *cluster, p *process, arg uint32) {
+		if loop := int(arg % loopCount); p.loops[loop] != nil || loop == reporting {
+			c.hop(p, loop)
+		}
+	})},
+	{"lose", 3, running(func(c *cluster, p *process, arg uint32) {
+		for i := range loopCount {
+			if loop := (int(arg%loopCount) + i) % loopCount; p.loops[loop] != nil {
+				c.lose(p, loop)
+				return
+			}
+		}
+	})},
+	{"deliver late", 3, func(c *cluster, _ *host, arg uint32) {
+		if n := len(c.delayed); n > 0 {
+			c.deliver(c.delayed[int(arg)%n])
+		}
+	}},
+	{"lag", 3, (*cluster).lag},
+	{"fence", 2, func(c *cluster, h *host, _ uint32) { c.fence(h) }},
+	{"register", 1, func(c *cluster, h *host, _ uint32) { c.start(h) }},
+	{"elect preferred", 2, func(c *cluster, _ *host, _ uint32) { c.elect(0) }},
+	{"elect unclean", 1, func(c *cluster, _ *host, _ uint32) {
+		if c.reckless && c.meta().Leader < 0 {
+			c.electUnclean()
+		}
+	}},
+	{"reassign", 1, (*cluster).reassign},
+	{"delete records", 1, (*cluster).deleteRecords},
+	{"maintain", 2, running(func(_ *cluster, p *process, _ uint32) { time.Sleep(200 * time.Millisecond); p.logs.Maintain(ctx) })},
+	{"stop", 1, (*cluster).stop},
+	{"kill", 1, func(c *cluster, h *host, _ uint32) {
+		if h.process != nil && c.risk(h, false) {
+			c.end(h, false)
+		}
+	}},
+	{"cut power", 2, func(c *cluster, h *host, arg uint32) {
+		if h.process != nil && c.risk(h, !c.flushes) {
+			c.cutPower(h, arg)
+		}
+	}},
+	{"cut power soon", 1, func(c *cluster, h *host, arg uint32) {
+		if h.process != nil && c.risk(h, !c.flushes) {
+			h.disk.CrashAfter(1 + int(arg%8))
+			h.cutAhead = true
+		}
+	}},
+	{"toggle io errors", 1, func(c *cluster, h *host, _ uint32) {
+		h.failing = h.process != nil && !h.failing && c.risk(h, !c.flushes)
+	}},
+	{"replace disk", 1, func(c *cluster, h *host, _ uint32) {
+		if c.risk(h, true) {
+			c.end(h, false)
+			c.format(h)
+			h.cutAhead, h.erased, h.batches = false, true, nil
+		}
+	}},
+	{"remove log", 1, func(c *cluster, h *host, arg uint32) {
+		if !h.cutAhead && c.risk(h, true) {
+			c.end(h, arg%2 == 0)
+			must(h.disk.RemoveAll("data/t-0"))
+			must(h.disk.SyncDir("data"))
+			h.erased, h.batches = true, nil
+		}
+	}},
+}
+
+// leaderNear returns h if it believes that it leads, or else the next broker that does.
+func (c *cluster) leaderNear(h *host) *process {
+	for i := range c.hosts {
+		p := c.hosts[(int(h.id)-1+i)%len(c.hosts)].process
+		if part := p.partition(); part != nil && p.listening && part.CheckLeader(-1) == nil {
+			return p
+		}
+	}
+	return nil
+}
+
+// produce appends a plain, idempotent or transactional batch, or a transaction marker.
+func (c *cluster) produce(h *host, arg uint32) {
+	p := c.leaderNear(h)
+	if p == nil {
+		return
+	}
+	part := p.partition()
+	c.counter++
+	b, o, now := record.NewBuilder(), storage.AppendOptions{}, time.Now().UnixMilli()
+	kind, producerID, acks := arg%8, int64(arg>>3%2), []int16{-1, 1}[arg>>4%2]
+	if kind >= 5 {
+		if kind >= 6 {
+			b.Attributes, producerID = record.AttrTransactional, producerID+2
+		}
+		b.ProducerID, b.ProducerEpoch, b.BaseSequence = producerID, 0, 0
+		if known, ok := part.Log().Producer(producerID); ok {
+			b.BaseSequence = known.LastSequence + 1
+		}
+	}
+	for range 1 + arg>>5%3 {
+		b.Add(record.Record{Timestamp: now, Value: fmt.Appendf(nil, "%04d", c.counter)})
+	}
+	batch, err := b.Batch(nil)
+	must(err)
+	if kind == 7 {
+		batch, o.Origin = record.AppendEndTxnMarker(nil, producerID, 0, arg>>8%2 == 0, c.counter, now), storage.FromCoordinator
+	}
+	if _, err := part.Append(batch, acks, o); err == nil {
+		c.waiting = append(c.waiting, write{p, part, summarize(batch)})
+	}
+}
+
+// catchUp has a broker learn the newest metadata and fetch until it is up to date, and its leader act on that.
+func (c *cluster) catchUp(h *host) {
+	c.start(h)
+	c.unfence(h)
+	c.apply(h, len(c.records))
+	var leader *process
+	if id := c.meta().Leader; id > 0 {
+		c.apply(c.hosts[id-1], len(c.records))
+		leader = c.hosts[id-1].process
+	}
+	for range 3 {
+		c.round(h.process, h.process.fetchLoop())
+		if c.afterStep(); h.process == nil {
+			return
+		}
+	}
+	if leader != nil && !leader.ended {
+		c.round(leader, changingISR)
+	}
+}
+
+// depose fences the leader, which may or may not be back at once. Some of the brokers learn of it.
+func (c *cluster) depose(_ *host, arg uint32) {
+	id := c.meta().Leader
+	if id < 0 {
+		return
+	}
+	if c.fence(c.hosts[id-1]); arg%2 == 0 {
+		c.unfence(c.hosts[id-1])
+	}
+	for i, h := range c.hosts {
+		if arg>>(1+2*i)%4 > 0 {
+			c.apply(h, len(c.records))
+		}
+	}
+}
+
+// lag lets replica.lag.time.max.ms pass, in which only h fetches.
+func (c *cluster) lag(h *host, arg uint32) {
+	time.Sleep(lagMax + time.Second)
+	if h.process != nil {
+		c.round(h.process, h.process.fetchLoop())
+	}
+	if p := c.leaderNear(h); p != nil {
+		if p.replicas.StepChecks(); arg%2 == 0 {
+			c.round(p, changingISR)
+		}
+	}
+}
+
+func (c *cluster) stop(h *host, arg uint32) {
+	if h.process == nil {
+		return
+	}
+	if controlled := arg%2 == 0; controlled {
+		c.heartbeat(h, kmsg.BrokerHeartbeatRequest{WantFence: true})
+		c.apply(h, len(c.records))
+	}
+	c.end(h, true)
+}
+
+func (c *cluster) elect(kind int8) {
+	c.controller.ElectLeaders(ctx, &kmsg.ElectLeadersRequest{Version: 2, ElectionType: kind})
+}
+
+func (c *cluster) electUnclean() {
+	c.mayLose, c.forced = true, true
+	c.elect(1)
+}
+
+// reassign moves the partition to random brokers, or cancels that.
+func (c *cluster) reassign(_ *host, arg uint32) {
+	var target []int32
+	if arg%4 > 0 {
+		for _, i := range rand.New(rand.NewPCG(uint64(arg), 2)).Perm(c.brokers)[:c.replicas] {
+			target = append(target, int32(i+1))
+		}
+	}
+	c.reassignTo(target)
+}
+
+func (c *cluster) reassignTo(target []int32) {
+	c.controller.AlterPartitionReassignments(ctx, &kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
+		{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: target}}},
+	}})
+}
+
+func (c *cluster) deleteRecords(h *host, arg uint32) {
+	if p := c.leaderNear(h); p != nil {
+		offset := storage.Offset(arg) % (p.partition().HighWatermark() + 1)
+		c.deletedTo = max(c.deletedTo, offset)
+		_, _ = p.partition().DeleteRecords(offset) // if it fails, the records may be deleted or not
+	}
+}
+
+// settle gives every loop of every running broker a round.
+func (c *cluster) settle() {
+	for _, h := range c.hosts {
+		c.unfence(h)
+	}
+	for _, loop := range []int{reporting, fetching, changingISR} {
+		c.publish()
+		for _, h := range c.hosts {
+			switch p := h.process; {
+			case p == nil:
+			case loop == fetching:
+				c.finish(p, fetching)
+				c.finish(p, fetchingToo)
+				c.round(p, fetching)
+			default:
+				p.replicas.StepChecks()
+				c.round(p, loop)
+			}
+		}
+		c.afterStep()
+	}
+}
+
+func (c *cluster) emptyAfterFault(id int32) bool {
+	return c.hosts[id-1].suspect && c.hosts[id-1].end == 0 && c.meta().Directory(id) != c.Image().Broker(id).Directories[0]
+}
+
+// healRounds bounds how often each loop may run until the partition is fully replicated. A small fetch takes one batch.
+const healRounds = 150
+
+// heal ends all faults. The partition must then get a leader, commit a write, and have equal replicas.
+func (c *cluster) heal(trace *strings.Builder) {
+	for _, h := range c.hosts {
+		if h.failing = false; h.cutAhead {
+			c.cutPower(h, 0)
+		}
+		c.start(h)
+	}
+	written := false
+	for round := range healRounds {
+		c.settle()
+		if trace != nil && round < 6 {
+			fmt.Fprintf(trace, "%-30s  %v\n", "heal", c)
+		}
+		m := c.meta()
+		if len(m.ISR) == len(m.Replicas) && m.Leader > 0 {
+			if written && c.converged() {
+				return
+			}
+			if !written {
+				c.publish()
+				before := len(c.waiting)
+				c.produce(c.hosts[m.Leader-1], 0)
+				written = len(c.waiting) > before
+			}
+		}
+		if m.Leader < 0 && round > 8 && slices.ContainsFunc(slices.Concat(m.ISR, m.ELR, m.LastKnownELR), c.emptyAfterFault) {
+			c.electUnclean() // the operator has to decide (I9)
+		}
+		if round > 2 {
+			time.Sleep(time.Second << min(round-3, 10))
+			for _, h := range c.hosts {
+				h.process.logs.Maintain(ctx)
+			}
+		}
+	}
+	panic(fmt.Sprintf("LIVENESS: the partition is not fully replicated after the faults have ended: %v", c))
+}

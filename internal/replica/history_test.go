@@ -1,0 +1,161 @@
+package replica_test
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/quire-log/quire/internal/golden"
+)
+
+// The histories step the production code of the controller, the replica manager, the Fetch handler and the logs, on
+// in-memory disks and a fake clock. Only one thing runs at a time, so a seed replays exactly. See docs/testing.md.
+
+var (
+	firstSeed = flag.Uint64("first", 0, "the first seed of TestHistories")
+	seedCount = flag.Uint64("seeds", 0, "how many histories to run")
+	noShrink  = flag.Bool("noshrink", false, "print a failing history whole")
+)
+
+// A history is a cluster's settings and what happens to it. A step that is not possible at its turn does nothing,
+// so any part of a history is a history too.
+type history struct {
+	settings
+	steps []step
+}
+
+type settings struct {
+	brokers, replicas, minISR int
+	elr, flushes              bool
+	smallSegments             bool
+	fetchBytes                int32
+	// reckless allows more faults than replication can survive. Records may then be lost, but replicas must converge.
+	reckless bool
+}
+
+type step struct {
+	kind   *stepKind
+	broker int // from 0
+	arg    uint32
+}
+
+func generate(seed uint64) history {
+	r := rand.New(rand.NewPCG(seed, 1))
+	h := history{settings: settings{
+		brokers: 3, replicas: 3, minISR: 2, elr: r.IntN(5) > 0, flushes: r.IntN(4) == 0, smallSegments: r.IntN(3) == 0,
+		fetchBytes: []int32{100, 1 << 20, 1 << 20}[r.IntN(3)], reckless: r.IntN(4) == 0,
+	}}
+	switch r.IntN(8) {
+	case 0:
+		h.brokers = 4
+	case 1:
+		h.replicas, h.minISR = 2, 1+r.IntN(2)
+	case 2:
+		h.minISR = 1
+	}
+	// Each history leaves out some kinds of steps and favours others, which reaches states that an even mix rarely does.
+	var kinds []*stepKind
+	for _, kind := range stepKinds {
+		weight := kind.weight * []int{0, 1, 1, 3}[r.IntN(4)]
+		if kind.weight >= commonWeight {
+			weight = max(weight, kind.weight)
+		}
+		kinds = append(kinds, slices.Repeat([]*stepKind{kind}, weight)...)
+	}
+	for range 20 + r.IntN(70) {
+		h.steps = append(h.steps, step{kinds[r.IntN(len(kinds))], r.IntN(h.brokers), r.Uint32()})
+	}
+	return h
+}
+
+// run returns the violation that h leads to, or "". trace, if not nil, gets the state after each step.
+func (h history) run(pool *actorPool, trace *strings.Builder) (violation string) {
+	c := &cluster{settings: h.settings, pool: pool}
+	defer c.close()
+	defer func() {
+		if p := recover(); p != nil {
+			violation = describePanic(p)
+		}
+	}()
+	c.create()
+	for _, s := range h.steps {
+		if trace != nil {
+			fmt.Fprintf(trace, "%-16s broker %d, %3d", s.kind.name, s.broker+1, s.arg%1000)
+		}
+		s.kind.run(c, c.hosts[s.broker], s.arg)
+		c.afterStep()
+		if trace != nil {
+			fmt.Fprintf(trace, "  %v\n", c)
+		}
+	}
+	c.heal(trace)
+	return ""
+}
+
+func describePanic(p any) string {
+	if text, ok := p.(string); ok && (strings.HasPrefix(text, "SAFETY: ") || strings.HasPrefix(text, "LIVENESS: ")) {
+		return text
+	}
+	return fmt.Sprintf("SAFETY: panic: %v\n%s", p, debug.Stack())
+}
+
+// shrink removes steps for as long as the history still fails.
+func (h history) shrink(pool *actorPool) history {
+	for before := 0; before != len(h.steps); {
+		before = len(h.steps)
+		for _, size := range []int{16, 4, 2, 1} {
+			for at := len(h.steps) - size; at >= 0; at-- {
+				shorter := history{h.settings, slices.Concat(h.steps[:at], h.steps[min(at+size, len(h.steps)):])}
+				if shorter.run(pool, nil) != "" {
+					h = shorter
+				}
+			}
+		}
+	}
+	return h
+}
+
+// eachSeed calls f in a synctest bubble, until it returns false.
+func eachSeed(t *testing.T, first, count uint64, f func(t *testing.T, seed uint64, pool *actorPool) bool) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	synctest.Test(t, func(t *testing.T) {
+		pool := newActorPool()
+		defer pool.close()
+		for seed := first; seed < first+count && f(t, seed, pool); seed++ {
+		}
+	})
+}
+
+func TestHistories(t *testing.T) {
+	eachSeed(t, *firstSeed, cmp.Or(*seedCount, golden.Scale[uint64](300, 10_000)), func(t *testing.T, seed uint64, pool *actorPool) bool {
+		h := generate(seed)
+		if h.run(pool, nil) == "" {
+			return true
+		}
+		if !*noShrink {
+			h = h.shrink(pool)
+		}
+		var trace strings.Builder
+		violation := h.run(pool, &trace)
+		t.Errorf("seed %d, %+v:\n%s\n%s", seed, h.settings, &trace, violation)
+		return false
+	})
+}
+
+func TestHistoriesRepeat(t *testing.T) {
+	eachSeed(t, *firstSeed, cmp.Or(*seedCount, golden.Scale[uint64](30, 1000)), func(t *testing.T, seed uint64, pool *actorPool) bool {
+		var first, second strings.Builder
+		generate(seed).run(pool, &first)
+		generate(seed).run(pool, &second)
+		if first.String() != second.String() {
+			t.Errorf("seed %d ran as\n%s\nand then as\n%s", seed, &first, &second)
+		}
+		return !t.Failed()
+	})
+}
