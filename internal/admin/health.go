@@ -68,6 +68,10 @@ func (a *Server) nodeFindings() []Finding {
 		all = append(all, findings.New(true, findings.Corruption, fmt.Sprintf("broker %d has not repaired %s", a.node.ID, abridge(corrupt)),
 			"bring another replica into the ISR; quire explain events shows why the repair failed"))
 	}
+	if diverged := a.node.Scrub().Diverged; len(diverged) > 0 {
+		all = append(all, findings.New(true, findings.Corruption, "replicas have diverged: "+abridge(diverged),
+			"the higher epoch has the acknowledged records: stop the broker with the lower epoch, move its directory of the partition out of log.dirs, and start it"))
+	}
 	return append(all, a.dataFindings()...)
 }
 

@@ -108,9 +108,9 @@ func (n *Node) event(e storage.Event) {
 	switch e.Kind {
 	case "roll", "scan": // no more than what a log does all day, and at every start after a kill
 		level = slog.LevelDebug
-	case scrub.EventCorrupt, scrub.EventRepairFailed, logmove.EventFailed:
+	case scrub.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed:
 		level = slog.LevelError
-	case "future-timestamp":
+	case "future-timestamp", storage.EventEpochsRebuilt:
 		level = slog.LevelWarn
 	case "recover":
 		if e.Partition == storage.MetadataPartition { // whatever it lost is lost to every client

@@ -4,4 +4,5 @@
 //	I2  all scans share one rate limit; a suspect partition does not wait for the periodic pass
 //	I3  damage that cannot be repaired is reported once, and retried with a growing pause
 //	I4  a partition with one replica is not read
+//	I5  replicas with different committed records are reported, and neither is changed
 package scrub

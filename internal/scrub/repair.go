@@ -29,8 +29,6 @@ const (
 const (
 	retryPauseMax = time.Hour
 	fetchBytes    = 1 << 20
-	// debuggingReplica is the replica id with which a Fetch reads any replica up to its log end.
-	debuggingReplica = -2
 )
 
 type segment struct {
@@ -93,7 +91,7 @@ func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 		outcome := "the damaged batches were deleted meanwhile"
 		err := log.Repair(ctx, r.damage, func(ctx context.Context, from storage.Offset) ([]byte, error) {
 			outcome = fmt.Sprintf("copied the damaged batches from broker %d", source)
-			return s.fetch(ctx, source, r.partition, meta.LeaderEpoch, from)
+			return s.fetch(ctx, source, r.partition, meta.LeaderEpoch, from, fetchBytes)
 		})
 		if err == nil {
 			s.repaired.Add(1)
@@ -110,10 +108,10 @@ func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 	return false
 }
 
-func (s *Scrubber) fetch(ctx context.Context, source int32, p *replica.Partition, epoch storage.Epoch, from storage.Offset) ([]byte, error) {
+func (s *Scrubber) fetch(ctx context.Context, source int32, p *replica.Partition, epoch storage.Epoch, from storage.Offset, maxBytes int32) ([]byte, error) {
 	req, part, tp := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition(), p.TopicPartition()
-	req.ReplicaID, req.ReplicaState.ID = debuggingReplica, debuggingReplica
-	part.Partition, part.CurrentLeaderEpoch, part.FetchOffset, part.PartitionMaxBytes = tp.Partition, int32(epoch), int64(from), fetchBytes
+	req.ReplicaID, req.ReplicaState.ID = replica.DebuggingReplica, replica.DebuggingReplica
+	part.Partition, part.CurrentLeaderEpoch, part.FetchOffset, part.PartitionMaxBytes = tp.Partition, int32(epoch), int64(from), maxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: tp.Topic, TopicID: p.TopicID(), Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	raw, err := s.o.Brokers.Request(ctx, source, req)
 	if err != nil {

@@ -40,6 +40,8 @@ type Stats struct {
 	Bytes, Passes, Found, Repaired int64
 	// Unrepaired describes the segments that are corrupt now.
 	Unrepaired []string
+	// Diverged describes the replicas whose committed records differ from their leader's.
+	Diverged []string
 }
 
 // A Scrubber belongs to one broker.
@@ -48,13 +50,14 @@ type Scrubber struct {
 	limiter                        *ratelimit.Limiter
 	bytes, passes, found, repaired atomic.Int64
 
-	mu      sync.Mutex // guards the map
-	damaged map[segment]*repair
+	mu       sync.Mutex // guards the maps
+	damaged  map[segment]*repair
+	diverged map[*replica.Partition]string
 }
 
 // New returns a Scrubber that does not run yet.
 func New(o Options) *Scrubber {
-	return &Scrubber{o: o, limiter: ratelimit.New(o.BytesPerSecond), damaged: map[segment]*repair{}}
+	return &Scrubber{o: o, limiter: ratelimit.New(o.BytesPerSecond), damaged: map[segment]*repair{}, diverged: map[*replica.Partition]string{}}
 }
 
 // Run scans and repairs until ctx ends.
@@ -63,6 +66,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 	loops.Go(func() { s.runPasses(ctx) })
 	loops.Go(func() { s.runSuspects(ctx) })
 	loops.Go(func() { s.runRepairs(ctx) })
+	loops.Go(func() { s.runComparisons(ctx) })
 	loops.Wait()
 }
 
@@ -73,6 +77,7 @@ func (s *Scrubber) Stats() Stats {
 		stats.Unrepaired = append(stats.Unrepaired, fmt.Sprintf("%s: %s", r.partition.TopicPartition(), r.damage))
 	}
 	slices.Sort(stats.Unrepaired)
+	stats.Diverged = s.describeDiverged()
 	return stats
 }
 
