@@ -35,6 +35,10 @@ check: ## formatting, vet, staticcheck, layers
 test-clients: build ## clients of other languages, and Apache Kafka's own tools, against this build
 	./clients/run
 
+.PHONY: test-mutations
+test-mutations: ## check that the random tests notice the removal of each listed rule
+	$(GO) test -count=1 -timeout 0 -v . -run TestMutations -mutations
+
 .PHONY: test-oracle
 SEQUENCES ?= 300
 test-oracle: ## the same random operations on Quire's log and on Kafka's; takes SEQUENCES

@@ -314,6 +314,7 @@ func (c *cluster) heal(trace *strings.Builder) {
 			for _, h := range c.hosts {
 				h.process.logs.Maintain(ctx)
 			}
+			c.afterStep()
 		}
 	}
 	panic(fmt.Sprintf("LIVENESS: the partition is not fully replicated after the faults have ended: %v", c))

@@ -1,0 +1,86 @@
+package quire_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"testing"
+)
+
+var runMutations = flag.Bool("mutations", false, "check that the random tests fail when a rule is compiled out")
+
+// A mutation removes one rule from a file under internal/.
+type mutation struct{ rule, file, with, without string }
+
+// historyMutations must be noticed by the replication histories.
+var historyMutations = []mutation{
+	{"an epoch keeps its start after an empty epoch", "storage/epochs.go", "(l[n-1].Epoch > e ||", "(l[n-1].Epoch > e || n < len(l) && l[n-1].Epoch == e ||"},
+	{"an empty replacement is not elected", "replica/emptyreplica.go", "if !s.recreated ||", "if true ||"},
+	{"a missing log is reported before it is recreated", "replica/emptyreplica.go", "return p.state.Load().shorter &&", "return false &&"},
+	{"the high watermark waits for the ISR", "replica/isr.go", "hw = min(hw, f.LogEnd)", ""},
+	{"the high watermark stands below min.insync.replicas", "replica/isr.go", "if len(t.members) < s.requiredISR() {", "if false {"},
+	{"a follower joins the ISR only when it has caught up", "replica/isr.go", "f.LogEnd >= max(p.HighWatermark(), s.epochStart) &&", ""},
+	{"followers truncate by leader epoch", "replica/follower.go", "at.lastEpoch = s.log.EpochAt(at.end - 1)", ""},
+	{"a follower truncates to its own end of the epoch", "replica/follower.go", "offset = min(offset, end)", ""},
+	{"a follower restarts below the leader's start", "replica/follower.go", "&& overlaps(batches, asked.end)", "&& false"},
+	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
+	{"a leader notices an epoch that it lacks", "api/fetchread.go", "int32(epoch) < ask.lastEpoch ||", ""},
+	{"a truncation rewinds the producer state", "storage/truncate.go", "ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff())", "0, error(nil)"},
+	{"only a complete replica is elected", "controller/partitionchange.go", "ch.unclean && i >= 0", "i >= 0"},
+	{"an unclean restart leaves the ELR", "controller/registration.go", "leave(r.BrokerID, !clean)", "leave(r.BrokerID, !clean && false)"},
+	{"an outdated ISR change is refused", "controller/alterpartition.go", "case ask.PartitionEpoch < p.PartitionEpoch:", "case false:"},
+}
+
+// TestMutations shows that the random tests can fail. It builds them again with one rule removed from the
+// production code. Without -mutations it only checks that the rules are still where it looks for them.
+func TestMutations(t *testing.T) {
+	for _, m := range historyMutations {
+		t.Run(m.rule, func(t *testing.T) {
+			m.try(t, "./internal/replica", "-run", "TestHistories$", "-seeds", "50000", "-noshrink")
+		})
+	}
+	for _, m := range simulationMutations {
+		t.Run(m.rule, func(t *testing.T) {
+			m.try(t, "./internal/simulation", "-run", "Seeds", "-seeds", "300", "-failfast", "-v")
+		})
+	}
+}
+
+var (
+	violationLine = regexp.MustCompile(`(SAFETY|LIVENESS): .{0,100}`)
+	seedLine      = regexp.MustCompile(`(?:=== RUN   TestSeeds/|history_test.go:\d+: seed )(\d+)`)
+)
+
+func (m mutation) try(t *testing.T, testArgs ...string) {
+	must := releasedTest{T: t}.must
+	original, err := filepath.Abs(filepath.Join("internal", m.file))
+	must(err)
+	source, err := os.ReadFile(original)
+	must(err)
+	if n := bytes.Count(source, []byte(m.with)); n != 1 {
+		t.Fatalf("%s has %q %d times", m.file, m.with, n)
+	}
+	if !*runMutations {
+		return
+	}
+	mutated, overlay := filepath.Join(t.TempDir(), "mutated.go"), filepath.Join(t.TempDir(), "overlay.json")
+	replace, err := json.Marshal(map[string]any{"Replace": map[string]string{original: mutated}})
+	must(err)
+	must(os.WriteFile(mutated, bytes.Replace(source, []byte(m.with), []byte(m.without), 1), 0o600), os.WriteFile(overlay, replace, 0o600))
+	args := append([]string{"test", "-vet=off", "-tags", "invariants", "-timeout", "1h", "-overlay", overlay}, testArgs...)
+	out, _ := exec.Command("go", args...).CombinedOutput() // it is meant to fail
+	violation, seeds := violationLine.Find(out), seedLine.FindAllSubmatch(out, -1)
+	if violation == nil || seeds == nil {
+		t.Fatalf("no seed reports a violation:\n%.2000s", out)
+	}
+	last, err := strconv.Atoi(string(seeds[len(seeds)-1][1]))
+	must(err)
+	t.Logf("after %d seeds: %s", last+1, violation)
+}
+
+var simulationMutations []mutation
