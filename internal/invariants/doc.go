@@ -14,6 +14,9 @@ const Prefix = "SAFETY: "
 // Check panics unless holds is true. The format should begin with the package and the number of the invariant.
 func Check(holds bool, format string, args ...any) {
 	if !holds {
-		panic(Prefix + fmt.Sprintf(format, args...))
+		Fail(format, args...)
 	}
 }
+
+// Fail panics with a violation. A hot path tests the condition itself, because the arguments of Check allocate.
+func Fail(format string, args ...any) { panic(Prefix + fmt.Sprintf(format, args...)) }

@@ -49,8 +49,8 @@ func TestDynamicOptionsAct(t *testing.T) {
 	}
 	// A codec's effort is seen where the codec is used.
 	codecs := map[string]string{"compression.gzip.level": "gzip", "compression.lz4.level": "lz4", "compression.zstd.level": "zstd"}
-	// These are the controller's: its own tests see them act.
-	elsewhere := map[string]bool{"unclean.leader.election.enable": true}
+	// The controller and package tiered read these when they decide, and their own tests see them act.
+	elsewhere := map[string]bool{"unclean.leader.election.enable": true, "unsafe.internal.topic.changes.enable": true, "remote.log.storage.adopt": true}
 	alter := func(op kmsg.IncrementalAlterConfigOp, key, value string) {
 		t.Helper()
 		r := kmsg.NewPtrIncrementalAlterConfigsRequest()
