@@ -110,8 +110,8 @@ func (l *Log) epochsAgreeAt(s *Segment, stops []Offset) (bool, error) {
 			scan.at = max(scan.at, int64(before.Pos))
 		}
 		for scan.advance() {
-			epoch := scan.header.LeaderEpoch()
-			if epoch >= 0 && scan.last >= l.StartOffset() && epoch != l.EpochAt(scan.last) {
+			epoch, first := scan.header.LeaderEpoch(), max(scan.first, l.StartOffset())
+			if epoch >= 0 && first <= scan.last && (epoch != l.EpochAt(first) || epoch != l.EpochAt(scan.last)) {
 				return false, nil
 			}
 			if scan.first >= stop {

@@ -57,6 +57,7 @@ func closedLogOfThreeEpochs(t *testing.T) (*vfs.Mem, LogOptions) {
 func TestWrongCheckpointIsRebuilt(t *testing.T) {
 	for _, wrong := range [][][2]int{
 		{{1, 0}, {3, 202}, {5, 400}},
+		{{1, 0}, {3, 201}, {5, 400}}, // inside the epoch's first batch
 		{{1, 0}, {3, 198}, {5, 400}},
 		{{1, 0}, {3, 200}, {5, 598}},
 		{{1, 0}, {3, 200}},

@@ -38,16 +38,23 @@ func newEpochCheck(dir string, logStart record.Offset) epochCheck {
 }
 
 func (c *epochCheck) batch(v *verifier, e record.Entry) {
-	epoch, last := e.LeaderEpoch(), e.LastOffset()
-	if c.entries == nil || epoch < 0 || last < c.from {
+	if last := e.LastOffset(); e.LeaderEpoch() >= 0 && last >= c.from {
+		c.offset(v, max(e.BaseOffset(), c.from), e.LeaderEpoch())
+		c.offset(v, last, e.LeaderEpoch())
+	}
+}
+
+// offset checks that the file has the epoch of the batch at one of its offsets.
+func (c *epochCheck) offset(v *verifier, offset record.Offset, epoch record.Epoch) {
+	if c.entries == nil {
 		return
 	}
-	n := sort.Search(len(c.entries), func(i int) bool { return c.entries[i].StartOffset > last })
+	n := sort.Search(len(c.entries), func(i int) bool { return c.entries[i].StartOffset > offset })
 	if n > 0 && c.entries[n-1].Epoch == epoch {
 		return
 	}
 	beginsLater := n < len(c.entries) && c.entries[n].Epoch == epoch
-	if last >= c.durable && !beginsLater {
+	if offset >= c.durable && !beginsLater {
 		return
 	}
 	has := "no leader epoch"
@@ -56,5 +63,5 @@ func (c *epochCheck) batch(v *verifier, e record.Entry) {
 	}
 	c.entries = nil
 	v.bad(c.file, -1, fmt.Sprintf("it has %s for offset %d, but the batch there has epoch %d; a node rebuilds this file from the batches",
-		has, e.BaseOffset(), epoch))
+		has, offset, epoch))
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/storagetest"
 	"github.com/quire-log/quire/internal/vfs"
@@ -16,10 +17,11 @@ func TestVerifyComparesEpochsWithBatches(t *testing.T) {
 		checkpoint   string
 		clean, wrong bool
 	}{
-		{"0\n2\n0 0\n1 2\n", true, false},
-		{"0\n2\n0 0\n1 3\n", true, true},
-		{"0\n2\n0 0\n1 3\n", false, true},
-		{"0\n2\n0 1\n1 2\n", true, true},
+		{"0\n2\n0 0\n1 4\n", true, false},
+		{"0\n2\n0 0\n1 6\n", true, true},
+		{"0\n2\n0 0\n1 6\n", false, true},
+		{"0\n2\n0 2\n1 4\n", true, true},
+		{"0\n2\n0 0\n1 5\n", true, true}, // inside the epoch's first batch
 		{"0\n1\n0 0\n", true, true},
 		{"0\n1\n0 0\n", false, false}, // the newest epoch is written with the next flush
 	} {
@@ -29,7 +31,12 @@ func TestVerifyComparesEpochsWithBatches(t *testing.T) {
 		l, err := storage.OpenLog(o)
 		storagetest.Must(t, err)
 		for _, epoch := range []storage.Epoch{0, 0, 1, 1} {
-			storagetest.Must(t, storagetest.ErrOf(l.Append(storagetest.Batch(t, 10), storage.AppendOptions{LeaderEpoch: epoch})))
+			b := record.NewBuilder()
+			b.Add(record.Record{})
+			b.Add(record.Record{})
+			batch, err := b.Batch(nil)
+			storagetest.Must(t, err)
+			storagetest.Must(t, storagetest.ErrOf(l.Append(batch, storage.AppendOptions{LeaderEpoch: epoch})))
 		}
 		storagetest.Must(t, l.Close(), os.WriteFile(filepath.Join(o.Dir, "leader-epoch-checkpoint"), []byte(c.checkpoint), 0o600))
 		if c.clean {
