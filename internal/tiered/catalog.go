@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,7 +36,8 @@ type catalog struct {
 	broker  int32
 	skipped func(error) // is told of each record that cannot be decoded
 
-	mu          sync.Mutex // held while the journal is read
+	// busy guards the fields below. It is held while the journal is read, so a waiter may have to give up.
+	busy        chan struct{}
 	start, next storage.Offset
 	readAt      time.Time // when the last read began
 	readErr     error
@@ -59,14 +59,21 @@ type segment struct {
 }
 
 func newCatalog(j journal, broker int32) *catalog {
-	return &catalog{journal: j, broker: broker, skipped: func(error) {}, tokens: map[string]bool{}, partitions: map[partitionID]*remotePartition{}}
+	return &catalog{journal: j, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {}, tokens: map[string]bool{}, partitions: map[partitionID]*remotePartition{}}
 }
+
+func (c *catalog) lock()   { c.busy <- struct{}{} }
+func (c *catalog) unlock() { <-c.busy }
 
 // refresh replays what was committed before the call. Callers that wait for one read share the next.
 func (c *catalog) refresh(ctx context.Context) error {
 	called := time.Now()
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	select {
+	case c.busy <- struct{}{}:
+	case <-ctx.Done():
+		return fmt.Errorf("waiting to read %s: %w", MetadataTopic, ctx.Err())
+	}
+	defer c.unlock()
 	if !c.readAt.After(called) {
 		c.readAt = time.Now()
 		if c.readErr = c.catchUp(ctx); c.readErr != nil {
@@ -142,8 +149,8 @@ func (c *catalog) replayRecord(offset storage.Offset, key, value []byte) error {
 
 // hasToken reports whether the journal has a token that was written at an offset, or no longer has that offset.
 func (c *catalog) hasToken(token string, at storage.Offset) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.lock()
+	defer c.unlock()
 	return c.tokens[token] || at < c.start
 }
 
@@ -198,8 +205,8 @@ func (c *catalog) append(ctx context.Context, r record.Record) (storage.Offset, 
 	if err := c.refresh(ctx); err != nil {
 		return 0, err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.lock()
+	defer c.unlock()
 	if c.next < end {
 		return 0, errors.New("the new leader of " + MetadataTopic + " does not show the record yet")
 	}
@@ -214,8 +221,8 @@ func (c *catalog) update(ctx context.Context, p partitionID, id [16]byte, state 
 
 // state returns the state of a segment that was recorded.
 func (c *catalog) state(p partitionID, id [16]byte) int8 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.lock()
+	defer c.unlock()
 	if s, known := c.partition(p).segments[id]; known {
 		return s.state
 	}
@@ -234,15 +241,15 @@ func (p *remotePartition) list(pick func(segment) bool) (list []segment) {
 }
 
 func (c *catalog) segments(id partitionID, pick func(segment) bool) []segment {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.lock()
+	defer c.unlock()
 	return c.partition(id).list(pick)
 }
 
 // finished returns what a log may rely on. keeps I3, I7
 func (c *catalog) finished(id partitionID, reader storage.RemoteReader, image func() *metadata.Image) *storage.RemoteSegments {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.lock()
+	defer c.unlock()
 	p := c.partition(id)
 	if p.published == nil {
 		tieredAt := p.tieredAt
@@ -256,8 +263,8 @@ func (c *catalog) finished(id partitionID, reader storage.RemoteReader, image fu
 
 // untiered returns the partitions that have segments although img does not tier them, and forgets deleted ones that have none.
 func (c *catalog) untiered(img *metadata.Image) (ids []partitionID) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.lock()
+	defer c.unlock()
 	for id, p := range c.partitions {
 		if t := img.TopicByID(id.topicID); len(p.segments) > 0 && !img.Tiered(id.topicID) {
 			ids = append(ids, id)

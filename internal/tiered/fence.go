@@ -38,11 +38,11 @@ func fenced(img *metadata.Image, id partitionID, tieredAt metadata.Offset) bool 
 // fence stops those sweepers, if no upload has yet, by recording a segment as finished once more.
 func (c *catalog) fence(ctx context.Context, img *metadata.Image, id partitionID) error {
 	var finished []segment
-	c.mu.Lock()
+	c.lock()
 	if p := c.partition(id); img.Tiered(id.topicID) && !fenced(img, id, p.tieredAt) {
 		finished = p.list(func(s segment) bool { return s.state == copyFinished })
 	}
-	c.mu.Unlock()
+	c.unlock()
 	if len(finished) == 0 {
 		return nil
 	}
