@@ -9,10 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/memnet"
+	"github.com/quire-log/quire/internal/vfs"
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// TestHooks are what package quiretest changes in a node.
+// TestHooks are what package quiretest and the simulation change in a node.
 type TestHooks struct {
 	// Network, if not nil, replaces Options.Listen and Options.Dial.
 	Network *memnet.Network
@@ -20,6 +21,8 @@ type TestHooks struct {
 	Interceptors []func(n *Node, next wire.Handler) wire.Handler
 	// Topics are for EnsureTopics.
 	Topics []kmsg.CreateTopicsRequestTopic
+	// RemoteFS, if not nil, holds the directory of a file:// remote store.
+	RemoteFS vfs.FS
 }
 
 // ID is node.id.

@@ -40,6 +40,7 @@ type cluster struct {
 	voters int32 // nodes 1 to voters are in controller.quorum.voters
 	log    *slog.Logger
 	dialer *peer.Dialer // of clients
+	remote *vfs.Mem     // the remote store of all brokers
 }
 
 type host struct {
@@ -61,7 +62,7 @@ func simulate(t *testing.T, seed uint64, test func(*cluster)) {
 	cryptotest.SetGlobalRandom(t, seed) // ids, and raft's election timeouts
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0)), net: newNetwork(seed), hosts: map[int32]*host{}, voters: 3, log: slog.New(slog.NewTextHandler(&log, nil))}
+		c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0)), net: newNetwork(seed), hosts: map[int32]*host{}, voters: 3, remote: vfs.NewMem(), log: slog.New(slog.NewTextHandler(&log, nil))}
 		c.dialer = &peer.Dialer{Dial: c.net.dialer(clientHost)}
 		defer func() {
 			c.kill(c.ids()...)
@@ -142,6 +143,7 @@ func (c *cluster) boot(ids ...int32) {
 		h.clients.Store(peer.NewPool(c.dialer))
 		h.started, h.cancel = make(chan error, 1), cancel
 		o := node.Options{Properties: h.properties, FS: slowDisk{h.fs, &h.latency}, Log: c.log.With("node", id), Listen: c.net.listen, Dial: c.net.dialer(id)}
+		o.Hooks.RemoteFS = c.remote
 		go func(started chan error) {
 			n, err := node.Start(ctx, o)
 			h.node.Store(n)
@@ -292,6 +294,10 @@ type stored struct {
 	producer int64
 	key      string
 	value    string // of a marker: COMMIT or ABORT
+
+	producerEpoch         int16
+	sequence              int32
+	transactional, marker bool
 }
 
 func decode(data []byte) (records []stored, next int64, err error) {
@@ -305,7 +311,8 @@ func decode(data []byte) (records []stored, next int64, err error) {
 			return nil, 0, fmt.Errorf("a corrupt batch follows offset %d", next)
 		}
 		for r.Next() {
-			s := stored{int64(r.Record().Offset), b.LeaderEpoch(), b.ProducerID(), string(r.Record().Key), string(r.Record().Value)}
+			s := stored{int64(r.Record().Offset), b.LeaderEpoch(), b.ProducerID(), string(r.Record().Key), string(r.Record().Value),
+				b.ProducerEpoch(), b.LastSequence(), b.IsTransactional(), b.IsControl()}
 			if b.IsControl() {
 				s.key, s.value = "", []string{"ABORT", "COMMIT"}[s.key[3]]
 			}
@@ -320,11 +327,11 @@ func (c *cluster) replica(id int32, topic string) *replica.Partition {
 	return c.node(id).Replicas().Partition(topic, 0)
 }
 
-// logOf reads the whole log of a replica.
+// logOf reads the whole local log of a replica.
 func (c *cluster) logOf(id int32, topic string) (all []stored) {
 	c.t.Helper()
 	log := c.replica(id, topic).Log()
-	for offset := log.StartOffset(); offset < log.EndOffset(); {
+	for offset := log.LocalStartOffset(); offset < log.EndOffset(); {
 		data, err := log.Read(offset, storage.ReadOptions{MaxBytes: 1 << 20, Limit: log.EndOffset(), MinOneBatch: true})
 		c.must(err)
 		var buf bytes.Buffer

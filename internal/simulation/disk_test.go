@@ -3,7 +3,9 @@ package simulation
 import (
 	"io/fs"
 	"path"
+	"slices"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/quire-log/quire/internal/liveness"
@@ -44,4 +46,18 @@ func (c *cluster) slowDown(latency time.Duration, ids ...int32) (restore func())
 		c.hosts[id].latency.Store(int64(latency))
 	}
 	return func() { c.slowDown(0, ids...) }
+}
+
+// breakDisk lets a number of the named operations of vfs.Mem pass, and fails the later ones until repair is called.
+func (c *cluster) breakDisk(id int32, errno syscall.Errno, pass int, ops ...string) (repair func()) {
+	c.log.Info("SIMULATION: failing disk", "node", id, "error", errno, "operations", ops, "after", pass)
+	var repaired atomic.Bool
+	c.hosts[id].fs.FailEvery(errno, func(op, _ string) bool {
+		if repaired.Load() || !slices.Contains(ops, op) {
+			return false
+		}
+		pass--
+		return pass < 0
+	})
+	return func() { repaired.Store(true) }
 }

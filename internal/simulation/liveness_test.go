@@ -3,6 +3,8 @@ package simulation
 import (
 	"fmt"
 	"slices"
+	"syscall"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,7 +25,7 @@ func (s *schedule) livenessRound() {
 	time.Sleep(time.Second)
 	a := s.target()
 	survivable := len(s.node(a).Quorum().Voters.Members) >= 3
-	switch kind := s.random.IntN(7); {
+	switch kind := s.random.IntN(8); {
 	case kind == 0:
 		s.log.Info("SIMULATION: every connection between nodes dies in one direction")
 		s.net.silence(func(p packet) bool { return p.from != clientHost && p.to != clientHost }, false)
@@ -41,6 +43,11 @@ func (s *schedule) livenessRound() {
 		s.log.Info("SIMULATION: pause", "node", a)
 		defer s.net.freeze(a)()
 		s.expectService(a)
+	case kind == 6:
+		repair := s.breakDisk(a, syscall.EIO, 0, "write", "sync")
+		s.expectService(a)
+		repair()
+		s.kill(a)
 	default:
 		s.stalledDisk(a)
 	}
@@ -91,8 +98,9 @@ func (s *schedule) controllerOutage() {
 		cut := func(p packet) bool {
 			return p.port == controllerPort && (p.from == id && !p.response || p.to == id && p.response)
 		}
-		releases = append(releases, s.net.hold(cut))
 		s.net.resetIf(cut)
+		synctest.Wait() // both ends see the reset, which the hold would keep back
+		releases = append(releases, s.net.hold(cut))
 		watch(gap)
 	}
 	watch(time.Second)

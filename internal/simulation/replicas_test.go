@@ -46,5 +46,39 @@ func (s *schedule) checkReplica(id int32, topic string) []stored {
 			s.t.Fatalf("SAFETY: %s: broker %d has %+v below its high watermark, but %+v was committed", topic, id, r, known[i])
 		}
 	}
+	s.checkProducers(id, topic, log)
 	return log
+}
+
+// checkProducers compares a replica's producer state and last stable offset with a replay of its log.
+func (s *schedule) checkProducers(id int32, topic string, records []stored) {
+	log := s.replica(id, topic).Log()
+	last, open := map[int64]stored{}, map[int64]int64{}
+	for _, r := range records {
+		if r.marker {
+			delete(open, r.producer)
+		} else if _, began := open[r.producer]; r.transactional && !began {
+			open[r.producer] = r.offset
+		}
+		if before, ok := last[r.producer]; r.marker && ok && before.producerEpoch == r.producerEpoch {
+			r.sequence = before.sequence // only a new epoch resets it
+		}
+		last[r.producer] = r
+	}
+	delete(last, plain.id)
+	for producer, r := range last {
+		if got, ok := log.Producer(producer); !ok || got.ProducerEpoch != r.producerEpoch || got.LastSequence != r.sequence {
+			s.t.Fatalf("SAFETY: %s: broker %d has the producer state %+v after %+v", topic, id, got, r)
+		}
+	}
+	if n := len(log.Producers()); n != len(last) {
+		s.t.Fatalf("SAFETY: %s: broker %d knows %d producers, but its log has %d", topic, id, n, len(last))
+	}
+	stable := log.EndOffset()
+	for _, first := range open {
+		stable = min(stable, storage.Offset(first))
+	}
+	if got := log.LastStableOffset(log.EndOffset()); got != stable {
+		s.t.Fatalf("SAFETY: %s: broker %d has last stable offset %d, and %d by its log", topic, id, got, stable)
+	}
 }

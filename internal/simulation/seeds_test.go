@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"os"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -39,6 +40,7 @@ type schedule struct {
 	dynamic          bool // kraft.version is 1
 	brokers          []int32
 	committedRecords map[string][]stored
+	movable          []string // the topics that are reassigned
 	victim           int32
 	releases         []func()
 }
@@ -49,11 +51,13 @@ func runSchedule(c *cluster) {
 	c.voters = 3 + c.random.Int32N(nodes-2)
 	settings := []string{"leader.imbalance.check.interval.seconds=5", "metadata.max.retention.bytes=1", "initial.broker.registration.timeout.ms=300000",
 		fmt.Sprint("metadata.log.max.record.bytes.between.snapshots=", 500<<c.random.IntN(6)),
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000", "log.cleaner.enable=false"}
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000"}
+	shrinking := []string{"", compactedTopic, tieredTopic}[c.random.IntN(3)]
+	settings = append(settings, shrinkingSettings[shrinking]...)
 	if s.flushes {
 		settings = append(settings, "log.flush.interval.messages=1")
 	}
-	c.log.Info("SIMULATION", "nodes", nodes, "voters", c.voters, "flushes", s.flushes, "dynamic", s.dynamic)
+	c.log.Info("SIMULATION", "nodes", nodes, "voters", c.voters, "flushes", s.flushes, "dynamic", s.dynamic, "topic", shrinking)
 	var dedicated int32 // controllers that are no brokers
 	if c.random.IntN(3) == 0 {
 		c.voters, dedicated, nodes = 3, 3, 6
@@ -70,7 +74,8 @@ func runSchedule(c *cluster) {
 	if s.dynamic {
 		c.must(c.upgradeKRaft())
 	}
-	stop, check := c.startWorkload(s.threeBrokers)
+	s.movable = []string{"a", cmp.Or(shrinking, "a")}
+	stop, check := c.startWorkload(s.threeBrokers, shrinking)
 	defer stop()
 	time.Sleep(time.Second)
 	if c.random.IntN(4) == 0 {
@@ -89,6 +94,7 @@ func runSchedule(c *cluster) {
 	time.Sleep(time.Second)
 	stop()
 	check()
+	s.checkReplicas()
 	c.t.Logf("history %08x", crc32.ChecksumIEEE(fmt.Append(nil, s.committedRecords)))
 }
 
@@ -134,7 +140,7 @@ func (s *schedule) fault() {
 		s.log.Info("SIMULATION: "+what, "a", a, "b", b)
 		s.releases = append(s.releases, release)
 	}
-	switch s.random.IntN(16) {
+	switch s.random.IntN(18) {
 	case 0:
 		s.kill(crashes)
 	case 1:
@@ -175,8 +181,12 @@ func (s *schedule) fault() {
 			s.releases = s.releases[1:]
 		}
 	case 12:
-		ids := s.threeBrokers()
-		s.log.Info("SIMULATION: reassign", "replicas", ids, "error", s.reassign("a", ids...))
+		topic, ids := s.movable[s.random.IntN(len(s.movable))], s.threeBrokers()
+		s.log.Info("SIMULATION: reassign", "topic", topic, "replicas", ids, "error", s.reassign(topic, ids...))
+	case 16, 17:
+		if s.node(crashes) != nil {
+			s.failingDisk(crashes)
+		}
 	case 14:
 		s.log.Info("SIMULATION: connections die in one direction", "a", a, "b", b)
 		s.net.silence(func(p packet) bool { return p.from == b && p.to == a }, false)
@@ -191,6 +201,20 @@ func (s *schedule) fault() {
 			}
 			s.log.Info("SIMULATION: add or remove a voter", "node", a, "error", err)
 		}
+	}
+}
+
+// failingDisk fails one kind of operation for a while. A node must get over a full disk by itself, and is restarted after I/O errors.
+func (s *schedule) failingDisk(id int32) {
+	errno, op := syscall.ENOSPC, "write"
+	if s.random.IntN(3) > 0 {
+		errno, op = syscall.EIO, []string{"write", "sync", "sync", "syncdir", "read", "create", "rename"}[s.random.IntN(7)]
+	}
+	repair := s.breakDisk(id, errno, s.random.IntN(5), op)
+	time.Sleep(time.Duration(s.random.Int64N(int64(4 * time.Second))))
+	if repair(); errno == syscall.EIO {
+		s.kill(id)
+		s.boot(id)
 	}
 }
 

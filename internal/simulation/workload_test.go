@@ -27,7 +27,8 @@ type workload struct {
 }
 
 // startWorkload returns the function that stops the clients, and the one that then checks their histories.
-func (c *cluster) startWorkload(replicas func() []int32) (stop, check func()) {
+// shrinking is compactedTopic, tieredTopic or "".
+func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop, check func()) {
 	for _, topic := range topics {
 		c.must(c.create(topic, replicas(), "segment.ms=4000"))
 	}
@@ -37,6 +38,9 @@ func (c *cluster) startWorkload(replicas func() []int32) (stop, check func()) {
 	clients := []func() func(){w.transact, w.commitOffsets, w.administer, w.watchElections}
 	for _, topic := range topics {
 		clients = append(clients, func() func() { return w.write(topic) }, func() func() { return w.read(topic) })
+	}
+	if shrinking != "" {
+		clients = append(clients, w.shrinkingClients(shrinking, replicas())...)
 	}
 	checks := make([]func(), len(clients))
 	var running sync.WaitGroup
