@@ -101,7 +101,10 @@ var resized = []string{
 }
 
 // atStart are options that Kafka changes at run time and this version of Quire does not.
-var atStart = []string{"config.providers", "listeners", "listener.security.protocol.map", "sasl.enabled.mechanisms", "sasl.kerberos.principal.to.local.rules", "num.recovery.threads.per.data.dir"}
+var atStart = slices.Concat([]string{"config.providers"}, accessAtStart, []string{"num.recovery.threads.per.data.dir"})
+
+// accessAtStart are those of them that decide who can connect.
+var accessAtStart = []string{"listeners", "listener.security.protocol.map", "sasl.enabled.mechanisms", "sasl.kerberos.principal.to.local.rules"}
 
 func checkEffect(now, next Layers) error {
 	if err := checkTimes(nil, next); err != nil {
@@ -160,6 +163,39 @@ func (l Layers) IgnoredSASL() map[string]string {
 		}
 	}
 	return ignored
+}
+
+// CheckStoredAccess refuses dynamic values that decide who can connect and that differ from the static ones.
+// Only Kafka applies those, so a password that they replaced would be valid again.
+func (l Layers) CheckStoredAccess() error {
+	ignored, keys := l.IgnoredSASL(), []string(nil)
+	stored := map[string]string{}
+	maps.Copy(stored, l.DynamicDefault)
+	maps.Copy(stored, l.DynamicBroker)
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		if _, sasl := ignored[key]; (sasl || slices.Contains(accessAtStart, key)) && !l.matchesStatic(key, stored[key]) {
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the cluster's metadata has dynamic values for %s, which decide who can connect and which Quire reads only from server.properties: "+
+		"set the same values there and start again. `kafka-dump-log --cluster-metadata-decoder --files FILE` prints them from the .log and "+
+		".checkpoint files in __cluster_metadata-0. Before you change them later, remove the dynamic values with `kafka-configs --alter --delete-config`",
+		strings.Join(keys, ", "))
+}
+
+// matchesStatic reports whether a dynamic value, with its variables resolved, equals the static one.
+func (l Layers) matchesStatic(key, value string) bool {
+	properties := map[string]string{}
+	maps.Copy(properties, l.Static)
+	properties[key] = value
+	if resolved, err := ResolveProviders(properties); err == nil {
+		value = resolved[key]
+	}
+	static, set := l.Static[key]
+	return set && trim(value) == trim(static)
 }
 
 func refuseAtStart(o *Option, key, value string) error {

@@ -39,13 +39,6 @@ func (n *Node) prepareLogins() error {
 	return nil
 }
 
-// warnOfIgnoredSASL warns of values that Kafka stored in the metadata. A password that they replaced is valid again.
-func (n *Node) warnOfIgnoredSASL(l config.Layers) {
-	for key := range l.IgnoredSASL() {
-		n.log.Warn("a dynamic SASL setting is ignored, and server.properties applies: move the value there", "key", key)
-	}
-}
-
 func (n *Node) startMechanisms(l *listener) {
 	log := n.log.With("listener", l.name)
 	for _, m := range l.login.Mechanisms {

@@ -206,7 +206,9 @@ func (n *Node) startRoles(ctx context.Context) error {
 	img := n.metadataLog.TakeDelta().After
 	n.newest.Store(img)
 	n.warnOfIgnoredACLs(img)
-	n.warnOfIgnoredSASL(n.layers(img))
+	if err := n.layers(img).CheckStoredAccess(); err != nil {
+		return err
+	}
 	if err := n.loadReplicas(ctx, img); err != nil {
 		return err
 	}
