@@ -10,5 +10,5 @@
 //	I7  the high watermark waits for every replica that the controller may have in the ISR, and stands still
 //	    while the ISR is smaller than min.insync.replicas
 //	I8  a follower applies a fetch response only in the leader epoch and at the offset that it asked for
-//	I9  a replica whose log went missing is not elected while another replica may have records
+//	I9  a replica that lost its log, or flushed records of it, is not elected while another replica may have more
 package replica

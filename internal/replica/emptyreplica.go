@@ -11,8 +11,8 @@ import (
 )
 
 // When ISR and ELR are empty, the controller elects the last known leader. If that replica has lost its log, the
-// others would truncate all of theirs. So a replica without records stays in a directory that is not online, where
-// it cannot be elected, until another replica leads or all others have said that they have no records either (I9).
+// others would truncate all of theirs. So a replica that lost its log, or flushed records of it, stays in a directory
+// that is not online, where it cannot be elected, until another replica leads or all others have said that they have no more (I9).
 
 const (
 	// surveyInterval is the pause before the other replicas are asked again.
@@ -22,24 +22,24 @@ const (
 	DebuggingReplica = -2
 )
 
-// creationWaits reports whether a missing log must not be recreated before the controller knows that it is lost.
-// After a crash in between, the empty log would pass for the old one.
+// creationWaits reports whether a missing log must not be recreated, or a shortened one used, before the controller
+// knows that it is lost. After a crash in between, the empty log would pass for the old one.
 func (m *Manager) creationWaits(p *Partition, meta *metadata.Partition, img *metadata.Image) bool {
-	self := img.Broker(p.nodeID)
-	return p.state.Load().shorter && meta.Leader < 0 && len(meta.Replicas) > 1 && m.o.Logs.Log(p.tp) == nil &&
+	s, self := p.state.Load(), img.Broker(p.nodeID)
+	return s.shorter && meta.Leader < 0 && len(meta.Replicas) > 1 && (s.lostFlushed || m.o.Logs.Log(p.tp) == nil) &&
 		img.MetadataVersion() >= metadata.DirectoriesLevel && self != nil && self.HasOnline(meta.Directory(p.nodeID))
 }
 
-// mayEraseOthers reports whether reporting the replica's directory could get it elected without records.
+// mayEraseOthers reports whether reporting the replica's directory could get it elected with a log that lost records.
 func (p *Partition) mayEraseOthers(s *state, img *metadata.Image) bool {
-	if !s.recreated || len(s.meta.Replicas) == 1 || !s.healthy() || s.log.EndOffset() > 0 {
+	if !s.recreated || len(s.meta.Replicas) == 1 || !s.healthy() || !s.lostFlushed && s.log.EndOffset() > s.log.StartOffset() {
 		return false
 	}
 	self := img.Broker(p.nodeID)
 	return self != nil && !self.HasOnline(s.meta.Directory(p.nodeID))
 }
 
-// withoutRecordsElsewhere returns the changes of those partitions that are empty on every other registered broker. keeps I9
+// withoutRecordsElsewhere returns the changes of those partitions of which no other registered broker has more. keeps I9
 func (m *Manager) withoutRecordsElsewhere(ctx context.Context, held []directoryChange) []directoryChange {
 	if len(held) == 0 || time.Since(m.surveyed) < surveyInterval {
 		return nil
@@ -49,15 +49,16 @@ func (m *Manager) withoutRecordsElsewhere(ctx context.Context, held []directoryC
 		if b.ID == m.o.NodeID {
 			continue
 		}
-		empty := m.emptyOn(ctx, b, held)
+		ends := m.endOffsetsOn(ctx, b, held)
 		held = slices.DeleteFunc(held, func(c directoryChange) bool {
 			p := c.partition
-			if empty[p.tp] || !slices.Contains(c.meta.Replicas, b.ID) {
+			end, answered := ends[p.tp]
+			if log := p.Log(); answered && log != nil && end <= log.EndOffset() || !slices.Contains(c.meta.Replicas, b.ID) {
 				return false
 			}
 			if p.warnedIn != c.meta {
 				p.warnedIn = c.meta
-				m.o.Log.Warn("a partition has no leader; this broker's copy is empty and is not elected while another may have records. "+
+				m.o.Log.Warn("a partition has no leader; this broker's copy is empty or has lost records, and is not elected while another may have more. "+
 					"Start that broker, or unregister it if its disk is gone. If no leader is elected, run `kafka-leader-election --election-type unclean`",
 					"partition", p.tp.String(), "broker", b.ID)
 			}
@@ -67,8 +68,8 @@ func (m *Manager) withoutRecordsElsewhere(ctx context.Context, held []directoryC
 	return held
 }
 
-// emptyOn returns the partitions that never had a record on broker b, as far as it answers.
-func (m *Manager) emptyOn(ctx context.Context, b *metadata.Broker, held []directoryChange) map[TopicPartition]bool {
+// endOffsetsOn returns the log end offsets on broker b, as far as it answers.
+func (m *Manager) endOffsetsOn(ctx context.Context, b *metadata.Broker, held []directoryChange) map[TopicPartition]Offset {
 	const latest = -1
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = DebuggingReplica
@@ -88,11 +89,13 @@ func (m *Manager) emptyOn(ctx context.Context, b *metadata.Broker, held []direct
 		m.o.Log.Debug("cannot ask a broker whether it has records", "broker", b.ID, "error", err)
 		return nil
 	}
-	empty := map[TopicPartition]bool{}
+	ends := map[TopicPartition]Offset{}
 	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
 		for _, p := range t.Partitions {
-			empty[TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.ErrorCode == 0 && p.Offset == 0
+			if p.ErrorCode == 0 && p.Offset >= 0 {
+				ends[TopicPartition{Topic: t.Topic, Partition: p.Partition}] = Offset(p.Offset)
+			}
 		}
 	}
-	return empty
+	return ends
 }

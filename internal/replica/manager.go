@@ -225,10 +225,12 @@ func (m *Manager) checkComplete(p *Partition, said *metadata.Partition) {
 	shorter, self := !m.o.Logs.ReachesHighWatermark(p.tp), m.image.Load().Broker(p.nodeID)
 	offline := self != nil && !self.HasOnline(said.Directory(p.nodeID))
 	// A power cut can take the unflushed records of all replicas at once. The partition must then recover by itself.
-	lostUnflushed := shorter && m.o.Logs.Log(p.tp) != nil && m.o.Logs.PreviousBrokerEpoch() < 0
+	log := m.o.Logs.Log(p.tp)
+	lostUnflushed := shorter && log != nil && !log.LostFlushed() && m.o.Logs.PreviousBrokerEpoch() < 0
 	p.change(func(s *state) error {
 		s.shorter, s.shorterIn = shorter, said.LeaderEpoch
 		s.recreated = (shorter || offline) && !lostUnflushed
+		s.lostFlushed = shorter && log != nil && !lostUnflushed
 		return nil
 	})
 }

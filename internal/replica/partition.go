@@ -64,6 +64,8 @@ type state struct {
 	shorterIn Epoch
 	// recreated means that the log, if empty, may be the replacement of a lost one (I9). It ends once there is a leader.
 	recreated bool
+	// lostFlushed makes recreated hold for a log with records too: at the start it lacked committed ones that were on disk.
+	lostFlushed bool
 }
 
 func newPartition(m *Manager, tp TopicPartition, id kmeta.UUID) *Partition {
@@ -152,7 +154,9 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	if log != s.log {
 		p.take(s, log)
 	}
-	s.recreated = s.recreated && s.leader < 0
+	if s.leader >= 0 {
+		s.recreated, s.lostFlushed = false, false
+	}
 	// A replica outside the ISR may lack any tombstone or marker, even one that it once fetched.
 	if len(s.meta.Replicas) > max(len(s.meta.ISR), 1) {
 		log.SetReplicatedOffset(0)

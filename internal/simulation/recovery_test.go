@@ -125,3 +125,39 @@ func TestLastLeaderWithOneDiskReplacedErasesNoReplica(t *testing.T) {
 		c.expect("x")
 	}, "log.dirs=disk1,disk2", "metadata.log.dir=disk2")
 }
+
+func TestLastLeaderThatLostFlushedRecordsErasesNoReplica(t *testing.T) {
+	removeSegment := func(c *cluster) { c.must(c.hosts[A].fs.Remove("data/t-0/00000000000000000000.log")) }
+	for name, lose := range map[string]func(*cluster){
+		"segment cut after a clean stop": func(c *cluster) { c.stop(A); c.damage(A, "t-0", ".log", cutInHalf) },
+		"segment removed after a crash":  func(c *cluster) { c.kill(A); removeSegment(c) },
+		"flushed records cut after a crash": func(c *cluster) {
+			c.stop(A)
+			c.start(A)
+			c.kill(A)
+			c.damage(A, "t-0", ".log", cutInHalf)
+		},
+		"segment removed after DeleteRecords, and a restart": func(c *cluster) {
+			c.stop(A)
+			removeSegment(c)
+			c.start(A)
+			c.stop(A)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				c.put("v", "w", "x", "y", "z")
+				c.must(errorOf(c.replica(A, "t").DeleteRecords(1)))
+				time.Sleep(61 * time.Second) // the log start offsets and high watermarks are checkpointed
+				c.kill(B, C)
+				c.awaitISR(A, A)
+				lose(c)
+				c.start(A)
+				c.start(B, C)
+				time.Sleep(3 * time.Second)
+				c.electUnclean()
+				c.expect("w", "x", "y", "z")
+			})
+		})
+	}
+}

@@ -359,6 +359,7 @@ func (op *opening) settle() error {
 			return err
 		}
 	}
+	op.lostFlushed = len(segs) == 0 && !op.newDir || len(segs) > 0 && op.end < op.recoveryPoint
 	if len(segs) > 0 && op.end < op.logStart {
 		op.event("recover", op.logStart, "all segments removed: the log ends at %d, and its start was %d", op.end, op.logStart)
 		op.active.seg.Release()
