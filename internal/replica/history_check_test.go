@@ -18,6 +18,7 @@ type model struct {
 	deletedTo storage.Offset
 	written   map[[2]int64]batch // by leader epoch and base offset
 	waiting   []write
+	checks    int
 	mayLose   bool // the faults have exceeded what min.insync.replicas covers
 	forced    bool // an operator has asked for an unclean election
 }
@@ -52,6 +53,7 @@ type write struct {
 	process   *process
 	partition *replica.Partition
 	batch     batch
+	due       int // the check from which on it looks: its goroutine may be slow to wake
 }
 
 func summarize(b record.Batch) batch {
@@ -115,7 +117,11 @@ func (c *cluster) check() {
 	for _, h := range c.hosts {
 		c.observe(h)
 	}
+	c.checks++
 	c.waiting = slices.DeleteFunc(c.waiting, func(w write) bool {
+		if c.checks < w.due {
+			return w.process.ended
+		}
 		done, err := w.partition.Committed(w.batch.epoch, w.batch.last+1)
 		if done {
 			c.commit(w.process.id, w.batch)

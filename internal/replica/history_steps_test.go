@@ -151,7 +151,7 @@ func (c *cluster) produce(h *host, arg uint32) {
 		batch, o.Origin = record.AppendEndTxnMarker(nil, producerID, 0, arg>>8%2 == 0, c.counter, now), storage.FromCoordinator
 	}
 	if _, err := part.Append(batch, acks, o); err == nil {
-		c.waiting = append(c.waiting, write{p, part, summarize(batch)})
+		c.waiting = append(c.waiting, write{p, part, summarize(batch), c.checks + int(arg>>12%2*(arg>>13%40))})
 	}
 }
 
