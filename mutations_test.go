@@ -36,6 +36,17 @@ var historyMutations = []mutation{
 	{"an outdated ISR change is refused", "controller/alterpartition.go", "case ask.PartitionEpoch < p.PartitionEpoch:", "case false:"},
 }
 
+// simulationMutations must be noticed by the random seeds of the cluster simulation.
+var simulationMutations = []mutation{
+	{"a dead raft connection is replaced", "peer/stream.go", "func() { s.probe(kind) }", "func() {}"},
+	{"a silent connection is replaced", "peer/silence.go", "if r.limit > 0 {", "if false {"},
+	{"witnesses confirm a suspicion", "liveness/monitor.go", "case c.reports[thisNode] == reached || m.reported(c, reached): // keeps I5\n\t\treturn false", "case true:\n\t\treturn true"},
+	{"a stalled broker gives up leadership", "controller/sessions.go", "c.relieveStalled()", ""},
+	{"a vote is stored before it is sent", "quorum/electionstate.go", "(next.VotedID < 0 || next.VotedID == stored.vote()) && (!leads || stored.LeaderID == q.o.NodeID)", "true || !leads"},
+	{"metadata is flushed before it is acknowledged", "quorum/drive.go", "q.log.Flush()", "error(nil)"},
+	{"voters count from their append", "quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
+}
+
 // TestMutations shows that the random tests can fail. It builds them again with one rule removed from the
 // production code. Without -mutations it only checks that the rules are still where it looks for them.
 func TestMutations(t *testing.T) {
@@ -82,5 +93,3 @@ func (m mutation) try(t *testing.T, testArgs ...string) {
 	must(err)
 	t.Logf("after %d seeds: %s", last+1, violation)
 }
-
-var simulationMutations []mutation

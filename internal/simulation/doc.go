@@ -7,5 +7,6 @@
 //
 //	go test ./internal/simulation -run Seeds -seeds 2000
 //	go test ./internal/simulation -run Seeds -first 17 -seeds 1 -count 20
-//	go test ./internal/simulation -run Mutations -mutations
+//
+// simulationMutations in the root package lists the rules whose removal the seeds must notice. See docs/testing.md.
 package simulation

@@ -10,12 +10,15 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/peer"
 )
 
 var (
@@ -140,7 +143,7 @@ func (s *schedule) fault() {
 		s.log.Info("SIMULATION: "+what, "a", a, "b", b)
 		s.releases = append(s.releases, release)
 	}
-	switch s.random.IntN(18) {
+	switch s.random.IntN(20) {
 	case 0:
 		s.kill(crashes)
 	case 1:
@@ -194,13 +197,48 @@ func (s *schedule) fault() {
 		s.log.Info("SIMULATION: move to a new address", "node", crashes)
 		s.move(crashes)
 	case 13:
-		if s.dynamic && a <= s.voters {
-			err := s.addVoter(a)
-			if errors.Is(err, kerr.DuplicateVoter) {
-				err = s.removeVoter(a, s.directory(a))
-			}
-			s.log.Info("SIMULATION: add or remove a voter", "node", a, "error", err)
+		s.changeVoter(a)
+	case 18, 19:
+		s.deposeController(b)
+	}
+}
+
+func (s *schedule) changeVoter(id int32) {
+	if s.dynamic && id <= s.voters {
+		err := s.addVoter(id)
+		if errors.Is(err, kerr.DuplicateVoter) {
+			err = s.removeVoter(id, s.directory(id))
 		}
+		s.log.Info("SIMULATION: add or remove a voter", "node", id, "error", err)
+	}
+}
+
+// deposeController cuts the active controller from the other voters while it still takes requests, among them a change
+// of the voters. The links return one by one, so it hears of the next election out of order.
+func (s *schedule) deposeController(voter int32) {
+	leader := s.controller()
+	if leader < 0 || s.node(leader) == nil {
+		return
+	}
+	s.log.Info("SIMULATION: no raft messages to or from", "node", leader)
+	var releases []func()
+	for _, i := range s.random.Perm(int(s.voters)) {
+		other := int32(i + 1)
+		releases = append(releases, s.net.hold(func(p packet) bool {
+			return p.key == kmsg.Key(peer.RaftKey) && (p.from == leader && p.to == other || p.from == other && p.to == leader)
+		}))
+	}
+	synctest.Wait()
+	before := s.node(leader).Quorum()
+	until := time.Now().Add(time.Second + time.Duration(s.random.Int64N(int64(3*time.Second))))
+	s.changeVoter(voter)
+	time.Sleep(time.Until(until))
+	if now := s.node(leader).Quorum(); len(before.Voters.Members) >= 3 && now.Epoch == before.Epoch && now.HighWatermark > before.End {
+		s.t.Fatalf("SAFETY: controller %d committed offset %d alone", leader, before.End)
+	}
+	for _, release := range releases {
+		release()
+		time.Sleep(time.Duration(s.random.Int64N(int64(time.Second))))
 	}
 }
 
@@ -232,9 +270,15 @@ func (s *schedule) replaceDisk() {
 	s.wipe(id)
 	s.heal()
 	if s.dynamic && id <= s.voters {
+		// A broker repeats a request when the controller changes, so either may find itself done.
 		if err := s.removeVoter(id, former); !errors.Is(err, kerr.VoterNotFound) {
 			s.must(err)
 		}
-		s.must(s.addVoter(id))
+		if err := s.addVoter(id); !errors.Is(err, kerr.DuplicateVoter) {
+			s.must(err)
+		}
+		s.await("the new disk votes", func() bool {
+			return slices.ContainsFunc(s.node(id).Quorum().Voters.Members, func(v kmeta.QuorumVoter) bool { return v.VoterDirectoryID == s.directory(id) })
+		})
 	}
 }
