@@ -88,11 +88,11 @@ func (c Properties) QueryAdmin(path string, query url.Values) ([]byte, int, erro
 }
 
 // peerDialer is for requests that a Kafka client library refuses to send.
-func (c Properties) peerDialer() (d peer.Dialer, servers []string, err error) {
+func (c Properties) peerDialer() (d *peer.Dialer, servers []string, err error) {
 	if c, err = c.Resolved(); err != nil {
-		return d, nil, err
+		return nil, nil, err
 	}
-	d.ClientID = cmp.Or(c["client.id"], "quire-tools")
+	d = &peer.Dialer{ClientID: cmp.Or(c["client.id"], "quire-tools")}
 	_, logsIn, err := c.securityProtocol()
 	if err == nil && logsIn {
 		d.SASL, err = c.login()
