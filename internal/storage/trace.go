@@ -43,7 +43,7 @@ var ErrOnlyRemote = errors.New("only in remote storage, so there are no local fi
 
 // TraceOffset traces a Read that misses the cache of recent batches. It returns nil if there is no record below limit.
 func (l *Log) TraceOffset(offset, limit Offset) (*LookupTrace, error) {
-	for next := offset; next < limit; {
+	for next := offset; next == offset || next < limit; { // the first read reports an offset that is out of range
 		e, err := l.firstLocalEntry(next, limit)
 		if e == nil {
 			return nil, err

@@ -1,6 +1,7 @@
 package storage_test
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/quire-log/quire/internal/record"
@@ -31,6 +32,9 @@ func TestTraceLeadsFromTheIndexToTheBatch(t *testing.T) {
 	}
 	if got, err := l.TraceOffset(50, 50); got != nil || err != nil {
 		t.Errorf("at the limit: %+v, %v", got, err)
+	}
+	if _, err := l.TraceOffset(end+1, end); !errors.As(err, new(*storage.OutOfRangeError)) {
+		t.Errorf("beyond the end: %v", err)
 	}
 }
 
