@@ -28,6 +28,7 @@ type hostModel struct {
 	// Both last until it is in sync again.
 	suspect, damaged bool
 	erased           bool // its whole log was removed
+	unseen           bool // it changed in the step that the power cut ended, so its log is known only after the next start
 	cutAhead         bool // the power goes during one of its next disk operations
 
 	log           *storage.Log // batches is of this log, and these offsets
@@ -133,7 +134,7 @@ func (c *cluster) check() {
 		part, inSync := h.process.partition(), slices.Contains(m.ISR, h.id)
 		leads := part != nil && part.CheckLeader(m.LeaderEpoch) == nil
 		missing := c.firstMissing(h)
-		if missing >= 0 && !c.mayLose && (leads || !h.damaged && (inSync || slices.Contains(m.ELR, h.id))) {
+		if missing >= 0 && !c.mayLose && (leads || !h.damaged && !h.unseen && (inSync || slices.Contains(m.ELR, h.id))) {
 			violated("controller I6: broker %d leads or may be elected, and lacks the committed offset %d", h.id, missing)
 		}
 		if inSync && part != nil && part.Metadata() == m && part.CheckReplica(-1) == nil && m.Leader > 0 && !h.failing && !h.cutAhead &&
@@ -182,6 +183,7 @@ func (c *cluster) observe(h *host) {
 		return
 	}
 	log, hw := part.Log(), part.HighWatermark()
+	h.unseen = false
 	if n := len(h.batches); log != h.log || log.StartOffset() != h.start || log.EndOffset() != h.end || n > 0 && h.batches[n-1].epoch != log.EpochAt(h.end-1) {
 		h.log, h.start, h.end, h.batches = log, log.StartOffset(), log.EndOffset(), readBatches(log, h.batches[:0])
 		c.checkWritten(h)

@@ -383,6 +383,7 @@ func (c *cluster) afterStep() {
 		}
 		if _, err := h.disk.Stat("data"); errors.Is(err, vfs.ErrCrashed) {
 			c.cutPower(h, uint32(c.counter))
+			h.unseen = true
 		}
 	}
 	c.check()
