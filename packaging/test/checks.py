@@ -35,6 +35,9 @@ def round_trip(address, tool=lambda *args, **options: run(QUIRE, *args, **option
 
 def lab():
     cluster = Compose()
+    # The lab reads one replica's files as soon as the leader has applied retention. A follower applies it at its own next check.
+    for service in cluster.services:
+        service["environment"]["KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS"] = "10"
     cluster.up()
     round_trip("localhost:29092")
     contains(cluster.running["kafka-2"].exec("kafka-get-offsets.sh", "--bootstrap-server", "localhost:9092", "--topic", "round-trip"), "round-trip:0:1")
