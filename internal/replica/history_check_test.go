@@ -27,7 +27,7 @@ type hostModel struct {
 	// suspect: the controller may take the replica for incomplete. damaged: it may really have lost records.
 	// Both last until it is in sync again.
 	suspect, damaged bool
-	erased           bool // its whole log was removed
+	erased           bool // its log, or committed records that it had flushed, were removed
 	unseen           bool // it changed in the step that the power cut ended, so its log is known only after the next start
 	cutAhead         bool // the power goes during one of its next disk operations
 
@@ -107,8 +107,8 @@ func (c *cluster) noteMetadata(before *metadata.Image) {
 		return
 	}
 	for _, h := range c.hosts {
-		if len(h.batches) > 0 && h != leader && !h.damaged && slices.Contains(now.Replicas, h.id) && slices.Contains(was.Replicas, h.id) {
-			violated("replica I9: broker %d is elected with an empty log, and broker %d has records", leader.id, h.id)
+		if len(h.batches) > 0 && h.end > leader.end && !h.damaged && slices.Contains(now.Replicas, h.id) && slices.Contains(was.Replicas, h.id) {
+			violated("replica I9: broker %d is elected with a log that lost records, and broker %d has more", leader.id, h.id)
 		}
 	}
 }

@@ -36,6 +36,7 @@ func TestPastFaults(t *testing.T) {
 		"log removed after a stop":              {two, lastReplicaStanding + "stop 1 0, remove log 1 0, start 2 0"},
 		"log removed after a kill":              {two, lastReplicaStanding + "remove log 1 1, register 1 0, kill 1 0, start 1 0, kill 1 0"},
 		"log removed, without an ELR":           {withoutELR, lastReplicaStanding + "stop 1 0, remove log 1 0, start 2 0"},
+		"log cut, and a restart":                {two, "produce 1 0, produce 1 0, catch up 2 0, stop 2 0, publish 1 0, cut log 1 0, start 1 0, start 2 0"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

@@ -1,8 +1,10 @@
 package replica_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -99,7 +101,7 @@ var stepKinds = []*stepKind{
 		if c.risk(h, true) {
 			c.end(h, false)
 			c.format(h)
-			h.cutAhead, h.erased, h.batches = false, true, nil
+			h.cutAhead, h.erased, h.batches, h.end = false, true, nil, 0
 		}
 	}},
 	{"remove log", 1, func(c *cluster, h *host, arg uint32) {
@@ -107,9 +109,34 @@ var stepKinds = []*stepKind{
 			c.end(h, arg%2 == 0)
 			must(h.disk.RemoveAll("data/t-0"))
 			must(h.disk.SyncDir("data"))
-			h.erased, h.batches = true, nil
+			h.erased, h.batches, h.end = true, nil, 0
 		}
 	}},
+	{"cut log", 1, (*cluster).cutLog},
+}
+
+// cutLog stops a broker cleanly and damages its last batch, which is committed. The broker may then be restarted once.
+func (c *cluster) cutLog(h *host, arg uint32) {
+	part := h.process.partition()
+	if part == nil || part.CheckReplica(-1) != nil || h.suspect || len(h.batches) == 0 || part.HighWatermark() != h.end {
+		return
+	}
+	segments, last := part.Log().Segments(), h.batches[len(h.batches)-1]
+	active := segments[len(segments)-1]
+	if active.Bytes == 0 || last.first < h.start || !c.risk(h, true) {
+		return
+	}
+	c.end(h, true)
+	f, err := h.disk.OpenFile(fmt.Sprintf("data/t-0/%020d.log", active.BaseOffset), os.O_RDWR, 0)
+	must(err)
+	must(errors.Join(f.Truncate(active.Bytes-1), f.Sync(), f.Close()))
+	h.erased, h.batches, h.end = true, h.batches[:len(h.batches)-1], last.first
+	if arg%2 == 0 {
+		c.start(h)
+		c.unfence(h)
+		c.publish()
+		c.stop(h, 0)
+	}
 }
 
 // leaderNear returns h if it believes that it leads, or else the next broker that does.
@@ -273,8 +300,10 @@ func (c *cluster) settle() {
 	}
 }
 
-func (c *cluster) emptyAfterFault(id int32) bool {
-	return c.hosts[id-1].suspect && c.hosts[id-1].end == 0 && c.meta().Directory(id) != c.Image().Broker(id).Directories[0]
+// heldBack reports whether a replica has reason to stay unelectable, and does.
+func (c *cluster) heldBack(id int32) bool {
+	h := c.hosts[id-1]
+	return h.suspect && (h.erased || h.end == h.start) && c.meta().Directory(id) != c.Image().Broker(id).Directories[0]
 }
 
 // healRounds bounds how often each loop may run until the partition is fully replicated. A small fetch takes one batch.
@@ -306,7 +335,7 @@ func (c *cluster) heal(trace *strings.Builder) {
 				written = len(c.waiting) > before
 			}
 		}
-		if m.Leader < 0 && round > 8 && slices.ContainsFunc(slices.Concat(m.ISR, m.ELR, m.LastKnownELR), c.emptyAfterFault) {
+		if m.Leader < 0 && round > 8 && slices.ContainsFunc(slices.Concat(m.ISR, m.ELR, m.LastKnownELR), c.heldBack) {
 			c.electUnclean() // the operator has to decide (I9)
 		}
 		if round > 2 {

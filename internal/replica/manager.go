@@ -227,10 +227,16 @@ func (m *Manager) checkComplete(p *Partition, said *metadata.Partition) {
 	// A power cut can take the unflushed records of all replicas at once. The partition must then recover by itself.
 	log := m.o.Logs.Log(p.tp)
 	lostUnflushed := shorter && log != nil && !log.LostFlushed() && m.o.Logs.PreviousBrokerEpoch() < 0
+	lostFlushed := log != nil && (shorter && !lostUnflushed || log.LossMarked())
+	if lostFlushed {
+		if err := log.SetLossMark(true); err != nil {
+			m.o.Log.Error("cannot record that a log lost records: after a restart it may be elected", "partition", p.tp.String(), "error", err)
+		}
+	}
 	p.change(func(s *state) error {
-		s.shorter, s.shorterIn = shorter, said.LeaderEpoch
-		s.recreated = (shorter || offline) && !lostUnflushed
-		s.lostFlushed = shorter && log != nil && !lostUnflushed
+		s.shorter, s.shorterIn = shorter || lostFlushed, said.LeaderEpoch
+		s.recreated = lostFlushed || (shorter || offline) && !lostUnflushed
+		s.lostFlushed = lostFlushed
 		return nil
 	})
 }

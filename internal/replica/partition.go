@@ -156,6 +156,9 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	}
 	if s.leader >= 0 {
 		s.recreated, s.lostFlushed = false, false
+		if err := log.SetLossMark(false); err != nil { // a mark that stays only makes the next start more careful
+			p.m.o.Log.Warn("cannot remove the mark of a log that lost records", "partition", p.tp.String(), "error", err)
+		}
 	}
 	// A replica outside the ISR may lack any tombstone or marker, even one that it once fetched.
 	if len(s.meta.Replicas) > max(len(s.meta.ISR), 1) {

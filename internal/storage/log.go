@@ -73,6 +73,7 @@ type Log struct {
 	recoveryPoint  atomic.Int64
 	anyAborted     atomic.Bool // some segment has, or had, a .txnindex
 	txnsUnchecked  bool        // a corrupt segment stopped checkTxnIndexes; set only while the log opens
+	lossMarked     atomic.Bool // see SetLossMark
 	lostFlushed    bool        // see LostFlushed; set only while the log opens
 	failure        atomic.Pointer[FailedError]
 	unmarked       atomic.Bool               // the log failed and markFailure did too
@@ -267,9 +268,6 @@ func (l *Log) EndOffsetForEpoch(e Epoch) (Epoch, Offset) {
 	}
 	return l.epochs.endOf(e, l.EndOffset())
 }
-
-// LostFlushed reports whether opening missed something that a power cut cannot take: all segments, or records below the recovery point.
-func (l *Log) LostFlushed() bool { return l.lostFlushed }
 
 // Epochs returns the leader epoch cache, which the caller must not change.
 func (l *Log) Epochs() []EpochEntry { return l.epochs.list() }

@@ -171,6 +171,9 @@ func (op *opening) read() error {
 		case name == logfile.TxnChecksums:
 			op.list.txnChecksums = true
 			continue
+		case name == lossMarkName:
+			op.lossMarked.Store(true)
+			continue
 		case name == failureMarkName:
 			op.list.failed = true
 			continue
