@@ -35,7 +35,8 @@ func (d *Dialer) netDialer() *net.Dialer {
 }
 
 // expectedWait is how long req lets the other node wait. It is known only for requests that may be sent twice, because
-// a slow answer is taken for a dead connection.
+// a slow answer is taken for a dead connection. WriteTxnMarkers is not among them: with transaction version 1, a copy
+// that arrives late ends the producer's next transaction.
 func expectedWait(req kmsg.Request) (wait time.Duration, known bool) {
 	if fetch, ok := req.(*kmsg.FetchRequest); ok {
 		return time.Duration(fetch.MaxWaitMillis) * time.Millisecond, true
@@ -43,7 +44,7 @@ func expectedWait(req kmsg.Request) (wait time.Duration, known bool) {
 	switch kmsg.Key(req.Key()) {
 	case kmsg.ApiVersions, kmsg.FetchSnapshot, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.OffsetFetch,
 		kmsg.BrokerHeartbeat, kmsg.BrokerRegistration, kmsg.ControllerRegistration,
-		kmsg.AlterPartition, kmsg.AssignReplicasToDirs, kmsg.AllocateProducerIDs, kmsg.AddPartitionsToTxn, kmsg.WriteTxnMarkers,
+		kmsg.AlterPartition, kmsg.AssignReplicasToDirs, kmsg.AllocateProducerIDs, kmsg.AddPartitionsToTxn,
 		kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState, kmsg.DeleteShareGroupState,
 		kmsg.ReadShareGroupStateSummary, kmsg.Key(PingKey):
 		return 0, true
