@@ -1,0 +1,26 @@
+package liveness
+
+import (
+	"reflect"
+	"testing"
+)
+
+// Whatever decodes is encoded to bytes that decode alike.
+func FuzzMessages(f *testing.F) {
+	f.Add(ping{broker: 1, reports: []report{{2, refused}}, disk: DiskSlow}.encode())
+	f.Add(ping{broker: 1}.encode()[:20]) // as 44e06a2 sends it
+	f.Add(pong{fenced: true, suspects: []int32{3}}.encode())
+	f.Fuzz(func(t *testing.T, body []byte) {
+		if p, err := decodePing(body); err == nil {
+			p.witness = true
+			if again, err := decodePing(p.encode()); err != nil || !reflect.DeepEqual(again, p) {
+				t.Errorf("%+v became %+v, %v", p, again, err)
+			}
+		}
+		if p, err := decodePong(body); err == nil {
+			if again, err := decodePong(p.encode()); err != nil || !reflect.DeepEqual(again, p) || len(p.suspects) > suspectsMax {
+				t.Errorf("%+v became %+v, %v", p, again, err)
+			}
+		}
+	})
+}
