@@ -15,7 +15,7 @@ func limitRetransmission(limit time.Duration) func(network, address string, c sy
 		err := c.Control(func(fd uintptr) {
 			setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(min(limit, time.Hour).Milliseconds()))
 		})
-		if errors.Is(setErr, unix.ENOPROTOOPT) { // some sandboxes lack the option
+		if errors.Is(setErr, unix.ENOPROTOOPT) { // a kernel without the option still has keepalives and read deadlines
 			return err
 		}
 		return errors.Join(err, setErr)

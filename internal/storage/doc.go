@@ -15,7 +15,8 @@
 //	I12 a Region never returns bytes that were written after a truncation
 //	I13 a remote segment counts only as far as its leader epochs agree with the log's; local retention deletes only what such
 //	    segments hold and this broker has seen in its store, and a read of an offset that is in neither tier fails
-//	I14 the leader epoch cache gives each batch its own epoch; a checkpoint that does not is rebuilt before a lookup uses it
+//	I14 the leader epoch cache gives each batch its own epoch; a checkpoint that does not is rebuilt when the log opens or,
+//	    for older segments, by CheckEpochs, which EndOffsetForEpoch calls first and EpochAt does not
 //
 // One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's error codes.
 // Package logdir owns the logs of a node, and package cleaner compacts them.
