@@ -28,6 +28,7 @@ type hostModel struct {
 	// Both last until it is in sync again.
 	suspect, damaged bool
 	erased           bool // its log, or committed records that it had flushed, were removed
+	restarted        bool // it has registered since it was erased
 	unseen           bool // it changed in the step that the power cut ended, so its log is known only after the next start
 	cutAhead         bool // the power goes during one of its next disk operations
 
@@ -36,6 +37,11 @@ type hostModel struct {
 	batches       []batch
 	led           *replica.Partition // at the last check, up to highWatermark
 	highWatermark storage.Offset
+}
+
+// erase notes that only these batches are left of a stopped broker's log.
+func (h *hostModel) erase(left []batch, end storage.Offset) {
+	h.erased, h.restarted, h.batches, h.end = true, false, left, end
 }
 
 type batch struct {
@@ -93,7 +99,7 @@ func (c *cluster) noteMetadata(before *metadata.Image) {
 	}
 	defer func() {
 		for _, h := range c.hosts { // a new member has copied what its leader has
-			h.erased = h.erased && (slices.Contains(was.ISR, h.id) && now.Leader != h.id || !slices.Contains(now.ISR, h.id) || h.process == nil)
+			h.erased = h.erased && (slices.Contains(was.ISR, h.id) && now.Leader != h.id || !slices.Contains(now.ISR, h.id) || !h.restarted)
 		}
 	}()
 	if now.Leader < 0 || now.LeaderEpoch == was.LeaderEpoch {

@@ -221,7 +221,7 @@ func (c *cluster) start(h *host) {
 		panic(fmt.Sprintf("LIVENESS: the registration of broker %d fails with error %d", h.id, resp.ErrorCode))
 	}
 	p.brokerEpoch, p.image, p.applied = resp.BrokerEpoch, c.Image(), len(c.records)
-	p.replayer = metadata.NewReplayer(p.image)
+	p.replayer, h.restarted = metadata.NewReplayer(p.image), true
 	must(p.logs.LoadLogs(ctx, func(storage.TopicPartition, storage.TopicID) bool { return slices.Contains(c.meta().Replicas, h.id) }))
 	p.replicas.Load(p.image)
 }

@@ -101,7 +101,8 @@ var stepKinds = []*stepKind{
 		if c.risk(h, true) {
 			c.end(h, false)
 			c.format(h)
-			h.cutAhead, h.erased, h.batches, h.end = false, true, nil, 0
+			h.cutAhead = false
+			h.erase(nil, 0)
 		}
 	}},
 	{"remove log", 1, func(c *cluster, h *host, arg uint32) {
@@ -109,7 +110,7 @@ var stepKinds = []*stepKind{
 			c.end(h, arg%2 == 0)
 			must(h.disk.RemoveAll("data/t-0"))
 			must(h.disk.SyncDir("data"))
-			h.erased, h.batches, h.end = true, nil, 0
+			h.erase(nil, 0)
 		}
 	}},
 	{"cut log", 1, (*cluster).cutLog},
@@ -130,7 +131,7 @@ func (c *cluster) cutLog(h *host, arg uint32) {
 	f, err := h.disk.OpenFile(fmt.Sprintf("data/t-0/%020d.log", active.BaseOffset), os.O_RDWR, 0)
 	must(err)
 	must(errors.Join(f.Truncate(active.Bytes-1), f.Sync(), f.Close()))
-	h.erased, h.batches, h.end = true, h.batches[:len(h.batches)-1], last.first
+	h.erase(h.batches[:len(h.batches)-1], last.first)
 	if arg%2 == 0 {
 		c.start(h)
 		c.unfence(h)
