@@ -23,17 +23,26 @@ func (d slowDisk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, e
 	f, err := d.FS.OpenFile(name, flag, perm)
 	base := path.Base(name)
 	if err == nil && (base == liveness.DiskCheckFile || path.Base(path.Dir(name)) == "__cluster_metadata-0" && (path.Ext(base) == ".log" || base == "quorum-state.tmp")) {
-		return slowFile{f, d.latency}, nil
+		return &slowFile{File: f, latency: d.latency}, nil
 	}
 	return f, err
 }
 
 type slowFile struct {
 	vfs.File
-	latency *atomic.Int64
+	latency   *atomic.Int64
+	truncated atomic.Bool
 }
 
-func (f slowFile) Sync() error {
+func (f *slowFile) Truncate(size int64) error {
+	f.truncated.Store(true)
+	return f.File.Truncate(size)
+}
+
+func (f *slowFile) Sync() error {
+	if f.truncated.Swap(false) { // a truncation holds a mutex, and a goroutine that waits for one stops the fake clock
+		return f.File.Sync()
+	}
 	for began := time.Now(); time.Since(began) < time.Duration(f.latency.Load()); {
 		time.Sleep(250 * time.Millisecond)
 	}
