@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/storage"
 )
 
 // When ISR and ELR are empty, the controller elects the last known leader. If that replica has lost its log, the
@@ -21,6 +22,17 @@ const (
 	// DebuggingReplica is the replica id with which Fetch and ListOffsets read any replica up to its log end.
 	DebuggingReplica = -2
 )
+
+// markLoss keeps a replica that lost flushed records from being elected, also after a restart. keeps I9
+func (p *Partition) markLoss(log *storage.Log) {
+	if err := log.SetLossMark(true); err != nil {
+		p.m.o.Log.Error("cannot record that a log lost records: after a restart it may be elected", "partition", p.tp.String(), "error", err)
+	}
+	p.change(func(s *state) error {
+		s.shorter, s.recreated, s.lostFlushed = true, true, true
+		return nil
+	})
+}
 
 // creationWaits reports whether a missing log must not be recreated, or a shortened one used, before the controller
 // knows that it is lost. After a crash in between, the empty log would pass for the old one.

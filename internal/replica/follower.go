@@ -64,13 +64,12 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 			// continue this log, and their epoch would hide that from every later check (KAFKA-18723).
 			return errOutdated
 		}
-		if len(batches) > 0 {
-			if Offset(r.LogStartOffset) >= asked.end && asked.start < asked.end && overlaps(batches, asked.end) {
-				// The logs diverge below the leader's start, where it has no epochs to compare, and its first batch overlaps this log.
-				if err := p.m.o.Logs.TruncateFullyAndStartAt(p.tp, asked.end); err != nil {
-					return err
-				}
+		if Offset(r.LogStartOffset) >= asked.end && asked.start < asked.end && asked.lastEpoch != asked.leaderEpoch {
+			if err := p.dropUnverified(asked.end, batches); err != nil {
+				return err
 			}
+		}
+		if len(batches) > 0 {
 			if _, err := log.AppendAsFollower(batches); err != nil {
 				return err
 			}
@@ -85,6 +84,18 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 		}
 		return nil
 	})
+}
+
+// dropUnverified durably removes a log that lies wholly below the leader's start, where the leader has no epochs to
+// compare. It may have diverged, so a crash must not bring it back. The producer state stays unless the batches prove that.
+func (p *Partition) dropUnverified(end Offset, batches []byte) error {
+	if p.raise(end) {
+		p.waiters.wake()
+	}
+	if overlaps(batches, end) {
+		return p.m.o.Logs.TruncateFullyAndStartAt(p.tp, end)
+	}
+	return p.m.o.Logs.DeleteRecordsDurably(p.tp, end)
 }
 
 // overlaps reports whether the first batch is sound and begins below end.

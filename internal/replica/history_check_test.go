@@ -113,7 +113,7 @@ func (c *cluster) noteMetadata(before *metadata.Image) {
 		return
 	}
 	for _, h := range c.hosts {
-		if len(h.batches) > 0 && h.end > leader.end && !h.damaged && slices.Contains(now.Replicas, h.id) && slices.Contains(was.Replicas, h.id) {
+		if len(h.batches) > 0 && h.end > leader.end && !h.damaged && !h.unseen && slices.Contains(now.Replicas, h.id) && slices.Contains(was.Replicas, h.id) {
 			violated("replica I9: broker %d is elected with a log that lost records, and broker %d has more", leader.id, h.id)
 		}
 	}

@@ -26,17 +26,23 @@ func parseSteps(t *testing.T, script string) (steps []step) {
 func TestPastFaults(t *testing.T) {
 	const lastReplicaStanding = "produce 1 0, catch up 2 0, stop 2 0, publish 1 0, "
 	two := settings{brokers: 3, replicas: 2, minISR: 1, elr: true, fetchBytes: 1 << 20, reckless: true}
+	three := settings{brokers: 3, replicas: 3, minISR: 2, elr: true, fetchBytes: 100, reckless: true}
+	flushing := two
+	flushing.flushes = true
 	withoutELR := two
 	withoutELR.elr = false
 	for name, c := range map[string]struct {
 		settings
 		script string
 	}{
-		"new disk after an I/O error":           {two, lastReplicaStanding + "toggle io errors 1 0, produce 1 0, report 1 0, replace disk 1 0, start 2 0"},
-		"log removed after a stop":              {two, lastReplicaStanding + "stop 1 0, remove log 1 0, start 2 0"},
-		"log removed after a kill":              {two, lastReplicaStanding + "remove log 1 1, register 1 0, kill 1 0, start 1 0, kill 1 0"},
-		"log removed, without an ELR":           {withoutELR, lastReplicaStanding + "stop 1 0, remove log 1 0, start 2 0"},
-		"log cut, and a restart":                {two, "produce 1 0, produce 1 0, catch up 2 0, stop 2 0, publish 1 0, cut log 1 0, start 1 0, start 2 0"},
+		"new disk after an I/O error":        {two, lastReplicaStanding + "toggle io errors 1 0, produce 1 0, report 1 0, replace disk 1 0, start 2 0"},
+		"log removed after a stop":           {two, lastReplicaStanding + "stop 1 0, remove log 1 0, start 2 0"},
+		"log removed after a kill":           {two, lastReplicaStanding + "remove log 1 1, register 1 0, kill 1 0, start 1 0, kill 1 0"},
+		"log removed, without an ELR":        {withoutELR, lastReplicaStanding + "stop 1 0, remove log 1 0, start 2 0"},
+		"log cut, and a restart":             {two, "produce 1 0, produce 1 0, catch up 2 0, stop 2 0, publish 1 0, cut log 1 0, start 1 0, start 2 0"},
+		"emptied, and then alone in the ELR": {three, "produce 3 290, remove log 2 210, cut power 3 553, depose 2 472, register 2 0, start 3 0, publish 1 0"},
+		"a crash undoes DeleteRecords over diverged records": {flushing, "produce 1 0, stop 1 0, publish 2 0, produce 2 0, delete records 2 1, produce 2 0, " +
+			"catch up 1 0, kill 1 0, kill 2 0"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

@@ -228,17 +228,14 @@ func (m *Manager) checkComplete(p *Partition, said *metadata.Partition) {
 	log := m.o.Logs.Log(p.tp)
 	lostUnflushed := shorter && log != nil && !log.LostFlushed() && m.o.Logs.PreviousBrokerEpoch() < 0
 	lostFlushed := log != nil && (shorter && !lostUnflushed || log.LossMarked())
-	if lostFlushed {
-		if err := log.SetLossMark(true); err != nil {
-			m.o.Log.Error("cannot record that a log lost records: after a restart it may be elected", "partition", p.tp.String(), "error", err)
-		}
-	}
 	p.change(func(s *state) error {
-		s.shorter, s.shorterIn = shorter || lostFlushed, said.LeaderEpoch
-		s.recreated = lostFlushed || (shorter || offline) && !lostUnflushed
-		s.lostFlushed = lostFlushed
+		s.shorter, s.shorterIn = shorter, said.LeaderEpoch
+		s.recreated = (shorter || offline) && !lostUnflushed
 		return nil
 	})
+	if lostFlushed {
+		p.markLoss(log)
+	}
 }
 
 // follow makes one partition what the image says of it. What fails leaves it offline.
@@ -258,6 +255,10 @@ func (m *Manager) follow(img *metadata.Image, p *Partition, said *metadata.Parti
 		var err error
 		if log, err = create(p.tp, storage.TopicID(p.id)); err == nil {
 			log.SetConfig(m.o.ConfigFor(img, p.tp.Topic))
+			electable := slices.Contains(said.ISR, p.nodeID) || slices.Contains(said.ELR, p.nodeID)
+			if s := p.state.Load(); s.shorter && s.recreated && electable && log.EndOffset() == 0 {
+				p.markLoss(log) // the others may leave ISR and ELR before this replica does
+			}
 		} else {
 			m.o.Log.Error("a partition is offline: its log cannot be opened", "partition", p.tp.String(), "error", err)
 			if storage.IsTemporary(err) {

@@ -410,6 +410,20 @@ func (m *Manager) TruncateFullyAndStartAt(tp TopicPartition, offset Offset) erro
 	return m.truncate(tp, func(l *storage.Log) error { return l.TruncateFullyAndStartAt(offset) })
 }
 
+// DeleteRecordsDurably is the log's DeleteRecords, but stores the new log start offset at once.
+func (m *Manager) DeleteRecordsDurably(tp TopicPartition, offset Offset) error {
+	m.mu.RLock()
+	h := m.logs[tp]
+	m.mu.RUnlock()
+	if h == nil {
+		return fmt.Errorf("%s: %w", tp, fs.ErrNotExist)
+	}
+	if _, err := h.log.DeleteRecords(offset); err != nil {
+		return err
+	}
+	return m.writeLogStarts(h.dir)
+}
+
 func (m *Manager) truncate(tp TopicPartition, cut func(*storage.Log) error) error {
 	stripe := m.stripe(tp)
 	stripe.Lock()
