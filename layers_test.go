@@ -1,153 +1,90 @@
 package quire_test
 
 import (
+	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// layers lists the packages from the lowest layer up, one a line. A blank line starts the next layer.
-// A package imports only from lower layers. "dir/*" covers each package under dir that has no line of its own.
-const layers = `
-internal/invariants
-internal/textfile
+// subsystems lists the folders of internal/ from the top down. A subsystem imports only from lower rows,
+// and only tests import internal/testing.
+var subsystems = [][]string{
+	{"cli"},
+	{"node"},
+	{"webconsole"},
+	{"api", "admin"},
+	{"share"},
+	{"coordinator", "tiered"},
+	{"cluster"},
+	{"replica"},
+	{"wire"},
+	{"security"},
+	{"storage", "metadata"},
+	{"record", "kmeta", "config"},
+	{"base"},
+}
 
-internal/auth
-internal/auth/namerules
-internal/certgen
-internal/config
-internal/golden
-internal/keystore
-internal/kmeta
-internal/kmeta/gen
-internal/memnet
-internal/ratelimit
-internal/record
-internal/tlsio
-internal/vfs
-internal/watch
+// sharedByCommands are the packages under internal/cli that command families may import.
+var sharedByCommands = []string{"client", "command", "javacompat", "logfile", "release", "serverconfig"}
 
-internal/container
-internal/objectstore
-internal/segments
-internal/storage/logfile
-internal/tlsconfig
-
-internal/auth/kerberos
-internal/auth/oauth
-internal/storage/checkpoint
-internal/storage/index
-
-internal/auth/saslclient
-internal/storage/producer
-
-internal/classic
-internal/metadata
-internal/storage
-
-internal/acl
-internal/quota
-
-internal/audit
-internal/wire
-
-internal/storage/cleaner
-internal/storage/storagetest
-
-internal/storage/logdir
-
-internal/history
-internal/logmove
-internal/metalog
-internal/peer
-
-internal/coordinator/streams
-internal/findings
-internal/liveness
-internal/quorum
-
-internal/controller
-internal/lifecycle
-internal/coordinator/*
-internal/replica
-
-internal/coordinator
-internal/scrub
-internal/tiered
-internal/sharepartition
-
-internal/sharefetch
-
-internal/admin
-internal/api
-
-internal/webconsole/*
-
-internal/webconsole
-
-internal/demo
-internal/node
-
-.
-internal/localcluster
-internal/simulation
-
-quiretest
-
-internal/cli/command
-internal/cli/javacompat
-
-internal/cli/javacompat/*
-
-internal/cli/client
-internal/cli/clitest
-internal/cli/logfile
-internal/cli/release
-internal/cli/serverconfig
-
-internal/cli/*
-
-internal/cli
-
-cmd/quire
-
-bench
-bench/*
-clients
-clients/*
-`
+func rowOf(subsystem string) int {
+	return slices.IndexFunc(subsystems, func(row []string) bool { return slices.Contains(row, subsystem) })
+}
 
 func TestLayers(t *testing.T) {
-	const module = "github.com/quire-log/quire"
-	rules := map[string]int{}
-	for n, layer := range strings.Split(layers, "\n\n") {
-		for _, rule := range strings.Fields(layer) {
-			rules[strings.TrimSuffix(module+"/"+rule, "/.")] = n
-		}
-	}
-	layerOf := func(pkg string) (int, bool) {
-		n, ok := rules[pkg]
-		for !ok && strings.Contains(pkg, "/") {
-			pkg = pkg[:strings.LastIndex(pkg, "/")]
-			n, ok = rules[pkg+"/*"]
-		}
-		return n, ok
-	}
+	const internal = "github.com/quire-log/quire/internal/"
 	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./...").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
+	// split returns the subsystem of a package and the folder below it. Both are empty outside internal/.
+	split := func(pkg string) (subsystem, folder string) {
+		if rest, ok := strings.CutPrefix(pkg, internal); ok {
+			parts := strings.Split(rest+"/", "/")
+			return parts[0], parts[1]
+		}
+		return "", ""
+	}
 	for line := range strings.Lines(string(out)) {
 		fields := strings.Fields(line)
-		own, ok := layerOf(fields[0])
-		if !ok {
-			t.Errorf("%s is in no layer: add it to layers", fields[0])
+		own, family := split(fields[0])
+		if own == "testing" {
 			continue
 		}
+		if own != "" && rowOf(own) < 0 {
+			t.Errorf("%s is in no subsystem", fields[0])
+		}
 		for _, imported := range fields[1:] {
-			if n, ours := layerOf(imported); ours && n >= own {
-				t.Errorf("%s (layer %d) imports %s (layer %d)", fields[0], own, imported, n)
+			other, folder := split(imported)
+			otherFamily := folder != family && !slices.Contains(sharedByCommands, folder)
+			switch {
+			case other == "":
+			case other != own && rowOf(other) <= rowOf(own):
+				t.Errorf("%s imports %s, which is not in a lower row", fields[0], imported)
+			case own == "cli" && other == "cli" && family != "" && otherFamily:
+				t.Errorf("%s imports another command family, %s", fields[0], imported)
 			}
 		}
+	}
+}
+
+// The diagram that opens ARCHITECTURE.md has the rows of subsystems, in their order.
+func TestLayersInArchitecture(t *testing.T) {
+	page, err := os.ReadFile("ARCHITECTURE.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, diagram, _ := strings.Cut(string(page), "```")
+	diagram, _, _ = strings.Cut(diagram, "```")
+	var rows [][]string
+	for line := range strings.Lines(diagram) {
+		if cells := strings.Split(line, "│"); len(cells) > 2 {
+			rows = append(rows, strings.Fields(cells[1]))
+		}
+	}
+	if !slices.EqualFunc(rows, subsystems, slices.Equal) {
+		t.Errorf("the diagram has the rows %v, want %v", rows, subsystems)
 	}
 }

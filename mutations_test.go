@@ -32,20 +32,20 @@ var historyMutations = []mutation{
 	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
 	{"a leader notices an epoch that it lacks", "api/fetchread.go", "int32(epoch) < ask.lastEpoch ||", ""},
 	{"a truncation rewinds the producer state", "storage/truncate.go", "ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff())", "0, error(nil)"},
-	{"only a complete replica is elected", "controller/partitionchange.go", "ch.unclean && i >= 0", "i >= 0"},
-	{"an unclean restart leaves the ELR", "controller/registration.go", "leave(r.BrokerID, !clean)", "leave(r.BrokerID, !clean && false)"},
-	{"an outdated ISR change is refused", "controller/alterpartition.go", "case ask.PartitionEpoch < p.PartitionEpoch:", "case false:"},
+	{"only a complete replica is elected", "cluster/controller/partitionchange.go", "ch.unclean && i >= 0", "i >= 0"},
+	{"an unclean restart leaves the ELR", "cluster/controller/registration.go", "leave(r.BrokerID, !clean)", "leave(r.BrokerID, !clean && false)"},
+	{"an outdated ISR change is refused", "cluster/controller/alterpartition.go", "case ask.PartitionEpoch < p.PartitionEpoch:", "case false:"},
 }
 
 // simulationMutations must be noticed by the random seeds of the cluster simulation.
 var simulationMutations = []mutation{
-	{"a dead raft connection is replaced", "peer/stream.go", "func() { s.probe(kind) }", "func() {}"},
-	{"a silent connection is replaced", "peer/silence.go", "if r.limit > 0 {", "if false {"},
-	{"witnesses confirm a suspicion", "liveness/monitor.go", "case c.reports[thisNode] == reached || m.reported(c, reached): // keeps I5\n\t\treturn false", "case true:\n\t\treturn true"},
-	{"a stalled broker gives up leadership", "controller/sessions.go", "c.relieveStalled()", ""},
-	{"a vote is stored before it is sent", "quorum/electionstate.go", "(next.VotedID < 0 || next.VotedID == stored.vote()) && (!leads || stored.LeaderID == q.o.NodeID)", "true || !leads"},
-	{"metadata is flushed before it is acknowledged", "quorum/drive.go", "q.log.Flush()", "error(nil)"},
-	{"voters count from their append", "quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
+	{"a dead raft connection is replaced", "wire/peer/stream.go", "func() { s.probe(kind) }", "func() {}"},
+	{"a silent connection is replaced", "wire/peer/silence.go", "if r.limit > 0 {", "if false {"},
+	{"witnesses confirm a suspicion", "cluster/liveness/monitor.go", "case c.reports[thisNode] == reached || m.reported(c, reached): // keeps I5\n\t\treturn false", "case true:\n\t\treturn true"},
+	{"a stalled broker gives up leadership", "cluster/controller/sessions.go", "c.relieveStalled()", ""},
+	{"a vote is stored before it is sent", "cluster/quorum/electionstate.go", "(next.VotedID < 0 || next.VotedID == stored.vote()) && (!leads || stored.LeaderID == q.o.NodeID)", "true || !leads"},
+	{"metadata is flushed before it is acknowledged", "cluster/quorum/drive.go", "q.log.Flush()", "error(nil)"},
+	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
 }
 
 // TestMutations shows that the random tests can fail. It builds them again with one rule removed from the
@@ -58,7 +58,7 @@ func TestMutations(t *testing.T) {
 	}
 	for _, m := range simulationMutations {
 		t.Run(m.rule, func(t *testing.T) {
-			m.try(t, "./internal/simulation", "-run", "Seeds", "-seeds", "300", "-failfast", "-v")
+			m.try(t, "./internal/testing/simulation", "-run", "Seeds", "-seeds", "300", "-failfast", "-v")
 		})
 	}
 }

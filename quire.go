@@ -6,9 +6,9 @@ import (
 	"errors"
 	"log/slog"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // Options of a node. The zero Options make a whole node on ./data, served at 127.0.0.1:9092.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/localcluster"
+	"github.com/quire-log/quire/internal/node/localcluster"
 )
 
 // releasedClusterProperties are for a directory that has the nodes' data in 1, 2 and 3, and the remote segments in store.

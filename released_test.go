@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire"
-	"github.com/quire-log/quire/internal/classic"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/classic"
 )
 
 // testdata/released has one archive for each release, with data directories that its binary wrote. To add one:

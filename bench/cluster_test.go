@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Three combined nodes as processes, with default settings, three replicas and min.insync.replicas=2.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A round of load ends after roundTime, or after roundBytes were written, so that it does not measure the disk.

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // BenchmarkShare has eight share consumers drain one partition of 100-byte records in 16 KiB batches, on one node. They take

@@ -26,8 +26,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const tieredSegmentBytes = 128 << 20

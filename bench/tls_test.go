@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/certgen"
-	"github.com/quire-log/quire/internal/tlsio"
+	"github.com/quire-log/quire/internal/security/certgen"
+	"github.com/quire-log/quire/internal/security/tlsio"
 )
 
 // BenchmarkTLS measures one broker's CPU under TLS 1.3, with one connection. Each iteration produces 256 MiB at each

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire/internal/localcluster"
+	"github.com/quire-log/quire/internal/node/localcluster"
 )
 
 // startTimeout bounds the start of a cluster's nodes.

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // loadWaitMax bounds how long a request is held for a coordinator that is loading.

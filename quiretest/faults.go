@@ -18,8 +18,8 @@ import (
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A Fault delays or fails requests of clients. Requests between nodes are not affected.

@@ -5,7 +5,7 @@ import (
 	"net"
 
 	"github.com/quire-log/quire"
-	"github.com/quire-log/quire/internal/memnet"
+	"github.com/quire-log/quire/internal/base/memnet"
 	"github.com/quire-log/quire/internal/record"
 )
 

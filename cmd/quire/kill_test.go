@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/golden"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // killRounds is how often TestKill kills the broker.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/auth"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 // Access says who may use the HTTP listener.

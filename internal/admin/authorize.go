@@ -6,9 +6,9 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
 )
 
 // seesEverything reports whether a session is a broker's, or an administrator's who could grant itself any permission.

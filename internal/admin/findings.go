@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/findings"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 )

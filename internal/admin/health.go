@@ -14,11 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
-	"github.com/quire-log/quire/internal/findings"
-	"github.com/quire-log/quire/internal/history"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/storage"
 )
 

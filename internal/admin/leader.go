@@ -3,8 +3,8 @@ package admin
 import (
 	"slices"
 
-	"github.com/quire-log/quire/internal/history"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 )

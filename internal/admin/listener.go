@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/quire-log/quire/internal/tlsconfig"
+	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
 // An httpListener serves TLS and plain HTTP on one port, so that probes and scrapers keep working when TLS is turned on.

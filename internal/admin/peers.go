@@ -15,11 +15,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/peer"
-	"github.com/quire-log/quire/internal/quota"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quire-log/quire/internal/quota"
+	"github.com/quire-log/quire/internal/security/quota"
 )
 
 // throttledSeriesMax bounds the clients that are shown. The most throttled ones come first.

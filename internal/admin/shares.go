@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quire-log/quire/internal/coordinator"
-	"github.com/quire-log/quire/internal/sharefetch"
+	"github.com/quire-log/quire/internal/share/sharefetch"
 )
 
 // eventDeliveryLimit is the kind of event for records that a share group has given up.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quire-log/quire/internal/findings"
-	"github.com/quire-log/quire/internal/objectstore"
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
 // storeFindings tests the object store. That costs requests, so only /health does it.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quire-log/quire/internal/tlsconfig"
+	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
 type tlsMetrics struct {

@@ -3,8 +3,8 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/acl"
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // An access declares how an API is authorized. With an authorizer, an API without one is not served.

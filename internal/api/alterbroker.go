@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/acl"
+	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/controller"
+	"github.com/quire-log/quire/internal/security/acl"
 )
 
 // TLS is the listeners' keystores and truststores. Only their own node can read the files, so it checks a change before the

@@ -6,12 +6,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/acl"
-	"github.com/quire-log/quire/internal/controller"
-	"github.com/quire-log/quire/internal/liveness"
-	"github.com/quire-log/quire/internal/peer"
-	"github.com/quire-log/quire/internal/quorum"
+	"github.com/quire-log/quire/internal/cluster/controller"
+	"github.com/quire-log/quire/internal/cluster/liveness"
+	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Controller is the handlers behind a controller listener.

@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/tiered"
 	"github.com/quire-log/quire/internal/wire"
 )

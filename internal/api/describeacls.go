@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/acl"
+	"github.com/quire-log/quire/internal/security/acl"
 )
 
 // DescribeAcls, versions 1-3: v2 is flexible, v3 has the User resource type.

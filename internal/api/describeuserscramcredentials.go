@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/controller"
+	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/wire"
 )
 

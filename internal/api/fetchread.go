@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
 )

@@ -9,16 +9,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/acl"
-	"github.com/quire-log/quire/internal/audit"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/logmove"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/quota"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/replica/logmove"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/audit"
+	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
 )

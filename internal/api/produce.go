@@ -9,15 +9,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Produce, versions 3-13; 0-2 are advertised, since librdkafka before 2.11.1 would send uncompressed otherwise, and refused when used.

@@ -6,10 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/sharefetch"
-	"github.com/quire-log/quire/internal/sharepartition"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/share/sharefetch"
+	"github.com/quire-log/quire/internal/share/sharepartition"
 	"github.com/quire-log/quire/internal/wire"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/sharefetch"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/share/sharefetch"
 	"github.com/quire-log/quire/internal/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/quota"
+	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/wire"
 )
 

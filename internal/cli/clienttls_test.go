@@ -25,7 +25,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"github.com/quire-log/quire/internal/cli"
-	"github.com/quire-log/quire/internal/cli/clitest"
+	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/quiretest"
 )
 

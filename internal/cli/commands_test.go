@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serve"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 func TestVersion(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/cli"
-	"github.com/quire-log/quire/internal/cli/clitest"
+	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/quiretest"
 )
 

@@ -20,12 +20,12 @@ import (
 	"time"
 
 	"github.com/quire-log/quire"
-	"github.com/quire-log/quire/internal/certgen"
 	"github.com/quire-log/quire/internal/cli"
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/setup"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/localcluster"
+	"github.com/quire-log/quire/internal/node/localcluster"
+	"github.com/quire-log/quire/internal/security/certgen"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 // A secured is a certificate authority with the files and the log of the nodes that trust it.

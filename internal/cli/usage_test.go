@@ -9,11 +9,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/cluster"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/console"
 	"github.com/quire-log/quire/internal/cli/groups"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 // What the tools that look after a cluster say before they have a broker; the option table that may follow is cut off.

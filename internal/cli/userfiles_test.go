@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/cli"
-	"github.com/quire-log/quire/internal/cli/clitest"
+	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/quiretest"
 )
 

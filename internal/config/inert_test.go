@@ -21,7 +21,7 @@ func TestInertIsTrue(t *testing.T) {
 		}
 		rel, _ := filepath.Rel(root, path)
 		switch {
-		case d.IsDir() && slices.Contains([]string{"docs", "bench", "clients", ".git", "internal/config", "internal/cli", "internal/keystore", "internal/kmeta"}, filepath.ToSlash(rel)):
+		case d.IsDir() && slices.Contains([]string{"docs", "bench", "clients", ".git", "internal/config", "internal/cli", "internal/security/keystore", "internal/kmeta"}, filepath.ToSlash(rel)):
 			return filepath.SkipDir
 		case d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 			return nil

@@ -10,7 +10,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/quire-log/quire/internal/textfile"
+	"github.com/quire-log/quire/internal/base/textfile"
 )
 
 // The parser is our own because the Go libraries for this format differ from java.util.Properties on continued lines in CRLF

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quire-log/quire/internal/textfile"
+	"github.com/quire-log/quire/internal/base/textfile"
 )
 
 const providerPackage = "org.apache.kafka.common.config.provider."

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // The log's first segment is remote, and the remote metadata is not loaded. All producers have an open transaction.

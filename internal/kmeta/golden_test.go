@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // Every record that Kafka wrote reads, is written again to the same bytes at the version that VersionAt says, and

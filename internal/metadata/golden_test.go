@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // metadataLogs are the metadata logs of a golden: their files by name, by folder.

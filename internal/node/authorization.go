@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quire-log/quire/internal/acl"
-	"github.com/quire-log/quire/internal/audit"
-	"github.com/quire-log/quire/internal/controller"
+	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/quota"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/audit"
+	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/wire"
 )
 

@@ -8,14 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/acl"
-	"github.com/quire-log/quire/internal/lifecycle"
-	"github.com/quire-log/quire/internal/liveness"
+	"github.com/quire-log/quire/internal/cluster/lifecycle"
+	"github.com/quire-log/quire/internal/cluster/liveness"
+	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metalog"
-	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // registerBroker returns when this node's metadata includes the registration. Only then is it recent

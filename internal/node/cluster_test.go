@@ -17,7 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // startNode starts a node in memory, closed at the test's end. Properties come in pairs.

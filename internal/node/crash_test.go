@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/golden"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // A power cut at any file operation of the first start, or of a stop, leaves directories that the next start opens: formatting

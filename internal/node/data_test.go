@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // dataNode starts a node on a free port, in memory or, with dir, on disk.

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/golden"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // startOn starts a node on a directory that Kafka left behind, with Kafka's own server.properties.

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator"
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/wire"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/memnet"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/memnet"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/wire"
 )
 

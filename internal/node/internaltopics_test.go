@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/controller"
+	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/tiered"
 )

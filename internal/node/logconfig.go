@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/controller"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/logmove"
-	"github.com/quire-log/quire/internal/scrub"
+	"github.com/quire-log/quire/internal/replica/logmove"
+	"github.com/quire-log/quire/internal/replica/scrub"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/auth"
-	"github.com/quire-log/quire/internal/auth/kerberos"
-	"github.com/quire-log/quire/internal/auth/oauth"
-	"github.com/quire-log/quire/internal/auth/saslclient"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/security/auth/kerberos"
+	"github.com/quire-log/quire/internal/security/auth/oauth"
+	"github.com/quire-log/quire/internal/security/auth/saslclient"
 	"github.com/quire-log/quire/internal/wire"
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	saslscram "github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/quire-log/quire/internal/auth"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 // withLogins are the properties of a node with a listener for everybody and one for those who log in, in pairs.

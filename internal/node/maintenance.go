@@ -1,9 +1,9 @@
 package node
 
 import (
-	"github.com/quire-log/quire/internal/logmove"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/scrub"
+	"github.com/quire-log/quire/internal/replica/logmove"
+	"github.com/quire-log/quire/internal/replica/scrub"
 )
 
 // moveWorkersMax bounds num.replica.alter.log.dirs.threads.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 const metadataSegment = "d/__cluster_metadata-0/00000000000000000000.log"

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"golang.org/x/time/rate"
 
-	"github.com/quire-log/quire/internal/auth/saslclient"
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/security/auth/saslclient"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // preparePeerLogins reads how this node logs in at other nodes. A single node starts without.

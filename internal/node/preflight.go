@@ -8,14 +8,14 @@ import (
 	"path"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metalog"
-	"github.com/quire-log/quire/internal/peer"
-	"github.com/quire-log/quire/internal/quorum"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // preflight refuses a metadata log that this version cannot continue, and controllers that this node cannot join. It writes

@@ -12,17 +12,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/api"
-	"github.com/quire-log/quire/internal/controller"
-	"github.com/quire-log/quire/internal/history"
+	"github.com/quire-log/quire/internal/cluster/controller"
+	"github.com/quire-log/quire/internal/cluster/liveness"
+	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/liveness"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metalog"
-	"github.com/quire-log/quire/internal/peer"
-	"github.com/quire-log/quire/internal/quorum"
+	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 func (n *Node) isController() bool { return n.settings().HasRole("controller") }

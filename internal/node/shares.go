@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/quire-log/quire/internal/coordinator"
-	"github.com/quire-log/quire/internal/sharefetch"
+	"github.com/quire-log/quire/internal/share/sharefetch"
 )
 
 // shares are the parts of a broker that serve share groups.

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/coordinator/share"
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/sharepartition"
+	"github.com/quire-log/quire/internal/share/sharepartition"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // A shareMember sends the requests of a share consumer of one topic.

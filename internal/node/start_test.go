@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // Of nodes that are started at once on one empty directory one serves, as the node that the directory says, and the others leave it alone.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (

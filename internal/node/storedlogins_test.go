@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metalog"
 	"github.com/quire-log/quire/internal/record"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // When a directory fails its partitions refuse with an error that clients try again after, the others serve; when it works again all serve.

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/objectstore"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
 // openRemoteStore returns nil if tiered storage is off. It refuses tiered topics that this broker would serve with records missing.

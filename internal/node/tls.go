@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/peer"
-	"github.com/quire-log/quire/internal/tlsconfig"
+	"github.com/quire-log/quire/internal/security/tlsconfig"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // storeCheckInterval is how often keystore and truststore files are checked for changes.

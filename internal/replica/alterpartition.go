@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A broker tells the controller which directory holds each replica (AssignReplicasToDirs). It assigns a

@@ -14,7 +14,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // FetchOptions are the settings of followers.

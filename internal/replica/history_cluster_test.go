@@ -12,14 +12,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/controller"
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/cluster/controller"
+	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/liveness"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 const (

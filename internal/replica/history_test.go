@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/quire-log/quire/internal/golden"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // The histories step the production code of the controller, the replica manager, the Fetch handler and the logs, on

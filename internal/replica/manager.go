@@ -13,9 +13,9 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 type (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A network reaches the other brokers. The deterministic test has its own.

@@ -12,12 +12,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/quire-log/quire/internal/golden"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 var testPartition = TopicPartition{Topic: "orders", Partition: 3}

@@ -5,8 +5,8 @@ import (
 	"path"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A Cursor moves forward over the batch headers of a log, and collects chosen batches as file regions without reading them.

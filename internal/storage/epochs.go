@@ -6,9 +6,9 @@ import (
 	"sort"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // An epochCache knows the leader epochs of a log. One goroutine at a time changes it (the log's mu), any number reads.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 func wantEpochs(t *testing.T, got []EpochEntry, want string) {

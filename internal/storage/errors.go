@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/producer"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A CorruptError reports bytes that this broker cannot have written.

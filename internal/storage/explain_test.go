@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/quire-log/quire/internal/golden"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 const testHour = int64(3600_000)

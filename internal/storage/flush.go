@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // flushIfDue flushes when flush.messages demands it, so that end is covered.

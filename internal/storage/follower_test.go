@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // leaderBatches returns n batches of two records from offset from on.

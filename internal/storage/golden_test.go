@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // A goldenPartition is what Kafka says of a partition.

@@ -1,6 +1,6 @@
 package storage
 
-import "github.com/quire-log/quire/internal/invariants"
+import "github.com/quire-log/quire/internal/base/invariants"
 
 // unlock releases mu after a change of the log. Builds with invariants first check those that need no I/O.
 func (l *Log) unlock() {

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // A faultModel is what was written to a log, one record a batch, by a client that retries what may be retried.

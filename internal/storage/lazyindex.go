@@ -3,9 +3,9 @@ package storage
 import (
 	"math"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 const (

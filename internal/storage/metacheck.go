@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // What the metadata log lost, every partition loses: those that it does not name become stray. So a start looks at it before anything is

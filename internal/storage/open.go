@@ -9,11 +9,11 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // OpenLog opens or creates a log, recovering what must be. When it returns, everything that it created is fsynced, names too.

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 var (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // An oracleOp gets its arguments from its seed and the log's state, so any subsequence of a sequence can run.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // A partition.metadata is two lines, the last without its newline:

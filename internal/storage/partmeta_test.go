@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"testing"
 
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 func TestPartitionMetadata(t *testing.T) {

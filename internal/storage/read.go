@@ -8,9 +8,9 @@ import (
 	"sort"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A Data is what a read found: whole bytes of .log files. Release it once, after the last use of its regions.

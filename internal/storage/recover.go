@@ -8,10 +8,10 @@ import (
 	"os"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // recoverSegment reads segment i whole, cuts it before the first invalid batch, rebuilds its indexes, and replays its batches

@@ -10,9 +10,9 @@ import (
 	"sort"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A RemoteReader reads the remote segments of one partition. At the deadline its calls return ErrRemotePending.

@@ -9,9 +9,9 @@ import (
 	"io/fs"
 	"math"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // remoteIndexInterval is the bytes between the entries of a RemoteIndex.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // errReplicaDiffers means that a replica's batches cannot replace the damaged ones: it lacks them, has diverged, or has

@@ -8,10 +8,10 @@ import (
 	"io"
 	"syscall"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A CorruptRange is a run of bytes in a segment that does not hold valid batches.

@@ -8,10 +8,10 @@ import (
 	"io"
 	"testing"
 
-	"github.com/quire-log/quire/internal/golden"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // scrubbedLog returns a flushed log of a closed and an active segment, with aborted transactions in both.

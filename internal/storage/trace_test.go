@@ -6,7 +6,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 func TestTraceLeadsFromTheIndexToTheBatch(t *testing.T) {

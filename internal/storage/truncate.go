@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // Truncate durably removes the records at and above offset. A batch that spans offset is removed whole, and the log then ends

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // The log start lies inside the batch that is truncated, so no record remains. The log must not forget its offsets.

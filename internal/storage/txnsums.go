@@ -8,10 +8,10 @@ import (
 	"os"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A .txnindex has no checksum, and a missing one looks like a segment without aborts. So a log with transactions writes the

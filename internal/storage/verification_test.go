@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 func txnBatch(t *testing.T, id int64, epoch int16, sequence int32) record.Batch {

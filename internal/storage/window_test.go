@@ -4,8 +4,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A clean stop forgets no batch of a window; a file that does not fit the log is not believed, and goes.

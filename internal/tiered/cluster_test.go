@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/quiretest"
 )
 

@@ -14,11 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quire-log/quire/internal/objectstore"
-	"github.com/quire-log/quire/internal/ratelimit"
+	"github.com/quire-log/quire/internal/base/ratelimit"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
 // divergedLeaders share a beginning. The old one has uploaded more records, which the new one never had.

@@ -17,14 +17,14 @@ import (
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 
+	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/objectstore"
-	"github.com/quire-log/quire/internal/peer"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/watch"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Options are the parts of a broker that tiered storage uses.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/objectstore"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
 // The objects of a segment. docs/formats/remote-segments.md describes them.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/objectstore"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
 // The owner object keeps a copy of a cluster from deleting the original's segments (I8). A copy may have the same cluster id, so

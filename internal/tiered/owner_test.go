@@ -9,8 +9,8 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/objectstore"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
 // A cluster has one broker. A copy of the struct, once started, is a copy of its disks.

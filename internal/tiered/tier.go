@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/base/ratelimit"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/objectstore"
-	"github.com/quire-log/quire/internal/ratelimit"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
 // A tier is the operations on the object store. The Manager decides when they run.

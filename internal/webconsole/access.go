@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/quire-log/quire/internal/auth"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/wire"
 )
 

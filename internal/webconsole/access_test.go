@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quire-log/quire/internal/auth"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/wire"
 )
 

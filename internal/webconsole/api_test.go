@@ -18,10 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli"
-	"github.com/quire-log/quire/internal/localcluster"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/quiretest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/quire-log/quire/internal/auth"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 )
 

@@ -19,9 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/quire-log/quire"
-	"github.com/quire-log/quire/internal/certgen"
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/webconsole/rest"
+	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
 

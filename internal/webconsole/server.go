@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/netutil"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/quire-log/quire/internal/audit"
+	"github.com/quire-log/quire/internal/security/audit"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 )
 

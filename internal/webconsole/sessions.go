@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quire-log/quire/internal/auth"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 // Beyond these, a login ends the oldest session of its user, or of all.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/localcluster"
+	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/quiretest"
 )
 

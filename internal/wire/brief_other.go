@@ -5,7 +5,7 @@ package wire
 import (
 	"syscall"
 
-	"github.com/quire-log/quire/internal/tlsio"
+	"github.com/quire-log/quire/internal/security/tlsio"
 )
 
 func readBrief(fd int, p []byte) (int, error)  { return syscall.Read(tlsio.Descriptor(fd), p) }

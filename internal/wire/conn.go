@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quire-log/quire/internal/auth"
-	"github.com/quire-log/quire/internal/tlsio"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/security/tlsio"
 )
 
 const (

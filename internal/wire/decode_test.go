@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/golden"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // Large bodies: a group's leader may hand out megabytes, but neither a count nor tags make them cost much more than themselves.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/acl"
+	"github.com/quire-log/quire/internal/security/acl"
 )
 
 // A LocalClient sends requests to a server in this process, under the ACLs and quotas of a session.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/auth"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 // A Login is what a listener demands of its clients before it serves them: SASL.

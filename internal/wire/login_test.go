@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/auth"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 // loginTable has the three APIs of a login, handled as a node does, and Metadata.

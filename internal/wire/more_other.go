@@ -5,7 +5,7 @@ package wire
 import (
 	"syscall"
 
-	"github.com/quire-log/quire/internal/tlsio"
+	"github.com/quire-log/quire/internal/security/tlsio"
 )
 
 // sendMore writes to a socket; that more follows cannot be said here.

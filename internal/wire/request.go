@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/acl"
-	"github.com/quire-log/quire/internal/auth"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 // A Request is one request, decoded as views of its frame: nothing of it may be kept after the handler returned.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // A Response is what a handler answers with: made by Reply, ReplyThen, Stream, NoResponse, Close, Fail, Later or Deferred.

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/quire-log/quire/internal/memnet"
-	"github.com/quire-log/quire/internal/tlsconfig"
+	"github.com/quire-log/quire/internal/base/memnet"
+	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
 // Limits bound what connections may do. Zero means Kafka's default.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"net/netip"
 
-	"github.com/quire-log/quire/internal/acl"
-	"github.com/quire-log/quire/internal/auth"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 // RemoteIP is the client's address. It is invalid if the connection is not TCP.

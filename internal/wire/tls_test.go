@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quire-log/quire/internal/certgen"
-	"github.com/quire-log/quire/internal/tlsconfig"
+	"github.com/quire-log/quire/internal/security/certgen"
+	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
 func TestStalledHandshake(t *testing.T) {

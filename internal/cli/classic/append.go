@@ -7,10 +7,10 @@ import (
 	"io"
 	"path/filepath"
 
-	"github.com/quire-log/quire/internal/classic"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/storage/classic"
 )
 
 // logFlags are the options that say how a log is written.

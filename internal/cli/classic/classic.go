@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/quire-log/quire/internal/classic"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/storage/classic"
 )
 
 const classicUsage = `Usage: quire classic COMMAND ...

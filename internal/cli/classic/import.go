@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/classic"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/storage/classic"
 )
 
 // Headers of an imported record: they say where it was, and where an interrupted import goes on.

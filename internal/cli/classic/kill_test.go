@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire/internal/classic"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/golden"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/storage/classic"
+	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/quiretest"
 )
 

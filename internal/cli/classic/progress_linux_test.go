@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/clitest"
+	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/quiretest"
 )
 

@@ -7,9 +7,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/quire-log/quire/internal/classic"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/storage/classic"
 )
 
 func classicServe(env command.Env, args []string) int {

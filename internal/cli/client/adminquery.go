@@ -13,7 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // adminQueryTimeout bounds a query of an admin route. The node may wait for other nodes first.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/tlsconfig"
+	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
 // explainAnswerMax bounds what is read of an answer.

@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/quire-log/quire/internal/auth"
-	"github.com/quire-log/quire/internal/auth/saslclient"
 	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/security/auth/saslclient"
 )
 
 // login returns how a client with security.protocol=SASL_PLAINTEXT or SASL_SSL says who it is, by sasl.mechanism and sasl.jaas.config. Its errors hold no secret.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
-	"github.com/quire-log/quire/internal/cli/clitest"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 // socketBuffers are the sizes of a connection's buffers, of which the kernel makes twice what it is asked for.

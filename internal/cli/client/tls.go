@@ -12,8 +12,8 @@ import (
 	"syscall"
 
 	"github.com/quire-log/quire/internal/cli/javacompat"
-	"github.com/quire-log/quire/internal/keystore"
-	"github.com/quire-log/quire/internal/tlsconfig"
+	"github.com/quire-log/quire/internal/security/keystore"
+	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
 
 // Values of security.protocol.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/quire-log/quire/internal/container"
+	"github.com/quire-log/quire/internal/config/container"
 )
 
 func TestInTheImageTheContainersNodeIsChecked(t *testing.T) {

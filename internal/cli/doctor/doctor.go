@@ -14,9 +14,9 @@ import (
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/container"
+	"github.com/quire-log/quire/internal/config/container"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/objectstore"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
 const doctorAbout = `Example:

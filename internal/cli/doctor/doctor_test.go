@@ -14,10 +14,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 func newDoctor() (*doctor, *bytes.Buffer) {

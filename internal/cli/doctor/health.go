@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/findings"
 )
 
 // health prints what a Quire cluster knows to be wrong with itself. Kafka does not serve this query.

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 const (

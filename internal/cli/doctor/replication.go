@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/findings"
 )
 
 const replicationAdvice = "lower the replication factor, or add brokers"

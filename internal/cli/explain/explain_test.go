@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 func TestLikeKey(t *testing.T) {

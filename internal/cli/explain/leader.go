@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/history"
+	"github.com/quire-log/quire/internal/metadata/history"
 )
 
 func showLeaders(w io.Writer, body []byte) error {

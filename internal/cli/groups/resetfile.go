@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/textfile"
 )
 
 // A csvRow has its cells trimmed, and no empty ones at its end: spreadsheets pad rows.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 // runningStreamsGroup is the group app: it reads orders, and repartitions into a topic of its own.

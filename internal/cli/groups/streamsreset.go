@@ -11,11 +11,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
-	"github.com/quire-log/quire/internal/textfile"
 )
 
 const streamsResetPurpose = `This tool helps to quickly reset an application in order to reprocess its data from scratch.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/quire-log/quire/internal/textfile"
+	"github.com/quire-log/quire/internal/base/textfile"
 )
 
 // Path is a path as Java's File prints it: no slash twice, none at the end. Unlike path.Clean it keeps dots.

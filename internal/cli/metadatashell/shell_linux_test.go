@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 // shellAtTerminal types keys to kafka-metadata-shell at a terminal of 100 columns, and returns its exit code and the lines that the

@@ -12,12 +12,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quire-log/quire/internal/auth"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 const about = `Example:

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/clitest"
+	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metalog"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 func TestCheck(t *testing.T) {

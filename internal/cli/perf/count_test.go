@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 func TestPerfCount(t *testing.T) {

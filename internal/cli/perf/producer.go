@@ -16,13 +16,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/cli/javacompat/argparse"
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/textfile"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 func testSender(complaints *bytes.Buffer) *perfSender {

@@ -17,7 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/container"
+	"github.com/quire-log/quire/internal/config/container"
 	"github.com/quire-log/quire/internal/node"
 )
 

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 // stopWhenReady is a standard output that answers the line that Testcontainers waits for with SIGTERM.

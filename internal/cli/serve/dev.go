@@ -14,7 +14,7 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/localcluster"
+	"github.com/quire-log/quire/internal/node/localcluster"
 )
 
 const devAbout = `Example:

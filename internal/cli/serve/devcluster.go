@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/quire-log/quire/internal/localcluster"
+	"github.com/quire-log/quire/internal/node/localcluster"
 )
 
 // devBrokersMax bounds --brokers. Each broker is also a voter.

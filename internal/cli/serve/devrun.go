@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/demo"
+	"github.com/quire-log/quire/internal/node/demo"
 )
 
 // A devRun is what `quire dev` does with a node or a cluster.

@@ -8,10 +8,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
-	"github.com/quire-log/quire/internal/container"
+	"github.com/quire-log/quire/internal/config/container"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/vfs"
 	"github.com/quire-log/quire/internal/webconsole"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 // `quire serve` says where it serves and how to stop it, stops at the first signal with everything on disk, and starts again there.

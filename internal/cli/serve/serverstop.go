@@ -15,7 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/container"
+	"github.com/quire-log/quire/internal/config/container"
 )
 
 // A nodeProcess is a process that runs a node.

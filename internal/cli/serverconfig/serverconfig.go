@@ -13,13 +13,13 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quire-log/quire/internal/auth"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/container"
+	"github.com/quire-log/quire/internal/config/container"
 	"github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A File is a server.properties with its overrides.

@@ -11,11 +11,11 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"github.com/quire-log/quire/internal/auth"
-	"github.com/quire-log/quire/internal/certgen"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/security/certgen"
 )
 
 const (

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/cli/javacompat/argparse"
@@ -22,7 +23,6 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // metadataPartition is where the log of metadata is kept.

@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
-	"github.com/quire-log/quire/internal/textfile"
 )
 
 const deleteRecordsPurpose = "This tool helps to delete records of the given partitions down to the specified offset."

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 // getOffsetsOf runs kafka-get-offsets against a broker whose partitions have leaders as leadersOf says at its n-th answer to Metadata.

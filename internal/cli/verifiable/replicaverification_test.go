@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/clitest"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 func TestReplicaCompare(t *testing.T) {

@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/cli/logfile"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/storage/producer"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 const verifyAbout = `Example:

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 func runVerify(args ...string) (code int, stdout, stderr string) {

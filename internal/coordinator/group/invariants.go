@@ -1,7 +1,7 @@
 package group
 
 import (
-	"github.com/quire-log/quire/internal/invariants"
+	"github.com/quire-log/quire/internal/base/invariants"
 )
 
 // checkedMax bounds the groups and timers that one check visits, so that a test with many of them stays fast.

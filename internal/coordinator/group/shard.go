@@ -3,10 +3,10 @@ package group
 import (
 	"time"
 
-	"github.com/quire-log/quire/internal/acl"
-	"github.com/quire-log/quire/internal/invariants"
+	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
 )
 
 // Options are what a Shard needs of its surroundings.

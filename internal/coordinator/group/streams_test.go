@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/coordinator/streams"
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // A thread is a member of the streams group "app", which counts "orders".

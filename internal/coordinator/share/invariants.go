@@ -3,7 +3,7 @@ package share
 import (
 	"slices"
 
-	"github.com/quire-log/quire/internal/invariants"
+	"github.com/quire-log/quire/internal/base/invariants"
 )
 
 // checkUpdate checks the state that a Read or a Write leads to.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/invariants"
+	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // open begins a transaction at an epoch.

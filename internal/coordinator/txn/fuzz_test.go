@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // FuzzReplay: whatever stands in a log, loading it ends in a state that can be asked, listed and ticked.

@@ -1,6 +1,6 @@
 package txn
 
-import "github.com/quire-log/quire/internal/invariants"
+import "github.com/quire-log/quire/internal/base/invariants"
 
 // checkTransition checks a state that is about to be written. t is nil for a new id.
 func checkTransition(id string, t *transaction, n transit) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quire-log/quire/internal/invariants"
+	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 

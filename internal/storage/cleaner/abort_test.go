@@ -7,7 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // A topic that is no longer compacted, and a log that was truncated, end a cleaning without a trace.

@@ -10,11 +10,11 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // twoWays are logs of the same random history, of which the first is cleaned from the beginning, and the other from the end.

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/storagetest"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // BenchmarkClean cleans a log of 512 MiB of which each key is there four times, at random, in batches of 64 KiB before compression;

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quire-log/quire/internal/segments"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/segments"
 )
 
 // A Settings says how compaction works. The zero one cleans nothing.

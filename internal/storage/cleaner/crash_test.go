@@ -10,12 +10,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/golden"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/storage/storagetest"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // A keyedLog is a compacted log with a random history, and a model of it: what each offset held, and the latest of each key.

@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire/internal/golden"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/storage/storagetest"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 var beginLine = regexp.MustCompile(`(?m)^\[(\S+ \S+?),(\d+)\] INFO Cleaner 0: Beginning cleaning of log (\S+) `)

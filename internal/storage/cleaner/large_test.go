@@ -5,10 +5,10 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/quire-log/quire/internal/golden"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // Batches that are larger than a unit of the pipe, in bytes, records, or once inflated, are cleaned like others; also when the map is

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // oddBatch is an uncompressed batch whose records, each of them given by a key, a value, and an offset delta, come in any order. Nobody

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/segments"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/storage/segments"
 )
 
 // A pass of a cleaning goes over segments in units, a piece of the file each, by cleanWorkers goroutines side by side. Of each unit one of

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 func TestPreviewPredictsTheCleaning(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"math"
 
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/segments"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/segments"
 )
 
 // A cleanRound is one cleaning of one log, in two passes: over the dirty part, to note the last offset of each key; then over

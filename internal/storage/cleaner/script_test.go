@@ -8,10 +8,10 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/storagetest"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // A cleanScript is a compacted log that testdata/clean talks to. -rewrite writes the answers again.

@@ -7,9 +7,9 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A cleanSpool keeps batches that were made again in the first pass of a cleaning for the second, which then does not inflate theirs

@@ -7,8 +7,8 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // An offset index entry is 8 bytes, big-endian; a time index entry 12:

@@ -7,8 +7,8 @@ import (
 	"os"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 func FuzzTxnIndex(f *testing.F) {

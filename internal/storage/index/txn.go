@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A .txnindex file lists the transactions whose abort markers were appended while its segment was active. It is there only

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quire-log/quire/internal/segments"
+	"github.com/quire-log/quire/internal/storage/segments"
 )
 
 // The loops of a Manager. Start begins them, Close and Abort wait for their end:

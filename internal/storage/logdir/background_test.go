@@ -16,7 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // What does not belong in a data directory is named and survives; what Kafka left half done is dealt with (REC-16).

@@ -3,7 +3,7 @@ package logdir
 import (
 	"testing"
 
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // tenThousand is a stopped node's directory with 10,000 partitions of one record each.

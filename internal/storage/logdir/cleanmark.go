@@ -9,7 +9,7 @@ import (
 	"os"
 	"path"
 
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // The clean mark says by being there that every log of its directory was flushed and closed, its indexes trimmed. It is

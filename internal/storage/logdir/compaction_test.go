@@ -12,7 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // cleaning makes a world whose topics are compacted, but those whose name begins with "plain".

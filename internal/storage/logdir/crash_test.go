@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/quire-log/quire/internal/golden"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // A crash at any step of a node's life with its partitions, several times over: what was made is there with all that was flushed, what

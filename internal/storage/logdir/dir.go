@@ -13,11 +13,11 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/quire-log/quire/internal/segments"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/storage/segments"
 )
 
 // A dataDir is one of log.dirs.

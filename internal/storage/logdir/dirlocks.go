@@ -6,7 +6,7 @@ import (
 	"io"
 	"path"
 
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // lockFile is the file whose lock says that a data directory is in use; Kafka's nodes heed it too.

@@ -11,12 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/storage/storagetest"
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 func isRefusedForRoom(err error) bool {

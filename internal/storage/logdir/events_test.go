@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // Every decision about data is an event with its cause, and can be asked for by its kind.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // What a partition costs in fsyncs: two of its own to make it, with the directory's shared; none to stop, start, lead and stop it

@@ -7,10 +7,10 @@ import (
 	"math"
 	"path"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // CheckTextFile reads one of a directory's text files, which its name tells: a checkpoint of epochs or offsets, or a partition.metadata.

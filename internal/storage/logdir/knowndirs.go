@@ -12,8 +12,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // knownDirsFile, in the metadata directory, is a JSON object that maps the id of each log directory this node has used to

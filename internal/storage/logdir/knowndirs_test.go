@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 func TestDirectoryMissingFromConfig(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
-	"github.com/quire-log/quire/internal/storage/storagetest"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // Checkpoints full of text cost recovery, not the start (REC-12).

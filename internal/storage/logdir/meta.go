@@ -13,8 +13,8 @@ import (
 
 	"github.com/magiconair/properties"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A meta.properties tells a data directory's owner, in the form of java.util.Properties: ISO 8859-1, written with an empty

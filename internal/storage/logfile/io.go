@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/quire-log/quire/internal/vfs"
+	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // CreateFlags are for files that must not be there yet, or whose content no longer counts.

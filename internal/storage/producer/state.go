@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // State is what one log knows of its producers: Kafka's ProducerStateManager. The caller serialises all calls except

@@ -10,8 +10,8 @@ import (
 	"os"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/vfs"
 )
 
 // A .window file holds what a .snapshot file has no room for: of producers with several batches in their duplicate window, all

@@ -11,12 +11,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/auth"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
 )

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/security/acl"
 )
 
 const (

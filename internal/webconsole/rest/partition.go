@@ -3,8 +3,8 @@ package rest
 import (
 	"math"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 )

@@ -10,11 +10,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/peer"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // RelayKey is the private API by which a node has a broker serve a Request. The response is that of peer.AdminKey.

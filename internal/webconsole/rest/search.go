@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 )
 

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quire-log/quire/internal/acl"
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 )
 

@@ -1,0 +1,202 @@
+package findings
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/quire-log/quire/internal/metadata/history"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
+)
+
+const (
+	minuteMs = 60_000
+	hourMs   = 60 * minuteMs
+	// uncompactedBytesMin is the size below which an uncompacted active segment is not worth a finding.
+	uncompactedBytesMin = 1 << 20
+)
+
+// A Partition is a log that this broker leads, with the settings and state around it.
+type Partition struct {
+	Log              *storage.Log
+	Bounds           storage.Bounds
+	Now              int64 // ms
+	RetentionCheckMs int64 // log.retention.check.interval.ms
+	TransactionMaxMs int64 // transaction.max.timeout.ms
+	CleanerOff       bool
+	CleanerErr       error // of the last cleaning
+	Growth           history.Growth
+}
+
+// A rule returns an empty text if it finds nothing.
+type rule func(*Partition, *storage.Config) (text, fix string, err error)
+
+var partitionRules = []struct {
+	kind    Kind
+	subject string
+	check   rule
+}{
+	{RetentionOverdue, "retention", retentionOverdue},
+	{FutureTimestamps, "retention", futureTimestamps},
+	{CompactionStalled, "compaction", compactionStalled},
+	{RecordsTooLarge, "sizes", recordsTooLarge},
+	{KeysMoved, "keys", keysMoved},
+	{HangingTransaction, "producers", hangingTransaction},
+	{RemoteStorage, "tiering", remoteStorageFails},
+}
+
+// Check applies the rules. One that cannot read the log does not stop the others.
+func (p *Partition) Check() (all []Finding, failed error) {
+	cfg, tp := p.Log.Config(), p.Log.Partition()
+	for _, r := range partitionRules {
+		if text, fix, err := r.check(p, &cfg); err != nil {
+			failed = errors.Join(failed, err)
+		} else if text != "" {
+			all = append(all, Finding{Kind: r.kind, Subject: r.subject, Text: tp.String() + ": " + text, Fix: fix, Topic: tp.Topic, Partition: new(tp.Partition)})
+		}
+	}
+	return all, failed
+}
+
+func (p *Partition) expires(cfg *storage.Config) bool {
+	return cfg.Delete && cfg.RetentionMs >= 0 && p.Bounds.Start < p.Bounds.End
+}
+
+// retentionOverdue allows twice retention.ms, which Kafka's defaults reach.
+func retentionOverdue(p *Partition, cfg *storage.Config) (text, fix string, err error) {
+	if !p.expires(cfg) || cfg.SegmentMs <= cfg.RetentionMs { // so most partitions need no read
+		return "", "", nil
+	}
+	oldest := p.Log.LogSegments()[0]
+	first, err := oldest.FirstBatchTimestamp()
+	if err != nil || first <= 0 || (p.Now-first)/2-p.RetentionCheckMs <= cfg.RetentionMs {
+		return "", "", err
+	}
+	newest, err := p.Log.LargestTimestamp(oldest)
+	if err != nil || p.Now-newest > cfg.RetentionMs { // the next retention check deletes it
+		return "", "", err
+	}
+	return fmt.Sprintf("records are %s old although retention.ms is %s, because a segment is deleted only when its newest record expires, and segment.ms is %s",
+			storage.FormatAge(p.Now-first), storage.FormatAge(cfg.RetentionMs), storage.FormatAge(cfg.SegmentMs)),
+		"set segment.ms to a fraction of retention.ms", nil
+}
+
+func futureTimestamps(p *Partition, cfg *storage.Config) (text, fix string, err error) {
+	if !p.expires(cfg) {
+		return "", "", nil
+	}
+	segments := p.Log.LogSegments()
+	if taken, _ := p.Log.FutureBatches(); taken == 0 { // avoids loading the indexes of every segment
+		segments = segments[:1]
+	}
+	for _, s := range segments {
+		newest, err := p.Log.LargestTimestamp(s)
+		if err != nil {
+			return "", "", err
+		}
+		if newest-p.Now > minuteMs {
+			return fmt.Sprintf("the segment at offset %d has a record dated %s ahead, and no later segment expires before that record does", s.BaseOffset(), storage.FormatAge(newest-p.Now)),
+				"correct the producer's clock, then lower message.timestamp.after.max.ms or set message.timestamp.type=LogAppendTime", nil
+		}
+	}
+	return "", "", nil
+}
+
+func compactionStalled(p *Partition, cfg *storage.Config) (text, fix string, err error) {
+	segments := p.Log.LogSegments()
+	active := segments[len(segments)-1]
+	switch {
+	case !cfg.Compact:
+		return "", "", nil
+	case p.CleanerErr != nil:
+		return "compaction fails: " + p.CleanerErr.Error(), "remove that cause, and the cleaner retries by itself; quire verify finds corrupt batches", nil
+	case p.CleanerOff && len(segments) > 1:
+		return "the log is not compacted, because the cleaner is off", "set log.cleaner.enable=true and log.cleaner.threads to 1 or more", nil
+	case active.Size() < max(uncompactedBytesMin, p.Log.Size()/2) || strings.HasPrefix(p.Log.Partition().Topic, "__"):
+		return "", "", nil
+	}
+	first, err := active.FirstBatchTimestamp()
+	if err != nil || first <= 0 || p.Now-first < 24*hourMs {
+		return "", "", err
+	}
+	return fmt.Sprintf("most of the log is in the active segment, which is never compacted and has been open for %s", storage.FormatAge(p.Now-first)),
+		"lower max.compaction.lag.ms or segment.ms; the next record then closes the segment", nil
+}
+
+func recordsTooLarge(p *Partition, _ *storage.Config) (text, fix string, err error) {
+	b := p.Log.LastOversized()
+	if b == nil || p.Now-b.At > hourMs {
+		return "", "", nil
+	}
+	return fmt.Sprintf("a batch of %d bytes was refused %s ago under %s=%d", b.Bytes, storage.FormatAge(max(p.Now-b.At, 0)), b.Setting, b.Limit),
+		"raise the topic's " + b.Setting + ", or send smaller or compressed batches", nil
+}
+
+// keysMoved takes the first record as a sample of whether the partition had keys before the topic grew.
+func keysMoved(p *Partition, _ *storage.Config) (text, fix string, err error) {
+	g := p.Growth
+	if int(p.Log.Partition().Partition) >= g.From || p.Now-g.At > 24*hourMs {
+		return "", "", nil
+	}
+	batchesLeft := 100
+	for e, err := range p.Log.Entries(p.Bounds.Start, p.Bounds.HighWatermark) {
+		if batchesLeft--; err != nil || batchesLeft < 0 {
+			return "", "", err
+		}
+		if e.Magic() == 2 && (e.Batch().IsControl() || e.Batch().Count() == 0) {
+			continue
+		}
+		var r record.Reader
+		if err := r.ResetEntry(e, 16<<20); err != nil || !r.Next() || r.Record().Key == nil || r.Record().Timestamp > g.At {
+			return "", "", cmp.Or(err, r.Err())
+		}
+		return fmt.Sprintf("the topic has keyed records and grew from %d to %d partitions %s ago, so a key's old and new records may be in different partitions", g.From, g.To, storage.FormatAge(max(p.Now-g.At, 0))),
+			"where order per key matters, let consumers finish the older records first, or copy the topic to a new one", nil
+	}
+	return "", "", nil
+}
+
+func hangingTransaction(p *Partition, _ *storage.Config) (text, fix string, err error) {
+	if p.Bounds.Stable == p.Bounds.HighWatermark {
+		return "", "", nil
+	}
+	tp := p.Log.Partition()
+	for _, producer := range p.Log.Producers() {
+		if idle := p.Now - producer.LastTimestamp; producer.CurrentTxnStart >= 0 && idle > p.TransactionMaxMs {
+			return fmt.Sprintf("a transaction of producer %d has been open for %s, longer than transaction.max.timeout.ms, and holds read_committed consumers at offset %d", producer.ProducerID, storage.FormatAge(idle), producer.CurrentTxnStart),
+				fmt.Sprintf("confirm it with kafka-transactions find-hanging, then run kafka-transactions abort --topic %s --partition %d --start-offset %d", tp.Topic, tp.Partition, producer.CurrentTxnStart), nil
+		}
+	}
+	return "", "", nil
+}
+
+// RemoteStorageFix is the fix of a RemoteStorage finding. damaged means that an object is missing or corrupt.
+func RemoteStorageFix(damaged bool) string {
+	if damaged {
+		return "check that all brokers use the store that has the object; if it is lost, restore it, or give its records up with kafka-delete-records"
+	}
+	return "check the store, remote.log.storage.url and the broker's credentials"
+}
+
+// UnconfirmedCopy reports a replica, leader or follower, that cannot find a recorded copy in its broker's store.
+func UnconfirmedCopy(log *storage.Log, broker int32) []Finding {
+	s, tp := log.RemoteStatus(), log.Partition()
+	if s == nil || s.Unconfirmed == "" {
+		return nil
+	}
+	return []Finding{{
+		Problem: true, Kind: RemoteStorage, Subject: "tiering", Topic: tp.Topic, Partition: new(tp.Partition),
+		Text: fmt.Sprintf("%s: broker %d keeps its local segments: %s", tp, broker, s.Unconfirmed),
+		Fix:  "check that the store works and that all brokers share it: the same bucket and prefix, or one shared directory. If the object was deleted, restore it",
+	}}
+}
+
+func remoteStorageFails(p *Partition, _ *storage.Config) (text, fix string, err error) {
+	s := p.Log.RemoteStatus()
+	if s == nil || s.Unconfirmed != "" || s.LastFailure == nil || p.Now-s.LastFailure.At > 2*minuteMs { // UnconfirmedCopy reports the second
+		return "", "", nil
+	}
+	return fmt.Sprintf("remote storage failed %s ago, and %d segments wait for their upload: %s", storage.FormatAge(max(p.Now-s.LastFailure.At, 0)), s.LagSegments, s.LastFailure.Error), RemoteStorageFix(s.LastFailure.Damaged), nil
+}

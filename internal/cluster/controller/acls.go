@@ -1,0 +1,107 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
+)
+
+// A binding is an ACL without its id.
+type binding struct {
+	enums                 [4]int8
+	name, principal, host string
+}
+
+func bindingOf(a *metadata.ACL) binding {
+	return binding{[4]int8{a.ResourceType, a.PatternType, a.Operation, a.PermissionType}, a.ResourceName, a.Principal, a.Host}
+}
+
+// writeACLs is write for a controller that has an authorizer.
+func (c *Controller) writeACLs(ctx context.Context, decide func(draft) ([]kmeta.Record, error)) error {
+	if c.refusal == nil && c.static("authorizer.class.name").Text == "" {
+		return refuse(kerr.SecurityDisabled, "No Authorizer is configured.")
+	}
+	return c.write(ctx, decide)
+}
+
+// CreateACLs adds the valid ACLs that do not exist yet.
+func (c *Controller) CreateACLs(ctx context.Context, r *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
+	problems := make([]error, len(r.Creations))
+	err := c.writeACLs(ctx, func(d draft) (recs []kmeta.Record, _ error) {
+		exists := map[binding]bool{}
+		for a := range d.img.ACLs() {
+			exists[bindingOf(a)] = true
+		}
+		for i, in := range r.Creations {
+			a := &metadata.ACL{
+				ID: kmeta.RandomUUID(), ResourceType: int8(in.ResourceType), ResourceName: strings.Clone(in.ResourceName), PatternType: int8(in.ResourcePatternType),
+				Principal: strings.Clone(in.Principal), Host: strings.Clone(in.Host), Operation: int8(in.Operation), PermissionType: int8(in.PermissionType),
+			}
+			if problem := acl.Problem(a); problem != "" {
+				problems[i] = refuse(kerr.InvalidRequest, problem)
+			} else if b := bindingOf(a); !exists[b] {
+				exists[b], recs = true, append(recs, a)
+			}
+			if len(recs) > batchRecordsMax {
+				return nil, refuse(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
+			}
+		}
+		return recs, nil
+	})
+	resp := r.ResponseKind().(*kmsg.CreateACLsResponse)
+	for _, problem := range problems {
+		var result kmsg.CreateACLsResponseResult
+		result.ErrorCode, result.ErrorMessage = answer(cmp.Or(problem, err))
+		resp.Results = append(resp.Results, result)
+	}
+	return resp
+}
+
+// aclMatchesMax bounds a DeleteAcls response, which repeats an ACL for each filter that matches it.
+const aclMatchesMax = 1 << 20
+
+// DeleteACLs removes the ACLs that match any filter.
+func (c *Controller) DeleteACLs(ctx context.Context, r *kmsg.DeleteACLsRequest) *kmsg.DeleteACLsResponse {
+	resp := r.ResponseKind().(*kmsg.DeleteACLsResponse)
+	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(r.Filters))
+	err := c.writeACLs(ctx, func(d draft) (recs []kmeta.Record, _ error) {
+		removed, matches := map[kmeta.UUID]bool{}, 0
+		for i := range r.Filters {
+			filter, result := acl.Filter(r.Filters[i]), &resp.Results[i]
+			if problem := filter.Problem(); problem != "" {
+				result.ErrorCode, result.ErrorMessage = kerr.InvalidRequest.Code, &problem
+				continue
+			}
+			for a := range d.img.ACLs() {
+				if !filter.Matches(a) {
+					continue
+				}
+				if !removed[a.ID] {
+					removed[a.ID], recs = true, append(recs, &kmeta.RemoveAccessControlEntryRecord{ID: a.ID})
+				}
+				if matches++; len(recs) > batchRecordsMax || matches > aclMatchesMax {
+					return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("Cannot remove more than %d acls in a single delete operation.", batchRecordsMax))
+				}
+				result.MatchingACLs = append(result.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
+					ResourceType: acl.ResourceType(a.ResourceType), ResourceName: a.ResourceName, ResourcePatternType: kmsg.ACLResourcePatternType(a.PatternType),
+					Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.PermissionType),
+				})
+			}
+		}
+		return recs, nil
+	})
+	if code, message := answer(err); err != nil {
+		for i := range resp.Results {
+			resp.Results[i] = kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: message}
+		}
+	}
+	return resp
+}

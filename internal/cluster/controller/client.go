@@ -1,0 +1,110 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// A Client sends requests to the active controller, and repeats them when another node takes over.
+// It calls a controller in the same process directly.
+type Client struct {
+	quorum *quorum.Quorum
+	local  *Controller
+	pool   *peer.Pool
+}
+
+// NewClient returns a client. local is nil on a node without the controller role.
+func NewClient(q *quorum.Quorum, local *Controller, d *peer.Dialer) *Client {
+	return &Client{quorum: q, local: local, pool: peer.NewPool(d)}
+}
+
+// Close closes the client's connections.
+func (c *Client) Close() { c.pool.Close() }
+
+// Request sends one of the APIs that come from nodes. It tries until ctx ends.
+func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return c.send(ctx, req, req)
+}
+
+// Forward sends a client's admin request, at its version, in an Envelope. The node's own request, with the zero Session, goes
+// without one. If no controller answers before ctx ends, the response has REQUEST_TIMED_OUT and the cause.
+func (c *Client) Forward(ctx context.Context, req kmsg.Request, from acl.Session) kmsg.Response {
+	remote := req
+	if from != (acl.Session{}) {
+		remote = wire.NewEnvelope(req, from)
+	}
+	resp, err := c.send(acl.NewContext(ctx, from), req, remote)
+	if envelope, ok := resp.(*kmsg.EnvelopeResponse); ok {
+		if err = kerr.ErrorForCode(envelope.ErrorCode); err == nil {
+			resp, err = peer.DecodeResponse(req, 0, envelope.ResponseData)
+		} else { // the fault is this broker's, so the client does not get the code
+			err = fmt.Errorf("the controller refused the request that this broker forwarded: %v", err)
+		}
+	}
+	if err != nil {
+		return Refuse(req, err)
+	}
+	return resp
+}
+
+// send gives req to the controller in this process, or sends remote to another node.
+func (c *Client) send(ctx context.Context, req, remote kmsg.Request) (kmsg.Response, error) {
+	backoff := peer.Backoff{Max: 200 * time.Millisecond}
+	var last error
+	for {
+		s, changed := c.quorum.Status().Watch()
+		switch {
+		case s.Err != nil:
+			return nil, s.Err
+		case c.local != nil && s.Leader == c.local.options.NodeID:
+			if a := apiOf(req); !a.Admin {
+				req.SetVersion(a.Max)
+			}
+			if resp, deposed := c.local.Handle(ctx, req); !deposed {
+				return resp, nil
+			}
+		case s.LeaderAddress != "":
+			resp, err := c.sendTo(ctx, s, remote)
+			if err == nil && !notController(resp) {
+				return resp, nil
+			}
+			last = err
+		}
+		if !backoff.Wait(ctx, changed) {
+			return nil, fmt.Errorf("no answer from the active controller: %v: %w", cmp.Or(c.quorum.Problem(), last, quorum.ErrNotLeader), ctx.Err())
+		}
+	}
+}
+
+// attemptTimeout bounds one try, in case its connection has died without a sign.
+const attemptTimeout = 10 * time.Second
+
+// sendTo gives up when a later epoch has a leader, since the old one may be silent.
+func (c *Client) sendTo(ctx context.Context, s quorum.Status, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watcher.Go(func() {
+		if _, err := c.quorum.Status().Await(ctx, func(now quorum.Status) bool { return now.Epoch > s.Epoch && now.Leader >= 0 }); err == nil {
+			cancel()
+		}
+	})
+	return c.pool.Request(ctx, s.LeaderAddress, req)
+}
+
+func notController(resp kmsg.Response) (found bool) {
+	wire.Reply(resp).ErrorCodes(func(code int16) { found = found || code == kerr.NotController.Code })
+	return found
+}

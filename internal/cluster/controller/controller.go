@@ -1,0 +1,93 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/quire-log/quire/internal/base/watch"
+	"github.com/quire-log/quire/internal/cluster/liveness"
+	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/quota"
+)
+
+// Options of a controller.
+type Options struct {
+	NodeID    int32
+	ClusterID string
+	Quorum    *quorum.Quorum
+	Quotas    *quota.Manager
+	Liveness  *liveness.Monitor
+	// Bootstrap are the records of bootstrap.checkpoint, which begin an empty log; nil: those of a new 4.3 cluster.
+	Bootstrap []kmeta.Record
+	Static    map[string]string // server.properties
+	Logger    *slog.Logger
+}
+
+// A Controller acts while its node leads the quorum. It is safe for concurrent use.
+type Controller struct {
+	options Options
+	logger  *slog.Logger
+	quorum  *quorum.Quorum
+	direct  DirectLog // takes the place of the quorum; see Unreplicated
+	// refusal, if not nil, is the result of every operation. See Refuse.
+	refusal error
+
+	epoch atomic.Int32 // in which it was last activated
+	// fencedAt is an offset that includes the fencing of every suspected broker. A broker is unfenced only when it has
+	// published it, so that it no longer acts on the leaderships that it lost.
+	fencedAt   atomic.Int64
+	operations chan *operation
+	sessions   sessions
+
+	ctx        context.Context
+	cancel     context.CancelFunc
+	background sync.WaitGroup
+}
+
+// Start returns a controller that becomes active whenever its node is elected.
+func Start(o Options) *Controller {
+	c := &Controller{options: o, logger: o.Logger, quorum: o.Quorum, operations: make(chan *operation)}
+	c.sessions = sessions{brokers: map[int32]session{}, changed: watch.New(struct{}{})}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.background.Go(c.runWriter)
+	c.background.Go(c.runSessions)
+	c.background.Go(c.runElections)
+	if c.tokenSecret() != "" {
+		c.background.Go(c.runTokenExpiry)
+	}
+	return c
+}
+
+// Close ends the background work. Operations that wait fail with NOT_CONTROLLER.
+func (c *Controller) Close() {
+	c.cancel()
+	c.background.Wait()
+}
+
+// static resolves an option that cannot change at run time.
+func (c *Controller) static(key string) config.Value {
+	return config.Layers{Static: c.options.Static}.Of(key)
+}
+
+// Image is the newest committed image.
+func (c *Controller) Image() *metadata.Image {
+	if c.direct != nil {
+		return c.direct.Image()
+	}
+	return c.quorum.Log().Image()
+}
+
+// Layers are the values that apply to a broker under img.
+func (c *Controller) Layers(img *metadata.Image, brokerID int32) config.Layers {
+	return config.Layers{
+		DynamicBroker:  img.Configs(metadata.BrokerResource, fmt.Sprint(brokerID)),
+		DynamicDefault: img.Configs(metadata.BrokerResource, ""),
+		Static:         c.options.Static,
+	}
+}

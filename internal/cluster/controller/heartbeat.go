@@ -1,0 +1,106 @@
+package controller
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// A heartbeatStep is one change that a heartbeat can cause.
+type heartbeatStep struct {
+	due     func(*metadata.Broker) bool
+	records func(*metadata.Image, *metadata.Broker) []kmeta.Record
+}
+
+// Heartbeat keeps a broker's session, and fences, unfences or shuts it down as it asks. A heartbeat that
+// changes nothing does not wait for the writer.
+func (c *Controller) Heartbeat(ctx context.Context, r *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
+	resp := r.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
+	b, err := c.heartbeat(ctx, r)
+	if resp.ErrorCode, _ = answer(err); err == nil {
+		resp.IsCaughtUp, resp.IsFenced, resp.ShouldShutdown = r.CurrentMetadataOffset >= b.Epoch, b.Fenced, r.WantShutdown && b.Fenced
+	}
+	return resp
+}
+
+func (c *Controller) heartbeat(ctx context.Context, r *kmsg.BrokerHeartbeatRequest) (*metadata.Broker, error) {
+	// A broker epoch is an offset. One beyond this image is from a later controller, so this one is deposed.
+	if !c.active() || r.BrokerEpoch > int64(c.Image().Offset()) {
+		return nil, noteDeposed(ctx, quorum.ErrNotLeader)
+	}
+	b, err := registered(c.Image(), r.BrokerID, r.BrokerEpoch)
+	if err != nil {
+		return nil, err
+	}
+	c.options.Liveness.Heard(b)
+	c.sessions.touch(b.ID, metadata.Offset(r.CurrentMetadataOffset))
+	for _, step := range c.heartbeatSteps(r) {
+		if !step.due(b) {
+			continue
+		}
+		err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
+			b, err := registered(d.img, r.BrokerID, r.BrokerEpoch)
+			if err != nil || !step.due(b) {
+				return nil, err
+			}
+			return step.records(d.img, b), nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if b, err = registered(c.Image(), r.BrokerID, r.BrokerEpoch); err != nil {
+			return nil, err
+		}
+		if b.InControlledShutdown && !b.Fenced {
+			c.awaitBrokers(ctx) // the new leaders serve before the old one goes
+		}
+	}
+	if r.WantShutdown {
+		c.sessions.end(b.ID)
+	}
+	return b, nil
+}
+
+func (c *Controller) heartbeatSteps(r *kmsg.BrokerHeartbeatRequest) []heartbeatStep {
+	cordoned, offline := uuids(r.CordonedLogDirs), uuids(r.OfflineLogDirs)
+	return []heartbeatStep{{
+		due: func(b *metadata.Broker) bool {
+			return c.Image().MetadataVersion() >= levelCordonedDirectories &&
+				(b.CordonedDirectories == nil || r.CordonedLogDirs != nil && !slices.Equal(cordoned, b.CordonedDirectories))
+		},
+		records: func(_ *metadata.Image, b *metadata.Broker) []kmeta.Record {
+			return []kmeta.Record{&kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, CordonedLogDirs: cordoned}}
+		},
+	}, {
+		due: func(b *metadata.Broker) bool { return len(excluding(offline, b.Directories)) < len(offline) },
+		records: func(img *metadata.Image, b *metadata.Broker) []kmeta.Record {
+			return c.failDirectories(img, b, offline)
+		},
+	}, {
+		due: func(b *metadata.Broker) bool { return r.WantShutdown && b.Active() },
+		records: func(img *metadata.Image, b *metadata.Broker) []kmeta.Record {
+			mark := &kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, InControlledShutdown: 1}
+			return append([]kmeta.Record{mark}, c.election(img).leave(b.ID, false)...)
+		},
+	}, {
+		due:     func(b *metadata.Broker) bool { return (r.WantShutdown || r.WantFence) && !b.Fenced },
+		records: c.fence,
+	}, {
+		due: func(b *metadata.Broker) bool {
+			return b.Fenced && !b.InControlledShutdown && !r.WantShutdown && !r.WantFence && r.CurrentMetadataOffset >= max(b.Epoch, c.fencedAt.Load())
+		},
+		records: func(img *metadata.Image, b *metadata.Broker) []kmeta.Record {
+			mark := &kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: -1}
+			return append([]kmeta.Record{mark}, c.election(img).join(b)...)
+		},
+	}}
+}
+
+func (c *Controller) fence(img *metadata.Image, b *metadata.Broker) []kmeta.Record {
+	return append(c.election(img).leave(b.ID, false), &kmeta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1})
+}

@@ -1,0 +1,119 @@
+package metalog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// Contents is what the files of a metadata log say, including records that may not be committed.
+type Contents struct {
+	Image  *metadata.Image
+	Voters *Voters
+}
+
+// Inspect replays the metadata log in dir without opening it, so it changes nothing. It stops at the first damaged batch,
+// which storage.MetadataCheck judges. With featuresOnly it decodes only feature levels. That is fast, and works on the log
+// of a newer Kafka.
+func Inspect(fsys vfs.FS, dir string, featuresOnly bool) (Contents, error) {
+	entries, err := fsys.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Contents{}, err
+	}
+	var bases []Offset
+	var snapshots []SnapshotID
+	for _, e := range entries {
+		if base, suffix, ok := logfile.ParseName(e.Name()); ok && suffix == logfile.LogSuffix {
+			bases = append(bases, base)
+		} else if id, ok := parseSnapshotName(e.Name()); ok {
+			snapshots = append(snapshots, id)
+		}
+	}
+	in := inspector{fs: fsys, dir: dir, replayer: metadata.NewReplayer(metadata.Empty()), voters: &Voters{}}
+	if featuresOnly {
+		in.prefix = kmeta.AppendValue(nil, &kmeta.FeatureLevelRecord{}, 0)[:2] // frame version and type
+	}
+	var unreadable error
+	for _, id := range slices.Backward(snapshots) {
+		err := in.readSnapshot(id)
+		if err == nil {
+			break
+		}
+		unreadable = cmp.Or(unreadable, fmt.Errorf("%s: %w", id.Name(), err))
+	}
+	if len(bases) > 0 && bases[0] > in.end {
+		return Contents{}, errors.Join(noSnapshot(dir, bases[0]), unreadable)
+	}
+	for i, base := range bases {
+		if i+1 == len(bases) || bases[i+1] > in.end {
+			if _, err := storage.WalkBatches(fsys, path.Join(dir, logfile.Name(base, logfile.LogSuffix)), in.replay); err != nil {
+				return Contents{}, err
+			}
+		}
+	}
+	return Contents{in.replayer.Image(), in.voters}, nil
+}
+
+func noSnapshot(dir string, start Offset) error {
+	return fmt.Errorf("%s: the log begins at offset %d, and no snapshot holds what was before", dir, start)
+}
+
+type inspector struct {
+	fs       vfs.FS
+	dir      string
+	prefix   []byte // of the records to decode
+	replayer *metadata.Replayer
+	voters   *Voters
+	end      Offset
+}
+
+func (in *inspector) readSnapshot(id SnapshotID) error {
+	var all []kmeta.Record
+	voters, closed := &Voters{}, false
+	damage, err := storage.WalkBatches(in.fs, path.Join(in.dir, id.Name()), func(b record.Batch) error {
+		recs, err := readRecords(b, in.prefix)
+		if all, closed = append(all, recs...), b.IsControl() && b.BaseOffset() > 0; err == nil {
+			voters, err = voters.After(b)
+		}
+		return err
+	})
+	if err = cmp.Or(err, damage); err != nil || !closed {
+		return cmp.Or(err, errors.New("the snapshot has no footer"))
+	}
+	replayer := metadata.NewReplayer(metadata.Empty())
+	if id.End > 0 {
+		if _, _, err := replayer.Replay(all, id.End-1, id.Epoch); err != nil {
+			return err
+		}
+	}
+	in.replayer, in.voters, in.end = replayer, voters, id.End
+	return nil
+}
+
+func (in *inspector) replay(b record.Batch) error {
+	if b.BaseOffset() != in.end { // in the snapshot, or after damage
+		return nil
+	}
+	in.end = b.LastOffset() + 1
+	recs, err := readRecords(b, in.prefix)
+	if err == nil && len(recs) > 0 {
+		_, _, err = in.replayer.Replay(recs, b.LastOffset(), b.LeaderEpoch())
+	}
+	if err == nil {
+		in.voters, err = in.voters.After(b)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: batch at offset %d: %w", in.dir, b.BaseOffset(), err)
+	}
+	return nil
+}

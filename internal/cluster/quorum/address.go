@@ -1,0 +1,60 @@
+package quorum
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// publishAddress corrects this voter's endpoints in the voters record.
+func (q *Quorum) publishAddress() {
+	backoff := peer.Backoff{Max: time.Minute}
+	for {
+		s, err := q.status.Await(q.ctx, q.addressOutdated)
+		if err != nil {
+			return
+		}
+		if err := q.updateOwnVoter(s); err == nil {
+			backoff.Reset()
+		} else if q.ctx.Err() == nil {
+			q.o.Logger.Warn("cannot publish this voter's address yet", "address", q.ownAddress(), "listed", s.Voters.Address(q.o.NodeID), "error", err)
+		}
+		peer.Sleep(q.ctx, time.Second+backoff.Next(), nil)
+	}
+}
+
+// addressOutdated reports whether the voters record should get this node's address now. The machine's own name does not
+// replace a host that was given to kafka-storage format or add-controller, since the other voters may know only that one.
+func (q *Quorum) addressOutdated(s Status) bool {
+	if s.Voters.KRaftVersion == 0 || !q.votesIn(s.Voters) || s.Leader < 0 || s.Leader == q.o.NodeID && !s.Active {
+		return false
+	}
+	listed, own := s.Voters.Address(q.o.NodeID), q.ownAddress()
+	if own == "" || listed == own {
+		return false
+	}
+	return !q.o.HostGuessed || !routable(listed) || s.Unheard || q.soleIn(s.Voters)
+}
+
+func (q *Quorum) updateOwnVoter(s Status) error {
+	ctx, cancel := context.WithTimeout(q.ctx, 2*q.liveWithin())
+	defer cancel()
+	if s.Active {
+		return q.replaceVoter(ctx, kmeta.QuorumVoter{VoterID: q.o.NodeID, VoterDirectoryID: q.o.DirectoryID, Endpoints: q.o.Endpoints, KRaftVersionFeature: supportedKRaftVersions})
+	}
+	req := &kmsg.UpdateRaftVoterRequest{ClusterID: &q.o.ClusterID, CurrentLeaderEpoch: int32(s.Epoch), VoterID: q.o.NodeID, VoterDirectoryID: q.o.DirectoryID}
+	req.KRaftVersionFeature.MaxSupportedVersion = supportedKRaftVersions.MaxSupportedVersion
+	for _, e := range q.o.Endpoints {
+		req.Listeners = append(req.Listeners, kmsg.UpdateRaftVoterRequestListener{Name: e.Name, Host: e.Host, Port: e.Port})
+	}
+	resp, err := q.pool.Request(ctx, s.LeaderAddress, req)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.(*kmsg.UpdateRaftVoterResponse).ErrorCode)
+}

@@ -1,0 +1,211 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// restartRaft builds a follower from what is durable, as a restart of the process would. mu is held.
+func (q *Quorum) restartRaft() (err error) {
+	if q.voters.source != q.log.Voters() {
+		q.voters = q.currentVoters()
+	}
+	q.stable = q.log.End()
+	q.raft, err = raft.NewRawNode(&raft.Config{
+		ID: raftID(q.o.NodeID), Storage: raftStorage{q}, Applied: uint64(q.log.Committed()),
+		ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks,
+		MaxSizePerMsg: math.MaxUint64, MaxCommittedSizePerReady: math.MaxUint64, // keeps I1
+		MaxInflightMsgs: 8, CheckQuorum: true, PreVote: true, DisableProposalForwarding: true,
+		Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+	})
+	return err
+}
+
+// drive gives raft one input, and then does all that raft asks for. Every use of raft goes through it.
+func (q *Quorum) drive(input func() error) (err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	defer q.publish()
+	if q.err == nil {
+		q.err = q.log.State().Load().Err
+	}
+	if q.err != nil {
+		return q.err
+	}
+	defer func() {
+		q.fetched, q.snapshot = false, nil
+		switch p := recover().(type) {
+		case nil:
+		case readError:
+			err = q.diskFailed(p.error)
+		default: // keeps I7
+			if text, ok := p.(string); ok && strings.HasPrefix(text, invariants.Prefix) {
+				panic(p)
+			}
+			err = errors.Join(fmt.Errorf("a message contradicts this node's metadata log: %v", p), q.restartRaft())
+		}
+	}()
+	err = input()
+	for q.err == nil && q.raft.HasReady() {
+		if err := q.handleReady(); err != nil {
+			return q.diskFailed(err)
+		}
+	}
+	if invariants.Enabled && err == nil && q.err == nil {
+		q.checkState()
+	}
+	return err
+}
+
+// diskFailed drops what raft has not stored. A full disk is tried again; any other error is final.
+func (q *Quorum) diskFailed(err error) error {
+	if _, final := errors.AsType[*storage.FailedError](err); !final && storage.IsTemporary(err) {
+		undo := q.log.Truncate(max(q.stable, q.log.Committed()))
+		if undo == nil {
+			if !q.stalled {
+				q.o.Logger.Error("cannot write to the metadata log; this node's metadata falls behind until it can", "error", err)
+			}
+			q.stalled = true
+			return errors.Join(err, q.restartRaft())
+		}
+		err = errors.Join(err, undo)
+	}
+	q.log.Fail(err)
+	q.err = q.log.State().Load().Err
+	return q.err
+}
+
+// handleReady stores, then sends, then commits. keeps I3
+func (q *Quorum) handleReady() error {
+	rd := q.raft.Ready()
+	if rd.MustSync || !raft.IsEmptySnap(rd.Snapshot) {
+		if err := q.persist(rd); err != nil {
+			return err
+		}
+	}
+	for _, m := range rd.Messages {
+		if invariants.Enabled {
+			q.checkDurable(m)
+		}
+		q.sendRaft(m)
+	}
+	q.raft.Advance(rd)
+	for _, m := range rd.Messages {
+		if m.GetType() == pb.MsgSnap { // the follower fetches the file itself; probes find out when it is done
+			q.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
+		}
+	}
+	if n := len(rd.CommittedEntries); n > 0 {
+		q.log.Commit(Offset(rd.CommittedEntries[n-1].GetIndex()))
+	}
+	if err := q.finishRejoin(); err != nil {
+		return err
+	}
+	if q.voters.source != q.log.Voters() {
+		// A follower may have skipped or undone several changes of the voters, so it starts raft again. keeps I4
+		return q.restartRaft()
+	}
+	return nil
+}
+
+func (q *Quorum) persist(rd raft.Ready) error {
+	defer q.keepAlive()()
+	if err := q.saveElection(); err != nil {
+		return err
+	}
+	if !raft.IsEmptySnap(rd.Snapshot) {
+		if err := q.log.Install(q.snapshot); err != nil {
+			return err
+		}
+		q.stable = q.log.End()
+	}
+	if len(rd.Entries) > 0 {
+		if err := q.store(rd.Entries); err != nil {
+			return err
+		}
+	}
+	q.stalled = false
+	return nil
+}
+
+func (q *Quorum) store(entries []*pb.Entry) (err error) {
+	from := Offset(entries[0].GetIndex() - 1)
+	if len(entries[0].Data) == 0 { // keeps I2
+		if q.leaderChange, err = controlBatch(q.leaderChangeRecord()); err != nil {
+			return err
+		}
+		q.leaderChange.SetBaseOffset(from)
+		q.leaderChange.SetLeaderEpoch(Epoch(entries[0].GetTerm()))
+	}
+	if from < q.stable {
+		q.stable = from
+		if err := q.log.Truncate(from); err != nil {
+			return err
+		}
+	}
+	if q.log.End() <= from { // else propose has appended them
+		for _, b := range q.batchesOf(entries) {
+			if err := q.log.Append(b); err != nil {
+				return err
+			}
+		}
+	}
+	if err := q.log.Flush(); err != nil {
+		return err
+	}
+	q.stable = q.log.End()
+	return nil
+}
+
+func (q *Quorum) leaderChangeRecord() *kmeta.LeaderChange {
+	change := &kmeta.LeaderChange{LeaderID: q.o.NodeID}
+	for _, id := range q.voters.IDs() {
+		change.Voters = append(change.Voters, kmeta.Voter{VoterID: id})
+		if p := q.peers[id]; id == q.o.NodeID || p != nil && p.granted == q.election.LeaderEpoch {
+			change.GrantingVoters = append(change.GrantingVoters, kmeta.Voter{VoterID: id})
+		}
+	}
+	return change
+}
+
+func controlBatch(records ...kmeta.ControlRecord) (record.Batch, error) {
+	b := record.NewBuilder()
+	b.Attributes = record.AttrControl
+	for _, r := range records {
+		key := record.AppendControlKey(nil, record.ControlType(r.ControlType()))
+		b.Add(record.Record{Timestamp: time.Now().UnixMilli(), Key: key, Value: kmeta.AppendControl(nil, r, 0)})
+	}
+	return b.Batch(nil)
+}
+
+// changeVoters tells raft of the voter that the leader has just added or removed. keeps I4
+func (q *Quorum) changeVoters() {
+	before := q.voters.IDs()
+	q.voters = q.currentVoters()
+	after := q.voters.IDs()
+	change := func(kind pb.ConfChangeType, ids, except []int32) {
+		for _, id := range ids {
+			if !slices.Contains(except, id) {
+				q.raft.ApplyConfChange(&pb.ConfChange{Type: kind.Enum(), NodeId: new(raftID(id))})
+			}
+		}
+	}
+	change(pb.ConfChangeAddNode, after, before)
+	change(pb.ConfChangeRemoveNode, before, after)
+}
+
+func (q *Quorum) leads() bool { return q.raft.BasicStatus().RaftState == raft.StateLeader }

@@ -1,0 +1,84 @@
+package quorum
+
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// runTicks is raft's clock. It counts ticks, not time, so a pause of this process starts no election.
+func (q *Quorum) runTicks() {
+	var lastWrite time.Duration
+	for {
+		s, err := q.status.Await(q.ctx, func(s Status) bool { return !s.Active || !q.soleIn(s.Voters) })
+		if err != nil || s.Err != nil {
+			return
+		}
+		interval := q.o.Timers.tick()
+		if s.Leader < 0 { // epochs without a leader suggest disks that are too slow for the timeout
+			interval = q.o.Timers.election() / electionTicks << min(max(s.Epoch-q.log.EpochBefore(s.End)-1, 0), 3)
+			interval = max(interval, min(lastWrite, slowDiskMax)*2/electionTicks) // the voters store their votes as slowly
+		}
+		if !peer.Sleep(q.ctx, interval, nil) {
+			return
+		}
+		q.driveAndLog(func() error {
+			lastWrite = q.lastWrite
+			q.raft.Tick()
+			q.yieldIfStalled()
+			if q.rejoin != nil {
+				q.greetVoters()
+			}
+			return nil
+		})
+	}
+}
+
+// driveAndLog is drive for an input that no caller waits for. Disk errors are logged where they occur.
+func (q *Quorum) driveAndLog(input func() error) {
+	if err := q.drive(input); err != nil {
+		if s := q.status.Load(); s.Err == nil && !s.Stalled {
+			q.o.Logger.Error("the controller quorum failed to process an event", "error", err)
+		}
+	}
+}
+
+// planCampaign starts an election without waiting for the timeout, unless a leader appears first.
+// Pre-vote keeps a mistaken voter from unseating a leader that the others still hear. mu is held.
+func (q *Quorum) planCampaign(absent int32) {
+	if q.campaign != nil || !q.votesIn(q.voters) || q.raft.BasicStatus().Lead != raft.None {
+		return
+	}
+	rank := slices.Index(slices.DeleteFunc(q.voters.IDs(), func(id int32) bool { return id == absent }), q.o.NodeID)
+	stagger := q.o.Timers.election() * 3 / 4 / electionTicks // so that two voters do not split the vote
+	q.campaign = time.AfterFunc(stagger/3+time.Duration(rank)*stagger, func() {
+		q.driveAndLog(func() error {
+			planned := q.campaign != nil
+			if q.campaign = nil; !planned || q.raft.BasicStatus().RaftState == raft.StateCandidate {
+				return nil
+			}
+			return q.raft.Campaign()
+		})
+	})
+}
+
+// transferLeadership asks the live voter with the longest log to take over. It reports whether there is one. mu is held.
+func (q *Quorum) transferLeadership(except int32) bool {
+	if !q.leads() {
+		return false
+	}
+	var best, match uint64
+	q.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if p := q.peers[nodeID(id)]; p != nil && nodeID(id) != except && time.Since(p.heardAt) < q.o.Timers.fetch() && pr.Match > match {
+			best, match = id, pr.Match
+		}
+	})
+	if best != raft.None {
+		q.raft.TransferLeader(best)
+	}
+	return best != raft.None
+}

@@ -1,0 +1,298 @@
+package quorum
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+const (
+	// fetchWait is the long poll of an observer.
+	fetchWait = 400 * time.Millisecond
+	// snapshotBytesMax bounds a snapshot that is downloaded.
+	snapshotBytesMax = 2 << 30
+)
+
+// A leaderHint is where a node is said to lead.
+type leaderHint struct {
+	id      int32
+	epoch   Epoch
+	address string
+}
+
+// An observer follows the leader by Fetch. It hands each response to raft as the message that the leader
+// would have sent to a voter, so that both kinds of node write their logs the same way.
+//
+// A voter observes too while it needs a snapshot, and while no leader talks to it: it may have been
+// removed, or have moved to another address.
+type observer struct {
+	q        *Quorum
+	leader   leaderHint     // whom to ask next; without an address, the next seed
+	conn     *peer.Conn     // nil after a failure
+	dials    map[string]int // failed attempts in a row, by address
+	failures int            // in a row
+	// resume is where to fetch from after the end of the log turned out to diverge; -1: from the end.
+	resume  Offset
+	foreign map[string]bool // seeds that belong to another cluster
+}
+
+func (q *Quorum) runObserver() {
+	o := &observer{q: q, resume: -1, foreign: map[string]bool{}, dials: map[string]int{}}
+	defer o.disconnect()
+	backoff := peer.Backoff{Max: pollInterval}
+	for q.ctx.Err() == nil {
+		if q.status.Load().Leader == q.o.NodeID {
+			o.disconnect()
+		}
+		s, err := q.status.Await(q.ctx, func(s Status) bool { return s.Leader != q.o.NodeID })
+		if err != nil || s.Err != nil {
+			return
+		}
+		q.mu.Lock()
+		seeds := q.seeds()
+		needed := !q.votesIn(q.voters) || q.needSnapshot || q.unheard()
+		q.needSnapshot = false
+		q.mu.Unlock()
+		if !needed || len(seeds) == 0 {
+			o.leader = leaderHint{s.Leader, s.Epoch, s.LeaderAddress}
+			o.disconnect()
+			peer.Sleep(q.ctx, 2*pollInterval, nil)
+			continue
+		}
+		if o.leader.address == "" {
+			o.leader = leaderHint{id: -1, address: seeds[o.failures%len(seeds)]}
+		}
+		asked := o.leader.address
+		if err = o.fetch(); err == nil {
+			o.failures = 0
+			backoff.Reset()
+			continue
+		}
+		o.failed(asked, len(seeds), err)
+		backoff.Wait(q.ctx, nil)
+	}
+}
+
+// unheard reports whether this is a voter to which no leader has sent anything for a while. mu is held.
+func (q *Quorum) unheard() bool {
+	return q.votesIn(q.voters) && time.Since(q.pushedAt) > 2*q.o.Timers.fetch()
+}
+
+// seeds are the addresses of other controllers. mu is held.
+func (q *Quorum) seeds() []string {
+	seeds := slices.Clone(q.o.Bootstrap)
+	for _, id := range q.voters.IDs() {
+		if address := q.voters.Address(id); (id != q.o.NodeID || !q.o.Controller) && address != "" && !slices.Contains(seeds, address) {
+			seeds = append(seeds, address)
+		}
+	}
+	return seeds
+}
+
+func (o *observer) failed(address string, seeds int, err error) {
+	q := o.q
+	if !errors.Is(err, errRedirected) {
+		o.leader = leaderHint{}
+		o.failures++
+	}
+	if errors.Is(err, kerr.InconsistentClusterID) {
+		err = foreignCluster(address, q.o.ClusterID)
+		if o.foreign[address] = true; len(o.foreign) > seeds/2 && q.log.End() == 0 {
+			q.leave(err)
+		}
+	}
+	q.driveAndLog(func() error {
+		if q.problem = err; q.votesIn(q.voters) {
+			return nil
+		}
+		return q.raft.ForgetLeader()
+	})
+}
+
+var errRedirected = errors.New("another node leads the quorum")
+
+func (o *observer) disconnect() {
+	if o.conn != nil {
+		o.conn.Close()
+		o.conn = nil
+	}
+}
+
+// connect gives up early on a silent host, to try the next. Every fourth attempt waits longer, in case the network is only slow.
+func (o *observer) connect() (err error) {
+	address, timeout := o.leader.address, o.q.o.Dialer.Timeout()
+	limit := timeout * 7 / 10
+	if o.dials[address]%4 == 3 {
+		limit *= 4
+	}
+	ctx, cancel := context.WithTimeout(o.q.ctx, limit)
+	defer cancel()
+	if o.conn, err = o.q.o.Dialer.Connect(ctx, address); err != nil {
+		o.dials[address]++
+		return err
+	}
+	delete(o.dials, address)
+	o.conn.SetSilence(timeout / 2)
+	return nil
+}
+
+// request asks the presumed leader. It may take any time while the response makes progress.
+func (o *observer) request(req kmsg.Request) (kmsg.Response, error) {
+	if o.conn == nil || o.conn.Address() != o.leader.address {
+		o.disconnect()
+		if err := o.connect(); err != nil {
+			return nil, err
+		}
+	}
+	// Kafka has taken over the quorum since this node's start. It would count the fetches as a voter's, although this node can never vote.
+	if o.q.o.Controller && o.leader.id >= 0 && o.conn.Serves(kmsg.Vote) {
+		err := kafkaVoter(o.leader.address)
+		o.q.leave(err)
+		return nil, err
+	}
+	resp, err := o.conn.Request(o.q.ctx, req)
+	if err != nil {
+		o.disconnect()
+	}
+	return resp, err
+}
+
+func (o *observer) fetch() error {
+	q := o.q
+	p := kmsg.NewFetchRequestTopicPartition()
+	q.mu.Lock()
+	from, committed := q.stable, q.log.Committed()
+	if o.resume >= from {
+		o.resume = -1
+	} else if o.resume >= 0 {
+		from = max(o.resume, committed)
+	}
+	o.leader.epoch = max(o.leader.epoch, q.election.LeaderEpoch)
+	p.FetchOffset, p.LastFetchedEpoch, p.HighWatermark = int64(from), int32(q.log.EpochBefore(from)), int64(committed)
+	q.mu.Unlock()
+	p.CurrentLeaderEpoch, p.ReplicaDirectoryID, p.PartitionMaxBytes = int32(o.leader.epoch), q.o.DirectoryID, metalog.ReadBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.ClusterID, req.ReplicaID, req.ReplicaState.ID, req.MaxBytes = &q.o.ClusterID, q.o.NodeID, q.o.NodeID, metalog.ReadBytes
+	if q.status.Load().Leader >= 0 {
+		req.MaxWaitMillis = int32(fetchWait.Milliseconds())
+	}
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: metadataTopic, TopicID: metadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+
+	answer, err := o.request(req)
+	if err != nil {
+		return err
+	}
+	r, err := o.partitionOf(answer.(*kmsg.FetchResponse))
+	switch {
+	case err != nil:
+		return err
+	case r.SnapshotID.EndOffset > 0:
+		return o.fetchSnapshot(metalog.SnapshotID{End: Offset(r.SnapshotID.EndOffset), Epoch: Epoch(r.SnapshotID.Epoch)})
+	case r.DivergingEpoch.EndOffset >= 0 && from == committed:
+		return fmt.Errorf("the leader's log contradicts committed offset %d of %s: the controllers were formatted again or restored from a backup", from-1, q.log.Dir())
+	case r.DivergingEpoch.EndOffset >= 0:
+		o.resume = committed // raft truncates when it meets the first batch that differs
+		return nil
+	}
+	m := &pb.Message{Type: pb.MsgApp.Enum(), Term: new(uint64(o.leader.epoch)), Index: new(uint64(from)), LogTerm: new(uint64(p.LastFetchedEpoch)), Commit: new(uint64(max(r.HighWatermark, 0)))}
+	if err := addEntries(m, r.RecordBatches); err != nil {
+		return err
+	}
+	if o.resume >= 0 {
+		o.resume = from + Offset(len(m.Entries))
+	}
+	return o.step(m, nil)
+}
+
+// partitionOf returns the leader's answer, or notes where the leader is.
+func (o *observer) partitionOf(resp *kmsg.FetchResponse) (*kmsg.FetchResponseTopicPartition, error) {
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nil, errors.New("the Fetch response does not have exactly one partition")
+	}
+	r := &resp.Topics[0].Partitions[0]
+	said := leaderHint{id: r.CurrentLeader.LeaderID, epoch: Epoch(r.CurrentLeader.LeaderEpoch)}
+	switch {
+	case r.ErrorCode == kerr.UnknownTopicID.Code:
+		return nil, fmt.Errorf("%s is not a controller listener", o.leader.address)
+	case said.id < 0 || said.epoch < max(o.leader.epoch, 1):
+		return nil, fmt.Errorf("%s knows no leader of epoch %d or later", o.leader.address, o.leader.epoch)
+	case said.id == o.q.o.NodeID:
+		return nil, fmt.Errorf("%s says that a node with this node's id, %d, leads the quorum: give each node its own node.id", o.leader.address, said.id)
+	case r.ErrorCode == 0 && said.epoch == o.leader.epoch:
+		o.leader.id = said.id
+		return r, nil
+	}
+	said.address = o.q.status.Load().Voters.Address(said.id)
+	for _, b := range resp.Brokers {
+		if b.NodeID == said.id && (!routable(said.address) || o.q.status.Load().Voters.KRaftVersion > 0) {
+			said.address = peer.Address(b.Host, uint16(b.Port))
+		}
+	}
+	if said == o.leader || said.address == "" {
+		return nil, fmt.Errorf("%s answers Fetch with error code %d", o.leader.address, r.ErrorCode)
+	}
+	o.leader = said
+	return nil, errRedirected
+}
+
+func (o *observer) step(m *pb.Message, s *metalog.Snapshot) error {
+	q := o.q
+	m.From, m.To = new(raftID(o.leader.id)), new(raftID(q.o.NodeID))
+	return q.drive(func() error {
+		if err := q.checkBoundaries(m); err != nil {
+			return err
+		}
+		q.fetched, q.snapshot, q.fetchedFrom, q.problem = true, s, o.leader, nil
+		if m.GetCommit() > 0 && !q.votesIn(q.voters) {
+			q.noteLeaderEnd(o.leader.epoch, Offset(m.GetCommit()))
+		}
+		return q.raft.Step(m)
+	})
+}
+
+func (o *observer) fetchSnapshot(id metalog.SnapshotID) error {
+	q := o.q
+	var data bytes.Buffer
+	for size := int64(1); int64(data.Len()) < size; {
+		p := kmsg.NewFetchSnapshotRequestTopicPartition()
+		p.CurrentLeaderEpoch, p.Position, p.ReplicaDirectoryID = int32(o.leader.epoch), int64(data.Len()), q.o.DirectoryID
+		p.SnapshotID.EndOffset, p.SnapshotID.Epoch = int64(id.End), int32(id.Epoch)
+		req := kmsg.NewPtrFetchSnapshotRequest()
+		req.ClusterID, req.ReplicaID, req.MaxBytes = &q.o.ClusterID, q.o.NodeID, metalog.ReadBytes
+		req.Topics = []kmsg.FetchSnapshotRequestTopic{{Topic: metadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{p}}}
+		answer, err := o.request(req)
+		if err != nil {
+			return err
+		}
+		resp := answer.(*kmsg.FetchSnapshotResponse)
+		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return fmt.Errorf("FetchSnapshot of %s: error code %d", id.Name(), resp.ErrorCode)
+		}
+		r := &resp.Topics[0].Partitions[0]
+		if size = r.Size; r.ErrorCode != 0 || r.Position != p.Position || len(r.Bytes) == 0 || size > snapshotBytesMax {
+			return fmt.Errorf("FetchSnapshot of %s: error code %d, %d of %d bytes at position %d", id.Name(), r.ErrorCode, len(r.Bytes), size, r.Position)
+		}
+		data.Write(r.Bytes)
+	}
+	s, err := metalog.ParseSnapshot(id, data.Bytes())
+	if err != nil {
+		return fmt.Errorf("snapshot %s of node %d: %w", id.Name(), o.leader.id, err)
+	}
+	if id.End <= q.log.Committed() || id.Epoch < 0 || id.Epoch > o.leader.epoch {
+		return fmt.Errorf("snapshot %s of node %d does not continue this node's log", id.Name(), o.leader.id)
+	}
+	return o.step(&pb.Message{Type: pb.MsgSnap.Enum(), Term: new(uint64(o.leader.epoch)), Snapshot: q.raftSnapshot(id)}, s)
+}

@@ -1,0 +1,182 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// A voter without quorum-state or without a log is new, or has lost what it once acknowledged. It cannot
+// tell which, so until it has caught up with a leader it supports a candidate in two cases only (I6):
+//
+//   - it has heard from every other voter, and none has a longer log than the candidate;
+//   - no voter that it has heard from within liveWithin has any log, so the cluster is new.
+//
+// rejoinFile marks that state across restarts. It is empty, and Kafka ignores it.
+const rejoinFile = "quire-catching-up"
+
+type rejoinState struct {
+	since time.Time
+	// The log is complete once target, the log end of the leader of epoch, is committed here.
+	epoch  Epoch
+	target Offset
+}
+
+// A logPosition orders logs as an election does.
+type logPosition struct {
+	epoch Epoch
+	end   Offset
+}
+
+func (a logPosition) before(b logPosition) bool {
+	return a.epoch < b.epoch || a.epoch == b.epoch && a.end < b.end
+}
+
+func (q *Quorum) position() logPosition { return logPosition{q.log.EpochBefore(q.stable), q.stable} }
+
+func (q *Quorum) loadRejoin(hasElectionState bool) error {
+	if !q.o.Controller {
+		return nil
+	}
+	_, err := q.o.FS.Stat(path.Join(q.log.Dir(), rejoinFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err == nil || !hasElectionState || q.log.End() == 0 && q.o.HasPartitions {
+		return q.beginRejoin()
+	}
+	return nil
+}
+
+func (q *Quorum) beginRejoin() error {
+	q.rejoin = &rejoinState{since: time.Now()}
+	return vfs.WriteFile(q.o.FS, path.Join(q.log.Dir(), rejoinFile), nil)
+}
+
+// noteLeaderEnd sets the offset to catch up to.
+func (q *Quorum) noteLeaderEnd(epoch Epoch, end Offset) {
+	if r := q.rejoin; r != nil && epoch > r.epoch {
+		r.epoch, r.target = epoch, end
+	}
+}
+
+// finishRejoin ends the restriction when the log has caught up, or when this node has voted to found the cluster.
+func (q *Quorum) finishRejoin() error {
+	r := q.rejoin
+	if r == nil {
+		return nil
+	}
+	founder := q.election.VotedID >= 0 && !q.clusterExists()
+	if caughtUp := r.target > 0 && q.log.Committed() >= r.target; !caughtUp && !founder && !q.leads() {
+		return nil
+	}
+	if err := q.o.FS.Remove(path.Join(q.log.Dir(), rejoinFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	q.rejoin = nil
+	return q.o.FS.SyncDir(q.log.Dir())
+}
+
+func (q *Quorum) clusterExists() bool {
+	for _, p := range q.peers {
+		if p.position.end > 0 {
+			return true
+		}
+	}
+	return q.stable > 0 || q.o.HasPartitions
+}
+
+// maySupport reports whether this node may vote for a candidate with that log, or be that candidate. keeps I6
+func (q *Quorum) maySupport(candidate logPosition) bool {
+	if q.rejoin == nil {
+		return true
+	}
+	if candidate.end == 0 && q.clusterExists() {
+		return false
+	}
+	for _, id := range q.voters.IDs() {
+		switch p := q.peers[id]; {
+		case id == q.o.NodeID:
+		case p == nil || p.heardAt.Before(q.rejoin.since):
+			return !q.clusterExists() && time.Since(q.rejoin.since) > q.liveWithin()
+		case candidate.before(p.position):
+			return false
+		}
+	}
+	return true
+}
+
+// Problem says what is wrong with this node's part in the quorum and what to do, or is nil.
+func (q *Quorum) Problem() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	former, listed := q.voters.find(q.o.NodeID)
+	switch s := q.status.Load(); {
+	case s.Err != nil:
+		return s.Err
+	case s.Stalled:
+		return fmt.Errorf("%s cannot be written: free some disk space", q.log.Dir())
+	case listed && q.o.Controller && !q.votesIn(q.voters):
+		return fmt.Errorf("voter %d has directory id %s, but this node's is %s, so it only observes. If its disk was replaced, run "+
+			"`kafka-metadata-quorum --bootstrap-server BROKER remove-controller --controller-id %[1]d --controller-directory-id %[2]s`, then `add-controller`",
+			q.o.NodeID, former.VoterDirectoryID, q.o.DirectoryID)
+	case s.Leader >= 0:
+		return nil
+	case q.rejoin != nil && listed && q.clusterExists():
+		return fmt.Errorf("the controller quorum has no leader, and this voter does not vote because its metadata log is new or incomplete: start all of the voters %v", q.voters.IDs())
+	}
+	err := fmt.Errorf("the controller quorum has no leader: start a majority of the controllers, and check that this node reaches %v", q.seeds())
+	if q.problem != nil {
+		err = fmt.Errorf("%w (last try: %w)", err, q.problem)
+	}
+	return err
+}
+
+// MissingVote is not nil on a controller that only observes. The quorum works, but survives fewer failures than it seems to.
+func (q *Quorum) MissingVote() error {
+	if v := q.status.Load().Voters; q.o.Controller && len(v.Members) > 0 && !q.votesIn(v) {
+		return fmt.Errorf("this node has the controller role, but only the voters %v can elect a controller: "+
+			"run `kafka-metadata-quorum add-controller` for it, or set controller.quorum.auto.join.enable=true", v.IDs())
+	}
+	return nil
+}
+
+// refuseSecondCluster stops a sole voter with an empty log if one of its bootstrap servers already has a cluster of its id.
+func (q *Quorum) refuseSecondCluster(ctx context.Context) error {
+	if q.log.End() > 0 {
+		return nil
+	}
+	pool := peer.NewPool(q.o.Dialer)
+	defer pool.Close()
+	ctx, cancel := context.WithTimeout(ctx, q.o.Dialer.Timeout())
+	defer cancel()
+	var asking errgroup.Group
+	for _, address := range q.o.Bootstrap {
+		asking.Go(func() error {
+			req := kmsg.NewPtrFetchRequest()
+			req.ClusterID = &q.o.ClusterID
+			req.Topics = []kmsg.FetchRequestTopic{{TopicID: metadataTopicID, Partitions: make([]kmsg.FetchRequestTopicPartition, 1)}}
+			resp, err := pool.Request(ctx, address, req)
+			if err != nil {
+				return nil // the other nodes of a new cluster start later
+			}
+			for _, t := range resp.(*kmsg.FetchResponse).Topics {
+				if len(t.Partitions) > 0 && t.Partitions[0].CurrentLeader.LeaderEpoch > 0 {
+					return fmt.Errorf("this node was formatted as the only voter, but cluster %s already runs at %s: empty its directories, "+
+						"and format them with --no-initial-controllers instead of --standalone", q.o.ClusterID, address)
+				}
+			}
+			return nil
+		})
+	}
+	return asking.Wait()
+}

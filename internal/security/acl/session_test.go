@@ -1,0 +1,105 @@
+package acl
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/auth"
+)
+
+func sessionOver(t testing.TB, o Options, acls ...*metadata.ACL) Session {
+	var recs []kmeta.Record
+	for _, a := range acls {
+		a.ID, a.ResourceType = kmeta.RandomUUID(), int8(Topic)
+		recs = append(recs, a)
+	}
+	img, _, err := metadata.NewReplayer(metadata.Empty()).Replay(recs, 1, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o.Image = func() *metadata.Image { return img }; o.Current == nil {
+		o.Current = func(*metadata.Image) bool { return true }
+	}
+	return Session{Authorizer: New(o), Principal: auth.User("a"), Host: netip.IPv6Loopback()}
+}
+
+func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+// The index must decide as a scan of all ACLs does.
+func TestDecisionsMatchAScan(t *testing.T) {
+	const here = "0:0:0:0:0:0:0:1" // as Java writes it
+	ops, names := []Operation{Read, Write, Describe, DescribeConfigs, AlterConfigs}, []string{"a", "ab", "abc", "b", "*"}
+	implies := map[Operation]Operation{Read: Describe, Write: Describe, AlterConfigs: DescribeConfigs}
+	for seed := range uint64(1000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		var acls []*metadata.ACL
+		for range r.IntN(10) {
+			acls = append(acls, &metadata.ACL{
+				ResourceName: pick(r, names...), PatternType: pick(r, literal, prefixed), Principal: pick(r, "User:a", "User:b", "User:*", "Group:a"),
+				Host: pick(r, "*", here, "10.0.0.1", "localhost"), Operation: int8(pick(r, append(ops, kmsg.ACLOperationAll)...)), PermissionType: pick(r, allow, allow, deny),
+			})
+		}
+		open := seed%2 == 0
+		s, anyWrite := sessionOver(t, Options{AllowIfNoACLs: open}, acls...), false
+		for _, name := range slices.Concat(names, []string{"x", "ax", "abx", "abcx", "bx", "*x"}) {
+			for _, op := range ops {
+				var covered, allowed, denied bool
+				for _, a := range acls {
+					on := a.ResourceName == name || a.PatternType == literal && a.ResourceName == "*" || a.PatternType == prefixed && strings.HasPrefix(name, a.ResourceName)
+					if f := (Filter{ResourceType: Topic, ResourceName: &name, ResourcePatternType: 2, Operation: 1, PermissionType: 1}); f.Matches(a) != on {
+						t.Fatalf("seed %d: a MATCH filter for %s is wrong about %+v", seed, name, a)
+					}
+					if covered = covered || on; on && (a.Principal == "User:a" || a.Principal == "User:*") && (a.Host == "*" || a.Host == here) {
+						exact := Operation(a.Operation) == op || Operation(a.Operation) == kmsg.ACLOperationAll
+						denied = denied || exact && a.PermissionType == deny
+						allowed = allowed || (exact || implies[Operation(a.Operation)] == op) && a.PermissionType == allow
+					}
+				}
+				want := !denied && (allowed || open && !covered)
+				if d := s.Decide(op, Topic, name); d.Allowed != want || (d.Rule != nil) != (allowed || denied) {
+					t.Fatalf("seed %d: %v on %s: %v (%s)", seed, op, name, d.Allowed, d.Reason())
+				}
+				anyWrite = anyWrite || want && op == Write
+			}
+		}
+		if s.HasAny(Write, Topic) != anyWrite {
+			t.Fatalf("seed %d: HasAny should be %v", seed, anyWrite)
+		}
+	}
+}
+
+func TestOnlySuperUsersBeforeLoading(t *testing.T) {
+	loaded := false
+	s := sessionOver(t, Options{SuperUsers: " User:CN=x,O=y ; User:z;", AllowIfNoACLs: true, Current: func(*metadata.Image) bool { return loaded }})
+	super := s
+	super.Principal = auth.User("CN=x,O=y")
+	if s.Ready() || s.Has(Read, Topic, "t") || !super.Ready() || !super.Has(Read, Topic, "t") {
+		t.Error("before loading, exactly the super users must be served")
+	}
+	if loaded = true; !s.Ready() || !s.Has(Read, Topic, "t") {
+		t.Error("denied after loading")
+	}
+}
+
+func BenchmarkDecideAmong10000(b *testing.B) {
+	var acls []*metadata.ACL
+	for i := range 10000 {
+		acls = append(acls, &metadata.ACL{
+			ResourceName: fmt.Sprint("topic-", i), PatternType: literal + int8(i%2), Principal: "User:a", Host: "*", Operation: int8(Write), PermissionType: allow,
+		})
+	}
+	s := sessionOver(b, Options{}, acls...)
+	for b.Loop() {
+		if !s.Allowed(Write, Topic, "topic-5550") {
+			b.Fatal("denied")
+		}
+	}
+}

@@ -1,0 +1,165 @@
+package oauth
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4/json"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/quire-log/quire/internal/security/auth"
+)
+
+// A Server is the mechanism of one listener.
+type Server struct {
+	keys         *keySet // nil: Kafka's unsecured mode
+	subjectClaim string
+	skew         time.Duration
+	issuer       string
+	audiences    []string
+	scopeClaim   string
+	scopes       []string // required
+}
+
+// NewServer reads a listener's sasl.* properties and its JAAS options, which are nil if there is no JAAS configuration.
+func NewServer(properties, jaas map[string]string) (*Server, error) {
+	const unsecured = "internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler"
+	s := &settings{properties: properties, jaas: jaas}
+	s.class("sasl.oauthbearer.jwt.validator.class", "DefaultJwtValidator", "BrokerJwtValidator")
+	handler := s.class("sasl.server.callback.handler.class", "OAuthBearerValidatorCallbackHandler", unsecured)
+	var server Server
+	if handler == unsecured || handler == "" && s.get("sasl.oauthbearer.jwks.endpoint.url") == "" && jaas != nil {
+		server = Server{
+			subjectClaim: cmp.Or(jaas["unsecuredValidatorPrincipalClaimName"], "sub"),
+			skew:         s.jaasDuration("unsecuredValidatorAllowableClockSkewMs", 0, time.Millisecond),
+			scopeClaim:   cmp.Or(jaas["unsecuredValidatorScopeClaimName"], "scope"), scopes: strings.Fields(jaas["unsecuredValidatorRequiredScope"]),
+		}
+		return &server, s.err
+	}
+	server = Server{
+		keys: newKeySet(s), subjectClaim: cmp.Or(s.get("sasl.oauthbearer.sub.claim.name"), "sub"),
+		skew: s.duration("sasl.oauthbearer.clock.skew.seconds", 30, time.Second), issuer: s.get("sasl.oauthbearer.expected.issuer"),
+	}
+	for audience := range strings.SplitSeq(s.get("sasl.oauthbearer.expected.audience"), ",") {
+		if audience = strings.TrimSpace(audience); audience != "" {
+			server.audiences = append(server.audiences, audience)
+		}
+	}
+	return &server, s.err
+}
+
+// Run keeps the signing keys up to date until ctx ends.
+func (s *Server) Run(ctx context.Context, log *slog.Logger) {
+	if s.keys == nil {
+		log.Warn("OAUTHBEARER accepts unsigned tokens, so anybody can log in as any user: set sasl.oauthbearer.jwks.endpoint.url")
+		return
+	}
+	if s.issuer == "" || s.audiences == nil {
+		log.Warn("OAUTHBEARER may accept tokens meant for other services: set sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience")
+	}
+	s.keys.run(ctx, log)
+}
+
+func (*Server) Name() string           { return Name }
+func (s *Server) Begin() auth.Exchange { return &exchange{server: s} }
+
+// validate returns a token's subject, as far as it is known, and its expiry.
+func (s *Server) validate(token string) (subject string, expires time.Time, err error) {
+	var payload []byte
+	if s.keys != nil {
+		payload, err = s.keys.verify(token)
+	} else {
+		payload, err = unsecuredPayload(token)
+	}
+	if err != nil {
+		return "", expires, err
+	}
+	var claims jwt.Claims
+	var all map[string]any
+	if json.Unmarshal(payload, &claims) != nil || json.Unmarshal(payload, &all) != nil {
+		return "", expires, errors.New("the token's claims are malformed")
+	}
+	subject, _ = all[s.subjectClaim].(string)
+	subject = strings.TrimFunc(subject, func(r rune) bool { return r <= ' ' })
+	switch now := time.Now(); {
+	case subject == "":
+		err = fmt.Errorf("the token has no %s claim", s.subjectClaim)
+	case claims.Expiry == nil:
+		err = errors.New("the token has no exp claim")
+	case !now.Add(-s.skew).Before(claims.Expiry.Time()):
+		err = errors.New("the token has expired")
+	case now.Add(s.skew).Before(claims.NotBefore.Time()):
+		err = errors.New("the token is not valid yet")
+	case s.keys == nil:
+		err = checkScopes(all[s.scopeClaim], s.scopes)
+	case claims.IssuedAt == nil:
+		err = errors.New("the token has no iat claim")
+	case s.issuer != "" && claims.Issuer != s.issuer:
+		err = fmt.Errorf("the token's issuer %q is not %sexpected.issuer", claims.Issuer, keyPrefix)
+	case len(s.audiences)+len(claims.Audience) > 0 && !slices.ContainsFunc(s.audiences, claims.Audience.Contains):
+		err = fmt.Errorf("the token's audience %q is not in %sexpected.audience", claims.Audience, keyPrefix)
+	}
+	expires = claims.Expiry.Time()
+	if time.Until(expires) <= 0 { // accepted for the clock skew, so the session must last as long
+		expires = expires.Add(s.skew)
+	}
+	return subject, expires, err
+}
+
+type exchange struct {
+	server *Server
+	over   bool
+	result auth.Result
+}
+
+func (e *exchange) Result() auth.Result { return e.result }
+
+func (e *exchange) Step(message []byte) (answer []byte, done bool, err error) {
+	authzid, token, ok := parseMessage(string(message))
+	ok, e.over = ok && !e.over, true
+	if !ok {
+		return nil, false, auth.Refuse(Name, "invalid client first message")
+	}
+	subject, expires, err := e.server.validate(token)
+	e.result.Claimed = subject
+	if err == nil && authzid != "" && authzid != subject {
+		err = errors.New("the authorization id is not the token's subject")
+	}
+	if err != nil {
+		told := err
+		if errors.Is(err, errUnreachable) { // the details name internal hosts
+			told = errUnreachable
+		}
+		description, _ := json.Marshal(told.Error()) // a string always encodes
+		challenge := fmt.Sprintf(`{"status":"invalid_token", "error_description":%s}`, description)
+		return []byte(challenge), false, &auth.Failure{Message: challenge, Reason: Name + ": " + err.Error()}
+	}
+	e.result.Principal, e.result.Expires = auth.User(subject), expires
+	return []byte{}, true, nil
+}
+
+// separator ends each part of a client's message:
+//
+//	n,a=AUTHZID, ^A auth=Bearer TOKEN ^A KEY=VALUE ^A ^A
+const separator = "\x01"
+
+func parseMessage(message string) (authzid, token string, ok bool) {
+	header, pairs, _ := strings.Cut(message, ","+separator)
+	if header != "n," {
+		if authzid, ok = strings.CutPrefix(header, "n,a="); !ok {
+			return "", "", false
+		}
+	}
+	for pair := range strings.SplitSeq(pairs, separator) {
+		if scheme, value, _ := strings.Cut(pair, " "); strings.EqualFold(scheme, "auth=Bearer") {
+			token = strings.TrimSpace(value)
+		}
+	}
+	return strings.NewReplacer("=2C", ",", "=3D", "=").Replace(authzid), token, token != "" && strings.HasSuffix(pairs, separator+separator)
+}

@@ -1,0 +1,111 @@
+package simulation
+
+import (
+	"bytes"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+)
+
+const firstSegment = "data/t-0/00000000000000000000.log"
+
+func (c *cluster) segment(id int32) []byte {
+	data, _ := vfs.ReadFile(c.hosts[id].fs, firstSegment) // it is absent for a moment during a repair
+	return data
+}
+
+// rot flips a bit of t's first segment in place, also under a running node.
+func (c *cluster) rot(id int32, pos int) {
+	f, err := c.hosts[id].fs.OpenFile(firstSegment, os.O_RDWR, 0)
+	c.must(err)
+	c.must(errorOf(f.WriteAt([]byte{c.segment(id)[pos] ^ 4}, int64(pos))))
+	c.must(f.Close())
+}
+
+func (c *cluster) awaitSegment(id int32, want []byte) {
+	c.t.Helper()
+	c.await("the segment is repaired", func() bool { return bytes.Equal(c.segment(id), want) })
+}
+
+// Positions in the first batch of putLarge.
+const inBaseOffset, inValue = 5, 100
+
+// putLarge writes batches that each get an index entry, so that a start reads only the last.
+func (c *cluster) putLarge() (values []string) {
+	for _, letter := range "wxyz" {
+		values = append(values, strings.Repeat(string(letter), 50_000))
+	}
+	c.put(values...)
+	return values
+}
+
+func TestScenario09BitFlipAfterCleanStop(t *testing.T) {
+	for name, victim := range map[string]int32{"leader": A, "follower": B} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				values := c.putLarge()
+				c.stop(C, B, A)
+				intact := c.segment(victim)
+				c.rot(victim, inValue)
+				c.start(A)
+				c.awaitISR(A, A)
+				time.Sleep(10 * time.Second) // the first repairs find no other replica
+				if victim == A {
+					c.shows(A, "/events?kind=repair-failed", "no other replica is in sync")
+					c.shows(A, "/health", "broker 2 has not repaired t-0")
+				}
+				c.heal()
+				c.awaitSegment(victim, intact)
+				c.put("after")
+				c.expect(append(values, "after")...)
+				c.shows(C, "/events?topic=t", `"corrupt"`, "copied the damaged batches from broker")
+				c.shows(C, "/events?topic=t&kind=truncate", "[]")
+				c.shows(victim, "/metrics", "quire_scrub_repaired_segments_total 1", "quire_scrub_unrepaired_segments 0")
+			})
+		})
+	}
+}
+
+func TestScrubSkipsAReplicaWithTheSameDamage(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		values, intact := c.putLarge(), c.segment(A)
+		time.Sleep(10 * time.Second)
+		c.rot(A, inValue)
+		c.rot(B, inValue)
+		c.awaitSegment(A, intact)
+		c.awaitSegment(B, intact)
+		c.expect(values...)
+	}, "log.scrub.interval.ms=20000")
+}
+
+func TestReadersBringTheScrubForward(t *testing.T) {
+	for name, read := range map[string]func(*cluster){
+		"consumer": func(c *cluster) {
+			c.rot(A, inBaseOffset)
+			c.expectError(errorOf(c.fetch(A, "t", 0, nil)), kerr.KafkaStorageError)
+		},
+		"follower": func(c *cluster) {
+			c.rot(A, inValue)
+			c.start(C)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				c.stop(C)
+				values, intact := c.putLarge(), c.segment(A)
+				c.stop(B, A) // so that reads look at the file, not at the positions of recent appends
+				c.start(A)
+				c.start(B)
+				time.Sleep(10 * time.Second) // the first pass is over
+				read(c)
+				c.awaitSegment(A, intact)
+				c.expect(values...)
+			})
+		})
+	}
+}

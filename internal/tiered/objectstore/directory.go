@@ -1,0 +1,134 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+)
+
+// directoryCallsMax bounds the threads that a hung network file system can block.
+const directoryCallsMax = 64
+
+type directory struct {
+	files vfs.FS
+	root  string
+	calls chan struct{}
+}
+
+// run abandons a call that outlives its context, since file I/O cannot be interrupted.
+func (d *directory) run(ctx context.Context, verb, key string, call func(ctx context.Context, name string, progress func()) error) error {
+	name := path.Join(d.root, key)
+	return watched(ctx, verb, name, func(ctx context.Context, progress func()) error {
+		select {
+		case d.calls <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		done := make(chan error, 1)
+		go func() {
+			err := d.checkRoot()
+			if err == nil {
+				err = call(ctx, name, progress)
+			}
+			done <- err
+			<-d.calls
+		}()
+		select {
+		case err := <-done:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
+}
+
+// checkRoot keeps a disk that is not mounted from looking like an empty store.
+func (d *directory) checkRoot() error {
+	_, err := d.files.Stat(d.root)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the directory %s does not exist: mount its disk, or create it", d.root)
+	}
+	return err
+}
+
+func (d *directory) Put(ctx context.Context, key string, content *io.SectionReader, checksum uint32) error {
+	err := d.run(ctx, "writing", key, func(ctx context.Context, name string, progress func()) error {
+		if err := d.files.MkdirAll(path.Dir(name), 0o755); err != nil {
+			return err
+		}
+		f, err := d.files.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+		if err != nil {
+			return err
+		}
+		// The owner object is overwritten at the same size, and must not look missing meanwhile.
+		info, err := d.files.Stat(name)
+		if err == nil && info.Size() > content.Size() {
+			err = f.Truncate(content.Size())
+		}
+		const syncBytes = 64 << 20 // so that no single fsync looks like a stall
+		for pos := int64(0); pos < content.Size() && err == nil; pos += syncBytes {
+			if _, err = io.Copy(io.NewOffsetWriter(f, pos), io.NewSectionReader(source{content, ctx, progress}, pos, syncBytes)); err == nil {
+				err = f.Sync()
+			}
+		}
+		for err = errors.Join(err, f.Close()); err == nil && name != path.Dir(d.root); {
+			name = path.Dir(name)
+			err = d.files.SyncDir(name)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return verify(ctx, d, key, content.Size(), checksum)
+}
+
+func (d *directory) Read(ctx context.Context, key string, pos int64, parts ...[]byte) error {
+	var own []byte // an abandoned call must not write to parts
+	for _, p := range parts {
+		own = slices.Grow(own[:0], len(p))[:len(p)]
+		err := d.run(ctx, "reading", key, func(_ context.Context, name string, progress func()) error {
+			f, err := d.files.OpenFile(name, os.O_RDONLY, 0)
+			if errors.Is(err, fs.ErrNotExist) {
+				return DamagedError{err}
+			} else if err != nil {
+				return err
+			}
+			_, err = io.ReadFull(download{io.NewSectionReader(f, pos, int64(len(own))), progress}, own)
+			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+				err = errShort
+			}
+			return errors.Join(err, f.Close())
+		})
+		if err != nil {
+			return err
+		}
+		pos += int64(copy(p, own))
+	}
+	return nil
+}
+
+func (d *directory) Delete(ctx context.Context, key string) error {
+	return d.run(ctx, "deleting", key, func(_ context.Context, name string, _ func()) error {
+		if err := d.files.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		dir := path.Dir(name)
+		if dir != d.root && d.files.Remove(dir) == nil { // fails unless it is empty
+			dir = path.Dir(dir)
+		}
+		if err := d.files.SyncDir(dir); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	})
+}
+
+func (*directory) Close() {}
