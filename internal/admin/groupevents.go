@@ -3,9 +3,9 @@ package admin
 import (
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/coordinator/group"
 )
 
@@ -15,7 +15,7 @@ const groupEventsMax = 4096
 // GroupEvents remembers what happened to groups, the last events of them, so that an operator can see why a group rebalanced.
 type GroupEvents struct {
 	// mu guards the ring. Nothing is taken under it.
-	mu   sync.Mutex
+	mu   lock.Mutex
 	ring []GroupEvent
 	next int // where the next event goes, once the ring is full; before, 0
 }

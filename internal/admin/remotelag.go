@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -26,7 +27,7 @@ const (
 func (a *Server) remoteLags(img *metadata.Image, byLeader map[int32][]GroupLag) (all []GroupLag) {
 	ctx, cancel := context.WithTimeout(context.Background(), remoteLagTimeout)
 	defer cancel()
-	var mu sync.Mutex
+	var mu lock.Mutex
 	var asking sync.WaitGroup
 	for leader, lags := range byLeader {
 		if leader < 0 || a.node.Brokers == nil {

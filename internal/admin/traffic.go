@@ -2,11 +2,11 @@ package admin
 
 import (
 	"maps"
-	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -24,7 +24,7 @@ type topicTraffic struct {
 	image func() *metadata.Image
 
 	// mu guards the map. Nothing is taken under it.
-	mu   sync.RWMutex
+	mu   lock.RWMutex
 	byID map[kmeta.UUID]*topicBytes
 }
 

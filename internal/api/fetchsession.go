@@ -4,9 +4,9 @@ import (
 	"math"
 	"math/rand/v2"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -28,7 +28,7 @@ type fetchSessions struct {
 	partitionsMax int // of that many partitions together
 
 	// mu guards the fields below. It may be taken before a session's own mu.
-	mu    sync.Mutex
+	mu    lock.Mutex
 	byID  map[int32]*fetchSession
 	total int // partitions of all of them
 }
@@ -49,7 +49,7 @@ type fetchSession struct {
 	size int
 
 	// mu guards the fields below.
-	mu         sync.Mutex
+	mu         lock.Mutex
 	epoch      int32 // of the next request
 	partitions map[partitionKey]*sessionPartition
 	// first and last are the ends of the list that says in which order partitions are read. One that gave data goes to the end.

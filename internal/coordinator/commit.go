@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/replica"
 )
 
@@ -40,7 +41,7 @@ type commitQueue struct {
 	work    *sync.WaitGroup
 
 	// mu guards waiting. A goroutine runs for as long as it is not empty.
-	mu      sync.Mutex
+	mu      lock.Mutex
 	waiting []heldReplies
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -22,7 +23,7 @@ type markerSender struct {
 	transactions *Transactions
 
 	// mu guards inFlight. Nothing is taken under it.
-	mu       sync.Mutex
+	mu       lock.Mutex
 	inFlight map[string]chan struct{} // by transactional id; closed when its goroutine ends
 }
 
@@ -104,7 +105,7 @@ func (w *markerSender) send(ctx context.Context, m marker, partitions []storage.
 			byLeader[leader] = append(byLeader[leader], tp)
 		}
 	}
-	var mu sync.Mutex
+	var mu lock.Mutex
 	collect := func(partitions []storage.TopicPartition, errs []error) {
 		mu.Lock()
 		defer mu.Unlock()

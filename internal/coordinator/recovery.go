@@ -5,10 +5,10 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
@@ -23,7 +23,7 @@ type recovery struct {
 	active       atomic.Bool // there are suspects, and a goroutine checks them; stored under mu
 
 	// mu guards the fields below. Nothing is taken under it.
-	mu       sync.Mutex
+	mu       lock.Mutex
 	suspects map[suspectKey]*suspect
 	closed   bool
 }

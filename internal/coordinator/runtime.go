@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
@@ -40,7 +41,7 @@ type shards[M machine] struct {
 	kick  chan struct{} // of capacity 1
 
 	// mu guards the fields below. It is held by applies, one at a time; a shard's own lock is taken under it.
-	mu      sync.Mutex
+	mu      lock.Mutex
 	changes []*metadata.Delta // not yet handed to machines
 	closed  bool
 	id      metadata.UUID // of the topic that the shards are of

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -23,7 +24,7 @@ type shard[M machine] struct {
 	due       atomic.Int64       // when its machine has something to do, as shards.elapsed; never
 
 	// mu guards the fields below. Nothing is taken under it.
-	mu    sync.Mutex
+	mu    lock.Mutex
 	idle  sync.Cond // busy became false
 	state shardState
 	busy  bool // somebody carries out events, or loads: machine and log are theirs

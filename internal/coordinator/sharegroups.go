@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/coordinator/share"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -26,7 +27,7 @@ type ShareGroups struct {
 	work   sync.WaitGroup
 
 	// mu guards busy, and orders additions to work before Close.
-	mu sync.Mutex
+	mu lock.Mutex
 	// busy has the groups whose state is being initialized, altered or deleted. One such change runs at a time, so that a
 	// deletion cannot overtake the initialization after it. The channel is closed when the change ends.
 	busy map[string]chan struct{}

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -44,7 +44,7 @@ func LogLevel(name string) (slog.Level, bool) {
 // loggers are made by newLoggers.
 type loggers struct {
 	// mu guards the two below, and that levels follow from them. A line that is logged takes no lock.
-	mu   sync.Mutex
+	mu   lock.Mutex
 	root slog.Level
 	own  map[string]slog.Level // those that do not follow root
 

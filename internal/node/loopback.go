@@ -9,8 +9,8 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -18,7 +18,7 @@ const loopbackWarningsMax = 16
 
 // loopbackWarnings reports remote clients that are given a loopback address, once each.
 type loopbackWarnings struct {
-	mu   sync.Mutex
+	mu   lock.Mutex
 	seen []netip.Addr
 }
 

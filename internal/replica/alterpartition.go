@@ -2,12 +2,12 @@ package replica
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -31,7 +31,7 @@ type isrChange struct {
 type isrQueue struct {
 	due chan struct{}
 
-	mu      sync.Mutex // a leaf
+	mu      lock.Mutex // a leaf
 	changes map[*Partition]*isrChange
 }
 

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -48,7 +48,7 @@ type fetcher struct {
 	// assigned is guarded by Manager.fetchersMu. It holds the leader epoch of each partition.
 	assigned map[*Partition]Epoch
 
-	mu        sync.Mutex          // guards the two fields below
+	mu        lock.Mutex          // guards the two fields below
 	changes   map[*Partition]bool // true: added or in a new epoch; false: removed
 	interrupt context.CancelFunc  // ends the current request or pause
 

@@ -2,10 +2,10 @@ package replica
 
 import (
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -21,7 +21,7 @@ const (
 type isrTracker struct {
 	size atomic.Int32 // len(members)
 
-	mu             sync.Mutex // guards the fields below
+	mu             lock.Mutex // guards the fields below
 	members        []int32    // the ISR that the controller has committed; replaced, never changed
 	partitionEpoch int32
 	pending        *isrChange // the change that the controller has been asked for

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -33,7 +34,7 @@ type Manager struct {
 	network network // nil without Options.Brokers
 
 	// mu guards the two maps. The topics in them are replaced, never changed. Nothing is taken under it, and no disk waits under it.
-	mu     sync.RWMutex
+	mu     lock.RWMutex
 	topics map[string]*topic
 	byID   map[kmeta.UUID]*topic
 
@@ -46,7 +47,7 @@ type Manager struct {
 	spawn      func(func()) // background.Go, except in the deterministic test, which runs the rounds of each loop itself
 	replicated sync.Once    // starts the periodic work with the first partition that has other replicas
 
-	fetchersMu sync.Mutex
+	fetchersMu lock.Mutex
 	fetchers   map[fetcherKey]*fetcher
 
 	isrChanges isrQueue

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -23,7 +23,7 @@ type Partition struct {
 
 	// mu is held shared by appends, so that they can share an fsync, and alone by whoever changes state:
 	// an append is of the epoch that it was checked against. It is taken before the log's own lock.
-	mu    sync.RWMutex
+	mu    lock.RWMutex
 	state atomic.Pointer[state] // stored under mu, loaded without it where no append follows
 
 	retried pace

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -17,7 +17,7 @@ import (
 type throttle struct {
 	rule atomic.Pointer[throttleRule] // nil: no limit
 
-	mu sync.Mutex
+	mu lock.Mutex
 	// paidUntil is when the bytes so far are paid for. A size is known only after the read, so a
 	// transfer is paid for afterwards.
 	paidUntil time.Time

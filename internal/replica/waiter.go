@@ -1,8 +1,9 @@
 package replica
 
 import (
-	"sync"
 	"sync/atomic"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // A Waiter is woken by partitions that it watches: a long poll, an acks=all. Make one with NewWaiter, Watch partitions, look, wait on C, look again, Stop.
@@ -24,7 +25,7 @@ type waiterList struct {
 	count atomic.Int32 // raised before a waiter looks, loaded after what it looks at was stored
 
 	// mu guards the list. Nothing is taken under it.
-	mu    sync.Mutex
+	mu    lock.Mutex
 	first *watch
 }
 

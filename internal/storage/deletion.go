@@ -4,9 +4,9 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -19,7 +19,7 @@ type deletion struct {
 // A deletionQueue is what waits to be unlinked, the first first.
 type deletionQueue struct {
 	// mu guards the field below. It is a leaf.
-	mu    sync.Mutex
+	mu    lock.Mutex
 	queue []deletion
 }
 

@@ -1,8 +1,9 @@
 package storage
 
 import (
-	"sync"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // eventsMax bounds how many events a ring keeps.
@@ -10,7 +11,7 @@ const eventsMax = 10_000
 
 // An EventRing keeps the last events, so that whoever asks why data went can be told.
 type EventRing struct {
-	mu    sync.Mutex // guards the fields below
+	mu    lock.Mutex // guards the fields below
 	kept  []TimedEvent
 	added uint64
 }

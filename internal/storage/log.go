@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -64,7 +64,7 @@ type Log struct {
 	// rewriting holds a token during a compaction, a repair or a move.
 	rewriting chan struct{}
 	// syncMu keeps a move from switching directories during a sync. It is taken before mu.
-	syncMu sync.Mutex
+	syncMu lock.Mutex
 
 	config         atomic.Pointer[Config]
 	segments       segments.List[*Segment] // immutable, ascending; never empty; the last is active
@@ -90,7 +90,7 @@ type Log struct {
 	epochsUncheckedTo atomic.Int64
 	// mu guards the fields below and all that changes the log: appends, rolls, truncations, deletions. It is held over writes,
 	// not over fsyncs of data. indexMu and the segments' locks may be taken under it.
-	mu          sync.Mutex
+	mu          lock.Mutex
 	closed      bool
 	active      activeSegment
 	producers   *producer.State
@@ -100,7 +100,7 @@ type Log struct {
 	truncations uint64   // how often bytes were taken back: an fsync that began before proves nothing after
 
 	// indexMu serialises loading and rebuilding closed segments' indexes. It may be taken under mu.
-	indexMu sync.Mutex
+	indexMu lock.Mutex
 
 	deletions  deletionQueue
 	syncs      segments.SyncGroup

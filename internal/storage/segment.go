@@ -4,9 +4,9 @@ import (
 	"io"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/index"
@@ -37,7 +37,7 @@ type Segment struct {
 	desc segments.File // the .log file; gone once it is deleted, or the log closed
 
 	// mu guards the fields below. It is a leaf.
-	mu   sync.Mutex
+	mu   lock.Mutex
 	txns []index.AbortedTxn // what .txnindex holds; loaded at Open
 
 	// largest is the greatest timestamp so far and the last offset of the batch that has it. (-1, base) is none; known says

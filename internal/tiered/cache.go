@@ -3,9 +3,9 @@ package tiered
 import (
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -22,7 +22,7 @@ const (
 type cache[K comparable, V any] struct {
 	capacity int64 // of the entries' costs
 
-	mu      sync.Mutex
+	mu      lock.Mutex
 	entries map[K]*entry[V]
 	changed chan struct{} // closed and replaced when an entry is loaded or released
 }

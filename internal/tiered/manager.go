@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -54,7 +55,7 @@ type Manager struct {
 	probedAt time.Time
 	probeErr error
 
-	mu       sync.Mutex
+	mu       lock.Mutex
 	catalogs map[topicJournal]*catalog
 	copiers  chan struct{}
 }

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/ratelimit"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -33,7 +33,7 @@ type tier struct {
 
 	copiedBytes, fetchedBytes, deletedSegments, failures atomic.Int64
 
-	failedMu sync.Mutex
+	failedMu lock.Mutex
 	failed   []failedUpload
 }
 

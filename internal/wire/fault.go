@@ -3,8 +3,9 @@ package wire
 import (
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // faultsPerSecond bounds the lines that clients can make this server log.
@@ -15,7 +16,7 @@ type faultLog struct {
 	log *slog.Logger // nil: nothing is logged
 
 	// mu guards the fields below.
-	mu      sync.Mutex
+	mu      lock.Mutex
 	second  time.Time // when the count began
 	count   int
 	dropped int

@@ -4,7 +4,8 @@ import (
 	"errors"
 	"os"
 	"runtime"
-	"sync"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // A poller lets one goroutine at a time wait until the Go runtime has polled the network.
@@ -13,7 +14,7 @@ import (
 // yields that way runs again before the connections whose requests have arrived meanwhile.
 type poller struct {
 	r, w    *os.File   // a pipe
-	closing sync.Mutex // Shutdown may be called twice at once
+	closing lock.Mutex // Shutdown may be called twice at once
 }
 
 // await makes the pipe readable and waits for the runtime to notice.

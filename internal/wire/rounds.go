@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 const (
@@ -25,7 +27,7 @@ type rounds struct {
 	probed  atomic.Int64  // server's clock at the last multiple of probeTurns
 	backlog atomic.Int32  // rounds for which every request must join
 
-	mu   sync.Mutex
+	mu   lock.Mutex
 	next []*turn // the first one leads that round
 
 	// The rest belongs to the leader.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/memnet"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 )
@@ -82,7 +83,7 @@ type Server struct {
 	goroutines sync.WaitGroup
 
 	// mu guards the fields below; nothing is taken under it.
-	mu        sync.Mutex
+	mu        lock.Mutex
 	changed   sync.Cond // a connection ended, or the server closes
 	listeners map[net.Listener]struct{}
 	conns     map[*Conn]struct{}

@@ -3,6 +3,8 @@ package findings
 import (
 	"sync"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 type Cache struct {
 	computing sync.WaitGroup
 
-	mu        sync.Mutex // guards the fields below
+	mu        lock.Mutex // guards the fields below
 	result    []Finding
 	at, until time.Time
 	done      chan struct{} // nil unless a computation runs

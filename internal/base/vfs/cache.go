@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // A Cache is an FS that serves any number of open files from a bounded number of descriptors. It closes the descriptor of a
@@ -30,13 +32,13 @@ type Cache struct {
 	seed   maphash.Seed
 	shards [256]nameShard
 
-	mu   sync.Mutex // guards open
+	mu   lock.Mutex // guards open
 	open list.List  // the *cachedFile that have a descriptor, in clock order
 }
 
 // A nameShard tracks the open files of some directories. Its lock keeps their names stable.
 type nameShard struct {
-	sync.Mutex
+	lock.Mutex
 	files map[string][]*cachedFile // by directory
 }
 

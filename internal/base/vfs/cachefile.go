@@ -5,9 +5,10 @@ import (
 	"errors"
 	"io/fs"
 	"path"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // ErrEvicted means that an open file was deleted and the Cache had no descriptor to keep it readable.
@@ -19,7 +20,7 @@ type cachedFile struct {
 	flag  int                    // for reopening
 	name  atomic.Pointer[string] // changes under the lock of its directory's shard
 
-	mu      sync.Mutex // guards the fields below
+	mu      lock.Mutex // guards the fields below
 	file    File       // nil: no descriptor
 	element *list.Element
 	users   int   // calls in progress

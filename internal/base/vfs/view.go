@@ -1,7 +1,7 @@
 package vfs
 
 import (
-	"sync"
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // ErrTruncated means that the bytes being read were truncated after the read was planned.
@@ -11,13 +11,13 @@ const ErrTruncated = constError("the file was truncated during the read")
 type View struct {
 	File
 	// mu guards the fields below in all Views of the file. Readers hold it over one system call, never while they wait for a socket.
-	mu   *sync.RWMutex
+	mu   *lock.RWMutex
 	next *View // the View that Cut returned; nil: not cut
 	cut  int64
 }
 
 // NewView returns the first View of f.
-func NewView(f File) *View { return &View{File: f, mu: new(sync.RWMutex)} }
+func NewView(f File) *View { return &View{File: f, mu: new(lock.RWMutex)} }
 
 // Cut makes reads beyond size fail with ErrTruncated, in v and all Views before it. It returns the View for later readers.
 // Call it on the newest View, before truncating the file.

@@ -2,9 +2,9 @@ package controller
 
 import (
 	"context"
-	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/metalog"
@@ -17,7 +17,7 @@ import (
 type sessions struct {
 	changed *watch.Value[struct{}]
 
-	mu      sync.Mutex
+	mu      lock.Mutex
 	now     time.Duration // counted in ticks, so that a pause of the controller expires nobody
 	brokers map[int32]session
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/quorum"
@@ -43,7 +44,7 @@ type Broker struct {
 	due    chan struct{} // asks for a heartbeat now
 	pinger *liveness.Pinger
 
-	mu          sync.Mutex // guards the fields below
+	mu          lock.Mutex // guards the fields below
 	directories [][16]byte
 	cordoned    [][16]byte // nil until the broker has read its dynamic configs
 	registered  int        // how many of directories the controller knows

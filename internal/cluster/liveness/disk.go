@@ -5,9 +5,9 @@ import (
 	"errors"
 	"os"
 	"path"
-	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -32,7 +32,7 @@ const (
 
 // A DiskCheck times an fsync in each directory, because a disk that hangs reports no error. The zero value is healthy.
 type DiskCheck struct {
-	mu    sync.Mutex
+	mu    lock.Mutex
 	since map[string]time.Time // by directory: the start of the first check after the last quick one
 }
 

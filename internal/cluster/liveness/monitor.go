@@ -3,9 +3,9 @@ package liveness
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -46,7 +46,7 @@ type Monitor struct {
 	o       MonitorOptions
 	witness *witness // belongs to the caller of Tick
 
-	mu      sync.Mutex
+	mu      lock.Mutex
 	brokers map[int32]*contact // registered brokers only
 	// These are as of the last tick.
 	witnesses   []int32

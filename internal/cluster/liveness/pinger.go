@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -39,7 +40,7 @@ type Pinger struct {
 	leaseEnd atomic.Int64 // as a duration since start
 	running  sync.WaitGroup
 
-	mu     sync.Mutex
+	mu     lock.Mutex
 	voters map[string]*voter
 	needed int // how many of voters make a majority, with this node if it votes
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // A Probe sends a request to a broker's inter-broker listener.
@@ -33,7 +35,7 @@ type witness struct {
 	finished chan struct{} // ready when a broker was not reached
 	running  sync.WaitGroup
 
-	mu      sync.Mutex
+	mu      lock.Mutex
 	busy    []int32 // being probed, or in reports
 	reports []report
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/metadata"
@@ -55,7 +56,7 @@ type Log struct {
 	o Options
 
 	// mu guards the fields below, and keeps reads apart from truncations.
-	mu     sync.RWMutex
+	mu     lock.RWMutex
 	base   SnapshotID // the log can be read from its end on; zero: from offset 0
 	newest SnapshotID
 	end    Offset
@@ -67,11 +68,11 @@ type Log struct {
 	replayer  *metadata.Replayer // belongs to the goroutine that replays
 	installed atomic.Pointer[metadata.Image]
 
-	deltaMu sync.Mutex // guards the two fields below, and stores to state
+	deltaMu lock.Mutex // guards the two fields below, and stores to state
 	taken   *metadata.Image
 	pending metadata.Pending
 
-	snapshotMu    sync.Mutex // held while snapshot files are written or removed; taken before mu
+	snapshotMu    lock.Mutex // held while snapshot files are written or removed; taken before mu
 	snapshotDue   chan struct{}
 	sinceSnapshot atomic.Int64 // bytes replayed
 

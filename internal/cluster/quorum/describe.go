@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 
 // An observerTable is the progress of the nodes that fetch from this one.
 type observerTable struct {
-	mu       sync.Mutex
+	mu       lock.Mutex
 	progress map[replicaKey]progress
 }
 

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"golang.org/x/time/rate"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/metalog"
@@ -89,7 +90,7 @@ type Quorum struct {
 	background sync.WaitGroup
 
 	// mu guards the fields below. It is held over writes to the disk, but not over network calls.
-	mu           longLock
+	mu           lock.Mutex
 	lastWrite    time.Duration // how long the latest write to the disk took
 	raft         *raft.RawNode
 	stable       Offset // the log end that raft knows to be stored
@@ -114,7 +115,6 @@ type Quorum struct {
 func Open(ctx context.Context, o Options) (*Quorum, error) {
 	q := &Quorum{o: o, log: o.Log, pool: peer.NewPool(o.Dialer), writes: make(chan struct{}, 1), peers: map[int32]*peerState{}}
 	q.inbox, q.refusals.Interval = make(chan func(), inboxLength), 10*time.Second
-	q.mu = make(longLock, 1)
 	q.observers.progress = map[replicaKey]progress{}
 	stored, err := q.loadElection()
 	if err != nil {

@@ -13,13 +13,6 @@ import (
 // slowDiskMax is how long a leader waits for its disk if a voter with a healthy disk can take over.
 const slowDiskMax = 5 * time.Second
 
-// A longLock is a mutex that may be held while the disk is written. It is a channel because the simulated clock of
-// testing/synctest stands still while a goroutine waits for a sync.Mutex.
-type longLock chan struct{}
-
-func (l longLock) Lock()   { l <- struct{}{} }
-func (l longLock) Unlock() { <-l }
-
 // A successor is the voter that last answered a heartbeat with a healthy disk. It is read without Quorum.mu.
 type successor struct {
 	id int32

@@ -2,9 +2,9 @@ package history
 
 import (
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -76,7 +76,7 @@ type History struct {
 	nodeID  int32
 	started time.Time
 
-	mu               sync.Mutex
+	mu               lock.Mutex
 	replayed         metadata.Offset
 	events           map[partitionID]Events
 	growth           map[metadata.UUID]Growth

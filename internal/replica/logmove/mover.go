@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"sync"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/ratelimit"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
@@ -31,7 +31,7 @@ type Mover struct {
 	limiter *ratelimit.Limiter
 	queued  chan struct{}
 
-	mu    sync.Mutex
+	mu    lock.Mutex
 	moves map[storage.TopicPartition]*move
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/ratelimit"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -50,7 +51,7 @@ type Scrubber struct {
 	limiter                        *ratelimit.Limiter
 	bytes, passes, found, repaired atomic.Int64
 
-	mu       sync.Mutex // guards the maps
+	mu       lock.Mutex // guards the maps
 	damaged  map[segment]*repair
 	diverged map[*replica.Partition]string
 }

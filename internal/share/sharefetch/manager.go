@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator/share"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -65,7 +66,7 @@ type Manager struct {
 	acknowledged                   [sharepartition.Renew + 1]atomic.Int64
 
 	// mu guards the maps and partition.users, and orders additions to work before Close.
-	mu         sync.Mutex
+	mu         lock.Mutex
 	sessions   map[sessionKey]*session
 	partitions map[share.Key]*partition
 }

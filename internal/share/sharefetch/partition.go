@@ -2,11 +2,11 @@ package sharefetch
 
 import (
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/coordinator/share"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/share/sharepartition"
@@ -23,7 +23,7 @@ type partition struct {
 	saving longLock
 
 	// mu guards the fields below and the state machine. Batch headers are read under it, with a short wait for remote ones.
-	mu      sync.Mutex
+	mu      lock.Mutex
 	state   *loadedState // nil until it is loaded
 	waiters map[chan<- struct{}]struct{}
 

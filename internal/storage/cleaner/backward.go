@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -54,12 +55,12 @@ type backPass struct {
 	units        []backUnit
 
 	// give guards the fields below: what is still to be worked on. Pacing happens under it, so nobody goes on meanwhile.
-	give  sync.Mutex
+	give  lock.Mutex
 	left  int // units
 	pacer cleanPacer
 
 	// mu guards the fields below. It is a leaf; the map and the marks belong to the unit whose turn it is.
-	mu     sync.Mutex
+	mu     lock.Mutex
 	turned sync.Cond // turn or failed has changed
 	turn   int       // units whose keys are not in the map yet
 	failed error

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/segments"
 )
@@ -50,7 +51,7 @@ type Cleaner struct {
 	threads    sync.WaitGroup
 
 	// mu guards the fields below. It is a leaf.
-	mu        sync.Mutex
+	mu        lock.Mutex
 	ctx       context.Context // of all workers; nil before Start
 	cfg       Settings
 	workers   []bool        // which are running; the last place is the lane of internal topics: see lane

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -185,7 +186,7 @@ type cleanDrive struct {
 	reader chan *cleanReader
 
 	// mu guards the fields below. It is a leaf: a unit is used without it, by whoever has set using.
-	mu     sync.Mutex
+	mu     lock.Mutex
 	worked []*cleanUnit // those that wait for their turn, by its remainder
 	turn   int          // of the next to be used
 	using  bool

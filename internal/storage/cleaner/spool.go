@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"os"
 	"sort"
-	"sync"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -26,7 +26,7 @@ type cleanSpool struct {
 	blocks []spoolBlock // ascending; set by whoever has the unit of that number, read in the second pass
 
 	// mu guards the fields below. It is a leaf.
-	mu   sync.Mutex
+	mu   lock.Mutex
 	size int64
 	full bool
 }

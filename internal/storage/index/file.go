@@ -5,8 +5,8 @@ import (
 	"errors"
 	"os"
 	"sort"
-	"sync"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -65,7 +65,7 @@ type indexFile struct {
 	max       int // entries that fit segment.index.bytes
 
 	// mu guards the fields below, and is held over reads and writes of the file. Nothing is locked under it.
-	mu      sync.Mutex
+	mu      lock.Mutex
 	file    vfs.File // open while the segment is active and entries were written
 	touched bool     // the file on disk may be longer than its entries, or not synced
 	firsts  []byte

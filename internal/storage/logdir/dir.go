@@ -9,10 +9,10 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"syscall"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
@@ -45,7 +45,7 @@ type dataDir struct {
 	loaded bool
 
 	// mu guards the fields below, and is held while they are written, so that none overtakes a newer one. Manager.mu may be taken under it.
-	mu   sync.Mutex
+	mu   lock.Mutex
 	meta Meta
 	// clean is whether it had a clean mark when it was read, and brokerEpoch what that said.
 	clean       bool

@@ -7,10 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -59,7 +59,7 @@ type diskWatch struct {
 
 	// mu guards the fields below. It is held over the writing of a reserve, so who asks for the state may wait that long; of the others
 	// only the lock of growth is taken under it.
-	mu         sync.Mutex
+	mu         lock.Mutex
 	reserved   bool
 	unwritable bool         // writing a reserve failed, and that was logged
 	forStart   int64        // bytes of the reserve of starts that are there, as far as this run knows

@@ -6,8 +6,9 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // Which topics fill a disk is known by how large their logs were a while ago.
@@ -20,7 +21,7 @@ const (
 
 // A growth remembers how large the topics of a data directory were over the last forecastSpan.
 type growth struct {
-	mu      sync.Mutex // a leaf; guards samples
+	mu      lock.Mutex // a leaf; guards samples
 	samples []topicSizes
 }
 

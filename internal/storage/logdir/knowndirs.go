@@ -10,8 +10,8 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -39,7 +39,7 @@ func (e *DirsMissingError) Error() string {
 
 // knownDirs is the content of knownDirsFile.
 type knownDirs struct {
-	mu           sync.Mutex // guards the fields below; taken before a directory's mu
+	mu           lock.Mutex // guards the fields below; taken before a directory's mu
 	paths, saved map[string]string
 	lost         []string // ids that the operator gave up
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
@@ -82,10 +83,10 @@ type Manager struct {
 	flushSlots    chan struct{} // shared by all logs
 
 	// stripes make the creation and the deletion of one partition follow each other.
-	stripes [64]sync.Mutex
+	stripes [64]lock.Mutex
 	seed    maphash.Seed
 
-	mu       sync.RWMutex // guards the fields below
+	mu       lock.RWMutex // guards the fields below
 	logs     map[TopicPartition]*heldLog
 	cordoned []*dataDir
 	failed   map[TopicPartition]failedLog // those that could not be opened
@@ -322,7 +323,7 @@ func (m *Manager) DynamicSettings() (c cleaner.Settings, diskPercent float64, de
 	return m.cleaner.Settings(), math.Float64frombits(m.diskPercent.Load()), m.deleteDelay.Load()
 }
 
-func (m *Manager) stripe(tp TopicPartition) *sync.Mutex {
+func (m *Manager) stripe(tp TopicPartition) *lock.Mutex {
 	h := maphash.Comparable(m.seed, tp)
 	return &m.stripes[h%uint64(len(m.stripes))]
 }

@@ -8,11 +8,11 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"path"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -41,7 +41,7 @@ const (
 type prober struct {
 	wake chan struct{} // of capacity 1: something has failed
 
-	mu     sync.Mutex // a leaf; guards failed
+	mu     lock.Mutex // a leaf; guards failed
 	failed map[TopicPartition]bool
 
 	// The rest belongs to the goroutine.

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"path"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -23,7 +23,7 @@ type removal struct {
 
 // removals is the queue of directories to be removed.
 type removals struct {
-	mu    sync.Mutex    // guards the fields below
+	mu    lock.Mutex    // guards the fields below
 	queue []removal     // by due, the earliest first
 	wake  chan struct{} // closed when another comes first; nil: nobody waits
 }

@@ -3,8 +3,9 @@ package producer
 import (
 	"slices"
 	"sort"
-	"sync"
 	"sync/atomic"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // A txnSet is the transactions that hold back the last stable offset.
@@ -12,7 +13,7 @@ type txnSet struct {
 	any atomic.Bool // without it, nobody needs mu
 
 	// mu guards the fields below. It is a leaf: nothing is locked under it.
-	mu   sync.Mutex
+	mu   lock.Mutex
 	open []openTxn      // by first offset
 	done []completedTxn // in the order of their markers; until the high watermark has passed those
 }

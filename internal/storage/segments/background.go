@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // A Background is the goroutines of a log. Each ends by itself or when Stop is called, and is waited for there.
@@ -11,7 +13,7 @@ type Background struct {
 	wait sync.WaitGroup
 
 	// mu guards the fields below. It is a leaf.
-	mu      sync.Mutex
+	mu      lock.Mutex
 	quit    chan struct{} // closed by Stop; made by the first that starts
 	stopped bool
 	running map[string]bool

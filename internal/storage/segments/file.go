@@ -3,8 +3,8 @@ package segments
 import (
 	"cmp"
 	"errors"
-	"sync"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
@@ -20,7 +20,7 @@ type Opener interface {
 // zero File is not open.
 type File struct {
 	// mu guards the fields below. idle.mu may be taken under it.
-	mu       sync.Mutex
+	mu       lock.Mutex
 	file     vfs.File // nil: not open
 	refs     int32    // holders of file
 	gone     bool     // retired: file is not opened again, and closed by its last holder
@@ -120,7 +120,7 @@ type idleList struct {
 	max int
 
 	// mu guards the fields below and every File's idle node. It is a leaf.
-	mu          sync.Mutex
+	mu          lock.Mutex
 	first, last *File
 	n           int
 }

@@ -1,12 +1,14 @@
 package segments
 
-import "sync"
+import (
+	"github.com/quire-log/quire/internal/base/lock"
+)
 
 // A SyncGroup lets those who wait for an fsync share one: while one runs, all who come form the next round; when it ends, the
 // first of them to wake leads that round, and the others wait for its end.
 type SyncGroup struct {
 	// mu guards the fields below. It is a leaf.
-	mu      sync.Mutex
+	mu      lock.Mutex
 	running bool
 	next    *syncRound // those who wait for their turn; nil: nobody
 }

@@ -3,10 +3,11 @@ package peer
 import (
 	"context"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 type Pool struct {
 	dialer *Dialer
 
-	mu     sync.Mutex // guards the fields below and each host's idle list
+	mu     lock.Mutex // guards the fields below and each host's idle list
 	hosts  map[string]*host
 	closed bool
 }

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"net"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 const (
@@ -54,7 +55,7 @@ func expectedWait(req kmsg.Request) (wait time.Duration, known bool) {
 
 // slowPeers doubles the silence allowed to a kind of request after each timeout, so that a slow node is still served.
 type slowPeers struct {
-	mu        sync.Mutex
+	mu        lock.Mutex
 	doublings map[requestKind]int
 }
 

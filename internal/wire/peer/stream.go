@@ -3,11 +3,12 @@ package peer
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/lock"
 )
 
 // slowestRate, in bytes per second, gives a probe the time that the requests before it may need.
@@ -17,7 +18,7 @@ const slowestRate = 64 << 10
 // ApiVersions requests between them, and closes itself when one gets no answer. keeps I5
 type Stream struct {
 	conn     *Conn
-	writing  sync.Mutex
+	writing  lock.Mutex
 	unprobed atomic.Int64 // bytes sent since the last probe
 }
 
