@@ -1,4 +1,4 @@
-# A replacement for apache/kafka; see docs/containers.md.
+# A replacement for apache/kafka; see docs/how-to/containers.md.
 ARG BUILD_IMAGE=docker.io/library/golang:1.26-alpine
 ARG BASE_IMAGE=docker.io/library/alpine:3.22
 

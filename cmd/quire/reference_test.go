@@ -27,7 +27,7 @@ const generated = "Generated from the code by `make docs`; do not edit.\n\n"
 
 func TestReferencePages(t *testing.T) {
 	for name, want := range map[string]string{"commands.md": commandsPage(t), "monitoring.md": monitoringPage(t)} {
-		path := filepath.Join("../../docs", name)
+		path := filepath.Join("../../docs/reference", name)
 		if *update {
 			if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 				t.Fatal(err)
@@ -35,7 +35,7 @@ func TestReferencePages(t *testing.T) {
 		}
 		got, err := os.ReadFile(path)
 		if diff := cmp.Diff(string(got), want); err != nil || diff != "" {
-			t.Errorf("docs/%s is out of date; run make docs (%v)\n%s", name, err, diff)
+			t.Errorf("docs/reference/%s is out of date; run make docs (%v)\n%s", name, err, diff)
 		}
 	}
 }

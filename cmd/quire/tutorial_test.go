@@ -17,11 +17,11 @@ import (
 	"time"
 )
 
-// TestTutorial runs docs/tutorial.md on free ports. A properties block is saved under the name in its first line.
+// TestTutorial runs docs/tutorials/first-steps.md on free ports. A properties block is saved under the name in its first line.
 // Each "$ " command of a console block must succeed and print the lines below it, in which "..." matches anything.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/tutorial.md")
+	page, err := os.ReadFile("../../docs/tutorials/first-steps.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 type access struct {
 	// cluster, if set, is the operation on the cluster that guard demands before the handler runs.
 	cluster acl.Operation
-	// resources says what the handler demands for each resource in the request. docs/authorization.md shows it.
+	// resources says what the handler demands for each resource in the request. docs/reference/authorization.md shows it.
 	resources string
 	// change marks the APIs that the audit log records.
 	change bool

@@ -17,7 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-var update = flag.Bool("update", false, "rewrite the table in docs/authorization.md")
+var update = flag.Bool("update", false, "rewrite the table in docs/reference/authorization.md")
 
 func TestEveryAPIDeclaresItsAccess(t *testing.T) {
 	n := &Node{Image: metadata.Empty, Config: func(*metadata.Image) config.Layers { return config.Layers{} }}
@@ -30,7 +30,7 @@ func TestEveryAPIDeclaresItsAccess(t *testing.T) {
 }
 
 func TestReferencePage(t *testing.T) {
-	const path, head = "../../docs/authorization.md", "| Needs | APIs |\n|---|---|\n"
+	const path, head = "../../docs/reference/authorization.md", "| Needs | APIs |\n|---|---|\n"
 	operations := map[acl.Operation]string{
 		acl.Alter: "Alter", acl.Describe: "Describe", acl.ClusterAction: "ClusterAction", acl.DescribeConfigs: "DescribeConfigs", acl.AlterConfigs: "AlterConfigs",
 	}
@@ -55,6 +55,6 @@ func TestReferencePage(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(page) != want {
-		t.Error("docs/authorization.md is out of date: run make docs")
+		t.Error("docs/reference/authorization.md is out of date: run make docs")
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "regenerate docs/configuration.md")
+var update = flag.Bool("update", false, "regenerate docs/reference/configuration.md")
 
 // The reference page is written from the tables, and this test holds them together.
 func TestReferencePage(t *testing.T) {
-	path := filepath.Join("..", "..", "docs", "configuration.md")
+	path := filepath.FromSlash("../../docs/reference/configuration.md")
 	want := reference()
 	if *update {
 		if err := os.WriteFile(path, want, 0o644); err != nil {
@@ -39,7 +39,7 @@ Generated from the tables in ` + "`internal/config`" + ` by ` + "`make docs`" + 
 
 A value comes from the first of these that has it: the topic (or group) itself, the broker's own dynamic value, the cluster's dynamic default,
 ` + "`server.properties`" + ` and ` + "`--override`" + `, the default. A dynamic change applies before it is acknowledged. A change to a setting that Quire reads only at startup (` + "`" + strings.Join(atStart, "`, `") + "`" + `)
-is refused at run time, although Kafka allows it. For file syntax, secrets and JAAS files, see [operations](operations.md#configuration-files).
+is refused at run time, although Kafka allows it. For file syntax, secrets and JAAS files, see [operations](../how-to/operations.md#configuration-files).
 
 Marks: **∅** accepted for compatibility, without effect for the reason given · **Q** Quire's own, unknown to Kafka ·
 **i** internal to Kafka: accepted, but described only where it is set.

@@ -14,7 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
-// The objects of a segment. docs/formats/remote-segments.md describes them.
+// The objects of a segment. docs/reference/formats/remote-segments.md describes them.
 const (
 	logSuffix      = ".log"
 	manifestSuffix = ".manifest"

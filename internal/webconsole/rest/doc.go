@@ -1,4 +1,4 @@
-// Package rest implements the console's JSON API under /api/v1. docs/console-api.md describes the routes.
+// Package rest implements the console's JSON API under /api/v1. docs/reference/console-api.md describes the routes.
 //
 //	I1  a route runs on the broker that owns its subject; other nodes relay the request with the caller's identity
 //	I2  a route either sends Kafka requests as the caller, or checks the caller's ACLs before it reads the broker's state

@@ -8,13 +8,13 @@ import (
 )
 
 func TestRoutesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/console-api.md")
+	page, err := os.ReadFile("../../../docs/reference/console-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range routes() {
 		if !strings.Contains(string(page), "\n| `"+r.method+" "+r.path+"` |") {
-			t.Errorf("docs/console-api.md lacks %s %s", r.method, r.path)
+			t.Errorf("docs/reference/console-api.md lacks %s %s", r.method, r.path)
 		}
 	}
 }
