@@ -46,6 +46,7 @@ func (s *shard[M]) load(before *shard[M]) {
 	defer s.mu.Unlock()
 	if s.state == shardLoading {
 		s.state = state
+		s.due.Store(0) // the first tick finds out when the machine is due
 	}
 	s.busy = false
 	s.idle.Broadcast()
@@ -103,7 +104,6 @@ func (s *shard[M]) read() error {
 	s.m, s.ok = m, true
 	s.stale = false
 	m.loaded(time.Now())
-	s.due.Store(0) // the timers' goroutine looks when
 	if l.records > 0 {
 		c.log.Info("loaded a coordinator partition", "partition", s.name(), "records", l.records, "bytes", r.bytes, "took", time.Since(begin).Round(time.Microsecond).String())
 	}

@@ -191,7 +191,8 @@ func (c *shards[M]) serveTimers() {
 			for _, d := range changes {
 				s.do(&event[M]{decide: func(m M, now time.Time) effect { m.onImage(now, d); return effect{} }})
 			}
-			if s.due.Load() <= c.elapsed(time.Now()) {
+			// A busy shard only queues the tick, and sets its next time when it gets to it. Until then it is not due again.
+			if due := s.due.Load(); due <= c.elapsed(time.Now()) && s.due.CompareAndSwap(due, never) {
 				s.do(&event[M]{ticks: true})
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -377,5 +378,32 @@ func TestShardsElsewhere(t *testing.T) {
 	c.await(t)
 	if m := state(t, c, 0); m.sum != 0 {
 		t.Errorf("sum %d", m.sum)
+	}
+}
+
+// A shard stays busy for as long as its disk hangs. Its timer must not fill the queue meanwhile.
+func TestBusyShardGetsOneTick(t *testing.T) {
+	_, c, _ := counters(t)
+	busy, idle := c.all()[0], c.all()[1]
+	state(t, c, 0)
+	entered, release := make(chan struct{}), make(chan struct{})
+	defer close(release)
+	go busy.do(&event[*counter]{decide: func(*counter, time.Time) effect {
+		close(entered)
+		<-release
+		return effect{}
+	}})
+	<-entered
+	busy.due.Store(0)
+	for round := int64(1); round <= 5; round++ { // each tick of the other shard is a round of the timer loop
+		idle.do(&event[*counter]{decide: func(m *counter, now time.Time) effect { m.due = now; return effect{} }})
+		for state(t, c, 1).sum < 1000*round {
+			runtime.Gosched()
+		}
+	}
+	busy.mu.Lock()
+	defer busy.mu.Unlock()
+	if n := len(busy.queue); n < 1 || n > 2 { // the tick that follows the load may be late
+		t.Errorf("%d ticks are queued, want one", n)
 	}
 }
