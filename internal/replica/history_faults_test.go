@@ -29,6 +29,8 @@ func TestPastFaults(t *testing.T) {
 	three := settings{brokers: 3, replicas: 3, minISR: 2, elr: true, fetchBytes: 100, reckless: true}
 	flushing := two
 	flushing.flushes = true
+	threeMinOne := two
+	threeMinOne.replicas = 3
 	withoutELR := two
 	withoutELR.elr = false
 	for name, c := range map[string]struct {
@@ -43,6 +45,8 @@ func TestPastFaults(t *testing.T) {
 		"emptied, and then alone in the ELR": {three, "produce 3 290, remove log 2 210, cut power 3 553, depose 2 472, register 2 0, start 3 0, publish 1 0"},
 		"a crash undoes DeleteRecords over diverged records": {flushing, "produce 1 0, stop 1 0, publish 2 0, produce 2 0, delete records 2 1, produce 2 0, " +
 			"catch up 1 0, kill 1 0, kill 2 0"},
+		"a cut log keeps its old recovery point": {threeMinOne, "produce 2 311, produce 3 426, catch up 2 338, catch up 3 50, depose 2 867, " +
+			"cut log 3 553, catch up 3 599, cut power soon 3 292, depose 1 140"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

@@ -152,6 +152,12 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 		return errShorter
 	}
 	if log != s.log {
+		if s.err = p.m.o.Logs.LowerRecoveryPoint(p.tp); s.err != nil {
+			if storage.IsTemporary(s.err) {
+				s.reopen = func() (*storage.Log, error) { return log, nil }
+			}
+			return s.err
+		}
 		p.take(s, log)
 	}
 	if s.leader >= 0 {

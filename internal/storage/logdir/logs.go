@@ -410,6 +410,19 @@ func (m *Manager) TruncateFullyAndStartAt(tp TopicPartition, offset Offset) erro
 	return m.truncate(tp, func(l *storage.Log) error { return l.TruncateFullyAndStartAt(offset) })
 }
 
+// LowerRecoveryPoint stores the recovery point of a log that was shorter than the stored one when it was opened. Call it
+// before the first append: after a crash the old value would vouch for unflushed bytes. Opening does not do this itself,
+// because the old value is the evidence of the loss until the caller has recorded that.
+func (m *Manager) LowerRecoveryPoint(tp TopicPartition) error {
+	m.mu.RLock()
+	h := m.logs[tp]
+	m.mu.RUnlock()
+	if h == nil || !h.log.LostFlushed() {
+		return nil
+	}
+	return m.writeRecoveryPoints(h.dir)
+}
+
 // DeleteRecordsDurably is the log's DeleteRecords, but stores the new log start offset at once.
 func (m *Manager) DeleteRecordsDurably(tp TopicPartition, offset Offset) error {
 	m.mu.RLock()
