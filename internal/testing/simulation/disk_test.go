@@ -2,55 +2,66 @@ package simulation
 
 import (
 	"io/fs"
-	"path"
 	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cluster/liveness"
 )
 
-// A slowDisk delays the fsyncs of the metadata log, of quorum-state and of the disk check. Partitions are spared: they hold
-// a sync.Mutex during an fsync, and the simulated clock stands still while a goroutine waits for one.
+// hung is the latency of a disk that does not answer. Its writes wait too, as they do once the page cache is full.
+const hung = time.Hour
+
+// A slowDisk delays every fsync.
 type slowDisk struct {
 	vfs.FS
 	latency *atomic.Int64
 }
 
+// wait returns after the disk's latency, or soon after that was lowered.
+func (d slowDisk) wait() {
+	for began := time.Now(); time.Since(began) < time.Duration(d.latency.Load()); {
+		time.Sleep(250 * time.Millisecond)
+	}
+}
+
+func (d slowDisk) SyncDir(name string) error {
+	d.wait()
+	return d.FS.SyncDir(name)
+}
+
 func (d slowDisk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	f, err := d.FS.OpenFile(name, flag, perm)
-	base := path.Base(name)
-	if err == nil && (base == liveness.DiskCheckFile || path.Base(path.Dir(name)) == "__cluster_metadata-0" && (path.Ext(base) == ".log" || base == "quorum-state.tmp")) {
-		return &slowFile{File: f, latency: d.latency}, nil
+	if err != nil {
+		return nil, err
 	}
-	return f, err
+	return slowFile{f, d}, nil
 }
 
 type slowFile struct {
 	vfs.File
-	latency   *atomic.Int64
-	truncated atomic.Bool
+	disk slowDisk
 }
 
-func (f *slowFile) Truncate(size int64) error {
-	f.truncated.Store(true)
-	return f.File.Truncate(size)
+func (f slowFile) WriteAt(p []byte, offset int64) (int, error) {
+	if time.Duration(f.disk.latency.Load()) == hung {
+		f.disk.wait()
+	}
+	return f.File.WriteAt(p, offset)
 }
 
-func (f *slowFile) Sync() error {
-	if f.truncated.Swap(false) { // a truncation holds a mutex, and a goroutine that waits for one stops the fake clock
-		return f.File.Sync()
-	}
-	for began := time.Now(); time.Since(began) < time.Duration(f.latency.Load()); {
-		time.Sleep(250 * time.Millisecond)
-	}
+func (f slowFile) Sync() error {
+	f.disk.wait()
 	return f.File.Sync()
 }
 
 // slowDown makes fsyncs take latency, until restore is called.
 func (c *cluster) slowDown(latency time.Duration, ids ...int32) (restore func()) {
+	if !invariants.Enabled {
+		c.t.Skip("a slow disk needs -tags invariants, or a goroutine that waits for a mutex stops the simulated clock")
+	}
 	for _, id := range ids {
 		c.hosts[id].latency.Store(int64(latency))
 	}

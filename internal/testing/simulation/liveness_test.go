@@ -111,7 +111,7 @@ func (s *schedule) controllerOutage() {
 }
 
 func (s *schedule) stalledDisk(id int32) {
-	latency := []time.Duration{2 * time.Second, time.Hour}[s.random.IntN(2)]
+	latency := []time.Duration{2 * time.Second, hung}[s.random.IntN(2)]
 	s.log.Info("SIMULATION: slow disk", "node", id, "fsync", latency)
 	defer s.slowDown(latency, id)()
 	leads := func() bool {
