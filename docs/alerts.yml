@@ -1,4 +1,4 @@
-# Prometheus alert rules for the findings in console.md. Add this file to rule_files, and scrape every node.
+# Prometheus alert rules for the findings in docs/reference/console.md. Add this file to rule_files, and scrape every node.
 groups:
   - name: quire
     rules:
@@ -114,3 +114,10 @@ groups:
         annotations:
           summary: Partitions are offline or below min.insync.replicas
           description: *details
+      - alert: QuireCertificateExpires
+        expr: quire_tls_certificate_expiry_days < 30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A TLS certificate expires within 30 days
+          description: Replace the file of the {{ $labels.store }} of listener {{ $labels.listener }}. The node reloads it.

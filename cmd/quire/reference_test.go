@@ -99,19 +99,23 @@ func monitoringPage(t *testing.T) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var previous string
+		variables := map[string]ast.Expr{} // the latest definition of each name
 		for node := range ast.Preorder(file) {
-			literal, ok := node.(*ast.BasicLit)
-			if !ok || literal.Kind != token.STRING {
-				continue
+			switch node := node.(type) {
+			case *ast.AssignStmt:
+				if name, ok := node.Lhs[0].(*ast.Ident); ok {
+					variables[name.Name] = node.Rhs[0]
+				}
+			case *ast.CallExpr:
+				if row := metricRow(node, variables); row != "" {
+					metrics = append(metrics, row)
+				}
 			}
-			text, _ := strconv.Unquote(literal.Value)  // the parser accepted it
-			if strings.HasPrefix(previous, "quire_") { // a metric's help follows its name
-				metrics = append(metrics, fmt.Sprintf("| `%s` | %s |\n", previous, text))
-			} else if method, _, ok := strings.Cut(text, " /"); ok && method == strings.ToUpper(method) {
+		}
+		for _, text := range stringLiterals(file) {
+			if method, _, ok := strings.Cut(text, " /"); ok && method == strings.ToUpper(method) {
 				served = append(served, text)
 			}
-			previous = text
 		}
 	}
 	slices.Sort(served)
@@ -124,7 +128,42 @@ func monitoringPage(t *testing.T) string {
 	for _, route := range served {
 		page += fmt.Sprintf("| `%s` | %s | %s |\n", route, routes[route][0], routes[route][1])
 	}
-	return page + "\n## Metrics\n\nLabels are `api`, `error`, `dir`, `group`, `topic`, `partition`, `kind`, `type`, `listener`, `store`, `quota`, `user`, `client_id` and `ip`, where they apply.\n" +
-		"The standard `go_*` and `process_*` metrics are also served.\n" +
-		"[Limits](limits.md) lists the bounds on the number of series.\n\n| Metric | Meaning |\n|---|---|\n" + strings.Join(metrics, "")
+	return page + "\n## Metrics\n\nThe standard `go_*` and `process_*` metrics are also served.\n" +
+		"[Limits](limits.md) lists the bounds on the number of series.\n\n| Metric | Labels | Meaning |\n|---|---|---|\n" + strings.Join(metrics, "")
+}
+
+// metricRow returns the table row of the metric that a call declares, or "". The call's strings are the name, the help and the labels.
+// More labels can come from a local variable: a helper function that is called, or a slice that is passed with "...".
+func metricRow(call *ast.CallExpr, variables map[string]ast.Expr) string {
+	if len(call.Args) == 0 {
+		return ""
+	}
+	if _, nested := call.Args[0].(*ast.CallExpr); nested {
+		return ""
+	}
+	if first := stringLiterals(call.Args[0]); len(first) == 0 || !strings.HasPrefix(first[0], "quire_") {
+		return ""
+	}
+	texts := stringLiterals(call)
+	var labels []string
+	for _, source := range []ast.Expr{call.Fun, call.Args[len(call.Args)-1]} {
+		if name, ok := source.(*ast.Ident); ok && variables[name.Name] != nil && (source == call.Fun || call.Ellipsis.IsValid()) {
+			labels = append(labels, stringLiterals(variables[name.Name])...)
+		}
+	}
+	labels = append(labels, texts[2:]...)
+	for i, label := range labels {
+		labels[i] = "`" + label + "`"
+	}
+	return fmt.Sprintf("| `%s` | %s | %s |\n", texts[0], strings.Join(labels, ", "), texts[1])
+}
+
+func stringLiterals(root ast.Node) (texts []string) {
+	for node := range ast.Preorder(root) {
+		if literal, ok := node.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+			text, _ := strconv.Unquote(literal.Value) // the parser accepted it
+			texts = append(texts, text)
+		}
+	}
+	return texts
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -38,8 +39,8 @@ func reference() []byte {
 Generated from the tables in ` + "`internal/config`" + ` by ` + "`make docs`" + `; do not edit by hand.
 
 A value comes from the first of these that has it: the topic (or group) itself, the broker's own dynamic value, the cluster's dynamic default,
-` + "`server.properties`" + ` and ` + "`--override`" + `, the default. A dynamic change applies before it is acknowledged. A change to a setting that Quire reads only at startup (` + "`" + strings.Join(atStart, "`, `") + "`" + `)
-is refused at run time, although Kafka allows it. For file syntax, secrets and JAAS files, see [operations](../how-to/operations.md#configuration-files).
+` + "`server.properties`" + ` and ` + "`--override`" + `, the default. A dynamic change applies before it is acknowledged.
+For file syntax, secrets and JAAS files, see [configuration files](../how-to/configure.md#configuration-files).
 
 Marks: **∅** accepted for compatibility, without effect for the reason given · **Q** Quire's own, unknown to Kafka ·
 **i** internal to Kafka: accepted, but described only where it is set.
@@ -74,7 +75,15 @@ Marks: **∅** accepted for compatibility, without effect for the reason given �
 		return "`" + strings.Join(o.Broker, "`, `") + "`"
 	}
 	section("Topics", "Set with CreateTopics or a change of the topic's configs. Where a topic has no value of its own, the broker's keys named here supply it.", Topic(), "From the broker", twins)
-	section("Brokers", "Read-only keys are set in `server.properties` and need a restart. The others may change at run time: per broker, for the whole cluster (or one broker), or per listener, with the prefix `listener.name.NAME.`.", Broker(), "Changes", func(o *Option) string { return o.Mode.String() })
+	changes := func(o *Option) string {
+		if slices.Contains(atStart, o.Key) {
+			return "read-only"
+		}
+		return o.Mode.String()
+	}
+	section("Brokers", "Read-only keys are set in `server.properties` and need a restart. The others may change at run time: "+
+		"per broker, for the whole cluster (or one broker), or per listener, with the prefix `listener.name.NAME.`.\n"+
+		"These are read-only in Quire, although Kafka changes them at run time: `"+strings.Join(atStart, "`, `")+"`.", Broker(), "Changes", changes)
 	section("Groups", "Set on a group, of the consumer, share or streams protocol.", Group(), "From the broker", twins)
 	section("Client metrics", "Set on a subscription.", ClientMetrics(), "From the broker", twins)
 	return b.Bytes()

@@ -1,0 +1,241 @@
+//go:build unix
+
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// stepTimeout bounds one command of the manual, including its repetitions.
+const stepTimeout = 3 * time.Minute
+
+// TestManual runs each tutorial and how-to guide in a shell and a directory of its own, on free ports.
+// CONTRIBUTING.md describes the blocks and comments that it reads.
+func TestManual(t *testing.T) {
+	t.Parallel()
+	program := filepath.Join(t.TempDir(), "quire")
+	if out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	pages := sourceFiles(t, ".md")
+	for name, page := range pages {
+		isGuide := slices.Contains([]string{"docs/tutorials", "docs/how-to"}, path.Dir(name))
+		if !isGuide || strings.Contains(page, "<!-- run by make test-packaging -->") {
+			continue
+		}
+		t.Run(path.Base(name), func(t *testing.T) {
+			t.Parallel()
+			if regexp.MustCompile("(?m)^ +```").MatchString(page) {
+				t.Error("an indented block would not be run")
+			}
+			if strings.Count(page, "```sh\n") != len(notRunBlock.FindAllString(page, -1)) {
+				t.Error("each sh block needs the comment <!-- not run: REASON --> on the line before it")
+			}
+			if steps := parseSteps(t, pages, name, page); len(steps) > 0 {
+				sh := startShell(t, program)
+				for _, step := range steps {
+					sh.check(step)
+				}
+			}
+		})
+	}
+}
+
+// A step is a shell command and the output that the page shows for it.
+type step struct{ command, want string }
+
+var (
+	notRunBlock = regexp.MustCompile("<!-- not run: .+ -->\n```sh\n")
+	// testedBlock matches a block's kind and body, or those of a comment that prepares for the blocks after it.
+	testedBlock = regexp.MustCompile("(?s)(?:```|<!-- )(console|properties|setup|after|needs)(\\s.*?)(?:```|-->)")
+	// stepStart matches a command with its continuation lines.
+	stepStart = regexp.MustCompile(`(?m)^\$ ((?:.*[\\|]\n)*.*)\n`)
+)
+
+// parseSteps returns the steps in text, which is the page called name or a section of it.
+func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps []step) {
+	for _, block := range testedBlock.FindAllStringSubmatch(text, -1) {
+		switch kind, body := block[1], block[2]; kind {
+		case "console", "setup":
+			outputs := stepStart.Split(body, -1)[1:]
+			for i, command := range stepStart.FindAllStringSubmatch(body, -1) {
+				steps = append(steps, adapt(step{command[1], outputs[i]})...)
+			}
+		case "properties":
+			if first := strings.Fields(body); first[0] == "#" {
+				steps = append(steps, step{command: fmt.Sprintf("cat >%s <<'EOF'%sEOF", first[1], body)})
+			}
+		case "after":
+			file, anchor, _ := strings.Cut(path.Join(path.Dir(name), strings.TrimSpace(body)), "#")
+			sections := strings.SplitAfter(pages[file], "\n## ")
+			i := slices.IndexFunc(sections, func(section string) bool { return anchors("# " + section)[0] == anchor })
+			if i < 0 {
+				t.Fatalf("there is no section%s", body)
+			}
+			steps = append(steps, parseSteps(t, pages, file, sections[i])...)
+		case "needs":
+			if err := exec.Command("sh", "-c", body).Run(); err != nil {
+				t.Logf("the rest of the page is not run:%s: %v", body, err)
+				return steps
+			}
+		}
+	}
+	return steps
+}
+
+// adapt spells out the default ports of a command, so that they can be replaced. It also moves a node that the page
+// leaves running in its own terminal to the background, after it has stopped the previous such node.
+func adapt(s step) []step {
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(s.command, prefix) }
+	switch {
+	case hasPrefix("quire init "):
+		s.command += " --port 9092 --admin-port 9644"
+	case hasPrefix("quire explain ") && !strings.Contains(s.command, "--bootstrap-server"):
+		s.command += " --admin-url 127.0.0.1:9644"
+	case s.command == "quire serve":
+		s.command += " --override listeners=PLAINTEXT://127.0.0.1:9092"
+		fallthrough
+	case hasPrefix("quire serve") && !strings.Contains(s.command, "&"):
+		s.command += " --override admin.listener=127.0.0.1:9644 --override console.listener= >serve.out 2>>serve.log"
+		return []step{
+			{command: `if [ -n "$serving" ]; then kill $serving && wait $serving && rm serve.out; fi`},
+			{command: s.command + " & serving=$!"},
+			{"cat serve.out # repeat until the node is ready", s.want},
+		}
+	}
+	return []step{s}
+}
+
+// A shell runs the steps of one page, so that its variables and background jobs last from step to step.
+type shell struct {
+	t      *testing.T
+	ports  *strings.Replacer
+	input  io.Writer
+	output *os.File
+	lines  *bufio.Reader
+}
+
+func startShell(t *testing.T, program string) *shell {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir := t.TempDir()
+	output, writeEnd, err := os.Pipe()
+	must(err)
+	defer writeEnd.Close()
+	cmd := exec.Command("sh")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir, "KAFKA_OPTS=", "PATH="+dir+"/bin:"+os.Getenv("PATH"))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// Every descendant inherits the extra file, so the pipe ends only when all of them have exited.
+	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = writeEnd, writeEnd, []*os.File{writeEnd}
+	input, err := cmd.StdinPipe()
+	must(err)
+	must(cmd.Start())
+	t.Cleanup(func() {
+		defer output.Close()
+		must(syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL))
+		cmd.Wait() // reports the signal
+		must(output.SetDeadline(time.Now().Add(stepTimeout)))
+		_, err := io.Copy(io.Discard, output)
+		must(err)
+		if t.Failed() {
+			logs, _ := exec.Command("sh", "-c", `tail -n 30 "$0"/*.log`, dir).CombinedOutput() // there may be none
+			t.Logf("%s", logs)
+		}
+	})
+	sh := &shell{t, freePorts(t), input, output, bufio.NewReader(output)}
+	// The trap ends the nodes if the test process dies, which closes the shell's input.
+	sh.check(step{fmt.Sprintf("trap 'kill -KILL -$$' EXIT; '%s' link bin && ln -sf '%[1]s' bin/quire", program), "..."})
+	return sh
+}
+
+// check runs a step. It must succeed and print what the page shows, in which "..." matches anything.
+// A command with the comment "# repeat" is run until it does.
+func (sh *shell) check(s step) {
+	command, want := sh.ports.Replace(s.command), sh.ports.Replace(s.want)
+	oneLine := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	pattern := regexp.MustCompile(` ?(\\\.){3} ?`).ReplaceAllString(regexp.QuoteMeta(oneLine(want)), ".*")
+	matches := regexp.MustCompile("^" + pattern + "$").MatchString
+	deadline := time.Now().Add(stepTimeout)
+	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+		out, status := sh.run(command)
+		if status == "0" && matches(oneLine(out)) {
+			return
+		}
+		if !strings.Contains(command, "# repeat") || time.Now().After(deadline) {
+			sh.t.Fatalf("$ %s\nexited with %s and printed\n%s\nwant\n%s", command, status, out, want)
+		}
+		time.Sleep(pause)
+	}
+}
+
+// run returns a command's output, with its standard error, and its exit status.
+func (sh *shell) run(command string) (out, status string) {
+	const marker = "end of step, status "
+	err := sh.output.SetDeadline(time.Now().Add(stepTimeout))
+	if err == nil {
+		_, err = fmt.Fprintf(sh.input, "{ %s\n} </dev/null; echo \"%s$?\"\n", command, marker)
+	}
+	for err == nil {
+		var line string
+		line, err = sh.lines.ReadString('\n')
+		line, status, done := strings.Cut(line, marker)
+		if out += line; done {
+			return out, strings.TrimSpace(status)
+		}
+	}
+	sh.t.Fatalf("$ %s\n%s\n%v", command, out, err)
+	return "", ""
+}
+
+var (
+	firstPortBlock  = rand.IntN(800)
+	portBlocksTried atomic.Int32
+)
+
+// freePorts moves the manual's ports to free ones. It replaces all but a port's last digit, which is often a node id.
+// The ports are from 10000 to 17999: below those of outgoing connections and of fixedAddr. No two pages share one.
+func freePorts(t *testing.T) *strings.Replacer {
+	isTaken := func(prefix string) bool {
+		for digit := range 10 {
+			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", prefix, digit))
+			if err != nil {
+				return true
+			}
+			l.Close()
+		}
+		return false
+	}
+	next := func() string {
+		for range 100 {
+			if prefix := strconv.Itoa(1000 + (firstPortBlock+int(portBlocksTried.Add(1)))%800); !isTaken(prefix) {
+				return prefix
+			}
+		}
+		t.Fatal("there are no ten free ports in a row")
+		return ""
+	}
+	client, admin := next(), next()
+	return strings.NewReplacer(
+		":909", ":"+client, "port 909", "port "+client, ":964", ":"+admin, "port 964", "port "+admin,
+		"1909", next(), "1919", next(), "1929", next(), "1964", next(), "1808", next())
+}
