@@ -39,6 +39,12 @@ test-clients: build ## clients of other languages, and Apache Kafka's own tools,
 test-mutations: ## check that the random tests notice the removal of each listed rule
 	$(GO) test -count=1 -timeout 0 -v . -run TestMutations -mutations
 
+.PHONY: test-clocks
+FIRST ?= 0
+SEEDS ?= 20
+test-clocks: ## the cluster simulation with steps of each node's wall clock; takes FIRST and SEEDS
+	$(GO) test -count=1 -timeout 0 . -run TestClockSteps -clock-first $(FIRST) -clock-seeds $(SEEDS)
+
 .PHONY: test-oracle
 SEQUENCES ?= 300
 test-oracle: ## the same random operations on Quire's log and on Kafka's; takes SEQUENCES

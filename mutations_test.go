@@ -2,12 +2,11 @@ package quire_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"flag"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"testing"
 )
@@ -48,6 +47,11 @@ var simulationMutations = []mutation{
 	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
 }
 
+// clockMutations must be noticed by the cluster simulation when it steps wall clocks.
+var clockMutations = []mutation{
+	{"a follower's lag is measured on the monotonic clock", "replica/isr.go", "now.Sub(f.LastCaughtUp)", "now.Round(0).Sub(f.LastCaughtUp)"},
+}
+
 // TestMutations shows that the random tests can fail. It builds them again with one rule removed from the
 // production code. Without -mutations it only checks that the rules are still where it looks for them.
 func TestMutations(t *testing.T) {
@@ -59,6 +63,11 @@ func TestMutations(t *testing.T) {
 	for _, m := range simulationMutations {
 		t.Run(m.rule, func(t *testing.T) {
 			m.try(t, "./internal/testing/simulation", "-run", "Seeds", "-seeds", "300", "-failfast", "-v")
+		})
+	}
+	for _, m := range clockMutations {
+		t.Run(m.rule, func(t *testing.T) {
+			m.try(t, "./internal/testing/simulation", "-run", "Seeds", "-seeds", "300", "-failfast", "-v", "-clock-steps")
 		})
 	}
 }
@@ -80,12 +89,12 @@ func (m mutation) try(t *testing.T, testArgs ...string) {
 	if !*runMutations {
 		return
 	}
-	mutated, overlay := filepath.Join(t.TempDir(), "mutated.go"), filepath.Join(t.TempDir(), "overlay.json")
-	replace, err := json.Marshal(map[string]any{"Replace": map[string]string{original: mutated}})
-	must(err)
-	must(os.WriteFile(mutated, bytes.Replace(source, []byte(m.with), []byte(m.without), 1), 0o600), os.WriteFile(overlay, replace, 0o600))
-	args := append([]string{"test", "-vet=off", "-tags", "invariants", "-timeout", "1h", "-overlay", overlay}, testArgs...)
-	out, _ := exec.Command("go", args...).CombinedOutput() // it is meant to fail
+	files := map[string][]byte{original: bytes.Replace(source, []byte(m.with), []byte(m.without), 1)}
+	if slices.Contains(testArgs, "-clock-steps") {
+		timeFile, stepped := steppedClocks(t)
+		files[timeFile] = stepped
+	}
+	out, _ := goTestWith(t, files, append(testArgs, "-timeout", "1h")...) // it is meant to fail
 	violation, seeds := violationLine.Find(out), seedLine.FindAllSubmatch(out, -1)
 	if violation == nil || seeds == nil {
 		t.Fatalf("no seed reports a violation:\n%.2000s", out)

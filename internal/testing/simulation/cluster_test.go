@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,21 +45,30 @@ type cluster struct {
 }
 
 type host struct {
-	fs         *vfs.Mem
-	properties map[string]string
-	node       atomic.Pointer[node.Node] // nil unless it serves
-	clients    atomic.Pointer[peer.Pool] // connections to its current process
-	started    chan error                // nil unless its process runs
-	cancel     context.CancelFunc
-	powerOn    func()
-	latency    atomic.Int64 // of an fsync
+	fs          *vfs.Mem
+	properties  map[string]string
+	node        atomic.Pointer[node.Node] // nil unless it serves
+	clients     atomic.Pointer[peer.Pool] // connections to its current process
+	started     chan error                // nil unless its process runs
+	cancel      context.CancelFunc
+	powerOn     func()
+	latency     atomic.Int64 // of an fsync
+	clockOffset atomic.Int64 // how far its wall clock is ahead
 }
+
+// frozenAfter is the real time after which a simulation counts as frozen. One takes about a second.
+const frozenAfter = 10 * time.Minute
 
 // simulate runs test in a bubble with an empty cluster. The nodes' log is shown if it fails.
 func simulate(t *testing.T, seed uint64, test func(*cluster)) {
 	// Two collections empty every sync.Pool, whose channels must not pass from one bubble to the next.
 	runtime.GC()
 	runtime.GC()
+	watchdog := time.AfterFunc(frozenAfter, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("LIVENESS: %s does not end. A goroutine that is not marked (durable) below spins or stops the simulated clock", t.Name()))
+	})
+	defer watchdog.Stop()
 	cryptotest.SetGlobalRandom(t, seed) // ids, and raft's election timeouts
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -145,6 +155,7 @@ func (c *cluster) boot(ids ...int32) {
 		o := node.Options{Properties: h.properties, FS: slowDisk{h.fs, &h.latency}, Log: c.log.With("node", id), Listen: c.net.listen, Dial: c.net.dialer(id)}
 		o.Hooks.RemoteFS = c.remote
 		go func(started chan error) {
+			c.useClockOf(h)
 			n, err := node.Start(ctx, o)
 			h.node.Store(n)
 			started <- err

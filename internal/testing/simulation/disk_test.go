@@ -14,6 +14,9 @@ import (
 // hung is the latency of a disk that does not answer. Its writes wait too, as they do once the page cache is full.
 const hung = time.Hour
 
+// latencyPoll is how soon a waiting disk operation notices a lower latency.
+const latencyPoll = 250 * time.Millisecond
+
 // A slowDisk delays every fsync.
 type slowDisk struct {
 	vfs.FS
@@ -23,7 +26,7 @@ type slowDisk struct {
 // wait returns after the disk's latency, or soon after that was lowered.
 func (d slowDisk) wait() {
 	for began := time.Now(); time.Since(began) < time.Duration(d.latency.Load()); {
-		time.Sleep(250 * time.Millisecond)
+		time.Sleep(latencyPoll)
 	}
 }
 
@@ -65,7 +68,10 @@ func (c *cluster) slowDown(latency time.Duration, ids ...int32) (restore func())
 	for _, id := range ids {
 		c.hosts[id].latency.Store(int64(latency))
 	}
-	return func() { c.slowDown(0, ids...) }
+	return func() {
+		c.slowDown(0, ids...)
+		time.Sleep(latencyPoll) // a check must not wait for a lock, because the logs would move on meanwhile
+	}
 }
 
 // breakDisk lets a number of the named operations of vfs.Mem pass, and fails the later ones until repair is called.

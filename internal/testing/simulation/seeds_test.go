@@ -22,8 +22,9 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("first", 0, "the first seed")
-	seedCount = flag.Uint64("seeds", 0, "how many seeds to run; by default 2, or 100 with QUIRE_TEST_LONG=1")
+	firstSeed  = flag.Uint64("first", 0, "the first seed")
+	seedCount  = flag.Uint64("seeds", 0, "how many seeds to run; by default 2, or 100 with QUIRE_TEST_LONG=1")
+	clockSteps = flag.Bool("clock-steps", false, "also step wall clocks; needs the build of make test-clocks")
 )
 
 func TestSeeds(t *testing.T) {
@@ -86,6 +87,9 @@ func runSchedule(c *cluster) {
 		c.log.Info("SIMULATION", "round trip", roundTrip, "dedicated controllers", dedicated)
 		c.net.setRoundTrip(roundTrip)
 	}
+	if *clockSteps {
+		s.quietClockSteps()
+	}
 	s.livenessRound()
 	for range 2 {
 		s.heal()
@@ -121,6 +125,9 @@ func (s *schedule) target() int32 {
 func (s *schedule) round() {
 	s.victim = s.target()
 	for range 2 + s.random.IntN(5) {
+		if *clockSteps && s.random.IntN(2) == 0 {
+			s.stepClock(s.target())
+		}
 		s.fault()
 		time.Sleep(time.Duration(s.random.Int64N(int64(5*time.Second) >> s.random.IntN(7))))
 		s.checkReplicas()
