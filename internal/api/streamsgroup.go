@@ -12,7 +12,8 @@ import (
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/coordinator/group"
-	"github.com/quire-log/quire/internal/coordinator/streams"
+	"github.com/quire-log/quire/internal/coordinator/group/streams"
+	"github.com/quire-log/quire/internal/coordinator/group/streams/topology"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
@@ -40,14 +41,14 @@ func (h *streamsGroups) handleHeartbeat(ctx context.Context, req *wire.Request) 
 		return wire.Close(err)
 	}
 	if refused := h.checkHeartbeat(req, &r); refused.Code != codeNone {
-		return wire.Reply(refused.StreamsResponse())
+		return wire.Reply(streams.Response(refused))
 	}
 	result, err := h.groups.Coordinator.StreamsGroupHeartbeat(groupClient(req), &r)
 	if err != nil {
-		return wire.Reply(group.Refusal{Code: err.Code}.StreamsResponse())
+		return wire.Reply(streams.Response(group.Refusal{Code: err.Code}))
 	}
 	for i, s := range result.Response.Status {
-		if s.StatusCode == streams.MissingInternalTopics {
+		if s.StatusCode == topology.MissingInternalTopics {
 			result.Response.Status[i].StatusDetail += h.createInternalTopics(ctx, req, result.Create)
 		}
 	}
@@ -63,7 +64,7 @@ func (h *streamsGroups) checkHeartbeat(req *wire.Request, r *kmsg.StreamsGroupHe
 	case r.Topology == nil:
 		return group.Refusal{}
 	}
-	topics := streams.Topics(streams.TopologyOf(r.Topology))
+	topics := topology.Topics(topology.TopologyOf(r.Topology))
 	var internal, invalid []string
 	for _, t := range topics {
 		if coordinator.IsInternalTopic(t) {
@@ -92,7 +93,7 @@ func (h *streamsGroups) createInternalTopics(ctx context.Context, req *wire.Requ
 		}
 	}
 	if failures != nil {
-		return "; Unauthorized to CREATE on topics " + streams.Summarize(failures) + "."
+		return "; Unauthorized to CREATE on topics " + topology.Summarize(failures) + "."
 	}
 	req.Waits()
 	ctx, cancel := context.WithTimeout(acl.NewContext(ctx, req.Session()), autoCreateTimeout)
@@ -105,7 +106,7 @@ func (h *streamsGroups) createInternalTopics(ctx context.Context, req *wire.Requ
 		}
 	}
 	if failures != nil {
-		return "; Creation failed: " + streams.Summarize(failures) + "."
+		return "; Creation failed: " + topology.Summarize(failures) + "."
 	}
 	return ""
 }

@@ -195,6 +195,9 @@ func (l *shardLog) write() error {
 	if err == nil {
 		a, err = l.replica.AppendInEpoch(l.epoch, batch, -1, storage.AppendOptions{Origin: storage.FromCoordinator})
 	}
+	if invariants.Enabled && err == nil && record.Batch(batch).LeaderEpoch() != l.epoch {
+		invariants.Fail("coordinator I5: a shard of epoch %d appends in epoch %d", l.epoch, record.Batch(batch).LeaderEpoch())
+	}
 	if err == nil && l.sync {
 		if err = syncLog(l.replica); err != nil {
 			l.stale = true // the batch may be in the log

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator/group"
+	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -27,17 +29,17 @@ const leastRebalanceDelay = 30 * time.Millisecond
 // GroupConfig returns the group settings among a broker's.
 func GroupConfig(settings config.Layers) group.Config {
 	c := group.ConfigOf(settings)
-	c.InitialRebalanceDelay = max(c.InitialRebalanceDelay, leastRebalanceDelay)
+	c.Classic.InitialRebalanceDelay = max(c.Classic.InitialRebalanceDelay, leastRebalanceDelay)
 	return c
 }
 
 func (m *groupMachine) replay(e *coordEntry) error { return m.Replay(m.entryOf(e)) }
 
-func (m *groupMachine) replayPrepared(p *group.Prepared, value []byte) bool {
+func (m *groupMachine) replayPrepared(p *offsets.Prepared, value []byte) bool {
 	return m.ReplayPrepared(p, value)
 }
 
-func (m *groupMachine) replayAsIs(p *group.Prepared, e *coordEntry) error {
+func (m *groupMachine) replayAsIs(p *offsets.Prepared, e *coordEntry) error {
 	return m.ReplayAsIs(p, m.entryOf(e))
 }
 
@@ -89,6 +91,9 @@ func (m *groupMachine) onImage(now time.Time, d *metadata.Delta) {
 }
 
 func (m *groupMachine) effect(e group.Effect) effect {
+	if invariants.Enabled {
+		group.CheckEffect(e)
+	}
 	m.records = m.records[:0]
 	for _, r := range e.Records {
 		m.records = append(m.records, coordRecord{r.Key, r.Value})

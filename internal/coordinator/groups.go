@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/coordinator/group"
+	"github.com/quire-log/quire/internal/coordinator/group/streams"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
@@ -107,16 +108,16 @@ func (g *Groups) ConsumerGroupHeartbeat(c group.Client, r *kmsg.ConsumerGroupHea
 }
 
 // StreamsGroupHeartbeat joins, reconciles or leaves a streams group.
-func (g *Groups) StreamsGroupHeartbeat(c group.Client, r *kmsg.StreamsGroupHeartbeatRequest) (group.StreamsHeartbeat, *kerr.Error) {
-	return submit(g, r.Group, func(m *groupMachine, now time.Time, reply func(group.StreamsHeartbeat)) effect {
-		return m.effect(m.StreamsGroupHeartbeat(now, c, r, reply))
+func (g *Groups) StreamsGroupHeartbeat(c group.Client, r *kmsg.StreamsGroupHeartbeatRequest) (streams.Heartbeat, *kerr.Error) {
+	return submit(g, r.Group, func(m *groupMachine, now time.Time, reply func(streams.Heartbeat)) effect {
+		return m.effect(m.Streams.Heartbeat(now, c, r, reply))
 	}).wait()
 }
 
 // StreamsGroupDescribe describes a streams group.
 func (g *Groups) StreamsGroupDescribe(name string) (kmsg.StreamsGroupDescribeResponseGroup, *kerr.Error) {
 	return query(g.shards, g.partitionFor(name), func(m *groupMachine, _ time.Time) kmsg.StreamsGroupDescribeResponseGroup {
-		return m.StreamsGroupDescribe(name)
+		return m.Streams.Describe(name)
 	})
 }
 

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quire-log/quire/internal/coordinator/group"
+	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -44,6 +45,9 @@ func (s *shard[M]) load(before *shard[M]) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if invariants.Enabled {
+		invariants.Check(len(s.queue) == 0, "coordinator I3: %d requests have waited for the load of %s", len(s.queue), s.name())
+	}
 	if s.state == shardLoading {
 		s.state = state
 		s.due.Store(0) // the first tick finds out when the machine is due
@@ -91,7 +95,7 @@ func (s *shard[M]) read() error {
 	}}
 	r := readLog(log, c.loadBuffer, func() bool { return s.ctx.Err() != nil }, l.damaged)
 	if pm, ok := any(m).(preparedMachine); ok && log.Size() >= preparedMin {
-		l.prepared, r.ahead = pm, group.NewAhead()
+		l.prepared, r.ahead = pm, offsets.NewAhead()
 	}
 	c.work.Go(r.fill)
 	c.work.Go(r.cut)
@@ -125,8 +129,8 @@ type loader struct {
 type preparedMachine interface {
 	machine
 	// replayPrepared is false of a record that it wants whole. It needs the value of one that is Noted.
-	replayPrepared(p *group.Prepared, value []byte) bool
-	replayAsIs(p *group.Prepared, e *coordEntry) error
+	replayPrepared(p *offsets.Prepared, value []byte) bool
+	replayAsIs(p *offsets.Prepared, e *coordEntry) error
 }
 
 // preparedMin is how many bytes of a log are worth the memory that preparing takes.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/storage"
@@ -86,8 +87,15 @@ func (w *markerSender) attempt(s *shard[*txnMachine], decision position, m txn.M
 			}
 		}
 	}
+	if invariants.Enabled {
+		committed, err := decision.committed() // an error means that the epoch has ended since the wait
+		invariants.Check(committed || err != nil, "coordinator I6: markers of %s precede the commit of its decision", m.TransactionalID)
+	}
 	if *missing, err = w.send(s.ctx, newMarker(m, s.epoch), *missing); err != nil {
 		return err
+	}
+	if invariants.Enabled {
+		invariants.Check(len(*missing) == 0, "coordinator I6: %s completes without markers in %v", m.TransactionalID, *missing)
 	}
 	return kerr.ErrorForCode(codeOr(execute(s.ctx, s.owner, s.partition, func(state *txnMachine, now time.Time, reply func(int16)) effect {
 		return state.effect(state.MarkersWritten(now, m, reply))

@@ -7,12 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/coordinator/group"
+	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 )
 
 // An OffsetCommit holds a request, its response and the memory to process it. The zero value is ready, and it can be reused after Reset.
 type OffsetCommit struct {
-	group.Commit
+	offsets.Commit
 	op *operation[*groupMachine, *kmsg.OffsetCommitResponse]
 }
 

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/base/invariants"
 )
 
 // An operation is an event of a machine whose reply somebody waits for. It can be put again and again, one after the other.
@@ -25,12 +27,30 @@ type operation[M machine, T any] struct {
 func newOperation[M machine, T any](ask func(m M, now time.Time, reply func(T)) effect) *operation[M, T] {
 	q := &operation[M, T]{ask: ask, done: make(chan struct{}, 1)}
 	q.decide = func(m M, now time.Time) effect { return q.ask(m, now, q.reply) }
+	if invariants.Enabled {
+		q.decide = q.decideChecked
+	}
 	q.refuse = q.finish
 	q.reply = func(t T) {
+		if invariants.Enabled {
+			invariants.Check(q.shard.unanswered[q], "group I3, txn I5: a reply is called twice")
+			delete(q.shard.unanswered, q)
+		}
 		q.answer = t
 		q.shard.release(q)
 	}
 	return q
+}
+
+// decideChecked notes that the machine owes a reply.
+func (q *operation[M, T]) decideChecked(m M, now time.Time) effect {
+	if q.shard.unanswered == nil {
+		q.shard.unanswered = map[finisher]bool{}
+	}
+	q.shard.unanswered[q] = true
+	e := q.ask(m, now, q.reply)
+	invariants.Check(len(e.records) == 0 || q.shard.unanswered[q], "group I4, txn I5: a reply is called before its records are appended")
+	return e
 }
 
 // put lets the operation happen on the shard of a partition, and returns the reply once all records before it are committed. When ctx

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/quire-log/quire/internal/coordinator/group"
+	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -21,8 +21,8 @@ type logReader struct {
 	atOnce  int64          // bytes
 	gone    func() bool    // nobody wants the log any more
 	damaged func(storage.Offset, error)
-	bytes   int64        // of batches; to be looked at when pieces is closed
-	ahead   *group.Ahead // prepares records, if it is not nil
+	bytes   int64          // of batches; to be looked at when pieces is closed
+	ahead   *offsets.Ahead // prepares records, if it is not nil
 
 	filled chan *piece // what was read and is to be cut, in order; closed at the end
 	pieces chan *piece // what is to be replayed, in order; closed at the end
@@ -39,7 +39,7 @@ type piece struct {
 	whole []wholeBatch
 	err   error // the log cannot be read from here on
 
-	prepared []group.Prepared // of spans, one each, if records are prepared
+	prepared []offsets.Prepared // of spans, one each, if records are prepared
 }
 
 // A wholeBatch is a batch of a piece that is compressed or part of a transaction, a marker, or a message of an old set. It was checked.

@@ -35,6 +35,8 @@ type shard[M machine] struct {
 	m  M
 	ok bool // there is a machine
 	shardLog
+
+	unanswered map[finisher]bool // operations that the machine has yet to reply to; only if invariants.Enabled
 }
 
 type shardState int8
@@ -176,6 +178,9 @@ func (s *shard[M]) discard() {
 	if s.ok {
 		s.m.unload()
 		s.tell(nil)
+		if invariants.Enabled {
+			invariants.Check(len(s.unanswered) == 0, "coordinator I4, group I3: %s drops %d requests", s.name(), len(s.unanswered))
+		}
 		var none M
 		s.m, s.ok = none, false
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/coordinator/group"
+	sharegroup "github.com/quire-log/quire/internal/coordinator/group/share"
 	"github.com/quire-log/quire/internal/coordinator/share"
 	"github.com/quire-log/quire/internal/kmeta"
 )
@@ -89,11 +90,11 @@ func (g *ShareGroups) exclusively(ctx context.Context, name string, change func(
 
 // Heartbeat joins, renews or leaves a share group. New partitions are initialized in the background.
 func (g *ShareGroups) Heartbeat(c group.Client, r *kmsg.ShareGroupHeartbeatRequest) *kmsg.ShareGroupHeartbeatResponse {
-	if refused := group.CheckShareHeartbeat(r); refused.Code != 0 {
+	if refused := sharegroup.CheckHeartbeat(r); refused.Code != 0 {
 		return &kmsg.ShareGroupHeartbeatResponse{ErrorCode: refused.Code, ErrorMessage: refused.Message}
 	}
-	h, err := submit(g.groups, r.GroupID, func(m *groupMachine, now time.Time, reply func(group.ShareHeartbeat)) effect {
-		return m.effect(m.ShareGroupHeartbeat(now, c, r, reply))
+	h, err := submit(g.groups, r.GroupID, func(m *groupMachine, now time.Time, reply func(sharegroup.Heartbeat)) effect {
+		return m.effect(m.Shares.Heartbeat(now, c, r, reply))
 	}).wait()
 	if err != nil {
 		return &kmsg.ShareGroupHeartbeatResponse{ErrorCode: err.Code}
@@ -111,8 +112,8 @@ func (g *ShareGroups) Heartbeat(c group.Client, r *kmsg.ShareGroupHeartbeatReque
 
 // initialize creates the state of a group's new partitions, and returns one of the failures.
 func (g *ShareGroups) initialize(name string) (failed share.Result) {
-	work, err := query(g.groups.shards, g.groups.partitionFor(name), func(m *groupMachine, _ time.Time) group.ShareWork {
-		return m.UninitializedSharePartitions(name)
+	work, err := query(g.groups.shards, g.groups.partitionFor(name), func(m *groupMachine, _ time.Time) sharegroup.Work {
+		return m.Shares.Uninitialized(name)
 	})
 	if err != nil {
 		return share.Failed(err)
@@ -126,7 +127,7 @@ func (g *ShareGroups) initialize(name string) (failed share.Result) {
 			failed = r
 		}
 	}
-	if refused := g.end(name, (*group.Shard).EndShareInitialize, done); refused.Code != 0 {
+	if refused := g.end(name, (*sharegroup.Groups).EndInitialize, done); refused.Code != 0 {
 		return share.Result{Code: refused.Code, Message: refused.Message}
 	}
 	return failed
@@ -140,12 +141,12 @@ func shareRequests(name string, partitions []group.SharePartition, state share.S
 	return requests
 }
 
-// A shareStep is a method of group.Shard that begins or ends a change of share state.
-type shareStep[A any] func(*group.Shard, string, A, func(group.ShareWork)) group.Effect
+// A shareStep is a method of sharegroup.Groups that begins or ends a change of share state.
+type shareStep[A any] func(*sharegroup.Groups, string, A, func(sharegroup.Work)) group.Effect
 
-func runShareStep[A any](g *Groups, name string, step shareStep[A], arg A) group.ShareWork {
-	work, err := submit(g, name, func(m *groupMachine, _ time.Time, reply func(group.ShareWork)) effect {
-		return m.effect(step(m.Shard, name, arg, reply))
+func runShareStep[A any](g *Groups, name string, step shareStep[A], arg A) sharegroup.Work {
+	work, err := submit(g, name, func(m *groupMachine, _ time.Time, reply func(sharegroup.Work)) effect {
+		return m.effect(step(m.Shares, name, arg, reply))
 	}).wait()
 	work.Code = codeOr(work.Code, err)
 	return work
@@ -161,7 +162,7 @@ func (g *ShareGroups) end(name string, step shareStep[[]group.SharePartition], d
 // Describe describes a share group.
 func (g *ShareGroups) Describe(name string) (kmsg.ShareGroupDescribeResponseGroup, *kerr.Error) {
 	return query(g.groups.shards, g.groups.partitionFor(name), func(m *groupMachine, _ time.Time) kmsg.ShareGroupDescribeResponseGroup {
-		return m.ShareGroupDescribe(name)
+		return m.Shares.Describe(name)
 	})
 }
 
@@ -169,7 +170,7 @@ func (g *ShareGroups) Describe(name string) (kmsg.ShareGroupDescribeResponseGrou
 func (g *ShareGroups) AlterOffsets(ctx context.Context, name string, offsets map[group.SharePartition]int64) (map[group.SharePartition]share.Result, group.Refusal) {
 	results := map[group.SharePartition]share.Result{}
 	return results, g.exclusively(ctx, name, func() group.Refusal {
-		work := runShareStep(g.groups, name, (*group.Shard).BeginShareAlter, slices.Collect(maps.Keys(offsets)))
+		work := runShareStep(g.groups, name, (*sharegroup.Groups).BeginAlter, slices.Collect(maps.Keys(offsets)))
 		if work.Code != 0 {
 			return work.Refusal
 		}
@@ -181,26 +182,26 @@ func (g *ShareGroups) AlterOffsets(ctx context.Context, name string, offsets map
 			results[work.Partitions[i]] = r
 		}
 		done := slices.DeleteFunc(work.Partitions, func(p group.SharePartition) bool { return results[p].Code != 0 })
-		return g.end(name, (*group.Shard).EndShareInitialize, done)
+		return g.end(name, (*sharegroup.Groups).EndInitialize, done)
 	})
 }
 
 // DeleteOffsets deletes an empty share group's state for topics. Topics that had no state have no result.
 func (g *ShareGroups) DeleteOffsets(ctx context.Context, name string, topics map[string]bool) (results map[kmeta.UUID]share.Result, refused group.Refusal) {
 	refused = g.exclusively(ctx, name, func() group.Refusal {
-		var work group.ShareWork
+		var work sharegroup.Work
 		if work, results = g.deleteState(name, func(topic string) bool { return topics[topic] }); work.Code != 0 {
 			return work.Refusal
 		}
 		done := slices.DeleteFunc(work.Partitions, func(p group.SharePartition) bool { return results[p.TopicID].Code != 0 })
-		return g.end(name, (*group.Shard).EndShareDelete, done)
+		return g.end(name, (*sharegroup.Groups).EndDelete, done)
 	})
 	return results, refused
 }
 
 // deleteState returns each topic's first failure, or its success.
-func (g *ShareGroups) deleteState(name string, chosen func(topic string) bool) (group.ShareWork, map[kmeta.UUID]share.Result) {
-	work := runShareStep(g.groups, name, (*group.Shard).BeginShareDelete, chosen)
+func (g *ShareGroups) deleteState(name string, chosen func(topic string) bool) (sharegroup.Work, map[kmeta.UUID]share.Result) {
+	work := runShareStep(g.groups, name, (*sharegroup.Groups).BeginDelete, chosen)
 	if work.Code != 0 {
 		return work, nil
 	}

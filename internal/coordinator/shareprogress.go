@@ -22,7 +22,7 @@ type ShareProgress struct {
 // Partitions returns the partitions for which a share group has state, sorted by topic id and partition.
 func (g *ShareGroups) Partitions(name string) ([]group.SharePartition, *kerr.Error) {
 	return query(g.groups.shards, g.groups.partitionFor(name), func(m *groupMachine, _ time.Time) []group.SharePartition {
-		return m.SharePartitions(name)
+		return m.Shares.Partitions(name)
 	})
 }
 
@@ -42,7 +42,7 @@ func (g *ShareGroups) AllProgress(ctx context.Context, only string, limit int) (
 			groups := map[string][]group.SharePartition{}
 			for _, l := range m.ListGroups(now, &kmsg.ListGroupsRequest{TypesFilter: []string{"share"}}) {
 				if limit >= 0 && (only == "" || l.Group == only) {
-					groups[l.Group] = m.SharePartitions(l.Group)
+					groups[l.Group] = m.Shares.Partitions(l.Group)
 					limit -= len(groups[l.Group])
 				}
 			}

@@ -2,7 +2,6 @@ package group
 
 import (
 	"fmt"
-	"hash/maphash"
 	"maps"
 	"math"
 	"slices"
@@ -11,6 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -19,9 +20,9 @@ func TestAheadIsReplay(t *testing.T) {
 	w := newWorld(t)
 	rapid.Check(t, func(t *rapid.T) {
 		plain, ahead := w.shard(), w.shard()
-		a := &Ahead{seed: maphash.MakeSeed(), places: make([]aheadPlace, rapid.SampledFrom([]int{2, 4, aheadPlaces}).Draw(t, "places"))}
+		a := offsets.NewSmallAhead(rapid.SampledFrom([]int{2, 4, 1 << 14}).Draw(t, "places"))
 		var waiting []Entry
-		var prepared []Prepared
+		var prepared []offsets.Prepared
 		known := 0
 		flush := func() {
 			for i := range waiting {
@@ -49,13 +50,13 @@ func TestAheadIsReplay(t *testing.T) {
 				Metadata: rapid.SampledFrom([]string{"", "", "note", strings.Repeat("x", 200)}).Draw(t, "note"),
 				TopicID:  rapid.SampledFrom([]kmeta.UUID{{1}, {1}, {1}, {2}, {}}).Draw(t, "id"),
 			}
-			e := Entry{Record: newRecord(&k, &v, 4), Offset: at}
+			e := Entry{Record: core.NewRecord(&k, &v, 4), Offset: at}
 			switch what := rapid.IntRange(0, 19).Draw(t, "what"); what {
 			case 0:
 				v.ExpireTimestamp = 77
-				e.Record = newRecord(&k, &v, 1)
+				e.Record = core.NewRecord(&k, &v, 1)
 			case 1, 2, 3:
-				e.Record = tombstone(&k)
+				e.Record = core.Tombstone(&k)
 			case 4, 5:
 				e.Producer = &Producer{ID: int64(what)}
 			case 6, 7:
@@ -74,7 +75,7 @@ func TestAheadIsReplay(t *testing.T) {
 				}
 				continue
 			}
-			var p Prepared
+			var p offsets.Prepared
 			a.Prepare(&p, e.Key, e.Value, e.Offset)
 			waiting, prepared = append(waiting, e), append(prepared, p)
 			if rapid.IntRange(0, 9).Draw(t, "flush") == 0 {
@@ -91,21 +92,17 @@ func TestAheadIsReplay(t *testing.T) {
 func dumpOffsets(s *Shard) string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
-		g := s.groups[name]
-		g.offsets.each(func(topic string, partition int32, c *committed) bool {
-			fmt.Fprintf(&b, "%s %s %d: %+v\n", name, topic, partition, *c)
-			return true
-		})
+		b.WriteString(s.groups[name].dump(true))
 	}
-	return b.String() + dump(s)
+	return b.String()
 }
 
 // A Prepared commit of names that are known allocates nothing, neither where it is prepared nor where it is replayed.
 func TestAheadAllocates(t *testing.T) {
-	s, a := newWorld(t).shard(), NewAhead()
+	s, a := newWorld(t).shard(), offsets.NewAhead()
 	k, v := kmeta.OffsetCommitKey{Group: "g", Topic: "orders"}, kmeta.OffsetCommitValue{Offset: 7, Metadata: "a note", ExpireTimestamp: -1, TopicID: topicID("orders")}
-	e := Entry{Record: newRecord(&k, &v, 4), Offset: 1}
-	var p Prepared
+	e := Entry{Record: core.NewRecord(&k, &v, 4), Offset: 1}
+	var p offsets.Prepared
 	a.Prepare(&p, e.Key, e.Value, 1)
 	if s.ReplayPrepared(&p, e.Value) || s.ReplayAsIs(&p, &e) != nil {
 		t.Fatal("names are known before they came")
@@ -124,7 +121,7 @@ func TestAheadAllocates(t *testing.T) {
 func FuzzPrepare(f *testing.F) {
 	k := kmeta.OffsetCommitKey{Group: "g", Topic: "orders", Partition: 3}
 	for _, v := range []kmeta.OffsetCommitValue{{Offset: 42, ExpireTimestamp: -1}, {Offset: math.MinInt64, LeaderEpoch: -1, Metadata: "a note", ExpireTimestamp: -1, TopicID: kmeta.UUID{1}}} {
-		r := newRecord(&k, &v, 4)
+		r := core.NewRecord(&k, &v, 4)
 		f.Add(r.Key, r.Value)
 		f.Add(r.Key[:len(r.Key)-1], r.Value)
 		f.Add(r.Key, r.Value[:len(r.Value)-1])
@@ -132,10 +129,10 @@ func FuzzPrepare(f *testing.F) {
 	f.Add([]byte{0, 1, 0, 200, 0, 0, 0, 0}, []byte{0, 4})
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		w := newWorld(t)
-		plain, ahead, a := w.shard(), w.shard(), NewAhead()
+		plain, ahead, a := w.shard(), w.shard(), offsets.NewAhead()
 		e := Entry{Record: Record{Key: key, Value: value}}
 		for e.Offset = range 3 {
-			var p Prepared
+			var p offsets.Prepared
 			a.Prepare(&p, key, value, e.Offset)
 			want := plain.Replay(&e)
 			if ahead.ReplayPrepared(&p, value) {

@@ -2,14 +2,14 @@ package group
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/coordinator/group/assignment"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -36,29 +36,29 @@ func subscribe(topics ...string) beat {
 	}
 }
 
-func owning(p partitions) beat {
+func owning(p assignment.Set) beat {
 	return func(r *kmsg.ConsumerGroupHeartbeatRequest) {
 		r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		for _, tp := range p.target() {
+		for _, tp := range p.Target() {
 			r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: tp.TopicID, Partitions: tp.Partitions})
 		}
 	}
 }
 
-// A consumer is a member as a client sees itself: it gives up at once what it is told to.
-type consumer struct {
+// A consumerClient is a member as a client sees itself: it gives up at once what it is told to.
+type consumerClient struct {
 	w         *world
 	group, id string
 	epoch     int32
-	own       partitions
+	own       assignment.Set
 	change    []beat
 }
 
-func (w *world) consumer(group, id string, change ...beat) *consumer {
-	return &consumer{w: w, group: group, id: id, own: partitions{}, change: change}
+func (w *world) consumer(group, id string, change ...beat) *consumerClient {
+	return &consumerClient{w: w, group: group, id: id, own: assignment.Set{}, change: change}
 }
 
-func (c *consumer) beat() int16 {
+func (c *consumerClient) beat() int16 {
 	c.w.t.Helper()
 	change := []beat{owning(c.own)}
 	if c.epoch == 0 {
@@ -68,25 +68,25 @@ func (c *consumer) beat() int16 {
 	switch {
 	case r == nil: // not yet: to this client it is lost
 		return 0
-	case r.ErrorCode == codeFencedEpoch || r.ErrorCode == codeUnknownMember:
-		c.epoch, c.own = 0, partitions{}
+	case r.ErrorCode == kerr.FencedMemberEpoch.Code || r.ErrorCode == kerr.UnknownMemberID.Code:
+		c.epoch, c.own = 0, assignment.Set{}
 	case r.ErrorCode == 0:
 		c.epoch = r.MemberEpoch
 		if r.Assignment != nil {
-			var own gathered
+			var own assignment.Builder
 			for _, t := range r.Assignment.Topics {
 				for _, p := range t.Partitions {
-					own.add(t.TopicID, p, 0)
+					own.Add(t.TopicID, p, 0)
 				}
 			}
-			c.own = own.partitions()
+			c.own = own.Set()
 		}
 	}
 	return r.ErrorCode
 }
 
 // settle lets members heartbeat until nothing changes.
-func (w *world) settle(members ...*consumer) string {
+func (w *world) settle(members ...*consumerClient) string {
 	w.t.Helper()
 	for range 6 {
 		w.pass(2 * time.Second)
@@ -99,12 +99,12 @@ func (w *world) settle(members ...*consumer) string {
 	return w.show(members...)
 }
 
-func (w *world) show(members ...*consumer) string {
+func (w *world) show(members ...*consumerClient) string {
 	var out []string
 	for _, m := range members {
 		var parts []string
 		for _, t := range m.own {
-			parts = append(parts, fmt.Sprint(w.image.TopicByID(t.topic).Name, t.numbers()))
+			parts = append(parts, fmt.Sprint(w.image.TopicByID(t.ID).Name, t.Numbers()))
 		}
 		out = append(out, fmt.Sprintf("%s %s", m.id, strings.Join(parts, "+")))
 	}
@@ -115,7 +115,7 @@ func TestConsumerRecords(t *testing.T) {
 	w := newWorld(t)
 	r := w.heartbeat("g", "a", 0, subscribe("orders"))
 	w.want("answer", fmt.Sprintf("%d %s %d %d %v", r.ErrorCode, *r.MemberID, r.MemberEpoch, r.HeartbeatIntervalMillis, r.Assignment.Topics[0].Partitions), "0 a 2 5000 [0 1 2 3]")
-	hash := w.s.groups["g"].consumer.metadataHash
+	hash := w.last(&kmeta.ConsumerGroupMetadataKey{GroupID: "g"}).(*kmeta.ConsumerGroupMetadataValue).MetadataHash
 	id := topicID("orders").String()
 	want := fmt.Sprintf(`{"type":5,"data":{"groupId":"g","memberId":"a"}} {"version":0,"data":{"instanceId":null,"rackId":null,"clientId":"client","clientHost":"/127.0.0.1","subscribedTopicNames":["orders"],"subscribedTopicRegex":"","rebalanceTimeoutMs":30000,"serverAssignor":null,"classicMemberMetadata":null}}
 {"type":3,"data":{"groupId":"g"}} {"version":0,"data":{"epoch":2,"metadataHash":%d}}
@@ -161,30 +161,30 @@ func TestConsumerValidation(t *testing.T) {
 		want   int16
 		change []beat
 	}{
-		{"no rebalance timeout", "g", 0, codeInvalidRequest, []beat{subscribe("orders"), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = -1 }}},
-		{"null owned", "g", 0, codeInvalidRequest, []beat{subscribe("orders"), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Topics = nil }}},
-		{"owned", "g", 0, codeInvalidRequest, []beat{subscribe("orders"), owning(partitions{{kmeta.UUID{1}, []partitionEpoch{{0, 0}}}})}},
-		{"no names", "g", 0, codeInvalidRequest, []beat{subscribe(), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = nil }}},
-		{"unknown assignor", "g", 0, codeUnsupportedAssignor, []beat{subscribe("orders"), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = &assignor }}},
-		{"bad regex", "g", 0, codeInvalidRegex, []beat{subscribe(), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = &regex }}},
-		{"blank instance", "g", 0, codeInvalidRequest, []beat{subscribe(), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.InstanceID = &blank }}},
-		{"no member id", "g", 0, codeInvalidRequest, []beat{subscribe(), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberID = "" }}},
-		{"no group id", "", 0, codeInvalidRequest, []beat{subscribe("orders")}},
-		{"-2 without an instance", "g", -2, codeInvalidRequest, nil},
-		{"-3", "g", -3, codeInvalidRequest, nil},
-		{"unknown group", "g", 5, codeNoGroup, nil},
-		{"leaving an unknown group", "g", -1, codeNoGroup, nil},
+		{"no rebalance timeout", "g", 0, kerr.InvalidRequest.Code, []beat{subscribe("orders"), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = -1 }}},
+		{"null owned", "g", 0, kerr.InvalidRequest.Code, []beat{subscribe("orders"), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Topics = nil }}},
+		{"owned", "g", 0, kerr.InvalidRequest.Code, []beat{subscribe("orders"), owning(assignment.Set{{ID: kmeta.UUID{1}, Partitions: make([]assignment.Partition, 1)}})}},
+		{"no names", "g", 0, kerr.InvalidRequest.Code, []beat{subscribe(), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = nil }}},
+		{"unknown assignor", "g", 0, kerr.UnsupportedAssignor.Code, []beat{subscribe("orders"), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = &assignor }}},
+		{"bad regex", "g", 0, kerr.InvalidRegularExpression.Code, []beat{subscribe(), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = &regex }}},
+		{"blank instance", "g", 0, kerr.InvalidRequest.Code, []beat{subscribe(), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.InstanceID = &blank }}},
+		{"no member id", "g", 0, kerr.InvalidRequest.Code, []beat{subscribe(), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberID = "" }}},
+		{"no group id", "", 0, kerr.InvalidRequest.Code, []beat{subscribe("orders")}},
+		{"-2 without an instance", "g", -2, kerr.InvalidRequest.Code, nil},
+		{"-3", "g", -3, kerr.InvalidRequest.Code, nil},
+		{"unknown group", "g", 5, kerr.GroupIDNotFound.Code, nil},
+		{"leaving an unknown group", "g", -1, kerr.GroupIDNotFound.Code, nil},
 	} {
 		w.want(test.what, w.heartbeat(test.group, "m", test.epoch, test.change...).ErrorCode, test.want)
 	}
 	w.want("nothing came of it", len(w.log)+len(w.s.groups), 0)
 	w.want("no topics at all", w.heartbeat("g", "m", 0, subscribe()).ErrorCode, 0)
-	w.want("unknown member", w.heartbeat("g", "n", 5).ErrorCode, codeUnknownMember)
+	w.want("unknown member", w.heartbeat("g", "n", 5).ErrorCode, kerr.UnknownMemberID.Code)
 	w.form(w.joiner("classic"))
-	w.want("a classic group of another kind", w.heartbeat("classic", "m", 0, subscribe("orders")).ErrorCode, codeNoGroup)
-	w.config.ConsumerProtocol = false
+	w.want("a classic group of another kind", w.heartbeat("classic", "m", 0, subscribe("orders")).ErrorCode, kerr.GroupIDNotFound.Code)
+	w.config.Consumer.Enabled = false
 	w.s.SetConfig(w.config)
-	w.want("switched off", w.heartbeat("h", "m", 0, subscribe()).ErrorCode, codeUnsupportedVersion)
+	w.want("switched off", w.heartbeat("h", "m", 0, subscribe()).ErrorCode, kerr.UnsupportedVersion.Code)
 }
 
 func TestReconciliation(t *testing.T) {
@@ -192,20 +192,21 @@ func TestReconciliation(t *testing.T) {
 	a, b := w.consumer("g", "a", subscribe("orders")), w.consumer("g", "b", subscribe("orders"))
 	w.want("a alone", w.settle(a), "a orders[0 1 2 3]")
 	b.beat()
-	w.want("b joins into a group that assigns", w.show(a, b)+" "+w.s.groups["g"].consumer.state().String(), "a orders[0 1 2 3]; b  Reconciling")
+	w.want("b joins into a group that assigns", w.show(a, b)+" "+stateOf(w.s.groups["g"].other), "a orders[0 1 2 3]; b  Reconciling")
 	w.pass(2 * time.Second)
 	a.beat()
-	w.want("a has to give up first", fmt.Sprint(a.epoch, w.s.groups["g"].consumer.members["a"].state), "2 1")
+	current := w.last(&kmeta.ConsumerGroupCurrentMemberAssignmentKey{GroupID: "g", MemberID: "a"}).(*kmeta.ConsumerGroupCurrentMemberAssignmentValue)
+	w.want("a has to give up first", fmt.Sprint(a.epoch, current.State), "2 1")
 	b.beat()
 	w.want("b waits", w.show(b), "b ")
 	lost := w.heartbeat("g", "a", a.epoch, owning(a.own)) // this answer never arrives
 	w.want("given up", fmt.Sprint(lost.ErrorCode, lost.MemberEpoch), "0 3")
 	again := w.heartbeat("g", "a", a.epoch, owning(a.own))
 	w.want("the same again", fmt.Sprint(again.ErrorCode, again.MemberEpoch), "0 3")
-	w.want("an epoch from the future", w.heartbeat("g", "a", 9).ErrorCode, codeFencedEpoch)
-	w.want("the epoch before, owning what it must not", w.heartbeat("g", "a", 2, owning(partitions{{topicID("orders"), []partitionEpoch{{0, 0}, {1, 0}, {2, 0}, {3, 0}}}})).ErrorCode, codeFencedEpoch)
+	w.want("an epoch from the future", w.heartbeat("g", "a", 9).ErrorCode, kerr.FencedMemberEpoch.Code)
+	w.want("the epoch before, owning what it must not", w.heartbeat("g", "a", 2, owning(assignment.All([]*metadata.Topic{w.image.Topic("orders")}))).ErrorCode, kerr.FencedMemberEpoch.Code)
 	w.want("both", w.settle(a, b), "a orders[0 1]; b orders[2 3]")
-	w.want("state", w.s.groups["g"].consumer.state(), "Stable")
+	w.want("state", stateOf(w.s.groups["g"].other), "Stable")
 	rejoin := w.heartbeat("g", "a", 0, subscribe("orders"))
 	w.want("joining again", fmt.Sprint(rejoin.ErrorCode, rejoin.Assignment != nil), "0 true")
 	w.want("b leaves", w.heartbeat("g", "b", -1).MemberEpoch, -1)
@@ -231,10 +232,10 @@ func TestRevocationTimeout(t *testing.T) {
 	b.beat()
 	for range 8 {
 		w.pass(5 * time.Second)
-		w.heartbeat("g", "a", 2, owning(partitions{{topicID("orders"), []partitionEpoch{{0, 0}, {1, 0}, {2, 0}, {3, 0}}}}))
+		w.heartbeat("g", "a", 2, owning(assignment.All([]*metadata.Topic{w.image.Topic("orders")})))
 		b.beat()
 	}
-	w.want("a is out", w.heartbeat("g", "a", 2).ErrorCode, codeUnknownMember)
+	w.want("a is out", w.heartbeat("g", "a", 2).ErrorCode, kerr.UnknownMemberID.Code)
 	w.want("b has all", w.settle(b), "b orders[0 1 2 3]")
 }
 
@@ -242,14 +243,14 @@ func TestStaticConsumers(t *testing.T) {
 	w := newWorld(t)
 	static := func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.InstanceID = kmsg.StringPtr("i") }
 	w.want("a joins", w.heartbeat("g", "a", 0, subscribe("orders"), static).ErrorCode, 0)
-	w.want("b while a lives", w.heartbeat("g", "b", 0, subscribe("orders"), static).ErrorCode, codeUnreleasedInstance)
+	w.want("b while a lives", w.heartbeat("g", "b", 0, subscribe("orders"), static).ErrorCode, kerr.UnreleasedInstanceID.Code)
 	w.want("a goes for a while", w.heartbeat("g", "a", -2, static).MemberEpoch, -2)
 	w.restart()
 	w.want("state", w.s.ConsumerGroupDescribe(w.now, "g").State, "Reconciling")
 	r := w.heartbeat("g", "b", 0, subscribe("orders"), static)
 	w.want("b has the same at once", fmt.Sprint(r.ErrorCode, r.Assignment.Topics[0].Partitions), "0 [0 1 2 3]")
-	w.want("a is fenced", w.heartbeat("g", "a", 2, static).ErrorCode, codeFencedInstance)
-	w.want("an unknown instance", w.heartbeat("g", "a", 2, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.InstanceID = kmsg.StringPtr("x") }).ErrorCode, codeUnknownMember)
+	w.want("a is fenced", w.heartbeat("g", "a", 2, static).ErrorCode, kerr.FencedInstanceID.Code)
+	w.want("an unknown instance", w.heartbeat("g", "a", 2, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.InstanceID = kmsg.StringPtr("x") }).ErrorCode, kerr.UnknownMemberID.Code)
 	w.want("members", len(w.s.ConsumerGroupDescribe(w.now, "g").Members), 1)
 }
 
@@ -277,25 +278,25 @@ func TestConsumerCommits(t *testing.T) {
 	w.settle(a)
 	b := w.consumer("g", "b", subscribe("orders"))
 	w.settle(a, b)
-	kept := a.own.of(topicID("orders"))[0].partition
-	taken := b.own.of(topicID("orders"))[0].partition
+	kept := a.own.Of(topicID("orders"))[0].Number
+	taken := b.own.Of(topicID("orders"))[0].Number
 	w.want("the right epoch", w.commit("g", "a", a.epoch, "orders", kept, 5, version(9)), 0)
 	w.want("an older epoch, had it then", w.commit("g", "a", 2, "orders", kept, 6, version(9)), 0)
-	w.want("an older epoch, lost it", w.commit("g", "a", 2, "orders", taken, 6, version(9)), codeStaleEpoch)
-	w.want("before it had it", w.commit("g", "a", 1, "orders", kept, 6, version(9)), codeStaleEpoch)
-	w.want("a later epoch", w.commit("g", "a", 9, "orders", kept, 6, version(9)), codeStaleEpoch)
-	w.want("unknown member", w.commit("g", "x", 2, "orders", kept, 6, version(9)), codeUnknownMember)
-	w.want("no member", w.commit("g", "", -1, "orders", kept, 6, version(9)), codeUnknownMember)
-	w.want("v8", w.commit("g", "a", a.epoch, "orders", kept, 6), codeUnsupportedVersion)
+	w.want("an older epoch, lost it", w.commit("g", "a", 2, "orders", taken, 6, version(9)), kerr.StaleMemberEpoch.Code)
+	w.want("before it had it", w.commit("g", "a", 1, "orders", kept, 6, version(9)), kerr.StaleMemberEpoch.Code)
+	w.want("a later epoch", w.commit("g", "a", 9, "orders", kept, 6, version(9)), kerr.StaleMemberEpoch.Code)
+	w.want("unknown member", w.commit("g", "x", 2, "orders", kept, 6, version(9)), kerr.UnknownMemberID.Code)
+	w.want("no member", w.commit("g", "", -1, "orders", kept, 6, version(9)), kerr.UnknownMemberID.Code)
+	w.want("v8", w.commit("g", "a", a.epoch, "orders", kept, 6), kerr.UnsupportedVersion.Code)
 	fetch := func(member string, epoch int32) int16 {
 		return w.s.OffsetFetch(w.now, &kmsg.OffsetFetchRequestGroup{Group: "g", MemberID: &member, MemberEpoch: epoch}, 9, true).ErrorCode
 	}
-	w.want("fetches", fmt.Sprint(fetch("a", a.epoch), fetch("a", 2), fetch("x", 2), fetch("", -1)), fmt.Sprint(0, codeStaleEpoch, codeUnknownMember, 0))
+	w.want("fetches", fmt.Sprint(fetch("a", a.epoch), fetch("a", 2), fetch("x", 2), fetch("", -1)), fmt.Sprint(0, kerr.StaleMemberEpoch.Code, kerr.UnknownMemberID.Code, 0))
 }
 
 func TestMigration(t *testing.T) {
 	w := newWorld(t)
-	w.config.MigrationPolicy = "disabled"
+	w.config.Consumer.MigrationPolicy = "disabled"
 	w.s.SetConfig(w.config)
 	classic := w.joiner("g")
 	classic.kind, classic.metadata = "consumer", kmeta.AppendSubscription(nil, &kmeta.ConsumerSubscription{Topics: []string{"orders"}}, 1)
@@ -304,8 +305,8 @@ func TestMigration(t *testing.T) {
 	all := kmeta.AppendAssignment(nil, &kmeta.ConsumerAssignment{AssignedPartitions: []kmeta.ConsumerTopicPartitions{{Topic: "orders", Partitions: []int32{0, 1, 2, 3}}}}, 1)
 	classic.sendSync(map[string]string{classic.id: string(all)})
 	w.commit("g", classic.id, classic.generation, "orders", 2, 9)
-	w.want("not allowed", w.heartbeat("g", "m", 0, subscribe("orders")).ErrorCode, codeNoGroup)
-	w.config.MigrationPolicy = "bidirectional"
+	w.want("not allowed", w.heartbeat("g", "m", 0, subscribe("orders")).ErrorCode, kerr.GroupIDNotFound.Code)
+	w.config.Consumer.MigrationPolicy = "bidirectional"
 	w.s.SetConfig(w.config)
 	m := w.consumer("g", "m", subscribe("orders"))
 	w.want("a newer member joins", m.beat(), 0)
@@ -314,7 +315,7 @@ func TestMigration(t *testing.T) {
 	own := []int32{0, 1, 2, 3}
 	for range 6 {
 		w.pass(2 * time.Second)
-		if classic.heartbeat() == codeRebalance {
+		if classic.heartbeat() == kerr.RebalanceInProgress.Code {
 			classic.metadata = kmeta.AppendSubscription(nil, &kmeta.ConsumerSubscription{Topics: []string{"orders"}, OwnedPartitions: []kmeta.ConsumerTopicPartitions{{Topic: "orders", Partitions: own}}}, 1)
 			classic.sendJoin().sendSync(nil)
 			a, _, err := kmeta.ReadAssignment(classic.sync.MemberAssignment)
@@ -347,66 +348,25 @@ func TestMigration(t *testing.T) {
 	w.want("an empty group turns classic", fmt.Sprintf("%d %s", c.join.ErrorCode, w.s.DescribeGroup(w.now, "h", 6).State), "0 CompletingRebalance")
 }
 
-func TestAssignors(t *testing.T) {
-	image := imageOf(t, "a:4", "b:4", "c:3")
-	topics := func(names ...string) map[kmeta.UUID]*metadata.Topic {
-		out := map[kmeta.UUID]*metadata.Topic{}
-		for _, n := range names {
-			out[topicID(n)] = image.Topic(n)
-		}
-		return out
-	}
-	show := func(out map[string]partitions) (s string) {
-		for _, id := range slices.Sorted(maps.Keys(out)) {
-			s += id
-			for _, t := range out[id] {
-				s += fmt.Sprint(" ", image.TopicByID(t.topic).Name, t.numbers())
-			}
-			s += "; "
-		}
-		return s
-	}
-	two := []assignee{{id: "x", topics: topics("a", "b")}, {id: "y", topics: topics("a", "b")}, {id: "z", topics: topics("a", "b")}}
-	got := show(assignRange(two))
-	if want := "x a[0 1] b[0 1]; y a[2] b[2]; z a[3] b[3]; "; got != want {
-		t.Errorf("range: %s, want %s", got, want)
-	}
-	size := func(p partitions) (n int) {
-		for _, t := range p {
-			n += len(t.parts)
-		}
-		return n
-	}
-	first := assignUniform(two)
-	if got, want := fmt.Sprint(size(first["x"]), size(first["y"]), size(first["z"])), "3 3 2"; got != want {
-		t.Errorf("uniform: %s, want %s", got, want)
-	}
-	for i := range two {
-		two[i].has = first[two[i].id]
-	}
-	fewer := assignUniform(two[:2])
-	for _, id := range []string{"x", "y"} {
-		if !first[id].within(fewer[id]) || size(fewer[id]) != 4 {
-			t.Errorf("uniform moved partitions of %s: %s, then %s", id, show(first), show(fewer))
-		}
-	}
-	got = show(assignUniform([]assignee{{id: "x", topics: topics("a", "b", "c")}, {id: "y", topics: topics("c")}}))
-	if want := "x a[0 1 2 3] b[0 1 2 3]; y c[0 1 2]; "; got != want {
-		t.Errorf("uniform, unlike subscriptions: %s, want %s", got, want)
-	}
-}
-
 // Producers know ILLEGAL_GENERATION, but not STALE_MEMBER_EPOCH, and older ones name no member.
 func TestTxnCommitToConsumerGroup(t *testing.T) {
 	w := newWorld(t)
 	w.heartbeat("g", "m", 0, subscribe("orders"))
-	w.want("without a member", w.s.mayCommitTxn(&kmsg.TxnOffsetCommitRequest{Group: "g", Generation: -1}).all, 0)
-	w.want("with a wrong epoch", w.s.mayCommitTxn(&kmsg.TxnOffsetCommitRequest{Group: "g", MemberID: "m", Generation: 99}).all, codeIllegalGeneration)
+	commit := func(member string, epoch int32) (code int16) {
+		req := &kmsg.TxnOffsetCommitRequest{Group: "g", MemberID: member, Generation: epoch, Topics: []kmsg.TxnOffsetCommitRequestTopic{
+			{Topic: "orders", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)},
+		}}
+		code = -1
+		w.do(w.s.TxnOffsetCommit(w.now, req, func(r *kmsg.TxnOffsetCommitResponse) { code = r.Topics[0].Partitions[0].ErrorCode }))
+		return code
+	}
+	w.want("without a member", commit("", -1), 0)
+	w.want("with a wrong epoch", commit("m", 99), kerr.IllegalGeneration.Code)
 }
 
 func TestAssignmentAfterTheClockWasSetBack(t *testing.T) {
 	w := newWorld(t)
-	w.s.config.ConsumerAssignmentInterval = time.Second
+	w.s.config.Consumer.AssignmentInterval.Default = time.Second
 	w.heartbeat("g", "a", 0, subscribe("orders"))
 	w.now = w.now.Add(-time.Hour)
 	w.want("the epoch of the new member", w.heartbeat("g", "b", 0, subscribe("orders")).MemberEpoch, 3)

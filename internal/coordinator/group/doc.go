@@ -1,7 +1,8 @@
-// Package group is the state machine for one partition of __consumer_offsets: classic, consumer, share and streams groups, and offsets.
+// Package group is the state machine for one partition of __consumer_offsets: it dispatches requests and records to the
+// packages classic, consumer, share, streams and offsets, which build on package core.
 // It uses no clock, network or disk. The caller passes in requests, the time and log records, and executes the returned Effects:
 //
-//	loading   NewShard, then Replay and ReplayMarker in log order, then Loaded. With an Ahead, records are prepared on the
+//	loading   NewShard, then Replay and ReplayMarker in log order, then Loaded. With an offsets.Ahead, records are prepared on the
 //	          reading goroutine and applied by ReplayPrepared and ReplayAsIs
 //	leading   an Effect's Records are appended and replayed, and Then(nil) is called. If the append fails they are not
 //	          replayed, and Then gets the error
@@ -12,8 +13,7 @@
 //
 //	I1  durable state changes only in Replay and ReplayMarker: offsets, and all of a consumer, share or streams group except its timers.
 //	    Loading a compacted log gives the same state as loading the whole log
-//	I2  for a classic group the log holds the generation, protocol, leader, members and assignments. Waiting requests, the
-//	    rebalance state and timers are lost by a load, which members notice through heartbeats
+//	I2  a group id belongs to at most one protocol. Its offsets outlive a conversion
 //	I3  every reply is called exactly once: by its event, by its Then, by a later event or by Unload
 //	I4  a reply that depends on an Effect's records is not called before its Then
 //	I5  the records of an Effect belong to one group, which bounds a batch

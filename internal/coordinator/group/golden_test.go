@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/coordinator/group/assignment"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
@@ -65,19 +66,23 @@ func TestGoldenGroups(t *testing.T) {
 	describeGolden(t, w, string(admin))
 
 	// A member of a group that was reconciling goes on, and so does a static one that was away.
-	c := w.s.groups["new-reconciling"].consumer
-	owner := c.members["nAeGAyjZT9K5oTrmnC_tfA"]
-	r := w.heartbeat("new-reconciling", owner.id, owner.epoch, owning(owner.assigned))
+	owner := w.member("new-reconciling", "nAeGAyjZT9K5oTrmnC_tfA")
+	var owned []kmeta.TopicPartitions
+	for _, t := range owner.Assignment.TopicPartitions {
+		owned = append(owned, kmeta.TopicPartitions{TopicID: t.TopicID, Partitions: t.Partitions})
+	}
+	r := w.heartbeat("new-reconciling", owner.MemberID, owner.MemberEpoch, owning(assignment.FromTarget(owned)))
 	w.want("goes on", fmt.Sprint(r.ErrorCode), "0")
-	away := w.s.groups["new-static-away"].consumer
+	away := w.s.groups["new-static-away"].other
 	r = w.heartbeat("new-static-away", "back", 0, subscribe("orders"), func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.InstanceID = kmsg.StringPtr("away") })
-	w.want("is back", fmt.Sprint(r.ErrorCode, len(r.Assignment.Topics), len(away.members)), "0 1 1")
+	w.want("is back", fmt.Sprint(r.ErrorCode, len(r.Assignment.Topics), away.Size()), "0 1 1")
 	for name, g := range w.s.groups {
-		if g.classic == nil || g.classic.state != stateStable {
+		if g.classic == nil || stateOf(g.classic) != "Stable" {
 			continue
 		}
-		for _, m := range g.classic.members {
-			req := &kmsg.HeartbeatRequest{Group: name, MemberID: m.id, Generation: g.classic.generation, InstanceID: m.instancePtr()}
+		v, _ := g.classic.Snapshot()
+		for _, m := range v.Members {
+			req := &kmsg.HeartbeatRequest{Group: name, MemberID: m.MemberID, Generation: v.Generation, InstanceID: m.GroupInstanceID}
 			w.want("heartbeat in "+name, w.s.Heartbeat(w.now, req), 0)
 		}
 	}
@@ -89,7 +94,7 @@ func describeGolden(t *testing.T, w *world, admin string) {
 	for _, line := range tableLines(admin, "--all-groups --describe --members --verbose") {
 		f := regexp.MustCompile(`\s{2,}|\s+(/\S+)\s+`).Split(strings.TrimSpace(line), -1)
 		group := strings.Fields(line)[0]
-		if g := w.s.groups[group]; g == nil || g.consumer == nil {
+		if !w.isConsumerGroup(group) {
 			continue
 		}
 		for _, m := range w.s.ConsumerGroupDescribe(w.now, group).Members {

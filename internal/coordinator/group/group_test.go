@@ -14,6 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/coordinator/group/classic"
+	"github.com/quire-log/quire/internal/coordinator/group/consumer"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/coordinator/group/offsets"
+	"github.com/quire-log/quire/internal/coordinator/group/share"
+	"github.com/quire-log/quire/internal/coordinator/group/streams"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -35,7 +41,7 @@ type world struct {
 }
 
 func newWorld(t testing.TB) *world {
-	w := &world{t: t, now: time.UnixMilli(1_800_000_000_000), config: DefaultConfig(), image: imageOf(t, "orders:4", "payments:3")}
+	w := &world{t: t, now: time.UnixMilli(1_800_000_000_000), config: defaultConfig(), image: imageOf(t, "orders:4", "payments:3")}
 	w.s = w.shard()
 	w.s.Loaded(w.now)
 	return w
@@ -82,6 +88,7 @@ func imageOf(t testing.TB, topics ...string) *metadata.Image {
 // do carries out an effect as the runtime does.
 func (w *world) do(e Effect) {
 	w.t.Helper()
+	CheckEffect(e)
 	if len(e.Records) > 0 {
 		if w.fail != nil {
 			if e.Then != nil {
@@ -213,7 +220,7 @@ func (j *joiner) sendJoin() *joiner {
 	j.w.do(j.w.s.JoinGroup(j.w.now, Client{ID: "client", Host: "/127.0.0.1"}, req, func(r *kmsg.JoinGroupResponse) {
 		j.join = r
 		j.answers++
-		if r.ErrorCode == 0 || r.ErrorCode == codeMemberIDRequired {
+		if r.ErrorCode == 0 || r.ErrorCode == kerr.MemberIDRequired.Code {
 			j.id, j.generation = r.MemberID, r.Generation
 		}
 	}))
@@ -224,7 +231,7 @@ func (j *joiner) sendJoin() *joiner {
 func (j *joiner) enter() *joiner {
 	j.w.t.Helper()
 	j.sendJoin()
-	if j.join != nil && j.join.ErrorCode == codeMemberIDRequired {
+	if j.join != nil && j.join.ErrorCode == kerr.MemberIDRequired.Code {
 		j.sendJoin()
 	}
 	return j
@@ -263,7 +270,7 @@ func (w *world) form(members ...*joiner) {
 	}
 	for range 5 { // the initial delay, extended while they come
 		if slices.ContainsFunc(members, func(j *joiner) bool { return j.join == nil }) {
-			w.pass(w.config.InitialRebalanceDelay)
+			w.pass(w.config.Classic.InitialRebalanceDelay)
 		}
 	}
 	assignments := map[string]string{}
@@ -290,7 +297,7 @@ func (w *world) form(members ...*joiner) {
 
 func (w *world) commit(group, member string, generation int32, topic string, partition int32, offset int64, change ...func(*kmsg.OffsetCommitRequest)) (code int16) {
 	w.t.Helper()
-	req := &Commit{Request: kmsg.OffsetCommitRequest{Version: 8, Group: group, MemberID: member, Generation: generation, RetentionTimeMillis: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+	req := &offsets.Commit{Request: kmsg.OffsetCommitRequest{Version: 8, Group: group, MemberID: member, Generation: generation, RetentionTimeMillis: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 		Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset, LeaderEpoch: -1}},
 	}}}}
 	for _, c := range change {
@@ -336,9 +343,9 @@ func TestAbandonedIDs(t *testing.T) {
 	w := newWorld(t)
 	for range 50 {
 		d := w.joiner("g").sendJoin()
-		w.want("first join", d.join.ErrorCode, codeMemberIDRequired)
+		w.want("first join", d.join.ErrorCode, kerr.MemberIDRequired.Code)
 	}
-	w.want("groups", len(w.s.groups["g"].classic.pendingJoins), 50)
+	w.want("groups", w.pendingJoins("g"), 50)
 	m := w.joiner("g").enter()
 	w.pass(3 * time.Second)
 	w.want("a real member", m.join.ErrorCode, 0)
@@ -347,7 +354,7 @@ func TestAbandonedIDs(t *testing.T) {
 		w.pass(4 * time.Second)
 		w.want("heartbeat", m.heartbeat(), 0)
 	}
-	w.want("ids left", len(w.s.groups["g"].classic.pendingJoins), 0)
+	w.want("ids left", w.pendingJoins("g"), 0)
 	w.joiner("pending").sendJoin()
 	var code int16 = -1
 	w.do(w.s.DeleteGroup(w.now, "pending", func(c int16) { code = c }))
@@ -365,7 +372,7 @@ func TestTwoMembers(t *testing.T) {
 	w.want("alone", a.generation, 1)
 	b.enter()
 	w.want("b waits", b.join, nil)
-	w.want("a learns of it", a.heartbeat(), codeRebalance)
+	w.want("a learns of it", a.heartbeat(), kerr.RebalanceInProgress.Code)
 	a.sendJoin()
 	w.want("both are there", fmt.Sprint(a.join != nil, b.join != nil, a.generation, b.generation), "true true 2 2")
 	w.want("the leader stays", b.join.LeaderID, a.id)
@@ -378,7 +385,7 @@ func TestTwoMembers(t *testing.T) {
 	w.want("left out: empty, not null", fmt.Sprintf("%d %#v", b.sync.ErrorCode, b.sync.MemberAssignment), "0 []byte{}")
 	w.want("stable", w.s.DescribeGroup(w.now, "g", 6).State, "Stable")
 	a.sendJoin()
-	w.want("the leader rejoined", b.heartbeat(), codeRebalance)
+	w.want("the leader rejoined", b.heartbeat(), kerr.RebalanceInProgress.Code)
 	w.pass(9 * time.Second)
 	b.heartbeat()
 	w.pass(9 * time.Second)
@@ -400,8 +407,8 @@ func TestLeaderNeverSyncs(t *testing.T) {
 		w.pass(6 * time.Second)
 		leader.heartbeat()
 	}
-	w.want("a new round", follower.sync.ErrorCode, codeRebalance)
-	w.want("the leader is out", leader.heartbeat(), codeUnknownMember)
+	w.want("a new round", follower.sync.ErrorCode, kerr.RebalanceInProgress.Code)
+	w.want("the leader is out", leader.heartbeat(), kerr.UnknownMemberID.Code)
 	follower.sendJoin()
 	w.want("the follower leads", follower.join.LeaderID, follower.id)
 }
@@ -413,7 +420,7 @@ func TestSessions(t *testing.T) {
 	w.pass(6 * time.Second)
 	w.want("a lives", a.heartbeat(), 0)
 	w.pass(6 * time.Second)
-	w.want("b is out", fmt.Sprint(a.heartbeat(), b.heartbeat()), fmt.Sprint(codeRebalance, codeUnknownMember))
+	w.want("b is out", fmt.Sprint(a.heartbeat(), b.heartbeat()), fmt.Sprint(kerr.RebalanceInProgress.Code, kerr.UnknownMemberID.Code))
 	a.sendJoin()
 	a.sendSync(map[string]string{a.id: "x"})
 	w.pass(11 * time.Second)
@@ -432,7 +439,7 @@ func TestHeldJoinOfADeadConnection(t *testing.T) {
 		w.pass(time.Minute)
 		a.heartbeat()
 	}
-	w.want("b is given up after five minutes", b.join.ErrorCode, codeUnknownMember)
+	w.want("b is given up after five minutes", b.join.ErrorCode, kerr.UnknownMemberID.Code)
 }
 
 func TestStaticMembers(t *testing.T) {
@@ -449,13 +456,13 @@ func TestStaticMembers(t *testing.T) {
 		w.want("a record", len(w.log)-n, 1)
 		w.want("skips", a.join.SkipAssignment, version == 9)
 		w.want("believes to lead", a.join.LeaderID == a.id, version == 9)
-		w.want("the old id", old.heartbeat(), codeFencedInstance)
+		w.want("the old id", old.heartbeat(), kerr.FencedInstanceID.Code)
 		as := func(r *kmsg.OffsetCommitRequest) { r.InstanceID = a.instance }
-		w.want("a commit of the old id", w.commit("g", old.id, old.generation, "orders", 0, 1, as), codeFencedInstance)
+		w.want("a commit of the old id", w.commit("g", old.id, old.generation, "orders", 0, 1, as), kerr.FencedInstanceID.Code)
 		w.want("a commit of the new id", w.commit("g", a.id, a.join.Generation, "orders", 0, 2, as), 0)
 		a.sendSync(nil)
 		w.want("its assignment", string(a.sync.MemberAssignment), "for "+old.id)
-		w.want("an instance that is unknown", (&joiner{w: w, group: "g", id: a.id, instance: kmsg.StringPtr("x")}).heartbeat(), codeUnknownMember)
+		w.want("an instance that is unknown", (&joiner{w: w, group: "g", id: a.id, instance: kmsg.StringPtr("x")}).heartbeat(), kerr.UnknownMemberID.Code)
 		a.id, a.protocols = "", []string{"p", "q"}
 		w.fail = errors.New("no space")
 		a.metadata = []byte("changed")
@@ -467,31 +474,31 @@ func TestStaticMembers(t *testing.T) {
 		w.do(w.s.LeaveGroup(w.now, req, func(r *kmsg.LeaveGroupResponse) {
 			w.want("leave", fmt.Sprint(r.ErrorCode, r.Members[0].ErrorCode, r.Members[1].ErrorCode), "0 0 25")
 		}))
-		w.want("b learns", b.heartbeat(), codeRebalance)
+		w.want("b learns", b.heartbeat(), kerr.RebalanceInProgress.Code)
 	}
 }
 
 func TestRefusals(t *testing.T) {
 	w := newWorld(t)
-	w.config.MaxSize = 2
+	w.config.Classic.MaxSize = 2
 	w.s.SetConfig(w.config)
 	a, b := w.joiner("g"), w.joiner("g")
 	w.form(a, b)
 	third := w.joiner("g").enter()
-	w.want("full", third.join.ErrorCode, codeGroupFull)
+	w.want("full", third.join.ErrorCode, kerr.GroupMaxSizeReached.Code)
 	for _, test := range []struct {
 		what   string
 		change func(*joiner)
 		want   int16
 	}{
-		{"no group id", func(j *joiner) { j.group = "" }, codeInvalidGroup},
-		{"session too short", func(j *joiner) { j.session = time.Second }, codeInvalidSession},
-		{"session too long", func(j *joiner) { j.session = time.Hour }, codeInvalidSession},
-		{"other type", func(j *joiner) { j.group, j.kind = "h", "consumer" }, codeInconsistentProtocol},
-		{"no common protocol", func(j *joiner) { j.group, j.protocols = "h", []string{"z"} }, codeInconsistentProtocol},
-		{"no protocols", func(j *joiner) { j.group, j.protocols = "new", nil }, codeInconsistentProtocol},
-		{"unknown member", func(j *joiner) { j.group, j.id = "h", "nobody" }, codeUnknownMember},
-		{"unknown group", func(j *joiner) { j.group, j.id = "nowhere", "nobody" }, codeUnknownMember},
+		{"no group id", func(j *joiner) { j.group = "" }, kerr.InvalidGroupID.Code},
+		{"session too short", func(j *joiner) { j.session = time.Second }, kerr.InvalidSessionTimeout.Code},
+		{"session too long", func(j *joiner) { j.session = time.Hour }, kerr.InvalidSessionTimeout.Code},
+		{"other type", func(j *joiner) { j.group, j.kind = "h", "consumer" }, kerr.InconsistentGroupProtocol.Code},
+		{"no common protocol", func(j *joiner) { j.group, j.protocols = "h", []string{"z"} }, kerr.InconsistentGroupProtocol.Code},
+		{"no protocols", func(j *joiner) { j.group, j.protocols = "new", nil }, kerr.InconsistentGroupProtocol.Code},
+		{"unknown member", func(j *joiner) { j.group, j.id = "h", "nobody" }, kerr.UnknownMemberID.Code},
+		{"unknown group", func(j *joiner) { j.group, j.id = "nowhere", "nobody" }, kerr.UnknownMemberID.Code},
 	} {
 		if w.s.groups["h"] == nil {
 			w.form(w.joiner("h"))
@@ -508,12 +515,12 @@ func TestRefusals(t *testing.T) {
 		w.do(w.s.SyncGroup(w.now, req, func(r *kmsg.SyncGroupResponse) { code = r.ErrorCode }))
 		return code
 	}
-	w.want("sync, generation", sync(func(r *kmsg.SyncGroupRequest) { r.Generation = 9 }), codeIllegalGeneration)
-	w.want("sync, member", sync(func(r *kmsg.SyncGroupRequest) { r.MemberID = "x" }), codeUnknownMember)
-	w.want("sync, protocol", sync(func(r *kmsg.SyncGroupRequest) { r.Protocol = kmsg.StringPtr("x") }), codeInconsistentProtocol)
-	w.want("sync, type", sync(func(r *kmsg.SyncGroupRequest) { r.ProtocolType = kmsg.StringPtr("x") }), codeInconsistentProtocol)
+	w.want("sync, generation", sync(func(r *kmsg.SyncGroupRequest) { r.Generation = 9 }), kerr.IllegalGeneration.Code)
+	w.want("sync, member", sync(func(r *kmsg.SyncGroupRequest) { r.MemberID = "x" }), kerr.UnknownMemberID.Code)
+	w.want("sync, protocol", sync(func(r *kmsg.SyncGroupRequest) { r.Protocol = kmsg.StringPtr("x") }), kerr.InconsistentGroupProtocol.Code)
+	w.want("sync, type", sync(func(r *kmsg.SyncGroupRequest) { r.ProtocolType = kmsg.StringPtr("x") }), kerr.InconsistentGroupProtocol.Code)
 	w.want("sync, right", sync(func(r *kmsg.SyncGroupRequest) {}), 0)
-	w.want("leave v2, unknown", (&joiner{w: w, group: "g", id: "x"}).leave(2).ErrorCode, codeUnknownMember)
+	w.want("leave v2, unknown", (&joiner{w: w, group: "g", id: "x"}).leave(2).ErrorCode, kerr.UnknownMemberID.Code)
 }
 
 // Requests of a group whose first record cannot be written leave nothing behind.
@@ -534,7 +541,7 @@ func TestAppendFails(t *testing.T) {
 	b.sendSync(nil)
 	a.sendSync(map[string]string{a.id: "x"})
 	w.want("syncs", fmt.Sprint(a.sync.ErrorCode, b.sync.ErrorCode), "-1 -1")
-	w.want("a new round", a.heartbeat(), codeRebalance)
+	w.want("a new round", a.heartbeat(), kerr.RebalanceInProgress.Code)
 	if _, ok := w.s.NextTimer(); !ok {
 		t.Error("no timer")
 	}
@@ -546,19 +553,19 @@ func TestPipelining(t *testing.T) {
 	w.hold = true
 	a, b := w.joiner("g").sendJoin(), w.joiner("g").sendJoin()
 	w.want("a waits for the record", a.join, nil)
-	w.want("b is answered by a group that is there", b.join.ErrorCode, codeMemberIDRequired)
+	w.want("b is answered by a group that is there", b.join.ErrorCode, kerr.MemberIDRequired.Code)
 	w.commitHeld(nil)
-	w.want("a", a.join.ErrorCode, codeMemberIDRequired)
+	w.want("a", a.join.ErrorCode, kerr.MemberIDRequired.Code)
 	w.form(a, b)
 	a.sendJoin()
 	b.sendJoin()
 	w.hold, w.held = true, nil
 	a.sendSync(map[string]string{a.id: "x", b.id: "y"})
-	w.want("stable only when committed", fmt.Sprint(a.sync, w.s.groups["g"].classic.state), "<nil> CompletingRebalance")
+	w.want("stable only when committed", fmt.Sprint(a.sync, " ", stateOf(w.s.groups["g"].classic)), "<nil> CompletingRebalance")
 	c := w.joiner("g").enter()
-	w.want("a new round answers the sync", a.sync.ErrorCode, codeRebalance)
+	w.want("a new round answers the sync", a.sync.ErrorCode, kerr.RebalanceInProgress.Code)
 	w.commitHeld(nil)
-	w.want("the commit of the old one changes nothing", fmt.Sprint(w.s.groups["g"].classic.state, c.join), "PreparingRebalance <nil>")
+	w.want("the commit of the old one changes nothing", fmt.Sprint(stateOf(w.s.groups["g"].classic), " ", c.join), "PreparingRebalance <nil>")
 }
 
 func TestUnload(t *testing.T) {
@@ -570,7 +577,7 @@ func TestUnload(t *testing.T) {
 	c.sendJoin()
 	c.sendSync(nil)
 	w.s.Unload()
-	w.want("codes", fmt.Sprint(a.join.ErrorCode, c.sync.ErrorCode), fmt.Sprint(codeNotCoordinator, codeNotCoordinator))
+	w.want("codes", fmt.Sprint(a.join.ErrorCode, c.sync.ErrorCode), fmt.Sprint(kerr.NotCoordinator.Code, kerr.NotCoordinator.Code))
 	if _, ok := w.s.NextTimer(); ok {
 		t.Error("timers run on")
 	}
@@ -597,5 +604,57 @@ func TestReload(t *testing.T) {
 	w.pass(9 * time.Second)
 	w.want("not removed too early", fmt.Sprint(members[0].heartbeat(), members[1].heartbeat()), "0 0")
 	w.pass(2 * time.Second)
-	w.want("the third is out", members[0].heartbeat(), codeRebalance)
+	w.want("the third is out", members[0].heartbeat(), kerr.RebalanceInProgress.Code)
+}
+
+func stateOf(g core.Group) string {
+	_, _, state := g.Listing()
+	return state
+}
+
+// pendingJoins counts the member ids that a classic group has handed out and that have not joined.
+func (w *world) pendingJoins(group string) int {
+	c := w.s.groups[group].classic
+	v, _ := c.Snapshot()
+	return c.Size() - len(v.Members)
+}
+
+// last returns the latest value of a key in the log.
+func (w *world) last(key kmeta.Key) kmeta.Value {
+	for _, e := range slices.Backward(w.log) {
+		if bytes.Equal(e.Key, core.Tombstone(key).Key) {
+			_, v, _ := e.Decode()
+			return v
+		}
+	}
+	return nil
+}
+
+// member describes a member of a consumer group.
+func (w *world) member(group, id string) kmsg.ConsumerGroupDescribeResponseGroupMember {
+	members := w.s.ConsumerGroupDescribe(w.now, group).Members
+	return members[slices.IndexFunc(members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool { return m.MemberID == id })]
+}
+
+func (w *world) isConsumerGroup(name string) bool {
+	return core.Find[*consumer.Group](w.s.env.Directory, name) != nil
+}
+
+// defaultConfig is Kafka's defaults.
+func defaultConfig() Config {
+	session := core.Bounded{Default: 45 * time.Second, Min: 45 * time.Second, Max: time.Minute}
+	heartbeat := core.Bounded{Default: 5 * time.Second, Min: 5 * time.Second, Max: 15 * time.Second}
+	assign := core.Bounded{Default: time.Second, Max: 15 * time.Second}
+	return Config{
+		Classic: classic.Config{MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: 30 * time.Minute, InitialRebalanceDelay: 3 * time.Second, MaxSize: 1<<31 - 1},
+		Consumer: consumer.Config{
+			Enabled: true, SessionTimeout: session, HeartbeatInterval: heartbeat, AssignmentInterval: assign,
+			MaxSize: 1<<31 - 1, Assignors: []string{"uniform", "range"}, MigrationPolicy: "bidirectional", RegexRefreshInterval: 10 * time.Minute,
+		},
+		Share: share.Config{SessionTimeout: session, HeartbeatInterval: heartbeat, AssignmentInterval: assign, MaxSize: 200},
+		Streams: streams.Config{
+			SessionTimeout: session, HeartbeatInterval: heartbeat, AssignmentInterval: assign, InitialDelay: 3 * time.Second, MaxSize: 1<<31 - 1, StandbysMax: 2,
+		},
+		Offsets: offsets.Config{MaxMetadataBytes: 4096, Retention: 7 * 24 * time.Hour, CheckInterval: 10 * time.Minute},
+	}
 }

@@ -1,25 +1,54 @@
 package group
 
 import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"strings"
+
 	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
 )
 
-// checkedMax bounds the groups and timers that one check visits, so that a test with many of them stays fast.
-const checkedMax = 32
+// watched is a group and its durable state at the last check, until a replay or an image may have changed it.
+type watched struct {
+	group  *group
+	state  string
+	checks int
+}
+
+func (w *watched) forget() {
+	if invariants.Enabled {
+		w.group = nil
+	}
+}
+
+// watchEvery is how many checks share one comparison of durable state, which costs as much as the group is large.
+const watchEvery = 16
 
 // checkInvariants runs between events.
 func (s *Shard) checkInvariants() {
-	for i, t := range s.timers[:min(len(s.timers), checkedMax)] {
-		invariants.Check(t.index == i+1 && !t.due.After(t.deadline) && !t.due.Before(s.timers[max(i-1, 0)/2].due), "group I3: timer %d would fire late", i)
+	s.env.CheckInvariants()
+	if !s.loaded {
+		return
 	}
-	left := checkedMax
+	w := &s.watched
+	if g := w.group; g != nil {
+		state := g.dump(true)
+		invariants.Check(state == w.state, "group I1: %s changed without a record from\n%s\nto\n%s", g.name(), w.state, state)
+	}
+	w.group, w.checks = nil, w.checks+1
+	left := core.CheckedMax
 	for _, g := range s.groups {
-		invariants.Check(g.classic == nil || g.consumer == nil, "group I1: %s is both a classic and a consumer group", g.name)
-		if g.classic != nil {
-			g.classic.checkInvariants()
+		invariants.Check(g.classic == nil || g.other == nil, "group I2: %s has two protocols", g.name())
+		g.offsets.CheckInvariants()
+		m := g.members()
+		cheap := g.other == nil || g.other.Size() <= core.CheckedMax
+		if cheap && m != nil {
+			m.CheckInvariants()
 		}
-		if g.consumer != nil && len(g.consumer.members) <= checkedMax {
-			g.consumer.checkInvariants()
+		if cheap && w.group == nil && w.checks%watchEvery == 0 {
+			w.group, w.state = g, g.dump(true)
 		}
 		if left--; left == 0 {
 			return
@@ -27,32 +56,23 @@ func (s *Shard) checkInvariants() {
 	}
 }
 
-func (c *classicGroup) checkInvariants() {
-	name, joins := c.g.name, 0
-	for _, m := range c.members {
-		if m.join != nil {
-			joins++
-		}
-		invariants.Check(c.byID[m.id] == m, "group I2: %s cannot find its member %s", name, m.id)
-		invariants.Check(m.sync == nil || c.state == stateCompleting, "group I3: %s is %s and holds a SyncGroup", name, c.state)
+// dump returns the group's durable state. With positions, it includes where in the log each offset stands.
+func (g *group) dump(positions bool) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s inLog=%v\n", g.name(), g.inLog)
+	g.offsets.Dump(&b, positions)
+	if m := g.members(); m != nil {
+		m.Dump(&b)
 	}
-	invariants.Check(len(c.byID) == len(c.members), "group I2: %s has %d members and %d ids", name, len(c.members), len(c.byID))
-	invariants.Check(joins == c.waitingJoins, "group I3: %s holds %d JoinGroups and counts %d", name, joins, c.waitingJoins)
-	invariants.Check(joins == 0 || c.state == statePreparing && c.rebalance.index != 0, "group I3: %s is %s, and no timer answers its JoinGroups", name, c.state)
+	return b.String()
 }
 
-func (c *consumerGroup) checkInvariants() {
-	name := c.g.name
-	invariants.Check(c.assignmentEpoch <= c.epoch, "group I1: %s has epoch %d and an assignment for %d", name, c.epoch, c.assignmentEpoch)
-	for id, m := range c.members {
-		invariants.Check(m.epoch <= c.epoch, "group I1: %s has epoch %d, and its member %s has %d", name, c.epoch, id, m.epoch)
-		for _, held := range []partitions{m.assigned, m.revoking} {
-			for _, t := range held.target() {
-				for _, p := range t.Partitions {
-					owner := c.owners[t.TopicID][p]
-					invariants.Check(owner == id, "group I1: in %s, %s holds partition %d of %s, whose owner is %q", name, id, p, t.TopicID, owner)
-				}
-			}
+// CheckEffect checks I5. Every key begins with its type and its group id.
+func CheckEffect(e Effect) {
+	id := func(r Record) []byte { return r.Key[4:][:binary.BigEndian.Uint16(r.Key[2:])] }
+	for _, r := range e.Records {
+		if first := id(e.Records[0]); !bytes.Equal(id(r), first) {
+			invariants.Fail("group I5: one effect has records of %q and %q", first, id(r))
 		}
 	}
 }

@@ -1,108 +1,100 @@
 package group
 
 import (
-	"maps"
-	"slices"
+	"math"
+	"time"
 
-	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/coordinator/group/offsets"
+	"github.com/quire-log/quire/internal/metadata"
 )
 
-// committed is what a group said of one partition.
-type committed struct {
-	offset      int64
-	leaderEpoch int32
-	metadata    string
-	commitMs    int64
-	expireMs    int64 // -1: by the broker's retention
-	topicID     kmeta.UUID
-	at          int64 // where in the log it stands
+// OffsetCommit checks the sender of a commit against its group, and commits the offsets.
+func (s *Shard) OffsetCommit(now time.Time, c *offsets.Commit, reply func(*kmsg.OffsetCommitResponse)) Effect {
+	req := &c.Request
+	by := core.Committer{MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.Generation, Version: req.Version}
+	return s.offsets.Commit(now, c, s.mayCommit(now, req.Group, by), reply)
 }
 
-// offsets are by topic and partition. No topic is empty.
-type offsets map[string]*topicOffsets
-
-func (o offsets) has(topic string, partition int32) bool {
-	t := o[topic]
-	return t != nil && t.find(partition) != nil
+// TxnOffsetCommit is OffsetCommit within a transaction.
+func (s *Shard) TxnOffsetCommit(now time.Time, req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) Effect {
+	by := core.Committer{MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.Generation, Version: math.MaxInt16, Transactional: true}
+	return s.offsets.TxnCommit(now, req, s.mayCommit(now, req.Group, by), reply)
 }
 
-// get returns what was said of a partition, false: nothing.
-func (o offsets) get(topic string, partition int32) (c committed, ok bool) {
-	if t := o[topic]; t != nil {
-		if k := t.find(partition); k != nil {
-			return t.committed(partition, k), true
+func (s *Shard) mayCommit(now time.Time, name string, by core.Committer) core.Permission {
+	g, anonymous := s.groups[name], by.MemberID == "" && by.InstanceID == nil
+	switch {
+	case len(name) > core.MaxName:
+		return core.Permission{Code: kerr.InvalidGroupID.Code}
+	case g == nil && by.Epoch < 0:
+		return core.Permission{}
+	case g == nil && by.Version >= 9 && !by.Transactional:
+		return core.Permission{Code: kerr.GroupIDNotFound.Code}
+	case g == nil:
+		return core.Permission{Code: kerr.IllegalGeneration.Code}
+	case by.Transactional && by.Epoch == -1 && anonymous && !g.isShare(): // a producer that does not know the member
+		return core.Permission{}
+	case g.members() != nil:
+		return g.members().MayCommit(now, by)
+	case by.Epoch < 0 && (anonymous || !by.Transactional):
+		return core.Permission{}
+	}
+	return core.Permission{Code: kerr.UnknownMemberID.Code}
+}
+
+// OffsetFetch answers for one group, versions 1-10; requests before version 8 are put into the form of one group. v9 checks the member.
+func (s *Shard) OffsetFetch(_ time.Time, req *kmsg.OffsetFetchRequestGroup, version int16, requireStable bool) kmsg.OffsetFetchResponseGroup {
+	g := s.groups[req.Group]
+	if g == nil {
+		return s.offsets.Fetch(nil, req, version, requireStable)
+	}
+	if m := g.members(); m != nil && version >= 9 {
+		if code := m.MayFetch(core.Text(req.MemberID), req.MemberEpoch); code != 0 {
+			return kmsg.OffsetFetchResponseGroup{Group: req.Group, ErrorCode: code}
 		}
 	}
-	return c, false
+	return s.offsets.Fetch(&g.offsets, req, version, requireStable)
 }
 
-// topic returns a topic's offsets. They may be new, and something is to be put into them at once.
-func (o offsets) topic(name *topicName) *topicOffsets {
-	t := o[name.name]
-	if t == nil {
-		t = &topicOffsets{topic: name}
-		o[name.name] = t
+// OffsetDelete deletes offsets of topics that no member reads: version 0. A group with members that are no consumers keeps all.
+func (s *Shard) OffsetDelete(_ time.Time, req *kmsg.OffsetDeleteRequest, reply func(*kmsg.OffsetDeleteResponse)) Effect {
+	resp := &kmsg.OffsetDeleteResponse{}
+	var recs []Record
+	switch g := s.groups[req.Group]; {
+	case g == nil || g.isShare():
+		resp.ErrorCode = kerr.GroupIDNotFound.Code
+	case g.classic != nil && g.classic.Opaque():
+		resp.ErrorCode = kerr.NonEmptyGroup.Code
+	default:
+		resp.Topics, recs = g.offsets.Delete(req, func(topic string) bool { return !g.empty() && g.members().Subscribed(topic) })
 	}
-	return t
-}
-
-func (o offsets) remove(topic string, partition int32) {
-	t := o[topic]
-	if t == nil {
-		return
-	}
-	if t.remove(partition); t.n == 0 {
-		delete(o, topic)
-	}
-}
-
-// each goes over all by topic and partition until yield returns false. What is visited may be removed meanwhile; c lasts until yield
-// returns.
-func (o offsets) each(yield func(topic string, partition int32, c *committed) bool) {
-	var c committed
-	for _, topic := range slices.Sorted(maps.Keys(o)) {
-		t := o[topic]
-		for _, partition := range t.partitions() {
-			k := t.find(partition)
-			if k == nil {
-				continue
-			}
-			c = t.committed(partition, k)
-			if !yield(topic, partition, &c) {
-				return
-			}
+	return Effect{Records: recs, Then: func(err error) {
+		if err != nil && len(recs) > 0 {
+			resp.ErrorCode, resp.Topics = core.CodeOf(err), nil
 		}
-	}
+		reply(resp)
+	}}
 }
 
-// unstable is whether an open transaction has an offset of the partition.
-func (g *group) unstable(topic string, partition int32) bool {
-	for _, p := range g.pending {
-		if c, ok := p.get(topic, partition); ok && !orphaned(g.s.opts.Image(), topic, &c) {
-			return true
+// OffsetsBeyondEnd emits and returns an event for each group and topic with offsets beyond the log end. logEnds returns the log end
+// offsets of a topic's partitions, with -1 for unknown ones.
+func (s *Shard) OffsetsBeyondEnd(logEnds func(*metadata.Topic) []int64) (events []Event) {
+	ends := map[string][]int64{}
+	cached := func(t *metadata.Topic) []int64 {
+		if ends[t.Name] == nil {
+			ends[t.Name] = logEnds(t)
 		}
+		return ends[t.Name]
 	}
-	return false
-}
-
-// topic returns what the shard's groups have in common of a topic.
-func (s *Shard) topic(name []byte) *topicName {
-	t := s.topics[string(name)]
-	if t == nil {
-		t = &topicName{name: string(name)}
-		s.topics[t.name] = t
+	for _, g := range s.groups {
+		events = g.offsets.BeyondEnd(events, cached)
 	}
-	return t
-}
-
-// allOffsets yields the committed offsets, then those of each open transaction.
-func (g *group) allOffsets(yield func(offsets) bool) {
-	if !yield(g.offsets) {
-		return
+	for _, e := range events {
+		s.env.Emit(e)
 	}
-	for _, p := range g.pending {
-		if !yield(p) {
-			return
-		}
-	}
+	return events
 }

@@ -7,9 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -21,34 +24,34 @@ func version(v int16) func(*kmsg.OffsetCommitRequest) {
 func TestWhoMayCommit(t *testing.T) {
 	w := newWorld(t)
 	w.want("no group, generation -1", w.commit("simple", "", -1, "orders", 0, 5), 0)
-	w.want("no group, generation 3, v8", w.commit("none", "m", 3, "orders", 0, 5), codeIllegalGeneration)
-	w.want("no group, generation 3, v9", w.commit("none", "m", 3, "orders", 0, 5, version(9)), codeNoGroup)
-	w.want("simple group, a member", w.commit("simple", "m", 3, "orders", 0, 5), codeUnknownMember)
+	w.want("no group, generation 3, v8", w.commit("none", "m", 3, "orders", 0, 5), kerr.IllegalGeneration.Code)
+	w.want("no group, generation 3, v9", w.commit("none", "m", 3, "orders", 0, 5, version(9)), kerr.GroupIDNotFound.Code)
+	w.want("simple group, a member", w.commit("simple", "m", 3, "orders", 0, 5), kerr.UnknownMemberID.Code)
 	a, b := w.joiner("g"), w.joiner("g")
 	w.form(a)
-	w.want("active group, no member", w.commit("g", "", -1, "orders", 0, 5), codeUnknownMember)
-	w.want("wrong generation", w.commit("g", a.id, 99, "orders", 0, 5), codeIllegalGeneration)
-	w.want("wrong instance", w.commit("g", a.id, a.generation, "orders", 0, 5, func(r *kmsg.OffsetCommitRequest) { r.InstanceID = kmsg.StringPtr("i") }), codeUnknownMember)
+	w.want("active group, no member", w.commit("g", "", -1, "orders", 0, 5), kerr.UnknownMemberID.Code)
+	w.want("wrong generation", w.commit("g", a.id, 99, "orders", 0, 5), kerr.IllegalGeneration.Code)
+	w.want("wrong instance", w.commit("g", a.id, a.generation, "orders", 0, 5, func(r *kmsg.OffsetCommitRequest) { r.InstanceID = kmsg.StringPtr("i") }), kerr.UnknownMemberID.Code)
 	w.want("right", w.commit("g", a.id, a.generation, "orders", 0, 5), 0)
 	b.enter()
 	w.pass(8 * time.Second)
 	w.want("during PreparingRebalance", w.commit("g", a.id, a.generation, "orders", 0, 6), 0)
 	w.pass(8 * time.Second)
-	w.want("which counts as a heartbeat", a.heartbeat(), codeRebalance)
+	w.want("which counts as a heartbeat", a.heartbeat(), kerr.RebalanceInProgress.Code)
 	a.sendJoin()
-	w.want("during CompletingRebalance", w.commit("g", a.id, a.generation, "orders", 0, 7), codeRebalance)
+	w.want("during CompletingRebalance", w.commit("g", a.id, a.generation, "orders", 0, 7), kerr.RebalanceInProgress.Code)
 	long := strings.Repeat("g", 40000)
-	w.want("a group id that no key can have", w.commit(long, "", -1, "orders", 0, 5), codeInvalidGroup)
+	w.want("a group id that no key can have", w.commit(long, "", -1, "orders", 0, 5), kerr.InvalidGroupID.Code)
 	tooLong := w.joiner(long).sendJoin()
-	w.want("to join it", tooLong.join.ErrorCode, codeInvalidGroup)
-	w.want("to join it as a consumer", w.heartbeat(long, "m", 0, subscribe()).ErrorCode, codeInvalidRequest)
+	w.want("to join it", tooLong.join.ErrorCode, kerr.InvalidGroupID.Code)
+	w.want("to join it as a consumer", w.heartbeat(long, "m", 0, subscribe()).ErrorCode, kerr.InvalidRequest.Code)
 	w.want("empty group id", w.commit("", "", -1, "orders", 0, 5), 0)
-	w.want("unknown topic", w.commit("simple", "", -1, "nowhere", 0, 5), codeUnknownTopic)
-	w.want("unknown partition", w.commit("simple", "", -1, "orders", 4, 5), codeUnknownTopic)
-	w.want("unknown id", w.commit("simple", "", -1, "", 0, 5, version(10)), codeUnknownTopicID)
+	w.want("unknown topic", w.commit("simple", "", -1, "nowhere", 0, 5), kerr.UnknownTopicOrPartition.Code)
+	w.want("unknown partition", w.commit("simple", "", -1, "orders", 4, 5), kerr.UnknownTopicOrPartition.Code)
+	w.want("unknown id", w.commit("simple", "", -1, "", 0, 5, version(10)), kerr.UnknownTopicID.Code)
 	w.want("by id", w.commit("simple", "", -1, "", 0, 8, func(r *kmsg.OffsetCommitRequest) { r.Version, r.Topics[0].TopicID = 10, topicID("orders") }), 0)
 	note := strings.Repeat("x", 4097)
-	w.want("a long note", w.commit("simple", "", -1, "orders", 0, 5, func(r *kmsg.OffsetCommitRequest) { r.Topics[0].Partitions[0].Metadata = &note }), codeMetadataTooLarge)
+	w.want("a long note", w.commit("simple", "", -1, "orders", 0, 5, func(r *kmsg.OffsetCommitRequest) { r.Topics[0].Partitions[0].Metadata = &note }), kerr.OffsetMetadataTooLarge.Code)
 	offset, _ := w.committed("simple", "orders", 0, false)
 	w.want("the last that was right", offset, 8)
 }
@@ -109,7 +112,7 @@ func TestTransactionalOffsets(t *testing.T) {
 	w.want("in a transaction", send(7, 0, 9), 0)
 	w.want("in another", send(8, 1, 3), 0)
 	w.want("not seen", at(0, false), "5 0")
-	w.want("unstable", at(0, true), fmt.Sprint(-1, codeUnstable))
+	w.want("unstable", at(0, true), fmt.Sprint(-1, kerr.UnstableOffsetCommit.Code))
 	w.s.ReplayMarker(8, 1, false)
 	w.want("aborted", at(1, true), "-1 0")
 	w.s.ReplayMarker(7, 1, true)
@@ -125,9 +128,9 @@ func TestTransactionalOffsets(t *testing.T) {
 		var code int16
 		w.do(w.s.TxnOffsetCommit(w.now, req, func(r *kmsg.TxnOffsetCommitResponse) { code = r.Topics[0].Partitions[0].ErrorCode }))
 		return code
-	}(), codeUnknownMember)
-	if len(w.s.open) != 0 {
-		t.Errorf("%d producers have open transactions", len(w.s.open))
+	}(), kerr.UnknownMemberID.Code)
+	if w.s.offsets.OpenTransactions() != 0 {
+		t.Errorf("%d producers have open transactions", w.s.offsets.OpenTransactions())
 	}
 	w.want("in a transaction", send(7, 2, 10), 0)
 	w.do(w.s.DeleteGroup(w.now, "g", func(code int16) { w.want("delete", code, 0) }))
@@ -138,7 +141,7 @@ func TestTransactionalOffsets(t *testing.T) {
 
 func TestExpiry(t *testing.T) {
 	w := newWorld(t)
-	w.config.OffsetsRetention = time.Hour
+	w.config.Offsets.Retention = time.Hour
 	w.s.SetConfig(w.config)
 	w.commit("simple", "", -1, "orders", 0, 5)
 	w.commit("own", "", -1, "orders", 0, 5, func(r *kmsg.OffsetCommitRequest) { r.Version, r.RetentionTimeMillis = 2, 20_000_000 })
@@ -209,23 +212,23 @@ func TestDeleting(t *testing.T) {
 		}))
 		return code
 	}
-	w.want("subscribed", offsetDelete("active", "orders"), codeSubscribed)
+	w.want("subscribed", offsetDelete("active", "orders"), kerr.GroupSubscribedToTopic.Code)
 	w.want("not subscribed", offsetDelete("active", "payments"), 0)
-	w.want("unknown topic", offsetDelete("active", "nowhere"), codeUnknownTopic)
-	w.want("unknown group", offsetDelete("unknown", "orders"), codeNoGroup)
-	w.want("a group that is no consumers", offsetDelete("opaque", "orders"), codeNonEmpty)
+	w.want("unknown topic", offsetDelete("active", "nowhere"), kerr.UnknownTopicOrPartition.Code)
+	w.want("unknown group", offsetDelete("unknown", "orders"), kerr.GroupIDNotFound.Code)
+	w.want("a group that is no consumers", offsetDelete("opaque", "orders"), kerr.NonEmptyGroup.Code)
 	offset, _ := w.committed("active", "payments", 0, false)
 	w.want("its offset", offset, -1)
 	remove := func(group string) (code int16) {
 		w.do(w.s.DeleteGroup(w.now, group, func(c int16) { code = c }))
 		return code
 	}
-	w.want("active", remove("active"), codeNonEmpty)
-	w.want("unknown", remove("unknown"), codeNoGroup)
+	w.want("active", remove("active"), kerr.NonEmptyGroup.Code)
+	w.want("unknown", remove("unknown"), kerr.GroupIDNotFound.Code)
 	n := len(w.log)
 	w.want("empty", remove("empty"), 0)
 	w.want("log", strings.ReplaceAll(w.lines(n), "\n", ";"), `{"type":1,"data":{"group":"empty","topic":"orders","partition":0}} <DELETE>;{"type":2,"data":{"group":"empty"}} <DELETE>;`)
-	w.want("again", remove("empty"), codeNoGroup)
+	w.want("again", remove("empty"), kerr.GroupIDNotFound.Code)
 	w.restart()
 	offset, _ = w.committed("empty", "orders", 0, false)
 	w.want("after a restart", offset, -1)
@@ -245,38 +248,13 @@ func TestAllocations(t *testing.T) {
 	}
 }
 
-// The memory of a commit follows its records, whatever the first of them, or an earlier commit, was like.
-func TestCommitRecordsMemory(t *testing.T) {
-	w := newWorld(t)
-	note := strings.Repeat("n", 4000)
-	c := &Commit{}
-	commit := func(partitions int, note *string) (bytes int) {
-		all := make([]kmsg.OffsetCommitRequestTopicPartition, partitions)
-		all[0].Metadata = note
-		c.Request = kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1, RetentionTimeMillis: -1,
-			Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: all}}}
-		e := w.s.OffsetCommit(w.now, c, func(*kmsg.OffsetCommitResponse) {})
-		if len(e.Records) != partitions {
-			t.Fatalf("%d records, want %d", len(e.Records), partitions)
-		}
-		bytes = cap(c.w.buf)
-		c.Reset()
-		return bytes
-	}
-	for _, partitions := range []int{2000, 1} {
-		if got := commit(partitions, &note); got > commitKeptMax {
-			t.Errorf("%d partitions: %d bytes at once", partitions, got)
-		}
-	}
-}
-
 func BenchmarkOffsetCommit(b *testing.B) {
 	w := newWorld(b)
 	names := make([]string, 1000)
 	for i := range names {
 		names[i] = fmt.Sprint("group-", i)
 	}
-	c := &Commit{Request: kmsg.OffsetCommitRequest{Version: 8, Generation: -1, RetentionTimeMillis: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+	c := &offsets.Commit{Request: kmsg.OffsetCommitRequest{Version: 8, Generation: -1, RetentionTimeMillis: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 		Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: 2}},
 	}}}}
 	reply := func(*kmsg.OffsetCommitResponse) {}
@@ -300,9 +278,8 @@ func BenchmarkReplay(b *testing.B) {
 	s := newWorld(b).shard()
 	var entries []Entry
 	for i := range 10000 {
-		w := offsetWriter{group: fmt.Sprint("group-", i%1000), recs: make([]Record, 0, 1)}
-		w.add("orders", int32(i%50), &kmeta.OffsetCommitValue{Offset: int64(i), ExpireTimestamp: -1, TopicID: topicID("orders")}, 4)
-		entries = append(entries, Entry{Record: w.recs[0], Offset: int64(i)})
+		r := core.NewRecord(&kmeta.OffsetCommitKey{Group: fmt.Sprint("group-", i%1000), Topic: "orders", Partition: int32(i % 50)}, &kmeta.OffsetCommitValue{Offset: int64(i), ExpireTimestamp: -1, TopicID: topicID("orders")}, 4)
+		entries = append(entries, Entry{Record: r, Offset: int64(i)})
 	}
 	b.ReportAllocs()
 	i := 0
@@ -316,18 +293,32 @@ func BenchmarkReplay(b *testing.B) {
 
 func TestConfigOf(t *testing.T) {
 	got := ConfigOf(config.Layers{})
-	if want := DefaultConfig(); !reflect.DeepEqual(got, want) {
+	if want := defaultConfig(); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
 	}
 	got = ConfigOf(config.Layers{Static: map[string]string{"group.coordinator.rebalance.protocols": "classic", "offsets.retention.minutes": "2"}})
-	if got.ConsumerProtocol || got.OffsetsRetention != 2*time.Minute {
+	if got.Consumer.Enabled || got.Offsets.Retention != 2*time.Minute {
 		t.Errorf("%+v", got)
 	}
 }
 
 func TestLargestRetentionSettingsDoNotOverflow(t *testing.T) {
 	got := ConfigOf(config.Layers{Static: map[string]string{"offsets.retention.minutes": "2147483647", "offsets.retention.check.interval.ms": "9223372036854775807"}})
-	if decades := 50 * 365 * 24 * time.Hour; got.OffsetsRetention < decades || got.RetentionCheckInterval < decades {
-		t.Errorf("offsets are kept for %v and checked every %v", got.OffsetsRetention, got.RetentionCheckInterval)
+	if decades := 50 * 365 * 24 * time.Hour; got.Offsets.Retention < decades || got.Offsets.CheckInterval < decades {
+		t.Errorf("offsets are kept for %v and checked every %v", got.Offsets.Retention, got.Offsets.CheckInterval)
+	}
+}
+
+// Replaying a commit of a partition that is known allocates nothing.
+func TestReplayAllocates(t *testing.T) {
+	s := newWorld(t).shard()
+	r := core.NewRecord(&kmeta.OffsetCommitKey{Group: "g", Topic: "orders", Partition: 0}, &kmeta.OffsetCommitValue{Offset: 7, Metadata: "a note", ExpireTimestamp: -1, TopicID: topicID("orders")}, 4)
+	e := Entry{Record: r, Offset: 1}
+	if n := testing.AllocsPerRun(1000, func() {
+		if err := s.Replay(&e); err != nil {
+			t.Fatal(err)
+		}
+	}); n != 0 {
+		t.Errorf("%v allocations", n)
 	}
 }

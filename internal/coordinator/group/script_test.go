@@ -27,14 +27,14 @@ import (
 type talk struct {
 	*world
 	classics  map[string]*joiner
-	consumers map[string]*consumer
+	consumers map[string]*consumerClient
 	said      []string
 	held      map[string]bool
 }
 
 func TestTalks(t *testing.T) {
 	datadriven.Walk(t, "testdata/talk", func(t *testing.T, path string) {
-		tk := &talk{world: newWorld(t), classics: map[string]*joiner{}, consumers: map[string]*consumer{}, held: map[string]bool{}}
+		tk := &talk{world: newWorld(t), classics: map[string]*joiner{}, consumers: map[string]*consumerClient{}, held: map[string]bool{}}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			tk.said, tk.events = nil, nil
 			n := len(tk.log)
@@ -181,7 +181,7 @@ func (tk *talk) run(d *datadriven.TestData) {
 		tk.say("%s: code %d", name, j.leave(2).ErrorCode)
 	case "away":
 		r := tk.heartbeat(c.group, c.id, -2, func(q *kmsg.ConsumerGroupHeartbeatRequest) {
-			q.InstanceID = &tk.s.groups[c.group].consumer.members[c.id].instance
+			q.InstanceID = tk.member(c.group, c.id).InstanceID
 		})
 		tk.say("%s: epoch %d, code %d", name, r.MemberEpoch, r.ErrorCode)
 	case "commit":
@@ -202,7 +202,7 @@ func (tk *talk) run(d *datadriven.TestData) {
 			}
 		}
 	case "describe":
-		if g := tk.s.groups[arg["group"]]; g != nil && g.consumer != nil {
+		if tk.isConsumerGroup(arg["group"]) {
 			r := tk.s.ConsumerGroupDescribe(tk.now, arg["group"])
 			tk.say("%s, epoch %d, %s", r.State, r.Epoch, r.AssignorName)
 			for _, m := range r.Members {
@@ -225,7 +225,7 @@ func (tk *talk) run(d *datadriven.TestData) {
 	}
 }
 
-func (tk *talk) sayBeat(name string, c *consumer) {
+func (tk *talk) sayBeat(name string, c *consumerClient) {
 	if code := c.beat(); code != 0 {
 		tk.say("%s: code %d", name, code)
 		return

@@ -1,21 +1,19 @@
 package group
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/coordinator/group/share"
 )
 
-func (w *world) shareBeat(id string, epoch int32, topics ...string) (out ShareHeartbeat) {
+func (w *world) shareBeat(id string, epoch int32, topics ...string) (out share.Heartbeat) {
 	req := &kmsg.ShareGroupHeartbeatRequest{GroupID: "queue", MemberID: id, MemberEpoch: epoch, SubscribedTopicNames: topics}
-	w.do(w.s.ShareGroupHeartbeat(w.now, Client{ID: "c"}, req, func(h ShareHeartbeat) { out = h }))
+	w.do(w.s.Shares.Heartbeat(w.now, Client{ID: "c"}, req, func(h share.Heartbeat) { out = h }))
 	return out
 }
 
@@ -41,9 +39,9 @@ func TestShareGroupLifecycle(t *testing.T) {
 	if !w.shareBeat("a", 2).Initialize {
 		t.Fatal("a new coordinator does not resume the initialization")
 	}
-	work := w.s.UninitializedSharePartitions("queue")
-	keep := func(got ShareWork) { work = got }
-	w.do(w.s.EndShareInitialize("queue", work.Partitions, keep))
+	work := w.s.Shares.Uninitialized("queue")
+	keep := func(got share.Work) { work = got }
+	w.do(w.s.Shares.EndInitialize("queue", work.Partitions, keep))
 	wrote("initialization", 15)
 	w.pass(5 * time.Second)
 	for range 2 { // the first response is lost
@@ -53,16 +51,16 @@ func TestShareGroupLifecycle(t *testing.T) {
 	}
 	wrote("assignment", 11, 13, 12, 14)
 
-	w.s.config.ShareMaxSize = 1
+	w.s.config.Share.MaxSize = 1
 	all := func(string) bool { return true }
-	w.do(w.s.BeginShareDelete("queue", all, keep))
+	w.do(w.s.Shares.BeginDelete("queue", all, keep))
 	for name, c := range map[string][2]int16{
-		"old epoch":      {w.shareBeat("a", 1).Response.ErrorCode, codeFencedEpoch},
-		"future epoch":   {w.shareBeat("a", 4).Response.ErrorCode, codeFencedEpoch},
-		"unknown member": {w.shareBeat("b", 3).Response.ErrorCode, codeUnknownMember},
-		"no topics":      {w.shareBeat("b", 0).Response.ErrorCode, codeInvalidRequest},
-		"full":           {w.shareBeat("b", 0, "orders").Response.ErrorCode, codeGroupFull},
-		"delete":         {work.Code, codeNonEmpty},
+		"old epoch":      {w.shareBeat("a", 1).Response.ErrorCode, kerr.FencedMemberEpoch.Code},
+		"future epoch":   {w.shareBeat("a", 4).Response.ErrorCode, kerr.FencedMemberEpoch.Code},
+		"unknown member": {w.shareBeat("b", 3).Response.ErrorCode, kerr.UnknownMemberID.Code},
+		"no topics":      {w.shareBeat("b", 0).Response.ErrorCode, kerr.InvalidRequest.Code},
+		"full":           {w.shareBeat("b", 0, "orders").Response.ErrorCode, kerr.GroupMaxSizeReached.Code},
+		"delete":         {work.Code, kerr.NonEmptyGroup.Code},
 		"OffsetFetch":    {w.s.OffsetFetch(w.now, &kmsg.OffsetFetchRequestGroup{Group: "queue"}, 8, false).ErrorCode, 0},
 	} {
 		if c[0] != c[1] {
@@ -72,40 +70,12 @@ func TestShareGroupLifecycle(t *testing.T) {
 	w.restart()
 	w.pass(time.Hour)
 	wrote("session timeout", 14, 13, 10, 11)
-	if w.do(w.s.BeginShareDelete("queue", all, keep)); len(work.Partitions) != 4 {
+	if w.do(w.s.Shares.BeginDelete("queue", all, keep)); len(work.Partitions) != 4 {
 		t.Fatalf("state to delete: %+v", work)
 	}
 	w.do(w.s.DeleteGroup(w.now, "queue", func(int16) {}))
 	wrote("deletion", 15, 12, 15, 11)
 	if w.restart(); len(w.s.groups) != 0 {
 		t.Error("the group is back after a restart")
-	}
-}
-
-func TestShareAssignor(t *testing.T) {
-	for count := 1; count <= 9; count++ {
-		topic := imageOf(t, fmt.Sprint("t:", count)).Topic("t")
-		all := allPartitions([]*metadata.Topic{topic})
-		var target map[string]partitions
-		assign := func(size int) map[string]partitions {
-			var in []assignee
-			for i := range size {
-				in = append(in, assignee{id: fmt.Sprint(i), topics: map[kmeta.UUID]*metadata.Topic{topic.ID: topic}, has: target[fmt.Sprint(i)]})
-			}
-			return assignShared(in, all)
-		}
-		for _, size := range []int{1, 2, 3, 7, 8, 20, 19, 5, 4, 1} {
-			target = assign(size)
-			var loads []int
-			for _, p := range target {
-				loads = append(loads, len(p.list()))
-			}
-			if slices.Min(loads) == 0 || slices.Max(loads) > slices.Min(loads)+1 || !union(slices.Collect(maps.Values(target))...).same(all) {
-				t.Errorf("%d partitions, %d members: loads %v", count, size, loads)
-			}
-			if !maps.EqualFunc(target, assign(size), partitions.same) {
-				t.Errorf("%d partitions, %d members: partitions move without a cause", count, size)
-			}
-		}
 	}
 }

@@ -11,49 +11,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/coordinator/group/consumer"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// dump is all that is durable of a shard, and what Loaded makes of it.
+// dump is all that is durable of a shard.
 func dump(s *Shard) string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
-		g := s.groups[name]
-		if !g.inLog && g.consumer == nil && len(g.offsets) == 0 && len(g.pending) == 0 {
-			continue // soft: ids were handed out
-		}
-		fmt.Fprintf(&b, "%s inLog=%v\n", name, g.inLog)
-		show := func(o offsets) {
-			o.each(func(topic string, partition int32, c *committed) bool {
-				fmt.Fprintf(&b, "  %s-%d %d %d %q %d %d %v\n", topic, partition, c.offset, c.leaderEpoch, c.metadata, c.commitMs, c.expireMs, c.topicID)
-				return true
-			})
-		}
-		show(g.offsets)
-		for _, id := range slices.Sorted(maps.Keys(g.pending)) {
-			fmt.Fprintf(&b, "  pending of %d\n", id)
-			show(g.pending[id])
-		}
-		if c := g.consumer; c != nil {
-			fmt.Fprintf(&b, "  epoch %d hash %d, target of %d at %d, regexes %v, static %v\n", c.epoch, c.metadataHash, c.assignmentEpoch, c.assignedMs, c.regexes, c.static)
-			for _, id := range slices.Sorted(maps.Keys(c.members)) {
-				m := c.members[id]
-				fmt.Fprintf(&b, "  %s %q %v %q %d/%d %d has %v gives up %v\n", id, m.instance, m.topics, m.regex, m.epoch, m.previous, m.state, m.assigned, m.revoking)
-			}
-			for _, id := range slices.Sorted(maps.Keys(c.target)) {
-				fmt.Fprintf(&b, "  target %s %v\n", id, c.target[id])
-			}
-			for _, id := range slices.Sorted(maps.Keys(c.members)) {
-				c.members[id].assigned.each(func(topic kmeta.UUID, p, _ int32) bool {
-					if c.owners[topic][p] != id {
-						fmt.Fprintf(&b, "  %v-%d of %s is said to be of %s\n", topic, p, id, c.owners[topic][p])
-					}
-					return true
-				})
-			}
+		if g := s.groups[name]; g.inLog || g.other != nil || !g.offsets.Empty() { // otherwise ids were only handed out
+			b.WriteString(g.dump(false))
 		}
 	}
 	return b.String()
@@ -61,16 +33,30 @@ func dump(s *Shard) string {
 
 // classics are the classic groups as a load makes them.
 func classics(s *Shard) string {
-	var b strings.Builder
+	var b []byte
 	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
 		if c := s.groups[name].classic; c != nil && s.groups[name].inLog {
-			fmt.Fprintf(&b, "%s %s %d %q %q %q\n", name, c.state, c.generation, c.protocolType, c.protocol, c.leader)
-			for _, m := range c.members {
-				fmt.Fprintf(&b, "  %s %q %v %v %q %q\n", m.id, m.instance, m.sessionTimeout, m.rebalanceTimeout, m.metadata(c.protocol), m.assignment)
-			}
+			v, _ := c.Snapshot()
+			b = kmeta.AppendVersionedJSON(fmt.Appendln(b, name, stateOf(c)), v, 3, false)
 		}
 	}
-	return b.String()
+	return string(b)
+}
+
+// check holds the invariants against the shard as it is, with or without the build tag.
+func (sim *simulation) check() {
+	sim.t.Helper()
+	if sim.steps++; sim.steps%25 == 0 {
+		if live, loaded := dump(sim.s), dump(sim.load(sim.log)); live != loaded {
+			sim.t.Fatalf("the shard has\n%s\nand the log says\n%s", live, loaded)
+		}
+	}
+	sim.s.checkInvariants()
+	for _, g := range sim.s.groups {
+		if c, ok := g.other.(*consumer.Group); ok && !sim.hold { // a session begins with the commit
+			c.CheckSessions()
+		}
+	}
 }
 
 // load replays a log into a new shard.
@@ -104,7 +90,7 @@ type simulation struct {
 	*world
 	r       *rand.Rand
 	classic []*simClassic
-	modern  []*consumer
+	modern  []*consumerClient
 	asked   int // requests
 	told    int // replies
 	steps   int
@@ -127,7 +113,7 @@ func (sim *simulation) act(j *simClassic) {
 	default:
 		switch j.heartbeat() {
 		case 0:
-		case codeUnknownMember, codeFencedInstance:
+		case kerr.UnknownMemberID.Code, kerr.FencedInstanceID.Code:
 			j.id, j.joined, j.synced = "", false, false
 		default:
 			j.joined, j.synced = false, false
@@ -189,7 +175,7 @@ func (sim *simulation) step() {
 	case 10:
 		if sim.r.IntN(4) == 0 && m.epoch > 0 {
 			w.heartbeat(m.group, m.id, -1)
-			m.epoch, m.own = 0, partitions{}
+			m.epoch, m.own = 0, nil
 		}
 	case 11:
 		w.commit(j.group, j.id, j.generation, "orders", int32(sim.r.IntN(4)), sim.r.Int64N(1000))
@@ -243,9 +229,9 @@ func (sim *simulation) join(j *simClassic) {
 		sim.told++
 		j.waits, j.synced = false, false
 		switch j.joined = r.ErrorCode == 0; r.ErrorCode {
-		case 0, codeMemberIDRequired:
+		case 0, kerr.MemberIDRequired.Code:
 			j.id, j.generation, j.join = r.MemberID, r.Generation, r
-		case codeUnknownMember, codeFencedInstance:
+		case kerr.UnknownMemberID.Code, kerr.FencedInstanceID.Code:
 			j.id = ""
 		}
 	}))
@@ -273,69 +259,6 @@ func (sim *simulation) sync(j *simClassic) {
 			j.joined = false
 		}
 	}))
-}
-
-// check holds the invariants against the shard as it is.
-func (sim *simulation) check() {
-	t := sim.t
-	t.Helper()
-	if sim.steps++; sim.steps%25 == 0 {
-		live := dump(sim.s)
-		if loaded := dump(sim.load(sim.log)); live != loaded {
-			t.Fatalf("the shard has\n%s\nand the log says\n%s", live, loaded)
-		}
-		if strings.Contains(live, "is said to be of") {
-			t.Fatalf("owners are wrong:\n%s", live)
-		}
-	}
-	for name, g := range sim.s.groups {
-		if g.consumer == nil {
-			if c := g.classic; c != nil {
-				sim.checkClassic(name, c)
-			}
-			continue
-		}
-		owner := map[string]string{}
-		for id, m := range g.consumer.members {
-			for _, p := range []partitions{m.assigned, m.revoking} {
-				p.each(func(topic kmeta.UUID, partition, _ int32) bool {
-					key := fmt.Sprint(topic, partition)
-					if owner[key] != "" {
-						t.Fatalf("%s: %s and %s both have %s", name, owner[key], id, key)
-					}
-					owner[key] = id
-					return true
-				})
-			}
-			if (m.session == nil || m.session.index == 0) && !sim.hold { // it begins with the commit
-				t.Fatalf("%s: the session of %s does not run", name, id)
-			}
-		}
-	}
-}
-
-func (sim *simulation) checkClassic(name string, c *classicGroup) {
-	waiting := 0
-	for _, m := range c.members {
-		if m.join != nil {
-			waiting++
-		}
-		if c.byID[m.id] != m || m.session.index == 0 {
-			sim.t.Fatalf("%s: %s is lost", name, m.id)
-		}
-	}
-	if waiting != c.waitingJoins || len(c.byID) != len(c.members) {
-		sim.t.Fatalf("%s: %d joins wait, %d are counted", name, waiting, c.waitingJoins)
-	}
-	if c.state == statePreparing && c.rebalance.index == 0 {
-		sim.t.Fatalf("%s: nothing ends the rebalance", name)
-	}
-	if (c.state == stateEmpty) != (len(c.members) == 0) && c.state != statePreparing {
-		sim.t.Fatalf("%s: %s with %d members", name, c.state, len(c.members))
-	}
-	if l := c.byID[c.leader]; l == nil && len(c.members) > 0 {
-		sim.t.Fatalf("%s: %q leads", name, c.leader)
-	}
 }
 
 // Clients of both protocols come and go, appends fail, the shard loads anew: I1 and I3 hold, nobody has a partition that another
@@ -395,7 +318,7 @@ func TestSimulation(t *testing.T) {
 			}
 		})
 	}
-	for _, kind := range []EventKind{EventJoined, EventLeft, EventTimedOut, EventReplaced, EventRebalance, EventStable, EventEmpty, EventDeleted, EventExpired, EventMigrated} {
+	for _, kind := range []EventKind{core.EventJoined, core.EventLeft, core.EventTimedOut, core.EventReplaced, core.EventRebalance, core.EventStable, core.EventEmpty, core.EventDeleted, core.EventExpired, core.EventMigrated} {
 		if kinds[kind] == 0 {
 			t.Errorf("no simulation came to %q: %v", kind, kinds)
 		}

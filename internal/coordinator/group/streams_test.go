@@ -6,9 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/coordinator/streams"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/coordinator/group/streams"
+	"github.com/quire-log/quire/internal/coordinator/group/streams/topology"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/golden"
 )
@@ -18,10 +21,10 @@ type thread struct {
 	w           *world
 	id, process string
 	epoch       int32
-	tasks       streams.Tasks
+	tasks       topology.Tasks
 }
 
-func (m *thread) send(change ...func(*kmsg.StreamsGroupHeartbeatRequest)) (out StreamsHeartbeat) {
+func (m *thread) send(change ...func(*kmsg.StreamsGroupHeartbeatRequest)) (out streams.Heartbeat) {
 	req := &kmsg.StreamsGroupHeartbeatRequest{
 		Group: "app", MemberID: m.id, MemberEpoch: m.epoch, ProcessID: &m.process, RebalanceTimeoutMillis: 20000,
 		ActiveTasks: m.tasks.IDs(false), StandbyTasks: m.tasks.IDs(true), WarmupTasks: []kmsg.TaskIDs{},
@@ -35,29 +38,29 @@ func (m *thread) send(change ...func(*kmsg.StreamsGroupHeartbeatRequest)) (out S
 	for _, f := range change {
 		f(req)
 	}
-	m.w.do(m.w.s.StreamsGroupHeartbeat(m.w.now, Client{}, req, func(h StreamsHeartbeat) { out = h }))
+	m.w.do(m.w.s.Streams.Heartbeat(m.w.now, Client{}, req, func(h streams.Heartbeat) { out = h }))
 	return out
 }
 
-func (m *thread) beat() StreamsHeartbeat {
+func (m *thread) beat() streams.Heartbeat {
 	h := m.send()
 	if r := h.Response; r.ErrorCode != 0 {
 		m.epoch, m.tasks = 0, nil
 	} else if m.epoch = r.MemberEpoch; r.ActiveTasks != nil {
-		m.tasks = streams.Requested(&kmsg.StreamsGroupHeartbeatRequest{ActiveTasks: r.ActiveTasks, StandbyTasks: r.StandbyTasks})
+		m.tasks = topology.Requested(&kmsg.StreamsGroupHeartbeatRequest{ActiveTasks: r.ActiveTasks, StandbyTasks: r.StandbyTasks})
 	}
 	return h
 }
 
-func leaving(r *kmsg.StreamsGroupHeartbeatRequest) { r.MemberEpoch, r.Topology = leaveEpoch, nil }
+func leaving(r *kmsg.StreamsGroupHeartbeatRequest) { r.MemberEpoch, r.Topology = core.LeaveEpoch, nil }
 
 func TestStreamsGroupLifecycle(t *testing.T) {
 	w := newWorld(t)
-	state := func() string { return w.s.StreamsGroupDescribe("app").State }
+	state := func() string { return w.s.Streams.Describe("app").State }
 	a, b := &thread{w: w, id: "a", process: "p"}, &thread{w: w, id: "b", process: "q"}
 	classic := w.joiner("app")
 	w.form(classic)
-	w.want("joining a live classic group", a.beat().Response.ErrorCode, codeNoGroup)
+	w.want("joining a live classic group", a.beat().Response.ErrorCode, kerr.GroupIDNotFound.Code)
 	classic.leave(3)
 	w.want("commit", w.commit("app", "", -1, "orders", 0, 7), 0)
 
@@ -65,12 +68,12 @@ func TestStreamsGroupLifecycle(t *testing.T) {
 	w.want("state", state(), "NotReady")
 	w.image = imageOf(t, "orders:4", "counts:4")
 	w.s.OnImage(w.now, &metadata.Delta{Created: []*metadata.Topic{w.image.Topic("counts")}})
-	w.want("status", a.beat().Response.Status[0].StatusCode, streams.AssignmentDelayed)
+	w.want("status", a.beat().Response.Status[0].StatusCode, topology.AssignmentDelayed)
 	w.pass(3 * time.Second)
 	w.want("partitions by endpoint", fmt.Sprint(a.beat().Response.PartitionsByUserEndpoint[0].ActivePartitions[0].Partitions), "[0 1 2 3]")
 	w.want("state", state(), "Stable")
-	w.want("another topology", b.send(func(r *kmsg.StreamsGroupHeartbeatRequest) { r.Topology.Epoch++ }).Response.ErrorCode, codeInvalidRequest)
-	w.want("a future epoch", a.send(func(r *kmsg.StreamsGroupHeartbeatRequest) { r.MemberEpoch++ }).Response.ErrorCode, codeFencedEpoch)
+	w.want("another topology", b.send(func(r *kmsg.StreamsGroupHeartbeatRequest) { r.Topology.Epoch++ }).Response.ErrorCode, kerr.InvalidRequest.Code)
+	w.want("a future epoch", a.send(func(r *kmsg.StreamsGroupHeartbeatRequest) { r.MemberEpoch++ }).Response.ErrorCode, kerr.FencedMemberEpoch.Code)
 
 	old := a.epoch
 	w.pass(time.Second)
@@ -79,11 +82,11 @@ func TestStreamsGroupLifecycle(t *testing.T) {
 	}
 	v9 := func(r *kmsg.OffsetCommitRequest) { r.Version = 9 }
 	w.want("an old epoch, for a kept task", w.commit("app", "a", old, "orders", 1, 1, v9), 0)
-	w.want("an old epoch, for a revoked task", w.commit("app", "a", old, "orders", 3, 1, v9), codeStaleEpoch)
-	w.do(w.s.DeleteGroup(w.now, "app", func(code int16) { w.want("deleting a live group", code, codeNonEmpty) }))
+	w.want("an old epoch, for a revoked task", w.commit("app", "a", old, "orders", 3, 1, v9), kerr.StaleMemberEpoch.Code)
+	w.do(w.s.DeleteGroup(w.now, "app", func(code int16) { w.want("deleting a live group", code, kerr.NonEmptyGroup.Code) }))
 	a.send(leaving, func(r *kmsg.StreamsGroupHeartbeatRequest) { r.ShutdownApplication = true })
 	w.pass(time.Second)
-	w.want("status", b.beat().Response.Status[0].StatusCode, streams.ShutdownApplication)
+	w.want("status", b.beat().Response.Status[0].StatusCode, topology.ShutdownApplication)
 	w.pass(time.Minute)
 	w.want("state after the session timeout", state(), "Empty")
 
@@ -105,7 +108,7 @@ func TestStreamsGroupLifecycle(t *testing.T) {
 func TestStreamsTasksAreExclusive(t *testing.T) {
 	for seed := range uint64(golden.Scale(20, 300)) {
 		r, w := rand.New(rand.NewPCG(seed, 0)), newWorld(t)
-		w.image, w.config.StreamsStandbys = imageOf(t, "orders:7", "counts:7"), 1
+		w.image, w.config.Streams.Standbys = imageOf(t, "orders:7", "counts:7"), 1
 		w.restart()
 		var threads []*thread
 		for i := range 5 {
@@ -136,7 +139,7 @@ func TestStreamsTasksAreExclusive(t *testing.T) {
 					seen[inProcess], seen[active] = true, !task.Standby
 				}
 			}
-			if state := w.s.StreamsGroupDescribe("app").State; step == 199 && (state != "Stable" || total != 14) {
+			if state := w.s.Streams.Describe("app").State; step == 199 && (state != "Stable" || total != 14) {
 				t.Fatalf("seed %d: %s with %d tasks", seed, state, total)
 			}
 		}

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/invariants"
@@ -22,4 +23,11 @@ func checkUpdate(key Key, before, after State) {
 		invariants.Check(!reopened, "share I3: in %s, offsets of %v are no longer complete", key, was)
 	}
 	invariants.Check(after.LeaderEpoch >= before.LeaderEpoch, "share I4: the leader epoch of %s goes back from %d to %d", key, before.LeaderEpoch, after.LeaderEpoch)
+}
+
+// checkEntry runs after a decision. before is the entry as it was printed before it.
+func (s *Shard) checkEntry(key Key, before string) {
+	e := s.entries[key]
+	invariants.Check(e != nil && fmt.Sprint(*e) == before, "share I1: %s changed without a record, from %s to %v", key, before, e)
+	invariants.Check(!e.partial, "share I5: the log has lost the snapshot of %s", key)
 }

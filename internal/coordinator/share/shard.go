@@ -2,6 +2,7 @@ package share
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,6 +35,7 @@ type entry struct {
 	snapshotOffset     int64
 	createdMs, savedMs int64 // of the snapshot. They differ if it was repeated only to let the log be pruned
 	updates            int   // since the snapshot
+	partial            bool  // only updates were replayed so far
 }
 
 // NewShard returns an empty shard.
@@ -69,7 +71,7 @@ func (s *Shard) Replay(offset int64, r Record) error {
 	case *kmeta.ShareUpdateValue:
 		e := s.entries[key]
 		if e == nil { // its snapshot was pruned, so a newer one follows
-			e = &entry{State: State{StartOffset: Unset}, snapshotEpoch: v.SnapshotEpoch, snapshotOffset: offset}
+			e = &entry{State: State{StartOffset: Unset}, snapshotEpoch: v.SnapshotEpoch, snapshotOffset: offset, partial: true}
 			s.entries[key] = e
 		}
 		e.State = e.updated(State{LeaderEpoch: v.LeaderEpoch, StartOffset: v.StartOffset, Complete: v.DeliveryCompleteCount, Batches: v.StateBatches})
@@ -81,6 +83,9 @@ func (s *Shard) Replay(offset int64, r Record) error {
 // Decide returns the result of a request, and the records that make it true.
 func (s *Shard) Decide(now time.Time, op Op, r Request) (Result, []Record) {
 	e := s.entries[r.Key]
+	if invariants.Enabled && e != nil {
+		defer s.checkEntry(r.Key, fmt.Sprint(*e))
+	}
 	if refused := s.check(op, r, e); refused.Code != 0 {
 		return refused, nil
 	}

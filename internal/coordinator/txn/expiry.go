@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -18,6 +19,9 @@ const (
 
 // NextTimer is when Tick has something to do. It may be early, never late.
 func (s *Shard) NextTimer() (time.Time, bool) {
+	if invariants.Enabled { // callers ask after each event
+		s.checkUnchanged()
+	}
 	switch {
 	case !s.loaded:
 		return time.Time{}, false

@@ -1,6 +1,17 @@
 package txn
 
-import "github.com/quire-log/quire/internal/base/invariants"
+import (
+	"bytes"
+
+	"github.com/quire-log/quire/internal/base/invariants"
+)
+
+// checkUnchanged checks that the transaction that was replayed last is still what its record said.
+func (s *Shard) checkUnchanged() {
+	if t := s.replayed; t != nil && (s.ids[t.id] != t || !bytes.Equal(t.record(t.id, V1).Value, s.replayedAs.Value)) {
+		invariants.Fail("txn I1: %s changed without a record, to %+v", t.id, s.ids[t.id])
+	}
+}
 
 // checkTransition checks a state that is about to be written. t is nil for a new id.
 func checkTransition(id string, t *transaction, n transit) {

@@ -98,6 +98,10 @@ type Shard struct {
 	loaded              bool
 	nextAbort, nextTidy time.Time // when to look for what has timed out, and for what is expired
 	due                 []func(now time.Time) Effect
+
+	// The transaction that was replayed last, and its encoding at that time. Only if invariants.Enabled.
+	replayed   *transaction
+	replayedAs Record
 }
 
 // NewShard returns one that is to be loaded.
@@ -123,6 +127,7 @@ func (s *Shard) Replay(r Record) error {
 	key := k.(*kmeta.TransactionLogKey)
 	if r.Value == nil {
 		delete(s.ids, key.TransactionalID)
+		s.replayed = nil
 		return nil
 	}
 	v, _, err := kmeta.ReadVersioned(k, r.Value)
@@ -141,6 +146,9 @@ func (s *Shard) Replay(r Record) error {
 		t.inherited = true
 	}
 	s.ids[t.id] = t
+	if invariants.Enabled {
+		s.replayed, s.replayedAs = t, t.record(t.id, V1)
+	}
 	return nil
 }
 

@@ -1,0 +1,421 @@
+package classic
+
+import (
+	"cmp"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// A state is where a classic group is in a rebalance:
+//
+//	Empty ──join──> PreparingRebalance ──all joined, or time is up──> CompletingRebalance ──leader's sync──> Stable
+//	  ^                  ^     │                                            │                                  │
+//	  └──nobody joined───┼─────┘      <──join, leave, timeout, no sync──────┴────────────────────<─────────────┘
+type state int8
+
+const (
+	stateEmpty state = iota
+	statePreparing
+	stateCompleting
+	stateStable
+	stateDead
+)
+
+func (s state) String() string {
+	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}[s]
+}
+
+// newMemberJoinTimeout is how long a member that never had a generation may wait for its first: its connection may be gone.
+const newMemberJoinTimeout = 5 * time.Minute
+
+// Config is the broker's settings for classic groups.
+type Config struct {
+	MinSessionTimeout, MaxSessionTimeout time.Duration
+	InitialRebalanceDelay                time.Duration
+	MaxSize                              int
+}
+
+// Groups is what the classic groups of a shard have in common.
+type Groups struct {
+	*core.Env
+	config *Config
+}
+
+// NewGroups reads c at each event, so the caller may change it in between.
+func NewGroups(env *core.Env, c *Config) *Groups { return &Groups{env, c} }
+
+// A Group is a group whose leader assigns the partitions. Only its Snapshot is durable. keeps I1
+type Group struct {
+	s    *Groups
+	name string
+
+	state        state
+	generation   int32
+	protocolType string // kept by an empty group
+	protocol     string // empty: none
+	leader       string // a member's id; empty: none
+	stateMs      int64  // since when the state holds; -1: an old record didn't say
+
+	members []*member // in the order in which they came
+	byID    map[string]*member
+	static  map[string]*member // by instance id
+
+	pendingJoins map[string]*core.Timer // ids that were handed out and have not joined yet
+	waitingJoins int                    // members whose join is held
+
+	// topics are what the members of a group of consumers subscribe to; nil: not known, so it may be any.
+	topics map[string]struct{}
+
+	rebalance core.Timer // ends PreparingRebalance, or one step of the initial delay
+	syncs     core.Timer // ends the wait for SyncGroups
+
+	// initial is whether the rebalance that is being prepared is the first of an empty group, which waits for more members for
+	// initialLeft at most; newcomer, whether one came in the present step.
+	initial     bool
+	initialLeft time.Duration
+	newcomer    bool
+}
+
+// A member is one member. Its bytes are its own copies.
+type member struct {
+	id, instance         string // instance is empty for a dynamic one
+	clientID, clientHost string
+	sessionTimeout       time.Duration
+	rebalanceTimeout     time.Duration
+	protocols            []kmeta.ClassicProtocol // by preference
+	assignment           []byte
+
+	join    func(*kmsg.JoinGroupResponse) // held; nil: none is
+	joinAt  int16                         // its version
+	sync    func(*kmsg.SyncGroupResponse)
+	synced  bool // has got this generation's assignment
+	isNew   bool // has had no generation yet
+	session core.Timer
+}
+
+// Load returns the group of a record, with sessions that begin now.
+func (s *Groups) Load(now time.Time, name string, v *kmeta.GroupMetadataValue) *Group {
+	c := &Group{s: s, name: name, byID: map[string]*member{}, static: map[string]*member{}, pendingJoins: map[string]*core.Timer{}}
+	c.rebalance.Fire, c.syncs.Fire = c.rebalanceTimeUp, c.syncTimeUp
+	c.generation, c.protocolType, c.protocol, c.leader = v.Generation, v.ProtocolType, core.Text(v.Protocol), core.Text(v.Leader)
+	c.stateMs = v.CurrentStateTimestamp
+	for i := range v.Members {
+		from := &v.Members[i]
+		m := &member{
+			id: from.MemberID, instance: core.Text(from.GroupInstanceID), clientID: from.ClientID, clientHost: from.ClientHost,
+			sessionTimeout:   time.Duration(from.SessionTimeout) * time.Millisecond,
+			rebalanceTimeout: time.Duration(from.RebalanceTimeout) * time.Millisecond,
+			protocols:        []kmeta.ClassicProtocol{{Name: c.protocol, Metadata: from.Subscription}},
+			assignment:       from.Assignment, synced: true,
+		}
+		c.insert(m)
+		c.s.Arm(&m.session, now.Add(m.sessionTimeout))
+	}
+	if len(c.members) > 0 {
+		c.state = stateStable
+	}
+	c.findTopics()
+	return c
+}
+
+// record is the group as the log keeps it, with assignments that may be about to be theirs.
+func (c *Group) record(assignments map[string][]byte) core.Record {
+	return core.NewRecord(&kmeta.GroupMetadataKey{Group: c.name}, c.value(assignments), 3)
+}
+
+// Snapshot returns the group as a record would hold it, and the protocols that each member supports. Neither may be changed.
+func (c *Group) Snapshot() (v *kmeta.GroupMetadataValue, protocols [][]kmeta.ClassicProtocol) {
+	for _, m := range c.members {
+		protocols = append(protocols, m.protocols)
+	}
+	return c.value(nil), protocols
+}
+
+func (c *Group) value(assignments map[string][]byte) *kmeta.GroupMetadataValue {
+	v := &kmeta.GroupMetadataValue{ProtocolType: c.protocolType, Generation: c.generation, CurrentStateTimestamp: c.stateMs}
+	if c.protocol != "" {
+		v.Protocol = &c.protocol
+	}
+	if c.leader != "" {
+		v.Leader = &c.leader
+	}
+	for _, m := range c.members {
+		to := kmeta.ClassicMember{
+			MemberID: m.id, ClientID: m.clientID, ClientHost: m.clientHost,
+			RebalanceTimeout: int32(m.rebalanceTimeout.Milliseconds()), SessionTimeout: int32(m.sessionTimeout.Milliseconds()),
+			Subscription: m.metadata(c.protocol), Assignment: m.assignment,
+		}
+		if m.instance != "" {
+			to.GroupInstanceID = &m.instance
+		}
+		if assignments != nil {
+			to.Assignment = assignments[m.id]
+		}
+		v.Members = append(v.Members, to)
+	}
+	return v
+}
+
+// EmptyRecord is the first record of a group: that it is there.
+func EmptyRecord(name string, now time.Time) core.Record {
+	return core.NewRecord(&kmeta.GroupMetadataKey{Group: name}, &kmeta.GroupMetadataValue{CurrentStateTimestamp: now.UnixMilli()}, 3)
+}
+
+func (m *member) metadata(protocol string) []byte {
+	for _, p := range m.protocols {
+		if p.Name == protocol {
+			return p.Metadata
+		}
+	}
+	return nil
+}
+
+func (m *member) instancePtr() *string {
+	if m.instance == "" {
+		return nil
+	}
+	return &m.instance
+}
+
+// insert makes m a member.
+func (c *Group) insert(m *member) {
+	m.session.Fire = func(now time.Time) core.Effect { return c.sessionTimeUp(now, m) }
+	c.members = append(c.members, m)
+	c.byID[m.id] = m
+	if m.instance != "" {
+		c.static[m.instance] = m
+	}
+	if c.leader == "" {
+		c.leader = m.id
+	}
+}
+
+// remove takes m out, and answers what it holds.
+func (c *Group) remove(m *member, code int16) {
+	c.answerJoin(m, &kmsg.JoinGroupResponse{ErrorCode: code})
+	c.answerSync(m, code)
+	c.s.Stop(&m.session)
+	c.members = slices.DeleteFunc(c.members, func(o *member) bool { return o == m })
+	delete(c.byID, m.id)
+	if m.instance != "" && c.static[m.instance] == m {
+		delete(c.static, m.instance)
+	}
+	if c.leader == m.id {
+		c.leader = ""
+		if len(c.members) > 0 {
+			c.leader = c.members[0].id
+		}
+	}
+}
+
+func (c *Group) setState(now time.Time, to state) {
+	c.state, c.stateMs = to, now.UnixMilli()
+}
+
+// holdJoin keeps the reply until the rebalance has moved on.
+func (c *Group) holdJoin(m *member, version int16, reply func(*kmsg.JoinGroupResponse)) {
+	if m.join == nil {
+		c.waitingJoins++
+	} else {
+		// The client asked twice: the first answer would reach nobody who waits for it, but it must come. keeps I2
+		c.answerJoin(m, &kmsg.JoinGroupResponse{ErrorCode: kerr.RebalanceInProgress.Code})
+		c.waitingJoins++
+	}
+	m.join, m.joinAt = reply, version
+}
+
+// answerJoin sends a held join's answer, if one is held.
+func (c *Group) answerJoin(m *member, resp *kmsg.JoinGroupResponse) {
+	if m.join == nil {
+		return
+	}
+	c.waitingJoins--
+	reply := m.join
+	m.join = nil
+	if resp.MemberID == "" {
+		resp.MemberID = m.id
+	}
+	if resp.ErrorCode != 0 {
+		resp.Generation = -1
+	}
+	reply(ForVersion(resp, m.joinAt))
+}
+
+// ForVersion puts what a version needs into a join's answer.
+func ForVersion(resp *kmsg.JoinGroupResponse, version int16) *kmsg.JoinGroupResponse {
+	resp.Version = version
+	if resp.Protocol == nil && version < 7 {
+		resp.Protocol = new(string)
+	}
+	return resp
+}
+
+func (c *Group) answerSync(m *member, code int16) {
+	if m.sync == nil {
+		return
+	}
+	reply := m.sync
+	m.sync = nil
+	reply(c.syncAnswer(m, code))
+}
+
+func (c *Group) syncAnswer(m *member, code int16) *kmsg.SyncGroupResponse {
+	if code != 0 {
+		return &kmsg.SyncGroupResponse{ErrorCode: code, MemberAssignment: []byte{}}
+	}
+	m.synced = true
+	resp := &kmsg.SyncGroupResponse{ProtocolType: new(c.protocolType), Protocol: new(c.protocol), MemberAssignment: m.assignment}
+	if resp.MemberAssignment == nil {
+		resp.MemberAssignment = []byte{} // for a member that the leader left out; null is for nobody
+	}
+	return resp
+}
+
+// AnswerAll answers every held JoinGroup and SyncGroup with an error code.
+func (c *Group) AnswerAll(code int16) {
+	for _, m := range c.members {
+		c.answerJoin(m, &kmsg.JoinGroupResponse{ErrorCode: code})
+		c.answerSync(m, code)
+	}
+}
+
+// Close ends a group that was deleted or converted to another protocol. Members that wait are told to rejoin.
+func (c *Group) Close() {
+	c.AnswerAll(kerr.RebalanceInProgress.Code)
+	for _, m := range c.members {
+		c.s.Stop(&m.session)
+	}
+	for _, t := range c.pendingJoins {
+		c.s.Stop(t)
+	}
+	c.s.Stop(&c.rebalance)
+	c.s.Stop(&c.syncs)
+	c.state = stateDead
+}
+
+// rebalanceTimeout is the longest of the members'.
+func (c *Group) rebalanceTimeout() (longest time.Duration) {
+	for _, m := range c.members {
+		longest = max(longest, m.rebalanceTimeout)
+	}
+	return longest
+}
+
+// candidates are the protocols that all members support.
+func (c *Group) candidates() map[string]int {
+	counts := map[string]int{}
+	for _, m := range c.members {
+		for _, p := range m.protocols {
+			counts[p.Name]++
+		}
+	}
+	for name, n := range counts {
+		if n < len(c.members) {
+			delete(counts, name)
+		}
+	}
+	return counts
+}
+
+// supports is whether a member with such protocols could be in the group.
+func (c *Group) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
+	if c.state == stateEmpty || len(c.members) == 0 {
+		return protocolType != "" && len(protocols) > 0
+	}
+	if protocolType != c.protocolType {
+		return false
+	}
+	common := c.candidates()
+	return slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool { _, ok := common[p.Name]; return ok })
+}
+
+// selectProtocol lets each member vote for the first of its protocols that all support.
+func (c *Group) selectProtocol() string {
+	common := c.candidates()
+	votes := map[string]int{}
+	for _, m := range c.members {
+		for _, p := range m.protocols {
+			if _, ok := common[p.Name]; ok {
+				votes[p.Name]++
+				break
+			}
+		}
+	}
+	best := ""
+	for name, n := range votes {
+		if best == "" || cmp.Or(cmp.Compare(votes[best], n), strings.Compare(name, best)) < 0 {
+			best = name
+		}
+	}
+	return best
+}
+
+// check finds the member that a request is of. Its instance id, if it has one, must be held by that member.
+func (c *Group) check(id string, instance *string) (*member, int16) {
+	if instance != nil {
+		switch m := c.static[*instance]; {
+		case m == nil:
+			return nil, kerr.UnknownMemberID.Code
+		case m.id != id:
+			return nil, kerr.FencedInstanceID.Code
+		default:
+			return m, 0
+		}
+	}
+	if m := c.byID[id]; m != nil {
+		return m, 0
+	}
+	return nil, kerr.UnknownMemberID.Code
+}
+
+func (c *Group) heartbeat(now time.Time, m *member) {
+	c.s.Arm(&m.session, now.Add(m.sessionTimeout))
+}
+
+// Tombstone is the record that deletes a classic group.
+func Tombstone(name string) core.Record { return core.Tombstone(&kmeta.GroupMetadataKey{Group: name}) }
+
+func (c *Group) Tombstones(recs []core.Record) []core.Record { return append(recs, Tombstone(c.name)) }
+
+func (c *Group) Listing() (groupType, protocolType, state string) {
+	return "classic", c.protocolType, c.state.String()
+}
+func (c *Group) Size() int   { return len(c.members) + len(c.pendingJoins) }
+func (c *Group) Empty() bool { return c.state == stateEmpty && len(c.pendingJoins) == 0 }
+
+// Active reports whether the state is other than Empty. Member ids that were only handed out do not count.
+func (c *Group) Active() bool { return c.state != stateEmpty }
+
+// Load starts the timers, topics do not concern the coordinator, and the group changes before its record does.
+func (c *Group) Loaded(time.Time)                   {}
+func (c *Group) OnImage(time.Time, *metadata.Delta) {}
+func (c *Group) Dump(io.Writer)                     {}
+
+// Describe fills in the group for DescribeGroups. Only a stable group shows its members' subscriptions and assignments.
+func (c *Group) Describe(d *kmsg.DescribeGroupsResponseGroup) {
+	d.State, d.ProtocolType = c.state.String(), c.protocolType
+	stable := c.state == stateStable
+	if stable {
+		d.Protocol = c.protocol
+	}
+	for _, m := range c.members {
+		out := kmsg.DescribeGroupsResponseGroupMember{
+			MemberID: m.id, InstanceID: m.instancePtr(), ClientID: m.clientID, ClientHost: m.clientHost,
+			ProtocolMetadata: []byte{}, MemberAssignment: []byte{},
+		}
+		if stable {
+			out.ProtocolMetadata = append(out.ProtocolMetadata, m.metadata(c.protocol)...)
+			out.MemberAssignment = append(out.MemberAssignment, m.assignment...)
+		}
+		d.Members = append(d.Members, out)
+	}
+}

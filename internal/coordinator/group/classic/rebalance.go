@@ -1,0 +1,311 @@
+package classic
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+)
+
+// rebalanceOrComplete begins a rebalance, or completes the one that is being prepared if that was the last to wait for.
+func (c *Group) rebalanceOrComplete(now time.Time, cause string) core.Effect {
+	if c.state == statePreparing {
+		return c.maybeComplete(now)
+	}
+	return c.prepare(now, cause)
+}
+
+// Rebalance makes the members of a stable group rejoin.
+func (c *Group) Rebalance(now time.Time, cause string) {
+	if c.state == stateStable {
+		c.prepare(now, cause) // nobody has joined yet, so nothing completes
+	}
+}
+
+func (c *Group) prepare(now time.Time, cause string) core.Effect {
+	if c.state == stateCompleting {
+		for _, m := range c.members {
+			m.assignment = nil
+			if m.sync != nil {
+				c.heartbeat(now, m) // it lives: it was us who let it wait
+				c.answerSync(m, kerr.RebalanceInProgress.Code)
+			}
+		}
+	}
+	c.s.Stop(&c.syncs)
+	c.initial = c.state == stateEmpty
+	c.setState(now, statePreparing)
+	c.s.Emit(core.Event{Group: c.name, Kind: core.EventRebalance, Generation: c.generation, Cause: cause})
+	if c.initial {
+		delay := c.s.config.InitialRebalanceDelay
+		c.newcomer = false
+		c.initialLeft = max(c.rebalanceTimeout()-delay, 0)
+		c.s.Arm(&c.rebalance, now.Add(delay))
+		return core.Effect{}
+	}
+	if c.allJoined() {
+		return c.complete(now)
+	}
+	c.s.Arm(&c.rebalance, now.Add(c.rebalanceTimeout()))
+	return core.Effect{}
+}
+
+func (c *Group) allJoined() bool {
+	return c.waitingJoins == len(c.members) && len(c.pendingJoins) == 0
+}
+
+func (c *Group) maybeComplete(now time.Time) core.Effect {
+	if c.state == statePreparing && !c.initial && c.allJoined() {
+		return c.complete(now)
+	}
+	return core.Effect{}
+}
+
+// rebalanceTimeUp ends a step of the initial delay, which begins again while new members come, or the wait for all to join.
+func (c *Group) rebalanceTimeUp(now time.Time) core.Effect {
+	if c.state != statePreparing {
+		return core.Effect{}
+	}
+	if c.initial && c.newcomer && c.initialLeft > 0 {
+		c.newcomer = false
+		delay := min(c.s.config.InitialRebalanceDelay, c.initialLeft)
+		c.initialLeft -= delay
+		c.s.Arm(&c.rebalance, now.Add(delay))
+		return core.Effect{}
+	}
+	return c.complete(now)
+}
+
+// complete begins the next generation with those who joined. Static members that did not are kept, until their sessions end.
+func (c *Group) complete(now time.Time) core.Effect {
+	c.s.Stop(&c.rebalance)
+	for _, m := range slices.Clone(c.members) {
+		if m.join == nil && m.instance == "" {
+			c.remove(m, kerr.UnknownMemberID.Code)
+			c.s.Emit(core.Event{Group: c.name, Kind: core.EventTimedOut, Member: m.id, Generation: c.generation, Cause: "rebalance timeout"})
+		}
+	}
+	if l := c.byID[c.leader]; l != nil && l.join == nil {
+		// A static leader that did not come cannot assign.
+		i := slices.IndexFunc(c.members, func(m *member) bool { return m.join != nil })
+		if i < 0 {
+			c.s.Arm(&c.rebalance, now.Add(c.rebalanceTimeout()))
+			return core.Effect{}
+		}
+		c.leader = c.members[i].id
+	}
+	c.initial = false
+	c.generation++
+	if len(c.members) == 0 {
+		c.protocol, c.leader = "", ""
+		c.setState(now, stateEmpty)
+		c.findTopics()
+		c.s.Emit(core.Event{Group: c.name, Kind: core.EventEmpty, Generation: c.generation})
+		return core.Effect{Records: []core.Record{c.record(nil)}}
+	}
+	c.protocol = c.selectProtocol()
+	c.setState(now, stateCompleting)
+	c.findTopics()
+	for _, m := range c.members {
+		m.synced = false
+		if m.join == nil {
+			continue
+		}
+		m.isNew = false
+		c.heartbeat(now, m)
+		c.answerJoin(m, c.joinAnswer(m))
+	}
+	c.s.Arm(&c.syncs, now.Add(c.rebalanceTimeout()))
+	return core.Effect{}
+}
+
+// RefuseSync answers a SyncGroup with an error code.
+func RefuseSync(code int16, send func(*kmsg.SyncGroupResponse)) core.Effect {
+	return core.Effect{Then: func(error) { send(&kmsg.SyncGroupResponse{ErrorCode: code, MemberAssignment: []byte{}}) }}
+}
+
+// Sync gives a member its assignment. The reply is held until the leader has sent the assignments.
+func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.SyncGroupResponse)) core.Effect {
+	refuse := func(code int16) core.Effect { return RefuseSync(code, send) }
+	m, code := c.check(req.MemberID, req.InstanceID)
+	switch {
+	case code != 0:
+		return refuse(code)
+	case req.Generation != c.generation:
+		return refuse(kerr.IllegalGeneration.Code)
+	case req.ProtocolType != nil && *req.ProtocolType != c.protocolType, req.Protocol != nil && *req.Protocol != c.protocol:
+		return refuse(kerr.InconsistentGroupProtocol.Code)
+	}
+	switch c.state {
+	case stateEmpty, stateDead:
+		return refuse(kerr.UnknownMemberID.Code)
+	case statePreparing:
+		return refuse(kerr.RebalanceInProgress.Code)
+	case stateStable:
+		c.heartbeat(now, m)
+		resp := c.syncAnswer(m, 0)
+		c.stopSyncs()
+		return core.Effect{Then: func(error) { send(resp) }}
+	}
+	c.answerSync(m, kerr.RebalanceInProgress.Code) // of a request whose sender did not wait
+	m.sync = send
+	if m.id != c.leader {
+		return core.Effect{}
+	}
+	assignments := make(map[string][]byte, len(c.members))
+	for _, a := range req.GroupAssignment {
+		if m := c.byID[a.MemberID]; m != nil {
+			assignments[m.id] = slices.Clone(a.MemberAssignment)
+		}
+	}
+	generation := c.generation
+	return core.Effect{Records: []core.Record{c.record(assignments)}, Then: func(err error) {
+		if c.state != stateCompleting || c.generation != generation {
+			return // a rebalance began meanwhile, and answered the syncs
+		}
+		if err != nil {
+			for _, m := range c.members {
+				m.assignment = nil
+				c.answerSync(m, core.CodeOf(err))
+			}
+			c.prepare(now, "the assignment could not be written") // has no effect at once: nobody has joined
+			return
+		}
+		c.setState(now, stateStable)
+		c.s.Emit(core.Event{Group: c.name, Kind: core.EventStable, Generation: c.generation})
+		for _, m := range c.members {
+			m.assignment = assignments[m.id]
+		}
+		for _, m := range c.members {
+			if m.sync != nil {
+				c.heartbeat(now, m)
+				c.answerSync(m, 0)
+			}
+		}
+		c.stopSyncs()
+	}}
+}
+
+// stopSyncs ends the wait for SyncGroups if all came.
+func (c *Group) stopSyncs() {
+	if !slices.ContainsFunc(c.members, func(m *member) bool { return !m.synced }) {
+		c.s.Stop(&c.syncs)
+	}
+}
+
+// syncTimeUp removes those who did not ask for their assignment.
+func (c *Group) syncTimeUp(now time.Time) core.Effect {
+	if c.state != stateCompleting && c.state != stateStable {
+		return core.Effect{}
+	}
+	late := false
+	for _, m := range slices.Clone(c.members) {
+		if !m.synced && m.sync == nil {
+			late = true
+			c.remove(m, kerr.UnknownMemberID.Code)
+			c.s.Emit(core.Event{Group: c.name, Kind: core.EventTimedOut, Member: m.id, Instance: m.instance, Generation: c.generation, Cause: "no SyncGroup within the rebalance timeout"})
+		}
+	}
+	if !late {
+		return core.Effect{}
+	}
+	return c.prepare(now, "members did not sync")
+}
+
+// sessionTimeUp removes a member that was silent. One whose reply is held has no reason to speak, unless it is new: then it waits
+// for five minutes, and its connection may long be gone.
+func (c *Group) sessionTimeUp(now time.Time, m *member) core.Effect {
+	if c.byID[m.id] != m || c.state == stateDead {
+		return core.Effect{}
+	}
+	cause := "session timeout"
+	switch waits := m.join != nil || m.sync != nil; {
+	case m.isNew:
+		cause = "a new member did not complete its join within five minutes"
+	case waits:
+		c.heartbeat(now, m)
+		return core.Effect{}
+	}
+	c.remove(m, kerr.UnknownMemberID.Code)
+	c.s.Emit(core.Event{Group: c.name, Kind: core.EventTimedOut, Member: m.id, Instance: m.instance, Generation: c.generation, Cause: cause})
+	return c.rebalanceOrComplete(now, "a member timed out")
+}
+
+// joinNeverCame forgets an id that was handed out.
+func (c *Group) joinNeverCame(now time.Time, id string) core.Effect {
+	delete(c.pendingJoins, id)
+	return c.maybeComplete(now)
+}
+
+// Heartbeat renews a member's session and returns the error code.
+func (c *Group) Heartbeat(now time.Time, req *kmsg.HeartbeatRequest) int16 {
+	m, code := c.check(req.MemberID, req.InstanceID)
+	switch {
+	case code != 0:
+		return code
+	case req.Generation != c.generation:
+		return kerr.IllegalGeneration.Code
+	case c.state == stateEmpty || c.state == stateDead:
+		return kerr.UnknownMemberID.Code
+	}
+	c.heartbeat(now, m)
+	if c.state == statePreparing {
+		return kerr.RebalanceInProgress.Code
+	}
+	return 0
+}
+
+// Leave removes members, and fills in resp.
+func (c *Group) Leave(now time.Time, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroupResponse) core.Effect {
+	removed := false
+	for _, l := range Leavers(req) {
+		m, code := c.leaver(l)
+		if code == 0 {
+			removed = true
+			if m == nil {
+				c.s.Stop(c.pendingJoins[l.MemberID])
+				delete(c.pendingJoins, l.MemberID)
+			} else {
+				c.remove(m, kerr.UnknownMemberID.Code)
+				c.s.Emit(core.Event{Group: c.name, Kind: core.EventLeft, Member: m.id, Instance: m.instance, Generation: c.generation, Cause: core.Text(l.Reason)})
+			}
+		}
+		if req.Version < 3 {
+			resp.ErrorCode = code
+			continue
+		}
+		resp.Members = append(resp.Members, kmsg.LeaveGroupResponseMember{MemberID: l.MemberID, InstanceID: l.InstanceID, ErrorCode: code})
+	}
+	switch {
+	case !removed || c.state == stateEmpty:
+		return core.Effect{}
+	case c.state == statePreparing:
+		return c.maybeComplete(now)
+	}
+	return c.prepare(now, "a member left")
+}
+
+// Leavers are who a request is about.
+func Leavers(req *kmsg.LeaveGroupRequest) []kmsg.LeaveGroupRequestMember {
+	if req.Version < 3 {
+		return []kmsg.LeaveGroupRequestMember{{MemberID: req.MemberID}}
+	}
+	return req.Members
+}
+
+// leaver finds who leaves; no member and no code is one that has not joined yet.
+func (c *Group) leaver(l kmsg.LeaveGroupRequestMember) (*member, int16) {
+	if l.InstanceID != nil && l.MemberID == "" {
+		if m := c.static[*l.InstanceID]; m != nil {
+			return m, 0
+		}
+		return nil, kerr.UnknownMemberID.Code
+	}
+	if _, ok := c.pendingJoins[l.MemberID]; ok && l.InstanceID == nil {
+		return nil, 0
+	}
+	return c.check(l.MemberID, l.InstanceID)
+}

@@ -1,0 +1,228 @@
+package consumer
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/coordinator/group/assignment"
+	"github.com/quire-log/quire/internal/coordinator/group/classic"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/kmeta"
+)
+
+// classicMember finds a member by the classic protocol.
+func (c *Group) classicMember(id string, instance *string) (*member, int16) {
+	if instance != nil {
+		switch holder := c.members[c.static[*instance]]; {
+		case holder == nil:
+			return nil, kerr.UnknownMemberID.Code
+		case holder.id != id:
+			return nil, kerr.FencedInstanceID.Code
+		}
+	}
+	m := c.members[id]
+	if m == nil || m.classic == nil {
+		return nil, kerr.UnknownMemberID.Code
+	}
+	return m, 0
+}
+
+// mustRejoin is whether a member by the classic protocol has to come for a new generation.
+func (c *Group) mustRejoin(m *member) bool {
+	return m.epoch < c.epoch || m.state == memberUnrevoked || m.state == memberUnreleased && !c.waits(m)
+}
+
+// waits is whether another member still has something of m's target.
+func (c *Group) waits(m *member) (waits bool) {
+	c.target[m.id].Each(func(topic kmeta.UUID, partition, _ int32) bool {
+		owner := c.owners[topic][partition]
+		waits = owner != "" && owner != m.id
+		return !waits
+	})
+	return waits
+}
+
+func (c *Group) Heartbeat(now time.Time, req *kmsg.HeartbeatRequest) int16 {
+	m, code := c.classicMember(req.MemberID, req.InstanceID)
+	switch {
+	case code != 0:
+		return code
+	case req.Generation != m.epoch:
+		return kerr.IllegalGeneration.Code
+	}
+	c.heard(now, m)
+	if c.mustRejoin(m) {
+		return kerr.RebalanceInProgress.Code
+	}
+	return 0
+}
+
+// Join is a heartbeat by another name: it says what the member reads and owns, and is answered at once.
+func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) core.Effect {
+	s := c.s
+	refuse := func(code int16, id string) core.Effect { return classic.RefuseJoin(req, code, id, reply) }
+	switch {
+	case len(c.members) > 0:
+	case req.MemberID != "":
+		return refuse(kerr.UnknownMemberID.Code, req.MemberID)
+	case req.ProtocolType == "" || len(req.Protocols) == 0:
+		return refuse(kerr.InconsistentGroupProtocol.Code, "")
+	default:
+		return c.becomeClassic(now, client, req, reply)
+	}
+	if req.ProtocolType != kmeta.ConsumerProtocolType || len(req.Protocols) == 0 {
+		return refuse(kerr.InconsistentGroupProtocol.Code, req.MemberID)
+	}
+	sub, _, err := kmeta.ReadSubscription(req.Protocols[0].Metadata)
+	if err != nil {
+		return refuse(kerr.InconsistentGroupProtocol.Code, req.MemberID)
+	}
+	id := req.MemberID
+	var old *member
+	d := &draft{
+		c: c, now: now, epoch: c.epoch, hash: c.metadataHash, target: c.target, targetAt: c.assignmentEpoch, regexes: map[string][]string{},
+		reported: true, owned: named(s.Image(), sub.OwnedPartitions, 0),
+	}
+	switch {
+	case id == "" && req.InstanceID == nil && req.Version >= 4:
+		return refuse(kerr.MemberIDRequired.Code, classic.MemberID(client.ID, s.NewID()))
+	case id == "" && req.InstanceID != nil:
+		id = classic.MemberID(*req.InstanceID, s.NewID())
+		if old = c.members[c.static[*req.InstanceID]]; old != nil {
+			d.replaced = old.id
+		}
+	case id == "":
+		id = classic.MemberID(client.ID, s.NewID())
+	case req.InstanceID != nil:
+		if holder := c.static[*req.InstanceID]; holder != id {
+			if holder == "" {
+				return refuse(kerr.UnknownMemberID.Code, id)
+			}
+			return refuse(kerr.FencedInstanceID.Code, id)
+		}
+		old = c.members[id]
+	default:
+		old = c.members[id]
+	}
+	if old == nil {
+		if len(c.members) >= s.config.MaxSize {
+			return refuse(kerr.GroupMaxSizeReached.Code, req.MemberID)
+		}
+		old, d.isNew = &member{assigned: assignment.Set{}, revoking: assignment.Set{}}, true
+	}
+	d.was = *old
+	next := *old
+	d.m = &next
+	next.id, next.session, next.revocation = strings.Clone(id), nil, nil
+	next.clientID, next.clientHost = strings.Clone(client.ID), strings.Clone(client.Host)
+	if req.InstanceID != nil {
+		next.instance = strings.Clone(*req.InstanceID)
+	}
+	next.rack, next.topics, next.regex = sub.RackID, sortedTopics(sub.Topics), ""
+	next.rebalanceTimeoutMs = req.RebalanceTimeoutMillis
+	if req.Version < 1 {
+		next.rebalanceTimeoutMs = req.SessionTimeoutMillis
+	}
+	next.classic = &kmeta.ClassicMemberMetadata{SessionTimeoutMs: req.SessionTimeoutMillis}
+	for _, p := range req.Protocols {
+		next.classic.SupportedProtocols = append(next.classic.SupportedProtocols, kmeta.ClassicProtocol{Name: strings.Clone(p.Name), Metadata: bytes.Clone(p.Metadata)})
+	}
+	if d.replaced != "" {
+		next.epoch, next.previous = 0, 0
+	}
+	d.was.classic = next.classic // so that subscribe writes the member: what it owns is part of it
+	d.was.clientID = ""
+	d.subscribe()
+	d.bump()
+	d.assign()
+	d.reconcile(nil)
+	m := d.m
+	resp := classic.ForVersion(&kmsg.JoinGroupResponse{
+		Generation: m.epoch, ProtocolType: new(kmeta.ConsumerProtocolType), Protocol: new(m.classic.SupportedProtocols[0].Name),
+		MemberID: m.id, Members: []kmsg.JoinGroupResponseMember{},
+	}, req.Version)
+	return core.Effect{Records: d.recs, Then: func(err error) {
+		if err != nil {
+			resp = classic.ForVersion(&kmsg.JoinGroupResponse{ErrorCode: core.CodeOf(err), Generation: -1, MemberID: m.id}, resp.Version)
+		} else if live := c.members[m.id]; live != nil && c.lives() {
+			c.heard(now, live)
+			c.watchRevocation(now, live)
+			d.tell()
+		}
+		reply(resp)
+	}}
+}
+
+// becomeClassic turns an empty consumer group into a classic one, whose first member joins.
+func (c *Group) becomeClassic(now time.Time, client core.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) core.Effect {
+	s, name := c.s, c.name
+	version, id := req.Version, req.MemberID
+	recs := append(c.Tombstones(nil), classic.EmptyRecord(name, now))
+	return core.Effect{Records: recs, Then: func(err error) {
+		g := core.Find[*classic.Group](s.Directory, name)
+		if err != nil || g == nil {
+			code := core.CodeOf(err)
+			if code == 0 {
+				code = kerr.UnknownMemberID.Code
+			}
+			reply(classic.ForVersion(&kmsg.JoinGroupResponse{ErrorCode: code, Generation: -1, MemberID: id}, version))
+			return
+		}
+		s.Watch(name, now)
+		s.Emit(core.Event{Group: name, Kind: core.EventMigrated, Cause: "to the classic protocol"})
+		if e := g.Join(now, client, req, reply); e.Then != nil {
+			e.Then(nil) // as for a new group
+		}
+	}}
+}
+
+func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.SyncGroupResponse)) core.Effect {
+	resp := &kmsg.SyncGroupResponse{MemberAssignment: []byte{}}
+	m, code := c.classicMember(req.MemberID, req.InstanceID)
+	switch {
+	case code != 0:
+		resp.ErrorCode = code
+	case req.Generation != m.epoch:
+		resp.ErrorCode = kerr.IllegalGeneration.Code
+	case req.ProtocolType != nil && *req.ProtocolType != kmeta.ConsumerProtocolType, req.Protocol != nil && *req.Protocol != m.classic.SupportedProtocols[0].Name:
+		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
+	default:
+		c.heard(now, m)
+		_, version, err := kmeta.ReadSubscription(m.classic.SupportedProtocols[0].Metadata)
+		if err != nil {
+			version = 0
+		}
+		a := kmeta.ConsumerAssignment{AssignedPartitions: byName(c.s.Image(), m.assigned)}
+		resp.ProtocolType, resp.Protocol = new(kmeta.ConsumerProtocolType), new(m.classic.SupportedProtocols[0].Name)
+		resp.MemberAssignment = kmeta.AppendAssignment(nil, &a, version)
+	}
+	return core.Effect{Then: func(error) { send(resp) }}
+}
+
+func (c *Group) Leave(now time.Time, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroupResponse) core.Effect {
+	var going []*member
+	for _, l := range classic.Leavers(req) {
+		id := l.MemberID
+		if id == "" && l.InstanceID != nil {
+			id = c.static[*l.InstanceID]
+		}
+		m, code := c.classicMember(id, l.InstanceID)
+		if code == 0 && !slices.Contains(going, m) {
+			going = append(going, m)
+		}
+		if req.Version < 3 {
+			resp.ErrorCode = code
+			continue
+		}
+		resp.Members = append(resp.Members, kmsg.LeaveGroupResponseMember{MemberID: l.MemberID, InstanceID: l.InstanceID, ErrorCode: code})
+	}
+	if len(going) == 0 {
+		return core.Effect{}
+	}
+	return c.remove(now, going, core.EventLeft, "")
+}

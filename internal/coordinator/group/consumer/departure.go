@@ -1,0 +1,115 @@
+package consumer
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/coordinator/group/assignment"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/kmeta"
+)
+
+// leave removes a member, or notes that a static one is away and will be back before its session ends.
+func (c *Group) leave(now time.Time, req *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) core.Effect {
+	refuse := func(code int16, message string) core.Effect {
+		return core.Effect{Then: func(error) {
+			reply(&kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: code, ErrorMessage: &message})
+		}}
+	}
+	m := c.members[req.MemberID]
+	if req.InstanceID != nil {
+		switch holder := c.members[c.static[*req.InstanceID]]; {
+		case holder == nil:
+			return refuse(kerr.UnknownMemberID.Code, fmt.Sprintf("Instance id %s is unknown.", *req.InstanceID))
+		case holder.id != req.MemberID:
+			return refuse(kerr.FencedInstanceID.Code, fmt.Sprintf("Static member %s with instance id %s was fenced.", req.MemberID, *req.InstanceID))
+		}
+	}
+	if m == nil {
+		return refuse(kerr.UnknownMemberID.Code, fmt.Sprintf("Member %s is not a member of group %s.", req.MemberID, c.name))
+	}
+	resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, MemberID: new(m.id), MemberEpoch: req.MemberEpoch}
+	var e core.Effect
+	if req.MemberEpoch == core.StaticLeaveEpoch {
+		away := *m
+		away.previous, away.epoch, away.state, away.revoking = m.epoch, core.StaticLeaveEpoch, memberStable, assignment.Set{}
+		e.Records = []core.Record{away.currentRecord(c.name)}
+	} else {
+		e = c.remove(now, []*member{m}, core.EventLeft, "")
+	}
+	then := e.Then
+	e.Then = func(err error) {
+		if then != nil {
+			then(err)
+		}
+		if err != nil {
+			resp = &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: core.CodeOf(err)}
+		} else if live := c.members[req.MemberID]; live != nil {
+			c.s.Stop(live.revocation)
+		}
+		reply(resp)
+	}
+	return e
+}
+
+// fence removes a member that did not do in time what it should.
+func (c *Group) fence(now time.Time, id, cause string) core.Effect {
+	m := c.members[id]
+	if m == nil {
+		return core.Effect{}
+	}
+	e := c.remove(now, []*member{m}, core.EventTimedOut, cause)
+	then := e.Then
+	e.Then = func(err error) {
+		if err != nil {
+			if live := c.members[id]; live != nil && c.lives() {
+				c.heard(now, live) // the next timeout tries again
+				c.watchRevocation(now, live)
+			}
+			return
+		}
+		then(nil)
+	}
+	return e
+}
+
+// remove takes members out and raises the group epoch. If only members by the classic protocol are left, the group may become a
+// classic one.
+func (c *Group) remove(now time.Time, going []*member, kind core.EventKind, cause string) core.Effect {
+	var recs []core.Record
+	d := &draft{c: c, now: now, gone: map[string]struct{}{}, regexes: map[string][]string{}}
+	for _, m := range going {
+		recs = append(recs, removal(c.name, m.id)...)
+		d.gone[m.id] = struct{}{}
+	}
+	unused := map[string]struct{}{}
+	for _, m := range going {
+		if m.regex != "" && !d.uses(m.regex) {
+			unused[m.regex] = struct{}{}
+		}
+	}
+	for _, regex := range slices.Sorted(maps.Keys(unused)) {
+		recs = append(recs, core.Tombstone(&kmeta.ConsumerGroupRegularExpressionKey{GroupID: c.name, RegularExpression: regex}))
+	}
+	epoch := c.epoch + 1
+	told := func(err error) {
+		if err != nil {
+			return
+		}
+		for _, m := range going {
+			c.s.Emit(core.Event{Group: c.name, Kind: kind, Member: m.id, Instance: m.instance, Generation: epoch, Cause: cause})
+		}
+		if len(d.members()) == 0 {
+			c.s.Emit(core.Event{Group: c.name, Kind: core.EventEmpty, Generation: epoch})
+		}
+	}
+	if c.mayDowngrade(d.gone) {
+		return c.downgrade(now, d.gone, told)
+	}
+	return core.Effect{Records: append(recs, epochRecord(c.name, epoch, d.hashOf(d.members()))), Then: told}
+}

@@ -1,0 +1,295 @@
+package consumer
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/coordinator/group/assignment"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
+)
+
+// A draft is what a heartbeat makes of a group: the group itself does not change before replay.
+type draft struct {
+	c       *Group
+	session acl.Session
+	now     time.Time
+	recs    []core.Record
+
+	was      member  // as the member was; of a new one, nothing
+	m        *member // as it will be; nil: members go
+	gone     map[string]struct{}
+	isNew    bool
+	replaced string // id of the static member that it takes the place of
+	reported bool   // the request says what the member owns:
+	owned    assignment.Set
+
+	regexes  map[string][]string // those that change; nil topics: nobody uses it any more
+	epoch    int32
+	hash     int64
+	bumped   string // why
+	target   map[string]assignment.Set
+	targetAt int32
+}
+
+// subscribe writes the member if something of it is new, and resolves its regular expression.
+func (d *draft) subscribe() {
+	c, m, was := d.c, d.m, &d.was
+	if d.replaced != "" {
+		d.recs = append(d.recs, removal(c.name, d.replaced)...)
+	}
+	subscription := d.isNew || !slices.Equal(m.topics, was.topics) || m.regex != was.regex
+	if subscription || d.replaced != "" || m.instance != was.instance || !core.SameText(m.rack, was.rack) || m.clientID != was.clientID || m.clientHost != was.clientHost ||
+		m.rebalanceTimeoutMs != was.rebalanceTimeoutMs || !core.SameText(m.assignor, was.assignor) || was.classic != nil {
+		d.recs = append(d.recs, m.record(c.name))
+	}
+	if d.replaced != "" {
+		if t, ok := c.target[d.replaced]; ok {
+			d.target = maps.Clone(c.target)
+			delete(d.target, d.replaced)
+			d.target[m.id] = t
+			d.recs = append(d.recs, targetRecord(c.name, m.id, t))
+		}
+	}
+	if was.regex != "" && was.regex != m.regex && !d.uses(was.regex) {
+		d.regexes[was.regex] = nil
+		d.recs = append(d.recs, core.Tombstone(&kmeta.ConsumerGroupRegularExpressionKey{GroupID: c.name, RegularExpression: was.regex}))
+	}
+	if m.regex != "" {
+		topics, known := c.regexes[m.regex]
+		if !known || c.dirty || !d.now.Before(c.refreshAt) {
+			now := slices.DeleteFunc(c.resolve(m.regex), func(topic string) bool { return !d.session.Has(acl.Describe, acl.Topic, topic) })
+			if !known || !slices.Equal(topics, now) {
+				d.regexes[m.regex] = now
+				subscription = true
+				d.recs = append(d.recs, c.regexRecord(d.now, m.regex, now))
+			}
+		}
+	}
+	switch {
+	case d.isNew:
+		d.bumped = "a new member joined"
+	case subscription:
+		d.bumped = "a member's subscription changed"
+	}
+}
+
+func (d *draft) uses(regex string) bool {
+	for _, m := range d.members() {
+		if m.regex == regex {
+			return true
+		}
+	}
+	return false
+}
+
+// resolve finds the topics whose whole names a regular expression matches.
+func (c *Group) resolve(regex string) []string {
+	topics := []string{}
+	re, err := compileRegex(regex)
+	if err != nil {
+		return topics // from a log of Kafka, whose engine knows a little more
+	}
+	for t := range c.s.Image().Topics() {
+		if re.MatchString(t.Name) {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics
+}
+
+// members are the group's as they will be, by id.
+func (d *draft) members() []*member {
+	var out []*member
+	for id, m := range d.c.members {
+		if _, gone := d.gone[id]; !gone && id != d.replaced && (d.m == nil || id != d.m.id) {
+			out = append(out, m)
+		}
+	}
+	if d.m != nil {
+		out = append(out, d.m)
+	}
+	slices.SortFunc(out, func(a, b *member) int { return strings.Compare(a.id, b.id) })
+	return out
+}
+
+// reads are the topics of a member that exist.
+func (d *draft) reads(m *member, image *metadata.Image) map[kmeta.UUID]*metadata.Topic {
+	topics := map[kmeta.UUID]*metadata.Topic{}
+	for _, name := range m.topics {
+		if t := image.Topic(name); t != nil {
+			topics[t.ID] = t
+		}
+	}
+	if m.regex != "" {
+		matched, ok := d.regexes[m.regex]
+		if !ok {
+			matched = d.c.regexes[m.regex]
+		}
+		for _, name := range matched {
+			if t := image.Topic(name); t != nil {
+				topics[t.ID] = t
+			}
+		}
+	}
+	return topics
+}
+
+// bump raises the group epoch if subscriptions or their topics changed.
+func (d *draft) bump() {
+	if d.bumped == "" && !d.c.dirty {
+		return
+	}
+	if hash := d.hashOf(d.members()); hash != d.hash {
+		d.hash = hash
+		if d.bumped == "" {
+			d.bumped = "topics changed"
+		}
+	}
+	if d.bumped == "" {
+		return
+	}
+	d.epoch++
+	d.recs = append(d.recs, epochRecord(d.c.name, d.epoch, d.hash))
+}
+
+// hashOf is a number that is another when the topics that members read are: their ids, names or numbers of partitions. 0 is none.
+func (d *draft) hashOf(members []*member) int64 {
+	image := d.c.s.Image()
+	all := map[string]*metadata.Topic{}
+	for _, m := range members {
+		for _, t := range d.reads(m, image) {
+			all[t.Name] = t
+		}
+	}
+	return core.TopicsHash(all)
+}
+
+// assign makes a new target if the group is past the last one, and that is long enough ago.
+func (d *draft) assign() {
+	c := d.c
+	age := d.now.UnixMilli() - c.assignedMs // negative after the clock was set back
+	if d.epoch <= c.assignmentEpoch || c.assignmentEpoch > 0 && age >= 0 && age < c.s.Duration(c.name, "consumer.assignment.interval.ms", c.s.config.AssignmentInterval).Milliseconds() {
+		return
+	}
+	image := c.s.Image()
+	var in []assignment.Member
+	for _, m := range d.members() {
+		in = append(in, assignment.Member{ID: m.id, Instance: m.instance, Topics: d.reads(m, image), Previous: d.target[m.id]})
+	}
+	next := assignors[c.assignor(d)](in)
+	for _, id := range slices.Sorted(maps.Keys(next)) {
+		if was, ok := d.target[id]; !ok || !was.Same(next[id]) {
+			d.recs = append(d.recs, targetRecord(c.name, id, next[id]))
+		}
+	}
+	d.target, d.targetAt = next, d.epoch
+	d.recs = append(d.recs, core.NewRecord(&kmeta.ConsumerGroupTargetAssignmentMetadataKey{GroupID: c.name},
+		&kmeta.ConsumerGroupTargetAssignmentMetadataValue{AssignmentEpoch: d.epoch, AssignmentTimestamp: d.now.UnixMilli()}, 0))
+}
+
+// assignor is the one that most members ask for, else the broker's first.
+func (c *Group) assignor(d *draft) string {
+	votes := map[string]int{}
+	members := slices.Collect(maps.Values(c.members))
+	if d != nil {
+		members = d.members()
+	}
+	for _, m := range members {
+		if m.assignor != nil && assignors[*m.assignor] != nil {
+			votes[*m.assignor]++
+		}
+	}
+	best := ""
+	for _, name := range append(slices.Clone(c.s.config.Assignors), slices.Sorted(maps.Keys(votes))...) {
+		if assignors[name] != nil && (best == "" || votes[name] > votes[best]) {
+			best = name
+		}
+	}
+	if best == "" {
+		best = "uniform"
+	}
+	return best
+}
+
+// reconcile brings the member a step towards its target.
+func (d *draft) reconcile(req *kmsg.ConsumerGroupHeartbeatRequest) {
+	m := d.m
+	next, changed := d.step(m, d.target[m.id])
+	if changed || d.isNew || d.replaced != "" {
+		d.m = next
+		d.recs = append(d.recs, next.currentRecord(d.c.name))
+	}
+}
+
+// step is the member after one step towards a target, and whether that is something else than before:
+//
+//	has partitions to give up, and may still own them      UNREVOKED, its epoch stays
+//	has given all up, and what it gets next is all free    STABLE, at the target's epoch
+//	                  but somebody else has some of it     UNRELEASED, at the target's epoch
+func (d *draft) step(m *member, target assignment.Set) (*member, bool) {
+	switch m.state {
+	case memberStable:
+		if m.epoch == d.targetAt && m.assigned.Same(target) {
+			return m, false
+		}
+	case memberUnrevoked:
+		if !d.reported || d.owned.Touches(m.revoking) {
+			return m, false
+		}
+	}
+	next := *m
+	var stay, leave assignment.Builder
+	m.assigned.Each(func(topic kmeta.UUID, partition, epoch int32) bool {
+		if target.Has(topic, partition) {
+			stay.Add(topic, partition, epoch)
+		} else {
+			leave.Add(topic, partition, epoch)
+		}
+		return true
+	})
+	next.previous = m.epoch
+	if next.revoking = leave.Set(); len(next.revoking) > 0 && (!d.reported || d.owned.Touches(next.revoking)) {
+		next.assigned, next.state = stay.Set(), memberUnrevoked
+		return &next, true
+	}
+	next.revoking = assignment.Set{}
+	next.state, next.epoch = memberStable, d.targetAt
+	target.Each(func(topic kmeta.UUID, partition, _ int32) bool {
+		if m.assigned.Has(topic, partition) {
+			return true // it stays
+		}
+		switch owner := d.c.owners[topic][partition]; {
+		case owner != "" && owner != m.id && owner != d.replaced:
+			next.state = memberUnreleased
+		default:
+			stay.Add(topic, partition, d.targetAt)
+		}
+		return true
+	})
+	next.assigned = stay.Set()
+	if next.state == m.state && next.epoch == m.epoch && next.assigned.Same(m.assigned) && len(m.revoking) == 0 {
+		return m, false // still waits for the same
+	}
+	return &next, true
+}
+
+// tell says what happened.
+func (d *draft) tell() {
+	name := d.c.name
+	switch {
+	case d.isNew:
+		d.c.s.Emit(core.Event{Group: name, Kind: core.EventJoined, Member: d.m.id, Instance: d.m.instance, Generation: d.epoch})
+	case d.replaced != "":
+		d.c.s.Emit(core.Event{Group: name, Kind: core.EventReplaced, Member: d.m.id, Instance: d.m.instance, Generation: d.epoch, Cause: "was " + d.replaced})
+	}
+	if d.bumped != "" {
+		d.c.s.Emit(core.Event{Group: name, Kind: core.EventRebalance, Generation: d.epoch, Cause: d.bumped})
+	}
+}

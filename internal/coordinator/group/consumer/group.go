@@ -1,0 +1,289 @@
+package consumer
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/coordinator/group/assignment"
+	"github.com/quire-log/quire/internal/coordinator/group/classic"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// Config is the broker's settings for consumer groups.
+type Config struct {
+	Enabled                                               bool // group.coordinator.rebalance.protocols has "consumer"
+	SessionTimeout, HeartbeatInterval, AssignmentInterval core.Bounded
+	MaxSize                                               int
+	Assignors                                             []string
+	MigrationPolicy                                       string
+	RegexRefreshInterval                                  time.Duration
+}
+
+// Groups serves the consumer groups of a shard.
+type Groups struct {
+	*core.Env
+	config  *Config
+	classic *classic.Config
+
+	// DowngradedAt starts the sessions of the classic group whose record is replayed next. The record has only the wall time.
+	DowngradedAt time.Time
+	lastMember   kmeta.ConsumerGroupMemberMetadataValue // the fields that the next replayed member may share
+}
+
+// NewGroups reads the configs at each event, so the caller may change them in between.
+func NewGroups(env *core.Env, c *Config, classic *classic.Config) *Groups {
+	return &Groups{Env: env, config: c, classic: classic}
+}
+
+func (s *Groups) find(name string) *Group { return core.Find[*Group](s.Directory, name) }
+
+func (s *Groups) newGroup(name string) *Group {
+	return &Group{
+		s: s, name: name, epoch: core.NewGroupEpoch, members: map[string]*member{}, regexes: map[string][]string{},
+		target: map[string]assignment.Set{}, static: map[string]string{}, owners: map[kmeta.UUID]map[int32]string{}, dirty: true,
+	}
+}
+
+// A Group is a group that the coordinator assigns for (KIP-848). What is said here is durable, but for what is marked. keeps I1
+type Group struct {
+	s    *Groups
+	name string
+
+	epoch        int32 // raised when subscriptions or their topics change
+	metadataHash int64
+	members      map[string]*member
+	regexes      map[string][]string // topics by regular expression, as resolved last
+
+	assignmentEpoch int32 // the group epoch that target was made for
+	assignedMs      int64
+	target          map[string]assignment.Set // by member id
+
+	// static and owners are found in members: ids by instance, and who has a partition, or has yet to give it up.
+	static map[string]string
+	owners map[kmeta.UUID]map[int32]string
+
+	dirty     bool      // soft: the image changed since topics were looked at
+	refreshAt time.Time // soft: when regular expressions are resolved anew
+}
+
+// Member states, as the log has them.
+const (
+	memberStable     int8 = 0
+	memberUnrevoked  int8 = 1 // it has partitions to give up
+	memberUnreleased int8 = 2 // it waits for partitions that others have
+)
+
+// A member is one member. All but its timers is durable, and replaced as a whole rather than changed.
+type member struct {
+	id, instance         string
+	rack                 *string
+	clientID, clientHost string
+	topics               []string
+	regex                string
+	rebalanceTimeoutMs   int32
+	assignor             *string
+	classic              *kmeta.ClassicMemberMetadata
+
+	epoch, previous   int32
+	state             int8
+	assigned          assignment.Set
+	revoking          assignment.Set
+	described, placed bool // the log has its metadata, its current assignment
+
+	session, revocation *core.Timer // soft
+}
+
+// lives is whether the group still is what its id stands for.
+func (c *Group) lives() bool { return c.s.find(c.name) == c }
+
+// Loaded begins the members' sessions.
+func (c *Group) Loaded(now time.Time) {
+	c.refreshAt = now.Add(c.s.config.RegexRefreshInterval)
+	for _, m := range c.members {
+		c.heard(now, m)
+		c.watchRevocation(now, m)
+	}
+}
+
+// heard is a member's sign of life.
+func (c *Group) heard(now time.Time, m *member) {
+	if m.session == nil {
+		id := m.id
+		m.session = &core.Timer{Fire: func(now time.Time) core.Effect { return c.fence(now, id, "session timeout") }}
+	}
+	timeout := c.s.Duration(c.name, "consumer.session.timeout.ms", c.s.config.SessionTimeout)
+	if m.classic != nil {
+		timeout = time.Duration(m.classic.SessionTimeoutMs) * time.Millisecond
+	}
+	c.s.Arm(m.session, now.Add(timeout))
+}
+
+// watchRevocation bounds how long a member takes to give partitions up.
+func (c *Group) watchRevocation(now time.Time, m *member) {
+	if m.state != memberUnrevoked {
+		c.s.Stop(m.revocation)
+		return
+	}
+	if m.revocation == nil {
+		id := m.id
+		m.revocation = &core.Timer{Fire: func(now time.Time) core.Effect {
+			return c.fence(now, id, "rebalance timeout: partitions were not revoked")
+		}}
+	}
+	if !m.revocation.Running() {
+		c.s.Arm(m.revocation, now.Add(time.Duration(m.rebalanceTimeoutMs)*time.Millisecond))
+	}
+}
+
+func (c *Group) OnImage(_ time.Time, d *metadata.Delta) {
+	c.dirty = c.dirty || len(d.Created)+len(d.Deleted)+len(d.Changed) > 0
+}
+
+func (c *Group) Listing() (groupType, protocolType, state string) {
+	return "consumer", kmeta.ConsumerProtocolType, c.state()
+}
+func (c *Group) Size() int   { return len(c.members) }
+func (c *Group) Empty() bool { return len(c.members) == 0 }
+
+func (c *Group) Reads(client core.Client, topic string, partition int32) bool {
+	t := c.s.Image().Topic(topic)
+	for _, m := range c.members {
+		if t != nil && m.clientID == client.ID && m.clientHost == client.Host && m.assigned.Has(t.ID, partition) {
+			return true
+		}
+	}
+	return false
+}
+
+// state is the group's, as it is shown.
+func (c *Group) state() string {
+	switch {
+	case len(c.members) == 0:
+		return "Empty"
+	case c.epoch > c.assignmentEpoch:
+		return "Assigning"
+	}
+	for _, m := range c.members {
+		if m.state != memberStable || m.epoch != c.assignmentEpoch {
+			return "Reconciling"
+		}
+	}
+	return "Stable"
+}
+
+// Subscribed is whether a member reads a topic.
+func (c *Group) Subscribed(topic string) bool {
+	for _, m := range c.members {
+		if slices.Contains(m.topics, topic) || m.regex != "" && slices.Contains(c.regexes[m.regex], topic) {
+			return true
+		}
+	}
+	return false
+}
+
+// Tombstones are the records that end an empty group.
+func (c *Group) Tombstones(recs []core.Record) []core.Record {
+	for _, id := range slices.Sorted(maps.Keys(c.target)) {
+		recs = append(recs, core.Tombstone(&kmeta.ConsumerGroupTargetAssignmentMemberKey{GroupID: c.name, MemberID: id}))
+	}
+	for _, regex := range slices.Sorted(maps.Keys(c.regexes)) {
+		recs = append(recs, core.Tombstone(&kmeta.ConsumerGroupRegularExpressionKey{GroupID: c.name, RegularExpression: regex}))
+	}
+	return append(recs,
+		core.Tombstone(&kmeta.ConsumerGroupTargetAssignmentMetadataKey{GroupID: c.name}),
+		core.Tombstone(&kmeta.ConsumerGroupPartitionMetadataKey{GroupID: c.name}),
+		core.Tombstone(&kmeta.ConsumerGroupMetadataKey{GroupID: c.name}))
+}
+
+// ownedSince is the epoch at which the member got a partition.
+func (m *member) ownedSince(topic *metadata.Topic, partition int32) (int32, bool) {
+	if epoch, ok := m.revoking.Since(topic.ID, partition); ok {
+		return epoch, true
+	}
+	return m.assigned.Since(topic.ID, partition)
+}
+
+func (c *Group) MayCommit(_ time.Time, by core.Committer) core.Permission {
+	epoch := by.Epoch
+	if epoch < 0 && len(c.members) == 0 {
+		return core.Permission{}
+	}
+	m := c.members[by.MemberID]
+	stale := kerr.StaleMemberEpoch.Code
+	switch {
+	case m == nil:
+		return core.Permission{Code: kerr.UnknownMemberID.Code}
+	case m.classic == nil && by.Version < 9:
+		return core.Permission{Code: kerr.UnsupportedVersion.Code}
+	case m.classic != nil, by.Transactional:
+		stale = kerr.IllegalGeneration.Code
+	}
+	switch {
+	case epoch == m.epoch:
+		return core.Permission{}
+	case epoch > m.epoch || epoch < 0:
+		return core.Permission{Code: stale}
+	}
+	return core.Permission{Code: stale, Owns: func(t *metadata.Topic, partition int32) bool {
+		since, owned := m.ownedSince(t, partition)
+		return owned && epoch >= since
+	}}
+}
+
+func (c *Group) MayFetch(id string, epoch int32) int16 {
+	if epoch < 0 && id == "" {
+		return 0
+	}
+	switch m := c.members[id]; {
+	case m == nil:
+		return kerr.UnknownMemberID.Code
+	case epoch != m.epoch:
+		return kerr.StaleMemberEpoch.Code
+	}
+	return 0
+}
+
+// Describe describes a consumer group: versions 0-1, v1 tells which protocol a member speaks. AuthorizedOperations
+// are the caller's to fill in.
+func (s *Groups) Describe(name string) kmsg.ConsumerGroupDescribeResponseGroup {
+	d := kmsg.ConsumerGroupDescribeResponseGroup{Group: name, Members: []kmsg.ConsumerGroupDescribeResponseGroupMember{}, AuthorizedOperations: -1 << 31}
+	if name == "" {
+		d.ErrorCode = kerr.InvalidGroupID.Code
+		return d
+	}
+	c := s.find(name)
+	if c == nil {
+		d.ErrorCode, d.ErrorMessage = kerr.GroupIDNotFound.Code, new(fmt.Sprintf("Group %s not found.", name))
+		if _, used := s.Find(name); used {
+			d.ErrorMessage = new(fmt.Sprintf("Group %s is not a consumer group.", name))
+		}
+		return d
+	}
+	image := s.Image()
+	d.State, d.Epoch, d.AssignmentEpoch, d.AssignorName = c.state(), c.epoch, c.assignmentEpoch, c.assignor(nil)
+	for _, id := range slices.Sorted(maps.Keys(c.members)) {
+		m := c.members[id]
+		out := kmsg.ConsumerGroupDescribeResponseGroupMember{
+			MemberID: m.id, RackID: m.rack, MemberEpoch: m.epoch, ClientID: m.clientID, ClientHost: m.clientHost,
+			SubscribedTopics: append([]string{}, m.topics...), Assignment: m.assigned.Describe(image), TargetAssignment: c.target[id].Describe(image), MemberType: 1,
+		}
+		if m.instance != "" {
+			out.InstanceID = new(m.instance)
+		}
+		if m.regex != "" {
+			out.SubscribedTopicRegex = new(m.regex)
+		}
+		if m.classic != nil {
+			out.MemberType = 0
+		}
+		d.Members = append(d.Members, out)
+	}
+	return d
+}

@@ -1,0 +1,182 @@
+package consumer
+
+import (
+	"slices"
+
+	"github.com/quire-log/quire/internal/coordinator/group/assignment"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/kmeta"
+)
+
+// Replay applies a record of a consumer group, and ignores any other.
+func (s *Groups) Replay(key kmeta.Key, value kmeta.Value) {
+	s.replay(key, value, func(name string) *Group {
+		c := s.find(name)
+		if c == nil && value != nil {
+			c = s.newGroup(name)
+			s.Set(name, c)
+		}
+		return c
+	})
+}
+
+// replay applies a record to what group returns for its id, unless that is nil.
+func (s *Groups) replay(key kmeta.Key, value kmeta.Value, group func(name string) *Group) {
+	switch k := key.(type) {
+	case *kmeta.ConsumerGroupMetadataKey:
+		c := group(k.GroupID)
+		if c == nil {
+			return
+		}
+		if v, ok := value.(*kmeta.ConsumerGroupMetadataValue); ok {
+			c.epoch, c.metadataHash = v.Epoch, v.MetadataHash
+			return
+		}
+		c.stop()
+		s.Set(c.name, nil)
+	case *kmeta.ConsumerGroupMemberMetadataKey:
+		if c := group(k.GroupID); c != nil {
+			v, _ := value.(*kmeta.ConsumerGroupMemberMetadataValue)
+			c.replayMember(k.MemberID, v)
+		}
+	case *kmeta.ConsumerGroupTargetAssignmentMetadataKey:
+		if c := group(k.GroupID); c != nil {
+			c.assignmentEpoch, c.assignedMs = 0, 0
+			if v, ok := value.(*kmeta.ConsumerGroupTargetAssignmentMetadataValue); ok {
+				c.assignmentEpoch, c.assignedMs = v.AssignmentEpoch, v.AssignmentTimestamp
+			}
+		}
+	case *kmeta.ConsumerGroupTargetAssignmentMemberKey:
+		if c := group(k.GroupID); c != nil {
+			if v, ok := value.(*kmeta.ConsumerGroupTargetAssignmentMemberValue); ok {
+				id := k.MemberID
+				if m := c.members[id]; m != nil {
+					id = m.id // which is there already
+				}
+				c.target[id] = assignment.FromTarget(v.TopicPartitions)
+			} else {
+				delete(c.target, k.MemberID)
+			}
+		}
+	case *kmeta.ConsumerGroupCurrentMemberAssignmentKey:
+		if c := group(k.GroupID); c != nil {
+			v, _ := value.(*kmeta.ConsumerGroupCurrentMemberAssignmentValue)
+			c.replayCurrent(k.MemberID, v)
+		}
+	case *kmeta.ConsumerGroupRegularExpressionKey:
+		if c := group(k.GroupID); c != nil {
+			if v, ok := value.(*kmeta.ConsumerGroupRegularExpressionValue); ok {
+				c.regexes[k.RegularExpression] = v.Topics
+			} else {
+				delete(c.regexes, k.RegularExpression)
+			}
+		}
+	}
+}
+
+func (c *Group) memberOf(id string) *member {
+	m := c.members[id]
+	if m == nil {
+		m = &member{id: id, assigned: assignment.Set{}, revoking: assignment.Set{}}
+		c.members[id] = m
+	}
+	return m
+}
+
+func (c *Group) replayMember(id string, v *kmeta.ConsumerGroupMemberMetadataValue) {
+	if v == nil {
+		if m := c.members[id]; m != nil {
+			m.described = false
+			c.keepMember(m)
+		}
+		return
+	}
+	m := c.memberOf(id)
+	if m.instance != "" && c.static[m.instance] == id {
+		delete(c.static, m.instance)
+	}
+	m.described = true
+	c.share(v)
+	m.instance, m.rack, m.clientID, m.clientHost = core.Text(v.InstanceID), v.RackID, v.ClientID, v.ClientHost
+	m.topics, m.regex, m.rebalanceTimeoutMs, m.assignor, m.classic = v.SubscribedTopicNames, core.Text(v.SubscribedTopicRegex), v.RebalanceTimeoutMs, v.ServerAssignor, v.ClassicMemberMetadata
+	if m.instance != "" {
+		c.static[m.instance] = id
+	}
+}
+
+// share makes what a member says the same memory as what the one before it in the log said, if it is the same.
+func (c *Group) share(v *kmeta.ConsumerGroupMemberMetadataValue) {
+	last := &c.s.lastMember
+	if last.ClientID == v.ClientID {
+		v.ClientID = last.ClientID
+	}
+	if last.ClientHost == v.ClientHost {
+		v.ClientHost = last.ClientHost
+	}
+	if slices.Equal(last.SubscribedTopicNames, v.SubscribedTopicNames) {
+		v.SubscribedTopicNames = last.SubscribedTopicNames
+	}
+	*last = kmeta.ConsumerGroupMemberMetadataValue{ClientID: v.ClientID, ClientHost: v.ClientHost, SubscribedTopicNames: v.SubscribedTopicNames}
+}
+
+func (c *Group) replayCurrent(id string, v *kmeta.ConsumerGroupCurrentMemberAssignmentValue) {
+	m := c.members[id]
+	if v == nil && m == nil {
+		return
+	}
+	if m == nil {
+		m = c.memberOf(id)
+	}
+	c.disown(m)
+	if v == nil {
+		m.epoch, m.previous, m.state, m.assigned, m.revoking, m.placed = 0, 0, memberStable, assignment.Set{}, assignment.Set{}, false
+		c.keepMember(m)
+		return
+	}
+	m.placed = true
+	m.epoch, m.previous, m.state = v.MemberEpoch, v.PreviousMemberEpoch, v.State
+	m.assigned, m.revoking = ownedOf(v.AssignedPartitions, v.MemberEpoch), ownedOf(v.PartitionsPendingRevocation, v.MemberEpoch)
+	for _, p := range []assignment.Set{m.assigned, m.revoking} {
+		for _, t := range p {
+			if c.owners[t.ID] == nil {
+				c.owners[t.ID] = map[int32]string{}
+			}
+			for _, e := range t.Partitions {
+				c.owners[t.ID][e.Number] = m.id
+			}
+		}
+	}
+}
+
+func (c *Group) disown(m *member) {
+	for _, p := range []assignment.Set{m.assigned, m.revoking} {
+		for _, t := range p {
+			for _, e := range t.Partitions {
+				if c.owners[t.ID][e.Number] == m.id {
+					delete(c.owners[t.ID], e.Number)
+				}
+			}
+			if len(c.owners[t.ID]) == 0 {
+				delete(c.owners, t.ID)
+			}
+		}
+	}
+}
+
+// keepMember takes a member out of which the log has nothing any more.
+func (c *Group) keepMember(m *member) {
+	if m.described || m.placed {
+		return
+	}
+	c.s.Stop(m.session, m.revocation)
+	if m.instance != "" && c.static[m.instance] == m.id {
+		delete(c.static, m.instance)
+	}
+	delete(c.members, m.id)
+}
+
+func (c *Group) stop() {
+	for _, m := range c.members {
+		c.s.Stop(m.session, m.revocation)
+	}
+}

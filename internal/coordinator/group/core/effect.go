@@ -1,0 +1,92 @@
+package core
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/security/acl"
+)
+
+// A Client is who sent a request.
+type Client struct {
+	ID   string // the header's client id
+	Host string // as Kafka shows it: "/127.0.0.1"
+	// Session limits a regular expression to the topics that the client may describe.
+	Session acl.Session
+}
+
+// A Record is one record for the log. A nil Value is a tombstone.
+type Record struct {
+	Key, Value []byte
+}
+
+// An Effect is what came of an event. The zero Effect means that there is nothing to do.
+type Effect struct {
+	// Records go into the log as one batch, in this order, with the time of the event.
+	Records []Record
+	// Producer is set for offsets within a transaction: the batch is transactional, with this id and epoch.
+	Producer *Producer
+	// Then is called once Records are replayed and committed, at once if there are none; or with what went wrong: clients are
+	// answered, and soft state is as before the event, but a rebalance that moved on stays so, and its group's next record says
+	// it. The error's code is that of a *kerr.Error in its chain, else UNKNOWN_SERVER_ERROR. nil: nothing waits.
+	Then func(error)
+}
+
+// A Producer is who writes within a transaction.
+type Producer struct {
+	ID    int64
+	Epoch int16
+}
+
+// An Entry is one record of the log, as Replay takes it.
+type Entry struct {
+	Record
+	Offset   int64
+	Producer *Producer // of a transactional batch
+}
+
+// NewRecord encodes a key and a value of a version.
+func NewRecord(k kmeta.Key, v kmeta.Value, version int16) Record {
+	return Record{Key: kmeta.AppendKey(nil, k), Value: kmeta.AppendVersioned(nil, v, version)}
+}
+
+// Tombstone is the record that deletes a key.
+func Tombstone(k kmeta.Key) Record { return Record{Key: kmeta.AppendKey(nil, k)} }
+
+// Decode returns the key and the value of a record. The value is nil for a tombstone, and both are nil for an unknown type.
+func (r Record) Decode() (k kmeta.Key, v kmeta.Value, err error) {
+	k, err = kmeta.ReadKey(kmeta.OffsetsLog, r.Key)
+	if _, unknown := errors.AsType[*kmeta.KeyTypeError](err); unknown {
+		return nil, nil, nil
+	}
+	if err == nil && r.Value != nil {
+		v, _, err = kmeta.ReadVersioned(k, r.Value)
+	}
+	return k, v, err
+}
+
+// A Refusal is an error code with its message. The zero value is success.
+type Refusal struct {
+	Code    int16
+	Message *string
+}
+
+// Refuse returns a Refusal with a formatted message.
+func Refuse(code int16, format string, args ...any) Refusal {
+	return Refusal{code, new(fmt.Sprintf(format, args...))}
+}
+
+// CodeOf is the code for what went wrong with an append.
+func CodeOf(err error) int16 {
+	if err == nil {
+		return 0
+	}
+	var k *kerr.Error
+	if errors.As(err, &k) {
+		return k.Code
+	}
+	return kerr.UnknownServerError.Code
+}

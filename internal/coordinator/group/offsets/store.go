@@ -1,0 +1,141 @@
+package offsets
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// Config is the broker's settings for committed offsets.
+type Config struct {
+	MaxMetadataBytes int
+	Retention        time.Duration
+	CheckInterval    time.Duration
+}
+
+// A Store is what the offsets of a shard's groups have in common.
+type Store struct {
+	*core.Env
+	config *Config
+	topics map[string]*topicName
+	open   map[int64]map[*Group]struct{} // by producer id, the groups with offsets of its open transaction
+	places []place                       // while loading with an Ahead
+}
+
+// NewStore reads c at each event, so the caller may change it in between.
+func NewStore(env *core.Env, c *Config) *Store {
+	return &Store{Env: env, config: c, topics: map[string]*topicName{}, open: map[int64]map[*Group]struct{}{}}
+}
+
+// Loaded frees the memory that only a load needs.
+func (s *Store) Loaded() { s.places = nil }
+
+// OpenTransactions is the number of producers that have pending offsets.
+func (s *Store) OpenTransactions() int { return len(s.open) }
+
+// A Group is the offsets of one group id. It must not be copied once a record was replayed into it.
+type Group struct {
+	s       *Store
+	name    string
+	offsets table
+	recent  *topicOffsets   // one of offsets, or nil: of the record that was replayed last
+	pending map[int64]table // of open transactions, by producer id
+}
+
+// NewGroup returns a group without offsets.
+func (s *Store) NewGroup(name string) Group { return Group{s: s, name: name, offsets: table{}} }
+
+// Name is the group id.
+func (g *Group) Name() string { return g.name }
+
+// Empty reports whether the group has neither committed nor pending offsets.
+func (g *Group) Empty() bool { return len(g.offsets) == 0 && len(g.pending) == 0 }
+
+// unstable is whether an open transaction has an offset of the partition.
+func (g *Group) unstable(topic string, partition int32) bool {
+	for _, p := range g.pending {
+		if c, ok := p.get(topic, partition); ok && !orphaned(g.s.Image(), topic, &c) {
+			return true
+		}
+	}
+	return false
+}
+
+// topic returns what the shard's groups have in common of a topic.
+func (s *Store) topic(name []byte) *topicName {
+	t := s.topics[string(name)]
+	if t == nil {
+		t = &topicName{name: string(name)}
+		s.topics[t.name] = t
+	}
+	return t
+}
+
+// allOffsets yields the committed table, then those of each open transaction.
+func (g *Group) allOffsets(yield func(table) bool) {
+	if !yield(g.offsets) {
+		return
+	}
+	for _, p := range g.pending {
+		if !yield(p) {
+			return
+		}
+	}
+}
+
+// orphaned is whether an offset's topic is gone, or is another one under its name.
+func orphaned(image *metadata.Image, topic string, o *committed) bool {
+	t := image.Topic(topic)
+	return t == nil || o.topicID != kmeta.UUID{} && o.topicID != t.ID
+}
+
+// HasOrphans is whether there may be offsets that are orphaned.
+func (g *Group) HasOrphans() bool {
+	image := g.s.Image()
+	for o := range g.allOffsets {
+		for name, t := range o {
+			topic := image.Topic(name)
+			if topic == nil || t.other(topic.ID) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// TopicDeleted ties the offsets of a deleted topic to its id, and reports whether there are any.
+func (g *Group) TopicDeleted(t *metadata.Topic) (found bool) {
+	for o := range g.allOffsets {
+		if held := o[t.Name]; held != nil {
+			held.bind(t.ID)
+			found = true
+		}
+	}
+	return found
+}
+
+// BeyondEnd appends an event for each topic with offsets beyond the log end. logEnds returns the log end offsets of a topic's
+// partitions, with -1 for unknown ones.
+func (g *Group) BeyondEnd(events []core.Event, logEnds func(*metadata.Topic) []int64) []core.Event {
+	for name, held := range g.offsets {
+		topic := g.s.Image().Topic(name)
+		if topic == nil || held.other(topic.ID) {
+			continue
+		}
+		e := core.Event{Group: g.name, Kind: core.EventBeyondEnd}
+		for partition, end := range logEnds(topic) {
+			if k := held.find(int32(partition)); k != nil && end >= 0 && k.offset > end {
+				if e.Count++; e.Count == 1 {
+					e.Cause = fmt.Sprintf("%s-%d: committed offset %d, log end offset %d", name, partition, k.offset, end)
+				}
+			}
+		}
+		if e.Count > 0 {
+			events = append(events, e)
+		}
+	}
+	return events
+}
