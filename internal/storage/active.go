@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -96,14 +97,14 @@ func (op *opening) trustTail(s *Segment) error {
 		}
 	}
 	if logfile.NeedsRebuild(err) {
-		var scan headerScan
+		var scan batchfile.Scanner
 		if x, scan, err = op.rebuildIndexes(s, op.active.file, err); err == nil {
-			if scan.fault != nil {
-				return op.recoverActive(scan.fault.Error())
+			if scan.Fault != nil {
+				return op.recoverActive(scan.Fault.Error())
 			}
 			op.end = s.base
-			if scan.size > 0 {
-				op.end = scan.last + 1
+			if scan.Size > 0 {
+				op.end = scan.Last + 1
 			}
 		}
 	}
@@ -124,19 +125,19 @@ func (op *opening) recoverActive(fault string) error {
 func (op *opening) tailFromIndex(s *Segment, x *index.Set) (fault, err error) {
 	last, indexed := x.LastOffset()
 	from := int64(last.Pos)
-	scan := scanHeaders(op.active.file, from, s.size.Load(), locateChunk)
-	defer scan.close()
+	scan := batchfile.ScanHeaders(op.active.file, from, s.size.Load(), batchfile.LocateChunk)
+	defer scan.Close()
 	op.end = s.base
-	for first := true; scan.advance(); first = false {
-		if first && indexed && scan.last != last.Offset {
-			return nil, fmt.Errorf("%s: %w", s.name(logfile.IndexSuffix), logfile.Malformed("last entry (%d, %d) points to the batch of offset %d", last.Offset-s.base, last.Pos, scan.last))
+	for first := true; scan.Next(); first = false {
+		if first && indexed && scan.Last != last.Offset {
+			return nil, fmt.Errorf("%s: %w", s.name(logfile.IndexSuffix), logfile.Malformed("last entry (%d, %d) points to the batch of offset %d", last.Offset-s.base, last.Pos, scan.Last))
 		}
-		if scan.first < op.end {
-			return fmt.Errorf("offset %d after %d at byte %d", scan.first, op.end-1, scan.pos), nil
+		if scan.First < op.end {
+			return fmt.Errorf("offset %d after %d at byte %d", scan.First, op.end-1, scan.Pos), nil
 		}
-		op.end = scan.last + 1
+		op.end = scan.Last + 1
 	}
-	return scan.fault, scan.err
+	return scan.Fault, scan.Err
 }
 
 // finishActive gives the active segment's files the form that a closed segment has. mu is held.
@@ -168,12 +169,12 @@ func (l *Log) finishActive(sync bool) error {
 func (l *Log) waited(maxTime int64) (int64, error) {
 	a := &l.active
 	if !a.hasFirstTime {
-		scan := scanHeaders(a.file, 0, a.seg.size.Load(), locateChunk)
-		defer scan.close()
-		if !scan.advance() {
-			return 0, errors.Join(scan.fault, scan.err)
+		scan := batchfile.ScanHeaders(a.file, 0, a.seg.size.Load(), batchfile.LocateChunk)
+		defer scan.Close()
+		if !scan.Next() {
+			return 0, errors.Join(scan.Fault, scan.Err)
 		}
-		a.firstTime, a.hasFirstTime = scan.header.MaxTimestamp(), true
+		a.firstTime, a.hasFirstTime = scan.Header.MaxTimestamp(), true
 	}
 	if a.firstTime >= 0 {
 		return maxTime - a.firstTime, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
@@ -142,7 +143,7 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, 
 	if err := l.write(b, pos); err != nil {
 		return AppendInfo{}, err
 	}
-	l.index(found{pos, int64(len(b)), base, last}, b.MaxTimestamp(), cfg)
+	l.index(batchfile.Location{Pos: pos, Size: int64(len(b)), First: base, Last: last}, b.MaxTimestamp(), cfg)
 	if b.HasProducer() {
 		if err := l.noteProducer(b, o.NewEpochPerTransaction); err != nil {
 			return AppendInfo{}, err
@@ -188,20 +189,20 @@ func (l *Log) write(b []byte, pos int64) error {
 }
 
 // index notes a batch that was written: its timestamp, its place, and index entries if they are due. mu is held.
-func (l *Log) index(b found, maxTime int64, cfg *Config) {
+func (l *Log) index(b batchfile.Location, maxTime int64, cfg *Config) {
 	a := &l.active
-	a.seg.observe(maxTime, b.last)
-	if b.pos == 0 {
+	a.seg.observe(maxTime, b.Last)
+	if b.Pos == 0 {
 		a.firstTime, a.hasFirstTime = maxTime, true
 	}
 	if a.sinceIndex > int64(cfg.IndexInterval) && !a.indexes.OffsetsFull() {
 		largest, _ := a.seg.largestSoFar()
-		a.indexes.Append(b.last, b.pos, largest)
+		a.indexes.Append(b.Last, b.Pos, largest)
 		a.sinceIndex = 0
 	}
-	a.sinceIndex += b.size
+	a.sinceIndex += b.Size
 	base := int64(a.seg.base)
-	a.seg.ring.Load().add(int64(b.first)-base, int64(b.last)-base, b.pos, b.size)
+	a.seg.ring.Load().add(int64(b.First)-base, int64(b.Last)-base, b.Pos, b.Size)
 }
 
 // noteProducer changes the producers' state for a batch that was written. A .txnindex that cannot be written fails the log:

@@ -1,21 +1,16 @@
 package storage
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
-	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
 )
 
 // A Compaction is the cleaner's access to a log for one round: the segments at its start, and the means to replace them.
 type Compaction struct {
-	Segments         []*Segment // ascending; the last is active
-	ReplicatedOffset Offset     // see Log.SetReplicatedOffset
-
-	l           *Log
-	truncations uint64
+	Rewrite
+	ReplicatedOffset Offset // see Log.SetReplicatedOffset
 }
 
 // BeginCompaction starts a round that cleans below limit. It flushes that part first, because recovery reads leader epochs from
@@ -31,46 +26,33 @@ func (l *Log) BeginCompaction(limit Offset) (_ *Compaction, err error) {
 			l.endRewrite()
 		}
 	}()
-	l.mu.Lock()
-	err = l.usable()
-	c := &Compaction{l.list(), Offset(l.replicated.Load()), l, l.truncations}
-	l.mu.Unlock()
+	v, err := l.View()
 	if err != nil {
 		return nil, errors.Join(ErrCleaningAborted, err)
 	}
+	c := &Compaction{Rewrite{v}, l.ReplicatedOffset()}
 	if l.filesUnsynced() {
 		return c, l.syncs.Do(false, l.sync)
 	}
 	return c, l.flushTo(limit)
 }
 
-// LogSegments returns the current segments, ascending. The caller must not change the slice.
-func (l *Log) LogSegments() []*Segment { return l.list() }
-
-// Dir is the log's directory, for temporary files.
-func (c *Compaction) Dir() *logfile.Dir { return c.l.at }
-
 // LastRecords returns where each active producer wrote last. Compaction keeps the headers of those batches.
 func (c *Compaction) LastRecords() map[int64]producer.LastRecord {
-	c.l.mu.Lock()
-	defer c.l.mu.Unlock()
-	return c.l.producers.LastRecords()
-}
-
-// NewSegment creates an empty cleaned segment that buffers its writes in buf. The caller passes it to Replace or calls Discard.
-func (c *Compaction) NewSegment(base Offset, buf []byte) (*CleanedSegment, error) {
-	return newCleanOutput(c.l, base, c.l.config.Load(), buf)
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	return c.log.producers.LastRecords()
 }
 
 // Replace atomically puts sealed segments in the place of consecutive closed ones, and reports a "compact" event with cause.
 func (c *Compaction) Replace(old []*Segment, cleaned []*CleanedSegment, cause string) error {
-	if !c.l.config.Load().Compact {
+	if !c.log.config.Load().Compact {
 		return abortf("cleanup.policy is no longer compact")
 	}
-	if err := c.l.swap(old, cleaned, c.truncations); err != nil {
+	if err := c.Rewrite.Replace(old, cleaned); err != nil {
 		return err
 	}
-	c.l.event("compact", old[0].base, "%s", cause)
+	c.Report("compact", old[0].base, cause)
 	return nil
 }
 
@@ -81,20 +63,3 @@ var ErrCleaningAborted = errors.New("cleaning was aborted")
 func abortf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrCleaningAborted, fmt.Sprintf(format, args...))
 }
-
-// End ends the round.
-func (c *Compaction) End() { c.l.endRewrite() }
-
-// Rewriting reports whether a compaction, a repair or a move is running. They exclude each other.
-func (l *Log) Rewriting() bool { return len(l.rewriting) > 0 }
-
-func (l *Log) beginRewrite(ctx context.Context) error {
-	select {
-	case l.rewriting <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (l *Log) endRewrite() { <-l.rewriting }

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -45,14 +46,14 @@ func (l *Log) CountRecords(from, to Offset, bytesMax int64) (n int64, exact bool
 		if err == nil {
 			return c.n, c.exact, bytesMax - c.left, nil
 		}
-		if !errors.Is(err, errSegmentGone) {
+		if !errors.Is(err, ErrSegmentGone) {
 			return 0, false, 0, err
 		}
 		if err := l.readable(); err != nil {
 			return 0, false, 0, err
 		}
 	}
-	return 0, false, 0, &FailedError{l.partition, errSegmentGone}
+	return 0, false, 0, &FailedError{l.partition, ErrSegmentGone}
 }
 
 func (c *counter) run(segs []*Segment) error {
@@ -95,35 +96,35 @@ func (c *counter) segment(s *Segment, from, to Offset, tail bool) error {
 		if err != nil || !ok {
 			return err // nothing is there from that offset on
 		}
-		begin = b.pos
+		begin = b.Pos
 	}
 	if size-begin > c.left {
 		c.n, c.exact = c.n+int64(to-from), false
 		return nil
 	}
 	c.left -= size - begin
-	scan := scanHeaders(f, begin, size, logfile.ScanChunk)
-	defer scan.close()
+	scan := batchfile.ScanHeaders(f, begin, size, logfile.ScanChunk)
+	defer scan.Close()
 	n, exact := int64(0), true
-	for scan.advance() && scan.first < to {
+	for scan.Next() && scan.First < to {
 		switch {
-		case scan.header.Magic() != 2:
-			n, exact = n+int64(min(scan.last+1, to)-max(scan.first, from)), false
-		case record.Batch(scan.header).IsControl():
-		case scan.first >= from && scan.last < to:
-			n += int64(record.Batch(scan.header).Count())
+		case scan.Header.Magic() != 2:
+			n, exact = n+int64(min(scan.Last+1, to)-max(scan.First, from)), false
+		case record.Batch(scan.Header).IsControl():
+		case scan.First >= from && scan.Last < to:
+			n += int64(record.Batch(scan.Header).Count())
 		default:
-			some, err := countWithin(f, scan.found, from, to)
+			some, err := countWithin(f, scan.Location, from, to)
 			if err != nil {
 				return err
 			}
 			n += some
 		}
 	}
-	if scan.err != nil {
-		return scan.err
+	if scan.Err != nil {
+		return scan.Err
 	}
-	if whole && scan.at == size {
+	if whole && scan.NextPos == size {
 		s.count.Store(&segmentCount{size, n, exact})
 	}
 	c.n, c.exact = c.n+n, c.exact && exact
@@ -131,8 +132,8 @@ func (c *counter) segment(s *Segment, from, to Offset, tail bool) error {
 }
 
 // countWithin counts the records that a batch has in [from, to).
-func countWithin(f io.ReaderAt, b found, from, to Offset) (n int64, err error) {
-	e, buf, err := readEntry(f, b)
+func countWithin(f io.ReaderAt, b batchfile.Location, from, to Offset) (n int64, err error) {
+	e, buf, err := batchfile.ReadEntry(f, b)
 	if err != nil {
 		return 0, err
 	}

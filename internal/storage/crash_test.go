@@ -14,6 +14,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
@@ -274,7 +275,7 @@ func checkLog(l *Log, w *workload) error {
 		}
 		size := s.size.Load()
 		b := newIndexBuilder(s, l.config.Load())
-		valid, fault, err := walkEntries(f, size, func(pos int64, e record.Entry) error {
+		valid, fault, err := batchfile.Walk(f, size, func(pos int64, e record.Entry) error {
 			if err := e.Check(); err != nil {
 				return err
 			}

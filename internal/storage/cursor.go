@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 )
 
 // A Cursor moves forward over the batch headers of a log, and collects chosen batches as file regions without reading them.
@@ -23,7 +24,7 @@ type Cursor struct {
 	data  Data // the rest of the current segment
 	taken bool // Regions refers to data
 	held  []Data
-	scan  headerScan
+	scan  batchfile.Scanner
 }
 
 // cursorStepsMax is how many batches Seek passes before it prefers the index.
@@ -39,8 +40,8 @@ func (c *Cursor) Seek(offset Offset) (header record.Entry, size int64, err error
 		return nil, 0, nil
 	}
 	for steps := 0; (steps < cursorStepsMax || c.data.Remote()) && c.advance(); steps++ {
-		if c.scan.last >= offset {
-			return c.scan.header, c.scan.size, nil
+		if c.scan.Last >= offset {
+			return c.scan.Header, c.scan.Size, nil
 		}
 	}
 	if err := c.scanError(offset); err != nil || c.HoldsRemote() {
@@ -51,10 +52,10 @@ func (c *Cursor) Seek(offset Offset) (header record.Entry, size int64, err error
 		return nil, 0, err
 	}
 	r := c.data.Regions[0]
-	if c.scan = scanHeaders(r.File, r.Pos, r.Pos+r.Len, locateChunk); !c.advance() {
+	if c.scan = batchfile.ScanHeaders(r.File, r.Pos, r.Pos+r.Len, batchfile.LocateChunk); !c.advance() {
 		return nil, 0, c.scanError(offset)
 	}
-	return c.scan.header, c.scan.size, nil
+	return c.scan.Header, c.scan.Size, nil
 }
 
 // HoldsRemote reports whether Regions refer to a remote read, which is in memory. The cursor then ends with that read.
@@ -62,27 +63,27 @@ func (c *Cursor) HoldsRemote() bool { return c.taken && c.data.Remote() }
 
 // advance reads ahead only among small batches, where one read finds several headers.
 func (c *Cursor) advance() bool {
-	if c.scan.chunk = record.HeaderSize; c.scan.size > 0 && c.scan.size < locateChunk/4 {
-		c.scan.chunk = locateChunk
+	if c.scan.Chunk = record.HeaderSize; c.scan.Size > 0 && c.scan.Size < batchfile.LocateChunk/4 {
+		c.scan.Chunk = batchfile.LocateChunk
 	}
-	return c.scan.advance()
+	return c.scan.Next()
 }
 
 func (c *Cursor) scanError(offset Offset) error {
-	if c.scan.fault != nil {
-		return &CorruptError{c.log.partition, path.Base(c.data.Regions[0].File.Name()), c.scan.at, offset - 1, c.scan.fault}
+	if c.scan.Fault != nil {
+		return &CorruptError{c.log.partition, path.Base(c.data.Regions[0].File.Name()), c.scan.NextPos, offset - 1, c.scan.Fault}
 	}
-	return c.scan.err
+	return c.scan.Err
 }
 
 // Take adds the current batch to Regions.
 func (c *Cursor) Take() {
-	if n := len(c.Regions) - 1; c.taken && c.Regions[n].Pos+c.Regions[n].Len == c.scan.pos {
-		c.Regions[n].Len += c.scan.size
+	if n := len(c.Regions) - 1; c.taken && c.Regions[n].Pos+c.Regions[n].Len == c.scan.Pos {
+		c.Regions[n].Len += c.scan.Size
 	} else {
-		c.Regions = append(c.Regions, vfs.Region{File: c.data.Regions[0].File, Pos: c.scan.pos, Len: c.scan.size})
+		c.Regions = append(c.Regions, vfs.Region{File: c.data.Regions[0].File, Pos: c.scan.Pos, Len: c.scan.Size})
 	}
-	c.Size += c.scan.size
+	c.Size += c.scan.Size
 	c.taken = true
 }
 
@@ -92,8 +93,8 @@ func (c *Cursor) leaveSegment() {
 	} else {
 		c.data.Release()
 	}
-	c.scan.close()
-	c.data, c.scan, c.taken = Data{}, headerScan{}, false
+	c.scan.Close()
+	c.data, c.scan, c.taken = Data{}, batchfile.Scanner{}, false
 }
 
 // Release lets go of the files.

@@ -18,6 +18,18 @@
 //	I14 the leader epoch cache gives each batch its own epoch; a checkpoint that does not is rebuilt when the log opens or,
 //	    for older segments, by CheckEpochs, which EndOffsetForEpoch calls first and EpochAt does not
 //
+// # The segment API
+//
+// Whatever is not appending, reading, rolling, truncating, recovering or retaining is done by other packages, through View,
+// SegmentReader, WithLock and Rewrite. They never write to a file of the log. Tiered storage also implements RemoteTier.
+//
+//	I15 a View's segments, sizes and end offset are of one moment; its bytes stay as they are unless View.Truncated is true
+//	I16 a SegmentReader reads its segment until Close, even after a deletion or a swap, but never bytes that were truncated
+//	I17 during WithLock nothing is appended, rolled, truncated, swapped or deleted
+//	I18 at most one Rewrite runs; its Replace changes nothing if an input was deleted or the log truncated since it began
+//	I19 Relocate switches directories with appends blocked, and only after the copy is complete and durable
+//	I20 a tiered log sends reads below its first segment to its RemoteTier, and fails them while it has none
+//
 // One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's error codes.
 // Package logdir owns the logs of a node, and package cleaner compacts them.
 package storage

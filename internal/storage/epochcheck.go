@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -75,7 +76,7 @@ func (l *Log) epochsAgree(segs []*Segment) (bool, error) {
 			stops = append(stops, l.EndOffset())
 		}
 		agree, err := l.epochsAgreeAt(s, stops)
-		if errors.Is(err, errSegmentGone) || errors.Is(err, io.ErrUnexpectedEOF) { // deleted or truncated meanwhile
+		if errors.Is(err, ErrSegmentGone) || errors.Is(err, io.ErrUnexpectedEOF) { // deleted or truncated meanwhile
 			continue
 		}
 		if err != nil || !agree {
@@ -95,8 +96,8 @@ func (l *Log) epochsAgreeAt(s *Segment, stops []Offset) (bool, error) {
 		return false, err
 	}
 	defer s.Release()
-	scan := scanHeaders(f, 0, s.Size(), locateChunk)
-	defer scan.close()
+	scan := batchfile.ScanHeaders(f, 0, s.Size(), batchfile.LocateChunk)
+	defer scan.Close()
 	for _, stop := range stops {
 		if stop > s.base {
 			x, err := l.indexesOf(s)
@@ -107,19 +108,19 @@ func (l *Log) epochsAgreeAt(s *Segment, stops []Offset) (bool, error) {
 			if err != nil && !logfile.NeedsRebuild(err) {
 				return false, err
 			}
-			scan.at = max(scan.at, int64(before.Pos))
+			scan.NextPos = max(scan.NextPos, int64(before.Pos))
 		}
-		for scan.advance() {
-			epoch, first := scan.header.LeaderEpoch(), max(scan.first, l.StartOffset())
-			if epoch >= 0 && first <= scan.last && (epoch != l.EpochAt(first) || epoch != l.EpochAt(scan.last)) {
+		for scan.Next() {
+			epoch, first := scan.Header.LeaderEpoch(), max(scan.First, l.StartOffset())
+			if epoch >= 0 && first <= scan.Last && (epoch != l.EpochAt(first) || epoch != l.EpochAt(scan.Last)) {
 				return false, nil
 			}
-			if scan.first >= stop {
+			if scan.First >= stop {
 				break
 			}
 		}
 	}
-	return true, scan.err
+	return true, scan.Err
 }
 
 // correctEpochs replaces the cache by what the batches say, unless their epochs fall somewhere. The CRC does not
@@ -156,14 +157,14 @@ func (l *Log) rebuildEpochs() (rising bool, err error) {
 		}
 	}
 	rising = true
-	err = l.scanEpochChanges(func(b found, epoch Epoch) {
+	err = l.scanEpochChanges(func(b batchfile.Location, epoch Epoch) {
 		if epoch > latest {
-			keepInGap(b.first, epoch)
-			rebuilt, _ = assigned(rebuilt, epoch, b.first)
+			keepInGap(b.First, epoch)
+			rebuilt, _ = assigned(rebuilt, epoch, b.First)
 			latest = epoch
 		}
 		rising = rising && (epoch == latest || epoch < 0)
-		gapStart = b.last + 1
+		gapStart = b.Last + 1
 	})
 	if err != nil || !rising && len(old) > 0 {
 		return rising, err
@@ -175,12 +176,12 @@ func (l *Log) rebuildEpochs() (rising bool, err error) {
 }
 
 // scanEpochChanges calls each with the batches of the log, but skips the rest of a segment if the next one begins in the same epoch.
-func (l *Log) scanEpochChanges(each func(b found, epoch Epoch)) error {
+func (l *Log) scanEpochChanges(each func(b batchfile.Location, epoch Epoch)) error {
 	segs := slices.DeleteFunc(slices.Clone(l.list()), func(s *Segment) bool { return s.Size() == 0 })
 	firstEpochs := make([]Epoch, len(segs))
 	for i, s := range segs {
-		err := eachHeader(s, locateChunk, func(scan *headerScan) bool {
-			firstEpochs[i] = scan.header.LeaderEpoch()
+		err := eachHeader(s, batchfile.LocateChunk, func(scan *batchfile.Scanner) bool {
+			firstEpochs[i] = scan.Header.LeaderEpoch()
 			return false
 		})
 		if err != nil {
@@ -189,8 +190,8 @@ func (l *Log) scanEpochChanges(each func(b found, epoch Epoch)) error {
 	}
 	for i, s := range segs {
 		changes := i == len(segs)-1 || firstEpochs[i] != firstEpochs[i+1]
-		err := eachHeader(s, logfile.ScanChunk, func(scan *headerScan) bool {
-			each(scan.found, scan.header.LeaderEpoch())
+		err := eachHeader(s, logfile.ScanChunk, func(scan *batchfile.Scanner) bool {
+			each(scan.Location, scan.Header.LeaderEpoch())
 			return changes
 		})
 		if err != nil {
@@ -201,18 +202,18 @@ func (l *Log) scanEpochChanges(each func(b found, epoch Epoch)) error {
 }
 
 // eachHeader calls each at the batches of s for as long as it returns true.
-func eachHeader(s *Segment, chunk int, each func(*headerScan) bool) error {
+func eachHeader(s *Segment, chunk int, each func(*batchfile.Scanner) bool) error {
 	f, err := s.Acquire()
 	if err != nil {
 		return err
 	}
 	defer s.Release()
-	scan := scanHeaders(f, 0, s.Size(), chunk)
-	defer scan.close()
-	for scan.advance() {
+	scan := batchfile.ScanHeaders(f, 0, s.Size(), chunk)
+	defer scan.Close()
+	for scan.Next() {
 		if !each(&scan) {
 			break
 		}
 	}
-	return scan.err
+	return scan.Err
 }

@@ -43,7 +43,7 @@ func (l *Log) sync(all bool) error {
 		l.mu.Unlock()
 		return err
 	}
-	segs, end, cuts := l.list(), l.EndOffset(), l.truncations
+	segs, end, cuts := l.list(), l.EndOffset(), l.truncations.Load()
 	renamed, marks := l.renamed, l.rollMarks
 	newFiles, snapshots := !l.active.named || renamed, l.producers.Snapshots()
 	l.renamed = false
@@ -98,7 +98,7 @@ func (l *Log) sync(all bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rollMarks = l.rollMarks[len(marks):]
-	if l.truncations != cuts {
+	if l.truncations.Load() != cuts {
 		// Bytes were taken back while others were synced; what is at these offsets now was perhaps not. Whoever needs it asks again.
 		return nil
 	}
@@ -135,7 +135,7 @@ func (l *Log) nameError(err error) error {
 // recovery that finds the recovery point in it, so they need no fsync. A segment that is gone needs none either.
 func (l *Log) syncSegment(s *Segment, closed bool) (err error) {
 	_, err = s.Acquire()
-	if errors.Is(err, errSegmentGone) {
+	if errors.Is(err, ErrSegmentGone) {
 		return nil
 	}
 	if err != nil {

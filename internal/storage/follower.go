@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 )
 
@@ -107,7 +108,8 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 		if epoch := e.LeaderEpoch(); epoch >= 0 && epoch != l.epochs.latest() {
 			l.epochs.assign(epoch, e.BaseOffset())
 		}
-		l.index(found{pos + at, int64(len(e)), e.BaseOffset(), e.LastOffset()}, e.MaxTimestamp(), cfg)
+		b := batchfile.Location{Pos: pos + at, Size: int64(len(e)), First: e.BaseOffset(), Last: e.LastOffset()}
+		l.index(b, e.MaxTimestamp(), cfg)
 		if e.Magic() < 2 || !e.Batch().HasProducer() {
 			return nil
 		}

@@ -44,5 +44,5 @@ func (op *opening) rewriteSegment(s *Segment) error {
 	if err != nil || !ok {
 		return err
 	}
-	return logfile.Copy(f, b.pos, f, b.pos, size-b.pos)
+	return logfile.Copy(f, b.Pos, f, b.Pos, size-b.Pos)
 }

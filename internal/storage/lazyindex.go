@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -24,8 +25,8 @@ func (l *Log) indexesOf(s *Segment) (*index.Set, error) {
 	if x := s.idx.Load(); x != nil {
 		return x, nil
 	}
-	if s.isGone() { // the files of its name may be another's by now
-		return nil, errSegmentGone
+	if s.Gone() { // the files of its name may be another's by now
+		return nil, ErrSegmentGone
 	}
 	f, err := s.Acquire()
 	if err != nil {
@@ -61,15 +62,15 @@ func newIndexBuilder(s *Segment, cfg *Config) *index.Builder {
 
 // rebuildIndexes makes both indexes of a segment from its headers, and writes them; a full disk leaves them in memory. It
 // returns what the scan saw last, too: its fault, if the .log does not end with a whole entry.
-func (l *Log) rebuildIndexes(s *Segment, f vfs.File, cause error) (*index.Set, headerScan, error) {
+func (l *Log) rebuildIndexes(s *Segment, f vfs.File, cause error) (*index.Set, batchfile.Scanner, error) {
 	b := newIndexBuilder(s, l.config.Load())
-	scan := scanHeaders(f, 0, s.size.Load(), logfile.ScanChunk)
-	defer scan.close()
-	for scan.advance() {
-		b.Add(scan.pos, scan.size, scan.last, scan.header.MaxTimestamp())
+	scan := batchfile.ScanHeaders(f, 0, s.size.Load(), logfile.ScanChunk)
+	defer scan.Close()
+	for scan.Next() {
+		b.Add(scan.Pos, scan.Size, scan.Last, scan.Header.MaxTimestamp())
 	}
-	if scan.err != nil {
-		return nil, scan, scan.err
+	if scan.Err != nil {
+		return nil, scan, scan.Err
 	}
 	x, largest := b.Finish()
 	s.setLargest(largest)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -98,12 +99,12 @@ func (op *opening) completeSwaps(swaps []string) error {
 			return errors.Join(err, f.Close())
 		}
 		next := base
-		scan := scanHeaders(f, 0, size, logfile.ScanChunk)
-		for scan.advance() {
-			next = scan.last + 1
+		scan := batchfile.ScanHeaders(f, 0, size, logfile.ScanChunk)
+		for scan.Next() {
+			next = scan.Last + 1
 		}
-		scan.close()
-		if err := errors.Join(scan.err, f.Close()); err != nil {
+		scan.Close()
+		if err := errors.Join(scan.Err, f.Close()); err != nil {
 			return err
 		}
 		if from < 0 || base < from {

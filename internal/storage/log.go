@@ -71,10 +71,11 @@ type Log struct {
 	end            atomic.Int64            // log end offset
 	start          atomic.Int64            // log start offset
 	recoveryPoint  atomic.Int64
-	anyAborted     atomic.Bool // some segment has, or had, a .txnindex
-	txnsUnchecked  bool        // a corrupt segment stopped checkTxnIndexes; set only while the log opens
-	lossMarked     atomic.Bool // see SetLossMark
-	lostFlushed    bool        // see LostFlushed; set only while the log opens
+	truncations    atomic.Uint64 // raised under mu before bytes are removed; see View.Truncated
+	anyAborted     atomic.Bool   // some segment has, or had, a .txnindex
+	txnsUnchecked  bool          // a corrupt segment stopped checkTxnIndexes; set only while the log opens
+	lossMarked     atomic.Bool   // see SetLossMark
+	lostFlushed    bool          // see LostFlushed; set only while the log opens
 	failure        atomic.Pointer[FailedError]
 	unmarked       atomic.Bool               // the log failed and markFailure did too
 	replicated     atomic.Int64              // see SetReplicatedOffset
@@ -90,14 +91,13 @@ type Log struct {
 	epochsUncheckedTo atomic.Int64
 	// mu guards the fields below and all that changes the log: appends, rolls, truncations, deletions. It is held over writes,
 	// not over fsyncs of data. indexMu and the segments' locks may be taken under it.
-	mu          lock.Mutex
-	closed      bool
-	active      activeSegment
-	producers   *producer.State
-	synced      Offset   // every byte below is fsynced: what the recovery point was before a raised log start pushed it up
-	renamed     bool     // names of segments were taken away since the last fsync of the directory
-	rollMarks   []string // files to remove once the closed segments are durable; only sync shortens it
-	truncations uint64   // how often bytes were taken back: an fsync that began before proves nothing after
+	mu        lock.Mutex
+	closed    bool
+	active    activeSegment
+	producers *producer.State
+	synced    Offset   // every byte below is fsynced: what the recovery point was before a raised log start pushed it up
+	renamed   bool     // names of segments were taken away since the last fsync of the directory
+	rollMarks []string // files to remove once the closed segments are durable; only sync shortens it
 
 	// indexMu serialises loading and rebuilding closed segments' indexes. It may be taken under mu.
 	indexMu lock.Mutex

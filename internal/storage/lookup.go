@@ -6,6 +6,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -76,7 +77,7 @@ func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 		if err != nil || !ok {
 			return noOffset, err
 		}
-		e, buf, err := readEntry(f, b)
+		e, buf, err := batchfile.ReadEntry(f, b)
 		if err != nil {
 			return noOffset, err
 		}
@@ -84,7 +85,7 @@ func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 		if e.Magic() == 0 {
 			return noOffset, nil
 		}
-		return l.firstRecord(e, newest, b.pos, 0, e.MaxTimestamp())
+		return l.firstRecord(e, newest, b.Pos, 0, e.MaxTimestamp())
 	})
 }
 
@@ -92,14 +93,14 @@ func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 func (l *Log) lookup(f func() (TimestampOffset, error)) (TimestampOffset, error) {
 	for range listRetries {
 		found, err := f()
-		if !errors.Is(err, errSegmentGone) {
+		if !errors.Is(err, ErrSegmentGone) {
 			return found, err
 		}
 		if err := l.readable(); err != nil {
 			return noOffset, err
 		}
 	}
-	return noOffset, &FailedError{l.partition, errSegmentGone}
+	return noOffset, &FailedError{l.partition, ErrSegmentGone}
 }
 
 // timeInSegment finds the first record at or after ms, and not below start, in one segment.
@@ -124,23 +125,23 @@ func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset
 	if err != nil || !ok {
 		return noOffset, err
 	}
-	scan := scanHeaders(f, b.pos, size, locateChunk)
-	defer scan.close()
-	for scan.advance() {
-		if scan.header.MaxTimestamp() < ms || scan.last < start {
+	scan := batchfile.ScanHeaders(f, b.Pos, size, batchfile.LocateChunk)
+	defer scan.Close()
+	for scan.Next() {
+		if scan.Header.MaxTimestamp() < ms || scan.Last < start {
 			continue
 		}
-		e, buf, err := readEntry(f, scan.found)
+		e, buf, err := batchfile.ReadEntry(f, scan.Location)
 		if err != nil {
 			return noOffset, err
 		}
-		found, err := l.firstRecord(e, s, scan.pos, start, ms)
+		found, err := l.firstRecord(e, s, scan.Pos, start, ms)
 		logfile.PutBuffer(buf)
 		if err != nil || found.Offset >= 0 {
 			return found, err
 		}
 	}
-	return noOffset, scan.err
+	return noOffset, scan.Err
 }
 
 // firstRecord finds the first record of a batch that is at or after ms, and not below from. However much the batch inflates to, it passes

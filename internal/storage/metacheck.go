@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -97,7 +98,7 @@ func (m MetadataCheck) checkMetadataSegment(dir string, base Offset, last bool) 
 		return 0, 0, err
 	}
 	next = base
-	valid, fault, err := walkEntries(f, size, func(_ int64, e record.Entry) error {
+	valid, fault, err := batchfile.Walk(f, size, func(_ int64, e record.Entry) error {
 		if e.BaseOffset() != next {
 			return &record.FormatError{Reason: fmt.Sprintf("offset %d where %d belongs", e.BaseOffset(), next)}
 		}

@@ -14,12 +14,6 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A LogDir is what a log needs of the log directory that holds it. See LogOptions.
-type LogDir struct {
-	SyncParent func() error
-	DiskFull   *atomic.Bool
-}
-
 // A Move copies a log to another directory while the log stays in use. Compaction and repairs wait until End.
 type Move struct {
 	l           *Log
@@ -58,7 +52,7 @@ func (m *Move) CatchUp(ctx context.Context, throttle func(bytes int) error) erro
 		if err == nil {
 			err = m.copySegments(segs, paced(ctx, throttle))
 		}
-		if errors.Is(err, errSegmentGone) || errors.Is(err, vfs.ErrTruncated) {
+		if errors.Is(err, ErrSegmentGone) || errors.Is(err, vfs.ErrTruncated) {
 			continue
 		}
 		if err != nil || m.size.Load()-before <= moveLagBytes {
@@ -69,8 +63,8 @@ func (m *Move) CatchUp(ctx context.Context, throttle func(bytes int) error) erro
 
 // segments returns the segments to copy. After a truncation the copy starts over. The log's mu is held.
 func (m *Move) segments() ([]*Segment, error) {
-	if m.truncations != m.l.truncations {
-		m.truncations = m.l.truncations
+	if m.truncations != m.l.truncations.Load() {
+		m.truncations = m.l.truncations.Load()
 		clear(m.copied)
 		clear(m.whole)
 		m.size.Store(0)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -58,14 +59,14 @@ const listRetries = 100
 func (l *Log) Read(offset Offset, o ReadOptions) (Data, error) {
 	for range listRetries {
 		d, err := l.read(offset, o)
-		if !errors.Is(err, errSegmentGone) {
+		if !errors.Is(err, ErrSegmentGone) {
 			return d, err
 		}
 		if err := l.readable(); err != nil {
 			return Data{}, err
 		}
 	}
-	return Data{}, &FailedError{l.partition, errSegmentGone}
+	return Data{}, &FailedError{l.partition, ErrSegmentGone}
 }
 
 // readable is nil, or why a log whose segments are gone cannot be read.
@@ -119,8 +120,8 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 	if err != nil || !ok {
 		return d, false, err
 	}
-	if first.last >= limit {
-		if first.last >= end {
+	if first.Last >= limit {
+		if first.Last >= end {
 			err = l.checkEnd(s, f, offset)
 		}
 		return Data{First: offset, UpperBound: offset}, true, err
@@ -135,28 +136,28 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 			return d, false, err
 		}
 		if beyond {
-			stop = b.pos
+			stop = b.Pos
 		}
 		bound = limit
 	}
-	n := stop - first.pos
+	n := stop - first.Pos
 	if n > o.MaxBytes {
 		n = max(o.MaxBytes, 0)
-		if o.MinOneBatch && n < first.size {
-			n = first.size
+		if o.MinOneBatch && n < first.Size {
+			n = first.Size
 		}
 		if n == 0 {
-			return Data{First: first.first, UpperBound: first.first}, true, nil
+			return Data{First: first.First, UpperBound: first.First}, true, nil
 		}
 		if l.anyAborted.Load() {
-			if bound, err = l.upperBound(s, first.pos+n, bound); err != nil {
+			if bound, err = l.upperBound(s, first.Pos+n, bound); err != nil {
 				return d, false, err
 			}
 		}
 	}
 	return Data{
-		Regions: []vfs.Region{{File: view, Pos: first.pos, Len: n}}, Size: n,
-		First: first.first, UpperBound: bound, held: s,
+		Regions: []vfs.Region{{File: view, Pos: first.Pos, Len: n}}, Size: n,
+		First: first.First, UpperBound: bound, held: s,
 	}, true, nil
 }
 
@@ -166,9 +167,9 @@ func (l *Log) checkEnd(s *Segment, f vfs.File, offset Offset) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b, ok, err := l.locate(s, f, offset, s.size.Load())
-	if end := l.EndOffset(); err == nil && ok && b.last >= end {
+	if end := l.EndOffset(); err == nil && ok && b.Last >= end {
 		l.RequestScrub()
-		err = &CorruptError{l.partition, s.name(logfile.LogSuffix), b.pos, offset - 1, fmt.Errorf("a batch claims the offsets %d to %d of a log that ends at %d", b.first, b.last, end)}
+		err = &CorruptError{l.partition, s.name(logfile.LogSuffix), b.Pos, offset - 1, fmt.Errorf("a batch claims the offsets %d to %d of a log that ends at %d", b.First, b.Last, end)}
 	}
 	return err
 }
@@ -184,58 +185,58 @@ func (l *Log) upperBound(s *Segment, pos int64, otherwise Offset) (Offset, error
 
 // locate finds the first batch whose last offset is not below target within the first size bytes of a segment. !ok: there is none.
 // The most recent batches are remembered; for others it is the index and a scan of headers from there.
-func (l *Log) locate(s *Segment, f vfs.File, target Offset, size int64) (b found, ok bool, err error) {
+func (l *Log) locate(s *Segment, f vfs.File, target Offset, size int64) (b batchfile.Location, ok bool, err error) {
 	if target >= s.base {
 		if r := s.ring.Load(); r != nil {
 			b, ok, past := r.find(int64(target - s.base))
-			if ok && b.pos+b.size <= size {
-				b.first += s.base
-				b.last += s.base
+			if ok && b.Pos+b.Size <= size {
+				b.First += s.base
+				b.Last += s.base
 				return b, true, nil
 			}
 			if past || ok {
-				return found{}, false, nil // it is not within size yet
+				return batchfile.Location{}, false, nil // it is not within size yet
 			}
 		}
 	}
 	for attempt := 0; ; attempt++ {
 		x, err := l.indexesOf(s)
 		if err != nil {
-			return found{}, false, err
+			return batchfile.Location{}, false, err
 		}
 		b, ok, err = l.locateByIndex(s, x, f, target, size)
 		if !logfile.NeedsRebuild(err) || attempt > 0 {
 			return b, ok, err
 		}
 		if err := l.distrust(s, x, f, err); err != nil {
-			return found{}, false, err
+			return batchfile.Location{}, false, err
 		}
 	}
 }
 
-func (l *Log) locateByIndex(s *Segment, x *index.Set, f vfs.File, target Offset, size int64) (found, bool, error) {
+func (l *Log) locateByIndex(s *Segment, x *index.Set, f vfs.File, target Offset, size int64) (batchfile.Location, bool, error) {
 	last, indexed, err := x.Lookup(target)
 	if err != nil {
-		return found{}, false, err
+		return batchfile.Location{}, false, err
 	}
 	from := int64(last.Pos)
-	scan := scanHeaders(f, from, size, locateChunk)
-	defer scan.close()
-	for first := true; scan.advance(); first = false {
-		if first && indexed && scan.last != last.Offset {
-			return found{}, false, logfile.Malformed("%s: entry (%d, %d) points to the batch of offset %d", s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos, scan.last)
+	scan := batchfile.ScanHeaders(f, from, size, batchfile.LocateChunk)
+	defer scan.Close()
+	for first := true; scan.Next(); first = false {
+		if first && indexed && scan.Last != last.Offset {
+			return batchfile.Location{}, false, logfile.Malformed("%s: entry (%d, %d) points to the batch of offset %d", s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos, scan.Last)
 		}
-		if scan.last >= target {
-			return scan.found, true, nil
+		if scan.Last >= target {
+			return scan.Location, true, nil
 		}
 	}
-	if indexed && scan.at == from && from < size && scan.err == nil {
-		return found{}, false, logfile.Malformed("%s: entry (%d, %d) points to no batch", s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos)
+	if indexed && scan.NextPos == from && from < size && scan.Err == nil {
+		return batchfile.Location{}, false, logfile.Malformed("%s: entry (%d, %d) points to no batch", s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos)
 	}
-	if errors.Is(scan.err, io.ErrUnexpectedEOF) {
-		return found{}, false, errSegmentGone // truncated under us
+	if errors.Is(scan.Err, io.ErrUnexpectedEOF) {
+		return batchfile.Location{}, false, ErrSegmentGone // truncated under us
 	}
-	return found{}, false, scan.err
+	return batchfile.Location{}, false, scan.Err
 }
 
 // distrust replaces the indexes of a closed segment, which were found to be wrong, by new ones.
@@ -245,8 +246,8 @@ func (l *Log) distrust(s *Segment, x *index.Set, f vfs.File, cause error) error 
 	if s.idx.Load() != x {
 		return nil
 	}
-	if s.isGone() { // compaction has put another in its place, and its indexes by the same names
-		return errSegmentGone
+	if s.Gone() { // compaction has put another in its place, and its indexes by the same names
+		return ErrSegmentGone
 	}
 	if s.ring.Load() != nil {
 		return cause // the active segment's are in memory, and ours
@@ -279,7 +280,7 @@ func (l *Log) AbortedTransactions(from, upperBound Offset) ([]AbortedTransaction
 
 func abortedIn(segs []*Segment, from, upperBound Offset) iter.Seq[index.AbortedTxn] {
 	return func(yield func(index.AbortedTxn) bool) {
-		for _, s := range segs[segmentAt(segs, from):] {
+		for _, s := range segs[SegmentAt(segs, from):] {
 			txns := s.AbortedTxns()
 			for _, t := range txns[sort.Search(len(txns), func(j int) bool { return txns[j].LastOffset >= from }):] {
 				if t.FirstOffset < upperBound && !yield(t) || t.LastStableOffset >= upperBound {

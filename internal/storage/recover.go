@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -37,33 +37,33 @@ func (op *opening) recoverSegment(segs []*Segment, i int, unflushed bool, why st
 	if i+1 < len(segs) {
 		limit = min(limit, segs[i+1].base)
 	}
-	valid, fault, err := walkEntries(f, size, func(pos int64, e record.Entry) error {
-		b := found{pos: pos, size: int64(len(e)), first: e.BaseOffset(), last: e.LastOffset()}
+	valid, fault, err := batchfile.Walk(f, size, func(pos int64, e record.Entry) error {
+		b := batchfile.Location{Pos: pos, Size: int64(len(e)), First: e.BaseOffset(), Last: e.LastOffset()}
 		switch {
-		case b.first < expect:
-			return &record.FormatError{Reason: fmt.Sprintf("offsets %d to %d come after %d", b.first, b.last, expect-1)}
-		case b.first-expect >= index.DeltaLimit, op.metadata && b.first != expect:
+		case b.First < expect:
+			return &record.FormatError{Reason: fmt.Sprintf("offsets %d to %d come after %d", b.First, b.Last, expect-1)}
+		case b.First-expect >= index.DeltaLimit, op.metadata && b.First != expect:
 			// No log leaves such a gap. Base offsets lie outside of the checksum: this one's bytes were never written.
-			return &record.FormatError{Reason: fmt.Sprintf("offset %d follows %d", b.first, expect-1)}
-		case b.last >= limit && limit-s.base < index.DeltaLimit:
+			return &record.FormatError{Reason: fmt.Sprintf("offset %d follows %d", b.First, expect-1)}
+		case b.Last >= limit && limit-s.base < index.DeltaLimit:
 			// The log was truncated to there and went on in the next segment; the cut of this one did not survive.
 			overlaps = true
-			return &record.FormatError{Reason: fmt.Sprintf("offsets %d to %d reach into the next segment, which begins at %d", b.first, b.last, limit)}
+			return &record.FormatError{Reason: fmt.Sprintf("offsets %d to %d reach into the next segment, which begins at %d", b.First, b.Last, limit)}
 		}
 		if err := e.Check(); err != nil {
 			return err
 		}
-		if b.last >= limit {
-			tooFar = b.first
-			return &record.FormatError{Reason: fmt.Sprintf("offset %d is too far from the segment's base", b.last)}
+		if b.Last >= limit {
+			tooFar = b.First
+			return &record.FormatError{Reason: fmt.Sprintf("offset %d is too far from the segment's base", b.Last)}
 		}
-		expect = b.last + 1
+		expect = b.Last + 1
 		batches++
-		builder.Add(b.pos, b.size, b.last, e.MaxTimestamp())
+		builder.Add(b.Pos, b.Size, b.Last, e.MaxTimestamp())
 		// The entries for unflushed batches may be missing or outdated. Assigning drops all later entries, which is
 		// right only here, where all later segments are read too.
-		if epoch := e.LeaderEpoch(); unflushed && epoch >= 0 && (epoch != op.epochs.epochAt(b.first) || epoch != op.epochs.epochAt(b.last)) {
-			op.epochs.assign(epoch, b.first)
+		if epoch := e.LeaderEpoch(); unflushed && epoch >= 0 && (epoch != op.epochs.epochAt(b.First) || epoch != op.epochs.epochAt(b.Last)) {
+			op.epochs.assign(epoch, b.First)
 		}
 		if e.Magic() < 2 {
 			return nil
@@ -164,55 +164,6 @@ func (op *opening) segmentHasTxns(i int) bool {
 	return i < len(op.list.segments) && op.list.segments[i].txnIndex
 }
 
-// walkEntries hands every entry of a .log file to each, in order, its bytes read in large pieces and valid during the call. It
-// stops where an entry is not whole, or each objects with a *record.FormatError: valid is where that entry begins, fault what was
-// wrong. err is the disk's.
-func walkEntries(f io.ReaderAt, size int64, each func(pos int64, e record.Entry) error) (valid int64, fault, err error) {
-	buf := logfile.GetBuffer(logfile.RecoveryChunk)
-	defer func() { logfile.PutBuffer(buf) }()
-	for valid < size {
-		got := (*buf)[:min(int64(len(*buf)), size-valid)]
-		if err := logfile.ReadFull(f, got, valid); err != nil {
-			return valid, nil, err
-		}
-		before := valid
-		for rest := got; ; {
-			e, err := record.FirstEntry(rest)
-			if err == nil {
-				err = each(valid, e)
-			}
-			if errors.Is(err, io.ErrUnexpectedEOF) {
-				break // beyond this piece, or beyond the file
-			}
-			if err != nil {
-				return valid, err, nil
-			}
-			valid += int64(len(e))
-			if rest = rest[len(e):]; len(rest) == 0 {
-				break
-			}
-		}
-		if valid > before {
-			continue
-		}
-		// Not one whole entry in a full piece: the next is larger, or ends beyond the file.
-		need := int64(record.MinEntry)
-		if len(got) >= record.MinEntry {
-			n, err := record.EntrySize(got)
-			if err != nil {
-				return valid, err, nil
-			}
-			need = n
-		}
-		if need > size-valid {
-			return valid, fmt.Errorf("an entry of %d bytes where %d are left", need, size-valid), nil
-		}
-		logfile.PutBuffer(buf)
-		buf = logfile.GetBuffer(int(need))
-	}
-	return valid, nil, nil
-}
-
 // producersTo makes the producers' state that of the log below end: from the newest snapshot, and the batches after it.
 func (op *opening) producersTo(segs []*Segment, end, start Offset) error {
 	ps := op.producers
@@ -267,19 +218,19 @@ func (l *Log) replaySegment(s *Segment, end Offset) error {
 		if err != nil || !ok {
 			return err
 		}
-		from = b.pos
+		from = b.Pos
 	}
-	scan := scanHeaders(f, from, s.size.Load(), logfile.ScanChunk)
-	defer scan.close()
-	for scan.advance() {
-		if scan.first >= end {
+	scan := batchfile.ScanHeaders(f, from, s.size.Load(), logfile.ScanChunk)
+	defer scan.Close()
+	for scan.Next() {
+		if scan.First >= end {
 			break
 		}
-		h := scan.header
+		h := scan.Header
 		if h.Magic() == 2 && h.Batch().HasProducer() {
 			b := h.Batch()
 			if b.IsControl() {
-				e, buf, err := readEntry(f, scan.found)
+				e, buf, err := batchfile.ReadEntry(f, scan.Location)
 				if err != nil {
 					return err
 				}
@@ -289,9 +240,9 @@ func (l *Log) replaySegment(s *Segment, end Offset) error {
 				ps.Apply(b, false)
 			}
 		}
-		ps.SetEndOffset(scan.last + 1)
+		ps.SetEndOffset(scan.Last + 1)
 	}
-	return scan.err
+	return scan.Err
 }
 
 // cutDurably shortens a .log file. Without the fsync, a power cut could bring the old batches back among
@@ -316,7 +267,7 @@ func WalkBatches(fsys vfs.FS, name string, each func(record.Batch) error) (damag
 		return nil, err
 	}
 	var refused error
-	_, damage, err = walkEntries(f, size, func(_ int64, e record.Entry) error {
+	_, damage, err = batchfile.Walk(f, size, func(_ int64, e record.Entry) error {
 		b, err := record.FirstBatch(e)
 		if err == nil {
 			err = e.Check()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -103,34 +104,34 @@ func (f remoteFile) around(x *RemoteIndex, offset Offset, ms int64) (from, to in
 }
 
 // seek returns the first batch between two positions that reaches both offset and ms. Its size is 0 if there is none.
-func (f remoteFile) seek(in io.ReaderAt, from, to int64, offset Offset, ms int64) (found, error) {
-	scan := scanHeaders(in, from, to, locateChunk)
-	defer scan.close()
-	for scan.advance() && scan.last < f.to {
-		if scan.last >= offset && scan.header.MaxTimestamp() >= ms {
-			return scan.found, nil
+func (f remoteFile) seek(in io.ReaderAt, from, to int64, offset Offset, ms int64) (batchfile.Location, error) {
+	scan := batchfile.ScanHeaders(in, from, to, batchfile.LocateChunk)
+	defer scan.Close()
+	for scan.Next() && scan.Last < f.to {
+		if scan.Last >= offset && scan.Header.MaxTimestamp() >= ms {
+			return scan.Location, nil
 		}
 	}
-	return found{}, cmp.Or(scan.err, scan.fault)
+	return batchfile.Location{}, cmp.Or(scan.Err, scan.Fault)
 }
 
 // load finds the batch of an offset between two positions. If that is within o's size limit, content begins with it.
 // The caller puts buf back unless it is nil.
-func (f remoteFile) load(from, to int64, offset Offset, o ReadOptions) (first found, content []byte, buf *[]byte, err error) {
+func (f remoteFile) load(from, to int64, offset Offset, o ReadOptions) (first batchfile.Location, content []byte, buf *[]byte, err error) {
 	size := min(o.MaxBytes, RemoteReadMax)
 	if !o.MinOneBatch {
-		if first, err = f.seek(f, from, to, offset, math.MinInt64); err == nil && first.size > 0 && first.size <= o.MaxBytes {
-			content, buf, err = readEntry(f, found{pos: first.pos, size: min(max(size, first.size), f.Bytes-first.pos)})
+		if first, err = f.seek(f, from, to, offset, math.MinInt64); err == nil && first.Size > 0 && first.Size <= o.MaxBytes {
+			content, buf, err = batchfile.ReadEntry(f, batchfile.Location{Pos: first.Pos, Size: min(max(size, first.Size), f.Bytes-first.Pos)})
 		}
 		return first, content, buf, err
 	}
 	// The caller's progress depends on this read, so it is a single call of the RemoteReader.
 	span := max(to-from, min(remoteIndexInterval+size, RemoteReadMax, f.Bytes-from))
-	if content, buf, err = readEntry(f, found{pos: from, size: span}); err != nil {
+	if content, buf, err = batchfile.ReadEntry(f, batchfile.Location{Pos: from, Size: span}); err != nil {
 		return first, nil, nil, err
 	}
 	first, err = f.seek(bytes.NewReader(content), 0, to-from, offset, math.MinInt64)
-	return first, content[first.pos:min(span, first.pos+max(size, first.size))], buf, err
+	return first, content[first.Pos:min(span, first.Pos+max(size, first.Size))], buf, err
 }
 
 // readRemote is read below the local segments.
@@ -147,17 +148,17 @@ func (l *Log) readRemote(offset Offset, o ReadOptions) (Data, error) {
 	}
 	from, to := f.around(x, offset, math.MinInt64)
 	first, content, buf, err := f.load(from, to, offset, o)
-	d, limit := Data{First: first.first, buffer: buf, remoteAborts: x.Aborted}, min(o.Limit, f.to)
-	if err != nil || first.size == 0 || first.last >= limit || buf == nil {
+	d, limit := Data{First: first.First, buffer: buf, remoteAborts: x.Aborted}, min(o.Limit, f.to)
+	if err != nil || first.Size == 0 || first.Last >= limit || buf == nil {
 		switch d.Release(); {
 		case err != nil:
 			return Data{}, &RemoteError{l.partition, offset, err}
-		case first.size == 0 && f.to < o.Limit: // a gap from a time when the topic was compacted
+		case first.Size == 0 && f.to < o.Limit: // a gap from a time when the topic was compacted
 			return l.read(f.to, o)
 		}
 		return Data{First: offset, UpperBound: offset}, nil
 	}
-	if o.MaxBytes > locateChunk { // not just a look at one header
+	if o.MaxBytes > batchfile.LocateChunk { // not just a look at one header
 		var next []*RemoteSegment
 		for _, r := range ranges[:min(len(ranges), readAheadSegments)] {
 			if r.from < l.FirstBaseOffset() {
@@ -268,10 +269,10 @@ func (f remoteFile) findTime(ms int64) (TimestampOffset, error) {
 	for from := f.from; ; {
 		pos, _ := f.around(x, from, ms)
 		b, err := f.seek(f, pos, f.Bytes, from, ms)
-		if err != nil || b.size == 0 {
+		if err != nil || b.Size == 0 {
 			return noOffset, err
 		}
-		e, buf, err := readEntry(f, b)
+		e, buf, err := batchfile.ReadEntry(f, b)
 		if err != nil {
 			return noOffset, err
 		}
@@ -280,6 +281,6 @@ func (f remoteFile) findTime(ms int64) (TimestampOffset, error) {
 		if logfile.PutBuffer(buf); err != nil || at.Offset >= 0 {
 			return at, err
 		}
-		from = b.last + 1
+		from = b.Last + 1
 	}
 }

@@ -87,7 +87,7 @@ func (l *Log) RemoteStatus() *RemoteStatus {
 		s.Segments, s.Bytes = s.Segments+1, s.Bytes+r.Bytes
 	}
 	if segs := l.list(); !s.CopyDisabled {
-		for _, seg := range segs[segmentAt(segs, s.CopiedEnd) : len(segs)-1] {
+		for _, seg := range segs[SegmentAt(segs, s.CopiedEnd) : len(segs)-1] {
 			s.LagSegments, s.LagBytes = s.LagSegments+1, s.LagBytes+seg.Size()
 		}
 	}

@@ -40,7 +40,7 @@ func (l *Log) NextUpload(highWatermark func() Offset) (_ *Upload, err error) {
 		return nil, err
 	}
 	segs := l.list()
-	segs = segs[segmentAt(segs, l.CopiedEnd()):]
+	segs = segs[SegmentAt(segs, l.CopiedEnd()):]
 	if len(segs) < 2 || segs[1].base > l.LastStableOffset(highWatermark()) {
 		return nil, nil
 	}

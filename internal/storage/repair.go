@@ -9,6 +9,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 )
 
 // errReplicaDiffers means that a replica's batches cannot replace the damaged ones: it lacks them, has diverged, or has
@@ -27,9 +28,9 @@ func (l *Log) Repair(ctx context.Context, d CorruptRange, fetch func(ctx context
 	}
 	defer l.endRewrite()
 	l.mu.Lock()
-	segs, truncations := l.list(), l.truncations
+	segs, truncations := l.list(), l.truncations.Load()
 	l.mu.Unlock()
-	s := segs[segmentAt(segs, d.Segment)]
+	s := segs[SegmentAt(segs, d.Segment)]
 	damage, err := l.scrubSegment(ctx, s, nil)
 	if err != nil || len(damage) == 0 {
 		return err
@@ -104,7 +105,7 @@ func (r *repair) write(s *Segment, damage []CorruptRange) error {
 
 // keep copies the valid batches between two positions.
 func (r *repair) keep(f vfs.File, from, to int64) error {
-	_, fault, err := walkEntries(io.NewSectionReader(f, from, to-from), to-from, func(_ int64, e record.Entry) error {
+	_, fault, err := batchfile.Walk(io.NewSectionReader(f, from, to-from), to-from, func(_ int64, e record.Entry) error {
 		return r.add(e)
 	})
 	return errors.Join(fault, err)

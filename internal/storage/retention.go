@@ -148,7 +148,7 @@ func (l *Log) applyPolicy(p policy, v *retentionView, hw Offset) (int, error) {
 		if remote := l.remote.segments.Load(); remote != nil && len(remote.Segments) > 0 && !remote.Fenced() {
 			return 0, nil
 		}
-		copied := segmentAt(v.segments, l.ConfirmedEnd()) // keeps I13
+		copied := SegmentAt(v.segments, l.ConfirmedEnd()) // keeps I13
 		if len(causes) == len(v.segments) && copied == len(causes)-1 {
 			if err := l.roll(l.EndOffset(), p.name+" is exceeded, and only a closed segment is uploaded"); err != nil && (copied == 0 || l.Err() != nil) {
 				return 0, err

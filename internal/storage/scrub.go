@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -44,7 +45,7 @@ func (l *Log) Scrub(ctx context.Context, throttle func(bytes int) error) ([]Corr
 	epochsErr := l.CheckEpochs() // otherwise a wrong cache would make sound batches look corrupt
 	for _, s := range l.list() {
 		damage, err := l.scrubSegment(ctx, s, throttle)
-		if err != nil && !errors.Is(err, errSegmentGone) {
+		if err != nil && !errors.Is(err, ErrSegmentGone) {
 			return all, err
 		}
 		all = append(all, damage...)
@@ -82,12 +83,12 @@ func paced(ctx context.Context, throttle func(bytes int) error) func(int) error 
 func (l *Log) scrubSegment(ctx context.Context, s *Segment, throttle func(int) error) (_ []CorruptRange, err error) {
 	l.mu.Lock()
 	c := scrubber{l: l, s: s, size: s.Size(), limit: l.EndOffset(), pace: paced(ctx, throttle)}
-	segs, truncations, err := l.list(), l.truncations, l.usable()
+	segs, truncations, err := l.list(), l.truncations.Load(), l.usable()
 	l.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	if i := segmentAt(segs, s.base) + 1; i < len(segs) {
+	if i := SegmentAt(segs, s.base) + 1; i < len(segs) {
 		c.limit = segs[i].base
 	}
 	if c.f, err = s.Acquire(); err != nil {
@@ -103,8 +104,8 @@ func (l *Log) scrubSegment(ctx context.Context, s *Segment, throttle func(int) e
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s.isGone() || l.truncations != truncations {
-		return nil, errSegmentGone
+	if s.Gone() || l.truncations.Load() != truncations {
+		return nil, ErrSegmentGone
 	}
 	return damage, nil
 }
@@ -114,21 +115,21 @@ func (c *scrubber) run() (all []CorruptRange) {
 	var afterGap *CorruptRange // begins at the previous batch, if offsets were skipped before that
 	for pos := int64(0); pos < c.size && c.err == nil; {
 		b, fault := c.check(pos)
-		if fault == nil && b.first >= next {
-			if afterGap = nil; b.first > next {
+		if fault == nil && b.First >= next {
+			if afterGap = nil; b.First > next {
 				afterGap = &CorruptRange{From: next, Pos: pos}
 			}
-			pos, next = pos+b.size, b.last+1
+			pos, next = pos+b.Size, b.Last+1
 			continue
 		}
 		d := CorruptRange{From: next, Pos: pos}
 		if fault == nil {
-			fault = fmt.Errorf("base offset %d follows offset %d", b.first, next-1)
+			fault = fmt.Errorf("base offset %d follows offset %d", b.First, next-1)
 			if afterGap != nil { // either of the two base offsets may be wrong
 				d = *afterGap
 			}
 		}
-		pos, next = c.resume(pos, b.size, d.From)
+		pos, next = c.resume(pos, b.Size, d.From)
 		d.Segment, d.To, d.Len, d.Err = c.s.base, next, pos-d.Pos, fault
 		all, afterGap = append(all, d), nil
 	}
@@ -141,8 +142,8 @@ func (c *scrubber) resume(pos, size int64, from Offset) (int64, Offset) {
 	if size > 0 && pos+size < c.size {
 		b, fault := c.check(pos + size)
 		damaged, err := c.read(pos, min(size, record.HeaderSize))
-		if fault == nil && err == nil && size >= record.HeaderSize && b.first > from && b.first == from+Offset(record.Batch(damaged).LastOffsetDelta())+1 {
-			return b.pos, b.first
+		if fault == nil && err == nil && size >= record.HeaderSize && b.First > from && b.First == from+Offset(record.Batch(damaged).LastOffsetDelta())+1 {
+			return b.Pos, b.First
 		}
 	}
 	x, err := c.l.indexesOf(c.s)
@@ -155,26 +156,26 @@ func (c *scrubber) resume(pos, size int64, from Offset) (int64, Offset) {
 			break
 		}
 		pos = int64(e.Pos)
-		if b, fault := c.check(pos); fault == nil && b.last == e.Offset && b.first >= from {
-			return pos, b.first
+		if b, fault := c.check(pos); fault == nil && b.Last == e.Offset && b.First >= from {
+			return pos, b.First
 		}
 	}
 	return c.size, c.limit // also without a readable index
 }
 
 // check verifies the batch at pos by itself. b is set if its header could be parsed.
-func (c *scrubber) check(pos int64) (b found, fault error) {
+func (c *scrubber) check(pos int64) (b batchfile.Location, fault error) {
 	head, err := c.read(pos, min(c.size-pos, record.HeaderSize))
 	if err != nil {
 		return b, err
 	}
-	h, size, err := entryHeader(head, c.size-pos)
+	h, size, err := batchfile.ParseHeader(head, c.size-pos)
 	if err != nil {
 		return b, err
 	}
-	b = found{pos, size, h.BaseOffset(), h.LastOffset()}
-	if b.last >= c.limit {
-		return b, fmt.Errorf("offset %d is beyond the segment's end %d", b.last, c.limit)
+	b = batchfile.Location{Pos: pos, Size: size, First: h.BaseOffset(), Last: h.LastOffset()}
+	if b.Last >= c.limit {
+		return b, fmt.Errorf("offset %d is beyond the segment's end %d", b.Last, c.limit)
 	}
 	if err := c.l.checkEpoch(h); err != nil {
 		return b, err

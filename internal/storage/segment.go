@@ -9,13 +9,14 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// errSegmentGone is what a segment says that was deleted or closed since its list was read: read the list again.
-var errSegmentGone = segments.ErrGone
+// ErrSegmentGone means that a segment was deleted, replaced or closed after it was listed. List the segments again.
+var ErrSegmentGone = segments.ErrGone
 
 // A Segment is a .log file and what belongs to it. Its descriptor is open while somebody reads or appends, and a while longer
 // (see segments.File); what is known of a closed segment's indexes is read when first wanted.
@@ -66,7 +67,8 @@ func (s *Segment) Acquire() (vfs.File, error) { return s.desc.Acquire(s) }
 // Release gives back what acquire gave.
 func (s *Segment) Release() { s.desc.Release() }
 
-func (s *Segment) isGone() bool { return s.desc.Gone() }
+// Gone reports whether the segment was deleted, replaced or closed.
+func (s *Segment) Gone() bool { return s.desc.Gone() }
 
 // retire makes the last holder close the file, now or later.
 func (s *Segment) retire() {
@@ -158,15 +160,9 @@ func (r *tailRing) add(first, last, pos, size int64) {
 	r.n.Store(n + 1)
 }
 
-// A found is a batch in a segment.
-type found struct {
-	pos, size   int64
-	first, last Offset
-}
-
 // find returns the first batch whose last offset is not below target (relative to the segment's base). past: target is beyond
 // every batch. Neither ok nor past: the ring does not know.
-func (r *tailRing) find(target int64) (b found, ok, past bool) {
+func (r *tailRing) find(target int64) (b batchfile.Location, ok, past bool) {
 	n := r.n.Load()
 	// The slots read here are overwritten by the second append from now at the soonest.
 	i := n
@@ -177,13 +173,13 @@ func (r *tailRing) find(target int64) (b found, ok, past bool) {
 			ok, past = i < n, i == n
 			break
 		}
-		b = found{pos: int64(end & 0xffffffff), size: int64(head & 0xffffffff), first: Offset(head >> 32), last: Offset(end >> 32)}
+		b = batchfile.Location{Pos: int64(end & 0xffffffff), Size: int64(head & 0xffffffff), First: Offset(head >> 32), Last: Offset(end >> 32)}
 	}
-	if i == 0 && n > 0 && b.pos == 0 {
+	if i == 0 && n > 0 && b.Pos == 0 {
 		ok = true // the segment's very first batch
 	}
 	if r.n.Load()-n > 1 {
-		return found{}, false, false
+		return batchfile.Location{}, false, false
 	}
 	return b, ok, past
 }
@@ -252,11 +248,11 @@ func (s *Segment) FirstBatchTimestamp() (int64, error) {
 	b := head[:min(size, record.HeaderSize)]
 	if err := logfile.ReadFull(f, b, 0); err != nil {
 		if err == io.ErrUnexpectedEOF {
-			return 0, errSegmentGone // truncated
+			return 0, ErrSegmentGone // truncated
 		}
 		return 0, err
 	}
-	h, _, err := entryHeader(b, size)
+	h, _, err := batchfile.ParseHeader(b, size)
 	if err != nil {
 		return 0, nil // whoever reads it all will say so
 	}

@@ -41,7 +41,7 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	switch {
 	case at < 0 || at+len(inputs) >= len(segs) || !slices.Equal(segs[at:at+len(inputs)], inputs):
 		return abortf("segments were deleted meanwhile")
-	case l.truncations != truncations:
+	case l.truncations.Load() != truncations:
 		return abortf("the log was truncated meanwhile")
 
 	}

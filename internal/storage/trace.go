@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 )
 
@@ -118,15 +119,15 @@ func (l *Log) trace(offset, found, limit Offset, ms *int64) (*LookupTrace, error
 	if t.OffsetIndex, err = x.TraceLookup(max(offset, s.base)); err != nil {
 		return nil, err
 	}
-	scan := scanHeaders(batch.File, t.OffsetIndex.Result, batch.Pos+batch.Len, locateChunk)
-	defer scan.close()
-	for scan.advance() {
+	scan := batchfile.ScanHeaders(batch.File, t.OffsetIndex.Result, batch.Pos+batch.Len, batchfile.LocateChunk)
+	defer scan.Close()
+	for scan.Next() {
 		if t.ScannedCount++; t.ScannedCount > scannedMax {
 			t.Scanned = t.Scanned[1:]
 		}
-		t.Scanned = append(t.Scanned, ScannedBatch{scan.pos, scan.size, scan.first, scan.last, scan.header.MaxTimestamp()})
+		t.Scanned = append(t.Scanned, ScannedBatch{scan.Pos, scan.Size, scan.First, scan.Last, scan.Header.MaxTimestamp()})
 	}
-	return t, cmp.Or(scan.err, scan.fault)
+	return t, cmp.Or(scan.Err, scan.Fault)
 }
 
 // FirstTimestampFrom returns the timestamp of the first batch of the first segment at or after base, or 0 if there is none.

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -40,10 +41,10 @@ func (l *Log) Truncate(offset Offset) error {
 	}
 	if offset < l.StartOffset() {
 		start := RemoteStart{LogStart: l.StartOffset(), LocalStart: l.StartOffset()}
-		return l.restartAfter(segmentAt(l.list(), offset)+1, start, "truncated inside its first batch")
+		return l.restartAfter(SegmentAt(l.list(), offset)+1, start, "truncated inside its first batch")
 	}
 	l.event("truncate", offset, "requested; the log ended at %d", l.EndOffset())
-	l.truncations++
+	l.truncations.Add(1)
 	l.synced = min(l.synced, offset)
 	if l.RecoveryPoint() > offset {
 		l.recoveryPoint.Store(int64(offset))
@@ -64,7 +65,7 @@ func (l *Log) Truncate(offset Offset) error {
 // batchBoundary returns the base offset of the batch that holds offset, or offset if none does. mu is held.
 func (l *Log) batchBoundary(offset Offset) (Offset, error) {
 	segs := l.list()
-	s := segs[segmentAt(segs, offset)]
+	s := segs[SegmentAt(segs, offset)]
 	f, err := s.Acquire()
 	if err != nil {
 		return 0, err
@@ -72,14 +73,9 @@ func (l *Log) batchBoundary(offset Offset) (Offset, error) {
 	defer s.Release()
 	b, ok, err := l.locate(s, f, offset, s.size.Load())
 	if ok {
-		offset = min(offset, b.first)
+		offset = min(offset, b.First)
 	}
 	return offset, err
-}
-
-// segmentAt returns the number of the last segment that begins at or below offset, or 0.
-func segmentAt(segs []*Segment, offset Offset) int {
-	return max(sort.Search(len(segs), func(i int) bool { return segs[i].base > offset })-1, 0)
 }
 
 // discardTail discards segments newest first and each durably, so that a crash leaves no gap. mu is held.
@@ -98,7 +94,7 @@ func (l *Log) discardTail(gone []*Segment) error {
 // cutSegments removes what reaches offset from the files, and publishes the new end. mu is held.
 func (l *Log) cutSegments(offset Offset) error {
 	segs := l.list()
-	n := segmentAt(segs, offset) + 1
+	n := SegmentAt(segs, offset) + 1
 	kept, gone := segs[:n:n], segs[n:]
 	s := kept[n-1]
 	f, err := s.Acquire()
@@ -118,7 +114,7 @@ func (l *Log) cutSegments(offset Offset) error {
 	}
 	s.ring.Store(new(tailRing))
 	if ok {
-		size = b.pos
+		size = b.Pos
 	}
 	s.size.Store(size)
 	l.segments.Store(kept)
@@ -168,15 +164,15 @@ func (l *Log) largestAgain(s *Segment, x *index.Set, size int64) error {
 		return err
 	}
 	from := int64(e.Pos)
-	scan := scanHeaders(l.fileOf(s), from, size, logfile.ScanChunk)
-	defer scan.close()
-	for scan.advance() {
-		if ms := scan.header.MaxTimestamp(); ms > largest.Timestamp {
-			largest = index.TimeEntry{Timestamp: ms, Offset: scan.last}
+	scan := batchfile.ScanHeaders(l.fileOf(s), from, size, logfile.ScanChunk)
+	defer scan.Close()
+	for scan.Next() {
+		if ms := scan.Header.MaxTimestamp(); ms > largest.Timestamp {
+			largest = index.TimeEntry{Timestamp: ms, Offset: scan.Last}
 		}
 	}
 	s.setLargest(largest)
-	return scan.err
+	return scan.Err
 }
 
 // rewindProducers makes the producers' state that of a log that ends at end. mu is held.
@@ -212,9 +208,9 @@ func (l *Log) cutFile(s *Segment, offset Offset) error {
 	if !ok {
 		return err
 	}
-	s.size.Store(b.pos)
-	s.view.Store(s.viewOf(f).Cut(b.pos))
-	return cutDurably(f, b.pos)
+	s.size.Store(b.Pos)
+	s.view.Store(s.viewOf(f).Cut(b.Pos))
+	return cutDurably(f, b.Pos)
 }
 
 // restartAt is TruncateFullyAndStartAt with mu held. When it fails, so has the log.
@@ -230,7 +226,7 @@ func (l *Log) restartWith(s RemoteStart, cause string) error { return l.restartA
 func (l *Log) restartAfter(n int, s RemoteStart, cause string) error {
 	offset := s.LocalStart
 	l.event("truncate", offset, "emptied, to start at %d: %s", offset, cause)
-	l.truncations++
+	l.truncations.Add(1)
 	gone := l.list()
 	l.active.seg.Release()
 	l.active = activeSegment{}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
@@ -123,21 +124,21 @@ func (s *Segment) scanTransactions(checker *producer.TxnIndexChecker) (fault, er
 		return nil, err
 	}
 	defer s.Release()
-	scan := scanHeaders(f, 0, s.Size(), logfile.ScanChunk)
-	defer scan.close()
-	for scan.advance() {
-		if h := scan.header; h.Magic() != 2 || !h.Batch().IsControl() {
+	scan := batchfile.ScanHeaders(f, 0, s.Size(), logfile.ScanChunk)
+	defer scan.Close()
+	for scan.Next() {
+		if h := scan.Header; h.Magic() != 2 || !h.Batch().IsControl() {
 			checker.Add(h)
 			continue
 		}
-		e, buf, err := readEntry(f, scan.found)
+		e, buf, err := batchfile.ReadEntry(f, scan.Location)
 		if err != nil {
 			return nil, err
 		}
-		if scan.fault = e.Check(); scan.fault == nil {
+		if scan.Fault = e.Check(); scan.Fault == nil {
 			checker.Add(e)
 		}
 		logfile.PutBuffer(buf)
 	}
-	return scan.fault, scan.err
+	return scan.Fault, scan.Err
 }

@@ -1,0 +1,112 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"sync/atomic"
+
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// A LogDir is what a log needs of the log directory that holds it. See LogOptions.
+type LogDir struct {
+	SyncParent func() error
+	DiskFull   *atomic.Bool
+}
+
+// Files lists the files that a copy of the log needs. Deleted segments and roll marks are left out.
+func (r Rewrite) Files() (names []string, _ error) {
+	entries, err := r.log.at.FS.ReadDir(r.log.Dir())
+	for _, e := range entries {
+		name := e.Name()
+		if !e.IsDir() && !strings.HasSuffix(name, logfile.DeletedSuffix) && !strings.Contains(name, rollMarkInfix) {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+// ReadFile calls read with one of the log's files other than a .log file. No index is rebuilt meanwhile.
+// found is false if the file does not exist.
+func (r Rewrite) ReadFile(name string, read func(f io.ReaderAt, size int64) error) (found bool, _ error) {
+	r.log.indexMu.Lock()
+	defer r.log.indexMu.Unlock()
+	f, err := r.log.at.FS.OpenFile(r.log.at.Path(name), os.O_RDONLY, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return false, err
+	}
+	return true, read(f, size)
+}
+
+// A Relocation is the caller's part in switching a log to a copy. Its functions run with the log locked.
+type Relocation struct {
+	LogDir
+	// Dir is the log's directory after Commit.
+	Dir string
+	// Prepare makes the copy complete and durable. After an error the log stays where it is.
+	Prepare func(View) error
+	// Commit renames the old directory away and the copy to Dir. An error fails the log.
+	Commit func() error
+}
+
+// Relocate blocks appends, writes out what the log holds only in memory, and switches the log to a copy (I19).
+// Regions of the old files stay readable.
+func (r Rewrite) Relocate(to Relocation) error {
+	l := r.log
+	l.syncMu.Lock()
+	defer l.syncMu.Unlock()
+	return l.WithLock(func(h Locked) error {
+		err := cmp.Or(l.epochs.save(l.EndOffset()), l.active.seg.saveTxnIndex(), l.active.indexes.Finish(false))
+		if err != nil {
+			return l.diskError(err)
+		}
+		if err := to.Prepare(h.View); err != nil {
+			return err
+		}
+		return l.switchDir(to)
+	})
+}
+
+// switchDir commits a relocation and reopens the segments in the new directory. mu is held.
+func (l *Log) switchDir(to Relocation) error {
+	l.indexMu.Lock()
+	defer l.indexMu.Unlock()
+	var segs []*Segment
+	for _, old := range l.list() {
+		old.retire() // readers now wait for mu, and then find the new list
+		s := newSegment(l.at, old.base, old.Size())
+		s.largest, s.largestKnown = old.largestSoFar()
+		s.txns = old.AbortedTxns()
+		s.idx.Store(old.idx.Load())
+		s.ring.Store(old.ring.Load())
+		segs = append(segs, s)
+	}
+	if err := to.Commit(); err != nil {
+		return l.fail(err)
+	}
+	l.at.SetName(to.Dir)
+	l.placement.Store(&to.LogDir)
+	active := segs[len(segs)-1]
+	f, err := active.Acquire()
+	if err != nil {
+		return l.fail(err)
+	}
+	l.active.seg.Release()
+	l.active.seg, l.active.file = active, f
+	l.segments.Store(segs)
+	l.synced = l.EndOffset()
+	l.recoveryPoint.Store(int64(l.synced))
+	return nil
+}

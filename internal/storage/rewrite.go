@@ -1,0 +1,74 @@
+package storage
+
+import (
+	"context"
+
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// A Rewrite is the exclusive right to replace a log's segment files: by compaction, a repair or a move (I18).
+// Its View is the log when it began. Appends, reads, truncations and retention go on meanwhile.
+type Rewrite struct{ View }
+
+// BeginRewrite waits until no other rewrite runs. The caller calls End.
+func (l *Log) BeginRewrite(ctx context.Context) (Rewrite, error) {
+	if err := l.beginRewrite(ctx); err != nil {
+		return Rewrite{}, err
+	}
+	v, err := l.View()
+	if err != nil {
+		l.endRewrite()
+	}
+	return Rewrite{v}, err
+}
+
+func (l *Log) beginRewrite(ctx context.Context) error {
+	select {
+	case l.rewriting <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (l *Log) endRewrite() { <-l.rewriting }
+
+// Rewriting reports whether a Rewrite is running.
+func (l *Log) Rewriting() bool { return len(l.rewriting) > 0 }
+
+// End lets the next rewrite begin.
+func (r Rewrite) End() { r.log.endRewrite() }
+
+// Dir is the log's directory, for temporary files.
+func (r Rewrite) Dir() *logfile.Dir { return r.log.at }
+
+// Report passes an event to LogOptions.Events.
+func (r Rewrite) Report(kind string, offset Offset, cause string) {
+	r.log.event(kind, offset, "%s", cause)
+}
+
+// CloseSegment makes a segment replaceable: it rolls the log if the segment is active, and fsyncs the closed segments.
+func (r Rewrite) CloseSegment(s *Segment, cause string) error {
+	l := r.log
+	err := l.WithLock(func(Locked) error {
+		if l.active.seg != s {
+			return nil
+		}
+		return l.roll(l.EndOffset(), cause)
+	})
+	if err != nil {
+		return err
+	}
+	return l.syncs.Do(false, l.sync)
+}
+
+// NewSegment creates an empty segment that buffers its writes in buf. The caller passes it to Replace or discards it.
+func (r Rewrite) NewSegment(base Offset, buf []byte) (*CleanedSegment, error) {
+	return newCleanOutput(r.log, base, r.log.config.Load(), buf)
+}
+
+// Replace atomically puts sealed segments in the place of consecutive closed ones (I9). It returns ErrCleaningAborted
+// if one of those was deleted, or the log was truncated, since the rewrite began.
+func (r Rewrite) Replace(old []*Segment, sealed []*CleanedSegment) error {
+	return r.log.swap(old, sealed, r.truncations)
+}
