@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // Why data is still there, or no longer, as JSON on the admin listener:
@@ -54,7 +55,7 @@ const eventsShownMax = 1000
 
 func (a *Server) explainRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /explain/retention", a.explain(retentionKeys, func(tp storage.TopicPartition) (any, error) {
-		if r := a.node.Logs.ExplainRetention(tp); r != nil {
+		if r := a.node.Logs.ExplainRetention(tp, remotelog.Tiers); r != nil {
 			return r, nil
 		}
 		return nil, errNoLog

@@ -13,6 +13,8 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/inspect"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // A GroupLag is how far a group is behind on one partition: what is committed, in one moment for all groups of a coordinator, and where
@@ -101,7 +103,7 @@ func lagOf(log *storage.Log, b storage.Bounds, l GroupLag, budget *int64) GroupL
 		return l
 	}
 	l.Records = int64(end - at)
-	if n, exact, looked, err := log.CountRecords(at, end, *budget); err == nil {
+	if n, exact, looked, err := inspect.CountRecords(log, at, end, *budget); err == nil {
 		l.Records, l.Exact = n, exact
 		*budget -= looked
 	} else {
@@ -119,7 +121,7 @@ const ageBatchMax = 1 << 20
 // recordAge is the age of the first record from an offset on: by the header of its batch, or by the record itself if the batch begins
 // before the offset. A remote record counts as the newest of its segment, so that a scrape never waits for remote storage.
 func recordAge(log *storage.Log, at, end storage.Offset, now time.Time) time.Duration {
-	if ms, ok := log.RemoteMaxTimestamp(at); ok {
+	if ms, ok := remotelog.Of(log).MaxTimestampAt(at); ok {
 		return max(now.Sub(time.UnixMilli(ms)), 0)
 	}
 	d, err := log.Read(at, storage.ReadOptions{MaxBytes: record.HeaderSize, Limit: end, MinOneBatch: true})

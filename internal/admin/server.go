@@ -29,6 +29,7 @@ import (
 	"github.com/quire-log/quire/internal/share/sharefetch"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
+	"github.com/quire-log/quire/internal/storage/inspect"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/tiered"
 )
@@ -70,7 +71,7 @@ type Logs interface {
 	Logs() []*storage.Log
 	FastestTopics(n int) []logdir.TopicGrowth
 	CleanerStatuses() []cleaner.Status
-	ExplainRetention(storage.TopicPartition) *storage.RetentionReport
+	ExplainRetention(storage.TopicPartition, func(*storage.Log) *inspect.Tiers) *inspect.RetentionReport
 	ExplainCompaction(storage.TopicPartition) (*cleaner.Report, error)
 }
 

@@ -9,7 +9,9 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/inspect"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // storeFindings tests the object store. That costs requests, so only /health does it.
@@ -48,14 +50,14 @@ func (a tieredMetrics) Collect(ch chan<- prometheus.Metric) {
 	count("quire_remote_errors_total", s.Failures, "Failed operations of tiered storage.")
 	for _, p := range a.node.Replicas.Partitions() {
 		if log := p.Log(); log != nil && p.CheckLeader(-1) == nil {
-			if status := log.RemoteStatus(); status != nil {
+			if status := remotelog.Of(log).Status(); status != nil {
 				collectTiers(ch, p.TopicPartition(), status)
 			}
 		}
 	}
 }
 
-func collectTiers(ch chan<- prometheus.Metric, tp storage.TopicPartition, s *storage.RemoteStatus) {
+func collectTiers(ch chan<- prometheus.Metric, tp storage.TopicPartition, s *inspect.RemoteStatus) {
 	show := func(name string, v int64, help string) {
 		ch <- constMetric(prometheus.NewDesc(name, help, []string{"topic", "partition"}, nil), prometheus.GaugeValue, float64(v), tp.Topic, strconv.Itoa(int(tp.Partition)))
 	}

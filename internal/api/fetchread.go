@@ -10,6 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -202,7 +203,7 @@ func (s *fetchState) recordBytes() (total int64) {
 
 // boundRemoteRead limits the memory that a response holds, and waits for remote storage only while it has no records.
 func boundRemoteRead(head *fetchRequest, log *storage.Log, o *storage.ReadOptions) {
-	o.MaxBytes, o.RemoteDeadline = min(o.MaxBytes, storage.RemoteReadMax-head.remoteBytes), head.received
+	o.MaxBytes, o.RemoteDeadline = min(o.MaxBytes, remotelog.ReadMax-head.remoteBytes), head.received
 	if o.MinOneBatch {
 		head.request.Waits()
 		o.RemoteDeadline = head.received.Add(time.Duration(log.Config().RemoteFetchMs) * time.Millisecond)

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -159,13 +160,13 @@ func (h *Data) listOffset(req *wire.Request, received time.Time, img *metadata.I
 	case earliestLocalTime:
 		return at(log.LocalStartOffset())
 	case latestTieredTime:
-		if end := log.CopiedEnd(); end > log.StartOffset() {
+		if end := remotelog.Of(log).CopiedEnd(); end > log.StartOffset() {
 			return at(end - 1)
 		}
 		return noOffset, codeNone
 	case earliestPendingTieredAge:
 		if log.Tiered() {
-			return at(log.CopiedEnd())
+			return at(remotelog.Of(log).CopiedEnd())
 		}
 		return noOffset, codeNone
 	case maxTime:

@@ -6,6 +6,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/storagetest"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // The log's first segment is remote, and the remote metadata is not loaded. All producers have an open transaction.
@@ -29,9 +30,9 @@ func TestLocalSegmentsDecideOnAResentMarker(t *testing.T) {
 	for producer := range int64(3) {
 		begin(producer, 1)
 	}
-	must(t, log.SetRemote(&storage.RemoteSegments{Segments: []*storage.RemoteSegment{{End: 2, Epochs: []storage.EpochEntry{{}}}}, Fenced: func() bool { return true }}))
-	must(t, log.ConfirmCopies(func(*storage.RemoteSegment) error { return nil }), storagetest.ErrOf(log.DeleteOldSegments(log.EndOffset())))
-	if log.SetRemote(&storage.RemoteSegments{}) == nil {
+	must(t, remotelog.Of(log).SetSegments(&remotelog.Segments{List: []*remotelog.Segment{{End: 2, Epochs: []storage.EpochEntry{{}}}}, Fenced: func() bool { return true }}))
+	must(t, remotelog.Of(log).ConfirmCopies(func(*remotelog.Segment) error { return nil }), storagetest.ErrOf(log.DeleteOldSegments(log.EndOffset())))
+	if remotelog.Of(log).SetSegments(&remotelog.Segments{}) == nil {
 		t.Fatal("no offset is missing")
 	}
 	for _, c := range []struct {

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
+	"github.com/quire-log/quire/internal/storage/inspect"
 )
 
 func askExplain(t *testing.T, n *Node, path string, into any) int {
@@ -50,7 +51,7 @@ func TestExplainOverHTTP(t *testing.T) {
 		t.Fatal(err)
 	}
 	var retention []struct {
-		Report   storage.RetentionReport
+		Report   inspect.RetentionReport
 		Settings []admin.Setting
 	}
 	if code := askExplain(t, n, "/explain/retention?topic=orders", &retention); code != 200 || len(retention) != 1 || len(retention[0].Report.Segments) != 2 {

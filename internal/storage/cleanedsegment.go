@@ -222,5 +222,8 @@ func unswap(at *logfile.Dir, outputs []*CleanedSegment) error {
 // Size is the bytes appended so far.
 func (o *CleanedSegment) Size() int64 { return o.size }
 
+// EndOffset is the offset after the last batch, or the base offset if there is none.
+func (o *CleanedSegment) EndOffset() Offset { return o.next }
+
 // AppendAborted adds an entry to the transaction index.
 func (o *CleanedSegment) AppendAborted(a index.AbortedTxn) { o.txns = append(o.txns, a) }

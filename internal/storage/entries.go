@@ -8,8 +8,8 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// inspectWait is how long a person who looks at a log waits for remote storage.
-const inspectWait = 3 * time.Second
+// InspectWait is how long a read for the console or an admin request waits for remote storage.
+const InspectWait = 3 * time.Second
 
 // Entries yields copies of the batches that hold [from, limit), with one read each. It ends after an error.
 func (l *Log) Entries(from, limit Offset) iter.Seq2[record.Entry, error] {
@@ -25,7 +25,7 @@ func (l *Log) Entries(from, limit Offset) iter.Seq2[record.Entry, error] {
 }
 
 func (l *Log) entryAt(offset, limit Offset) (record.Entry, error) {
-	d, err := l.Read(offset, ReadOptions{Limit: limit, MinOneBatch: true, RemoteDeadline: time.Now().Add(inspectWait)})
+	d, err := l.Read(offset, ReadOptions{Limit: limit, MinOneBatch: true, RemoteDeadline: time.Now().Add(InspectWait)})
 	if err != nil || d.Size == 0 {
 		return nil, err
 	}

@@ -147,7 +147,7 @@ func (l *Log) correctEpochs() error {
 // rise, only an empty cache is replaced. mu is held.
 func (l *Log) rebuildEpochs() (rising bool, err error) {
 	old := l.epochs.list()
-	var rebuilt []EpochEntry
+	var rebuilt EpochHistory
 	latest, gapStart := Epoch(-1), Offset(0)
 	keepInGap := func(gapEnd Offset, next Epoch) {
 		for _, e := range old {

@@ -11,6 +11,12 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
+// An EpochEntry says where a leader epoch begins.
+type EpochEntry = checkpoint.EpochEntry
+
+// An EpochHistory lists leader epochs in ascending order. It is immutable.
+type EpochHistory []EpochEntry
+
 // An epochCache knows the leader epochs of a log. One goroutine at a time changes it (the log's mu), any number reads.
 //
 // It is written behind: a line need not be durable before the recovery point passes its offset (I8). Until then the batches
@@ -19,14 +25,14 @@ import (
 // nobody writes to none at all, however often its leader changes. See docs/decisions/0002.
 type epochCache struct {
 	at      *logfile.Dir
-	entries atomic.Pointer[[]checkpoint.EpochEntry] // immutable
-	file    []checkpoint.EpochEntry                 // what the file says, durably
-	unknown bool                                    // what the file says is not known, or makes no sense
+	entries atomic.Pointer[EpochHistory] // immutable
+	file    EpochHistory                 // what the file says, durably
+	unknown bool                         // what the file says is not known, or makes no sense
 }
 
 func newEpochCache(at *logfile.Dir) *epochCache {
 	c := &epochCache{at: at}
-	c.entries.Store(&[]checkpoint.EpochEntry{})
+	c.entries.Store(&EpochHistory{})
 	return c
 }
 
@@ -44,12 +50,12 @@ func (c *epochCache) load() error {
 			return &checkpoint.Error{File: name, Line: i + 3, Err: fmt.Errorf("epoch %d at %d is not increasing", e.Epoch, e.StartOffset)}
 		}
 	}
-	c.entries.Store(&l)
+	c.entries.Store(new(EpochHistory(l)))
 	c.file = l
 	return nil
 }
 
-func (c *epochCache) list() []checkpoint.EpochEntry { return *c.entries.Load() }
+func (c *epochCache) list() EpochHistory { return *c.entries.Load() }
 
 func (c *epochCache) latest() Epoch {
 	if l := c.list(); len(l) > 0 {
@@ -60,7 +66,7 @@ func (c *epochCache) latest() Epoch {
 
 // assigned returns the list once offset start is in epoch e, and whether it changed. Entries of later epochs or offsets
 // are dropped. An epoch that began earlier keeps its start: a replica that led without writing may fetch more of it.
-func assigned(l []EpochEntry, e Epoch, start Offset) ([]EpochEntry, bool) {
+func assigned(l EpochHistory, e Epoch, start Offset) (EpochHistory, bool) {
 	n := len(l)
 	for n > 0 && (l[n-1].Epoch > e || l[n-1].StartOffset > start || l[n-1].StartOffset == start && l[n-1].Epoch != e) {
 		n--
@@ -78,8 +84,8 @@ func (c *epochCache) assign(e Epoch, start Offset) {
 	}
 }
 
-// below returns the lines of l that begin before offset.
-func below(l []checkpoint.EpochEntry, offset Offset) []checkpoint.EpochEntry {
+// Below returns the entries that begin before offset.
+func (l EpochHistory) Below(offset Offset) EpochHistory {
 	n := len(l)
 	for n > 0 && l[n-1].StartOffset >= offset {
 		n--
@@ -89,7 +95,7 @@ func below(l []checkpoint.EpochEntry, offset Offset) []checkpoint.EpochEntry {
 
 // cutEnd forgets the leader epochs that begin at or beyond end.
 func (c *epochCache) cutEnd(end Offset) {
-	l := below(c.list(), end)
+	l := c.list().Below(end)
 	c.entries.Store(&l)
 }
 
@@ -102,7 +108,7 @@ func (c *epochCache) cutStart(start Offset) {
 }
 
 // startingAt returns the entries from start on. The epoch that covers start begins there.
-func startingAt(l []EpochEntry, start Offset) []EpochEntry {
+func startingAt(l EpochHistory, start Offset) EpochHistory {
 	n := sort.Search(len(l), func(i int) bool { return l[i].StartOffset > start })
 	if n == 0 {
 		return l
@@ -114,7 +120,7 @@ func startingAt(l []EpochEntry, start Offset) []EpochEntry {
 // After an error, of a full disk above all, the next save tries again.
 func (c *epochCache) save(offset Offset) error {
 	l := c.list()
-	if !c.unknown && slices.Equal(below(l, offset), below(c.file, offset)) {
+	if !c.unknown && slices.Equal(l.Below(offset), c.file.Below(offset)) {
 		return nil
 	}
 	if err := checkpoint.WriteEpochs(c.at.FS, c.at.Path(logfile.LeaderEpochs), l); err != nil {
@@ -143,10 +149,8 @@ func (c *epochCache) unsavedFrom(offset Offset) Offset {
 	return offset
 }
 
-// epochAt is the epoch that offset was written in, -1 if not known.
-func (c *epochCache) epochAt(offset Offset) Epoch { return epochAt(c.list(), offset) }
-
-func epochAt(l []EpochEntry, offset Offset) Epoch {
+// At returns the epoch in which offset was written, or -1 if that is not known.
+func (l EpochHistory) At(offset Offset) Epoch {
 	n := sort.Search(len(l), func(i int) bool { return l[i].StartOffset > offset })
 	if n == 0 {
 		return -1

@@ -81,7 +81,7 @@ func TestWrongCheckpointIsRebuilt(t *testing.T) {
 			if epoch, end := l.EndOffsetForEpoch(2); epoch != 1 || end != 200 {
 				t.Errorf("%v: epoch %d ends at %d", wrong, epoch, end)
 			}
-			if damage, err := l.Scrub(t.Context(), nil); err != nil || len(damage) > 0 {
+			if damage, err := Damage(l); err != nil || len(damage) > 0 {
 				t.Errorf("%v: the scrub finds %v, %v", wrong, damage, err)
 			}
 			saved, err := checkpoint.ReadEpochs(mem, name)

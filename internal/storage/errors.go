@@ -107,3 +107,9 @@ func (e *TopicIDError) Error() string {
 
 // ErrDiskWatermark is why a client's append was refused before the disk was really full.
 var ErrDiskWatermark = errors.New("the log directory has less free space than disk.watermark.bytes: produce is refused until space is freed")
+
+// RequestScrub notes that a reader met corruption, so that the log is scrubbed soon.
+func (l *Log) RequestScrub() { l.suspect.Store(true) }
+
+// TakeScrubRequest reports whether RequestScrub was called since the last TakeScrubRequest.
+func (l *Log) TakeScrubRequest() bool { return l.suspect.Swap(false) }

@@ -1,5 +1,10 @@
 package storage
 
+import (
+	"fmt"
+	"time"
+)
+
 // An Event is a decision about somebody's data, with its cause.
 type Event struct {
 	Partition TopicPartition
@@ -10,3 +15,14 @@ type Event struct {
 
 // CauseDeleteRecords is the Cause of the "log-start" event of Log.DeleteRecords.
 const CauseDeleteRecords = "records below it were deleted by request"
+
+// FormatAge formats a duration for messages, such as "1h30m0s" or "2.5 days".
+func FormatAge(ms int64) string {
+	switch {
+	case ms >= 1000*24*3600*1000:
+		return fmt.Sprintf("%d days", ms/(24*3600*1000))
+	case ms >= 48*3600*1000:
+		return fmt.Sprintf("%.1f days", float64(ms)/(24*3600*1000))
+	}
+	return (time.Duration(ms) * time.Millisecond).Round(time.Second).String()
+}

@@ -42,7 +42,7 @@ func TestFollowerTrimsAndSplits(t *testing.T) {
 	large := batch(500, 1000) // the leader took it under an earlier segment.bytes
 	large.SetBaseOffset(198)
 	must(t, errOf(l.AppendAsFollower(large)))
-	if got, err := consume(l, false); err != nil || len(got) != 100 {
+	if got, err := Consume(l, false); err != nil || len(got) != 100 {
 		t.Errorf("%d batches, %v", len(got), err)
 	}
 }
@@ -97,7 +97,7 @@ func TestTruncationCrash(t *testing.T) {
 		l.Abandon()
 		for seed := range uint64(6) {
 			l := openTest(t, mem.AfterCrash(seed), testConfig())
-			got, err := consume(l, false)
+			got, err := Consume(l, false)
 			if end := l.EndOffset(); err != nil || Offset(2*len(got)) != end || end < 10 || done && end != 10 {
 				t.Fatalf("step %d, seed %d: batches %v, end %d, %v", n, seed, got, end, err)
 			}

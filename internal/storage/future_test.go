@@ -183,8 +183,7 @@ func tell(t *testing.T, l *Log) string {
 		at, err := l.OffsetForTime(time.Now().Add(d).UnixMilli())
 		fmt.Fprintln(&b, d, at, err)
 	}
-	r := explainRetention(retentionState{partition: l.partition, now: nowMs(), cfg: l.Config(), start: l.StartOffset(), end: l.EndOffset(), hw: l.EndOffset(), segments: l.Segments()})
-	text, err := json.Marshal(r)
+	text, err := json.Marshal(ExplainRetention(l))
 	if err != nil {
 		t.Fatal(err)
 	}

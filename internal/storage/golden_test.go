@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/replica/scrub"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
@@ -115,7 +116,7 @@ func TestGoldenClean(t *testing.T) {
 							t.Errorf("%s at %d: %s", e.Kind, e.Offset, e.Cause)
 						}
 					})
-					if damage, err := l.Scrub(t.Context(), nil); len(damage) > 0 || err != nil {
+					if damage, err := scrub.Verify(t.Context(), l, nil); len(damage) > 0 || err != nil {
 						t.Errorf("scrub: %v, %v", damage, err)
 					}
 					wantContents(t, l, p)
@@ -175,7 +176,7 @@ func TestGoldenRecovered(t *testing.T) {
 							t.Fatal(err)
 						}
 					}
-					if damage, err := l.Scrub(t.Context(), nil); len(damage) > 0 != wrongEpoch || err != nil {
+					if damage, err := scrub.Verify(t.Context(), l, nil); len(damage) > 0 != wrongEpoch || err != nil {
 						t.Errorf("scrub: %v, %v", damage, err)
 					}
 					// A leader epoch without records is in Kafka's file, and would not be in ours (decision 2): write it all the same.
@@ -202,17 +203,5 @@ func TestGoldenOutOfOrderBatch(t *testing.T) {
 	defer l.Close()
 	if l.EndOffset() != 18 {
 		t.Errorf("the log ends at %d, want 18", l.EndOffset())
-	}
-}
-
-// Of message sets offsets are counted, and it is said so each time, also where a count was remembered.
-func TestCountRecordsOfMessageSets(t *testing.T) {
-	root := golden.Unpack(t, "old-formats")
-	l := storagetest.OpenGolden(t, filepath.Join(root, "data"), "v1-compacted-0", storagetest.GoldenCleanerConfigs(t, "old-formats"), nil)
-	defer l.Abandon()
-	for _, look := range []string{"first", "second"} {
-		if n, exact, _, err := l.CountRecords(0, l.EndOffset(), 1<<20); err != nil || exact {
-			t.Errorf("%s look: %d, exact %v, %v", look, n, exact, err)
-		}
 	}
 }

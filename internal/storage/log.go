@@ -85,8 +85,8 @@ type Log struct {
 	future         futureClock
 	oversized      atomic.Pointer[OversizedBatch]
 
-	remote remoteState
-	epochs *epochCache // changed under mu
+	remote atomic.Pointer[RemoteTier] // see AttachRemote
+	epochs *epochCache                // changed under mu
 	// epochsUncheckedTo is the offset up to which CheckEpochs has yet to compare epochs and batches, or -1.
 	epochsUncheckedTo atomic.Int64
 	// mu guards the fields below and all that changes the log: appends, rolls, truncations, deletions. It is held over writes,
@@ -255,7 +255,7 @@ func (l *Log) AssignEpoch(e Epoch) error {
 
 // LatestEpoch is the newest in the epoch cache, -1 if there is none. EpochAt is the epoch that offset was written in, -1 unknown.
 func (l *Log) LatestEpoch() Epoch          { return l.epochs.latest() }
-func (l *Log) EpochAt(offset Offset) Epoch { return l.epochs.epochAt(offset) }
+func (l *Log) EpochAt(offset Offset) Epoch { return l.epochs.list().At(offset) }
 
 // EndOffsetForEpoch answers OffsetForLeaderEpoch: the largest epoch known that is not above e, and where it ends. (-1, -1): unknown.
 func (l *Log) EndOffsetForEpoch(e Epoch) (Epoch, Offset) {
@@ -270,7 +270,7 @@ func (l *Log) EndOffsetForEpoch(e Epoch) (Epoch, Offset) {
 }
 
 // Epochs returns the leader epoch cache, which the caller must not change.
-func (l *Log) Epochs() []EpochEntry { return l.epochs.list() }
+func (l *Log) Epochs() EpochHistory { return l.epochs.list() }
 
 // Size is the bytes of all .log files.
 func (l *Log) Size() int64 {

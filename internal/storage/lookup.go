@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"errors"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -18,7 +17,8 @@ type TimestampOffset struct {
 	LeaderEpoch Epoch // -1 unknown
 }
 
-var noOffset = TimestampOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
+// NoOffset is the result of a lookup by time that found no record.
+var NoOffset = TimestampOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 
 // OffsetForTime finds the first record at or after ms, not below the log start. Transaction markers are records here.
 func (l *Log) OffsetForTime(ms int64) (TimestampOffset, error) {
@@ -27,19 +27,21 @@ func (l *Log) OffsetForTime(ms int64) (TimestampOffset, error) {
 
 // OffsetForTimeBy is OffsetForTime that waits for remote storage until a deadline.
 func (l *Log) OffsetForTimeBy(deadline time.Time, ms int64) (TimestampOffset, error) {
-	return l.lookup(func() (TimestampOffset, error) {
-		start, segs := l.StartOffset(), l.list()
-		remote, err := l.remoteFiles(l.StartOffset(), segs[0].base, deadline)
-		if err != nil {
-			return noOffset, err
-		}
-		if found, err := l.remoteTime(remote, ms); err != nil || found.Offset >= 0 {
-			return found, err
+	return l.lookup(func(segs []*Segment) (TimestampOffset, error) {
+		start := l.StartOffset()
+		if start < segs[0].base && l.Tiered() {
+			tier, err := l.remoteTier(start)
+			if err != nil {
+				return NoOffset, err
+			}
+			if found, err := tier.OffsetForTime(deadline, start, segs[0].base, ms); err != nil || found.Offset >= 0 {
+				return found, err
+			}
 		}
 		for _, s := range segs {
 			t, err := l.LargestTimestamp(s)
 			if err != nil {
-				return noOffset, err
+				return NoOffset, err
 			}
 			if t < ms {
 				continue
@@ -49,20 +51,19 @@ func (l *Log) OffsetForTimeBy(deadline time.Time, ms int64) (TimestampOffset, er
 				return found, err
 			}
 		}
-		return noOffset, nil
+		return NoOffset, nil
 	})
 }
 
 // OffsetOfMaxTimestamp finds the first record with the greatest time. As in Kafka, it looks at neither the log start nor remote segments.
 func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
-	return l.lookup(func() (TimestampOffset, error) {
+	return l.lookup(func(segs []*Segment) (TimestampOffset, error) {
 		var newest *Segment
 		var largest index.TimeEntry
-		segs := l.list()
 		for _, s := range segs {
 			e, err := l.largestTime(s)
 			if err != nil {
-				return noOffset, err
+				return NoOffset, err
 			}
 			if newest == nil || e.Timestamp > largest.Timestamp {
 				newest, largest = s, e
@@ -70,60 +71,55 @@ func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 		}
 		f, err := newest.Acquire()
 		if err != nil {
-			return noOffset, err
+			return NoOffset, err
 		}
 		defer newest.Release()
 		b, ok, err := l.locate(newest, f, largest.Offset, newest.size.Load())
 		if err != nil || !ok {
-			return noOffset, err
+			return NoOffset, err
 		}
 		e, buf, err := batchfile.ReadEntry(f, b)
 		if err != nil {
-			return noOffset, err
+			return NoOffset, err
 		}
 		defer logfile.PutBuffer(buf)
 		if e.Magic() == 0 {
-			return noOffset, nil
+			return NoOffset, nil
 		}
 		return l.firstRecord(e, newest, b.Pos, 0, e.MaxTimestamp())
 	})
 }
 
-// lookup runs f again when retention took a segment from under it.
-func (l *Log) lookup(f func() (TimestampOffset, error)) (TimestampOffset, error) {
-	for range listRetries {
-		found, err := f()
-		if !errors.Is(err, ErrSegmentGone) {
-			return found, err
-		}
-		if err := l.readable(); err != nil {
-			return noOffset, err
-		}
-	}
-	return noOffset, &FailedError{l.partition, ErrSegmentGone}
+// lookup runs a search by time through WithSegments.
+func (l *Log) lookup(search func([]*Segment) (TimestampOffset, error)) (found TimestampOffset, err error) {
+	err = l.WithSegments(func(segs []*Segment) error {
+		found, err = search(segs)
+		return err
+	})
+	return found, err
 }
 
 // timeInSegment finds the first record at or after ms, and not below start, in one segment.
 func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset, error) {
 	x, err := l.indexesOf(s)
 	if err != nil {
-		return noOffset, err
+		return NoOffset, err
 	}
 	f, err := s.Acquire()
 	if err != nil {
-		return noOffset, err
+		return NoOffset, err
 	}
 	defer s.Release()
 	// Up to the last entry that is not above ms, no record is at or after ms, unless it is that entry's own batch.
 	from, err := x.LookupTime(ms)
 	if err != nil {
-		return noOffset, err
+		return NoOffset, err
 	}
 	from = max(from, start)
 	size := s.size.Load()
 	b, ok, err := l.locate(s, f, from, size)
 	if err != nil || !ok {
-		return noOffset, err
+		return NoOffset, err
 	}
 	scan := batchfile.ScanHeaders(f, b.Pos, size, batchfile.LocateChunk)
 	defer scan.Close()
@@ -133,7 +129,7 @@ func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset
 		}
 		e, buf, err := batchfile.ReadEntry(f, scan.Location)
 		if err != nil {
-			return noOffset, err
+			return NoOffset, err
 		}
 		found, err := l.firstRecord(e, s, scan.Pos, start, ms)
 		logfile.PutBuffer(buf)
@@ -141,7 +137,7 @@ func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset
 			return found, err
 		}
 	}
-	return noOffset, scan.Err
+	return NoOffset, scan.Err
 }
 
 // firstRecord finds the first record of a batch that is at or after ms, and not below from. However much the batch inflates to, it passes
@@ -150,10 +146,10 @@ func (l *Log) firstRecord(e record.Entry, s *Segment, pos int64, from Offset, ms
 	offset, at, err := e.FindTime(from, ms, record.DefaultInflateMax)
 	if err != nil {
 		l.RequestScrub()
-		return noOffset, &CorruptError{l.partition, s.name(logfile.LogSuffix), pos, e.BaseOffset() - 1, err}
+		return NoOffset, &CorruptError{l.partition, s.name(logfile.LogSuffix), pos, e.BaseOffset() - 1, err}
 	}
 	if offset < 0 {
-		return noOffset, nil
+		return NoOffset, nil
 	}
 	return TimestampOffset{offset, at, e.LeaderEpoch()}, nil
 }

@@ -1,7 +1,6 @@
 package storage_test
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"

@@ -22,19 +22,25 @@ type Data struct {
 	First Offset
 	// UpperBound bounds the offsets that may be in Size bytes: for AbortedTransactions.
 	UpperBound Offset
-	held       *Segment
+	// FromRemote is set by a RemoteTier. Regions then refer to its memory.
+	FromRemote RemoteBatches
 
-	buffer       *[]byte // of a remote read
-	remoteAborts []RemoteAbort
+	held *Segment
 }
+
+// Remote reports whether the data came from remote storage.
+func (d *Data) Remote() bool { return d.FromRemote != nil }
+
+// Segment returns the local segment that Regions refer to, or nil.
+func (d *Data) Segment() *Segment { return d.held }
 
 // Release lets go of the files. It may be called on the zero Data.
 func (d *Data) Release() {
 	if d.held != nil {
 		d.held.Release()
 		*d = Data{}
-	} else if d.buffer != nil {
-		logfile.PutBuffer(d.buffer)
+	} else if d.Remote() {
+		d.FromRemote.Release()
 		*d = Data{}
 	}
 }
@@ -84,8 +90,12 @@ func (l *Log) read(offset Offset, o ReadOptions) (Data, error) {
 	}
 	limit := min(o.Limit, end)
 	if offset < segs[0].base && offset < limit && l.Tiered() {
+		tier, err := l.remoteTier(offset)
+		if err != nil {
+			return Data{}, err
+		}
 		o.Limit = limit
-		return l.readRemote(offset, o)
+		return tier.Read(offset, o)
 	}
 	i := sort.Search(len(segs), func(i int) bool { return segs[i].base > offset }) - 1
 	for i = max(i, 0); i < len(segs) && offset < limit && segs[i].base < limit; i++ {
@@ -266,9 +276,14 @@ type AbortedTransaction struct {
 }
 
 // AbortedTransactions lists those that overlap [from, upperBound), in the order in which they ended.
-func (l *Log) AbortedTransactions(from, upperBound Offset) ([]AbortedTransaction, error) {
+func (l *Log) AbortedTransactions(from, upperBound Offset) (all []AbortedTransaction, err error) {
 	segs := l.list()
-	all, err := l.remoteAborted(from, min(upperBound, segs[0].base))
+	if start, end := max(from, l.StartOffset()), min(upperBound, segs[0].base); start < end && l.Tiered() {
+		var tier RemoteTier
+		if tier, err = l.remoteTier(start); err == nil {
+			all, err = tier.AbortedTransactions(start, end)
+		}
+	}
 	if err != nil || !l.anyAborted.Load() || upperBound <= segs[0].base {
 		return all, err
 	}
@@ -276,6 +291,14 @@ func (l *Log) AbortedTransactions(from, upperBound Offset) ([]AbortedTransaction
 		all = append(all, AbortedTransaction{t.ProducerID, t.FirstOffset})
 	}
 	return all, nil
+}
+
+// AbortedIn lists the aborted transactions that overlap the result of a read at offset.
+func (l *Log) AbortedIn(d *Data, offset Offset) ([]AbortedTransaction, error) {
+	if d.Remote() {
+		return d.FromRemote.Aborted(offset, d.UpperBound), nil
+	}
+	return l.AbortedTransactions(offset, d.UpperBound)
 }
 
 func abortedIn(segs []*Segment, from, upperBound Offset) iter.Seq[index.AbortedTxn] {

@@ -62,7 +62,7 @@ func (op *opening) recoverSegment(segs []*Segment, i int, unflushed bool, why st
 		builder.Add(b.Pos, b.Size, b.Last, e.MaxTimestamp())
 		// The entries for unflushed batches may be missing or outdated. Assigning drops all later entries, which is
 		// right only here, where all later segments are read too.
-		if epoch := e.LeaderEpoch(); unflushed && epoch >= 0 && (epoch != op.epochs.epochAt(b.First) || epoch != op.epochs.epochAt(b.Last)) {
+		if epoch := e.LeaderEpoch(); unflushed && epoch >= 0 && (epoch != op.EpochAt(b.First) || epoch != op.EpochAt(b.Last)) {
 			op.epochs.assign(epoch, b.First)
 		}
 		if e.Magic() < 2 {

@@ -145,7 +145,7 @@ func (l *Log) applyPolicy(p policy, v *retentionView, hw Offset) (int, error) {
 	}
 	onlyCopies := p.local && v.cfg.Tiered
 	if onlyCopies && len(causes) > 0 {
-		if remote := l.remote.segments.Load(); remote != nil && len(remote.Segments) > 0 && !remote.Fenced() {
+		if tier := l.remote.Load(); tier != nil && (*tier).Unfenced() {
 			return 0, nil
 		}
 		copied := SegmentAt(v.segments, l.ConfirmedEnd()) // keeps I13

@@ -12,23 +12,16 @@ type Rewrite struct{ View }
 
 // BeginRewrite waits until no other rewrite runs. The caller calls End.
 func (l *Log) BeginRewrite(ctx context.Context) (Rewrite, error) {
-	if err := l.beginRewrite(ctx); err != nil {
-		return Rewrite{}, err
+	select {
+	case l.rewriting <- struct{}{}:
+	case <-ctx.Done():
+		return Rewrite{}, ctx.Err()
 	}
 	v, err := l.View()
 	if err != nil {
 		l.endRewrite()
 	}
 	return Rewrite{v}, err
-}
-
-func (l *Log) beginRewrite(ctx context.Context) error {
-	select {
-	case l.rewriting <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 func (l *Log) endRewrite() { <-l.rewriting }

@@ -27,8 +27,7 @@ type Segment struct {
 	idx  atomic.Pointer[index.Set]
 	cut  atomic.Bool              // the file was made shorter since its last fsync
 	ring atomic.Pointer[tailRing] // where the last appended batches are; of the active segment
-	// count is how many records a closed segment has, once somebody asked.
-	count atomic.Pointer[segmentCount]
+	memo atomic.Pointer[any]      // see SetMemo
 
 	// view is the .log file as regions read it, so that a truncation can abort them.
 	view atomic.Pointer[vfs.View]
@@ -267,6 +266,17 @@ func (s *Segment) Size() int64 { return s.size.Load() }
 
 // FileName is the name of the .log file.
 func (s *Segment) FileName() string { return s.name(logfile.LogSuffix) }
+
+// SetMemo caches one value that a client computed from a closed segment's batches. A truncation drops it.
+func (s *Segment) SetMemo(value any) { s.memo.Store(&value) }
+
+// Memo returns the value of SetMemo, or nil.
+func (s *Segment) Memo() any {
+	if value := s.memo.Load(); value != nil {
+		return *value
+	}
+	return nil
+}
 
 // IndexSizes returns the sizes of a closed segment's offset and time index without loading them. A missing one has size 0.
 func (s *Segment) IndexSizes() (offsets, times int64, _ error) {

@@ -120,7 +120,7 @@ func (l *Log) cutSegments(offset Offset) error {
 	l.segments.Store(kept)
 	l.end.Store(int64(offset))
 	s.view.Store(s.viewOf(f).Cut(size))
-	s.count.Store(nil)
+	s.memo.Store(nil)
 	if err := l.discardTail(gone); err != nil {
 		return err
 	}
@@ -237,9 +237,9 @@ func (l *Log) restartAfter(n int, s RemoteStart, cause string) error {
 	if err == nil {
 		err = l.producers.RemoveSnapshots(func(Offset) bool { return true })
 	}
-	history := []EpochEntry{}
+	history := EpochHistory{}
 	if s.LogStart < offset {
-		history = below(s.Epochs, offset)
+		history = s.Epochs.Below(offset)
 	}
 	l.epochs.entries.Store(&history)
 	l.epochs.cutStart(s.LogStart)

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // A journal is one partition of __remote_log_metadata.
@@ -47,13 +48,13 @@ type catalog struct {
 
 type remotePartition struct {
 	segments  map[[16]byte]segment
-	deleted   storage.RemoteDeletions
-	tieredAt  metadata.Offset         // the highest of all locators
-	published *storage.RemoteSegments // nil after a change
+	deleted   remotelog.Deletions
+	tieredAt  metadata.Offset     // the highest of all locators
+	published *remotelog.Segments // nil after a change
 }
 
 type segment struct {
-	*storage.RemoteSegment
+	*remotelog.Segment
 	state     int8
 	abandoned bool // its deletion began before it was finished
 }
@@ -170,11 +171,11 @@ func (c *catalog) apply(e event) {
 	s, known := p.segments[e.segment.ID]
 	switch {
 	case e.kind == segmentRecord && !known:
-		s.RemoteSegment = new(e.segment)
+		s.Segment = new(e.segment)
 	case e.kind != updateRecord || !known || e.state <= s.state, s.state == copyFinished && p.spares(e.segment.Locator):
 		return
 	case s.state == copyFinished:
-		p.deleted = p.deleted.With(s.RemoteSegment)
+		p.deleted = p.deleted.With(s.Segment)
 	}
 	s.abandoned, s.state, p.published = s.state == copyStarted && e.state == deleteStarted, e.state, nil
 	if p.segments[s.ID] = s; s.state == deleteFinished {
@@ -215,7 +216,7 @@ func (c *catalog) append(ctx context.Context, r record.Record) (storage.Offset, 
 
 // update records a state, and returns the state that the segment has afterwards.
 func (c *catalog) update(ctx context.Context, p partitionID, id [16]byte, state int8, custom []byte) (int8, error) {
-	err := c.record(ctx, event{updateRecord, p, storage.RemoteSegment{ID: id, Locator: custom}, state})
+	err := c.record(ctx, event{updateRecord, p, remotelog.Segment{ID: id, Locator: custom}, state})
 	return c.state(p, id), err
 }
 
@@ -232,7 +233,7 @@ func (c *catalog) state(p partitionID, id [16]byte) int8 {
 // list returns those of Quire's segments that pick accepts, by base offset.
 func (p *remotePartition) list(pick func(segment) bool) (list []segment) {
 	for _, s := range p.segments {
-		if _, ours := locatorOf(s.RemoteSegment); ours && pick(s) {
+		if _, ours := locatorOf(s.Segment); ours && pick(s) {
 			list = append(list, s)
 		}
 	}
@@ -247,15 +248,15 @@ func (c *catalog) segments(id partitionID, pick func(segment) bool) []segment {
 }
 
 // finished returns what a log may rely on. keeps I3, I7
-func (c *catalog) finished(id partitionID, reader storage.RemoteReader, image func() *metadata.Image) *storage.RemoteSegments {
+func (c *catalog) finished(id partitionID, reader remotelog.Reader, image func() *metadata.Image) *remotelog.Segments {
 	c.lock()
 	defer c.unlock()
 	p := c.partition(id)
 	if p.published == nil {
 		tieredAt := p.tieredAt
-		p.published = &storage.RemoteSegments{Deleted: p.deleted, Reader: reader, Fenced: func() bool { return fenced(image(), id, tieredAt) }}
+		p.published = &remotelog.Segments{Deleted: p.deleted, Reader: reader, Fenced: func() bool { return fenced(image(), id, tieredAt) }}
 		for _, s := range p.list(func(s segment) bool { return s.state == copyFinished }) {
-			p.published.Segments = append(p.published.Segments, s.RemoteSegment)
+			p.published.List = append(p.published.List, s.Segment)
 		}
 	}
 	return p.published

@@ -1,5 +1,5 @@
 // Package tiered copies closed segments to an object store, reads them back and deletes them (KIP-405).
-// Package storage decides which remote segments belong to a log, and when records expire.
+// Package remotelog decides which remote segments belong to a log, and when records expire.
 //
 //	I1  the order of __remote_log_metadata alone decides a segment's state; a broker acts only on records that it has read back
 //	I2  a segment is recorded as started before its first object is written, and as deleting before one is removed

@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // divergedLeaders share a beginning. The old one has uploaded more records, which the new one never had.
@@ -40,7 +41,7 @@ func TestDeletionInAnotherHistoryDoesNotMoveTheLogStart(t *testing.T) {
 	must(t, storagetest.ErrOf(old.log.DeleteRecords(old.log.EndOffset())), old.work())
 	behind := &world{batches: slices.Clone(w.batches)}
 	must(t, b.catalog.refresh(b.ctx), b.inform(), b.work())
-	diverged := b.log.RemoteStatus().LocalStart
+	diverged := remotelog.Of(b.log).Status().LocalStart
 	for diverged > 0 && b.log.EpochAt(diverged-1) == b.epoch {
 		diverged--
 	}
@@ -116,7 +117,7 @@ func TestObjectsThatArriveAfterTheirDeletionAreRemoved(t *testing.T) {
 func TestCorruptLengthIsNotBuffered(t *testing.T) {
 	b := newWorld().newBroker(t)
 	b.fill(1, 20, 400)
-	u, err := b.log.NextUpload(b.highWatermark)
+	u, err := remotelog.Of(b.log).NextUpload(b.highWatermark)
 	must(t, err)
 	defer u.Release()
 	content := make([]byte, 3<<20)
@@ -156,7 +157,7 @@ func TestNewReplicaGetsProducersAndEpochs(t *testing.T) {
 	leader.add(record.AppendEndTxnMarker(nil, producer, 0, false, 0, 1), storage.FromCoordinator)
 	must(t, leader.work())
 	s := leader.catalog.segments(leader.partitionID, func(s segment) bool { return s.End > first })[0]
-	start, err := b.stateAt(b.ctx, b.partitionID, s.RemoteSegment, s.End)
+	start, err := b.stateAt(b.ctx, b.partitionID, s.Segment, s.End)
 	must(t, err, b.log.StartAfterRemote(start))
 	b.disk = b.disk.AfterCrash(1)
 	b.start(w)
@@ -180,7 +181,7 @@ func TestQuotas(t *testing.T) {
 		for _, step := range []func(){func() { must(t, b.work()) }, b.compare} {
 			began := time.Now()
 			step()
-			if took, least := time.Since(began), time.Duration(b.log.RemoteStatus().Bytes-64<<10)*time.Second/rate; least <= 0 || took < least-time.Millisecond {
+			if took, least := time.Since(began), time.Duration(remotelog.Of(b.log).Status().Bytes-64<<10)*time.Second/rate; least <= 0 || took < least-time.Millisecond {
 				t.Errorf("took %v, want at least %v", took, least)
 			}
 		}
@@ -197,12 +198,12 @@ func TestReplicaWithAnotherStoreKeepsItsSegments(t *testing.T) {
 	must(t, leader.work(), b.catalog.refresh(b.ctx))
 	err := b.inform()
 	must(t, storagetest.ErrOf(b.log.DeleteOldestSegments(b.log.EndOffset(), 100)))
-	if s := b.log.RemoteStatus(); err == nil || objectstore.Damaged(err) || s.LocalStart != 0 || s.Unconfirmed == "" {
+	if s := remotelog.Of(b.log).Status(); err == nil || objectstore.Damaged(err) || s.LocalStart != 0 || s.Unconfirmed == "" {
 		t.Errorf("%v, %+v", err, s)
 	}
 	b.store, w.reads = w, 0
 	must(t, b.inform(), b.inform(), storagetest.ErrOf(b.log.DeleteOldSegments(b.log.EndOffset())))
-	if s := b.log.RemoteStatus(); s.LocalStart != s.CopiedEnd || s.Unconfirmed != "" || w.reads != 2*s.Segments {
+	if s := remotelog.Of(b.log).Status(); s.LocalStart != s.CopiedEnd || s.Unconfirmed != "" || w.reads != 2*s.Segments {
 		t.Errorf("%+v after %d reads", s, w.reads)
 	}
 }

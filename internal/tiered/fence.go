@@ -47,7 +47,7 @@ func (c *catalog) fence(ctx context.Context, img *metadata.Image, id partitionID
 		return nil
 	}
 	s := finished[len(finished)-1]
-	l, _ := locatorOf(s.RemoteSegment)
+	l, _ := locatorOf(s.Segment)
 	l.seen = img.Offset()
 	_, err := c.update(ctx, id, s.ID, copyFinished, l.encode())
 	return err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // FollowerStart returns the state with which a follower can fetch from a leader whose local log starts at localStart.
@@ -25,7 +26,7 @@ func (m *Manager) FollowerStart(ctx context.Context, p *replica.Partition, local
 			if ok, err := leaderHas(s.EpochAt(end-1), end); err != nil {
 				return storage.RemoteStart{}, err
 			} else if ok {
-				start, err := m.stateAt(ctx, id, s.RemoteSegment, end)
+				start, err := m.stateAt(ctx, id, s.Segment, end)
 				return start, m.note(id, err)
 			}
 		}
@@ -33,7 +34,7 @@ func (m *Manager) FollowerStart(ctx context.Context, p *replica.Partition, local
 	return storage.RemoteStart{}, fmt.Errorf("%s lists no segment for offset %d that Quire can read", MetadataTopic, localStart-1)
 }
 
-func (t *tier) stateAt(ctx context.Context, p partitionID, s *storage.RemoteSegment, offset storage.Offset) (start storage.RemoteStart, err error) {
+func (t *tier) stateAt(ctx context.Context, p partitionID, s *remotelog.Segment, offset storage.Offset) (start storage.RemoteStart, err error) {
 	m, err := readManifest(ctx, t.store, p, s)
 	if err != nil {
 		return start, err

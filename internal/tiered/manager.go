@@ -25,6 +25,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -81,7 +82,7 @@ func NewManager(ctx context.Context, o Options) *Manager {
 		hasSegments: func() bool {
 			return slices.ContainsFunc(o.Replicas.Partitions(), func(p *replica.Partition) bool {
 				log := p.Log()
-				return log != nil && log.OldestRemoteSegment() != nil
+				return log != nil && remotelog.Of(log).Oldest() != nil
 			})
 		},
 	}
@@ -110,7 +111,7 @@ func (m *Manager) keepOwnership() {
 
 func (m *Manager) report(id partitionID, err error) {
 	if p := m.o.Replicas.PartitionByID(id.topicID, id.Partition); p != nil && p.Log() != nil {
-		p.Log().NoteRemoteFailure(err, objectstore.Damaged(err))
+		remotelog.Of(p.Log()).NoteFailure(err, objectstore.Damaged(err))
 	}
 	m.warnings.Do(func() {
 		m.o.Log.Warn("a tiered storage operation failed and is retried", "partition", id.String(), "error", err)
@@ -150,8 +151,8 @@ const probeInterval = 10 * time.Second
 func (m *Manager) probeSegment() error {
 	for _, p := range m.o.Replicas.Partitions() {
 		if log := p.Log(); log != nil && p.CheckLeader(-1) == nil {
-			if s := log.OldestRemoteSegment(); s != nil {
-				if _, err := readManifest(m.ctx, m.store, partitionID{p.TopicPartition(), p.TopicID()}, s); s == log.OldestRemoteSegment() {
+			if s := remotelog.Of(log).Oldest(); s != nil {
+				if _, err := readManifest(m.ctx, m.store, partitionID{p.TopicPartition(), p.TopicID()}, s); s == remotelog.Of(log).Oldest() {
 					return unreadable(s, err)
 				}
 			}
@@ -231,8 +232,8 @@ func (m *Manager) maintain(p *replica.Partition, id partitionID, log *storage.Lo
 	}
 	unfenced := c.fence(m.ctx, m.o.Image.Load(), id) // which does not keep remote segments from being read
 	for uploaded := true; ; {
-		missing := log.SetRemote(c.finished(id, reader{m.tier, id}, m.o.Image.Load)) // which does not keep newer segments from being uploaded
-		unconfirmed := m.confirmCopies(c, id, log)                                   // nor does this
+		missing := remotelog.Of(log).SetSegments(c.finished(id, reader{m.tier, id}, m.o.Image.Load)) // which does not keep newer segments from being uploaded
+		unconfirmed := m.confirmCopies(c, id, log)                                                   // nor does this
 		img := m.o.Image.Load()
 		_, epoch := p.Leader()
 		if p.Gone() {

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // The objects of a segment. docs/reference/formats/remote-segments.md describes them.
@@ -27,7 +28,7 @@ const blockBytes = 2 << 20
 // smallObjectMax bounds a manifest or a producer snapshot.
 const smallObjectMax = 256 << 20
 
-func (p partitionID) key(s *storage.RemoteSegment, suffix string) string {
+func (p partitionID) key(s *remotelog.Segment, suffix string) string {
 	return fmt.Sprintf("%.200s-%d-%s/%020d-%s%s", p.Topic, p.Partition, p.topicID, s.Base, kmeta.UUID(s.ID), suffix)
 }
 
@@ -39,7 +40,7 @@ type digest struct {
 func digestOf(p []byte) digest { return digest{uint32(len(p)), objectstore.Checksum(0, p)} }
 
 type manifest struct {
-	storage.RemoteIndex
+	remotelog.Index
 	Blocks   []uint32             `json:"blocks"` // CRC-32C
 	Epochs   []storage.EpochEntry `json:"epochs"`
 	Snapshot digest               `json:"snapshot"`
@@ -59,7 +60,7 @@ func (l locator) encode() []byte {
 }
 
 // locatorOf is false for a segment that a Kafka plug-in wrote.
-func locatorOf(s *storage.RemoteSegment) (locator, bool) {
+func locatorOf(s *remotelog.Segment) (locator, bool) {
 	rest, ours := bytes.CutPrefix(s.Locator, []byte(locatorMagic))
 	r := kbin.Reader{Src: rest}
 	l := locator{digest{r.Uint32(), r.Uint32()}, metadata.Offset(r.Int64())}
@@ -88,7 +89,7 @@ func readSmall(ctx context.Context, store objectstore.Store, key string, d diges
 	return p, readChecked(ctx, store, key, 0, []uint32{d.CRC}, p)
 }
 
-func readManifest(ctx context.Context, store objectstore.Store, p partitionID, s *storage.RemoteSegment) (*manifest, error) {
+func readManifest(ctx context.Context, store objectstore.Store, p partitionID, s *remotelog.Segment) (*manifest, error) {
 	l, _ := locatorOf(s)
 	key, m := p.key(s, manifestSuffix), &manifest{}
 	text, err := readSmall(ctx, store, key, l.manifest)
@@ -105,7 +106,7 @@ func readManifest(ctx context.Context, store objectstore.Store, p partitionID, s
 }
 
 // describe checks a segment, and returns its manifest and its checksum.
-func describe(ctx context.Context, u *storage.Upload) (text []byte, crc uint32, err error) {
+func describe(ctx context.Context, u *remotelog.Upload) (text []byte, crc uint32, err error) {
 	m, pos := manifest{Blocks: make([]uint32, (u.Bytes+blockBytes-1)/blockBytes), Epochs: u.History, Snapshot: digestOf(u.ProducerSnapshot)}, 0
 	err = u.Scan(ctx, func(batch []byte) {
 		for crc = objectstore.Checksum(crc, batch); len(batch) > 0; {
@@ -116,7 +117,7 @@ func describe(ctx context.Context, u *storage.Upload) (text []byte, crc uint32, 
 	if err != nil {
 		return nil, 0, err
 	}
-	m.RemoteIndex = u.Index
+	m.Index = u.Index
 	if text, err = json.Marshal(m); max(len(text), len(u.ProducerSnapshot)) > smallObjectMax {
 		err = fmt.Errorf("the indexes or the producer snapshot of segment %d exceed %d bytes", u.Base, smallObjectMax)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 const (
@@ -31,13 +32,13 @@ type spanKey struct {
 	bytes   int
 }
 
-// A reader is the storage.RemoteReader of one partition.
+// A reader is the remotelog.Reader of one partition.
 type reader struct {
 	*tier
 	partition partitionID
 }
 
-func (r reader) manifestLoader(s *storage.RemoteSegment) (cost int64, _ loader[*manifest]) {
+func (r reader) manifestLoader(s *remotelog.Segment) (cost int64, _ loader[*manifest]) {
 	l, _ := locatorOf(s)
 	return max(int64(l.manifest.Bytes), manifestCacheBytes/manifestsMax), func(*manifest) (*manifest, error) {
 		m, err := readManifest(r.ctx, r.store, r.partition, s)
@@ -45,22 +46,22 @@ func (r reader) manifestLoader(s *storage.RemoteSegment) (cost int64, _ loader[*
 	}
 }
 
-func (r reader) manifest(deadline time.Time, s *storage.RemoteSegment) (m *manifest, err error) {
+func (r reader) manifest(deadline time.Time, s *remotelog.Segment) (m *manifest, err error) {
 	cost, load := r.manifestLoader(s)
 	err = r.manifests.use(deadline, s.ID, cost, load, func(loaded *manifest) { m = loaded })
 	return m, err
 }
 
-func (r reader) Index(deadline time.Time, s *storage.RemoteSegment) (*storage.RemoteIndex, error) {
+func (r reader) Index(deadline time.Time, s *remotelog.Segment) (*remotelog.Index, error) {
 	m, err := r.manifest(deadline, s)
 	if err != nil {
 		return nil, err
 	}
-	return &m.RemoteIndex, nil
+	return &m.Index, nil
 }
 
 // loadBlocks reads consecutive blocks in one request. It reuses the memory that blocks has.
-func (r reader) loadBlocks(s *storage.RemoteSegment, first int64, blocks [][]byte) error {
+func (r reader) loadBlocks(s *remotelog.Segment, first int64, blocks [][]byte) error {
 	m, err := r.manifest(time.Now().Add(time.Minute), s)
 	if err != nil {
 		return err
@@ -83,7 +84,7 @@ func (r reader) loadBlocks(s *storage.RemoteSegment, first int64, blocks [][]byt
 	return nil
 }
 
-func (r reader) blockLoader(s *storage.RemoteSegment, n int64) loader[[]byte] {
+func (r reader) blockLoader(s *remotelog.Segment, n int64) loader[[]byte] {
 	return func(evicted []byte) ([]byte, error) {
 		blocks := [][]byte{evicted}
 		err := r.loadBlocks(s, n, blocks)
@@ -91,7 +92,7 @@ func (r reader) blockLoader(s *storage.RemoteSegment, n int64) loader[[]byte] {
 	}
 }
 
-func (r reader) ReadAt(deadline time.Time, s *storage.RemoteSegment, p []byte, pos int64) error {
+func (r reader) ReadAt(deadline time.Time, s *remotelog.Segment, p []byte, pos int64) error {
 	if pos < 0 || pos+int64(len(p)) > s.Bytes {
 		return fmt.Errorf("%s: the index points outside the segment", r.partition.key(s, logSuffix))
 	}
@@ -113,7 +114,7 @@ func (r reader) ReadAt(deadline time.Time, s *storage.RemoteSegment, p []byte, p
 	return err
 }
 
-func (r reader) copyBlocks(deadline time.Time, s *storage.RemoteSegment, p []byte, pos int64) error {
+func (r reader) copyBlocks(deadline time.Time, s *remotelog.Segment, p []byte, pos int64) error {
 	for len(p) > 0 {
 		n := pos / blockBytes
 		err := r.blocks.use(deadline, blockKey{r.partition, s.ID, n}, blockBytes, r.blockLoader(s, n), func(block []byte) {
@@ -129,10 +130,10 @@ func (r reader) copyBlocks(deadline time.Time, s *storage.RemoteSegment, p []byt
 
 // advance keeps the blocks that a sequential read from pos may need again, and returns how many more it may read ahead.
 // The partitions that are being read share those evenly.
-func (r reader) advance(s *storage.RemoteSegment, pos int64) (blocks int) {
+func (r reader) advance(s *remotelog.Segment, pos int64) (blocks int) {
 	r.blocks.release(func(key blockKey) bool { return key.partition == r.partition })
 	current := func(key blockKey) bool {
-		return key.segment == s.ID && key.n >= pos/blockBytes && key.n <= (pos+storage.RemoteReadMax)/blockBytes
+		return key.segment == s.ID && key.n >= pos/blockBytes && key.n <= (pos+remotelog.ReadMax)/blockBytes
 	}
 	partitions := map[partitionID]bool{r.partition: true}
 	for _, key := range r.blocks.hold(current) {
@@ -141,7 +142,7 @@ func (r reader) advance(s *storage.RemoteSegment, pos int64) (blocks int) {
 	return max(readAheadBlocks/len(partitions)-1, 1)
 }
 
-func (r reader) ReadAhead(segments []*storage.RemoteSegment, pos int64) {
+func (r reader) ReadAhead(segments []*remotelog.Segment, pos int64) {
 	if len(segments) == 0 {
 		return
 	}
@@ -167,7 +168,7 @@ func (r reader) ReadAhead(segments []*storage.RemoteSegment, pos int64) {
 }
 
 // unreadable adds the affected offsets to an error, if there is one.
-func unreadable(s *storage.RemoteSegment, err error) error {
+func unreadable(s *remotelog.Segment, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 type slowStore struct{ *world }
@@ -88,14 +89,14 @@ func TestSequentialReadTakesOneRequestPerRun(t *testing.T) {
 			block[0] = byte(len(m.Blocks))
 			m.Blocks = append(m.Blocks, digestOf(block).CRC)
 		}
-		r, s := reader{tier: w.newBroker(t).tier}, &storage.RemoteSegment{Bytes: int64(len(content))}
+		r, s := reader{tier: w.newBroker(t).tier}, &remotelog.Segment{Bytes: int64(len(content))}
 		w.objects[r.partition.key(s, logSuffix)], r.manifests.entries[s.ID] = content, &entry[*manifest]{value: m}
 		for pos, p := int64(0), []byte{0}; pos < s.Bytes; pos += blockBytes {
 			time.Sleep(time.Millisecond)
 			if must(t, r.ReadAt(time.Now().Add(time.Second), s, p, pos)); p[0] != content[pos] {
 				t.Fatalf("got block %d, want %d", p[0], content[pos])
 			}
-			r.ReadAhead([]*storage.RemoteSegment{s}, pos)
+			r.ReadAhead([]*remotelog.Segment{s}, pos)
 		}
 		if w.reads != 1+runs || r.fetchedBytes.Load() != s.Bytes {
 			t.Errorf("%d requests for %d bytes", w.reads, r.fetchedBytes.Load())

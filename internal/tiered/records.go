@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // States of a remote segment, as Kafka numbers them.
@@ -42,7 +43,7 @@ type partitionID struct {
 type event struct {
 	kind      uint32
 	partition partitionID
-	segment   storage.RemoteSegment
+	segment   remotelog.Segment
 	state     int8
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // A distantStore has objects of zeros.
@@ -30,18 +31,18 @@ func TestReplayDownloadsFewBlocksTwice(t *testing.T) {
 				r, p := reader{tier: w.newBroker(t).tier}, make([]byte, step)
 				r.store = distantStore{w}
 				m := &manifest{Blocks: slices.Repeat([]uint32{digestOf(make([]byte, blockBytes)).CRC}, blocks/partitions)}
-				var session []*storage.RemoteSegment
+				var session []*remotelog.Segment
 				for n := range partitions {
-					s := &storage.RemoteSegment{ID: [16]byte{byte(n)}, Bytes: int64(len(m.Blocks)) * blockBytes}
+					s := &remotelog.Segment{ID: [16]byte{byte(n)}, Bytes: int64(len(m.Blocks)) * blockBytes}
 					session, r.manifests.entries[s.ID] = append(session, s), &entry[*manifest]{value: m}
 				}
-				positions := map[*storage.RemoteSegment]int64{}
+				positions := map[*remotelog.Segment]int64{}
 				for len(session) > 0 {
 					time.Sleep(time.Millisecond)
-					var rest, served []*storage.RemoteSegment
+					var rest, served []*remotelog.Segment
 					for i, s := range session {
 						r.partition.Partition = int32(s.ID[0])
-						deadline, fits := time.Now(), len(served)*step < storage.RemoteReadMax
+						deadline, fits := time.Now(), len(served)*step < remotelog.ReadMax
 						if i == 0 {
 							deadline = deadline.Add(time.Second)
 						}
@@ -55,10 +56,10 @@ func TestReplayDownloadsFewBlocksTwice(t *testing.T) {
 							continue
 						}
 						must(t, err)
-						r.ReadAhead([]*storage.RemoteSegment{s}, positions[s])
+						r.ReadAhead([]*remotelog.Segment{s}, positions[s])
 						positions[s], served = positions[s]+step, append(served, s)
 					}
-					session = slices.DeleteFunc(append(rest, served...), func(s *storage.RemoteSegment) bool { return positions[s] >= s.Bytes })
+					session = slices.DeleteFunc(append(rest, served...), func(s *remotelog.Segment) bool { return positions[s] >= s.Bytes })
 				}
 				time.Sleep(time.Minute) // for the loads in the background
 				if got := r.fetchedBytes.Load() / blockBytes; got > blocks*5/4 {
@@ -76,13 +77,13 @@ func TestLookupsLeaveReadAheadToSequentialReaders(t *testing.T) {
 		r := reader{tier: w.newBroker(t).tier}
 		r.store = distantStore{w}
 		m := &manifest{Blocks: slices.Repeat([]uint32{digestOf(make([]byte, blockBytes)).CRC}, readAheadBlocks)}
-		var s *storage.RemoteSegment
+		var s *remotelog.Segment
 		for n := range readAheadBlocks {
-			r.partition.Partition, s = int32(n), &storage.RemoteSegment{ID: [16]byte{byte(n)}, Bytes: readAheadBlocks * blockBytes}
+			r.partition.Partition, s = int32(n), &remotelog.Segment{ID: [16]byte{byte(n)}, Bytes: readAheadBlocks * blockBytes}
 			r.manifests.entries[s.ID] = &entry[*manifest]{value: m}
 			must(t, r.ReadAt(time.Now().Add(time.Second), s, []byte{0}, 0))
 		}
-		if r.ReadAhead([]*storage.RemoteSegment{s}, 0); !r.blocks.has(blockKey{r.partition, s.ID, readAheadBlocks / 2}) {
+		if r.ReadAhead([]*remotelog.Segment{s}, 0); !r.blocks.has(blockKey{r.partition, s.ID, readAheadBlocks / 2}) {
 			t.Error("the only sequential reader got less than half of the read-ahead")
 		}
 	})

@@ -46,7 +46,7 @@ func (p *remotePartition) needsPlugin(log *storage.Log) bool {
 	if own := p.list(func(s segment) bool { return s.state == copyFinished }); len(own) > 0 {
 		readable = min(readable, own[0].Base)
 	}
-	start := max(log.StartOffset(), log.DeletedEnd(p.deleted))
+	start := max(log.StartOffset(), p.deleted.End(log.Epochs()))
 	for _, s := range p.segments {
 		if s.state == copyFinished && max(s.Base, start) < min(s.End, readable) {
 			return true

@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // A tier is the operations on the object store. The Manager decides when they run.
@@ -92,7 +93,7 @@ func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 	if err != nil && len(c.segments(l.partitionID, func(s segment) bool { return s.abandoned || s.state == copyStarted })) >= leftoversMax {
 		return false, fmt.Errorf("uploads are paused while the store fails, and resume by themselves: %w", err)
 	}
-	u, uploadErr := l.log.NextUpload(l.highWatermark)
+	u, uploadErr := remotelog.Of(l.log).NextUpload(l.highWatermark)
 	if u != nil {
 		defer u.Release()
 		uploadErr = t.upload(c, l, u)
@@ -101,7 +102,7 @@ func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 }
 
 // upload copies one segment. After an error, the next call of lead removes what it left. keeps I2, I3
-func (t *tier) upload(c *catalog, l leadership, u *storage.Upload) (err error) {
+func (t *tier) upload(c *catalog, l leadership, u *remotelog.Upload) (err error) {
 	if err := t.permit(false); err != nil {
 		return err
 	}
@@ -112,14 +113,14 @@ func (t *tier) upload(c *catalog, l leadership, u *storage.Upload) (err error) {
 	if err != nil {
 		return err
 	}
-	s := &u.RemoteSegment
+	s := &u.Segment
 	s.ID, s.Locator = kmeta.RandomUUID(), locator{digestOf(manifest), l.seen}.encode()
 	if err := c.record(t.ctx, event{segmentRecord, l.partitionID, *s, copyStarted}); err != nil {
 		return err
 	}
 	defer func() {
 		if err != nil {
-			t.addFailedUploads(failedUpload{c, l.partitionID, storage.RemoteSegment{ID: s.ID, Base: s.Base}, time.Now(), time.Time{}})
+			t.addFailedUploads(failedUpload{c, l.partitionID, remotelog.Segment{ID: s.ID, Base: s.Base}, time.Now(), time.Time{}})
 		}
 	}()
 	var puts errgroup.Group
@@ -147,7 +148,7 @@ const confirmingMax = 16
 
 // confirmCopies lets a replica give up the local segments whose copies are in this broker's store.
 func (t *tier) confirmCopies(c *catalog, p partitionID, log *storage.Log) error {
-	return log.ConfirmCopies(func(s *storage.RemoteSegment) error {
+	return remotelog.Of(log).ConfirmCopies(func(s *remotelog.Segment) error {
 		err := t.findCopy(p, s)
 		if err == nil || c.refresh(t.ctx) == nil && c.state(p, s.ID) != copyFinished && s.End <= log.StartOffset() { // it has just expired
 			return nil
@@ -158,7 +159,7 @@ func (t *tier) confirmCopies(c *catalog, p partitionID, log *storage.Log) error 
 }
 
 // findCopy reads the last byte of a segment and of its manifest.
-func (t *tier) findCopy(p partitionID, s *storage.RemoteSegment) (err error) {
+func (t *tier) findCopy(p partitionID, s *remotelog.Segment) (err error) {
 	t.confirming <- struct{}{}
 	defer func() { <-t.confirming }()
 	if s.Bytes > 0 {
@@ -175,7 +176,7 @@ func (t *tier) findCopy(p partitionID, s *storage.RemoteSegment) (err error) {
 type failedUpload struct {
 	catalog   *catalog
 	partition partitionID
-	segment   storage.RemoteSegment // its ID and Base
+	segment   remotelog.Segment // its ID and Base
 	at        time.Time
 	deleted   time.Time // when its objects were first deleted
 }
@@ -237,7 +238,7 @@ func (t *tier) remove(c *catalog, p partitionID, s segment, custom []byte) error
 			return err
 		}
 	}
-	if err := t.deleteObjects(p, s.RemoteSegment); err != nil {
+	if err := t.deleteObjects(p, s.Segment); err != nil {
 		return err
 	}
 	t.deletedSegments.Add(1)
@@ -245,7 +246,7 @@ func (t *tier) remove(c *catalog, p partitionID, s segment, custom []byte) error
 	return err
 }
 
-func (t *tier) deleteObjects(p partitionID, s *storage.RemoteSegment) error {
+func (t *tier) deleteObjects(p partitionID, s *remotelog.Segment) error {
 	for _, suffix := range []string{logSuffix, manifestSuffix, snapshotSuffix} {
 		if err := t.store.Delete(t.ctx, p.key(s, suffix)); err != nil {
 			return err
@@ -259,7 +260,7 @@ func (t *tier) removeUntiered(c *catalog, image func() *metadata.Image) error {
 	for _, p := range c.untiered(image()) {
 		for _, s := range c.segments(p, func(segment) bool { return true }) {
 			// An image older than the upload may not have the topic yet.
-			l, _ := locatorOf(s.RemoteSegment)
+			l, _ := locatorOf(s.Segment)
 			if img := image(); img.Offset() >= l.seen && !img.Tiered(p.topicID) {
 				if err := t.remove(c, p, s, untieredAt(img.Offset())); errors.Is(err, errClaimPending) {
 					return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/storagetest"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // The broker crashes before and after each write to the journal and the store, and its disk loses what was not synced.
@@ -70,8 +71,8 @@ func TestSegmentsOfSeveralBlocks(t *testing.T) {
 	b.twin.SetConfig(cfg)
 	b.configure(func(c *storage.Config) { c.SegmentBytes = cfg.SegmentBytes })
 	b.fill(1, 70, 60_000)
-	if must(t, b.work()); b.log.RemoteStatus().Bytes <= blockBytes {
-		t.Fatalf("%+v", b.log.RemoteStatus())
+	if must(t, b.work()); remotelog.Of(b.log).Status().Bytes <= blockBytes {
+		t.Fatalf("%+v", remotelog.Of(b.log).Status())
 	}
 	b.compare()
 }
@@ -83,7 +84,7 @@ func TestOpenTransactionStaysLocal(t *testing.T) {
 	b.addRecords(rand.New(rand.NewPCG(1, 1)), 1<<40, 10)
 	b.fill(2, 20, 400)
 	must(t, b.work())
-	if s := b.log.RemoteStatus(); s.CopiedEnd == 0 || s.CopiedEnd > stable || s.LocalStart != s.CopiedEnd || s.LagSegments == 0 {
+	if s := remotelog.Of(b.log).Status(); s.CopiedEnd == 0 || s.CopiedEnd > stable || s.LocalStart != s.CopiedEnd || s.LagSegments == 0 {
 		t.Errorf("%+v with the last stable offset at %d", s, stable)
 	}
 }
@@ -99,7 +100,7 @@ func TestUncleanElection(t *testing.T) {
 	b.epoch++
 	b.fill(3, 30, 400)
 	if must(t, b.work()); len(b.log.Segments()) != 1 || b.log.StartOffset() != 0 {
-		t.Errorf("%+v", b.log.RemoteStatus())
+		t.Errorf("%+v", remotelog.Of(b.log).Status())
 	}
 	b.compare()
 }
@@ -111,7 +112,7 @@ func TestRetentionCountsBothTiers(t *testing.T) {
 	must(t, b.work())
 	b.configure(func(c *storage.Config) { c.RetentionBytes = 6000 })
 	must(t, b.work())
-	if s := b.log.RemoteStatus(); s.Bytes+b.log.Size() < 6000 || s.Bytes+b.log.Size() >= 8000 || len(w.objects) != 3*s.Segments {
+	if s := remotelog.Of(b.log).Status(); s.Bytes+b.log.Size() < 6000 || s.Bytes+b.log.Size() >= 8000 || len(w.objects) != 3*s.Segments {
 		t.Errorf("%+v, %d local bytes, %d objects", s, b.log.Size(), len(w.objects))
 	}
 	b.compare()
@@ -176,7 +177,7 @@ func TestReaderDoesNotWaitForAHungStore(t *testing.T) {
 
 func FuzzEvent(f *testing.F) {
 	for kind := range uint32(2) {
-		e := event{kind: kind, segment: storage.RemoteSegment{End: 5, Epochs: []storage.EpochEntry{{Epoch: 1}}, Locator: locator{}.encode()}}
+		e := event{kind: kind, segment: remotelog.Segment{End: 5, Epochs: []storage.EpochEntry{{Epoch: 1}}, Locator: locator{}.encode()}}
 		f.Add(e.encode(1, time.UnixMilli(1)))
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {

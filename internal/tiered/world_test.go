@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 var (
@@ -144,7 +145,7 @@ func (b *broker) start(w *world) {
 }
 
 func (b *broker) inform() error {
-	err := b.log.SetRemote(b.catalog.finished(b.partitionID, reader{b.tier, b.partitionID}, func() *metadata.Image { return b.image }))
+	err := remotelog.Of(b.log).SetSegments(b.catalog.finished(b.partitionID, reader{b.tier, b.partitionID}, func() *metadata.Image { return b.image }))
 	return errors.Join(err, b.confirmCopies(b.catalog, b.partitionID, b.log))
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/testing/storagetest"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 func wantKind(t *testing.T, name any, got []Finding, want Kind) {
@@ -146,7 +147,7 @@ func TestRemoteStorageAdvice(t *testing.T) {
 	p := Partition{Log: storagetest.Open(t, storagetest.NewMem(t), cfg), Now: time.Now().UnixMilli()}
 	defer p.Log.Abandon()
 	for _, damaged := range []bool{false, true} {
-		p.Log.NoteRemoteFailure(errors.New("failed"), damaged)
+		remotelog.Of(p.Log).NoteFailure(errors.New("failed"), damaged)
 		if got, err := p.Check(); err != nil || len(got) != 1 || strings.Contains(got[0].Fix, "kafka-delete-records") != damaged {
 			t.Errorf("damaged %v: %+v, %v", damaged, got, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 const (
@@ -182,7 +183,7 @@ func RemoteStorageFix(damaged bool) string {
 
 // UnconfirmedCopy reports a replica, leader or follower, that cannot find a recorded copy in its broker's store.
 func UnconfirmedCopy(log *storage.Log, broker int32) []Finding {
-	s, tp := log.RemoteStatus(), log.Partition()
+	s, tp := remotelog.Of(log).Status(), log.Partition()
 	if s == nil || s.Unconfirmed == "" {
 		return nil
 	}
@@ -194,7 +195,7 @@ func UnconfirmedCopy(log *storage.Log, broker int32) []Finding {
 }
 
 func remoteStorageFails(p *Partition, _ *storage.Config) (text, fix string, err error) {
-	s := p.Log.RemoteStatus()
+	s := remotelog.Of(p.Log).Status()
 	if s == nil || s.Unconfirmed != "" || s.LastFailure == nil || p.Now-s.LastFailure.At > 2*minuteMs { // UnconfirmedCopy reports the second
 		return "", "", nil
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/inspect"
 )
 
 const explainUsage = `Example:
@@ -177,7 +177,7 @@ type explainedReport struct {
 		Partition, CleanupPolicy, Clock, Says, Bound, LastDid, Error, Tombstones string
 		LogStartOffset, LogEndOffset, HighWatermark, Bytes                       int64
 		Segments                                                                 []explainedSegment
-		Remote                                                                   *storage.RemoteStatus
+		Remote                                                                   *inspect.RemoteStatus
 		Age                                                                      struct{ Says string }
 
 		Due, Running                                                     bool
@@ -350,7 +350,7 @@ func showEvents(w io.Writer, body []byte) error {
 	return nil
 }
 
-func showRemote(w io.Writer, s *storage.RemoteStatus) {
+func showRemote(w io.Writer, s *inspect.RemoteStatus) {
 	if s == nil {
 		return
 	}

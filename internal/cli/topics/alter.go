@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/inspect"
 )
 
 const collisionWarning = "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could collide. To avoid issues it is best to use either, but not both."
@@ -191,7 +192,7 @@ func ageSays(configs []kmsg.CreateTopicsResponseTopicConfig) string {
 			c.SegmentMs = n
 		}
 	}
-	return storage.AgeBoundsOf(c, -1).Says
+	return inspect.AgeBoundsOf(c, -1).Says
 }
 
 func (t *topicsCommand) alter() error {

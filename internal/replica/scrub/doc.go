@@ -5,4 +5,5 @@
 //	I3  damage that cannot be repaired is reported once, and retried with a growing pause
 //	I4  a partition with one replica is not read
 //	I5  replicas with different committed records are reported, and neither is changed
+//	I6  a repair swaps in a whole verified copy of a segment through storage.Rewrite; a crash leaves the old one or the new one
 package scrub

@@ -39,7 +39,7 @@ type segment struct {
 // A repair is a corrupt segment with its first damage. Only runRepairs changes it.
 type repair struct {
 	segment
-	damage storage.CorruptRange
+	damage CorruptRange
 	due    time.Time
 	pause  time.Duration       // 0 before the first failure
 	tried  *metadata.Partition // a new leader or ISR ends the pause
@@ -49,7 +49,7 @@ func (s *Scrubber) report(r *repair, kind, cause string) {
 	s.o.Events(storage.Event{Partition: r.partition.TopicPartition(), Kind: kind, Offset: r.damage.From, Cause: cause})
 }
 
-func (s *Scrubber) schedule(p *replica.Partition, d storage.CorruptRange) {
+func (s *Scrubber) schedule(p *replica.Partition, d CorruptRange) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r := (&repair{segment: segment{p, d.Segment}, damage: d}); s.damaged[r.segment] == nil {
@@ -89,7 +89,7 @@ func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 			continue
 		}
 		outcome := "the damaged batches were deleted meanwhile"
-		err := log.Repair(ctx, r.damage, func(ctx context.Context, from storage.Offset) ([]byte, error) {
+		err := Repair(ctx, log, r.damage, func(ctx context.Context, from storage.Offset) ([]byte, error) {
 			outcome = fmt.Sprintf("copied the damaged batches from broker %d", source)
 			return s.fetch(ctx, source, r.partition, meta.LeaderEpoch, from, fetchBytes)
 		})

@@ -152,7 +152,7 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 	if log == nil || ctx.Err() != nil || len(p.Metadata().Replicas) < 2 { // keeps I4
 		return
 	}
-	damage, err := log.Scrub(ctx, func(n int) error {
+	damage, err := Verify(ctx, log, func(n int) error {
 		s.bytes.Add(int64(n))
 		return s.limiter.Wait(ctx, n)
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/inspect"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -54,7 +55,7 @@ func TestCountRecords(t *testing.T) {
 		if int64(len(all)) == int64(end) {
 			t.Fatal("nothing was cleaned")
 		}
-		if n, exact, _, err := l.CountRecords(0, end, 10); err != nil || exact || n != int64(end) {
+		if n, exact, _, err := inspect.CountRecords(l, 0, end, 10); err != nil || exact || n != int64(end) {
 			t.Errorf("%d, exact %v, %v", n, exact, err)
 		}
 		for from := Offset(0); from <= end; from++ {
@@ -65,18 +66,18 @@ func TestCountRecords(t *testing.T) {
 						want++
 					}
 				}
-				if n, exact, _, err := l.CountRecords(from, to, 1<<20); err != nil || !exact || n != want {
+				if n, exact, _, err := inspect.CountRecords(l, from, to, 1<<20); err != nil || !exact || n != want {
 					t.Fatalf("from %d to %d: %d, exact %v, %v; want %d", from, to, n, exact, err, want)
 				}
 			}
 		}
 		// Whole segments are remembered: no byte of them is looked through again.
-		if n, exact, _, err := l.CountRecords(0, end, 0); err != nil || !exact || n != int64(len(all)) {
+		if n, exact, _, err := inspect.CountRecords(l, 0, end, 0); err != nil || !exact || n != int64(len(all)) {
 			t.Errorf("remembered: %d, exact %v, %v; want %d", n, exact, err, len(all))
 		}
 		plain := created(t, m, "plain")
 		fill(t, plain, 10)
-		if n, exact, _, err := plain.CountRecords(-5, 99, 0); err != nil || !exact || n != 10 {
+		if n, exact, _, err := inspect.CountRecords(plain, -5, 99, 0); err != nil || !exact || n != 10 {
 			t.Errorf("plain: %d, exact %v, %v", n, exact, err)
 		}
 	})

@@ -3,10 +3,12 @@ package logdir
 import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
+	"github.com/quire-log/quire/internal/storage/inspect"
 )
 
-// ExplainRetention says what keeps each segment of a partition; nil: it has no open log here.
-func (m *Manager) ExplainRetention(tp TopicPartition) *storage.RetentionReport {
+// ExplainRetention says what keeps each segment of a partition. It returns nil if the partition has no open log here.
+// tiers describes a log's remote tier.
+func (m *Manager) ExplainRetention(tp TopicPartition, tiers func(*storage.Log) *inspect.Tiers) *inspect.RetentionReport {
 	m.mu.RLock()
 	h := m.logs[tp]
 	m.mu.RUnlock()
@@ -15,13 +17,13 @@ func (m *Manager) ExplainRetention(tp TopicPartition) *storage.RetentionReport {
 	}
 	m.refreshWatermark(h)
 	hw, _ := watermark(h)
-	r := h.log.ExplainRetention(hw, m.o.RetentionCheckMs)
+	r := inspect.Retention(h.log, tiers(h.log), h.log.Config(), hw, m.o.RetentionCheckMs)
 	return &r
 }
 
 // AgeBoundsFor says how old a record of a topic with these settings can become.
-func (m *Manager) AgeBoundsFor(c storage.Config) storage.AgeBounds {
-	return storage.AgeBoundsOf(c, m.o.RetentionCheckMs)
+func (m *Manager) AgeBoundsFor(c storage.Config) inspect.AgeBounds {
+	return inspect.AgeBoundsOf(c, m.o.RetentionCheckMs)
 }
 
 // ExplainCompaction says why a partition is cleaned or not. It returns nil if the partition has no open log here.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logcopy"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -42,7 +43,7 @@ type move struct {
 	to     *dataDir
 	future *logfile.Dir
 	cancel context.CancelFunc
-	copy   atomic.Pointer[storage.Move] // nil while it waits for the cleaner
+	copy   atomic.Pointer[logcopy.Copy] // nil while it waits for the cleaner
 }
 
 // A FutureLog describes a move in progress, for DescribeLogDirs.
@@ -93,7 +94,7 @@ func (m *Manager) MoveLog(ctx context.Context, tp TopicPartition, dir string, th
 		return err
 	}
 	m.cleaner.Abort(tp, "the log is being moved")
-	c, err := v.h.log.BeginMove(ctx, v.future.Name())
+	c, err := logcopy.Begin(ctx, v.h.log, v.future.Name())
 	if err != nil {
 		return err
 	}
@@ -161,10 +162,10 @@ func (m *Manager) finishMove(v *move) error {
 		return fmt.Errorf("%s: the log was deleted or reopened during the move: %w", tp, fs.ErrNotExist)
 	}
 	deleted, committed := logfile.FormatDirName(tp, logfile.DirDeleted), false
-	err := v.copy.Load().Finish(storage.MoveTarget{
+	err := v.copy.Load().Finish(storage.Relocation{
 		LogDir: storage.LogDir{SyncParent: v.to.syncNames, DiskFull: &v.to.disk.full},
 		Dir:    path.Join(v.to.path, tp.String()),
-		Prepare: func() error {
+		Prepare: func(storage.View) error {
 			v.to.inherit(old)
 			if err := cmp.Or(v.to.offline(), m.writeCheckpoints(v.to)); err != nil {
 				return err

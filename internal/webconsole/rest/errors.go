@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/inspect"
 )
 
 type statusError struct {
@@ -37,7 +38,7 @@ func Encode(err error) (status int, body []byte) {
 	e := &statusError{status: http.StatusInternalServerError, Message: err.Error()}
 	if known, ok := errors.AsType[*statusError](err); ok {
 		e.status, e.Code = known.status, known.Code
-	} else if _, ok := errors.AsType[*storage.OutOfRangeError](err); ok || errors.Is(err, storage.ErrOnlyRemote) {
+	} else if _, ok := errors.AsType[*storage.OutOfRangeError](err); ok || errors.Is(err, inspect.ErrOnlyRemote) {
 		e.status = http.StatusNotFound
 	} else if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, storage.ErrCleaningAborted) || errors.As(err, new(*storage.RemoteError)) {
 		e.status = http.StatusServiceUnavailable

@@ -7,6 +7,8 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
+	"github.com/quire-log/quire/internal/storage/inspect"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // log returns the log of the path. Its files show as much as its records, so the caller must be allowed to read the topic.
@@ -64,16 +66,16 @@ func traceLookup(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var trace *storage.LookupTrace
+	var trace *inspect.LookupTrace
 	switch offset, ms := c.number("offset", -1, 0, math.MaxInt64), c.number("timestamp", -1, 0, math.MaxInt64); {
 	case c.invalid != nil:
 		return nil, c.invalid
 	case (offset < 0) == (ms < 0):
 		return nil, badRequest("give either offset or timestamp")
 	case ms >= 0:
-		trace, err = l.TraceTime(ms, l.bounds.HighWatermark)
+		trace, err = inspect.TraceTime(l.Log, ms, l.bounds.HighWatermark)
 	default:
-		trace, err = l.TraceOffset(storage.Offset(offset), l.bounds.HighWatermark)
+		trace, err = inspect.TraceOffset(l.Log, storage.Offset(offset), l.bounds.HighWatermark)
 	}
 	if trace == nil && err == nil {
 		err = notFound("no record is at or after that position; the high watermark is %d", l.bounds.HighWatermark)
@@ -82,7 +84,7 @@ func traceLookup(c *call) (any, error) {
 }
 
 type retention struct {
-	storage.RetentionReport
+	inspect.RetentionReport
 	RetentionMs int64 `json:"retentionMs"`
 	SegmentMs   int64 `json:"segmentMs"`
 	CheckMs     int64 `json:"checkIntervalMs"`
@@ -100,13 +102,14 @@ func explainRetention(c *call) (any, error) {
 	if cfg.SegmentMs = c.number("segment.ms", cfg.SegmentMs, 1, math.MaxInt64); c.invalid != nil {
 		return nil, c.invalid
 	}
-	v := retention{RetentionReport: l.ExplainRetentionUnder(cfg, l.bounds.HighWatermark, checkMs), RetentionMs: cfg.RetentionMs, SegmentMs: cfg.SegmentMs, CheckMs: checkMs}
-	if v.Oldest, err = l.FirstTimestampFrom(0); err != nil {
+	report := inspect.Retention(l.Log, remotelog.Tiers(l.Log), cfg, l.bounds.HighWatermark, checkMs)
+	v := retention{RetentionReport: report, RetentionMs: cfg.RetentionMs, SegmentMs: cfg.SegmentMs, CheckMs: checkMs}
+	if v.Oldest, err = firstTimestampFrom(l.Log, 0); err != nil {
 		return nil, err
 	}
 	for _, s := range v.Segments {
 		if s.DeletedBy == nil {
-			v.OldestKept, err = l.FirstTimestampFrom(s.BaseOffset)
+			v.OldestKept, err = firstTimestampFrom(l.Log, s.BaseOffset)
 			break
 		}
 	}
@@ -165,4 +168,13 @@ func previewCleaner(c *call) (any, error) {
 // clamp moves an offset into the range that consumers see.
 func (l ledLog) clamp(o storage.Offset) storage.Offset {
 	return min(max(o, l.bounds.Start), l.bounds.HighWatermark)
+}
+
+// firstTimestampFrom returns the first timestamp of the first segment at or after base, or 0 if there is none.
+// For a remote segment, its largest timestamp stands in.
+func firstTimestampFrom(l *storage.Log, base storage.Offset) (int64, error) {
+	if ms, ok := remotelog.Of(l).MaxTimestampAt(max(base, l.StartOffset())); ok {
+		return ms, nil
+	}
+	return inspect.FirstTimestampFrom(l, base)
 }

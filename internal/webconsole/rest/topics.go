@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 type replication struct {
@@ -188,7 +189,7 @@ func describeTopic(c *call) (any, error) {
 			row := rows[n]
 			if row.LogStart, row.HighWatermark = l.bounds.Start, l.bounds.HighWatermark; withBytes {
 				row.Bytes = l.Size()
-				if remote := l.RemoteStatus(); remote != nil {
+				if remote := remotelog.Of(l.Log).Status(); remote != nil {
 					row.RemoteBytes = remote.Bytes
 				}
 			}

@@ -1,4 +1,4 @@
-package storage_test
+package inspect
 
 import (
 	"errors"
@@ -20,20 +20,20 @@ func TestTraceLeadsFromTheIndexToTheBatch(t *testing.T) {
 		storagetest.Must(t, err, storagetest.ErrOf(l.Append(batch, storage.AppendOptions{})))
 	}
 	for o := range storage.Offset(end) {
-		byOffset, err1 := l.TraceOffset(o, end)
-		byTime, err2 := l.TraceTime(995+10*int64(o), end)
+		byOffset, err1 := TraceOffset(l, o, end)
+		byTime, err2 := TraceTime(l, 995+10*int64(o), end)
 		storagetest.Must(t, err1, err2)
-		for _, got := range []*storage.LookupTrace{byOffset, byTime} {
+		for _, got := range []*LookupTrace{byOffset, byTime} {
 			scan := got.Scanned // three batches lie between index entries
 			if got.Offset != o || len(scan) > 4 || scan[len(scan)-1].BaseOffset != o || scan[0].Pos != got.OffsetIndex.Result || len(got.OffsetIndex.Probes) == 0 {
 				t.Fatalf("offset %d: %+v", o, got)
 			}
 		}
 	}
-	if got, err := l.TraceOffset(50, 50); got != nil || err != nil {
+	if got, err := TraceOffset(l, 50, 50); got != nil || err != nil {
 		t.Errorf("at the limit: %+v, %v", got, err)
 	}
-	if _, err := l.TraceOffset(end+1, end); !errors.As(err, new(*storage.OutOfRangeError)) {
+	if _, err := TraceOffset(l, end+1, end); !errors.As(err, new(*storage.OutOfRangeError)) {
 		t.Errorf("beyond the end: %v", err)
 	}
 }
@@ -46,7 +46,7 @@ func TestTracePassesRemovedRecords(t *testing.T) {
 	b.AddAt(5, record.Record{})
 	batch, err := b.Batch(nil)
 	storagetest.Must(t, err, storagetest.ErrOf(l.AppendAsFollower(batch)))
-	if got, err := l.TraceOffset(1, 6); err != nil || got.Offset != 5 || !got.Removed {
+	if got, err := TraceOffset(l, 1, 6); err != nil || got.Offset != 5 || !got.Removed {
 		t.Errorf("%+v, %v", got, err)
 	}
 }

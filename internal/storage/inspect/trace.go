@@ -1,4 +1,4 @@
-package storage
+package inspect
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 )
@@ -42,10 +43,10 @@ const (
 // ErrOnlyRemote is the error of a trace below the local segments.
 var ErrOnlyRemote = errors.New("only in remote storage, so there are no local files to search")
 
-// TraceOffset traces a Read that misses the cache of recent batches. It returns nil if there is no record below limit.
-func (l *Log) TraceOffset(offset, limit Offset) (*LookupTrace, error) {
+// TraceOffset traces a Log.Read that misses the cache of recent batches. It returns nil if there is no record below limit.
+func TraceOffset(l *storage.Log, offset, limit Offset) (*LookupTrace, error) {
 	for next := offset; next == offset || next < limit; { // the first read reports an offset that is out of range
-		e, err := l.firstLocalEntry(next, limit)
+		e, err := firstLocalEntry(l, next, limit)
 		if e == nil {
 			return nil, err
 		}
@@ -53,7 +54,7 @@ func (l *Log) TraceOffset(offset, limit Offset) (*LookupTrace, error) {
 		err = cmp.Or(e.Check(), reader.ResetEntry(e, tracedBatchBytesMax))
 		for err == nil && reader.Next() {
 			if found := reader.Record().Offset; found >= offset {
-				return l.trace(offset, found, limit, nil)
+				return trace(l, offset, found, limit, nil)
 			}
 		}
 		if err = cmp.Or(err, reader.Err()); err != nil {
@@ -65,8 +66,8 @@ func (l *Log) TraceOffset(offset, limit Offset) (*LookupTrace, error) {
 }
 
 // firstLocalEntry returns the first local batch that ends at or after an offset, or nil.
-func (l *Log) firstLocalEntry(offset, limit Offset) (record.Entry, error) {
-	d, err := l.readLocalBatch(offset, limit)
+func firstLocalEntry(l *storage.Log, offset, limit Offset) (record.Entry, error) {
+	d, err := readLocalBatch(l, offset, limit)
 	if err != nil || d.Size == 0 {
 		return nil, err
 	}
@@ -78,8 +79,8 @@ func (l *Log) firstLocalEntry(offset, limit Offset) (record.Entry, error) {
 	return record.FirstEntry(batch)
 }
 
-func (l *Log) readLocalBatch(offset, limit Offset) (Data, error) {
-	d, err := l.Read(offset, ReadOptions{Limit: limit, MinOneBatch: true, RemoteDeadline: time.Now().Add(inspectWait)})
+func readLocalBatch(l *storage.Log, offset, limit Offset) (storage.Data, error) {
+	d, err := l.Read(offset, storage.ReadOptions{Limit: limit, MinOneBatch: true, RemoteDeadline: time.Now().Add(storage.InspectWait)})
 	if err == nil && d.Size > 0 && d.Remote() {
 		d.Release()
 		err = fmt.Errorf("offset %d is %w", offset, ErrOnlyRemote)
@@ -87,28 +88,33 @@ func (l *Log) readLocalBatch(offset, limit Offset) (Data, error) {
 	return d, err
 }
 
-// TraceTime traces OffsetForTime. It returns nil if there is no such record below limit.
-func (l *Log) TraceTime(ms int64, limit Offset) (*LookupTrace, error) {
+// TraceTime traces Log.OffsetForTime. It returns nil if there is no such record below limit.
+func TraceTime(l *storage.Log, ms int64, limit Offset) (*LookupTrace, error) {
 	found, err := l.OffsetForTime(ms)
 	if err != nil || found.Offset < 0 {
 		return nil, err
 	}
-	return l.trace(found.Offset, found.Offset, limit, &ms)
+	return trace(l, found.Offset, found.Offset, limit, &ms)
 }
 
 // trace shows how a lookup of offset reaches the record at found.
-func (l *Log) trace(offset, found, limit Offset, ms *int64) (*LookupTrace, error) {
-	d, err := l.readLocalBatch(found, limit)
+func trace(l *storage.Log, offset, found, limit Offset, ms *int64) (*LookupTrace, error) {
+	d, err := readLocalBatch(l, found, limit)
 	if err != nil || d.Size == 0 {
 		return nil, err
 	}
 	defer d.Release()
-	s, batch := d.held, d.Regions[0]
-	x, err := l.indexesOf(s)
+	s, batch := d.Segment(), d.Regions[0]
+	file, err := l.OpenSegment(s)
 	if err != nil {
 		return nil, err
 	}
-	t := &LookupTrace{Offset: found, Removed: found > offset, Segment: s.base, File: s.FileName(), FileBytes: s.Size()}
+	defer file.Close()
+	x, err := file.Index()
+	if err != nil {
+		return nil, err
+	}
+	t := &LookupTrace{Offset: found, Removed: found > offset, Segment: s.BaseOffset(), File: s.FileName(), FileBytes: s.Size()}
 	if ms != nil {
 		times, err := x.TraceLookupTime(*ms)
 		if err != nil {
@@ -116,7 +122,7 @@ func (l *Log) trace(offset, found, limit Offset, ms *int64) (*LookupTrace, error
 		}
 		t.TimeIndex, offset = &times, max(Offset(times.Result), l.StartOffset())
 	}
-	if t.OffsetIndex, err = x.TraceLookup(max(offset, s.base)); err != nil {
+	if t.OffsetIndex, err = x.TraceLookup(max(offset, s.BaseOffset())); err != nil {
 		return nil, err
 	}
 	scan := batchfile.ScanHeaders(batch.File, t.OffsetIndex.Result, batch.Pos+batch.Len, batchfile.LocateChunk)
@@ -130,14 +136,10 @@ func (l *Log) trace(offset, found, limit Offset, ms *int64) (*LookupTrace, error
 	return t, cmp.Or(scan.Err, scan.Fault)
 }
 
-// FirstTimestampFrom returns the timestamp of the first batch of the first segment at or after base, or 0 if there is none.
-// For a remote segment, its largest timestamp stands in.
-func (l *Log) FirstTimestampFrom(base Offset) (int64, error) {
-	if ms, ok := l.RemoteMaxTimestamp(max(base, l.StartOffset())); ok {
-		return ms, nil
-	}
-	segs := l.list()
-	for _, s := range segs[sort.Search(len(segs), func(i int) bool { return segs[i].base >= base }):] {
+// FirstTimestampFrom returns the timestamp of the first batch of the first local segment at or after base, or 0.
+func FirstTimestampFrom(l *storage.Log, base Offset) (int64, error) {
+	segs := l.LogSegments()
+	for _, s := range segs[sort.Search(len(segs), func(i int) bool { return segs[i].BaseOffset() >= base }):] {
 		if s.Size() > 0 {
 			return s.FirstBatchTimestamp()
 		}

@@ -1,10 +1,10 @@
-package storage
+package inspect
 
 import (
-	"errors"
 	"io"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -20,7 +20,7 @@ const countBatchMax = 16 << 20
 
 // A counter counts the records of a range of offsets.
 type counter struct {
-	l        *Log
+	l        *storage.Log
 	from, to Offset
 	left     int64 // bytes of segments that may still be looked through
 	n        int64
@@ -32,43 +32,38 @@ type counter struct {
 // remembered. bytesMax bounds the bytes of segments that are looked through now: where it is not enough, and in message sets
 // before batches, offsets are counted instead, and exact is false; looked is how many bytes they were. Markers of transactions are no
 // records where headers are read.
-func (l *Log) CountRecords(from, to Offset, bytesMax int64) (n int64, exact bool, looked int64, err error) {
+func CountRecords(l *storage.Log, from, to Offset, bytesMax int64) (n int64, exact bool, looked int64, err error) {
 	from, to = max(from, l.StartOffset()), min(to, l.EndOffset())
 	if from >= to {
 		return 0, true, 0, nil
 	}
-	if !l.config.Load().Compact {
+	if !l.Config().Compact {
 		return int64(to - from), true, 0, nil
 	}
-	for range listRetries {
-		c := counter{l: l, from: from, to: to, left: bytesMax, exact: true}
-		err := c.run(l.list())
-		if err == nil {
-			return c.n, c.exact, bytesMax - c.left, nil
-		}
-		if !errors.Is(err, ErrSegmentGone) {
-			return 0, false, 0, err
-		}
-		if err := l.readable(); err != nil {
-			return 0, false, 0, err
-		}
+	var c counter
+	err = l.WithSegments(func(segs []*storage.Segment) error {
+		c = counter{l: l, from: from, to: to, left: bytesMax, exact: true}
+		return c.run(segs)
+	})
+	if err != nil {
+		return 0, false, 0, err
 	}
-	return 0, false, 0, &FailedError{l.partition, ErrSegmentGone}
+	return c.n, c.exact, bytesMax - c.left, nil
 }
 
-func (c *counter) run(segs []*Segment) error {
+func (c *counter) run(segs []*storage.Segment) error {
 	for i, s := range segs {
 		if i == len(segs)-1 {
-			if from := max(c.from, s.base); from < c.to {
+			if from := max(c.from, s.BaseOffset()); from < c.to {
 				c.n += int64(c.to - from)
 			}
 			return nil
 		}
-		from, to := max(c.from, s.base), min(c.to, segs[i+1].base)
+		from, to := max(c.from, s.BaseOffset()), min(c.to, segs[i+1].BaseOffset())
 		if from >= to {
 			continue
 		}
-		if err := c.segment(s, from, to, to == segs[i+1].base); err != nil {
+		if err := c.segment(s, from, to, to == segs[i+1].BaseOffset()); err != nil {
 			return err
 		}
 	}
@@ -76,23 +71,23 @@ func (c *counter) run(segs []*Segment) error {
 }
 
 // segment counts what a closed segment has in [from, to); tail: to is the segment's end.
-func (c *counter) segment(s *Segment, from, to Offset, tail bool) error {
-	size := s.size.Load()
-	whole := from == s.base && tail
+func (c *counter) segment(s *storage.Segment, from, to Offset, tail bool) error {
+	size := s.Size()
+	whole := from == s.BaseOffset() && tail
 	if whole {
-		if known := s.count.Load(); known != nil && known.size == size {
+		if known, ok := s.Memo().(segmentCount); ok && known.size == size {
 			c.n, c.exact = c.n+known.records, c.exact && known.exact
 			return nil
 		}
 	}
-	f, err := s.Acquire()
+	f, err := c.l.OpenSegment(s)
 	if err != nil {
 		return err
 	}
-	defer s.Release()
+	defer f.Close()
 	begin := int64(0)
-	if from > s.base {
-		b, ok, err := c.l.locate(s, f, from, size)
+	if from > s.BaseOffset() {
+		b, ok, err := f.Locate(from)
 		if err != nil || !ok {
 			return err // nothing is there from that offset on
 		}
@@ -125,7 +120,7 @@ func (c *counter) segment(s *Segment, from, to Offset, tail bool) error {
 		return scan.Err
 	}
 	if whole && scan.NextPos == size {
-		s.count.Store(&segmentCount{size, n, exact})
+		s.SetMemo(segmentCount{size, n, exact})
 	}
 	c.n, c.exact = c.n+n, c.exact && exact
 	return nil

@@ -1,18 +1,21 @@
-package storage
+package inspect
 
 import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 const testHour = int64(3600_000)
 
-func segmentsOf(bytes int64, times ...int64) (all []SegmentInfo) {
+func segmentsOf(bytes int64, times ...int64) (all []storage.SegmentInfo) {
 	for i, ms := range times {
-		all = append(all, SegmentInfo{Offset(i * 10), bytes, ms, i == len(times)-1})
+		all = append(all, storage.SegmentInfo{BaseOffset: Offset(i * 10), Bytes: bytes, LargestTimestamp: ms, Active: i == len(times)-1})
 	}
 	return all
 }
@@ -45,7 +48,7 @@ func TestExplainRetention(t *testing.T) {
 		{"all of it", func(s *retentionState) { s.cfg.RetentionMs = 0; s.now++ },
 			[]string{"goes: 20h0m0s", "goes: 5h0m0s", "goes: an empty segment takes its place"}},
 	} {
-		s := retentionState{partition: testPartition, now: now, cfg: DefaultConfig(), end: 25, hw: 25, checkMs: 300_000,
+		s := retentionState{now: now, cfg: storage.DefaultConfig(), end: 25, hw: 25, checkMs: 300_000,
 			segments: segmentsOf(100, now-20*testHour, now-5*testHour, now)}
 		c.set(&s)
 		r := explainRetention(s)
@@ -71,22 +74,22 @@ func TestExplainAgreesWithRetention(t *testing.T) { synctest.Test(t, testExplain
 
 func testExplainAgreesWithRetention(t *testing.T) {
 	for seed := range golden.Scale[int64](84, 200) {
-		l := openTest(t, newMem(t), testConfig())
+		l := storagetest.Open(t, storagetest.NewMem(t), storagetest.Config())
 		for i := range int64(40) {
-			must(t, errOf(l.Append(batch(1+int((seed+i*i)%17), 10_010+10*i), AppendOptions{})))
+			storagetest.Must(t, storagetest.ErrOf(l.Append(storagetest.Records(1+int((seed+i*i)%17), 10_010+10*i), storage.AppendOptions{})))
 		}
 		n := int64(len(l.Segments()))
 		c := l.Config()
 		c.Delete, c.Compact = seed%4 != 0, false
 		c.RetentionBytes = seed%7*500 - 500
-		now := nowMs()
+		now := time.Now().UnixMilli()
 		c.RetentionMs = []int64{-1, 0, now - 10_100, now - 10_050}[seed%4]
 		l.SetConfig(c)
 		hw := l.EndOffset() - Offset(seed%3*10)
 		if _, err := l.DeleteRecords(Offset(seed % 11)); err != nil {
 			t.Fatal(err)
 		}
-		r := explainRetention(retentionState{partition: testPartition, now: now, cfg: c, start: l.StartOffset(), end: l.EndOffset(), hw: hw, segments: l.Segments()})
+		r := explainRetention(retentionState{now: now, cfg: c, start: l.StartOffset(), end: l.EndOffset(), hw: hw, segments: l.Segments()})
 		want := 0
 		for _, s := range r.Segments {
 			if s.DeletedBy != nil {
@@ -105,7 +108,7 @@ func testExplainAgreesWithRetention(t *testing.T) {
 }
 
 func TestAgeBounds(t *testing.T) {
-	c := DefaultConfig()
+	c := storage.DefaultConfig()
 	c.RetentionMs, c.SegmentMs = 600_000, 600_000
 	b := ageBounds(&c, 300_000)
 	if b.Least != 600_000 || b.Most != 1_500_000 || !strings.Contains(b.Says, "at least 10m0s (retention.ms) and is deleted after at most 25m0s") {
@@ -114,20 +117,5 @@ func TestAgeBounds(t *testing.T) {
 	c.RetentionMs = -1
 	if b := ageBounds(&c, 1); b.Least != -1 || b.Most != -1 {
 		t.Errorf("%+v", b)
-	}
-}
-
-func TestEventRing(t *testing.T) {
-	var r EventRing
-	for i := range eventsMax + 5 {
-		r.Add(Event{Kind: "roll", Offset: Offset(i)})
-	}
-	last := r.Last(3, func(e *Event) bool { return e.Offset%2 == 0 })
-	if len(last) != 3 || last[0].Offset != eventsMax+4 || last[2].Offset != eventsMax {
-		t.Errorf("%v", last)
-	}
-	all := r.Last(1<<30, nil)
-	if len(all) != eventsMax || all[len(all)-1].Offset != 5 {
-		t.Errorf("%d events, the oldest at %d", len(all), all[len(all)-1].Offset)
 	}
 }

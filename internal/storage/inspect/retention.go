@@ -1,9 +1,11 @@
-package storage
+package inspect
 
 import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/quire-log/quire/internal/storage"
 )
 
 // A RetentionReason says which setting keeps or deletes a segment.
@@ -56,14 +58,14 @@ type AgeBounds struct {
 
 // A retentionState is what explaining retention needs to know.
 type retentionState struct {
-	partition TopicPartition
+	partition storage.TopicPartition
 	now       int64
-	cfg       Config
+	cfg       storage.Config
 	start     Offset
 	end       Offset
 	hw        Offset
 	checkMs   int64 // log.retention.check.interval.ms
-	segments  []SegmentInfo
+	segments  []storage.SegmentInfo
 }
 
 // explainRetention says of each segment which rules keep it, by the same rules as policies.
@@ -117,11 +119,11 @@ func explainRetention(s retentionState) RetentionReport {
 				due := add(g.LargestTimestamp, s.cfg.RetentionMs)
 				switch {
 				case due < s.now:
-					goes("retention.ms", value, "its newest record is %s old", FormatAge(s.now-g.LargestTimestamp))
+					goes("retention.ms", value, "its newest record is %s old", storage.FormatAge(s.now-g.LargestTimestamp))
 				case v.Future:
-					keep("retention.ms", value, "its newest record is dated %s ahead of now: it expires %s from now, and no later segment expires before then", FormatAge(g.LargestTimestamp-s.now), FormatAge(due-s.now))
+					keep("retention.ms", value, "its newest record is dated %s ahead of now: it expires %s from now, and no later segment expires before then", storage.FormatAge(g.LargestTimestamp-s.now), storage.FormatAge(due-s.now))
 				default:
-					keep("retention.ms", value, "its newest record is %s old: it expires in %s", FormatAge(s.now-g.LargestTimestamp), FormatAge(due-s.now))
+					keep("retention.ms", value, "its newest record is %s old: it expires in %s", storage.FormatAge(s.now-g.LargestTimestamp), storage.FormatAge(due-s.now))
 				}
 				v.Earliest = max(floor, due+1)
 				floor = v.Earliest
@@ -165,7 +167,7 @@ func add(a, b int64) int64 {
 	return a + b
 }
 
-func policyName(c *Config) string {
+func policyName(c *storage.Config) string {
 	switch {
 	case c.Compact && c.Delete:
 		return "compact,delete"
@@ -177,19 +179,8 @@ func policyName(c *Config) string {
 	return ""
 }
 
-// FormatAge is a span of time as a person says it.
-func FormatAge(ms int64) string {
-	switch {
-	case ms >= 1000*24*3600*1000:
-		return fmt.Sprintf("%d days", ms/(24*3600*1000))
-	case ms >= 48*3600*1000:
-		return fmt.Sprintf("%.1f days", float64(ms)/(24*3600*1000))
-	}
-	return (time.Duration(ms) * time.Millisecond).Round(time.Second).String()
-}
-
 // ageBounds says how old a record can become: age counts from the newest record of its segment, which is up to segment.ms younger.
-func ageBounds(c *Config, checkMs int64) AgeBounds {
+func ageBounds(c *storage.Config, checkMs int64) AgeBounds {
 	if !c.Delete || c.RetentionMs < 0 {
 		b := AgeBounds{Least: -1, Most: -1, Says: "no age limit"}
 		if c.Delete && c.RetentionBytes >= 0 {
@@ -198,7 +189,7 @@ func ageBounds(c *Config, checkMs int64) AgeBounds {
 		return b
 	}
 	b := AgeBounds{Least: c.RetentionMs, Most: add(add(c.RetentionMs, c.SegmentMs), max(checkMs, 0))}
-	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s", FormatAge(b.Least), FormatAge(b.Most))
+	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s", storage.FormatAge(b.Least), storage.FormatAge(b.Most))
 	if checkMs >= 0 {
 		b.Says += " (retention.ms + segment.ms + log.retention.check.interval.ms)"
 	} else {
@@ -212,17 +203,17 @@ func ageBounds(c *Config, checkMs int64) AgeBounds {
 }
 
 // AgeBoundsOf says how old a record can become on a broker whose log.retention.check.interval.ms is checkMs; -1: not known.
-func AgeBoundsOf(c Config, checkMs int64) AgeBounds { return ageBounds(&c, checkMs) }
+func AgeBoundsOf(c storage.Config, checkMs int64) AgeBounds { return ageBounds(&c, checkMs) }
 
-// ExplainRetention says what keeps each segment, given the high watermark and log.retention.check.interval.ms.
-func (l *Log) ExplainRetention(hw Offset, checkMs int64) RetentionReport {
-	return l.ExplainRetentionUnder(l.Config(), hw, checkMs)
-}
-
-// ExplainRetentionUnder is ExplainRetention as if the log had another config.
-func (l *Log) ExplainRetentionUnder(cfg Config, hw Offset, checkMs int64) RetentionReport {
-	return l.explainTiers(retentionState{
-		partition: l.partition, now: nowMs(), cfg: cfg, start: l.StartOffset(), end: l.EndOffset(), hw: hw,
+// Retention explains what keeps each segment of a log under cfg, which need not be the log's own config.
+// checkMs is log.retention.check.interval.ms. tiers is nil unless the log is tiered.
+func Retention(l *storage.Log, tiers *Tiers, cfg storage.Config, hw Offset, checkMs int64) RetentionReport {
+	s := retentionState{
+		partition: l.Partition(), now: time.Now().UnixMilli(), cfg: cfg, start: l.StartOffset(), end: l.EndOffset(), hw: hw,
 		checkMs: checkMs, segments: l.Segments(),
-	})
+	}
+	if tiers == nil {
+		return explainRetention(s)
+	}
+	return explainTiers(s, tiers, l.ConfirmedEnd())
 }

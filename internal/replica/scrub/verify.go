@@ -1,6 +1,7 @@
-package storage
+package scrub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -19,14 +21,15 @@ import (
 type CorruptRange struct {
 	// From and To bound the affected offsets: [From, To). Where a length field is damaged, the range reaches to the next
 	// index entry, so it may include valid batches.
-	From, To Offset
-	Segment  Offset // the segment's base offset
-	Pos, Len int64  // the bytes in its .log file
-	Err      error  // the first fault found
+	From, To storage.Offset
+	Segment  storage.Offset // the segment's base offset
+	Pos, Len int64          // the bytes in its .log file
+	Err      error          // the first fault found
 }
 
 func (d CorruptRange) String() string {
-	return fmt.Sprintf("%s: %d damaged bytes at position %d, offsets %d to %d: %v", logfile.Name(d.Segment, logfile.LogSuffix), d.Len, d.Pos, d.From, d.To-1, d.Err)
+	return fmt.Sprintf("%s: %d damaged bytes at position %d, offsets %d to %d: %v",
+		logfile.Name(d.Segment, logfile.LogSuffix), d.Len, d.Pos, d.From, d.To-1, d.Err)
 }
 
 // scrubChunk is read at once. It bounds a scrub's memory, whatever a length field claims.
@@ -34,18 +37,18 @@ const scrubChunk = 256 << 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Scrub reads every batch and returns the damage it finds, in offset order. It checks the CRC and the header fields outside
+// Verify reads every batch of a log and returns the damage it finds, in offset order. It checks the CRC and the header fields outside
 // it: length, magic, base offset and leader epoch. An unreadable sector (EIO) is damage too. A base offset that moved within
 // a gap left by compaction cannot be detected.
 //
 // throttle, if not nil, is called before each read; its error ends the scrub. Appends and reads continue meanwhile. A segment
 // that is deleted, compacted or truncated during its turn is skipped.
-func (l *Log) Scrub(ctx context.Context, throttle func(bytes int) error) ([]CorruptRange, error) {
+func Verify(ctx context.Context, l *storage.Log, throttle func(bytes int) error) ([]CorruptRange, error) {
 	var all []CorruptRange
 	epochsErr := l.CheckEpochs() // otherwise a wrong cache would make sound batches look corrupt
-	for _, s := range l.list() {
-		damage, err := l.scrubSegment(ctx, s, throttle)
-		if err != nil && !errors.Is(err, ErrSegmentGone) {
+	for _, s := range l.LogSegments() {
+		damage, err := verifySegment(ctx, l, s, throttle)
+		if err != nil && !errors.Is(err, storage.ErrSegmentGone) {
 			return all, err
 		}
 		all = append(all, damage...)
@@ -56,45 +59,32 @@ func (l *Log) Scrub(ctx context.Context, throttle func(bytes int) error) ([]Corr
 	return all, nil
 }
 
-// A scrubber checks one segment.
-type scrubber struct {
-	l     *Log
-	s     *Segment
-	f     vfs.File
-	size  int64
-	limit Offset // all offsets are below it
-	pace  func(bytes int) error
+// A verifier checks one segment.
+type verifier struct {
+	ctx      context.Context
+	log      *storage.Log
+	file     storage.SegmentReader
+	base     storage.Offset
+	size     int64
+	limit    storage.Offset        // all offsets are below it
+	throttle func(bytes int) error // may be nil
 
 	window []byte // the bytes read last
 	at     int64  // their position
 	err    error  // ends the scrub, and is no damage
 }
 
-// paced combines a context and an optional throttle.
-func paced(ctx context.Context, throttle func(bytes int) error) func(int) error {
-	return func(n int) error {
-		if err := ctx.Err(); err != nil || throttle == nil {
-			return err
-		}
-		return throttle(n)
-	}
-}
-
-func (l *Log) scrubSegment(ctx context.Context, s *Segment, throttle func(int) error) (_ []CorruptRange, err error) {
-	l.mu.Lock()
-	c := scrubber{l: l, s: s, size: s.Size(), limit: l.EndOffset(), pace: paced(ctx, throttle)}
-	segs, truncations, err := l.list(), l.truncations.Load(), l.usable()
-	l.mu.Unlock()
+func verifySegment(ctx context.Context, l *storage.Log, s *storage.Segment, throttle func(int) error) ([]CorruptRange, error) {
+	view, err := l.View()
 	if err != nil {
 		return nil, err
 	}
-	if i := SegmentAt(segs, s.base) + 1; i < len(segs) {
-		c.limit = segs[i].base
-	}
-	if c.f, err = s.Acquire(); err != nil {
+	c := verifier{ctx: ctx, log: l, base: s.BaseOffset(), throttle: throttle}
+	c.size, c.limit = view.Extent(s)
+	if c.file, err = l.OpenSegment(s); err != nil {
 		return nil, err
 	}
-	defer s.Release()
+	defer c.file.Close()
 	buf := logfile.GetBuffer(scrubChunk)
 	defer logfile.PutBuffer(buf)
 	c.window = (*buf)[:0]
@@ -102,16 +92,14 @@ func (l *Log) scrubSegment(ctx context.Context, s *Segment, throttle func(int) e
 	if c.err != nil {
 		return nil, c.err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if s.Gone() || l.truncations.Load() != truncations {
-		return nil, ErrSegmentGone
+	if s.Gone() || view.Truncated() {
+		return nil, storage.ErrSegmentGone
 	}
 	return damage, nil
 }
 
-func (c *scrubber) run() (all []CorruptRange) {
-	next := c.s.base
+func (c *verifier) run() (all []CorruptRange) {
+	next := c.base
 	var afterGap *CorruptRange // begins at the previous batch, if offsets were skipped before that
 	for pos := int64(0); pos < c.size && c.err == nil; {
 		b, fault := c.check(pos)
@@ -130,7 +118,7 @@ func (c *scrubber) run() (all []CorruptRange) {
 			}
 		}
 		pos, next = c.resume(pos, b.Size, d.From)
-		d.Segment, d.To, d.Len, d.Err = c.s.base, next, pos-d.Pos, fault
+		d.Segment, d.To, d.Len, d.Err = c.base, next, pos-d.Pos, fault
 		all, afterGap = append(all, d), nil
 	}
 	return all
@@ -138,15 +126,17 @@ func (c *scrubber) run() (all []CorruptRange) {
 
 // resume finds a trustworthy batch after the damaged one at pos: by that one's size, or else by the index. It never searches
 // the bytes, because a record's value may look like a batch.
-func (c *scrubber) resume(pos, size int64, from Offset) (int64, Offset) {
+func (c *verifier) resume(pos, size int64, from storage.Offset) (int64, storage.Offset) {
 	if size > 0 && pos+size < c.size {
 		b, fault := c.check(pos + size)
 		damaged, err := c.read(pos, min(size, record.HeaderSize))
-		if fault == nil && err == nil && size >= record.HeaderSize && b.First > from && b.First == from+Offset(record.Batch(damaged).LastOffsetDelta())+1 {
-			return b.Pos, b.First
+		if fault == nil && err == nil && size >= record.HeaderSize {
+			if next := from + storage.Offset(record.Batch(damaged).LastOffsetDelta()) + 1; b.First > from && b.First == next {
+				return b.Pos, b.First
+			}
 		}
 	}
-	x, err := c.l.indexesOf(c.s)
+	x, err := c.file.Index()
 	for err == nil && c.err == nil {
 		var e index.OffsetEntry
 		if e.Offset, err = x.UpperBound(pos+1, c.limit); err == nil {
@@ -164,7 +154,7 @@ func (c *scrubber) resume(pos, size int64, from Offset) (int64, Offset) {
 }
 
 // check verifies the batch at pos by itself. b is set if its header could be parsed.
-func (c *scrubber) check(pos int64) (b batchfile.Location, fault error) {
+func (c *verifier) check(pos int64) (b batchfile.Location, fault error) {
 	head, err := c.read(pos, min(c.size-pos, record.HeaderSize))
 	if err != nil {
 		return b, err
@@ -177,7 +167,7 @@ func (c *scrubber) check(pos int64) (b batchfile.Location, fault error) {
 	if b.Last >= c.limit {
 		return b, fmt.Errorf("offset %d is beyond the segment's end %d", b.Last, c.limit)
 	}
-	if err := c.l.checkEpoch(h); err != nil {
+	if err := checkEpoch(c.log, h); err != nil {
 		return b, err
 	}
 	// The CRC covers what follows it: from the attributes of a batch, from the magic of an older message.
@@ -199,23 +189,24 @@ func (c *scrubber) check(pos int64) (b batchfile.Location, fault error) {
 }
 
 // read returns n bytes at pos, valid until the next read.
-func (c *scrubber) read(pos, n int64) ([]byte, error) {
+func (c *verifier) read(pos, n int64) ([]byte, error) {
 	if pos < c.at || pos+n > c.at+int64(len(c.window)) {
 		kept := 0
 		if pos >= c.at && pos < c.at+int64(len(c.window)) {
 			kept = copy(c.window, c.window[pos-c.at:])
 		}
 		c.at, c.window = pos, c.window[:min(c.size-pos, scrubChunk)]
-		if c.err == nil {
-			c.err = c.pace(len(c.window) - kept)
+		if c.err = cmp.Or(c.err, c.ctx.Err()); c.err == nil && c.throttle != nil {
+			c.err = c.throttle(len(c.window) - kept)
 		}
 		err := c.err
-		if err == nil && logfile.ReadFull(c.f, c.window[kept:], pos+int64(kept)) != nil {
+		if err == nil && logfile.ReadFull(c.file, c.window[kept:], pos+int64(kept)) != nil {
 			c.window = c.window[:n] // the fault may lie in the read-ahead
-			err = logfile.ReadFull(c.f, c.window, pos)
+			err = logfile.ReadFull(c.file, c.window, pos)
 		}
 		if err != nil {
-			if c.window = c.window[:0]; !errors.Is(err, syscall.EIO) && !errors.Is(err, io.ErrUnexpectedEOF) {
+			c.window = c.window[:0]
+			if !errors.Is(err, syscall.EIO) && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, vfs.ErrTruncated) {
 				c.err = err
 			}
 			return nil, err
@@ -225,15 +216,9 @@ func (c *scrubber) read(pos, n int64) ([]byte, error) {
 }
 
 // checkEpoch compares a batch's leader epoch with the leader epoch cache. Converted messages of magic 0 and 1 have epoch -1.
-func (l *Log) checkEpoch(e record.Entry) error {
+func checkEpoch(l *storage.Log, e record.Entry) error {
 	if got, want := e.LeaderEpoch(), l.EpochAt(e.LastOffset()); got != want && got != -1 && want != -1 {
 		return fmt.Errorf("leader epoch %d at offset %d, want %d", got, e.BaseOffset(), want)
 	}
 	return nil
 }
-
-// RequestScrub notes that a reader met corruption, so that the log is scrubbed soon.
-func (l *Log) RequestScrub() { l.suspect.Store(true) }
-
-// TakeScrubRequest reports whether RequestScrub was called since the last TakeScrubRequest.
-func (l *Log) TakeScrubRequest() bool { return l.suspect.Swap(false) }

@@ -1,4 +1,4 @@
-package storage
+package scrub
 
 import (
 	"cmp"
@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 )
 
@@ -16,68 +16,61 @@ import (
 // compacted them differently. Try another replica, or truncate to CorruptRange.From and fetch from there as a follower.
 var errReplicaDiffers = errors.New("the replica does not hold the damaged batches")
 
-// Repair replaces damaged batches by those of another replica. fetch returns that replica's batches from an offset on, as a
-// Fetch response does; it is called without the log's lock, as often as needed. Each batch is verified before it is used.
+// A Fetcher returns another replica's batches from an offset on, as a Fetch response does.
+type Fetcher func(ctx context.Context, from storage.Offset) ([]byte, error)
+
+// Repair replaces damaged batches by those of another replica. It calls fetch without the log's lock, as often as needed,
+// and verifies each batch before it uses it.
 //
 // Repair checks d's segment again and fixes all of its damage, so a second call for the same segment, or one for a deleted
-// segment, does nothing. It writes a copy of the segment with new indexes and swaps it in as compaction does (I9), which needs
+// segment, does nothing. It writes a copy of the segment with new indexes and swaps it in as compaction does, which needs
 // free space for that copy. An active segment is rolled first. Damaged batches below the log start offset are dropped.
-func (l *Log) Repair(ctx context.Context, d CorruptRange, fetch func(ctx context.Context, from Offset) ([]byte, error)) error {
-	if err := l.beginRewrite(ctx); err != nil {
-		return err
-	}
-	defer l.endRewrite()
-	l.mu.Lock()
-	segs, truncations := l.list(), l.truncations.Load()
-	l.mu.Unlock()
-	s := segs[SegmentAt(segs, d.Segment)]
-	damage, err := l.scrubSegment(ctx, s, nil)
-	if err != nil || len(damage) == 0 {
-		return err
-	}
-	l.mu.Lock()
-	if err = l.usable(); err == nil && l.active.seg == s {
-		err = l.roll(l.EndOffset(), "the active segment needs a repair")
-	}
-	l.mu.Unlock()
-	if err == nil {
-		err = l.syncs.Do(false, l.sync)
-	}
+func Repair(ctx context.Context, l *storage.Log, d CorruptRange, fetch Fetcher) error {
+	rewrite, err := l.BeginRewrite(ctx)
 	if err != nil {
 		return err
 	}
-	out, err := newCleanOutput(l, s.base, l.config.Load(), make([]byte, 0, scrubChunk))
+	defer rewrite.End()
+	s := rewrite.Segments[storage.SegmentAt(rewrite.Segments, d.Segment)]
+	damage, err := verifySegment(ctx, l, s, nil)
+	if err != nil || len(damage) == 0 {
+		return err
+	}
+	if err := rewrite.CloseSegment(s, "the active segment needs a repair"); err != nil {
+		return err
+	}
+	out, err := rewrite.NewSegment(s.BaseOffset(), make([]byte, 0, scrubChunk))
 	if err != nil {
 		return err
 	}
 	defer out.Discard()
-	r := repair{l, ctx, fetch, out}
+	r := repairWriter{l, ctx, fetch, out}
 	if err = r.write(s, damage); err == nil {
-		err = l.swap([]*Segment{s}, []*CleanedSegment{out}, truncations)
+		err = rewrite.Replace([]*storage.Segment{s}, []*storage.CleanedSegment{out})
 	}
 	if err != nil {
-		return fmt.Errorf("%s: repairing %s: %w", l.partition, s.FileName(), err)
+		return fmt.Errorf("%s: repairing %s: %w", l.Partition(), s.FileName(), err)
 	}
 	for _, d := range damage {
-		l.event("recover", d.From, "repaired from another replica: %v", d)
+		rewrite.Report("recover", d.From, fmt.Sprintf("repaired from another replica: %v", d))
 	}
 	return nil
 }
 
-// A repair writes the repaired copy of one segment.
-type repair struct {
-	l     *Log
+// A repairWriter writes the repaired copy of one segment.
+type repairWriter struct {
+	l     *storage.Log
 	ctx   context.Context
-	fetch func(context.Context, Offset) ([]byte, error)
-	out   *CleanedSegment
+	fetch Fetcher
+	out   *storage.CleanedSegment
 }
 
-func (r *repair) write(s *Segment, damage []CorruptRange) error {
-	f, err := s.Acquire()
+func (r *repairWriter) write(s *storage.Segment, damage []CorruptRange) error {
+	f, err := r.l.OpenSegment(s)
 	if err != nil {
 		return err
 	}
-	defer s.Release()
+	defer f.Close()
 	pos := int64(0)
 	for _, d := range damage {
 		if err := r.keep(f, pos, d.Pos); err != nil {
@@ -104,7 +97,7 @@ func (r *repair) write(s *Segment, damage []CorruptRange) error {
 }
 
 // keep copies the valid batches between two positions.
-func (r *repair) keep(f vfs.File, from, to int64) error {
+func (r *repairWriter) keep(f io.ReaderAt, from, to int64) error {
 	_, fault, err := batchfile.Walk(io.NewSectionReader(f, from, to-from), to-from, func(_ int64, e record.Entry) error {
 		return r.add(e)
 	})
@@ -112,18 +105,19 @@ func (r *repair) keep(f vfs.File, from, to int64) error {
 }
 
 // add verifies a batch and appends it to the copy.
-func (r *repair) add(e record.Entry) error {
+func (r *repairWriter) add(e record.Entry) error {
 	if err := cmp.Or(r.ctx.Err(), e.Check()); err != nil {
 		return err
 	}
-	if e.BaseOffset() < r.out.next || !r.out.Fits(len(e), e.LastOffset()) {
-		return fmt.Errorf("%w: offsets %d to %d do not fit after %d", errReplicaDiffers, e.BaseOffset(), e.LastOffset(), r.out.next-1)
+	if next := r.out.EndOffset(); e.BaseOffset() < next || !r.out.Fits(len(e), e.LastOffset()) {
+		return fmt.Errorf("%w: offsets %d to %d do not fit after %d",
+			errReplicaDiffers, e.BaseOffset(), e.LastOffset(), next-1)
 	}
 	return r.out.Append(e)
 }
 
 // replace appends the other replica's batches for d.
-func (r *repair) replace(d CorruptRange) error {
+func (r *repairWriter) replace(d CorruptRange) error {
 	from, before, gaps := max(d.From, r.l.StartOffset()), r.out.Size(), false
 	var fetched []byte
 	for next := from; next < d.To; {
@@ -139,7 +133,7 @@ func (r *repair) replace(d CorruptRange) error {
 			break
 		}
 		if err == nil {
-			err = cmp.Or(e.Check(), r.l.checkEpoch(e))
+			err = cmp.Or(e.Check(), checkEpoch(r.l, e))
 		}
 		if err == nil && (e.LastOffset() < next || e.LastOffset() >= d.To) {
 			err = fmt.Errorf("its batch ends at offset %d", e.LastOffset())
@@ -154,7 +148,7 @@ func (r *repair) replace(d CorruptRange) error {
 		next, fetched = e.LastOffset()+1, fetched[len(e):]
 	}
 	// Batches from another stage of compaction could lack a tombstone that this replica needs, or bring back a deleted key.
-	if n := r.out.Size() - before; from < d.To && n != d.Len && (gaps || r.l.config.Load().Compact) {
+	if n := r.out.Size() - before; from < d.To && n != d.Len && (gaps || r.l.Config().Compact) {
 		return fmt.Errorf("%w: it has %d bytes there, not %d", errReplicaDiffers, n, d.Len)
 	}
 	return nil

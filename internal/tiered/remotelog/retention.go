@@ -1,0 +1,81 @@
+package remotelog
+
+import (
+	"time"
+
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/inspect"
+)
+
+// remoteOnly describes the remote segments below the local ones, up to a gap, and returns where they end.
+func (l *Log) remoteOnly() (infos []storage.SegmentInfo, end Offset) {
+	local := l.local.FirstBaseOffset()
+	ranges, end := l.currentView().contiguous(l.local.StartOffset(), local)
+	for _, r := range ranges {
+		// Replicas roll at different offsets, so segments can overlap. Counting both whole would delete too early.
+		bytes := int64(float64(min(r.to, local)-r.from) / float64(r.End-r.Base) * float64(r.Bytes))
+		infos = append(infos, storage.SegmentInfo{BaseOffset: r.from, Bytes: bytes, LargestTimestamp: r.MaxTimestamp})
+	}
+	return infos, min(end, local)
+}
+
+// expire raises the log start offset past the remote segments that exceed retention.bytes or retention.ms.
+func (l *Log) expire(locked storage.Locked) error {
+	cfg := l.local.Config()
+	if !cfg.Tiered || !cfg.Delete {
+		return nil
+	}
+	infos, start := l.remoteOnly()
+	size, cause := l.local.Size(), ""
+	for _, s := range infos {
+		size += s.Bytes
+	}
+	for _, s := range infos {
+		if size -= s.Bytes; cfg.RetentionBytes >= 0 && size >= cfg.RetentionBytes {
+			cause = "retention.bytes"
+		} else if cfg.RetentionMs >= 0 && time.Now().UnixMilli()-s.LargestTimestamp > cfg.RetentionMs {
+			cause = "retention.ms"
+		} else {
+			start = s.BaseOffset
+			break
+		}
+	}
+	return locked.RaiseStart(start, cause)
+}
+
+// NoteFailure records an error for Status.
+func (l *Log) NoteFailure(err error, damaged bool) {
+	l.failure.Store(&inspect.RemoteFailure{At: time.Now().UnixMilli(), Error: err.Error(), Damaged: damaged})
+}
+
+// Status returns nil unless the log is tiered.
+func (l *Log) Status() *inspect.RemoteStatus {
+	if !l.local.Tiered() {
+		return nil
+	}
+	s := &inspect.RemoteStatus{LocalStart: l.local.LocalStartOffset(), CopiedEnd: l.CopiedEnd(), LastFailure: l.failure.Load()}
+	s.CopyDisabled = l.local.Config().RemoteCopyDisabled
+	if c := l.copies.Load(); c != nil && c.err != nil {
+		s.Unconfirmed = c.err.Error()
+	}
+	for _, r := range l.currentView().after(l.local.StartOffset()) {
+		s.Segments, s.Bytes = s.Segments+1, s.Bytes+r.Bytes
+	}
+	if segs := l.local.LogSegments(); !s.CopyDisabled {
+		for _, seg := range segs[storage.SegmentAt(segs, s.CopiedEnd) : len(segs)-1] {
+			s.LagSegments, s.LagBytes = s.LagSegments+1, s.LagBytes+seg.Size()
+		}
+	}
+	return s
+}
+
+// Tiers returns what inspect.Retention needs to know of a log's remote tier, or nil unless the log is tiered.
+func Tiers(local *storage.Log) *inspect.Tiers {
+	l := Of(local)
+	status := l.Status()
+	if status == nil {
+		return nil
+	}
+	remoteOnly, _ := l.remoteOnly()
+	return &inspect.Tiers{Status: status, RemoteOnly: remoteOnly}
+}

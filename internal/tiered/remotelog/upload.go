@@ -1,0 +1,109 @@
+package remotelog
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"math"
+
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// indexInterval is the bytes between the entries of a Index.
+const indexInterval = 128 << 10
+
+// An Upload is a closed segment with all that is copied beside it. Release it after use.
+type Upload struct {
+	Segment                               // without ID and Locator
+	Content          *io.SectionReader    // fails after a truncation
+	Index            Index                // Scan adds the entries
+	History          storage.EpochHistory // from the log start offset to End
+	ProducerSnapshot []byte               // at End; empty if the log has none
+
+	log  *storage.Log
+	file storage.SegmentReader
+}
+
+// Release closes the segment's file.
+func (u *Upload) Release() { u.file.Close() }
+
+// NextUpload returns the first segment that remote storage lacks, if it is closed and below the last stable offset.
+// Otherwise it returns nil. keeps I5
+func (l *Log) NextUpload(highWatermark func() Offset) (u *Upload, err error) {
+	err = l.local.WithLock(func(locked storage.Locked) error {
+		if l.currentView() == nil || l.local.Config().RemoteCopyDisabled {
+			return nil
+		}
+		segs := locked.Segments[storage.SegmentAt(locked.Segments, l.CopiedEnd()):]
+		if len(segs) >= 2 && segs[1].BaseOffset() <= l.local.LastStableOffset(highWatermark()) {
+			u, err = newUpload(l.local, locked, segs[0])
+		}
+		return err
+	})
+	return u, err
+}
+
+func newUpload(log *storage.Log, locked storage.Locked, s *storage.Segment) (_ *Upload, err error) {
+	u := &Upload{Segment: Segment{Base: s.BaseOffset()}, log: log}
+	u.Bytes, u.End = locked.Extent(s)
+	u.History = log.Epochs().Below(u.End)
+	first := max(u.Base, log.StartOffset())
+	later := u.History[len(u.History.Below(first+1)):]
+	u.Epochs = append(storage.EpochHistory{{Epoch: log.EpochAt(first), StartOffset: u.Base}}, later...)
+	for t := range locked.AbortedTxns(u.Base, u.End) {
+		u.Index.Aborted = append(u.Index.Aborted, Abort{t.ProducerID, t.FirstOffset, t.LastOffset})
+	}
+	if u.MaxTimestamp, err = log.LargestTimestamp(s); err != nil {
+		return nil, err
+	}
+	if u.ProducerSnapshot, err = locked.ProducerSnapshot(u.End); err != nil {
+		return nil, err
+	}
+	if u.file, err = log.OpenSegment(s); err != nil {
+		return nil, err
+	}
+	u.Content = io.NewSectionReader(u.file, 0, u.Bytes)
+	return u, nil
+}
+
+// Scan checks and indexes every batch, and hands it to each. A corrupt segment must stay local, where a replica can repair it.
+func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
+	in := bufio.NewScanner(io.NewSectionReader(u.Content, 0, u.Bytes))
+	in.Buffer(make([]byte, min(u.Bytes, 1<<20)), math.MaxInt32)
+	next, indexed := IndexEntry{Offset: u.Base, Time: -1}, int64(0)
+	var fault error
+	in.Split(func(data []byte, _ bool) (int, []byte, error) {
+		e, err := record.FirstEntry(data)
+		// A corrupt length must not make the scanner buffer the rest of the segment.
+		if size, _ := record.EntrySize(data); errors.Is(err, io.ErrUnexpectedEOF) && size <= u.Bytes-next.Position {
+			return 0, nil, nil
+		}
+		if fault = err; fault == nil {
+			fault = e.Check()
+		}
+		if fault == nil && (e.BaseOffset() < next.Offset || e.LastOffset() >= u.End) {
+			fault = errors.New("the batch's offsets are out of order")
+		}
+		return len(e), e, cmp.Or(fault, ctx.Err())
+	})
+	for in.Scan() {
+		if next.Position-indexed >= indexInterval {
+			u.Index.Entries, indexed = append(u.Index.Entries, next), next.Position
+		}
+		e := record.Entry(in.Bytes())
+		each(e)
+		next = IndexEntry{next.Position + int64(len(e)), e.LastOffset() + 1, max(next.Time, e.MaxTimestamp())}
+	}
+	if fault == nil && (in.Err() != nil || next.Position == u.Bytes) {
+		return in.Err()
+	}
+	u.log.RequestScrub()
+	return &storage.CorruptError{
+		Partition: u.log.Partition(), File: logfile.Name(u.Base, logfile.LogSuffix),
+		Pos: next.Position, After: next.Offset - 1, Err: cmp.Or(fault, io.ErrUnexpectedEOF),
+	}
+}
