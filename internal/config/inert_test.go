@@ -11,6 +11,7 @@ import (
 )
 
 // keeps I3: an option acts if some source above this package, or a rule of this one, names its key. The mark in its row must say the same.
+// internal/node/settings names most keys, and its TestEveryFieldIsRead holds each of them to a use.
 func TestInertIsTrue(t *testing.T) {
 	named := map[string]bool{}
 	key := regexp.MustCompile(`"([a-z0-9]+(?:\.[a-z0-9]+)*)"`)

@@ -57,13 +57,13 @@ func (n *Node) cutOff() (refuses bool) {
 // listenAdmin opens admin.listener, if it is not empty. A default port that is in use does not stop the start, so that a
 // second node runs on the same machine without configuration.
 func (n *Node) listenAdmin() error {
-	address := n.value("admin.listener").Text
+	address := n.cfg.Admin.Listener
 	if address == "" {
 		return nil
 	}
 	l, err := n.options.Listen("tcp", address)
 	if err != nil {
-		if _, configured := n.options.Properties["admin.listener"]; configured {
+		if n.cfg.Admin.ConfiguredListener != "" {
 			return fmt.Errorf("admin.listener: %w", err)
 		}
 		n.log.Warn("no metrics are served: set admin.listener to another address, or leave it empty", "error", err)

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/metadata"
@@ -15,8 +14,8 @@ import (
 // prepareAuthorization sets up the audit log, the authorizer and the quotas. The last two read the committed
 // metadata, so that a change applies even while the broker is busy with an earlier one.
 func (n *Node) prepareAuthorization() (err error) {
-	authorizes := n.value("authorizer.class.name").Text != ""
-	if path := n.value("audit.log.file").Text; authorizes || path != "" {
+	authorizes := n.cfg.Security.Authorizer != ""
+	if path := n.cfg.Security.AuditFile; authorizes || path != "" {
 		if n.audit, err = audit.Open(path, n.loggers.named(loggerAudit)); err != nil {
 			return fmt.Errorf("audit.log.file: %w", err)
 		}
@@ -25,14 +24,11 @@ func (n *Node) prepareAuthorization() (err error) {
 	if authorizes {
 		n.authorizer = acl.New(acl.Options{
 			Image: image, Current: n.caughtUp, OnDeny: n.audit.Denied,
-			SuperUsers: n.value("super.users").Text, AllowIfNoACLs: n.value("allow.everyone.if.no.acl.found").Bool(),
+			SuperUsers: n.cfg.Security.SuperUsers, AllowIfNoACLs: n.cfg.Security.AllowIfNoACLs,
 		})
 	}
-	windows := func(count, seconds string) quota.Windows {
-		return quota.Windows{Count: int(n.value(count).Int64()), Size: n.value(seconds).Duration(time.Second)}
-	}
-	n.quotas = quota.NewManager(image, windows("quota.window.num", "quota.window.size.seconds"),
-		windows("controller.quota.window.num", "controller.quota.window.size.seconds"))
+	n.quotas = quota.NewManager(image, quota.Windows{Count: n.cfg.Quota.Windows, Size: n.cfg.Quota.Window},
+		quota.Windows{Count: n.cfg.Quota.ControllerWindows, Size: n.cfg.Quota.ControllerWindow})
 	return nil
 }
 

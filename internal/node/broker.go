@@ -29,20 +29,18 @@ func (n *Node) registerBroker(ctx context.Context) (err error) {
 		r.Listeners = append(r.Listeners, kmsg.BrokerRegistrationRequestListener{Name: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol})
 	}
 	features := metadata.SupportedFeatures()
-	if n.settings().Clustered() {
+	if n.fileLayers().Clustered() {
 		features = append(features, metadata.PingFeature)
 	}
 	for _, f := range features {
 		r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
-	if rack := n.value("broker.rack"); !rack.Null {
-		r.Rack = &rack.Text
-	}
+	r.Rack = n.cfg.Broker.Rack
 	n.broker, err = lifecycle.Register(ctx, lifecycle.Options{
 		Registration: r, Controller: n.toController, Quorum: n.quorum.Status(), Published: n.published,
 		Pings:     liveness.PingerOptions{Dialer: &n.controllerDialer, BrokerID: n.id, Incarnation: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(), Disk: &n.dataDisks},
-		Bootstrap: n.settings().BootstrapServers(),
-		Interval:  n.duration("broker.heartbeat.interval.ms"), Failed: n.fail, Log: n.log,
+		Bootstrap: n.fileLayers().BootstrapServers(),
+		Interval:  n.cfg.Broker.HeartbeatInterval, Failed: n.fail, Log: n.log,
 	})
 	if err != nil {
 		return err
@@ -56,7 +54,7 @@ func (n *Node) registerBroker(ctx context.Context) (err error) {
 
 // loadReplicas opens the logs of the partitions that img gives this broker. A node that is only a controller gets an empty manager.
 func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
-	n.toBrokers = peer.NewBrokers(&n.brokerDialer, n.settings().InterBrokerListener(), n.newest.Load)
+	n.toBrokers = peer.NewBrokers(&n.brokerDialer, n.fileLayers().InterBrokerListener(), n.newest.Load)
 	if n.broker == nil {
 		n.replicas = replica.NewManager(replica.Options{NodeID: n.id, Logs: n.logs})
 		if n.logs.HasPartitions() { // left from its time as a broker; retention must not touch them
@@ -68,17 +66,16 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 	if err != nil {
 		return err
 	}
-	size := func(key string) int32 { return int32(n.value(key).Int64()) }
 	n.replicas = replica.NewManager(replica.Options{
-		NodeID: n.id, Logs: n.logs, ConfigFor: n.configs.of, MinISR: n.minISR, Log: n.loggers.named(loggerReplica),
+		NodeID: n.id, Logs: n.logs, ConfigFor: n.logConfig, MinISR: n.minISR, Log: n.loggers.named(loggerReplica),
 		Controller: n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.mayBeReplaced,
 		RemoteStart: n.remoteStart,
-		LagMax:      n.duration("replica.lag.time.max.ms"),
+		LagMax:      n.cfg.Replica.LagMax,
 		Fetch: replica.FetchOptions{
-			Fetchers: func(img *metadata.Image) int { return int(n.layers(img).Of("num.replica.fetchers").Int64()) },
-			MaxWait:  n.duration("replica.fetch.wait.max.ms"), Backoff: n.duration("replica.fetch.backoff.ms"), Timeout: n.duration("replica.socket.timeout.ms"),
-			MinBytes: size("replica.fetch.min.bytes"), PartitionMaxBytes: size("replica.fetch.max.bytes"), ResponseMaxBytes: size("replica.fetch.response.max.bytes"),
-			ServesConsumers: n.value("replica.selector.class").Text != "",
+			Fetchers: func(img *metadata.Image) int { return n.dynamic(img).ReplicaFetchers },
+			MaxWait:  n.cfg.Replica.FetchWaitMax, Backoff: n.cfg.Replica.FetchBackoff, Timeout: n.cfg.Replica.SocketTimeout,
+			MinBytes: n.cfg.Replica.FetchBytesMin, PartitionMaxBytes: n.cfg.Replica.FetchBytesMax, ResponseMaxBytes: n.cfg.Replica.ResponseBytesMax,
+			ServesConsumers: n.cfg.Replica.Selector != "",
 		},
 	})
 	if store != nil {
@@ -131,7 +128,7 @@ func (n *Node) runPublisher() {
 				n.log.Error("cannot apply metadata to replicas", "offset", img.Offset(), "error", err)
 			}
 			for _, t := range d.Created {
-				n.log.Info("topic created", "topic", t.Name, "partitions", len(t.Partitions), "age", n.logs.AgeBoundsFor(n.configs.of(img, t.Name)).Says)
+				n.log.Info("topic created", "topic", t.Name, "partitions", len(t.Partitions), "age", n.logs.AgeBoundsFor(n.logConfig(img, t.Name)).Says)
 			}
 			n.followCoordinators(img, d)
 		}

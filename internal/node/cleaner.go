@@ -1,30 +1,30 @@
 package node
 
 import (
-	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 )
 
 // followStorage has what all logs share act on the broker's dynamic values.
 func (n *Node) followStorage(img *metadata.Image) {
-	l := n.layers(img)
-	n.cordon(l)
-	n.logs.SetCleaner(cleanerConfig(l))
-	n.logs.SetDiskPercent(l.Of("retention.disk.percent").Float())
-	n.logs.SetDeleteDelay(l.Of("log.segment.delete.delay.ms").Int64())
+	cfg := n.dynamic(img)
+	n.cordon(cfg)
+	n.logs.SetCleaner(cleanerConfig(cfg.Dynamic))
+	n.logs.SetDiskPercent(cfg.Logs.DiskPercent)
+	n.logs.SetDeleteDelay(cfg.Logs.DeleteDelayMs)
 }
 
 // cleanerConfig is what the broker's settings say of compaction.
-func cleanerConfig(l config.Layers) cleaner.Settings {
-	if !l.Of("log.cleaner.enable").Bool() {
+func cleanerConfig(cfg *settings.Dynamic) cleaner.Settings {
+	if !cfg.Cleaner.Enabled {
 		return cleaner.Settings{}
 	}
 	return cleaner.Settings{
-		Threads:        int(l.Of("log.cleaner.threads").Int64()),
-		DedupeBytes:    l.Of("log.cleaner.dedupe.buffer.size").Int64(),
-		LoadFactor:     l.Of("log.cleaner.io.buffer.load.factor").Float(),
-		BytesPerSecond: l.Of("log.cleaner.io.max.bytes.per.second").Float(),
-		BackoffMs:      l.Of("log.cleaner.backoff.ms").Int64(),
+		Threads:        cfg.Cleaner.Threads,
+		DedupeBytes:    cfg.Cleaner.DedupeBytes,
+		LoadFactor:     cfg.Cleaner.LoadFactor,
+		BytesPerSecond: cfg.Cleaner.BytesPerSecond,
+		BackoffMs:      cfg.Cleaner.BackoffMs,
 	}
 }

@@ -3,12 +3,12 @@ package node
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/node/settings"
 )
 
 // layers are the values that apply to this node under img.
@@ -82,12 +82,29 @@ func (n *Node) logConfigChanges(d *metadata.Delta) {
 	}
 }
 
-// value returns a broker setting without dynamic overrides.
-func (n *Node) value(key string) config.Value { return n.settings().Of(key) }
+// fileLayers are the values of server.properties, without dynamic overrides.
+func (n *Node) fileLayers() config.Layers { return config.Layers{Static: n.static} }
 
-func (n *Node) settings() config.Layers { return config.Layers{Static: n.static} }
+// configure takes server.properties.
+func (n *Node) configure(properties map[string]string) {
+	n.static = config.Complete(properties)
+	n.cfg = settings.Parse[settings.Static](n.fileLayers())
+}
 
-// duration returns a setting in milliseconds. Values beyond a century count as a century.
-func (n *Node) duration(key string) time.Duration {
-	return max(n.value(key).Duration(time.Millisecond), -time.Millisecond)
+// A dynamicConfig is what follows from one state of the broker's dynamic configs.
+type dynamicConfig struct {
+	*settings.Dynamic
+	layers config.Layers
+	log    configDraft // of a topic without overrides
+}
+
+// dynamic returns the settings under img. They are parsed again only when the dynamic configs differ from those of the last call.
+func (n *Node) dynamic(img *metadata.Image) *dynamicConfig {
+	l, d := n.layers(img), n.lastDynamic.Load()
+	if d == nil || !maps.Equal(d.layers.DynamicBroker, l.DynamicBroker) || !maps.Equal(d.layers.DynamicDefault, l.DynamicDefault) {
+		cfg := settings.Parse[settings.Dynamic](l)
+		d = &dynamicConfig{cfg, l, defaultLogConfig(cfg, l)}
+		n.lastDynamic.Store(d)
+	}
+	return d
 }

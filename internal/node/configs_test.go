@@ -195,7 +195,7 @@ func TestDescribeConfigsOf(t *testing.T) {
 // A change is seen by the describe after it, and acts on the log at once.
 func TestChangesActAtOnce(t *testing.T) {
 	n := startForConfigs(t)
-	segmentMs := func() int64 { return n.configs.of(n.image(), "orders").SegmentMs }
+	segmentMs := func() int64 { return n.logConfig(n.image(), "orders").SegmentMs }
 	value := func(key string) string {
 		_, _, entries := describe(n, resourceTopic, "orders", key)
 		return entries[key]
@@ -344,7 +344,7 @@ func TestListConfigResources(t *testing.T) {
 // What each topic option does to a log's settings, and that no field is forgotten.
 func TestLogConfig(t *testing.T) {
 	n := startForConfigs(t)
-	plain := n.configs.of(n.image(), "orders")
+	plain := n.logConfig(n.image(), "orders")
 	for _, c := range []struct{ change, diff string }{
 		{"segment.bytes=2000000", "SegmentBytes"},
 		{"internal.segment.bytes=2000", "SegmentBytes"},
@@ -376,7 +376,7 @@ func TestLogConfig(t *testing.T) {
 			t.Fatalf("%s: %d %s", c.change, code, message)
 		}
 		var fields []string
-		for line := range strings.SplitSeq(cmp.Diff(plain, n.configs.of(n.image(), "orders")), "\n") {
+		for line := range strings.SplitSeq(cmp.Diff(plain, n.logConfig(n.image(), "orders")), "\n") {
 			if name, _, ok := strings.Cut(strings.TrimLeft(line, "+ \u00a0\t"), ":"); ok && strings.HasPrefix(line, "+") {
 				fields = append(fields, name)
 			}
@@ -386,11 +386,11 @@ func TestLogConfig(t *testing.T) {
 		}
 		alter(n, resourceTopic, "orders", false, key)
 	}
-	if got := n.configs.of(n.image(), "orders"); got != plain {
+	if got := n.logConfig(n.image(), "orders"); got != plain {
 		t.Errorf("in the end: %s", cmp.Diff(plain, got))
 	}
 	alter(n, resourceBroker, "", false, "producer.id.expiration.ms=5")
-	if got := n.configs.of(n.image(), "orders").ProducerExpirationMs; got != 5 {
+	if got := n.logConfig(n.image(), "orders").ProducerExpirationMs; got != 5 {
 		t.Errorf("producers expire after %d ms", got)
 	}
 	if got := maps.Clone(n.image().Configs(metadata.TopicResource, "orders")); len(got) != 0 {

@@ -19,7 +19,7 @@ func (n *Node) newConsoleAPI() *rest.API {
 		ID: n.id, ClusterID: n.clusterID, IsBroker: n.broker != nil, Image: n.image, Config: n.layers,
 		Server: func() *wire.Server { return n.wire }, Authorizer: n.authorizer,
 		NeedsLogin:          func() bool { return webconsole.NeedsLogin(n.consoleListeners()) },
-		InterBrokerListener: n.settings().InterBrokerListener(),
+		InterBrokerListener: n.fileLayers().InterBrokerListener(),
 		Admin:               n.admin, Logs: n.logs, Replicas: n.replicas, Brokers: n.toBrokers,
 	})
 }
@@ -30,7 +30,7 @@ func (n *Node) ownConsoleListeners() (all []webconsole.Listener) {
 			secure := n.tls[l.name]
 			certificate := secure != nil && secure.Config().Server().ClientAuth == tls.RequireAndVerifyClientCert
 			all = append(all, webconsole.Listener{Name: l.name, Login: l.login, TLS: secure != nil, Certificate: certificate})
-		} else if l.protocol != "PLAINTEXT" && !n.settings().HasRole("broker") {
+		} else if l.protocol != "PLAINTEXT" && !n.fileLayers().HasRole("broker") {
 			all = append(all, webconsole.Listener{Name: l.name, Foreign: true})
 		}
 	}
@@ -51,15 +51,15 @@ func (n *Node) consoleListeners() []webconsole.Listener {
 }
 
 func (n *Node) consoleConfigured() bool {
-	return strings.TrimSpace(n.static["console.listener"]) != ""
+	return strings.TrimSpace(n.cfg.Console.ConfiguredListener) != ""
 }
 
 func (n *Node) consoleExposure() webconsole.Exposure {
-	host, _, _ := net.SplitHostPort(n.value("console.listener").Text) // validated by its row
+	host, _, _ := net.SplitHostPort(n.cfg.Console.Listener) // validated by its row
 	return webconsole.Exposure{
 		Loopback:      config.IsLoopback(host),
 		TLS:           n.tls[config.ConsoleListener] != nil,
-		AllowInsecure: n.value("console.allow.insecure").Bool(),
+		AllowInsecure: n.cfg.Console.AllowInsecure,
 	}
 }
 
@@ -76,7 +76,7 @@ func (n *Node) checkConsole() error {
 
 // listenConsole opens console.listener. A default port that is in use does not stop the start.
 func (n *Node) listenConsole() error {
-	address := n.value("console.listener").Text
+	address := n.cfg.Console.Listener
 	if address == "" || !n.options.Console && !n.consoleConfigured() {
 		return nil
 	}
@@ -99,8 +99,8 @@ func (n *Node) listenConsole() error {
 }
 
 func (n *Node) consoleHosts() []string {
-	bound, _, _ := net.SplitHostPort(n.value("console.listener").Text) // validated by its row
-	hosts := append([]string{bound}, n.value("console.allowed.hosts").Items()...)
+	bound, _, _ := net.SplitHostPort(n.cfg.Console.Listener) // validated by its row
+	hosts := append([]string{bound}, n.cfg.Console.AllowedHosts...)
 	for _, l := range n.listeners {
 		hosts = append(hosts, l.endpoint().Host)
 	}

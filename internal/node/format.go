@@ -77,7 +77,7 @@ func (n *Node) planFormat(fsys vfs.FS, dirs []string, nodeID int32) (logdir.Meta
 			return meta, nil, err
 		}
 	}
-	if !found && len(bare) > 0 && n.options.ClusterID == "" && n.settings().Clustered() {
+	if !found && len(bare) > 0 && n.options.ClusterID == "" && n.fileLayers().Clustered() {
 		return meta, nil, &logdir.DirError{Dir: bare[0], Err: errors.New("it is not formatted, and a node of a cluster does not choose a cluster id by itself: " +
 			"mount the right volume, or run `quire kafka-storage format --cluster-id ID --config FILE` with the id that all nodes share")}
 	}

@@ -31,7 +31,7 @@ func TestInternalTopicsKeepTheirState(t *testing.T) {
 				c.expects(create(kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value}), kerr.InvalidConfig)
 			}
 			c.expects(create(), nil)
-			if cfg := n.configs.of(n.image(), topic); cfg.Delete || cfg.Compact != (topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic) {
+			if cfg := n.logConfig(n.image(), topic); cfg.Delete || cfg.Compact != (topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic) {
 				t.Errorf("the broker's defaults apply: delete %v, compact %v", cfg.Delete, cfg.Compact)
 			}
 			for _, change := range unsafe {
@@ -55,7 +55,7 @@ func TestInternalTopicsKeepTheirState(t *testing.T) {
 				t.Fatal(message)
 			}
 			if unsafe != nil {
-				if code, message := alter(n, kmsg.ConfigResourceTypeTopic, topic, false, unsafe[len(unsafe)-1]); code != 0 || !n.configs.of(n.image(), topic).Delete {
+				if code, message := alter(n, kmsg.ConfigResourceTypeTopic, topic, false, unsafe[len(unsafe)-1]); code != 0 || !n.logConfig(n.image(), topic).Delete {
 					t.Errorf("the setting does not allow %s: %s", unsafe[len(unsafe)-1], message)
 				}
 				c.expects(grow, nil)

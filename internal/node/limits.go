@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -21,7 +22,7 @@ const requestMemoryShare = 8
 
 // queuedBytesMax is queued.max.request.bytes, or its default under a memory limit.
 func (n *Node) queuedBytesMax() int64 {
-	configured := n.value("queued.max.request.bytes").Int64()
+	configured := n.cfg.Network.QueuedBytesMax
 	if limit := debug.SetMemoryLimit(-1); configured <= 0 && limit < math.MaxInt64 {
 		return limit / requestMemoryShare
 	}
@@ -30,30 +31,20 @@ func (n *Node) queuedBytesMax() int64 {
 
 // limitConnections applies the connection limits of an image.
 func (n *Node) limitConnections(img *metadata.Image) {
-	layers := n.layers(img)
-	limit := func(key string) int {
-		for _, layer := range []map[string]string{layers.DynamicBroker, layers.DynamicDefault, layers.Static} {
-			if v, err := strconv.Atoi(strings.TrimSpace(layer[key])); err == nil { // values were validated when they were set
-				return v
-			}
-		}
-		return wire.Unlimited
-	}
-	quota := func(prefix string) wire.ConnectionQuota {
-		return wire.ConnectionQuota{Max: limit(prefix + "max.connections"), CreationRate: limit(prefix + "max.connection.creation.rate")}
-	}
-	limits := wire.ConnectionLimits{
-		ConnectionQuota: quota(""), Listeners: map[string]wire.ConnectionQuota{}, ThrottleIP: n.quotas.Connect,
-		PerIP: limit("max.connections.per.ip"), PerIPOverrides: n.resolveOverrides(layers.Of("max.connections.per.ip.overrides").Text),
-	}
+	cfg := n.dynamic(img)
+	var names []string
 	for _, l := range n.listeners {
-		limits.Listeners[l.name] = quota("listener.name." + strings.ToLower(l.name) + ".")
+		names = append(names, l.name)
+	}
+	limits := settings.ConnectionLimits(cfg.layers, names)
+	limits.ThrottleIP, limits.PerIPOverrides = n.quotas.Connect, n.resolveOverrides(cfg.PerIPOverrides)
+	for _, l := range n.listeners {
 		if l.controller {
 			limits.Exempt = append(limits.Exempt, l.name)
 		}
 	}
 	if len(n.listeners)-len(limits.Exempt) > 1 { // as in Kafka, the inter-broker listener is exempt unless it is the only one
-		limits.Exempt = append(limits.Exempt, layers.InterBrokerListener())
+		limits.Exempt = append(limits.Exempt, cfg.layers.InterBrokerListener())
 	}
 	for _, server := range []*wire.Server{n.wire, n.controllerWire} {
 		if server != nil {

@@ -1,31 +1,16 @@
 package node
 
 import (
-	"maps"
 	"slices"
-	"sync/atomic"
 
-	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered"
 )
-
-// logConfigs turns settings into what a log needs to know. What topics without overrides get is kept, since most have none, and
-// computed anew when the broker's dynamic values have changed.
-type logConfigs struct {
-	node *Node
-	base atomic.Pointer[baseConfig]
-}
-
-// A baseConfig is what a topic without overrides gets under certain dynamic values.
-type baseConfig struct {
-	layers config.Layers
-	draft  configDraft
-}
 
 // A configDraft is a storage.Config in the making: what depends on several settings is settled at the end.
 type configDraft struct {
@@ -112,31 +97,28 @@ func (d configDraft) finish() storage.Config {
 	return c
 }
 
-// of returns the settings of a topic's logs under an image.
-func (l *logConfigs) of(img *metadata.Image, topic string) storage.Config {
-	layers := l.node.layers(img)
-	base := l.base.Load()
-	if base == nil || !maps.Equal(base.layers.DynamicBroker, layers.DynamicBroker) || !maps.Equal(base.layers.DynamicDefault, layers.DynamicDefault) {
-		base = &baseConfig{layers: layers, draft: configDraft{Config: storage.DefaultConfig()}}
-		for key := range configSetters {
-			base.draft.set(key, nil, layers)
-		}
-		if o, ok := config.Lookup(config.Broker(), "producer.id.expiration.ms"); ok {
-			base.draft.ProducerExpirationMs = config.BrokerValue(o, layers).Int64()
-		}
-		base.draft.remoteFetchMs = layers.Of("remote.fetch.max.wait.ms").Int64()
-		base.draft.remoteLookupMs = layers.Of("remote.list.offsets.request.timeout.ms").Int64()
-		l.base.Store(base)
+// defaultLogConfig is what a topic without overrides gets.
+func defaultLogConfig(cfg *settings.Dynamic, layers config.Layers) configDraft {
+	d := configDraft{Config: storage.DefaultConfig(), remoteFetchMs: cfg.Remote.FetchWaitMs, remoteLookupMs: cfg.Remote.LookupMs}
+	for key := range configSetters {
+		d.set(key, nil, layers)
 	}
-	draft := base.draft
+	d.ProducerExpirationMs = cfg.Logs.ProducerExpirationMs
+	return d
+}
+
+// logConfig returns the settings of a topic's logs under an image.
+func (n *Node) logConfig(img *metadata.Image, topic string) storage.Config {
+	cfg := n.dynamic(img)
+	draft := cfg.log
 	overrides := img.Configs(metadata.TopicResource, topic)
 	for key := range overrides {
-		draft.set(key, overrides, layers)
+		draft.set(key, overrides, cfg.layers)
 	}
 	switch {
 	case topic == tiered.MetadataTopic: // whoever created it, it is the only list of the remote segments
 		draft.Delete, draft.Compact, draft.FlushMessages = false, false, 1
-	case coordinator.IsInternalTopic(topic) && !layers.Of(controller.UnsafeInternalChangesKey).Bool():
+	case coordinator.IsInternalTopic(topic) && !cfg.UnsafeInternalChanges:
 		// Broker defaults, retention.disk.percent and overrides that are already stored must not drop coordinator state either.
 		draft.Delete, draft.Compact = false, topic != coordinator.ShareStateTopic && (draft.Compact || draft.Delete)
 	}

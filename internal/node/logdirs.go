@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/replica/logmove"
 	"github.com/quire-log/quire/internal/replica/scrub"
 	"github.com/quire-log/quire/internal/storage"
@@ -18,13 +19,13 @@ import (
 
 // directories returns log.dirs, and the directory that holds the metadata log.
 func (n *Node) directories() (dirs []string, metadataDir string, err error) {
-	for _, dir := range n.settings().LogDirs() {
+	for _, dir := range n.fileLayers().LogDirs() {
 		dirs = append(dirs, path.Clean(dir))
 	}
 	if len(dirs) == 0 {
 		return nil, "", errors.New("at least one log directory must be defined via log.dirs or log.dir")
 	}
-	return dirs, path.Clean(cmp.Or(n.static["metadata.log.dir"], dirs[0])), nil
+	return dirs, path.Clean(cmp.Or(n.cfg.Metadata.Dir, dirs[0])), nil
 }
 
 // openLogs locks the data directories, formats what is empty, and reads them.
@@ -38,8 +39,8 @@ func (n *Node) openLogs(ctx context.Context) error {
 		all = append(slices.Clone(dirs), metadataDir)
 	}
 	nodeID := int32(-1)
-	if id := n.value("node.id"); !id.Null {
-		nodeID = int32(id.Int64())
+	if id := n.cfg.NodeID; id != nil {
+		nodeID = *id
 	}
 	if err := n.checkMissingDirs(n.options.FS, all, nodeID); err != nil {
 		return err
@@ -55,33 +56,33 @@ func (n *Node) openLogs(ctx context.Context) error {
 		return err
 	}
 	n.id, n.clusterID = meta.NodeID, meta.ClusterID
-	if voters := n.settings().Voters(); len(voters) > 0 && n.isController() && !slices.ContainsFunc(voters, func(v config.Voter) bool { return v.ID == n.id }) {
-		return fmt.Errorf("controller.quorum.voters=%s: this node, %d, is not among the voters", n.static["controller.quorum.voters"], n.id)
+	if voters := n.fileLayers().Voters(); len(voters) > 0 && n.isController() && !slices.ContainsFunc(voters, func(v config.Voter) bool { return v.ID == n.id }) {
+		return fmt.Errorf("controller.quorum.voters=%s: this node, %d, is not among the voters", n.cfg.Quorum.Voters, n.id)
 	}
 	n.static["node.id"], n.static["broker.id"] = itoa(int(n.id)), itoa(int(n.id))
 	n.prepareDialers()
 	if err := n.preflight(ctx, metadataDir); err != nil {
 		return err
 	}
-	ms := func(key string) int64 { return n.value(key).Int64() }
+	cfg := settings.Parse[settings.Dynamic](n.fileLayers()) // until the metadata is known
 	n.logs, err = logdir.OpenManager(logdir.ManagerOptions{
 		FS: n.options.FS, Dirs: dirs, MetadataDir: metadataDir, Locks: locks, NodeID: n.id, ClusterID: n.clusterID, MetadataRequired: !n.replicatesMetadata(),
 		RemotePartitions:          len(n.endpoints(true)) > 0,
-		RecoveryThreads:           int(ms("num.recovery.threads.per.data.dir")),
-		FlushCheckpointMs:         ms("log.flush.offset.checkpoint.interval.ms"),
-		LogStartCheckpointMs:      ms("log.flush.start.offset.checkpoint.interval.ms"),
-		HighWatermarkCheckpointMs: ms("replica.high.watermark.checkpoint.interval.ms"),
-		LostDirs:                  splitList(n.static["log.dirs.lost"]),
-		RetentionCheckMs:          ms("log.retention.check.interval.ms"),
-		InitialTaskDelayMs:        ms("log.initial.task.delay.ms"),
-		ProducerExpirationCheckMs: ms("producer.id.expiration.check.interval.ms"),
-		SegmentDeleteDelayMs:      ms("log.segment.delete.delay.ms"),
-		Cleaner:                   cleanerConfig(config.Layers{Static: n.static}),
-		DiskPercent:               n.value("retention.disk.percent").Float(),
+		RecoveryThreads:           n.cfg.Logs.RecoveryThreads,
+		FlushCheckpointMs:         n.cfg.Logs.FlushCheckpointMs,
+		LogStartCheckpointMs:      n.cfg.Logs.LogStartCheckpointMs,
+		HighWatermarkCheckpointMs: n.cfg.Logs.HighWatermarkCheckpointMs,
+		LostDirs:                  splitList(n.cfg.Logs.LostDirs),
+		RetentionCheckMs:          n.cfg.Logs.RetentionCheckMs,
+		InitialTaskDelayMs:        n.cfg.Logs.InitialTaskDelayMs,
+		ProducerExpirationCheckMs: n.cfg.Logs.ProducerExpirationCheckMs,
+		SegmentDeleteDelayMs:      cfg.Logs.DeleteDelayMs,
+		Cleaner:                   cleanerConfig(cfg),
+		DiskPercent:               cfg.Logs.DiskPercent,
 		Disk: logdir.DiskOptions{
-			WatermarkBytes: ms("disk.watermark.bytes"), ReserveBytes: ms("disk.reserve.bytes"), CheckMs: ms("disk.check.interval.ms"),
+			WatermarkBytes: n.cfg.Disk.WatermarkBytes, ReserveBytes: n.cfg.Disk.ReserveBytes, CheckMs: n.cfg.Disk.CheckMs,
 		},
-		ConfigFor:  func(topic string) storage.Config { return n.configs.of(n.newest.Load(), topic) },
+		ConfigFor:  func(topic string) storage.Config { return n.logConfig(n.newest.Load(), topic) },
 		Events:     n.event,
 		BackOnline: n.takeBack,
 		Log:        n.loggers.named(loggerStorage),
@@ -138,13 +139,13 @@ func (n *Node) takeBack() {
 }
 
 // cordon keeps new replicas out of cordoned.log.dirs, and tells the controller.
-func (n *Node) cordon(l config.Layers) {
-	if err := config.CheckCordoned(l); err != nil { // it was set through another node, or log.dirs has changed
+func (n *Node) cordon(cfg *dynamicConfig) {
+	if err := config.CheckCordoned(cfg.layers); err != nil { // it was set through another node, or log.dirs has changed
 		n.log.Warn("a cordoned directory is unknown", "error", err)
 	}
-	dirs := l.Of("cordoned.log.dirs").Items()
+	dirs := cfg.Logs.CordonedDirs
 	if slices.Contains(dirs, "*") {
-		dirs = l.LogDirs()
+		dirs = cfg.layers.LogDirs()
 	}
 	if n.broker != nil {
 		n.broker.Cordon(n.logs.Cordon(dirs))

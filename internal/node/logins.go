@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/auth/kerberos"
 	"github.com/quire-log/quire/internal/security/auth/oauth"
@@ -53,14 +54,14 @@ func usesSASL(protocol string) bool { return strings.HasPrefix(protocol, "SASL_"
 // saslSettings are the sasl.* values of a listener's mechanism.
 func (n *Node) saslSettings(listener, mechanism string) map[string]string {
 	prefix := config.ListenerPrefix(listener)
-	return n.settings().WithPrefix("sasl.", "", prefix, prefix+strings.ToLower(mechanism)+".")
+	return n.fileLayers().WithPrefix("sasl.", "", prefix, prefix+strings.ToLower(mechanism)+".")
 }
 
 func (n *Node) readLogins() (err error) {
 	if err := n.prepareTLS(); err != nil {
 		return err
 	}
-	if n.adminAccess, err = admin.ParseAccess(n.settings()); err != nil {
+	if n.adminAccess, err = admin.ParseAccess(n.fileLayers()); err != nil {
 		return err
 	}
 	for _, l := range n.listeners {
@@ -68,7 +69,7 @@ func (n *Node) readLogins() (err error) {
 			continue
 		}
 		l.login, err = n.loginOf(l)
-		if l.unopened = err != nil && l.controller && !n.settings().Clustered(); err != nil && !l.unopened {
+		if l.unopened = err != nil && l.controller && !n.fileLayers().Clustered(); err != nil && !l.unopened {
 			return err
 		}
 	}
@@ -80,7 +81,8 @@ func (n *Node) readLogins() (err error) {
 
 // CheckLogins refuses properties, in order by config.CheckStatic, with which a start would find that a listener's logins are not.
 func CheckLogins(properties map[string]string) error {
-	n := &Node{static: config.Complete(properties)}
+	n := &Node{}
+	n.configure(properties)
 	var err error
 	if n.listeners, err = parseListeners(n.static); err != nil {
 		return err
@@ -95,7 +97,7 @@ func jaasKey(l *listener, mechanism string) string {
 
 // readsJAAS tells whether a key says something of a mechanism that some listener offers.
 func (n *Node) readsJAAS(key string) bool {
-	if m := n.controllerDialer.SASL; m != nil && key == jaasKey(&listener{name: n.settings().ControllerListener()}, m.Name()) {
+	if m := n.controllerDialer.SASL; m != nil && key == jaasKey(&listener{name: n.fileLayers().ControllerListener()}, m.Name()) {
 		return true
 	}
 	return slices.ContainsFunc(n.listeners, func(l *listener) bool {
@@ -104,13 +106,13 @@ func (n *Node) readsJAAS(key string) bool {
 }
 
 func (n *Node) loginOf(l *listener) (*wire.Login, error) {
+	cfg := settings.ParseLogin(n.static, l.name, "")
 	login := &wire.Login{
-		TokenBytesMax: int32(max(n.listenerValue(l, "", "sasl.server.max.receive.size").Int64(), 0)),
-		FailedDelay:   n.value("connection.failed.authentication.delay.ms").Duration(time.Millisecond),
+		TokenBytesMax: max(cfg.TokenBytesMax, 0),
+		FailedDelay:   n.cfg.Security.FailedLoginDelay,
 		SessionMax:    map[string]time.Duration{},
 	}
-	enabled := n.listenerValue(l, "", "sasl.enabled.mechanisms")
-	for _, name := range enabled.Items() {
+	for _, name := range cfg.Mechanisms {
 		if _, twice := login.SessionMax[name]; twice {
 			continue
 		}
@@ -119,7 +121,7 @@ func (n *Node) loginOf(l *listener) (*wire.Login, error) {
 			return nil, err
 		}
 		login.Mechanisms = append(login.Mechanisms, m)
-		login.SessionMax[name] = n.listenerValue(l, name, "connections.max.reauth.ms").Duration(time.Millisecond)
+		login.SessionMax[name] = settings.ParseLogin(n.static, l.name, name).SessionMax
 	}
 	if len(login.Mechanisms) == 0 {
 		return nil, fmt.Errorf("listener %s: sasl.enabled.mechanisms is empty, so no client could authenticate", l.name)
@@ -176,7 +178,7 @@ func (n *Node) scram(h *auth.ScramHash) *auth.Scram {
 		}
 		return auth.Credential{Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations}, true
 	})
-	if secret := n.static["delegation.token.secret.key"]; secret != "" {
+	if secret := n.cfg.Security.TokenSecret; secret != "" {
 		s.Tokens = func(id string) (auth.Token, bool) {
 			t := n.metadataLog.Image().DelegationToken(id)
 			if t == nil {
@@ -188,19 +190,4 @@ func (n *Node) scram(h *auth.ScramHash) *auth.Scram {
 		}
 	}
 	return s
-}
-
-// listenerValue resolves an option that a listener, and a mechanism of it, may have a value of its own for.
-func (n *Node) listenerValue(l *listener, mechanism, key string) config.Value {
-	prefix := "listener.name." + strings.ToLower(l.name) + "."
-	o, ok := config.Lookup(config.Broker(), key)
-	if !ok {
-		panic("no broker option " + key)
-	}
-	for _, own := range []string{prefix + strings.ToLower(mechanism) + "." + key, prefix + key} {
-		if text, ok := n.static[own]; ok {
-			return config.BrokerValue(o, config.Layers{Static: map[string]string{key: text}})
-		}
-	}
-	return n.value(key)
 }

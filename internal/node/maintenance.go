@@ -11,22 +11,20 @@ const moveWorkersMax = 64
 
 // startMaintenance starts the scrub and the moves between log directories. Both idle without the broker role.
 func (n *Node) startMaintenance() {
-	dynamic := func(key string) func() int64 {
-		return func() int64 { return n.layers(n.image()).Of(key).Int64() }
-	}
 	n.mover = logmove.New(logmove.Options{
-		Logs: n.logs, BytesPerSecond: dynamic("replica.alter.log.dirs.io.max.bytes.per.second"), Moved: n.replicas.DirectoriesChanged, Events: n.event,
+		Logs: n.logs, Moved: n.replicas.DirectoriesChanged, Events: n.event,
+		BytesPerSecond: func() int64 { return n.dynamic(n.image()).Logs.MoveBytesPerSecond },
 	})
-	workers := int64(len(n.logs.Dirs()))
-	if v := n.value("num.replica.alter.log.dirs.threads"); !v.Null {
-		workers = v.Int64()
+	workers := len(n.logs.Dirs())
+	if threads := n.cfg.Logs.MoveThreads; threads != nil {
+		workers = *threads
 	}
 	for range min(max(workers, 1), moveWorkersMax) {
 		n.background.Go(func() { n.mover.Work(n.running) })
 	}
 	n.scrubber = scrub.New(scrub.Options{
 		NodeID: n.id, Partitions: n.replicas.Partitions, Brokers: n.toBrokers, Events: n.event, Log: n.loggers.named(loggerStorage),
-		BytesPerSecond: dynamic("log.scrub.io.max.bytes.per.second"), Interval: n.duration("log.scrub.interval.ms"),
+		BytesPerSecond: func() int64 { return n.dynamic(n.image()).Logs.ScrubBytesPerSecond }, Interval: n.cfg.Logs.ScrubInterval,
 	})
 	n.background.Go(func() {
 		if _, err := n.published.Await(n.running, n.servesWithOthers); err == nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/history"
+	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/logmove"
 	"github.com/quire-log/quire/internal/replica/scrub"
@@ -66,10 +67,11 @@ type Node struct {
 	loggers     *loggers
 	options     Options
 	static      map[string]string // server.properties, with defaults
+	cfg         *settings.Static  // static, parsed
+	lastDynamic atomic.Pointer[dynamicConfig]
 	listeners   []*listener
 	tls         map[string]*tlsconfig.Reloader // by listener name
 	logs        *logdir.Manager
-	configs     logConfigs
 	events      storage.EventRing
 
 	metadataLog             *metalog.Log
@@ -143,8 +145,8 @@ func Start(ctx context.Context, o Options) (_ *Node, err error) {
 		o.Listen = net.Listen
 	}
 	loggers := newLoggers(o.Log)
-	n := &Node{options: o, log: loggers.named(loggerServer), loggers: loggers, static: config.Complete(o.Properties)}
-	n.configs.node = n
+	n := &Node{options: o, log: loggers.named(loggerServer), loggers: loggers}
+	n.configure(o.Properties)
 	n.incarnation, n.published, n.stopped = kmeta.RandomUUID(), watch.New(metadata.Empty()), make(chan struct{})
 	n.running, n.fail = context.WithCancelCause(context.Background())
 	defer func() {
@@ -159,7 +161,7 @@ func Start(ctx context.Context, o Options) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, n.duration("server.max.startup.time.ms"), errSlowStart)
+	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.StartupMax, errSlowStart)
 	defer func() {
 		if cancel(); err != nil && context.Cause(ctx) == errSlowStart {
 			err = fmt.Errorf("%w: %w", errSlowStart, err)
@@ -198,7 +200,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 			return err
 		}
 	}
-	if n.settings().HasRole("broker") {
+	if n.fileLayers().HasRole("broker") {
 		if err := n.await(ctx, n.registerBroker); err != nil {
 			return err
 		}
@@ -242,8 +244,8 @@ func (n *Node) startRoles(ctx context.Context) error {
 
 // await runs a step of the start that needs the active controller.
 func (n *Node) await(ctx context.Context, step func(context.Context) error) error {
-	const key = "initial.broker.registration.timeout.ms"
-	limited, cancel := context.WithTimeout(ctx, n.duration(key))
+	timeout := n.cfg.Broker.RegistrationTimeout
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer context.AfterFunc(n.running, cancel)()
 	err := step(limited)
@@ -253,7 +255,7 @@ func (n *Node) await(ctx context.Context, step func(context.Context) error) erro
 	case ctx.Err() != nil || n.running.Err() != nil:
 		return cmp.Or(context.Cause(n.running), ctx.Err())
 	}
-	return fmt.Errorf("this node did not join the cluster within %s (%v): %w", key, n.duration(key), cmp.Or(n.quorum.Problem(), err))
+	return fmt.Errorf("this node did not join the cluster within initial.broker.registration.timeout.ms (%v): %w", timeout, cmp.Or(n.quorum.Problem(), err))
 }
 
 // Image is the metadata that the node shows to clients.

@@ -15,7 +15,7 @@ import (
 
 // preparePeerLogins reads how this node logs in at other nodes. A single node starts without.
 func (n *Node) preparePeerLogins() error {
-	s := n.settings()
+	s := n.fileLayers()
 	for _, d := range []*peer.Dialer{&n.controllerDialer, &n.brokerDialer} {
 		sometimes := rate.Sometimes{First: 3, Interval: 10 * time.Second}
 		d.Refused = func(address string, err error) {
@@ -23,11 +23,11 @@ func (n *Node) preparePeerLogins() error {
 		}
 	}
 	var controllerErr, brokerErr error
-	n.controllerDialer.SASL, controllerErr = n.peerLogin(s.ControllerListener(), "sasl.mechanism.controller.protocol")
+	n.controllerDialer.SASL, controllerErr = n.peerLogin(s.ControllerListener(), n.cfg.Security.ControllerMechanism, "sasl.mechanism.controller.protocol")
 	if m := n.controllerDialer.SASL; m != nil && strings.HasPrefix(m.Name(), "SCRAM-") {
 		controllerErr = errors.New("sasl.mechanism.controller.protocol must be PLAIN, OAUTHBEARER or GSSAPI: SCRAM users are in the metadata log, which needs the quorum first")
 	}
-	n.brokerDialer.SASL, brokerErr = n.peerLogin(s.InterBrokerListener(), "sasl.mechanism.inter.broker.protocol")
+	n.brokerDialer.SASL, brokerErr = n.peerLogin(s.InterBrokerListener(), n.cfg.Security.InterBrokerMechanism, "sasl.mechanism.inter.broker.protocol")
 	if !s.HasRole("broker") { // only admin queries need it, and they report their own failure
 		brokerErr = nil
 	}
@@ -37,11 +37,11 @@ func (n *Node) preparePeerLogins() error {
 	return errors.Join(controllerErr, brokerErr)
 }
 
-func (n *Node) peerLogin(listenerName, mechanismKey string) (sasl.Mechanism, error) {
-	if !usesSASL(n.settings().Protocol(listenerName)) {
+// peerLogin prepares the login with a mechanism. mechanismKey names its setting in errors.
+func (n *Node) peerLogin(listenerName, name, mechanismKey string) (sasl.Mechanism, error) {
+	if !usesSASL(n.fileLayers().Protocol(listenerName)) {
 		return nil, nil
 	}
-	name := n.value(mechanismKey).Text
 	key := jaasKey(&listener{name: listenerName}, name)
 	jaas, set := n.static[key]
 	if !set {
@@ -58,7 +58,7 @@ func (n *Node) peerLogin(listenerName, mechanismKey string) (sasl.Mechanism, err
 func (n *Node) prepareDialers() {
 	for _, d := range []*peer.Dialer{&n.controllerDialer, &n.brokerDialer} {
 		d.Dial, d.ClientID = n.options.Dial, peer.ClientID(n.id)
-		d.Silence, d.ConnectTimeout = n.duration("controller.quorum.request.timeout.ms"), n.durationIfSet("socket.connection.setup.timeout.ms")
+		d.Silence, d.ConnectTimeout = n.cfg.Quorum.RequestTimeout, n.cfg.Network.ConnectTimeout
 	}
 	n.brokerDialer.Image = n.newest.Load
 }

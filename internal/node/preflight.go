@@ -11,7 +11,6 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
-	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
@@ -44,7 +43,7 @@ func (n *Node) preflight(ctx context.Context, metadataDir string) error {
 
 // otherControllers returns the addresses that the configuration and the metadata log name.
 func (n *Node) otherControllers(logged *metalog.Voters) []string {
-	s := n.settings()
+	s := n.fileLayers()
 	addresses := slices.Clone(s.BootstrapServers())
 	for _, v := range s.Voters() {
 		if v.ID != n.id {
@@ -73,13 +72,14 @@ type Inspection struct {
 // Inspect makes a start's checks of the directories and the controllers. It locks and writes nothing, so Kafka may still run
 // on this node and on the controllers.
 func Inspect(ctx context.Context, properties map[string]string) (found Inspection, err error) {
-	n := &Node{options: Options{FS: vfs.OS()}, static: config.Complete(properties), log: slog.New(slog.DiscardHandler)}
+	n := &Node{options: Options{FS: vfs.OS()}, log: slog.New(slog.DiscardHandler)}
+	n.configure(properties)
 	o := logdir.ManagerOptions{FS: n.options.FS, Log: n.log, NodeID: -1, MetadataRequired: !n.replicatesMetadata(), RemotePartitions: n.isController()}
 	if o.Dirs, o.MetadataDir, err = n.directories(); err != nil {
 		return found, err
 	}
-	if id := n.value("node.id"); !id.Null {
-		o.NodeID = int32(id.Int64())
+	if id := n.cfg.NodeID; id != nil {
+		o.NodeID = *id
 	}
 	var stored []logdir.StoredPartition
 	if found.Meta, stored, err = logdir.Check(o); err != nil {
@@ -101,7 +101,7 @@ func Inspect(ctx context.Context, properties map[string]string) (found Inspectio
 	}
 	found.Image = contents.Image
 	voters := len(contents.Voters.Members)
-	if n.settings().HasRole("broker") && n.isController() && (voters == 0 && !n.replicatesMetadata() || voters == 1 && contents.Voters.Members[0].VoterID == n.id) {
+	if n.fileLayers().HasRole("broker") && n.isController() && (voters == 0 && !n.replicatesMetadata() || voters == 1 && contents.Voters.Members[0].VoterID == n.id) {
 		for _, p := range stored {
 			if !n.hosts(found.Image, p.TopicPartition, p.TopicID) {
 				found.Strays = append(found.Strays, p.Path)

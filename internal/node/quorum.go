@@ -25,11 +25,11 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-func (n *Node) isController() bool { return n.settings().HasRole("controller") }
+func (n *Node) isController() bool { return n.fileLayers().HasRole("controller") }
 
 // replicatesMetadata reports whether the configuration names another node that has the metadata log.
 func (n *Node) replicatesMetadata() bool {
-	s := n.settings()
+	s := n.fileLayers()
 	return s.Clustered() && (!n.isController() || len(s.Voters()) > 1 || len(s.BootstrapServers()) > 0)
 }
 
@@ -39,13 +39,13 @@ func (n *Node) joinQuorum(ctx context.Context) (err error) {
 		return err
 	}
 	n.watchStores()
-	settings := n.settings()
+	settings := n.fileLayers()
 	o := quorum.Options{
 		NodeID: n.id, DirectoryID: kmeta.UUID(n.logs.Meta().DirectoryID), ClusterID: n.clusterID, FS: n.options.FS, Log: n.metadataLog,
 		Logger: n.loggers.named(loggerController), Dialer: &n.controllerDialer,
 		Controller: n.isController(), Listener: settings.ControllerListener(), HasPartitions: n.logs.HasPartitions(),
 	}
-	o.Timers = quorum.Timers{Fetch: n.durationIfSet("controller.quorum.fetch.timeout.ms"), Election: n.durationIfSet("controller.quorum.election.timeout.ms")}
+	o.Timers = quorum.Timers{Fetch: n.cfg.Quorum.FetchTimeout, Election: n.cfg.Quorum.ElectionTimeout}
 	o.HostGuessed = slices.ContainsFunc(n.listeners, func(l *listener) bool { return l.name == o.Listener && l.advertisedHost == "" })
 	o.Disk = func() (slow, stalled bool) {
 		state := n.metadataDisk.State()
@@ -79,7 +79,7 @@ func (n *Node) joinQuorum(ctx context.Context) (err error) {
 	}
 	n.background.Go(n.watchQuorum)
 	n.background.Go(n.watchMetadataLog)
-	if n.isController() && n.value("controller.quorum.auto.join.enable").Bool() {
+	if n.isController() && n.cfg.Quorum.AutoJoin {
 		n.background.Go(func() { n.quorum.AutoJoin(n.running) })
 	}
 	return n.quorum.Start()
@@ -87,8 +87,8 @@ func (n *Node) joinQuorum(ctx context.Context) (err error) {
 
 func (n *Node) openMetadataLog() error {
 	c := storage.DefaultConfig()
-	c.SegmentBytes = int32(n.value("metadata.log.segment.bytes").Int64())
-	c.SegmentMs = n.value("metadata.log.segment.ms").Int64()
+	c.SegmentBytes = n.cfg.Metadata.SegmentBytes
+	c.SegmentMs = n.cfg.Metadata.SegmentMs
 	c.MaxMessageBytes = metalog.BatchBytesMax
 	c.RetentionMs, c.RetentionBytes = -1, -1 // its start moves with snapshots alone
 	log, err := n.logs.MetadataLog(c)
@@ -98,10 +98,10 @@ func (n *Node) openMetadataLog() error {
 	n.history = history.New(n.id)
 	n.metadataLog, err = metalog.Open(metalog.Options{
 		FS: n.options.FS, Log: log, Replayed: n.history.Replayed, Logger: n.loggers.named(loggerController),
-		SnapshotBytes:    n.value("metadata.log.max.record.bytes.between.snapshots").Int64(),
-		SnapshotInterval: n.duration("metadata.log.max.snapshot.interval.ms"),
-		RetentionBytes:   n.value("metadata.max.retention.bytes").Int64(),
-		Retention:        n.duration("metadata.max.retention.ms"),
+		SnapshotBytes:    n.cfg.Metadata.SnapshotBytes,
+		SnapshotInterval: n.cfg.Metadata.SnapshotInterval,
+		RetentionBytes:   n.cfg.Metadata.RetentionBytes,
+		Retention:        n.cfg.Metadata.Retention,
 	})
 	return n.adviseOnMetadata(err)
 }
@@ -146,9 +146,9 @@ func (n *Node) startController() (err error) {
 	}
 	n.controllerWire = wire.NewServer(handlers.Table(), wire.Limits{
 		// Whatever clients may send, voters must be able to exchange the largest batch.
-		RequestBytesMax: max(int32(n.value("socket.request.max.bytes").Int64()), 2*metalog.BatchBytesMax),
+		RequestBytesMax: max(n.cfg.Network.RequestBytesMax, 2*metalog.BatchBytesMax),
 		OnLogin:         n.auditLogin,
-		QueuedBytesMax:  n.queuedBytesMax(), IdleMax: n.duration("connections.max.idle.ms"),
+		QueuedBytesMax:  n.queuedBytesMax(), IdleMax: n.cfg.Network.IdleMax,
 	}, n.loggers.named(loggerWire))
 	n.limitConnections(n.metadataLog.Image())
 	return n.listen(n.controllerWire, true)
@@ -170,7 +170,7 @@ func (n *Node) watchDisks() error {
 	if n.isController() {
 		watch(&n.metadataDisk, path.Join(metadataDir, storage.MetadataPartition.String()))
 	}
-	if n.settings().HasRole("broker") {
+	if n.fileLayers().HasRole("broker") {
 		for _, dir := range dirs {
 			watch(&n.dataDisks, dir)
 		}
@@ -187,21 +187,13 @@ func (n *Node) hasPeers(img *metadata.Image) bool {
 	return !n.quorum.Sole()
 }
 
-// durationIfSet is 0 for a setting that server.properties leaves out. Quire's default is then shorter than Kafka's.
-func (n *Node) durationIfSet(key string) time.Duration {
-	if _, set := n.static[key]; !set {
-		return 0
-	}
-	return n.duration(key)
-}
-
 func (n *Node) pingTimeout() liveness.Timeout {
-	return liveness.Timeout(n.duration("broker.ping.timeout.ms"))
+	return liveness.Timeout(n.cfg.Broker.PingTimeout)
 }
 
 // probe lets this node be a witness. It keeps no connection open.
 func (n *Node) probe() liveness.Probe {
-	return peer.NewBrokers(&n.brokerDialer, n.settings().InterBrokerListener(), n.metadataLog.Image).Probe
+	return peer.NewBrokers(&n.brokerDialer, n.fileLayers().InterBrokerListener(), n.metadataLog.Image).Probe
 }
 
 // endpoints are the controller listeners or the broker listeners, as other nodes reach them.

@@ -5,18 +5,18 @@ import (
 	"net"
 	"slices"
 
-	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/wire"
 )
 
 // reservePorts finds out early that a port is taken, before anything is recovered or written. A port that the system chooses is bound
 // for good, since the node's registration names it.
 func (n *Node) reservePorts() error {
-	for _, key := range config.HTTPListeners {
-		if _, configured := n.options.Properties[key]; !configured || n.value(key).Text == "" {
+	for _, http := range [][2]string{{"admin.listener", n.cfg.Admin.ConfiguredListener}, {"console.listener", n.cfg.Console.ConfiguredListener}} {
+		key, address := http[0], http[1]
+		if address == "" {
 			continue
 		}
-		l, err := n.options.Listen("tcp", n.value(key).Text)
+		l, err := n.options.Listen("tcp", address)
 		if err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
@@ -50,10 +50,10 @@ func (n *Node) listenerNamed(name string) *listener {
 
 func (n *Node) newServer(apis []wire.API) *wire.Server {
 	return wire.NewServer(apis, wire.Limits{
-		RequestBytesMax: int32(n.value("socket.request.max.bytes").Int64()),
+		RequestBytesMax: n.cfg.Network.RequestBytesMax,
 		OnLogin:         n.auditLogin,
 		QueuedBytesMax:  n.queuedBytesMax(),
-		IdleMax:         n.duration("connections.max.idle.ms"),
+		IdleMax:         n.cfg.Network.IdleMax,
 	}, n.loggers.named(loggerWire))
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered"
@@ -18,7 +19,7 @@ import (
 
 // openRemoteStore returns nil if tiered storage is off. It refuses tiered topics that this broker would serve with records missing.
 func (n *Node) openRemoteStore(img *metadata.Image) (objectstore.Store, error) {
-	enabled, address := n.value("remote.log.storage.system.enable").Bool(), n.value("remote.log.storage.url").Text
+	enabled, address := n.cfg.Remote.Enabled, n.cfg.Remote.URL
 	if topics := img.TieredTopics(); len(topics) > 0 && (!enabled || address == "") {
 		return nil, fmt.Errorf("these topics have remote.storage.enable=true: %s. They need remote.log.storage.system.enable=true and remote.log.storage.url; "+
 			"Quire cannot read segments that a Kafka plug-in wrote", strings.Join(topics, ", "))
@@ -35,13 +36,14 @@ var ErrNoRemoteURL = errors.New("remote.log.storage.system.enable=true needs rem
 
 // OpenRemoteStore checks a broker's remote.log.storage.url without contacting the store. It returns nil if the node needs none.
 func OpenRemoteStore(l config.Layers) (objectstore.Store, error) {
-	if !l.Of("remote.log.storage.system.enable").Bool() || slices.Equal(l.Of("process.roles").Items(), []string{"controller"}) {
+	cfg := settings.Parse[settings.Static](l)
+	if !cfg.Remote.Enabled || slices.Equal(cfg.Roles, []string{"controller"}) {
 		return nil, nil
 	}
-	if l.Of("remote.log.storage.url").Text == "" {
+	if cfg.Remote.URL == "" {
 		return nil, ErrNoRemoteURL
 	}
-	store, err := objectstore.Open(l.Of("remote.log.storage.url").Text, vfs.OS())
+	store, err := objectstore.Open(cfg.Remote.URL, vfs.OS())
 	if err != nil {
 		return nil, fmt.Errorf("remote.log.storage.url: %w", err)
 	}

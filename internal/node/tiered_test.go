@@ -66,7 +66,7 @@ func TestRemoteLogMetadataIsProtected(t *testing.T) {
 	if code, message := alter(n, kmsg.ConfigResourceTypeTopic, tiered.MetadataTopic, false, "cleanup.policy=compact,delete", "flush.messages"); code != 0 {
 		t.Fatal(message)
 	}
-	if cfg := n.configs.of(n.image(), tiered.MetadataTopic); cfg.Delete || cfg.Compact || cfg.FlushMessages != 1 {
+	if cfg := n.logConfig(n.image(), tiered.MetadataTopic); cfg.Delete || cfg.Compact || cfg.FlushMessages != 1 {
 		t.Errorf("its records can be lost: %+v", cfg)
 	}
 	c.expects(&kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: tiered.MetadataTopic, Count: 3}}}, kerr.InvalidPartitions)

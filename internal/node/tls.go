@@ -19,7 +19,7 @@ func encrypts(protocol string) bool { return strings.HasSuffix(protocol, "SSL") 
 
 // prepareTLS loads the stores of every listener that this node serves or connects to.
 func (n *Node) prepareTLS() error {
-	s := n.settings()
+	s := n.fileLayers()
 	served := map[string]bool{}
 	peers := []string{s.ControllerListener(), s.InterBrokerListener()}
 	for _, name := range peers {
@@ -32,10 +32,10 @@ func (n *Node) prepareTLS() error {
 			served[l.name] = true
 		}
 	}
-	if n.value("admin.ssl.enable").Bool() {
+	if n.cfg.Admin.TLS {
 		served[config.AdminListener] = true
 	}
-	if n.value("console.ssl.enable").Bool() {
+	if n.cfg.Console.TLS {
 		served[config.ConsoleListener] = true
 	}
 	n.tls = map[string]*tlsconfig.Reloader{}

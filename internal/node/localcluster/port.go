@@ -3,9 +3,10 @@ package localcluster
 import (
 	"context"
 	"errors"
-	"github.com/quire-log/quire/internal/base/memnet"
 	"net"
 	"strconv"
+
+	"github.com/quire-log/quire/internal/base/memnet"
 )
 
 // A port is a loopback port that is held by an open connection instead of a listener. The system then
