@@ -1,4 +1,4 @@
-// Package quire runs a node of Quire, the Kafka log in one Go binary, in the caller's process.
+// Package quire runs a Quire node, which is a Kafka broker and controller, in the caller's process.
 package quire
 
 import (
@@ -11,13 +11,14 @@ import (
 	"github.com/quire-log/quire/internal/node"
 )
 
-// Options of a node. The zero Options make a whole node on ./data, served at 127.0.0.1:9092.
+// Options configure a node. The zero value gives a single node that stores its data in ./data and listens on
+// 127.0.0.1:9092.
 type Options struct {
-	// Properties are those of Kafka's server.properties, such as "log.dirs" and "listeners".
+	// Properties are the settings of Kafka's server.properties, such as "log.dirs" and "listeners".
 	Properties map[string]string
-	// InMemory keeps all files in memory: nothing survives Close. For tests.
+	// InMemory keeps all files in memory, so nothing survives Close. It is meant for tests.
 	InMemory bool
-	// Log takes what the node has to say; nil: nothing is said.
+	// Log receives the node's log output. Nil discards it.
 	Log *slog.Logger
 	// Console serves the web console at its default address. Setting "console.listener" also turns it on.
 	Console bool
@@ -30,17 +31,23 @@ type Options struct {
 // A Node is a running node.
 type Node struct{ node *node.Node }
 
-// Start returns a node that serves, or why it cannot. ctx bounds the start alone.
+// Start starts a node and returns once it serves clients. ctx bounds only the start, not the node's lifetime.
 func Start(ctx context.Context, o Options) (*Node, error) {
 	properties, err := config.ResolveProviders(o.Properties)
 	if err != nil {
 		return nil, err
 	}
-	so := node.Options{Properties: properties, Log: o.Log, Console: o.Console, ClusterID: o.ClusterID, Hooks: o.TestHooks}
-	if o.InMemory {
-		so.FS = vfs.NewMem()
+	nodeOptions := node.Options{
+		Properties: properties,
+		Log:        o.Log,
+		Console:    o.Console,
+		ClusterID:  o.ClusterID,
+		Hooks:      o.TestHooks,
 	}
-	n, err := node.Start(ctx, so)
+	if o.InMemory {
+		nodeOptions.FS = vfs.NewMem()
+	}
+	n, err := node.Start(ctx, nodeOptions)
 	if err != nil {
 		return nil, err
 	}
@@ -50,19 +57,21 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	return &Node{n}, nil
 }
 
-// Addr is the address that clients bootstrap from, such as 127.0.0.1:9092.
+// Addr returns the address that clients bootstrap from, such as 127.0.0.1:9092.
 func (n *Node) Addr() string { return n.node.Addr() }
 
-// AdminAddr is where /metrics, /livez and /readyz are served by HTTP, "" if nowhere.
+// AdminAddr returns the HTTP address of /metrics, /livez and /readyz, or "" if the admin listener is off.
 func (n *Node) AdminAddr() string { return n.node.AdminAddr() }
 
-// ConsoleURL is the URL of the web console, "" if it is not served.
+// ConsoleURL returns the URL of the web console, or "" if the console is off.
 func (n *Node) ConsoleURL() string { return n.node.ConsoleURL() }
 
-// Close stops the node cleanly: everything is on disk when it returns. Requests that still run when ctx ends lose their connection.
+// Close shuts the node down cleanly, and all its data is on disk afterwards. Requests that are still running when ctx
+// ends lose their connection.
 func (n *Node) Close(ctx context.Context) error { return n.node.Close(ctx) }
 
-// Abort stops the node at once, as the loss of its process would: nothing more is written, and the next start recovers. For tests of that.
+// Abort stops the node as kill -9 would: nothing more is written, and the next start recovers the logs. It is meant for
+// tests of recovery.
 func (n *Node) Abort() { n.node.Abort() }
 
 // Done is closed when the node has stopped. A node of a cluster stops by itself when its metadata log

@@ -17,15 +17,15 @@ import (
 // startTimeout bounds the start of a cluster's nodes.
 const startTimeout = 2 * time.Minute
 
-// majorityWait is how long a Restart of too few nodes waits for calls from other goroutines to make up a majority.
+// majorityWait is how long a Restart of too few nodes waits for other goroutines to restart enough for a majority.
 const majorityWait = 5 * time.Second
 
 // A Cluster is several nodes, each a broker and a controller. Node ids count from 1.
 type Cluster struct {
-	t        testing.TB
-	nodes    *localcluster.Cluster
-	starting []atomic.Int32 // the Restart calls in progress, by id-1
-	patience time.Duration
+	t            testing.TB
+	nodes        *localcluster.Cluster
+	starting     []atomic.Int32 // the number of Restart calls in progress, indexed by node id - 1
+	majorityWait time.Duration  // how long Restart waits for a majority to be starting
 }
 
 // StartCluster starts n nodes and closes them when the test ends. With three or more, topics have three
@@ -34,7 +34,12 @@ type Cluster struct {
 func StartCluster(t testing.TB, n int, opts ...Option) *Cluster {
 	t.Helper()
 	o := options(t, map[string]string{}, opts)
-	local := localcluster.Options{Nodes: n, Hooks: o.TestHooks, Log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)), Properties: func(int) map[string]string { return o.Properties }}
+	local := localcluster.Options{
+		Nodes:      n,
+		Hooks:      o.TestHooks,
+		Log:        cmp.Or(o.Log, slog.New(slog.DiscardHandler)),
+		Properties: func(int) map[string]string { return o.Properties },
+	}
 	if !o.InMemory {
 		local.Dir = o.Properties["log.dirs"]
 	}
@@ -49,14 +54,14 @@ func StartCluster(t testing.TB, n int, opts ...Option) *Cluster {
 			t.Errorf("closing the cluster: %v", err)
 		}
 	})
-	c := &Cluster{t: t, nodes: nodes, starting: make([]atomic.Int32, n), patience: majorityWait}
-	if inBubble() { // where waiting is cheap
-		c.patience = startTimeout
+	c := &Cluster{t: t, nodes: nodes, starting: make([]atomic.Int32, n), majorityWait: majorityWait}
+	if inBubble() { // waiting on the fake clock costs almost no real time
+		c.majorityWait = startTimeout
 	}
 	return c
 }
 
-func (c *Cluster) check(ids ...int) {
+func (c *Cluster) requireNodes(ids ...int) {
 	c.t.Helper()
 	for _, id := range ids {
 		if !slices.Contains(c.nodes.IDs(), id) {
@@ -65,7 +70,7 @@ func (c *Cluster) check(ids ...int) {
 	}
 }
 
-// Addrs are the addresses of all nodes, to bootstrap from.
+// Addrs returns the bootstrap addresses of all nodes.
 func (c *Cluster) Addrs() (addrs []string) {
 	for _, id := range c.nodes.IDs() {
 		addrs = append(addrs, c.nodes.Addr(id))
@@ -73,17 +78,17 @@ func (c *Cluster) Addrs() (addrs []string) {
 	return addrs
 }
 
-// Addr is the address of one node.
+// Addr returns the address of one node.
 func (c *Cluster) Addr(id int) string {
 	c.t.Helper()
-	c.check(id)
+	c.requireNodes(id)
 	return c.nodes.Addr(id)
 }
 
 // Stop stops a node as SIGTERM would: its leaderships move first.
 func (c *Cluster) Stop(id int) {
 	c.t.Helper()
-	c.check(id)
+	c.requireNodes(id)
 	ctx, cancel := context.WithTimeout(c.t.Context(), stopTimeout)
 	defer cancel()
 	if err := c.nodes.Stop(ctx, id); err != nil {
@@ -94,22 +99,22 @@ func (c *Cluster) Stop(id int) {
 // Kill stops a node as kill -9 would.
 func (c *Cluster) Kill(id int) {
 	c.t.Helper()
-	c.check(id)
+	c.requireNodes(id)
 	c.nodes.Kill(id)
 }
 
-// Restart starts nodes again, and first stops those that run. It returns when they serve, which needs
-// a majority of the nodes: if none runs, name enough of them in one call, or the test fails.
+// Restart starts the given nodes, and first stops those of them that are running. It returns when they serve clients,
+// which needs a majority of the cluster. If all nodes are stopped, name a majority in one call, or the test fails.
 func (c *Cluster) Restart(ids ...int) {
 	c.t.Helper()
-	c.check(ids...)
+	c.requireNodes(ids...)
 	ctx, cancel := context.WithTimeout(c.t.Context(), startTimeout)
 	defer cancel()
 	for _, id := range ids {
 		c.starting[id-1].Add(1)
 		defer c.starting[id-1].Add(-1)
 	}
-	defer time.AfterFunc(c.patience, func() {
+	defer time.AfterFunc(c.majorityWait, func() {
 		if !c.hasMajority() {
 			cancel()
 		}
@@ -117,7 +122,8 @@ func (c *Cluster) Restart(ids ...int) {
 	if err := c.nodes.Restart(ctx, ids...); err != nil {
 		if !c.hasMajority() {
 			all := strings.ReplaceAll(strings.Trim(fmt.Sprint(c.nodes.IDs()), "[]"), " ", ", ")
-			err = fmt.Errorf("a node cannot serve until a majority runs; restart enough nodes together, as in Restart(%s): %w", all, err)
+			err = fmt.Errorf("a node cannot serve until a majority runs; "+
+				"restart enough nodes together, as in Restart(%s): %w", all, err)
 		}
 		c.t.Fatal(err)
 	}

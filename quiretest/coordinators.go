@@ -15,15 +15,18 @@ import (
 // loadWaitMax bounds how long a request is held for a coordinator that is loading.
 const loadWaitMax = 100 * time.Millisecond
 
-// awaitCoordinator retries a client's first request to a coordinator while that loads. On a new node the two race,
-// and a client that loses would back off far longer than the load takes.
+// awaitCoordinator retries a client's first request to a coordinator while the coordinator loads its partition. On a
+// new node, that request often arrives during the load. The client would then back off for far longer than the load
+// takes.
 func awaitCoordinator(_ *node.Node, next wire.Handler) wire.Handler {
 	return func(ctx context.Context, req *wire.Request) wire.Response {
 		resp := next(ctx, req)
 		switch kmsg.Key(req.Key) {
 		case kmsg.JoinGroup, kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.InitProducerID:
 			req.Waits()
-			for resp = resp.Await(ctx); loading(resp) && time.Since(req.Received) < loadWaitMax && peer.Sleep(ctx, time.Millisecond, nil); {
+			resp = resp.Await(ctx)
+			for coordinatorIsLoading(resp) && time.Since(req.Received) < loadWaitMax &&
+				peer.Sleep(ctx, time.Millisecond, nil) {
 				resp.Done()
 				resp = next(ctx, req).Await(ctx)
 			}
@@ -32,7 +35,7 @@ func awaitCoordinator(_ *node.Node, next wire.Handler) wire.Handler {
 	}
 }
 
-func loading(resp wire.Response) (found bool) {
+func coordinatorIsLoading(resp wire.Response) (found bool) {
 	resp.ErrorCodes(func(code int16) { found = found || code == kerr.CoordinatorLoadInProgress.Code })
 	return found
 }

@@ -11,24 +11,26 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// refuse answers a request with an error for everything that it names. It takes over the handler's response, if there is one.
-func refuse(req kmsg.Request, handled wire.Response, e *kerr.Error) wire.Response {
+// errorResponse answers a request with the error e for every topic, partition or other resource that it names. handled
+// is the real handler's response, if the handler ran. errorResponse releases it.
+func errorResponse(req kmsg.Request, handled wire.Response, e *kerr.Error) wire.Response {
 	resp := req.ResponseKind()
-	mirror(reflect.ValueOf(req).Elem(), reflect.ValueOf(resp).Elem(), e.Code)
+	fillResponse(reflect.ValueOf(req).Elem(), reflect.ValueOf(resp).Elem(), e.Code)
 	switch r := resp.(type) {
 	case *kmsg.ProduceResponse:
-		if req.(*kmsg.ProduceRequest).Acks == 0 { // Kafka reports the failure by closing the connection
+		if req.(*kmsg.ProduceRequest).Acks == 0 { // with acks=0, Kafka reports a failure by closing the connection
 			r.Topics = nil
 		}
-	case *kmsg.FetchResponse: // the top-level error is the session's
-		if e == kerr.FetchSessionIDNotFound || e == kerr.InvalidFetchSessionEpoch || e == kerr.FetchSessionTopicIDError {
+	case *kmsg.FetchResponse: // the top-level error code is only for errors of the fetch session
+		if e == kerr.FetchSessionIDNotFound || e == kerr.InvalidFetchSessionEpoch ||
+			e == kerr.FetchSessionTopicIDError {
 			r.Topics = nil
 		} else {
 			r.ErrorCode = 0
 		}
 	case *kmsg.AlterReplicaLogDirsResponse:
 		for _, dir := range req.(*kmsg.AlterReplicaLogDirsRequest).Dirs {
-			mirror(reflect.ValueOf(&dir).Elem(), reflect.ValueOf(r).Elem(), e.Code)
+			fillResponse(reflect.ValueOf(&dir).Elem(), reflect.ValueOf(r).Elem(), e.Code)
 		}
 	case *kmsg.MetadataResponse:
 		if actual, ok := handled.Message().(*kmsg.MetadataResponse); ok && e != kerr.RebootstrapRequired {
@@ -41,15 +43,17 @@ func refuse(req kmsg.Request, handled wire.Response, e *kerr.Error) wire.Respons
 		}
 	}
 	handled.Done()
-	answer, sent := wire.Close(errInjected), req.ResponseKind()
-	if sent.ReadFrom(resp.AppendTo(nil)) == nil { // which drops the fields of other versions
-		wire.Reply(sent).ErrorCodes(func(int16) { answer = wire.Reply(resp) })
+	// Encoding and decoding drops the fields that this version lacks. If no error code is left, the connection is closed.
+	answer, decoded := wire.Close(errInjected), req.ResponseKind()
+	if decoded.ReadFrom(resp.AppendTo(nil)) == nil {
+		wire.Reply(decoded).ErrorCodes(func(int16) { answer = wire.Reply(resp) })
 	}
 	return answer
 }
 
-// answeredArrays maps an array of a response to the request's arrays that it answers, where their names differ.
-var answeredArrays = map[string][]string{
+// requestArrays maps the name of an array in a response to the names of the matching arrays in requests, where they
+// differ.
+var requestArrays = map[string][]string{
 	"Coordinators":      {"CoordinatorKeys"},
 	"Groups":            {"GroupIDs"},
 	"Results":           {"Creations", "Filters", "Deletions", "Upsertions", "Users", "FeatureUpdates"},
@@ -57,8 +61,9 @@ var answeredArrays = map[string][]string{
 	"TransactionStates": {"TransactionalIDs"},
 }
 
-// mirror fills a struct of a response from the matching part of the request, which is a struct or a bare name or number.
-func mirror(req, resp reflect.Value, code int16) {
+// fillResponse sets the error code in a struct of a response, and copies the names and ids from the matching part of
+// the request. That part is a struct, or a bare name or number.
+func fillResponse(req, resp reflect.Value, code int16) {
 	if d, ok := resp.Addr().Interface().(interface{ Default() }); ok {
 		d.Default()
 	}
@@ -72,11 +77,11 @@ func mirror(req, resp reflect.Value, code int16) {
 				return
 			}
 		case f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct:
-			for _, name := range append([]string{f.Name}, answeredArrays[f.Name]...) {
+			for _, name := range append([]string{f.Name}, requestArrays[f.Name]...) {
 				from := req.FieldByName(name)
 				for i := 0; from.Kind() == reflect.Slice && i < from.Len(); i++ {
 					element := reflect.New(f.Type.Elem()).Elem()
-					mirror(from.Index(i), element, code)
+					fillResponse(from.Index(i), element, code)
 					to.Set(reflect.Append(to, element))
 				}
 			}
@@ -88,7 +93,7 @@ func mirror(req, resp reflect.Value, code int16) {
 	}
 }
 
-// assign copies a value if the types match, apart from being nullable.
+// assign copies from into to, and reports whether their types match. A pointer matches the type that it points to.
 func assign(to, from reflect.Value) bool {
 	switch from = reflect.Indirect(from); {
 	case !from.IsValid():

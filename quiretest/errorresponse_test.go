@@ -34,7 +34,7 @@ func TestEveryAPICanBeRefused(t *testing.T) {
 		}
 		fill(reflect.ValueOf(req).Elem())
 		req.SetVersion(req.MaxVersion())
-		if refuse(req, wire.NoResponse(), kerr.PolicyViolation).Message() == nil {
+		if errorResponse(req, wire.NoResponse(), kerr.PolicyViolation).Message() == nil {
 			t.Errorf("%s has no error response", kmsg.NameForKey(key))
 		}
 	}

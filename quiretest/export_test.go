@@ -2,6 +2,6 @@ package quiretest
 
 // WithoutPatience makes Restart wait for no other call.
 func (c *Cluster) WithoutPatience() *Cluster {
-	c.patience = 0
+	c.majorityWait = 0
 	return c
 }

@@ -26,7 +26,8 @@ import (
 type Fault struct {
 	// API selects the requests. The zero value is kmsg.Produce.
 	API kmsg.Key
-	// Topic, if set, selects only requests that name it, or whose fetch or share session has it. The fault applies to the whole request.
+	// Topic, if set, selects only requests that name the topic, or whose fetch or share session includes it. The fault
+	// applies to the whole request.
 	Topic string
 	// ClientID and Node, if set, select only one client's requests, and only requests to one node.
 	ClientID string
@@ -34,7 +35,7 @@ type Fault struct {
 	// Times is how many requests the fault applies to. With 0, it applies until it is removed.
 	Times int
 
-	// Delay holds the request back, and with it the later ones on its connection.
+	// Delay holds back the request, and the later requests on its connection.
 	Delay time.Duration
 	// Err answers with this error. If the response has no field for it, the connection is closed.
 	Err *kerr.Error
@@ -44,7 +45,8 @@ type Fault struct {
 	AfterHandling bool
 }
 
-// Faults is a set of faults that a test can change while nodes run. The zero value is empty, and safe for concurrent use.
+// Faults is a set of faults that a test can change while nodes run. The zero value is an empty set. It is safe for
+// concurrent use.
 type Faults struct {
 	mu     sync.Mutex
 	active []*Injection
@@ -58,12 +60,12 @@ type Injection struct {
 	hits  atomic.Int64
 }
 
-// WithFaults subjects requests to f.
+// WithFaults applies the faults in f to the requests of clients.
 func WithFaults(f *Faults) Option {
 	return func(o *quire.Options) { o.TestHooks.Interceptors = append(o.TestHooks.Interceptors, f.intercept) }
 }
 
-// Inject adds a fault for requests that arrive from now on. Of several faults that select a request, the oldest applies.
+// Inject adds a fault for requests that arrive from now on. If several faults select a request, the oldest applies.
 func (f *Faults) Inject(fault Fault) *Injection {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -72,10 +74,10 @@ func (f *Faults) Inject(fault Fault) *Injection {
 	return i
 }
 
-// Hits is how many requests the fault has applied to.
+// Hits returns the number of requests that the fault has applied to.
 func (i *Injection) Hits() int { return int(i.hits.Load()) }
 
-// Remove ends the fault. Delays that have begun go on.
+// Remove ends the fault. A request that is already being delayed waits out its delay.
 func (i *Injection) Remove() {
 	i.set.mu.Lock()
 	defer i.set.mu.Unlock()
@@ -84,9 +86,10 @@ func (i *Injection) Remove() {
 
 var errInjected = errors.New("a test injected a fault")
 
-// take counts and returns the fault that applies to a request, with the decoded request. That is nil if none applies.
-func (f *Faults) take(ctx context.Context, n *node.Node, req *wire.Request) (Fault, kmsg.Request) {
-	session := f.shares.topics(ctx, req)
+// match returns the fault that applies to a request, and counts the hit. It also returns the decoded request, which is
+// nil if no fault applies.
+func (f *Faults) match(ctx context.Context, n *node.Node, req *wire.Request) (Fault, kmsg.Request) {
+	sessionTopics := f.shares.topics(ctx, req)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	client := *cmp.Or(req.ClientID, new(""))
@@ -96,16 +99,17 @@ func (f *Faults) take(ctx context.Context, n *node.Node, req *wire.Request) (Fau
 			fault.Node != 0 && fault.Node != int(n.ID()) || fault.ClientID != "" && fault.ClientID != client {
 			continue
 		}
-		r, own := fault.API.Request(), wire.NewRequest(req.Key, req.Version, nil, bytes.Clone(req.Body)) // a handler may release the frame
-		if own.Decode(r) != nil {
-			break // the handler reports it
+		// The body is cloned because a handler may release the request's buffer.
+		r, cloned := fault.API.Request(), wire.NewRequest(req.Key, req.Version, nil, bytes.Clone(req.Body))
+		if cloned.Decode(r) != nil {
+			break // the handler reports the malformed request
 		}
-		// An incremental fetch does not name its partitions. This makes the client send a full one.
+		// An incremental fetch does not name its partitions. This error makes the client send a full fetch.
 		if fetch, ok := r.(*kmsg.FetchRequest); ok && fetch.SessionEpoch > 0 && (fault.Topic != "" || fault.Err != nil) {
 			return Fault{Err: kerr.FetchSessionIDNotFound}, r
 		}
 		if fault.Topic != "" && !namesTopic(reflect.ValueOf(r).Elem(), "", fault.Topic, n.Image()) &&
-			!namesTopic(reflect.ValueOf(session), "", fault.Topic, n.Image()) {
+			!namesTopic(reflect.ValueOf(sessionTopics), "", fault.Topic, n.Image()) {
 			continue
 		}
 		if i.hits.Add(1) == int64(fault.Times) {
@@ -118,13 +122,14 @@ func (f *Faults) take(ctx context.Context, n *node.Node, req *wire.Request) (Fau
 
 func (f *Faults) intercept(n *node.Node, next wire.Handler) wire.Handler {
 	return func(ctx context.Context, req *wire.Request) wire.Response {
-		fault, r := f.take(ctx, n, req)
+		fault, r := f.match(ctx, n, req)
 		if r == nil {
 			return next(ctx, req)
 		}
 		req.Waits()
 		var resp wire.Response
-		handled := fault.AfterHandling || fault.API == kmsg.Metadata && fault.Err != nil // which must still list the brokers
+		// A Metadata response with an error must still list the brokers, so its handler always runs.
+		handled := fault.AfterHandling || fault.API == kmsg.Metadata && fault.Err != nil
 		if handled {
 			resp = next(ctx, req).Await(ctx)
 		}
@@ -133,7 +138,7 @@ func (f *Faults) intercept(n *node.Node, next wire.Handler) wire.Handler {
 			resp.Done()
 			return wire.Close(errInjected)
 		case fault.Err != nil:
-			return refuse(r, resp, fault.Err)
+			return errorResponse(r, resp, fault.Err)
 		case handled:
 			return resp
 		}
@@ -141,7 +146,7 @@ func (f *Faults) intercept(n *node.Node, next wire.Handler) wire.Handler {
 	}
 }
 
-// namesTopic searches the value of a request's field for a topic's name or id.
+// namesTopic reports whether v, the value of the request field called field, contains the topic's name or id.
 func namesTopic(v reflect.Value, field, topic string, img *metadata.Image) bool {
 	switch v = reflect.Indirect(v); v.Kind() {
 	case reflect.String:

@@ -29,9 +29,9 @@ func (n *Network) Dial(network, address string) (net.Conn, error) {
 	return n.DialContext(context.Background(), network, address)
 }
 
-// OnNetwork opens all listeners on n instead of the operating system's network. So that fake time passes quickly,
-// it also makes checkpoints, disk checks and idle cleaners less frequent, gives internal topics one partition, and reserves
-// no disk space. With overrides that.
+// OnNetwork opens all listeners on n instead of the operating system's network. It also changes defaults so that fake
+// time passes quickly: checkpoints, disk checks and idle cleaners run less often, internal topics have one partition,
+// and no disk space is reserved. [With] overrides each of these.
 func OnNetwork(n *Network) Option {
 	return func(o *quire.Options) {
 		o.TestHooks.Network = &n.network

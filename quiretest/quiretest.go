@@ -1,4 +1,4 @@
-// Package quiretest gives a test a node or a cluster of its own, gone at the test's end.
+// Package quiretest starts a node or a cluster for one test, and closes it when the test ends.
 //
 // [Start] and [StartCluster] run the production broker with its files in memory. [WithTopic] creates topics,
 // [OnNetwork] lets it run on the fake clock of [testing/synctest], and [WithFaults] delays or fails requests.
@@ -42,7 +42,7 @@ func WithTopic(name string, partitions int32, configs ...string) Option {
 	for _, c := range configs {
 		key, value, found := strings.Cut(c, "=")
 		config := kmsg.CreateTopicsRequestTopicConfig{Name: key}
-		if found { // otherwise the start fails
+		if found { // a config without a value is reported by options
 			config.Value = &value
 		}
 		topic.Configs = append(topic.Configs, config)
@@ -54,10 +54,11 @@ func WithTopic(name string, partitions int32, configs ...string) Option {
 	}
 }
 
-// inBubble reports whether the caller runs in a synctest bubble. Only there does the time lack a monotonic reading.
+// inBubble reports whether the caller runs in a synctest bubble. Only there does time.Now lack a monotonic reading.
 func inBubble() bool { return !strings.Contains(time.Now().String(), " m=") }
 
-// options applies opts to the defaults, with which a new group waits for nothing.
+// options applies opts to the defaults for tests. With those, a new group waits neither for more members nor for its
+// coordinator.
 func options(t testing.TB, properties map[string]string, opts []Option) quire.Options {
 	t.Helper()
 	properties["group.initial.rebalance.delay.ms"] = "0"
@@ -67,8 +68,10 @@ func options(t testing.TB, properties map[string]string, opts []Option) quire.Op
 		opt(&o)
 	}
 	if o.TestHooks.Network == nil && inBubble() {
-		// A test that waits for no timer works. One that hangs prints no t.Log.
-		fmt.Fprintln(os.Stderr, t.Name()+": sockets stop the clock of a synctest bubble: pass quiretest.OnNetwork(quiretest.NewNetwork()), and give clients that network's dialer")
+		// This is only a warning, because a test that waits for no timer still works. It goes to standard error,
+		// because a test that hangs never prints its t.Log output.
+		fmt.Fprintln(os.Stderr, t.Name()+": sockets stop the clock of a synctest bubble: "+
+			"pass quiretest.OnNetwork(quiretest.NewNetwork()), and give clients that network's dialer")
 	}
 	for _, topic := range o.TestHooks.Topics {
 		for _, c := range topic.Configs {
@@ -80,13 +83,17 @@ func options(t testing.TB, properties map[string]string, opts []Option) quire.Op
 	return o
 }
 
-// stopTimeout bounds what a node's requests may take to end when the test is over.
+// stopTimeout bounds the wait for a node's running requests when it is stopped.
 const stopTimeout = 10 * time.Second
 
-// Start starts a node and closes it when the test ends. What it logs is shown with a failing test.
+// Start starts a node and closes it when the test ends. The node's log output is shown if the test fails.
 func Start(t testing.TB, opts ...Option) *quire.Node {
 	t.Helper()
-	o := options(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": "data"}, opts)
+	o := options(t, map[string]string{
+		"listeners":      "PLAINTEXT://127.0.0.1:0",
+		"admin.listener": "",
+		"log.dirs":       "data",
+	}, opts)
 	n, err := quire.Start(t.Context(), o)
 	if err != nil {
 		t.Fatalf("starting a node: %v", err)

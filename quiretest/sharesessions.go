@@ -10,8 +10,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// shareSessions follows the share session of each open connection, because only a session's first ShareFetch names its
-// partitions. Making the client open a new session, as for Fetch, would lose its acknowledgements.
+// shareSessions tracks the partitions in each open connection's share session, because only a session's first
+// ShareFetch names them. Forcing a new session, as is done for Fetch, would lose the client's acknowledgements.
 type shareSessions struct {
 	mu   sync.Mutex
 	open map[context.Context]map[sharePartition]bool // by the connection's context
@@ -29,7 +29,7 @@ func (s *shareSessions) topics(conn context.Context, req *wire.Request) (ids [][
 	}
 	r := kmsg.NewPtrShareFetchRequest()
 	if wire.NewRequest(req.Key, req.Version, nil, bytes.Clone(req.Body)).Decode(r) != nil {
-		return nil // the handler reports it
+		return nil // the handler reports the malformed request
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

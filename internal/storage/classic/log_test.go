@@ -474,7 +474,7 @@ func TestConcurrently(t *testing.T) {
 						return
 					}
 					b := buf.Bytes()[sendHeaderSize:]
-					n, _ := whole(b)
+					n, _ := completePrefix(b)
 					for pos := 0; pos < n; {
 						e, err := FirstEntry(b[pos:])
 						if err == nil {

@@ -1,6 +1,7 @@
 package classic
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -44,7 +45,7 @@ func (m *model) at(offset Offset) (int, bool) {
 	if offset == m.end() {
 		return len(m.entries), true
 	}
-	return slices.BinarySearchFunc(m.entries, offset, func(e modelEntry, o Offset) int { return cmpOffset(e.offset, o) })
+	return slices.BinarySearchFunc(m.entries, offset, func(e modelEntry, o Offset) int { return cmp.Compare(e.offset, o) })
 }
 
 func drawMessage(t *rapid.T) Message {
