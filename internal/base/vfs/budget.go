@@ -5,14 +5,14 @@ import (
 	"syscall"
 )
 
-// A Budget divides a process's file descriptors. What it leaves over is for listeners, directory locks, directory fsyncs
-// and outgoing connections.
+// A Budget divides a process's file descriptors between storage and clients. The remainder is for listeners, directory
+// locks, directory fsyncs and outgoing connections.
 type Budget struct {
 	Files       int // the size of the file cache
 	Connections int // accepted client connections
 }
 
-// ProcessBudget divides RLIMIT_NOFILE.
+// ProcessBudget returns the Budget for this process's RLIMIT_NOFILE.
 func ProcessBudget() Budget {
 	limit, err := OpenFilesLimit()
 	if err != nil {
@@ -27,13 +27,14 @@ func budgetOf(limit int) Budget {
 	return Budget{Files: files, Connections: shared - files}
 }
 
-// NoDescriptor reports whether the process or the system was out of file descriptors. Only opening a file fails that way,
-// so nothing has happened to the file: even an fsync may be retried.
+// NoDescriptor reports whether the process or the system was out of file descriptors. Only opening a file fails that
+// way, so the file is unchanged, and even an fsync may be retried.
 func NoDescriptor(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
 // Exhausted reports whether disk space, a quota or file descriptors ran out. A later retry may succeed.
 func Exhausted(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG) || NoDescriptor(err)
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
+		errors.Is(err, syscall.EFBIG) || NoDescriptor(err)
 }

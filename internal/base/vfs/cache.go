@@ -19,12 +19,13 @@ import (
 // file that was not used recently, and reopens the file by name on its next use. Files that are open through a Cache must
 // therefore be renamed and removed through it, by their own name or that of their parent directory.
 //
-// A file with unsynced writes is fsynced before it loses its descriptor, because the kernel may forget the writeback error
-// of a file that nobody has open. Every later write, Sync and Close of the file returns such an error.
+// A file with unsynced writes is fsynced before it loses its descriptor, because the kernel may forget the writeback
+// error of a file that nobody has open. If that fsync fails, every later write, Sync and Close of the file returns its
+// error.
 //
 // The bound is exceeded only while every cached descriptor is inside a system call.
 //
-// Lock order: a nameShard, a cachedFile's mu, mu.
+// Lock order: a nameShard, then a cachedFile's mu, then the Cache's mu.
 type Cache struct {
 	FS
 	limit  int
@@ -33,10 +34,10 @@ type Cache struct {
 	shards [256]nameShard
 
 	mu   lock.Mutex // guards open
-	open list.List  // the *cachedFile that have a descriptor, in clock order
+	open list.List  // each *cachedFile that has a descriptor, in the order of CLOCK (second-chance) eviction
 }
 
-// A nameShard tracks the open files of some directories. Its lock keeps their names stable.
+// A nameShard tracks the open files of the directories that hash to it. Its lock keeps their names from changing.
 type nameShard struct {
 	lock.Mutex
 	files map[string][]*cachedFile // by directory
@@ -49,7 +50,8 @@ func NewCache(fsys FS, limit int) *Cache {
 
 var processCache = sync.OnceValue(func() *Cache { return NewCache(OS(), ProcessBudget().Files) })
 
-// Cached returns the process's one Cache if fsys is OS, and otherwise fsys, which uses no descriptors of its own.
+// Cached returns the process's shared Cache if fsys is OS. Any other FS uses no descriptors of its own, and is returned
+// unchanged.
 func Cached(fsys FS) FS {
 	if _, ok := fsys.(osFS); ok {
 		return processCache()
@@ -80,7 +82,8 @@ func (c *Cache) lockDirs(dirs ...string) (unlock func()) {
 	}
 }
 
-// track records f under name. The directory's shard is locked, as for untrack and filesAt.
+// track records that f is open under name. The caller holds the lock of the directory's shard, as for untrack and
+// filesAt.
 func (c *Cache) track(f *cachedFile, name string) {
 	f.name.Store(&name)
 	dir := path.Dir(name)
@@ -114,7 +117,7 @@ func (c *Cache) filesAt(name string) []*cachedFile {
 
 func (c *Cache) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	name = path.Clean(name)
-	c.makeRoom()
+	c.evictForOpen()
 	s := c.shard(path.Dir(name))
 	s.Lock()
 	defer s.Unlock()
@@ -159,9 +162,10 @@ func (c *Cache) RemoveAll(name string) error {
 	return c.retry(func() error { return c.FS.RemoveAll(name) })
 }
 
-// unlink runs do, which takes name away. Files open under that name keep a descriptor until Close, as far as descriptors can
-// be pinned. The others fail with ErrEvicted once they have lost theirs.
-func (c *Cache) unlink(name string, do func() error) error {
+// unlink runs remove, which deletes or replaces name. A file that is open under that name cannot be reopened
+// afterwards, so it is pinned: it keeps its descriptor until Close. If no pin is left, the file fails with ErrEvicted
+// once it has been evicted.
+func (c *Cache) unlink(name string, remove func() error) error {
 	files := c.filesAt(name)
 	for _, f := range files {
 		f.mu.Lock()
@@ -172,11 +176,11 @@ func (c *Cache) unlink(name string, do func() error) error {
 			}
 		}
 	}
-	if err := do(); err != nil {
+	if err := remove(); err != nil {
 		return err
 	}
 	for _, f := range files {
-		f.gone = ErrEvicted
+		f.reopenErr = ErrEvicted
 		c.untrack(f)
 	}
 	return nil
@@ -194,7 +198,8 @@ func (c *Cache) SyncDir(name string) error {
 	return c.retry(func() error { return c.FS.SyncDir(name) })
 }
 
-// pin reserves one of the descriptors that may be held for long: half of the cache.
+// pin reserves a descriptor that may be held for an unbounded time. It returns false if half of the cache is pinned
+// already.
 func (c *Cache) pin() bool {
 	if c.pinned.Add(1) > int64(c.limit/2) {
 		c.unpin()
@@ -205,7 +210,7 @@ func (c *Cache) pin() bool {
 
 func (c *Cache) unpin() { c.pinned.Add(-1) }
 
-// retry repeats do while the process is out of descriptors and the cache can close one.
+// retry repeats do while the process is out of descriptors and the cache can close one of its own.
 func (c *Cache) retry(do func() error) error {
 	for {
 		if err := do(); !NoDescriptor(err) || !c.evict(0) {
@@ -214,27 +219,28 @@ func (c *Cache) retry(do func() error) error {
 	}
 }
 
-func (c *Cache) makeRoom() {
+func (c *Cache) evictForOpen() {
 	for c.evict(c.limit - 1) {
 	}
 }
 
 // evict closes one descriptor if more than keep are open, and reports whether it did.
 func (c *Cache) evict(keep int) bool {
-	f := c.victim(keep)
+	f := c.nextToEvict(keep)
 	if f == nil {
 		return false
 	}
 	defer f.mu.Unlock()
 	if f.dirty {
-		f.failed, f.dirty = cmp.Or(f.failed, f.file.Sync()), false
+		f.evictErr, f.dirty = cmp.Or(f.evictErr, f.file.Sync()), false
 	}
-	f.failed, f.file = cmp.Or(f.failed, f.file.Close()), nil
+	f.evictErr, f.file = cmp.Or(f.evictErr, f.file.Close()), nil
 	return true
 }
 
-// victim takes an idle file off the clock and returns it locked. It only tries locks, so the caller may hold some.
-func (c *Cache) victim(keep int) *cachedFile {
+// nextToEvict removes an idle file from c.open and returns it locked, or returns nil. It never waits for a file's lock,
+// so the caller may hold such locks.
+func (c *Cache) nextToEvict(keep int) *cachedFile {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open.Len() <= keep {
@@ -243,11 +249,11 @@ func (c *Cache) victim(keep int) *cachedFile {
 	for range 2 * c.open.Len() {
 		e := c.open.Front()
 		if f := e.Value.(*cachedFile); f.mu.TryLock() {
-			if !f.recent && !f.pinned && f.users == 0 {
+			if !f.recentlyUsed && !f.pinned && f.users == 0 {
 				c.open.Remove(e)
 				return f
 			}
-			f.recent = false
+			f.recentlyUsed = false
 			f.mu.Unlock()
 		}
 		c.open.MoveToBack(e)

@@ -17,18 +17,18 @@ const ErrEvicted = constError("the file was deleted and evicted from the file ca
 // A cachedFile is a File of a Cache.
 type cachedFile struct {
 	cache *Cache
-	flag  int                    // for reopening
+	flag  int                    // the flags to reopen the file with
 	name  atomic.Pointer[string] // changes under the lock of its directory's shard
 
-	mu      lock.Mutex // guards the fields below
-	file    File       // nil: no descriptor
-	element *list.Element
-	users   int   // calls in progress
-	recent  bool  // used since the clock last passed
-	pinned  bool  // keeps its descriptor until Close
-	dirty   bool  // written since the last Sync began
-	failed  error // the fsync or close of an eviction failed
-	gone    error // why it cannot be reopened
+	mu           lock.Mutex // guards the fields below
+	file         File       // nil while the file has no descriptor
+	element      *list.Element
+	users        int   // calls in progress
+	recentlyUsed bool  // used since the eviction scan last passed it
+	pinned       bool  // keeps its descriptor until Close
+	dirty        bool  // written since the last Sync began
+	evictErr     error // the error of an eviction's fsync or close
+	reopenErr    error // why the file cannot be reopened, or nil
 }
 
 func (f *cachedFile) Name() string { return *f.name.Load() }
@@ -46,10 +46,10 @@ func (f *cachedFile) lockName() *nameShard {
 	}
 }
 
-// open gets a descriptor. The name's shard and mu are held.
+// open opens the underlying file. The caller holds f.mu and the lock of the name's shard.
 func (f *cachedFile) open(name string, flag int, perm fs.FileMode) error {
-	if f.gone != nil {
-		return &fs.PathError{Op: "reopen", Path: name, Err: f.gone}
+	if f.reopenErr != nil {
+		return &fs.PathError{Op: "reopen", Path: name, Err: f.reopenErr}
 	}
 	c := f.cache
 	return c.retry(func() error {
@@ -59,7 +59,7 @@ func (f *cachedFile) open(name string, flag int, perm fs.FileMode) error {
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		f.file, f.element, f.recent = file, c.open.PushBack(f), true
+		f.file, f.element, f.recentlyUsed = file, c.open.PushBack(f), true
 		return nil
 	})
 }
@@ -79,12 +79,12 @@ func (f *cachedFile) acquire(a access) (File, error) {
 	defer f.mu.Unlock()
 	if f.file == nil {
 		f.mu.Unlock()
-		f.cache.makeRoom()
+		f.cache.evictForOpen()
 		defer f.lockName().Unlock()
 		f.mu.Lock()
 	}
-	if a != reading && f.failed != nil {
-		return nil, f.failed
+	if a != reading && f.evictErr != nil {
+		return nil, f.evictErr
 	}
 	if f.file == nil {
 		if err := f.open(f.Name(), f.flag, 0); err != nil {
@@ -92,7 +92,7 @@ func (f *cachedFile) acquire(a access) (File, error) {
 		}
 	}
 	f.users++
-	f.recent, f.dirty = true, f.dirty && a != syncing
+	f.recentlyUsed, f.dirty = true, f.dirty && a != syncing
 	return f.file, nil
 }
 
@@ -109,21 +109,21 @@ func (f *cachedFile) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s.Unlock()
-	if f.gone == fs.ErrClosed {
+	if f.reopenErr == fs.ErrClosed {
 		return &fs.PathError{Op: "close", Path: f.Name(), Err: fs.ErrClosed}
 	}
 	file := f.file
-	f.file, f.gone = nil, fs.ErrClosed
+	f.file, f.reopenErr = nil, fs.ErrClosed
 	if f.pinned {
 		f.cache.unpin()
 	}
 	if file == nil {
-		return f.failed
+		return f.evictErr
 	}
 	f.cache.mu.Lock()
 	f.cache.open.Remove(f.element)
 	f.cache.mu.Unlock()
-	return errors.Join(f.failed, file.Close())
+	return errors.Join(f.evictErr, file.Close())
 }
 
 func (f *cachedFile) ReadAt(b []byte, pos int64) (int, error) {

@@ -1,5 +1,5 @@
-// Package vfs is Quire's interface to files. OS is the operating system's file system. Mem is an in-memory one for tests that
-// can crash, tear writes, fill up and fail. Cache bounds the descriptors of either.
+// Package vfs is Quire's interface to files. OS is the operating system's file system. Mem is an in-memory one for
+// tests that can crash, tear writes, fill up and fail. Cache bounds the descriptors of either.
 //
 //	I1  bytes survive a crash once File.Sync has returned without error
 //	I2  a created, renamed or removed name survives a crash once SyncDir of its directory has returned

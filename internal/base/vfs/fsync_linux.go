@@ -6,8 +6,9 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// Sync is os.File.Sync, but frees the goroutine's processor at once. Otherwise the runtime takes it back only when its
-// monitor notices, and as many fsyncs as there are processors stop the whole node until then (docs/decisions/0032).
+// Sync is os.File.Sync, but releases the goroutine's processor (its P) at once. Otherwise the Go runtime reclaims the
+// processor only when its monitor notices the blocked call. Until then, one fsync per processor would stall the whole
+// node. See docs/decisions/0032.
 func (f *osFile) Sync() error {
 	errno := syscall.EINTR
 	raw, err := f.SyscallConn()

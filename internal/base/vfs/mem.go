@@ -14,24 +14,25 @@ import (
 	"time"
 )
 
-// ErrCrashed is what a crashed file system answers.
+// ErrCrashed is returned by a Mem after a simulated power cut.
 const ErrCrashed = constError("file system has crashed")
 
-// A Mem is a file system in memory that misbehaves on demand. It is safe for concurrent use.
+// A Mem is an in-memory file system that can inject crashes and I/O errors. It is safe for concurrent use.
 //
-// Names and bytes exist twice: as a program sees them, and as they lie on the disk. What was done to the first and not yet to
-// the second is kept as a list of operations, one for names and one for each file; SyncDir and Sync carry theirs over, and
-// AfterCrash draws lots for the rest. As a strict reader of POSIX would have it, Sync of a file says nothing of its name.
+// It keeps two copies of all names and bytes: the visible one that programs read, and the durable one that stands for
+// the disk. Changes that are visible but not yet durable are pending. One list holds the pending changes of names, and
+// each file has a list of pending writes. SyncDir and Sync make theirs durable, and AfterCrash decides at random about
+// the rest. As POSIX allows, Sync of a file does not make its name durable.
 type Mem struct {
-	mu       sync.Mutex // guards all below, and all nodes; match functions run under it
-	root     *node
-	nameOps  []*nameOp // not yet on disk, in order; those that are done meanwhile get weeded out now and then
-	nameLive int       // how many of nameOps are not done
-	used     int64     // bytes of all files that are linked or open
-	capacity int64     // bound of used
-	crashIn  int       // mutating operations until the crash, negative: none is due
-	crashed  bool
-	rules    []*failRule
+	mu           sync.Mutex // guards the fields below and all nodes; match functions run under it
+	root         *node
+	nameOps      []*nameOp // pending changes, in order; those that have become durable are removed lazily
+	pendingNames int       // how many of nameOps are still pending
+	used         int64     // bytes of all files that are linked or open
+	capacity     int64     // the limit of used
+	crashIn      int       // mutating operations until the crash; negative if no crash is scheduled
+	crashed      bool
+	rules        []*failRule
 }
 
 // A node is a file or a directory.
@@ -40,52 +41,56 @@ type node struct {
 	perm  fs.FileMode
 	mtime time.Time
 
-	// of a directory
-	entries map[string]*node // as seen
-	durable map[string]*node // as on disk
+	// These are set for a directory.
+	entries map[string]*node // visible
+	durable map[string]*node // what survives a crash
 	ops     []*nameOp        // those of Mem.nameOps that touch this directory
 
-	// of a file
-	seen   pages
-	onDisk pages
-	writes []fileOp // what seen has and onDisk lacks, in order
-	links  int      // 1, or 0 once its name is gone
-	opened int      // handles
-	locked bool
+	// These are set for a file.
+	visible pages
+	onDisk  pages
+	writes  []fileOp // pending: what visible has and onDisk lacks, in order
+	links   int      // 1, or 0 once the file is unlinked
+	opened  int      // open handles
+	locked  bool
 }
 
-// A nameOp changes names as one: a create or mkdir sets one, a remove clears one, a rename does both.
+// A nameOp is an atomic change of directory entries. A create or mkdir sets an entry, a remove clears one, and a rename
+// does both.
 type nameOp struct {
-	clearDir, setDir   *node // nil: no such half
+	clearDir, setDir   *node // nil if the operation clears or sets no entry
 	clearName, setName string
-	node               *node // what is cleared there and set here
-	done               bool  // it is on disk
+	node               *node // the file or directory whose name changes
+	done               bool  // the change is durable
 }
 
-// A fileOp is a write, or with nil data a truncation to off.
+// A fileOp is a write of data at off. If data is nil, it is a truncation to off.
 type fileOp struct {
 	off  int64
 	data []byte
 }
 
 type failRule struct {
-	left  int // operations until the one that fails; -1: each fails
+	left  int // matching operations until the one that fails; -1 if all fail
 	err   error
 	match func(op, name string) bool
 }
 
-// NewMem returns an empty file system without limit.
+// NewMem returns an empty file system with unlimited capacity.
 func NewMem() *Mem {
 	return &Mem{root: newDir(0o755), capacity: math.MaxInt64, crashIn: -1}
 }
 
 func newDir(perm fs.FileMode) *node {
-	return &node{dir: true, perm: perm, links: 1, mtime: time.Now(), entries: map[string]*node{}, durable: map[string]*node{}}
+	return &node{
+		dir: true, perm: perm, links: 1, mtime: time.Now(),
+		entries: map[string]*node{}, durable: map[string]*node{},
+	}
 }
 
-// CrashAfter makes every operation after the next n mutating ones (write, truncate, sync, rename, create, remove, mkdir) fail with ErrCrashed.
-// The n-th is the one during which the power goes: it fails too, and what it did is known to AfterCrash alone. n < 0: never.
-// RemoveAll and MkdirAll count once for each name they take or make.
+// CrashAfter schedules a power cut during the n-th next mutating operation (write, truncate, sync, rename, create,
+// remove, mkdir). That operation and all later ones fail with ErrCrashed. Only AfterCrash shows whether it took effect.
+// If n is negative, no crash is scheduled. RemoveAll and MkdirAll count once for each name that they remove or create.
 func (m *Mem) CrashAfter(n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -95,24 +100,25 @@ func (m *Mem) CrashAfter(n int) {
 	}
 }
 
-// FailNth makes the n-th (from 1) next operation for which match is true fail with err. op is "write", "sync", "read", "truncate", "rename", "create", "remove", "mkdir", "syncdir", "open".
-// It fails without effect, except that the bytes which a failed sync was to save never reach the disk, whatever a later
-// sync returns: that is what Linux does. match must not call the Mem.
+// FailNth makes the n-th next operation for which match is true fail with err, counting from 1. op is "write", "sync",
+// "read", "truncate", "rename", "create", "remove", "mkdir", "syncdir" or "open". The failed operation has no effect,
+// with one exception that follows Linux: after a failed sync, the pending writes never reach the disk, even if a later
+// sync succeeds. match must not call the Mem.
 func (m *Mem) FailNth(n int, err error, match func(op, name string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.rules = append(m.rules, &failRule{left: n, err: err, match: match})
 }
 
-// FailEvery is FailNth for each operation for which match is true, until match says otherwise.
+// FailEvery is like FailNth, but fails every operation for which match is true.
 func (m *Mem) FailEvery(err error, match func(op, name string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.rules = append(m.rules, &failRule{left: -1, err: err, match: match})
 }
 
-// SetCapacity bounds the bytes of all files; a write beyond it takes what fits and returns ENOSPC. Negative: no bound.
-// Bytes that were only ever truncated to need no room.
+// SetCapacity limits the total size of all files. A write beyond it stores what fits and returns ENOSPC. A negative
+// value removes the limit. Bytes that Truncate added take no space until they are written.
 func (m *Mem) SetCapacity(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -122,8 +128,9 @@ func (m *Mem) SetCapacity(bytes int64) {
 	m.capacity = bytes
 }
 
-// enter begins an operation. last tells that the power goes during it: it takes effect and returns ErrCrashed.
-func (m *Mem) enter(op, name string, mutates bool) (last bool, err error) {
+// begin applies the injected faults to an operation. crashes means that the power fails during it: the caller carries
+// the operation out and returns ErrCrashed.
+func (m *Mem) begin(op, name string, mutates bool) (crashes bool, err error) {
 	if m.crashed {
 		return false, pathError(op, name, ErrCrashed)
 	}
@@ -148,8 +155,8 @@ func (m *Mem) enter(op, name string, mutates bool) (last bool, err error) {
 	return false, nil
 }
 
-func crashedIf(last bool, op, name string) error {
-	if last {
+func crashedIf(crashes bool, op, name string) error {
+	if crashes {
 		return pathError(op, name, ErrCrashed)
 	}
 	return nil
@@ -159,7 +166,7 @@ func pathError(op, name string, err error) error {
 	return &fs.PathError{Op: op, Path: name, Err: err}
 }
 
-// split cuts a path into its names; the root has none.
+// split returns the elements of a path. The root has none.
 func split(name string) []string {
 	name = strings.TrimPrefix(path.Clean(name), "/")
 	if name == "" || name == "." {
@@ -181,7 +188,8 @@ func (m *Mem) walk(names []string) (*node, error) {
 	return n, nil
 }
 
-// parent finds the directory that name is in; the last of its names may be missing (n is nil then).
+// parent returns the directory that holds name, name's last element, and its node. The node is nil if it does not
+// exist.
 func (m *Mem) parent(name string) (dir *node, base string, n *node, err error) {
 	names := split(name)
 	if len(names) == 0 {
@@ -201,7 +209,7 @@ func (m *Mem) parent(name string) (dir *node, base string, n *node, err error) {
 	return dir, base, dir.entries[base], nil
 }
 
-// apply does op to the names as seen and queues it for the disk.
+// apply makes op visible, and records it as pending.
 func (m *Mem) apply(op *nameOp) {
 	now := time.Now()
 	if op.clearDir != nil {
@@ -216,17 +224,17 @@ func (m *Mem) apply(op *nameOp) {
 			op.setDir.ops = append(op.setDir.ops, op)
 		}
 	}
-	if m.nameLive*2 < len(m.nameOps)-64 {
+	if m.pendingNames*2 < len(m.nameOps)-64 {
 		m.nameOps = slices.DeleteFunc(m.nameOps, func(o *nameOp) bool { return o.done })
 	}
 	m.nameOps = append(m.nameOps, op)
-	m.nameLive++
+	m.pendingNames++
 }
 
-// unlinked gives the bytes of a file back once nothing refers to it.
-func (m *Mem) unlinked(n *node) {
+// freeIfUnused frees a file's space once it is unlinked and closed.
+func (m *Mem) freeIfUnused(n *node) {
 	if !n.dir && n.links == 0 && n.opened == 0 {
-		m.used -= n.seen.truncate(0)
+		m.used -= n.visible.truncate(0)
 	}
 }
 
@@ -243,7 +251,7 @@ func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 }
 
 func (m *Mem) open(name string, flag int, perm fs.FileMode) (*node, error) {
-	if _, err := m.enter("open", name, false); err != nil {
+	if _, err := m.begin("open", name, false); err != nil {
 		return nil, err
 	}
 	dir, base, n, err := m.parent(name)
@@ -253,18 +261,18 @@ func (m *Mem) open(name string, flag int, perm fs.FileMode) (*node, error) {
 	case n == nil && flag&os.O_CREATE == 0:
 		return nil, pathError("open", name, syscall.ENOENT)
 	case n == nil:
-		last, err := m.enter("create", name, true)
+		crashes, err := m.begin("create", name, true)
 		if err != nil {
 			return nil, err
 		}
 		n = &node{perm: perm, links: 1, mtime: time.Now()}
 		m.apply(&nameOp{setDir: dir, setName: base, node: n})
-		return n, crashedIf(last, "create", name)
+		return n, crashedIf(crashes, "create", name)
 	case flag&os.O_CREATE != 0 && flag&os.O_EXCL != 0:
 		return nil, pathError("open", name, syscall.EEXIST)
 	case n.dir:
 		return nil, pathError("open", name, syscall.EISDIR)
-	case flag&os.O_TRUNC != 0 && n.seen.size > 0:
+	case flag&os.O_TRUNC != 0 && n.visible.size > 0:
 		return n, m.truncate(n, name, 0)
 	}
 	return n, nil
@@ -283,13 +291,13 @@ func (m *Mem) MkdirAll(name string, perm fs.FileMode) error {
 		}
 		next := dir.entries[s]
 		if next == nil {
-			last, err := m.enter("mkdir", name, true)
+			crashes, err := m.begin("mkdir", name, true)
 			if err != nil {
 				return err
 			}
 			next = newDir(perm)
 			m.apply(&nameOp{setDir: dir, setName: s, node: next})
-			if last {
+			if crashes {
 				return pathError("mkdir", name, ErrCrashed)
 			}
 		}
@@ -304,7 +312,7 @@ func (m *Mem) MkdirAll(name string, perm fs.FileMode) error {
 func (m *Mem) ReadDir(name string) ([]fs.DirEntry, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, err := m.enter("read", name, false); err != nil {
+	if _, err := m.begin("read", name, false); err != nil {
 		return nil, err
 	}
 	dir, err := m.walk(split(name))
@@ -337,7 +345,7 @@ func (m *Mem) Stat(name string) (fs.FileInfo, error) {
 func (m *Mem) Rename(oldname, newname string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	last, err := m.enter("rename", oldname, true)
+	crashes, err := m.begin("rename", oldname, true)
 	if err != nil {
 		return err
 	}
@@ -352,21 +360,21 @@ func (m *Mem) Rename(oldname, newname string) error {
 	switch {
 	case err != nil:
 		return pathError("rename", oldname, err)
-	case replaced != nil && replaced.dir: // as package os has it
+	case replaced != nil && replaced.dir: // as os.Rename does
 		return pathError("rename", oldname, syscall.EEXIST)
 	case replaced != nil && n.dir:
 		return pathError("rename", oldname, syscall.ENOTDIR)
 	case n.dir && strings.HasPrefix(path.Clean(newname)+"/", path.Clean(oldname)+"/"):
 		return pathError("rename", oldname, syscall.EINVAL)
 	case replaced == n:
-		return crashedIf(last, "rename", oldname)
+		return crashedIf(crashes, "rename", oldname)
 	}
 	m.apply(&nameOp{clearDir: from, clearName: oldbase, setDir: to, setName: newbase, node: n})
 	if replaced != nil {
 		replaced.links = 0
-		m.unlinked(replaced)
+		m.freeIfUnused(replaced)
 	}
-	return crashedIf(last, "rename", oldname)
+	return crashedIf(crashes, "rename", oldname)
 }
 
 func (m *Mem) Remove(name string) error {
@@ -413,14 +421,14 @@ func (m *Mem) removeAll(dir *node, base string, n *node, name string) error {
 }
 
 func (m *Mem) remove(dir *node, base string, n *node, name string) error {
-	last, err := m.enter("remove", name, true)
+	crashes, err := m.begin("remove", name, true)
 	if err != nil {
 		return err
 	}
 	m.apply(&nameOp{clearDir: dir, clearName: base, node: n})
 	n.links = 0
-	m.unlinked(n)
-	return crashedIf(last, "remove", name)
+	m.freeIfUnused(n)
+	return crashedIf(crashes, "remove", name)
 }
 
 func (m *Mem) Chtimes(name string, mtime time.Time) error {
@@ -442,7 +450,7 @@ func (m *Mem) Chtimes(name string, mtime time.Time) error {
 func (m *Mem) SyncDir(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	last, err := m.enter("syncdir", name, true)
+	crashes, err := m.begin("syncdir", name, true)
 	if err != nil {
 		return err
 	}
@@ -453,12 +461,13 @@ func (m *Mem) SyncDir(name string) error {
 	if err != nil {
 		return pathError("syncdir", name, err)
 	}
-	if last {
+	if crashes {
 		return pathError("syncdir", name, ErrCrashed)
 	}
 	for _, op := range dir.ops {
 		if op.clearDir != nil && op.setDir != nil && op.clearDir != op.setDir {
-			// What moved the node into this other directory cannot come after what moves it out.
+			// op moves the node between directories. The earlier operations that put it in the source directory must
+			// become durable first.
 			for _, earlier := range m.nameOps {
 				if earlier == op {
 					break
@@ -477,14 +486,14 @@ func (m *Mem) SyncDir(name string) error {
 func (m *Mem) persist(op *nameOp) {
 	if !op.done {
 		op.done = true
-		m.nameLive--
-		op.settle(func(dir *node) map[string]*node { return dir.durable })
+		m.pendingNames--
+		op.applyTo(func(dir *node) map[string]*node { return dir.durable })
 	}
 }
 
-// settle carries op over to the names on disk. The earlier operations on its node may not be there (yet, or ever), hence a name is
-// cleared only if it is the node's.
-func (op *nameOp) settle(disk func(dir *node) map[string]*node) {
+// applyTo applies op to the durable directory entries that disk returns. Earlier operations on the same node may be
+// pending or lost, so an entry is cleared only if it refers to that node.
+func (op *nameOp) applyTo(disk func(dir *node) map[string]*node) {
 	if op.clearDir != nil {
 		if names := disk(op.clearDir); names[op.clearName] == op.node {
 			delete(names, op.clearName)
@@ -525,7 +534,7 @@ func (l *memLock) Close() error {
 	return nil
 }
 
-// memTotal is the size of a Mem without bound, as Usage has it.
+// memTotal is the size that Usage reports for a Mem with unlimited capacity.
 const memTotal = 1 << 40
 
 func (m *Mem) Usage(name string) (Usage, error) {
@@ -541,7 +550,7 @@ func (m *Mem) Usage(name string) (Usage, error) {
 	return Usage{Total: total, Usable: max(0, total-m.used)}, nil
 }
 
-// A memInfo is a node's description at one moment.
+// A memInfo is the fs.FileInfo of a node at one moment.
 type memInfo struct {
 	name  string
 	size  int64
@@ -554,7 +563,7 @@ func (n *node) info(name string) fs.FileInfo {
 	if n.dir {
 		mode |= fs.ModeDir
 	}
-	return memInfo{name, n.seen.size, mode, n.mtime}
+	return memInfo{name, n.visible.size, mode, n.mtime}
 }
 
 func (i memInfo) Name() string       { return i.name }

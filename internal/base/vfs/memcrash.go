@@ -6,31 +6,36 @@ import (
 	"slices"
 )
 
-// AfterCrash returns the file system as the next start finds it after a power cut now: synced bytes and names stay, each
-// unsynced one by lot of seed (kept, lost, or torn in the middle; what the size says and data does not is zeros or nonsense).
-// Locks, failures and an announced crash are gone, the capacity stays. The old Mem refuses everything from now on with ErrCrashed; it may
-// be asked again, with another seed, for another outcome of the same crash.
+// AfterCrash cuts the power, and returns the file system that the next start finds. Synced bytes and names survive.
+// seed decides whether each unsynced change is kept, lost or torn. Where a file's size survives without its data, the
+// file holds zeros or garbage. The result has the same capacity, but no locks, injected failures or scheduled crash.
+// From now on m fails every operation with ErrCrashed. Calling AfterCrash again with another seed gives another outcome
+// of the same crash.
 func (m *Mem) AfterCrash(seed uint64) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.crashed = true
-	c := crash{rng: rand.New(rand.NewPCG(seed, 0x7175697265)), names: map[*node]map[string]*node{}, at: map[*node]place{}}
+	c := crash{
+		rng:   rand.New(rand.NewPCG(seed, 0x7175697265)),
+		names: map[*node]map[string]*node{},
+		at:    map[*node]dirEntry{},
+	}
 	after := NewMem()
 	after.capacity = m.capacity
 
-	temper := c.temper()
+	mode := c.lossMode()
 	cut := c.rng.IntN(len(m.nameOps) + 1)
 	for i, op := range m.nameOps {
 		switch {
 		case op.done:
-		case c.keeps(temper, i < cut):
-			c.unname(op.node)
-			op.settle(c.disk)
+		case c.keeps(mode, i < cut):
+			c.removeEntry(op.node)
+			op.applyTo(c.disk)
 			if op.setDir != nil {
-				c.at[op.node] = place{op.setDir, op.setName}
+				c.at[op.node] = dirEntry{op.setDir, op.setName}
 			}
 		case op.clearDir != nil && c.disk(op.clearDir)[op.clearName] == op.node:
-			c.at[op.node] = place{op.clearDir, op.clearName}
+			c.at[op.node] = dirEntry{op.clearDir, op.clearName}
 		}
 	}
 	after.root = c.dir(m.root)
@@ -41,40 +46,41 @@ func (m *Mem) AfterCrash(seed uint64) *Mem {
 // A crash is one outcome of a power cut.
 type crash struct {
 	rng *rand.Rand
-	// names is what became of the directories' entries on disk, as far as anything did.
+	// names holds the surviving entries of each directory that has been looked at.
 	names map[*node]map[string]*node
-	// at is where a node is, as far as an operation on its name told: when an earlier rename of the node was lost
-	// and a later one kept, the file must not end up under both names.
-	at   map[*node]place
+	// at is each node's current entry, as far as the operations show it. If an earlier rename of a node is lost and a
+	// later one kept, the node must not end up under both names.
+	at   map[*node]dirEntry
 	used int64
 }
 
-type place struct {
+type dirEntry struct {
 	dir  *node
 	name string
 }
 
-// A temper says how the lots of one file, or of all names, fall. The two extremes come often, since they find most mistakes.
-type temper int
+// A lossMode says which pending changes survive, for one file or for all names. The two extremes are chosen often,
+// because they find the most bugs.
+type lossMode int
 
 const (
-	allLost temper = iota
+	allLost lossMode = iota
 	allKept
-	eachByLot
-	firstKept // up to some operation, which is torn: what an ordered disk does
+	eachAtRandom // each change is decided on its own
+	firstKept    // the changes before a random one survive and that one is torn, as on a disk that writes in order
 )
 
-func (c *crash) temper() temper { return temper(c.rng.IntN(4)) }
+func (c *crash) lossMode() lossMode { return lossMode(c.rng.IntN(4)) }
 
-// keeps draws for an operation on names; early is whether it lies before the cut of an ordered disk.
-func (c *crash) keeps(t temper, early bool) bool {
-	switch t {
+// keeps decides whether a change of names survives. beforeCut says whether it is one that firstKept keeps.
+func (c *crash) keeps(mode lossMode, beforeCut bool) bool {
+	switch mode {
 	case allLost:
 		return false
 	case allKept:
 		return true
 	case firstKept:
-		return early
+		return beforeCut
 	}
 	return c.rng.IntN(2) == 0
 }
@@ -88,7 +94,7 @@ func (c *crash) disk(dir *node) map[string]*node {
 	return names
 }
 
-func (c *crash) unname(n *node) {
+func (c *crash) removeEntry(n *node) {
 	if p, ok := c.at[n]; ok {
 		if names := c.disk(p.dir); names[p.name] == n {
 			delete(names, p.name)
@@ -97,34 +103,34 @@ func (c *crash) unname(n *node) {
 	}
 }
 
-// dir builds what is left of directory d.
+// dir returns what survives of directory d.
 func (c *crash) dir(d *node) *node {
-	left := newDir(d.perm)
-	left.mtime = d.mtime
+	survivor := newDir(d.perm)
+	survivor.mtime = d.mtime
 	names := c.disk(d)
-	for _, name := range slices.Sorted(maps.Keys(names)) { // sorted: the lots must fall alike each time
+	for _, name := range slices.Sorted(maps.Keys(names)) { // sorted, so that a seed always gives the same outcome
 		n := names[name]
-		var survivor *node
+		var child *node
 		if n.dir {
-			survivor = c.dir(n)
+			child = c.dir(n)
 		} else {
-			survivor = c.file(n)
+			child = c.file(n)
 		}
-		left.entries[name], left.durable[name] = survivor, survivor
+		survivor.entries[name], survivor.durable[name] = child, child
 	}
-	return left
+	return survivor
 }
 
-// file builds what is left of file n.
+// file returns what survives of file n.
 func (c *crash) file(n *node) *node {
 	disk := n.onDisk.clone()
-	switch t := c.temper(); {
-	case len(n.writes) == 0 || t == allLost:
-	case t == allKept:
+	switch mode := c.lossMode(); {
+	case len(n.writes) == 0 || mode == allLost:
+	case mode == allKept:
 		for _, op := range n.writes {
 			disk.apply(op)
 		}
-	case t == firstKept:
+	case mode == firstKept:
 		cut := c.rng.IntN(len(n.writes))
 		for _, op := range n.writes[:cut] {
 			disk.apply(op)
@@ -138,16 +144,16 @@ func (c *crash) file(n *node) *node {
 			case 2:
 				c.tear(&disk, op)
 			default:
-				c.grow(&disk, op)
+				c.loseData(&disk, op)
 			}
 		}
 	}
-	left := &node{perm: n.perm, mtime: n.mtime, links: 1, seen: disk, onDisk: disk.clone()}
+	survivor := &node{perm: n.perm, mtime: n.mtime, links: 1, visible: disk, onDisk: disk.clone()}
 	c.used += disk.bytes()
-	return left
+	return survivor
 }
 
-// tear writes a part of op: mostly its head, sometimes its tail alone.
+// tear applies only a part of op: usually its beginning, sometimes its end.
 func (c *crash) tear(disk *pages, op fileOp) {
 	if op.data == nil {
 		if c.rng.IntN(2) == 0 {
@@ -158,7 +164,7 @@ func (c *crash) tear(disk *pages, op fileOp) {
 	cut := c.rng.IntN(len(op.data) + 1)
 	if c.rng.IntN(4) == 0 {
 		if op.off+int64(cut) > disk.size {
-			c.grow(disk, fileOp{op.off, op.data[:cut]})
+			c.loseData(disk, fileOp{op.off, op.data[:cut]})
 		}
 		disk.apply(fileOp{op.off + int64(cut), op.data[cut:]})
 		return
@@ -166,12 +172,12 @@ func (c *crash) tear(disk *pages, op fileOp) {
 	if cut > 0 {
 		disk.apply(fileOp{op.off, op.data[:cut]})
 	}
-	c.grow(disk, op)
+	c.loseData(disk, op)
 }
 
-// grow loses op's bytes, or what of them is not there yet, but perhaps not the size that it gave the file: a hole of zeros, or
-// of whatever the disk held there.
-func (c *crash) grow(disk *pages, op fileOp) {
+// loseData drops the part of op that lies beyond the end of the file. The file may still grow to op's end, filled with
+// zeros or with garbage that stands for the disk's old content.
+func (c *crash) loseData(disk *pages, op fileOp) {
 	from, to := max(disk.size, op.off), op.off+int64(len(op.data))
 	if from >= to || op.data == nil {
 		return
@@ -180,10 +186,10 @@ func (c *crash) grow(disk *pages, op fileOp) {
 	case 0:
 		disk.truncate(to)
 	case 1:
-		nonsense := make([]byte, to-from)
-		for i := range nonsense {
-			nonsense[i] = byte(c.rng.Uint32())
+		garbage := make([]byte, to-from)
+		for i := range garbage {
+			garbage[i] = byte(c.rng.Uint32())
 		}
-		disk.apply(fileOp{from, nonsense})
+		disk.apply(fileOp{from, garbage})
 	}
 }

@@ -19,24 +19,24 @@ type memFile struct {
 
 func (f *memFile) Name() string { return f.name }
 
-// enter begins an operation on f; the caller holds mu.
-func (f *memFile) enter(op string, writes bool) (last bool, err error) {
+// begin is Mem.begin for an operation on f. The caller holds the Mem's mu.
+func (f *memFile) begin(op string, writes bool) (crashes bool, err error) {
 	switch {
 	case f.closed:
 		return false, pathError(op, f.name, fs.ErrClosed)
 	case writes && !f.writes:
-		if op == "truncate" { // the kernel's word for it
+		if op == "truncate" { // Linux returns EINVAL for a read-only file
 			return false, pathError(op, f.name, syscall.EINVAL)
 		}
 		return false, pathError(op, f.name, syscall.EBADF)
 	}
-	return f.m.enter(op, f.name, writes || op == "sync")
+	return f.m.begin(op, f.name, writes || op == "sync")
 }
 
 func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if _, err := f.enter("read", false); err != nil {
+	if _, err := f.begin("read", false); err != nil {
 		return 0, err
 	}
 	switch {
@@ -45,7 +45,7 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	case off < 0:
 		return 0, pathError("read", f.name, syscall.EINVAL)
 	}
-	n := f.node.seen.readAt(p, off)
+	n := f.node.visible.readAt(p, off)
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -58,18 +58,18 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, pathError("write", f.name, syscall.EINVAL)
 	}
-	last, err := f.enter("write", true)
+	crashes, err := f.begin("write", true)
 	if err != nil || len(p) == 0 {
 		return 0, err
 	}
-	n, grown := f.node.seen.writeAt(p, off, f.m.capacity-f.m.used)
+	n, grown := f.node.visible.writeAt(p, off, f.m.capacity-f.m.used)
 	f.m.used += grown
 	if n > 0 {
 		f.node.writes = append(f.node.writes, fileOp{off, slices.Clone(p[:n])})
 		f.node.mtime = time.Now()
 	}
 	switch {
-	case last:
+	case crashes:
 		return 0, pathError("write", f.name, ErrCrashed)
 	case n < len(p):
 		return n, pathError("write", f.name, syscall.ENOSPC)
@@ -83,21 +83,21 @@ func (f *memFile) Truncate(size int64) error {
 	switch {
 	case f.closed:
 		return pathError("truncate", f.name, fs.ErrClosed)
-	case size < 0 || !f.writes: // the kernel's word for both
+	case size < 0 || !f.writes: // Linux returns EINVAL for both
 		return pathError("truncate", f.name, syscall.EINVAL)
 	}
 	return f.m.truncate(f.node, f.name, size)
 }
 
 func (m *Mem) truncate(n *node, name string, size int64) error {
-	last, err := m.enter("truncate", name, true)
+	crashes, err := m.begin("truncate", name, true)
 	if err != nil {
 		return err
 	}
-	m.used -= n.seen.truncate(size)
+	m.used -= n.visible.truncate(size)
 	n.writes = append(n.writes, fileOp{off: size})
 	n.mtime = time.Now()
-	return crashedIf(last, "truncate", name)
+	return crashedIf(crashes, "truncate", name)
 }
 
 func (f *memFile) Sync() error {
@@ -106,14 +106,14 @@ func (f *memFile) Sync() error {
 	if f.closed {
 		return pathError("sync", f.name, fs.ErrClosed)
 	}
-	last, err := f.m.enter("sync", f.name, true)
+	crashes, err := f.m.begin("sync", f.name, true)
 	switch {
 	case err != nil:
 		if !f.m.crashed {
 			f.node.writes = nil // see FailNth
 		}
 		return err
-	case last: // what came through is for AfterCrash to say
+	case crashes: // AfterCrash decides which writes survive
 		return pathError("sync", f.name, ErrCrashed)
 	}
 	for _, op := range f.node.writes {
@@ -129,7 +129,7 @@ func (f *memFile) Size() (int64, error) {
 	if err := f.usable("stat"); err != nil {
 		return 0, err
 	}
-	return f.node.seen.size, nil
+	return f.node.visible.size, nil
 }
 
 func (f *memFile) ModTime() (time.Time, error) {
@@ -151,7 +151,7 @@ func (f *memFile) usable(op string) error {
 	return nil
 }
 
-// Close works on a crashed file system too, since there is nobody left to be told.
+// Close succeeds after a crash too. A real process would be dead by then, and could not see an error.
 func (f *memFile) Close() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
@@ -160,17 +160,18 @@ func (f *memFile) Close() error {
 	}
 	f.closed = true
 	f.node.opened--
-	f.m.unlinked(f.node)
+	f.m.freeIfUnused(f.node)
 	return nil
 }
 
-// pageSize is the unit in which a pages keeps its bytes.
+// pageSize is the unit in which file content is stored.
 const pageSize = 4096
 
-// A pages is the content of a file: what was never written is zero and takes no memory. The zero pages is an empty file.
+// A pages is the content of a file. Bytes that were never written are zero and take no memory. The zero value is an
+// empty file.
 type pages struct {
 	size int64
-	// page holds, by number, as much of each page as was written: the rest of it is zero.
+	// page holds the written prefix of each page, by page number. The rest of a page is zero.
 	page map[int64][]byte
 }
 
@@ -181,11 +182,11 @@ func (c *pages) readAt(p []byte, off int64) int {
 	p = p[:min(int64(len(p)), c.size-off)]
 	for done := 0; done < len(p); {
 		at := off + int64(done)
-		in := int(at % pageSize)
-		dst := p[done:min(len(p), done+pageSize-in)]
+		inPage := int(at % pageSize)
+		dst := p[done:min(len(p), done+pageSize-inPage)]
 		var n int
-		if page := c.page[at/pageSize]; in < len(page) {
-			n = copy(dst, page[in:])
+		if page := c.page[at/pageSize]; inPage < len(page) {
+			n = copy(dst, page[inPage:])
 		}
 		clear(dst[n:])
 		done += len(dst)
@@ -193,31 +194,31 @@ func (c *pages) readAt(p []byte, off int64) int {
 	return len(p)
 }
 
-// writeAt writes as much of p as fits when room more bytes may be taken; grown is how many it took.
-func (c *pages) writeAt(p []byte, off, room int64) (n int, grown int64) {
+// writeAt writes as much of p as fits in free bytes of additional space. grown is the additional space that it used.
+func (c *pages) writeAt(p []byte, off, free int64) (n int, grown int64) {
 	if c.page == nil {
 		c.page = make(map[int64][]byte)
 	}
 	for n < len(p) {
 		at := off + int64(n)
-		in := int(at % pageSize)
-		src := p[n:min(len(p), n+pageSize-in)]
+		inPage := int(at % pageSize)
+		src := p[n:min(len(p), n+pageSize-inPage)]
 		page := c.page[at/pageSize]
-		need := in + len(src)
-		if most := int64(len(page)) + max(0, room-grown); int64(need) > most {
-			need = int(most) // the disk is full in this page
+		need := inPage + len(src)
+		if fits := int64(len(page)) + max(0, free-grown); int64(need) > fits {
+			need = int(fits) // the disk is full in this page
 		}
-		if need <= in {
+		if need <= inPage {
 			break
 		}
-		full := need < in+len(src)
-		src = src[:need-in]
+		full := need < inPage+len(src)
+		src = src[:need-inPage]
 		if need > len(page) {
 			grown += int64(need - len(page))
 			page = append(page, make([]byte, need-len(page))...)
 			c.page[at/pageSize] = page
 		}
-		n += copy(page[in:], src)
+		n += copy(page[inPage:], src)
 		if full {
 			break
 		}
@@ -228,7 +229,7 @@ func (c *pages) writeAt(p []byte, off, room int64) (n int, grown int64) {
 	return n, grown
 }
 
-// truncate sets the size and returns how many bytes it gave back.
+// truncate sets the size, and returns the number of bytes that it freed.
 func (c *pages) truncate(size int64) (freed int64) {
 	if size < c.size {
 		for i, page := range c.page {
@@ -261,7 +262,7 @@ func (c *pages) clone() pages {
 	return d
 }
 
-// bytes is how much of a disk's room the content takes.
+// bytes returns the disk space that the content takes.
 func (c *pages) bytes() (n int64) {
 	for _, page := range c.page {
 		n += int64(len(page))

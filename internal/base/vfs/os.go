@@ -16,7 +16,7 @@ func OS() FS { return osFS{} }
 
 type osFS struct{}
 
-// An osFile is an *os.File that Region.WriteTo can recognise.
+// An osFile is an *os.File. Its own type lets Region.WriteTo recognise it and use sendfile.
 type osFile struct{ *os.File }
 
 func (osFS) MkdirAll(name string, perm fs.FileMode) error { return os.MkdirAll(name, perm) }
@@ -27,7 +27,7 @@ func (osFS) RemoveAll(name string) error                  { return os.RemoveAll(
 
 func (osFS) Rename(oldname, newname string) error {
 	err := os.Rename(oldname, newname)
-	// package os reports renames with a type of its own, while FS promises one type for all.
+	// os.Rename returns an *os.LinkError, but FS promises an *fs.PathError.
 	var link *os.LinkError
 	if errors.As(err, &link) {
 		return &fs.PathError{Op: "rename", Path: oldname, Err: fmt.Errorf("to %s: %w", newname, link.Err)}
@@ -39,8 +39,8 @@ func (osFS) Chtimes(name string, mtime time.Time) error {
 	return os.Chtimes(name, time.Time{}, mtime) // the zero time leaves the access time alone
 }
 
-// StartWriteback has the system begin to write n bytes of f to the disk, where it can, so that a Sync later finds less to wait for. It is
-// a hint: nothing is durable by it, and a disk that fails says so to Sync.
+// StartWriteback asks the kernel to begin writing n bytes of f to disk, so that a later Sync has less to wait for. It
+// is only a hint, and some systems ignore it. It makes nothing durable, and a disk error is reported by Sync.
 func StartWriteback(f File, pos, n int64) {
 	if c, ok := f.(*cachedFile); ok {
 		var err error
@@ -70,8 +70,8 @@ func (f *osFile) ModTime() (time.Time, error) {
 	return info.ModTime(), nil
 }
 
-// WriteFile replaces name atomically: a temporary file beside it (name + ".tmp"), fsync, rename, fsync of the directory.
-// After an error name has its former content or, when only the last step failed, perhaps the new one.
+// WriteFile replaces name atomically and durably. It writes and fsyncs name + ".tmp", renames it, and fsyncs the
+// directory. After an error, name has its old content. If only the last step failed, it may have the new content.
 func WriteFile(fsys FS, name string, data []byte) error {
 	if err := ReplaceFile(fsys, name, data); err != nil {
 		return err
@@ -79,8 +79,8 @@ func WriteFile(fsys FS, name string, data []byte) error {
 	return fsys.SyncDir(path.Dir(name))
 }
 
-// ReplaceFile is WriteFile without its last step, for those who put more into the directory before they fsync it: until then
-// a crash leaves the former content or the new one, as it likes.
+// ReplaceFile is WriteFile without the fsync of the directory, so that a caller can change several files and fsync the
+// directory once. Until that fsync, a crash leaves either the old content or the new.
 func ReplaceFile(fsys FS, name string, data []byte) error {
 	tmp := name + ".tmp"
 	if err := writeSynced(fsys, tmp, data); err != nil {
@@ -116,7 +116,7 @@ func ReadFile(fsys FS, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The size is a hint: a sparse file may claim more than there is memory, and fails then where it is read.
+	// The size is only a hint for the first allocation, because a sparse file can be larger than memory.
 	var b bytes.Buffer
 	b.Grow(int(min(max(size, 0), 1<<20)) + bytes.MinRead)
 	if _, err := b.ReadFrom(io.NewSectionReader(f, 0, 1<<62)); err != nil {

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// held names the lock files of this process: fcntl locks without open-file descriptions belong to the process, so that
-// the kernel would grant a second one to itself, and any Close of the file would drop the first.
+// held lists the lock files of this process. On these systems an fcntl lock belongs to the process, not to the open
+// file. The kernel would grant this process a second lock on the same file, and closing either file would release both.
 var held struct {
 	mu    sync.Mutex
 	names map[string]bool
@@ -67,7 +67,7 @@ func (osFS) Usage(name string) (Usage, error) {
 	return Usage{Total: int64(st.Blocks) * unit, Usable: int64(st.Bavail) * unit}, nil
 }
 
-// sendfile is Linux's alone here: elsewhere regions take the copying path.
+// startWriteback and sendfile are implemented only on Linux. Here, regions are copied.
 func startWriteback(*osFile, int64, int64) {}
 
 func sendfile(*net.TCPConn, *osFile, Region) (int64, bool, error) { return 0, false, nil }

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lock takes an open-file-description lock: like the lock that Java takes it is of the fcntl family, so that each keeps
-// the other out, but it belongs to the open file and not to the process, so that two nodes in one process exclude each
-// other too, and closing an unrelated file of the same name gives nothing back.
+// Lock takes an open file description (OFD) lock. It is an fcntl lock like Java's, so Kafka and Quire exclude each
+// other. Unlike Java's, it belongs to the open file and not to the process. So two nodes in one process exclude each
+// other too, and closing another descriptor of the file does not release it.
 func (osFS) Lock(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -61,11 +61,12 @@ func startWriteback(f *osFile, pos, n int64) {
 	_ = c.Control(func(fd uintptr) { _ = unix.SyncFileRange(int(fd), pos, n, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
-// sendfileChunk bounds one system call, so that deadlines and Close are looked at in between, however fast the peer reads.
+// sendfileChunk bounds one system call, so that deadlines and Close take effect between calls, however fast the peer
+// reads.
 const sendfileChunk = 1 << 20
 
-// sendfile writes r to conn without passing its bytes through this process. ok is false when nothing was written
-// because the two do not support it.
+// sendfile writes r to conn without copying its bytes through this process. ok is false if nothing was written because
+// the file or the socket does not support sendfile.
 func sendfile(conn *net.TCPConn, f *osFile, r Region) (written int64, ok bool, err error) {
 	dst, err := conn.SyscallConn()
 	if err != nil {
@@ -75,19 +76,19 @@ func sendfile(conn *net.TCPConn, f *osFile, r Region) (written int64, ok bool, e
 	if err != nil {
 		return 0, true, err
 	}
-	// Control holds f's descriptor for the whole run: a Close elsewhere takes effect after it.
+	// Control keeps f's descriptor open for the whole transfer. A concurrent Close takes effect afterwards.
 	ctlErr := src.Control(func(in uintptr) {
 		for pos := r.Pos; written < r.Len && err == nil; {
 			var n int
 			var sysErr error
-			// Write waits for room in the socket when the function says false, and ends with an error
-			// at the write deadline or when conn is closed.
+			// When the function returns false, Write waits until the socket is writable and calls it again. Write fails
+			// at the write deadline, or when conn is closed.
 			err = dst.Write(func(out uintptr) bool {
 				view, _ := r.File.(*View)
-				if sysErr = view.enter(r.Pos + r.Len); sysErr != nil {
+				if sysErr = view.beginRead(r.Pos + r.Len); sysErr != nil {
 					return true
 				}
-				defer view.leave()
+				defer view.endRead()
 				for {
 					n, sysErr = unix.Sendfile(int(out), int(in), &pos, int(min(r.Len-written, sendfileChunk)))
 					if sysErr == unix.EINTR {
@@ -108,7 +109,7 @@ func sendfile(conn *net.TCPConn, f *osFile, r Region) (written int64, ok bool, e
 			}
 		}
 	})
-	if ctlErr != nil { // the one cause is that f is closed, said by a package that no other can name
+	if ctlErr != nil { // f is closed; the error for that is in an internal package, so it is replaced
 		return written, true, &fs.PathError{Op: "sendfile", Path: f.Name(), Err: fs.ErrClosed}
 	}
 	if written == 0 && (err == unix.EINVAL || err == unix.ENOSYS || errors.Is(err, unix.EOPNOTSUPP)) {

@@ -19,8 +19,8 @@ func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	return &osFile{os.NewFile(uintptr(fd), name)}, nil
 }
 
-// openRetrying is what os.OpenFile does, less the system calls by which that finds out that a regular file cannot be polled:
-// a start opens some files for each of thousands of logs.
+// openRetrying opens a file as os.OpenFile does, but skips the system calls that find out that a regular file cannot be
+// polled. They add up, because a node's start opens several files for each of thousands of logs.
 func openRetrying(name string, flag int, perm uint32) (int, error) {
 	for {
 		fd, err := syscall.Open(name, flag|syscall.O_CLOEXEC, perm)
@@ -41,19 +41,19 @@ func (osFS) SyncDir(name string) error {
 	})
 }
 
-// spare is given up while a directory is opened for a moment though no descriptor is left: a rename that was done can then
-// be made durable.
+// spare is a descriptor in reserve. SyncDir closes it if the process has no other left, so that a completed rename can
+// still be made durable.
 var spare spareDescriptor
 
 type spareDescriptor struct {
-	// mu guards the field below, and is held while the descriptor is lent.
+	// mu guards file. It is held while file is closed for a retry.
 	mu   sync.Mutex
-	file *os.File // nil: none was had
+	file *os.File // nil if it could not be opened
 }
 
-// use calls do, and once more with a descriptor to spare if it found none.
+// use calls do. If that fails with EMFILE, it closes the spare descriptor, calls do again, and reopens the spare.
 func (s *spareDescriptor) use(do func() error) error {
-	s.keep()
+	s.reserve()
 	err := do()
 	if !errors.Is(err, syscall.EMFILE) {
 		return err
@@ -69,7 +69,7 @@ func (s *spareDescriptor) use(do func() error) error {
 	return err
 }
 
-func (s *spareDescriptor) keep() {
+func (s *spareDescriptor) reserve() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.file == nil {

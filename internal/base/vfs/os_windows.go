@@ -31,7 +31,8 @@ func (osFS) Lock(name string) (io.Closer, error) {
 		return nil, err
 	}
 	const flags = windows.LOCKFILE_EXCLUSIVE_LOCK | windows.LOCKFILE_FAIL_IMMEDIATELY
-	if err = windows.LockFileEx(windows.Handle(f.Fd()), flags, 0, math.MaxUint32, math.MaxUint32, new(windows.Overlapped)); err == nil {
+	err = windows.LockFileEx(windows.Handle(f.Fd()), flags, 0, math.MaxUint32, math.MaxUint32, new(windows.Overlapped))
+	if err == nil {
 		return f, nil
 	}
 	if err == windows.ERROR_LOCK_VIOLATION {

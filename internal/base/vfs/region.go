@@ -6,20 +6,20 @@ import (
 	"sync"
 )
 
-// A Region is a run of bytes in a file, which need not pass through this process to reach a socket.
+// A Region is a range of bytes in a file. It can be sent to a socket without being copied through this process.
 type Region struct {
 	File File
-	Pos  int64 // where it begins in File
-	Len  int64 // bytes
+	Pos  int64 // the position of its first byte in File
+	Len  int64 // its length in bytes
 }
 
-// copyBufferSize is what the copying path reads at once: four TLS records.
+// copyBufferSize is the size of one read when a Region is copied. It fills four TLS records.
 const copyBufferSize = 64 << 10
 
 var copyBuffers = sync.Pool{New: func() any { return new([copyBufferSize]byte) }}
 
-// WriteTo writes the region to w: by sendfile when File is the operating system's and w a *net.TCPConn,
-// else through a pooled buffer. A file that is shorter than the region gives io.ErrUnexpectedEOF.
+// WriteTo writes the region to w. It uses sendfile if File is an operating system file and w is a *net.TCPConn, and
+// otherwise copies through a pooled buffer. A file that is shorter than the region gives io.ErrUnexpectedEOF.
 func (r Region) WriteTo(w io.Writer) (int64, error) {
 	if r.Len <= 0 {
 		return 0, nil

@@ -15,35 +15,35 @@ type FS interface {
 	// ReadDir lists a directory, sorted by name.
 	ReadDir(name string) ([]fs.DirEntry, error)
 	Stat(name string) (fs.FileInfo, error)
-	// Rename replaces newname if it exists. Durable only after SyncDir of the directories involved.
+	// Rename replaces newname if it exists. The rename is durable only after SyncDir of the directories involved.
 	Rename(oldname, newname string) error
 	Remove(name string) error
 	RemoveAll(name string) error
 	Chtimes(name string, mtime time.Time) error
 	// SyncDir makes the entries of a directory durable.
 	SyncDir(name string) error
-	// Lock takes an exclusive lock on the file name, which is created if need be, without waiting:
-	// ErrLocked if another process (of Kafka's, too) or another open file of this one has it.
-	// Closing the result gives the lock back and leaves the file behind.
+	// Lock takes an exclusive lock on the file name, and creates the file if it is missing. It does not wait: it
+	// returns ErrLocked if Kafka, another process or another caller in this process holds the lock. Closing the result
+	// releases the lock and keeps the file.
 	Lock(name string) (io.Closer, error)
-	// Usage tells the size of the volume that holds name and how much of it this process may still use, in bytes.
+	// Usage returns the size and free space of the volume that holds name.
 	Usage(name string) (Usage, error)
 }
 
-// Usage is what a volume has and has left, in bytes.
+// Usage is the size of a volume and the free space that this process may use, in bytes.
 type Usage struct{ Total, Usable int64 }
 
-// A File is an open file. Reads and writes name their position, so one File serves many goroutines.
+// A File is an open file. Reads and writes take a position, so many goroutines can share one File.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
 	Name() string
 	Size() (int64, error)
-	// Truncate sets the size; bytes that it adds are zero and need no space until they are written.
+	// Truncate sets the size. Bytes that it adds are zero, and take no disk space until they are written.
 	Truncate(size int64) error
-	// Sync makes all bytes and the size durable. After an error nothing is known of unsynced bytes (fsyncgate):
-	// callers must not write on.
+	// Sync makes all bytes and the size durable. After an error, the unsynced bytes may be lost even if a later Sync
+	// succeeds, so the caller must stop writing to the file.
 	Sync() error
 	ModTime() (time.Time, error)
 }

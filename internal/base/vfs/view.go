@@ -7,13 +7,14 @@ import (
 // ErrTruncated means that the bytes being read were truncated after the read was planned.
 const ErrTruncated = constError("the file was truncated during the read")
 
-// A View is a File for readers that must never see bytes written over a truncated tail.
+// A View is a File for readers that must never see the new bytes that replace a truncated tail.
 type View struct {
 	File
-	// mu guards the fields below in all Views of the file. Readers hold it over one system call, never while they wait for a socket.
+	// mu guards the fields below in all Views of the file. A reader holds it for one system call, and never while it
+	// waits for a socket.
 	mu   *lock.RWMutex
-	next *View // the View that Cut returned; nil: not cut
-	cut  int64
+	next *View // the View that Cut returned, or nil before Cut
+	cut  int64 // the size that was passed to Cut
 }
 
 // NewView returns the first View of f.
@@ -28,8 +29,9 @@ func (v *View) Cut(size int64) *View {
 	return v.next
 }
 
-// enter holds off Cut until leave, if the bytes below end are intact. A nil View allows everything.
-func (v *View) enter(end int64) error {
+// beginRead returns ErrTruncated if any byte below end was truncated. Otherwise it blocks Cut until endRead. On a nil
+// View it does nothing.
+func (v *View) beginRead(end int64) error {
 	if v == nil {
 		return nil
 	}
@@ -43,16 +45,16 @@ func (v *View) enter(end int64) error {
 	return nil
 }
 
-func (v *View) leave() {
+func (v *View) endRead() {
 	if v != nil {
 		v.mu.RUnlock()
 	}
 }
 
 func (v *View) ReadAt(b []byte, pos int64) (int, error) {
-	if err := v.enter(pos + int64(len(b))); err != nil {
+	if err := v.beginRead(pos + int64(len(b))); err != nil {
 		return 0, err
 	}
-	defer v.leave()
+	defer v.endRead()
 	return v.File.ReadAt(b, pos)
 }
