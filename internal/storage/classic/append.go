@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// encodeKept bounds the buffers that the pool keeps.
-const encodeKept = 4 << 20
+// pooledBufferMax is the capacity above which an encode buffer is not returned to the pool.
+const pooledBufferMax = 4 << 20
 
 var encodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// Append writes messages behind each other at the log's end, in one write, and returns the offset of the first. What it
-// refuses, it refuses before anything is written: *MessageTooLargeError and what an entry cannot hold. When it returns, the
-// messages are in the operating system's hands, and on disk as I6 says.
+// Append writes messages at the log's end in one write, and returns the offset of the first. It validates all of them
+// before it writes any, and refuses one that is too large (*MessageTooLargeError) or has an invalid magic or codec.
+// When it returns, the messages are in the page cache. I6 says when they reach the disk.
 func (l *Log) Append(messages ...Message) (Offset, error) {
 	total := 0
 	for i, m := range messages {
@@ -28,25 +28,25 @@ func (l *Log) Append(messages ...Message) (Offset, error) {
 		total += m.size()
 	}
 	buf := encodeBuffers.Get().(*[]byte)
-	run := (*buf)[:0]
-	if cap(run) < total {
-		run = make([]byte, 0, total)
+	set := (*buf)[:0]
+	if cap(set) < total {
+		set = make([]byte, 0, total)
 	}
 	for _, m := range messages {
-		run = appendEntry(run, m)
+		set = appendEntry(set, m)
 	}
-	first, err := l.appendRun(run, len(messages))
-	if cap(run) <= encodeKept {
-		*buf = run
+	first, err := l.appendValidated(set, len(messages))
+	if cap(set) <= pooledBufferMax {
+		*buf = set
 		encodeBuffers.Put(buf)
 	}
 	return first, err
 }
 
-// An InvalidEntryError refuses entries; nothing of their append was written.
+// An InvalidEntryError means that an append contained an invalid entry. Nothing of the append was written.
 type InvalidEntryError struct {
 	Partition TopicPartition
-	Pos       int // in what was to be appended
+	Pos       int // the entry's position in the appended bytes
 	Err       error
 }
 
@@ -55,19 +55,20 @@ func (e *InvalidEntryError) Error() string {
 }
 func (e *InvalidEntryError) Unwrap() error { return e.Err }
 
-// AppendEntries is Append for a run of entries as a producer sent it.
-func (l *Log) AppendEntries(run []byte) (Offset, error) {
-	n, err := checkRun(l.partition, l.config.MessageBytesMax, run)
+// AppendEntries is Append for a message set that is already encoded, as a producer sends it.
+func (l *Log) AppendEntries(set []byte) (Offset, error) {
+	n, err := validateEntries(l.partition, l.config.MessageBytesMax, set)
 	if err != nil {
 		return 0, err
 	}
-	return l.appendRun(run, n)
+	return l.appendValidated(set, n)
 }
 
-// checkRun counts the entries of a run that may be appended, with payloads of at most bytesMax.
-func checkRun(tp TopicPartition, bytesMax int, run []byte) (n int, err error) {
-	for pos := 0; pos < len(run); n++ {
-		e, err := FirstEntry(run[pos:])
+// validateEntries checks each entry of a message set, and returns their number. A payload may have at most bytesMax
+// bytes.
+func validateEntries(tp TopicPartition, bytesMax int, set []byte) (n int, err error) {
+	for pos := 0; pos < len(set); n++ {
+		e, err := FirstEntry(set[pos:])
 		if err == nil {
 			err = e.Check()
 		}
@@ -82,12 +83,12 @@ func checkRun(tp TopicPartition, bytesMax int, run []byte) (n int, err error) {
 	return n, nil
 }
 
-// errOffsetsEnd means that a log has used up its offsets.
-var errOffsetsEnd = errors.New("no offsets are left")
+// errOffsetOverflow means that an append would take the log's end offset beyond the largest int64.
+var errOffsetOverflow = errors.New("no offsets are left")
 
-// appendRun writes a run of n valid entries.
-func (l *Log) appendRun(run []byte, n int) (Offset, error) {
-	first, flush, err := l.write(run, n)
+// appendValidated writes a message set of n valid entries, and flushes if FlushMessages requires it.
+func (l *Log) appendValidated(set []byte, n int) (Offset, error) {
+	first, flush, err := l.write(set, n)
 	if err == nil && flush {
 		err = l.Flush()
 	}
@@ -97,30 +98,30 @@ func (l *Log) appendRun(run []byte, n int) (Offset, error) {
 	return first, nil
 }
 
-func (l *Log) write(run []byte, n int) (first Offset, flush bool, err error) {
+func (l *Log) write(set []byte, n int) (first Offset, flush bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return 0, false, err
 	}
 	first = l.EndOffset()
 	if n == 0 {
 		return first, false, nil
 	}
-	if int64(first) > math.MaxInt64-int64(len(run)) {
-		return 0, false, fmt.Errorf("%s: %w", l.partition, errOffsetsEnd)
+	if int64(first) > math.MaxInt64-int64(len(set)) {
+		return 0, false, fmt.Errorf("%s: %w", l.partition, errOffsetOverflow)
 	}
-	s, err := l.writable()
+	s, err := l.rollIfFull()
 	if err != nil {
 		return 0, false, err
 	}
 	now, pos := time.Now(), s.size.Load()
-	if _, err := l.active.WriteAt(run, pos); err != nil {
-		return 0, false, l.undo(pos, err)
+	if _, err := l.active.WriteAt(set, pos); err != nil {
+		return 0, false, l.undoWrite(pos, err)
 	}
-	s.at.noteRun(pos, run)
-	s.size.Store(pos + int64(len(run)))
-	l.end.Store(int64(first) + int64(len(run)))
+	s.index.addEntries(pos, set)
+	s.size.Store(pos + int64(len(set)))
+	l.end.Store(int64(first) + int64(len(set)))
 	if l.appended == l.flushed {
 		l.dirtySince = now
 		l.queueFlush()
@@ -129,22 +130,22 @@ func (l *Log) write(run []byte, n int) (first Offset, flush bool, err error) {
 	return first, l.config.FlushMessages > 0 && l.appended-l.flushed >= l.config.FlushMessages, nil
 }
 
-// writable returns the segment to append to, a new one when the last is full. mu is held.
-func (l *Log) writable() (*segment, error) {
+// rollIfFull returns the segment to append to. It rolls a new one if the active segment is full. mu is held.
+func (l *Log) rollIfFull() (*segment, error) {
 	segs := l.segments.Load()
 	s := segs[len(segs)-1]
 	if s.size.Load() < l.config.SegmentBytes {
 		return s, nil
 	}
-	// First the old file is made durable and then the new one made, so that a crash finds at most the newest torn (I2).
+	// The old file is made durable before the new one is created, so that a crash can tear only the newest file (I2).
 	if err := l.active.Sync(); err != nil {
 		return nil, l.fail(err)
 	}
-	if !l.named {
+	if !l.nameDurable {
 		if err := l.fs.SyncDir(l.dir); err != nil {
 			return nil, l.fail(err)
 		}
-		l.named = true
+		l.nameDurable = true
 	}
 	l.flushed = l.appended
 	if err := l.create(l.EndOffset()); err != nil {
@@ -155,11 +156,12 @@ func (l *Log) writable() (*segment, error) {
 	return segs[len(segs)-1], nil
 }
 
-// undo takes back what a failed write at pos left. mu is held.
-func (l *Log) undo(pos int64, err error) error {
-	// Synced at once: over a truncation that a crash loses, a later entry could lead on to what is taken back here.
-	if undone := errors.Join(l.active.Truncate(pos), l.active.Sync()); undone != nil {
-		return l.fail(errors.Join(err, undone))
+// undoWrite truncates what a failed write left at pos. mu is held.
+func (l *Log) undoWrite(pos int64, err error) error {
+	// The truncation is fsynced at once. If a crash lost it, a later entry could end where one of the removed entries
+	// begins, and recovery would accept those.
+	if undoErr := errors.Join(l.active.Truncate(pos), l.active.Sync()); undoErr != nil {
+		return l.fail(errors.Join(err, undoErr))
 	}
 	return fmt.Errorf("%s: %w", l.partition, err)
 }

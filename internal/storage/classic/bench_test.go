@@ -73,7 +73,7 @@ func rewind(l *Log) error {
 	defer l.mu.Unlock()
 	s := l.segments.Load()[0]
 	s.size.Store(0)
-	s.at = starts{}
+	s.index = entryIndex{}
 	l.end.Store(0)
 	return l.active.Truncate(0)
 }

@@ -12,61 +12,62 @@ import (
 
 const (
 	lengthSize = 4
-	// headerMin and headerMax are what stands before the payload, with magic 0 and 1.
+	// headerMin and headerMax are the sizes of an entry's header with magic 0 and magic 1.
 	headerMin = lengthSize + 1 + 4
 	headerMax = lengthSize + 1 + 1 + 4
 
 	magicPos = lengthSize
 	attrsPos = magicPos + 1
 
-	codecMask = 3 // of the attributes
+	codecMask = 3 // the codec's bits in the attributes byte
 )
 
-// PayloadMax is what one payload can have at most: the length is 32 bits, with sign.
+// PayloadMax is the largest possible payload, because an entry's length is a signed 32-bit number.
 const PayloadMax = math.MaxInt32 - (headerMax - lengthSize)
 
-// A MagicError means that an entry is of a form that nobody knows.
+// A MagicError means that an entry has an unknown format version.
 type MagicError struct{ Magic byte }
 
 func (e *MagicError) Error() string { return fmt.Sprintf("unknown magic %d", e.Magic) }
 
-// A LengthError means that a length leaves no room for a header.
+// A LengthError means that an entry's length is too small for its header.
 type LengthError struct{ Length int32 }
 
 func (e *LengthError) Error() string { return fmt.Sprintf("impossible length %d", e.Length) }
 
-// A CodecError means that a payload is compressed by something that nobody knows.
+// A CodecError means that an entry names an unknown compression codec.
 type CodecError struct{ Attributes byte }
 
 func (e *CodecError) Error() string {
 	return fmt.Sprintf("unknown codec %d in attributes %#02x", e.Attributes&codecMask, e.Attributes)
 }
 
-// A CRCError means that a payload is not what was written.
+// A CRCError means that a payload does not match its checksum.
 type CRCError struct{ Stored, Computed uint32 }
 
 func (e *CRCError) Error() string { return fmt.Sprintf("crc %08x, want %08x", e.Computed, e.Stored) }
 
-// A PartialError means that the bytes end before the entry that begins in them does.
+// A PartialError means that the bytes end in the middle of an entry.
 type PartialError struct {
-	Need, Have int64 // bytes; Need is headerMin while the length is not known
+	Need, Have int64 // in bytes; Need is headerMin if the entry's length is not known yet
 }
 
 func (e *PartialError) Error() string {
 	return fmt.Sprintf("the entry ends at byte %d of %d", e.Need, e.Have)
 }
 
-// A header is what stands before a payload.
+// A header holds the fields before an entry's payload.
 type header struct {
-	size  int64 // of the entry
-	magic byte
-	attrs byte // 0 with magic 0
-	crc   uint32
-	bytes int64 // before the payload
+	size       int64 // the size of the whole entry
+	magic      byte
+	attrs      byte // 0 with magic 0
+	crc        uint32
+	payloadPos int64 // the size of the header
 }
 
-// parseHeader reads the header at the beginning of b, which are the first of have bytes. *LengthError and *MagicError say that
-// no entry begins here, *PartialError that it may be one and ends beyond have.
+// parseHeader parses the header at the start of b. b is a prefix of the available bytes, and have is their number. A
+// *LengthError or *MagicError means that no entry begins here. A *PartialError means that the entry may be valid, but
+// is longer than have.
 func parseHeader(b []byte, have int64) (h header, err error) {
 	if len(b) < headerMin {
 		if len(b) >= lengthSize {
@@ -80,14 +81,14 @@ func parseHeader(b []byte, have int64) (h header, err error) {
 	if length < headerMin-lengthSize {
 		return h, &LengthError{length}
 	}
-	h.size, h.magic, h.bytes = lengthSize+int64(length), b[magicPos], headerMin
+	h.size, h.magic, h.payloadPos = lengthSize+int64(length), b[magicPos], headerMin
 	switch h.magic {
 	case 0:
 	case 1:
 		if length < headerMax-lengthSize {
 			return h, &LengthError{length}
 		}
-		h.bytes = headerMax
+		h.payloadPos = headerMax
 		if len(b) < headerMax {
 			return h, &PartialError{h.size, have}
 		}
@@ -95,7 +96,7 @@ func parseHeader(b []byte, have int64) (h header, err error) {
 	default:
 		return h, &MagicError{h.magic}
 	}
-	h.crc = binary.BigEndian.Uint32(b[h.bytes-4:])
+	h.crc = binary.BigEndian.Uint32(b[h.payloadPos-4:])
 	if h.size > have {
 		return h, &PartialError{h.size, have}
 	}
@@ -110,10 +111,11 @@ func (h header) codec() (record.Codec, error) {
 	return 0, &CodecError{h.attrs}
 }
 
-// An Entry is the bytes of one entry. Its methods ask for a whole one, as FirstEntry returns it.
+// An Entry is the bytes of one entry. Its methods require a complete entry, as FirstEntry returns it.
 type Entry []byte
 
-// FirstEntry cuts the entry off the beginning of b, without looking at its CRC. *PartialError: b ends before the entry does.
+// FirstEntry returns the entry at the start of b, without checking its CRC. It returns a *PartialError if b ends before
+// the entry does.
 func FirstEntry(b []byte) (Entry, error) {
 	h, err := parseHeader(b, int64(len(b)))
 	if err != nil {
@@ -129,37 +131,37 @@ func (e Entry) header() header {
 
 func (e Entry) Magic() byte { return e[magicPos] }
 
-// Attributes are 0 with magic 0, which has none.
+// Attributes returns the attributes byte, or 0 for magic 0, which has none.
 func (e Entry) Attributes() byte { return e.header().attrs }
 
-// Codec is how the payload is compressed; *CodecError when nobody knows.
+// Codec returns the payload's compression codec, or a *CodecError if it is unknown.
 func (e Entry) Codec() (record.Codec, error) { return e.header().codec() }
 
 func (e Entry) CRC() uint32 { return e.header().crc }
 
-// Payload is the payload as stored: compressed, if it is.
-func (e Entry) Payload() []byte { return e[e.header().bytes:] }
+// Payload returns the payload as it is stored, without decompressing it.
+func (e Entry) Payload() []byte { return e[e.header().payloadPos:] }
 
-// Check says what is wrong with an entry: *CodecError or *CRCError.
+// Check validates the entry's codec (*CodecError) and checksum (*CRCError).
 func (e Entry) Check() error {
 	h := e.header()
 	if _, err := h.codec(); err != nil {
 		return err
 	}
-	if crc := crc32.ChecksumIEEE(e[h.bytes:]); crc != h.crc {
+	if crc := crc32.ChecksumIEEE(e[h.payloadPos:]); crc != h.crc {
 		return &CRCError{h.crc, crc}
 	}
 	return nil
 }
 
-// nestingMax bounds how deep compressed entries may lie in each other; 0.7's producers wrap once.
+// nestingMax bounds the nesting of compressed entries. Kafka 0.7's producers use one level.
 const nestingMax = 4
 
 var errNesting = fmt.Errorf("compressed entries are nested more than %d deep", nestingMax)
 
-// Messages calls f with the payload of each message in e: its own or, when it is compressed, those of the entries that it
-// inflates to, in their order. Inside, CRCs are looked at. All that is inflated for one call is at most limit bytes
-// (*record.TooLargeError beyond). The payloads are f's only until it returns; an error of f ends the walk and is returned.
+// Messages calls f with the payload of each message in e, in order. For a compressed entry, those are the payloads of
+// the entries inside it, whose CRCs it checks. One call decompresses at most limit bytes in all, or fails with a
+// *record.TooLargeError. A payload is valid only until f returns. If f returns an error, Messages stops and returns it.
 func (e Entry) Messages(limit int, f func(payload []byte) error) error {
 	return e.messages(&limit, 0, f)
 }
@@ -175,13 +177,13 @@ func (e Entry) messages(limit *int, depth int, f func([]byte) error) error {
 	if depth == nestingMax {
 		return errNesting
 	}
-	inflated, err := record.Decompress(nil, e.Payload(), codec, *limit)
+	decompressed, err := record.Decompress(nil, e.Payload(), codec, *limit)
 	if err != nil {
 		return err
 	}
-	*limit -= len(inflated)
-	for pos := 0; pos < len(inflated); {
-		inner, err := FirstEntry(inflated[pos:])
+	*limit -= len(decompressed)
+	for pos := 0; pos < len(decompressed); {
+		inner, err := FirstEntry(decompressed[pos:])
 		if err == nil {
 			err = inner.Check()
 		}
@@ -196,9 +198,9 @@ func (e Entry) messages(limit *int, depth int, f func([]byte) error) error {
 	return nil
 }
 
-// An InnerError reports bytes inside a compressed payload that are no entry.
+// An InnerError reports an invalid entry inside a compressed payload.
 type InnerError struct {
-	Pos int // in what the payload inflates to
+	Pos int // the position in the decompressed payload
 	Err error
 }
 
@@ -207,10 +209,10 @@ func (e *InnerError) Error() string {
 }
 func (e *InnerError) Unwrap() error { return e.Err }
 
-// A Message is what is appended.
+// A Message is a payload to append, with its format.
 type Message struct {
 	Magic   byte         // 0 or 1
-	Codec   record.Codec // of the payload: None, or with magic 1 Gzip or Snappy (see Pack)
+	Codec   record.Codec // how Payload is compressed: None, or with magic 1 also Gzip or Snappy (see Pack)
 	Payload []byte
 }
 
@@ -224,7 +226,7 @@ func (m Message) check() error {
 	return nil
 }
 
-// size is of the entry.
+// size returns the size of m when it is encoded as an entry.
 func (m Message) size() int {
 	if m.Magic == 0 {
 		return headerMin + len(m.Payload)
@@ -251,10 +253,10 @@ func Pack(codec record.Codec, payloads ...[]byte) (Message, error) {
 	if len(payloads) == 0 {
 		return Message{}, errors.New("no messages to compress")
 	}
-	var run []byte
+	var set []byte
 	for _, p := range payloads {
-		run = appendEntry(run, Message{Magic: 1, Payload: p})
+		set = appendEntry(set, Message{Magic: 1, Payload: p})
 	}
-	packed, err := record.Compress(nil, run, codec, record.DefaultLevel)
+	packed, err := record.Compress(nil, set, codec, record.DefaultLevel)
 	return Message{Magic: 1, Codec: codec, Payload: packed}, err
 }

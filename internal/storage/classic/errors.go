@@ -13,14 +13,14 @@ type TopicPartition struct {
 
 func (tp TopicPartition) String() string { return fmt.Sprintf("%s_%d", tp.Topic, tp.Partition) }
 
-// An Offset is a byte position in the run of all entries that were ever appended to a partition.
+// An Offset is a byte position in the sequence of all entries that were ever appended to a partition.
 type Offset int64
 
 // An OutOfRangeError means that an offset is not in the log, or that no entry begins there.
 type OutOfRangeError struct {
 	Partition   TopicPartition
 	Offset      Offset
-	First, Last Offset // the valid ones: the first entry's, and the log's end, where the next entry will be
+	First, Last Offset // the valid range: from the first entry's offset to the log end offset
 }
 
 func (e *OutOfRangeError) Error() string {
@@ -30,12 +30,12 @@ func (e *OutOfRangeError) Error() string {
 	return fmt.Sprintf("%s: no entry begins at offset %d; the log is [%d, %d]", e.Partition, e.Offset, e.First, e.Last)
 }
 
-// A CorruptError reports bytes that are no entry where one should be.
+// A CorruptError reports an invalid entry in a segment file.
 type CorruptError struct {
 	Partition TopicPartition
-	File      string // base name, as an operator would ls it
-	Pos       int64  // where in File the entry begins
-	Offset    Offset // the same in the log
+	File      string // the file's name, without its directory
+	Pos       int64  // the entry's position in File
+	Offset    Offset // the entry's offset in the log
 	Err       error  // what was wrong with the bytes
 }
 
@@ -48,26 +48,27 @@ func (e *CorruptError) Unwrap() error { return e.Err }
 type ChunkTooSmallError struct {
 	Partition TopicPartition
 	Offset    Offset
-	Entry     int64 // bytes of the entry
-	Max       int   // bytes that a chunk may have
+	Entry     int64 // the entry's size
+	Max       int   // the largest chunk that the reader allows
 }
 
 func (e *ChunkTooSmallError) Error() string {
-	return fmt.Sprintf("%s: the entry at offset %d has %d bytes, and a chunk at most %d", e.Partition, e.Offset, e.Entry, e.Max)
+	return fmt.Sprintf("%s: the entry at offset %d has %d bytes, and a chunk at most %d",
+		e.Partition, e.Offset, e.Entry, e.Max)
 }
 
-// A MessageTooLargeError refuses a message; nothing of its append was written.
+// A MessageTooLargeError means that a payload exceeds MessageBytesMax. Nothing of the append was written.
 type MessageTooLargeError struct {
 	Partition  TopicPartition
-	Index      int // of the message in its append
-	Bytes, Max int // of the payload
+	Index      int // the message's index in the append
+	Bytes, Max int // the payload's size, and its limit
 }
 
 func (e *MessageTooLargeError) Error() string {
 	return fmt.Sprintf("%s: message %d has %d bytes, and may have %d", e.Partition, e.Index, e.Bytes, e.Max)
 }
 
-// A FailedError means that the log's disk failed it; nothing is written any more until it is reopened.
+// A FailedError means that the log had an I/O error or is closed. It accepts no writes until it is reopened.
 type FailedError struct {
 	Partition TopicPartition
 	Err       error
@@ -78,7 +79,7 @@ func (e *FailedError) Error() string {
 }
 func (e *FailedError) Unwrap() error { return e.Err }
 
-// A DirError says what is wrong with a directory as a whole.
+// A DirError reports a problem with a whole directory.
 type DirError struct {
 	Dir string
 	Err error
@@ -87,5 +88,5 @@ type DirError struct {
 func (e *DirError) Error() string { return fmt.Sprintf("%s: %v", e.Dir, e.Err) }
 func (e *DirError) Unwrap() error { return e.Err }
 
-// errClosed is what a closed log says.
+// errClosed is the cause in the FailedError of a closed log.
 var errClosed = errors.New("the log is closed")

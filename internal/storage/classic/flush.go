@@ -9,10 +9,10 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// Flush makes all that was appended before it durable. Concurrent calls share an fsync.
+// Flush makes all earlier appends durable. Concurrent calls share an fsync.
 func (l *Log) Flush() error {
 	l.mu.Lock()
-	err, clean := l.usable(), l.appended == l.flushed
+	err, clean := l.checkUsable(), l.appended == l.flushed
 	l.mu.Unlock()
 	if err != nil || clean {
 		return err
@@ -20,27 +20,28 @@ func (l *Log) Flush() error {
 	return l.syncs.Do(true, func(bool) error { return l.sync() })
 }
 
-// sync is one fsync. Only one runs at a time.
+// sync fsyncs the active segment, and its directory if the segment's name is not durable yet. Only one call runs at a
+// time.
 func (l *Log) sync() error {
 	l.mu.Lock()
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		l.mu.Unlock()
 		return err
 	}
 	segs := l.segments.Load()
-	s, appended, named, began := segs[len(segs)-1], l.appended, l.named, time.Now()
+	s, appended, nameDurable, began := segs[len(segs)-1], l.appended, l.nameDurable, time.Now()
 	l.mu.Unlock()
 
 	_, err := s.acquire()
 	if errors.Is(err, segments.ErrGone) {
-		return nil // closed, after a flush of its own, or rolled, synced and deleted
+		return nil // the log was closed or the segment was rolled and deleted, and both flush it first
 	}
 	if err != nil {
 		return l.fail(err)
 	}
 	err = s.desc.Sync()
 	s.release()
-	if err == nil && !named {
+	if err == nil && !nameDurable {
 		err = l.fs.SyncDir(l.dir)
 	}
 	if err != nil {
@@ -50,16 +51,16 @@ func (l *Log) sync() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now := l.segments.Load(); now[len(now)-1] == s {
-		l.named = true
+		l.nameDurable = true
 	}
 	if appended > l.flushed {
 		l.flushed = appended
-		l.dirtySince = began // what came since did not come before
+		l.dirtySince = began // any append that is still unflushed came after this fsync began
 	}
 	return nil
 }
 
-// queueFlush tells the flusher of an append to a log that was clean. mu is held.
+// queueFlush schedules a flush after the first append to a fully flushed log. mu is held.
 func (l *Log) queueFlush() {
 	if l.config.FlushInterval > 0 && !l.queued {
 		l.queued = true
@@ -67,36 +68,37 @@ func (l *Log) queueFlush() {
 	}
 }
 
-// flushIfDue flushes what has become too old, and returns when the next is due; false: nothing is to be flushed.
+// flushIfDue flushes the log if its oldest unflushed message has reached FlushInterval. It returns when the next flush
+// is due. more is false if nothing is left to flush.
 func (l *Log) flushIfDue() (due time.Time, more bool) {
 	if due, more = l.nextFlush(); !more || time.Now().Before(due) {
 		return due, more
 	}
-	_ = l.Flush() // a failure is final, and what the next append returns
+	_ = l.Flush() // an error fails the log, and the next append returns it
 	return l.nextFlush()
 }
 
 func (l *Log) nextFlush() (due time.Time, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.queued = l.usable() == nil && l.appended > l.flushed
+	l.queued = l.checkUsable() == nil && l.appended > l.flushed
 	return l.dirtySince.Add(l.config.FlushInterval), l.queued
 }
 
-// A flusher flushes logs whose oldest unflushed message has become too old: one goroutine for all its logs, which lives while
-// one of them is to be flushed.
+// A flusher flushes each log whose oldest unflushed message has reached FlushInterval. One goroutine serves all its
+// logs, and runs only while a flush is scheduled.
 type flusher struct {
 	background segments.Background
 
-	// mu guards the field below. A log's mu may be held when it is taken.
+	// mu guards queue. It may be taken while a log's mu is held.
 	mu    sync.Mutex
 	queue flushQueue
 }
 
-// add has l flushed at due.
+// add schedules a flush of l at due.
 func (f *flusher) add(l *Log, due time.Time) {
 	f.mu.Lock()
-	heap.Push(&f.queue, flushAt{due, l})
+	heap.Push(&f.queue, scheduledFlush{due, l})
 	f.mu.Unlock()
 	f.background.Start("flush", f.run)
 }
@@ -117,18 +119,18 @@ func (f *flusher) run(quit <-chan struct{}) {
 			return
 		case <-timer.C:
 		}
-		l := f.pop() // perhaps another than at, which came meanwhile and is due even before
+		l := f.pop() // may be another log than at.log, if one with an earlier deadline was added meanwhile
 		if due, more := l.flushIfDue(); more {
 			f.add(l, due)
 		}
 	}
 }
 
-func (f *flusher) next() (flushAt, bool) {
+func (f *flusher) next() (scheduledFlush, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.queue) == 0 {
-		return flushAt{}, false
+		return scheduledFlush{}, false
 	}
 	return f.queue[0], true
 }
@@ -136,29 +138,29 @@ func (f *flusher) next() (flushAt, bool) {
 func (f *flusher) pop() *Log {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return heap.Pop(&f.queue).(flushAt).log
+	return heap.Pop(&f.queue).(scheduledFlush).log
 }
 
-// stop ends the goroutine; what it had to flush is for Close.
+// stop ends the goroutine. Log.Close flushes whatever was still scheduled.
 func (f *flusher) stop() { f.background.Stop() }
 
-// A flushAt is a log and when it is to be flushed.
-type flushAt struct {
+// A scheduledFlush is a log and the time when it must be flushed.
+type scheduledFlush struct {
 	due time.Time
 	log *Log
 }
 
-// A flushQueue is a heap by due.
-type flushQueue []flushAt
+// A flushQueue is a min-heap ordered by due.
+type flushQueue []scheduledFlush
 
 func (q flushQueue) Len() int           { return len(q) }
 func (q flushQueue) Less(i, j int) bool { return q[i].due.Before(q[j].due) }
 func (q flushQueue) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
-func (q *flushQueue) Push(x any)        { *q = append(*q, x.(flushAt)) }
+func (q *flushQueue) Push(x any)        { *q = append(*q, x.(scheduledFlush)) }
 func (q *flushQueue) Pop() any {
 	old := *q
 	last := old[len(old)-1]
-	old[len(old)-1] = flushAt{}
+	old[len(old)-1] = scheduledFlush{}
 	*q = old[:len(old)-1]
 	return last
 }

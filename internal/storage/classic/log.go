@@ -14,15 +14,15 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// A Config says how a log is written.
+// A Config holds a log's size limits and flush settings.
 type Config struct {
-	SegmentBytes    int64         // a file that has as many is followed by the next
-	MessageBytesMax int           // of a payload that is appended
-	FlushMessages   int64         // an append that leaves as many unflushed flushes; 0: none does
-	FlushInterval   time.Duration // what was appended is flushed when it is so old; 0: never
+	SegmentBytes    int64         // the size at which the log rolls a new segment
+	MessageBytesMax int           // the largest payload that may be appended
+	FlushMessages   int64         // an append flushes if this many messages are unflushed; 0 disables it
+	FlushInterval   time.Duration // the age at which an unflushed message is flushed; 0 disables it
 }
 
-// DefaultConfig is what Kafka 0.7 did unless told otherwise.
+// DefaultConfig returns the defaults of Kafka 0.7.
 func DefaultConfig() Config {
 	return Config{SegmentBytes: 512 << 20, MessageBytesMax: 1_000_000, FlushMessages: 500, FlushInterval: 3 * time.Second}
 }
@@ -39,48 +39,49 @@ func (c Config) check() error {
 	return nil
 }
 
-// Options say how a log is opened.
+// Options are the arguments of Open.
 type Options struct {
 	FS        vfs.FS
 	Dir       string // the partition's directory; created if missing
 	Partition TopicPartition
 	Config    Config
-	Cut       func(Cut) // is told what Open cuts off or leaves out; may be nil
-	flusher   *flusher  // shared with other logs; nil: the log has its own
+	Cut       func(Cut) // called for each range of bytes that Open truncates or ignores; may be nil
+	flusher   *flusher  // shared with other logs; if nil, the log has its own
 }
 
 // A Log is the log of one partition. All methods may be called from any goroutine.
 //
-// Bytes are published in this order: written to the file, then the segment's size, then end. So whoever reads end first and
-// the segments after it finds all bytes below.
+// An append writes the file, then stores the segment's size, then stores end. So a reader that loads end first and the
+// segments afterwards finds every byte below end.
 type Log struct {
-	partition TopicPartition
-	fs        vfs.FS
-	dir       string
-	config    Config
-	lock      io.Closer
-	segments  segments.List[*segment] // never empty; the last is the active one, which the log holds open
-	end       atomic.Int64
-	failure   atomic.Pointer[FailedError]
-	flusher   *flusher
-	ownFlush  bool // flusher is this log's alone
-	syncs     segments.SyncGroup
+	partition   TopicPartition
+	fs          vfs.FS
+	dir         string
+	config      Config
+	lock        io.Closer
+	segments    segments.List[*segment] // never empty; the last is the active one, which the log holds open
+	end         atomic.Int64
+	failure     atomic.Pointer[FailedError]
+	flusher     *flusher
+	ownsFlusher bool // flusher is not shared, so Close stops it
+	syncs       segments.SyncGroup
 
-	// deleting makes deletions follow each other. It is taken before mu, and held while files are removed.
+	// deleting serializes deletions of segments. It is taken before mu, and held while files are removed.
 	deleting sync.Mutex
 
-	// mu guards the fields below and all that changes the log. It is held over writes and rolls, not over other fsyncs.
-	mu         sync.Mutex
-	closed     bool
-	active     vfs.File
-	named      bool      // the active file's name is durable
-	appended   int64     // messages since Open
-	flushed    int64     // how many of them are flushed
-	dirtySince time.Time // the oldest append that is not flushed was not before this; meaningless when all is
-	queued     bool      // the flusher knows that something is to be flushed
+	// mu guards the fields below and every change to the log. It is held during writes and rolls, but not during the
+	// fsync of a flush.
+	mu          sync.Mutex
+	closed      bool
+	active      vfs.File
+	nameDurable bool      // the active file's directory entry is fsynced
+	appended    int64     // messages appended since Open
+	flushed     int64     // how many of them are flushed
+	dirtySince  time.Time // no unflushed append is older than this; unused while all are flushed
+	queued      bool      // a flush is scheduled with the flusher
 }
 
-// Open opens a log, recovers its newest file, and makes what it found durable. Nobody else can open it until Close.
+// Open opens a log, recovers its newest file, and flushes it. It locks the directory until Close.
 func Open(o Options) (_ *Log, err error) {
 	o.FS = vfs.Cached(o.FS)
 	if err := o.Config.check(); err != nil {
@@ -88,7 +89,7 @@ func Open(o Options) (_ *Log, err error) {
 	}
 	l := &Log{partition: o.Partition, fs: o.FS, dir: o.Dir, config: o.Config, flusher: o.flusher}
 	if l.flusher == nil {
-		l.flusher, l.ownFlush = &flusher{}, true
+		l.flusher, l.ownsFlusher = &flusher{}, true
 	}
 	if err := makeDir(o.FS, o.Dir); err != nil {
 		return nil, err
@@ -98,7 +99,7 @@ func Open(o Options) (_ *Log, err error) {
 	}
 	defer func() {
 		if err != nil {
-			l.shut()
+			l.closeFiles()
 		}
 	}()
 	files, err := listFiles(o.FS, o.Dir)
@@ -117,10 +118,10 @@ func Open(o Options) (_ *Log, err error) {
 	return l, nil
 }
 
-// load takes over the files that are there.
-func (l *Log) load(files []fileInfo, tell func(Cut)) (err error) {
-	if tell == nil {
-		tell = func(Cut) {}
+// load builds the segments from the existing files, and recovers the newest.
+func (l *Log) load(files []fileInfo, report func(Cut)) (err error) {
+	if report == nil {
+		report = func(Cut) {}
 	}
 	segs := make([]*segment, len(files))
 	for i, f := range files {
@@ -128,7 +129,10 @@ func (l *Log) load(files []fileInfo, tell func(Cut)) (err error) {
 		size := f.size
 		if i+1 < len(files) && f.end() > files[i+1].base {
 			size = int64(files[i+1].base - f.base)
-			tell(Cut{l.partition, f.name, size, files[i+1].base, f.size - size, false, &GapError{f.end(), files[i+1].base}})
+			report(Cut{
+				Partition: l.partition, File: f.name, Pos: size, Offset: files[i+1].base, Bytes: f.size - size,
+				Reason: &GapError{f.end(), files[i+1].base},
+			})
 		}
 		segs[i].size.Store(size)
 	}
@@ -137,28 +141,28 @@ func (l *Log) load(files []fileInfo, tell func(Cut)) (err error) {
 	if l.active, err = last.acquire(); err != nil {
 		return err
 	}
-	if err := l.recover(last, tell); err != nil {
+	if err := l.recover(last, report); err != nil {
 		return err
 	}
 	l.end.Store(int64(last.end()))
-	// What an earlier run left unflushed would otherwise come on top of what this one may.
+	// An earlier process may have left unflushed messages. They would add to the number that I6 allows this one.
 	if err := l.active.Sync(); err != nil {
 		return err
 	}
-	l.named = true
+	l.nameDurable = true
 	return l.fs.SyncDir(l.dir)
 }
 
-// makeDir makes a partition's directory, durably.
+// makeDir creates a directory, and fsyncs its parent.
 func makeDir(fsys vfs.FS, dir string) error {
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	// Also of one that was there: a run that was killed may have made it an instant ago.
+	// The fsync is needed even if the directory existed, because a killed process may have created it just before.
 	return fsys.SyncDir(path.Dir(path.Clean(dir)))
 }
 
-// create begins a file at base. mu is held, or the log not yet seen by others.
+// create adds an empty active segment at base. mu is held, or the log is not shared yet.
 func (l *Log) create(base Offset) error {
 	s := &segment{fs: l.fs, dir: l.dir, name: fileName(base), base: base}
 	f, err := l.fs.OpenFile(s.path(), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
@@ -166,20 +170,20 @@ func (l *Log) create(base Offset) error {
 		return err
 	}
 	s.desc.Adopt(f)
-	l.active, l.named = f, false
+	l.active, l.nameDurable = f, false
 	l.end.Store(int64(base))
 	l.segments.Append(s)
 	return nil
 }
 
-// Partition is whose log it is.
+// Partition returns the log's partition.
 func (l *Log) Partition() TopicPartition { return l.partition }
 
-// FirstOffset is the oldest entry's, EndOffset where the next will be.
+// FirstOffset returns the offset of the oldest entry. EndOffset returns the offset that the next entry gets.
 func (l *Log) FirstOffset() Offset { return l.segments.Load()[0].base }
 func (l *Log) EndOffset() Offset   { return Offset(l.end.Load()) }
 
-// Err is nil, or why the log failed for good.
+// Err returns the I/O error that failed the log, or nil.
 func (l *Log) Err() error {
 	if err := l.failure.Load(); err != nil {
 		return err
@@ -187,8 +191,8 @@ func (l *Log) Err() error {
 	return nil
 }
 
-// usable is nil, or why nothing can be done any more. mu is held.
-func (l *Log) usable() error {
+// checkUsable returns a *FailedError if the log has failed or is closed. mu is held.
+func (l *Log) checkUsable() error {
 	if err := l.failure.Load(); err != nil {
 		return err
 	}
@@ -198,15 +202,15 @@ func (l *Log) usable() error {
 	return nil
 }
 
-// fail ends the log for good: what is on disk is no longer known.
+// fail marks the log as failed until it is reopened, because the state of its files is unknown.
 func (l *Log) fail(err error) error {
 	l.failure.CompareAndSwap(nil, &FailedError{l.partition, err})
 	return l.failure.Load()
 }
 
-// Close flushes and closes the log. Whoever reads or sends from it may end that.
+// Close flushes and closes the log. Reads and sends that are in progress can finish.
 func (l *Log) Close() error {
-	if l.ownFlush {
+	if l.ownsFlusher {
 		l.flusher.stop()
 	}
 	l.mu.Lock()
@@ -220,11 +224,11 @@ func (l *Log) Close() error {
 	defer l.deleting.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return errors.Join(err, l.shut())
+	return errors.Join(err, l.closeFiles())
 }
 
-// shut closes what is open. mu is held, or the log not yet seen by others.
-func (l *Log) shut() error {
+// closeFiles closes the segments and releases the directory's lock. mu is held, or the log is not shared yet.
+func (l *Log) closeFiles() error {
 	if l.closed {
 		return nil
 	}
@@ -244,11 +248,11 @@ type SegmentInfo struct {
 	Name     string
 	Base     Offset
 	Bytes    int64
-	Modified time.Time // of the file
+	Modified time.Time // the file's modification time
 	Active   bool      // the newest, which is never deleted
 }
 
-// Segments describes the files, the oldest first.
+// Segments describes the log's files, oldest first.
 func (l *Log) Segments() ([]SegmentInfo, error) {
 	segs := l.segments.Load()
 	infos := make([]SegmentInfo, 0, len(segs))

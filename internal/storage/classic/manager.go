@@ -17,47 +17,48 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// ManagerOptions say how a directory of topics is kept.
+// ManagerOptions are the arguments of OpenManager.
 type ManagerOptions struct {
 	FS     vfs.FS
 	Dir    string // created if missing
-	Config Config // of each log
-	// Delete is the policy that the cleaner applies to each log every CleanInterval; nil: nothing is deleted.
+	Config Config // applies to each log
+	// Delete is the retention policy, which is applied to each log every CleanInterval. If it is nil, nothing is
+	// deleted.
 	Delete        Policy
 	CleanInterval time.Duration
-	// Partitions is how many a topic has that does not have more on disk; at least 1.
+	// Partitions is the number of partitions of a topic, unless the topic has more on disk. It is at least 1.
 	Partitions int32
-	Log        *slog.Logger // nil: discard
+	Log        *slog.Logger // nil discards the output
 }
 
-// partitionsMax bounds Partitions and what a directory's name may claim.
+// partitionsMax bounds ManagerOptions.Partitions, and the partition number in a directory's name.
 const partitionsMax = 100_000
 
-// logsMax bounds the logs that Create makes: whoever may produce may make topics.
+// logsMax bounds the logs that Create adds, because any producer can create topics.
 const logsMax = 20_000
 
 // openersMax is how many logs are opened and recovered at once.
 const openersMax = 4
 
-// A Manager owns a directory of topics: it has all logs in it open, flushes and cleans them. Two goroutines at most work for it,
-// the flusher, which lives while something is to be flushed, and the cleaner; Close ends both.
+// A Manager owns a log directory. It keeps all its logs open, flushes them and applies retention. It has at most two
+// goroutines: the flusher, while a flush is scheduled, and one for retention. Close ends both.
 type Manager struct {
-	o       ManagerOptions
-	log     *slog.Logger
-	flusher flusher
-	stop    context.CancelFunc // of the cleaner
-	cleaner sync.WaitGroup
+	o         ManagerOptions
+	log       *slog.Logger
+	flusher   flusher
+	stop      context.CancelFunc // stops the retention goroutine
+	retention sync.WaitGroup
 
 	// mu guards the fields below. It is held while a log is created.
 	mu         sync.RWMutex
 	logs       map[TopicPartition]*Log
 	failed     map[TopicPartition]error
-	partitions map[string]int32 // by topic: as many as the highest number says
+	partitions map[string]int32 // by topic: the highest partition number plus one
 	closed     bool
 }
 
-// OpenManager opens all logs in a directory and starts the background work. A log that does not open keeps its files and is
-// told by Failed; the others are open.
+// OpenManager opens all logs in a directory and starts the background work. If a log cannot be opened, its files are
+// kept, Failed reports it, and the other logs are still opened.
 func OpenManager(o ManagerOptions) (*Manager, error) {
 	o.FS = vfs.Cached(o.FS)
 	o.Partitions = max(o.Partitions, 1)
@@ -81,14 +82,14 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 		o: o, log: o.Log,
 		logs: map[TopicPartition]*Log{}, failed: map[TopicPartition]error{}, partitions: map[string]int32{},
 	}
-	var openers errgroup.Group // not WithContext: one that fails must not keep the others from opening
+	var openers errgroup.Group // without a context, so that one failure does not cancel the other logs
 	openers.SetLimit(openersMax)
 	for _, d := range dirs {
 		openers.Go(func() error {
 			l, err := m.open(d.Partition, d.Dir)
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			m.keep(d.Partition, l, err)
+			m.register(d.Partition, l, err)
 			return nil
 		})
 	}
@@ -96,13 +97,13 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 	var ctx context.Context
 	ctx, m.stop = context.WithCancel(context.Background())
 	if o.Delete != nil && o.CleanInterval > 0 {
-		m.cleaner.Go(func() { segments.Repeat(ctx, o.CleanInterval, o.CleanInterval, m.clean) })
+		m.retention.Go(func() { segments.Repeat(ctx, o.CleanInterval, o.CleanInterval, m.applyRetention) })
 	}
 	return m, nil
 }
 
-// keep remembers an opened log, or why it did not open. mu is held.
-func (m *Manager) keep(tp TopicPartition, l *Log, err error) {
+// register records an opened log, or the error that kept it from opening. mu is held.
+func (m *Manager) register(tp TopicPartition, l *Log, err error) {
 	if err != nil {
 		m.failed[tp] = err
 		m.log.Error("cannot open a log", "partition", tp.String(), "error", err)
@@ -125,8 +126,8 @@ type PartitionDir struct {
 	Dir       string
 }
 
-// ListPartitions lists the partitions' directories in dir, in either form of their names, by topic and number. Whatever else
-// lies there is left alone.
+// ListPartitions lists the partition directories in dir, sorted by topic and partition. It accepts both forms of
+// ParseDirName, and ignores other entries.
 func ListPartitions(fsys vfs.FS, dir string) ([]PartitionDir, error) {
 	list, err := fsys.ReadDir(dir)
 	if err != nil {
@@ -139,24 +140,28 @@ func ListPartitions(fsys vfs.FS, dir string) ([]PartitionDir, error) {
 		}
 	}
 	slices.SortStableFunc(dirs, func(a, b PartitionDir) int {
-		return cmp.Or(cmp.Compare(a.Partition.Topic, b.Partition.Topic), cmp.Compare(a.Partition.Partition, b.Partition.Partition))
+		return cmp.Or(
+			cmp.Compare(a.Partition.Topic, b.Partition.Topic),
+			cmp.Compare(a.Partition.Partition, b.Partition.Partition),
+		)
 	})
 	for i := 1; i < len(dirs); i++ {
 		if dirs[i].Partition == dirs[i-1].Partition {
-			return nil, &DirError{dir, fmt.Errorf("%s and %s are the same partition: move one of them away", path.Base(dirs[i-1].Dir), path.Base(dirs[i].Dir))}
+			return nil, &DirError{dir, fmt.Errorf("%s and %s are the same partition: move one of them away",
+				path.Base(dirs[i-1].Dir), path.Base(dirs[i].Dir))}
 		}
 	}
 	return dirs, nil
 }
 
-// Log returns a partition's log, nil if there is none or it did not open.
+// Log returns a partition's log, or nil if it does not exist or could not be opened.
 func (m *Manager) Log(tp TopicPartition) *Log {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.logs[tp]
 }
 
-// Logs returns all open logs, in no order.
+// Logs returns all open logs, in no particular order.
 func (m *Manager) Logs() []*Log {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -167,7 +172,7 @@ func (m *Manager) Logs() []*Log {
 	return logs
 }
 
-// Failed tells of the logs that did not open.
+// Failed returns the error of each log that could not be opened.
 func (m *Manager) Failed() map[TopicPartition]error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -178,14 +183,14 @@ func (m *Manager) Failed() map[TopicPartition]error {
 	return failed
 }
 
-// Partitions is how many a topic has: those on disk, or as many as a new topic gets.
+// Partitions returns a topic's number of partitions: the number on disk or that of a new topic, whichever is larger.
 func (m *Manager) Partitions(topic string) int32 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return max(m.partitions[topic], m.o.Partitions)
 }
 
-// A NoPartitionError means that a topic has, and may have, no such partition.
+// A NoPartitionError means that a partition does not exist and cannot be created.
 type NoPartitionError struct {
 	Partition TopicPartition
 	Reason    string
@@ -193,7 +198,7 @@ type NoPartitionError struct {
 
 func (e *NoPartitionError) Error() string { return fmt.Sprintf("%s: %s", e.Partition, e.Reason) }
 
-// Create returns a partition's log, a new one if there is none yet.
+// Create returns a partition's log, and creates it if it does not exist.
 func (m *Manager) Create(tp TopicPartition) (*Log, error) {
 	if l := m.Log(tp); l != nil {
 		return l, nil
@@ -212,7 +217,7 @@ func (m *Manager) Create(tp TopicPartition) (*Log, error) {
 	case l != nil:
 		return l, nil
 	case err != nil:
-		return nil, err // a new log would take the place of files that are there
+		return nil, err // a new log would replace the existing files
 	case len(m.logs) >= logsMax:
 		return nil, &NoPartitionError{tp, fmt.Sprintf("the limit of %d logs is reached", len(m.logs))}
 	}
@@ -220,18 +225,18 @@ func (m *Manager) Create(tp TopicPartition) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.keep(tp, l, nil)
+	m.register(tp, l, nil)
 	return l, nil
 }
 
-// clean applies the policy to each log.
-func (m *Manager) clean(ctx context.Context) {
+// applyRetention applies the retention policy to each log.
+func (m *Manager) applyRetention(ctx context.Context) {
 	for _, l := range m.Logs() {
 		if ctx.Err() != nil {
 			return
 		}
-		gone, err := l.DeleteSegments(m.o.Delete)
-		for _, s := range gone {
+		deleted, err := l.DeleteSegments(m.o.Delete)
+		for _, s := range deleted {
 			m.log.Info("segment was deleted", "partition", l.partition.String(), "file", s.Name, "bytes", s.Bytes)
 		}
 		if err != nil {
@@ -240,10 +245,10 @@ func (m *Manager) clean(ctx context.Context) {
 	}
 }
 
-// Close ends the background work, flushes and closes all logs.
+// Close stops the background work, and flushes and closes all logs.
 func (m *Manager) Close() error {
 	m.stop()
-	m.cleaner.Wait()
+	m.retention.Wait()
 	m.flusher.stop()
 	m.mu.Lock()
 	m.closed = true

@@ -363,7 +363,7 @@ func FuzzDirectory(f *testing.F) {
 		end := l.EndOffset()
 		first, err := l.Append(Message{Payload: []byte("more")})
 		if err != nil {
-			if errors.Is(err, errOffsetsEnd) {
+			if errors.Is(err, errOffsetOverflow) {
 				return
 			}
 			t.Fatal(err)

@@ -1,6 +1,7 @@
 package classic
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -12,16 +13,17 @@ import (
 
 const (
 	fileSuffix = ".kafka"
-	// fileDigits is the width of the names that are written: the design page's. Names of any width are read.
+	// fileDigits is the width of the offset in new files' names, as in Kafka 0.7's design document. Names of any width
+	// are read.
 	fileDigits   = 11
 	topicNameMax = 249
 	lockName     = ".lock"
 )
 
-// fileName is the name of the file whose first entry has the offset base.
+// fileName returns the name of the file whose first entry has the offset base.
 func fileName(base Offset) string { return fmt.Sprintf("%0*d%s", fileDigits, base, fileSuffix) }
 
-// parseFileName reads a file's name. ok is false for what is no file of a log.
+// parseFileName returns the base offset in a segment file's name. ok is false for any other name.
 func parseFileName(name string) (base Offset, ok bool) {
 	digits, found := strings.CutSuffix(name, fileSuffix)
 	if !found || !allDigits(digits) {
@@ -35,11 +37,11 @@ func allDigits(s string) bool {
 	return s != "" && strings.Trim(s, "0123456789") == ""
 }
 
-// DirName is the name of a partition's directory, as the design page has it.
+// DirName returns the name of a partition's directory, in the form of Kafka 0.7's design document: TOPIC_PARTITION.
 func DirName(tp TopicPartition) string { return tp.String() }
 
-// ParseDirName reads the name of a partition's directory: TOPIC_PARTITION, or TOPIC-PARTITION as 0.7 wrote it. ok is false
-// for what is neither.
+// ParseDirName parses the name of a partition's directory: TOPIC_PARTITION, or TOPIC-PARTITION as Kafka 0.7 wrote it.
+// ok is false for any other name.
 func ParseDirName(name string) (tp TopicPartition, ok bool) {
 	topic := strings.TrimRight(name, "0123456789")
 	digits := name[len(topic):]
@@ -53,19 +55,19 @@ func ParseDirName(name string) (tp TopicPartition, ok bool) {
 	}
 	topic = topic[:len(topic)-1]
 	n, err := strconv.ParseInt(digits, 10, 32)
-	// t_01 would be a second directory of t_1.
+	// Leading zeros are refused, because t_01 would be a second directory for t_1.
 	if err != nil || strconv.FormatInt(n, 10) != digits || !legalTopic(topic) {
 		return TopicPartition{}, false
 	}
 	return TopicPartition{topic, int32(n)}, true
 }
 
-// legalTopic keeps out names that would not stay within their directory. 0.7 took all others.
+// legalTopic refuses names that are too long or would escape the log directory. Kafka 0.7 accepted all other names.
 func legalTopic(name string) bool {
 	return name != "" && name != "." && name != ".." && len(name) <= topicNameMax && !strings.ContainsAny(name, "/\\\x00")
 }
 
-// A fileInfo is a log's file, as its directory shows it.
+// A fileInfo describes a segment file in a directory listing.
 type fileInfo struct {
 	name string
 	base Offset
@@ -74,7 +76,7 @@ type fileInfo struct {
 
 func (f fileInfo) end() Offset { return f.base + Offset(f.size) }
 
-// listFiles reads a partition's directory: its files by offset. Whatever else lies there is left alone.
+// listFiles lists the segment files in a partition's directory, sorted by base offset. It ignores other entries.
 func listFiles(fsys vfs.FS, dir string) ([]fileInfo, error) {
 	list, err := fsys.ReadDir(dir)
 	if err != nil {
@@ -86,30 +88,29 @@ func listFiles(fsys vfs.FS, dir string) ([]fileInfo, error) {
 		if !ok || d.IsDir() {
 			continue
 		}
-		info, err := sizeOf(fsys, dir, d)
+		size, err := sizeOf(fsys, dir, d)
 		if err != nil {
 			return nil, err
 		}
-		if info+int64(base) < 0 {
-			return nil, &DirError{dir, fmt.Errorf("%s has %d bytes, which end beyond the last offset", d.Name(), info)}
+		if size+int64(base) < 0 {
+			return nil, &DirError{dir, fmt.Errorf("%s has %d bytes, which end beyond the last offset",
+				d.Name(), size)}
 		}
-		files = append(files, fileInfo{d.Name(), base, info})
+		files = append(files, fileInfo{d.Name(), base, size})
 	}
 	slices.SortFunc(files, func(a, b fileInfo) int {
-		if a.base != b.base {
-			return cmpOffset(a.base, b.base)
-		}
-		return strings.Compare(a.name, b.name)
+		return cmp.Or(cmp.Compare(a.base, b.base), strings.Compare(a.name, b.name))
 	})
 	for i := 1; i < len(files); i++ {
 		if files[i].base == files[i-1].base {
-			return nil, &DirError{dir, fmt.Errorf("%s and %s have the same offset: move one of them away", files[i-1].name, files[i].name)}
+			return nil, &DirError{dir, fmt.Errorf("%s and %s have the same offset: move one of them away",
+				files[i-1].name, files[i].name)}
 		}
 	}
 	return files, nil
 }
 
-// sizeOf is the size of a file, through a symbolic link if it is one.
+// sizeOf returns the size of a file, and follows a symbolic link.
 func sizeOf(fsys vfs.FS, dir string, d fs.DirEntry) (int64, error) {
 	if d.Type()&fs.ModeSymlink != 0 {
 		info, err := fsys.Stat(dir + "/" + d.Name())
@@ -123,14 +124,4 @@ func sizeOf(fsys vfs.FS, dir string, d fs.DirEntry) (int64, error) {
 		return 0, err
 	}
 	return info.Size(), nil
-}
-
-func cmpOffset(a, b Offset) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }

@@ -6,19 +6,20 @@ import (
 )
 
 const (
-	// LatestTime and EarliestTime stand for the log's end and for its first offset, in OffsetsBefore.
+	// LatestTime and EarliestTime make OffsetsBefore return the log end offset and the first offset.
 	LatestTime   = -1
 	EarliestTime = -2
 )
 
-// OffsetsBefore returns offsets that are good to begin at, the newest first, at most n: those of the files that were last
-// changed at or before ms (since 1970), and the log's end if the newest file is not empty and that was before ms. LatestTime
-// begins with the log's end, EarliestTime is the first offset alone.
+// OffsetsBefore returns up to n offsets at which a consumer can start, newest first. They are the base offsets of the
+// segments that were last modified at or before ms, in Unix milliseconds. The log end offset counts as one more
+// segment, modified now, unless the active segment is empty. With LatestTime the list begins at the log end offset.
+// With EarliestTime it holds only the first offset.
 func (l *Log) OffsetsBefore(ms int64, n int) ([]Offset, error) {
 	if n <= 0 {
 		return nil, nil
 	}
-	end := l.EndOffset() // before the segments: see Log
+	end := l.EndOffset() // loaded before the segments; see Log
 	if ms == EarliestTime {
 		return []Offset{l.FirstOffset()}, nil
 	}
@@ -26,22 +27,22 @@ func (l *Log) OffsetsBefore(ms int64, n int) ([]Offset, error) {
 	if err != nil {
 		return nil, err
 	}
-	type at struct {
+	type candidate struct {
 		offset Offset
 		ms     int64
 	}
-	all := make([]at, 0, len(infos)+1)
+	all := make([]candidate, 0, len(infos)+1)
 	for _, s := range infos {
 		if s.Base <= end {
-			all = append(all, at{s.Base, s.Modified.UnixMilli()})
+			all = append(all, candidate{s.Base, s.Modified.UnixMilli()})
 		}
 	}
 	if len(all) == 0 || all[len(all)-1].offset < end {
-		all = append(all, at{end, time.Now().UnixMilli()})
+		all = append(all, candidate{end, time.Now().UnixMilli()})
 	}
 	slices.Reverse(all)
 	if ms != LatestTime {
-		i := slices.IndexFunc(all, func(a at) bool { return a.ms <= ms })
+		i := slices.IndexFunc(all, func(a candidate) bool { return a.ms <= ms })
 		if i < 0 {
 			return nil, nil
 		}

@@ -9,30 +9,30 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// A place is where in the files an offset is. The caller releases it, unless it is at the log's end.
-type place struct {
-	seg    *segment // nil: the log's end
-	file   vfs.File
-	pos    int64
-	rest   int64 // bytes from pos to the end of what the file shows
-	offset Offset
+// A location is the file position of an offset. It holds its segment open until release.
+type location struct {
+	seg       *segment // nil at the log end offset
+	file      vfs.File
+	pos       int64
+	remaining int64 // the segment's readable bytes from pos on
+	offset    Offset
 }
 
-func (p *place) release() {
+func (p *location) release() {
 	if p.seg != nil {
 		p.seg.release()
-		*p = place{}
+		*p = location{}
 	}
 }
 
-// listRetries bounds how often a read begins again because a deletion took the segment that it had chosen.
-const listRetries = 100
+// locateRetries bounds how often a read starts again because retention deleted the segment that it had chosen.
+const locateRetries = 100
 
-// locate finds the entry at offset. overHoles: where offset is the end of a file and the next begins behind a hole, that next
-// one is meant.
-func (l *Log) locate(offset Offset, overHoles bool) (place, error) {
-	for range listRetries {
-		p, err := l.locateOnce(offset, overHoles)
+// locate finds the entry at offset. With skipGaps, an offset at the end of a segment that is followed by a gap stands
+// for the first entry of the next segment.
+func (l *Log) locate(offset Offset, skipGaps bool) (location, error) {
+	for range locateRetries {
+		p, err := l.locateOnce(offset, skipGaps)
 		if !errors.Is(err, segments.ErrGone) {
 			return p, err
 		}
@@ -40,76 +40,77 @@ func (l *Log) locate(offset Offset, overHoles bool) (place, error) {
 		closed := l.closed
 		l.mu.Unlock()
 		if closed {
-			return place{}, &FailedError{l.partition, errClosed}
+			return location{}, &FailedError{l.partition, errClosed}
 		}
 	}
-	return place{}, fmt.Errorf("%s: %w", l.partition, segments.ErrGone)
+	return location{}, fmt.Errorf("%s: %w", l.partition, segments.ErrGone)
 }
 
-func (l *Log) locateOnce(offset Offset, overHoles bool) (place, error) {
-	end := l.EndOffset() // before the segments: see Log
+func (l *Log) locateOnce(offset Offset, skipGaps bool) (location, error) {
+	end := l.EndOffset() // loaded before the segments; see Log
 	segs := l.segments.Load()
-	outside := func() error { return &OutOfRangeError{l.partition, offset, segs[0].base, end} }
+	outOfRange := func() error { return &OutOfRangeError{l.partition, offset, segs[0].base, end} }
 	if offset < segs[0].base || offset > end {
-		return place{}, outside()
+		return location{}, outOfRange()
 	}
 	if offset == end {
-		return place{offset: offset}, nil
+		return location{offset: offset}, nil
 	}
 	i := find(segs, offset)
 	s := segs[i]
 	if offset < s.base {
-		if !overHoles || offset != segs[i-1].end() {
-			return place{}, outside()
+		if !skipGaps || offset != segs[i-1].end() {
+			return location{}, outOfRange()
 		}
 		offset = s.base
 		if offset == end {
-			return place{offset: offset}, nil
+			return location{offset: offset}, nil
 		}
 	}
 	pos, size := int64(offset-s.base), s.size.Load()
 	f, err := s.acquire()
 	if err != nil {
-		return place{}, err
+		return location{}, err
 	}
-	begins, err := s.begins(f, pos, size)
+	begins, err := s.entryBeginsAt(f, pos, size)
 	if err == nil && !begins {
-		err = outside()
+		err = outOfRange()
 	}
 	if err != nil {
 		s.release()
-		return place{}, err
+		return location{}, err
 	}
-	return place{s, f, pos, size - pos, offset}, nil
+	return location{s, f, pos, size - pos, offset}, nil
 }
 
 // ReadOptions bound a read.
 type ReadOptions struct {
-	Bytes int // the chunk that is read at first, at least 1
-	// BytesMax bounds the chunk, which is doubled while no entry fits; less than Bytes: it is not doubled.
+	Bytes int // the size of the first chunk to read, at least 1
+	// BytesMax bounds the chunk's size, which is doubled until an entry fits. If it is below Bytes, the chunk never
+	// grows.
 	BytesMax int
-	Buffer   []byte // what was read before and is no longer needed: its room is used again
+	Buffer   []byte // a buffer to reuse, such as that of an earlier read
 }
 
-// A MessageSet is whole entries that lie behind each other.
+// A MessageSet is a sequence of complete, consecutive entries.
 type MessageSet struct {
-	First Offset // of the first entry: beyond the offset that was asked for when a hole begins there
+	First Offset // the first entry's offset; above the requested offset if a gap begins there
 	bytes []byte
 }
 
-// Next is the offset behind the last entry, which the next read asks for.
+// Next returns the offset after the last entry, where the next read starts.
 func (m MessageSet) Next() Offset { return m.First + Offset(len(m.bytes)) }
 
-// Bytes are the entries as they are in the file.
+// Bytes returns the entries as they are stored in the file.
 func (m MessageSet) Bytes() []byte { return m.bytes }
 
-// All goes through the entries. Their CRCs were not looked at: see Entry.Check.
+// All iterates over the entries with their offsets. It does not check their CRCs; Entry.Check does.
 func (m MessageSet) All() iter.Seq2[Offset, Entry] {
 	return func(yield func(Offset, Entry) bool) {
 		for pos := 0; pos < len(m.bytes); {
 			e, err := FirstEntry(m.bytes[pos:])
 			if err != nil {
-				return // not within the bytes that whole left
+				return // unreachable, because completePrefix accepted these bytes
 			}
 			if !yield(m.First+Offset(pos), e) {
 				return
@@ -119,8 +120,9 @@ func (m MessageSet) All() iter.Seq2[Offset, Entry] {
 	}
 }
 
-// whole is how many of b's bytes are whole entries, and why the next is none; nil: all are.
-func whole(b []byte) (n int, fault error) {
+// completePrefix returns how many bytes at the start of b are complete entries. invalid says why the next bytes are not
+// one, and is nil if all of b is.
+func completePrefix(b []byte) (n int, invalid error) {
 	for n < len(b) {
 		e, err := FirstEntry(b[n:])
 		if err != nil {
@@ -131,9 +133,9 @@ func whole(b []byte) (n int, fault error) {
 	return n, nil
 }
 
-// Read returns the whole entries in a chunk from offset on, none at the log's end. It ends with the file that it begins in.
-// *OutOfRangeError: no entry begins at offset; *ChunkTooSmallError: the first is larger than BytesMax; *CorruptError: what is
-// there is no entry.
+// Read returns the complete entries in a chunk that starts at offset, or none at the log end offset. A chunk never
+// spans two files. The error is an *OutOfRangeError if no entry begins at offset, a *ChunkTooSmallError if the first
+// entry exceeds BytesMax, and a *CorruptError if it is malformed.
 func (l *Log) Read(offset Offset, o ReadOptions) (MessageSet, error) {
 	p, err := l.locate(offset, true)
 	if err != nil {
@@ -144,7 +146,7 @@ func (l *Log) Read(offset Offset, o ReadOptions) (MessageSet, error) {
 	}
 	defer p.release()
 	for chunk := max(o.Bytes, 1); ; {
-		n := int(min(int64(chunk), p.rest))
+		n := int(min(int64(chunk), p.remaining))
 		if cap(o.Buffer) < n {
 			o.Buffer = make([]byte, n)
 		}
@@ -152,16 +154,18 @@ func (l *Log) Read(offset Offset, o ReadOptions) (MessageSet, error) {
 		if err := readFull(p.file, b, p.pos); err != nil {
 			return MessageSet{}, fmt.Errorf("%s: %s: %w", l.partition, p.seg.name, err)
 		}
-		fits, fault := whole(b)
+		fits, invalid := completePrefix(b)
 		if fits > 0 {
 			return MessageSet{p.offset, b[:fits]}, nil
 		}
 		var partial *PartialError
-		if !errors.As(fault, &partial) || int64(n) == p.rest {
-			return MessageSet{}, &CorruptError{l.partition, p.seg.name, p.pos, p.offset, fault}
+		if !errors.As(invalid, &partial) || int64(n) == p.remaining {
+			return MessageSet{}, &CorruptError{l.partition, p.seg.name, p.pos, p.offset, invalid}
 		}
-		if partial.Need > p.rest {
-			return MessageSet{}, &CorruptError{l.partition, p.seg.name, p.pos, p.offset, &PartialError{partial.Need, p.rest}}
+		if partial.Need > p.remaining {
+			return MessageSet{}, &CorruptError{
+				l.partition, p.seg.name, p.pos, p.offset, &PartialError{partial.Need, p.remaining},
+			}
 		}
 		if chunk >= o.BytesMax {
 			need, err := p.entrySize()
@@ -174,27 +178,27 @@ func (l *Log) Read(offset Offset, o ReadOptions) (MessageSet, error) {
 	}
 }
 
-// entrySize is the size that the entry says it has.
-func (p *place) entrySize() (int64, error) {
+// entrySize returns the size that the entry's header declares.
+func (p *location) entrySize() (int64, error) {
 	var b [headerMax]byte
-	n := min(p.rest, headerMax)
+	n := min(p.remaining, headerMax)
 	if err := readFull(p.file, b[:n], p.pos); err != nil {
 		return 0, err
 	}
-	h, _ := parseHeader(b[:n], p.rest)
+	h, _ := parseHeader(b[:n], p.remaining)
 	return h.size, nil
 }
 
-// A Reset is what a Reader does when its offset is not, or no longer, in the log.
+// A Reset is what a Reader does when its offset is out of range, like a consumer's auto.offset.reset.
 type Reset int
 
 const (
 	Fail     Reset = iota // Next returns the *OutOfRangeError
-	Earliest              // it goes on at the first offset
-	Latest                // it goes on at the log's end
+	Earliest              // continue at the first offset
+	Latest                // continue at the log end offset
 )
 
-// A Reader reads a log from an offset on. It is one goroutine's.
+// A Reader reads a log sequentially. It is not safe for concurrent use.
 type Reader struct {
 	log    *Log
 	offset Offset
@@ -203,34 +207,34 @@ type Reader struct {
 	resets int
 }
 
-// NewReader reads from an offset on. The buffer of o is the reader's own from here on.
+// NewReader returns a Reader that starts at from. The Reader takes ownership of o.Buffer.
 func (l *Log) NewReader(from Offset, reset Reset, o ReadOptions) *Reader {
 	return &Reader{log: l, offset: from, reset: reset, o: o}
 }
 
-// Offset is where the next read begins, Resets how often the reader lost its place.
+// Offset returns the offset of the next read. Resets returns how often the offset was out of range and was reset.
 func (r *Reader) Offset() Offset { return r.offset }
 func (r *Reader) Resets() int    { return r.resets }
 
-// Next returns the next entries, which are valid, in memory that the call after it uses again; none at the log's end. An entry
-// that is not valid is a *CorruptError, once the reader stands before it.
+// Next returns the next entries and checks their CRCs. It returns none at the log end offset. The following call reuses
+// their memory. Next stops before an invalid entry, and the following call returns a *CorruptError for it.
 func (r *Reader) Next() (MessageSet, error) {
 	set, err := r.log.Read(r.offset, r.o)
 	for r.reset != Fail {
-		outside, ok := errors.AsType[*OutOfRangeError](err)
+		outOfRange, ok := errors.AsType[*OutOfRangeError](err)
 		if !ok {
 			break
 		}
-		to := outside.First
+		to := outOfRange.First
 		if r.reset == Latest {
-			to = outside.Last
+			to = outOfRange.Last
 		}
 		if to == r.offset {
-			break // it would go on being outside
+			break // resetting to the same offset would fail again
 		}
 		r.resets++
 		r.offset = to
-		set, err = r.log.Read(r.offset, r.o) // deletes may have been faster again
+		set, err = r.log.Read(r.offset, r.o) // retention may have deleted the new offset too
 	}
 	if err != nil {
 		return MessageSet{}, err
@@ -239,8 +243,8 @@ func (r *Reader) Next() (MessageSet, error) {
 		r.o.Buffer = set.bytes
 	}
 	for offset, e := range set.All() {
-		fault := e.Check()
-		if fault == nil {
+		invalid := e.Check()
+		if invalid == nil {
 			continue
 		}
 		if offset > set.First {
@@ -249,7 +253,7 @@ func (r *Reader) Next() (MessageSet, error) {
 		}
 		segs := r.log.segments.Load()
 		s := segs[min(find(segs, offset), len(segs)-1)]
-		return MessageSet{}, &CorruptError{r.log.partition, s.name, int64(offset - s.base), offset, fault}
+		return MessageSet{}, &CorruptError{r.log.partition, s.name, int64(offset - s.base), offset, invalid}
 	}
 	r.offset = set.Next()
 	return set, nil

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// The requests of 0.7:
+// The requests of Kafka 0.7:
 //
 //	request  = length:int32  type:int16  body
 //	header   = topicLength:int16 topic partition:int32
@@ -22,9 +22,9 @@ const (
 	offsetsRequest      = 4
 )
 
-// A RequestError means that a frame is no request; its connection ends.
+// A RequestError means that a frame is malformed. The server closes its connection.
 type RequestError struct {
-	Pos    int // in the frame, behind its length
+	Pos    int // the position in the frame, after the length field
 	Reason string
 }
 
@@ -32,19 +32,21 @@ func (e *RequestError) Error() string {
 	return fmt.Sprintf("byte %d of the request: %s", e.Pos, e.Reason)
 }
 
-// A request is one part of a frame: a produce, a fetch or an offsets request. Its slices are the frame's.
+// A request is the part of a frame that concerns one partition: a produce, a fetch or an offsets request. Its slices
+// point into the frame.
 type request struct {
 	tp     TopicPartition
-	set    []byte // of a produce
-	offset Offset // of a fetch
-	time   int64  // of an offsets request
-	max    int32  // bytes of a fetch, number of an offsets request
+	set    []byte // produce: the message set
+	offset Offset // fetch: the first offset
+	time   int64  // offsets: the time, in Unix milliseconds
+	max    int32  // fetch: the most bytes to return; offsets: the most offsets
 }
 
-// requestMin is the least that a part of a multi-request has: an empty topic's header and a set's length.
+// requestMin is the smallest size of a part of a multi-request: a header with an empty topic, and a message set's
+// length.
 const requestMin = 2 + 4 + 4
 
-// decoder reads a frame.
+// A decoder reads the fields of a frame. After its first error, it returns zero values.
 type decoder struct {
 	b   []byte
 	pos int
@@ -109,7 +111,7 @@ func (d *decoder) part(kind int16) (r request) {
 	return r
 }
 
-// parseRequest reads a frame, which is what follows the length.
+// parseRequest parses a frame, without its length field.
 func parseRequest(frame []byte) (kind int16, parts []request, err error) {
 	d := decoder{b: frame}
 	n := 1

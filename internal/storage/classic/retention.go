@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// A Policy looks at a log's segments, the oldest first, and returns how many of the oldest may go. The newest stays whatever it
-// says.
+// A Policy is a retention rule. It gets a log's segments, oldest first, and returns how many of the oldest to delete.
+// The active segment is kept in any case.
 type Policy func(segs []SegmentInfo) int
 
-// OlderThan lets go of segments that nobody wrote to for longer than age.
+// OlderThan deletes segments that were last modified more than age ago.
 func OlderThan(age time.Duration) Policy {
 	return func(segs []SegmentInfo) int {
 		now := time.Now()
@@ -25,7 +25,7 @@ func OlderThan(age time.Duration) Policy {
 // Days is OlderThan in days.
 func Days(n int) Policy { return OlderThan(time.Duration(n) * 24 * time.Hour) }
 
-// KeepBytes lets go of the oldest segments as long as the newest bytes remain.
+// KeepBytes deletes the oldest segments, as long as the log keeps at least the given number of bytes.
 func KeepBytes(bytes int64) Policy {
 	return func(segs []SegmentInfo) int {
 		var total int64
@@ -41,7 +41,7 @@ func KeepBytes(bytes int64) Policy {
 	}
 }
 
-// Any lets go of what one of the policies does; without policies nothing goes.
+// Any deletes the segments that at least one of the policies deletes. Without policies it deletes nothing.
 func Any(policies ...Policy) Policy {
 	return func(segs []SegmentInfo) int {
 		n := 0
@@ -52,7 +52,7 @@ func Any(policies ...Policy) Policy {
 	}
 }
 
-// Every lets go of what all of the policies do; without policies nothing goes.
+// Every deletes the segments that all of the policies delete. Without policies it deletes nothing.
 func Every(policies ...Policy) Policy {
 	return func(segs []SegmentInfo) int {
 		if len(policies) == 0 {
@@ -66,9 +66,9 @@ func Every(policies ...Policy) Policy {
 	}
 }
 
-// DeleteSegments removes the oldest segments that the policy lets go, never the newest, and returns what went. Reads and sends
-// that have begun go on from the removed files. After an error the log is without them, while their files may come back with
-// the next Open.
+// DeleteSegments deletes the oldest segments that the policy selects, except the active one, and returns them. Reads
+// and sends that are in progress continue from the deleted files. If removing a file fails, its segment still leaves
+// the log, but may reappear at the next Open.
 func (l *Log) DeleteSegments(p Policy) ([]SegmentInfo, error) {
 	l.deleting.Lock()
 	defer l.deleting.Unlock()
@@ -80,13 +80,13 @@ func (l *Log) DeleteSegments(p Policy) ([]SegmentInfo, error) {
 	if n <= 0 {
 		return nil, nil
 	}
-	gone, err := l.drop(n)
+	deleted, err := l.dropOldest(n)
 	if err != nil {
 		return nil, err
 	}
-	// The oldest first: what a crash leaves of these then ends where the log begins, or before a hole.
+	// Files are removed oldest first, so that those that survive a crash end at the log's first offset or before a gap.
 	var errs []error
-	for _, s := range gone {
+	for _, s := range deleted {
 		s.desc.Retire()
 		errs = append(errs, l.fs.Remove(s.path()))
 	}
@@ -97,19 +97,20 @@ func (l *Log) DeleteSegments(p Policy) ([]SegmentInfo, error) {
 	return infos[:n], nil
 }
 
-// drop takes the n oldest segments out of the list.
-func (l *Log) drop(n int) ([]*segment, error) {
+// dropOldest removes the n oldest segments from the list.
+func (l *Log) dropOldest(n int) ([]*segment, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return nil, err
 	}
-	if !l.named {
-		// Were the newest file's name lost and the others gone, the next Open would give offsets again (I5).
+	if !l.nameDurable {
+		// If a crash lost the active file's name after the older files were removed, the next Open would reuse offsets
+		// (I5).
 		if err := l.fs.SyncDir(l.dir); err != nil {
 			return nil, l.fail(err)
 		}
-		l.named = true
+		l.nameDurable = true
 	}
 	return l.segments.DropFirst(n), nil
 }

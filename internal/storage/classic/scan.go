@@ -10,7 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// A GapError reports that a file does not begin where the one before it ends.
+// A GapError reports that a file does not begin at the offset where the previous file ends.
 type GapError struct{ End, Next Offset }
 
 func (e *GapError) Error() string {
@@ -20,45 +20,45 @@ func (e *GapError) Error() string {
 	return fmt.Sprintf("offsets %d to %d are missing before this file", e.End, e.Next-1)
 }
 
-// An Item is an entry, or what is where one should be.
+// An Item is an entry that a Scanner found, or the invalid bytes or gap in its place.
 type Item struct {
-	File   string // base name
-	Pos    int64  // in File
-	Offset Offset // in the log
-	Size   int64  // of the entry; 0: nobody knows where it ends, and the file is not read on
+	File   string // the file's name, without its directory
+	Pos    int64  // the position in File
+	Offset Offset // the offset in the log
+	Size   int64  // the entry's size; 0 if it is unknown, and the rest of the file is skipped
 	Magic  byte
 	Attrs  byte
 	CRC    uint32
-	Err    error // why it is not valid; nil: it is
-	Entry  Entry // the whole, until the next call of Next; nil: it is no entry, or larger than the Scanner's EntryMax
+	Err    error // why the entry is invalid, or nil
+	Entry  Entry // valid until the next call of Next; nil if it is malformed or larger than EntryMax
 }
 
-// Codec is how the payload is compressed.
+// Codec returns the payload's compression codec.
 func (i Item) Codec() (record.Codec, error) { return header{attrs: i.Attrs}.codec() }
 
-// A Scanner walks the files of one partition from the first to the last, and changes nothing: it tells what is there, valid or
-// not. An entry whose CRC is wrong is an Item, and the next follows it; where no length leads on, the next file does.
+// A Scanner reads a partition's files in order, and reports every entry, valid or not. It changes nothing. After an
+// entry with a wrong CRC, it continues with the next entry. After a malformed header, it continues with the next file.
 type Scanner struct {
-	// EntryMax bounds the entries that Items hold whole.
+	// EntryMax is the size of the largest entry that is returned in Item.Entry.
 	EntryMax int
 
-	fs    vfs.FS
-	dir   string
-	files []fileInfo
-	i     int // of the file that is read, in files
-	file  vfs.File
-	walk  *walker
-	gap   bool // the gap before file i was told
-	item  Item
-	entry []byte
-	read  int64 // bytes of the files before i
-	err   error
+	fs         vfs.FS
+	dir        string
+	files      []fileInfo
+	i          int // the index of the current file
+	file       vfs.File
+	walk       *walker
+	gapChecked bool // a gap before file i has been looked for
+	item       Item
+	entry      []byte
+	read       int64 // the total size of the files before i
+	err        error
 }
 
-// scanEntryMax is EntryMax unless the caller says otherwise.
+// scanEntryMax is the default of EntryMax.
 const scanEntryMax = 256 << 20
 
-// Scan begins with the files of a partition's directory, or a single file.
+// Scan returns a Scanner for a partition's directory, or for a single file.
 func Scan(fsys vfs.FS, name string) (*Scanner, error) {
 	s := &Scanner{EntryMax: scanEntryMax, fs: fsys, dir: name}
 	info, err := fsys.Stat(name)
@@ -77,10 +77,10 @@ func Scan(fsys vfs.FS, name string) (*Scanner, error) {
 	return s, nil
 }
 
-// Files is how many there are.
+// Files returns the number of files.
 func (s *Scanner) Files() int { return len(s.files) }
 
-// Bytes is the size of all files, and Done how much of that was walked.
+// Bytes returns the total size of the files. Done returns how many of those bytes have been scanned.
 func (s *Scanner) Bytes() (n int64) {
 	for _, f := range s.files {
 		n += f.size
@@ -95,7 +95,7 @@ func (s *Scanner) Done() int64 {
 	return s.read + s.walk.pos
 }
 
-// First is the offset of the first file, and End where the last ends.
+// First returns the base offset of the first file. End returns the offset at which the last file ends.
 func (s *Scanner) First() Offset {
 	if len(s.files) == 0 {
 		return 0
@@ -110,21 +110,21 @@ func (s *Scanner) End() Offset {
 	return s.files[len(s.files)-1].end()
 }
 
-// SkipTo leaves out the files that lie wholly before offset. It is called before the first Next.
+// SkipTo skips the files that end at or before offset. Call it before the first Next.
 func (s *Scanner) SkipTo(offset Offset) {
 	for s.i < len(s.files)-1 && s.files[s.i+1].base <= offset {
 		s.read += s.files[s.i].size
 		s.i++
 	}
-	s.gap = true
+	s.gapChecked = true
 }
 
-// Next moves to the next Item. It is false at the end, and when the disk fails: see Err.
+// Next advances to the next Item. It returns false at the end, or after an I/O error, which Err returns.
 func (s *Scanner) Next() bool {
 	for s.err == nil && s.i < len(s.files) {
 		f := s.files[s.i]
-		if !s.gap {
-			s.gap = true
+		if !s.gapChecked {
+			s.gapChecked = true
 			if s.i > 0 && s.files[s.i-1].end() != f.base {
 				s.item = Item{File: f.name, Offset: f.base, Err: &GapError{s.files[s.i-1].end(), f.base}}
 				return true
@@ -142,10 +142,10 @@ func (s *Scanner) Next() bool {
 				return s.fail(err)
 			}
 			s.read += f.size
-			s.i, s.gap = s.i+1, false
+			s.i, s.gapChecked = s.i+1, false
 			continue
 		}
-		if err := s.look(f); err != nil {
+		if err := s.readItem(f); err != nil {
 			return s.fail(fmt.Errorf("%s: %w", f.name, err))
 		}
 		return true
@@ -153,16 +153,16 @@ func (s *Scanner) Next() bool {
 	return false
 }
 
-// look makes the item of what is at the walker's position, and moves on.
-func (s *Scanner) look(f fileInfo) error {
+// readItem sets s.item to the entry at the walker's position, and advances the walker.
+func (s *Scanner) readItem(f fileInfo) error {
 	w := s.walk
 	s.item = Item{File: f.name, Pos: w.pos, Offset: f.base + Offset(w.pos)}
-	h, fault, err := w.header()
+	h, invalid, err := w.header()
 	if err != nil {
 		return err
 	}
-	if fault != nil {
-		s.item.Err = fault
+	if invalid != nil {
+		s.item.Err = invalid
 		w.pos = w.size
 		return nil
 	}
@@ -180,9 +180,9 @@ func (s *Scanner) look(f fileInfo) error {
 			s.entry = make([]byte, h.size)
 		}
 		b := s.entry[:h.size]
-		if held, err := w.peek(w.pos, headerMin); err != nil {
+		if buffered, err := w.peek(w.pos, headerMin); err != nil {
 			return err
-		} else if n := copy(b, held); int64(n) < h.size {
+		} else if n := copy(b, buffered); int64(n) < h.size {
 			if err := readFull(w.f, b[n:], w.pos+int64(n)); err != nil {
 				return err
 			}
@@ -194,10 +194,10 @@ func (s *Scanner) look(f fileInfo) error {
 	return nil
 }
 
-// Item is what Next moved to.
+// Item returns the current item.
 func (s *Scanner) Item() Item { return s.item }
 
-// Err is why Next ended early; nil at the end of the last file.
+// Err returns the I/O error that stopped Next, or nil.
 func (s *Scanner) Err() error { return s.err }
 
 func (s *Scanner) fail(err error) bool {
@@ -215,5 +215,5 @@ func (s *Scanner) closeFile() error {
 	return err
 }
 
-// Close ends the walk.
+// Close closes the current file.
 func (s *Scanner) Close() error { return s.closeFile() }

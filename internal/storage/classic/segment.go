@@ -13,28 +13,28 @@ import (
 
 // A segment is a file of a log.
 type segment struct {
-	fs   vfs.FS
-	dir  string
-	name string
-	base Offset
-	size atomic.Int64 // bytes that reads may see
-	desc segments.File
-	at   starts
+	fs    vfs.FS
+	dir   string
+	name  string
+	base  Offset
+	size  atomic.Int64 // the bytes that readers may see
+	desc  segments.File
+	index entryIndex
 }
 
 func (s *segment) path() string { return s.dir + "/" + s.name }
 
 func (s *segment) end() Offset { return s.base + Offset(s.size.Load()) }
 
-// OpenFile is segments.Opener.
+// OpenFile implements segments.Opener.
 func (s *segment) OpenFile() (vfs.File, error) { return s.fs.OpenFile(s.path(), os.O_RDWR, 0) }
 
 func (s *segment) acquire() (vfs.File, error) { return s.desc.Acquire(s) }
 
 func (s *segment) release() { s.desc.Release() }
 
-// find returns the segment that offset lies in, or the one after the hole that it lies in: len(segs) when all are before it.
-// The newest is taken for the log's end, too.
+// find returns the index of the segment that holds offset. For an offset in a gap or before the log, it returns the
+// next segment. For the log end offset, it returns the active segment.
 func find(segs []*segment, offset Offset) int {
 	i := sort.Search(len(segs), func(i int) bool { return segs[i].base > offset }) - 1
 	switch {
@@ -46,70 +46,72 @@ func find(segs []*segment, offset Offset) int {
 	return i
 }
 
-// startEvery is how far apart, in bytes, the known beginnings of entries are: half a MiB of memory for each GiB that was walked.
-const startEvery = 16 << 10
+// indexInterval is the least distance in bytes between two positions of an entryIndex. The index then takes half a MiB
+// of memory per GiB of log.
+const indexInterval = 16 << 10
 
-// starts knows where in a segment entries begin. An offset from outside is only good if one does, and nothing in the bytes
-// themselves tells an entry from a payload that looks like one. Appends and recovery note what they see; of a file that an
-// earlier run left, the part that is read is walked once, from header to header.
-type starts struct {
-	// mu guards the fields below. It is a leaf.
-	mu     sync.Mutex
-	at     []int64 // ascending, at least startEvery apart
-	walked int64   // an entry begins here, or the segment ends; below, at knows
+// An entryIndex is a sparse, in-memory index of the positions at which a segment's entries begin. A client's offset is
+// valid only if an entry begins there, and the bytes alone cannot show that, because a payload can look like an entry.
+// Appends and recovery fill the index. In an older file, the first read scans the headers up to its position.
+type entryIndex struct {
+	// mu guards the fields below. No other lock is taken while it is held.
+	mu        sync.Mutex
+	positions []int64 // ascending, and at least indexInterval apart
+	end       int64   // the index covers the bytes below this; an entry begins here, or the segment ends
 }
 
-// note adds that entries begin at pos, where the last one noted ended, and at next.
-func (s *starts) note(pos, next int64) {
+// addEntry records an entry from pos to next. It does nothing unless pos is the end of the indexed range.
+func (s *entryIndex) addEntry(pos, next int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if pos == s.walked {
-		s.add(next)
+	if pos == s.end {
+		s.extend(next)
 	}
 }
 
-// noteRun is note for a run of entries that was written at pos.
-func (s *starts) noteRun(pos int64, run []byte) {
+// addEntries is addEntry for each entry of a message set that was written at pos.
+func (s *entryIndex) addEntries(pos int64, set []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if pos != s.walked {
+	if pos != s.end {
 		return
 	}
-	for at := 0; at < len(run); {
-		at += lengthSize + int(binary.BigEndian.Uint32(run[at:]))
-		s.add(pos + int64(at))
+	for at := 0; at < len(set); {
+		at += lengthSize + int(binary.BigEndian.Uint32(set[at:]))
+		s.extend(pos + int64(at))
 	}
 }
 
-// add is note with mu held.
-func (s *starts) add(next int64) {
+// extend extends the indexed range to next. mu is held.
+func (s *entryIndex) extend(next int64) {
 	last := int64(0)
-	if n := len(s.at); n > 0 {
-		last = s.at[n-1]
+	if n := len(s.positions); n > 0 {
+		last = s.positions[n-1]
 	}
-	if next-last >= startEvery {
-		s.at = append(s.at, next)
+	if next-last >= indexInterval {
+		s.positions = append(s.positions, next)
 	}
-	s.walked = next
+	s.end = next
 }
 
-// before returns the last known beginning at or before pos. beyond: pos is beyond all that was walked.
-func (s *starts) before(pos int64) (at int64, beyond bool) {
+// floor returns the last indexed position at or before pos. beyond is true if pos is at or after the end of the indexed
+// range.
+func (s *entryIndex) floor(pos int64) (at int64, beyond bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if pos >= s.walked {
-		return s.walked, true
+	if pos >= s.end {
+		return s.end, true
 	}
-	i := sort.Search(len(s.at), func(i int) bool { return s.at[i] > pos })
+	i := sort.Search(len(s.positions), func(i int) bool { return s.positions[i] > pos })
 	if i == 0 {
 		return 0, false
 	}
-	return s.at[i-1], false
+	return s.positions[i-1], false
 }
 
-// begins tells whether an entry begins at pos, of a file of size bytes that f is open on.
-func (s *segment) begins(f vfs.File, pos, size int64) (bool, error) {
-	from, beyond := s.at.before(pos)
+// entryBeginsAt reports whether an entry begins at pos. f is the segment's file, and size its readable bytes.
+func (s *segment) entryBeginsAt(f vfs.File, pos, size int64) (bool, error) {
+	from, beyond := s.index.floor(pos)
 	if from == pos {
 		return true, nil
 	}
@@ -117,18 +119,18 @@ func (s *segment) begins(f vfs.File, pos, size int64) (bool, error) {
 	defer w.close()
 	w.until = pos
 	for w.pos < pos {
-		h, fault, err := w.header()
+		h, invalid, err := w.header()
 		if err != nil {
 			return false, err
 		}
-		if fault != nil {
-			// Nothing leads over damage. What lies behind it is found by its CRC.
+		if invalid != nil {
+			// The scan cannot pass a malformed header. So pos counts as an entry if the bytes there have a valid CRC.
 			w.pos, w.until = pos, size
-			_, fault, err = w.check()
-			return fault == nil, err
+			_, invalid, err = w.check()
+			return invalid == nil, err
 		}
 		if beyond {
-			s.at.note(w.pos, w.pos+h.size)
+			s.index.addEntry(w.pos, w.pos+h.size)
 		}
 		w.pos += h.size
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
-// An ErrorCode is how 0.7's protocol tells errors.
+// An ErrorCode is an error code of the Kafka 0.7 protocol.
 type ErrorCode int16
 
 const (
@@ -21,18 +21,18 @@ const (
 	InvalidFetchSize ErrorCode = 4
 )
 
-// Code is the code that tells err.
+// Code returns the protocol's error code for err.
 func Code(err error) ErrorCode {
 	var (
-		outside *OutOfRangeError
-		corrupt *CorruptError
-		invalid *InvalidEntryError
-		large   *MessageTooLargeError
+		outOfRange *OutOfRangeError
+		corrupt    *CorruptError
+		invalid    *InvalidEntryError
+		large      *MessageTooLargeError
 	)
 	switch {
 	case err == nil:
 		return NoError
-	case errors.As(err, &outside):
+	case errors.As(err, &outOfRange):
 		return OffsetOutOfRange
 	case errors.As(err, &corrupt), errors.As(err, &invalid), errors.As(err, &large):
 		return InvalidMessage
@@ -43,70 +43,72 @@ func Code(err error) ErrorCode {
 const (
 	codeSize       = 2
 	sendHeaderSize = lengthSize + codeSize
-	// SendBytesMax is what a MessageSetSend can have in messages.
+	// SendBytesMax is the most bytes of messages that fit in a MessageSetSend.
 	SendBytesMax = math.MaxInt32 - codeSize
 )
 
-// A MessageSetSend is the messages of a fetch on their way to a socket:
+// A MessageSetSend is the response to a fetch:
 //
 //	0         4       6
 //	+---------+-------+----------- - -
-//	| length  | error | messages        length  2 + what messages has
+//	| length  | error | messages        length is 2 + the size of messages
 //	+---------+-------+----------- - -
 //
-// The last message may be cut off: its reader sees it by the length. Close it once.
+// The last message may be incomplete, which the client detects by its length. Call Close once.
 type MessageSetSend struct {
-	Err   ErrorCode
-	place place
-	n     int64 // bytes of messages
+	Err      ErrorCode
+	location location
+	n        int64 // the size of the messages
 }
 
-// Send finds the messages at offset, at most bytesMax; they are read when they are sent. At the log's end there are none. Unlike
-// Read it does not go over a hole, for who receives the bytes takes them to be at offset.
+// Send returns a response with up to bytesMax bytes from offset, or with none at the log end offset. The bytes are read
+// only when the response is written. Unlike Read, Send does not skip a gap, because the client assumes that the bytes
+// begin at offset.
 func (l *Log) Send(offset Offset, bytesMax int32) (*MessageSetSend, error) {
 	p, err := l.locate(offset, false)
 	if err != nil {
 		return nil, err
 	}
-	return &MessageSetSend{place: p, n: max(0, min(p.rest, int64(bytesMax), SendBytesMax))}, nil
+	return &MessageSetSend{location: p, n: max(0, min(p.remaining, int64(bytesMax), SendBytesMax))}, nil
 }
 
-// Refuse is a MessageSetSend of an error and nothing else.
+// Refuse returns a response with an error code and no messages.
 func Refuse(code ErrorCode) *MessageSetSend { return &MessageSetSend{Err: code} }
 
-// Size is how many bytes WriteTo writes.
+// Size returns the number of bytes that WriteTo writes.
 func (s *MessageSetSend) Size() int64 { return sendHeaderSize + s.n }
 
-// WriteTo writes the header, then the file's bytes: by sendfile when w is a *net.TCPConn.
+// WriteTo writes the header and then the messages. It uses sendfile if w is a *net.TCPConn.
 func (s *MessageSetSend) WriteTo(w io.Writer) (int64, error) {
 	written, err := w.Write(appendSendHeader(nil, s.n, s.Err))
 	if err != nil || s.n == 0 {
 		return int64(written), err
 	}
-	n, err := vfs.Region{File: s.place.file, Pos: s.place.pos, Len: s.n}.WriteTo(w)
+	n, err := vfs.Region{File: s.location.file, Pos: s.location.pos, Len: s.n}.WriteTo(w)
 	return int64(written) + n, err
 }
 
-// Close lets go of the file.
-func (s *MessageSetSend) Close() { s.place.release() }
+// Close releases the segment's file.
+func (s *MessageSetSend) Close() { s.location.release() }
 
 func appendSendHeader(dst []byte, n int64, code ErrorCode) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(codeSize+n))
 	return binary.BigEndian.AppendUint16(dst, uint16(code))
 }
 
-// A MultiMessageSetSend is the answers of a multi-fetch:
+// A MultiMessageSetSend is the response to a multi-fetch:
 //
 //	0         4       6
 //	+---------+-------+----------------+----------------+- - -
-//	| length  | error | MessageSetSend | MessageSetSend |         length  2 + what all MessageSetSends have
+//	| length  | error | MessageSetSend | MessageSetSend |         length is 2 + the size of all MessageSetSends
 //	+---------+-------+----------------+----------------+- - -
 type MultiMessageSetSend struct {
 	Err   ErrorCode
 	Sends []*MessageSetSend
 }
 
-// Size is how many bytes WriteTo writes: with its length field at most 4 + math.MaxInt32, which is for the maker to see to.
+// Size returns the number of bytes that WriteTo writes. The caller must keep it within 4 + math.MaxInt32, so that the
+// length fits its field.
 func (m *MultiMessageSetSend) Size() int64 {
 	n := int64(sendHeaderSize)
 	for _, s := range m.Sends {
@@ -130,7 +132,7 @@ func (m *MultiMessageSetSend) WriteTo(w io.Writer) (int64, error) {
 	return written, err
 }
 
-// Close closes all of them.
+// Close closes each MessageSetSend.
 func (m *MultiMessageSetSend) Close() {
 	for _, s := range m.Sends {
 		s.Close()

@@ -15,31 +15,32 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
-// ServerOptions bound what clients may ask of a Server. Zero stands for the default.
+// ServerOptions hold a Server's limits. A zero field means its default.
 type ServerOptions struct {
-	RequestBytesMax int           // of a frame: 100 MiB
-	ConnectionsMax  int           // one more is closed at once: 1024
-	IdleTimeout     time.Duration // between two requests: 10 minutes
-	Log             *slog.Logger  // nil: discard
+	RequestBytesMax int           // the largest request; default 100 MiB
+	ConnectionsMax  int           // further connections are closed at once; default 1024
+	IdleTimeout     time.Duration // the longest wait for a connection's next request; default 10 minutes
+	Log             *slog.Logger  // nil discards the output
 }
 
 const (
-	// Whoever sends or takes bytes has transferGrace, and for each byte as long as transferRate allows.
+	// Reading a request or writing a response may take transferGrace, plus the time for its bytes at transferRate.
 	transferGrace = 30 * time.Second
 	transferRate  = 32 << 10 // bytes a second
 
-	// frameFirst is the room for a frame before any of it came: it grows with what comes, whatever the length says.
-	frameFirst = 4 << 10
-	// frameKept is the room that a connection keeps from one request to the next.
-	frameKept = 64 << 10
+	// frameBufferMin is the first size of a request's buffer. The buffer grows as bytes arrive, so a false length field
+	// cannot allocate much memory.
+	frameBufferMin = 4 << 10
+	// frameBufferKeptMax is the largest buffer that a connection keeps between requests.
+	frameBufferKeptMax = 64 << 10
 
-	offsetsMax = 1 << 16 // that one offsets request is answered with
+	offsetsMax = 1 << 16 // the most offsets in one response
 
-	// A listener that fails, for lack of descriptors mostly, is tried again after this.
+	// acceptPause is the wait after Accept fails, which is usually for lack of file descriptors.
 	acceptPause = 50 * time.Millisecond
 )
 
-// A Server answers the requests of 0.7 from a Manager's logs:
+// A Server serves the Kafka 0.7 protocol from a Manager's logs. Its responses are:
 //
 //	response = length:int32  error:int16  body           length counts error and body
 //	produce, multi-produce: none
@@ -47,22 +48,22 @@ const (
 //	multi-fetch  -> MultiMessageSetSend
 //	offsets      -> count:int32 { offset:int64 }, newest first
 //
-// Each connection is a goroutine, which answers its requests in their order. What is no request, and a produce that cannot be
-// done, which the protocol has no answer for, ends its connection and no other.
+// Each connection has one goroutine, which answers its requests in order. A malformed request closes its connection. So
+// does a failed produce, because the protocol has no response for it.
 type Server struct {
 	m *Manager
 	o ServerOptions
 
 	connections sync.WaitGroup
 
-	// mu guards the fields below. It is a leaf.
+	// mu guards the fields below. No other lock is taken while it is held.
 	mu     sync.Mutex
 	open   map[io.Closer]struct{} // listeners and connections
 	conns  int
 	closed bool
 }
 
-// NewServer makes a server of m's logs. m is closed after the server.
+// NewServer returns a server for m's logs. Close the server before m.
 func NewServer(m *Manager, o ServerOptions) *Server {
 	if o.RequestBytesMax <= 0 {
 		o.RequestBytesMax = 100 << 20
@@ -96,13 +97,15 @@ func (s *Server) Serve(l net.Listener) error {
 			continue
 		}
 		if !s.add(c, true) {
-			s.o.Log.Warn("refused a connection: too many connections", "client", c.RemoteAddr().String(), "max", s.o.ConnectionsMax)
+			s.o.Log.Warn("refused a connection: too many connections",
+				"client", c.RemoteAddr().String(), "max", s.o.ConnectionsMax)
 			_ = c.Close()
 		}
 	}
 }
 
-// add notes a listener or a connection, which it starts; false: none is wanted.
+// add registers a listener, or registers a connection and starts its goroutine. It returns false if the server is
+// closed or the connection exceeds ConnectionsMax.
 func (s *Server) add(c io.Closer, isConn bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,7 +139,7 @@ func (s *Server) isClosed() bool {
 	return s.closed
 }
 
-// Close ends listeners and connections, and returns when their goroutines are gone.
+// Close closes all listeners and connections, and waits for the connections' goroutines.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -147,16 +150,16 @@ func (s *Server) Close() {
 	s.connections.Wait()
 }
 
-// serve is the goroutine of a connection.
+// serve handles a connection's requests until it closes or fails.
 func (s *Server) serve(c net.Conn) {
 	var buf []byte
 	for {
-		if cap(buf) > frameKept {
+		if cap(buf) > frameBufferKeptMax {
 			buf = nil
 		}
 		frame, err := s.readFrame(c, buf[:0])
 		if err == nil {
-			err = s.answer(c, frame)
+			err = s.handle(c, frame)
 		}
 		if err != nil {
 			if !errors.Is(err, io.EOF) && !s.isClosed() {
@@ -168,12 +171,13 @@ func (s *Server) serve(c net.Conn) {
 	}
 }
 
-// transferTime is what n bytes may take.
+// transferTime returns the timeout for reading or writing n bytes.
 func transferTime(n int64) time.Duration {
 	return transferGrace + time.Duration(n/transferRate)*time.Second
 }
 
-// readFrame reads a request, without its length. io.EOF: the client is done.
+// readFrame reads a request, and returns it without its length field. It returns io.EOF if the client has closed the
+// connection.
 func (s *Server) readFrame(c net.Conn, buf []byte) ([]byte, error) {
 	var head [lengthSize]byte
 	_ = c.SetReadDeadline(time.Now().Add(s.o.IdleTimeout))
@@ -187,7 +191,7 @@ func (s *Server) readFrame(c net.Conn, buf []byte) ([]byte, error) {
 	_ = c.SetReadDeadline(time.Now().Add(transferTime(int64(length))))
 	for n := int(length); len(buf) < n; {
 		if len(buf) == cap(buf) {
-			buf = append(make([]byte, 0, min(n, max(frameFirst, 2*cap(buf)))), buf...)
+			buf = append(make([]byte, 0, min(n, max(frameBufferMin, 2*cap(buf)))), buf...)
 		}
 		k, err := c.Read(buf[len(buf):min(n, cap(buf))])
 		buf = buf[:len(buf)+k]
@@ -205,8 +209,8 @@ func noEOF(err error) error {
 	return err
 }
 
-// answer does what a frame asks for. An error ends the connection.
-func (s *Server) answer(c net.Conn, frame []byte) error {
+// handle carries out a request and writes its response. After an error, the caller closes the connection.
+func (s *Server) handle(c net.Conn, frame []byte) error {
 	kind, parts, err := parseRequest(frame)
 	if err != nil {
 		return err
@@ -221,32 +225,32 @@ func (s *Server) answer(c net.Conn, frame []byte) error {
 	case multiFetchRequest:
 		return s.multiFetch(c, parts)
 	}
-	return write(c, answerBytes(s.offsets(parts[0])))
+	return write(c, bytesResponse(s.offsets(parts[0])))
 }
 
-// An answer is what a connection writes.
-type answer interface {
+// A response is what the server writes for one request.
+type response interface {
 	io.WriterTo
 	Size() int64
 }
 
-func write(c net.Conn, a answer) error {
+func write(c net.Conn, a response) error {
 	_ = c.SetWriteDeadline(time.Now().Add(transferTime(a.Size())))
 	_, err := a.WriteTo(c)
 	return err
 }
 
-// answerBytes is an answer that is at hand.
-type answerBytes []byte
+// bytesResponse is a response that is already in memory.
+type bytesResponse []byte
 
-func (a answerBytes) Size() int64 { return int64(len(a)) }
+func (a bytesResponse) Size() int64 { return int64(len(a)) }
 
-func (a answerBytes) WriteTo(w io.Writer) (int64, error) {
+func (a bytesResponse) WriteTo(w io.Writer) (int64, error) {
 	n, err := w.Write(a)
 	return int64(n), err
 }
 
-// log returns the log that a request is about, nil if the partition is good and has nothing yet.
+// log returns a partition's log. It returns nil and NoError for a valid partition that has no log yet.
 func (s *Server) log(tp TopicPartition) (*Log, ErrorCode) {
 	if tp.Partition < 0 || tp.Partition >= s.m.Partitions(tp.Topic) {
 		return nil, WrongPartition
@@ -254,7 +258,7 @@ func (s *Server) log(tp TopicPartition) (*Log, ErrorCode) {
 	return s.m.Log(tp), NoError
 }
 
-// fetch finds at most bytesMax of what r asks for.
+// fetch returns the response to r, with at most bytesMax bytes of messages.
 func (s *Server) fetch(r request, bytesMax int64) *MessageSetSend {
 	if r.max <= 0 {
 		return Refuse(InvalidFetchSize)
@@ -264,7 +268,7 @@ func (s *Server) fetch(r request, bytesMax int64) *MessageSetSend {
 		return Refuse(code)
 	}
 	if l == nil {
-		// 0.7 answers so at whatever offset.
+		// Kafka 0.7 returns an empty message set for any offset of such a partition.
 		return Refuse(NoError)
 	}
 	send, err := l.Send(r.offset, int32(min(int64(r.max), bytesMax)))
@@ -281,7 +285,7 @@ func (s *Server) fetch(r request, bytesMax int64) *MessageSetSend {
 func (s *Server) multiFetch(c net.Conn, parts []request) error {
 	var m MultiMessageSetSend
 	defer m.Close()
-	// The whole has a length of 32 bits: who asks for more gets less of the last ones.
+	// The response's length field has 32 bits. If the client asks for more, the last partitions get less.
 	left := int64(math.MaxInt32 - codeSize - len(parts)*sendHeaderSize)
 	for _, r := range parts {
 		send := s.fetch(r, left)
@@ -291,15 +295,15 @@ func (s *Server) multiFetch(c net.Conn, parts []request) error {
 	return write(c, &m)
 }
 
-// produce appends all parts, or none if one cannot be.
+// produce validates all parts before it appends any.
 func (s *Server) produce(parts []request) error {
 	logs := make([]*Log, len(parts))
 	for i, r := range parts {
 		if r.tp.Partition == -1 {
 			r.tp.Partition = rand.Int32N(s.m.Partitions(r.tp.Topic))
 		}
-		// Looked at before the log is made, for nonsense makes no topic.
-		if _, err := checkRun(r.tp, s.m.o.Config.MessageBytesMax, r.set); err != nil {
+		// The entries are validated first, so that an invalid request creates no topic.
+		if _, err := validateEntries(r.tp, s.m.o.Config.MessageBytesMax, r.set); err != nil {
 			return err
 		}
 		var err error
@@ -328,7 +332,7 @@ func (s *Server) offsets(r request) []byte {
 			s.o.Log.Error("offset lookup failed", "partition", r.tp.String(), "error", err)
 		}
 	case r.max > 0 && (r.time == LatestTime || r.time == EarliestTime):
-		offsets = []Offset{0} // of a log that has nothing yet
+		offsets = []Offset{0} // the partition has no log yet
 	}
 	if code != NoError {
 		return appendSendHeader(nil, 0, code)

@@ -6,22 +6,22 @@ import (
 	"sync"
 )
 
-// walkBufferSize is what a walk reads at once.
+// walkBufferSize is the size of a walker's reads.
 const walkBufferSize = 64 << 10
 
 var walkBuffers = sync.Pool{New: func() any { return new([walkBufferSize]byte) }}
 
-// A walker goes from entry to entry through a file, in a buffer of fixed size however large the entries say they are. What is
-// wrong with the bytes is a fault, what the disk says is an error.
+// A walker steps through a file's entries. Its buffer has a fixed size, whatever size an entry declares. Its methods
+// return two errors: invalid for malformed bytes, and err for I/O errors.
 type walker struct {
 	f    io.ReaderAt
-	pos  int64 // of the entry that next looks at
-	size int64 // bytes of the file that count
-	// until is where the walk is to end, if anyone knows: what lies behind it is read for headers only.
-	until int64
-	buf   *[walkBufferSize]byte
-	at    int64 // what of the file buf holds
-	n     int
+	pos  int64 // the position of the current entry
+	size int64 // the readable bytes of the file
+	// until is the position at which the caller will stop. The walker does not read ahead beyond it.
+	until  int64
+	buf    *[walkBufferSize]byte
+	bufPos int64 // the file position of buf
+	bufLen int   // the valid bytes in buf
 }
 
 func newWalker(f io.ReaderAt, pos, size int64) *walker {
@@ -30,22 +30,22 @@ func newWalker(f io.ReaderAt, pos, size int64) *walker {
 
 func (w *walker) close() { walkBuffers.Put(w.buf) }
 
-// done tells that no byte is left.
+// done reports whether the walker is at the end of the file.
 func (w *walker) done() bool { return w.pos >= w.size }
 
-// header reads the header of the entry at pos, and stays there.
-func (w *walker) header() (h header, fault, err error) {
+// header parses the header of the entry at pos. It does not advance.
+func (w *walker) header() (h header, invalid, err error) {
 	b, err := w.peek(w.pos, headerMax)
 	if err != nil {
 		return h, nil, err
 	}
-	h, fault = parseHeader(b, w.size-w.pos)
-	return h, fault, nil
+	h, invalid = parseHeader(b, w.size-w.pos)
+	return h, invalid, nil
 }
 
 // crc computes the CRC of the payload of the entry at pos, whose header is h.
 func (w *walker) crc(h header) (crc uint32, err error) {
-	for pos, end := w.pos+h.bytes, w.pos+h.size; pos < end; {
+	for pos, end := w.pos+h.payloadPos, w.pos+h.size; pos < end; {
 		b, err := w.peek(pos, 1)
 		if err != nil {
 			return 0, err
@@ -57,38 +57,39 @@ func (w *walker) crc(h header) (crc uint32, err error) {
 	return crc, nil
 }
 
-// check is header and crc: a fault, too, when the two do not fit.
-func (w *walker) check() (h header, fault, err error) {
-	h, fault, err = w.header()
-	if fault != nil || err != nil {
-		return h, fault, err
+// check is like header, but also verifies the payload's CRC.
+func (w *walker) check() (h header, invalid, err error) {
+	h, invalid, err = w.header()
+	if invalid != nil || err != nil {
+		return h, invalid, err
 	}
 	crc, err := w.crc(h)
 	if err == nil && crc != h.crc {
-		fault = &CRCError{h.crc, crc}
+		invalid = &CRCError{h.crc, crc}
 	}
-	return h, fault, err
+	return h, invalid, err
 }
 
-// peek returns what the buffer has from pos on: at least n bytes, unless the file has fewer.
+// peek returns the buffered bytes from pos on. It reads first if needed, so that there are at least n, unless the file
+// ends earlier.
 func (w *walker) peek(pos int64, n int) ([]byte, error) {
 	n = int(min(int64(n), w.size-pos))
-	if pos < w.at || pos+int64(n) > w.at+int64(w.n) {
+	if pos < w.bufPos || pos+int64(n) > w.bufPos+int64(w.bufLen) {
 		want := min(w.size-pos, max(w.until-pos, int64(n)), walkBufferSize)
 		got, err := w.f.ReadAt(w.buf[:want], pos)
 		if int64(got) < want {
-			w.n = 0
+			w.bufLen = 0
 			if err == io.EOF {
 				err = io.ErrUnexpectedEOF
 			}
 			return nil, err
 		}
-		w.at, w.n = pos, got
+		w.bufPos, w.bufLen = pos, got
 	}
-	return w.buf[pos-w.at : w.n], nil
+	return w.buf[pos-w.bufPos : w.bufLen], nil
 }
 
-// readFull fills b from pos on.
+// readFull fills b from position pos of f. A file that ends earlier gives io.ErrUnexpectedEOF.
 func readFull(f io.ReaderAt, b []byte, pos int64) error {
 	n, err := f.ReadAt(b, pos)
 	switch {
