@@ -2,7 +2,7 @@ package wire
 
 import "encoding/binary"
 
-// These append what responses are made of by hand; flexible tells which form it has.
+// These functions encode the fields of hand-written responses. flexible selects the compact forms of KIP-482.
 
 func AppendArrayLen(dst []byte, n int, flexible bool) []byte {
 	if flexible {
@@ -19,7 +19,7 @@ func AppendNullArray(dst []byte, flexible bool) []byte {
 	return binary.BigEndian.AppendUint32(dst, 1<<32-1)
 }
 
-// AppendBytesLen appends the length that goes before bytes, which follow by other ways.
+// AppendBytesLen appends the length prefix of bytes that the caller adds.
 func AppendBytesLen(dst []byte, n int, flexible bool) []byte { return AppendArrayLen(dst, n, flexible) }
 
 func AppendString(dst []byte, s string, flexible bool) []byte {
@@ -31,7 +31,7 @@ func AppendString(dst []byte, s string, flexible bool) []byte {
 	return append(dst, s...)
 }
 
-// AppendNullableString appends s, or null if there is none.
+// AppendNullableString appends s, or null if null is set.
 func AppendNullableString(dst []byte, s string, null, flexible bool) []byte {
 	switch {
 	case !null:

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// A buffer is a piece of pooled memory of one of the classes. Class n holds 4096<<n bytes and slack, so that a batch
-// of a round size fits together with the header of its request.
+// A buffer is pooled memory of a size class. Class n holds 4096<<n bytes plus classSlack, so that a batch of a round
+// size fits together with its request header.
 type buffer struct {
 	b     []byte
 	class int8
@@ -20,7 +20,7 @@ const (
 
 var buffers [classCount]sync.Pool
 
-// classFor is the least class that holds n bytes.
+// classFor returns the smallest class that holds n bytes.
 func classFor(n int) int8 {
 	n = max(n-classSlack, 1)
 	c := bits.Len(uint(n-1)) - classMin

@@ -33,15 +33,15 @@ func TestGrowthIsBounded(t *testing.T) {
 	c.in = getBuffer(classSize(0))
 	binary.BigEndian.PutUint32(c.in.b, claimed)
 	for c.w = 4; c.w < claimed/2; c.w = len(c.in.b) {
-		c.makeRoom(4 + claimed)
-		if limit := 2*max(4*c.w, growAtOnce) + classSlack; len(c.in.b) > limit {
+		c.prepareRead(4 + claimed)
+		if limit := 2*max(4*c.w, growBytesMin) + classSlack; len(c.in.b) > limit {
 			t.Fatalf("after %d bytes the buffer has %d, want at most %d", c.w, len(c.in.b), limit)
 		}
 	}
-	c.proven, c.w = provenMax, 100
+	c.largestFrame, c.w = preallocateBytesMax, 100
 	c.in = getBuffer(200)
-	c.makeRoom(4 + claimed)
-	if len(c.in.b) < provenMax || len(c.in.b) > 2*provenMax+classSlack {
+	c.prepareRead(4 + claimed)
+	if len(c.in.b) < preallocateBytesMax || len(c.in.b) > 2*preallocateBytesMax+classSlack {
 		t.Errorf("a connection that has sent large frames gets %d bytes", len(c.in.b))
 	}
 }

@@ -4,7 +4,7 @@
 //	I1  a connection's requests are handled one at a time and answered in order. Only Pipelined requests start before the
 //	    earlier responses are ready
 //	I2  a frame's buffer is at most four times the bytes received so far (or 16 KiB), or the size of the connection's largest
-//	    complete frame (up to provenMax), whatever length the client announces
+//	    complete frame (up to preallocateBytesMax), whatever length the client announces
 //	I3  a panic in a handler is logged and closes only its connection
 //	I4  a connection that waits for its next request holds no buffers
 //	I5  buffered responses are sent before their connection waits for anything

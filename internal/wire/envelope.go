@@ -19,9 +19,11 @@ const principalVersion = 0
 // NewEnvelope wraps a client's request for forwarding.
 func NewEnvelope(req kmsg.Request, from acl.Session) *kmsg.EnvelopeRequest {
 	const lengthBytes = 4
-	p := kbin.AppendCompactString(kbin.AppendCompactString(kbin.AppendInt16(nil, principalVersion), from.Principal.Type), from.Principal.Name)
+	p := kbin.AppendCompactString(kbin.AppendInt16(nil, principalVersion), from.Principal.Type)
+	p = kbin.AppendCompactString(p, from.Principal.Name)
+	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(from.ClientID)).AppendRequest(nil, req, 0)
 	return &kmsg.EnvelopeRequest{
-		RequestData:       kmsg.NewRequestFormatter(kmsg.FormatterClientID(from.ClientID)).AppendRequest(nil, req, 0)[lengthBytes:],
+		RequestData:       frame[lengthBytes:],
 		RequestPrincipal:  AppendNoTags(kbin.AppendBool(p, from.Principal.TokenAuthenticated), true),
 		ClientHostAddress: cmp.Or(from.Host, netip.IPv4Unspecified()).AsSlice(),
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 )
 
-// faultsPerSecond bounds the lines that clients can make this server log.
+// faultsPerSecond bounds the log lines that clients can cause.
 const faultsPerSecond = 10
 
-// A faultLog writes one line per fault of a client, and no more than faultsPerSecond of them.
+// A faultLog logs client errors, up to faultsPerSecond.
 type faultLog struct {
 	log *slog.Logger // nil: nothing is logged
 
@@ -29,7 +29,7 @@ func (f *faultLog) report(message string, args ...any) {
 	f.log.Warn(message, args...)
 }
 
-// panicked is never dropped: it is a fault of ours.
+// panicked logs a handler's panic. It is not rate-limited, because it is a bug in the server.
 func (f *faultLog) panicked(c *Conn, key int16, p any, stack []byte) {
 	if f.log != nil {
 		f.log.Error("a handler panicked, its connection is closed", "client", c.nc.RemoteAddr(), "key", key,
@@ -53,7 +53,7 @@ func (f *faultLog) allow(args *[]any) bool {
 	return true
 }
 
-// looksLike guesses at other protocols by the four bytes where the length should be.
+// looksLike recognizes other protocols by the four bytes in place of the frame size.
 func looksLike(b []byte) string {
 	switch string(b) {
 	case "GET ", "POST", "HEAD", "PUT ", "DELE", "OPTI", "PATC", "CONN", "TRAC":

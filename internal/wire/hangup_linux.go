@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hungUp tells whether the other side has closed a socket, also when requests that it sent before are still unread.
+// hungUp reports whether the client has closed a socket, even if it has unread requests.
 func hungUp(raw syscall.RawConn) (gone bool) {
 	raw.Control(func(fd uintptr) {
 		p := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}

@@ -4,5 +4,5 @@ package wire
 
 import "syscall"
 
-// hungUp is not known here: a client that is gone is noticed when its answer is written.
+// hungUp cannot tell on this system. A closed connection is noticed when its response is written.
 func hungUp(syscall.RawConn) bool { return false }

@@ -11,50 +11,50 @@ import (
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-// A Login is what a listener demands of its clients before it serves them: SASL.
+// A Login holds the SASL settings of a listener.
 type Login struct {
 	Mechanisms []auth.Mechanism
-	// TokenBytesMax bounds every frame of a client that is not logged in: sasl.server.max.receive.size.
+	// TokenBytesMax bounds each frame before authentication (sasl.server.max.receive.size).
 	TokenBytesMax int32
-	// FailedDelay is how long a client waits for the answer that its login failed: connection.failed.authentication.delay.ms.
+	// FailedDelay delays the response to a failed authentication (connection.failed.authentication.delay.ms).
 	FailedDelay time.Duration
-	// SessionMax is how long a login holds, by mechanism: connections.max.reauth.ms. Zero: as long as the connection.
+	// SessionMax is the session lifetime by mechanism (connections.max.reauth.ms). Zero means unlimited.
 	SessionMax map[string]time.Duration
 }
 
-// A session is where a connection of a listener with a Login stands. It belongs to the connection's goroutine.
+// A session is the SASL state of a connection. Only the connection's goroutine uses it.
 //
-//	connected --SaslHandshake--> exchanging --last token--> logged in --SaslHandshake (where logins end)--> exchanging
+//	connected --SaslHandshake--> exchanging --last token--> authenticated --SaslHandshake (re-authentication)--> exchanging
 type session struct {
 	login    *Login
-	exchange auth.Exchange // nil: none has begun, or it has ended
-	raw      bool          // tokens of the exchange come as frames of their own, not in SaslAuthenticate
+	exchange auth.Exchange // nil unless an exchange is in progress
+	raw      bool          // tokens arrive as bare frames, not in SaslAuthenticate
 
 	mechanism string
-	user      string // "": nobody is logged in
+	user      string // empty before authentication
 	began     time.Time
 	renewed   time.Time // when the last re-authentication began
 	refusal   error     // ends the exchange at the next token
-	ends      time.Time // of the login; zero: never
+	ends      time.Time // when the session expires; zero if it never does
 }
 
-// reloginMin is the least time between two re-authentications of a connection, as in Kafka: they cost more than other requests.
-const reloginMin = time.Second
+// reauthIntervalMin is the shortest time between two re-authentications, which are expensive. Kafka has the same limit.
+const reauthIntervalMin = time.Second
 
 // claimedMax bounds what is reported of a name that an unauthenticated client sent.
 const claimedMax = 256
 
-// ErrNoLogin is a login where none is due: on a listener without, or on a connection whose login holds. (ILLEGAL_SASL_STATE)
+// ErrNoLogin is ILLEGAL_SASL_STATE: the listener does not use SASL, or the session cannot be renewed now.
 var ErrNoLogin = errors.New("no SASL authentication is expected on this connection")
 
-// An UnknownMechanismError is a login by a mechanism that the listener does not offer.
+// An UnknownMechanismError means that the listener does not offer the requested SASL mechanism.
 type UnknownMechanismError struct{ Offered []string }
 
 func (e *UnknownMechanismError) Error() string {
 	return fmt.Sprintf("unsupported SASL mechanism: the enabled ones are %v", e.Offered)
 }
 
-// admit tells whether a request may be handled as the connection stands. keeps I7
+// admit returns an error if the session's state does not allow a request. keeps I7
 func (s *session) admit(key int16, now time.Time) error {
 	switch handshake, token := key == kmsg.SASLHandshake.Int16(), key == kmsg.SASLAuthenticate.Int16(); {
 	case s.exchange != nil:
@@ -79,7 +79,7 @@ func (c *Conn) frameMax() int32 {
 	return c.server.limits.RequestBytesMax
 }
 
-// User is who the client is; "": it was not asked, or has not proved it yet. For the connection's goroutine.
+// User returns the SASL user name, or "" if there is none yet. Call it on the connection's goroutine.
 func (c *Conn) User() string {
 	if c == nil || c.session == nil {
 		return ""
@@ -87,7 +87,7 @@ func (c *Conn) User() string {
 	return c.session.user
 }
 
-// Identity is the client's principal, auth.Anonymous if it has not authenticated. For the connection's goroutine.
+// Identity returns the client's principal, or auth.Anonymous. Call it on the connection's goroutine.
 func (c *Conn) Identity() auth.Principal {
 	if c == nil {
 		return auth.Anonymous
@@ -101,8 +101,8 @@ func (c *Conn) reportLogin(mechanism, user string, err error) {
 	}
 }
 
-// BeginLogin begins a login by a mechanism, for the handler of SaslHandshake. raw: tokens follow as frames of their own.
-// offered are the mechanisms of the listener. Errors: ErrNoLogin, *UnknownMechanismError.
+// BeginLogin starts a SASL exchange for SaslHandshake, and returns the listener's mechanisms. With raw, the tokens
+// follow as bare frames. The error is ErrNoLogin or an *UnknownMechanismError.
 func (c *Conn) BeginLogin(mechanism string, raw bool) (offered []string, err error) {
 	if c == nil || c.session == nil {
 		return nil, ErrNoLogin
@@ -115,7 +115,7 @@ func (c *Conn) BeginLogin(mechanism string, raw bool) (offered []string, err err
 			chosen = m
 		}
 	}
-	if s.user != "" && (raw || s.ends.IsZero() || now.Sub(s.renewed) < reloginMin || mechanism != s.mechanism) {
+	if s.user != "" && (raw || s.ends.IsZero() || now.Sub(s.renewed) < reauthIntervalMin || mechanism != s.mechanism) {
 		return offered, ErrNoLogin
 	}
 	if chosen == nil {
@@ -130,9 +130,9 @@ func (c *Conn) BeginLogin(mechanism string, raw bool) (offered []string, err err
 	return offered, nil
 }
 
-// Login takes a token, for the handler of SaslAuthenticate. holds is how long the login that this token completed lasts, zero:
-// as long as the connection, or it is not complete. Errors: ErrNoLogin, *auth.Failure; after a failure the connection must end.
-func (c *Conn) Login(token []byte) (answer []byte, holds time.Duration, err error) {
+// Login processes a token for SaslAuthenticate. If that completes the exchange, lifetime is how long the session lasts;
+// zero means unlimited. The error is ErrNoLogin or an *auth.Failure, after which the connection must be closed.
+func (c *Conn) Login(token []byte) (answer []byte, lifetime time.Duration, err error) {
 	if c == nil || c.session == nil || c.session.exchange == nil {
 		return nil, 0, ErrNoLogin
 	}
@@ -165,18 +165,18 @@ func (c *Conn) Login(token []byte) (answer []byte, holds time.Duration, err erro
 	s.user, s.exchange, s.raw, s.ends = result.Principal.Name, nil, false, result.Expires
 	c.reportLogin(s.mechanism, s.user, nil)
 	if limit := s.login.SessionMax[s.mechanism]; limit > 0 && (s.ends.IsZero() || s.began.Add(limit).Before(s.ends)) {
-		s.ends = s.began.Add(limit) // what the exchange took is part of it
+		s.ends = s.began.Add(limit) // the exchange counts toward the lifetime
 	}
 	if !s.ends.IsZero() {
-		holds = min(max(time.Until(s.ends), time.Millisecond), lifetimeMax)
+		lifetime = min(max(time.Until(s.ends), time.Millisecond), lifetimeMax)
 	}
-	return answer, holds, nil
+	return answer, lifetime, nil
 }
 
 // lifetimeMax keeps a session's lifetime from overflowing a client's nanosecond clock.
 const lifetimeMax = math.MaxInt64 / 2
 
-// answerToken handles a token that is a frame of its own, as is the answer to it. Of a failure there is no answer but the connection's end.
+// answerToken handles a token in a bare frame. Such an exchange reports a failure only by closing the connection.
 func (c *Conn) answerToken(token []byte) error {
 	c.enter(handling)
 	answer, _, err := c.Login(token)
@@ -190,13 +190,13 @@ func (c *Conn) answerToken(token []byte) error {
 	return nil
 }
 
-// delayFailure waits as long as a client has to that could not log in: whoever guesses passwords guesses slowly.
+// delayFailure waits for Login.FailedDelay, which slows down password guessing.
 func (c *Conn) delayFailure() {
 	if c.session == nil || c.session.login.FailedDelay <= 0 {
 		return
 	}
 	c.flushBeforeWait() // keeps I5
-	// The sweeper would let nothing wait for longer than IdleMax either.
+	// No wait lasts longer than IdleMax.
 	t := time.NewTimer(min(c.session.login.FailedDelay, c.server.limits.IdleMax))
 	defer t.Stop()
 	select {

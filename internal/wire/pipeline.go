@@ -34,7 +34,7 @@ type deferred struct {
 	flexible      bool
 }
 
-// enqueue sends the responses gathered so far and queues a deferred one.
+// enqueue sends the buffered responses and queues a deferred one.
 func (c *Conn) enqueue(req *Request, wait func(context.Context) Response) {
 	c.flushBeforeWait()
 	if c.pipeline == nil {
@@ -69,13 +69,13 @@ func (c *Conn) sendDeferred(d deferred) (err error) {
 	defer func() { // keeps I3
 		if p := recover(); p != nil {
 			c.server.faults.panicked(c, d.key, p, debug.Stack())
-			err = errFlushed
+			err = errSend
 		}
 	}()
 	resp := d.wait(c.ctx)
 	defer resp.done()
 	if resp.kind != kindStream || len(resp.body.regions) > 0 {
-		return cmp.Or(resp.reason, errFlushed)
+		return cmp.Or(resp.reason, errSend)
 	}
 	buf := getBuffer(len(resp.body.Buf) + 16)
 	defer putBuffer(buf)

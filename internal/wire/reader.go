@@ -2,15 +2,15 @@ package wire
 
 import "encoding/binary"
 
-// A Reader walks the primitive types of a request, without copying. After bytes that are too few or make no sense
-// everything it returns is zero, and Err says so.
+// A Reader decodes the primitive types of a request without copying. After truncated or invalid input, every read
+// returns zero and Err reports it.
 type Reader struct {
 	Src      []byte // what is left
 	Flexible bool   // lengths are compact, and structures end in tags
 	bad      bool
 }
 
-// Reader walks the body of r.
+// Reader returns a Reader of the request's body.
 func (r *Request) Reader() Reader { return Reader{Src: r.Body, Flexible: r.flexible} }
 
 // Err is nil if everything read so far was valid. Bytes after the end of a request are not an error.
@@ -89,8 +89,8 @@ func (r *Reader) length() int {
 	return n
 }
 
-// ArrayLen reads the number of elements, each of which is of at least elementMin bytes: a count that cannot be is refused here,
-// so that callers may loop by it. Null counts as empty.
+// ArrayLen reads the length of an array whose elements take at least elementMin bytes. It rejects a length that cannot
+// fit, so callers may loop over it. Null counts as empty.
 func (r *Reader) ArrayLen(elementMin int) int {
 	n := r.length()
 	if n > 0 && n > len(r.Src)/elementMin {
@@ -100,7 +100,7 @@ func (r *Reader) ArrayLen(elementMin int) int {
 	return max(n, 0)
 }
 
-// NullableBytes is a view of the bytes, nil for null, and never nil for empty.
+// NullableBytes returns the bytes without copying. They are nil only for null.
 func (r *Reader) NullableBytes() []byte {
 	n := r.length()
 	if r.bad || n < 0 {
@@ -112,7 +112,7 @@ func (r *Reader) NullableBytes() []byte {
 	return r.Bytes(n)
 }
 
-// NullableString is a view of the string; false: null.
+// NullableString returns the string without copying, and false for null.
 func (r *Reader) NullableString() (string, bool) {
 	var n int
 	if r.Flexible {
@@ -126,7 +126,7 @@ func (r *Reader) NullableString() (string, bool) {
 	return viewString(r.Bytes(n)), true
 }
 
-// String is a view of a string that must not be null.
+// String returns a non-null string without copying.
 func (r *Reader) String() string {
 	s, ok := r.NullableString()
 	if !ok {
@@ -149,7 +149,7 @@ func (r *Reader) Tags(each func(tag uint32, value []byte)) {
 	}
 }
 
-// SkipTags passes over the tagged fields of a flexible structure, whether or not Flexible is set.
+// SkipTags skips the tagged fields of a structure, whether or not Flexible is set.
 func (r *Reader) SkipTags() {
 	for n := r.Uvarint(); n > 0 && !r.bad; n-- {
 		r.Uvarint()

@@ -16,7 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-// A Request is one request, decoded as views of its frame: nothing of it may be kept after the handler returned.
+// A Request points into its frame, so no part of it may be used after the handler returns, unless it calls Keep.
 type Request struct {
 	Key, Version  int16
 	CorrelationID int32
@@ -31,19 +31,21 @@ type Request struct {
 	flexible   bool
 	clientID   string
 	waitsSince time.Time
-	principal  auth.Principal // without a connection
+	principal  auth.Principal // used if Conn is nil
 	host       netip.Addr
 }
 
-// NewRequest makes a request that came by no connection, for tests of handlers.
+// NewRequest returns a request without a connection.
 func NewRequest(key, version int16, clientID *string, body []byte) *Request {
-	return &Request{Key: key, Version: version, ClientID: clientID, Body: body, Received: time.Now(), flexible: version >= firstFlexible(key)}
+	return &Request{Key: key, Version: version, ClientID: clientID, Body: body, Received: time.Now(),
+		flexible: version >= firstFlexible(key)}
 }
 
-// Flexible tells whether the request has the compact types and tags of KIP-482.
+// Flexible reports whether the request has the compact types and tags of KIP-482.
 func (r *Request) Flexible() bool { return r.flexible }
 
-// Waits is to be called by a handler of a Quick API before it waits for anything but a disk: it sends the answers that are gathered. keeps I5
+// Waits sends the buffered responses. The handler of a Quick API must call it before it waits for anything but a disk.
+// keeps I5
 func (r *Request) Waits() {
 	if r.waitsSince.IsZero() {
 		r.waitsSince = time.Now()
@@ -53,8 +55,8 @@ func (r *Request) Waits() {
 	}
 }
 
-// Keep makes the bytes of a request its own, for a handler that waits long for something else than a disk: its connection then holds
-// no buffer meanwhile, unless more requests are in it. A body that Decode refuses is not worth it.
+// Keep copies the request out of the connection's buffer, which is released unless it holds more requests. A handler
+// calls it before a long wait. A body that Decode would refuse is not copied.
 func (r *Request) Keep() {
 	if r.boundBody() != nil {
 		return
@@ -65,7 +67,7 @@ func (r *Request) Keep() {
 		r.ClientID = &r.clientID
 	}
 	if c := r.Conn; c != nil && c.in != nil && c.r == c.w {
-		c.letGo()
+		c.releaseInput()
 	}
 }
 
@@ -78,16 +80,17 @@ const (
 	entriesMax = 1 << 20
 )
 
-// decodeAlone is the size from which on bodies are decoded one at a time, so that many clients cost no more memory than one.
-const decodeAlone = 256 << 10
+// serialDecodeBytes is the size from which bodies are decoded one at a time, so that many clients cost no more memory
+// than one.
+const serialDecodeBytes = 256 << 10
 
-// decoding is held while a body of decodeAlone or more is decoded. Nothing is taken under it.
+// decoding is held while a body of serialDecodeBytes or more is decoded. No lock is taken under it.
 var decoding sync.Mutex
 
 var errShort = errors.New("the request is truncated")
 
-// Decode reads the body into m at the request's version, as views (UnsafeReadFrom), fixes the two defaults that kmsg leaves wrong for a server
-// (Metadata v0-3 AllowAutoTopicCreation, UpdateFeatures v0 UpgradeType), and ignores trailing bytes, as Kafka does.
+// Decode decodes the body into m without copying, and ignores trailing bytes, as Kafka does. It corrects two of kmsg's
+// defaults: AllowAutoTopicCreation in Metadata v0 to v3, and UpgradeType in UpdateFeatures v0.
 func (r *Request) Decode(m kmsg.Request) error {
 	fail := func(err error) error {
 		return fmt.Errorf("%s v%d: %w", kmsg.NameForKey(r.Key), r.Version, err)
@@ -95,7 +98,7 @@ func (r *Request) Decode(m kmsg.Request) error {
 	if err := r.boundBody(); err != nil {
 		return fail(err)
 	}
-	if len(r.Body) >= decodeAlone {
+	if len(r.Body) >= serialDecodeBytes {
 		decoding.Lock()
 		defer decoding.Unlock()
 	}
@@ -139,8 +142,8 @@ type unsafeReader interface{ UnsafeReadFrom(src []byte) error }
 //	| key  | version | correlationId | clientId length | clientId | tags, header v2 |
 //	+------+---------+---------------+-----------------+----------+-----------------+
 //
-// The length of the client id is an int16 in both versions of the header, -1 for null. flexibleFrom tells the first version of
-// a key that has header v2; false: the key is not served.
+// The length of the client id is an int16 in both header versions, and -1 for null. flexibleFrom returns the first
+// version of an API with header v2, or false if the API is not served.
 func (r *Request) parseHeader(frame []byte, flexibleFrom func(key int16) (int16, bool)) error {
 	p := Reader{Src: frame}
 	r.Key, r.Version, r.CorrelationID = p.Int16(), p.Int16(), p.Int32()

@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
-// A Response is what a handler answers with: made by Reply, ReplyThen, Stream, NoResponse, Close, Fail, Later or Deferred.
+// A Response is a handler's result. It comes from Reply, ReplyThen, Stream, NoResponse, Close, Fail, Later or Deferred.
 type Response struct {
 	kind    responseKind
 	message kmsg.Response
@@ -32,7 +32,7 @@ const (
 	kindDeferred
 )
 
-// Reply answers with a message, encoded at its version. Its key decides the header's version; ApiVersions always has version 0.
+// Reply responds with a message, encoded at its version. The header of ApiVersions always has version 0.
 func Reply(m kmsg.Response) Response { return Response{kind: kindReply, message: m} }
 
 // ReplyThen is Reply, and release, if not nil, is called once, when the message is encoded or the connection is gone.
@@ -40,28 +40,31 @@ func ReplyThen(m kmsg.Response, release func()) Response {
 	return Response{kind: kindReply, message: m, release: release}
 }
 
-// Stream answers with a body written by hand: bytes and regions of files. release, if not nil, is called once, when all is sent or the connection is gone.
+// Stream responds with a hand-encoded body of bytes and file regions. release, if not nil, is called once, when all is
+// sent or the connection is gone.
 func Stream(req *Request, b *Body, release func()) Response {
 	return Response{kind: kindStream, body: b, release: release}
 }
 
-// NoResponse answers nothing (acks=0). Close ends the connection for the reason given.
+// NoResponse sends nothing, as for acks=0. Close closes the connection and logs the reason.
 func NoResponse() Response        { return Response{} }
 func Close(reason error) Response { return Response{kind: kindClose, reason: reason} }
 
-// Fail answers with a message, after the delay of a failed login, and ends the connection for the reason given.
+// Fail responds with a message after the delay for a failed authentication, and then closes the connection.
 func Fail(m kmsg.Response, reason error) Response {
 	return Response{kind: kindFail, message: m, reason: reason}
 }
 
-// Later answers with what answer makes once done tells, or with done false when the handler's context has ended first; it is no Later
-// again. It is for handlers that wait for what other clients do: thousands of connections may wait so, and they do where next to nothing
-// is on the stack. The request must be kept.
+// Later responds with the result of answer, which must not be another Later. answer is called with true once done is
+// ready, or with false if the handler's context ends first.
+//
+// It is for handlers that wait for other clients. The wait runs on a fresh goroutine with a minimal stack, so thousands
+// of connections can wait cheaply. The handler must call Request.Keep.
 func Later(done <-chan struct{}, answer func(done bool) Response) Response {
 	return Response{kind: kindLater, later: &later{done, answer}}
 }
 
-// A later is what a Later waits for, and what comes then.
+// A later holds the arguments of Later.
 type later struct {
 	done   <-chan struct{}
 	answer func(done bool) Response
@@ -70,7 +73,7 @@ type later struct {
 // Pending reports whether the response is a Later or is Deferred.
 func (r Response) Pending() bool { return r.later != nil || r.wait != nil }
 
-// After is what f makes of the response, of a Later once it is there.
+// After applies f to the response. For a pending response, it does so when that is ready.
 func (r Response) After(f func(Response) Response) Response {
 	if l := r.later; l != nil {
 		return Later(l.done, func(done bool) Response { return f(l.answer(done)) })
@@ -81,7 +84,7 @@ func (r Response) After(f func(Response) Response) Response {
 	return f(r)
 }
 
-// Await waits for the response of a Later, for tests of handlers.
+// Await waits for a pending response. It is for callers without a connection.
 func (r Response) Await(ctx context.Context) Response {
 	if l := r.later; l != nil {
 		return l.answer(l.await(ctx))
@@ -101,16 +104,16 @@ func (l *later) await(ctx context.Context) bool {
 	}
 }
 
-// Message is the message of a Reply, nil of other responses. Body is the body of a Stream. For tests of handlers.
+// Message returns the message of a Reply, and Body the body of a Stream. Both are nil for other responses.
 func (r Response) Message() kmsg.Response { return r.message }
 func (r Response) Body() *Body            { return r.body }
 
-// Closes tells whether the response ends the connection, and why.
+// Closes reports whether the response closes the connection, and why.
 func (r Response) Closes() (reason error, closes bool) {
 	return r.reason, r.kind == kindClose || r.kind == kindFail
 }
 
-// Done calls what was to be released, as sending it would, for tests of handlers.
+// Done releases a response that is not sent.
 func (r Response) Done() { r.done() }
 
 // done calls release once.
@@ -121,9 +124,9 @@ func (r *Response) done() {
 	}
 }
 
-// A Body gathers the pieces of a response in order. The zero Body is ready.
+// A Body collects the bytes and file regions of a response. The zero Body is empty.
 type Body struct {
-	// Buf takes bytes by append; a Region lies at the place that Buf had reached when it was added.
+	// Buf holds the bytes, which callers append. A region is sent at the length that Buf had when it was added.
 	Buf     []byte
 	regions []placed
 	size    int64 // of the regions
@@ -136,7 +139,7 @@ type placed struct {
 	region vfs.Region
 }
 
-// AddRegion puts a region of a file next.
+// AddRegion appends a region of a file.
 func (b *Body) AddRegion(r vfs.Region) {
 	if r.Len <= 0 {
 		return
@@ -154,10 +157,10 @@ func (b *Body) Reset() {
 	b.Buf, b.regions, b.size, b.errors = b.Buf[:0], b.regions[:0], 0, b.errors[:0]
 }
 
-// apiVersionsKey is the one API whose responses always have header v0, so that a client of any age can read them.
+// apiVersionsKey is the one API whose responses always have header v0, so that any client can read them.
 const apiVersionsKey = 18
 
-// A response's header, behind the length of the frame, is the correlation id, and in version 1 (flexible) a tag section, which is empty.
+// appendResponseHeader appends the correlation id, and in header v1 an empty tag section.
 func appendResponseHeader(dst []byte, correlationID int32, key int16, flexible bool) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(correlationID))
 	if flexible && key != apiVersionsKey {
@@ -166,8 +169,8 @@ func appendResponseHeader(dst []byte, correlationID int32, key int16, flexible b
 	return dst
 }
 
-// appendUnsupportedApiVersions answers an ApiVersions request of a version that is not served: the body of version 0 with error 35 and
-// the range of this one API, by which the client chooses again.
+// appendUnsupportedApiVersions encodes the response to an unsupported version of ApiVersions. It is a v0 body with
+// UNSUPPORTED_VERSION and the versions of that one API, from which the client chooses again.
 func appendUnsupportedApiVersions(dst []byte, a *API) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, 35)
 	dst = binary.BigEndian.AppendUint32(dst, 1)

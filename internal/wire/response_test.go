@@ -153,7 +153,7 @@ func TestRegions(t *testing.T) {
 		}}}
 		_, address, _ := serve(t, apis, Limits{})
 		nc := dial(t, address)
-		for i, regions := range [][]int64{{}, {0}, {100}, {100, 200, 300}, {copyMax}, {copyMax + 1}, {100, 3 << 20, 50, 1 << 20, 20000}, {4 << 20, 30000, 30000, 30000, 30000, 30000, 30000}} {
+		for i, regions := range [][]int64{{}, {0}, {100}, {100, 200, 300}, {copyRegionBytesMax}, {copyRegionBytesMax + 1}, {100, 3 << 20, 50, 1 << 20, 20000}, {4 << 20, 30000, 30000, 30000, 30000, 30000, 30000}} {
 			body, want := bodyOf(t, f, regions...)
 			next.Store(body)
 			nc.Write(frame(at(kmsg.NewPtrFetchRequest(), 12), int32(i)))

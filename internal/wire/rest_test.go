@@ -34,14 +34,14 @@ func TestRestingTakesSmallestStack(t *testing.T) {
 		}
 		return ids
 	}
-	busy := send(briskMin + 2)
+	busy := send(busyRequestCount + 2)
 	for _, id := range append(busy, send(1)...) {
 		if id != busy[0] {
 			t.Fatalf("%d requests at once were handled by %s, and then by %s", len(busy), busy[0], id)
 		}
 	}
 	for before, begin := busy[0], time.Now(); ; {
-		time.Sleep(restMin)
+		time.Sleep(idleAfter)
 		now := send(1)[0]
 		if now != before {
 			break

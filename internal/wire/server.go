@@ -22,7 +22,7 @@ import (
 // Limits bound what connections may do. Zero means Kafka's default.
 type Limits struct {
 	RequestBytesMax int32         // socket.request.max.bytes
-	IdleMax         time.Duration // connections.max.idle.ms; of a client that takes nothing, too
+	IdleMax         time.Duration // connections.max.idle.ms; also for a client that does not read
 	QueuedBytesMax  int64         // queued.max.request.bytes; zero or less: no limit
 
 	// OnLogin, if not nil, gets the outcome of each SASL login and TLS handshake (mechanism "SSL"), on the connection's goroutine.
@@ -39,22 +39,23 @@ func (l *Limits) setDefaults() {
 	}
 }
 
-// A Listener is an accepting socket under a listener's name.
+// A Listener is a named listening socket with its security settings.
 type Listener struct {
 	Name     string // such as PLAINTEXT
 	Listener net.Listener
-	Login    *Login              // nil: everybody is served
+	Login    *Login              // nil without SASL
 	TLS      *tlsconfig.Reloader // nil: plaintext
 }
 
-// An API is a row of the table: a request's key, the versions that it is served at, and who answers.
+// An API is a request key with its supported versions and its handler.
 type API struct {
 	Key      int16
 	Min, Max int16
 	Handle   Handler
-	// Quick: the handler calls Request.Waits before it waits, so that answers gathered before it need not leave before it runs.
+	// Quick means that the handler calls Request.Waits before it waits, so earlier responses may stay buffered while it
+	// runs.
 	Quick bool
-	// Pipelined: requests are handled while Deferred responses to earlier ones are pending.
+	// Pipelined means that its requests are handled while Deferred responses to earlier ones are pending.
 	Pipelined bool
 }
 
@@ -76,13 +77,13 @@ type Server struct {
 	draining      atomic.Bool
 	rounds        rounds
 
-	ctx    context.Context // ends with Shutdown: the parent of every connection's
+	ctx    context.Context // ends with Shutdown; the parent of each connection's context
 	cancel context.CancelFunc
 
 	// goroutines are those of connections and the sweeper.
 	goroutines sync.WaitGroup
 
-	// mu guards the fields below; nothing is taken under it.
+	// mu guards the fields below. No lock is taken under it.
 	mu        lock.Mutex
 	changed   sync.Cond // a connection ended, or the server closes
 	listeners map[net.Listener]struct{}
@@ -92,7 +93,7 @@ type Server struct {
 	closed   bool
 }
 
-// NewServer makes a server for a table of APIs. log gets one line per fault of a client, rate-limited.
+// NewServer returns a server for a table of APIs. It logs client errors to log, at a limited rate.
 func NewServer(apis []API, l Limits, log *slog.Logger) *Server {
 	l.setDefaults()
 	s := &Server{
@@ -157,7 +158,7 @@ func (s *Server) Serve(l Listener) error {
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		default:
-			// Out of descriptors, or a connection that was gone before it was taken: others go on, and this may pass.
+			// The process is out of descriptors, or the client has already gone. Both can pass.
 			s.faults.report("failed to accept a connection", "listener", l.Name, "error", err, "retry_in", backoff)
 			select {
 			case <-time.After(backoff):
@@ -185,15 +186,16 @@ func (s *Server) addListener(l net.Listener) bool {
 	return true
 }
 
-// Connections is how many there are now.
+// Connections returns the number of open connections.
 func (s *Server) Connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.conns)
 }
 
-// Shutdown closes listeners, cancels the contexts of waiting handlers, lets those that write finish until ctx ends, and returns when no connection is left.
-// Requests that were read but not begun are not answered. The error is ctx's if it ended first.
+// Shutdown closes the listeners, cancels waiting handlers, and returns when all connections have ended. Responses that
+// are being written may finish until ctx ends; then it returns ctx's error. Requests whose handler has not started get
+// no response.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.draining.Store(true)
 	s.mu.Lock()
@@ -201,7 +203,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	for l := range s.listeners {
 		l.Close()
 	}
-	// A read that waits ends by its deadline, and so does any later one; writes go on.
+	// The deadline ends current and later reads. Writes continue.
 	for c := range s.conns {
 		c.nc.SetReadDeadline(time.Unix(1, 0))
 	}
@@ -223,5 +225,5 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// clock is the time since the server was made; connections stamp themselves with it.
+// clock returns the monotonic time since NewServer.
 func (s *Server) clock() time.Duration { return time.Since(s.start) }

@@ -14,7 +14,7 @@ func (c *Conn) RemoteIP() netip.Addr { return c.ip }
 // OnBehalfOf names the client of a request that has no connection.
 func (r *Request) OnBehalfOf(p auth.Principal, host netip.Addr) { r.principal, r.host = p, host }
 
-// Session is who makes the request. Its ClientID is a view of the request.
+// Session identifies the client. Its ClientID points into the request.
 func (r *Request) Session() acl.Session {
 	s := acl.Session{Authorizer: r.Authorizer, Principal: cmp.Or(r.principal, auth.Anonymous), Host: r.host}
 	if r.Conn != nil {

@@ -5,26 +5,26 @@ import (
 	"syscall"
 )
 
-// briefMax bounds what is read or written by a system call that the scheduler is not told of. The sockets never make it wait, and so
-// little is copied in a few microseconds. Telling costs more than it gains then: the kernel likes to run the client that a write has
-// woken at once and on the same processor, the scheduler's monitor sees a long system call, hands the processor to another thread, and
-// both are in each other's way. That was a seventh of what a small request takes that comes alone (docs/decisions/0005).
-const briefMax = 16 << 10
+// rawSyscallBytesMax bounds the reads and writes that bypass the Go scheduler. They cannot block, and take
+// microseconds. The kernel often runs the client that a write wakes on the same CPU. The scheduler would take that for
+// a long system call and start a second thread, which competes with the first. See docs/decisions/0005.
+const rawSyscallBytesMax = 16 << 10
 
-// readSocket tries to read; false: nothing is there yet. A net.Conn would want the buffer before it waits, and keep it.
+// readSocket reads what is available, and reports false if nothing is. Unlike net.Conn.Read, it holds no buffer while
+// waiting.
 func (c *Conn) readSocket(fd uintptr) bool {
 	b := c.in
 	if b == nil {
 		b = getBuffer(classSize(c.class))
 	}
-	n, err := readBrief(int(fd), c.readable(b))
+	n, err := readSmall(int(fd), c.readable(b))
 	for err == syscall.EINTR {
-		n, err = readBrief(int(fd), c.readable(b))
+		n, err = readSmall(int(fd), c.readable(b))
 	}
 	if n > 0 {
 		c.in = b
 		c.w += n
-		c.high = max(c.high, c.w)
+		c.peak = max(c.peak, c.w)
 		return true
 	}
 	if c.in == nil {
@@ -40,7 +40,7 @@ func (c *Conn) readSocket(fd uintptr) bool {
 	return true
 }
 
-// send sends all of p; more: what follows will be sent at once.
+// send writes all of p. more means that further bytes follow at once.
 func (c *Conn) send(p []byte, more bool) error {
 	c.unsent, c.more, c.sendErr = p, more, nil
 	err := c.raw.Write(c.trySend)
@@ -51,7 +51,7 @@ func (c *Conn) send(p []byte, more bool) error {
 	return err
 }
 
-// sendSocket tries to send what is to be sent; false: there is no room yet.
+// sendSocket writes c.unsent, and reports false if the socket's buffer is full.
 func (c *Conn) sendSocket(fd uintptr) bool {
 	for len(c.unsent) > 0 {
 		var n int
@@ -59,7 +59,7 @@ func (c *Conn) sendSocket(fd uintptr) bool {
 		if c.more {
 			n, err = sendMore(int(fd), c.unsent)
 		} else {
-			n, err = writeBrief(int(fd), c.unsent)
+			n, err = writeSmall(int(fd), c.unsent)
 		}
 		switch {
 		case n > 0:
@@ -69,7 +69,7 @@ func (c *Conn) sendSocket(fd uintptr) bool {
 			return false
 		default:
 			if c.sendErr = err; err == nil {
-				c.sendErr = io.ErrUnexpectedEOF // no room is said by EAGAIN
+				c.sendErr = io.ErrUnexpectedEOF // a full buffer would be EAGAIN
 			}
 			return true
 		}

@@ -20,11 +20,11 @@ func (r *Request) Busy(now time.Time) time.Duration {
 	return now.Sub(r.Received)
 }
 
-// awaitUnmuted sends the gathered responses and waits out the throttle time, unless the client is gone.
+// awaitUnmuted sends the buffered responses and waits for the throttle time, unless the client is gone.
 func (c *Conn) awaitUnmuted() {
 	c.flushBeforeWait()
 	if c.r == c.w {
-		c.letGo()
+		c.releaseInput()
 	}
 	c.enter(handling)
 	select {

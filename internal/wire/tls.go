@@ -82,12 +82,13 @@ func (c *Conn) handshake(config *tlsconfig.Config) error {
 
 // linger lets the client read the alert. Closing a socket that has unread input would reset the connection instead.
 func (c *Conn) linger() {
-	if tcp, ok := c.nc.(*net.TCPConn); ok && tcp.CloseWrite() == nil && tcp.SetReadDeadline(time.Now().Add(lingerTimeout)) == nil {
+	tcp, ok := c.nc.(*net.TCPConn)
+	if ok && tcp.CloseWrite() == nil && tcp.SetReadDeadline(time.Now().Add(lingerTimeout)) == nil {
 		_, _ = io.CopyN(io.Discard, tcp, lingerBytes) // the connection has failed already
 	}
 }
 
-// encryptRegion sends a region in full batches. Its end stays gathered, and leaves with what follows it.
+// encryptRegion sends a region in full TLS batches. Its last part stays buffered, and is sent with what follows.
 func (c *Conn) encryptRegion(r vfs.Region) error {
 	for r.Len > 0 {
 		if len(c.out) >= tlsio.BatchMax {
