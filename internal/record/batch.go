@@ -23,10 +23,10 @@ import (
 // length counts the bytes after itself; crc is CRC-32C of everything from attr on.
 const (
 	HeaderSize  = 61 // of a batch of magic 2
-	LogOverhead = 12 // base offset and length, which every entry of a log begins with
+	LogOverhead = 12 // base offset and length, with which every log entry begins
 	magicOffset = 16
 	crcFrom     = 21 // the checksum covers everything from here on
-	// MinEntry is the least size at which an entry can be told apart: up to and with its magic byte.
+	// MinEntry is the bytes of an entry up to and including its magic byte, which tell its format.
 	MinEntry = 17
 )
 
@@ -38,10 +38,10 @@ const (
 	AttrControl       = 0x20
 	AttrDeleteHorizon = 0x40
 
-	attrKnown = 0x7f // the rest is dropped whenever attributes are written
+	attrKnown = 0x7f // other bits are cleared whenever attributes are written
 )
 
-// A Batch is one whole batch of magic 2, header first. Its accessors trust its length; FirstBatch and Validate make sure of it.
+// A Batch is one whole record batch of magic 2. Its accessors do not check its length; FirstBatch and Validate do.
 type Batch []byte
 
 func (b Batch) BaseOffset() Offset     { return Offset(binary.BigEndian.Uint64(b[0:])) }
@@ -68,7 +68,8 @@ func (b Batch) HasProducer() bool      { return b.ProducerID() >= 0 }
 func (b Batch) SetBaseOffset(o Offset) { binary.BigEndian.PutUint64(b[0:], uint64(o)) }  // outside the checksum
 func (b Batch) SetLeaderEpoch(e Epoch) { binary.BigEndian.PutUint32(b[12:], uint32(e)) } // outside the checksum
 
-// LastSequence is the sequence of the last record; sequences go from 2147483647 back to 0. -1 without one.
+// LastSequence returns the sequence number of the last record, or -1 if there is none. Sequence numbers wrap from
+// 2147483647 to 0.
 func (b Batch) LastSequence() int32 {
 	base := b.BaseSequence()
 	if base < 0 {
@@ -77,13 +78,12 @@ func (b Batch) LastSequence() int32 {
 	return int32((uint32(base) + uint32(b.LastOffsetDelta())) & math.MaxInt32)
 }
 
-// castagnoli is made once: crc32 takes the processor's own instruction for it.
+// castagnoli selects the CPU's CRC-32C instruction.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func (b Batch) computeCRC() uint32 { return crc32.Checksum(b[crcFrom:], castagnoli) }
 
-// SetMaxTimestamp sets the batch's largest time and, when appendTime, marks it as the broker's; the checksum is made right.
-// It leaves the bytes alone when they say so already.
+// SetMaxTimestamp sets the largest timestamp and the timestamp type. It updates the checksum if either changes.
 func (b Batch) SetMaxTimestamp(ms int64, appendTime bool) {
 	if b.MaxTimestamp() == ms && b.IsLogAppendTime() == appendTime {
 		return
@@ -94,26 +94,25 @@ func (b Batch) SetMaxTimestamp(ms int64, appendTime bool) {
 	}
 	binary.BigEndian.PutUint16(b[21:], uint16(attributes))
 	binary.BigEndian.PutUint64(b[35:], uint64(ms))
-	b.sum()
+	b.updateCRC()
 }
 
-// SetProducer makes the batch one of a producer, and the checksum right.
+// SetProducer sets the producer fields and updates the checksum.
 func (b Batch) SetProducer(id int64, epoch int16, baseSequence int32) {
 	binary.BigEndian.PutUint64(b[43:], uint64(id))
 	binary.BigEndian.PutUint16(b[51:], uint16(epoch))
 	binary.BigEndian.PutUint32(b[53:], uint32(baseSequence))
-	b.sum()
+	b.updateCRC()
 }
 
-// sum makes the checksum right.
-func (b Batch) sum() { binary.BigEndian.PutUint32(b[17:], b.computeCRC()) }
+// updateCRC stores the checksum.
+func (b Batch) updateCRC() { binary.BigEndian.PutUint32(b[17:], b.computeCRC()) }
 
 // ChecksumValid recomputes the CRC-32C.
 func (b Batch) ChecksumValid() bool { return b.CRC() == b.computeCRC() }
 
-// EntrySize is the size in bytes of the entry (batch, or message of an old set) that src begins with, from the first LogOverhead bytes alone.
-// The error is a *FormatError when the length is negative or less than any entry's, io.ErrUnexpectedEOF when src is shorter than
-// LogOverhead. src may be shorter than the entry.
+// EntrySize returns the size of the batch or legacy message at the start of src. It reads only LogOverhead bytes, and
+// returns io.ErrUnexpectedEOF if src is shorter. A length that is too small for any entry is a *FormatError.
 func EntrySize(src []byte) (int64, error) {
 	if len(src) < LogOverhead {
 		return 0, io.ErrUnexpectedEOF
@@ -125,8 +124,8 @@ func EntrySize(src []byte) (int64, error) {
 	return int64(length) + LogOverhead, nil
 }
 
-// FirstBatch returns the batch of magic 2 that src begins with. io.ErrUnexpectedEOF when src ends before it does;
-// *FormatError for nonsense or another magic. The checksum is not looked at.
+// FirstBatch returns the batch of magic 2 at the start of src, without verifying its checksum. The error is
+// io.ErrUnexpectedEOF for a partial batch, and a *FormatError for an invalid length or another magic.
 func FirstBatch(src []byte) (Batch, error) {
 	size, err := EntrySize(src)
 	if err != nil {

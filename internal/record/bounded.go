@@ -2,27 +2,27 @@ package record
 
 import "io"
 
-// bounded is a batch that is being encoded again: room for its header, then its records compressed, until they are more
-// than it may hold; from then on it swallows what is written, so that the records are still looked at to the end.
-type bounded struct {
+// A boundedBatch receives the records of a batch that is being re-encoded, after space for its header. Once it exceeds
+// its limit it discards further writes, so that the remaining records are still validated.
+type boundedBatch struct {
 	max   int
 	full  bool
 	codec Codec
 	plain []byte // with codec None
-	w     deflater
+	w     compressor
 }
 
-func (o *bounded) open(c Codec, level int, buf []byte, limit int) (err error) {
+func (o *boundedBatch) open(c Codec, level int, buf []byte, limit int) (err error) {
 	o.drop()
 	o.max, o.full, o.codec = limit, false, c
 	o.plain = append(buf[:0], make([]byte, HeaderSize)...)
 	if c != None {
-		o.w, err = openDeflater(c, level, o.plain)
+		o.w, err = openCompressor(c, level, o.plain)
 	}
 	return err
 }
 
-func (o *bounded) Write(p []byte) (int, error) {
+func (o *boundedBatch) Write(p []byte) (int, error) {
 	switch {
 	case o.full:
 	case o.w == nil:
@@ -37,8 +37,8 @@ func (o *bounded) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// finish returns the header's room and the records.
-func (o *bounded) finish() ([]byte, error) {
+// finish returns the batch, whose header is still to be written.
+func (o *boundedBatch) finish() ([]byte, error) {
 	if o.w == nil {
 		return o.plain, nil
 	}
@@ -47,12 +47,12 @@ func (o *bounded) finish() ([]byte, error) {
 	return out, err
 }
 
-// drop gives up what was encoded, if it was not finished.
-func (o *bounded) drop() {
+// drop discards an unfinished batch.
+func (o *boundedBatch) drop() {
 	if o.w != nil {
 		_, _ = o.w.finish()
 	}
 	o.w, o.plain = nil, nil
 }
 
-var _ io.Writer = (*bounded)(nil)
+var _ io.Writer = (*boundedBatch)(nil)

@@ -16,30 +16,29 @@ type Builder struct {
 	ProducerID    int64 // -1 none; NewBuilder sets all three to -1
 	ProducerEpoch int16
 	BaseSequence  int32
-	// Attributes are bits besides the codec: AttrLogAppendTime (give the records that time), AttrTransactional, AttrControl,
-	// AttrDeleteHorizon.
+	// Attributes are the bits other than the codec. With AttrLogAppendTime, give each record the append time.
 	Attributes    int16
 	DeleteHorizon int64 // ms; with AttrDeleteHorizon it takes the place of the base timestamp
-	// LastOffsetDelta is kept when it is larger than the last record's: compaction leaves offsets without records at a batch's end.
+	// LastOffsetDelta is used if it exceeds the last record's delta. Compaction can remove the last records of a batch.
 	LastOffsetDelta int32
 
 	records  []byte // encoded, not yet compressed
 	count    int32
-	next     int32 // the delta that Add gives
+	next     int32 // the offset delta of the next Add
 	baseTime int64
 	maxTime  int64
 	err      error
 }
 
-// NewBuilder returns a builder of uncompressed batches from no producer.
+// NewBuilder returns a builder of uncompressed batches without a producer id.
 func NewBuilder() *Builder {
 	return &Builder{Level: DefaultLevel, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
 }
 
-// Add appends a record; its Offset is ignored: deltas count from 0. AddAt keeps offset deltas (gaps), as compaction needs.
+// Add appends a record at the next offset delta. It ignores r.Offset.
 func (b *Builder) Add(r Record) { b.AddAt(b.next, r) }
 
-// AddAt appends a record at a delta, which is greater than those before.
+// AddAt appends a record at an offset delta, which must exceed all earlier ones. Compaction uses it to keep gaps.
 func (b *Builder) AddAt(offsetDelta int32, r Record) {
 	if offsetDelta < b.next {
 		b.err = fmt.Errorf("record: offset delta %d after %d", offsetDelta, b.next-1)
@@ -61,7 +60,7 @@ func (b *Builder) AddAt(offsetDelta int32, r Record) {
 func (b *Builder) Len() int  { return int(b.count) }                // records so far
 func (b *Builder) Size() int { return HeaderSize + len(b.records) } // bytes before compression, header included
 
-// Batch finishes the batch, appends it to dst, and makes the builder empty again; its settings stay.
+// Batch appends the finished batch to dst. It empties the builder and keeps its settings.
 func (b *Builder) Batch(dst []byte) ([]byte, error) {
 	defer b.clear()
 	if b.err != nil {
@@ -95,7 +94,7 @@ func (b *Builder) clear() {
 	b.records, b.count, b.next, b.err = b.records[:0], 0, 0, nil
 }
 
-// header is what stands before the records, without length, magic and checksum, which follow from the rest.
+// A header holds a batch's header fields, except length, magic and checksum, which are derived.
 type header struct {
 	baseOffset      Offset
 	leaderEpoch     Epoch
@@ -123,11 +122,11 @@ func putHeader(b Batch, h header) {
 	binary.BigEndian.PutUint16(b[51:], uint16(h.producerEpoch))
 	binary.BigEndian.PutUint32(b[53:], uint32(h.baseSequence))
 	binary.BigEndian.PutUint32(b[57:], uint32(h.count))
-	b.sum()
+	b.updateCRC()
 }
 
-// AppendEmpty appends to dst what compaction leaves of a batch none of whose records it keeps: a header without records
-// that still holds the batch's offsets and its producer's sequence.
+// AppendEmpty appends a copy of a batch without its records. Compaction keeps such a header for its offsets and its
+// producer's sequence number.
 func AppendEmpty(dst []byte, of Batch) []byte {
 	start := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
@@ -140,8 +139,8 @@ func AppendEmpty(dst []byte, of Batch) []byte {
 	return dst
 }
 
-// AppendCompressed appends to dst a batch that is not compressed with its records compressed by c, also when that makes them no smaller.
-// level is as Compress has it. Of its header only what must changes: a batch without a producer has no sequence either, whatever it said.
+// AppendCompressed appends an uncompressed batch to dst with its records compressed, even if that makes them larger.
+// level is as in Compress. The header is kept, except that a batch without a producer id gets the base sequence -1.
 func AppendCompressed(dst []byte, of Batch, c Codec, level int) ([]byte, error) {
 	if of.Codec() != None {
 		return dst, fmt.Errorf("record: the batch is already compressed with %s", of.Codec())

@@ -35,34 +35,35 @@ func (c Codec) known() bool { return c >= None && c <= Zstd }
 // DefaultLevel stands for Kafka's default of each codec (gzip -1, lz4 9, zstd 3).
 const DefaultLevel = -1 << 31
 
-// A TooLargeError means that a payload inflates to more than was allowed.
+// A TooLargeError means that a payload decompresses to more than the limit.
 type TooLargeError struct{ Limit int }
 
 func (e *TooLargeError) Error() string {
 	return fmt.Sprintf("records decompress to more than %d bytes", e.Limit)
 }
 
-// An inflater is a payload as a stream of what it inflates to. It is taken from a pool by openInflater and given back by
-// close; neither it nor what it reads from is kept by anyone after that. Its memory is bounded by its codec, whatever the
-// payload claims: gzip by a window of 32 KiB, lz4 by a block of 4 MiB, snappy by a block's true size (at most 22 times
-// what was sent), zstd by the windows that zstd.go names. No goroutine works for it.
-type inflater interface {
+// A decompressor streams the decompressed bytes of a payload. openDecompressor takes it from a pool and close returns
+// it, after which neither it nor the payload is referenced. It starts no goroutine.
+//
+// Its memory is bounded whatever the payload claims: by a 32 KiB window for gzip, a 4 MiB block for lz4, a block's real
+// size for snappy (at most 22 times the compressed size), and the windows in zstd.go.
+type decompressor interface {
 	io.Reader
-	// reset begins on src. What is wrong with src may show here or in Read, as a *FormatError.
+	// reset starts reading src. Malformed input is a *FormatError, here or in Read.
 	reset(src []byte) error
 	close()
 }
 
-// A deflater is the reverse: what is written to it is appended, compressed, to a slice.
-type deflater interface {
+// A compressor compresses what is written to it, and appends that to a slice.
+type compressor interface {
 	io.Writer
-	// size is how long the slice is so far; what is still being gathered into a block is not in it.
+	// size returns the slice's length so far, without an unfinished block.
 	size() int
-	// finish ends the stream, gives back the slice, and returns the deflater to its pool.
+	// finish ends the stream, returns the slice, and puts the compressor back into its pool.
 	finish() ([]byte, error)
 }
 
-// sink is where a deflater puts its output.
+// A sink collects a compressor's output.
 type sink struct{ b []byte }
 
 func (s *sink) Write(p []byte) (int, error) {
@@ -70,7 +71,7 @@ func (s *sink) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A pool keeps values of one type for the next user. Whoever puts one back has cleared what it must not keep alive.
+// A pool is a typed sync.Pool. Clear a value's references before put.
 type pool[T any] struct {
 	p   sync.Pool
 	new func() T
@@ -95,18 +96,18 @@ var unpooled atomic.Bool
 // and the runtime crashes if that is used outside the bubble that made it.
 func StopPooling() { unpooled.Store(true) }
 
-// openInflater begins on src, which is compressed by c; None has no inflater.
-func openInflater(c Codec, src []byte) (inflater, error) {
-	var in inflater
+// openDecompressor starts decompressing src. The codec must not be None.
+func openDecompressor(c Codec, src []byte) (decompressor, error) {
+	var in decompressor
 	switch c {
 	case Gzip:
-		in = gzipInflaters.get()
+		in = gzipDecompressors.get()
 	case Snappy:
-		in = snappyInflaters.get()
+		in = snappyDecompressors.get()
 	case LZ4:
-		in = lz4Inflaters.get()
+		in = lz4Decompressors.get()
 	case Zstd:
-		in = zstdInflaters.get()
+		in = zstdDecompressors.get()
 	default:
 		return nil, &FormatError{fmt.Sprintf("%v", c)}
 	}
@@ -117,17 +118,17 @@ func openInflater(c Codec, src []byte) (inflater, error) {
 	return in, nil
 }
 
-// openDeflater begins to append to dst.
-func openDeflater(c Codec, level int, dst []byte) (deflater, error) {
+// openCompressor returns a compressor that appends to dst.
+func openCompressor(c Codec, level int, dst []byte) (compressor, error) {
 	switch c {
 	case Gzip:
-		return openGzipDeflater(level, dst)
+		return openGzipCompressor(level, dst)
 	case Snappy:
-		return openSnappyDeflater(dst), nil
+		return openSnappyCompressor(dst), nil
 	case LZ4:
-		return openLZ4Deflater(level, dst), nil
+		return openLZ4Compressor(level, dst), nil
 	case Zstd:
-		return openZstdDeflater(level, dst), nil
+		return openZstdCompressor(level, dst), nil
 	}
 	return nil, fmt.Errorf("record: unsupported codec %v", c)
 }
@@ -137,7 +138,7 @@ func Compress(dst, src []byte, c Codec, level int) ([]byte, error) {
 	if c == None {
 		return append(dst, src...), nil
 	}
-	w, err := openDeflater(c, level, dst)
+	w, err := openCompressor(c, level, dst)
 	if err != nil {
 		return dst, err
 	}
@@ -148,8 +149,8 @@ func Compress(dst, src []byte, c Codec, level int) ([]byte, error) {
 	return w.finish()
 }
 
-// Decompress appends src inflated to dst, at most limit bytes: *TooLargeError beyond, *FormatError when src is malformed.
-// Snappy may be xerial-framed or raw.
+// Decompress appends the decompressed src to dst. The error is a *TooLargeError beyond limit bytes, and a *FormatError
+// if src is malformed. Snappy may be xerial-framed or raw.
 func Decompress(dst, src []byte, c Codec, limit int) ([]byte, error) {
 	if c == None {
 		if len(src) > limit {
@@ -157,21 +158,22 @@ func Decompress(dst, src []byte, c Codec, limit int) ([]byte, error) {
 		}
 		return append(dst, src...), nil
 	}
-	return inflateAll(dst, limit, func() (inflater, error) { return openInflater(c, src) })
+	return decompressAll(dst, limit, func() (decompressor, error) { return openDecompressor(c, src) })
 }
 
-// inflateAll appends a payload to dst. One that outgrows both dst and wideBytes is first measured without being kept, then
-// inflated again into a buffer of its exact size. So a payload above the limit is refused in little memory.
-func inflateAll(dst []byte, limit int, open func() (inflater, error)) ([]byte, error) {
+// decompressAll appends a decompressed payload to dst. If it outgrows both dst and hugeBufferBytes, it is first
+// measured without being kept, and then decompressed again into a buffer of its exact size. So refusing a payload above
+// the limit takes little memory.
+func decompressAll(dst []byte, limit int, open func() (decompressor, error)) ([]byte, error) {
 	for {
 		in, err := open()
 		if err != nil {
 			return dst, err
 		}
-		if s, ok := in.(*snappyInflater); ok {
+		if s, ok := in.(*snappyDecompressor); ok {
 			s.limit = limit
 		}
-		direct := min(limit, max(wideBytes, cap(dst)-len(dst)-1))
+		direct := min(limit, max(hugeBufferBytes, cap(dst)-len(dst)-1))
 		out, err := readAll(dst, in, direct)
 		if large, ok := err.(*TooLargeError); !ok || large.Limit == limit {
 			in.close()
@@ -189,14 +191,14 @@ func inflateAll(dst []byte, limit int, open func() (inflater, error)) ([]byte, e
 	}
 }
 
-// readAll appends what in gives to dst, which grows with what came and not with what was announced.
+// readAll appends all of in to dst, which grows with the bytes read and never by an announced size.
 func readAll(dst []byte, in io.Reader, limit int) ([]byte, error) {
 	start := len(dst)
 	for {
 		if len(dst) == cap(dst) {
 			dst = append(dst, 0)[:len(dst)]
 		}
-		// One byte more than the limit is asked for, to see the end.
+		// Reading one byte beyond the limit shows whether it is exceeded.
 		end := min(cap(dst), start+limit+1)
 		n, err := in.Read(dst[len(dst):end])
 		dst = dst[:len(dst)+n]
@@ -211,62 +213,62 @@ func readAll(dst []byte, in io.Reader, limit int) ([]byte, error) {
 	}
 }
 
-// Large inflations take turns, so that what all of them hold together is bounded however many clients send bombs.
-// Inflating waits for nothing but the processor: whoever waits for a turn waits for work in progress. A turn of the
-// first kind may be held while waiting for one of the second, never the other way round.
+// Large decompression buffers need a slot, which bounds their total however many clients send compression bombs.
+// Decompression waits only for the CPU, so a slot always becomes free. The holder of a large slot may wait for the huge
+// slot, but not the reverse.
 var (
-	turns     = make(chan struct{}, runtime.GOMAXPROCS(0)) // more than keepMax, up to wideBytes
-	wideTurns = make(chan struct{}, 1)                     // beyond
+	largeSlots = make(chan struct{}, runtime.GOMAXPROCS(0)) // for buffers above pooledBufferMax, up to hugeBufferBytes
+	hugeSlot   = make(chan struct{}, 1)                     // for larger ones
 )
 
 const (
-	// keepMax is the largest buffer that goes back to a pool, and needs no turn. Larger ones are the collector's.
-	keepMax = 2 << 20
-	// wideBytes is the largest buffer of which there may be several.
-	wideBytes = 8 << 20
+	// pooledBufferMax is the largest buffer that is pooled and needs no slot.
+	pooledBufferMax = 2 << 20
+	// hugeBufferBytes is the largest buffer of which several may exist at once.
+	hugeBufferBytes = 8 << 20
 )
 
-// blocks is the part that codecs of whole blocks share: the block inflated last, handed out by Read.
+// blocks holds the current decompressed block of a block-based codec.
 type blocks struct {
-	block      []byte // what Read still has to hand out: a view of buf, or of the payload where a block is stored as it is
-	buf        []byte
-	turn, wide bool // held
+	block       []byte // the unread rest: part of buf, or of the payload if the block is stored uncompressed
+	buf         []byte
+	large, huge bool // which slots are held
 }
 
-// take waits for the turn that n bytes need.
-func (b *blocks) take(n int) {
+// acquireSlot waits for the slot that a buffer of n bytes needs.
+func (b *blocks) acquireSlot(n int) {
 	switch {
-	case n <= keepMax || b.wide:
-	case n > wideBytes:
-		wideTurns <- struct{}{}
-		b.wide = true
-	case !b.turn:
-		turns <- struct{}{}
-		b.turn = true
+	case n <= pooledBufferMax || b.huge:
+	case n > hugeBufferBytes:
+		hugeSlot <- struct{}{}
+		b.huge = true
+	case !b.large:
+		largeSlots <- struct{}{}
+		b.large = true
 	}
 }
 
-// room makes buf hold n bytes and returns them.
-func (b *blocks) room(n int) []byte {
+// buffer returns buf with a length of n.
+func (b *blocks) buffer(n int) []byte {
 	if cap(b.buf) < n {
-		b.take(n)
+		b.acquireSlot(n)
 		b.buf = make([]byte, n)
 	}
 	return b.buf[:n]
 }
 
-// clear lets go of large buffers and of turns.
+// clear frees large buffers and releases slots.
 func (b *blocks) clear() {
 	b.block = nil
-	if cap(b.buf) > keepMax {
+	if cap(b.buf) > pooledBufferMax {
 		b.buf = nil
 	}
-	if b.turn {
-		b.turn = false
-		<-turns
+	if b.large {
+		b.large = false
+		<-largeSlots
 	}
-	if b.wide {
-		b.wide = false
-		<-wideTurns
+	if b.huge {
+		b.huge = false
+		<-hugeSlot
 	}
 }

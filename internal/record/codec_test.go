@@ -332,7 +332,7 @@ func TestBombs(t *testing.T) {
 	}
 	bombs := map[string]Batch{}
 	for _, c := range []Codec{Gzip, LZ4, Zstd} {
-		w, err := openDeflater(c, DefaultLevel, nil)
+		w, err := openCompressor(c, DefaultLevel, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -388,7 +388,7 @@ func TestBombs(t *testing.T) {
 	}
 	for name, b := range bombs {
 		rules := lenient()
-		rules.MaxBytes, rules.InflateMax = 10<<20, size
+		rules.MaxBytes, rules.DecompressMax = 10<<20, size
 		wantFault(t, name+" over the bound", b, rules, FaultTooLarge, "")
 	}
 }

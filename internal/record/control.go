@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// A ControlType says what a control record controls; the numbers are those in its key.
+// A ControlType is the type of a control record, as stored in its key.
 type ControlType int16
 
 const (
@@ -37,7 +37,7 @@ func AppendControlKey(dst []byte, t ControlType) []byte {
 	return binary.BigEndian.AppendUint16(append(dst, 0, 0), uint16(t))
 }
 
-// ParseControlKey reads the key of a control record. Unknown types are no error: readers pass over them.
+// ParseControlKey reads the key of a control record. An unknown type is no error, because readers skip it.
 func ParseControlKey(key []byte) (ControlType, error) {
 	if len(key) < controlKeySize {
 		return 0, &FormatError{fmt.Sprintf("control key of %d bytes", len(key))}
@@ -48,8 +48,10 @@ func ParseControlKey(key []byte) (ControlType, error) {
 	return ControlType(binary.BigEndian.Uint16(key[2:])), nil
 }
 
-// AppendEndTxnMarker appends a batch with one transaction marker to dst. Its offset and leader epoch (0) are for the log to stamp.
-func AppendEndTxnMarker(dst []byte, producerID int64, producerEpoch int16, commit bool, coordinatorEpoch int32, timestamp int64) []byte {
+// AppendEndTxnMarker appends a batch with one transaction marker to dst. The log assigns its offset and leader epoch.
+func AppendEndTxnMarker(
+	dst []byte, producerID int64, producerEpoch int16, commit bool, coordinatorEpoch int32, timestamp int64,
+) []byte {
 	t := ControlAbort
 	if commit {
 		t = ControlCommit

@@ -24,7 +24,7 @@ const (
 	messageTime = messageAttr + 1
 )
 
-// FirstEntry returns the entry that src begins with; errors as FirstBatch.
+// FirstEntry returns the entry at the start of src. Its errors are those of FirstBatch.
 func FirstEntry(src []byte) (Entry, error) {
 	size, err := EntrySize(src)
 	if err != nil {
@@ -54,10 +54,10 @@ func FirstEntry(src []byte) (Entry, error) {
 
 func (e Entry) Magic() int8 { return int8(e[magicOffset]) }
 
-// Batch is e as a batch; only for magic 2.
+// Batch converts an entry of magic 2.
 func (e Entry) Batch() Batch { return Batch(e) }
 
-// Codec is how its records, or the messages inside it, are compressed.
+// Codec returns the compression of its records or wrapped messages.
 func (e Entry) Codec() Codec {
 	if e.Magic() == 2 {
 		return e.Batch().Codec()
@@ -65,7 +65,7 @@ func (e Entry) Codec() Codec {
 	return Codec(e[messageAttr] & AttrCodecMask)
 }
 
-// IsLogAppendTime says whether its times are the broker's; of magic 0, which has none, false.
+// IsLogAppendTime reports whether the broker set its timestamps. Magic 0 has none.
 func (e Entry) IsLogAppendTime() bool {
 	if e.Magic() == 2 {
 		return e.Batch().IsLogAppendTime()
@@ -73,7 +73,7 @@ func (e Entry) IsLogAppendTime() bool {
 	return e.Magic() == 1 && e[messageAttr]&AttrLogAppendTime != 0
 }
 
-// LastOffset is that of its last record (a wrapper's own offset is its last message's).
+// LastOffset returns the offset of its last record, which is also a wrapper message's own offset.
 func (e Entry) LastOffset() Offset {
 	if e.Magic() == 2 {
 		return e.Batch().LastOffset()
@@ -81,10 +81,11 @@ func (e Entry) LastOffset() Offset {
 	return Offset(binary.BigEndian.Uint64(e))
 }
 
-// BaseOffset is that of its first record; for a wrapper of magic 0 or 1, whose first offset only inflating tells, its last.
+// BaseOffset returns the offset of its first record. For a wrapper of magic 0 or 1 it returns the last, because finding
+// the first takes decompression.
 func (e Entry) BaseOffset() Offset { return Offset(binary.BigEndian.Uint64(e)) }
 
-// MaxTimestamp is the largest time in ms; -1 for magic 0.
+// MaxTimestamp returns the largest timestamp in ms, or -1 for magic 0.
 func (e Entry) MaxTimestamp() int64 {
 	switch e.Magic() {
 	case 2:
@@ -103,7 +104,7 @@ func (e Entry) LeaderEpoch() Epoch {
 	return -1
 }
 
-// CRC is the checksum that it carries.
+// CRC returns the stored checksum.
 func (e Entry) CRC() uint32 {
 	if e.Magic() == 2 {
 		return e.Batch().CRC()
@@ -118,7 +119,7 @@ func (e Entry) computeCRC() uint32 {
 	return crc32.ChecksumIEEE(e[magicOffset:])
 }
 
-// Check verifies checksum and structure without inflating: nil or a *FormatError.
+// Check verifies the checksum and the structure without decompressing. The error is a *FormatError.
 func (e Entry) Check() error {
 	if got, want := e.computeCRC(), e.CRC(); got != want {
 		return &FormatError{fmt.Sprintf("crc %08x, want %08x", got, want)}
@@ -133,7 +134,7 @@ func (e Entry) Check() error {
 		}
 		return nil
 	}
-	m := cutMessage(e)
+	m := parseMessage(e)
 	if m.bad {
 		return &FormatError{"the message's key or value runs past its end"}
 	}

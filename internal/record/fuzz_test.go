@@ -111,11 +111,11 @@ func FuzzValidate(f *testing.F) {
 		b := Batch(bytes.Clone(src))
 		if len(b) >= HeaderSize { // else no mutation would get past these
 			b.SetBaseOffset(0)
-			b.sum()
+			b.updateCRC()
 		}
 		rules := Rules{Partition: "fuzz-0", Now: 5000, LogAppendTime: appendTime, TimestampBeforeMaxMs: math.MaxInt64,
 			TimestampAfterMaxMs: math.MaxInt64, Recompress: to%2 == 0, Codec: Codec(to / 2 % 5), Level: DefaultLevel,
-			MaxBytes: 1 << 20, InflateMax: 1 << 20}
+			MaxBytes: 1 << 20, DecompressMax: 1 << 20}
 		sent := bytes.Clone(b)
 		v, err := Validate(b, rules, nil)
 		if err != nil {

@@ -263,7 +263,7 @@ func TestAppendCompressed(t *testing.T) {
 	} {
 		plain := Batch(unhex(t, q.plain))
 		binary.BigEndian.PutUint32(plain[53:], uint32(q.sequence))
-		plain.sum()
+		plain.updateCRC()
 		for codec := None; codec <= Zstd; codec++ {
 			out, err := AppendCompressed([]byte("before"), plain, codec, DefaultLevel)
 			if err != nil {

@@ -12,30 +12,30 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-var gzipInflaters = pool[*gzipInflater]{new: func() *gzipInflater { return &gzipInflater{} }}
+var gzipDecompressors = pool[*gzipDecompressor]{new: func() *gzipDecompressor { return &gzipDecompressor{} }}
 
-type gzipInflater struct {
+type gzipDecompressor struct {
 	src bytes.Reader
 	r   gzip.Reader
 }
 
-func (g *gzipInflater) reset(src []byte) error {
+func (g *gzipDecompressor) reset(src []byte) error {
 	g.src.Reset(src)
 	err := g.r.Reset(&g.src)
-	if err == io.EOF { // there is no stream, not even an empty one
+	if err == io.EOF { // an empty payload is not a gzip stream
 		err = io.ErrUnexpectedEOF
 	}
 	return gzipError(err)
 }
 
-func (g *gzipInflater) Read(p []byte) (int, error) {
+func (g *gzipDecompressor) Read(p []byte) (int, error) {
 	n, err := g.r.Read(p)
 	return n, gzipError(err)
 }
 
-func (g *gzipInflater) close() {
+func (g *gzipDecompressor) close() {
 	g.src.Reset(nil)
-	gzipInflaters.put(g)
+	gzipDecompressors.put(g)
 }
 
 func gzipError(err error) error {
@@ -45,25 +45,26 @@ func gzipError(err error) error {
 	return &FormatError{fmt.Sprintf("gzip: %s", strings.TrimPrefix(err.Error(), "gzip: "))}
 }
 
-// gzipHeader is Java's: deflate, no flags, no time, no word on the level, system unknown. The library's own tells the level.
+// gzipHeader is the header that Java writes: deflate, no flags, no time, no level, unknown system. The library's header
+// would include the level.
 const gzipHeader = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff"
 
 // Levels of gzip are 1 to 9, and -1 for zlib's default.
-var gzipDeflaters [9 + 2]pool[*gzipDeflater]
+var gzipCompressors [9 + 2]pool[*gzipCompressor]
 
 func init() {
-	for i := range gzipDeflaters {
-		gzipDeflaters[i].new = func() *gzipDeflater {
+	for i := range gzipCompressors {
+		gzipCompressors[i].new = func() *gzipCompressor {
 			w, err := flate.NewWriter(nil, i-1)
 			if err != nil {
 				panic(err) // only an unknown level is an error
 			}
-			return &gzipDeflater{level: i - 1, w: w}
+			return &gzipCompressor{level: i - 1, w: w}
 		}
 	}
 }
 
-type gzipDeflater struct {
+type gzipCompressor struct {
 	level int
 	out   sink
 	w     *flate.Writer
@@ -71,33 +72,33 @@ type gzipDeflater struct {
 	bytes uint32
 }
 
-func openGzipDeflater(level int, dst []byte) (deflater, error) {
+func openGzipCompressor(level int, dst []byte) (compressor, error) {
 	if level == DefaultLevel {
 		level = -1
 	}
 	if level < -1 || level > 9 {
 		return nil, fmt.Errorf("record: gzip level %d", level)
 	}
-	g := gzipDeflaters[level+1].get()
+	g := gzipCompressors[level+1].get()
 	g.out.b = append(dst, gzipHeader...)
 	g.crc, g.bytes = 0, 0
 	g.w.Reset(&g.out)
 	return g, nil
 }
 
-func (g *gzipDeflater) Write(p []byte) (int, error) {
+func (g *gzipCompressor) Write(p []byte) (int, error) {
 	g.crc = crc32.Update(g.crc, crc32.IEEETable, p)
 	g.bytes += uint32(len(p))
 	return g.w.Write(p)
 }
 
-func (g *gzipDeflater) size() int { return len(g.out.b) }
+func (g *gzipCompressor) size() int { return len(g.out.b) }
 
-func (g *gzipDeflater) finish() ([]byte, error) {
+func (g *gzipCompressor) finish() ([]byte, error) {
 	err := g.w.Close()
 	out := binary.LittleEndian.AppendUint32(g.out.b, g.crc)
 	out = binary.LittleEndian.AppendUint32(out, g.bytes)
 	g.out.b = nil
-	gzipDeflaters[g.level+1].put(g)
+	gzipCompressors[g.level+1].put(g)
 	return out, err
 }

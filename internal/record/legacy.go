@@ -5,15 +5,15 @@ import (
 	"io"
 )
 
-// A message of magic 0 or 1, apart from its offset and size.
+// A message is the content of an entry of magic 0 or 1.
 type message struct {
 	time       int64 // -1 for magic 0
 	key, value []byte
-	bad        bool // key and value do not fill it
+	bad        bool // the sizes of key and value do not add up to the entry's
 }
 
-// cutMessage reads a message whose size FirstEntry has seen.
-func cutMessage(e Entry) (m message) {
+// parseMessage parses an entry that FirstEntry returned.
+func parseMessage(e Entry) (m message) {
 	rest := e[messageTime:]
 	m.time = -1
 	if e.Magic() == 1 {
@@ -27,7 +27,7 @@ func cutMessage(e Entry) (m message) {
 	return m
 }
 
-// cutSized takes a field off b that stands behind its size in 4 bytes; a negative size is null.
+// cutSized splits off a field with a 4-byte size prefix. A negative size means null.
 func cutSized(b []byte) (field, rest []byte, ok bool) {
 	if len(b) < 4 {
 		return nil, nil, false
@@ -43,23 +43,24 @@ func cutSized(b []byte) (field, rest []byte, ok bool) {
 	return b[:size:size], b[size:], true
 }
 
-// notLegacy is legacyReader's magic for a batch of magic 2; the others are one more than on the wire, so that zero is a batch's.
+// notLegacy is legacyReader.magic for a batch. Other values are the magic plus one, so that the zero Reader reads
+// batches.
 const notLegacy = 0
 
-// legacyReader is what a Reader knows while it walks an old message, or those inside a wrapper.
+// A legacyReader is a Reader's state in a message of magic 0 or 1, or in the messages of a wrapper.
 type legacyReader struct {
-	magic    int8 // notLegacy, or magic+1
-	rest     []byte
-	shift    Offset // what to add to offsets inside a wrapper of magic 1
-	wrapped  bool
-	stamp    int64 // the broker's time, when stamped
-	stamped  bool
-	messages int
-	last     Entry // the message that Next moved to
+	magic         int8 // notLegacy, or magic+1
+	rest          []byte
+	shift         Offset // what to add to offsets inside a wrapper of magic 1
+	wrapped       bool
+	appendTime    int64 // the log append time, if hasAppendTime
+	hasAppendTime bool
+	messages      int
+	last          Entry // the message that Next moved to
 }
 
-// Message is the record that Next moved to as a message of magic 0 or 1, nil if it is none. Of one inside a wrapper of magic 1
-// the offset counts within the wrapper.
+// Message returns the current record as a message of magic 0 or 1, or nil in a batch. Inside a wrapper of magic 1, its
+// offset is relative to the wrapper.
 func (r *Reader) Message() Entry { return r.legacy.last }
 
 // ResetEntry is Reset for an entry of any magic.
@@ -67,12 +68,13 @@ func (r *Reader) ResetEntry(e Entry, limit int) error {
 	if e.Magic() == 2 {
 		return r.Reset(e.Batch(), limit)
 	}
-	*r = Reader{headers: r.headers[:0], inflated: r.inflated[:0]}
-	r.legacy = legacyReader{magic: e.Magic() + 1, rest: e, stamped: e.IsLogAppendTime(), stamp: e.MaxTimestamp()}
+	*r = Reader{headers: r.headers[:0], decompressed: r.decompressed[:0]}
+	r.legacy = legacyReader{magic: e.Magic() + 1, rest: e,
+		hasAppendTime: e.IsLogAppendTime(), appendTime: e.MaxTimestamp()}
 	if e.Codec() == None {
 		return nil
 	}
-	outer := cutMessage(e)
+	outer := parseMessage(e)
 	if outer.bad || outer.value == nil {
 		return r.fail("a wrapper without messages")
 	}
@@ -82,22 +84,22 @@ func (r *Reader) ResetEntry(e Entry, limit int) error {
 	}
 	var err error
 	if e.Magic() == 0 && codec == LZ4 {
-		r.inflated, err = decompressLegacyLZ4(r.inflated, outer.value, limit)
+		r.decompressed, err = decompressLegacyLZ4(r.decompressed, outer.value, limit)
 	} else {
-		r.inflated, err = Decompress(r.inflated, outer.value, codec, limit)
+		r.decompressed, err = Decompress(r.decompressed, outer.value, codec, limit)
 	}
 	if err != nil {
 		r.legacy.rest, r.err = nil, err
 		return err
 	}
-	r.legacy.rest, r.legacy.wrapped = r.inflated, true
-	if len(r.inflated) == 0 {
+	r.legacy.rest, r.legacy.wrapped = r.decompressed, true
+	if len(r.decompressed) == 0 {
 		return r.fail("an empty wrapper")
 	}
 	if e.Magic() == 0 {
-		return nil // offsets inside are whole ones
+		return nil // the inner offsets are absolute
 	}
-	last, ok := lastInnerOffset(r.inflated)
+	last, ok := lastInnerOffset(r.decompressed)
 	if !ok {
 		return r.fail("the messages inside a wrapper do not fill it")
 	}
@@ -141,7 +143,7 @@ func (r *Reader) nextMessage() bool {
 		r.fail("message %d: crc %08x, want %08x", l.messages, e.computeCRC(), e.CRC())
 		return false
 	}
-	m := cutMessage(e)
+	m := parseMessage(e)
 	if m.bad {
 		r.fail("message %d: its key or value runs past its end", l.messages)
 		return false
@@ -149,8 +151,8 @@ func (r *Reader) nextMessage() bool {
 	l.rest, l.last = l.rest[len(e):], e
 	l.messages++
 	r.rec = Record{Offset: e.BaseOffset() + l.shift, Timestamp: m.time, Key: m.key, Value: m.value}
-	if l.stamped {
-		r.rec.Timestamp = l.stamp
+	if l.hasAppendTime {
+		r.rec.Timestamp = l.appendTime
 	}
 	return true
 }

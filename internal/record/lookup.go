@@ -1,8 +1,8 @@
 package record
 
-// FindTime finds the first record of e at or after ms whose offset is not below from, without holding what e inflates to
-// (at most limit bytes, *TooLargeError): -1, -1 if there is none. A batch that inflates enormously is looked through in a
-// window as it was when it was validated; only old message sets are inflated whole.
+// FindTime returns the offset and timestamp of the first record at or after both from and ms, or -1 and -1. It streams
+// a compressed batch, as Validate does; only legacy wrappers are decompressed whole. More than limit decompressed bytes
+// are a *TooLargeError.
 func (e Entry) FindTime(from Offset, ms int64, limit int) (Offset, int64, error) {
 	if e.Magic() != 2 {
 		return e.findTimeInSet(from, ms, limit)
@@ -13,7 +13,7 @@ func (e Entry) FindTime(from Offset, ms int64, limit int) (Offset, int64, error)
 	if err := v.window.open(b, limit); err != nil {
 		return -1, -1, err
 	}
-	var s sketch
+	var s recordSummary
 	for range max(0, b.Count()) {
 		whole, fault, err := v.window.next(&s)
 		if err == nil && fault == "" {
@@ -21,7 +21,7 @@ func (e Entry) FindTime(from Offset, ms int64, limit int) (Offset, int64, error)
 				v.window.view = v.window.view[s.size:]
 			} else {
 				v.window.view = v.window.view[s.head:]
-				fault, err = v.window.walkLong(&s, nil)
+				fault, err = v.window.streamRecord(&s, nil)
 			}
 		}
 		if err != nil {

@@ -21,24 +21,24 @@ import (
 // content size. A length's highest bit means that the block is stored as it is. The three optional fields are there if
 // FLG says so. We write FLG 0x60 and BD 0x40, as Java does.
 //
-// Like Kafka we refuse blocks that depend on each other, dictionaries, and whatever is not a frame, and do not look at
-// what follows the end mark. Unlike Kafka we compare content size and content checksum, since other clients do.
-// Messages of magic 0 carry an HC over the wrong bytes, which therefore is not compared there.
+// Like Kafka, this code rejects dependent blocks, dictionaries and unframed data, and ignores bytes after the end mark.
+// Unlike Kafka, it verifies the content size and the content checksum, because other clients do.
+// Messages of magic 0 have an HC over the wrong bytes, so it is not verified there.
 //
-// The frame is read and written here and the library asked for blocks alone: its own reader takes more than Kafka's does.
+// The library is used only for blocks, because its frame reader accepts more than Kafka's.
 const (
-	lz4Magic        = 0x184d2204
-	lz4FLG          = 0x60
-	lz4BD           = 0x40
-	lz4BlockBytes   = 64 << 10
-	lz4StoredBit    = 1 << 31
-	lz4MinFrame     = 4 + 3
-	lz4MaxInflation = 255 // times its own size is the most that a block can inflate to
+	lz4Magic      = 0x184d2204
+	lz4FLG        = 0x60
+	lz4BD         = 0x40
+	lz4BlockBytes = 64 << 10
+	lz4StoredBit  = 1 << 31
+	lz4MinFrame   = 4 + 3
+	lz4RatioMax   = 255 // the largest compression ratio of a block
 )
 
-var lz4Inflaters = pool[*lz4Inflater]{new: func() *lz4Inflater { return &lz4Inflater{} }}
+var lz4Decompressors = pool[*lz4Decompressor]{new: func() *lz4Decompressor { return &lz4Decompressor{} }}
 
-type lz4Inflater struct {
+type lz4Decompressor struct {
 	blocks
 	src      []byte
 	flags    byte
@@ -46,12 +46,12 @@ type lz4Inflater struct {
 	left     uint64 // of the content size
 	content  xxh32
 	done     bool
-	anyHC    bool // magic 0
+	anyHC    bool // ignore the header checksum, for magic 0
 }
 
-func (l *lz4Inflater) has(bit byte) bool { return l.flags&(1<<bit) != 0 }
+func (l *lz4Decompressor) has(bit byte) bool { return l.flags&(1<<bit) != 0 }
 
-func (l *lz4Inflater) reset(src []byte) error {
+func (l *lz4Decompressor) reset(src []byte) error {
 	l.src, l.block, l.done = src, nil, false
 	if len(src) < lz4MinFrame || binary.LittleEndian.Uint32(src) != lz4Magic {
 		return &FormatError{"lz4: not a frame"}
@@ -83,7 +83,7 @@ func (l *lz4Inflater) reset(src []byte) error {
 	return nil
 }
 
-func (l *lz4Inflater) Read(p []byte) (int, error) {
+func (l *lz4Decompressor) Read(p []byte) (int, error) {
 	for len(l.block) == 0 {
 		if l.done {
 			return 0, io.EOF
@@ -97,8 +97,8 @@ func (l *lz4Inflater) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// cut32 takes a number off the front of src.
-func (l *lz4Inflater) cut32() (uint32, error) {
+// readUint32 consumes a number from src.
+func (l *lz4Decompressor) readUint32() (uint32, error) {
 	if len(l.src) < 4 {
 		return 0, &FormatError{"lz4: ends before its end mark"}
 	}
@@ -107,9 +107,9 @@ func (l *lz4Inflater) cut32() (uint32, error) {
 	return v, nil
 }
 
-// next inflates the next block, or ends the frame.
-func (l *lz4Inflater) next() error {
-	word, err := l.cut32()
+// next decompresses the next block, or ends the frame.
+func (l *lz4Decompressor) next() error {
+	word, err := l.readUint32()
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (l *lz4Inflater) next() error {
 	block := l.src[:size]
 	l.src = l.src[size:]
 	if l.has(4) {
-		sum, err := l.cut32()
+		sum, err := l.readUint32()
 		if err != nil {
 			return err
 		}
@@ -136,7 +136,7 @@ func (l *lz4Inflater) next() error {
 	}
 	l.block = block
 	if word&lz4StoredBit == 0 {
-		buf := l.room(min(l.blockMax, lz4MaxInflation*size))
+		buf := l.buffer(min(l.blockMax, lz4RatioMax*size))
 		n, err := lz4.UncompressBlock(block, buf)
 		if err != nil {
 			return &FormatError{fmt.Sprintf("lz4: %v", err)}
@@ -155,7 +155,7 @@ func (l *lz4Inflater) next() error {
 	return nil
 }
 
-func (l *lz4Inflater) end() error {
+func (l *lz4Decompressor) end() error {
 	l.done = true
 	if l.has(3) && l.left > 0 {
 		return &FormatError{fmt.Sprintf("lz4: %d bytes less than its content size", l.left)}
@@ -163,7 +163,7 @@ func (l *lz4Inflater) end() error {
 	if !l.has(2) {
 		return nil
 	}
-	sum, err := l.cut32()
+	sum, err := l.readUint32()
 	if err != nil {
 		return err
 	}
@@ -173,16 +173,16 @@ func (l *lz4Inflater) end() error {
 	return nil
 }
 
-func (l *lz4Inflater) close() {
+func (l *lz4Decompressor) close() {
 	l.src, l.anyHC = nil, false
 	l.clear()
-	lz4Inflaters.put(l)
+	lz4Decompressors.put(l)
 }
 
 // decompressLegacyLZ4 is Decompress for lz4 in messages of magic 0.
 func decompressLegacyLZ4(dst, src []byte, limit int) ([]byte, error) {
-	return inflateAll(dst, limit, func() (inflater, error) {
-		in := lz4Inflaters.get()
+	return decompressAll(dst, limit, func() (decompressor, error) {
+		in := lz4Decompressors.get()
 		in.anyHC = true
 		if err := in.reset(src); err != nil {
 			in.close()
@@ -195,21 +195,23 @@ func decompressLegacyLZ4(dst, src []byte, limit int) ([]byte, error) {
 // lz4Fast is the level that stands for the fast compressor, Kafka's default; the other levels, 1 to 17, search deeper.
 const lz4Fast = 9
 
-// lz4Depths are the library's levels, which end at 9: Kafka's 10 to 17 are the same as its last.
-var lz4Depths = [...]lz4.CompressionLevel{lz4.Level1, lz4.Level2, lz4.Level3, lz4.Level4, lz4.Level5, lz4.Level6, lz4.Level7, lz4.Level8, lz4.Level9}
-
-var lz4Deflaters = pool[*lz4Deflater]{new: func() *lz4Deflater { return &lz4Deflater{} }}
-
-type lz4Deflater struct {
-	out     []byte
-	pending []byte // of less than a block
-	deep    bool
-	fast    lz4.Compressor
-	hc      *lz4.CompressorHC // made when first wanted: it takes 320 KiB
+// lz4Depths are the library's levels, which end at 9. Kafka's levels 10 to 17 map to the last.
+var lz4Depths = [...]lz4.CompressionLevel{
+	lz4.Level1, lz4.Level2, lz4.Level3, lz4.Level4, lz4.Level5, lz4.Level6, lz4.Level7, lz4.Level8, lz4.Level9,
 }
 
-func openLZ4Deflater(level int, dst []byte) deflater {
-	l := lz4Deflaters.get()
+var lz4Compressors = pool[*lz4Compressor]{new: func() *lz4Compressor { return &lz4Compressor{} }}
+
+type lz4Compressor struct {
+	out     []byte
+	pending []byte // an unfinished block
+	deep    bool
+	fast    lz4.Compressor
+	hc      *lz4.CompressorHC // allocated on first use, because it takes 320 KiB
+}
+
+func openLZ4Compressor(level int, dst []byte) compressor {
+	l := lz4Compressors.get()
 	l.deep = level != DefaultLevel && level != lz4Fast
 	if l.deep {
 		if l.hc == nil {
@@ -224,40 +226,40 @@ func openLZ4Deflater(level int, dst []byte) deflater {
 	return l
 }
 
-func (l *lz4Deflater) Write(p []byte) (int, error) {
+func (l *lz4Compressor) Write(p []byte) (int, error) {
 	n := len(p)
 	l.pending = eachBlock(l.pending, p, lz4BlockBytes, l.flush)
 	return n, nil
 }
 
-func (l *lz4Deflater) flush(block []byte) {
+func (l *lz4Compressor) flush(block []byte) {
 	at := len(l.out) + 4
 	l.out = grow(l.out, 4+lz4.CompressBlockBound(len(block)))
-	room := l.out[at:cap(l.out)]
+	capacity := l.out[at:cap(l.out)]
 	var n int
 	var err error
 	if l.deep {
-		n, err = l.hc.CompressBlock(block, room)
+		n, err = l.hc.CompressBlock(block, capacity)
 	} else {
-		n, err = l.fast.CompressBlock(block, room)
+		n, err = l.fast.CompressBlock(block, capacity)
 	}
 	word := uint32(n)
 	if err != nil || n == 0 || n >= len(block) {
-		n = copy(room, block)
+		n = copy(capacity, block)
 		word = uint32(n) | lz4StoredBit
 	}
 	binary.LittleEndian.PutUint32(l.out[at-4:at], word)
 	l.out = l.out[:at+n]
 }
 
-func (l *lz4Deflater) size() int { return len(l.out) }
+func (l *lz4Compressor) size() int { return len(l.out) }
 
-func (l *lz4Deflater) finish() ([]byte, error) {
+func (l *lz4Compressor) finish() ([]byte, error) {
 	if len(l.pending) > 0 {
 		l.flush(l.pending)
 	}
 	out := binary.LittleEndian.AppendUint32(l.out, 0)
 	l.out = nil
-	lz4Deflaters.put(l)
+	lz4Compressors.put(l)
 	return out, nil
 }

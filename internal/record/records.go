@@ -5,10 +5,10 @@ import (
 	"unsafe"
 )
 
-// A Record is one record of a batch, as views of the batch's (inflated) bytes.
+// A Record is one record of a batch. Its slices point into the batch, or into the Reader's buffer.
 type Record struct {
 	Offset    Offset
-	Timestamp int64  // ms; -1 none
+	Timestamp int64  // in ms; -1 if it has none
 	Key       []byte // nil: null
 	Value     []byte // nil: null
 	Headers   []Header
@@ -20,55 +20,55 @@ type Header struct {
 	Value []byte // nil: null
 }
 
-// A Reader walks the records of one batch or entry, inflating at most its bound.
+// A Reader iterates over the records of one batch or entry.
 //
 //	for r.Next() { use(r.Record()) }
 //	if err := r.Err(); …
 //
-// Records are views of the batch's bytes, or of a buffer that the Reader keeps, and Header keys share those bytes too: copy what
-// shall outlive the next Reset. The zero Reader is ready for Reset. A Reader belongs to one goroutine.
+// A record's key, value and headers, including header keys, are valid until the next Reset. The zero Reader is ready
+// for Reset. A Reader is not safe for concurrent use.
 type Reader struct {
-	rest    []byte // the records still to read
-	left    int32  // how many they should be
-	index   int32
-	base    Offset
-	time    int64 // what deltas count from
-	stamped bool  // every record has the broker's time, which is time
-	legacy  legacyReader
+	rest          []byte // the records still to read
+	left          int32  // their number, by the header
+	index         int32
+	base          Offset
+	time          int64 // the base timestamp
+	hasAppendTime bool  // every record's timestamp is time
+	legacy        legacyReader
 
-	rec      Record
-	headers  []Header // lent to rec
-	inflated []byte   // lent to rest
-	err      error
+	rec          Record
+	headers      []Header // backs rec.Headers
+	decompressed []byte   // backs rest
+	err          error
 }
 
-// Reset begins on b, which may inflate to limit bytes. Buffers of the batch before are used again, so its Records are gone.
+// Reset starts reading b, which may decompress to limit bytes. It invalidates the records of the previous batch.
 func (r *Reader) Reset(b Batch, limit int) error {
-	*r = Reader{headers: r.headers[:0], inflated: r.inflated[:0]}
+	*r = Reader{headers: r.headers[:0], decompressed: r.decompressed[:0]}
 	if b.Count() < 0 {
 		return r.fail("record count %d", b.Count())
 	}
 	r.left, r.base, r.time = b.Count(), b.BaseOffset(), b.BaseTimestamp()
 	if b.IsLogAppendTime() {
-		r.time, r.stamped = b.MaxTimestamp(), true
+		r.time, r.hasAppendTime = b.MaxTimestamp(), true
 	}
 	r.rest = b.Payload()
 	if b.Codec() == None {
 		return nil
 	}
-	if r.left == 0 && len(r.rest) == 0 { // what compaction leaves of a batch says no codec, but does no harm with one
+	if r.left == 0 && len(r.rest) == 0 { // a batch emptied by compaction should name no codec, but one is harmless
 		return nil
 	}
 	var err error
-	if r.inflated, err = Decompress(r.inflated, r.rest, b.Codec(), limit); err != nil {
+	if r.decompressed, err = Decompress(r.decompressed, r.rest, b.Codec(), limit); err != nil {
 		r.left, r.rest, r.err = 0, nil, err
 		return err
 	}
-	r.rest = r.inflated
+	r.rest = r.decompressed
 	return nil
 }
 
-// Next moves to the next record; false at the end, or when something is wrong with it.
+// Next moves to the next record. It returns false at the end or on an error.
 func (r *Reader) Next() bool {
 	if r.legacy.magic != notLegacy {
 		return r.nextMessage()
@@ -92,10 +92,10 @@ func (r *Reader) Next() bool {
 	return true
 }
 
-// Record is the one that Next moved to, valid until Next.
+// Record returns the current record, which the next call of Next overwrites.
 func (r *Reader) Record() *Record { return &r.rec }
 
-// Err is why Next said false before the end: *FormatError, *TooLargeError. nil at the end.
+// Err returns the *FormatError or *TooLargeError that ended the iteration, if any.
 func (r *Reader) Err() error { return r.err }
 
 func (r *Reader) fail(format string, args ...any) error {
@@ -104,7 +104,7 @@ func (r *Reader) fail(format string, args ...any) error {
 	return r.err
 }
 
-// cutRecord takes the next record off rest, without its length.
+// cutRecord consumes the next record of rest, and returns it without its length prefix.
 func cutRecord(rest *[]byte) (rec []byte, fault string) {
 	size, n := varint32(*rest)
 	if n == 0 {
@@ -132,7 +132,7 @@ func (r *Reader) parse(b []byte) (fault string) {
 	f := fields{b: b[1:]}
 	delta := f.long()
 	r.rec.Timestamp = r.time
-	if !r.stamped {
+	if !r.hasAppendTime {
 		r.rec.Timestamp += delta
 	}
 	r.rec.Offset = r.base + Offset(f.int())
@@ -160,7 +160,7 @@ func (r *Reader) parse(b []byte) (fault string) {
 	return ""
 }
 
-// fields takes fields off the front of b; once one does not fit, bad stays set and everything reads as zero.
+// fields consumes fields from b. After one that does not fit, bad stays set and all reads return zero.
 type fields struct {
 	b   []byte
 	bad bool
@@ -186,7 +186,7 @@ func (f *fields) long() int64 {
 	return v
 }
 
-// bytes is nil for null, as any negative size means.
+// bytes consumes a field with a size prefix. A negative size means null, and returns nil.
 func (f *fields) bytes() []byte {
 	size := f.int()
 	if size < 0 || f.bad {

@@ -9,52 +9,50 @@ import (
 	"slices"
 )
 
-// A Skim walks the records of a batch of magic 2 by what compaction decides by (offset, key, whether there is a value), and makes a
-// batch of some of them. The bytes of a record stay as they are as far as they can: nothing is decoded to be encoded the same.
+// A Scanner iterates over the records of a batch of magic 2 for compaction. It decodes only the offset, the key and
+// whether there is a value. Rewrite builds a batch from some of the records, and copies their bytes where it can.
 //
 //	err := s.Reset(b, limit)
 //	for s.Next() { use(s.Offset(), s.Key()) }
 //	if err := s.Err(); …
 //
-// The zero Skim is ready for Reset, and Close gives back what it holds. It belongs to one goroutine. Keys are views that last until
-// Reset or Close.
-//
-// Who has inflated the records already begins with ResetInflated instead.
-type Skim struct {
-	Level int // of what Rewrite compresses; 0: DefaultLevel
+// Use ResetDecompressed if the records are already decompressed. Keys are valid until Reset or Close. The zero Scanner
+// is ready for Reset. A Scanner is not safe for concurrent use.
+type Scanner struct {
+	Level int // the compression level of Rewrite; 0 means DefaultLevel
 
 	batch   Batch
-	records []byte // inflated
-	next    int    // where the next record begins in them
-	index   int32  // its number
-	rec     skimmed
+	records []byte // decompressed
+	next    int    // position of the next record
+	index   int32  // index of the next record
+	rec     scannedRecord
 	err     error
 
-	in       *zstdInflater // what records is a view of; nil: of the batch, or of inflated
-	inflated []byte
-	plain    []byte // records of a rewritten batch, before they are compressed
-	slow     Reader // for records that are not as we would write them, and for telling what is wrong with them
+	in           *zstdDecompressor // owns the memory of records; nil if the batch or decompressed does
+	decompressed []byte
+	plain        []byte // records of a rewritten batch, before they are compressed
+	general      Reader // parses non-canonical records, and words the errors
 }
 
-// A skimmed is a record. Its parts are given by where they lie in the records' bytes:
+// A scannedRecord locates the parts of a record in Scanner.records:
 //
-//	from                                rest                                          to
-//	+--------+---+----------------+-------------+-----+-----+-------+-------+---------+
+//	from     body                 rest                                          to
+//	+--------+---+----------------+-------------+-----------+---------------+---------+
 //	| length | 0 | timestampDelta | offsetDelta | key       | value         | headers |
 //	+--------+---+----------------+-------------+-----------+---------------+---------+
-type skimmed struct {
+type scannedRecord struct {
 	from, rest, to int
-	body           int // where what its length counts begins
+	body           int
 	timeDelta      int64
 	offsetDelta    int32
 	key            []byte // nil: null
 	hasValue       bool
-	// canonical: every number is encoded as we would, so that its bytes can be copied.
+	// canonical means that every varint has its shortest encoding, so the record's bytes can be copied.
 	canonical bool
 }
 
-// Reset begins on b, which may inflate to limit bytes.
-func (s *Skim) Reset(b Batch, limit int) error {
+// Reset starts scanning b, which may decompress to limit bytes.
+func (s *Scanner) Reset(b Batch, limit int) error {
 	s.Close()
 	s.batch, s.next, s.index, s.err = b, 0, 0, nil
 	s.records = b.Payload()
@@ -66,17 +64,17 @@ func (s *Skim) Reset(b Batch, limit int) error {
 	}
 	if b.Codec() != Zstd {
 		var err error
-		if s.inflated, err = Decompress(s.inflated[:0], s.records, b.Codec(), limit); err != nil {
+		if s.decompressed, err = Decompress(s.decompressed[:0], s.records, b.Codec(), limit); err != nil {
 			return s.fail(err)
 		}
-		s.records = s.inflated
+		s.records = s.decompressed
 		return nil
 	}
-	in, err := openInflater(Zstd, s.records)
+	in, err := openDecompressor(Zstd, s.records)
 	if err != nil {
 		return s.fail(err)
 	}
-	z := in.(*zstdInflater)
+	z := in.(*zstdDecompressor)
 	if all, ok := z.whole(); ok {
 		s.in, s.records = z, all // no copy is needed
 		if len(all) > limit {
@@ -85,15 +83,16 @@ func (s *Skim) Reset(b Batch, limit int) error {
 		return nil
 	}
 	z.close()
-	if s.inflated, err = Decompress(s.inflated[:0], s.records, Zstd, limit); err != nil {
+	if s.decompressed, err = Decompress(s.decompressed[:0], s.records, Zstd, limit); err != nil {
 		return s.fail(err)
 	}
-	s.records = s.inflated
+	s.records = s.decompressed
 	return nil
 }
 
-// ResetInflated begins on b, whose records inflate to records, as Inflate has it; both are views that last until the next Reset.
-func (s *Skim) ResetInflated(b Batch, records []byte) error {
+// ResetDecompressed starts scanning b, whose records DecompressInto has returned. Both must stay valid until the next
+// Reset.
+func (s *Scanner) ResetDecompressed(b Batch, records []byte) error {
 	s.Close()
 	s.batch, s.next, s.index, s.err = b, 0, 0, nil
 	s.records = records
@@ -103,65 +102,65 @@ func (s *Skim) ResetInflated(b Batch, records []byte) error {
 	return nil
 }
 
-// Inflate returns what b's records inflate to: those of an uncompressed batch are a view of it, others are appended to dst, and it
-// returns what was appended. dst does not grow: *TooLargeError when its capacity is not enough, for which zstd wants zstdBlock more than
-// there is to come.
-func Inflate(dst []byte, b Batch) ([]byte, error) {
+// DecompressInto returns the records of b. It decompresses them into the spare capacity of dst, unless b is
+// uncompressed. If they do not fit, the error is a *TooLargeError. zstd needs zstdBlock bytes more than the records
+// take.
+func DecompressInto(dst []byte, b Batch) ([]byte, error) {
 	src := b.Payload()
-	room := cap(dst) - len(dst)
+	capacity := cap(dst) - len(dst)
 	switch {
 	case b.Codec() == None || b.Count() == 0 && len(src) == 0:
 		return src, nil
-	case room < 2:
-		return nil, &TooLargeError{room}
+	case capacity < 2:
+		return nil, &TooLargeError{capacity}
 	case b.Codec() == Zstd:
-		return inflateZstd(dst, src)
+		return decompressZstdInto(dst, src)
 	}
-	// One less, since that something is beyond the limit shows by a byte of it.
-	out, err := Decompress(dst, src, b.Codec(), room-1)
+	// Decompress needs one spare byte to notice that the limit is exceeded.
+	out, err := Decompress(dst, src, b.Codec(), capacity-1)
 	if err != nil {
 		return nil, err
 	}
 	return out[len(dst):], nil
 }
 
-// Close gives back what the batch took; of its own buffers it keeps those of the usual size.
-func (s *Skim) Close() {
+// Close releases the batch. The Scanner keeps its buffers, unless they are unusually large.
+func (s *Scanner) Close() {
 	if s.in != nil {
 		s.in.close()
 		s.in = nil
 	}
-	if cap(s.inflated) > keepMax {
-		s.inflated = nil
+	if cap(s.decompressed) > pooledBufferMax {
+		s.decompressed = nil
 	}
-	if cap(s.plain) > keepMax {
+	if cap(s.plain) > pooledBufferMax {
 		s.plain = nil
 	}
-	s.batch, s.records, s.rec = nil, nil, skimmed{}
+	s.batch, s.records, s.rec = nil, nil, scannedRecord{}
 }
 
-func (s *Skim) fail(err error) error {
+func (s *Scanner) fail(err error) error {
 	s.err = err
 	return err
 }
 
-// Err is why Next said false before the end, as Reader.Err.
-func (s *Skim) Err() error { return s.err }
+// Err is like Reader.Err.
+func (s *Scanner) Err() error { return s.err }
 
-func (s *Skim) Index() int32    { return s.index - 1 } // of the record that Next moved to
-func (s *Skim) Offset() Offset  { return s.batch.BaseOffset() + Offset(s.rec.offsetDelta) }
-func (s *Skim) Key() []byte     { return s.rec.key } // nil: null
-func (s *Skim) Tombstone() bool { return !s.rec.hasValue }
+func (s *Scanner) Index() int32    { return s.index - 1 } // of the current record
+func (s *Scanner) Offset() Offset  { return s.batch.BaseOffset() + Offset(s.rec.offsetDelta) }
+func (s *Scanner) Key() []byte     { return s.rec.key } // nil: null
+func (s *Scanner) Tombstone() bool { return !s.rec.hasValue }
 
-func (s *Skim) timestamp() int64 {
+func (s *Scanner) timestamp() int64 {
 	if s.batch.IsLogAppendTime() {
 		return s.batch.MaxTimestamp()
 	}
 	return s.batch.BaseTimestamp() + s.rec.timeDelta
 }
 
-// Next moves to the next record; false at the end, or when something is wrong with it.
-func (s *Skim) Next() bool {
+// Next moves to the next record. It returns false at the end or on an error.
+func (s *Scanner) Next() bool {
 	if s.err != nil {
 		return false
 	}
@@ -178,7 +177,8 @@ func (s *Skim) Next() bool {
 	}
 	r := &s.rec
 	r.from, r.body, r.to = s.next, s.next+n, s.next+n+int(size)
-	if r.canonical = n == varintSize(int64(size)) && s.cut(b[n:n+int(size)]); !r.canonical && !s.cutSlowly() {
+	r.canonical = n == varintSize(int64(size)) && s.parseCanonical(b[n:n+int(size)])
+	if !r.canonical && !s.parseGeneral() {
 		return s.failAsReader()
 	}
 	s.next = r.to
@@ -186,8 +186,8 @@ func (s *Skim) Next() bool {
 	return true
 }
 
-// cut reads a record as we would write it; false: it is not one.
-func (s *Skim) cut(b []byte) bool {
+// parseCanonical parses a record, and reports whether it is well-formed and canonical.
+func (s *Scanner) parseCanonical(b []byte) bool {
 	r := &s.rec
 	if len(b) < 2 || b[0] != 0 {
 		return false
@@ -231,7 +231,7 @@ func (s *Skim) cut(b []byte) bool {
 	return at == len(b)
 }
 
-// cutCanonical takes a sized field, at a place of b, and returns where the next begins.
+// cutCanonical returns the canonical size-prefixed field at position at, and the position after it.
 func cutCanonical(b []byte, at int) (field []byte, next int, ok bool) {
 	size, n := varint32(b[at:])
 	if n == 0 || size < -1 || n != varintSize(int64(size)) {
@@ -247,47 +247,50 @@ func cutCanonical(b []byte, at int) (field []byte, next int, ok bool) {
 	return b[at : at+int(size) : at+int(size)], at + int(size), true
 }
 
-// cutSlowly reads a record that is well-formed, but not as we would write it.
-func (s *Skim) cutSlowly() bool {
+// parseGeneral parses any well-formed record.
+func (s *Scanner) parseGeneral() bool {
 	r := &s.rec
-	s.slow.base, s.slow.time, s.slow.stamped = 0, 0, false
-	if s.slow.parse(s.records[r.body:r.to]) != "" {
+	s.general.base, s.general.time, s.general.hasAppendTime = 0, 0, false
+	if s.general.parse(s.records[r.body:r.to]) != "" {
 		return false
 	}
-	of := &s.slow.rec
+	of := &s.general.rec
 	r.timeDelta, r.offsetDelta, r.key, r.hasValue = of.Timestamp, int32(of.Offset), of.Key, of.Value != nil
 	return true
 }
 
-// failAsReader says of the batch what a Reader would.
-func (s *Skim) failAsReader() bool {
-	s.slow = Reader{headers: s.slow.headers[:0], rest: s.records, left: s.batch.Count()}
-	for s.slow.Next() {
+// failAsReader sets the error that a Reader would report for the batch.
+func (s *Scanner) failAsReader() bool {
+	s.general = Reader{headers: s.general.headers[:0], rest: s.records, left: s.batch.Count()}
+	for s.general.Next() {
 	}
-	if s.fail(s.slow.Err()) == nil {
+	if s.fail(s.general.Err()) == nil {
 		s.fail(&FormatError{fmt.Sprintf("record %d: malformed", s.index)})
 	}
 	return false
 }
 
-// ErrStrayOffset is what Rewrite says of a batch that has a record whose offset lies outside of it: it can only stay as it is.
+// ErrStrayOffset means that a record's offset lies outside its batch. Such a batch cannot be rewritten.
 var ErrStrayOffset = errors.New("record: a record's offset is not within its batch")
 
-// Rewrite appends to dst the batch of those records that keep says yes to, with all else as it was: offsets, producer, codec. sets:
-// it gets the delete horizon. The walk begins again for it, and keep is asked of each record once, in order; more often if they are not
-// ascending, which nobody demands of an uncompressed batch that is produced: then they are put in order. Errors: what Err says, ErrStrayOffset,
-// or that none was kept.
-func (s *Skim) Rewrite(dst []byte, sets bool, horizon int64, keep func(s *Skim) bool) ([]byte, error) {
+// Rewrite appends to dst a copy of the batch with only the records for which keep returns true. Offsets, producer and
+// codec stay. With setsHorizon, the copy gets the delete horizon.
+//
+// It scans from the start, and calls keep once per record. A producer may send an uncompressed batch whose offsets are
+// not ascending. Then keep is called again, and the records are sorted. It fails with the error of Err, with
+// ErrStrayOffset, or if no record is kept.
+func (s *Scanner) Rewrite(dst []byte, setsHorizon bool, horizon int64, keep func(s *Scanner) bool) ([]byte, error) {
 	if s.err != nil {
 		return dst, s.err
 	}
 	b := s.batch
 	h := header{
-		baseOffset: b.BaseOffset(), leaderEpoch: b.LeaderEpoch(), attributes: b.Attributes() & attrKnown, lastOffsetDelta: b.LastOffsetDelta(),
-		producerID: b.ProducerID(), producerEpoch: b.ProducerEpoch(), baseSequence: b.BaseSequence(),
+		baseOffset: b.BaseOffset(), leaderEpoch: b.LeaderEpoch(), attributes: b.Attributes() & attrKnown,
+		lastOffsetDelta: b.LastOffsetDelta(),
+		producerID:      b.ProducerID(), producerEpoch: b.ProducerEpoch(), baseSequence: b.BaseSequence(),
 	}
-	fixed := sets || b.HasDeleteHorizon()
-	if sets {
+	fixed := setsHorizon || b.HasDeleteHorizon()
+	if setsHorizon {
 		h.attributes |= AttrDeleteHorizon
 		h.baseTimestamp = horizon
 	} else if fixed {
@@ -300,9 +303,9 @@ func (s *Skim) Rewrite(dst []byte, sets bool, horizon int64, keep func(s *Skim) 
 		out = s.plain[:0]
 	}
 	empty := len(out)
-	runFrom, runTo := 0, 0 // records that are copied together
+	runFrom, runTo := 0, 0 // adjacent records that are copied in one step
 	last := int32(-1)
-	take := func(r *skimmed) {
+	take := func(r *scannedRecord) {
 		last = r.offsetDelta
 		at := s.timestamp()
 		if h.count == 0 {
@@ -324,7 +327,7 @@ func (s *Skim) Rewrite(dst []byte, sets bool, horizon int64, keep func(s *Skim) 
 		}
 		out = append(out, s.records[runFrom:runTo]...)
 		runFrom, runTo = 0, 0
-		out = s.appendMoved(out, delta)
+		out = s.appendWithDelta(out, delta)
 	}
 	ascending := true
 	s.next, s.index = 0, 0
@@ -341,7 +344,7 @@ func (s *Skim) Rewrite(dst []byte, sets bool, horizon int64, keep func(s *Skim) 
 	}
 	if !ascending {
 		h.count, out, runFrom, runTo = 0, out[:empty], 0, 0
-		if err := s.inOrder(keep, take); err != nil {
+		if err := s.takeSorted(keep, take); err != nil {
 			return dst[:start], err
 		}
 	}
@@ -372,9 +375,9 @@ func (s *Skim) Rewrite(dst []byte, sets bool, horizon int64, keep func(s *Skim) 
 	return dst, nil
 }
 
-// inOrder has take take the records that keep says yes to by their offsets; those of the same, as they come.
-func (s *Skim) inOrder(keep func(s *Skim) bool, take func(r *skimmed)) error {
-	var all []skimmed
+// takeSorted calls take with the kept records, stably sorted by offset.
+func (s *Scanner) takeSorted(keep func(s *Scanner) bool, take func(r *scannedRecord)) error {
+	var all []scannedRecord
 	s.next, s.index = 0, 0
 	for s.Next() {
 		if !keep(s) {
@@ -385,7 +388,7 @@ func (s *Skim) inOrder(keep func(s *Skim) bool, take func(r *skimmed)) error {
 		}
 		all = append(all, s.rec)
 	}
-	slices.SortStableFunc(all, func(a, b skimmed) int { return cmp.Compare(a.offsetDelta, b.offsetDelta) })
+	slices.SortStableFunc(all, func(a, b scannedRecord) int { return cmp.Compare(a.offsetDelta, b.offsetDelta) })
 	for i := range all {
 		s.rec = all[i]
 		take(&s.rec)
@@ -393,12 +396,12 @@ func (s *Skim) inOrder(keep func(s *Skim) bool, take func(r *skimmed)) error {
 	return s.err
 }
 
-// appendMoved appends the record that Next moved to with another time delta.
-func (s *Skim) appendMoved(dst []byte, delta int64) []byte {
+// appendWithDelta appends the current record with a new timestamp delta.
+func (s *Scanner) appendWithDelta(dst []byte, delta int64) []byte {
 	r := &s.rec
 	if !r.canonical {
-		s.cutSlowly()
-		return appendRecord(dst, s.slow.rec, delta, r.offsetDelta)
+		s.parseGeneral()
+		return appendRecord(dst, s.general.rec, delta, r.offsetDelta)
 	}
 	rest := s.records[r.rest:r.to]
 	dst = binary.AppendVarint(dst, int64(1+varintSize(delta)+len(rest)))

@@ -62,7 +62,7 @@ func randomBatch(t testing.TB, rng *rand.Rand) Batch {
 
 // A batch of some records of another is the one that decoding and encoding again gives, to the byte.
 func TestRewriteAsBuilder(t *testing.T) {
-	var s Skim
+	var s Scanner
 	var r Reader
 	defer s.Close()
 	for seed := range golden.Scale[uint64](300, 3000) {
@@ -105,7 +105,7 @@ func TestRewriteAsBuilder(t *testing.T) {
 			t.Fatalf("seed %d: %v, %v", seed, s.Err(), r.Err())
 		}
 		lead := []byte("lead")
-		got, err := s.Rewrite(lead, sets, horizon, func(s *Skim) bool { return keeps[s.Index()] })
+		got, err := s.Rewrite(lead, sets, horizon, func(s *Scanner) bool { return keeps[s.Index()] })
 		if kept == 0 {
 			if err == nil || string(got) != "lead" {
 				t.Fatalf("seed %d: a batch of no records: %q, %v", seed, got, err)
@@ -131,7 +131,7 @@ func TestRewriteLongNumbers(t *testing.T) {
 	b := append(make([]byte, HeaderSize), byte(len(body)*2))
 	b = append(b, body...)
 	putHeader(b, header{baseOffset: 5, producerID: -1, count: 1})
-	var s Skim
+	var s Scanner
 	defer s.Close()
 	if err := s.Reset(b, 100); err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestRewriteLongNumbers(t *testing.T) {
 	if !s.Next() || s.Offset() != 5 || string(s.Key()) != "k" || !s.Tombstone() {
 		t.Fatalf("%v", s.Err())
 	}
-	got, err := s.Rewrite(nil, false, 0, func(*Skim) bool { return true })
+	got, err := s.Rewrite(nil, false, 0, func(*Scanner) bool { return true })
 	if want := "\x0e\x00\x00\x00\x02k\x01\x00"; err != nil || string(got[HeaderSize:]) != want {
 		t.Errorf("%x, %v, want %x", got[HeaderSize:], err, want)
 	}
@@ -147,7 +147,7 @@ func TestRewriteLongNumbers(t *testing.T) {
 
 // Records that are not in the order of their offsets are put in order, each as it was; one whose offset is not its batch's says so.
 func TestRewriteDisordered(t *testing.T) {
-	var s Skim
+	var s Scanner
 	defer s.Close()
 	var r Reader
 	for _, c := range []struct {
@@ -169,7 +169,7 @@ func TestRewriteDisordered(t *testing.T) {
 		if err := s.Reset(b, 1000); err != nil {
 			t.Fatal(err)
 		}
-		out, err := s.Rewrite(nil, false, 0, func(*Skim) bool { return true })
+		out, err := s.Rewrite(nil, false, 0, func(*Scanner) bool { return true })
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = ""
@@ -197,7 +197,7 @@ func TestRewriteDisordered(t *testing.T) {
 	}
 }
 
-// Inflate gives what Decompress does, within the room that there is, and says so when that is not enough.
+// DecompressInto gives what Decompress does, within the room that there is, and says so when that is not enough.
 func TestInflateWithinRoom(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 3))
 	for range 300 {
@@ -208,7 +208,7 @@ func TestInflateWithinRoom(t *testing.T) {
 		}
 		lead := rng.IntN(100)
 		dst := append(make([]byte, 0, lead+len(want)+rng.IntN(2)*(zstdBlock+2)), make([]byte, lead)...)
-		got, err := Inflate(dst, b)
+		got, err := DecompressInto(dst, b)
 		var large *TooLargeError
 		switch {
 		case err == nil:
@@ -221,14 +221,14 @@ func TestInflateWithinRoom(t *testing.T) {
 		case !errors.As(err, &large) || cap(dst) >= lead+len(want)+zstdBlock:
 			t.Fatalf("%v: %v with room for %d of %d", b.Codec(), err, cap(dst)-lead, len(want))
 		}
-		if _, err := Inflate(nil, b); b.Codec() != None && len(want) > 0 && !errors.As(err, &large) {
+		if _, err := DecompressInto(nil, b); b.Codec() != None && len(want) > 0 && !errors.As(err, &large) {
 			t.Fatalf("%v: %v without room", b.Codec(), err)
 		}
 	}
 }
 
-// Whatever the bytes, a Skim sees the records that a Reader sees, and finds the same wrong with them.
-func FuzzSkim(f *testing.F) {
+// Whatever the bytes, a Scanner sees the records that a Reader sees, and finds the same wrong with them.
+func FuzzScanner(f *testing.F) {
 	for seed := range uint64(20) {
 		b := randomBatch(f, rand.New(rand.NewPCG(seed, 2)))
 		f.Add(b.Count(), b.Attributes(), []byte(b.Payload()))
@@ -242,7 +242,7 @@ func FuzzSkim(f *testing.F) {
 		binary.BigEndian.PutUint32(b[23:], 1000) // the last offset's delta
 		const limit = 1 << 20
 		var r Reader
-		var s Skim
+		var s Scanner
 		defer s.Close()
 		wantErr, gotErr := r.Reset(b, limit), s.Reset(b, limit)
 		for wantErr == nil && r.Next() {
@@ -267,7 +267,7 @@ func FuzzSkim(f *testing.F) {
 		if wantErr != nil {
 			return
 		}
-		out, err := s.Rewrite(nil, false, 0, func(s *Skim) bool { return true })
+		out, err := s.Rewrite(nil, false, 0, func(s *Scanner) bool { return true })
 		if err != nil {
 			if b.Count() > 0 && !errors.As(err, &format) && !errors.Is(err, ErrStrayOffset) {
 				t.Fatal(err)

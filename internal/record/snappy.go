@@ -26,16 +26,16 @@ const (
 	snappyBlockBytes = 32 << 10
 )
 
-var snappyInflaters = pool[*snappyInflater]{new: func() *snappyInflater { return &snappyInflater{} }}
+var snappyDecompressors = pool[*snappyDecompressor]{new: func() *snappyDecompressor { return &snappyDecompressor{} }}
 
-type snappyInflater struct {
+type snappyDecompressor struct {
 	blocks
 	src    []byte
 	framed bool
 	limit  int // a larger block is refused before it is allocated
 }
 
-func (s *snappyInflater) reset(src []byte) error {
+func (s *snappyDecompressor) reset(src []byte) error {
 	s.src, s.block, s.limit = src, nil, math.MaxInt
 	s.framed = len(src) >= len(xerialHeader) && string(src[:len(xerialMagic)]) == xerialMagic
 	if s.framed {
@@ -47,7 +47,7 @@ func (s *snappyInflater) reset(src []byte) error {
 	return nil
 }
 
-func (s *snappyInflater) cutHeader() error {
+func (s *snappyDecompressor) cutHeader() error {
 	if len(s.src) < len(xerialHeader) || string(s.src[:len(xerialMagic)]) != xerialMagic {
 		return &FormatError{"snappy: malformed frame header"}
 	}
@@ -58,7 +58,7 @@ func (s *snappyInflater) cutHeader() error {
 	return nil
 }
 
-func (s *snappyInflater) Read(p []byte) (int, error) {
+func (s *snappyDecompressor) Read(p []byte) (int, error) {
 	for len(s.block) == 0 {
 		if len(s.src) == 0 {
 			return 0, io.EOF
@@ -72,8 +72,8 @@ func (s *snappyInflater) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// next inflates the next block.
-func (s *snappyInflater) next() error {
+// next decompresses the next block.
+func (s *snappyDecompressor) next() error {
 	block := s.src
 	if s.framed {
 		if len(s.src) < 4 {
@@ -98,7 +98,7 @@ func (s *snappyInflater) next() error {
 	if n > s.limit {
 		return &TooLargeError{s.limit}
 	}
-	out, err := s2.Decode(s.room(n), block)
+	out, err := s2.Decode(s.buffer(n), block)
 	if err != nil {
 		return &FormatError{fmt.Sprintf("snappy: %v", err)}
 	}
@@ -106,14 +106,14 @@ func (s *snappyInflater) next() error {
 	return nil
 }
 
-func (s *snappyInflater) close() {
+func (s *snappyDecompressor) close() {
 	s.src = nil
 	s.clear()
-	snappyInflaters.put(s)
+	snappyDecompressors.put(s)
 }
 
-// snappySize is how many bytes a raw block inflates to, by its elements and not by its word alone. It also keeps out
-// what only S2, the library's larger format, would take: a copy from offset 0.
+// snappySize returns the decompressed size of a raw block, after checking the declared size against its elements. It
+// also rejects a copy from offset 0, which only the library's S2 format allows.
 func snappySize(block []byte) (size int, ok bool) {
 	claimed, n := binary.Uvarint(block)
 	if n <= 0 || claimed > 1<<31-1 {
@@ -169,26 +169,26 @@ func snappySize(block []byte) (size int, ok bool) {
 	return int(claimed), total == claimed
 }
 
-var snappyDeflaters = pool[*snappyDeflater]{new: func() *snappyDeflater { return &snappyDeflater{} }}
+var snappyCompressors = pool[*snappyCompressor]{new: func() *snappyCompressor { return &snappyCompressor{} }}
 
-type snappyDeflater struct {
+type snappyCompressor struct {
 	out     []byte
-	pending []byte // of less than a block
+	pending []byte // an unfinished block
 }
 
-func openSnappyDeflater(dst []byte) deflater {
-	s := snappyDeflaters.get()
+func openSnappyCompressor(dst []byte) compressor {
+	s := snappyCompressors.get()
 	s.out, s.pending = append(dst, xerialHeader...), s.pending[:0]
 	return s
 }
 
-func (s *snappyDeflater) Write(p []byte) (int, error) {
+func (s *snappyCompressor) Write(p []byte) (int, error) {
 	n := len(p)
 	s.pending = eachBlock(s.pending, p, snappyBlockBytes, s.flush)
 	return n, nil
 }
 
-func (s *snappyDeflater) flush(block []byte) {
+func (s *snappyCompressor) flush(block []byte) {
 	at := len(s.out) + 4
 	s.out = grow(s.out, 4+s2.MaxEncodedLen(len(block)))
 	encoded := s2.EncodeSnappy(s.out[at:cap(s.out)], block)
@@ -196,19 +196,19 @@ func (s *snappyDeflater) flush(block []byte) {
 	s.out = s.out[:at+len(encoded)]
 }
 
-func (s *snappyDeflater) size() int { return len(s.out) }
+func (s *snappyCompressor) size() int { return len(s.out) }
 
-func (s *snappyDeflater) finish() ([]byte, error) {
+func (s *snappyCompressor) finish() ([]byte, error) {
 	if len(s.pending) > 0 {
 		s.flush(s.pending)
 	}
 	out := s.out
 	s.out = nil
-	snappyDeflaters.put(s)
+	snappyCompressors.put(s)
 	return out, nil
 }
 
-// eachBlock cuts what was pending and p into blocks of size, hands them to flush, and returns what is pending now.
+// eachBlock splits pending and p into blocks of size, calls flush with each, and returns the remainder.
 func eachBlock(pending, p []byte, size int, flush func([]byte)) []byte {
 	if len(pending) > 0 {
 		n := min(size-len(pending), len(p))
@@ -226,7 +226,7 @@ func eachBlock(pending, p []byte, size int, flush func([]byte)) []byte {
 	return append(pending, p...)
 }
 
-// grow makes room for n more bytes in b's capacity and leaves its length as it is, but that the n bytes may be sliced.
+// grow ensures capacity for n more bytes.
 func grow(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b

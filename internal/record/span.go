@@ -2,18 +2,18 @@ package record
 
 import "fmt"
 
-// A Span says where a record's key and value lie in a buffer. It holds no pointer and takes 24 bytes, so that one goroutine can walk
-// batches and hand thousands of records at a time to another.
+// A Span locates a record's key and value in a buffer. It takes 24 bytes and has no pointers, so one goroutine can
+// cheaply pass thousands to another.
 type Span struct {
 	Offset             Offset
-	key, value         uint32 // where they begin
+	key, value         uint32 // positions in the buffer
 	keySize, valueSize int32  // below 0: null
 }
 
-// Key is the record's key as a view of buf, nil: null.
+// Key returns the record's key within buf, or nil if it is null.
 func (s *Span) Key(buf []byte) []byte { return view(buf, s.key, s.keySize) }
 
-// Value is the record's value as a view of buf, nil: null.
+// Value returns the record's value within buf, or nil if it is null.
 func (s *Span) Value(buf []byte) []byte { return view(buf, s.value, s.valueSize) }
 
 func view(buf []byte, at uint32, size int32) []byte {
@@ -24,8 +24,8 @@ func view(buf []byte, at uint32, size int32) []byte {
 	return buf[at:end:end]
 }
 
-// AppendSpans appends the records of b, which is not compressed and lies at a position of some buffer below 4 GiB less b's length. It
-// finds what a Reader finds: when it fails, with a *FormatError, dst has the records before the one that is wrong.
+// AppendSpans appends a span for each record of the uncompressed batch b. b lies at position at of a buffer, and ends
+// below 4 GiB. It accepts what a Reader accepts. After a *FormatError, dst has the records before the malformed one.
 func AppendSpans(dst []Span, b Batch, at int) ([]Span, error) {
 	count, base := b.Count(), b.BaseOffset()
 	if count < 0 {
@@ -42,8 +42,8 @@ func AppendSpans(dst []Span, b Batch, at int) ([]Span, error) {
 		}
 		end := i + int(size)
 		var s Span
-		if !s.cut(payload[i:end], at+i) {
-			if fault := s.cutSlowly(payload[i:end], at+i); fault != "" {
+		if !s.parseShort(payload[i:end], at+i) {
+			if fault := s.parseGeneral(payload[i:end], at+i); fault != "" {
 				return dst, &FormatError{fmt.Sprintf("record %d: %s", n, fault)}
 			}
 		}
@@ -57,9 +57,9 @@ func AppendSpans(dst []Span, b Batch, at int) ([]Span, error) {
 	return dst, nil
 }
 
-// cut takes a record apart that has no headers, and whose numbers take two bytes at most. pos is where rec lies. false: it is another
-// one, or is malformed.
-func (s *Span) cut(rec []byte, pos int) bool {
+// parseShort parses the record at position pos, if it has no headers and its offset delta and sizes take at most two
+// bytes each. It reports false for any other record.
+func (s *Span) parseShort(rec []byte, pos int) bool {
 	i := 1
 	for i < len(rec) && i <= maxVarint64 && rec[i] >= 0x80 {
 		i++
@@ -78,17 +78,17 @@ func (s *Span) cut(rec []byte, pos int) bool {
 	return i == len(rec)-1 && rec[i] == 0
 }
 
-// shortVarint reads a number of one or two bytes at i. Of others it returns a place that no record has.
+// shortVarint reads a varint of one or two bytes at i. For a longer one, next is invalidPosition.
 func shortVarint(b []byte, i int) (v int32, next int) {
-	if uint(i)+1 >= uint(len(b)) { // a record ends with its count of headers, so there is always one byte more
-		return 0, nowhere
+	if uint(i)+1 >= uint(len(b)) { // the header count always follows
+		return 0, invalidPosition
 	}
 	u := uint32(b[i])
 	i++
 	if u >= 0x80 {
 		c := uint32(b[i])
 		if c >= 0x80 {
-			return 0, nowhere
+			return 0, invalidPosition
 		}
 		u = u&0x7f | c<<7
 		i++
@@ -96,11 +96,11 @@ func shortVarint(b []byte, i int) (v int32, next int) {
 	return int32(u>>1) ^ -int32(u&1), i
 }
 
-// nowhere stays below 0 when the sizes of a key and a value are added.
-const nowhere = -1 << 30
+// invalidPosition stays negative when the sizes of a key and a value are added.
+const invalidPosition = -1 << 30
 
-// cutSlowly takes any record apart, as Reader does.
-func (s *Span) cutSlowly(rec []byte, pos int) (fault string) {
+// parseGeneral parses any record, as Reader does.
+func (s *Span) parseGeneral(rec []byte, pos int) (fault string) {
 	var r Reader
 	if fault := r.parse(rec); fault != "" {
 		return fault
@@ -113,7 +113,7 @@ func (s *Span) cutSlowly(rec []byte, pos int) (fault string) {
 	return ""
 }
 
-// span is bytes as a position and a size, of fields whose last byte lies before end.
+// span is like bytes, but returns a position and a size. end is the position after f.b.
 func (f *fields) span(end int) (at uint32, size int32) {
 	if v := f.bytes(); v != nil {
 		return uint32(end - len(f.b) - len(v)), int32(len(v))

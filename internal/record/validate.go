@@ -8,46 +8,46 @@ import (
 	"strings"
 )
 
-// Rules are what a log demands of the batches that clients produce (facts: log-behaviour.md §1, rows 13-23).
+// Rules are the topic configs that apply to a batch from a producer.
 type Rules struct {
-	Partition            string // as messages name it, such as orders-3
+	Partition            string // for error messages, such as orders-3
 	Now                  int64  // ms
 	LogAppendTime        bool
 	TimestampBeforeMaxMs int64
 	TimestampAfterMaxMs  int64
 	Compacted            bool  // records need keys
-	Codec                Codec // what the log stores, when Recompress
+	Codec                Codec // the codec to store, if Recompress is set
 	Recompress           bool  // compression.type is not "producer"
 	Level                int
 	MaxBytes             int // max.message.bytes, of the batch as received and after recompression
-	InflateMax           int // bound on the inflated payload; 0: DefaultInflateMax
+	DecompressMax        int // bounds the decompressed payload; 0 means DefaultDecompressMax
 }
 
-// DefaultInflateMax bounds what the records of a batch may inflate to. They pass by in a window, so it is a bound on time
-// rather than on memory: a second's work or so. A gzipped batch of the default max.message.bytes cannot reach it.
-const DefaultInflateMax = 1 << 30
+// DefaultDecompressMax bounds the decompressed size of a batch. Records are streamed, so it bounds time and not memory,
+// to about a second. A gzip batch of the default max.message.bytes cannot reach it.
+const DefaultDecompressMax = 1 << 30
 
-// A Verdict is what became of a batch that was accepted.
+// A Verdict describes an accepted batch.
 type Verdict struct {
-	// Batch is the batch to store: the one given, patched in place, or a new one when a rule demanded to encode it again.
+	// Batch is the batch to store: the given one, patched in place, or a re-encoded copy.
 	Batch        Batch
-	MaxTimestamp int64 // ms, of its records; the broker's with LogAppendTime; -1 when none has a time
-	// OffsetOfMax is the delta of the first record that has MaxTimestamp (with append time: 0).
+	MaxTimestamp int64 // in ms; the broker's time with LogAppendTime; -1 if no record has a timestamp
+	// OffsetOfMax is the offset delta of the first record with MaxTimestamp. It is 0 with LogAppendTime.
 	OffsetOfMax int32
 	Rewritten   bool
 }
 
-// Validate checks one batch from a client by the rules, assigns times, and re-encodes only when it must: when the log's
-// codec is not the batch's, or when the deltas of its offsets are not 0, 1, 2 and so on. What it returns may alias b or buf.
-// buf is scratch for a batch that must be encoded again. The error is an *InvalidError, and b is as it was.
+// Validate checks a batch from a producer and sets its timestamps. It re-encodes the batch into buf only if the topic
+// demands another codec, or if the offset deltas are not 0, 1, 2 and so on. The result may alias b or buf. An error is
+// an *InvalidError, and leaves b unchanged.
 //
-// Compressed records are inflated through a window and encoded again through one, so what they inflate to is never held.
+// Compressed records are streamed, so they are never all in memory.
 func Validate(b Batch, rules Rules, buf []byte) (Verdict, error) {
 	if err := checkHeader(b, &rules); err != nil {
 		return Verdict{}, err
 	}
-	if rules.InflateMax == 0 {
-		rules.InflateMax = DefaultInflateMax
+	if rules.DecompressMax == 0 {
+		rules.DecompressMax = DefaultDecompressMax
 	}
 	target := b.Codec()
 	if rules.Recompress {
@@ -58,7 +58,7 @@ func Validate(b Batch, rules Rules, buf []byte) (Verdict, error) {
 	v.batch, v.rules, v.target, v.buf = b, rules, target, buf
 	v.rewrite = target != b.Codec()
 	err := v.run()
-	if err == errRenumber { // found too late to begin copying: once more, from the start
+	if err == errRenumber { // earlier records were not copied, so start again
 		v.rewrite = true
 		err = v.run()
 	}
@@ -80,7 +80,7 @@ func Validate(b Batch, rules Rules, buf []byte) (Verdict, error) {
 	return verdict, nil
 }
 
-// checkHeader is what can be said without looking at the records, in Kafka's order.
+// checkHeader makes the checks that need no records, in Kafka's order.
 func checkHeader(b Batch, rules *Rules) error {
 	whole, err := FirstBatch(b)
 	switch {
@@ -130,28 +130,28 @@ type validation struct {
 	target  Codec
 	buf     []byte
 	rewrite bool
-	out     bounded // what the batch becomes, when rewrite
+	out     boundedBatch // the re-encoded batch, if rewrite is set
 
 	maxTimestamp int64
 	offsetOfMax  int32
 	records      []RecordError
-	refused      int  // records, of which the first maxRecordErrors are in records
-	badTime      bool // one of them for its time
+	refused      int  // invalid records; the first maxRecordErrors are in records
+	badTime      bool // one has an invalid timestamp
 }
 
-// maxRecordErrors is how many records of a batch are named to the client that sent it: enough for a person to read, where
-// a hostile batch could have millions.
+// maxRecordErrors bounds the invalid records that a response lists. A hostile batch could have millions.
 const maxRecordErrors = 1000
 
 // errRenumber means that the deltas of the records' offsets are not 0, 1, 2 and so on.
 var errRenumber = errors.New("record: offsets must be reassigned")
 
-// A structureError is about the batch as a whole: its records cannot be told apart.
+// A structureError means that the batch cannot be split into records.
 type structureError string
 
 func (e structureError) Error() string { return string(e) }
 
-// run passes over the records once. Errors: errRenumber, structureError, *FormatError, *TooLargeError, or v.records.
+// run reads the records once. The error is errRenumber, errRecords, a structureError, a *FormatError or a
+// *TooLargeError.
 func (v *validation) run() error {
 	b := v.batch
 	v.maxTimestamp, v.offsetOfMax, v.records, v.refused, v.badTime = -1, 0, nil, 0, false
@@ -161,17 +161,17 @@ func (v *validation) run() error {
 			return err
 		}
 	}
-	if err := v.window.open(b, v.rules.InflateMax); err != nil {
+	if err := v.window.open(b, v.rules.DecompressMax); err != nil {
 		return err
 	}
 	base := b.BaseTimestamp()
-	var s sketch
+	var s recordSummary
 	for i := range b.Count() {
 		whole, fault, err := v.window.next(&s)
 		if err == nil && fault == "" && !whole {
-			fault, err = v.long(&s, i)
+			fault, err = v.consumeLong(&s, i)
 		} else if err == nil && fault == "" {
-			err = v.short(&s, i)
+			err = v.consumeWhole(&s, i)
 		}
 		if err != nil {
 			return err
@@ -196,11 +196,11 @@ func (v *validation) run() error {
 	return nil
 }
 
-// errRecords stands for v.records.
+// errRecords means that v.records lists invalid records.
 var errRecords = errors.New("record: some records are invalid")
 
-// short takes a record that is wholly in view.
-func (v *validation) short(s *sketch, i int32) error {
+// consumeWhole consumes a record that is wholly in the window.
+func (v *validation) consumeWhole(s *recordSummary, i int32) error {
 	bytes := v.window.view[:s.size]
 	v.window.view = v.window.view[s.size:]
 	if !v.rewrite {
@@ -220,8 +220,8 @@ func (v *validation) short(s *sketch, i int32) error {
 	return err
 }
 
-// long takes a record whose head alone is in view.
-func (v *validation) long(s *sketch, i int32) (fault string, err error) {
+// consumeLong consumes a record that is larger than the window.
+func (v *validation) consumeLong(s *recordSummary, i int32) (fault string, err error) {
 	var tee io.Writer
 	if v.rewrite {
 		tee = &v.out
@@ -237,11 +237,11 @@ func (v *validation) long(s *sketch, i int32) (fault string, err error) {
 		return "", errRenumber
 	}
 	v.window.view = v.window.view[s.head:]
-	return v.window.walkLong(s, tee)
+	return v.window.streamRecord(s, tee)
 }
 
-// renumber writes the head of a record again, with the right offset; the rest of it stays.
-func (v *validation) renumber(s *sketch, i int32) error {
+// renumber writes the head of a record with the offset delta i.
+func (v *validation) renumber(s *recordSummary, i int32) error {
 	rest := s.size - s.head
 	var head [maxVarint32 + 1 + maxVarint64 + maxVarint32]byte
 	h := binary.AppendVarint(head[:0], int64(1+varintSize(s.timestampDelta)+varintSize(int64(i))+rest))
@@ -252,33 +252,34 @@ func (v *validation) renumber(s *sketch, i int32) error {
 	return err
 }
 
-// check is what a log demands of a single record.
-func (v *validation) check(s *sketch, i int32, timestamp int64) {
+// check applies the rules to one record.
+func (v *validation) check(s *recordSummary, i int32, timestamp int64) {
 	r := &v.rules
 	switch {
 	case r.Compacted && s.keySize < 0:
-		v.blame(i, "Compacted topic cannot accept message without key in topic partition %s", r.Partition)
+		v.reject(i, "Compacted topic cannot accept message without key in topic partition %s", r.Partition)
 	case !r.LogAppendTime && timestamp != -1:
 		if age := r.Now - timestamp; age > r.TimestampBeforeMaxMs || -age > r.TimestampAfterMaxMs {
 			v.badTime = true
-			v.blame(i, "Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
+			v.reject(i, "Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
 				timestamp, s.offsetDelta, r.Now-r.TimestampBeforeMaxMs, r.Now+r.TimestampAfterMaxMs)
 		}
 	case v.batch.IsLogAppendTime():
-		// So a client's LogAppendTime bit passes on a CreateTime topic if its records have times, and is cleared.
+		// As in Kafka, a CreateTime topic thus accepts and clears a client's LogAppendTime bit if the records have
+		// timestamps.
 		v.badTime = true
-		v.blame(i, "Invalid timestamp type in message DefaultRecord(offset=%d, timestamp=%d, key=%d bytes, value=%d bytes). Producer should not set timestamp type to LogAppendTime.",
+		v.reject(i, "Invalid timestamp type in message DefaultRecord(offset=%d, timestamp=%d, key=%d bytes, value=%d bytes). Producer should not set timestamp type to LogAppendTime.",
 			s.offsetDelta, timestamp, max(0, s.keySize), max(0, s.valueSize))
 	}
 }
 
-func (v *validation) blame(i int32, format string, args ...any) {
+func (v *validation) reject(i int32, format string, args ...any) {
 	if v.refused++; v.refused <= maxRecordErrors {
 		v.records = append(v.records, RecordError{Index: int(i), Message: fmt.Sprintf(format, args...)})
 	}
 }
 
-// refuse turns an error of run into one for the client.
+// refuse converts an error of run for the client.
 func (v *validation) refuse(err error) error {
 	var structure structureError
 	var large *TooLargeError
@@ -301,7 +302,7 @@ func (v *validation) refuse(err error) error {
 	return invalid(FaultInvalid, "The records in topic partition %s cannot be inflated: %v", v.rules.Partition, err)
 }
 
-// finish completes the batch that was encoded again.
+// finish completes the re-encoded batch.
 func (v *validation) finish(maxTimestamp int64) (Batch, error) {
 	out, err := v.out.finish()
 	if err != nil {
@@ -332,7 +333,7 @@ func (v *validation) close() {
 	validations.put(v)
 }
 
-// A Fault is why a batch is refused; server gives each a Kafka error code.
+// A Fault is why a batch is refused. Package api maps each to a Kafka error code.
 type Fault int
 
 const (
@@ -340,7 +341,7 @@ const (
 	FaultInvalid                           // INVALID_RECORD
 	FaultTooLarge                          // MESSAGE_TOO_LARGE
 	FaultTimestamp                         // INVALID_TIMESTAMP
-	FaultUnsupportedCodec                  // UNKNOWN_SERVER_ERROR, as Kafka says it
+	FaultUnsupportedCodec                  // UNKNOWN_SERVER_ERROR, as in Kafka
 )
 
 // An InvalidError says why a batch was refused, and which of its records were at fault.

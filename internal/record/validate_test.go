@@ -54,7 +54,7 @@ func fixture(t testing.TB, name string) Batch { return unhex(t, fixtures[name]) 
 func with(b Batch, change func(b Batch)) Batch {
 	b = bytes.Clone(b)
 	change(b)
-	b.sum()
+	b.updateCRC()
 	return b
 }
 
@@ -63,7 +63,7 @@ func carrying(b Batch, c Codec, payload []byte) Batch {
 	b = append(bytes.Clone(b[:HeaderSize]), payload...)
 	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-LogOverhead))
 	binary.BigEndian.PutUint16(b[21:], uint16(b.Attributes()&^AttrCodecMask|int16(c)))
-	b.sum()
+	b.updateCRC()
 	return b
 }
 

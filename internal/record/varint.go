@@ -2,16 +2,16 @@ package record
 
 import "math/bits"
 
-// Numbers inside records are zig-zag varints, as Java reads them: at most 5 bytes for 32 bits and 10 for 64, longer
-// encodings than needed are fine, and bits beyond the type's width are dropped. (encoding/binary refuses those, and
-// what a broker refuses to read it must not have stored, or the other way round.)
+// Numbers in records are zig-zag varints, read as Java reads them: up to 5 bytes for 32 bits and 10 for 64. Overlong
+// encodings are accepted, and bits beyond the width are dropped. encoding/binary rejects such bits, but Quire must
+// accept exactly what Kafka accepts.
 
 const (
 	maxVarint32 = 5
 	maxVarint64 = 10
 )
 
-// varint32 reads a number from the beginning of b; n is how many bytes it took, 0 when b ends too early or it never ends.
+// varint32 reads a varint from the start of b and returns its length. The length is 0 if it is truncated or too long.
 func varint32(b []byte) (v int32, n int) {
 	if len(b) > 0 && b[0] < 0x80 {
 		u := uint32(b[0])
@@ -20,7 +20,7 @@ func varint32(b []byte) (v int32, n int) {
 	return longVarint32(b)
 }
 
-// longVarint32 is the part of varint32 that is not worth inlining; two bytes, as lengths mostly have, come first.
+// longVarint32 is the part of varint32 that is not inlined. It tries two bytes first, the usual size of a length.
 func longVarint32(b []byte) (v int32, n int) {
 	if len(b) >= 2 && b[0] >= 0x80 && b[1] < 0x80 {
 		u := uint32(b[0]&0x7f) | uint32(b[1])<<7

@@ -6,33 +6,33 @@ import (
 	"io"
 )
 
-// windowBytes is how much of a compressed batch is looked at at a time while it is validated. Records that fit are read
-// where they stand; those that do not are passed over piece by piece.
+// windowBytes is how much of a compressed batch is in memory during validation. A record that fits is parsed in place,
+// and a larger one is streamed.
 const windowBytes = 64 << 10
 
-// A window moves over a batch's records as they are inflated. Of an uncompressed batch it is the whole at once, and so of one that its
-// inflater has at once.
+// A window slides over a batch's records as they are decompressed. It covers all of an uncompressed batch, and of one
+// that was decompressed in one step.
 type window struct {
-	in    inflater // nil: of an uncompressed batch
-	all   bool     // everything is in view
-	view  []byte   // what is in sight and not yet taken
-	buf   []byte   // view lies in it unless all is in view
-	total int      // bytes inflated so far
-	limit int      // of total
-	err   error    // why no more comes: io.EOF, *FormatError, *TooLargeError
+	in    decompressor // nil for an uncompressed batch
+	all   bool         // view reaches the end of the records
+	view  []byte       // the bytes not yet consumed
+	buf   []byte       // backs view, unless all is set
+	total int          // bytes decompressed so far
+	limit int          // of total
+	err   error        // what ended the input: io.EOF, a *FormatError or a *TooLargeError
 }
 
-// open begins on b's records.
+// open starts at the first record of b.
 func (w *window) open(b Batch, limit int) error {
 	w.in, w.all, w.view, w.total, w.limit, w.err = nil, true, b.Payload(), 0, limit, io.EOF
 	if b.Codec() == None {
 		return nil
 	}
 	w.all, w.view, w.err = false, nil, nil
-	if w.in, w.err = openInflater(b.Codec(), b.Payload()); w.err != nil {
+	if w.in, w.err = openDecompressor(b.Codec(), b.Payload()); w.err != nil {
 		return w.err
 	}
-	if z, ok := w.in.(*zstdInflater); ok {
+	if z, ok := w.in.(*zstdDecompressor); ok {
 		if all, ok := z.whole(); ok {
 			w.all, w.view, w.err = true, all, io.EOF
 			if len(all) > limit {
@@ -54,8 +54,8 @@ func (w *window) close() {
 	w.in, w.view, w.err = nil, nil, nil
 }
 
-// want brings at least n bytes into view, n being at most windowBytes; false when no more than fewer are left.
-func (w *window) want(n int) bool {
+// ensure extends view to at least n bytes, up to windowBytes. It reports false if fewer are left.
+func (w *window) ensure(n int) bool {
 	if len(w.view) >= n {
 		return true
 	}
@@ -64,9 +64,9 @@ func (w *window) want(n int) bool {
 	}
 	w.view = w.buf[:copy(w.buf, w.view)]
 	for len(w.view) < n && w.err == nil {
-		room := w.buf[len(w.view):min(len(w.buf), len(w.view)+w.limit-w.total+1)]
+		capacity := w.buf[len(w.view):min(len(w.buf), len(w.view)+w.limit-w.total+1)]
 		var got int
-		got, w.err = w.in.Read(room)
+		got, w.err = w.in.Read(capacity)
 		w.total += got
 		w.view = w.buf[:len(w.view)+got]
 		if w.total > w.limit {
@@ -76,7 +76,7 @@ func (w *window) want(n int) bool {
 	return len(w.view) >= n
 }
 
-// failed is why fewer bytes came than were wanted, unless that was the end.
+// failed returns the error that ended the input, or nil at its regular end.
 func (w *window) failed() error {
 	if errors.Is(w.err, io.EOF) {
 		return nil
@@ -84,13 +84,13 @@ func (w *window) failed() error {
 	return w.err
 }
 
-// atEnd is whether nothing is left.
-func (w *window) atEnd() bool { return !w.want(1) && w.failed() == nil }
+// atEnd reports whether all input was consumed without an error.
+func (w *window) atEnd() bool { return !w.ensure(1) && w.failed() == nil }
 
-// skip passes over n bytes, handing them to tee if there is one; false when fewer are left.
+// skip consumes n bytes and copies them to tee, which may be nil. It reports false if fewer are left.
 func (w *window) skip(n int, tee io.Writer) (bool, error) {
 	for n > 0 {
-		if !w.want(1) {
+		if !w.ensure(1) {
 			return false, nil
 		}
 		piece := w.view[:min(n, len(w.view))]
@@ -105,17 +105,17 @@ func (w *window) skip(n int, tee io.Writer) (bool, error) {
 	return true, nil
 }
 
-// A sketch is what validation needs to know of a record.
-type sketch struct {
+// A recordSummary is what validation needs to know of a record.
+type recordSummary struct {
 	timestampDelta int64
 	offsetDelta    int32
 	keySize        int32 // below 0: null
 	valueSize      int32
 	head           int // bytes of length, attributes and both deltas, which come first
-	size           int // of all
+	size           int // bytes of the whole record
 }
 
-// Faults of a record's structure, in Kafka's words.
+// Kafka's messages for malformed records.
 const (
 	faultEnd       = "Incorrect declared batch size, premature EOF reached"
 	faultRemaining = "Incorrect declared batch size, records still remaining in file"
@@ -138,12 +138,12 @@ func faultRead(size, read int) string {
 	return fmt.Sprintf("Invalid record size: expected to read %d bytes in record payload, but instead read %d", size, read)
 }
 
-// next makes s the sketch of the next record and leaves that in view where it fits, with whole true; else its head alone is
-// in view, and walkLong must pass over it. A fault is about this record; err says that no more can be read.
-func (w *window) next(s *sketch) (whole bool, fault string, err error) {
-	const most = maxVarint32 + 1 + maxVarint64 + maxVarint32 // of the head
+// next summarizes the next record, without consuming it. If whole is false, only its head is in the window, and the
+// caller must use streamRecord. fault describes a malformed record; err means that the input failed.
+func (w *window) next(s *recordSummary) (whole bool, fault string, err error) {
+	const most = maxVarint32 + 1 + maxVarint64 + maxVarint32
 	if len(w.view) < most {
-		w.want(most)
+		w.ensure(most)
 	}
 	size, n := varint32(w.view)
 	if n == 0 {
@@ -159,7 +159,7 @@ func (w *window) next(s *sketch) (whole bool, fault string, err error) {
 		return false, faultStructure, nil
 	}
 	s.size = n + int(size)
-	if len(w.view) < s.size && (w.all || s.size <= windowBytes) && !w.want(s.size) {
+	if len(w.view) < s.size && (w.all || s.size <= windowBytes) && !w.ensure(s.size) {
 		if err := w.failed(); err != nil {
 			return false, "", err
 		}
@@ -167,7 +167,7 @@ func (w *window) next(s *sketch) (whole bool, fault string, err error) {
 	}
 	whole = len(w.view) >= s.size
 	body := w.view[n:min(s.size, len(w.view))]
-	if len(body) == 0 { // a long one was announced
+	if len(body) == 0 { // the input ends after the length of a large record
 		return false, faultEnd, w.failed()
 	}
 	at := 1
@@ -187,8 +187,8 @@ func (w *window) next(s *sketch) (whole bool, fault string, err error) {
 	return whole, fault, nil
 }
 
-// fill reads the rest of a record that is wholly in view, from at on.
-func (s *sketch) fill(body []byte, at int) (fault string) {
+// fill parses the rest of a record that is wholly in the window, from position at.
+func (s *recordSummary) fill(body []byte, at int) (fault string) {
 	var k int
 	if s.keySize, k = varint32(body[at:]); k == 0 {
 		return faultStructure
@@ -245,12 +245,12 @@ func fillHeaders(body []byte, at int, count int32) (fault string) {
 	return ""
 }
 
-// walkLong passes over a record that is larger than the window, of which the head is already taken: it reads what
-// fill would, and hands every byte to tee.
-func (w *window) walkLong(s *sketch, tee io.Writer) (fault string, err error) {
+// streamRecord is fill for a record that is larger than the window, after its head was consumed. It copies every byte
+// to tee.
+func (w *window) streamRecord(s *recordSummary, tee io.Writer) (fault string, err error) {
 	left := s.size - s.head
 	number := func() (v int32, err error) {
-		w.want(min(maxVarint32, left))
+		w.ensure(min(maxVarint32, left))
 		v, n := varint32(w.view[:min(left, len(w.view))])
 		if n == 0 {
 			fault = faultStructure

@@ -10,30 +10,32 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A zstd frame announces the window that its reader must remember, up to 128 MiB where Java still follows, and a
-// hostile one announces it for nothing. So a payload is inflated in the first of these ways that does:
+// A zstd frame declares the window that its reader needs. Java accepts up to 128 MiB, and a hostile frame can declare
+// that without using it. So a payload is decompressed in the first of these ways that works:
 //
-//  1. at once, into a buffer of at most zstdWhole: nearly every batch, and no window is needed for it
-//  2. as a stream with a window of at most zstdWindow, when its turn comes
-//  3. with a wider window: at once while it stays below zstdWindow; what really comes to more gets its wide window,
-//     one payload at a time
+//  1. in one step, into at most zstdOneStepBytes; this needs no window and suits nearly every batch
+//  2. as a stream with a window of at most zstdWindow, once a slot is free
+//  3. if it declares a larger window: in one step up to zstdWindow, and beyond that as a stream with
+//     the large window, one payload at a time
 //
-// The memory that all large payloads together can take is thus known: GOMAXPROCS windows of 8 MiB, one of 128 MiB.
+// All large payloads together thus take at most GOMAXPROCS windows of 8 MiB and one of 128 MiB.
 const (
-	zstdWhole      = 1<<20 + zstdBlock // the library copies more carefully, and slower, where less than a block is left
-	zstdWindow     = wideBytes
-	zstdWideWindow = 128 << 20
-	zstdFirstRoom  = 64 << 10
-	zstdBlock      = 128 << 10 // the most that a block inflates to
+	zstdOneStepBytes     = 1<<20 + zstdBlock // the library uses a slower copy when less than a block is free
+	zstdWindow           = hugeBufferBytes
+	zstdWideWindow       = 128 << 20
+	zstdFirstBufferBytes = 64 << 10
+	zstdBlock            = 128 << 10 // the largest decompressed block
 )
 
 var (
-	zstdInflaters = pool[*zstdInflater]{new: func() *zstdInflater { return &zstdInflater{atOnce: newZstdDecoder(zstdWideWindow)} }}
-	zstdStreams   = pool[*zstd.Decoder]{new: func() *zstd.Decoder { return newZstdDecoder(zstdWindow) }}
+	zstdDecompressors = pool[*zstdDecompressor]{new: func() *zstdDecompressor {
+		return &zstdDecompressor{oneStep: newZstdDecoder(zstdWideWindow)}
+	}}
+	zstdStreams = pool[*zstd.Decoder]{new: func() *zstd.Decoder { return newZstdDecoder(zstdWindow) }}
 )
 
-// newZstdDecoder makes a decoder without goroutines, for frames with windows up to one size. Its DecodeAll stays within
-// the capacity that it is given.
+// newZstdDecoder returns a decoder that starts no goroutine and accepts windows up to a size. Its DecodeAll never grows
+// the buffer that it is given.
 func newZstdDecoder(window uint64) *zstd.Decoder {
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxWindow(window), zstd.WithDecoderMaxMemory(window), zstd.WithDecodeAllCapLimit(true))
@@ -43,69 +45,69 @@ func newZstdDecoder(window uint64) *zstd.Decoder {
 	return d
 }
 
-type zstdInflater struct {
+type zstdDecompressor struct {
 	blocks
-	src    bytes.Reader
-	atOnce *zstd.Decoder
-	stream *zstd.Decoder // nil: all is in block
+	src     bytes.Reader
+	oneStep *zstd.Decoder
+	stream  *zstd.Decoder // nil if block holds everything
 }
 
-func (z *zstdInflater) reset(src []byte) error {
+func (z *zstdDecompressor) reset(src []byte) error {
 	z.block = nil
 	head, err := firstZstdHeader(src)
 	if err != nil {
 		return err
 	}
-	most, wide := zstdWhole, head.WindowSize > zstdWindow
+	limitBytes, wide := zstdOneStepBytes, head.WindowSize > zstdWindow
 	if wide {
-		most = zstdWindow
+		limitBytes = zstdWindow
 	}
-	for _, room := range [...]int{min(max(cap(z.buf), zstdFirstRoom), most), most} {
-		out, err := z.atOnce.DecodeAll(src, z.room(room)[:0:room])
+	for _, capacity := range [...]int{min(max(cap(z.buf), zstdFirstBufferBytes), limitBytes), limitBytes} {
+		out, err := z.oneStep.DecodeAll(src, z.buffer(capacity)[:0:capacity])
 		if err == nil {
 			z.block = out
 			return nil
 		}
-		if !lacksRoom(err, room-len(out)) {
+		if !bufferTooSmall(err, capacity-len(out)) {
 			return zstdError(err)
 		}
 	}
 	if wide {
-		z.take(zstdWideWindow)
+		z.acquireSlot(zstdWideWindow)
 		z.stream = newZstdDecoder(zstdWideWindow)
 	} else {
-		z.take(zstdWindow)
+		z.acquireSlot(zstdWindow)
 		z.stream = zstdStreams.get()
 	}
 	z.src.Reset(src)
 	return zstdError(z.stream.Reset(&z.src))
 }
 
-// inflateZstd is Inflate of zstd.
-func inflateZstd(dst, src []byte) ([]byte, error) {
+// decompressZstdInto is DecompressInto for zstd.
+func decompressZstdInto(dst, src []byte) ([]byte, error) {
 	if _, err := firstZstdHeader(src); err != nil {
 		return nil, err
 	}
-	z := zstdInflaters.get()
-	defer zstdInflaters.put(z)
-	room := cap(dst) - len(dst)
-	out, err := z.atOnce.DecodeAll(src, dst)
+	z := zstdDecompressors.get()
+	defer zstdDecompressors.put(z)
+	capacity := cap(dst) - len(dst)
+	out, err := z.oneStep.DecodeAll(src, dst)
 	switch {
 	case err == nil:
 		return out[len(dst):], nil
-	case lacksRoom(err, room-max(len(out)-len(dst), 0)):
-		return nil, &TooLargeError{room}
+	case bufferTooSmall(err, capacity-max(len(out)-len(dst), 0)):
+		return nil, &TooLargeError{capacity}
 	}
 	return nil, zstdError(err)
 }
 
-// lacksRoom tells whether decoding failed for lack of room, of which so much was left. The library does not always say so, but then
-// less than a block of it was left.
-func lacksRoom(err error, left int) bool {
+// bufferTooSmall reports whether decoding failed because the buffer, with left bytes free, was too small. The library
+// does not always say so, but then less than a block is free.
+func bufferTooSmall(err error, left int) bool {
 	return errors.Is(err, zstd.ErrDecoderSizeExceeded) || left <= zstdBlock
 }
 
-func (z *zstdInflater) Read(p []byte) (int, error) {
+func (z *zstdDecompressor) Read(p []byte) (int, error) {
 	if z.stream != nil {
 		n, err := z.stream.Read(p)
 		return n, zstdError(err)
@@ -118,13 +120,13 @@ func (z *zstdInflater) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// whole is all that there is, if it was inflated at once.
-func (z *zstdInflater) whole() ([]byte, bool) { return z.block, z.stream == nil }
+// whole returns the decompressed payload, if it was decompressed in one step.
+func (z *zstdDecompressor) whole() ([]byte, bool) { return z.block, z.stream == nil }
 
-func (z *zstdInflater) close() {
+func (z *zstdDecompressor) close() {
 	if z.stream != nil {
 		_ = z.stream.Reset(nil)
-		if z.wide {
+		if z.huge {
 			z.stream.Close()
 		} else {
 			zstdStreams.put(z.stream)
@@ -133,10 +135,10 @@ func (z *zstdInflater) close() {
 	}
 	z.src.Reset(nil)
 	z.clear()
-	zstdInflaters.put(z)
+	zstdDecompressors.put(z)
 }
 
-// firstZstdHeader reads the header of the first frame that is not to be skipped.
+// firstZstdHeader reads the header of the first frame that is not skippable.
 func firstZstdHeader(src []byte) (zstd.Header, error) {
 	for {
 		var h zstd.Header
@@ -162,12 +164,12 @@ func zstdError(err error) error {
 }
 
 // Kafka's levels go from -131072 to 22; the library has four, which these stand for (zstd.EncoderLevelFromZstd).
-var zstdDeflaters [zstd.SpeedBestCompression + 1]pool[*zstdDeflater]
+var zstdCompressors [zstd.SpeedBestCompression + 1]pool[*zstdCompressor]
 
 // zstdDefaultLevel is Kafka's.
 const zstdDefaultLevel = 3
 
-// IsDefaultZstd tells whether a level of zstd stands for the same as Kafka's default.
+// IsDefaultZstd reports whether a zstd level maps to the same library level as Kafka's default.
 func IsDefaultZstd(level int) bool {
 	return level == DefaultLevel || zstd.EncoderLevelFromZstd(level) == zstd.EncoderLevelFromZstd(zstdDefaultLevel)
 }
@@ -176,49 +178,49 @@ func IsDefaultZstd(level int) bool {
 const zstdWriteWindow = 2 << 20
 
 func init() {
-	for i := range zstdDeflaters {
+	for i := range zstdCompressors {
 		level := zstd.EncoderLevel(i)
-		zstdDeflaters[i].new = func() *zstdDeflater {
+		zstdCompressors[i].new = func() *zstdCompressor {
 			w, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(1),
 				zstd.WithLowerEncoderMem(true), zstd.WithWindowSize(zstdWriteWindow), zstd.WithEncoderCRC(false),
 				zstd.WithSingleSegment(false), zstd.WithZeroFrames(true))
 			if err != nil {
 				panic(err) // only options are refused
 			}
-			return &zstdDeflater{level: level, w: w}
+			return &zstdCompressor{level: level, w: w}
 		}
 	}
 }
 
-type zstdDeflater struct {
+type zstdCompressor struct {
 	level zstd.EncoderLevel
 	out   sink
 	start int // where in out the frame begins
 	w     *zstd.Encoder
 }
 
-func openZstdDeflater(level int, dst []byte) deflater {
+func openZstdCompressor(level int, dst []byte) compressor {
 	if level == DefaultLevel {
 		level = zstdDefaultLevel
 	}
-	z := zstdDeflaters[zstd.EncoderLevelFromZstd(level)].get()
+	z := zstdCompressors[zstd.EncoderLevelFromZstd(level)].get()
 	z.out.b, z.start = dst, len(dst)
 	z.w.Reset(&z.out)
 	return z
 }
 
-func (z *zstdDeflater) Write(p []byte) (int, error) { return z.w.Write(p) }
+func (z *zstdCompressor) Write(p []byte) (int, error) { return z.w.Write(p) }
 
-func (z *zstdDeflater) size() int { return len(z.out.b) }
+func (z *zstdCompressor) size() int { return len(z.out.b) }
 
-func (z *zstdDeflater) finish() ([]byte, error) {
+func (z *zstdCompressor) finish() ([]byte, error) {
 	err := z.w.Close()
 	out := z.out.b
 	z.out.b = nil
 	if err == nil {
 		out = dropZstdContentSize(out, z.start)
 	}
-	zstdDeflaters[z.level].put(z)
+	zstdCompressors[z.level].put(z)
 	return out, err
 }
 

@@ -143,7 +143,7 @@ func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset
 // firstRecord finds the first record of a batch that is at or after ms, and not below from. However much the batch inflates to, it passes
 // by in a window.
 func (l *Log) firstRecord(e record.Entry, s *Segment, pos int64, from Offset, ms int64) (TimestampOffset, error) {
-	offset, at, err := e.FindTime(from, ms, record.DefaultInflateMax)
+	offset, at, err := e.FindTime(from, ms, record.DefaultDecompressMax)
 	if err != nil {
 		l.RequestScrub()
 		return NoOffset, &CorruptError{l.partition, s.name(logfile.LogSuffix), pos, e.BaseOffset() - 1, err}

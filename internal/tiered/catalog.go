@@ -119,7 +119,7 @@ func (c *catalog) replay(batches []byte) error {
 			return nil
 		}
 		if err == nil {
-			err = cmp.Or(e.Check(), records.ResetEntry(e, record.DefaultInflateMax))
+			err = cmp.Or(e.Check(), records.ResetEntry(e, record.DefaultDecompressMax))
 		}
 		for err == nil && records.Next() {
 			err = c.replayRecord(records.Record().Offset, records.Record().Key, records.Record().Value)

@@ -158,7 +158,7 @@ func (w *verifiedLog) records(b *logfile.Header) (first record.Offset, why strin
 		err = e.Check()
 	}
 	if err == nil {
-		err = v.reader.ResetEntry(e, record.DefaultInflateMax)
+		err = v.reader.ResetEntry(e, record.DefaultDecompressMax)
 	}
 	if err != nil {
 		return 0, err.Error()

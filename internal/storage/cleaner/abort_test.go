@@ -21,7 +21,7 @@ func TestCleanerAborted(t *testing.T) {
 	p := planClean(k.now, v)
 	try := func(why string) {
 		t.Helper()
-		round := cleanRound{memory: 1 << 20, load: 0.9}
+		round := cleanRound{memory: 1 << 20, loadFactor: 0.9}
 		before := fmt.Sprint(k.l.Segments())
 		segs := k.l.LogSegments()
 		_, _, err := round.run(t.Context(), k.l, p.First, p.Limit, k.now)
@@ -42,7 +42,7 @@ func TestCleanerAborted(t *testing.T) {
 	k.l.SetConfig(c)
 	try("no longer compact")
 	k.l.SetConfig(k.cfg)
-	round := cleanRound{memory: 1 << 20, load: 0.9}
+	round := cleanRound{memory: 1 << 20, loadFactor: 0.9}
 	compaction, err := k.l.BeginCompaction(p.Limit)
 	storagetest.Must(t, err)
 	a, err := k.l.Append(storagetest.Batch(t, 1), storage.AppendOptions{LeaderEpoch: 1})

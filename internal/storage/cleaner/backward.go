@@ -3,6 +3,7 @@ package cleaner
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/quire-log/quire/internal/base/lock"
@@ -11,105 +12,109 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// The map can also be filled from the end of the dirty part to its beginning. Then it is known of each record, as soon as it is met,
-// whether a later one has its key, so that what stays of a batch is known while its records are there inflated: the batch is made again
-// at once, and kept in a spool for the second pass. Each batch is inflated once instead of twice, which is most of the work where
-// records are compressed. What comes of it is the same to the byte: map, marks, and batches.
+// The backward pass builds the offset map from the end of the dirty section. In that order, a record is superseded
+// exactly if its key is already in the map. A batch can therefore be filtered while it is decompressed, and the result
+// is spooled for the second pass. Each batch is decompressed once instead of twice, which is most of the work on a
+// compressed log. The map, the marks and the output are the same as those of the forward pass. It has two steps:
 //
-//	survey   from the first to the last batch, by headers: transactions are followed, and the segments are cut into units
-//	work     from the last unit to the first, cleanWorkers goroutines side by side, each with a unit: it is read, verified and inflated;
-//	         when its turn comes, its keys go into the map; what stays of its batches is made again and spooled
+//	split  reads the batch headers in order, follows transactions, and splits the segments into chunks
+//	work   takes the chunks from last to first on workerCount goroutines. A worker reads, verifies and
+//	       decompresses its chunk, adds the keys to the map when it is that chunk's turn, and spools
+//	       the filtered batches
 //
-// It is done where the dirty part is mostly compressed, all its offsets fit into the map and the marks (a map that is full on the way
-// from the end says nothing of what comes before), and no limit is set on the bytes that a cleaning may read and write, of which this
-// takes more. Of whatever it does not understand it lets go, and the map is filled from the beginning: errBackward. So it need not say
-// what is wrong with a log, nor know how to clean one of old formats, or with offsets out of order.
+// It is used if the dirty section is mostly compressed, if all its offsets fit into the map and the marks, and if no
+// I/O limit is set. A map that fills up going backwards says nothing about earlier records, and this pass does more
+// I/O. On an old message format, unordered offsets or any damage it returns errUseForwardPass, so only the forward pass
+// has to handle and report those.
 //
-// Its memory beside the map and the marks is a backWorker for each of them, and backUnitsMax units.
+// Besides the map and the marks, it needs one backwardWorker per goroutine and up to backwardChunksMax chunks.
 const (
-	// backUnitBytes are read at once, or one larger batch.
-	backUnitBytes = 64 << 10
-	// backInflateBytes is how much inflated records a worker has at a time; the batches of a unit that exceed it are not made again here.
-	backInflateBytes = 1<<20 + 256<<10
-	// backUnitRecords are in a unit, and backRecordsMax at most in one of a single batch: 1 MiB of keys' hashes.
-	backUnitRecords = 4 << 10
-	backRecordsMax  = 32 << 10
-	// backUnitsMax bounds the table of units: 4 GiB of dirty segments, or more where batches are larger. 2 MiB, with the spool's.
-	backUnitsMax = 64 << 10
+	// backwardChunkBytes is the size of one read, unless a single batch is larger.
+	backwardChunkBytes = 64 << 10
+	// backwardDecompressBytes bounds a worker's decompressed records. Batches beyond it are filtered in the second
+	// pass.
+	backwardDecompressBytes = 1<<20 + 256<<10
+	// backwardChunkRecords bounds the records of a chunk, and backwardBatchRecordsMax those of a chunk with a single
+	// batch. The latter take 1 MiB of key hashes.
+	backwardChunkRecords    = 4 << 10
+	backwardBatchRecordsMax = 32 << 10
+	// backwardChunksMax covers at least 4 GiB of dirty segments. This table and the spool's take 2 MiB together.
+	backwardChunksMax = 64 << 10
 )
 
-// errBackward lets go of filling the map from the end.
-var errBackward = errors.New("the offset map cannot be built backwards")
+// errUseForwardPass abandons the backward pass.
+var errUseForwardPass = errors.New("the offset map cannot be built backwards")
 
-// A backUnit is a piece of a segment, of whole batches.
-type backUnit struct {
-	s         int32 // which of the pass's segments
+// A backwardChunk is a range of whole batches in a segment.
+type backwardChunk struct {
+	segment   int32 // index in backwardPass.segs
 	pos, size uint32
 }
 
-// A backPass fills the map of a round from the end.
-type backPass struct {
+// A backwardPass builds the offset map of a round from the end.
+type backwardPass struct {
 	*cleanRound
 	first, limit Offset
 	segs         []*storage.Segment
-	units        []backUnit
+	chunks       []backwardChunk
 
-	// give guards the fields below: what is still to be worked on. Pacing happens under it, so nobody goes on meanwhile.
-	give  lock.Mutex
-	left  int // units
-	pacer cleanPacer
+	// queueMu guards the fields below. The I/O limit is awaited under it, which pauses all workers.
+	queueMu lock.Mutex
+	left    int // chunks that no worker has taken
+	pacer   pacer
 
-	// mu guards the fields below. It is a leaf; the map and the marks belong to the unit whose turn it is.
-	mu     lock.Mutex
-	turned sync.Cond // turn or failed has changed
-	turn   int       // units whose keys are not in the map yet
-	failed error
-	below  Offset // what all offsets still to come are below
+	// mu guards the fields below, and no lock is taken under it. Only the worker whose turn it is uses the map and the
+	// marks.
+	mu          lock.Mutex
+	turnChanged sync.Cond // signalled when turn or failed changes
+	turn        int       // chunks whose keys are not in the map yet
+	failed      error
+	lowest      Offset // the lowest offset so far; the next record must be below it
 }
 
-// A backWorker is what one goroutine has to work with.
-type backWorker struct {
-	*cleanWorker
-	buf      []byte // the unit
-	inflated []byte // records of its batches; never grows
-	batches  []backBatch
-	hashes   []hashedKey
-	out      []byte // batches made again
+// A backwardWorker holds the buffers of one goroutine.
+type backwardWorker struct {
+	*worker
+	buf          []byte // the chunk
+	decompressed []byte // the decompressed records of its batches; never grows
+	batches      []backwardBatch
+	hashes       []hashedKey
+	out          []byte // filtered batches
 }
 
-type backBatch struct {
-	batch   record.Batch
-	records []byte // inflated; nil: they were too many
-	from    int    // of its keys in the worker's
+type backwardBatch struct {
+	batch    record.Batch
+	records  []byte // decompressed; nil if they did not fit
+	firstKey int    // index of its first key in backwardWorker.hashes
 }
 
-// fillMapBackward is fillMap from the end; errBackward: the map and the marks are to be reset, and filled from the beginning.
+// fillMapBackward builds the offset map from the end. After errUseForwardPass the caller must reset the map and the
+// marks.
 func (c *cleanRound) fillMapBackward(first, limit Offset) (err error) {
-	segs := c.below(first, limit)
-	switch {
-	case c.fromBeginning || c.sparing || int64(limit-first) > int64(c.m.limit) || limit-first > marksMax || len(segs) == 0:
-		return errBackward
-	case !c.fromEnd && !c.sampled.compressed:
-		return errBackward
+	segs := c.segmentsIn(first, limit)
+	fits := int64(limit-first) <= int64(c.m.limit) && limit-first <= marksMax
+	pays := c.forceBackward || c.sampled.compressed
+	if c.forceForward || c.ioLimited || !fits || !pays || len(segs) == 0 {
+		return errUseForwardPass
 	}
-	p := &backPass{cleanRound: c, first: first, limit: limit, segs: segs, below: limit}
-	p.turned.L = &p.mu
-	if err := p.survey(); err != nil {
+	p := &backwardPass{cleanRound: c, first: first, limit: limit, segs: segs, lowest: limit}
+	p.turnChanged.L = &p.mu
+	if err := p.split(); err != nil {
 		return err
 	}
-	if c.spool, err = newCleanSpool(c.compaction.Dir(), segs[0].BaseOffset(), len(p.units), c.spoolMost); err != nil {
-		return errBackward // the outputs will meet what is wrong, if it lasts
+	if c.spool, err = newSpool(c.compaction.Dir(), segs[0].BaseOffset(), len(p.chunks), c.spoolLimit); err != nil {
+		return errUseForwardPass // a lasting disk error is reported when the output is written
 	}
-	p.left, p.turn = len(p.units), len(p.units)
+	p.left, p.turn = len(p.chunks), len(p.chunks)
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	p.pacer = cleanPacer{ctx: ctx}
+	p.pacer = pacer{ctx: ctx}
 	if c.workers == 0 {
-		p.work(c.pipe.back(0))
+		p.work(c.buffers.backward(0))
 	} else {
 		var wait sync.WaitGroup
 		for i := range c.workers {
-			w := c.pipe.back(i)
+			w := c.buffers.backward(i)
 			wait.Go(func() { p.work(w) })
 		}
 		wait.Wait()
@@ -121,50 +126,53 @@ func (c *cleanRound) fillMapBackward(first, limit Offset) (err error) {
 	return nil
 }
 
-// survey cuts the segments into units, and marks what was aborted.
-func (p *backPass) survey() error {
-	judge := p.judgeDirty(p.first, p.limit)
-	u := p.pipe.units[0]
-	r := &cleanReader{c: p.cleanRound, segs: p.segs, pacer: cleanPacer{ctx: p.ctx}, steps: cleanSteps{
+// split divides the segments into chunks, and marks aborted batches.
+func (p *backwardPass) split() error {
+	classify := p.classifyDirty(p.first, p.limit)
+	u := p.buffers.chunks[0]
+	r := &chunkReader{c: p.cleanRound, segs: p.segs, pacer: pacer{ctx: p.ctx}, steps: passSteps{
 		begin: func(*storage.Segment) {},
-		judge: func(e record.Entry, v *verdict) (kept bool, err error) {
+		classify: func(e record.Entry, v *verdict) (kept bool, err error) {
 			if e.Magic() < 2 {
-				return false, errBackward
+				return false, errUseForwardPass
 			}
-			if kept, err = judge(e, v); v.skip && !e.Batch().IsControl() {
+			if kept, err = classify(e, v); v.skip && !e.Batch().IsControl() {
 				p.marks.setSkip(e.BaseOffset())
 			}
 			return kept, err
 		},
 	}}
 	defer r.close()
-	at, records := int32(-1), 0
+	segment, records := 0, 0
 	for more := true; more; {
 		u.reset()
 		if more = r.next(u); u.f != nil {
-			u.s.Release() // its headers are all that is wanted
+			u.s.Release() // only the headers are needed
 		}
 		if errors.Is(u.err, storage.ErrCleaningAborted) {
 			return u.err
 		}
-		if u.err != nil || len(p.units) > backUnitsMax {
-			return errBackward
+		if u.err != nil || len(p.chunks) > backwardChunksMax {
+			return errUseForwardPass
 		}
 		for i := range u.entries {
 			e := &u.entries[i]
 			pos, count := u.pos+int64(e.at), int(e.count)
-			if count < 0 || count > backRecordsMax {
-				return errBackward
+			if count < 0 || count > backwardBatchRecordsMax {
+				return errUseForwardPass
 			}
-			if at < 0 || p.segs[at] != u.s {
-				for at++; p.segs[at] != u.s; at++ {
-				}
-			} else if last := &p.units[len(p.units)-1]; int(last.size)+e.size <= backUnitBytes && records+count <= backUnitRecords {
-				last.size += uint32(e.size)
+			last := len(p.chunks) - 1
+			sameSegment := last >= 0 && p.segs[p.chunks[last].segment] == u.s
+			fits := sameSegment && int(p.chunks[last].size)+e.size <= backwardChunkBytes
+			if fits && records+count <= backwardChunkRecords {
+				p.chunks[last].size += uint32(e.size)
 				records += count
 				continue
 			}
-			p.units = append(p.units, backUnit{at, uint32(pos), uint32(e.size)})
+			if !sameSegment {
+				segment += slices.Index(p.segs[segment:], u.s)
+			}
+			p.chunks = append(p.chunks, backwardChunk{int32(segment), uint32(pos), uint32(e.size)})
 			records = count
 		}
 	}
@@ -172,41 +180,41 @@ func (p *backPass) survey() error {
 	return nil
 }
 
-// next is the number of the unit to work on now.
-func (p *backPass) next() (n int, err error) {
-	p.give.Lock()
-	defer p.give.Unlock()
+// next returns the index of the next chunk to work on, or -1.
+func (p *backwardPass) next() (n int, err error) {
+	p.queueMu.Lock()
+	defer p.queueMu.Unlock()
 	if p.left == 0 {
 		return -1, nil
 	}
 	p.left--
-	return p.left, p.pacer.count(p.cleanRound, int(p.units[p.left].size))
+	return p.left, p.pacer.count(p.cleanRound, int(p.chunks[p.left].size))
 }
 
-// spooled tells the pacer of bytes that were written.
-func (p *backPass) spooled(n int) error {
-	p.give.Lock()
-	defer p.give.Unlock()
+// countWritten counts spooled bytes against the I/O limit.
+func (p *backwardPass) countWritten(n int) error {
+	p.queueMu.Lock()
+	defer p.queueMu.Unlock()
 	return p.pacer.count(p.cleanRound, n)
 }
 
-func (p *backPass) fail(err error) {
+func (p *backwardPass) fail(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.failed == nil || errors.Is(err, storage.ErrCleaningAborted) {
 		p.failed = err
 	}
-	p.turned.Broadcast()
+	p.turnChanged.Broadcast()
 }
 
-func (p *backPass) work(w *backWorker) {
+func (p *backwardPass) work(w *backwardWorker) {
 	for {
 		n, err := p.next()
 		if n < 0 {
 			return
 		}
 		if err == nil {
-			err = p.one(w, n)
+			err = p.process(w, n)
 		}
 		if err != nil {
 			p.fail(err)
@@ -215,62 +223,62 @@ func (p *backPass) work(w *backWorker) {
 	}
 }
 
-// one does all that is to be done with a unit.
-func (p *backPass) one(w *backWorker, n int) error {
-	if err := p.inflate(w, n); err != nil {
+// process reads, maps, filters and spools chunk n.
+func (p *backwardPass) process(w *backwardWorker, n int) error {
+	if err := p.readChunk(w, n); err != nil {
 		return err
 	}
 	if err := p.await(n + 1); err != nil {
 		return err
 	}
-	if err := p.note(w); err != nil {
+	if err := p.addKeys(w); err != nil {
 		return err
 	}
-	p.pass(n)
-	if err := p.remake(w); err != nil {
+	p.passTurn(n)
+	if err := p.filter(w); err != nil {
 		return err
 	}
 	if err := p.spool.put(n, w.out); err != nil {
 		return err
 	}
-	return p.spooled(len(w.out))
+	return p.countWritten(len(w.out))
 }
 
-// await waits until the keys of all units from number n on are in the map.
-func (p *backPass) await(n int) error {
+// await waits until the keys of chunk n and all later ones are in the map.
+func (p *backwardPass) await(n int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.turn != n && p.failed == nil {
-		p.turned.Wait()
+		p.turnChanged.Wait()
 	}
 	return p.failed
 }
 
-// pass gives the turn to the unit before number n.
-func (p *backPass) pass(n int) {
+// passTurn lets the chunk before n add its keys.
+func (p *backwardPass) passTurn(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.turn = n
-	p.turned.Broadcast()
+	p.turnChanged.Broadcast()
 }
 
-// inflate reads unit n, and has its keys and, as far as there is room, its records.
-func (p *backPass) inflate(w *backWorker, n int) error {
-	u := p.units[n]
-	s := p.segs[u.s]
+// readChunk reads chunk n, hashes its keys, and keeps as many decompressed records as fit.
+func (p *backwardPass) readChunk(w *backwardWorker, n int) error {
+	u := p.chunks[n]
+	s := p.segs[u.segment]
 	f, err := s.Acquire()
 	if err != nil {
-		return errBackward
+		return errUseForwardPass
 	}
 	defer s.Release()
 	w.begin(int(u.size))
 	if err := logfile.ReadFull(f, w.buf, int64(u.pos)); err != nil {
-		return errBackward
+		return errUseForwardPass
 	}
 	for rest := w.buf; len(rest) > 0; {
 		e, err := record.FirstEntry(rest)
 		if err != nil || e.Magic() != 2 || e.Check() != nil {
-			return errBackward
+			return errUseForwardPass
 		}
 		if len(rest) == len(w.buf) {
 			p.spool.blocks[n].first = e.BaseOffset()
@@ -280,60 +288,60 @@ func (p *backPass) inflate(w *backWorker, n int) error {
 		if b.LastOffset() < p.first || b.IsControl() || p.marks.isSkipped(b.BaseOffset()) {
 			continue
 		}
-		if err := p.hash(w, b); err != nil {
+		if err := p.hashBatch(w, b); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// hash has the keys of a batch.
-func (p *backPass) hash(w *backWorker, b record.Batch) error {
-	records, err := record.Inflate(w.inflated, b)
-	defer w.skim.Close()
+// hashBatch appends the hashed keys of a batch to w.hashes.
+func (p *backwardPass) hashBatch(w *backwardWorker, b record.Batch) error {
+	records, err := record.DecompressInto(w.decompressed, b)
+	defer w.scanner.Close()
 	switch {
 	case err == nil:
-		if err = w.skim.ResetInflated(b, records); b.Codec() != record.None {
-			w.inflated = w.inflated[:len(w.inflated)+len(records)]
+		if err = w.scanner.ResetDecompressed(b, records); b.Codec() != record.None {
+			w.decompressed = w.decompressed[:len(w.decompressed)+len(records)]
 		}
 	case isTooLarge(err):
-		records, err = nil, w.skim.Reset(b, cleanInflateMax)
+		records, err = nil, w.scanner.Reset(b, parallelDecompressMax)
 	}
 	if err != nil {
-		return errBackward
+		return errUseForwardPass
 	}
 	from, last := len(w.hashes), b.BaseOffset()-1
-	for w.skim.Next() {
-		k := p.m.hashed(w.skim.Key(), w.skim.Offset(), w.skim.Tombstone())
+	for w.scanner.Next() {
+		k := p.m.hashed(w.scanner.Key(), w.scanner.Offset(), w.scanner.Tombstone())
 		if k.offset <= last || k.offset > b.LastOffset() {
-			return errBackward
+			return errUseForwardPass
 		}
 		last = k.offset
 		w.hashes = append(w.hashes, k)
 	}
-	if w.skim.Err() != nil {
-		return errBackward
+	if w.scanner.Err() != nil {
+		return errUseForwardPass
 	}
-	w.batches = append(w.batches, backBatch{b, records, from})
+	w.batches = append(w.batches, backwardBatch{b, records, from})
 	return nil
 }
 
-// note puts the keys of a unit, whose turn it is, into the map, from the last to the first, and marks those that are there already.
-func (p *backPass) note(w *backWorker) error {
+// addKeys adds a chunk's keys to the map, last first, and marks superseded records. It must be the chunk's turn.
+func (p *backwardPass) addKeys(w *backwardWorker) error {
 	for to := len(w.hashes); to > 0; {
-		some := w.hashes[max(0, to-warmKeys):to]
-		to -= len(some)
-		w.sum += p.m.warm(some)
-		for i := len(some) - 1; i >= 0; i-- {
-			k := &some[i]
-			if k.offset >= p.below {
-				return errBackward
+		group := w.hashes[max(0, to-prefetchKeys):to]
+		to -= len(group)
+		w.prefetched += p.m.prefetch(group)
+		for i := len(group) - 1; i >= 0; i-- {
+			k := &group[i]
+			if k.offset >= p.lowest {
+				return errUseForwardPass
 			}
-			p.below = k.offset
+			p.lowest = k.offset
 			if k.offset < p.first {
 				continue
 			}
-			if k.dead = k.kind == withoutKey || !p.m.putFirst(k); k.dead {
+			if k.dead = k.kind == withoutKey || !p.m.putIfAbsent(k); k.dead {
 				p.marks.setDead(k.offset)
 			}
 			if k.kind == tombstone {
@@ -344,15 +352,15 @@ func (p *backPass) note(w *backWorker) error {
 	return nil
 }
 
-// remake makes those batches again of which some records stay. It decides as the second pass will, by what note found: the marks are
-// others' to write.
-func (p *backPass) remake(w *backWorker) (err error) {
+// filter rebuilds the batches that keep some of their records, by the same rules as the second pass. It reads the
+// result of addKeys and not the marks, which other workers are writing.
+func (p *backwardPass) filter(w *backwardWorker) (err error) {
 	for i := range w.batches {
 		b := &w.batches[i]
 		if b.records == nil || b.batch.BaseOffset() < p.first || b.batch.LastOffset() >= p.limit {
 			continue
 		}
-		keys := w.hashes[b.from:][:b.batch.Count()]
+		keys := w.hashes[b.firstKey:][:b.batch.Count()]
 		dead, tombs := 0, 0
 		for i := range keys {
 			if keys[i].dead {
@@ -362,36 +370,37 @@ func (p *backPass) remake(w *backWorker) (err error) {
 			}
 		}
 		ch := p.choose(b.batch, dead, tombs)
-		if !ch.remakes(b.batch) {
+		if !ch.rebuilds(b.batch) {
 			continue
 		}
-		if err := w.skim.ResetInflated(b.batch, b.records); err != nil {
-			return errBackward
+		if err := w.scanner.ResetDecompressed(b.batch, b.records); err != nil {
+			return errUseForwardPass
 		}
-		w.skim.Level = p.sampled.level(b.batch)
-		w.out, err = w.skim.Rewrite(w.out, ch.begins, p.horizon(), func(s *record.Skim) bool {
+		w.scanner.Level = p.sampled.level(b.batch)
+		w.out, err = w.scanner.Rewrite(w.out, ch.setsHorizon, p.horizon(), func(s *record.Scanner) bool {
 			k := &keys[s.Index()]
 			return !k.dead && !(ch.expired && k.kind == tombstone)
 		})
-		w.skim.Close()
+		w.scanner.Close()
 		if err != nil {
-			return errBackward
+			return errUseForwardPass
 		}
 	}
 	return nil
 }
 
-// begin makes w ready for a unit of so many bytes.
-func (w *backWorker) begin(size int) {
-	if w.inflated == nil {
-		w.inflated = make([]byte, 0, backInflateBytes)
+// begin prepares w for a chunk of size bytes.
+func (w *backwardWorker) begin(size int) {
+	if w.decompressed == nil {
+		w.decompressed = make([]byte, 0, backwardDecompressBytes)
 	}
-	if cap(w.buf) < size || cap(w.buf) > cleanKeepMax {
-		w.buf = make([]byte, max(size, backUnitBytes))
+	if cap(w.buf) < size || cap(w.buf) > reusedBufferMax {
+		w.buf = make([]byte, max(size, backwardChunkBytes))
 	}
-	if cap(w.out) > cleanKeepMax {
+	if cap(w.out) > reusedBufferMax {
 		w.out = nil
 	}
 	clear(w.batches)
-	w.buf, w.inflated, w.batches, w.hashes, w.out = w.buf[:size], w.inflated[:0], w.batches[:0], w.hashes[:0], w.out[:0]
+	w.buf, w.decompressed, w.out = w.buf[:size], w.decompressed[:0], w.out[:0]
+	w.batches, w.hashes = w.batches[:0], w.hashes[:0]
 }

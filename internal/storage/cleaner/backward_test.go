@@ -23,7 +23,7 @@ func twoWays(t *testing.T, seed uint64, set func(*cleanRound)) (logs [2]*keyedLo
 		k := newKeyedLog(t, seed)
 		k.codecs = []record.Codec{record.None, record.Gzip, record.Snappy, record.LZ4, record.Zstd}
 		k.set = func(c *cleanRound) {
-			c.fromBeginning, c.fromEnd = i == 0, i == 1
+			c.forceForward, c.forceBackward = i == 0, i == 1
 			if i == 1 && set != nil {
 				set(c)
 			}
@@ -43,7 +43,7 @@ func TestCleanBackwardAsForward(t *testing.T) {
 		if seed%5 == 1 {
 			most = 1 + rng.Int64N(2000)
 		}
-		logs := twoWays(t, seed, func(c *cleanRound) { c.spoolMost = most })
+		logs := twoWays(t, seed, func(c *cleanRound) { c.spoolLimit = most })
 		if seed%5 == 2 {
 			op := []string{"read", "remove", "open", "create"}[rng.IntN(4)]
 			logs[1].mem.FailEvery(syscall.EIO, func(o, name string) bool { return o == op && strings.Contains(name, spoolSuffix) })
@@ -160,7 +160,7 @@ func TestCleanSpool(t *testing.T) {
 	if err := mem.MkdirAll("/data/orders-3", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	s, err := newCleanSpool(at, 0, 5, 5*size)
+	s, err := newSpool(at, 0, 5, 5*size)
 	if err != nil {
 		t.Fatal(err)
 	}

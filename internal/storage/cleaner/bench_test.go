@@ -28,7 +28,7 @@ func BenchmarkClean(b *testing.B) {
 			cfg := storage.DefaultConfig()
 			cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.FileDeleteDelayMs, cfg.TimestampAfterMaxMs = true, false, 32<<20, 0, 1<<60
 			from, inflated := benchLog(b, cfg, c.codec, c.value)
-			round := cleanRound{memory: 128 << 20, load: 0.9, workers: cleanWorkers}
+			round := cleanRound{memory: 128 << 20, loadFactor: 0.9, workers: workerCount}
 			resident, busy := residentBytes(b), time.Duration(0)
 			b.SetBytes(inflated)
 			b.ReportAllocs()

@@ -16,7 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// A Settings says how compaction works. The zero one cleans nothing.
+// Settings configure the cleaner. The zero value disables it.
 type Settings struct {
 	Threads        int     // log.cleaner.threads
 	DedupeBytes    int64   // log.cleaner.dedupe.buffer.size: memory of the offset maps of all threads
@@ -25,42 +25,42 @@ type Settings struct {
 	BackoffMs      int64   // log.cleaner.backoff.ms
 }
 
-// limited tells whether BytesPerSecond is a limit, and not merely a number that no disk reaches, as its default is.
+// limited reports whether BytesPerSecond is a real limit. Its default is a rate that no disk reaches.
 func (c *Settings) limited() bool { return c.BytesPerSecond > 0 && c.BytesPerSecond < 1<<50 }
 
 const (
-	// internalMapBytes is the map of the lane that internal topics have to themselves, so that none of them waits behind a heavy
-	// topic. It has room for 300,000 keys; more take another round.
+	// internalMapBytes is the offset map of the thread that cleans only internal topics, so that they never wait behind
+	// a large topic. It holds 300,000 keys; more keys take another round.
 	internalMapBytes = 8 << 20
 	// mapBytesMax bounds one thread's map, as Kafka does.
 	mapBytesMax = math.MaxInt32
-	// retryMax is the longest time after which a partition that could not be cleaned is tried again.
+	// retryMax bounds the backoff after a failed cleaning.
 	retryMax = time.Hour
 	retryMin = time.Second
 )
 
 var internalTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
 
-// A Cleaner compacts logs in the background. Each worker cleans one log after another, the dirtiest first; when none is due, it gives
-// its memory back and waits for log.cleaner.backoff.ms. A log that cannot be cleaned is tried again after a time that doubles, and
-// keeps nobody else waiting: Kafka leaves it alone until the next start.
+// A Cleaner compacts logs in the background. Each thread cleans one log at a time, the dirtiest first. When none is
+// due, it frees its memory and waits for log.cleaner.backoff.ms. A log that cannot be cleaned is retried with
+// exponential backoff and delays no other log. Kafka skips such a log until the next start.
 type Cleaner struct {
 	partitions func() []Partition
 	events     func(storage.Event)
 	log        *slog.Logger
 	threads    sync.WaitGroup
 
-	// mu guards the fields below. It is a leaf.
-	mu        lock.Mutex
-	ctx       context.Context // of all workers; nil before Start
-	cfg       Settings
-	workers   []bool        // which are running; the last place is the lane of internal topics: see lane
-	lane      bool          // it runs
-	wake      chan struct{} // closed and replaced when settings change, the cleaner's or a log's
-	running   map[TopicPartition]context.CancelCauseFunc
-	status    map[TopicPartition]*Status
-	requested map[TopicPartition]bool // see Request
-	free      time.Time               // until when what was paced takes, at BytesPerSecond
+	// mu guards the fields below. No lock is taken under it.
+	mu              lock.Mutex
+	ctx             context.Context // of all workers; nil before Start
+	cfg             Settings
+	workers         []bool        // which threads are running
+	internalRunning bool          // whether the thread for internal topics is running
+	wake            chan struct{} // closed and replaced when a setting of the cleaner or a log changes
+	running         map[TopicPartition]context.CancelCauseFunc
+	status          map[TopicPartition]*Status
+	requested       map[TopicPartition]bool // see Request
+	pacedUntil      time.Time               // when the bytes counted so far are within BytesPerSecond
 }
 
 // A Status is what the cleaner knows of a partition.
@@ -68,18 +68,19 @@ type Status struct {
 	Partition TopicPartition
 	Log       Log `json:"-"`
 	Running   bool
-	LastEnd   time.Time     // when the last cleaning ended; zero: there was none since the start
+	LastEnd   time.Time     // when the last cleaning ended; zero if there was none since the start
 	Took      time.Duration // how long it took
 	Last      Stats         // what it did
 	Failures  int           // in a row
-	Err       error         // why the last one failed; nil: it did not
-	RetryAt   time.Time     // not before
+	Err       error         // why the last cleaning failed, or nil
+	RetryAt   time.Time     // the earliest time of the next attempt
 }
 
 // New returns a Cleaner of the partitions that the function lists. It runs nothing before Start.
 func New(cfg Settings, partitions func() []Partition, events func(storage.Event), log *slog.Logger) *Cleaner {
 	return &Cleaner{cfg: cfg, partitions: partitions, events: events, log: log, requested: map[TopicPartition]bool{},
-		wake: make(chan struct{}), running: map[TopicPartition]context.CancelCauseFunc{}, status: map[TopicPartition]*Status{}}
+		wake: make(chan struct{}), running: map[TopicPartition]context.CancelCauseFunc{},
+		status: map[TopicPartition]*Status{}}
 }
 
 // Reconfigure applies new settings at once. A cleaning in progress takes over only the I/O limit.
@@ -106,7 +107,8 @@ func (c *Cleaner) Wait() {
 	c.threads.Wait()
 }
 
-// Wake has workers that wait look now: what they decide by has changed, and log.cleaner.backoff.ms may be long.
+// Wake makes idle threads check the logs now. Call it after a config change, because log.cleaner.backoff.ms may be
+// long.
 func (c *Cleaner) Wake() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,7 +116,7 @@ func (c *Cleaner) Wake() {
 	c.wake = make(chan struct{})
 }
 
-// Request has a partition cleaned once, whatever its dirty ratio. It reports false if the cleaner is off.
+// Request asks for one cleaning of a partition, whatever its dirty ratio. It reports false if the cleaner is off.
 func (c *Cleaner) Request(tp TopicPartition) bool {
 	defer c.Wake()
 	c.mu.Lock()
@@ -131,7 +133,7 @@ func (c *Cleaner) isRequested(tp TopicPartition) bool {
 	return c.requested[tp]
 }
 
-// Start begins the workers, which end with ctx.
+// Start starts the threads, which end with ctx.
 func (c *Cleaner) Start(ctx context.Context) {
 	c.mu.Lock()
 	c.ctx = ctx
@@ -139,7 +141,7 @@ func (c *Cleaner) Start(ctx context.Context) {
 	c.startThreads()
 }
 
-// startThreads starts the workers that are missing. Those that are too many leave by themselves.
+// startThreads starts missing threads. Surplus threads exit by themselves.
 func (c *Cleaner) startThreads() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,24 +158,24 @@ func (c *Cleaner) startThreads() {
 			c.threads.Go(func() { c.work(ctx, i) })
 		}
 	}
-	if c.cfg.Threads > 0 && !c.lane {
-		c.lane = true
-		c.threads.Go(func() { c.work(ctx, laneOfInternal) })
+	if c.cfg.Threads > 0 && !c.internalRunning {
+		c.internalRunning = true
+		c.threads.Go(func() { c.work(ctx, internalThread) })
 	}
 }
 
-// laneOfInternal is the number of the worker that cleans internal topics only.
-const laneOfInternal = -1
+// internalThread is the number of the thread that cleans only internal topics.
+const internalThread = -1
 
-// retires tells whether worker i is one too many, and forgets it then.
-func (c *Cleaner) retires(i int) (Settings, <-chan struct{}, bool) {
+// settingsOrRetire returns the settings for thread i. It reports true if the thread is surplus and must exit.
+func (c *Cleaner) settingsOrRetire(i int) (Settings, <-chan struct{}, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cfg.Threads > max(i, 0) {
 		return c.cfg, c.wake, false
 	}
-	if i == laneOfInternal {
-		c.lane = false
+	if i == internalThread {
+		c.internalRunning = false
 	} else {
 		c.workers[i] = false
 	}
@@ -183,16 +185,16 @@ func (c *Cleaner) retires(i int) (Settings, <-chan struct{}, bool) {
 func (c *Cleaner) work(ctx context.Context, i int) {
 	var round *cleanRound
 	for ctx.Err() == nil {
-		cfg, wake, retires := c.retires(i)
+		cfg, wake, retires := c.settingsOrRetire(i)
 		if retires {
 			return
 		}
 		if round == nil {
-			round = &cleanRound{pace: c.pace, workers: cleanWorkers}
+			round = &cleanRound{pace: c.pace, workers: workerCount}
 		}
-		round.load, round.sparing = cfg.LoadFactor, cfg.limited()
+		round.loadFactor, round.ioLimited = cfg.LoadFactor, cfg.limited()
 		round.memory = min(cfg.DedupeBytes/int64(cfg.Threads), mapBytesMax)
-		if i == laneOfInternal {
+		if i == internalThread {
 			round.memory = min(round.memory, internalMapBytes)
 		}
 		did := c.cleanOne(ctx, round, i)
@@ -203,7 +205,8 @@ func (c *Cleaner) work(ctx context.Context, i int) {
 			continue
 		}
 		round = nil
-		timer := time.NewTimer(max(time.Duration(min(cfg.BackoffMs, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond, time.Millisecond))
+		backoffMs := min(max(cfg.BackoffMs, 1), math.MaxInt64/int64(time.Millisecond))
+		timer := time.NewTimer(time.Duration(backoffMs) * time.Millisecond)
 		select {
 		case <-ctx.Done():
 		case <-wake:
@@ -220,12 +223,12 @@ type candidate struct {
 	internal bool
 }
 
-// cleanOne cleans the log that needs it most, if one is due.
+// cleanOne cleans the dirtiest log that is due, internal topics first. It reports whether there was one.
 func (c *Cleaner) cleanOne(ctx context.Context, round *cleanRound, worker int) (did bool) {
 	var due []candidate
 	for _, h := range c.partitions() {
 		internal := slices.Contains(internalTopics, h.Log().Partition().Topic)
-		if !h.Log().Config().Compact || worker == laneOfInternal && !internal || c.skips(h) {
+		if !h.Log().Config().Compact || worker == internalThread && !internal || c.skips(h) {
 			continue
 		}
 		plan, err := planFor(h)
@@ -265,7 +268,7 @@ func (c *Cleaner) cleanOne(ctx context.Context, round *cleanRound, worker int) (
 	return false
 }
 
-// planFor decides about cleaning a log now.
+// planFor decides whether a log is due now.
 func planFor(h Partition) (cleanPlan, error) {
 	v, err := viewOf(h.Log(), h.FirstDirtyOffset(), h.HighWatermark())
 	if err != nil {
@@ -274,7 +277,7 @@ func planFor(h Partition) (cleanPlan, error) {
 	return planClean(time.Now().UnixMilli(), v), nil
 }
 
-// skips tells whether a log is being cleaned, or waits to be tried again.
+// skips reports whether a log is being cleaned, has failed, or is in its backoff.
 func (c *Cleaner) skips(h Partition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -285,14 +288,14 @@ func (c *Cleaner) skips(h Partition) bool {
 	return s != nil && s.Log == h.Log() && time.Now().Before(s.RetryAt)
 }
 
-// Busy tells whether a log is being cleaned: deleting segments from under that would be work for nothing.
+// Busy reports whether a log is being cleaned. Deleting its segments then would abort the cleaning.
 func (c *Cleaner) Busy(tp TopicPartition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.running[tp] != nil
 }
 
-// begin takes a log to be cleaned, unless another worker has it.
+// begin reserves a log for cleaning, unless another thread has it.
 func (c *Cleaner) begin(ctx context.Context, h Partition) (_ context.Context, end func(), ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -328,13 +331,14 @@ func (c *Cleaner) clean(ctx context.Context, round *cleanRound, d candidate, wor
 	switch {
 	case err == nil:
 		c.checkpoint(h, end)
-		c.note(h, func(s *Status) {
+		c.updateStatus(h, func(s *Status) {
 			*s = Status{Partition: h.Log().Partition(), Log: h.Log(), LastEnd: time.Now(), Took: took, Last: stats}
 		})
-		c.log.Info("cleaned a log", "partition", h.Log().Partition().String(), "thread", worker, "because", d.plan.Why, "did", stats.String(), "took", took.Round(time.Millisecond))
+		c.log.Info("cleaned a log", "partition", h.Log().Partition().String(), "thread", worker,
+			"because", d.plan.Why, "did", stats.String(), "took", took.Round(time.Millisecond))
 	case errors.Is(err, storage.ErrCleaningAborted) || ctx.Err() != nil:
 		c.log.Info("compaction was aborted", "partition", h.Log().Partition().String(), "cause", err)
-		c.note(h, func(s *Status) { s.RetryAt = time.Now().Add(retryMin) })
+		c.updateStatus(h, func(s *Status) { s.RetryAt = time.Now().Add(retryMin) })
 	default:
 		c.failed(h, err, stats, took)
 		if errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) {
@@ -343,10 +347,10 @@ func (c *Cleaner) clean(ctx context.Context, round *cleanRound, d candidate, wor
 	}
 }
 
-// failed notes that a log could not be cleaned, and when it is tried again.
+// failed records a failed cleaning and schedules the retry.
 func (c *Cleaner) failed(h Partition, err error, stats Stats, took time.Duration) {
 	var wait time.Duration
-	c.note(h, func(s *Status) {
+	c.updateStatus(h, func(s *Status) {
 		s.Failures++
 		s.Err, s.Last, s.Took, s.LastEnd = err, stats, took, time.Now()
 		wait = min(retryMin<<min(s.Failures, 20), retryMax)
@@ -356,7 +360,7 @@ func (c *Cleaner) failed(h Partition, err error, stats Stats, took time.Duration
 	c.events(storage.Event{Partition: h.Log().Partition(), Kind: "clean-failed", Offset: -1, Cause: err.Error()})
 }
 
-func (c *Cleaner) note(h Partition, change func(*Status)) {
+func (c *Cleaner) updateStatus(h Partition, change func(*Status)) {
 	deleted := h.Removed()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -370,7 +374,7 @@ func (c *Cleaner) note(h Partition, change func(*Status)) {
 	}
 }
 
-// checkpoint keeps up to where a log is clean.
+// checkpoint stores the offset up to which a log is clean.
 func (c *Cleaner) checkpoint(h Partition, end Offset) {
 	if err := h.SetCleanedTo(end); err != nil {
 		c.log.Error("the cleaner's checkpoint write failed", "partition", h.Log().Partition().String(), "error", err)
@@ -386,11 +390,11 @@ func (c *Cleaner) pace(ctx context.Context, n int) error {
 		return nil
 	}
 	now := time.Now()
-	if c.free.Before(now) {
-		c.free = now
+	if c.pacedUntil.Before(now) {
+		c.pacedUntil = now
 	}
-	wait := c.free.Sub(now)
-	c.free = c.free.Add(time.Duration(min(float64(n)/rate, 3600) * float64(time.Second)))
+	wait := c.pacedUntil.Sub(now)
+	c.pacedUntil = c.pacedUntil.Add(time.Duration(min(float64(n)/rate, 3600) * float64(time.Second)))
 	c.mu.Unlock()
 	if wait <= 0 {
 		return nil
@@ -417,7 +421,7 @@ func (c *Cleaner) retain(ctx context.Context) {
 	}
 }
 
-// Statuses lists what the cleaner knows of partitions that it has tried, in no order.
+// Statuses returns the status of each partition that the cleaner has attempted, in no order.
 func (c *Cleaner) Statuses() []Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,36 +8,37 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// cleanCommits make the outputs of groups durable and put them in the place of what they were made from, in the order in which they
-// were added, while the next groups are copied. One goroutine seals, one swaps, so that what they wait for, which is the disk, is waited
-// for side by side; wait is their end. A group is never swapped before the one ahead of it: a tombstone that is gone from a later one
-// must not leave behind what it deleted in an earlier one. After one that failed no other is swapped.
+// A committer fsyncs the output of each group of segments and swaps it into the log, while the next groups are copied.
+// One goroutine seals and another swaps, so that their waits for the disk overlap.
 //
-// What waits is bounded, since the outputs' indexes are in memory until then (1/200 of their bytes) and their files open: commitWaiting
-// passes, of commitWaitingBytes together. A larger one waits alone.
-type cleanCommits struct {
-	room      *semaphore.Weighted // nil: each is committed by add
-	queue     chan *cleanPass
-	both      sync.WaitGroup
-	failed    atomic.Bool
-	committed []*cleanPass // of the one that swaps; and err
-	err       error
+// Groups are swapped in order, and none after a failure. Otherwise a later group could lose a tombstone while an
+// earlier one still has the deleted record.
+//
+// A waiting output keeps its files open and its indexes (1/200 of its size) in memory. So at most commitQueueLength
+// groups wait, with commitQueueBytes in total. A larger group waits alone.
+type committer struct {
+	queuedBytes *semaphore.Weighted // nil if add commits synchronously
+	queue       chan *copyPass
+	running     sync.WaitGroup
+	failed      atomic.Bool
+	committed   []*copyPass // written by the swapping goroutine, as is err
+	err         error
 }
 
 const (
-	commitWaiting      = 8
-	commitWaitingBytes = 256 << 20
+	commitQueueLength = 8
+	commitQueueBytes  = 256 << 20
 )
 
-func newCleanCommits(beside bool) *cleanCommits {
-	k := &cleanCommits{}
-	if !beside {
+func newCommitter(background bool) *committer {
+	k := &committer{}
+	if !background {
 		return k
 	}
-	k.room = semaphore.NewWeighted(commitWaitingBytes)
-	k.queue = make(chan *cleanPass, commitWaiting)
-	sealed := make(chan *cleanPass)
-	k.both.Go(func() {
+	k.queuedBytes = semaphore.NewWeighted(commitQueueBytes)
+	k.queue = make(chan *copyPass, commitQueueLength)
+	sealed := make(chan *copyPass)
+	k.running.Go(func() {
 		defer close(sealed)
 		for p := range k.queue {
 			if !k.failed.Load() {
@@ -46,33 +47,33 @@ func newCleanCommits(beside bool) *cleanCommits {
 			sealed <- p
 		}
 	})
-	k.both.Go(func() {
+	k.running.Go(func() {
 		for p := range sealed {
-			k.take(p)
-			k.room.Release(p.waits)
+			k.swap(p)
+			k.queuedBytes.Release(p.queuedBytes)
 		}
 	})
 	return k
 }
 
-// add hands over a pass that is whole, and with it its removal. false: one before it failed, and wait says how.
-func (k *cleanCommits) add(p *cleanPass) bool {
-	if k.room == nil {
+// add takes ownership of a finished pass. It reports false if a commit has failed; wait returns the error.
+func (k *committer) add(p *copyPass) bool {
+	if k.queuedBytes == nil {
 		p.failed = p.seal()
-		k.take(p)
+		k.swap(p)
 		return k.err == nil
 	}
 	for _, o := range p.outs {
-		p.waits += o.Size()
+		p.queuedBytes += o.Size()
 	}
-	p.waits = min(p.waits, commitWaitingBytes)
-	_ = k.room.Acquire(context.Background(), p.waits) // not for longer than the disk takes
+	p.queuedBytes = min(p.queuedBytes, commitQueueBytes)
+	_ = k.queuedBytes.Acquire(context.Background(), p.queuedBytes) // waits only for the disk
 	k.queue <- p
 	return !k.failed.Load()
 }
 
-// take swaps a sealed pass, unless one before it failed.
-func (k *cleanCommits) take(p *cleanPass) {
+// swap swaps a sealed pass into the log, unless an earlier one failed.
+func (k *committer) swap(p *copyPass) {
 	switch {
 	case k.err != nil:
 		p.remove()
@@ -89,11 +90,11 @@ func (k *cleanCommits) take(p *cleanPass) {
 	k.committed = append(k.committed, p)
 }
 
-// wait returns once nothing is left to do, and counts what was done.
-func (k *cleanCommits) wait(stats *Stats) error {
-	if k.room != nil {
+// wait waits for all commits, and adds them to stats.
+func (k *committer) wait(stats *Stats) error {
+	if k.queuedBytes != nil {
 		close(k.queue)
-		k.both.Wait()
+		k.running.Wait()
 	}
 	for _, p := range k.committed {
 		stats.add(p)

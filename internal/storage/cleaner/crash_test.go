@@ -43,7 +43,7 @@ func newKeyedLog(t testing.TB, seed uint64) *keyedLog {
 
 func newKeyedLogOf(t testing.TB, seed uint64, cfg storage.Config) *keyedLog {
 	cfg.Compact, cfg.Delete, cfg.DeleteRetentionMs, cfg.MinCleanableDirtyRatio = true, false, 0, 0
-	k := &keyedLog{t: t, rng: rand.New(rand.NewPCG(seed, 5)), mem: storagetest.NewMem(t), cfg: cfg, now: 10_000, workers: int(seed % 2 * cleanWorkers), value: 60,
+	k := &keyedLog{t: t, rng: rand.New(rand.NewPCG(seed, 5)), mem: storagetest.NewMem(t), cfg: cfg, now: 10_000, workers: int(seed % 2 * workerCount), value: 60,
 		codecs: []record.Codec{record.None, record.None, record.LZ4}, written: map[Offset]string{}, aborted: map[Offset]bool{}, latest: map[string]string{}}
 	k.l = storagetest.Open(t, k.mem, cfg)
 	return k
@@ -116,7 +116,7 @@ func (k *keyedLog) clean(keys int64) error {
 		return err
 	}
 	p := planClean(k.now, v)
-	round := cleanRound{memory: (keys + 2) * mapSlotSize, load: 0.9, workers: k.workers}
+	round := cleanRound{memory: (keys + 2) * mapSlotSize, loadFactor: 0.9, workers: k.workers}
 	if k.set != nil {
 		k.set(&round)
 	}
@@ -268,13 +268,13 @@ func TestCleanLongEntries(t *testing.T) {
 		cfg.SegmentBytes, cfg.MaxMessageBytes = 4<<20, 4<<20
 		k := newKeyedLogOf(t, seed, cfg)
 		var r *cleanRound
-		k.set = func(c *cleanRound) { r = c; c.fromBeginning = true }
+		k.set = func(c *cleanRound) { r = c; c.forceForward = true }
 		for _, k.value = range []int{40_000, 60, 700_000, 40_000} {
 			k.write(20)
 			if err := errors.Join(k.l.Roll(), k.l.Flush(), k.clean(100)); err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
-			if r.pipe.long {
+			if r.buffers.largeEntries {
 				long++
 			}
 			k.check(k.l, fmt.Sprint("seed ", seed))
@@ -304,7 +304,7 @@ func TestCleanCrash(t *testing.T) {
 
 // So it is where a group becomes several segments, whose names reach the disk in any order.
 func TestCleanCrashSeveralOutputs(t *testing.T) {
-	cleanCrash(t, 2, 4, func(c *cleanRound) { c.outputMost = 400 })
+	cleanCrash(t, 2, 4, func(c *cleanRound) { c.outputLimit = 400 })
 }
 
 func cleanCrash(t *testing.T, seeds, lots uint64, set func(*cleanRound)) {

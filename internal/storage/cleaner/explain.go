@@ -18,7 +18,7 @@ type Report struct {
 	CleanBytes      int64   `json:"cleanBytes"`
 	DirtyBytes      int64   `json:"dirtyBytes"`
 	DirtyRatio      float64 `json:"dirtyRatio"`
-	LastEnd         int64   `json:"lastEnd"` // ms; 0: not since the start
+	LastEnd         int64   `json:"lastEnd"` // in ms; 0 if there was no cleaning since the start
 	LastTookMs      int64   `json:"lastTookMs"`
 	LastDid         string  `json:"lastDid,omitempty"`
 	Failures        int     `json:"failures"`

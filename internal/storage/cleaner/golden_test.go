@@ -109,7 +109,7 @@ func TestGoldenCompacted(t *testing.T) {
 						t.Fatalf("due %v, in Kafka %v: %s", plan.Due, due, plan.Why)
 					}
 					if plan.Due {
-						round := cleanRound{memory: 128 << 20, load: 0.9, workers: cleanWorkers}
+						round := cleanRound{memory: 128 << 20, loadFactor: 0.9, workers: workerCount}
 						end, stats, err := round.run(t.Context(), l, plan.First, plan.Limit, now)
 						if err != nil {
 							t.Fatal(err)
@@ -216,7 +216,7 @@ func TestGoldenCompactedOldFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	plan := planClean(kafkas, v)
-	round := cleanRound{memory: 128 << 20, load: 0.9}
+	round := cleanRound{memory: 128 << 20, loadFactor: 0.9}
 	if _, _, err := round.run(t.Context(), l, plan.First, plan.Limit, kafkas); err != nil {
 		t.Fatal(err)
 	}

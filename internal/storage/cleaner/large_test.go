@@ -17,7 +17,7 @@ func TestCleanLargeBatches(t *testing.T) {
 	for _, c := range []struct {
 		workers int
 		keys    int64
-	}{{cleanWorkers, 7_000}, {0, 1 << 20}, {cleanWorkers, 1 << 20}, {0, 7_000}}[:golden.Scale(1, 4)] {
+	}{{workerCount, 7_000}, {0, 1 << 20}, {workerCount, 1 << 20}, {0, 7_000}}[:golden.Scale(1, 4)] {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			cfg := storagetest.Config()
 			cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.MaxMessageBytes = true, false, 4<<20, 2<<20
@@ -45,10 +45,10 @@ func TestCleanLargeBatches(t *testing.T) {
 				}
 			}
 			for range golden.Scale(1, 2) {
-				put(record.None, cleanUnitRecords+100, 0)
-				put(record.Zstd, 100, cleanInflateMax/90)
-				put(record.None, 10, cleanUnitBytes/8)
-				put(record.LZ4, cleanUnitRecords+1, 10)
+				put(record.None, chunkRecords+100, 0)
+				put(record.Zstd, 100, parallelDecompressMax/90)
+				put(record.None, 10, chunkBytes/8)
+				put(record.LZ4, chunkRecords+1, 10)
 				put(record.None, 3, 10)
 			}
 			if err := l.Roll(); err != nil {
@@ -59,7 +59,7 @@ func TestCleanLargeBatches(t *testing.T) {
 			}
 			first, rounds := Offset(0), 0
 			for limit := l.EndOffset(); first < limit; rounds++ {
-				round := cleanRound{memory: c.keys * mapSlotSize, load: 0.9, workers: c.workers}
+				round := cleanRound{memory: c.keys * mapSlotSize, loadFactor: 0.9, workers: c.workers}
 				end, _, err := round.run(t.Context(), l, first, limit, 1000)
 				if err != nil || end <= first {
 					t.Fatalf("cleaned from %d to %d: %v", first, end, err)
@@ -76,7 +76,7 @@ func TestCleanLargeBatches(t *testing.T) {
 					if err := e.Check(); err != nil {
 						return err
 					}
-					if err := r.ResetEntry(e, inflateMax); err != nil {
+					if err := r.ResetEntry(e, decompressedBatchMax); err != nil {
 						return err
 					}
 					for r.Next() {

@@ -76,7 +76,7 @@ func TestCleanOddBatches(t *testing.T) {
 				if err := l.Flush(); err != nil {
 					t.Fatal(err)
 				}
-				round := cleanRound{memory: 1 << 20, load: 0.9, fromBeginning: way == 0, fromEnd: way == 1}
+				round := cleanRound{memory: 1 << 20, loadFactor: 0.9, forceForward: way == 0, forceBackward: way == 1}
 				end, _, err := round.run(t.Context(), l, first, l.EndOffset(), 1000)
 				if err != nil {
 					t.Fatalf("%v: %v", c.records, err)

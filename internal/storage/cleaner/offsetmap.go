@@ -8,20 +8,20 @@ import (
 	"github.com/dchest/siphash"
 )
 
-// An offsetMap remembers the last offset of each key of a log's dirty part. It does not keep keys, but 128 bits of each, in open
-// addressing with linear probing:
+// An offsetMap maps each key of a log's dirty section to its last offset. It stores a 128-bit hash instead of the key,
+// in a table with linear probing:
 //
 //	0                  16                 24
 //	+------------------+------------------+
-//	| hash of the key  | last offset + 1  |   a slot; zero: free
+//	| hash of the key  | last offset + 1  |   one slot; all zeros if free
 //	+------------------+------------------+
 //
-// Kafka takes MD5, for which keys that collide can be made at will. Here it is SipHash with a secret drawn again for each cleaning:
-// nothing of it is on disk, so nothing depends on which hash it is.
+// Kafka uses MD5, for which colliding keys can be constructed. This map uses SipHash with a new secret for each
+// cleaning. No hash is stored on disk, so the choice does not affect compatibility.
 type offsetMap struct {
 	key    sipKey
 	slots  []mapSlot
-	limit  int // keys that it takes
+	limit  int // capacity in keys
 	size   int // keys in it
 	latest Offset
 }
@@ -34,15 +34,15 @@ type mapSlot struct {
 // mapSlotSize is the memory that a slot takes.
 const mapSlotSize = 24
 
-// reset empties the map for a cleaning that sees at most records keyed records, within memory bytes. Slots that it has are used again.
+// reset empties the map, and sizes it for at most records keys within memory bytes. It reuses the slots.
 func (m *offsetMap) reset(memory int64, loadFactor float64, records int64) {
 	if loadFactor <= 0 || loadFactor > 1 {
 		loadFactor = 0.9
 	}
-	most := max(memory/mapSlotSize, 2)
-	want := most
-	if records < int64(float64(most)*loadFactor) {
-		want = min(most, int64(float64(records)/loadFactor)+2)
+	slotsMax := max(memory/mapSlotSize, 2)
+	want := slotsMax
+	if records < int64(float64(slotsMax)*loadFactor) {
+		want = min(slotsMax, int64(float64(records)/loadFactor)+2)
 	}
 	if int64(cap(m.slots)) < want {
 		m.slots = make([]mapSlot, want)
@@ -50,7 +50,7 @@ func (m *offsetMap) reset(memory int64, loadFactor float64, records int64) {
 		m.slots = m.slots[:want]
 		clear(m.slots)
 	}
-	// One slot stays free, for a search to end at.
+	// One slot stays free, so that every probe ends.
 	m.limit = max(1, min(int(float64(want)*loadFactor), int(want)-1))
 	m.size, m.latest = 0, -1
 	var secret [16]byte
@@ -58,12 +58,12 @@ func (m *offsetMap) reset(memory int64, loadFactor float64, records int64) {
 	m.key = sipKey{binary.LittleEndian.Uint64(secret[:]), binary.LittleEndian.Uint64(secret[8:])}
 }
 
-// A hashedKey is a record as the map sees it.
+// A hashedKey is a record's key hash and offset.
 type hashedKey struct {
 	lo, hi uint64 // the key's hash
 	offset Offset
 	kind   keyKind
-	dead   bool // of a pass from the end: a later record has the key, or it has none
+	dead   bool // set by the backward pass if the record is superseded or has no key
 }
 
 type keyKind uint8
@@ -74,7 +74,7 @@ const (
 	withoutKey
 )
 
-// hashed is a record as the map sees it; workers may call it while another goroutine puts.
+// hashed hashes a record's key. It may run concurrently with put.
 func (m *offsetMap) hashed(key []byte, offset Offset, isTombstone bool) hashedKey {
 	k := hashedKey{offset: offset}
 	switch {
@@ -88,17 +88,17 @@ func (m *offsetMap) hashed(key []byte, offset Offset, isTombstone bool) hashedKe
 	return k
 }
 
-// home is where the search for a key begins.
+// home returns the slot at which the probe for a key starts.
 func (m *offsetMap) home(lo uint64) uint64 {
 	at, _ := bits.Mul64(lo, uint64(len(m.slots)))
 	return at
 }
 
-// warmKeys is how many keys are looked at together, so that the memory behind them is waited for once and not for each.
-const warmKeys = 16
+// prefetchKeys is how many keys are looked up together, so that their cache misses overlap.
+const prefetchKeys = 16
 
-// warm touches the slots where the searches for keys begin. Its result means nothing: it keeps the reads from being dropped.
-func (m *offsetMap) warm(keys []hashedKey) (sum Offset) {
+// prefetch loads the keys' first slots into the CPU cache. The result only keeps the compiler from removing the reads.
+func (m *offsetMap) prefetch(keys []hashedKey) (sum Offset) {
 	for i := range keys {
 		sum += m.slots[m.home(keys[i].lo)].next
 	}
@@ -118,8 +118,8 @@ func (m *offsetMap) find(lo, hi uint64) *mapSlot {
 	}
 }
 
-// put notes that a key was last seen at an offset, and returns where it was seen before, -1 for nowhere. false: the map is full, and
-// the key is not in it.
+// put stores a key's offset and returns its previous one, or -1. It reports false if the key is new and the map is
+// full.
 func (m *offsetMap) put(k *hashedKey) (before Offset, ok bool) {
 	s := m.find(k.lo, k.hi)
 	before = s.next - 1
@@ -134,8 +134,8 @@ func (m *offsetMap) put(k *hashedKey) (before Offset, ok bool) {
 	return before, true
 }
 
-// putFirst notes that a key was last seen at an offset, unless it is in the map already: false. There is room for it.
-func (m *offsetMap) putFirst(k *hashedKey) bool {
+// putIfAbsent stores a key's offset and reports true, unless the key is already present. The map must not be full.
+func (m *offsetMap) putIfAbsent(k *hashedKey) bool {
 	s := m.find(k.lo, k.hi)
 	if s.next != 0 {
 		return false

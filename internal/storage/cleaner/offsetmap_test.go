@@ -83,14 +83,14 @@ func BenchmarkOffsetMap(b *testing.B) {
 	var m offsetMap
 	m.reset(128<<20, 0.9, 4<<20)
 	key := make([]byte, 16)
-	keys := make([]hashedKey, 0, warmKeys)
+	keys := make([]hashedKey, 0, prefetchKeys)
 	b.SetBytes(16)
 	for i := range b.N {
 		binary.BigEndian.PutUint64(key, uint64(i%(4<<20)))
-		if keys = append(keys, m.hashed(key, Offset(i), false)); len(keys) < warmKeys {
+		if keys = append(keys, m.hashed(key, Offset(i), false)); len(keys) < prefetchKeys {
 			continue
 		}
-		m.warm(keys)
+		m.prefetch(keys)
 		for i := range keys {
 			m.put(&keys[i])
 		}

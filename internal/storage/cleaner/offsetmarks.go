@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// offsetMarks keep two bits for each offset of a log's dirty part, which the first pass of a cleaning sets:
+// offsetMarks hold two bits for each offset of the dirty section. The first pass sets them:
 //
-//	dead   its record has no key, or a later record of the dirty part has the same
-//	tomb   its record is a tombstone
+//	dead   the record has no key, or a later record of the dirty section has the same key
+//	tomb   the record is a tombstone
 //
-// So the second pass knows of a batch what becomes of it without inflating it, and hashes no key twice. An offset without a mark is
-// of a record that stays, or of none. Beyond marksMax offsets nothing is marked, and keys are looked up again.
+// With them, the second pass decides about a batch without decompressing it, and hashes no key again. An unmarked
+// offset has a retained record, or none. Offsets beyond marksMax have no marks, so their keys are looked up in the map.
 type offsetMarks struct {
 	first      Offset
 	n          Offset // offsets from first on that can be marked
@@ -19,10 +19,10 @@ type offsetMarks struct {
 	skip       []uint64 // see setSkip; empty until one is set
 }
 
-// marksMax is how many offsets can be marked: 2 MiB of either bit.
+// marksMax bounds the marked offsets. Each bitmap then takes 2 MiB.
 const marksMax = 16 << 20
 
-// reset begins again with the offsets [first, limit), or as many of them as there may be.
+// reset clears the marks, and sizes them for the offsets [first, limit), up to marksMax.
 func (m *offsetMarks) reset(first, limit Offset) {
 	m.first, m.n = first, min(limit-first, marksMax)
 	m.skip = m.skip[:0]
@@ -37,7 +37,7 @@ func (m *offsetMarks) reset(first, limit Offset) {
 	}
 }
 
-// covers tells whether all of [from, to] can be marked.
+// covers reports whether all of [from, to] can be marked.
 func (m *offsetMarks) covers(from, to Offset) bool {
 	return from >= m.first && from <= to && to < m.first+m.n
 }
@@ -51,8 +51,8 @@ func (m *offsetMarks) set(b []uint64, o Offset) {
 	}
 }
 
-// setSkip marks a batch by its base offset, or by first if it begins before that: its records count for nothing. These marks are for the
-// first pass alone, and take room only where there are any.
+// setSkip marks a batch whose records the first pass ignores. The mark is at its base offset, or at first if that is
+// greater. The bitmap is allocated on first use.
 func (m *offsetMarks) setSkip(base Offset) {
 	if words := len(m.dead); len(m.skip) < words {
 		m.skip = slices.Grow(m.skip, words)[:words]
@@ -65,7 +65,7 @@ func (m *offsetMarks) isSkipped(base Offset) bool {
 	return len(m.skip) > 0 && m.has(m.skip, max(base, m.first))
 }
 
-// isDead and isTomb are for offsets that are covered.
+// isDead and isTomb require a covered offset.
 func (m *offsetMarks) isDead(o Offset) bool { return m.has(m.dead, o) }
 func (m *offsetMarks) isTomb(o Offset) bool { return m.has(m.tomb, o) }
 
@@ -74,7 +74,7 @@ func (m *offsetMarks) has(b []uint64, o Offset) bool {
 	return b[i/64]&(1<<(i%64)) != 0
 }
 
-// tally counts, of the offsets [from, to], which are covered, those that are dead, and those that are tombstones and not dead.
+// tally counts the dead records and the live tombstones in [from, to], which must be covered.
 func (m *offsetMarks) tally(from, to Offset) (dead, tombs int) {
 	i, j := uint64(from-m.first), uint64(to-m.first)
 	for w := i / 64; w <= j/64; w++ {

@@ -11,42 +11,43 @@ import (
 	"github.com/quire-log/quire/internal/storage/producer"
 )
 
-// A cleanPass copies the batches of a group of segments, without what nobody wants any more. What is decided of a batch:
+// A copyPass copies the retained records of a group of segments:
 //
-//	data of an aborted transaction   all its records go
-//	a marker                         goes once nothing of its transaction was met, and its delete horizon has passed
-//	other data                       a record stays if the map has no later one of its key, and it is no tombstone whose delete
-//	                                 horizon has passed; one without a key goes
+//	data of an aborted transaction   is removed
+//	a transaction marker             is removed once its transaction has no data left and its delete horizon has passed
+//	other data                       is removed if it has no key, if the map has a later offset for its key, or if it
+//	                                 is a tombstone whose delete horizon has passed
 //
-// The delete horizon (KIP-534) is written when a batch with tombstones, or a marker with nothing left to say, first survives a
-// cleaning: delete.retention.ms from then. So whoever reads the log from its start within that time sees them.
+// A batch gets its delete horizon (KIP-534) when it first survives a cleaning with a tombstone, or with a marker that
+// has no data left. The horizon is delete.retention.ms later, so a consumer that reads the whole log within that time
+// sees both.
 //
-// A batch that is left without records goes too, unless it is the last of a producer that is known, or of the round: it then stays
-// as a header, for its sequence and its offset. A batch that keeps all its records is copied as it is.
-type cleanPass struct {
+// A batch without retained records is removed, unless it is the last of a known producer or of the round. Its header
+// then stays, to preserve the sequence number and the offset. A batch that retains all its records is copied unchanged.
+type copyPass struct {
 	*cleanRound
 	group []*storage.Segment
-	txns  *cleanTxns
-	end   Offset // the round's: records from here on stay
+	txns  *txnTracker
+	end   Offset // records from this offset on are retained
 	last  map[int64]producer.LastRecord
 	outs  []*storage.CleanedSegment
 
-	// Of the reader:
-	keepsLegacyTombstones bool // of the segment
+	// Used by the reader:
+	keepsLegacyTombstones bool // in the current segment
 	markers               record.Reader
-	// Of the pass itself:
-	pacer      cleanPacer
+	// Used while writing:
+	pacer      pacer
 	seen, kept int64 // records
 	before     int64 // bytes of the group
-	after      int64 // of the outputs, once they are sealed
-	modified   int64 // the time of its last segment's file, in ms
-	// Of cleanCommits:
-	waits  int64 // its share of what may wait
-	failed error
+	after      int64 // bytes of the outputs, once they are sealed
+	modified   int64 // modification time of the group's last segment, in ms
+	// Used by the committer:
+	queuedBytes int64 // its share of commitQueueBytes
+	failed      error
 }
 
-// begin makes the next output.
-func (p *cleanPass) begin(base Offset) error {
+// begin starts the next output segment.
+func (p *copyPass) begin(base Offset) error {
 	o, err := p.compaction.NewSegment(base, p.out)
 	if err != nil {
 		return err
@@ -55,10 +56,11 @@ func (p *cleanPass) begin(base Offset) error {
 	return nil
 }
 
-// add writes a batch to the output, or to another one when this has no room for it: then the group was larger than it seemed.
-func (p *cleanPass) add(b []byte) error {
+// add writes a batch to the output. It starts another segment if the group turns out not to fit into one.
+func (p *copyPass) add(b []byte) error {
 	o := p.outs[len(p.outs)-1]
-	if e := record.Entry(b); !o.Fits(len(b), e.LastOffset()) || p.outputMost > 0 && o.Size() > 0 && o.Size()+int64(len(b)) > p.outputMost {
+	overLimit := p.outputLimit > 0 && o.Size() > 0 && o.Size()+int64(len(b)) > p.outputLimit
+	if e := record.Entry(b); overLimit || !o.Fits(len(b), e.LastOffset()) {
 		if err := o.Flush(); err != nil {
 			return err
 		}
@@ -73,56 +75,56 @@ func (p *cleanPass) add(b []byte) error {
 	return o.Append(b)
 }
 
-// judge decides what can be decided by an entry's header, in the log's order.
-func (p *cleanPass) judge(e record.Entry, v *verdict) (bool, error) {
+// classify decides what can be decided from an entry's header. It is called in log order.
+func (p *copyPass) classify(e record.Entry, v *verdict) (bool, error) {
 	if e.Magic() < 2 {
-		v.legacy = p.keepsLegacyTombstones || e.LastOffset() >= p.compaction.ReplicatedOffset
+		v.keepLegacyTombstones = p.keepsLegacyTombstones || e.LastOffset() >= p.compaction.ReplicatedOffset
 		return true, nil
 	}
 	b := e.Batch()
 	if b.IsControl() {
 		var err error
-		if v.idle, v.wanted, err = p.txns.marker(b, &p.markers); err != nil {
+		if v.orphanMarker, v.abortedTxn, err = p.txns.marker(b, &p.markers); err != nil {
 			return false, err
 		}
-		v.drop = v.idle && p.expired(b)
+		v.drop = v.orphanMarker && p.expired(b)
 	} else {
 		v.drop = p.txns.data(b)
 	}
-	v.stays = p.isLast(b) || b.LastOffset()+1 == p.end
+	v.keepHeader = p.isLast(b) || b.LastOffset()+1 == p.end
 	return true, nil
 }
 
-// work decides about an entry's records, and makes again what does not stay as it is.
-func (p *cleanPass) work(w *cleanWorker, u *cleanUnit, e *cleanEntry, most int) {
-	if e.large && most < inflateMax {
+// work filters an entry's records, and rebuilds the batch if it changes.
+func (p *copyPass) work(w *worker, u *chunk, e *chunkEntry, decompressMax int) {
+	if e.large && decompressMax < decompressedBatchMax {
 		return
 	}
-	e.fate = fate{outAt: len(u.out)}
+	e.outcome = outcome{outAt: len(u.out)}
 	entry := u.entry(e)
 	switch {
 	case entry.Magic() < 2:
-		e.err = p.legacy(w, u, e, most)
+		e.err = p.legacy(w, u, e, decompressMax)
 	case e.drop:
 		e.seen = int64(entry.Batch().Count())
 		p.empty(u, e)
 	case entry.Batch().IsControl():
 		e.err = p.control(w, u, e)
 	default:
-		e.err = p.data(w, u, e, most)
+		e.err = p.data(w, u, e, decompressMax)
 	}
 	e.outBytes = len(u.out) - e.outAt
-	if most < inflateMax && isTooLarge(e.err) {
+	if decompressMax < decompressedBatchMax && isTooLarge(e.err) {
 		e.err, e.large = nil, true
 	}
 }
 
-// use writes what stays of a unit.
-func (p *cleanPass) use(w *cleanWorker, u *cleanUnit) error {
+// write writes the retained batches of a chunk.
+func (p *copyPass) write(w *worker, u *chunk) error {
 	for i := range u.entries {
 		e := &u.entries[i]
 		if e.large && e.err == nil {
-			p.work(w, u, e, inflateMax)
+			p.work(w, u, e, decompressedBatchMax)
 		}
 		if e.err != nil {
 			return p.entryError(u, e, e.err)
@@ -130,154 +132,154 @@ func (p *cleanPass) use(w *cleanWorker, u *cleanUnit) error {
 		p.seen += e.seen
 		p.kept += e.kept
 		b := []byte(u.entry(e))
-		switch e.stay {
-		case stayNot:
+		switch e.action {
+		case removeBatch:
 			continue
-		case stayAnew:
+		case copyRebuilt:
 			b = u.out[e.outAt : e.outAt+e.outBytes]
 		}
 		if err := p.add(b); err != nil {
 			return err
 		}
-		if e.wanted != nil {
+		if e.abortedTxn != nil {
 			o := p.outs[len(p.outs)-1]
-			o.AppendAborted(*e.wanted)
+			o.AppendAborted(*e.abortedTxn)
 		}
 	}
 	return nil
 }
 
-// empty leaves nothing of a batch, or its header where that is needed.
-func (p *cleanPass) empty(u *cleanUnit, e *cleanEntry) {
-	if e.stays {
+// empty removes a batch, but keeps its header if that is needed.
+func (p *copyPass) empty(u *chunk, e *chunkEntry) {
+	if e.keepHeader {
 		u.out = record.AppendEmpty(u.out, u.entry(e).Batch())
-		e.stay = stayAnew
+		e.action = copyRebuilt
 	}
 }
 
-// A choice is what becomes of the records of a batch.
-type choice struct {
-	gone, tombs int  // records that go, and tombstones that stay
-	expired     bool // the batch's delete horizon has passed
-	begins      bool // it gets one now
+// A batchFilter says which records of a batch are removed.
+type batchFilter struct {
+	removed, tombstones int  // removed records, and retained tombstones
+	expired             bool // the batch's delete horizon has passed
+	setsHorizon         bool // the batch gets a delete horizon now
 }
 
-// choose decides about a batch that the round has whole, of which so many records are dead, and so many others are tombstones.
-func (c *cleanRound) choose(b record.Batch, dead, tombs int) choice {
-	ch := choice{gone: dead, tombs: tombs, expired: c.expired(b)}
+// choose decides about a batch that lies wholly in the round, given its numbers of dead records and live tombstones.
+func (c *cleanRound) choose(b record.Batch, dead, tombs int) batchFilter {
+	ch := batchFilter{removed: dead, tombstones: tombs, expired: c.expired(b)}
 	if ch.expired {
-		ch.gone, ch.tombs = dead+tombs, 0
+		ch.removed, ch.tombstones = dead+tombs, 0
 	}
-	ch.begins = ch.tombs > 0 && !b.HasDeleteHorizon()
+	ch.setsHorizon = ch.tombstones > 0 && !b.HasDeleteHorizon()
 	return ch
 }
 
-// remakes tells whether the batch neither goes nor stays as it is.
-func (ch *choice) remakes(b record.Batch) bool {
-	return ch.gone != int(b.Count()) && (ch.gone > 0 || ch.begins)
+// rebuilds reports whether the batch is neither removed nor copied unchanged.
+func (ch *batchFilter) rebuilds(b record.Batch) bool {
+	return ch.removed != int(b.Count()) && (ch.removed > 0 || ch.setsHorizon)
 }
 
-// data decides about the records of a batch that was not aborted.
-func (p *cleanPass) data(w *cleanWorker, u *cleanUnit, e *cleanEntry, most int) (err error) {
+// data filters a data batch that was not aborted.
+func (p *copyPass) data(w *worker, u *chunk, e *chunkEntry, decompressMax int) (err error) {
 	b := u.entry(e).Batch()
 	count := int(b.Count())
 	marked := p.marks.covers(b.BaseOffset(), b.LastOffset()) && b.LastOffset() < p.end
-	var ch choice
-	var keep func(s *record.Skim) bool
+	var ch batchFilter
+	var keep func(s *record.Scanner) bool
 	if marked {
 		dead, tombs := p.marks.tally(b.BaseOffset(), b.LastOffset())
 		ch = p.choose(b, dead, tombs)
-		keep = func(s *record.Skim) bool {
+		keep = func(s *record.Scanner) bool {
 			o := s.Offset()
 			return o < b.BaseOffset() || o > b.LastOffset() || !p.marks.isDead(o) && !(ch.expired && p.marks.isTomb(o))
 		}
 	} else {
-		defer w.skim.Close()
-		if err := w.skim.Reset(b, most); err != nil {
+		defer w.scanner.Close()
+		if err := w.scanner.Reset(b, decompressMax); err != nil {
 			return err
 		}
 		if ch, err = p.lookUp(w, b); err != nil {
 			return err
 		}
-		keep = func(s *record.Skim) bool { return w.keeps[s.Index()/64]&(1<<(s.Index()%64)) != 0 }
+		keep = func(s *record.Scanner) bool { return w.keeps[s.Index()/64]&(1<<(s.Index()%64)) != 0 }
 	}
-	e.seen, e.kept = int64(count), int64(count-ch.gone)
+	e.seen, e.kept = int64(count), int64(count-ch.removed)
 	switch {
-	case ch.gone == count:
+	case ch.removed == count:
 		p.empty(u, e)
 		return nil
-	case !ch.remakes(b):
-		e.stay = stayVerbatim
+	case !ch.rebuilds(b):
+		e.action = copyBatch
 		return nil
 	}
 	if marked {
-		if made := w.spooled.find(p.spool, b.BaseOffset(), int(e.kept)); made != nil {
-			u.out = append(u.out, made...)
-			e.stay = stayAnew
+		if rebuilt := w.spooled.find(p.spool, b.BaseOffset(), int(e.kept)); rebuilt != nil {
+			u.out = append(u.out, rebuilt...)
+			e.action = copyRebuilt
 			return nil
 		}
-		defer w.skim.Close()
-		if err := w.skim.Reset(b, most); err != nil {
+		defer w.scanner.Close()
+		if err := w.scanner.Reset(b, decompressMax); err != nil {
 			return err
 		}
 	}
-	w.skim.Level = p.sampled.level(b)
-	switch u.out, err = w.skim.Rewrite(u.out, ch.begins, p.horizon(), keep); {
+	w.scanner.Level = p.sampled.level(b)
+	switch u.out, err = w.scanner.Rewrite(u.out, ch.setsHorizon, p.horizon(), keep); {
 	case err == nil:
-		e.stay = stayAnew
+		e.action = copyRebuilt
 	case errors.Is(err, record.ErrStrayOffset):
-		e.stay, e.kept, err = stayVerbatim, e.seen, nil
+		e.action, e.kept, err = copyBatch, e.seen, nil
 	}
 	return err
 }
 
-// lookUp decides about the records of the batch that the worker skims by their keys, into its keeps. Of a batch in which the round ends,
-// tombstones beyond that stay though its horizon has passed.
-func (p *cleanPass) lookUp(w *cleanWorker, b record.Batch) (ch choice, err error) {
+// lookUp filters the batch in w.scanner by looking up each key, and sets the bits of w.keeps. If the round ends inside the
+// batch, tombstones beyond that point are retained even after the delete horizon.
+func (p *copyPass) lookUp(w *worker, b record.Batch) (ch batchFilter, err error) {
 	ch.expired = p.expired(b)
 	w.keeps = w.keeps[:0]
 	n := 0 // records decided about
 	decide := func(keys []hashedKey) {
-		w.sum += p.m.warm(keys)
+		w.prefetched += p.m.prefetch(keys)
 		for i := range keys {
 			if n%64 == 0 {
 				w.keeps = append(w.keeps, 0)
 			}
 			switch k := &keys[i]; {
-			case k.offset >= b.BaseOffset() && k.offset <= b.LastOffset() && !p.wants(k, !ch.expired):
-				ch.gone++
+			case k.offset >= b.BaseOffset() && k.offset <= b.LastOffset() && !p.retains(k, !ch.expired):
+				ch.removed++
 			default:
 				w.keeps[n/64] |= 1 << (n % 64)
 				if k.kind == tombstone {
-					ch.tombs++
+					ch.tombstones++
 				}
 			}
 			n++
 		}
 	}
 	keys := w.keys[:0]
-	for w.skim.Next() {
-		if keys = append(keys, p.m.hashed(w.skim.Key(), w.skim.Offset(), w.skim.Tombstone())); len(keys) == warmKeys {
+	for w.scanner.Next() {
+		if keys = append(keys, p.m.hashed(w.scanner.Key(), w.scanner.Offset(), w.scanner.Tombstone())); len(keys) == prefetchKeys {
 			decide(keys)
 			keys = keys[:0]
 		}
 	}
 	decide(keys)
-	ch.begins = ch.tombs > 0 && !b.HasDeleteHorizon()
-	return ch, w.skim.Err()
+	ch.setsHorizon = ch.tombstones > 0 && !b.HasDeleteHorizon()
+	return ch, w.scanner.Err()
 }
 
-// control keeps a marker.
-func (p *cleanPass) control(w *cleanWorker, u *cleanUnit, e *cleanEntry) error {
+// control copies a control batch, and gives it a delete horizon if it needs one.
+func (p *copyPass) control(w *worker, u *chunk, e *chunkEntry) error {
 	b := u.entry(e).Batch()
-	if err := w.reader.Reset(b, inflateMax); err != nil {
+	if err := w.reader.Reset(b, decompressedBatchMax); err != nil {
 		return err
 	}
-	begins := e.idle
+	setsHorizon := e.orphanMarker
 	w.records, w.headers = w.records[:0], w.headers[:0]
 	for w.reader.Next() {
 		r := w.reader.Record()
-		begins = begins || r.Value == nil
+		setsHorizon = setsHorizon || r.Value == nil
 		w.take(r)
 	}
 	if err := w.reader.Err(); err != nil {
@@ -288,21 +290,22 @@ func (p *cleanPass) control(w *cleanWorker, u *cleanUnit, e *cleanEntry) error {
 	case len(w.records) == 0:
 		p.empty(u, e)
 		return nil
-	case !begins || b.HasDeleteHorizon():
-		e.stay = stayVerbatim
+	case !setsHorizon || b.HasDeleteHorizon():
+		e.action = copyBatch
 		return nil
 	}
 	bld := w.builder
 	bld.BaseOffset, bld.LeaderEpoch, bld.Codec = b.BaseOffset(), b.LeaderEpoch(), b.Codec()
 	bld.ProducerID, bld.ProducerEpoch, bld.BaseSequence = b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
 	bld.LastOffsetDelta = b.LastOffsetDelta()
-	bld.Attributes = b.Attributes()&(record.AttrLogAppendTime|record.AttrTransactional|record.AttrControl) | record.AttrDeleteHorizon
+	const kept = record.AttrLogAppendTime | record.AttrTransactional | record.AttrControl
+	bld.Attributes = b.Attributes()&kept | record.AttrDeleteHorizon
 	bld.DeleteHorizon = p.horizon()
 	return w.build(u, e)
 }
 
-// isLast tells whether a batch is the last that a known producer wrote.
-func (p *cleanPass) isLast(b record.Batch) bool {
+// isLast reports whether a batch is the last one of a known producer.
+func (p *copyPass) isLast(b record.Batch) bool {
 	if !b.HasProducer() {
 		return false
 	}
@@ -316,8 +319,8 @@ func (p *cleanPass) isLast(b record.Batch) bool {
 	return b.IsControl() && b.ProducerEpoch() == last.ProducerEpoch
 }
 
-// wants tells whether a record of data stays; keepsTombstone, whether it would if it was a tombstone.
-func (p *cleanPass) wants(k *hashedKey, keepsTombstone bool) bool {
+// retains reports whether a data record is retained. A tombstone also needs keepsTombstone.
+func (p *copyPass) retains(k *hashedKey, keepsTombstone bool) bool {
 	if k.offset >= p.end {
 		return true
 	}
@@ -327,8 +330,9 @@ func (p *cleanPass) wants(k *hashedKey, keepsTombstone bool) bool {
 	return k.offset >= p.m.get(k)
 }
 
-// take keeps a record until its batch is written; its bytes are views, its headers are copied out of the reader's.
-func (w *cleanWorker) take(r *record.Record) {
+// take holds a record until build. Its key and value are not copied, but its header list is, because the reader reuses
+// that.
+func (w *worker) take(r *record.Record) {
 	kept := *r
 	if n := len(r.Headers); n > 0 {
 		w.headers = append(w.headers, r.Headers...)
@@ -337,21 +341,21 @@ func (w *cleanWorker) take(r *record.Record) {
 	w.records = append(w.records, kept)
 }
 
-// build makes the batch of the records that were taken, for which the builder is set.
-func (w *cleanWorker) build(u *cleanUnit, e *cleanEntry) (err error) {
+// build encodes the records from take. The caller has set the builder's header fields.
+func (w *worker) build(u *chunk, e *chunkEntry) (err error) {
 	for i := range w.records {
 		w.builder.AddAt(int32(w.records[i].Offset-w.builder.BaseOffset), w.records[i])
 	}
 	if u.out, err = w.builder.Batch(u.out); err == nil {
-		e.stay = stayAnew
+		e.action = copyRebuilt
 	}
 	return err
 }
 
-// legacy decides about a message of format 0 or 1, or what is wrapped in one. What stays becomes a batch.
-func (p *cleanPass) legacy(w *cleanWorker, u *cleanUnit, e *cleanEntry, most int) error {
+// legacy filters a message of format 0 or 1, or the messages that it wraps. The retained ones become a format 2 batch.
+func (p *copyPass) legacy(w *worker, u *chunk, e *chunkEntry, decompressMax int) error {
 	entry := u.entry(e)
-	if err := w.reader.ResetEntry(entry, most); err != nil {
+	if err := w.reader.ResetEntry(entry, decompressMax); err != nil {
 		return err
 	}
 	tombstones := false
@@ -359,7 +363,7 @@ func (p *cleanPass) legacy(w *cleanWorker, u *cleanUnit, e *cleanEntry, most int
 	for w.reader.Next() {
 		r := w.reader.Record()
 		e.seen++
-		if k := p.m.hashed(r.Key, r.Offset, r.Value == nil); p.wants(&k, e.verdict.legacy) {
+		if k := p.m.hashed(r.Key, r.Offset, r.Value == nil); p.retains(&k, e.verdict.keepLegacyTombstones) {
 			tombstones = tombstones || r.Value == nil
 			w.take(r)
 		}
@@ -370,8 +374,8 @@ func (p *cleanPass) legacy(w *cleanWorker, u *cleanUnit, e *cleanEntry, most int
 	e.kept = int64(len(w.records))
 	slices.SortStableFunc(w.records, func(a, b record.Record) int { return cmp.Compare(a.Offset, b.Offset) })
 	for i := range w.records[1:] {
-		if w.records[i].Offset == w.records[i+1].Offset { // no batch can say that
-			e.stay, e.kept = stayVerbatim, e.seen
+		if w.records[i].Offset == w.records[i+1].Offset { // a batch cannot repeat an offset
+			e.action, e.kept = copyBatch, e.seen
 			return nil
 		}
 	}
@@ -389,8 +393,8 @@ func (p *cleanPass) legacy(w *cleanWorker, u *cleanUnit, e *cleanEntry, most int
 	return w.build(u, e)
 }
 
-// seal makes the outputs whole and durable.
-func (p *cleanPass) seal() error {
+// seal completes and fsyncs the outputs.
+func (p *copyPass) seal() error {
 	for _, o := range p.outs {
 		if err := o.Seal(p.modified, p.workers > 0); err != nil {
 			return err
@@ -400,14 +404,14 @@ func (p *cleanPass) seal() error {
 	return nil
 }
 
-// swap puts the sealed outputs in the place of the group that they were made from.
-func (p *cleanPass) swap() error {
+// swap replaces the group with the sealed outputs.
+func (p *copyPass) swap() error {
 	return p.compaction.Replace(p.group, p.outs, fmt.Sprintf("%d segments of %d bytes became %d of %d, %d of %d records (cleaned up to %d)",
 		len(p.group), p.before, len(p.outs), p.after, p.kept, p.seen, p.end))
 }
 
-// remove takes away the outputs that are not the log's.
-func (p *cleanPass) remove() {
+// remove deletes the outputs that were not swapped into the log.
+func (p *copyPass) remove() {
 	for _, o := range p.outs {
 		o.Discard()
 	}

@@ -17,204 +17,206 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// A pass of a cleaning goes over segments in units, a piece of the file each, by cleanWorkers goroutines side by side. Of each unit one of
-// them does everything, so that its bytes are in that processor's cache from the read on:
+// A pass reads segments in chunks, on workerCount goroutines. One goroutine does all steps of a chunk, so that its
+// bytes stay in one CPU's cache:
 //
-//	read     in the log's order, one at a time: a unit is read, and each entry judged by its header (transactions are followed)
-//	work     side by side: checksums are verified, records inflated, keys hashed, batches made again; no unit waits for another here
-//	use      in the log's order, one at a time: the map is filled, or what stays is written
+//	read     in log order, one chunk at a time: classifies each entry by its header, and follows transactions
+//	work     in parallel: verifies checksums, decompresses, hashes keys and rebuilds batches
+//	commit   in log order, one chunk at a time: fills the map, or writes the retained batches
 //
-// A unit that is worked on before its turn is left for whoever uses the one ahead of it; nobody waits for a turn. Memory is bounded:
-// there are cleanUnits units, each with at most twice cleanUnitBytes of the file and cleanUnitRecords keys, or one larger batch; what
-// inflates to more than cleanInflateMax is left until the unit is used, one batch at a time. Besides the map that makes, of the usual
-// batches, some 10 MiB for each cleaner.
+// A worker never waits for its turn to commit. It leaves an early chunk to the worker that commits the one before it.
+//
+// Memory is bounded by chunksInFlight chunks. Each has up to twice chunkBytes and chunkRecords keys, or one larger
+// batch. A batch that decompresses to more than parallelDecompressMax is deferred to the commit step, so there is one
+// at a time. With usual batches, a cleaner thread needs about 10 MiB besides its map.
 const (
-	// cleanWorkers work for each cleaner. More are no faster on two cores, and on others would take more of the machine from those who
-	// produce and fetch.
-	cleanWorkers = 2
-	// cleanUnits are on their way: one for each worker, and some that wait while one is used.
-	cleanUnits = cleanWorkers + 3 + cleanSpare
-	// cleanSpare of them are not used when there is a spool.
-	cleanSpare = 3
-	// cleanUnitBytes are read at once; then what the last entry lacks, unless that is as much again.
-	cleanUnitBytes = 256 << 10
-	// cleanUnitRecords are in a unit, by what its batches' headers say: 512 KiB of keys' hashes.
-	cleanUnitRecords = 16 << 10
-	// cleanInflateMax is the most that a batch is inflated to while others are.
-	cleanInflateMax = 4 << 20
-	// cleanKeepMax is the largest buffer of a unit that is kept for the next.
-	cleanKeepMax = 1 << 20
+	// workerCount is the goroutines per cleaner thread. More are no faster on two cores, and on larger machines they
+	// would take CPU from produce and fetch requests.
+	workerCount = 2
+	// chunksInFlight is one chunk per worker, plus some that wait for their commit.
+	chunksInFlight = workerCount + 3 + spareChunks
+	// spareChunks of them stay unused when there is a spool.
+	spareChunks = 3
+	// chunkBytes is the size of one read. A second read of at most that size completes the last entry.
+	chunkBytes = 256 << 10
+	// chunkRecords bounds the records of a chunk, as its batch headers count them. They take 512 KiB of key hashes.
+	chunkRecords = 16 << 10
+	// parallelDecompressMax bounds the decompressed size of a batch in the work step.
+	parallelDecompressMax = 4 << 20
+	// reusedBufferMax is the largest buffer that is kept for the next chunk.
+	reusedBufferMax = 1 << 20
 )
 
-// A cleanUnit is a piece of a segment on its way through the pipe.
-type cleanUnit struct {
-	s       *storage.Segment
-	pos     int64    // of buf in the file
-	f       vfs.File // from which buf is still to be read; nil: it was
-	buf     []byte
-	entries []cleanEntry
-	records int64 // in them, by their headers
-	ends    bool  // the segment
-	err     error // why there is nothing after the entries
+// A chunk is a range of a segment that passes through the pipeline.
+type chunk struct {
+	s           *storage.Segment
+	pos         int64    // of buf in the file
+	f           vfs.File // the file from which to read buf; nil once it is read
+	buf         []byte
+	entries     []chunkEntry
+	records     int64 // in the entries, by their headers
+	endsSegment bool  // it is the last chunk of its segment
+	err         error // the error that follows the entries
 
 	keys []hashedKey // of the entries' records, in the first pass
-	out  []byte      // batches made again, in the second
-	turn int         // which of the pass's units it is
+	out  []byte      // rebuilt batches, in the second pass
+	turn int         // its position in the pass
 }
 
-// A cleanEntry is an entry of the log, and what was decided about it.
-type cleanEntry struct {
-	at, size int    // in the unit's buf
-	count    int64  // of its records, by its header
+// A chunkEntry is a batch or legacy message, with the decisions about it.
+type chunkEntry struct {
+	at, size int    // in chunk.buf
+	count    int64  // records, by its header
 	after    Offset // the last offset before it
-	err      error  // what it, or its records, had wrong
+	err      error  // the error in it or in its records
 	checked  bool   // its checksum was verified by the reader
-	large    bool   // left until the unit is used
+	large    bool   // deferred to the commit step
 
-	verdict          // by its header, of the reader
-	keysAt, keys int // in the unit's keys
-	fate             // by its records, of the worker
+	verdict          // set by the reader
+	keysAt, keys int // in chunk.keys
+	outcome          // set by the worker
 }
 
-// A verdict is what an entry's header tells, and what is known of transactions.
+// A verdict is what follows from an entry's header and the state of transactions.
 type verdict struct {
-	skip   bool              // first pass: its records count for nothing
-	drop   bool              // second pass: all its records go
-	stays  bool              // as a header, if need be
-	idle   bool              // a marker with nothing left to say
-	wanted *index.AbortedTxn // an abort that is still wanted, for the transaction index
-	legacy bool              // keeps tombstones of formats 0 and 1
+	skip                 bool              // first pass: ignore its records
+	drop                 bool              // second pass: remove all its records
+	keepHeader           bool              // keep the header even if no record is retained
+	orphanMarker         bool              // a marker whose transaction has no data left
+	abortedTxn           *index.AbortedTxn // the transaction index entry of an abort marker that is still needed
+	keepLegacyTombstones bool              // keeps tombstones of formats 0 and 1
 }
 
-// A fate is what a worker made of an entry.
-type fate struct {
-	stay            stay
-	outAt, outBytes int   // in the unit's out, of stayAnew
+// An outcome is what a worker made of an entry.
+type outcome struct {
+	action          copyAction
+	outAt, outBytes int   // the rebuilt batch in chunk.out
 	seen, kept      int64 // records
 }
 
-type stay uint8
+type copyAction uint8
 
 const (
-	stayNot      stay = iota
-	stayVerbatim      // as it is
-	stayAnew          // what the unit's out has of it
+	removeBatch copyAction = iota
+	copyBatch
+	copyRebuilt
 )
 
-func (u *cleanUnit) entry(e *cleanEntry) record.Entry {
+func (u *chunk) entry(e *chunkEntry) record.Entry {
 	return record.Entry(u.buf[e.at : e.at+e.size : e.at+e.size])
 }
 
-// reset empties a unit; what grew beyond the usual is the collector's.
-func (u *cleanUnit) reset() {
-	if cap(u.buf) > cleanKeepMax {
+// reset empties a chunk, and drops buffers that have grown beyond reusedBufferMax.
+func (u *chunk) reset() {
+	if cap(u.buf) > reusedBufferMax {
 		u.buf = nil
 	}
-	if cap(u.out) > cleanKeepMax {
+	if cap(u.out) > reusedBufferMax {
 		u.out = nil
 	}
 	clear(u.entries)
-	u.s, u.f, u.buf, u.entries, u.records, u.keys, u.out, u.ends, u.err = nil, nil, u.buf[:0], u.entries[:0], 0, u.keys[:0], u.out[:0], false, nil
+	*u = chunk{buf: u.buf[:0], entries: u.entries[:0], keys: u.keys[:0], out: u.out[:0]}
 }
 
-// A cleanWorker is what one goroutine has to work with.
-type cleanWorker struct {
-	skim    record.Skim
-	reader  record.Reader // of markers, and of messages of formats 0 and 1
-	builder *record.Builder
-	records []record.Record // of those that stay; views
-	headers []record.Header // theirs
-	keys    [warmKeys]hashedKey
-	keeps   []uint64 // a bit for each record of a batch
-	spooled spoolReader
-	sum     Offset // of what was warmed
+// A worker holds the buffers of one goroutine.
+type worker struct {
+	scanner    record.Scanner
+	reader     record.Reader // for markers, and messages of formats 0 and 1
+	builder    *record.Builder
+	records    []record.Record // the retained ones; they point into the chunk
+	headers    []record.Header // the headers of records
+	keys       [prefetchKeys]hashedKey
+	keeps      []uint64 // a bit for each record of a batch
+	spooled    spoolReader
+	prefetched Offset // receives the result of prefetch
 }
 
-func newCleanWorker() *cleanWorker { return &cleanWorker{builder: record.NewBuilder()} }
+func newWorker() *worker { return &worker{builder: record.NewBuilder()} }
 
-// A cleanPipe has the buffers of a cleaner. They serve one pass after another.
-type cleanPipe struct {
-	units   []*cleanUnit
-	workers []*cleanWorker
-	backs   []*backWorker // of the first of them; made when they are wanted
-	long    bool          // entries were long in what was read last: see cleanReader.walk
+// passBuffers are the buffers of a cleaner thread, which each pass reuses.
+type passBuffers struct {
+	chunks          []*chunk
+	workers         []*worker
+	backwardWorkers []*backwardWorker // allocated on first use
+	largeEntries    bool              // the entries read last were large; see chunkReader.readHeaders
 }
 
-// make has buffers for so many workers; 0: for one, who is the pass itself, for tests to repeat.
-func (p *cleanPipe) make(workers int) {
+// allocate prepares buffers for a number of workers. 0 means the calling goroutine alone, which makes tests repeatable.
+func (p *passBuffers) allocate(workers int) {
 	workers = max(workers, 1)
 	if len(p.workers) == workers {
 		return
 	}
-	p.units, p.workers, p.backs = nil, nil, nil
-	for range cleanUnits - cleanWorkers + workers {
-		p.units = append(p.units, &cleanUnit{})
+	p.chunks, p.workers, p.backwardWorkers = nil, nil, nil
+	for range chunksInFlight - workerCount + workers {
+		p.chunks = append(p.chunks, &chunk{})
 	}
 	for range workers {
-		p.workers = append(p.workers, newCleanWorker())
+		p.workers = append(p.workers, newWorker())
 	}
 }
 
-// back is worker i for a pass from the end.
-func (p *cleanPipe) back(i int) *backWorker {
-	for len(p.backs) <= i {
-		p.backs = append(p.backs, &backWorker{cleanWorker: p.workers[len(p.backs)]})
+// backward returns worker i of a backward pass.
+func (p *passBuffers) backward(i int) *backwardWorker {
+	for len(p.backwardWorkers) <= i {
+		p.backwardWorkers = append(p.backwardWorkers, &backwardWorker{worker: p.workers[len(p.backwardWorkers)]})
 	}
-	return p.backs[i]
+	return p.backwardWorkers[i]
 }
 
-// A cleanSteps is what a pass does with segments and units.
-type cleanSteps struct {
-	begin func(s *storage.Segment)                                    // before a segment, in order
-	judge func(e record.Entry, v *verdict) (kept bool, _ error)       // of each entry, in order; not kept: it is left out
-	work  func(w *cleanWorker, u *cleanUnit, e *cleanEntry, most int) // on each entry; most may be inflated. It sets e.err, and e.large where more is wanted
-	use   func(w *cleanWorker, u *cleanUnit) error                    // in order; errPassEnds ends the pass
+// passSteps are the callbacks of a pass.
+type passSteps struct {
+	begin    func(s *storage.Segment)                                    // called before each segment, in order
+	classify func(e record.Entry, v *verdict) (kept bool, _ error)       // called in order; an entry that is not kept is skipped
+	work     func(w *worker, u *chunk, e *chunkEntry, decompressMax int) // sets e.err, or e.large if the entry exceeds decompressMax
+	commit   func(w *worker, u *chunk) error                             // called in order; errPassEnds ends the pass
 }
 
-// errPassEnds ends a pass early, and is no failure.
+// errPassEnds ends a pass early. It is not a failure.
 var errPassEnds = errors.New("the pass ended early")
 
-// A cleanDrive is one pass on its way.
-type cleanDrive struct {
+// A pipeline is one running pass.
+type pipeline struct {
 	c      *cleanRound
-	steps  cleanSteps
-	free   chan *cleanUnit
+	steps  passSteps
+	free   chan *chunk
 	quit   chan struct{} // closed once the pass has failed
-	cancel func()        // then ends what the reader waits for
+	cancel func()        // interrupts the reader's wait for the I/O limit
 
-	// reader has the reader, for whoever takes it to read a unit, and to wait as pacing wants; nothing comes once it is closed.
-	reader chan *cleanReader
+	// reader holds the chunkReader while no worker is using it. It is closed after the last chunk.
+	reader chan *chunkReader
 
-	// mu guards the fields below. It is a leaf: a unit is used without it, by whoever has set using.
-	mu     lock.Mutex
-	worked []*cleanUnit // those that wait for their turn, by its remainder
-	turn   int          // of the next to be used
-	using  bool
-	failed error // set with using, which then stays set
+	// mu guards the fields below, and no lock is taken under it. The worker that set committing commits without holding
+	// it.
+	mu         lock.Mutex
+	worked     []*chunk // chunks that await their commit, indexed by turn modulo the length
+	turn       int      // of the next chunk to commit
+	committing bool
+	failed     error // once it is set, committing stays true
 }
 
-// pass has segments worked on. No goroutine is left when it returns.
-func (c *cleanRound) pass(segs []*storage.Segment, steps cleanSteps) error {
-	c.pipe.make(c.workers)
-	ctx, cancel := context.WithCancel(c.ctx) // a pass that ends waits for no turn of its reader
+// pass runs steps over segs. All its goroutines have ended when it returns.
+func (c *cleanRound) pass(segs []*storage.Segment, steps passSteps) error {
+	c.buffers.allocate(c.workers)
+	ctx, cancel := context.WithCancel(c.ctx) // a pass that ends early must not wait for the I/O limit
 	defer cancel()
-	units := c.pipe.units
-	if c.spool != nil { // what stays comes from there: to have more on their way is little gain, and the codecs need the memory
-		units = units[cleanSpare:]
+	chunks := c.buffers.chunks
+	if c.spool != nil { // the output comes from the spool, so more chunks gain little, and the codecs need the memory
+		chunks = chunks[spareChunks:]
 	}
-	n := len(units)
-	r := &cleanReader{c: c, segs: segs, steps: steps, pacer: cleanPacer{ctx: ctx}}
-	d := &cleanDrive{c: c, steps: steps, free: make(chan *cleanUnit, n), quit: make(chan struct{}), cancel: cancel,
-		reader: make(chan *cleanReader, 1), worked: make([]*cleanUnit, n)}
+	n := len(chunks)
+	r := &chunkReader{c: c, segs: segs, steps: steps, pacer: pacer{ctx: ctx}}
+	d := &pipeline{c: c, steps: steps, free: make(chan *chunk, n), quit: make(chan struct{}), cancel: cancel,
+		reader: make(chan *chunkReader, 1), worked: make([]*chunk, n)}
 	d.reader <- r
-	for _, u := range units {
+	for _, u := range chunks {
 		d.free <- u
 	}
 	if c.workers == 0 {
-		d.work(c.pipe.workers[0])
+		d.work(c.buffers.workers[0])
 	} else {
 		var wait sync.WaitGroup
-		for _, w := range c.pipe.workers {
+		for _, w := range c.buffers.workers {
 			wait.Go(func() { d.work(w) })
 		}
 		wait.Wait()
@@ -227,10 +229,10 @@ func (c *cleanRound) pass(segs []*storage.Segment, steps cleanSteps) error {
 	return d.failed
 }
 
-// work takes one unit after another.
-func (d *cleanDrive) work(w *cleanWorker) {
+// work processes chunks until the pass ends.
+func (d *pipeline) work(w *worker) {
 	for {
-		var u *cleanUnit
+		var u *chunk
 		select {
 		case <-d.quit:
 			return
@@ -245,8 +247,8 @@ func (d *cleanDrive) work(w *cleanWorker) {
 				return
 			}
 			u.reset()
-			u.turn = r.units
-			r.units++
+			u.turn = r.chunks
+			r.chunks++
 			if r.next(u) {
 				d.reader <- r
 			} else {
@@ -258,20 +260,20 @@ func (d *cleanDrive) work(w *cleanWorker) {
 	}
 }
 
-// finish uses a unit that was worked on, and those that waited for it; or leaves it for whoever uses the one ahead of it.
-func (d *cleanDrive) finish(w *cleanWorker, u *cleanUnit) {
+// finish commits u and the chunks that were waiting for it. If it is not u's turn, finish leaves it to another worker.
+func (d *pipeline) finish(w *worker, u *chunk) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.worked[u.turn%len(d.worked)] = u
-	for !d.using {
+	for !d.committing {
 		at := d.turn % len(d.worked)
 		u := d.worked[at]
 		if u == nil {
 			return
 		}
-		d.worked[at], d.using = nil, true
+		d.worked[at], d.committing = nil, true
 		d.mu.Unlock()
-		err := d.steps.use(w, u)
+		err := d.steps.commit(w, u)
 		if err == nil {
 			err = u.err
 		}
@@ -283,12 +285,12 @@ func (d *cleanDrive) finish(w *cleanWorker, u *cleanUnit) {
 			return
 		}
 		d.turn++
-		d.using = false
+		d.committing = false
 		d.free <- u
 	}
 }
 
-func (c *cleanRound) workOn(w *cleanWorker, u *cleanUnit, steps cleanSteps) {
+func (c *cleanRound) workOn(w *worker, u *chunk, steps passSteps) {
 	if u.f != nil {
 		u.read()
 	}
@@ -298,33 +300,34 @@ func (c *cleanRound) workOn(w *cleanWorker, u *cleanUnit, steps cleanSteps) {
 			e.err = u.entry(e).Check()
 		}
 		if e.err == nil {
-			steps.work(w, u, e, cleanInflateMax)
+			steps.work(w, u, e, parallelDecompressMax)
 		}
 		if e.err != nil {
-			return // what follows is not used
+			return // later entries are never committed
 		}
 	}
 }
 
-// read reads a unit of which only the headers were.
-func (u *cleanUnit) read() {
+// read reads the bytes of a chunk whose headers were read by readHeaders.
+func (u *chunk) read() {
 	err := readClosed(u.f, u.s, u.buf, u.pos)
 	u.s.Release()
 	u.f = nil
 	if err != nil {
-		u.entries, u.ends, u.err = u.entries[:0], false, err
+		u.entries, u.endsSegment, u.err = u.entries[:0], false, err
 		return
 	}
 	for i := range u.entries {
 		e := &u.entries[i]
-		if b, err := record.FirstEntry(u.buf[e.at:]); err != nil || len(b) != e.size || b.Magic() != 2 || b.Batch().IsControl() {
+		b, err := record.FirstEntry(u.buf[e.at:])
+		if err != nil || len(b) != e.size || b.Magic() != 2 || b.Batch().IsControl() {
 			e.err = &record.FormatError{Reason: "a batch header changed between two reads"}
 			return
 		}
 	}
 }
 
-// readClosed reads from the file of a segment that does not grow.
+// readClosed reads from a segment that no longer grows.
 func readClosed(f vfs.File, s *storage.Segment, b []byte, pos int64) error {
 	err := logfile.ReadFull(f, b, pos)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -333,52 +336,53 @@ func readClosed(f vfs.File, s *storage.Segment, b []byte, pos int64) error {
 	return err
 }
 
-// entryError says where an entry is of which something is wrong.
-func (c *cleanRound) entryError(u *cleanUnit, e *cleanEntry, err error) error {
+// entryError adds the position of a corrupt entry to err, and requests a scrub.
+func (c *cleanRound) entryError(u *chunk, e *chunkEntry, err error) error {
 	var format *record.FormatError
 	var large *record.TooLargeError
 	if errors.As(err, &format) || errors.As(err, &large) {
 		c.l.RequestScrub()
-		return &storage.CorruptError{Partition: c.l.Partition(), File: u.s.FileName(), Pos: u.pos + int64(e.at), After: e.after, Err: err}
+		return &storage.CorruptError{Partition: c.l.Partition(), File: u.s.FileName(),
+			Pos: u.pos + int64(e.at), After: e.after, Err: err}
 	}
 	return err
 }
 
-// isTooLarge tells whether a batch inflates to more than was allowed.
+// isTooLarge reports whether a batch exceeded its decompression limit.
 func isTooLarge(err error) bool {
 	if err == nil {
-		return false // nearly always, and without an allocation
+		return false // the usual case, which must not allocate
 	}
 	var large *record.TooLargeError
 	return errors.As(err, &large)
 }
 
-// A cleanReader cuts segments into units.
-type cleanReader struct {
-	c     *cleanRound
-	segs  []*storage.Segment
-	steps cleanSteps
-	pacer cleanPacer
-	bytes int64 // read, as entries
-	units int
+// A chunkReader splits segments into chunks.
+type chunkReader struct {
+	c      *cleanRound
+	segs   []*storage.Segment
+	steps  passSteps
+	pacer  pacer
+	bytes  int64 // of the entries read
+	chunks int
 
-	s     *storage.Segment // nil: between segments
+	s     *storage.Segment // nil between segments
 	f     vfs.File
 	pos   int64
 	after Offset
-	taken int // entries, in the unit
+	taken int // entries in the current chunk
 	head  [record.HeaderSize]byte
 }
 
-func (r *cleanReader) close() {
+func (r *chunkReader) close() {
 	if r.s != nil {
 		r.s.Release()
 		r.s = nil
 	}
 }
 
-// next fills a unit; false: nothing comes after it.
-func (r *cleanReader) next(u *cleanUnit) bool {
+// next fills a chunk, and reports whether another follows.
+func (r *chunkReader) next(u *chunk) bool {
 	if r.s == nil {
 		if len(r.segs) == 0 {
 			return false
@@ -398,8 +402,8 @@ func (r *cleanReader) next(u *cleanUnit) bool {
 	u.s, u.pos, r.taken = r.s, r.pos, 0
 	size := r.s.Size()
 	walked := 0
-	if r.c.pipe.long {
-		if walked, u.err = r.walk(u, size); u.err != nil {
+	if r.c.buffers.largeEntries {
+		if walked, u.err = r.readHeaders(u, size); u.err != nil {
 			return false
 		}
 	}
@@ -408,28 +412,29 @@ func (r *cleanReader) next(u *cleanUnit) bool {
 			return false
 		}
 	}
-	if u.ends = r.pos >= size; u.ends {
+	if u.endsSegment = r.pos >= size; u.endsSegment {
 		r.close()
 	}
 	return len(r.segs) > 0 || r.s != nil
 }
 
-// fill reads one piece of a segment of size bytes and cuts it into entries, at least one unless the segment ends.
-func (r *cleanReader) fill(u *cleanUnit, size int64) error {
-	want := min(size-r.pos, cleanUnitBytes)
+// fill reads a chunk from a segment of size bytes, and splits it into entries. There is at least one, unless the
+// segment ends.
+func (r *chunkReader) fill(u *chunk, size int64) error {
+	want := min(size-r.pos, chunkBytes)
 	for r.pos < size {
 		u.buf = slices.Grow(u.buf[:0], int(want))[:want]
 		if err := readClosed(r.f, r.s, u.buf, r.pos); err != nil {
 			return err
 		}
-		at, err := r.cut(u, 0)
+		at, err := r.split(u, 0)
 		if err == nil && at > 0 {
 			at, err = r.complete(u, at, size)
 		}
-		if r.c.pipe.long = at >= r.taken*walkEntryBytes; err != nil || at > 0 {
+		if r.c.buffers.largeEntries = at >= r.taken*largeEntryBytes; err != nil || at > 0 {
 			return err
 		}
-		// Not one whole entry in a full piece: it is larger, or ends beyond the file.
+		// The read holds no whole entry. The entry is larger than that, or extends beyond the file.
 		need := int64(record.MinEntry)
 		if want >= record.MinEntry {
 			n, err := record.EntrySize(u.buf)
@@ -446,27 +451,27 @@ func (r *cleanReader) fill(u *cleanUnit, size int64) error {
 	return nil
 }
 
-// complete reads what a unit lacks of the entry that begins at at, so that nothing is read twice; it is left for the next unit if it lacks
-// more than a unit is, or if something is odd about it.
-func (r *cleanReader) complete(u *cleanUnit, at int, size int64) (int, error) {
+// complete reads the rest of the partial entry at position at, so that no byte is read twice. It leaves the entry to
+// the next chunk if more than chunkBytes are missing, or if its size is invalid.
+func (r *chunkReader) complete(u *chunk, at int, size int64) (int, error) {
 	have := len(u.buf)
 	if have-at < record.MinEntry {
 		return at, nil
 	}
 	whole, err := record.EntrySize(u.buf[at:])
-	lacks := whole - int64(have-at)
-	if err != nil || whole < record.MinEntry || lacks <= 0 || lacks > cleanUnitBytes || whole > size-r.pos {
+	missing := whole - int64(have-at)
+	if err != nil || whole < record.MinEntry || missing <= 0 || missing > chunkBytes || whole > size-r.pos {
 		return at, nil
 	}
-	u.buf = slices.Grow(u.buf, int(lacks))[:have+int(lacks)]
+	u.buf = slices.Grow(u.buf, int(missing))[:have+int(missing)]
 	if err := readClosed(r.f, r.s, u.buf[have:], u.pos+int64(have)); err != nil {
 		return at, err
 	}
-	return r.cut(u, at)
+	return r.split(u, at)
 }
 
-// cut cuts whole entries off what was read, and returns up to where.
-func (r *cleanReader) cut(u *cleanUnit, at int) (int, error) {
+// split takes the whole entries of u.buf from position at, and returns the position after them.
+func (r *chunkReader) split(u *chunk, at int) (int, error) {
 	for at < len(u.buf) {
 		e, err := record.FirstEntry(u.buf[at:])
 		if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -483,31 +488,33 @@ func (r *cleanReader) cut(u *cleanUnit, at int) (int, error) {
 	return at, nil
 }
 
-// take judges an entry of size bytes, of which e is at least the header, and of a marker or a message of formats 0 and 1 everything. false:
-// there is no room in the unit for its records.
-func (r *cleanReader) take(u *cleanUnit, e record.Entry, at, size int) (bool, error) {
+// take classifies an entry of size bytes and adds it to the chunk. It reports false if the chunk is full. e holds at
+// least the header, and all of a marker or a message of format 0 or 1.
+func (r *chunkReader) take(u *chunk, e record.Entry, at, size int) (bool, error) {
 	count := int64(1)
 	if e.Magic() == 2 {
 		count = int64(e.Batch().Count())
 	}
-	if u.records += count; u.records > cleanUnitRecords && at > 0 {
+	if u.records += count; u.records > chunkRecords && at > 0 {
 		return false, nil
 	}
 	if err := r.pacer.count(r.c, size); err != nil {
 		return false, err
 	}
-	// The checksums of data are left to those who work side by side. Markers, whose records are judged here, are few.
+	// Workers verify data batches in parallel. Markers are few, and are verified here because classify reads their
+	// records.
 	checked := e.Magic() < 2 || e.Batch().IsControl()
 	if checked {
 		if err := e.Check(); err != nil {
 			return false, r.corrupt(err)
 		}
 	}
-	// large: more records than a unit has, or an unknown number of them.
-	large := count > cleanUnitRecords || e.Magic() < 2 && e.Codec() != record.None
-	u.entries = append(u.entries, cleanEntry{at: at, size: size, count: count, after: r.after, checked: checked, large: large})
+	// A compressed legacy message has an unknown number of records.
+	large := count > chunkRecords || e.Magic() < 2 && e.Codec() != record.None
+	u.entries = append(u.entries, chunkEntry{at: at, size: size, count: count,
+		after: r.after, checked: checked, large: large})
 	last := len(u.entries) - 1
-	kept, err := r.steps.judge(e, &u.entries[last].verdict)
+	kept, err := r.steps.classify(e, &u.entries[last].verdict)
 	if err != nil || !kept {
 		u.entries = u.entries[:last]
 	}
@@ -521,19 +528,19 @@ func (r *cleanReader) take(u *cleanUnit, e record.Entry, at, size int) (bool, er
 	return true, nil
 }
 
-// walk makes a unit of which only the headers are read here: the rest is left to the worker, so that workers read side by side. It ends
-// before whatever is no batch of data, or not whole, and returns how many bytes it went over. Where entries are short, to read them all is
-// less work than to read each header.
-func (r *cleanReader) walk(u *cleanUnit, size int64) (at int, err error) {
+// readHeaders builds a chunk from batch headers alone, so that the workers read the bytes in parallel. It stops before
+// anything but a whole data batch, and returns the bytes covered. It pays only for large batches: small ones are
+// cheaper to read in one call.
+func (r *chunkReader) readHeaders(u *chunk, size int64) (at int, err error) {
 	n := 0
-	for ; n < walkMost && size-r.pos >= record.HeaderSize; n++ {
+	for ; n < headersPerChunkMax && size-r.pos >= record.HeaderSize; n++ {
 		if err := readClosed(r.f, r.s, r.head[:], r.pos); err != nil {
 			return at, err
 		}
 		e := record.Entry(r.head[:])
 		whole, err := record.EntrySize(e)
 		if err != nil || whole < record.HeaderSize || whole > size-r.pos || e.Magic() != 2 || e.Batch().IsControl() ||
-			at > 0 && int64(at)+whole > cleanUnitBytes {
+			at > 0 && int64(at)+whole > chunkBytes {
 			break
 		}
 		if ok, err := r.take(u, e, at, int(whole)); err != nil {
@@ -546,7 +553,7 @@ func (r *cleanReader) walk(u *cleanUnit, size int64) (at int, err error) {
 	if at == 0 {
 		return 0, nil
 	}
-	r.c.pipe.long = at >= r.taken*walkEntryBytes
+	r.c.buffers.largeEntries = at >= r.taken*largeEntryBytes
 	if _, err := r.s.Acquire(); err != nil {
 		return at, r.gone(err)
 	}
@@ -555,33 +562,32 @@ func (r *cleanReader) walk(u *cleanUnit, size int64) (at int, err error) {
 }
 
 const (
-	// walkEntryBytes is how long entries are, on the average, for walk.
-	walkEntryBytes = 8 << 10
-	walkMost       = cleanUnitBytes / walkEntryBytes
+	// largeEntryBytes is the average entry size from which readHeaders is used.
+	largeEntryBytes    = 8 << 10
+	headersPerChunkMax = chunkBytes / largeEntryBytes
 )
 
-func (r *cleanReader) gone(err error) error {
+func (r *chunkReader) gone(err error) error {
 	if errors.Is(err, segments.ErrGone) {
 		return abortf("%s was deleted meanwhile", r.s.FileName())
 	}
 	return err
 }
 
-func (r *cleanReader) corrupt(err error) error {
+func (r *chunkReader) corrupt(err error) error {
 	r.c.l.RequestScrub()
 	return &storage.CorruptError{Partition: r.c.l.Partition(), File: r.s.FileName(), Pos: r.pos, After: r.after, Err: err}
 }
 
-// A cleanPacer counts bytes and, now and then, asks whether to go on.
-type cleanPacer struct {
-	ctx context.Context // ends the waiting
+// A pacer counts bytes, and every paceBytes applies the I/O limit and checks for an abort.
+type pacer struct {
+	ctx context.Context // interrupts the wait
 	n   int
 }
 
-// paceBytes is how much is read or written between two looks at whether to go on.
 const paceBytes = 256 << 10
 
-func (p *cleanPacer) count(c *cleanRound, n int) error {
+func (p *pacer) count(c *cleanRound, n int) error {
 	if p.n += n; p.n < paceBytes {
 		return nil
 	}

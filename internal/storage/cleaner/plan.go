@@ -7,37 +7,38 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A cleanView is what there is to know for deciding whether to clean a log.
-type cleanView struct {
-	checkpoint Offset // up to where it was cleaned; -1: never
+// A logView is the input of planClean.
+type logView struct {
+	checkpoint Offset // the cleaner's checkpoint, or -1
 	start, end Offset
 	stable     Offset // the last stable offset
 	cfg        *storage.Config
-	segments   []cleanSegment // ascending; the last is active
+	segments   []segmentView // ascending; the last is active
 }
 
-type cleanSegment struct {
+type segmentView struct {
 	base  Offset
 	bytes int64
-	// largest is the segment's greatest time, and first its first batch's: 0 where no setting asks for it.
+	// largest is the segment's largest timestamp, and first that of its first batch. Each is 0 unless a config needs
+	// it.
 	largest, first int64
 }
 
-// A cleanPlan says what a cleaning would do, and whether it is time for one.
+// A cleanPlan says what a cleaning would cover, and whether one is due.
 type cleanPlan struct {
-	First, Limit      Offset // the dirty part: from there, up to the base of a segment that must stay as it is
+	First, Limit      Offset // the dirty section; Limit is the base offset of the first uncleanable segment
 	Clean, Dirty      int64  // bytes before First, and from there up to Limit
 	Ratio             float64
-	Must              bool   // max.compaction.lag.ms is over for something in it
+	Must              bool   // max.compaction.lag.ms has elapsed for a dirty segment
 	CheckpointInvalid bool   // the cleaner's checkpoint does not fit the log
-	Due               bool   // now is the time
-	Why               string // why it is, or is not
+	Due               bool   // a cleaning should start now
+	Why               string // why it is due, or is not
 	// Bound is why nothing beyond Limit may be cleaned.
 	Bound string
 }
 
-// planClean decides by a log's state at a time, and by nothing else.
-func planClean(now int64, v cleanView) (p cleanPlan) {
+// planClean is a pure function of the log's state and the time.
+func planClean(now int64, v logView) (p cleanPlan) {
 	if !v.cfg.Compact {
 		p.Why = "cleanup.policy is not compact"
 		return p
@@ -107,13 +108,14 @@ func planClean(now int64, v cleanView) (p cleanPlan) {
 	return p
 }
 
-// viewOf looks at a log as far as its settings make it need to. Bytes of the disk are read only for a max.compaction.lag.ms.
-func viewOf(l Log, checkpoint, hw Offset) (v cleanView, err error) {
+// viewOf collects what the log's configs need. It reads from disk only if max.compaction.lag.ms is set.
+func viewOf(l Log, checkpoint, hw Offset) (v logView, err error) {
 	segs := l.LogSegments()
-	v = cleanView{checkpoint: checkpoint, start: l.StartOffset(), end: l.EndOffset(), stable: l.LastStableOffset(hw), cfg: new(l.Config())}
-	v.segments = make([]cleanSegment, len(segs))
+	v = logView{checkpoint: checkpoint, start: l.StartOffset(), end: l.EndOffset(),
+		stable: l.LastStableOffset(hw), cfg: new(l.Config())}
+	v.segments = make([]segmentView, len(segs))
 	for i, s := range segs {
-		v.segments[i] = cleanSegment{base: s.BaseOffset(), bytes: s.Size()}
+		v.segments[i] = segmentView{base: s.BaseOffset(), bytes: s.Size()}
 		if i == len(segs)-1 || !v.cfg.Compact || i+1 < len(segs) && segs[i+1].BaseOffset() <= checkpoint {
 			continue
 		}

@@ -15,7 +15,7 @@ type Preview struct {
 	Records []PreviewRecord `json:"records"`
 	From    Offset          `json:"from"`
 	Next    Offset          `json:"next"`
-	// Partial means that only the start of the dirty part was read, so a cleaning may drop more.
+	// Partial means that only the start of the dirty section was read, so a cleaning may drop more.
 	Partial bool `json:"partial"`
 }
 
@@ -46,7 +46,8 @@ func PreviewOf(ctx context.Context, l *storage.Log, r *Report, from, highWaterma
 func newPreviewRound(ctx context.Context, l *storage.Log, now int64) *cleanRound {
 	read := 0
 	return &cleanRound{
-		ctx: ctx, l: l, cfg: new(l.Config()), now: now, segs: l.LogSegments(), memory: previewMapBytes, fromBeginning: true,
+		ctx: ctx, l: l, cfg: new(l.Config()), now: now, segs: l.LogSegments(),
+		memory: previewMapBytes, forceForward: true,
 		compaction: &storage.Compaction{ReplicatedOffset: l.ReplicatedOffset()},
 		pace: func(ctx context.Context, n int) error {
 			if read += n; read > previewReadBytes {
@@ -63,17 +64,17 @@ func (c *cleanRound) preview(l *storage.Log, first, limit, from, end Offset, cou
 		return nil, err
 	}
 	v := &Preview{Records: []PreviewRecord{}, From: from, Next: end, Partial: err != nil || c.stats.MapFull}
-	pass, judge, read := &cleanPass{cleanRound: c, end: c.m.latest + 1}, c.judgeDirty(from, end), 0
+	pass, classify, read := &copyPass{cleanRound: c, end: c.m.latest + 1}, c.classifyDirty(from, end), 0
 	for e, err := range l.Entries(from, end) {
 		var batch verdict
 		if err == nil {
-			_, err = judge(e, &batch)
+			_, err = classify(e, &batch)
 		}
 		if err != nil {
 			return nil, err
 		}
 		read += len(e)
-		err = c.pipe.workers[0].eachKey(e, inflateMax, func(key []byte, o Offset, tombstone bool) bool {
+		err = c.buffers.workers[0].eachKey(e, decompressedBatchMax, func(key []byte, o Offset, tombstone bool) bool {
 			if len(v.Records) == count || read > previewReadBytes {
 				v.Next = o
 			} else if o >= from {
@@ -90,9 +91,9 @@ func (c *cleanRound) preview(l *storage.Log, first, limit, from, end Offset, cou
 	return v, nil
 }
 
-func (p *cleanPass) previewRecord(e record.Entry, aborted bool, k hashedKey) PreviewRecord {
+func (p *copyPass) previewRecord(e record.Entry, aborted bool, k hashedKey) PreviewRecord {
 	isBatch := e.Magic() == 2
-	r := PreviewRecord{Offset: k.offset, Reason: "latest", Drop: !p.wants(&k, !isBatch || !p.expired(e.Batch()))}
+	r := PreviewRecord{Offset: k.offset, Reason: "latest", Drop: !p.retains(&k, !isBatch || !p.expired(e.Batch()))}
 	switch {
 	case isBatch && e.Batch().IsControl():
 		r.Reason, r.Drop = "marker", false

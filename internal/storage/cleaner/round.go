@@ -11,54 +11,56 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// A cleanRound is one cleaning of one log, in two passes: over the dirty part, to note the last offset of each key; then over
-// everything up to where that came to, to copy what is still wanted into new segments. Its buffers serve one round after another.
+// A cleanRound is one cleaning of one log. The first pass maps each key of the dirty section to its last offset. The
+// second copies the retained records, from the log start to where the first ended, into new segments. The next round
+// reuses the buffers.
 type cleanRound struct {
-	m       offsetMap
-	marks   offsetMarks
-	memory  int64 // bytes that the map may take
-	load    float64
-	workers int    // goroutines: see cleanDrive; 0: none beside this one, for tests to repeat
-	out     []byte // batches that wait to be written
-	// pace is told of bytes that were read or written, and may wait; an error ends the round.
+	m          offsetMap
+	marks      offsetMarks
+	memory     int64 // the limit of the map, in bytes
+	loadFactor float64
+	workers    int    // goroutines per pass; 0 runs all on the caller's, which makes tests repeatable
+	out        []byte // the write buffer
+	// pace counts bytes read or written against the I/O limit. An error ends the round.
 	pace func(ctx context.Context, n int) error
 
-	// sparing: bytes read and written are limited, so that none is read twice to save work. See backward.go, as for the next
-	// three, by which tests choose.
-	sparing, fromBeginning, fromEnd bool
-	spoolMost                       int64
-	outputMost                      int64 // bytes of an output, by which tests have several of a group
-	sampled                         cleanSample
-	spool                           *cleanSpool // batches that the first pass made for the second
+	// ioLimited rules out the backward pass, which does more I/O. The next four fields are for tests, and forceForward
+	// also for previews.
+	ioLimited, forceForward, forceBackward bool
+	spoolLimit                             int64
+	outputLimit                            int64 // splits the output of a group into segments of this size
+	sampled                                sample
+	spool                                  *spool // batches that the first pass filtered for the second
 
-	pipe       cleanPipe
+	buffers    passBuffers
 	ctx        context.Context
 	l          Log
 	cfg        *storage.Config
 	now        int64
-	segs       []*storage.Segment // the log's when the round began
+	segs       []*storage.Segment // the log's segments when the round began
 	compaction *storage.Compaction
 	stats      Stats
 }
 
 // Stats say what a cleaning did.
 type Stats struct {
-	From, To          Offset // the dirty part that it took in
-	Keys              int    // distinct ones in that part
-	MapFull           bool   // the map took no more, so that the rest is for the next round
+	From, To          Offset // the dirty section that it covered
+	Keys              int    // distinct keys in that section
+	MapFull           bool   // the map filled up, so the next round cleans the rest
 	BytesRead         int64  // of both passes
 	BytesBefore       int64  // of the segments that were replaced
-	BytesAfter        int64  // of those that took their place
+	BytesAfter        int64  // of their replacements
 	RecordsBefore     int64
 	RecordsAfter      int64
 	Segments, Outputs int
 }
 
-// cleanWriteBytes is how much waits to be written at once.
-const cleanWriteBytes = 256 << 10
+// writeBufferBytes is the size of one write.
+const writeBufferBytes = 256 << 10
 
-// run cleans l from first, where its dirty part begins, up to limit, the base of a segment that must stay as it is. It returns up to
-// where the log is clean now. ErrCleaningAborted: nothing more could be done, and nothing is wrong.
+// run cleans the dirty section [first, limit) of l, where limit is the base offset of the first uncleanable segment. It
+// returns the offset up to which the log is now clean. storage.ErrCleaningAborted means that the log changed meanwhile,
+// and is no failure.
 func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now int64) (Offset, Stats, error) {
 	compaction, err := l.BeginCompaction(limit)
 	if err != nil {
@@ -68,10 +70,10 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 	c.compaction, c.segs = compaction, compaction.Segments
 	c.ctx, c.l, c.cfg, c.now, c.stats = ctx, l, new(l.Config()), now, Stats{From: first}
 	if c.out == nil {
-		c.out = make([]byte, 0, cleanWriteBytes)
+		c.out = make([]byte, 0, writeBufferBytes)
 	}
 	defer func() {
-		for _, w := range c.pipe.workers {
+		for _, w := range c.buffers.workers {
 			w.spooled.forget()
 		}
 		c.spool.close()
@@ -85,7 +87,7 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 	if end <= first {
 		return first, c.stats, nil
 	}
-	txns := newCleanTxns()
+	txns := newTxnTracker()
 	legacyHorizon, err := c.legacyHorizon(first)
 	if err != nil {
 		return 0, c.stats, err
@@ -100,8 +102,8 @@ func (c *cleanRound) run(ctx context.Context, l Log, first, limit Offset, now in
 	return end, c.stats, nil
 }
 
-// below returns the segments with offsets in [from, to), by their bases.
-func (c *cleanRound) below(from, to Offset) []*storage.Segment {
+// segmentsIn returns the segments that overlap [from, to).
+func (c *cleanRound) segmentsIn(from, to Offset) []*storage.Segment {
 	first, last := 0, 0
 	for i, s := range c.segs {
 		if s.BaseOffset() <= from {
@@ -124,20 +126,20 @@ func (c *cleanRound) nextBase(s *storage.Segment) Offset {
 	return c.l.EndOffset()
 }
 
-// fillMap notes the last offset of every key in [first, limit), or up to where the map is full.
+// fillMap maps each key in [first, limit) to its last offset. It stops when the map is full.
 func (c *cleanRound) fillMap(first, limit Offset) error {
-	c.pipe.make(c.workers)
+	c.buffers.allocate(c.workers)
 	reset := func() {
-		c.m.reset(c.memory, c.load, int64(limit-first))
+		c.m.reset(c.memory, c.loadFactor, int64(limit-first))
 		c.marks.reset(first, limit)
 		c.m.latest = first - 1
 	}
 	reset()
-	c.sampled = c.sample(c.below(first, limit))
+	c.sampled = c.takeSample(c.segmentsIn(first, limit))
 	switch err := c.fillMapBackward(first, limit); {
 	case err == nil:
 		return nil
-	case !errors.Is(err, errBackward):
+	case !errors.Is(err, errUseForwardPass):
 		return err
 	}
 	c.spool.close()
@@ -146,9 +148,9 @@ func (c *cleanRound) fillMap(first, limit Offset) error {
 	return c.fillMapForward(first, limit)
 }
 
-// judgeDirty judges the entries of the dirty part for the first pass.
-func (c *cleanRound) judgeDirty(first, limit Offset) func(e record.Entry, v *verdict) (bool, error) {
-	txns := newCleanTxns()
+// classifyDirty returns the classify step of the first pass.
+func (c *cleanRound) classifyDirty(first, limit Offset) func(e record.Entry, v *verdict) (bool, error) {
+	txns := newTxnTracker()
 	txns.add(abortedWithin(c.segs, first, limit))
 	var markers record.Reader
 	return func(e record.Entry, v *verdict) (bool, error) {
@@ -170,15 +172,15 @@ func (c *cleanRound) judgeDirty(first, limit Offset) func(e record.Entry, v *ver
 }
 
 func (c *cleanRound) fillMapForward(first, limit Offset) error {
-	return c.pass(c.below(first, limit), cleanSteps{
-		begin: func(*storage.Segment) {},
-		judge: c.judgeDirty(first, limit),
-		work: func(w *cleanWorker, u *cleanUnit, e *cleanEntry, most int) {
+	return c.pass(c.segmentsIn(first, limit), passSteps{
+		begin:    func(*storage.Segment) {},
+		classify: c.classifyDirty(first, limit),
+		work: func(w *worker, u *chunk, e *chunkEntry, decompressMax int) {
 			if e.skip || e.large {
 				return
 			}
 			e.keysAt = len(u.keys)
-			e.err = w.eachKey(u.entry(e), most, func(key []byte, o Offset, tombstone bool) bool {
+			e.err = w.eachKey(u.entry(e), decompressMax, func(key []byte, o Offset, tombstone bool) bool {
 				u.keys = append(u.keys, c.m.hashed(key, o, tombstone))
 				return true
 			})
@@ -186,18 +188,18 @@ func (c *cleanRound) fillMapForward(first, limit Offset) error {
 				u.keys, e.keys, e.err, e.large = u.keys[:e.keysAt], 0, nil, true
 			}
 		},
-		use: func(w *cleanWorker, u *cleanUnit) error {
+		commit: func(w *worker, u *chunk) error {
 			for i := range u.entries {
 				e := &u.entries[i]
 				full := false
 				switch {
 				case e.skip:
 				case e.large && e.err == nil:
-					if full, e.err = c.noteLarge(w, u.entry(e), first); e.err != nil {
+					if full, e.err = c.addLargeEntry(w, u.entry(e), first); e.err != nil {
 						return c.entryError(u, e, e.err)
 					}
 				default:
-					full = c.note(w, u.keys[e.keysAt:e.keysAt+e.keys], first)
+					full = c.addKeys(w, u.keys[e.keysAt:e.keysAt+e.keys], first)
 				}
 				if full {
 					c.stats.MapFull = true
@@ -208,7 +210,7 @@ func (c *cleanRound) fillMapForward(first, limit Offset) error {
 				}
 				c.m.latest = u.entry(e).LastOffset()
 			}
-			if u.ends {
+			if u.endsSegment {
 				c.m.latest = c.nextBase(u.s) - 1
 			}
 			return nil
@@ -216,14 +218,15 @@ func (c *cleanRound) fillMapForward(first, limit Offset) error {
 	})
 }
 
-// note puts records into the map, and marks what they supersede; full: the map takes no more, and latest is the last that it took.
-func (c *cleanRound) note(w *cleanWorker, keys []hashedKey, first Offset) (full bool) {
+// addKeys adds keys to the map, and marks the records that they supersede. If the map fills up, c.m.latest is the last
+// offset added.
+func (c *cleanRound) addKeys(w *worker, keys []hashedKey, first Offset) (full bool) {
 	for len(keys) > 0 {
-		some := keys[:min(len(keys), warmKeys)]
-		keys = keys[len(some):]
-		w.sum += c.m.warm(some)
-		for i := range some {
-			k := &some[i]
+		group := keys[:min(len(keys), prefetchKeys)]
+		keys = keys[len(group):]
+		w.prefetched += c.m.prefetch(group)
+		for i := range group {
+			k := &group[i]
 			if k.offset < first {
 				continue
 			}
@@ -248,38 +251,39 @@ func (c *cleanRound) note(w *cleanWorker, keys []hashedKey, first Offset) (full 
 	return false
 }
 
-// noteLarge is note of an entry that was left until now.
-func (c *cleanRound) noteLarge(w *cleanWorker, e record.Entry, first Offset) (full bool, err error) {
-	some := w.keys[:0]
-	err = w.eachKey(e, inflateMax, func(key []byte, o Offset, tombstone bool) bool {
-		if some = append(some, c.m.hashed(key, o, tombstone)); len(some) == warmKeys {
-			full = c.note(w, some, first)
-			some = some[:0]
+// addLargeEntry is addKeys for an entry that was deferred to the commit step.
+func (c *cleanRound) addLargeEntry(w *worker, e record.Entry, first Offset) (full bool, err error) {
+	group := w.keys[:0]
+	err = w.eachKey(e, decompressedBatchMax, func(key []byte, o Offset, tombstone bool) bool {
+		if group = append(group, c.m.hashed(key, o, tombstone)); len(group) == prefetchKeys {
+			full = c.addKeys(w, group, first)
+			group = group[:0]
 		}
 		return !full
 	})
-	return full || c.note(w, some, first), err
+	return full || c.addKeys(w, group, first), err
 }
 
-// eachKey hands out the keys of an entry's records until do says false; views. A record whose offset lies outside of its batch is passed
-// over, since it might pass for another one: it supersedes none, and stays (record.ErrStrayOffset).
-func (w *cleanWorker) eachKey(e record.Entry, most int, do func(key []byte, o Offset, tombstone bool) bool) error {
+// eachKey calls do with the key of each record until it returns false. A key is valid only during the call. A record
+// whose offset lies outside its batch could be mistaken for another. It is skipped, so it supersedes nothing and is
+// retained (record.ErrStrayOffset).
+func (w *worker) eachKey(e record.Entry, decompressMax int, do func(key []byte, o Offset, tombstone bool) bool) error {
 	if e.Magic() == 2 {
-		defer w.skim.Close()
-		if err := w.skim.Reset(e.Batch(), most); err != nil {
+		defer w.scanner.Close()
+		if err := w.scanner.Reset(e.Batch(), decompressMax); err != nil {
 			return err
 		}
-		for w.skim.Next() {
-			if o := w.skim.Offset(); o < e.BaseOffset() || o > e.LastOffset() {
+		for w.scanner.Next() {
+			if o := w.scanner.Offset(); o < e.BaseOffset() || o > e.LastOffset() {
 				continue
 			}
-			if !do(w.skim.Key(), w.skim.Offset(), w.skim.Tombstone()) {
+			if !do(w.scanner.Key(), w.scanner.Offset(), w.scanner.Tombstone()) {
 				return nil
 			}
 		}
-		return w.skim.Err()
+		return w.scanner.Err()
 	}
-	if err := w.reader.ResetEntry(e, most); err != nil {
+	if err := w.reader.ResetEntry(e, decompressMax); err != nil {
 		return err
 	}
 	for w.reader.Next() {
@@ -291,12 +295,12 @@ func (w *cleanWorker) eachKey(e record.Entry, most int, do func(key []byte, o Of
 	return w.reader.Err()
 }
 
-// expired tells whether a batch's delete horizon has passed and every replica holds the batch.
+// expired reports whether a batch's delete horizon has passed and every replica holds the batch.
 func (c *cleanRound) expired(b record.Batch) bool {
 	return b.HasDeleteHorizon() && b.BaseTimestamp() <= c.now && b.LastOffset() < c.compaction.ReplicatedOffset
 }
 
-// horizon is until when tombstones that survive this cleaning stay.
+// horizon returns the delete horizon for tombstones that survive this cleaning.
 func (c *cleanRound) horizon() int64 {
 	if c.cfg.DeleteRetentionMs > math.MaxInt64-c.now {
 		return math.MaxInt64
@@ -304,9 +308,10 @@ func (c *cleanRound) horizon() int64 {
 	return c.now + c.cfg.DeleteRetentionMs
 }
 
-// legacyHorizon is the file time up to which segments lose tombstones of formats 0 and 1, in which no horizon can be written.
+// legacyHorizon returns the modification time up to which segments lose their tombstones of formats 0 and 1. These
+// formats have no field for a delete horizon.
 func (c *cleanRound) legacyHorizon(first Offset) (int64, error) {
-	clean := c.below(0, first)
+	clean := c.segmentsIn(0, first)
 	if len(clean) == 0 || clean[0].BaseOffset() >= first {
 		return 0, nil
 	}
@@ -314,11 +319,11 @@ func (c *cleanRound) legacyHorizon(first Offset) (int64, error) {
 	return ms - c.cfg.DeleteRetentionMs, err
 }
 
-// group cuts the segments below end into runs, each of which becomes one segment: by the sizes that they have before cleaning.
+// group divides the segments below end into groups that each become one segment, by their sizes before cleaning.
 func (c *cleanRound) group(end, limit Offset) (groups [][]*storage.Segment, err error) {
 	var g []*storage.Segment
 	var bytes, offsets, times int64
-	segs := c.below(0, end)
+	segs := c.segmentsIn(0, end)
 	for i, s := range segs {
 		size := s.Size()
 		ix, tx, err := s.IndexSizes()
@@ -329,8 +334,8 @@ func (c *cleanRound) group(end, limit Offset) (groups [][]*storage.Segment, err 
 		if i+1 < len(segs) {
 			last = segs[i+1].BaseOffset() - 1
 		}
-		most := int64(c.cfg.IndexBytesMax)
-		if len(g) > 0 && (bytes+size > int64(c.cfg.SegmentBytes) || offsets+ix > most || times+tx > most ||
+		indexMax := int64(c.cfg.IndexBytesMax)
+		if len(g) > 0 && (bytes+size > int64(c.cfg.SegmentBytes) || offsets+ix > indexMax || times+tx > indexMax ||
 			size > 0 && last-g[0].BaseOffset() > math.MaxInt32) {
 			groups = append(groups, g)
 			g, bytes, offsets, times = nil, 0, 0, 0
@@ -344,9 +349,9 @@ func (c *cleanRound) group(end, limit Offset) (groups [][]*storage.Segment, err 
 	return groups, nil
 }
 
-// rewriteAll copies what is wanted of each group into new segments, and puts those in its place.
-func (c *cleanRound) rewriteAll(groups [][]*storage.Segment, txns *cleanTxns, end Offset, legacyHorizon int64) error {
-	commits := newCleanCommits(c.workers > 0)
+// rewriteAll copies the retained records of each group into new segments, and swaps them into the log.
+func (c *cleanRound) rewriteAll(groups [][]*storage.Segment, txns *txnTracker, end Offset, legacyHorizon int64) error {
+	commits := newCommitter(c.workers > 0)
 	for _, g := range groups {
 		p, err := c.rewrite(g, txns, end, legacyHorizon)
 		if err != nil {
@@ -363,9 +368,11 @@ func (c *cleanRound) rewriteAll(groups [][]*storage.Segment, txns *cleanTxns, en
 	return commits.wait(&c.stats)
 }
 
-// rewrite copies what is wanted of a group's segments into new ones. Also with an error, what it returns is to be removed or committed.
-func (c *cleanRound) rewrite(g []*storage.Segment, txns *cleanTxns, end Offset, legacyHorizon int64) (*cleanPass, error) {
-	p := &cleanPass{cleanRound: c, group: g, txns: txns, end: end, last: c.compaction.LastRecords(), pacer: cleanPacer{ctx: c.ctx}}
+// rewrite copies the retained records of one group. The caller must commit or remove the returned pass, even after an
+// error.
+func (c *cleanRound) rewrite(g []*storage.Segment, txns *txnTracker, end Offset, legacyHorizon int64) (*copyPass, error) {
+	p := &copyPass{cleanRound: c, group: g, txns: txns, end: end,
+		last: c.compaction.LastRecords(), pacer: pacer{ctx: c.ctx}}
 	if err := p.begin(g[0].BaseOffset()); err != nil {
 		return p, err
 	}
@@ -381,14 +388,14 @@ func (c *cleanRound) rewrite(g []*storage.Segment, txns *cleanTxns, end Offset, 
 		p.modified, times[s] = ms, ms
 		p.before += s.Size()
 	}
-	err := c.pass(g, cleanSteps{
+	err := c.pass(g, passSteps{
 		begin: func(s *storage.Segment) {
 			txns.add(abortedWithin(c.segs, s.BaseOffset(), c.nextBase(s)))
 			p.keepsLegacyTombstones = times[s] > legacyHorizon
 		},
-		judge: p.judge,
-		work:  p.work,
-		use:   p.use,
+		classify: p.classify,
+		work:     p.work,
+		commit:   p.write,
 	})
 	if err == nil {
 		err = p.outs[len(p.outs)-1].Flush()
@@ -397,7 +404,7 @@ func (c *cleanRound) rewrite(g []*storage.Segment, txns *cleanTxns, end Offset, 
 }
 
 // add counts a group that was replaced.
-func (s *Stats) add(p *cleanPass) {
+func (s *Stats) add(p *copyPass) {
 	s.BytesBefore += p.before
 	s.BytesAfter += p.after
 	s.RecordsBefore += p.seen
@@ -415,5 +422,5 @@ func abortf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", storage.ErrCleaningAborted, fmt.Sprintf(format, args...))
 }
 
-// inflateMax bounds the decompressed size of one batch.
-const inflateMax = 256 << 20
+// decompressedBatchMax bounds the decompressed size of one batch.
+const decompressedBatchMax = 256 << 20

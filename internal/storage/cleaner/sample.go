@@ -6,29 +6,29 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A cleanSample is what a look at some batches of the dirty part says of how to clean it. The looks are spread over it: the first batch
-// of a segment each. So the same log is cleaned in the same way, whoever is fast and whoever is slow.
-type cleanSample struct {
-	compressed bool // more of them are than are not
-	// zstdLevel is at which zstd batches are made again; 0 is Kafka's default. It is that of zstdFast where what that makes of the samples
-	// is hardly larger; it takes three quarters of the time.
+// A sample describes the first batches of evenly spaced dirty segments. It does not depend on timing, so the same log
+// is always cleaned in the same way.
+type sample struct {
+	compressed bool // most sampled batches are compressed
+	// zstdLevel is the level for rebuilt zstd batches; 0 is Kafka's default. It is zstdFast, which saves a quarter of
+	// the time, if that makes the samples hardly larger.
 	zstdLevel int
 }
 
 const (
 	sampleBatches = 8
-	// sampleBytes of the inflated records of a batch are compressed to see what becomes of them.
+	// sampleBytes of each decompressed batch are compressed at both levels.
 	sampleBytes    = 32 << 10
-	sampleBatchMax = 1 << 20 // larger ones are passed over
+	sampleBatchMax = 1 << 20 // larger batches are skipped
 
 	zstdFast = 1
 	// zstdFastTolerance is how much larger, in percent, the output of zstdFast may be.
 	zstdFastTolerance = 2
 )
 
-// sample looks at segments.
-func (c *cleanRound) sample(segs []*storage.Segment) (s cleanSample) {
-	var zstd [][]byte // inflated
+// takeSample reads up to sampleBatches batches of segs.
+func (c *cleanRound) takeSample(segs []*storage.Segment) (s sample) {
+	var zstd [][]byte // decompressed
 	step := max(1, (len(segs)+sampleBatches-1)/sampleBatches)
 	looked, compressed := 0, 0
 	for i := 0; i < len(segs); i += step {
@@ -50,7 +50,7 @@ func (c *cleanRound) sample(segs []*storage.Segment) (s cleanSample) {
 	}
 	s.compressed = compressed*2 > looked
 	if c.cfg.Recompress && c.cfg.Codec == record.Zstd && !record.IsDefaultZstd(c.cfg.CompressionLevel) {
-		s.zstdLevel = c.cfg.CompressionLevel // the topic's own
+		s.zstdLevel = c.cfg.CompressionLevel // the topic's compression.zstd.level
 		return s
 	}
 	fast, usual := 0, 0
@@ -69,8 +69,8 @@ func (c *cleanRound) sample(segs []*storage.Segment) (s cleanSample) {
 	return s
 }
 
-// level is at which a batch is compressed again, for Skim.
-func (s *cleanSample) level(b record.Batch) int {
+// level returns the compression level at which b is rebuilt.
+func (s *sample) level(b record.Batch) int {
 	if b.Codec() == record.Zstd {
 		return s.zstdLevel
 	}

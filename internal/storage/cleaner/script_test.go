@@ -103,7 +103,7 @@ func (s *cleanScript) run(d *datadriven.TestData) string {
 		if !p.Due {
 			return p.Why + "\n"
 		}
-		round := cleanRound{memory: (n("keys", 1000) + 2) * mapSlotSize, load: 1}
+		round := cleanRound{memory: (n("keys", 1000) + 2) * mapSlotSize, loadFactor: 1}
 		end, stats, err := round.run(s.t.Context(), s.l, p.First, p.Limit, n("now", 0))
 		if err != nil {
 			return fail(err)

@@ -12,39 +12,40 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A cleanSpool keeps batches that were made again in the first pass of a cleaning for the second, which then does not inflate theirs
-// again. What is in it is a hint: a batch that is missing, or that is not what is expected, is made when its turn comes.
+// A spool holds the batches that the backward pass has filtered, so that the second pass need not decompress them
+// again. It is only a cache: the second pass rebuilds a batch that is missing or does not match.
 //
-// Its file has no name: it is unlinked as soon as it is made, so that nothing is left of it however the process ends. Should the process
-// end between the two, whoever opens the log removes it by its suffix, .deleted, as Kafka does. It is never fsynced.
+// Its file is never fsynced, and is unlinked as soon as it is created. If the process dies in between, Quire or Kafka
+// removes it at the next start because of its suffix, .deleted.
 //
-// It is a heap of blocks, each the batches of one backUnit one after another, ascending. It takes at most spoolBytesMax, and no more
-// than 1/spoolShare of the room that the volume has; a write that fails for lack of room ends the writing.
-type cleanSpool struct {
+// The file is a sequence of blocks, each with the batches of one backwardChunk in offset order. It takes at most
+// spoolBytesMax, and at most 1/spoolShare of the volume's free space. A full disk stops the spooling.
+type spool struct {
 	f      vfs.File
-	most   int64
-	blocks []spoolBlock // ascending; set by whoever has the unit of that number, read in the second pass
+	limit  int64
+	blocks []spoolBlock // by chunk; each is set by the worker of that chunk, and read in the second pass
 
-	// mu guards the fields below. It is a leaf.
+	// mu guards the fields below. No lock is taken under it.
 	mu   lock.Mutex
 	size int64
 	full bool
 }
 
-// A spoolBlock is where the batches of a unit are; size 0: nowhere.
+// A spoolBlock locates the batches of a chunk. Its size is 0 if none were spooled.
 type spoolBlock struct {
-	first     Offset // of the unit's batches, spooled or not, the base offset of the first
+	first     Offset // the base offset of the chunk's first batch, spooled or not
 	pos, size uint32
 }
 
 const (
 	spoolSuffix   = ".spool"
-	spoolBytesMax = 1 << 30 // below what a uint32 holds
+	spoolBytesMax = 1 << 30 // fits a uint32
 	spoolShare    = 16
 )
 
-// newCleanSpool makes an empty spool for so many units of the log at a place. most, unless 0, bounds it further.
-func newCleanSpool(at *logfile.Dir, base Offset, units int, most int64) (*cleanSpool, error) {
+// newSpool creates an empty spool for a number of chunks in a log's directory. A limit other than 0 replaces
+// spoolBytesMax.
+func newSpool(at *logfile.Dir, base Offset, chunks int, limit int64) (*spool, error) {
 	usage, err := at.FS.Usage(at.Name())
 	if err != nil {
 		return nil, err
@@ -57,27 +58,27 @@ func newCleanSpool(at *logfile.Dir, base Offset, units int, most int64) (*cleanS
 	if err := at.FS.Remove(name); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	if most == 0 {
-		most = spoolBytesMax
+	if limit == 0 {
+		limit = spoolBytesMax
 	}
-	return &cleanSpool{f: f, most: min(most, usage.Usable/spoolShare), blocks: make([]spoolBlock, units)}, nil
+	return &spool{f: f, limit: min(limit, usage.Usable/spoolShare), blocks: make([]spoolBlock, chunks)}, nil
 }
 
-// close gives the spool's room back. nil is a spool, too, without anything in it.
-func (s *cleanSpool) close() {
+// close frees the spool's disk space. A nil spool is empty.
+func (s *spool) close() {
 	if s != nil {
-		_ = s.f.Close() // nothing in it is wanted
+		_ = s.f.Close() // its content is no longer needed
 	}
 }
 
-// put writes the batches of unit n. Without room for them it forgets them, and all that follow.
-func (s *cleanSpool) put(n int, b []byte) error {
+// put writes the batches of chunk n. Once the spool is full, it discards them and all later ones.
+func (s *spool) put(n int, b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
 	s.mu.Lock()
 	pos := s.size
-	if s.full = s.full || pos+int64(len(b)) > s.most; !s.full {
+	if s.full = s.full || pos+int64(len(b)) > s.limit; !s.full {
 		s.size += int64(len(b))
 	}
 	full := s.full
@@ -98,17 +99,17 @@ func (s *cleanSpool) put(n int, b []byte) error {
 	return nil
 }
 
-// A spoolReader reads a spool's batches, in ascending order without much ado.
+// A spoolReader looks up spooled batches. Ascending lookups read each block once.
 type spoolReader struct {
-	of    *cleanSpool // what rest is of
-	n     int         // which block
-	asked Offset      // for what it was asked last
+	of    *spool // the spool of the loaded block
+	n     int    // the index of the loaded block
+	asked Offset // the base offset of the last lookup
 	buf   []byte
-	rest  []byte // of the block, what lies beyond that
+	rest  []byte // the part of the block after that lookup
 }
 
-// find returns what was made of the batch at base in s, with so many records; nil if that is not there. A view until the next call.
-func (r *spoolReader) find(s *cleanSpool, base Offset, records int) record.Batch {
+// find returns the spooled batch with this base offset and number of records, or nil. It is valid until the next call.
+func (r *spoolReader) find(s *spool, base Offset, records int) record.Batch {
 	if s == nil {
 		return nil
 	}
@@ -143,7 +144,7 @@ func (r *spoolReader) find(s *cleanSpool, base Offset, records int) record.Batch
 }
 
 // load reads block n.
-func (r *spoolReader) load(s *cleanSpool, n int) bool {
+func (r *spoolReader) load(s *spool, n int) bool {
 	r.of = nil
 	block := &s.blocks[n]
 	if cap(r.buf) < int(block.size) {
@@ -158,9 +159,9 @@ func (r *spoolReader) load(s *cleanSpool, n int) bool {
 	return true
 }
 
-// forget gives up what is of a spool that is closed, and a large buffer.
+// forget drops the reference to a closed spool, and a large buffer.
 func (r *spoolReader) forget() {
-	if r.of, r.rest = nil, nil; cap(r.buf) > cleanKeepMax {
+	if r.of, r.rest = nil, nil; cap(r.buf) > reusedBufferMax {
 		r.buf = nil
 	}
 }

@@ -9,36 +9,36 @@ import (
 	"github.com/quire-log/quire/internal/storage/index"
 )
 
-// cleanTxns follows the transactions of a log while its batches are read in order, and tells whose data was aborted and which
-// markers have nothing left to say.
+// A txnTracker follows transactions while batches are read in order. It finds aborted data, and markers whose
+// transaction has no data left.
 //
-// An abort's marker is wanted as long as a batch of its transaction is met before it; a commit's, as long as a batch of its producer
-// is. Both then go in two steps, like tombstones: see cleanPass.
-type cleanTxns struct {
+// A marker is needed while a batch of its transaction precedes it. After that it is removed in two steps, like a
+// tombstone; see copyPass.
+type txnTracker struct {
 	waiting   []index.AbortedTxn // aborted, and not begun yet; by first offset
 	aborting  map[int64]*abortingTxn
-	committed map[int64]bool // producers of which a batch of a transaction was met that was not aborted
+	committed map[int64]bool // producers with a transactional batch that was not aborted, since their last marker
 }
 
 type abortingTxn struct {
-	txn index.AbortedTxn
-	met bool // a batch of it was read
+	txn     index.AbortedTxn
+	hasData bool // a batch of it was read
 }
 
-func newCleanTxns() *cleanTxns {
-	return &cleanTxns{aborting: map[int64]*abortingTxn{}, committed: map[int64]bool{}}
+func newTxnTracker() *txnTracker {
+	return &txnTracker{aborting: map[int64]*abortingTxn{}, committed: map[int64]bool{}}
 }
 
-// add tells of aborted transactions that overlap what is read next. One may be told of again.
-func (t *cleanTxns) add(txns []index.AbortedTxn) {
+// add registers the aborted transactions that overlap the next range to be read. Duplicates are allowed.
+func (t *txnTracker) add(txns []index.AbortedTxn) {
 	for _, a := range txns {
 		i := sort.Search(len(t.waiting), func(i int) bool { return t.waiting[i].FirstOffset > a.FirstOffset })
 		t.waiting = slices.Insert(t.waiting, i, a)
 	}
 }
 
-// begin lets the transactions begin whose first offset is reached.
-func (t *cleanTxns) begin(reached Offset) {
+// begin activates the aborted transactions that start at or before reached.
+func (t *txnTracker) begin(reached Offset) {
 	for len(t.waiting) > 0 && t.waiting[0].FirstOffset <= reached {
 		a := t.waiting[0]
 		t.waiting = t.waiting[1:]
@@ -48,28 +48,28 @@ func (t *cleanTxns) begin(reached Offset) {
 	}
 }
 
-// data notes a batch of data, and tells whether it was aborted.
-func (t *cleanTxns) data(b record.Batch) (aborted bool) {
+// data records a data batch, and reports whether it was aborted.
+func (t *txnTracker) data(b record.Batch) (aborted bool) {
 	t.begin(b.LastOffset())
 	if !b.IsTransactional() {
 		return false
 	}
 	if a := t.aborting[b.ProducerID()]; a != nil {
-		a.met = true
+		a.hasData = true
 		return true
 	}
 	t.committed[b.ProducerID()] = true
 	return false
 }
 
-// marker notes a control batch, and tells whether it could go because nothing is left of its transaction. Of an abort that is
-// still wanted, it returns the entry for the transaction index.
-func (t *cleanTxns) marker(b record.Batch, r *record.Reader) (idle bool, wanted *index.AbortedTxn, err error) {
+// marker records a control batch, and reports whether its transaction has no data left. For an abort marker that is
+// still needed, it returns the entry for the transaction index.
+func (t *txnTracker) marker(b record.Batch, r *record.Reader) (idle bool, wanted *index.AbortedTxn, err error) {
 	t.begin(b.LastOffset())
 	if b.Count() == 0 {
 		return true, nil, nil // it was cleaned before
 	}
-	if err := r.Reset(b, inflateMax); err != nil {
+	if err := r.Reset(b, decompressedBatchMax); err != nil {
 		return false, nil, err
 	}
 	if !r.Next() {
@@ -84,7 +84,7 @@ func (t *cleanTxns) marker(b record.Batch, r *record.Reader) (idle bool, wanted 
 	case record.ControlAbort:
 		a := t.aborting[id]
 		delete(t.aborting, id)
-		if a != nil && a.met {
+		if a != nil && a.hasData {
 			return false, &a.txn, nil
 		}
 		return true, nil, nil

@@ -263,7 +263,7 @@ func (f segmentFile) findTime(ms int64) (storage.TimestampOffset, error) {
 			return storage.NoOffset, err
 		}
 		at := storage.TimestampOffset{LeaderEpoch: e.LeaderEpoch()}
-		at.Offset, at.Timestamp, err = e.FindTime(from, ms, record.DefaultInflateMax)
+		at.Offset, at.Timestamp, err = e.FindTime(from, ms, record.DefaultDecompressMax)
 		if logfile.PutBuffer(buf); err != nil || at.Offset >= 0 {
 			return at, err
 		}
