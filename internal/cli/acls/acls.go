@@ -26,7 +26,7 @@ func aclsParser() *jopt.Parser {
 		return "Host from which principals listed in --" + verb + "-principal will " + other
 	}
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: address},
+		client.ServerOption(address),
 		jopt.Option{Name: "bootstrap-controller", Arg: jopt.RequiredArg, ArgName: "controller to connect to", Help: address},
 		jopt.Option{Name: "command-config", Arg: jopt.OptionalArg, ArgName: "command-config", Help: "A property file containing configs to be passed to Admin Client."},
 		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "topic to which ACLs should be added or removed. A value of '*' indicates ACL should apply to all topics."},
@@ -74,11 +74,8 @@ func Run(env command.Env, args []string) int {
 
 func parseAcls(env command.Env, args []string) (*jopt.OptionSet, error) {
 	parser := aclsParser()
-	set, err := parser.Parse(args)
+	set, err := parser.ParseCommandOrUsage(env, args, aclsPurpose)
 	if err != nil {
-		return nil, parser.Usage("%s", err.Error())
-	}
-	if err := set.HelpOrVersion(env, args, aclsPurpose); err != nil {
 		return nil, err
 	}
 	switch servers, controllers := set.Has("bootstrap-server"), set.Has("bootstrap-controller"); {
@@ -87,13 +84,7 @@ func parseAcls(env command.Env, args []string) (*jopt.OptionSet, error) {
 	case !servers && !controllers:
 		return nil, parser.Usage("One of --bootstrap-server or --bootstrap-controller must be specified")
 	}
-	actions := 0
-	for _, action := range []string{"list", "add", "remove"} {
-		if set.Has(action) {
-			actions++
-		}
-	}
-	if actions != 1 {
+	if set.CountOf("list", "add", "remove") != 1 {
 		return nil, parser.Usage("Command must include exactly one action: --list, --add, --remove. ")
 	}
 	for _, row := range [][]string{

@@ -40,11 +40,8 @@ func DelegationTokens(env command.Env, args []string) int {
 }
 
 func delegationTokens(env command.Env, args []string) error {
-	set, err := delegationTokensParser().Parse(args)
+	set, err := delegationTokensParser().ParseCommand(env, args, delegationTokensPurpose)
 	if err != nil {
-		return err
-	}
-	if err := set.HelpOrVersion(env, args, delegationTokensPurpose); err != nil {
 		return err
 	}
 	if err := checkDelegationTokens(set); err != nil {
@@ -70,13 +67,7 @@ func checkDelegationTokens(set *jopt.OptionSet) error {
 	if err := set.Require("bootstrap-server", "command-config"); err != nil {
 		return err
 	}
-	actions := 0
-	for _, action := range []string{"create", "renew", "expire", "describe"} {
-		if set.Has(action) {
-			actions++
-		}
-	}
-	if actions != 1 {
+	if set.CountOf("create", "renew", "expire", "describe") != 1 {
 		return set.Parser.Usage("Command must include exactly one action: --create, --renew, --expire or --describe")
 	}
 	for _, row := range [][]string{{"create", "max-life-time-period"}, {"renew", "hmac", "renew-time-period"}, {"expire", "hmac", "expiry-time-period"}} {

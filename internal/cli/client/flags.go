@@ -8,6 +8,16 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
+// ServerOption is --bootstrap-server as most of Kafka's tools declare it. Their help texts differ.
+func ServerOption(help string) jopt.Option {
+	return jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: help}
+}
+
+// AdminConfigOption is --command-config of a tool with an admin client. The tools describe its argument differently.
+func AdminConfigOption(argName string) jopt.Option {
+	return jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: argName, Help: "Property file containing configs to be passed to Admin Client."}
+}
+
 // CheckServers refuses a list of addresses of which one has no port.
 func CheckServers(parser *jopt.Parser, servers string) error {
 	if strings.TrimSpace(servers) == "" {
@@ -40,6 +50,14 @@ func PropertiesFromFlag(s *jopt.OptionSet, option string) (Properties, error) {
 	path, ok, err := s.Text(option)
 	if err != nil || !ok {
 		return Properties{}, err
+	}
+	return LoadProperties(path)
+}
+
+// OptionalProperties is LoadProperties, except that an empty path gives no properties.
+func OptionalProperties(path string) (Properties, error) {
+	if path == "" {
+		return Properties{}, nil
 	}
 	return LoadProperties(path)
 }

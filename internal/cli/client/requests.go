@@ -1,6 +1,7 @@
 package client
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +23,25 @@ func (a *Admin) DescribeCluster(endpoints int8, fenced bool) (*kmsg.DescribeClus
 	return resp, nil
 }
 
+// ByTopic yields each topic with its partition numbers, both in the order of their first appearance.
+func ByTopic(partitions []TopicPartition) iter.Seq2[string, []int32] {
+	return func(yield func(string, []int32) bool) {
+		var topics []string
+		numbers := map[string][]int32{}
+		for _, p := range partitions {
+			if numbers[p.Topic] == nil {
+				topics = append(topics, p.Topic)
+			}
+			numbers[p.Topic] = append(numbers[p.Topic], p.Partition)
+		}
+		for _, topic := range topics {
+			if !yield(topic, numbers[topic]) {
+				return
+			}
+		}
+	}
+}
+
 // ListOffsets asks ListOffsets about partitions. Those with an error are left out, or are the error if strict.
 func (a *Admin) ListOffsets(partitions []TopicPartition, timestamp int64, strict bool) (map[TopicPartition]int64, error) {
 	found := make(map[TopicPartition]int64, len(partitions))
@@ -29,17 +49,14 @@ func (a *Admin) ListOffsets(partitions []TopicPartition, timestamp int64, strict
 		return found, nil
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
-	for _, p := range partitions {
-		i := slices.IndexFunc(req.Topics, func(t kmsg.ListOffsetsRequestTopic) bool { return t.Topic == p.Topic })
-		if i < 0 {
-			i = len(req.Topics)
-			t := kmsg.NewListOffsetsRequestTopic()
-			t.Topic = p.Topic
-			req.Topics = append(req.Topics, t)
+	for topic, numbers := range ByTopic(partitions) {
+		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for _, number := range numbers {
+			part := kmsg.NewListOffsetsRequestTopicPartition()
+			part.Partition, part.Timestamp = number, timestamp
+			t.Partitions = append(t.Partitions, part)
 		}
-		part := kmsg.NewListOffsetsRequestTopicPartition()
-		part.Partition, part.Timestamp = p.Partition, timestamp
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
+		req.Topics = append(req.Topics, t)
 	}
 	resp, err := Call[*kmsg.ListOffsetsResponse](a, "listOffsets", req)
 	if err != nil {

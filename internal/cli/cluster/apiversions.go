@@ -56,11 +56,8 @@ func BrokerAPIVersions(env command.Env, args []string) int {
 }
 
 func brokerAPIVersions(env command.Env, args []string) error {
-	set, err := apiVersionsParser().Parse(args)
+	set, err := apiVersionsParser().ParseCommand(env, args, apiVersionsPurpose)
 	if err != nil {
-		return err
-	}
-	if err := set.HelpOrVersion(env, args, apiVersionsPurpose); err != nil {
 		return err
 	}
 	if err := set.Require("bootstrap-server"); err != nil {

@@ -57,12 +57,9 @@ func cluster(env command.Env, values *argparse.Values) error {
 		fmt.Fprintln(env.Stdout, "Option --config has been deprecated and will be removed in a future version. Use --command-config instead.")
 		path = values.Text("config")
 	}
-	props := client.Properties{}
-	if path != "" {
-		var err error
-		if props, err = client.LoadProperties(path); err != nil {
-			return err
-		}
+	props, err := client.OptionalProperties(path)
+	if err != nil {
+		return err
 	}
 	admin, err := client.NewAdminFor(env, props, values.Text("bootstrap-server"), values.Text("bootstrap-controller"))
 	if err != nil {

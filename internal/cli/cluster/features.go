@@ -95,12 +95,9 @@ func features(env command.Env, values *argparse.Values) error {
 	case "feature-dependencies":
 		return release.FeatureDependencies(env, values)
 	}
-	props := client.Properties{}
-	if path := values.Text("command-config"); path != "" {
-		var err error
-		if props, err = client.LoadProperties(path); err != nil {
-			return err
-		}
+	props, err := client.OptionalProperties(values.Text("command-config"))
+	if err != nil {
+		return err
 	}
 	servers, controllers := values.Text("bootstrap-server"), values.Text("bootstrap-controller")
 	if servers == "" && controllers == "" {

@@ -20,7 +20,7 @@ const logDirsPurpose = "This tool helps to query log directory usage on the spec
 func logDirsParser() *jopt.Parser {
 	return jopt.New(
 		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "The server(s) to use for bootstrapping", Help: "REQUIRED: the server(s) to use for bootstrapping"},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "Admin client property file", Help: "Property file containing configs to be passed to Admin Client."},
+		client.AdminConfigOption("Admin client property file"),
 		jopt.Option{Name: "describe", Help: "Describe the specified log directories on the specified brokers."},
 		jopt.Option{Name: "topic-list", Arg: jopt.RequiredArg, ArgName: "Topic list", Help: "The list of topics to be queried in the form \"topic1,topic2,topic3\". All topics will be queried if no topic list is specified (default: )"},
 		jopt.Option{Name: "broker-list", Arg: jopt.RequiredArg, ArgName: "Broker list", Help: "The list of brokers to be queried in the form \"0,1,2\". All brokers in the cluster will be queried if no broker list is specified (default: )"},
@@ -31,11 +31,8 @@ func logDirsParser() *jopt.Parser {
 func LogDirs(env command.Env, args []string) int { return jopt.Exit(env, logDirs(env, args)) }
 
 func logDirs(env command.Env, args []string) error {
-	set, err := logDirsParser().Parse(args)
+	set, err := logDirsParser().ParseCommand(env, args, logDirsPurpose)
 	if err != nil {
-		return err
-	}
-	if err := set.HelpOrVersion(env, args, logDirsPurpose); err != nil {
 		return err
 	}
 	if err := set.Require("bootstrap-server", "describe"); err != nil {

@@ -24,8 +24,8 @@ var clientMetricsKeys = []struct{ option, key string }{{"interval", "interval.ms
 
 func clientMetricsParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "REQUIRED: The Kafka server to connect to."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file", Help: "Property file containing configs to be passed to Admin Client."},
+		client.ServerOption("REQUIRED: The Kafka server to connect to."),
+		client.AdminConfigOption("command config property file"),
 		jopt.Option{Name: "alter", Help: "Alter the configuration for the client metrics resource."},
 		jopt.Option{Name: "delete", Help: "Delete the configuration for the client metrics resource."},
 		jopt.Option{Name: "describe", Help: "List configurations for the client metrics resource."},
@@ -64,20 +64,11 @@ func ClientMetrics(env command.Env, args []string) int {
 
 func parseClientMetrics(env command.Env, args []string) (*jopt.OptionSet, error) {
 	parser := clientMetricsParser()
-	set, err := parser.Parse(args)
+	set, err := parser.ParseCommandOrUsage(env, args, clientMetricsPurpose)
 	if err != nil {
-		return nil, parser.Usage("%s", err.Error())
-	}
-	if err := set.HelpOrVersion(env, args, clientMetricsPurpose); err != nil {
 		return nil, err
 	}
-	actions := 0
-	for _, action := range []string{"alter", "delete", "describe", "list"} {
-		if set.Has(action) {
-			actions++
-		}
-	}
-	if actions != 1 {
+	if set.CountOf("alter", "delete", "describe", "list") != 1 {
 		return nil, parser.Usage("Command must include exactly one action: --alter, --delete, --describe or --list.")
 	}
 	if !set.Has("bootstrap-server") {

@@ -97,7 +97,7 @@ func configsParser() *jopt.Parser {
 		}
 	}
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "The Kafka servers to connect to."},
+		client.ServerOption("The Kafka servers to connect to."),
 		jopt.Option{Name: "bootstrap-controller", Arg: jopt.RequiredArg, ArgName: "controller to connect to", Help: "The Kafka controllers to connect to."},
 		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file", Help: "Property file containing configs to be passed to Admin Client. " +
 			"This is used only with --bootstrap-server option for describing and altering broker configs."},
@@ -163,11 +163,8 @@ func saysItself(e *javacompat.Exception) bool {
 }
 
 func configs(env command.Env, args []string) error {
-	set, err := configsParser().Parse(args)
+	set, err := configsParser().ParseCommand(env, args, configsPurpose)
 	if err != nil {
-		return err
-	}
-	if err := set.HelpOrVersion(env, args, configsPurpose); err != nil {
 		return err
 	}
 	c := &configsCommand{env: env, set: set}

@@ -24,31 +24,37 @@ const (
 		"\nUsers can also pass in customized properties for their formatter; more specifically, users can pass in properties keyed with 'key.deserializer.', 'value.deserializer.' and 'headers.deserializer.' prefixes to configure their deserializers."
 )
 
+// consumerOptions are those that the consumer and the share consumer have in common.
+func consumerOptions() []jopt.Option {
+	return []jopt.Option{
+		{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to consume from."},
+		{Name: "consumer-property", Arg: jopt.RequiredArg, ArgName: "consumer_prop", Help: "(DEPRECATED) Consumer config properties in the form key=value. This option will be removed in a future version. Use --command-property instead."},
+		{Name: "command-property", Arg: jopt.RequiredArg, ArgName: "consumer_prop", Help: "Consumer config properties in the form key=value."},
+		{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Consumer config properties file. Note that [command-property] takes precedence over this config."},
+		{Name: "formatter-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Config properties file to initialize the message formatter. Note that [formatter-property] takes precedence over this config."},
+		{Name: "max-messages", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "num_messages", Help: "The maximum number of messages to consume before exiting. If not set, consumption is continual."},
+		client.ServerOption("REQUIRED: The server(s) to connect to."),
+		{Name: "key-deserializer", Arg: jopt.RequiredArg, ArgName: "deserializer for keys", Help: "The name of the class to use for deserializing keys."},
+		{Name: "value-deserializer", Arg: jopt.RequiredArg, ArgName: "deserializer for values", Help: "The name of the class to use for deserializing values."},
+	}
+}
+
 func consoleConsumerParser() *jopt.Parser {
-	return jopt.New(
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to consume from."},
+	return jopt.New(append(consumerOptions(),
 		jopt.Option{Name: "include", Arg: jopt.RequiredArg, ArgName: "Java regex (String)", Help: "Regular expression specifying list of topics to include for consumption."},
 		jopt.Option{Name: "partition", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "partition", Help: "The partition to consume from. Consumption starts from the end of the partition unless '--offset' is specified."},
 		jopt.Option{Name: "offset", Arg: jopt.RequiredArg, ArgName: "consume offset", Default: "latest", Help: "The offset to consume from (a non-negative number), or 'earliest' which means from beginning, or 'latest' which means from end"},
-		jopt.Option{Name: "consumer-property", Arg: jopt.RequiredArg, ArgName: "consumer_prop", Help: "(DEPRECATED) Consumer config properties in the form key=value. This option will be removed in a future version. Use --command-property instead."},
-		jopt.Option{Name: "command-property", Arg: jopt.RequiredArg, ArgName: "consumer_prop", Help: "Consumer config properties in the form key=value."},
 		jopt.Option{Name: "consumer.config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "(DEPRECATED) Consumer config properties file. Note that [command-property] takes precedence over this config. This option will be removed in a future version. Use --command-config instead."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Consumer config properties file. Note that [command-property] takes precedence over this config."},
 		jopt.Option{Name: "formatter", Arg: jopt.RequiredArg, ArgName: "class", Default: formatterPackage + "DefaultMessageFormatter", Help: "The name of a class to use for formatting kafka messages for display."},
 		jopt.Option{Name: "property", Arg: jopt.RequiredArg, ArgName: "prop", Help: "(DEPRECATED) The properties to initialize the message formatter. " + formatterDefaults + " \nThis option will be removed in a future version. Use --formatter-property instead."},
 		jopt.Option{Name: "formatter-property", Arg: jopt.RequiredArg, ArgName: "prop", Help: "The properties to initialize the message formatter. " + formatterDefaults},
-		jopt.Option{Name: "formatter-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Config properties file to initialize the message formatter. Note that [formatter-property] takes precedence over this config."},
 		jopt.Option{Name: "from-beginning", Help: "If the consumer does not already have an established offset to consume from, start with the earliest message present in the log rather than the latest message."},
-		jopt.Option{Name: "max-messages", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "num_messages", Help: "The maximum number of messages to consume before exiting. If not set, consumption is continual."},
 		jopt.Option{Name: "timeout-ms", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout_ms", Help: "If specified, exit if no message is available for consumption for the specified interval."},
 		jopt.Option{Name: "skip-message-on-error", Help: "If there is an error when processing a message, skip it instead of halt."},
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "REQUIRED: The server(s) to connect to."},
-		jopt.Option{Name: "key-deserializer", Arg: jopt.RequiredArg, ArgName: "deserializer for keys", Help: "The name of the class to use for deserializing keys."},
-		jopt.Option{Name: "value-deserializer", Arg: jopt.RequiredArg, ArgName: "deserializer for values", Help: "The name of the class to use for deserializing values."},
 		jopt.Option{Name: "enable-systest-events", Help: "Log lifecycle events of the consumer in addition to logging consumed messages. (This is specific for system tests.)"},
 		jopt.Option{Name: "isolation-level", Arg: jopt.RequiredArg, Default: "read_uncommitted", Help: "Set to read_committed in order to filter out transactional messages which are not committed. Set to read_uncommitted to read all messages."},
 		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "consumer group id", Help: "The consumer group id of the consumer."},
-	)
+	)...)
 }
 
 // consoleConsumerOptions is a command line that was accepted.
@@ -66,12 +72,8 @@ type consoleConsumerOptions struct {
 }
 
 func parseConsoleConsumer(env command.Env, args []string) (*consoleConsumerOptions, error) {
-	parser := consoleConsumerParser()
-	set, err := parser.Parse(args)
+	set, err := consoleConsumerParser().ParseCommandOrUsage(env, args, consumerPurpose)
 	if err != nil {
-		return nil, parser.Usage("%s", err)
-	}
-	if err := set.HelpOrVersion(env, args, consumerPurpose); err != nil {
 		return nil, err
 	}
 	o := &consoleConsumerOptions{partition: -1, most: -1, timeout: forever, skipErrors: set.Has("skip-message-on-error"), events: set.Has("enable-systest-events")}

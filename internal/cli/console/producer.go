@@ -32,7 +32,7 @@ const (
 func consoleProducerParser() *jopt.Parser {
 	return jopt.New(
 		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "REQUIRED: The topic name to produce messages to."},
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "REQUIRED: The server(s) to connect to. The broker list string in the form HOST1:PORT1,HOST2:PORT2."},
+		client.ServerOption("REQUIRED: The server(s) to connect to. The broker list string in the form HOST1:PORT1,HOST2:PORT2."),
 		jopt.Option{Name: "sync", Help: "If set message send requests to the brokers are synchronously, one at a time as they arrive."},
 		jopt.Option{Name: "compression-codec", Arg: jopt.OptionalArg, ArgName: "compression-codec", Help: "The compression codec: either 'none', 'gzip', 'snappy', 'lz4', or 'zstd'. If specified without value, then it defaults to 'gzip'"},
 		jopt.Option{Name: "batch-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "16384", Help: "The buffer size in bytes allocated for a partition. When records are received which are smaller than this size " +
@@ -118,11 +118,8 @@ type consoleProducerOptions struct {
 
 func parseConsoleProducer(env command.Env, args []string) (*consoleProducerOptions, error) {
 	parser := consoleProducerParser()
-	set, err := parser.Parse(args)
+	set, err := parser.ParseCommandOrUsage(env, args, producerPurpose)
 	if err != nil {
-		return nil, parser.Usage("%s", err)
-	}
-	if err := set.HelpOrVersion(env, args, producerPurpose); err != nil {
 		return nil, err
 	}
 	if err := set.Require("topic"); err != nil {

@@ -23,27 +23,18 @@ const (
 
 func consoleShareParser() *jopt.Parser {
 	defaults := strings.Replace(formatterDefaults, " print.offset=true|false\n", " print.offset=true|false\n print.delivery=true|false\n", 1)
-	return jopt.New(
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to consume from."},
-		jopt.Option{Name: "consumer-property", Arg: jopt.RequiredArg, ArgName: "consumer_prop", Help: "(DEPRECATED) Consumer config properties in the form key=value. This option will be removed in a future version. Use --command-property instead."},
-		jopt.Option{Name: "command-property", Arg: jopt.RequiredArg, ArgName: "consumer_prop", Help: "Consumer config properties in the form key=value."},
+	return jopt.New(append(consumerOptions(),
 		jopt.Option{Name: "consumer-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "(DEPRECATED) Consumer config properties file. Note that [command-property] takes precedence over this config. This option will be removed in a future version. Use --command-config instead."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Consumer config properties file. Note that [command-property] takes precedence over this config."},
 		jopt.Option{Name: "formatter", Arg: jopt.RequiredArg, ArgName: "class", Default: formatterPackage + "DefaultMessageFormatter", Help: "The name of a class to use for formatting Kafka messages for display."},
 		jopt.Option{Name: "property", Arg: jopt.RequiredArg, ArgName: "prop", Help: "(DEPRECATED) The properties to initialize the message formatter. " + defaults + " \nThis option will be removed in a future version. Use --formatter-property instead."},
 		jopt.Option{Name: "formatter-property", Arg: jopt.RequiredArg, ArgName: "prop", Help: "The properties to initialize the message formatter. " + defaults},
-		jopt.Option{Name: "formatter-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Config properties file to initialize the message formatter. Note that [formatter-property] takes precedence over this config."},
-		jopt.Option{Name: "max-messages", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "num_messages", Help: "The maximum number of messages to consume before exiting. If not set, consumption is continual."},
 		jopt.Option{Name: "timeout-ms", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "timeout_ms", Help: "If specified, exit if no message is available for consumption for the specified interval."},
 		jopt.Option{Name: "reject", Help: "If specified, messages are rejected as they are consumed."},
 		jopt.Option{Name: "release", Help: "If specified, messages are released as they are consumed."},
 		jopt.Option{Name: "reject-message-on-error", Help: "If there is an error when processing a message, reject it instead of halting."},
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "REQUIRED: The server(s) to connect to."},
-		jopt.Option{Name: "key-deserializer", Arg: jopt.RequiredArg, ArgName: "deserializer for keys", Help: "The name of the class to use for deserializing keys."},
-		jopt.Option{Name: "value-deserializer", Arg: jopt.RequiredArg, ArgName: "deserializer for values", Help: "The name of the class to use for deserializing values."},
 		jopt.Option{Name: "enable-systest-events", Help: "Log lifecycle events of the share consumer in addition to logging consumed messages. (This is specific for system tests.)"},
 		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "share group id", Help: "The share group id of the consumer."},
-	)
+	)...)
 }
 
 // consoleShareOptions is a command line that was accepted.
@@ -60,11 +51,8 @@ type consoleShareOptions struct {
 
 func parseConsoleShare(env command.Env, args []string) (*consoleShareOptions, error) {
 	parser := consoleShareParser()
-	set, err := parser.Parse(args)
+	set, err := parser.ParseCommandOrUsage(env, args, shareConsumerPurpose)
 	if err != nil {
-		return nil, parser.Usage("%s", err)
-	}
-	if err := set.HelpOrVersion(env, args, shareConsumerPurpose); err != nil {
 		return nil, err
 	}
 	if err := set.Require("topic", "bootstrap-server"); err != nil {

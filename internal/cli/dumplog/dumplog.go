@@ -45,11 +45,7 @@ func dumpLogParser() *jopt.Parser {
 
 // Run is kafka-dump-log. It opens files, and needs no broker.
 func Run(env command.Env, args []string) int {
-	parser := dumpLogParser()
-	set, err := parser.Parse(args)
-	if err == nil {
-		err = set.HelpOrVersion(env, args, dumpLogPurpose)
-	}
+	set, err := dumpLogParser().ParseCommand(env, args, dumpLogPurpose)
 	if err == nil {
 		err = set.Require("files")
 	}

@@ -56,7 +56,7 @@ func resetOptions(groups string, without ...string) []jopt.Option {
 
 func consumerGroupsParser() *jopt.Parser {
 	return jopt.New(append(resetOptions("Consumer Groups"),
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "The server(s) to connect to. REQUIRED for all options except for --validate-regex."},
+		client.ServerOption("The server(s) to connect to. REQUIRED for all options except for --validate-regex."),
 		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "consumer group", Help: "The consumer group we wish to act on."},
 		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic whose consumer group information should be deleted or topic whose should be included in the reset offset process. " +
 			"In `reset-offsets` case, partitions can be specified using this format: `topic1:0,1,2`, where 0,1,2 are the partition to be included in the process. Reset-offsets also supports multiple topic inputs."},
@@ -120,15 +120,21 @@ func printGroupError(env command.Env, message string) {
 	fmt.Fprintf(env.Stdout, "\nError: %s\n", message)
 }
 
-func parseConsumerGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
-	set, err := consumerGroupsParser().Parse(args)
+// parseGroupTool is ParseCommand with the check that Kafka's parser makes before it answers --version.
+func parseGroupTool(env command.Env, args []string, parser *jopt.Parser, purpose string) (*jopt.OptionSet, error) {
+	set, err := parser.Parse(args)
 	if err != nil {
 		return nil, err
 	}
 	if err := groupOptionsAvailable(set); err != nil {
 		return nil, err
 	}
-	if err := set.HelpOrVersion(env, args, consumerGroupsPurpose); err != nil {
+	return set, set.HelpOrVersion(env, args, purpose)
+}
+
+func parseConsumerGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
+	set, err := parseGroupTool(env, args, consumerGroupsParser(), consumerGroupsPurpose)
+	if err != nil {
 		return nil, err
 	}
 	if err := checkConsumerGroups(env, set); err != nil {

@@ -496,17 +496,14 @@ func (c *groupsCommand) forgetOffsets(id string, partitions []client.TopicPartit
 func deleteOffsetsOf(a *client.Admin, id string, partitions []client.TopicPartition, result map[client.TopicPartition]*javacompat.Exception) int16 {
 	req := kmsg.NewPtrOffsetDeleteRequest()
 	req.Group = id
-	for _, p := range partitions {
-		i := slices.IndexFunc(req.Topics, func(t kmsg.OffsetDeleteRequestTopic) bool { return t.Topic == p.Topic })
-		if i < 0 {
-			i = len(req.Topics)
-			t := kmsg.NewOffsetDeleteRequestTopic()
-			t.Topic = p.Topic
-			req.Topics = append(req.Topics, t)
+	for topic, numbers := range client.ByTopic(partitions) {
+		t := kmsg.OffsetDeleteRequestTopic{Topic: topic}
+		for _, number := range numbers {
+			part := kmsg.NewOffsetDeleteRequestTopicPartition()
+			part.Partition = number
+			t.Partitions = append(t.Partitions, part)
 		}
-		part := kmsg.NewOffsetDeleteRequestTopicPartition()
-		part.Partition = p.Partition
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
+		req.Topics = append(req.Topics, t)
 	}
 	resp, err := client.Call[*kmsg.OffsetDeleteResponse](a, "deleteConsumerGroupOffsets", req)
 	if err != nil {

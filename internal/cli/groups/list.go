@@ -19,7 +19,7 @@ const groupsPurpose = "This tool helps to list groups of all types."
 func groupsParser() *jopt.Parser {
 	return jopt.New(
 		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Required: true, Help: "REQUIRED: The Kafka server to connect to."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file", Help: "Property file containing configs to be passed to Admin Client."},
+		client.AdminConfigOption("command config property file"),
 		jopt.Option{Name: "list", Help: "List the groups."},
 		jopt.Option{Name: "group-type", Arg: jopt.RequiredArg, ArgName: "type", Help: "Filter the groups based on group type. Valid types are: 'classic', 'consumer', 'share' and 'streams'."},
 		jopt.Option{Name: "protocol", Arg: jopt.RequiredArg, ArgName: "protocol", Help: "Filter the groups based on protocol type."},
@@ -61,11 +61,8 @@ func (e *groupsRefusal) Error() string { return e.err.Error() }
 
 func parseGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
 	parser := groupsParser()
-	set, err := parser.Parse(args)
+	set, err := parser.ParseCommandOrUsage(env, args, groupsPurpose)
 	if err != nil {
-		return nil, parser.Usage("%s", err.Error())
-	}
-	if err := set.HelpOrVersion(env, args, groupsPurpose); err != nil {
 		return nil, err
 	}
 	if !set.Has("list") {

@@ -20,7 +20,7 @@ var shareStates = []string{"Empty", "Stable", "Dead"}
 
 func shareGroupsParser() *jopt.Parser {
 	return jopt.New(append(resetOptions("share groups", "to-offset", "from-file", "by-duration", "to-current", "shift-by", "export"),
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "REQUIRED: The server(s) to connect to."},
+		client.ServerOption("REQUIRED: The server(s) to connect to."),
 		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "share group", Help: "The share group we wish to act on."},
 		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic whose offset information should be deleted or included in the reset offset process. When resetting offsets, partitions can be specified using this format: 'topic1:0,1,2', where 0,1,2 are the partitions to be included."},
 		jopt.Option{Name: "all-topics", Help: "Consider all topics assigned to a share group in the 'reset-offsets' process."},
@@ -29,7 +29,7 @@ func shareGroupsParser() *jopt.Parser {
 		jopt.Option{Name: "all-groups", Help: "Apply to all share groups."},
 		jopt.Option{Name: "delete", Help: "Delete share group."},
 		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout (ms)", Default: "30000", Help: "The timeout that can be set for some use cases. For example, it can be used when describing the group to specify the maximum amount of time in milliseconds to wait before the group stabilizes."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file", Help: "Property file containing configs to be passed to Admin Client."},
+		client.AdminConfigOption("command config property file"),
 		jopt.Option{Name: "reset-offsets", Help: "Reset offsets of share group. Supports one share group at the time, and instances must be inactive.\n" +
 			"Has 2 execution options: --dry-run to plan which offsets to reset, and --execute to reset the offsets.\n" +
 			"You must choose one of the following reset specifications: --to-datetime, --to-earliest, --to-latest.\n" +
@@ -70,14 +70,8 @@ func ShareGroups(env command.Env, args []string) int {
 }
 
 func parseShareGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
-	set, err := shareGroupsParser().Parse(args)
+	set, err := parseGroupTool(env, args, shareGroupsParser(), shareGroupsPurpose)
 	if err != nil {
-		return nil, err
-	}
-	if err := groupOptionsAvailable(set); err != nil {
-		return nil, err
-	}
-	if err := set.HelpOrVersion(env, args, shareGroupsPurpose); err != nil {
 		return nil, err
 	}
 	usage := set.Parser.Usage

@@ -23,7 +23,7 @@ var streamsStates = []string{"Empty", "NotReady", "Stable", "Assigning", "Reconc
 
 func streamsGroupsParser() *jopt.Parser {
 	return jopt.New(append(resetOptions("streams group"),
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "REQUIRED: The server(s) to connect to."},
+		client.ServerOption("REQUIRED: The server(s) to connect to."),
 		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "streams group", Help: "The streams group we wish to act on."},
 		jopt.Option{Name: "input-topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The input topic whose committed offset should be deleted or reset. In `reset-offsets` case, partitions can be specified using this format: " +
 			"`topic1:0,1,2`, where 0,1,2 are the partition to be included in the process. Multiple input topics can be specified. Supported operations: delete-offsets, reset-offsets."},
@@ -35,7 +35,7 @@ func streamsGroupsParser() *jopt.Parser {
 		jopt.Option{Name: "delete-offsets", Help: "Delete offsets of streams group. Supports one streams group at the time, and multiple topics."},
 		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout (ms)", Default: "30000", Help: "The timeout that can be set for some use cases. For example, it can be used when describing the group " +
 			"to specify the maximum amount of time in milliseconds to wait before the group stabilizes."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file", Help: "Property file containing configs to be passed to Admin Client."},
+		client.AdminConfigOption("command config property file"),
 		jopt.Option{Name: "state", Arg: jopt.OptionalArg, Help: "When specified with '--list', it displays the state of all groups. It can also be used to list groups with specific states. " +
 			"Valid values are Empty, NotReady, Stable, Assigning, Reconciling, and Dead."},
 		jopt.Option{Name: "members", Help: "Describe members of the group. This option may be used with the '--describe' option only."},

@@ -21,7 +21,7 @@ const consumerPerfPurpose = "This tool is used to verify the consumer performanc
 
 func consumerPerfParser() *jopt.Parser {
 	return jopt.New(append(readPerfOptions("Consumer", "Kafka consumer"),
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "REQUIRED: The server(s) to connect to."},
+		client.ServerOption("REQUIRED: The server(s) to connect to."),
 		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to consume from."},
 		jopt.Option{Name: "include", Arg: jopt.RequiredArg, ArgName: "Java regex (String)", Help: "Regular expression specifying list of topics to include for consumption."},
 		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "gid", Default: fmt.Sprintf("perf-consumer-%d", rand.IntN(100000)), Help: "The group id to consume on."},

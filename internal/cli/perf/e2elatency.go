@@ -73,11 +73,8 @@ func parseE2ELatency(env command.Env, args []string) (*jopt.OptionSet, *e2eSizes
 		return nil, nil, err
 	}
 	parser := e2eLatencyParser()
-	set, err := parser.Parse(args)
+	set, err := parser.ParseCommandOrUsage(env, args, e2eLatencyPurpose)
 	if err != nil {
-		return nil, nil, parser.Usage("%s", err.Error())
-	}
-	if err := set.HelpOrVersion(env, args, e2eLatencyPurpose); err != nil {
 		return nil, nil, err
 	}
 	if err := set.Require("bootstrap-server", "topic", "num-records", "producer-acks", "record-size"); err != nil {

@@ -28,11 +28,8 @@ func readPerfOptions(capital, kind string) []jopt.Option {
 
 // parseReadPerf reads their command lines; required is what must be there.
 func parseReadPerf(env command.Env, args []string, parser *jopt.Parser, purpose string, required func(*jopt.OptionSet) error) (*jopt.OptionSet, error) {
-	set, err := parser.Parse(args)
+	set, err := parser.ParseCommandOrUsage(env, args, purpose)
 	if err != nil {
-		return nil, parser.Usage("%s", err.Error())
-	}
-	if err := set.HelpOrVersion(env, args, purpose); err != nil {
 		return nil, err
 	}
 	if err := required(set); err != nil {

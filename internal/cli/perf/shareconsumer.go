@@ -19,7 +19,7 @@ const sharePerfPurpose = "This tool is used to verify the share consumer perform
 
 func sharePerfParser() *jopt.Parser {
 	return jopt.New(append(readPerfOptions("Share consumer", "Kafka share consumer"),
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "REQUIRED. The server(s) to connect to."},
+		client.ServerOption("REQUIRED. The server(s) to connect to."),
 		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "REQUIRED: The topic to consume from."},
 		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "gid", Default: "perf-share-consumer", Help: "The group id to consume on."},
 		jopt.Option{Name: "fetch-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "1048576", Help: "The amount of data to fetch in a single request."},

@@ -41,11 +41,8 @@ func LeaderElection(env command.Env, args []string) int {
 }
 
 func leaderElection(env command.Env, args []string) error {
-	set, err := leaderElectionParser().Parse(args)
+	set, err := leaderElectionParser().ParseCommand(env, args, leaderElectionPurpose)
 	if err != nil {
-		return err
-	}
-	if err := set.HelpOrVersion(env, args, leaderElectionPurpose); err != nil {
 		return err
 	}
 	typ, err := checkLeaderElection(set)
@@ -207,15 +204,8 @@ func elect(a *client.Admin, env command.Env, typ int8, wanted []client.TopicPart
 	if wanted != nil {
 		req.Topics = []kmsg.ElectLeadersRequestTopic{}
 	}
-	for _, p := range wanted {
-		i := slices.IndexFunc(req.Topics, func(t kmsg.ElectLeadersRequestTopic) bool { return t.Topic == p.Topic })
-		if i < 0 {
-			i = len(req.Topics)
-			t := kmsg.NewElectLeadersRequestTopic()
-			t.Topic = p.Topic
-			req.Topics = append(req.Topics, t)
-		}
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p.Partition)
+	for topic, numbers := range client.ByTopic(wanted) {
+		req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: topic, Partitions: numbers})
 	}
 	resp, err := client.Call[*kmsg.ElectLeadersResponse](a, "electLeaders", req)
 	if err == nil {

@@ -34,7 +34,7 @@ func reassignParser() *jopt.Parser {
 		jopt.Option{Name: "list", Help: "List all active partition reassignments."},
 		jopt.Option{Name: "bootstrap-server", Arg: jopt.OptionalArg, ArgName: "Server(s) to use for bootstrapping", Help: "the server(s) to use for bootstrapping."},
 		jopt.Option{Name: "bootstrap-controller", Arg: jopt.OptionalArg, ArgName: "bootstrap controller to connect to", Help: "The controller to use for reassignment. By default, the tool will get the quorum controller. This option supports the actions --cancel and --list."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "Admin client property file", Help: "Property file containing configs to be passed to Admin Client."},
+		client.AdminConfigOption("Admin client property file"),
 		jopt.Option{Name: "reassignment-json-file", Arg: jopt.RequiredArg, ArgName: "manual assignment json file path", Help: "The JSON file with the partition reassignment configurationThe format to use is - \n" +
 			"{\"partitions\":\n\t[{\"topic\": \"foo\",\n\t  \"partition\": 1,\n\t  \"replicas\": [1,2,3],\n\t  \"log_dirs\": [\"dir1\",\"dir2\",\"dir3\"] }],\n\"version\":1\n}\n" +
 			"Note that \"log_dirs\" is optional. When it is specified, its length must equal the length of the replicas list. The value in this list can be either \"any\" or the absolution path of the log directory on the broker. " +
@@ -93,11 +93,8 @@ func Run(env command.Env, args []string) int {
 
 // parseReassign returns the options and the action among them.
 func parseReassign(env command.Env, args []string) (*jopt.OptionSet, string, error) {
-	set, err := reassignParser().Parse(args)
+	set, err := reassignParser().ParseCommand(env, args, reassignPurpose)
 	if err != nil {
-		return nil, "", err
-	}
-	if err := set.HelpOrVersion(env, args, reassignPurpose); err != nil {
 		return nil, "", err
 	}
 	found, names := -1, make([]string, len(reassignActions))
@@ -176,15 +173,8 @@ type moving struct{ replicas, adding, removing []int32 }
 func listReassignments(a *client.Admin, only []client.TopicPartition) (map[client.TopicPartition]moving, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = a.TimeoutMillis()
-	for _, p := range only {
-		i := slices.IndexFunc(req.Topics, func(t kmsg.ListPartitionReassignmentsRequestTopic) bool { return t.Topic == p.Topic })
-		if i < 0 {
-			i = len(req.Topics)
-			t := kmsg.NewListPartitionReassignmentsRequestTopic()
-			t.Topic = p.Topic
-			req.Topics = append(req.Topics, t)
-		}
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p.Partition)
+	for topic, numbers := range client.ByTopic(only) {
+		req.Topics = append(req.Topics, kmsg.ListPartitionReassignmentsRequestTopic{Topic: topic, Partitions: numbers})
 	}
 	resp, err := client.Call[*kmsg.ListPartitionReassignmentsResponse](a, "listPartitionReassignments", req)
 	if err != nil {

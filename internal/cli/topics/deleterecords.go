@@ -33,11 +33,8 @@ func DeleteRecords(env command.Env, args []string) int {
 }
 
 func deleteRecords(env command.Env, args []string) error {
-	set, err := deleteRecordsParser().Parse(args)
+	set, err := deleteRecordsParser().ParseCommand(env, args, deleteRecordsPurpose)
 	if err != nil {
-		return err
-	}
-	if err := set.HelpOrVersion(env, args, deleteRecordsPurpose); err != nil {
 		return err
 	}
 	if err := set.Require("bootstrap-server", "offset-json-file"); err != nil {

@@ -37,7 +37,7 @@ func getOffsetsParser() *jopt.Parser {
 		jopt.Option{Name: "partitions", Arg: jopt.RequiredArg, ArgName: "partition ids", Help: "Comma separated list of partition ids to get the offsets for. If not present, all partitions of the authorized topics are queried. Cannot be used if --topic-partitions is present."},
 		jopt.Option{Name: "time", Arg: jopt.RequiredArg, ArgName: "<timestamp> / " + timesOfOffsets, Default: "latest",
 			Help: "timestamp of the offsets before that. [Note: No offset is returned, if the timestamp greater than recently committed record timestamp is given.]"},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Property file containing configs to be passed to Admin Client."},
+		client.AdminConfigOption("config file"),
 		jopt.Option{Name: "exclude-internal-topics", Help: "By default, internal topics are included. If specified, internal topics are excluded."},
 	)
 }

@@ -29,8 +29,8 @@ func topicsParser() *jopt.Parser {
 		}
 	}
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: "REQUIRED: The Kafka server to connect to."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file", Help: "Property file containing configs to be passed to Admin Client."},
+		client.ServerOption("REQUIRED: The Kafka server to connect to."),
+		client.AdminConfigOption("command config property file"),
 		jopt.Option{Name: "list", Help: "List all available topics."},
 		jopt.Option{Name: "create", Help: "Create a new topic."},
 		jopt.Option{Name: "delete", Help: "Delete a topic."},
@@ -97,13 +97,7 @@ func parseTopics(env command.Env, args []string) (*jopt.OptionSet, error) {
 	if err := set.HelpOrVersion(env, args, topicsPurpose); err != nil {
 		return nil, err
 	}
-	actions := 0
-	for _, action := range topicActions {
-		if set.Has(action) {
-			actions++
-		}
-	}
-	if actions != 1 {
+	if set.CountOf(topicActions...) != 1 {
 		return nil, parser.Usage("Command must include exactly one action: --list, --describe, --create, --alter or --delete")
 	}
 	if set.Has("delete-config") {

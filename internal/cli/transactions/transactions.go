@@ -80,12 +80,9 @@ func debugFailure(what string, err error) error {
 
 // transactions runs a command. Its errors are terse.
 func transactions(env command.Env, values *argparse.Values) error {
-	props := client.Properties{}
-	if path := values.Text("command-config"); path != "" {
-		var err error
-		if props, err = client.LoadProperties(path); err != nil {
-			return debugFailure("Failed to load admin client properties", err)
-		}
+	props, err := client.OptionalProperties(values.Text("command-config"))
+	if err != nil {
+		return debugFailure("Failed to load admin client properties", err)
 	}
 	props["bootstrap.servers"] = values.Text("bootstrap-server")
 	admin, err := client.NewAdmin(env, props, "adminclient-1")
@@ -266,15 +263,8 @@ func (t *transactionsCommand) producersOn(partitions []client.TopicPartition, br
 	found := map[client.TopicPartition][]activeProducer{}
 	for id, partitions := range byBroker {
 		req := kmsg.NewPtrDescribeProducersRequest()
-		for _, at := range partitions {
-			i := slices.IndexFunc(req.Topics, func(r kmsg.DescribeProducersRequestTopic) bool { return r.Topic == at.Topic })
-			if i < 0 {
-				i = len(req.Topics)
-				r := kmsg.NewDescribeProducersRequestTopic()
-				r.Topic = at.Topic
-				req.Topics = append(req.Topics, r)
-			}
-			req.Topics[i].Partitions = append(req.Topics[i].Partitions, at.Partition)
+		for topic, numbers := range client.ByTopic(partitions) {
+			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: numbers})
 		}
 		resp, err := client.CallBroker[*kmsg.DescribeProducersResponse](t.Admin, "describeProducers", id, req)
 		if err != nil {

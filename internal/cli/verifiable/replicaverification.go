@@ -69,11 +69,8 @@ func replicaVerification(env command.Env, args []string) error {
 	if len(args) == 0 {
 		return parser.Usage("%s", replicaVerificationPurpose)
 	}
-	set, err := parser.Parse(args)
+	set, err := parser.ParseCommand(env, args, replicaVerificationPurpose)
 	if err != nil {
-		return err
-	}
-	if err := set.HelpOrVersion(env, args, replicaVerificationPurpose); err != nil {
 		return err
 	}
 	if err := set.Require("broker-list"); err != nil {

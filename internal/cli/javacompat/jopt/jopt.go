@@ -1,6 +1,7 @@
 package jopt
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -243,6 +244,24 @@ func (p *Parser) Usage(format string, a ...any) error {
 	return &UsageError{fmt.Sprintf(format, a...), p}
 }
 
+// ParseCommand is Parse and then HelpOrVersion.
+func (p *Parser) ParseCommand(env command.Env, args []string, purpose string) (*OptionSet, error) {
+	set, err := p.Parse(args)
+	if err != nil {
+		return nil, err
+	}
+	return set, set.HelpOrVersion(env, args, purpose)
+}
+
+// ParseCommandOrUsage is ParseCommand for the tools that print their options after a parse error.
+func (p *Parser) ParseCommandOrUsage(env command.Env, args []string, purpose string) (*OptionSet, error) {
+	set, err := p.ParseCommand(env, args, purpose)
+	if _, unparsed := errors.AsType[*Error](err); unparsed {
+		return nil, p.Usage("%s", err)
+	}
+	return set, err
+}
+
 // HelpOrVersion answers --help, --version and an empty command line, which wants help too.
 func (s *OptionSet) HelpOrVersion(env command.Env, args []string, purpose string) error {
 	if len(args) == 0 || s.Has("help") {
@@ -300,13 +319,7 @@ func (s *OptionSet) Alternatives(names ...string) error {
 
 // OneOf insists on exactly one of some options.
 func (s *OptionSet) OneOf(names ...string) error {
-	given := 0
-	for _, name := range names {
-		if s.Has(name) {
-			given++
-		}
-	}
-	if given == 1 {
+	if s.CountOf(names...) == 1 {
 		return nil
 	}
 	names = slices.Clone(names)
