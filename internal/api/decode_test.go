@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -13,7 +14,7 @@ import (
 func FuzzProduceWalk(f *testing.F) {
 	id := "x"
 	for v := int16(produceMin); v <= 13; v++ {
-		req := produceRequest(v, "topic", [16]byte{1}, -1, []byte("records"), nil, []byte{})
+		req := kafkatest.Produce(v, "topic", [16]byte{1}, -1, []byte("records"), nil, []byte{})
 		req.TransactionID = &id
 		f.Add(v, req.AppendTo(nil))
 	}
@@ -61,7 +62,7 @@ func FuzzProduceWalk(f *testing.F) {
 // what it cannot read in them, and reads them at versions that have none.
 func FuzzFetchDecode(f *testing.F) {
 	for v := int16(4); v <= 18; v++ {
-		req := fetchOf(v, fetchTopic("topic", [16]byte{1}, 5, 6, 7), fetchTopic("other", [16]byte{2}, 8))
+		req := kafkatest.Fetch(v, kafkatest.FetchTopic("topic", [16]byte{1}, 5, 6, 7), kafkatest.FetchTopic("other", [16]byte{2}, 8))
 		req.ReplicaID, req.ReplicaState.ID = -2, -2
 		forgotten := kmsg.NewFetchRequestForgottenTopic()
 		forgotten.Topic, forgotten.TopicID, forgotten.Partitions = "gone", [16]byte{3}, []int32{1, 2}

@@ -1,54 +1,21 @@
 package api
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
-
-// commitOfShape is an OffsetCommit of some topics, each with some partitions.
-func commitOfShape(version int16, group string, topics, partitions int) *kmsg.OffsetCommitRequest {
-	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = version, group, "member of "+group, 5
-	if version >= 7 {
-		r.InstanceID = kmsg.StringPtr("instance of " + group)
-	}
-	if version <= 4 {
-		r.RetentionTimeMillis = 77
-	}
-	for i := range topics {
-		t := kmsg.NewOffsetCommitRequestTopic()
-		if version >= 10 {
-			t.TopicID = [16]byte{15: byte(i)}
-		} else {
-			t.Topic = fmt.Sprint("topic-", i)
-		}
-		for j := range partitions {
-			p := kmsg.NewOffsetCommitRequestTopicPartition()
-			p.Partition, p.Offset = int32(j), int64(i*1000+j)
-			if version >= 6 {
-				p.LeaderEpoch = int32(j)
-			}
-			if j%2 == 1 {
-				p.Metadata = kmsg.StringPtr(fmt.Sprint("note ", j))
-			}
-			t.Partitions = append(t.Partitions, p)
-		}
-		r.Topics = append(r.Topics, t)
-	}
-	return r
-}
 
 // FuzzCommitWalk: what is walked by hand is what kmsg reads, whatever request the memory served before.
 func FuzzCommitWalk(f *testing.F) {
 	for version := int16(2); version <= 10; version++ {
-		f.Add(version, commitOfShape(version, "g", 2, 3).AppendTo(nil))
-		f.Add(version, append(commitOfShape(version, "g", 1, 1).AppendTo(nil), 0))
+		f.Add(version, kafkatest.OffsetCommit(version, "g", 2, 3).AppendTo(nil))
+		f.Add(version, append(kafkatest.OffsetCommit(version, "g", 1, 1).AppendTo(nil), 0))
 	}
 	f.Fuzz(func(t *testing.T, version int16, body []byte) {
 		if version < 2 || version > 10 || len(body) > commitWalkedMax {
@@ -58,7 +25,7 @@ func FuzzCommitWalk(f *testing.F) {
 		var want kmsg.OffsetCommitRequest
 		err := req.Decode(&want)
 		used := new(Groups).takeCommitCall()
-		if !used.walk(wire.NewRequest(int16(kmsg.OffsetCommit), 9, nil, commitOfShape(9, "before", 3, 2).AppendTo(nil))) {
+		if !used.walk(wire.NewRequest(int16(kmsg.OffsetCommit), 9, nil, kafkatest.OffsetCommit(9, "before", 3, 2).AppendTo(nil))) {
 			t.Fatal("a sound request is not walked")
 		}
 		used.Reset()
@@ -80,7 +47,7 @@ func FuzzCommitWalk(f *testing.F) {
 func TestCommitWalk(t *testing.T) {
 	for version := int16(2); version <= 10; version++ {
 		for _, shape := range [][2]int{{0, 0}, {1, 0}, {1, 1}, {3, 7}} {
-			r := commitOfShape(version, "g", shape[0], shape[1])
+			r := kafkatest.OffsetCommit(version, "g", shape[0], shape[1])
 			if version >= 8 {
 				r.UnknownTags.Set(9, []byte("tag"))
 			}
@@ -95,8 +62,8 @@ func TestCommitWalk(t *testing.T) {
 func TestCommitMemory(t *testing.T) {
 	c := new(Groups).takeCommitCall()
 	for large := range 100 {
-		r := commitOfShape(9, "g", 100, 0)
-		r.Topics[large].Partitions = commitOfShape(9, "g", 1, 300).Topics[0].Partitions
+		r := kafkatest.OffsetCommit(9, "g", 100, 0)
+		r.Topics[large].Partitions = kafkatest.OffsetCommit(9, "g", 1, 300).Topics[0].Partitions
 		if !c.walk(wire.NewRequest(int16(kmsg.OffsetCommit), 9, nil, r.AppendTo(nil))) {
 			t.Fatal("not walked")
 		}

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/quiretest"
+
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 func TestOwnCommandsCoverTheCluster(t *testing.T) {
@@ -34,19 +36,19 @@ func TestAdminQueriesNeedTheLogin(t *testing.T) {
 	).Addr()
 	login := "security.protocol=SASL_PLAINTEXT\r\nsasl.mechanism=PLAIN\r\nsasl.jaas.config=" + plainLogin
 	expect(t, 1, "needs --command-config", "group", "lag", "--bootstrap-server", address)
-	expect(t, 1, "PLAIN login", "group", "lag", "--bootstrap-server", address, "--command-config", saved(t, login+"username=a password=c;"))
-	expect(t, 0, "no data", "group", "lag", "--bootstrap-server", address, "--command-config", saved(t, login+"username=a password=b;"))
+	expect(t, 1, "PLAIN login", "group", "lag", "--bootstrap-server", address, "--command-config", clitest.File(t, "file", login+"username=a password=c;"))
+	expect(t, 0, "no data", "group", "lag", "--bootstrap-server", address, "--command-config", clitest.File(t, "file", login+"username=a password=b;"))
 }
 
 func TestClusteredFilesMayAskForThreeReplicas(t *testing.T) {
 	for roles, listeners := range map[string]string{
 		"broker": "PLAINTEXT://127.0.0.1:0", "controller": "CONTROLLER://127.0.0.1:0", "broker,controller": "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
 	} {
-		file := saved(t, fmt.Sprintf("process.roles=%s\nlisteners=%s\nlog.dirs=%s\nnode.id=2\ncontroller.listener.names=CONTROLLER\n"+
+		file := clitest.File(t, "file", fmt.Sprintf("process.roles=%s\nlisteners=%s\nlog.dirs=%s\nnode.id=2\ncontroller.listener.names=CONTROLLER\n"+
 			"controller.quorum.bootstrap.servers=127.0.0.1:21093\noffsets.topic.replication.factor=3", roles, listeners, t.TempDir()))
 		expect(t, 1, "kafka-storage format", "doctor", file)
-		own(t, "kafka-storage", "format", "--cluster-id", "c2ltdWxhdGlvbi0wMDAwMQ", "--config", file, "--no-initial-controllers")
-		if said := own(t, "config", "check", file) + own(t, "doctor", file); strings.Contains(said, "replicas need") {
+		mustQuire(t, "kafka-storage", "format", "--cluster-id", "c2ltdWxhdGlvbi0wMDAwMQ", "--config", file, "--no-initial-controllers")
+		if said := mustQuire(t, "config", "check", file) + mustQuire(t, "doctor", file); strings.Contains(said, "replicas need") {
 			t.Errorf("%s: %s", roles, said)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/cli"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -41,15 +42,6 @@ func mustQuire(t *testing.T, args ...string) string {
 		t.Fatalf("quire %s: code %d\n%s%s", strings.Join(args, " "), code, out, complaints)
 	}
 	return out
-}
-
-func soon(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for begin := time.Now(); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(begin) > time.Minute {
-			t.Fatalf("never: %s", what)
-		}
-	}
 }
 
 func resetTopic(t *testing.T, n *quire.Node, partitions int32, records int) *kadm.Client {
@@ -142,10 +134,10 @@ func TestGroupResetLive(t *testing.T) {
 				out := tool(t, n.Addr(), "", "kafka-consumer-groups", "--describe", "--group", "g", "--state")
 				return out
 			}
-			soon(t, "all is read and committed", func() bool { return least() >= 1 && sumCommitted(t, adm, "g") == records })
+			must.Eventually(t, "all is read and committed", func() bool { return least() >= 1 && sumCommitted(t, adm, "g") == records })
 			args := []string{"group", "reset", "--bootstrap-server", n.Addr(), "--group", "g", "--all-topics", "--to-earliest"}
 			var out string
-			soon(t, "a dry run tells of two members", func() bool {
+			must.Eventually(t, "a dry run tells of two members", func() bool {
 				out = mustQuire(t, args...)
 				return strings.Contains(out, "is Stable and has 2 members") && strings.Contains(out, "reader-0") && strings.Contains(out, "reader-1")
 			})
@@ -162,8 +154,8 @@ func TestGroupResetLive(t *testing.T) {
 			if !strings.Contains(out, "Done: 4 partitions moved, ") {
 				t.Errorf("it says\n%s", out)
 			}
-			soon(t, "all is read again and committed", func() bool { return least() > before && sumCommitted(t, adm, "g") == records })
-			soon(t, "two members again", func() bool { return strings.Contains(state(), "Stable               2") })
+			must.Eventually(t, "all is read again and committed", func() bool { return least() > before && sumCommitted(t, adm, "g") == records })
+			must.Eventually(t, "two members again", func() bool { return strings.Contains(state(), "Stable               2") })
 		})
 	}
 }

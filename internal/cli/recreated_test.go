@@ -72,7 +72,7 @@ func TestLoadToolsFollowRecreatedTopic(t *testing.T) {
 		t.Run(command, func(t *testing.T) {
 			address, recreate := recreatable(t)
 			_, produced := background(t, address, nil, append(strings.Fields(command+" --topic t --throughput 100"),
-				"--command-config", saved(t, "retries=10"))...) // a request that races with the deletion gets NOT_LEADER_OR_FOLLOWER
+				"--command-config", clitest.File(t, "file", "retries=10"))...) // a request that races with the deletion gets NOT_LEADER_OR_FOLLOWER
 			tool(t, address, "", "kafka-console-consumer", "--topic", "t", "--from-beginning", "--max-messages", "1")
 			recreate()
 			if said := produced(); !strings.Contains(said, "200 records sent") && !strings.Contains(said, `"acked":200`) {

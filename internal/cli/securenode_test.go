@@ -26,6 +26,7 @@ import (
 	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // A secured is a certificate authority with the files and the log of the nodes that trust it.
@@ -41,7 +42,7 @@ func newSecured(t *testing.T) *secured {
 	s := &secured{T: t, dir: t.TempDir()}
 	var err error
 	s.ca, err = certgen.NewAuthority("ca", 1000*time.Hour)
-	s.must(err)
+	must.Succeed(s, err)
 	s.file("ca.pem", s.ca.CertPEM)
 	t.Cleanup(func() {
 		if t.Failed() || strings.Contains(s.log.String(), "-secret") {
@@ -51,22 +52,15 @@ func newSecured(t *testing.T) *secured {
 	return s
 }
 
-func (s *secured) must(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
-}
-
 func (s *secured) file(name, text string) string {
 	name = filepath.Join(s.dir, name)
-	s.must(errors.Join(os.WriteFile(name+".new", []byte(text), 0o600), os.Rename(name+".new", name)))
+	must.Succeed(s, errors.Join(os.WriteFile(name+".new", []byte(text), 0o600), os.Rename(name+".new", name)))
 	return name
 }
 
 func (s *secured) keystore(file, name string, lifetime time.Duration) string {
 	id, err := s.ca.Issue(name, lifetime, "127.0.0.1")
-	s.must(err)
+	must.Succeed(s, err)
 	return s.file(file, id.KeyPEM+id.CertPEM)
 }
 
@@ -81,7 +75,7 @@ func (s *secured) as(name string, lifetime time.Duration) string {
 
 func (s *secured) properties(text string) map[string]string {
 	p, err := config.ReadProperties(strings.NewReader(text))
-	s.must(err)
+	must.Succeed(s, err)
 	return p
 }
 
@@ -89,8 +83,8 @@ func (s *secured) start(properties string) *quire.Node {
 	n, err := quire.Start(s.Context(), quire.Options{
 		Log: slog.New(slog.NewTextHandler(&s.log, nil)), Properties: s.properties("admin.listener=127.0.0.1:0\nlog.dirs=" + s.dir + "/data\n" + properties),
 	})
-	s.must(err)
-	s.Cleanup(func() { s.must(n.Close(context.Background())) })
+	must.Succeed(s, err)
+	s.Cleanup(func() { must.Succeed(s, n.Close(context.Background())) })
 	return n
 }
 
@@ -131,13 +125,13 @@ func (s *secured) get(url, host string) (int, string) {
 	roots := x509.NewCertPool()
 	roots.AddCert(s.ca.Cert)
 	req, err := http.NewRequest(http.MethodGet, url, nil)
-	s.must(err)
+	must.Succeed(s, err)
 	req.Host = host
 	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}}).Do(req)
-	s.must(err)
+	must.Succeed(s, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	s.must(err)
+	must.Succeed(s, err)
 	return resp.StatusCode, string(body)
 }
 
@@ -149,8 +143,8 @@ func TestSecuredCluster(t *testing.T) {
 	c, err := localcluster.Start(t.Context(), localcluster.Options{Nodes: 3, Log: slog.New(slog.NewTextHandler(&s.log, nil)), Properties: func(int) map[string]string {
 		return s.properties(root + withACLs + "listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL\nssl.client.auth=required\nssl.principal.mapping.rules=RULE:CN=(.*)/$1/L")
 	}})
-	s.must(err)
-	defer func() { s.must(c.Close()) }()
+	must.Succeed(s, err)
+	defer func() { must.Succeed(s, c.Close()) }()
 	at := func(id int) string { return " --bootstrap-server " + c.Addr(id) }
 	s.expect(0, "", root, "kafka-topics --create --topic t --replica-assignment 1:2:3"+at(1))
 	s.expect(0, "", root, "kafka-acls --add --allow-principal User:alice --operation All --topic t --group *"+at(2))
@@ -175,7 +169,7 @@ func TestSecuredListenerRefusals(t *testing.T) {
 	expired, unmapped := s.as("old", -time.Minute), s.as("007", time.Hour)
 	var err error
 	s.ca, err = certgen.NewAuthority("ca", time.Hour)
-	s.must(err)
+	must.Succeed(s, err)
 	for _, c := range []struct{ properties, tool, log string }{
 		{expired, "expired certificate", "certificate has expired"},
 		{s.as("forged", time.Hour), "unknown certificate authority", "unknown authority"},
@@ -205,7 +199,7 @@ func TestSecuredListenerReloads(t *testing.T) {
 	serves := func(days int) {
 		t.Helper()
 		conn, err := tls.Dial("tcp", n.Addr(), &tls.Config{InsecureSkipVerify: true})
-		s.must(err)
+		must.Succeed(s, err)
 		defer conn.Close()
 		_, metrics := s.get("http://"+n.AdminAddr()+"/metrics", "")
 		left := time.Until(conn.ConnectionState().PeerCertificates[0].NotAfter)
@@ -220,7 +214,7 @@ func TestSecuredListenerReloads(t *testing.T) {
 		s.expect(0, "", s.trust(), alter+s.keystore("next", "node", time.Duration(days+1)*day))
 		serves(days)
 	}
-	s.must(n.Close(t.Context()))
+	must.Succeed(s, n.Close(t.Context()))
 	n = s.start(properties)
 	serves(7)
 }
@@ -250,7 +244,7 @@ func TestSecuredAdminListener(t *testing.T) {
 		if text := s.expect(0, "admin.", "", "kafka-configs --describe --all --broker 1 --bootstrap-server "+n.Addr()); strings.Contains(text, "-secret") {
 			t.Error("DescribeConfigs shows a password")
 		}
-		s.must(n.Close(t.Context()))
+		must.Succeed(s, n.Close(t.Context()))
 	}
 }
 
@@ -267,7 +261,7 @@ func TestSecuredByInit(t *testing.T) {
 	}
 	read := func(name string) string {
 		b, err := os.ReadFile(filepath.Join(dir, name))
-		s.must(err)
+		must.Succeed(s, err)
 		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Mode().Perm() != 0o600 {
 			t.Errorf("%s is not private: %v", name, err)
 		}
@@ -326,7 +320,7 @@ func TestSecuredByDelegationTokens(t *testing.T) {
 	s.expect(1, "DelegationTokenExpired", as("bob"), tokens(renew+briefHMAC))
 	s.logs("the delegation token has expired")
 
-	s.must(n.Close(t.Context()))
+	must.Succeed(s, n.Close(t.Context()))
 	n = s.start(properties + "delegation.token.expiry.check.interval.ms=10")
 	s.await("the removal of the expired token", func() bool {
 		return strings.Contains(s.expect(0, hmac, as("bob"), tokens("--describe --owner-principal User:node")), "tokens : 1")

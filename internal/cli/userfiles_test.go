@@ -1,7 +1,6 @@
 package cli_test
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,16 +9,6 @@ import (
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/quiretest"
 )
-
-// saved writes a file and returns its name.
-func saved(t *testing.T, text string) string {
-	t.Helper()
-	name := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return name
-}
 
 // expect runs a command and checks its exit code and a part of its output, with runs of spaces collapsed.
 func expect(t *testing.T, code int, part string, args ...string) {
@@ -49,7 +38,7 @@ func TestConfigCheckAndServeAgree(t *testing.T) {
 		"remote.log.storage.system.enable=true":                                 "remote.log.storage.url",
 		"listeners=PLAINTEXT://127.0.0.1:22001\nadmin.listener=localhost:22001": "both use port",
 	} {
-		file := saved(t, base+text)
+		file := clitest.File(t, "file", base+text)
 		if expect(t, 1, cause, "config", "check", file); !t.Failed() {
 			expect(t, 1, cause, "serve", file)
 		}
@@ -63,9 +52,9 @@ func TestConfigCheckAndServeAgree(t *testing.T) {
 		"listener.name.PLAINTEXT.max.connections=1": "lower case",
 		"offsets.topic.replication.factor=3":        "consumer groups hang",
 	} {
-		expect(t, 0, warning, "config", "check", saved(t, base+text))
+		expect(t, 0, warning, "config", "check", clitest.File(t, "file", base+text))
 	}
-	expect(t, 1, "transactions hang", "doctor", saved(t, base+"transaction.state.log.replication.factor=3"))
+	expect(t, 1, "transactions hang", "doctor", clitest.File(t, "file", base+"transaction.state.log.replication.factor=3"))
 	node := quiretest.Start(t, quiretest.With("offsets.topic.replication.factor", "3"))
 	expect(t, 1, "consumer groups hang", "doctor", "--bootstrap-server", node.Addr())
 }
@@ -78,15 +67,15 @@ func TestPasswordFromProviderOrJAASFile(t *testing.T) {
 	list := func(code int, part, text string) {
 		t.Helper()
 		expect(t, code, part, "kafka-topics", "--bootstrap-server", node.Addr(), "--list", "--command-config",
-			saved(t, "\ufeffsecurity.protocol=SASL_PLAINTEXT \r\nsasl.mechanism=PLAIN \r\n"+text))
+			clitest.File(t, "file", "\ufeffsecurity.protocol=SASL_PLAINTEXT \r\nsasl.mechanism=PLAIN \r\n"+text))
 	}
 	login := "sasl.jaas.config=" + plainLogin + "\\\r\n username=a password=\"${env:PW}\";\r\n"
 	list(1, "Authentication failed", login)
 	list(0, "", login+"config.providers=env\r\nconfig.providers.env.class="+envProvider)
 	t.Setenv("KAFKA_OPTS", "-Xmx1g -Djava.security.auth.login.config="+
-		saved(t, "KafkaClient {"+plainLogin+"username=a password=secret;}; KafkaServer {"+plainLogin+"user_a=secret;};"))
+		clitest.File(t, "file", "KafkaClient {"+plainLogin+"username=a password=secret;}; KafkaServer {"+plainLogin+"user_a=secret;};"))
 	list(0, "", "")
-	expect(t, 0, "the configuration is valid", "config", "check", saved(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0\nsasl.enabled.mechanisms=PLAIN"))
+	expect(t, 0, "the configuration is valid", "config", "check", clitest.File(t, "file", "listeners=SASL_PLAINTEXT://127.0.0.1:0\nsasl.enabled.mechanisms=PLAIN"))
 }
 
 func TestInputFilesAsSaved(t *testing.T) {
@@ -99,24 +88,24 @@ func TestInputFilesAsSaved(t *testing.T) {
 		"v,0,1,200\n": "Too many entries", "v,0\n": "line 1 has no offset", "v;0;2\n": "separated by commas",
 		"v,0,1\nv,0,2\n": "lines 1 and 2 both set v-0", "v,0,1\nv,1,x\n": "; line: 2]", "v,0,1\nw,0,2\n": "line 2: there is no topic w",
 	} {
-		expect(t, 0, want, "kafka-consumer-groups", server, "--group", "g", "--reset-offsets", "--dry-run", "--from-file", saved(t, text))
+		expect(t, 0, want, "kafka-consumer-groups", server, "--group", "g", "--reset-offsets", "--dry-run", "--from-file", clitest.File(t, "file", text))
 	}
 	for text, want := range map[string]string{
 		"v,0,\n": "line 1: the offset is empty", "v,0,1\nw,0,2\n": "line 2: there is no topic w", "v,7,1\n": "line 1: topic v has no partition 7",
 	} {
-		expect(t, 1, want, "group", "reset", server, "--group", "g", "--execute", "--from-file", saved(t, text))
+		expect(t, 1, want, "group", "reset", server, "--group", "g", "--execute", "--from-file", clitest.File(t, "file", text))
 	}
-	expect(t, 0, "v 0 - 2", "group", "reset", server, "--group", "g", "--from-file", saved(t, "\ufeffTOPIC;PARTITION;OFFSET\r\nv;0;2\r\n"))
-	expect(t, 1, "line: 2, column: 3; no comma may follow", "kafka-delete-records", server, "--offset-json-file", saved(t, "{\"partitions\":[\r\n{},\r\n]}"))
+	expect(t, 0, "v 0 - 2", "group", "reset", server, "--group", "g", "--from-file", clitest.File(t, "file", "\ufeffTOPIC;PARTITION;OFFSET\r\nv;0;2\r\n"))
+	expect(t, 1, "line: 2, column: 3; no comma may follow", "kafka-delete-records", server, "--offset-json-file", clitest.File(t, "file", "{\"partitions\":[\r\n{},\r\n]}"))
 	for entry, want := range map[string]string{
 		`"v","partition":0,"replicas":[ 1.0]`: "partitions[0].replicas[0]; line: 2, column: 32]", `" v","partition":0,"replicas":[1]`: `" v"; line: 2, column: 1]`,
 	} {
-		expect(t, 1, want, "kafka-reassign-partitions", server, "--execute", "--reassignment-json-file", saved(t, "{\"partitions\":[{\"topic\":\n"+entry+"}]}"))
+		expect(t, 1, want, "kafka-reassign-partitions", server, "--execute", "--reassignment-json-file", clitest.File(t, "file", "{\"partitions\":[{\"topic\":\n"+entry+"}]}"))
 	}
 	expect(t, 0, "low_watermark: 1", "kafka-delete-records", server, "--offset-json-file",
-		saved(t, "\ufeff"+`{"version":1,"partitions":[{"topic":"v","partition":0,"offset":1}]}`))
+		clitest.File(t, "file", "\ufeff"+`{"version":1,"partitions":[{"topic":"v","partition":0,"offset":1}]}`))
 	plan := func(dir string) string {
-		return saved(t, "\ufeff"+`{"version":1,"partitions":[{"topic":"v","partition":0,"replicas":[1],"log_dirs":["`+dir+`"]}]}`)
+		return clitest.File(t, "file", "\ufeff"+`{"version":1,"partitions":[{"topic":"v","partition":0,"replicas":[1],"log_dirs":["`+dir+`"]}]}`)
 	}
 	dir, err := filepath.Abs("data")
 	if err != nil {
@@ -130,10 +119,10 @@ func TestInputFilesAsSaved(t *testing.T) {
 }
 
 func TestBrokerReadsControllerLoginFromJAASFile(t *testing.T) {
-	file := saved(t, "process.roles=broker\nnode.id=2\ncontroller.quorum.voters=1@127.0.0.1:22002\ncontroller.listener.names=C\n"+
+	file := clitest.File(t, "file", "process.roles=broker\nnode.id=2\ncontroller.quorum.voters=1@127.0.0.1:22002\ncontroller.listener.names=C\n"+
 		"listener.security.protocol.map=C:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT\nsasl.mechanism.controller.protocol=PLAIN")
 	t.Setenv("KAFKA_OPTS", "")
 	expect(t, 1, "listener.name.c.plain.sasl.jaas.config", "config", "check", file)
-	t.Setenv("KAFKA_OPTS", "-Djava.security.auth.login.config="+saved(t, "KafkaServer {"+plainLogin+"username=a password=b;};"))
+	t.Setenv("KAFKA_OPTS", "-Djava.security.auth.login.config="+clitest.File(t, "file", "KafkaServer {"+plainLogin+"username=a password=b;};"))
 	expect(t, 0, "the configuration is valid", "config", "check", file)
 }

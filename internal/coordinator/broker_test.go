@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
@@ -88,13 +87,4 @@ func groupsOnDisk(t testing.TB) (*broker, *shards[*groupMachine]) {
 	t.Cleanup(g.Close)
 	g.shards.await(t)
 	return b, g.shards
-}
-
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for begin := time.Now(); !ok(); time.Sleep(time.Millisecond) {
-		if time.Since(begin) > time.Minute {
-			t.Fatalf("not within a minute: %s", what)
-		}
-	}
 }

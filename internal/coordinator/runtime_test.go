@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // A counter is a machine that adds numbers up: each record is one. It holds replies until the sum has reached what they ask for.
@@ -282,7 +283,7 @@ func TestShardFullDisk(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "eight wait", func() bool {
+	must.Eventually(t, "eight wait", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return len(s.queue) == 8
@@ -314,7 +315,7 @@ func TestShardHeldReplies(t *testing.T) {
 			}
 			done <- what
 		}()
-		eventually(t, "one waits", func() bool { return len(state(t, c, 0).waits) > 0 })
+		must.Eventually(t, "one waits", func() bool { return len(state(t, c, 0).waits) > 0 })
 		return done
 	}
 	ten := hold(10)
@@ -331,7 +332,7 @@ func TestShardHeldReplies(t *testing.T) {
 	if code != nil {
 		t.Fatal(code)
 	}
-	eventually(t, "the timer has fired", func() bool { return state(t, c, 0).sum == 1010 })
+	must.Eventually(t, "the timer has fired", func() bool { return state(t, c, 0).sum == 1010 })
 	never := hold(1 << 40)
 	c.close()
 	if what := <-never; what != "unloaded" {
@@ -369,7 +370,7 @@ func TestShardsElsewhere(t *testing.T) {
 	n.createTopic("other", 1)
 	d := &metadata.Delta{Before: n.image.Load(), After: n.image.Load()}
 	c.apply(n.image.Load(), d)
-	eventually(t, "the image is there", func() bool { return state(t, c, 0).images > 0 })
+	must.Eventually(t, "the image is there", func() bool { return state(t, c, 0).images > 0 })
 	c.apply(metadata.Empty(), d)
 	if _, err := add(c, 0, 1); err != kerr.CoordinatorNotAvailable {
 		t.Error(err)

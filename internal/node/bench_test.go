@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -50,7 +51,7 @@ func BenchmarkNodeProduce(b *testing.B) {
 				for range size / 1024 {
 					values = append(values, value)
 				}
-				msg := requestFrame(produceRequest(9, "t", id, -1, pack(b, nil, values...)))
+				msg := requestFrame(kafkatest.Produce(9, "t", id, -1, pack(b, nil, values...)))
 				buf := make([]byte, 64<<10)
 				b.SetBytes(int64(len(msg)))
 				b.ReportAllocs()
@@ -83,9 +84,9 @@ func BenchmarkNodeFetch(b *testing.B) {
 	}
 	for _, size := range []int32{1 << 10, 32 << 10, 256 << 10, 1 << 20, 8 << 20} {
 		b.Run(fmt.Sprintf("bytes=%d", size), func(b *testing.B) {
-			t := fetchTopic("t", id, 0)
+			t := kafkatest.FetchTopic("t", id, 0)
 			t.Partitions[0].PartitionMaxBytes = size
-			msg := requestFrame(fetchOf(12, t))
+			msg := requestFrame(kafkatest.Fetch(12, t))
 			buf := make([]byte, 1<<20)
 			b.ReportAllocs()
 			for b.Loop() {
@@ -106,7 +107,7 @@ func TestProduceAllocatesNothing(t *testing.T) {
 	c := dialNode(t, n)
 	id := c.topic("t", 1, "max.message.bytes", "2000000")
 	perRequest := func(values ...string) (allocs, bytes float64) {
-		body := produceRequest(13, "", id, -1, pack(t, nil, values...)).AppendTo(nil)
+		body := kafkatest.Produce(13, "", id, -1, pack(t, nil, values...)).AppendTo(nil)
 		req := wire.NewRequest(0, 13, nil, body)
 		again := append([]byte(nil), body...)
 		handle := func() {

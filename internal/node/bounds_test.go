@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
 
 // A partition that is refused names the node to go to, and where Metadata says that it is: not how it was registered.
@@ -22,7 +23,7 @@ func TestLeaderHints(t *testing.T) {
 	if err := n.replicas.Apply(img, &metadata.Delta{Before: img, After: img, Deleted: []*metadata.Topic{img.Topic("t")}}); err != nil {
 		t.Fatal(err)
 	}
-	resp := c.ask(produceRequest(10, "t", [16]byte{}, 1, pack(t, nil, "v"))).(*kmsg.ProduceResponse)
+	resp := c.ask(kafkatest.Produce(10, "t", [16]byte{}, 1, pack(t, nil, "v"))).(*kmsg.ProduceResponse)
 	p := resp.Topics[0].Partitions[0]
 	if p.ErrorCode != kerr.NotLeaderForPartition.Code || p.CurrentLeader.LeaderID != n.id {
 		t.Fatalf("error %d, leader %+v", p.ErrorCode, p.CurrentLeader)
@@ -52,7 +53,7 @@ func TestNameOfAYoungerTopic(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, v := range []int16{12, 13} {
-		req := produceRequest(v, "t", img.Topic("t").ID, 1, pack(t, nil, "v"))
+		req := kafkatest.Produce(v, "t", img.Topic("t").ID, 1, pack(t, nil, "v"))
 		if p := c.ask(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]; p.ErrorCode != kerr.NotLeaderForPartition.Code {
 			t.Errorf("v%d: error %d, want %d", v, p.ErrorCode, kerr.NotLeaderForPartition.Code)
 		}
@@ -90,11 +91,11 @@ func TestPartitionsOfARequestAreBounded(t *testing.T) {
 	} {
 		c := dialNode(t, n)
 		c.nc.Write(manyPartitions(q.head, q.entry, requestPartitionsMax))
-		if b, err := c.frame(); err != nil || len(b) < requestPartitionsMax*q.answer {
+		if b, err := kafkatest.ReadFrame(c.nc); err != nil || len(b) < requestPartitionsMax*q.answer {
 			t.Errorf("%s of %d partitions: %d bytes, %v", q.name, requestPartitionsMax, len(b), err)
 		}
 		c.nc.Write(manyPartitions(q.head, q.entry, requestPartitionsMax+1))
-		if b, err := c.frame(); err == nil {
+		if b, err := kafkatest.ReadFrame(c.nc); err == nil {
 			t.Errorf("%s of one partition more is answered with %d bytes", q.name, len(b))
 		}
 	}

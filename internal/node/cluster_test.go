@@ -2,12 +2,9 @@ package node
 
 import (
 	"bytes"
-	"context"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"slices"
@@ -17,31 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
+	"github.com/quire-log/quire/internal/testing/must"
 )
-
-// startNode starts a node in memory, closed at the test's end. Properties come in pairs.
-func startNode(t *testing.T, properties ...string) *Node {
-	t.Helper()
-	o := Options{FS: vfs.NewMem(), Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Properties: map[string]string{
-		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "",
-	}}
-	for i := 0; i < len(properties); i += 2 {
-		o.Properties[properties[i]] = properties[i+1]
-	}
-	n, err := Start(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		if err := n.Close(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	return n
-}
 
 // ask sends a request at a version on a connection of its own and decodes the answer.
 func ask[R kmsg.Response](t *testing.T, address string, version int16, req kmsg.Request) R {
@@ -70,14 +45,8 @@ func askRaw(t *testing.T, address string, frame []byte) []byte {
 	if _, err := c.Write(frame); err != nil {
 		t.Fatal(err)
 	}
-	var size [4]byte
-	if _, err := io.ReadFull(c, size[:]); err != nil {
-		t.Fatal(err)
-	}
-	answer := make([]byte, binary.BigEndian.Uint32(size[:]))
-	if _, err := io.ReadFull(c, answer); err != nil {
-		t.Fatal(err)
-	}
+	answer, err := kafkatest.ReadFrame(c)
+	must.Succeed(t, err)
 	return answer[4:]
 }
 

@@ -24,19 +24,7 @@ import (
 // startForConfigs starts a node in memory, and a topic "orders" on it.
 func startForConfigs(t *testing.T, properties ...string) *Node {
 	t.Helper()
-	p := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": "/data"}
-	for i := 0; i < len(properties); i += 2 {
-		p[properties[i]] = properties[i+1]
-	}
-	n, err := Start(t.Context(), Options{Properties: p, FS: vfs.NewMem()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
+	n := startWith(t, Options{FS: vfs.NewMem(), Properties: local(append([]string{"log.dirs", "/data"}, properties...)...)})
 	r := kmsg.NewPtrCreateTopicsRequest()
 	r.SetVersion(7)
 	topic := kmsg.NewCreateTopicsRequestTopic()
@@ -402,11 +390,7 @@ func TestLogConfig(t *testing.T) {
 func TestChangesOutliveTheNode(t *testing.T) {
 	disk := vfs.NewMem()
 	start := func() *Node {
-		n, err := Start(t.Context(), Options{FS: disk, Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": "/data"}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return n
+		return mustStart(t, Options{FS: disk, Properties: local("log.dirs", "/data")})
 	}
 	n := start()
 	for _, c := range []struct {

@@ -13,7 +13,7 @@ import (
 // A power cut at any file operation of the first start, or of a stop, leaves directories that the next start opens: formatting
 // is fsynced step by step, and nothing that matters rests on a file that may be missing.
 func TestCrashesOfFirstStart(t *testing.T) {
-	properties := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": "d/a,d/b"}
+	properties := local("log.dirs", "d/a,d/b")
 	start := func(fs vfs.FS) (*Node, error) {
 		return Start(t.Context(), Options{FS: fs, Properties: properties})
 	}

@@ -2,8 +2,6 @@ package node
 
 import (
 	"bytes"
-	"context"
-	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -14,34 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
-
-// dataNode starts a node on a free port, in memory or, with dir, on disk.
-func dataNode(t testing.TB, dir string, properties ...string) *Node {
-	t.Helper()
-	o := Options{FS: vfs.NewMem(), Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": "data"}}
-	if dir != "" {
-		o.FS, o.Properties["log.dirs"] = vfs.OS(), dir
-	}
-	for i := 0; i < len(properties); i += 2 {
-		o.Properties[properties[i]] = properties[i+1]
-	}
-	n, err := Start(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		if err := n.Close(ctx); err != nil {
-			t.Errorf("closing the node: %v", err)
-		}
-	})
-	return n
-}
 
 // A dataClient asks one request after another.
 type dataClient struct {
@@ -69,20 +43,10 @@ func (c *dataClient) send(req kmsg.Request) {
 	}
 }
 
-func (c *dataClient) frame() ([]byte, error) {
-	var size [4]byte
-	if _, err := io.ReadFull(c.nc, size[:]); err != nil {
-		return nil, err
-	}
-	b := make([]byte, binary.BigEndian.Uint32(size[:]))
-	_, err := io.ReadFull(c.nc, b)
-	return b, err
-}
-
 // receive decodes the next answer as that to req, and sees that it encodes to the same bytes again.
 func (c *dataClient) receive(req kmsg.Request) kmsg.Response {
 	c.t.Helper()
-	b, err := c.frame()
+	b, err := kafkatest.ReadFrame(c.nc)
 	if err != nil {
 		c.t.Fatalf("%s v%d: %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
@@ -110,20 +74,15 @@ func (c *dataClient) ask(req kmsg.Request) kmsg.Response {
 func (c *dataClient) closes(req kmsg.Request, what string) {
 	c.t.Helper()
 	c.send(req)
-	if b, err := c.frame(); !errors.Is(err, io.EOF) {
+	if b, err := kafkatest.ReadFrame(c.nc); !errors.Is(err, io.EOF) {
 		c.t.Errorf("%s: answered %x, %v; want a closed connection", what, b, err)
 	}
-}
-
-func version[R kmsg.Request](req R, v int16) R {
-	req.SetVersion(v)
-	return req
 }
 
 // topic creates one and returns its id.
 func (c *dataClient) topic(name string, partitions int32, configs ...string) [16]byte {
 	c.t.Helper()
-	req := version(kmsg.NewPtrCreateTopicsRequest(), 7)
+	req := kafkatest.Version(kmsg.NewPtrCreateTopicsRequest(), 7)
 	req.TimeoutMillis = 10000
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, 1
@@ -157,46 +116,13 @@ func pack(t testing.TB, change func(*record.Builder), values ...string) []byte {
 	return batch
 }
 
-// produceRequest carries batches for the partitions 0, 1, … of one topic.
-func produceRequest(v int16, topic string, id [16]byte, acks int16, batches ...[]byte) *kmsg.ProduceRequest {
-	req := version(kmsg.NewPtrProduceRequest(), v)
-	req.Acks, req.TimeoutMillis = acks, 5000
-	t := kmsg.NewProduceRequestTopic()
-	t.Topic, t.TopicID = topic, id
-	for i, b := range batches {
-		p := kmsg.NewProduceRequestTopicPartition()
-		p.Partition, p.Records = int32(i), b
-		t.Partitions = append(t.Partitions, p)
-	}
-	req.Topics = append(req.Topics, t)
-	return req
-}
-
 func (c *dataClient) put(topic string, batch []byte) (base int64) {
 	c.t.Helper()
-	p := c.ask(produceRequest(9, topic, [16]byte{}, -1, batch)).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	p := c.ask(kafkatest.Produce(9, topic, [16]byte{}, -1, batch)).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 	if p.ErrorCode != 0 {
 		c.t.Fatalf("produce to %s: error %d", topic, p.ErrorCode)
 	}
 	return p.BaseOffset
-}
-
-func fetchTopic(topic string, id [16]byte, offsets ...int64) kmsg.FetchRequestTopic {
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = topic, id
-	for i, o := range offsets {
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = int32(i), o, 1<<20, -1
-		t.Partitions = append(t.Partitions, p)
-	}
-	return t
-}
-
-func fetchOf(v int16, topics ...kmsg.FetchRequestTopic) *kmsg.FetchRequest {
-	req := version(kmsg.NewPtrFetchRequest(), v)
-	req.MaxBytes, req.MinBytes, req.SessionEpoch = 50<<20, 1, -1
-	req.Topics = topics
-	return req
 }
 
 func TestProduceAtEveryVersion(t *testing.T) {
@@ -206,7 +132,7 @@ func TestProduceAtEveryVersion(t *testing.T) {
 	wrong := pack(t, nil, "x")
 	wrong[len(wrong)-1] ^= 1
 	for v := int16(3); v <= 13; v++ {
-		resp := c.ask(produceRequest(v, "t", id, 1, pack(t, nil, "a", "b"), wrong, nil, pack(t, nil, "c"))).(*kmsg.ProduceResponse)
+		resp := c.ask(kafkatest.Produce(v, "t", id, 1, pack(t, nil, "a", "b"), wrong, nil, pack(t, nil, "c"))).(*kmsg.ProduceResponse)
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 4 {
 			t.Fatalf("v%d: %+v", v, resp)
 		}
@@ -224,11 +150,11 @@ func TestProduceAtEveryVersion(t *testing.T) {
 			t.Errorf("v13 answers for %x", resp.Topics[0].TopicID)
 		}
 	}
-	unknown := c.ask(produceRequest(13, "", [16]byte{1}, 1, pack(t, nil, "a"))).(*kmsg.ProduceResponse)
+	unknown := c.ask(kafkatest.Produce(13, "", [16]byte{1}, 1, pack(t, nil, "a"))).(*kmsg.ProduceResponse)
 	if code := unknown.Topics[0].Partitions[0].ErrorCode; code != kerr.UnknownTopicID.Code {
 		t.Errorf("an unknown id: error %d", code)
 	}
-	dialNode(t, n).closes(produceRequest(2, "t", id, 1, pack(t, nil, "a")), "Produce v2")
+	dialNode(t, n).closes(kafkatest.Produce(2, "t", id, 1, pack(t, nil, "a")), "Produce v2")
 }
 
 func TestProduceRefusals(t *testing.T) {
@@ -265,7 +191,7 @@ func TestProduceRefusals(t *testing.T) {
 		{"no key on a compacted topic", "compact", keyless(), 1, kerr.InvalidRecord.Code, 1, 0},
 		{"too old", "old", keyless(), 1, kerr.InvalidTimestamp.Code, 1, 0},
 	} {
-		resp := c.ask(produceRequest(9, q.topic, [16]byte{}, q.acks, q.batch)).(*kmsg.ProduceResponse)
+		resp := c.ask(kafkatest.Produce(9, q.topic, [16]byte{}, q.acks, q.batch)).(*kmsg.ProduceResponse)
 		p := resp.Topics[0].Partitions[0]
 		if p.ErrorCode != q.code || len(p.ErrorRecords) != q.faulty || p.LogStartOffset != q.logStart || p.BaseOffset != -1 {
 			t.Errorf("%s: %+v, want error %d", q.what, p, q.code)
@@ -275,14 +201,14 @@ func TestProduceRefusals(t *testing.T) {
 		}
 	}
 	for what, req := range map[string]*kmsg.ProduceRequest{
-		"acks=0 and an unknown topic": produceRequest(9, "none", [16]byte{}, 0, pack(t, nil, "a")),
-		"acks=0 and no records":       produceRequest(9, "t", [16]byte{}, 0, nil),
+		"acks=0 and an unknown topic": kafkatest.Produce(9, "none", [16]byte{}, 0, pack(t, nil, "a")),
+		"acks=0 and no records":       kafkatest.Produce(9, "t", [16]byte{}, 0, nil),
 	} {
 		dialNode(t, n).closes(req, what)
 	}
 	zstd := func(b *record.Builder) { b.Codec = record.Zstd }
 	for v, code := range map[int16]int16{6: kerr.UnsupportedCompressionType.Code, 7: 0} {
-		resp := c.ask(produceRequest(v, "t", [16]byte{}, 1, pack(t, zstd, "a"))).(*kmsg.ProduceResponse)
+		resp := c.ask(kafkatest.Produce(v, "t", [16]byte{}, 1, pack(t, zstd, "a"))).(*kmsg.ProduceResponse)
 		if got := resp.Topics[0].Partitions[0].ErrorCode; got != code {
 			t.Errorf("zstd in v%d: error %d, want %d", v, got, code)
 		}
@@ -312,7 +238,7 @@ func TestFetchAtEveryVersion(t *testing.T) {
 		for v := int16(4); v <= 18; v++ {
 			for _, committed := range []int8{0, 1} {
 				// Partition 0 has records, 1 none, 2 none and is asked beyond its end, 3 does not exist.
-				req := fetchOf(v, fetchTopic("t", id, 0, 0, 7, 0))
+				req := kafkatest.Fetch(v, kafkatest.FetchTopic("t", id, 0, 0, 7, 0))
 				req.IsolationLevel = committed
 				resp := c.ask(req).(*kmsg.FetchResponse)
 				if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 4 || resp.ErrorCode != 0 {
@@ -350,7 +276,7 @@ func TestFetchAtEveryVersion(t *testing.T) {
 		}
 		// A leader epoch of another reign, and who leads instead.
 		for v := int16(9); v <= 18; v++ {
-			req := fetchOf(v, fetchTopic("t", id, 0))
+			req := kafkatest.Fetch(v, kafkatest.FetchTopic("t", id, 0))
 			for epoch, code := range map[int32]int16{0: 0, 99: kerr.UnknownLeaderEpoch.Code} {
 				req.Topics[0].Partitions[0].CurrentLeaderEpoch = epoch
 				if got := c.ask(req).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode; got != code {
@@ -366,7 +292,7 @@ func TestFetchAtEveryVersion(t *testing.T) {
 				t.Errorf("v%d: diverging %+v", v, p.DivergingEpoch)
 			}
 		}
-		if p := c.ask(fetchOf(13, fetchTopic("", [16]byte{9}, 0))).(*kmsg.FetchResponse).Topics[0].Partitions[0]; p.ErrorCode != kerr.UnknownTopicID.Code || p.RecordBatches == nil {
+		if p := c.ask(kafkatest.Fetch(13, kafkatest.FetchTopic("", [16]byte{9}, 0))).(*kmsg.FetchResponse).Topics[0].Partitions[0]; p.ErrorCode != kerr.UnknownTopicID.Code || p.RecordBatches == nil {
 			t.Errorf("an unknown id: %+v", p)
 		}
 	}
@@ -377,9 +303,9 @@ func TestFetchLimits(t *testing.T) {
 	c := dialNode(t, n)
 	c.topic("t", 2)
 	batch := pack(t, nil, string(bytes.Repeat([]byte("x"), 10_000)))
-	c.ask(produceRequest(9, "t", [16]byte{}, 1, batch, pack(t, nil, string(bytes.Repeat([]byte("y"), 10_000)))))
+	c.ask(kafkatest.Produce(9, "t", [16]byte{}, 1, batch, pack(t, nil, string(bytes.Repeat([]byte("y"), 10_000)))))
 	sizes := func(change func(*kmsg.FetchRequest)) (all []int, codes []int16) {
-		req := fetchOf(12, fetchTopic("t", [16]byte{}, 0, 0))
+		req := kafkatest.Fetch(12, kafkatest.FetchTopic("t", [16]byte{}, 0, 0))
 		change(req)
 		for _, p := range c.ask(req).(*kmsg.FetchResponse).Topics[0].Partitions {
 			all, codes = append(all, len(p.RecordBatches)), append(codes, p.ErrorCode)
@@ -411,7 +337,7 @@ func TestFetchWaits(t *testing.T) {
 	n := dataNode(t, "")
 	c, other := dialNode(t, n), dialNode(t, n)
 	c.topic("t", 1)
-	req := fetchOf(12, fetchTopic("t", [16]byte{}, 0))
+	req := kafkatest.Fetch(12, kafkatest.FetchTopic("t", [16]byte{}, 0))
 	req.MaxWaitMillis = 50
 	begin := time.Now()
 	if p := c.ask(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]; len(p.RecordBatches) > 0 || time.Since(begin) < 50*time.Millisecond {
@@ -435,7 +361,7 @@ func TestFetchWaits(t *testing.T) {
 	// A reader of a topic that goes is told so at once.
 	req.Topics[0].Partitions[0].FetchOffset = 4
 	c.send(req)
-	del := version(kmsg.NewPtrDeleteTopicsRequest(), 5)
+	del := kafkatest.Version(kmsg.NewPtrDeleteTopicsRequest(), 5)
 	del.TopicNames, del.TimeoutMillis = []string{"t"}, 10000
 	other.ask(del)
 	if p := c.receive(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]; p.ErrorCode != kerr.UnknownTopicOrPartition.Code {
@@ -450,7 +376,7 @@ func TestListOffsetsAtEveryVersion(t *testing.T) {
 	at := time.Now().UnixMilli()
 	c.put("t", pack(t, nil, "a", "b"))
 	ask := func(v int16, time int64) kmsg.ListOffsetsResponseTopicPartition {
-		req := version(kmsg.NewPtrListOffsetsRequest(), v)
+		req := kafkatest.Version(kmsg.NewPtrListOffsetsRequest(), v)
 		req.ReplicaID = consumerReplica
 		rt, rp := kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
 		rt.Topic, rp.Timestamp, rp.CurrentLeaderEpoch = "t", time, -1
@@ -482,20 +408,20 @@ func TestProducerIDsAreGivenOnce(t *testing.T) {
 	seen := map[int64]bool{}
 	for v := int16(0); v <= 5; v++ {
 		for range 300 {
-			r := c.ask(version(kmsg.NewPtrInitProducerIDRequest(), v)).(*kmsg.InitProducerIDResponse)
+			r := c.ask(kafkatest.Version(kmsg.NewPtrInitProducerIDRequest(), v)).(*kmsg.InitProducerIDResponse)
 			if r.ErrorCode != 0 || r.ProducerEpoch != 0 || seen[r.ProducerID] {
 				t.Fatalf("v%d: %+v, seen before: %v", v, r, seen[r.ProducerID])
 			}
 			seen[r.ProducerID] = true
 		}
 	}
-	req := version(kmsg.NewPtrInitProducerIDRequest(), 4)
+	req := kafkatest.Version(kmsg.NewPtrInitProducerIDRequest(), 4)
 	req.ProducerID = 5
 	if r := c.ask(req).(*kmsg.InitProducerIDResponse); r.ErrorCode != kerr.InvalidRequest.Code || r.ProducerID != -1 {
 		t.Errorf("an id without an epoch: %+v", r)
 	}
 	id := "x"
-	req = version(kmsg.NewPtrInitProducerIDRequest(), 4)
+	req = kafkatest.Version(kmsg.NewPtrInitProducerIDRequest(), 4)
 	req.TransactionalID = &id
 	if r := c.ask(req).(*kmsg.InitProducerIDResponse); r.ErrorCode != kerr.CoordinatorNotAvailable.Code {
 		t.Errorf("with a transactional id: %+v", r)
@@ -516,7 +442,7 @@ func TestDeleteRecordsAndProducers(t *testing.T) {
 			code        int16
 		}{{"t", 0, int64(v), int64(v), 0}, {"t", 0, 4, -1, kerr.OffsetOutOfRange.Code}, {"t", 0, -2, -1, kerr.OffsetOutOfRange.Code}, {"t", 9, 0, -1, kerr.UnknownTopicOrPartition.Code},
 			{"none", 0, 0, -1, kerr.UnknownTopicOrPartition.Code}, {"compact", 0, 0, -1, kerr.PolicyViolation.Code}} {
-			req := version(kmsg.NewPtrDeleteRecordsRequest(), v)
+			req := kafkatest.Version(kmsg.NewPtrDeleteRecordsRequest(), v)
 			rt, rp := kmsg.NewDeleteRecordsRequestTopic(), kmsg.NewDeleteRecordsRequestTopicPartition()
 			rt.Topic, rp.Partition, rp.Offset = q.topic, q.partition, q.offset
 			rt.Partitions = append(rt.Partitions, rp)
@@ -539,7 +465,7 @@ func TestDeleteRecordsAndProducers(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 	for v := int16(2); v <= 4; v++ {
-		req := version(kmsg.NewPtrOffsetForLeaderEpochRequest(), v)
+		req := kafkatest.Version(kmsg.NewPtrOffsetForLeaderEpochRequest(), v)
 		rt, rp := kmsg.NewOffsetForLeaderEpochRequestTopic(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 		rt.Topic, rp.LeaderEpoch, rp.CurrentLeaderEpoch = "t", 0, -1
 		rt.Partitions = append(rt.Partitions, rp)

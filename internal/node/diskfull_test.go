@@ -10,6 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/testing/kafkatest"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // fillVolume takes what is left of a volume, to the last byte, however often more is given up.
@@ -58,9 +61,7 @@ func TestStartWithoutAFreeByte(t *testing.T) {
 			data, filler := filepath.Join(root, "data"), filepath.Join(root, "filler")
 			start := func() *Node {
 				t.Helper()
-				n, err := Start(t.Context(), Options{Properties: map[string]string{
-					"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": data, "disk.check.interval.ms": "5", "file.delete.delay.ms": "0",
-				}})
+				n, err := Start(t.Context(), Options{Properties: local("log.dirs", data, "disk.check.interval.ms", "5", "file.delete.delay.ms", "0")})
 				if err != nil {
 					entries, _ := os.ReadDir(data)
 					t.Fatalf("start: %v; there are %v", err, entries)
@@ -80,29 +81,29 @@ func TestStartWithoutAFreeByte(t *testing.T) {
 			for range 10 {
 				cl.put("keep", pack(t, nil, "a", "b", "c"))
 			}
-			eventually(t, "the reserves are made", func() bool { return there(".quire-reserve") && there(".quire-reserve-start") })
+			must.Eventually(t, "the reserves are made", func() bool { return there(".quire-reserve") && there(".quire-reserve-start") })
 
 			produce := func() int16 {
-				return cl.ask(produceRequest(9, "keep", [16]byte{}, -1, pack(t, nil, "x"))).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
+				return cl.ask(kafkatest.Produce(9, "keep", [16]byte{}, -1, pack(t, nil, "x"))).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
 			}
 			fill := func() {
 				t.Helper()
 				fillVolume(t, filler, func() bool { return !there(".quire-reserve") })
 			}
 			for round := range 3 {
-				eventually(t, "the start's reserve is made", func() bool { return there(".quire-reserve-start") })
+				must.Eventually(t, "the start's reserve is made", func() bool { return there(".quire-reserve-start") })
 				fill()
 				c.end(n)
 				fill() // what the end gave back, too
 				n = start()
 				cl = dial()
-				if got := cl.ask(fetchOf(12, fetchTopic("keep", [16]byte{}, 20))).(*kmsg.FetchResponse).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.HighWatermark != 30 || len(got.RecordBatches) == 0 {
+				if got := cl.ask(kafkatest.Fetch(12, kafkatest.FetchTopic("keep", [16]byte{}, 20))).(*kmsg.FetchResponse).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.HighWatermark != 30 || len(got.RecordBatches) == 0 {
 					t.Fatalf("round %d: fetch: %+v", round, got)
 				}
 				if code := produce(); code != kerr.KafkaStorageError.Code || !kerr.KafkaStorageError.Retriable {
 					t.Errorf("round %d: produce on the full disk: error %d", round, code)
 				}
-				del := version(kmsg.NewPtrDeleteRecordsRequest(), 2)
+				del := kafkatest.Version(kmsg.NewPtrDeleteRecordsRequest(), 2)
 				del.TimeoutMillis = 5000
 				dt := kmsg.NewDeleteRecordsRequestTopic()
 				dt.Topic = "keep"
@@ -114,14 +115,14 @@ func TestStartWithoutAFreeByte(t *testing.T) {
 					t.Errorf("round %d: DeleteRecords: %+v", round, got)
 				}
 			}
-			gone := version(kmsg.NewPtrDeleteTopicsRequest(), 5)
+			gone := kafkatest.Version(kmsg.NewPtrDeleteTopicsRequest(), 5)
 			gone.TimeoutMillis, gone.TopicNames = 5000, []string{"goes"}
 			if got := cl.ask(gone).(*kmsg.DeleteTopicsResponse).Topics[0]; got.ErrorCode != 0 {
 				t.Errorf("DeleteTopics: %+v", got)
 			}
 			// A topic that is made without a free byte is refused, or serves as soon as there is room.
 			fillVolume(t, filler, func() bool { return true })
-			late := version(kmsg.NewPtrCreateTopicsRequest(), 7)
+			late := kafkatest.Version(kmsg.NewPtrCreateTopicsRequest(), 7)
 			late.TimeoutMillis = 5000
 			lt := kmsg.NewCreateTopicsRequestTopic()
 			lt.Topic, lt.NumPartitions, lt.ReplicationFactor = "late", 1, 1
@@ -136,19 +137,19 @@ func TestStartWithoutAFreeByte(t *testing.T) {
 			if err := os.Remove(filler); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "produce is taken again", func() bool { return produce() == 0 })
+			must.Eventually(t, "produce is taken again", func() bool { return produce() == 0 })
 			if made != 0 {
 				cl.topic("late", 1)
 			}
-			eventually(t, "produce to the late topic is taken", func() bool {
-				return cl.ask(produceRequest(9, "late", [16]byte{}, -1, pack(t, nil, "x"))).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
+			must.Eventually(t, "produce to the late topic is taken", func() bool {
+				return cl.ask(kafkatest.Produce(9, "late", [16]byte{}, -1, pack(t, nil, "x"))).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
 			})
 			if err := n.Close(t.Context()); err != nil {
 				t.Error(err)
 			}
 			n = start()
 			cl = dial()
-			if got := cl.ask(fetchOf(12, fetchTopic("keep", [16]byte{}, 20))).(*kmsg.FetchResponse).Topics[0].Partitions[0]; got.HighWatermark != 31 {
+			if got := cl.ask(kafkatest.Fetch(12, kafkatest.FetchTopic("keep", [16]byte{}, 20))).(*kmsg.FetchResponse).Topics[0].Partitions[0]; got.HighWatermark != 31 {
 				t.Errorf("after all: %+v", got)
 			}
 		})

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
 
 // TestSessionsOverTheWire opens a session by names and one by ids, and follows both.
@@ -14,7 +16,7 @@ func TestSessionsOverTheWire(t *testing.T) {
 	c := dialNode(t, n)
 	id := c.topic("t", 3)
 	for _, v := range []int16{7, 12, 13, 18} {
-		open := fetchOf(v, fetchTopic("t", id, 0, 0, 0))
+		open := kafkatest.Fetch(v, kafkatest.FetchTopic("t", id, 0, 0, 0))
 		open.SessionEpoch = 0
 		r := c.ask(open).(*kmsg.FetchResponse)
 		session := r.SessionID
@@ -22,7 +24,7 @@ func TestSessionsOverTheWire(t *testing.T) {
 			t.Fatalf("v%d: %+v", v, r)
 		}
 		next := func(epoch int32) *kmsg.FetchResponse {
-			req := fetchOf(v)
+			req := kafkatest.Fetch(v)
 			req.SessionID, req.SessionEpoch = session, epoch
 			return c.ask(req).(*kmsg.FetchResponse)
 		}
@@ -37,7 +39,7 @@ func TestSessionsOverTheWire(t *testing.T) {
 		had := said(r)
 		first := said(next(1))
 		batch := pack(t, nil, "x")
-		c.ask(produceRequest(9, "t", id, 1, batch))
+		c.ask(kafkatest.Produce(9, "t", id, 1, batch))
 		if got := next(2); got.ErrorCode != 0 || said(got) == first || got.SessionID != session {
 			t.Errorf("v%d: after a produce %q, before it %q and %q, error %d", v, said(got), first, had, got.ErrorCode)
 		}

@@ -42,11 +42,7 @@ func startOn(t *testing.T, dir string) *Node {
 		}
 	}
 	properties["listeners"], properties["admin.listener"] = "PLAINTEXT://127.0.0.1:0", ""
-	n, err := Start(t.Context(), Options{Properties: properties, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
+	return mustStart(t, Options{Properties: properties, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
 }
 
 // A partitionLine is the line of contents.txt that tells of a partition.

@@ -9,11 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
 
 // joinAs is a join of a protocol that the coordinator knows nothing of.
 func joinAs(group, kind, protocol string, metadata []byte, v int16) *kmsg.JoinGroupRequest {
-	r := version(kmsg.NewPtrJoinGroupRequest(), v)
+	r := kafkatest.Version(kmsg.NewPtrJoinGroupRequest(), v)
 	r.Group, r.ProtocolType, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = group, kind, 10000, 10000
 	p := kmsg.NewJoinGroupRequestProtocol()
 	p.Name, p.Metadata = protocol, metadata
@@ -45,7 +47,7 @@ func TestForeignProtocols(t *testing.T) {
 		if j.ErrorCode != 0 || j.LeaderID != j.MemberID || j.Protocol == nil || *j.Protocol != q.protocol || len(j.Members) != 1 || !bytes.Equal(j.Members[0].ProtocolMetadata, q.metadata) {
 			t.Fatalf("%s: %+v", group, j)
 		}
-		sync := version(kmsg.NewPtrSyncGroupRequest(), 5)
+		sync := kafkatest.Version(kmsg.NewPtrSyncGroupRequest(), 5)
 		sync.Group, sync.MemberID, sync.Generation, sync.ProtocolType, sync.Protocol = group, j.MemberID, j.Generation, &q.kind, &q.protocol
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
 		a.MemberID, a.MemberAssignment = j.MemberID, assignment
@@ -57,7 +59,7 @@ func TestForeignProtocols(t *testing.T) {
 				t.Fatalf("%s: code %d, %d bytes of %d", group, s.ErrorCode, len(s.MemberAssignment), len(assignment))
 			}
 		}
-		describe := version(kmsg.NewPtrDescribeGroupsRequest(), 5)
+		describe := kafkatest.Version(kmsg.NewPtrDescribeGroupsRequest(), 5)
 		describe.Groups = []string{group}
 		d := c.ask(describe).(*kmsg.DescribeGroupsResponse).Groups[0]
 		if d.ProtocolType != q.kind || s.ErrorCode == 0 && (d.State != "Stable" || !bytes.Equal(d.Members[0].MemberAssignment, assignment)) {
@@ -74,7 +76,7 @@ func TestForeignProtocols(t *testing.T) {
 // Thousands of joins whose connections are gone at once leave nothing: no goroutine, no member, no group that waits for them.
 func TestJoinsOfDeadConnections(t *testing.T) {
 	n, c := groupsNode(t, "", "group.initial.rebalance.delay.ms", "0", "group.min.session.timeout.ms", "10")
-	c.ask(version(kmsg.NewPtrApiVersionsRequest(), 0))
+	c.ask(kafkatest.Version(kmsg.NewPtrApiVersionsRequest(), 0))
 	before := runtime.NumGoroutine()
 	const joins = 2000
 	for i := range joins {
@@ -84,7 +86,7 @@ func TestJoinsOfDeadConnections(t *testing.T) {
 		d.send(r)
 		d.nc.Close()
 	}
-	list := version(kmsg.NewPtrListGroupsRequest(), 5)
+	list := kafkatest.Version(kmsg.NewPtrListGroupsRequest(), 5)
 	list.StatesFilter = []string{"Stable", "PreparingRebalance", "CompletingRebalance"}
 	for begin := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		busy, now := len(c.ask(list).(*kmsg.ListGroupsResponse).Groups), runtime.NumGoroutine()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -14,7 +15,7 @@ import (
 func TestMembersOfNoGroup(t *testing.T) {
 	_, c := groupsNode(t, "")
 	for v := int16(0); v <= 5; v++ {
-		leave := version(kmsg.NewPtrLeaveGroupRequest(), v)
+		leave := kafkatest.Version(kmsg.NewPtrLeaveGroupRequest(), v)
 		m := kmsg.NewLeaveGroupRequestMember()
 		m.MemberID = "nobody"
 		leave.Group, leave.MemberID, leave.Members = "none", "nobody", append(leave.Members, m)
@@ -22,7 +23,7 @@ func TestMembersOfNoGroup(t *testing.T) {
 		if v < 3 && l.ErrorCode != 25 || v >= 3 && (l.ErrorCode != 0 || len(l.Members) != 1 || l.Members[0].ErrorCode != 25) {
 			t.Errorf("LeaveGroup v%d: %+v", v, l)
 		}
-		sync := version(kmsg.NewPtrSyncGroupRequest(), v)
+		sync := kafkatest.Version(kmsg.NewPtrSyncGroupRequest(), v)
 		sync.Group = "none"
 		want := int16(25)
 		if v >= 5 { // the protocol must be named
@@ -39,7 +40,7 @@ func TestHeldJoinAtTheEnd(t *testing.T) {
 	n := dataNode(t, "", "group.initial.rebalance.delay.ms", "60000")
 	c := dialNode(t, n)
 	c.awaitGroups(n)
-	join := version(kmsg.NewPtrJoinGroupRequest(), 3)
+	join := kafkatest.Version(kmsg.NewPtrJoinGroupRequest(), 3)
 	p := kmsg.NewJoinGroupRequestProtocol()
 	p.Name = "range"
 	join.Group, join.ProtocolType, join.Protocols = "g", "consumer", append(join.Protocols, p)
@@ -47,7 +48,7 @@ func TestHeldJoinAtTheEnd(t *testing.T) {
 	c.send(join)
 	other := dialNode(t, n)
 	for begin := time.Now(); ; time.Sleep(time.Millisecond) {
-		d := version(kmsg.NewPtrDescribeGroupsRequest(), 5)
+		d := kafkatest.Version(kmsg.NewPtrDescribeGroupsRequest(), 5)
 		d.Groups = []string{"g"}
 		if g := other.ask(d).(*kmsg.DescribeGroupsResponse).Groups[0]; g.State == "PreparingRebalance" {
 			break
@@ -64,28 +65,28 @@ func TestHeldJoinAtTheEnd(t *testing.T) {
 // Heartbeats of both protocols leave nothing behind that lives.
 func TestHeartbeatsLeaveNothing(t *testing.T) {
 	n, c := groupsNode(t, "", "group.initial.rebalance.delay.ms", "0", "log.cleaner.enable", "false")
-	join := version(kmsg.NewPtrJoinGroupRequest(), 3)
+	join := kafkatest.Version(kmsg.NewPtrJoinGroupRequest(), 3)
 	p := kmsg.NewJoinGroupRequestProtocol()
 	p.Name = "range"
 	join.Group, join.ProtocolType, join.Protocols = "classic", "consumer", append(join.Protocols, p)
 	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 300000, 300000
 	j := c.ask(join).(*kmsg.JoinGroupResponse)
-	sync := version(kmsg.NewPtrSyncGroupRequest(), 3)
+	sync := kafkatest.Version(kmsg.NewPtrSyncGroupRequest(), 3)
 	sync.Group, sync.MemberID, sync.Generation = "classic", j.MemberID, j.Generation
 	if s := c.ask(sync).(*kmsg.SyncGroupResponse); s.ErrorCode != 0 {
 		t.Fatalf("sync: %d", s.ErrorCode)
 	}
-	classic := version(kmsg.NewPtrHeartbeatRequest(), 4)
+	classic := kafkatest.Version(kmsg.NewPtrHeartbeatRequest(), 4)
 	classic.Group, classic.MemberID, classic.Generation = "classic", j.MemberID, j.Generation
 
-	first := version(kmsg.NewPtrConsumerGroupHeartbeatRequest(), 1)
+	first := kafkatest.Version(kmsg.NewPtrConsumerGroupHeartbeatRequest(), 1)
 	first.Group, first.MemberID, first.RebalanceTimeoutMillis = "consumers", "AAAAAAAAAAAAAAAAAAAAAA", 300000
 	first.SubscribedTopicNames, first.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	f := c.ask(first).(*kmsg.ConsumerGroupHeartbeatResponse)
 	if f.ErrorCode != 0 {
 		t.Fatalf("joining: %d", f.ErrorCode)
 	}
-	beat := version(kmsg.NewPtrConsumerGroupHeartbeatRequest(), 1)
+	beat := kafkatest.Version(kmsg.NewPtrConsumerGroupHeartbeatRequest(), 1)
 	beat.Group, beat.MemberID, beat.MemberEpoch, beat.RebalanceTimeoutMillis = first.Group, first.MemberID, f.MemberEpoch, -1
 
 	reqs := []*wire.Request{

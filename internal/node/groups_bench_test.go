@@ -9,12 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
 
 // commitOf is an OffsetCommit of one partition by a group that has no members.
 func commitOf(group, topic string, offset int64) *kmsg.OffsetCommitRequest {
-	r := version(kmsg.NewPtrOffsetCommitRequest(), 9)
+	r := kafkatest.Version(kmsg.NewPtrOffsetCommitRequest(), 9)
 	r.Group, r.Generation = group, -1
 	t, p := kmsg.NewOffsetCommitRequestTopic(), kmsg.NewOffsetCommitRequestTopicPartition()
 	t.Topic, p.Offset = topic, offset
@@ -36,13 +37,13 @@ func groupsNode(t testing.TB, dir string, properties ...string) (*Node, *dataCli
 // awaitGroups finds a coordinator, and waits until all groups are loaded.
 func (c *dataClient) awaitGroups(n *Node) {
 	c.t.Helper()
-	r := version(kmsg.NewPtrFindCoordinatorRequest(), 4)
+	r := kafkatest.Version(kmsg.NewPtrFindCoordinatorRequest(), 4)
 	r.CoordinatorKeys = []string{"g"}
 	if code := c.ask(r).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode; code != 0 {
 		c.t.Fatalf("no coordinator: %d", code)
 	}
 	for begin := time.Now(); ; time.Sleep(time.Millisecond) {
-		r := version(kmsg.NewPtrListGroupsRequest(), 5)
+		r := kafkatest.Version(kmsg.NewPtrListGroupsRequest(), 5)
 		if code := c.ask(r).(*kmsg.ListGroupsResponse).ErrorCode; code == 0 {
 			return
 		} else if code != 14 || time.Since(begin) > time.Minute {

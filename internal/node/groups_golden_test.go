@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
 
 // said is what a tool of Kafka's printed for a command, as lines of fields.
@@ -46,7 +47,7 @@ func TestGoldenGroups(t *testing.T) {
 	c.awaitGroups(n)
 
 	listed := map[string]string{}
-	for _, g := range c.ask(version(kmsg.NewPtrListGroupsRequest(), 5)).(*kmsg.ListGroupsResponse).Groups {
+	for _, g := range c.ask(kafkatest.Version(kmsg.NewPtrListGroupsRequest(), 5)).(*kmsg.ListGroupsResponse).Groups {
 		listed[g.Group] = strings.ToLower(g.GroupType + " " + g.GroupState)
 	}
 	for _, line := range said(t, "--list --state --type") {
@@ -70,7 +71,7 @@ func TestGoldenGroups(t *testing.T) {
 		}
 	}
 	slices.Sort(names)
-	req := version(kmsg.NewPtrConsumerGroupDescribeRequest(), 1)
+	req := kafkatest.Version(kmsg.NewPtrConsumerGroupDescribeRequest(), 1)
 	req.Groups = names
 	for _, g := range c.ask(req).(*kmsg.ConsumerGroupDescribeResponse).Groups {
 		if g.ErrorCode != 0 {
@@ -106,7 +107,7 @@ func TestGoldenGroups(t *testing.T) {
 	}
 
 	// The members of a classic group, and that their heartbeats are answered.
-	d := version(kmsg.NewPtrDescribeGroupsRequest(), 6)
+	d := kafkatest.Version(kmsg.NewPtrDescribeGroupsRequest(), 6)
 	d.Groups = []string{"classic-range"}
 	g := c.ask(d).(*kmsg.DescribeGroupsResponse).Groups[0]
 	if g.State != "Stable" || g.Protocol != "range" || len(g.Members) != 2 {
@@ -115,7 +116,7 @@ func TestGoldenGroups(t *testing.T) {
 	alive := false
 	for _, m := range g.Members {
 		for generation := int32(1); generation < 20 && !alive; generation++ {
-			h := version(kmsg.NewPtrHeartbeatRequest(), 4)
+			h := kafkatest.Version(kmsg.NewPtrHeartbeatRequest(), 4)
 			h.Group, h.MemberID, h.Generation = g.Group, m.MemberID, generation
 			alive = c.ask(h).(*kmsg.HeartbeatResponse).ErrorCode == 0
 		}
@@ -130,7 +131,7 @@ func (c *dataClient) committedTo(group, topic, partition string) string {
 	c.t.Helper()
 	var p int32
 	fmt.Sscan(partition, &p)
-	r := version(kmsg.NewPtrOffsetFetchRequest(), 7)
+	r := kafkatest.Version(kmsg.NewPtrOffsetFetchRequest(), 7)
 	rt := kmsg.NewOffsetFetchRequestTopic()
 	rt.Topic, rt.Partitions = topic, []int32{p}
 	r.Group, r.Topics = group, append(r.Topics, rt)

@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -91,7 +92,7 @@ func (w *town) live(ctx context.Context, r *rand.Rand, name string) {
 		if !w.is(&w.calm) && r.IntN(12) == 0 {
 			time.Sleep(time.Duration(r.IntN(30)) * time.Second) // it is slow to sync
 		}
-		sync := version(kmsg.NewPtrSyncGroupRequest(), 4)
+		sync := kafkatest.Version(kmsg.NewPtrSyncGroupRequest(), 4)
 		sync.Group, sync.MemberID, sync.Generation = "g", id, j.Generation
 		if j.LeaderID == id {
 			for i, m := range j.Members {
@@ -115,7 +116,7 @@ func (w *town) live(ctx context.Context, r *rand.Rand, name string) {
 			time.Sleep(50 * time.Millisecond)
 		}
 	}
-	leave := version(kmsg.NewPtrLeaveGroupRequest(), 3)
+	leave := kafkatest.Version(kmsg.NewPtrLeaveGroupRequest(), 3)
 	l := kmsg.NewLeaveGroupRequestMember()
 	leave.Group, l.MemberID = "g", id
 	leave.Members = append(leave.Members, l)
@@ -146,7 +147,7 @@ func (w *town) work(r *rand.Rand, id string, generation int32) string {
 		}
 		time.Sleep(time.Duration(500+r.IntN(1000)) * time.Millisecond)
 		w.commit(id, generation)
-		beat := version(kmsg.NewPtrHeartbeatRequest(), 3)
+		beat := kafkatest.Version(kmsg.NewPtrHeartbeatRequest(), 3)
 		beat.Group, beat.MemberID, beat.Generation = "g", id, generation
 		switch code := w.call(context.Background(), beat, w.n.handle).(*kmsg.HeartbeatResponse).ErrorCode; kerr.ErrorForCode(code) {
 		case nil, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator:
@@ -196,7 +197,7 @@ func TestTownOfMembers(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				create := version(kmsg.NewPtrCreateTopicsRequest(), 7)
+				create := kafkatest.Version(kmsg.NewPtrCreateTopicsRequest(), 7)
 				topic := kmsg.NewCreateTopicsRequestTopic()
 				topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", townPartitions, 1
 				create.Topics = append(create.Topics, topic, coordinator.TopicSpec(coordinator.OffsetsTopic, n.layers(n.image())))
@@ -236,7 +237,7 @@ func TestTownOfMembers(t *testing.T) {
 				if len(lags) != 1 || lags[0].Committed != want {
 					t.Errorf("%+v, want %d committed", lags, want)
 				}
-				list := n.handle(ctx, wire.NewRequest(int16(kmsg.ListGroups), 5, nil, version(kmsg.NewPtrListGroupsRequest(), 5).AppendTo(nil))).Message().(*kmsg.ListGroupsResponse)
+				list := n.handle(ctx, wire.NewRequest(int16(kmsg.ListGroups), 5, nil, kafkatest.Version(kmsg.NewPtrListGroupsRequest(), 5).AppendTo(nil))).Message().(*kmsg.ListGroupsResponse)
 				if len(list.Groups) != 1 || list.Groups[0].GroupState != "Empty" {
 					t.Errorf("%+v", list.Groups)
 				}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/tiered"
 )
 
@@ -76,7 +77,7 @@ func TestOffsetsSurviveAnotherPartitionCountSetting(t *testing.T) {
 			for i := range int64(8) {
 				group := fmt.Sprint("g", i)
 				c.expects(&kmsg.FindCoordinatorRequest{CoordinatorKey: group}, nil)
-				eventually(t, "the offset of "+group, func() bool {
+				must.Eventually(t, "the offset of "+group, func() bool {
 					if partitions == "3" {
 						c.ask(&kmsg.OffsetCommitRequest{Version: 8, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 							{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: i}}},

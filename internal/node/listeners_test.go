@@ -61,7 +61,7 @@ func TestRefusedStarts(t *testing.T) {
 		{"listeners", "SSL://127.0.0.1:0", "SSL"},
 	} {
 		fs := vfs.NewMem()
-		properties := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "node.id": "1", q.key: q.value}
+		properties := local("node.id", "1", q.key, q.value)
 		n, err := Start(t.Context(), Options{FS: fs, Properties: properties})
 		if err == nil {
 			n.Abort()
@@ -100,7 +100,7 @@ func TestForeignDirectory(t *testing.T) {
 	if err := fs.MkdirAll("data/orders-0", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	_, err := Start(t.Context(), Options{FS: fs, Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": ""}})
+	_, err := Start(t.Context(), Options{FS: fs, Properties: local()})
 	if err == nil || !strings.Contains(err.Error(), "meta.properties") {
 		t.Errorf("start on a directory without meta.properties: %v", err)
 	}

@@ -1,14 +1,12 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"crypto/pbkdf2"
 	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,6 +20,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 // withLogins are the properties of a node with a listener for everybody and one for those who log in, in pairs.
@@ -237,10 +236,7 @@ func TestRefusedLogins(t *testing.T) {
 		{"listener.security.protocol.map", "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL:SASL_SSL", "has no certificate"},
 		{"authorizer.class.name", "com.example.Authorizer", "cannot load Java classes"},
 	} {
-		o := Options{FS: vfs.NewMem(), Properties: map[string]string{"admin.listener": ""}}
-		for i, pairs := 0, withLogins(q.key, q.value); i < len(pairs); i += 2 {
-			o.Properties[pairs[i]] = pairs[i+1]
-		}
+		o := Options{FS: vfs.NewMem(), Properties: local(withLogins(q.key, q.value)...)}
 		n, err := Start(t.Context(), o)
 		if err == nil {
 			n.Abort()
@@ -253,29 +249,11 @@ func TestRefusedLogins(t *testing.T) {
 	}
 }
 
-// lockedBuffer takes log lines from many goroutines.
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lockedBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
 // No password of the configuration is logged or described, and one that nobody reads is warned of. The listener is registered as what it is.
 func TestLoginsTellNoSecrets(t *testing.T) {
-	log := &lockedBuffer{}
-	o := Options{FS: vfs.NewMem(), Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Properties: map[string]string{"admin.listener": ""}}
-	for i, pairs := 0, withLogins("sasl.jaas.config", "hunter2"); i < len(pairs); i += 2 {
-		o.Properties[pairs[i]] = pairs[i+1]
-	}
-	n, err := Start(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	log := &clitest.LockedBuffer{}
+	o := Options{FS: vfs.NewMem(), Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Properties: local(withLogins("sasl.jaas.config", "hunter2")...)}
+	n := mustStart(t, o)
 	defer n.Abort()
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	r.IncludeSynonyms, r.IncludeDocumentation = true, true
@@ -289,9 +267,7 @@ func TestLoginsTellNoSecrets(t *testing.T) {
 			t.Errorf("listener %s is registered as protocol %d", e.Listener, e.Protocol)
 		}
 	}
-	log.mu.Lock()
-	defer log.mu.Unlock()
-	text := log.b.String()
+	text := log.String()
 	if strings.Contains(text, "secret") || strings.Contains(text, "hunter2") || !strings.Contains(text, "key=sasl.jaas.config") {
 		t.Errorf("log: %s", text)
 	}

@@ -17,11 +17,8 @@ const metadataSegment = "d/__cluster_metadata-0/00000000000000000000.log"
 // A stopped is what a node left behind, with one partition's directory.
 func stopped(t *testing.T, fsys *vfs.Mem, clean bool) map[string]string {
 	t.Helper()
-	properties := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": "d"}
-	n, err := Start(t.Context(), Options{FS: fsys, Properties: properties})
-	if err != nil {
-		t.Fatal(err)
-	}
+	properties := local("log.dirs", "d")
+	n := mustStart(t, Options{FS: fsys, Properties: properties})
 	if _, err := n.logs.CreateNewLog(storage.TopicPartition{Topic: "orders"}, storage.TopicID{9}); err != nil {
 		t.Fatal(err)
 	}
@@ -103,11 +100,7 @@ func TestTornMetadataStarts(t *testing.T) {
 	if err := vfs.WriteFile(fsys, metadataSegment, b[:len(b)-5]); err != nil {
 		t.Fatal(err)
 	}
-	n, err := Start(t.Context(), Options{FS: fsys, Properties: properties})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.Abort()
+	mustStart(t, Options{FS: fsys, Properties: properties}).Abort()
 }
 
 func TestMissingMetadataIsRefused(t *testing.T) {
@@ -171,11 +164,7 @@ func TestSpoiltDirectoriesAreRefused(t *testing.T) {
 		if err := fsys.Remove(quorumState); err != nil {
 			t.Fatal(err)
 		}
-		n, err := Start(t.Context(), Options{FS: fsys, Properties: properties})
-		if err != nil {
-			t.Fatal(err)
-		}
-		n.Abort()
+		mustStart(t, Options{FS: fsys, Properties: properties}).Abort()
 	})
 }
 
@@ -195,7 +184,7 @@ func TestImpossibleDirectoriesAreRefused(t *testing.T) {
 		{at("file"), at("file") + ": the metadata directory cannot be used: open " + at("file/.lock") + ": not a directory"},
 		{at("link"), "a symbolic link to nothing"},
 	} {
-		n, err := Start(t.Context(), Options{Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": c.dirs}})
+		n, err := Start(t.Context(), Options{Properties: local("log.dirs", c.dirs)})
 		if err == nil {
 			n.Abort()
 			t.Fatalf("log.dirs=%q: the node starts", c.dirs)

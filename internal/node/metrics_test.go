@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
 
 // adminPage returns the body of an HTTP route.
@@ -27,7 +28,7 @@ func TestErrorAndTopicMetrics(t *testing.T) {
 	c.fetchAt(0)
 	c.fetchAt(0)
 	c.fetchAt(9)
-	c.ask(produceRequest(9, "missing", [16]byte{}, 1, batch, batch))
+	c.ask(kafkatest.Produce(9, "missing", [16]byte{}, 1, batch, batch))
 	c.ask(commitOf("g", "missing", 0))
 	page := adminPage(n, "/metrics")
 	for _, want := range []string{

@@ -8,41 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
-
-// commitOfShape is an OffsetCommit of some topics, each with some partitions.
-func commitOfShape(version int16, group string, topics, partitions int) *kmsg.OffsetCommitRequest {
-	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = version, group, "member of "+group, 5
-	if version >= 7 {
-		r.InstanceID = kmsg.StringPtr("instance of " + group)
-	}
-	if version <= 4 {
-		r.RetentionTimeMillis = 77
-	}
-	for i := range topics {
-		t := kmsg.NewOffsetCommitRequestTopic()
-		if version >= 10 {
-			t.TopicID = [16]byte{15: byte(i)}
-		} else {
-			t.Topic = fmt.Sprint("topic-", i)
-		}
-		for j := range partitions {
-			p := kmsg.NewOffsetCommitRequestTopicPartition()
-			p.Partition, p.Offset = int32(j), int64(i*1000+j)
-			if version >= 6 {
-				p.LeaderEpoch = int32(j)
-			}
-			if j%2 == 1 {
-				p.Metadata = kmsg.StringPtr(fmt.Sprint("note ", j))
-			}
-			t.Partitions = append(t.Partitions, p)
-		}
-		r.Topics = append(r.Topics, t)
-	}
-	return r
-}
 
 // Commits that come at once, large and small, refused and not, get each their own answer, though they share memory.
 func TestCommitsAtOnce(t *testing.T) {
@@ -55,7 +23,7 @@ func TestCommitsAtOnce(t *testing.T) {
 				if k%50 == 0 {
 					topics, partitions = 40, 40 // beyond commitWalkedMax
 				}
-				r := commitOfShape(9, fmt.Sprint("g", i, k%7), topics, partitions)
+				r := kafkatest.OffsetCommit(9, fmt.Sprint("g", i, k%7), topics, partitions)
 				known := i%2 == 0
 				if known {
 					r.Generation, r.MemberID, r.InstanceID = -1, "", nil

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 )
 
 // groupEventsOf asks as an operator does.
@@ -31,7 +32,7 @@ func groupEventsOf(t *testing.T, n *Node, query string) (events []admin.GroupEve
 
 // fetchAt asks for an offset of topic t and returns the code.
 func (c *dataClient) fetchAt(offset int64) int16 {
-	r := version(kmsg.NewPtrFetchRequest(), 11)
+	r := kafkatest.Version(kmsg.NewPtrFetchRequest(), 11)
 	r.MaxBytes = 1 << 20
 	rt, rp := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	rt.Topic, rp.FetchOffset, rp.PartitionMaxBytes = "t", offset, 1<<20
@@ -93,7 +94,7 @@ func TestOutOfRangeEvents(t *testing.T) {
 func TestOutOfRangeOfAMember(t *testing.T) {
 	n, c := groupsNode(t, "")
 	c.put("t", pack(t, nil, "a"))
-	beat := version(kmsg.NewPtrConsumerGroupHeartbeatRequest(), 1)
+	beat := kafkatest.Version(kmsg.NewPtrConsumerGroupHeartbeatRequest(), 1)
 	beat.Group, beat.MemberID, beat.RebalanceTimeoutMillis = "g", "member", 30000
 	beat.SubscribedTopicNames, beat.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	if r := c.ask(beat).(*kmsg.ConsumerGroupHeartbeatResponse); r.ErrorCode != 0 || r.Assignment == nil || len(r.Assignment.Topics) != 1 {
@@ -125,7 +126,7 @@ func TestOutOfRangeEventsAreBounded(t *testing.T) {
 		offsets[i] = 7
 	}
 	c.topic("wide", int32(len(offsets)))
-	r := c.ask(fetchOf(12, fetchTopic("wide", [16]byte{}, offsets...))).(*kmsg.FetchResponse)
+	r := c.ask(kafkatest.Fetch(12, kafkatest.FetchTopic("wide", [16]byte{}, offsets...))).(*kmsg.FetchResponse)
 	for _, p := range r.Topics[0].Partitions {
 		if p.ErrorCode != kerr.OffsetOutOfRange.Code {
 			t.Fatalf("partition %d: code %d", p.Partition, p.ErrorCode)

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/share/sharepartition"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // A shareMember sends the requests of a share consumer of one topic.
@@ -37,7 +38,7 @@ func joinShare(t *testing.T, n *Node, name string, configs ...string) *shareMemb
 		t.Fatal(message)
 	}
 	m := &shareMember{dataClient: dialNode(t, n), group: "q", name: name, topicID: n.image().Topic("t").ID}
-	eventually(t, "an assignment", func() bool {
+	must.Eventually(t, "an assignment", func() bool {
 		a := m.heartbeat(0).Assignment
 		return a != nil && len(a.TopicPartitions) == 1
 	})
@@ -138,7 +139,7 @@ func TestShareDeliveryLimitAndLag(t *testing.T) {
 		}
 	}
 	m.nc.Close()
-	eventually(t, "nothing is left in memory", func() bool { s := n.shares.fetches.Stats(); return s.Sessions+s.Partitions == 0 })
+	must.Eventually(t, "nothing is left in memory", func() bool { s := n.shares.fetches.Stats(); return s.Sessions+s.Partitions == 0 })
 }
 
 func TestShareSessions(t *testing.T) {
@@ -146,7 +147,7 @@ func TestShareSessions(t *testing.T) {
 	c.put("t", pack(t, nil, "before the group"))
 	a, b := joinShare(t, n, "a"), joinShare(t, n, "b")
 	a.send(a.fetchRequest())
-	eventually(t, "the first start offset is stored", func() bool { return b.progress()[0] == "1 0" })
+	must.Eventually(t, "the first start offset is stored", func() bool { return b.progress()[0] == "1 0" })
 	c.put("t", pack(t, nil, "x", "y"))
 	a.receives("1-2x1")
 	b.expects(b.ackRequest(1, sharepartition.Accept), kerr.InvalidShareSessionEpoch)
@@ -217,7 +218,7 @@ func TestShareSkipsWhatIsNotDeliverable(t *testing.T) {
 	m.expects(m.ackRequest(1, sharepartition.Accept), nil)
 	m.expects(m.ackRequest(4, sharepartition.Accept), nil)
 	m.send(m.fetchRequest())
-	eventually(t, "the lag is 0", func() bool { return (&shareMember{dataClient: c, group: "q"}).progress()[0] == "8 0" })
+	must.Eventually(t, "the lag is 0", func() bool { return (&shareMember{dataClient: c, group: "q"}).progress()[0] == "8 0" })
 }
 
 // A response holds exactly the batches of its acquired records, however far apart they lie.

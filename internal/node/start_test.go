@@ -11,7 +11,7 @@ import (
 
 // Of nodes that are started at once on one empty directory one serves, as the node that the directory says, and the others leave it alone.
 func TestStartsAtOnce(t *testing.T) {
-	properties := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": "d/a,d/b"}
+	properties := local("log.dirs", "d/a,d/b")
 	for range 20 {
 		fs := vfs.NewMem()
 		var nodes [4]*Node
@@ -49,7 +49,7 @@ func TestStartsAtOnce(t *testing.T) {
 func TestRefusedStartLeavesDirectoriesAlone(t *testing.T) {
 	fs := vfs.NewMem()
 	start := func(dirs string) error {
-		n, err := Start(t.Context(), Options{FS: fs, Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": dirs}})
+		n, err := Start(t.Context(), Options{FS: fs, Properties: local("log.dirs", dirs)})
 		if err == nil {
 			n.Abort()
 		}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // When a directory fails its partitions refuse with an error that clients try again after, the others serve; when it works again all serve.
@@ -24,7 +26,7 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 	produce := func() (codes [4]int16) {
 		t.Helper()
 		batch := pack(t, nil, "v")
-		r := c.ask(produceRequest(9, "t", id, -1, batch, batch, batch, batch)).(*kmsg.ProduceResponse)
+		r := c.ask(kafkatest.Produce(9, "t", id, -1, batch, batch, batch, batch)).(*kmsg.ProduceResponse)
 		for _, p := range r.Topics[0].Partitions {
 			codes[p.Partition] = p.ErrorCode
 		}
@@ -32,7 +34,7 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 	}
 	fetch := func() (codes [4]int16) {
 		t.Helper()
-		r := c.ask(fetchOf(12, fetchTopic("t", id, 0, 0, 0, 0))).(*kmsg.FetchResponse)
+		r := c.ask(kafkatest.Fetch(12, kafkatest.FetchTopic("t", id, 0, 0, 0, 0))).(*kmsg.FetchResponse)
 		for _, p := range r.Topics[0].Partitions {
 			codes[p.Partition] = p.ErrorCode
 		}
@@ -56,7 +58,7 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 	if codes := produce(); codes != want {
 		t.Errorf("produce to a directory that fails: %v, want %v", codes, want)
 	}
-	eventually(t, "the directory is offline", func() bool { return errors.Is(n.logs.Dirs()[1].Err, syscall.EIO) })
+	must.Eventually(t, "the directory is offline", func() bool { return errors.Is(n.logs.Dirs()[1].Err, syscall.EIO) })
 	if codes := fetch(); codes != want {
 		t.Errorf("fetch from an offline directory: %v, want %v", codes, want)
 	}
@@ -66,7 +68,7 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 		ends[i] = n.replicas.Partition("t", i).HighWatermark()
 	}
 	broken.Store(false)
-	eventually(t, "the directory is back", func() bool { return fetch() == [4]int16{} })
+	must.Eventually(t, "the directory is back", func() bool { return fetch() == [4]int16{} })
 	for i, end := range ends {
 		if hw := n.replicas.Partition("t", i).HighWatermark(); hw != end {
 			t.Errorf("partition %d: high watermark %d, was %d", i, hw, end)
@@ -87,29 +89,22 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 // A directory that cannot be read when the node starts is registered once it can, and takes partitions then.
 func TestADirectoryThatWasAwayAtTheStartIsRegistered(t *testing.T) {
 	fs := vfs.NewMem()
-	o := Options{FS: fs, Properties: map[string]string{
-		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dirs": "a,b", "disk.check.interval.ms": "5",
-	}}
-	n, err := Start(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	o := Options{FS: fs, Properties: local("log.dirs", "a,b", "disk.check.interval.ms", "5")}
+	n := mustStart(t, o)
 	if err := n.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var broken atomic.Bool
 	broken.Store(true)
 	fs.FailEvery(syscall.EIO, func(_, name string) bool { return broken.Load() && (name == "b" || strings.HasPrefix(name, "b/")) })
-	if n, err = Start(t.Context(), o); err != nil {
-		t.Fatal(err)
-	}
+	n = mustStart(t, o)
 	defer n.Abort()
 	registered := func() int { return len(n.image().Broker(n.id).Directories) }
 	if got := registered(); got != 1 || n.logs.Dirs()[1].Err == nil {
 		t.Fatalf("%d directories are registered, the second: %v", got, n.logs.Dirs()[1].Err)
 	}
 	broken.Store(false)
-	eventually(t, "both are registered", func() bool { return registered() == 2 })
+	must.Eventually(t, "both are registered", func() bool { return registered() == 2 })
 	ids := n.image().Broker(n.id).Directories
 	for i, d := range n.logs.Dirs() {
 		if d.Err != nil || storage.TopicID(ids[i]) != d.ID {
@@ -137,7 +132,7 @@ func TestALogThatComesBackShorterBeginsAnEpoch(t *testing.T) {
 	batch := pack(t, nil, "v")
 	produce := func() *kmsg.ProduceResponse {
 		t.Helper()
-		return c.ask(produceRequest(9, "t", id, -1, batch, batch, batch, batch)).(*kmsg.ProduceResponse)
+		return c.ask(kafkatest.Produce(9, "t", id, -1, batch, batch, batch, batch)).(*kmsg.ProduceResponse)
 	}
 	for range 2 {
 		produce()
@@ -155,7 +150,7 @@ func TestALogThatComesBackShorterBeginsAnEpoch(t *testing.T) {
 		return broken.Load() && strings.HasPrefix(name, "b/") && (op == "write" || op == "create")
 	})
 	produce()
-	eventually(t, "the directory is offline", func() bool { return n.logs.Dirs()[1].Err != nil })
+	must.Eventually(t, "the directory is offline", func() bool { return n.logs.Dirs()[1].Err != nil })
 	f, err := fs.OpenFile(n.replicas.Partition("t", int32(shorter)).Log().Dir()+"/00000000000000000000.log", os.O_RDWR, 0o644)
 	if err != nil {
 		t.Fatal(err)
@@ -165,8 +160,8 @@ func TestALogThatComesBackShorterBeginsAnEpoch(t *testing.T) {
 	}
 	f.Close()
 	broken.Store(false)
-	eventually(t, "the directory is back", func() bool {
-		for _, p := range c.ask(fetchOf(12, fetchTopic("t", id, 0, 0, 0, 0))).(*kmsg.FetchResponse).Topics[0].Partitions {
+	must.Eventually(t, "the directory is back", func() bool {
+		for _, p := range c.ask(kafkatest.Fetch(12, kafkatest.FetchTopic("t", id, 0, 0, 0, 0))).(*kmsg.FetchResponse).Topics[0].Partitions {
 			if p.ErrorCode != 0 {
 				return false
 			}
@@ -201,7 +196,7 @@ func TestTheOnlyDirectoryServesAgain(t *testing.T) {
 	c.topic("t", 1)
 	commit := func(offset int64) int16 {
 		t.Helper()
-		r := version(kmsg.NewPtrOffsetCommitRequest(), 8)
+		r := kafkatest.Version(kmsg.NewPtrOffsetCommitRequest(), 8)
 		r.Group, r.Generation = "g", -1
 		rt := kmsg.NewOffsetCommitRequestTopic()
 		rt.Topic = "t"
@@ -213,19 +208,19 @@ func TestTheOnlyDirectoryServesAgain(t *testing.T) {
 	}
 	committed := func() int64 {
 		t.Helper()
-		r := version(kmsg.NewPtrOffsetFetchRequest(), 5)
+		r := kafkatest.Version(kmsg.NewPtrOffsetFetchRequest(), 5)
 		r.Group = "g"
 		rt := kmsg.NewOffsetFetchRequestTopic()
 		rt.Topic, rt.Partitions = "t", []int32{0}
 		r.Topics = append(r.Topics, rt)
 		return c.ask(r).(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset
 	}
-	find := version(kmsg.NewPtrFindCoordinatorRequest(), 3)
+	find := kafkatest.Version(kmsg.NewPtrFindCoordinatorRequest(), 3)
 	find.CoordinatorKey = "g"
-	eventually(t, "the group has a coordinator", func() bool { return c.ask(find).(*kmsg.FindCoordinatorResponse).ErrorCode == 0 })
-	eventually(t, "a commit", func() bool { return commit(1) == 0 })
+	must.Eventually(t, "the group has a coordinator", func() bool { return c.ask(find).(*kmsg.FindCoordinatorResponse).ErrorCode == 0 })
+	must.Eventually(t, "a commit", func() bool { return commit(1) == 0 })
 	produce := func() int16 {
-		return c.ask(produceRequest(9, "t", [16]byte{}, -1, pack(t, nil, "v"))).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
+		return c.ask(kafkatest.Produce(9, "t", [16]byte{}, -1, pack(t, nil, "v"))).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
 	}
 	for round := range int64(2) {
 		var broken atomic.Bool
@@ -234,13 +229,13 @@ func TestTheOnlyDirectoryServesAgain(t *testing.T) {
 		if code := produce(); code != kerr.KafkaStorageError.Code {
 			t.Errorf("produce: %d", code)
 		}
-		eventually(t, "it is offline", func() bool { return n.logs.Dirs()[0].Err != nil })
+		must.Eventually(t, "it is offline", func() bool { return n.logs.Dirs()[0].Err != nil })
 		if code := commit(100); code == 0 {
 			t.Error("a commit to an offline directory")
 		}
 		broken.Store(false)
-		eventually(t, "produce is taken", func() bool { return produce() == 0 })
-		eventually(t, "commits are taken", func() bool { return commit(round+2) == 0 })
+		must.Eventually(t, "produce is taken", func() bool { return produce() == 0 })
+		must.Eventually(t, "commits are taken", func() bool { return commit(round+2) == 0 })
 		if got := committed(); got != round+2 {
 			t.Errorf("committed %d, want %d", got, round+2)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/tiered"
 )
 
@@ -25,7 +26,7 @@ func tieredNode(t *testing.T, properties ...string) (*Node, *shareMember) {
 	for range 2 {
 		c.put("t", pack(t, nil, strings.Repeat("x", 600_000)))
 	}
-	eventually(t, "a segment is only remote", func() bool { return n.replicas.Partition("t", 0).Log().LocalStartOffset() == 1 })
+	must.Eventually(t, "a segment is only remote", func() bool { return n.replicas.Partition("t", 0).Log().LocalStartOffset() == 1 })
 	return n, &shareMember{dataClient: c}
 }
 
@@ -56,7 +57,7 @@ func TestShareFetchAcrossTiers(t *testing.T) {
 func TestRemoteLogMetadataIsProtected(t *testing.T) {
 	n := dataNode(t, "", tieredSettings(t)...)
 	c := &shareMember{dataClient: dialNode(t, n)}
-	eventually(t, "a client has the topic created", func() bool {
+	must.Eventually(t, "a client has the topic created", func() bool {
 		req := &kmsg.MetadataRequest{Version: 9, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new(tiered.MetadataTopic)}}}
 		return c.ask(req).(*kmsg.MetadataResponse).Topics[0].ErrorCode == 0
 	})

@@ -24,6 +24,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // protocols are the two that transactional clients speak.
@@ -72,19 +73,10 @@ func committed(t testing.TB, n *Node, topic string, want int) []string {
 // stable waits until nothing holds back the last stable offset of a partition.
 func stable(t testing.TB, n *Node, topic string, partition int32) {
 	t.Helper()
-	eventually(t, topic+" is stable", func() bool {
+	must.Eventually(t, topic+" is stable", func() bool {
 		p := n.replicas.Partition(topic, partition)
 		return p.LastStableOffset() == p.HighWatermark()
 	})
-}
-
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for begin := time.Now(); !ok(); time.Sleep(time.Millisecond) {
-		if time.Since(begin) > time.Minute {
-			t.Fatalf("not within a minute: %s", what)
-		}
-	}
 }
 
 // A client of each protocol commits and aborts, and read_committed consumers see what was committed, and it alone.
@@ -210,13 +202,7 @@ func TestDecisionOutlivesTheNode(t *testing.T) {
 	for _, commit := range []bool{true, false} {
 		fs := vfs.NewMem()
 		start := func() *Node {
-			n, err := Start(t.Context(), Options{FS: fs, Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Properties: map[string]string{
-				"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "transaction.abort.timed.out.transaction.cleanup.interval.ms": "50",
-			}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			return n
+			return mustStart(t, Options{FS: fs, Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Properties: local("transaction.abort.timed.out.transaction.cleanup.interval.ms", "50")})
 		}
 		n := start()
 		timeout := time.Minute
@@ -243,14 +229,14 @@ func TestDecisionOutlivesTheNode(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, want, func() bool { return stateOf(t, n, "x") == want })
+		must.Eventually(t, want, func() bool { return stateOf(t, n, "x") == want })
 		if p := n.replicas.Partition("t", 0); p.LastStableOffset() != 0 {
 			t.Errorf("without a marker, %d is stable", p.LastStableOffset())
 		}
 		n.Abort()
 		markersFail.Store(false)
 		n = start()
-		eventually(t, "complete", func() bool { return strings.HasPrefix(stateOf(t, n, "x"), "Complete") })
+		must.Eventually(t, "complete", func() bool { return strings.HasPrefix(stateOf(t, n, "x"), "Complete") })
 		stable(t, n, "t", 0)
 		if commit {
 			committed(t, n, "t", 1)
@@ -306,7 +292,7 @@ func TestGoldenTransactions(t *testing.T) {
 				}
 			}
 			var open []kmsg.ListTransactionsResponseTransactionState
-			eventually(t, "the transactions are loaded", func() bool {
+			must.Eventually(t, "the transactions are loaded", func() bool {
 				r := kmsg.NewPtrListTransactionsRequest()
 				r.StateFilters = []string{"Ongoing"}
 				resp := ask[*kmsg.ListTransactionsResponse](t, n.Addr(), 2, r)
@@ -332,7 +318,7 @@ func TestGoldenTransactions(t *testing.T) {
 				}
 				for _, topic := range s.Topics {
 					for _, q := range topic.Partitions {
-						eventually(t, fmt.Sprint(o.TransactionalID, " is closed in ", topic.Topic, "-", q), func() bool {
+						must.Eventually(t, fmt.Sprint(o.TransactionalID, " is closed in ", topic.Topic, "-", q), func() bool {
 							info, _ := n.replicas.Partition(topic.Topic, q).Log().Producer(s.ProducerID)
 							return info.CurrentTxnStart < 0
 						})
@@ -393,12 +379,7 @@ func TestWriteTxnMarkers(t *testing.T) {
 func BenchmarkTransactions(b *testing.B) {
 	for name, protocol := range protocols {
 		b.Run(name, func(b *testing.B) {
-			n, err := Start(b.Context(), Options{Properties: map[string]string{
-				"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "log.dir": b.TempDir(), "num.partitions": "16",
-			}})
-			if err != nil {
-				b.Fatal(err)
-			}
+			n := mustStart(b, Options{Properties: local("log.dir", b.TempDir(), "num.partitions", "16")})
 			defer n.Close(context.Background())
 			const producers = 16
 			var all []*kgo.Client

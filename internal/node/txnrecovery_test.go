@@ -15,6 +15,8 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // A rawProducer runs transactions request by request.
@@ -41,7 +43,7 @@ func newRawProducer(t *testing.T, n *Node, v2 bool) *rawProducer {
 // retry repeats a request while its error is retriable.
 func (p *rawProducer) retry(what string, request func() int16) (err error) {
 	p.t.Helper()
-	eventually(p.t, what, func() bool {
+	must.Eventually(p.t, what, func() bool {
 		err = kerr.ErrorForCode(request())
 		return !kerr.IsRetriable(err) && err != kerr.ConcurrentTransactions
 	})
@@ -66,7 +68,7 @@ func (p *rawProducer) write(topic, value string) {
 			}).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode
 		})
 	}
-	r := produceRequest(v, topic, [16]byte{}, -1, pack(p.t, func(b *record.Builder) {
+	r := kafkatest.Produce(v, topic, [16]byte{}, -1, pack(p.t, func(b *record.Builder) {
 		b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Attributes = p.pid, p.epoch, p.sequences[topic], record.AttrTransactional
 	}, value))
 	r.TransactionID = new("x")
@@ -117,7 +119,7 @@ func (p *rawProducer) stableOffset(topic string) (offset int64) {
 }
 
 func (c *dataClient) readCommitted(topic string) (values []string) {
-	r := fetchOf(12, fetchTopic(topic, [16]byte{}, 0))
+	r := kafkatest.Fetch(12, kafkatest.FetchTopic(topic, [16]byte{}, 0))
 	r.IsolationLevel = 1
 	fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{IsolationLevel: kgo.ReadCommitted()},
 		&c.ask(r).(*kmsg.FetchResponse).Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
@@ -141,13 +143,8 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 
 func powerLoss(t *testing.T, seed uint64, v2, durable bool) {
 	start := func(fs vfs.FS) *Node {
-		n, err := Start(t.Context(), Options{FS: fs, Properties: map[string]string{
-			"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
-			"disk.reserve.bytes": "0",
-		}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		n := mustStart(t, Options{FS: fs, Properties: local("offsets.topic.num.partitions", "1", "transaction.state.log.num.partitions", "1",
+			"disk.reserve.bytes", "0")})
 		t.Cleanup(n.Abort)
 		return n
 	}
@@ -244,7 +241,7 @@ func TestTopicRecreatedDuringTransaction(t *testing.T) {
 		c.topic("t", 1)
 		before := p.stableOffset("t")
 		p.end(true)
-		eventually(t, "complete", func() bool { return n.transactions.Describe("x").State == txn.CompleteCommit })
+		must.Eventually(t, "complete", func() bool { return n.transactions.Describe("x").State == txn.CompleteCommit })
 		if after, end := p.stableOffset("t"), n.replicas.Partition("t", 0).HighWatermark(); before != -1 || after != -1 || end != 1 {
 			t.Errorf("v2 %v: offset %d before the commit and %d after it; the log ends at %d", v2, before, after, end)
 		}

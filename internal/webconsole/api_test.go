@@ -22,6 +22,7 @@ import (
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/node/localcluster"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -109,8 +110,8 @@ func TestOneConsoleShowsTheCluster(t *testing.T) {
 	cluster, err := localcluster.Start(t.Context(), localcluster.Options{Nodes: 3, Log: slog.New(slog.DiscardHandler), Properties: func(id int) map[string]string {
 		return map[string]string{"console.listener": map[int]string{1: "127.0.0.1:0"}[id]}
 	}})
-	must(t, err)
-	t.Cleanup(func() { must(t, cluster.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
 	c := console{t: t, url: cluster.Node(1).ConsoleURL()}
 	c.await(`POST /topics {"name":"t","partitions":6,"replicationFactor":1}`, 200, "")
 	random, records := rand.New(rand.NewPCG(1, 2)), make([]*kgo.Record, 300)
@@ -119,7 +120,7 @@ func TestOneConsoleShowsTheCluster(t *testing.T) {
 		records[i] = &kgo.Record{Topic: "t", Partition: random.Int32N(6), Key: text, Value: text, Headers: []kgo.RecordHeader{{Key: "h", Value: text}},
 			Timestamp: time.Now().Add(-time.Duration(random.IntN(1000)) * time.Second)}
 	}
-	must(t, kafka(t, cluster.Addr(1), kgo.ProducerBatchMaxBytes(512)).ProduceSync(t.Context(), records...).FirstErr())
+	must.Succeed(t, kafka(t, cluster.Addr(1), kgo.ProducerBatchMaxBytes(512)).ProduceSync(t.Context(), records...).FirstErr())
 	c.await("GET /topics", 200, `"offsets":300`)
 	for _, query := range []string{"from=oldest&limit=37", "limit=37", "from=oldest&limit=4&key=7", "limit=2&value=7", "header=h%3D7"} {
 		want := map[int32][]int64{}
@@ -140,7 +141,7 @@ func TestOneConsoleShowsTheCluster(t *testing.T) {
 	for n, p := range cluster.Node(1).Image().Topic("t").Partitions {
 		c.await(fmt.Sprint("GET /topics/t/partitions/", n), 200, fmt.Sprintf(`{"leader":%d`, p.Replicas[0]))
 	}
-	must(t, cluster.Stop(t.Context(), 3))
+	must.Succeed(t, cluster.Stop(t.Context(), 3))
 	c.await("GET /cluster", 200, `"state":"fenced"`)
 	c.await("GET /topics/t/records", 200, "t has offline partitions")
 }
@@ -155,10 +156,10 @@ func TestFindingsAreTheSameEverywhere(t *testing.T) {
 	var out bytes.Buffer
 	cli.Main([]string{"quire", "doctor", "--timeout", "1m", "--bootstrap-server", n.Addr()}, nil, &out, &out)
 	resp, err := http.Get("http://" + n.AdminAddr() + "/metrics")
-	must(t, err)
+	must.Succeed(t, err)
 	defer resp.Body.Close()
 	_, err = out.ReadFrom(resp.Body)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, want := range []string{text, `quire_findings{kind="keys_moved"} 1`, `quire_findings{kind="quorum"} 0`} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("neither doctor nor /metrics has %s", want)
@@ -175,19 +176,19 @@ func TestShareAndStreamsGroups(t *testing.T) {
 	commit(t, client, "other", "t", 1) // loads the coordinator
 	share := &kmsg.ShareGroupHeartbeatRequest{GroupID: "queue", MemberID: "m", SubscribedTopicNames: []string{"t"}}
 	_, err := share.RequestWith(t.Context(), client)
-	must(t, err)
+	must.Succeed(t, err)
 	c.want("GET /groups/queue", 200, `"clientId":"worker"`)
 	c.want(rewind, 409, "NON_EMPTY_GROUP")
 	share.MemberEpoch = -1
 	_, err = share.RequestWith(t.Context(), client)
-	must(t, err)
+	must.Succeed(t, err)
 	c.await(rewind, 200, "")
 	c.await("GET /groups/queue", 200, `"lagRecords":1`)
 
 	streams := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	must(t, json.Unmarshal([]byte(`{"Group":"app","MemberID":"m","ProcessID":"p","RebalanceTimeoutMillis":60000,"ActiveTasks":[],"StandbyTasks":[],"WarmupTasks":[],
+	must.Succeed(t, json.Unmarshal([]byte(`{"Group":"app","MemberID":"m","ProcessID":"p","RebalanceTimeoutMillis":60000,"ActiveTasks":[],"StandbyTasks":[],"WarmupTasks":[],
 		"Topology":{"Subtopologies":[{"SubtopologyID":"0","SourceTopics":["t"]}]}}`), streams))
 	_, err = streams.RequestWith(t.Context(), client.SeedBrokers()[0])
-	must(t, err)
+	must.Succeed(t, err)
 	c.want("GET /groups/app", 200, `"assignment":{"subtopology 0":[0]}`)
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/quiretest"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // BenchmarkLists has 1,000 topics of 10 partitions on disk, and 1,000 groups that each lag on one topic.
@@ -28,7 +30,7 @@ func BenchmarkLists(b *testing.B) {
 			ids += "&id=" + name
 		}
 	}
-	must(b, client.ProduceSync(b.Context(), records...).FirstErr())
+	must.Succeed(b, client.ProduceSync(b.Context(), records...).FirstErr())
 	for _, list := range []struct{ name, path, want string }{
 		{"topics", "/topics?sort=bytes", `"total":1001`},
 		{"groups", "/groups", `"total":1000`},
@@ -51,6 +53,6 @@ func BenchmarkLists(b *testing.B) {
 
 func processorTime(b *testing.B) time.Duration {
 	var usage syscall.Rusage
-	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	must.Succeed(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

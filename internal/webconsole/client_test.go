@@ -16,6 +16,8 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/quiretest"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // A console sends requests with fixed headers.
@@ -36,7 +38,7 @@ func start(t testing.TB, options ...quiretest.Option) (*quire.Node, console) {
 func kafka(t testing.TB, address string, options ...kgo.Opt) *kgo.Client {
 	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond),
 		kgo.RequestRetries(3000), kgo.UnknownTopicRetries(-1), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))...)
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(c.Close)
 	return c
 }
@@ -46,14 +48,7 @@ func commit(t testing.TB, c *kgo.Client, group, topic string, partitions int32) 
 	for p := range partitions {
 		offsets.AddOffset(topic, p, 0, -1)
 	}
-	must(t, kadm.NewClient(c).CommitAllOffsets(t.Context(), group, offsets))
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, kadm.NewClient(c).CommitAllOffsets(t.Context(), group, offsets))
 }
 
 func (c console) with(headers ...string) console {
@@ -70,17 +65,17 @@ func (c console) send(request string) (*http.Response, string) {
 	c.t.Helper()
 	words := append(strings.SplitN(request, " ", 3), "")
 	req, err := http.NewRequestWithContext(c.t.Context(), words[0], c.url+"/api/v1"+words[1], strings.NewReader(words[2]))
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	req.Header.Set("Content-Type", "application/json")
 	for i := 0; i < len(c.headers); i += 2 {
 		req.Header.Set(c.headers[i], c.headers[i+1])
 	}
 	req.Host = req.Header.Get("Host")
 	resp, err := cmp.Or(c.client, http.DefaultClient).Do(req)
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	return resp, string(body)
 }
 
@@ -105,7 +100,7 @@ func (c console) await(request string, status int, text string) {
 	for began := time.Now(); err != nil && time.Since(began) < 90*time.Second; err = c.mismatch(request, status, text) {
 		time.Sleep(10 * time.Millisecond)
 	}
-	must(c.t, err)
+	must.Succeed(c.t, err)
 }
 
 func (c console) get(path string, v any) {
@@ -114,5 +109,5 @@ func (c console) get(path string, v any) {
 	if resp.StatusCode != http.StatusOK {
 		c.t.Fatalf("%s: %s", path, body)
 	}
-	must(c.t, json.Unmarshal([]byte(body), v))
+	must.Succeed(c.t, json.Unmarshal([]byte(body), v))
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/security/certgen"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
@@ -57,7 +58,7 @@ func TestOtherOriginsAreRefused(t *testing.T) {
 func TestLogin(t *testing.T) {
 	n, c := start(t, secured)
 	_, err := kadm.NewClient(kafka(t, n.Addr(), asRoot())).AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "eve", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "scram"}})
-	must(t, err)
+	must.Succeed(t, err)
 	for _, wrong := range [][2]string{{"root", ""}, {"root", "scram"}, {"eve", "pw"}, {"", ""}, {"root\x00root", "pw"}} {
 		c.as(wrong[0], wrong[1]).want("GET /topics", 401, "wrong user or password")
 	}
@@ -86,14 +87,14 @@ func TestSessionEndsWithItsCredential(t *testing.T) {
 		return eve
 	}
 	_, err := root.AlterUserSCRAMs(t.Context(), nil, password("first"))
-	must(t, err)
+	must.Succeed(t, err)
 	first := signIn("first")
 	_, err = root.AlterUserSCRAMs(t.Context(), nil, password("second"))
-	must(t, err)
+	must.Succeed(t, err)
 	second := signIn("second")
 	first.want("GET /topics", 401, "sign in")
 	_, err = root.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "eve", Mechanism: kadm.ScramSha256}}, nil)
-	must(t, err)
+	must.Succeed(t, err)
 	second.await("GET /topics", 401, "sign in")
 }
 
@@ -106,15 +107,15 @@ func TestGroupEventsNameOnlyVisibleTopics(t *testing.T) {
 	root.want("GET /topics/__consumer_offsets", 200, `"internal":true`)
 	_, err := kadm.NewClient(client).CreateACLs(t.Context(),
 		kadm.NewACLs().Groups("g").Allow("User:bob").AllowHosts().ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe))
-	must(t, err)
+	must.Succeed(t, err)
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Group, join.InstanceID, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = "g", new("i"), 60_000, 60_000
 	join.ProtocolType, join.Protocols = "other", []kmsg.JoinGroupRequestProtocol{{Name: "p"}}
 	_, err = join.RequestWith(t.Context(), client)
-	must(t, err)
+	must.Succeed(t, err)
 	leave := kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{InstanceID: new("i"), Reason: new("lost secret-0")}}}
 	_, err = leave.RequestWith(t.Context(), client)
-	must(t, err)
+	must.Succeed(t, err)
 	root.want("GET /groups/g/events", 200, "lost secret-0")
 	c.as("bob", "pw").want("GET /groups/g/events", 200, "lost [hidden]-0")
 }
@@ -122,7 +123,7 @@ func TestGroupEventsNameOnlyVisibleTopics(t *testing.T) {
 // documentedRequests has a request for every route but /session. A test of package rest keeps the page complete.
 func documentedRequests(t *testing.T, name string) map[string]string {
 	page, err := os.ReadFile("../../docs/reference/console-api.md")
-	must(t, err)
+	must.Succeed(t, err)
 	all, fill := map[string]string{}, strings.NewReplacer("{topic}", name, "{group}", name, "{partition}", "0", "{offset}", "0")
 	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /[^s][^`]*)`").FindAllStringSubmatch(string(page), -1) {
 		body := map[string]string{
@@ -145,7 +146,7 @@ func TestEveryRouteChecksACLs(t *testing.T) {
 	commit(t, client, "secret", "secret", 1)
 	grant := func(b *kadm.ACLBuilder, op kadm.ACLOperation) {
 		_, err := kadm.NewClient(client).CreateACLs(t.Context(), b.Allow("User:bob").AllowHosts("127.0.0.1").ResourcePatternType(kadm.ACLPatternLiteral).Operations(op))
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	allowed := map[string]string{"GET /topics": `"topics":[]`, "GET /groups": `"groups":[]`, "GET /group-summaries": `"groups":[]`}
 	check := func(name string) {
@@ -186,15 +187,15 @@ func TestRelayActsAsTheCallerAndOnlyForNodes(t *testing.T) {
 	n, _ := start(t, secured)
 	_, err := kadm.NewClient(kafka(t, n.Addr(), asRoot())).CreateACLs(t.Context(),
 		kadm.NewACLs().Clusters().Allow("User:mirror").AllowHosts("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpClusterAction))
-	must(t, err)
+	must.Succeed(t, err)
 	for _, tc := range []struct{ sender, caller, want string }{
 		{"root", "root", `"brokers"`}, {"root", "bob", "User:bob lacks"}, {"root", "", "need a login"}, {"bob", "root", "CLUSTER_ACTION"},
 		{"mirror", "root", "ALTER"},
 	} {
 		conn, err := (&peer.Dialer{SASL: plain.Auth{User: tc.sender, Pass: "pw"}.AsMechanism()}).Connect(t.Context(), n.Addr())
-		must(t, err)
+		must.Succeed(t, err)
 		request, err := json.Marshal(rest.Request{Caller: rest.Caller{User: tc.caller}, Method: "GET", URL: "/api/v1/cluster"})
-		must(t, err)
+		must.Succeed(t, err)
 		body, _, err := peer.ReadAdminResponse(conn.Request(t.Context(), &peer.Private{APIKey: rest.RelayKey, Body: request}))
 		if conn.Close(); err != nil || !strings.Contains(string(body), tc.want) {
 			t.Errorf("%+v: %s, %v", tc, body, err)
@@ -204,9 +205,9 @@ func TestRelayActsAsTheCallerAndOnlyForNodes(t *testing.T) {
 
 func TestClosedWhereListenersNeedCertificates(t *testing.T) {
 	ca, err := certgen.NewAuthority("ca", time.Hour)
-	must(t, err)
+	must.Succeed(t, err)
 	server, err := ca.Issue("node", time.Hour, "127.0.0.1")
-	must(t, err)
+	must.Succeed(t, err)
 	roots := x509.NewCertPool()
 	roots.AddCert(ca.Cert)
 	for clientAuth, status := range map[string]int{"none": 200, "required": 403} {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/node/localcluster"
+	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -23,7 +24,7 @@ func startTiered(t *testing.T, store string, options ...quiretest.Option) consol
 	c.want(`PATCH /topics/t/configs {"remote.storage.enable":"true","local.retention.bytes":"1"}`, 200, "")
 	client := kafka(t, n.Addr(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 3 {
-		must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 600_000)}).FirstErr())
+		must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 600_000)}).FirstErr())
 	}
 	c.await("GET /topics/t/partitions/0/retention", 200, `"localStartOffset":2`)
 	return c
@@ -48,8 +49,8 @@ func TestMissingObjectIsNamed(t *testing.T) {
 	store := t.TempDir()
 	c := startTiered(t, store, quiretest.With("remote.fetch.max.wait.ms", "1"))
 	objects, err := filepath.Glob(store + "/*/*.log")
-	must(t, err)
-	must(t, os.Remove(objects[0]))
+	must.Succeed(t, err)
+	must.Succeed(t, os.Remove(objects[0]))
 	c.want("GET /topics/t/partitions/0/records/1", 200, `"offset":1`)
 	c.want("GET /topics/t/partitions/0/records/0", 503, "in remote storage: offsets 0 to 0 cannot be read")
 	c.want("GET /topics/t/partitions/0/retention", 200, `"damaged":true`)
@@ -68,14 +69,14 @@ func TestFollowerWithAnotherStoreIsAFinding(t *testing.T) {
 			"rlmm.config.remote.log.metadata.topic.num.partitions": "1", "rlmm.config.remote.log.metadata.topic.replication.factor": "2",
 		}
 	}})
-	must(t, err)
-	t.Cleanup(func() { must(t, cluster.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
 	c := console{t: t, url: cluster.Node(1).ConsoleURL()}
 	c.await(`POST /topics {"name":"t","partitions":1,"replicationFactor":2}`, 200, "")
 	c.await(`PATCH /topics/t/configs {"remote.storage.enable":"true"}`, 200, "")
 	client := kafka(t, cluster.Addr(1), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 2 {
-		must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 600_000)}).FirstErr())
+		must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 600_000)}).FirstErr())
 	}
 	c.await("GET /findings", 200, "keeps its local segments: cannot find the copy of offsets 0 to 0")
 }

@@ -27,14 +27,6 @@ import (
 	"github.com/quire-log/quire/quiretest"
 )
 
-// classicTool runs `quire classic` and returns its exit code and outputs.
-func classicTool(t testing.TB, stdin string, args ...string) (code int, stdout, stderr string) {
-	t.Helper()
-	var out, complaints bytes.Buffer
-	code = Run(command.Env{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &complaints}, args)
-	return code, out.String(), complaints.String()
-}
-
 // An imported is a message as its import shows it.
 type imported struct{ value, offset, index string }
 
@@ -147,7 +139,7 @@ func TestClassicImport(t *testing.T) {
 			}
 		}
 		for run := range 2 {
-			code, stdout, stderr := classicTool(t, "", "import", dir, "--topic", topic, "--bootstrap-server", address)
+			code, stdout, stderr := clitest.Run(Run, "", "import", dir, "--topic", topic, "--bootstrap-server", address)
 			if code != 0 || stderr != "" {
 				t.Fatalf("%s: exit code %d\n%s%s", topic, code, stdout, stderr)
 			}
@@ -165,9 +157,9 @@ func TestClassicImport(t *testing.T) {
 	}
 }
 
-// A run that is interrupted again and again imports everything once.
-func TestClassicImportInterrupted(t *testing.T) {
-	address := quiretest.Start(t).Addr()
+// largeLog writes a log of my_topic with messages of 30 kB.
+func largeLog(t *testing.T, messages int) (string, []imported) {
+	t.Helper()
 	dir := filepath.Join(t.TempDir(), "my_topic_0")
 	l, err := classic.Open(classic.Options{
 		FS: vfs.OS(), Dir: dir, Partition: classic.TopicPartition{Topic: "my_topic"}, Config: classic.Config{SegmentBytes: 1 << 20, MessageBytesMax: 1 << 20},
@@ -176,7 +168,7 @@ func TestClassicImportInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	var want []imported
-	for n := range 400 {
+	for n := range messages {
 		value := fmt.Sprintf("%d %s", n, strings.Repeat("x", 30_000))
 		offset, err := l.Append(classic.Message{Payload: []byte(value)})
 		if err != nil {
@@ -187,6 +179,13 @@ func TestClassicImportInterrupted(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
+	return dir, want
+}
+
+// A run that is interrupted again and again imports everything once.
+func TestClassicImportInterrupted(t *testing.T) {
+	address := quiretest.Start(t).Addr()
+	dir, want := largeLog(t, 400)
 	interruptions := 0
 	for run := 0; ; run++ {
 		signals := make(chan os.Signal, 1)
@@ -224,14 +223,14 @@ func TestClassicImportInvalid(t *testing.T) {
 	if err := os.WriteFile(file, b, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	code, _, stderr := classicTool(t, "", "import", dir, "--topic", "t", "--bootstrap-server", address)
+	code, _, stderr := clitest.Run(Run, "", "import", dir, "--topic", "t", "--bootstrap-server", address)
 	if code != 1 || !regexp.MustCompile(fmt.Sprintf(`my_topic_0: imported 1 messages, then 00000000000\.kafka: no valid entry at byte %d, offset %d: crc`, second, second)).MatchString(stderr) {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
 	if got := readImported(t, address, "t", 0); !slices.Equal(got, want[:1]) {
 		t.Errorf("%d messages", len(got))
 	}
-	code, _, stderr = classicTool(t, "", "import", dir, "--topic", "t", "--bootstrap-server", address, "--skip-invalid")
+	code, _, stderr = clitest.Run(Run, "", "import", dir, "--topic", "t", "--bootstrap-server", address, "--skip-invalid")
 	if code != 1 || !strings.Contains(stderr, "1 invalid entries or ranges were skipped") {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
@@ -245,11 +244,11 @@ func TestClassicImportDirectory(t *testing.T) {
 	address := quiretest.Start(t).Addr()
 	root := t.TempDir()
 	for i, dir := range []string{"my_topic_0", "my_topic_2"} {
-		if code, _, stderr := classicTool(t, fmt.Sprintf("line of %d\n", i), "append", filepath.Join(root, dir)); code != 0 {
+		if code, _, stderr := clitest.Run(Run, fmt.Sprintf("line of %d\n", i), "append", filepath.Join(root, dir)); code != 0 {
 			t.Fatal(stderr)
 		}
 	}
-	if code, _, stderr := classicTool(t, "", "import", root, "--topic", "t", "--bootstrap-server", address); code != 0 {
+	if code, _, stderr := clitest.Run(Run, "", "import", root, "--topic", "t", "--bootstrap-server", address); code != 0 {
 		t.Fatal(stderr)
 	}
 	for partition, n := range []int{2, 0, 2} { // one of two is the marker of the transaction
@@ -268,10 +267,10 @@ func TestClassicImportDirectory(t *testing.T) {
 			t.Errorf("partition %d ends at %d, want %d", partition, got, n)
 		}
 	}
-	if code, _, stderr := classicTool(t, "x\n", "append", filepath.Join(root, "other_0")); code != 0 {
+	if code, _, stderr := clitest.Run(Run, "x\n", "append", filepath.Join(root, "other_0")); code != 0 {
 		t.Fatal(stderr)
 	}
-	if code, _, stderr := classicTool(t, "", "import", root, "--topic", "t", "--bootstrap-server", address); code != 1 || !strings.Contains(stderr, "several topics") {
+	if code, _, stderr := clitest.Run(Run, "", "import", root, "--topic", "t", "--bootstrap-server", address); code != 1 || !strings.Contains(stderr, "several topics") {
 		t.Errorf("two topics: exit code %d, %s", code, stderr)
 	}
 }
@@ -279,14 +278,14 @@ func TestClassicImportDirectory(t *testing.T) {
 func TestClassicAppendDumpVerify(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "my_topic_0")
-	code, stdout, stderr := classicTool(t, "hello\nworld\n\nlast", "append", dir)
+	code, stdout, stderr := clitest.Run(Run, "hello\nworld\n\nlast", "append", dir)
 	if code != 0 || stderr != "" || stdout != "my_topic_0: 4 messages, offsets 0 to 50\n" {
 		t.Fatalf("append: %d, %s%s", code, stdout, stderr)
 	}
-	if code, stdout, _ = classicTool(t, "a\nb\n", "append", dir, "--codec", "snappy"); code != 0 || !strings.HasPrefix(stdout, "my_topic_0: 2 messages, offsets 50 to ") {
+	if code, stdout, _ = clitest.Run(Run, "a\nb\n", "append", dir, "--codec", "snappy"); code != 0 || !strings.HasPrefix(stdout, "my_topic_0: 2 messages, offsets 50 to ") {
 		t.Fatalf("append packed: %d, %s", code, stdout)
 	}
-	if code, _, stderr = classicTool(t, "\x00\x01\n", "append", dir, "--magic", "1"); code != 0 {
+	if code, _, stderr = clitest.Run(Run, "\x00\x01\n", "append", dir, "--magic", "1"); code != 0 {
 		t.Fatal(stderr)
 	}
 	want := `Dumping my_topic_0: 00000000000.kafka
@@ -299,12 +298,12 @@ offset: 50 size: 54 magic: 1 codec: snappy crc: XXXXXXXX valid: true
 | message: 1 size: 1 payload: b
 offset: 104 size: 12 magic: 1 codec: none crc: 36de2269 valid: true payload-hex: 0001
 `
-	code, stdout, _ = classicTool(t, "", "dump", root)
+	code, stdout, _ = clitest.Run(Run, "", "dump", root)
 	stdout = regexp.MustCompile(`(codec: snappy crc: )[0-9a-f]{8}`).ReplaceAllString(stdout, "${1}XXXXXXXX")
 	if code != 0 || stdout != want {
 		t.Errorf("dump: exit code %d\n%s\nwant\n%s", code, stdout, want)
 	}
-	if code, stdout, _ = classicTool(t, "", "verify", root); code != 0 || stdout != "my_topic_0: good: 6 entries, 7 messages, offsets 0 to 116 in 1 files\n" {
+	if code, stdout, _ = clitest.Run(Run, "", "verify", root); code != 0 || stdout != "my_topic_0: good: 6 entries, 7 messages, offsets 0 to 116 in 1 files\n" {
 		t.Errorf("verify: %d, %s", code, stdout)
 	}
 	file := filepath.Join(dir, "00000000000.kafka")
@@ -329,13 +328,13 @@ offset: 104 size: 12 magic: 1 codec: none crc: 36de2269 valid: true payload-hex:
 			t.Fatal(err)
 		}
 		for _, target := range []string{root, dir, file} {
-			code, stdout, _ := classicTool(t, "", "verify", target)
+			code, stdout, _ := clitest.Run(Run, "", "verify", target)
 			if code != 1 || !strings.Contains(stdout, "00000000000.kafka: "+c.want) {
 				t.Errorf("%s: exit code %d, %s; want %s", c.name, code, stdout, c.want)
 			}
 		}
 		// Damage is shown, and no reason for dump to fail.
-		if code, stdout, _ := classicTool(t, "", "dump", dir); code != 0 || !strings.Contains(stdout, "valid: false") {
+		if code, stdout, _ := clitest.Run(Run, "", "dump", dir); code != 0 || !strings.Contains(stdout, "valid: false") {
 			t.Errorf("%s: dump: exit code %d\n%s", c.name, code, stdout)
 		}
 	}
@@ -345,7 +344,7 @@ offset: 104 size: 12 magic: 1 codec: none crc: 36de2269 valid: true payload-hex:
 	if err := os.WriteFile(filepath.Join(dir, "00000000200.kafka"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if code, stdout, _ := classicTool(t, "", "verify", dir); code != 1 || !strings.Contains(stdout, "00000000200.kafka: bad byte 0, offset 200, in the entry at byte 0: offsets 116 to 199 are missing before this file") {
+	if code, stdout, _ := clitest.Run(Run, "", "verify", dir); code != 1 || !strings.Contains(stdout, "00000000200.kafka: bad byte 0, offset 200, in the entry at byte 0: offsets 116 to 199 are missing before this file") {
 		t.Errorf("a gap: %d, %s", code, stdout)
 	}
 }
@@ -370,15 +369,15 @@ func TestClassicWrongUse(t *testing.T) {
 		{[]string{"serve", empty, "--listen", "nonsense"}, 1, "nonsense"},
 		{[]string{"serve", empty, "--partitions", "1000000"}, 1, "at most 100000"},
 	} {
-		code, _, stderr := classicTool(t, "", c.args...)
+		code, _, stderr := clitest.Run(Run, "", c.args...)
 		if code != c.code || !strings.Contains(stderr, c.want) {
 			t.Errorf("%q: exit code %d, %s; want %d, %s", c.args, code, stderr, c.code, c.want)
 		}
 	}
-	if code, stdout, _ := classicTool(t, "", "--help"); code != 0 || !strings.Contains(stdout, "verify DIR") {
+	if code, stdout, _ := clitest.Run(Run, "", "--help"); code != 0 || !strings.Contains(stdout, "verify DIR") {
 		t.Errorf("help: %d, %s", code, stdout)
 	}
-	if code, _, stderr := classicTool(t, strings.Repeat("x", 100)+"\n", "append", empty+"/t_0", "--max-message-bytes", "99"); code != 1 || !strings.Contains(stderr, "line 1: it has more than 99 bytes") {
+	if code, _, stderr := clitest.Run(Run, strings.Repeat("x", 100)+"\n", "append", empty+"/t_0", "--max-message-bytes", "99"); code != 1 || !strings.Contains(stderr, "line 1: it has more than 99 bytes") {
 		t.Errorf("a long line: %d, %s", code, stderr)
 	}
 }
@@ -386,7 +385,7 @@ func TestClassicWrongUse(t *testing.T) {
 // `quire classic serve` answers until it is told to stop.
 func TestClassicServe(t *testing.T) {
 	root := t.TempDir()
-	if code, _, stderr := classicTool(t, "hello\n", "append", filepath.Join(root, "my_topic_0")); code != 0 {
+	if code, _, stderr := clitest.Run(Run, "hello\n", "append", filepath.Join(root, "my_topic_0")); code != 0 {
 		t.Fatal(stderr)
 	}
 	signals := make(chan os.Signal, 1)

@@ -2,19 +2,15 @@ package classic
 
 import (
 	"bytes"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/storage/classic"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -31,25 +27,7 @@ func init() {
 // An import that is killed again and again, at any instant, imports every message once, in order.
 func TestClassicImportKilled(t *testing.T) {
 	address := quiretest.Start(t).Addr()
-	dir := filepath.Join(t.TempDir(), "my_topic_0")
-	l, err := classic.Open(classic.Options{
-		FS: vfs.OS(), Dir: dir, Partition: classic.TopicPartition{Topic: "my_topic"}, Config: classic.Config{SegmentBytes: 1 << 20, MessageBytesMax: 1 << 20},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var want []imported
-	for n := range 500 {
-		value := fmt.Sprintf("%d %s", n, strings.Repeat("x", 30_000))
-		offset, err := l.Append(classic.Message{Payload: []byte(value)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		want = append(want, imported{value, fmt.Sprint(offset), ""})
-	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	dir, want := largeLog(t, 500)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -12,20 +12,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/golden"
 )
-
-// runDump calls kafka-dump-log.
-func runDump(t *testing.T, args ...string) (code int, stdout, stderr string) {
-	t.Helper()
-	var out, complaints bytes.Buffer
-	code = Run(command.Env{Stdout: &out, Stderr: &complaints}, args)
-	return code, out.String(), complaints.String()
-}
 
 // Kafka's own tool dumped every file of the goldens: what it printed is what is printed here.
 func TestDumpLogAgainstKafka(t *testing.T) {
@@ -66,7 +58,7 @@ func compareDump(t *testing.T, dir, want string) {
 			}
 		}
 	}
-	_, out, complaints := runDump(t, args...)
+	_, out, complaints := clitest.Run(Run, "", args...)
 	got := strings.ReplaceAll(out+complaints, dir+"/", "")
 	got = strings.ReplaceAll(got, `Exception in thread "main" `, "") // whoever made the dumps called the tool within a program
 	if first, rest, ok := strings.Cut(file, "_"); ok {
@@ -166,7 +158,7 @@ func TestDumpLogDamage(t *testing.T) {
 		{"abc.log", 1, "", `Exception in thread "main" java.lang.NumberFormatException: For input string: "abc"`},
 	} {
 		words := strings.Fields(test.args)
-		code, out, complaints := runDump(t, append([]string{"--files", at(words[0])}, words[1:]...)...)
+		code, out, complaints := clitest.Run(Run, "", append([]string{"--files", at(words[0])}, words[1:]...)...)
 		last := func(s string) string {
 			lines := strings.Split(strings.TrimSpace(s), "\n")
 			return strings.TrimPrefix(lines[len(lines)-1], " ")
@@ -195,7 +187,7 @@ func TestDumpLogDecoders(t *testing.T) {
 		{"remote-log-metadata", nil, []byte("in"), "payload: Error at offset 0, skipping. Could not deserialize metadata record due to unknown frame version 105(only frame version 1 is supported)"},
 	} {
 		dir := put(t, map[string][]byte{zeroBase + ".log": dumpBatch(t, 0, record.Record{Key: test.key, Value: test.value})})
-		code, out, complaints := runDump(t, "--"+test.decoder+"-decoder", "--skip-record-metadata", "--files", filepath.Join(dir, zeroBase+".log"))
+		code, out, complaints := clitest.Run(Run, "", "--"+test.decoder+"-decoder", "--skip-record-metadata", "--files", filepath.Join(dir, zeroBase+".log"))
 		if want := "| " + test.want + "\n"; code != 0 || complaints != "" || !strings.HasSuffix(out, "\n"+want) {
 			t.Errorf("%s: code %d, %s%s\nwant %s", test.decoder, code, out, complaints, want)
 		}
@@ -241,7 +233,7 @@ func FuzzDumpLog(f *testing.F) {
 			}
 		}
 		for _, decoder := range []string{"--print-data-log", "--offsets-decoder", "--cluster-metadata-decoder"} {
-			code, _, complaints := runDump(t, decoder, "--files", filepath.Join(dir, zeroBase+suffix))
+			code, _, complaints := clitest.Run(Run, "", decoder, "--files", filepath.Join(dir, zeroBase+suffix))
 			if code != 0 && !strings.Contains(complaints, "Exception in thread") {
 				t.Errorf("code %d without a reason: %s", code, complaints)
 			}

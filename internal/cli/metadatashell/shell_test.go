@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 // testdata holds a snapshot that Kafka 4.3.1 wrote, and what kafka-metadata-shell.sh of the same version printed of it on
@@ -33,15 +34,14 @@ const shellSnapshot = "testdata/kafka.checkpoint"
 // runShell runs kafka-metadata-shell. What it logs comes without the time.
 func runShell(t testing.TB, stdin string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	var out, errs bytes.Buffer
-	code = Run(command.Env{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &errs}, args)
-	for line := range strings.Lines(errs.String()) {
+	code, stdout, errs := clitest.Run(Run, stdin, args...)
+	for line := range strings.Lines(errs) {
 		if _, rest, ok := strings.Cut(line, "] ERROR "); ok && line[0] == '[' {
 			line = "ERROR " + rest
 		}
 		stderr += line
 	}
-	return code, out.String(), stderr
+	return code, stdout, stderr
 }
 
 const shellSnapshotLog = `ERROR Ignoring control record with type SNAPSHOT_HEADER at offset 0 (org.apache.kafka.metadata.util.SnapshotFileReader)

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func TestCheck(t *testing.T) {
@@ -59,11 +60,6 @@ func TestCheck(t *testing.T) {
 		{damaged: log + "00000000000000000020.log", code: 1, want: "corrupt"},
 	} {
 		t.Run(c.want, func(t *testing.T) {
-			must := func(err error) {
-				if t.Helper(); err != nil {
-					t.Fatal(err)
-				}
-			}
 			t.Setenv("KAFKA_OPTS", "-Da=b -javaagent:a.jar=secret")
 			t.Chdir(t.TempDir())
 			s := metadata.Snapshot{Records: append(metadata.BootstrapRecords(), &kmeta.RegisterBrokerRecord{BrokerID: 1}, &kmeta.TopicRecord{Name: "t", TopicID: kmeta.RandomUUID()})}
@@ -71,8 +67,8 @@ func TestCheck(t *testing.T) {
 				s.Records = append(s.Records, c.record)
 			}
 			data, err := s.AppendTo(nil, 0)
-			must(err)
-			must(os.MkdirAll(log, 0o755))
+			must.Succeed(t, err)
+			must.Succeed(t, os.MkdirAll(log, 0o755))
 			for name, text := range map[string]string{
 				"server.properties":    "\ufeffnode.id=1\r\nlog.dirs=data \r\nlisteners=PLAINTEXT://127.0.0.1:0\r\n" + c.settings,
 				"data/meta.properties": "version=1\nnode.id=1\ncluster.id=c\n", "data/.kafka_cleanshutdown": "",
@@ -81,15 +77,15 @@ func TestCheck(t *testing.T) {
 				if name == c.damaged {
 					text += "damage"
 				}
-				must(os.WriteFile(name, []byte(text), 0o644))
+				must.Succeed(t, os.WriteFile(name, []byte(text), 0o644))
 			}
 			for name, text := range c.files {
-				must(os.MkdirAll(filepath.Dir(name), 0o755))
-				must(os.WriteFile(name, []byte(text), 0o644))
+				must.Succeed(t, os.MkdirAll(filepath.Dir(name), 0o755))
+				must.Succeed(t, os.WriteFile(name, []byte(text), 0o644))
 			}
 			list := func() (all string) {
-				must(filepath.Walk(".", func(name string, info fs.FileInfo, err error) error {
-					must(err)
+				must.Succeed(t, filepath.Walk(".", func(name string, info fs.FileInfo, err error) error {
+					must.Succeed(t, err)
 					all += fmt.Sprintln(name, info.Size(), info.ModTime())
 					return nil
 				}))

@@ -1,33 +1,16 @@
 package serve
 
 import (
-	"bytes"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
-func runConfig(args ...string) (code int, stdout, stderr string) {
-	var out, errs bytes.Buffer
-	code = Config(command.Env{Stdout: &out, Stderr: &errs}, args)
-	return code, out.String(), errs.String()
-}
-
-func propertiesIn(t *testing.T, text string) string {
-	t.Helper()
-	name := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	return name
-}
-
 func TestConfigCheck(t *testing.T) {
-	name := propertiesIn(t, "# a comment\nnode.id=1\nlog.retenton.hours=24\nnum.io.threads=zero\nlog.segment.bytes = 1\n")
-	code, stdout, _ := runConfig("check", name)
+	name := clitest.File(t, "server.properties", "# a comment\nnode.id=1\nlog.retenton.hours=24\nnum.io.threads=zero\nlog.segment.bytes = 1\n")
+	code, stdout, _ := clitest.Run(Config, "", "check", name)
 	want := `FILE:5: error: log.segment.bytes=1: Value must be at least 1048576
 FILE:4: error: num.io.threads=zero: Not a number of type INT
 FILE:3: warning: log.retenton.hours: unknown; did you mean log.retention.hours?
@@ -37,31 +20,31 @@ FILE: the configuration is invalid: 2 errors
 		t.Errorf("code %d, printed\n%s", code, got)
 	}
 	// What breaks a rule over several keys.
-	name = propertiesIn(t, "listeners=PLAINTEXT://:9092\nadvertised.listeners=PLAINTEXT://0.0.0.0:9092\n")
-	code, stdout, _ = runConfig("check", name)
+	name = clitest.File(t, "server.properties", "listeners=PLAINTEXT://:9092\nadvertised.listeners=PLAINTEXT://0.0.0.0:9092\n")
+	code, stdout, _ = clitest.Run(Config, "", "check", name)
 	if want := name + ":2: error: advertised.listeners=PLAINTEXT://0.0.0.0:9092: advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address.\n"; code != command.ExitFailure || !strings.HasPrefix(stdout, want) {
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
 	// What a start finds out of logins.
 	const sasl = "listeners=SASL_PLAINTEXT://:9092\nsasl.enabled.mechanisms=PLAIN\n"
-	name = propertiesIn(t, sasl)
-	code, stdout, _ = runConfig("check", name)
+	name = clitest.File(t, "server.properties", sasl)
+	code, stdout, _ = clitest.Run(Config, "", "check", name)
 	if want := name + ": error: listener SASL_PLAINTEXT: PLAIN is among sasl.enabled.mechanisms, but listener.name.sasl_plaintext.plain.sasl.jaas.config, which names its users, is not set; it can be "; code != command.ExitFailure || !strings.HasPrefix(stdout, want) {
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
-	name = propertiesIn(t, sasl+`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`+"\n")
-	if code, stdout, _ := runConfig("check", name); code != command.ExitOK {
+	name = clitest.File(t, "server.properties", sasl+`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`+"\n")
+	if code, stdout, _ := clitest.Run(Config, "", "check", name); code != command.ExitOK {
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
-	name = propertiesIn(t, "log.retention.hours=24\n")
-	if code, stdout, _ := runConfig("check", name); code != command.ExitOK || stdout != name+": 1 setting, the configuration is valid\n" {
+	name = clitest.File(t, "server.properties", "log.retention.hours=24\n")
+	if code, stdout, _ := clitest.Run(Config, "", "check", name); code != command.ExitOK || stdout != name+": 1 setting, the configuration is valid\n" {
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
 }
 
 func TestConfigShow(t *testing.T) {
-	name := propertiesIn(t, "node.id=7\nlog.retention.hours=24\nssl.key.password=secret\nmy.own.key=secret\n")
-	code, stdout, _ := runConfig("show", name)
+	name := clitest.File(t, "server.properties", "node.id=7\nlog.retention.hours=24\nssl.key.password=secret\nmy.own.key=secret\n")
+	code, stdout, _ := clitest.Run(Config, "", "show", name)
 	lines := strings.Split(stdout, "\n")
 	for i, want := range []string{"log.retention.hours=24", "my.own.key=[hidden]", "node.id=7", "ssl.key.password=[hidden]", ""} {
 		if word, _, _ := strings.Cut(lines[i], " "); word != want {
@@ -71,7 +54,7 @@ func TestConfigShow(t *testing.T) {
 	if code != command.ExitOK || strings.Contains(stdout, "secret") {
 		t.Errorf("code %d, printed\n%s", code, stdout)
 	}
-	_, stdout, _ = runConfig("show", "--effective", name)
+	_, stdout, _ = clitest.Run(Config, "", "show", "--effective", name)
 	for key, source := range map[string]string{"broker.id=7": "server.properties, as node.id", "log.retention.hours=24": "server.properties", "num.partitions=1": "default",
 		"log.dirs=data": "Quire's single-node default"} {
 		found := false
@@ -87,23 +70,23 @@ func TestConfigShow(t *testing.T) {
 }
 
 func TestConfigMisuse(t *testing.T) {
-	name := propertiesIn(t, "")
+	name := clitest.File(t, "server.properties", "")
 	for _, args := range [][]string{nil, {"frob", name}, {"check"}, {"check", name, name}, {"check", "--effective", name}, {"show", "--frob"}} {
-		if code, stdout, stderr := runConfig(args...); code != command.ExitUsage || stdout != "" || !strings.Contains(stderr, "Example:") {
+		if code, stdout, stderr := clitest.Run(Config, "", args...); code != command.ExitUsage || stdout != "" || !strings.Contains(stderr, "Example:") {
 			t.Errorf("%v: code %d, printed %q %q", args, code, stdout, stderr)
 		}
 	}
-	if code, _, stderr := runConfig("check", name+"x"); code != command.ExitFailure || !strings.Contains(stderr, "no such file") {
+	if code, _, stderr := clitest.Run(Config, "", "check", name+"x"); code != command.ExitFailure || !strings.Contains(stderr, "no such file") {
 		t.Errorf("a missing file: code %d, printed %q", code, stderr)
 	}
 }
 
 func TestConfigLabels(t *testing.T) {
 	const class = "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider"
-	if _, out, _ := runConfig("show", propertiesIn(t, "config.providers=env\n"+class)); !strings.Contains(out, class) || strings.Contains(out, "unknown") {
+	if _, out, _ := clitest.Run(Config, "", "show", clitest.File(t, "server.properties", "config.providers=env\n"+class)); !strings.Contains(out, class) || strings.Contains(out, "unknown") {
 		t.Errorf("show printed %q", out)
 	}
-	if code, out, _ := runConfig("check", propertiesIn(t, "authorizer.class.name=a.B")); code != command.ExitFailure || strings.Contains(out, "accepted") {
+	if code, out, _ := clitest.Run(Config, "", "check", clitest.File(t, "server.properties", "authorizer.class.name=a.B")); code != command.ExitFailure || strings.Contains(out, "accepted") {
 		t.Errorf("check: code %d, printed %q", code, out)
 	}
 }

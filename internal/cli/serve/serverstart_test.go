@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
 func TestNodeOf(t *testing.T) {
@@ -39,7 +40,7 @@ func TestNodeOf(t *testing.T) {
 }
 
 func TestNodeAsked(t *testing.T) {
-	name := propertiesIn(t, "node.id=7\nprocess.roles=controller,broker\n")
+	name := clitest.File(t, "server.properties", "node.id=7\nprocess.roles=controller,broker\n")
 	n := nodeProcess{dir: filepath.Dir(name), properties: filepath.Base(name)}
 	for _, c := range []struct {
 		role, id string
@@ -62,7 +63,7 @@ func TestNodeAsked(t *testing.T) {
 }
 
 func TestServerStartCommandLine(t *testing.T) {
-	name := propertiesIn(t, "node.id=7\n")
+	name := clitest.File(t, "server.properties", "node.id=7\n")
 	table := "Option               Description                                         \n------               -----------                                         \n" +
 		"--override <String>  Optional property that should override values set in\n                       server.properties file (e.g. Key=value)           \n" +
 		"--version            Print version information and exit.                 \n"
@@ -107,7 +108,7 @@ func TestServerStop(t *testing.T) {
 			t.Errorf("%v: code %d", args, code)
 		}
 	}
-	name := propertiesIn(t, "node.id=7\n")
+	name := clitest.File(t, "server.properties", "node.id=7\n")
 	running := func() ([]nodeProcess, error) {
 		return []nodeProcess{{pid: 11}, {pid: 12, properties: name}}, nil
 	}

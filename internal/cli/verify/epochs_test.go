@@ -9,6 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -42,7 +43,7 @@ func TestVerifyComparesEpochsWithBatches(t *testing.T) {
 		if c.clean {
 			storagetest.Must(t, os.WriteFile(filepath.Join(data, ".kafka_cleanshutdown"), nil, 0o600))
 		}
-		code, stdout, stderr := runVerify(o.Dir)
+		code, stdout, stderr := clitest.Run(Run, "", o.Dir)
 		if (code == 1) != c.wrong || strings.Contains(stdout, "leader-epoch-checkpoint: it has") != c.wrong {
 			t.Errorf("%+v: code %d\n%s%s", c, code, stdout, stderr)
 		}

@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -16,14 +15,9 @@ import (
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/golden"
 )
-
-func runVerify(args ...string) (code int, stdout, stderr string) {
-	var out, errs bytes.Buffer
-	code = Run(command.Env{Stdout: &out, Stderr: &errs}, args)
-	return code, out.String(), errs.String()
-}
 
 // Of what Kafka wrote and stopped cleanly, every byte is good.
 func TestVerifyGoldens(t *testing.T) {
@@ -36,7 +30,7 @@ func TestVerifyGoldens(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, meta := range dirs {
-			if code, stdout, stderr := runVerify(filepath.Dir(meta)); code != 0 || !strings.HasSuffix(stdout, ": all good\n") || stderr != "" {
+			if code, stdout, stderr := clitest.Run(Run, "", filepath.Dir(meta)); code != 0 || !strings.HasSuffix(stdout, ": all good\n") || stderr != "" {
 				t.Errorf("%s: code %d\n%s%s", name, code, stdout, stderr)
 			}
 		}
@@ -46,7 +40,7 @@ func TestVerifyGoldens(t *testing.T) {
 // The first bad byte of each file that was damaged by hand.
 func TestVerifyTorn(t *testing.T) {
 	dir := filepath.Join(golden.Unpack(t, "plain-torn"), "data")
-	code, stdout, _ := runVerify(dir)
+	code, stdout, _ := clitest.Run(Run, "", dir)
 	stdout = strings.ReplaceAll(stdout, dir+"/", "")
 	want := `from-gzip-0/00000000000000000000.log: byte 97: the file ends 2130702224 bytes before this batch of 2130706444 does: a torn write, or a bad length (good up to offset 0)
 from-lz4-0/00000000000000009999.index: its segment's 00000000000000009999.log is missing
@@ -99,7 +93,7 @@ func TestVerifyFindsEveryByte(t *testing.T) {
 		if err := os.WriteFile(logs[0], damaged, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		code, stdout, _ := runVerify(dir)
+		code, stdout, _ := clitest.Run(Run, "", dir)
 		pos := from
 		if at == from+16 {
 			pos = at // the magic says what the rest is
@@ -113,18 +107,18 @@ func TestVerifyFindsEveryByte(t *testing.T) {
 func TestVerifyRefuses(t *testing.T) {
 	dir := t.TempDir()
 	for _, args := range [][]string{nil, {"--frob", dir}, {filepath.Join(dir, "none")}, {dir}} {
-		if code, stdout, stderr := runVerify(args...); code != command.ExitUsage || stdout != "" || stderr == "" {
+		if code, stdout, stderr := clitest.Run(Run, "", args...); code != command.ExitUsage || stdout != "" || stderr == "" {
 			t.Errorf("%v: code %d, printed %q %q", args, code, stdout, stderr)
 		}
 	}
-	if code, stdout, _ := runVerify("--help"); code != 0 || !strings.HasPrefix(stdout, "Example:\n") {
+	if code, stdout, _ := clitest.Run(Run, "", "--help"); code != 0 || !strings.HasPrefix(stdout, "Example:\n") {
 		t.Errorf("help: code %d\n%s", code, stdout)
 	}
 	// A node's lock keeps it out.
 	if err := os.MkdirAll(filepath.Join(dir, "orders-0"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if code, stdout, _ := runVerify(dir); code != 0 || stdout != "1 partition, 0 segments, 0 batches, 0 records in 0 B: all good\n" {
+	if code, stdout, _ := clitest.Run(Run, "", dir); code != 0 || stdout != "1 partition, 0 segments, 0 batches, 0 records in 0 B: all good\n" {
 		t.Errorf("an empty partition: code %d\n%s", code, stdout)
 	}
 	lock, err := vfs.OS().Lock(filepath.Join(dir, ".lock"))
@@ -132,7 +126,7 @@ func TestVerifyRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer lock.Close()
-	if code, _, stderr := runVerify(dir); code != command.ExitUsage || !strings.Contains(stderr, "in use by a node") {
+	if code, _, stderr := clitest.Run(Run, "", dir); code != command.ExitUsage || !strings.Contains(stderr, "in use by a node") {
 		t.Errorf("locked: code %d\n%s", code, stderr)
 	}
 }
@@ -175,7 +169,7 @@ func TestVerifyTransactionIndex(t *testing.T) {
 		if bad != nil {
 			check(nil, os.WriteFile(stem+".txnindex", bad, 0o644))
 		}
-		if code, out, _ := runVerify(o.Dir); code != 1 || !strings.Contains(out, "remove 00000000000000000000.index") {
+		if code, out, _ := clitest.Run(Run, "", o.Dir); code != 1 || !strings.Contains(out, "remove 00000000000000000000.index") {
 			t.Errorf("index %x: exit %d: %s", bad, code, out)
 		}
 		switch i / len(cases) {
@@ -191,7 +185,7 @@ func TestVerifyTransactionIndex(t *testing.T) {
 			t.Errorf("case %d: aborted transactions %v, %v", i, got, err)
 		}
 		check(nil, l.Close())
-		if code, out, _ := runVerify(o.Dir); code != 0 {
+		if code, out, _ := clitest.Run(Run, "", o.Dir); code != 0 {
 			t.Errorf("after the rebuild: %s", out)
 		}
 	}

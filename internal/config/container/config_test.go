@@ -10,44 +10,38 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/testing/must"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func tree(t *testing.T, files map[string]string) string {
 	root := t.TempDir()
-	must(t, os.CopyFS(filepath.Dir(root+DefaultFile), os.DirFS("../../../packaging/image")))
-	must(t, os.MkdirAll(filepath.Dir(root+FinalFile), 0o755))
+	must.Succeed(t, os.CopyFS(filepath.Dir(root+DefaultFile), os.DirFS("../../../packaging/image")))
+	must.Succeed(t, os.MkdirAll(filepath.Dir(root+FinalFile), 0o755))
 	for name, text := range files {
-		must(t, os.MkdirAll(filepath.Dir(root+name), 0o755))
-		must(t, os.WriteFile(root+name, []byte(text), 0o600))
+		must.Succeed(t, os.MkdirAll(filepath.Dir(root+name), 0o755))
+		must.Succeed(t, os.WriteFile(root+name, []byte(text), 0o600))
 	}
 	return root
 }
 
 func TestPropertiesMatchKafkasImage(t *testing.T) {
 	data, err := os.ReadFile("testdata/compose.json")
-	must(t, err)
+	must.Succeed(t, err)
 	var cases map[string]struct {
 		Env               []string
 		Files, Properties map[string]string
 	}
-	must(t, json.Unmarshal(data, &cases))
+	must.Succeed(t, json.Unmarshal(data, &cases))
 	for name, q := range cases {
 		t.Run(name, func(t *testing.T) {
 			c, err := Load(tree(t, q.Files), q.Env)
-			must(t, err)
+			must.Succeed(t, err)
 			if diff := cmp.Diff(q.Properties, c.Properties); diff != "" {
 				t.Errorf("-Kafka +Quire:\n%s", diff)
 			}
-			must(t, c.Save())
+			must.Succeed(t, c.Save())
 			saved := Config{root: c.root, Properties: map[string]string{}, sources: map[string]string{}}
-			must(t, saved.addFile(FinalFile))
+			must.Succeed(t, saved.addFile(FinalFile))
 			if diff := cmp.Diff(c.Effective(), saved.Properties); diff != "" {
 				t.Errorf("-effective +saved:\n%s", diff)
 			}
@@ -55,7 +49,7 @@ func TestPropertiesMatchKafkasImage(t *testing.T) {
 				return
 			}
 			warnings, err := config.CheckStatic(c.Effective())
-			must(t, err)
+			must.Succeed(t, err)
 			for _, w := range append(warnings, c.Warnings...) {
 				// Two examples set this client property, which Kafka's broker ignores too.
 				if !strings.HasPrefix(w, "security.protocol:") && !strings.HasPrefix(w, "KAFKA_SECURITY_PROTOCOL ") {
@@ -84,7 +78,7 @@ func TestDefaults(t *testing.T) {
 		"KAFKA_ADVERTISED_LISTENERS=A://[::1]:1": {"A://0.0.0.0:1", "A://[::1]:1", "/tmp/kraft-combined-logs"},
 	} {
 		c, err := Load(root, []string{variable})
-		must(t, err)
+		must.Succeed(t, err)
 		if p := c.Effective(); want != [3]string{p["listeners"], p["advertised.listeners"], p["log.dirs"]} {
 			t.Errorf("%s: got %v, want %v", variable, p, want)
 		}
@@ -129,7 +123,7 @@ func TestMessages(t *testing.T) {
 func TestFilesFromWindows(t *testing.T) {
 	root := tree(t, map[string]string{MountedFile: "\ufeffnode.id=4\r\n", secretsDir + "key": "\ufeffsecret\r\n"})
 	c, err := Load(root, []string{"CLUSTER_ID=abc\r", "KAFKA_ADVERTISED_LISTENERS=SSL://a:1\r", "KAFKA_SSL_KEY_CREDENTIALS=key\r"})
-	must(t, err)
+	must.Succeed(t, err)
 	if c.ClusterID != "abc" || c.Properties["node.id"] != "4" || c.Properties["ssl.key.password"] != "secret" {
 		t.Errorf("%q %q", c.ClusterID, c.Properties)
 	}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func TestDockerMistakesAreNamed(t *testing.T) {
@@ -25,7 +27,7 @@ func TestByteOrderMarkBeforeAName(t *testing.T) {
 	const first = "\ufeffKAFKA_LOG_DIRS=/a\r"
 	for want, env := range map[string][]string{"/a": {first}, "/b": {first, "KAFKA_LOG_DIRS=/b"}, "/c": {"KAFKA_LOG_DIRS=/c", first}} {
 		c, err := Load(tree(t, nil), env)
-		must(t, err)
+		must.Succeed(t, err)
 		if c.Properties["log.dirs"] != want || len(c.Warnings) > 0 {
 			t.Errorf("%q: %q, %q", env, c.Properties, c.Warnings)
 		}
@@ -38,7 +40,7 @@ func TestSpaceInAName(t *testing.T) {
 		"CLUSTER_ID =3": false, "KAFKA_LOG4J_ROOT_LOGLEVEL =WARN": false,
 	} {
 		c, err := Load(tree(t, nil), []string{variable})
-		must(t, err)
+		must.Succeed(t, err)
 		warnings := strings.Join(c.Warnings, "\n")
 		if (c.Properties["num.partitions"] == "3") != applied || (warnings == "") != applied || !applied && !strings.Contains(warnings, "remove the space") {
 			t.Errorf("%q: %q, %q", variable, c.Properties, warnings)

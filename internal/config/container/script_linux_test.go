@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func TestStartScriptKeepsVariablesWithHyphens(t *testing.T) {
@@ -13,7 +15,7 @@ func TestStartScriptKeepsVariablesWithHyphens(t *testing.T) {
 	script := exec.Command("../../../packaging/image/run", "bash", "-c", "env")
 	script.Env = []string{"PATH=" + os.Getenv("PATH"), variable}
 	out, err := script.Output()
-	must(t, err)
+	must.Succeed(t, err)
 	if !strings.Contains(string(out), variable) {
 		t.Errorf("the node would get only:\n%s", out)
 	}

@@ -2,10 +2,8 @@ package acl_test
 
 import (
 	"cmp"
-	"encoding/binary"
 	"flag"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"reflect"
@@ -20,6 +18,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
@@ -67,12 +66,8 @@ func (u *user) try(req kmsg.Request) (kmsg.Response, error) {
 	if _, err := u.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(u.id)).AppendRequest(nil, req, 0)); err != nil {
 		return nil, err
 	}
-	var size int32
-	if err := binary.Read(u.conn, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	frame := make([]byte, size)
-	if _, err := io.ReadFull(u.conn, frame); err != nil {
+	frame, err := kafkatest.ReadFrame(u.conn)
+	if err != nil {
 		return nil, err
 	}
 	return peer.DecodeResponse(req, 0, frame)

@@ -15,10 +15,11 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/security/certgen"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func revoking(ca *certgen.Identity, left time.Duration, revoked *certgen.Identity) []byte {
-	return must(x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
+	return must.Get(x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
 		Number: big.NewInt(1), ThisUpdate: time.Now().Add(-2 * time.Hour), NextUpdate: time.Now().Add(left),
 		RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: revoked.Cert.SerialNumber, RevocationTime: time.Now()}},
 	}, ca.Cert, ca.Key))
@@ -26,7 +27,7 @@ func revoking(ca *certgen.Identity, left time.Duration, revoked *certgen.Identit
 
 func TestRevocation(t *testing.T) {
 	ca := authority()
-	client, other := must(ca.Issue("client", time.Hour)), must(ca.Issue("other", time.Hour))
+	client, other := must.Get(ca.Issue("client", time.Hour)), must.Get(ca.Issue("other", time.Hour))
 	asPEM := "\ufeff" + strings.ReplaceAll(string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: revoking(ca, time.Hour, client)})), "\n", "\r\n")
 	for _, q := range []struct {
 		list []byte

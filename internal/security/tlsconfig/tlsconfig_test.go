@@ -18,16 +18,10 @@ import (
 
 	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/security/keystore"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
-func authority() *certgen.Identity { return must(certgen.NewAuthority("ca", time.Hour)) }
+func authority() *certgen.Identity { return must.Get(certgen.NewAuthority("ca", time.Hour)) }
 
 func expect(t *testing.T, err error, cause string) {
 	t.Helper()
@@ -38,21 +32,21 @@ func expect(t *testing.T, err error, cause string) {
 
 func sampleJKS(ca, own *certgen.Identity) []byte {
 	store, b := jks.New(), new(bytes.Buffer)
-	key := jks.PrivateKeyEntry{PrivateKey: must(x509.MarshalPKCS8PrivateKey(own.Key)), CertificateChain: []jks.Certificate{{Type: "X.509", Content: own.Cert.Raw}}}
-	must(0, store.SetPrivateKeyEntry("own", key, []byte("k\xe9y-secret")))
-	must(0, store.SetTrustedCertificateEntry("ca", jks.TrustedCertificateEntry{Certificate: jks.Certificate{Type: "X.509", Content: ca.Cert.Raw}}))
-	must(0, store.Store(b, []byte("store-secret")))
+	key := jks.PrivateKeyEntry{PrivateKey: must.Get(x509.MarshalPKCS8PrivateKey(own.Key)), CertificateChain: []jks.Certificate{{Type: "X.509", Content: own.Cert.Raw}}}
+	must.Get(0, store.SetPrivateKeyEntry("own", key, []byte("k\xe9y-secret")))
+	must.Get(0, store.SetTrustedCertificateEntry("ca", jks.TrustedCertificateEntry{Certificate: jks.Certificate{Type: "X.509", Content: ca.Cert.Raw}}))
+	must.Get(0, store.Store(b, []byte("store-secret")))
 	return b.Bytes()
 }
 
 func TestStores(t *testing.T) {
 	ca, dir := authority(), t.TempDir()
-	own := must(ca.Issue("node", time.Hour, "host"))
+	own := must.Get(ca.Issue("node", time.Hour, "host"))
 	for name, b := range map[string][]byte{
 		"jks": sampleJKS(ca, own), "cut": sampleJKS(ca, own)[:100],
-		"p12": must(pkcs12.Modern.WithIterations(1).Encode(own.Key, own.Cert, []*x509.Certificate{ca.Cert, ca.Cert}, "store-secret")),
+		"p12": must.Get(pkcs12.Modern.WithIterations(1).Encode(own.Key, own.Cert, []*x509.Certificate{ca.Cert, ca.Cert}, "store-secret")),
 	} {
-		must(0, os.WriteFile(dir+"/"+name, b, 0o600))
+		must.Get(0, os.WriteFile(dir+"/"+name, b, 0o600))
 	}
 	for _, c := range []struct{ file, key, value, cause string }{
 		{"jks", "", "", ""}, {"p12", "", "", ""}, {"jks", "ssl.truststore.password", "", ""}, {"cut", "ssl.truststore.password", "", "damaged"},
@@ -71,11 +65,11 @@ func TestStores(t *testing.T) {
 
 func TestHostNames(t *testing.T) {
 	ca := authority()
-	c := must(Load(Settings{"ssl.truststore.type": "PEM", "ssl.truststore.certificates": ca.CertPEM}))
+	c := must.Get(Load(Settings{"ssl.truststore.type": "PEM", "ssl.truststore.certificates": ca.CertPEM}))
 	for _, q := range []struct{ name, san, host, cause string }{
 		{"a", "b", "b:1", ""}, {"a", "b", "a:1", "valid for b"}, {"a", "::1", "a:1", ""}, {"a", "::1", "c:1", "valid for a"}, {"127.0.0.1", "::1", "127.0.0.1:1", "valid for ::1"},
 	} {
-		chain := []*x509.Certificate{must(ca.Issue(q.name, time.Hour, q.san)).Cert}
+		chain := []*x509.Certificate{must.Get(ca.Issue(q.name, time.Hour, q.san)).Cert}
 		expect(t, c.Client(q.host).VerifyConnection(tls.ConnectionState{PeerCertificates: chain}), q.cause)
 	}
 }
@@ -84,7 +78,7 @@ func TestCipherSuitesLimitVersions(t *testing.T) {
 	for suites, want := range map[string]uint16{
 		"TLS_AES_256_GCM_SHA384": tls.VersionTLS13, "TLS_DHE_RSA_WITH_AES_256_GCM_SHA384, TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384": tls.VersionTLS12,
 	} {
-		if c := must(Load(Settings{"ssl.cipher.suites": suites})).Server(); c.MinVersion != want || c.MaxVersion != want {
+		if c := must.Get(Load(Settings{"ssl.cipher.suites": suites})).Server(); c.MinVersion != want || c.MaxVersion != want {
 			t.Errorf("%s: versions %x to %x", suites, c.MinVersion, c.MaxVersion)
 		}
 	}
@@ -92,16 +86,16 @@ func TestCipherSuitesLimitVersions(t *testing.T) {
 
 func TestReload(t *testing.T) {
 	ca, file := authority(), t.TempDir()+"/node.pem"
-	write := func(id *certgen.Identity) { must(0, os.WriteFile(file, []byte(id.KeyPEM+id.CertPEM), 0o600)) }
+	write := func(id *certgen.Identity) { must.Get(0, os.WriteFile(file, []byte(id.KeyPEM+id.CertPEM), 0o600)) }
 	settings := func() Settings {
 		return Settings{"ssl.keystore.type": "PEM", "ssl.keystore.location": file, "ssl.truststore.type": "PEM", "ssl.truststore.certificates": ca.CertPEM}
 	}
-	write(must(ca.Issue("node", time.Hour, "a")))
-	r := must(NewReloader(settings(), true))
+	write(must.Get(ca.Issue("node", time.Hour, "a")))
+	r := must.Get(NewReloader(settings(), true))
 	for cause, id := range map[string]*certgen.Identity{
-		"": must(ca.Issue("node", time.Hour, "a")), "Private key not provided": {}, "expired": must(ca.Issue("node", -time.Minute, "a")),
-		"DistinguishedName": must(ca.Issue("other", time.Hour, "a")), "SubjectAltNames": must(ca.Issue("node", time.Hour, "b")),
-		"would refuse": must(authority().Issue("node", time.Hour, "a")),
+		"": must.Get(ca.Issue("node", time.Hour, "a")), "Private key not provided": {}, "expired": must.Get(ca.Issue("node", -time.Minute, "a")),
+		"DistinguishedName": must.Get(ca.Issue("other", time.Hour, "a")), "SubjectAltNames": must.Get(ca.Issue("node", time.Hour, "b")),
+		"would refuse": must.Get(authority().Issue("node", time.Hour, "a")),
 	} {
 		before := r.Config()
 		write(id)
@@ -132,11 +126,11 @@ func TestJVMTruststoreIsTheDefault(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "-Djavax.net.ssl.trustStore="+file+" -Djavax.net.ssl.trustStorePassword=store-secret")
 	_, err := Load(Settings{})
 	expect(t, err, file)
-	must(0, os.WriteFile(file, sampleJKS(ca, ca), 0o600))
+	must.Get(0, os.WriteFile(file, sampleJKS(ca, ca), 0o600))
 	for want, s := range map[*certgen.Identity]Settings{
 		ca: {"ssl.client.auth": "required"}, other: {"ssl.truststore.type": "PEM", "ssl.truststore.certificates": other.CertPEM},
 	} {
-		if !must(Load(s)).Server().ClientCAs.Equal(pool([]*x509.Certificate{want.Cert})) {
+		if !must.Get(Load(s)).Server().ClientCAs.Equal(pool([]*x509.Certificate{want.Cert})) {
 			t.Errorf("%v trusts other authorities", s)
 		}
 	}
@@ -146,7 +140,7 @@ func TestJVMTruststoreIsTheDefault(t *testing.T) {
 func TestNegativeSerialNumber(t *testing.T) {
 	cert := authority().Cert
 	der := bytes.Clone(cert.Raw)
-	der[bytes.Index(der, must(asn1.Marshal(cert.SerialNumber)))+2] = 0x80
+	der[bytes.Index(der, must.Get(asn1.Marshal(cert.SerialNumber)))+2] = 0x80
 	_, err := Load(Settings{"ssl.truststore.type": "PEM", "ssl.truststore.certificates": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))})
 	expect(t, err, "")
 }

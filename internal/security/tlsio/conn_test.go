@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/security/certgen"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // A choppedConn splits writes at arbitrary places, and counts them.
@@ -30,15 +31,8 @@ func (c *choppedConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func TestEchoInBatches(t *testing.T) {
-	id, l := must(certgen.NewAuthority("a", time.Hour)), must(net.Listen("tcp", "127.0.0.1:0"))
+	id, l := must.Get(certgen.NewAuthority("a", time.Hour)), must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
 	sent := make([]byte, 8*BatchMax+1)
 	rand.NewChaCha8([32]byte{}).Read(sent)
@@ -46,14 +40,14 @@ func TestEchoInBatches(t *testing.T) {
 		config := &tls.Config{MaxVersion: version, InsecureSkipVerify: true, Certificates: []tls.Certificate{{Certificate: [][]byte{id.Cert.Raw}, PrivateKey: id.Key}}}
 		var running sync.WaitGroup
 		running.Go(func() {
-			server := must(Server(t.Context(), must(l.Accept()), config))
+			server := must.Get(Server(t.Context(), must.Get(l.Accept()), config))
 			defer server.Close()
-			must(io.CopyBuffer(server, io.LimitReader(server, int64(len(sent))), make([]byte, 50_001)))
+			must.Get(io.CopyBuffer(server, io.LimitReader(server, int64(len(sent))), make([]byte, 50_001)))
 		})
-		socket := &choppedConn{Conn: must(net.Dial("tcp", l.Addr().String()))}
-		client := must(Client(t.Context(), socket, config))
+		socket := &choppedConn{Conn: must.Get(net.Dial("tcp", l.Addr().String()))}
+		client := must.Get(Client(t.Context(), socket, config))
 		socket.writes = 0
-		running.Go(func() { must(client.Write(sent)) })
+		running.Go(func() { must.Get(client.Write(sent)) })
 		got, err := io.ReadAll(client)
 		running.Wait()
 		client.Close()

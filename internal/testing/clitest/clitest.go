@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // FakeAdminHTTP serves canned answers by path and query, and 404 for all else.
@@ -32,6 +35,14 @@ func Run(tool command.Func, stdin string, args ...string) (code int, stdout, std
 	var out, complaint bytes.Buffer
 	code = tool(command.Env{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &complaint}, args)
 	return code, out.String(), complaint.String()
+}
+
+// File writes a file into a new temporary directory, and returns its path.
+func File(t *testing.T, name, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	must.Succeed(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
 }
 
 // Batch makes a batch of n records, whose keys and values have 5 bytes together.

@@ -13,6 +13,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // A realm issues tickets without a KDC. clients/security.py tests against a real one.
@@ -22,25 +24,18 @@ type realm struct {
 	server *Server
 }
 
-func (r *realm) must(err error) {
-	r.Helper()
-	if err != nil {
-		r.Fatal(err)
-	}
-}
-
 func newRealm(t testing.TB) *realm {
 	r, dir := &realm{TB: t, keys: keytab.New()}, t.TempDir()
 	for _, service := range []string{"kafka/host", "HTTP/host"} {
-		r.must(r.keys.AddEntry(service, "HOME", service, time.Now(), 1, etypeID.AES128_CTS_HMAC_SHA1_96))
+		must.Succeed(r, r.keys.AddEntry(service, "HOME", service, time.Now(), 1, etypeID.AES128_CTS_HMAC_SHA1_96))
 	}
 	b, err := r.keys.Marshal()
 	conf := "\ufeff[libdefaults]\r\n default_realm = HOME\r\n dns_canonicalize_hostname = fallback\r\n"
-	r.must(errors.Join(err, os.WriteFile(dir+"/a.keytab", b, 0o600), os.WriteFile(dir+"/realm", []byte(conf), 0o600)))
-	r.must(os.WriteFile(dir+"/krb5.conf", []byte("includedir "+dir), 0o600))
+	must.Succeed(r, errors.Join(err, os.WriteFile(dir+"/a.keytab", b, 0o600), os.WriteFile(dir+"/realm", []byte(conf), 0o600)))
+	must.Succeed(r, os.WriteFile(dir+"/krb5.conf", []byte("includedir "+dir), 0o600))
 	t.Setenv("KAFKA_OPTS", "-Djava.security.krb5.conf="+dir+"/krb5.conf")
 	r.server, err = NewServer(nil, map[string]string{"keyTab": dir + "/a.keytab", "principal": "kafka/host"})
-	r.must(err)
+	must.Succeed(r, err)
 	return r
 }
 
@@ -50,9 +45,9 @@ func (r *realm) login(user, service string, lifetime time.Duration) (sasl.Sessio
 	target, _ := types.ParseSPNString(service)
 	now := time.Now().UTC()
 	sealed, key, err := messages.NewTicket(name, from, target, "HOME", types.NewKrbFlags(), r.keys, etypeID.AES128_CTS_HMAC_SHA1_96, 1, now, now, now.Add(lifetime), now)
-	r.must(err)
+	must.Succeed(r, err)
 	s, token, err := ticket{sealed, key, name, "HOME"}.begin()
-	r.must(err)
+	must.Succeed(r, err)
 	return s, token
 }
 
@@ -62,9 +57,9 @@ func TestLogin(t *testing.T) {
 		s, token := r.login("ann@HOME", "kafka/host", time.Hour)
 		e := r.server.Begin()
 		offer, _, err := e.Step(token)
-		r.must(err)
+		must.Succeed(r, err)
 		_, choice, err := s.Challenge(offer)
-		r.must(err)
+		must.Succeed(r, err)
 		choice[len(choice)-1] ^= damage
 		if _, done, err := e.Step(choice); done != (damage == 0) || done != (e.Result().Principal.Name == "ann") {
 			t.Errorf("damage %d: %+v, %v", damage, e.Result(), err)
@@ -86,7 +81,7 @@ func TestLogin(t *testing.T) {
 
 func TestDamagedKeytabIsNotQuoted(t *testing.T) {
 	r := newRealm(t)
-	r.must(os.Truncate(r.server.keytab, 80))
+	must.Succeed(r, os.Truncate(r.server.keytab, 80))
 	if _, err := loadKeytab(r.server.keytab); fmt.Sprint(err) != r.server.keytab+" is not a keytab, or is damaged" {
 		t.Errorf("%q", err)
 	}
@@ -96,7 +91,7 @@ func FuzzTokens(f *testing.F) {
 	r := newRealm(f)
 	s, token := r.login("ann@HOME", "kafka/host", -time.Hour)
 	offer, err := acceptor.layerToken(s.(session).key, 1)
-	r.must(err)
+	must.Succeed(r, err)
 	f.Add(token)
 	f.Add(offer)
 	f.Fuzz(func(t *testing.T, token []byte) {
@@ -110,11 +105,11 @@ func TestKeyVersionNeedNotBeTheKDCs(t *testing.T) {
 	r := newRealm(t)
 	own := keytab.New()
 	for version, password := range []string{"older", "kafka/host", "newer"} {
-		r.must(own.AddEntry("kafka/host", "HOME", password, time.Now(), uint8(version+5), etypeID.AES128_CTS_HMAC_SHA1_96))
+		must.Succeed(r, own.AddEntry("kafka/host", "HOME", password, time.Now(), uint8(version+5), etypeID.AES128_CTS_HMAC_SHA1_96))
 	}
 	b, err := own.Marshal()
-	r.must(errors.Join(err, os.WriteFile(r.server.keytab, b, 0o600)))
+	must.Succeed(r, errors.Join(err, os.WriteFile(r.server.keytab, b, 0o600)))
 	_, token := r.login("ann@HOME", "kafka/host", time.Hour)
 	_, _, err = r.server.Begin().Step(token)
-	r.must(err)
+	must.Succeed(r, err)
 }

@@ -23,34 +23,28 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/quire-log/quire/internal/security/certgen"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func newKey(id string) jose.JSONWebKey {
-	return jose.JSONWebKey{KeyID: id, Algorithm: "ES256", Key: must(certgen.NewAuthority(id, time.Hour)).Key}
+	return jose.JSONWebKey{KeyID: id, Algorithm: "ES256", Key: must.Get(certgen.NewAuthority(id, time.Hour)).Key}
 }
 
 func keysOf(key jose.JSONWebKey) []byte {
-	return fmt.Appendf(nil, `{"keys":[{"kty":"new"},{"kty":"oct","k":"AAAA"},%s]}`, must(json.Marshal(key.Public())))
+	return fmt.Appendf(nil, `{"keys":[{"kty":"new"},{"kty":"oct","k":"AAAA"},%s]}`, must.Get(json.Marshal(key.Public())))
 }
 
 func sign(key jose.JSONWebKey, claim string, value any) string {
 	claims := map[string]any{"sub": "ann", "iss": "i", "aud": []string{"x", "b"}, "iat": time.Now().Unix(), "exp": time.Now().Unix() + 60}
 	claims[claim] = value
-	return must(jwt.Signed(must(jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(key.Algorithm), Key: key}, nil))).Claims(claims).Serialize())
+	return must.Get(jwt.Signed(must.Get(jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(key.Algorithm), Key: key}, nil))).Claims(claims).Serialize())
 }
 
 func message(token string) []byte { return []byte("n,,\x01auth=Bearer " + token + "\x01\x01") }
 
 func serverOf(key jose.JSONWebKey) *Server {
-	s := must(NewServer(map[string]string{keyPrefix + "jwks.endpoint.url": "file:unused", keyPrefix + "expected.issuer": "i", keyPrefix + "expected.audience": "a, b"}, nil))
-	s.keys.state.Store(keyState{keys: must(parseKeys(keysOf(key))), stopped: true})
+	s := must.Get(NewServer(map[string]string{keyPrefix + "jwks.endpoint.url": "file:unused", keyPrefix + "expected.issuer": "i", keyPrefix + "expected.audience": "a, b"}, nil))
+	s.keys.state.Store(keyState{keys: must.Get(parseKeys(keysOf(key))), stopped: true})
 	return s
 }
 
@@ -118,8 +112,8 @@ func TestKeyRotation(t *testing.T) {
 }
 
 func TestGrants(t *testing.T) {
-	id, file := must(certgen.NewAuthority("client", time.Hour)), filepath.Join(t.TempDir(), "key.pem")
-	must(0, os.WriteFile(file, []byte(id.KeyPEM), 0o600))
+	id, file := must.Get(certgen.NewAuthority("client", time.Hour)), filepath.Join(t.TempDir(), "key.pem")
+	must.Get(0, os.WriteFile(file, []byte(id.KeyPEM), 0o600))
 	provider := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		user, password, _ := r.BasicAuth()
 		for _, field := range []string{"assertion", "client_assertion"} {
@@ -139,7 +133,7 @@ func TestGrants(t *testing.T) {
 		{"assertion.claim.iss", "me", "client_credentials|s|client_assertion|me"},
 		{"jwt.retriever.class", classPrefix + "JwtBearerJwtRetriever", "urn:ietf:params:oauth:grant-type:jwt-bearer|s|assertion|"},
 	} {
-		m := must(NewClient(map[string]string{
+		m := must.Get(NewClient(map[string]string{
 			keyPrefix + "token.endpoint.url": provider.URL, keyPrefix + "assertion.private.key.file": file, keyPrefix + "assertion.algorithm": "ES256", keyPrefix + c.key: c.value,
 		}, jaas))
 		if _, got, err := m.Authenticate(t.Context(), ""); !bytes.Equal(got, message(c.want)) {
@@ -158,7 +152,7 @@ func TestNoFallbackToUnsecured(t *testing.T) {
 }
 
 func FuzzMessage(f *testing.F) {
-	s, unsecured := serverOf(newKey("1")), must(NewServer(nil, map[string]string{"unsecuredValidatorRequiredScope": "s"}))
+	s, unsecured := serverOf(newKey("1")), must.Get(NewServer(nil, map[string]string{"unsecuredValidatorRequiredScope": "s"}))
 	f.Add(message(sign(newKey("1"), "", 0)))
 	f.Add(message("eyJhbGciOiJub25lIn0.e30."))
 	f.Fuzz(func(t *testing.T, b []byte) {
