@@ -47,7 +47,7 @@ func (s *Shard) checkInvariants() {
 		if cheap && m != nil {
 			m.CheckInvariants()
 		}
-		if cheap && w.group == nil && w.checks%watchEvery == 0 {
+		if invariants.Enabled && cheap && w.group == nil && w.checks%watchEvery == 0 {
 			w.group, w.state = g, g.dump(true)
 		}
 		if left--; left == 0 {

@@ -395,7 +395,8 @@ func (c *Group) Empty() bool { return c.state == stateEmpty && len(c.pendingJoin
 // Active reports whether the state is other than Empty. Member ids that were only handed out do not count.
 func (c *Group) Active() bool { return c.state != stateEmpty }
 
-// Load starts the timers, topics do not concern the coordinator, and the group changes before its record does.
+// These have nothing to do: Load starts the timers, the leader follows topics, and a classic group changes without replay.
+
 func (c *Group) Loaded(time.Time)                   {}
 func (c *Group) OnImage(time.Time, *metadata.Delta) {}
 func (c *Group) Dump(io.Writer)                     {}

@@ -160,6 +160,7 @@ func (g *Group) state() string {
 }
 
 // A share group has no committed offsets.
+
 func (g *Group) Subscribed(string) bool                { return false }
 func (g *Group) Reads(core.Client, string, int32) bool { return false }
 func (g *Group) MayFetch(string, int32) int16          { return 0 }

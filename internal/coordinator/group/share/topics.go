@@ -14,7 +14,7 @@ import (
 
 // topicStates tracks which partitions of a share group have state in the share coordinator. Each change there has three steps:
 // the intent is recorded here, the caller asks the share coordinator, and the outcome is recorded here. Only initialized
-// Set are assigned. The slices are never changed in place.
+// partitions are assigned. The slices are never changed in place.
 type topicStates struct {
 	initializing, initialized assignment.Set
 	deleting                  []kmeta.UUID

@@ -3,6 +3,8 @@ package topology
 import (
 	"cmp"
 	"slices"
+
+	"github.com/quire-log/quire/internal/base/invariants"
 )
 
 // A Member is a stream thread. The members of a process share its state directory.
@@ -51,6 +53,9 @@ func (l *Layout) Assign(members []Member, standbys int) []Tasks {
 	}
 	a.place(active, len(active))
 	a.place(standby, len(active)+len(standby))
+	if invariants.Enabled {
+		a.checkInvariants(len(active))
+	}
 	return a.tasks
 }
 
@@ -76,6 +81,26 @@ func (a *assignment) place(tasks []Task, total int) {
 	slices.SortStableFunc(tasks, func(x, y Task) int { return cmp.Compare(x.Subtopology, y.Subtopology) })
 	for _, t := range tasks {
 		a.give(a.lightest(a.everyone, t), t)
+	}
+}
+
+// checkInvariants checks I1 and I2. total is the number of tasks.
+func (a *assignment) checkInvariants(total int) {
+	active, held := map[Task]bool{}, map[*process]int{}
+	var loads []int
+	for m, tasks := range a.tasks {
+		before := len(active)
+		for t := range tasks {
+			if !t.Standby {
+				invariants.Check(!active[t], "topology I1: task %v is active twice", t)
+				active[t] = true
+			}
+		}
+		loads, held[a.processes[m]] = append(loads, len(active)-before), held[a.processes[m]]+len(tasks)
+	}
+	invariants.Check(len(active) == total && slices.Max(loads) <= slices.Min(loads)+1, "topology I1: %d tasks are assigned as %v", total, loads)
+	for p, n := range held {
+		invariants.Check(n == len(p.tasks), "topology I2: a process holds %d tasks, of which %d are distinct", n, len(p.tasks))
 	}
 }
 
