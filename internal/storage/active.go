@@ -13,7 +13,7 @@ import (
 
 // createSegment makes the files of a segment based at base; what was there of that name is replaced.
 func (l *Log) createSegment(base Offset, cfg *Config) (activeSegment, error) {
-	s := newSegment(l.at, base, 0)
+	s := newSegment(&l.shared, base, 0)
 	s.largestKnown = true
 	f, err := l.at.FS.OpenFile(l.at.Path(s.name(logfile.LogSuffix)), logfile.CreateFlags|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -89,7 +89,7 @@ func (op *opening) activate(s *Segment) error {
 
 // trustTail finds the end of a log that was stopped cleanly.
 func (op *opening) trustTail(s *Segment) error {
-	x, err := op.loadIndexes(s)
+	x, err := s.loadIndexes()
 	if err == nil {
 		var fault error
 		if fault, err = op.tailFromIndex(s, x); fault != nil {
@@ -98,7 +98,7 @@ func (op *opening) trustTail(s *Segment) error {
 	}
 	if logfile.NeedsRebuild(err) {
 		var scan batchfile.Scanner
-		if x, scan, err = op.rebuildIndexes(s, op.active.file, err); err == nil {
+		if x, scan, err = s.rebuildIndexes(op.active.file, err); err == nil {
 			if scan.Fault != nil {
 				return op.recoverActive(scan.Fault.Error())
 			}

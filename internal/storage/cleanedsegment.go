@@ -37,7 +37,7 @@ type CleanedSegment struct {
 
 // newCleanOutput makes the .cleaned files of a segment based at base. buf lends its room for batches that wait to be written.
 func newCleanOutput(l *Log, base Offset, cfg *Config, buf []byte) (_ *CleanedSegment, err error) {
-	s := newSegment(l.at, base, 0)
+	s := newSegment(&l.shared, base, 0)
 	o := &CleanedSegment{l: l, s: s, builder: newIndexBuilder(s, cfg), buf: buf[:0], next: base}
 	defer func() {
 		if err != nil {

@@ -293,7 +293,7 @@ func checkLog(l *Log, w *workload) error {
 		if valid != size {
 			return fmt.Errorf("%s: %d of %d bytes are sound: %v", s.name(logfile.LogSuffix), valid, size, fault)
 		}
-		x, err := l.indexesOf(s)
+		x, err := s.indexes()
 		if err != nil {
 			return err
 		}

@@ -100,7 +100,7 @@ func (l *Log) epochsAgreeAt(s *Segment, stops []Offset) (bool, error) {
 	defer scan.Close()
 	for _, stop := range stops {
 		if stop > s.base {
-			x, err := l.indexesOf(s)
+			x, err := s.indexes()
 			if err != nil {
 				return false, err
 			}

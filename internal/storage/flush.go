@@ -73,7 +73,7 @@ func (l *Log) sync(all bool) error {
 		if i < last && segs[i+1].base <= synced && !s.cut.Load() {
 			continue
 		}
-		if err := l.syncSegment(s, i < last); err != nil {
+		if err := s.sync(i < last); err != nil {
 			return l.syncError(err, renamed)
 		}
 		newFiles = newFiles || i < last
@@ -131,9 +131,9 @@ func (l *Log) nameError(err error) error {
 	return l.fail(err)
 }
 
-// syncSegment fsyncs a segment's .log and, of a closed one, its indexes. Those of the active segment are rebuilt by a
+// sync fsyncs a segment's .log and, of a closed one, its indexes. Those of the active segment are rebuilt by a
 // recovery that finds the recovery point in it, so they need no fsync. A segment that is gone needs none either.
-func (l *Log) syncSegment(s *Segment, closed bool) (err error) {
+func (s *Segment) sync(closed bool) (err error) {
 	_, err = s.Acquire()
 	if errors.Is(err, ErrSegmentGone) {
 		return nil

@@ -40,7 +40,7 @@ func (op *opening) rewriteSegment(s *Segment) error {
 	}
 	defer s.Release()
 	size := s.size.Load()
-	b, ok, err := op.locate(s, f, op.recoveryPoint, size)
+	b, ok, err := s.locate(f, op.recoveryPoint, size)
 	if err != nil || !ok {
 		return err
 	}

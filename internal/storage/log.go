@@ -99,9 +99,7 @@ type Log struct {
 	renamed   bool     // names of segments were taken away since the last fsync of the directory
 	rollMarks []string // files to remove once the closed segments are durable; only sync shortens it
 
-	// indexMu serialises loading and rebuilding closed segments' indexes. It may be taken under mu.
-	indexMu lock.Mutex
-
+	shared     segmentContext
 	deletions  deletionQueue
 	syncs      segments.SyncGroup
 	background segments.Background
@@ -297,7 +295,7 @@ func (l *Log) Segments() []SegmentInfo {
 	list := l.list()
 	infos := make([]SegmentInfo, len(list))
 	for i, s := range list {
-		ms, err := l.LargestTimestamp(s)
+		ms, err := s.LargestTimestamp()
 		if err != nil {
 			ms = -1 // retention reports the error
 		}

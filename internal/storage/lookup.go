@@ -3,7 +3,6 @@ package storage
 import (
 	"time"
 
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
@@ -39,7 +38,7 @@ func (l *Log) OffsetForTimeBy(deadline time.Time, ms int64) (TimestampOffset, er
 			}
 		}
 		for _, s := range segs {
-			t, err := l.LargestTimestamp(s)
+			t, err := s.LargestTimestamp()
 			if err != nil {
 				return NoOffset, err
 			}
@@ -61,7 +60,7 @@ func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 		var newest *Segment
 		var largest index.TimeEntry
 		for _, s := range segs {
-			e, err := l.largestTime(s)
+			e, err := s.largestTime()
 			if err != nil {
 				return NoOffset, err
 			}
@@ -74,7 +73,7 @@ func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 			return NoOffset, err
 		}
 		defer newest.Release()
-		b, ok, err := l.locate(newest, f, largest.Offset, newest.size.Load())
+		b, ok, err := newest.locate(f, largest.Offset, newest.size.Load())
 		if err != nil || !ok {
 			return NoOffset, err
 		}
@@ -101,7 +100,7 @@ func (l *Log) lookup(search func([]*Segment) (TimestampOffset, error)) (found Ti
 
 // timeInSegment finds the first record at or after ms, and not below start, in one segment.
 func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset, error) {
-	x, err := l.indexesOf(s)
+	x, err := s.indexes()
 	if err != nil {
 		return NoOffset, err
 	}
@@ -117,7 +116,7 @@ func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset
 	}
 	from = max(from, start)
 	size := s.size.Load()
-	b, ok, err := l.locate(s, f, from, size)
+	b, ok, err := s.locate(f, from, size)
 	if err != nil || !ok {
 		return NoOffset, err
 	}
@@ -153,6 +152,3 @@ func (l *Log) firstRecord(e record.Entry, s *Segment, pos int64, from Offset, ms
 	}
 	return TimestampOffset{offset, at, e.LeaderEpoch()}, nil
 }
-
-// fileOf is the file of a segment that the caller holds.
-func (l *Log) fileOf(s *Segment) vfs.File { return s.desc.Held() }

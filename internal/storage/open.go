@@ -20,6 +20,7 @@ import (
 func OpenLog(o LogOptions) (*Log, error) {
 	at := logfile.NewDir(o.FS, path.Clean(o.Dir))
 	l := &Log{partition: o.Partition, name: o.Partition.String(), metadata: o.Metadata, events: o.Events, failed: o.Failed, compacts: o.Compacts, rewriting: make(chan struct{}, 1), at: at, epochs: newEpochCache(at)}
+	l.shared = segmentContext{at: at, config: &l.config, event: l.event}
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull})
 	l.flushMsChanged, l.flushSlots = make(chan struct{}, 1), o.FlushSlots
 	if l.flushSlots == nil {
@@ -260,7 +261,7 @@ func (op *opening) identify() error {
 func (op *opening) load() error {
 	segs := make([]*Segment, len(op.list.segments))
 	for i, s := range op.list.segments {
-		segs[i] = newSegment(op.at, s.base, s.size)
+		segs[i] = newSegment(&op.shared, s.base, s.size)
 		segs[i].modified = s.modified
 	}
 	op.segments.Store(segs)

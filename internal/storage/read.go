@@ -3,13 +3,11 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"sort"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -126,7 +124,7 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 	// The size before the end: then all within it is below the end (see Log).
 	size := s.size.Load()
 	end := l.EndOffset()
-	first, ok, err := l.locate(s, f, offset, size)
+	first, ok, err := s.locate(f, offset, size)
 	if err != nil || !ok {
 		return d, false, err
 	}
@@ -141,7 +139,7 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 		bound = end
 	}
 	if bound > limit {
-		b, beyond, err := l.locate(s, f, limit, size)
+		b, beyond, err := s.locate(f, limit, size)
 		if err != nil {
 			return d, false, err
 		}
@@ -160,7 +158,7 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 			return Data{First: first.First, UpperBound: first.First}, true, nil
 		}
 		if l.anyAborted.Load() {
-			if bound, err = l.upperBound(s, first.Pos+n, bound); err != nil {
+			if bound, err = s.upperBound(first.Pos+n, bound); err != nil {
 				return d, false, err
 			}
 		}
@@ -176,95 +174,10 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 func (l *Log) checkEnd(s *Segment, f vfs.File, offset Offset) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b, ok, err := l.locate(s, f, offset, s.size.Load())
+	b, ok, err := s.locate(f, offset, s.size.Load())
 	if end := l.EndOffset(); err == nil && ok && b.Last >= end {
 		l.RequestScrub()
 		err = &CorruptError{l.partition, s.name(logfile.LogSuffix), b.Pos, offset - 1, fmt.Errorf("a batch claims the offsets %d to %d of a log that ends at %d", b.First, b.Last, end)}
-	}
-	return err
-}
-
-// upperBound is the offset of the first index entry at or beyond pos, or otherwise.
-func (l *Log) upperBound(s *Segment, pos int64, otherwise Offset) (Offset, error) {
-	x, err := l.indexesOf(s)
-	if err != nil {
-		return 0, err
-	}
-	return x.UpperBound(pos, otherwise)
-}
-
-// locate finds the first batch whose last offset is not below target within the first size bytes of a segment. !ok: there is none.
-// The most recent batches are remembered; for others it is the index and a scan of headers from there.
-func (l *Log) locate(s *Segment, f vfs.File, target Offset, size int64) (b batchfile.Location, ok bool, err error) {
-	if target >= s.base {
-		if r := s.ring.Load(); r != nil {
-			b, ok, past := r.find(int64(target - s.base))
-			if ok && b.Pos+b.Size <= size {
-				b.First += s.base
-				b.Last += s.base
-				return b, true, nil
-			}
-			if past || ok {
-				return batchfile.Location{}, false, nil // it is not within size yet
-			}
-		}
-	}
-	for attempt := 0; ; attempt++ {
-		x, err := l.indexesOf(s)
-		if err != nil {
-			return batchfile.Location{}, false, err
-		}
-		b, ok, err = l.locateByIndex(s, x, f, target, size)
-		if !logfile.NeedsRebuild(err) || attempt > 0 {
-			return b, ok, err
-		}
-		if err := l.distrust(s, x, f, err); err != nil {
-			return batchfile.Location{}, false, err
-		}
-	}
-}
-
-func (l *Log) locateByIndex(s *Segment, x *index.Set, f vfs.File, target Offset, size int64) (batchfile.Location, bool, error) {
-	last, indexed, err := x.Lookup(target)
-	if err != nil {
-		return batchfile.Location{}, false, err
-	}
-	from := int64(last.Pos)
-	scan := batchfile.ScanHeaders(f, from, size, batchfile.LocateChunk)
-	defer scan.Close()
-	for first := true; scan.Next(); first = false {
-		if first && indexed && scan.Last != last.Offset {
-			return batchfile.Location{}, false, logfile.Malformed("%s: entry (%d, %d) points to the batch of offset %d", s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos, scan.Last)
-		}
-		if scan.Last >= target {
-			return scan.Location, true, nil
-		}
-	}
-	if indexed && scan.NextPos == from && from < size && scan.Err == nil {
-		return batchfile.Location{}, false, logfile.Malformed("%s: entry (%d, %d) points to no batch", s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos)
-	}
-	if errors.Is(scan.Err, io.ErrUnexpectedEOF) {
-		return batchfile.Location{}, false, ErrSegmentGone // truncated under us
-	}
-	return batchfile.Location{}, false, scan.Err
-}
-
-// distrust replaces the indexes of a closed segment, which were found to be wrong, by new ones.
-func (l *Log) distrust(s *Segment, x *index.Set, f vfs.File, cause error) error {
-	l.indexMu.Lock()
-	defer l.indexMu.Unlock()
-	if s.idx.Load() != x {
-		return nil
-	}
-	if s.Gone() { // compaction has put another in its place, and its indexes by the same names
-		return ErrSegmentGone
-	}
-	if s.ring.Load() != nil {
-		return cause // the active segment's are in memory, and ours
-	}
-	fresh, _, err := l.rebuildIndexes(s, f, cause)
-	if err == nil {
-		s.idx.Store(fresh)
 	}
 	return err
 }

@@ -214,7 +214,7 @@ func (l *Log) replaySegment(s *Segment, end Offset) error {
 	defer s.Release()
 	from := int64(0)
 	if ps.EndOffset() > s.base {
-		b, ok, err := l.locate(s, f, ps.EndOffset(), s.size.Load())
+		b, ok, err := s.locate(f, ps.EndOffset(), s.size.Load())
 		if err != nil || !ok {
 			return err
 		}

@@ -33,8 +33,8 @@ func (r Rewrite) Files() (names []string, _ error) {
 // ReadFile calls read with one of the log's files other than a .log file. No index is rebuilt meanwhile.
 // found is false if the file does not exist.
 func (r Rewrite) ReadFile(name string, read func(f io.ReaderAt, size int64) error) (found bool, _ error) {
-	r.log.indexMu.Lock()
-	defer r.log.indexMu.Unlock()
+	r.log.shared.indexMu.Lock()
+	defer r.log.shared.indexMu.Unlock()
 	f, err := r.log.at.FS.OpenFile(r.log.at.Path(name), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -81,12 +81,12 @@ func (r Rewrite) Relocate(to Relocation) error {
 
 // switchDir commits a relocation and reopens the segments in the new directory. mu is held.
 func (l *Log) switchDir(to Relocation) error {
-	l.indexMu.Lock()
-	defer l.indexMu.Unlock()
+	l.shared.indexMu.Lock()
+	defer l.shared.indexMu.Unlock()
 	var segs []*Segment
 	for _, old := range l.list() {
 		old.retire() // readers now wait for mu, and then find the new list
-		s := newSegment(l.at, old.base, old.Size())
+		s := newSegment(&l.shared, old.base, old.Size())
 		s.largest, s.largestKnown = old.largestSoFar()
 		s.txns = old.AbortedTxns()
 		s.idx.Store(old.idx.Load())

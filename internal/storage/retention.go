@@ -87,7 +87,7 @@ func agePolicy(name string, local bool, limit func(*Config) int64) policy {
 	on := func(v *retentionView) bool { return v.limited(local) && limit(v.cfg) >= 0 }
 	return policy{name, on, local, func(v *retentionView) func(int) (string, error) {
 		return func(i int) (string, error) {
-			ms, err := v.l.LargestTimestamp(v.segments[i])
+			ms, err := v.segments[i].LargestTimestamp()
 			if err != nil || ms > v.now || v.now-ms <= limit(v.cfg) {
 				return "", err
 			}

@@ -21,7 +21,7 @@ func (l *Log) markRoll(next Offset) error {
 		return nil
 	}
 	s := l.active.seg
-	if _, ok, err := l.locate(s, l.active.file, next-1, s.size.Load()); logfile.NeedsRebuild(err) {
+	if _, ok, err := s.locate(l.active.file, next-1, s.size.Load()); logfile.NeedsRebuild(err) {
 		return nil // a damaged segment must still roll, to be repaired
 	} else if err != nil {
 		return l.diskError(err)

@@ -18,10 +18,19 @@ import (
 // ErrSegmentGone means that a segment was deleted, replaced or closed after it was listed. List the segments again.
 var ErrSegmentGone = segments.ErrGone
 
+// A segmentContext is what the segments of one log share.
+type segmentContext struct {
+	at     *logfile.Dir
+	config *atomic.Pointer[Config]
+	event  func(kind string, offset Offset, format string, args ...any)
+	// indexMu serialises loading and rebuilding the indexes of closed segments. It may be taken under the log's mu.
+	indexMu lock.Mutex
+}
+
 // A Segment is a .log file and what belongs to it. Its descriptor is open while somebody reads or appends, and a while longer
 // (see segments.File); what is known of a closed segment's indexes is read when first wanted.
 type Segment struct {
-	at   *logfile.Dir
+	*segmentContext
 	base Offset
 	size atomic.Int64 // bytes that reads may see
 	idx  atomic.Pointer[index.Set]
@@ -47,8 +56,8 @@ type Segment struct {
 	modified     int64 // ms; the file's time, for segments whose records have none; 0: not known, as while it is active
 }
 
-func newSegment(at *logfile.Dir, base Offset, size int64) *Segment {
-	s := &Segment{at: at, base: base, largest: index.TimeEntry{Timestamp: -1, Offset: base}}
+func newSegment(shared *segmentContext, base Offset, size int64) *Segment {
+	s := &Segment{segmentContext: shared, base: base, largest: index.TimeEntry{Timestamp: -1, Offset: base}}
 	s.size.Store(size)
 	return s
 }

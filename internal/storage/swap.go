@@ -67,8 +67,8 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 		}
 	}
 	// Nobody loads or rebuilds an index by its name while the names change hands.
-	l.indexMu.Lock()
-	defer l.indexMu.Unlock()
+	l.shared.indexMu.Lock()
+	defer l.shared.indexMu.Unlock()
 	l.segments.Store(list)
 	names, err := l.putAway(inputs, outputs)
 	if err == nil {

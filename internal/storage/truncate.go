@@ -7,9 +7,7 @@ import (
 	"sort"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
-	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // Truncate durably removes the records at and above offset. A batch that spans offset is removed whole, and the log then ends
@@ -71,7 +69,7 @@ func (l *Log) batchBoundary(offset Offset) (Offset, error) {
 		return 0, err
 	}
 	defer s.Release()
-	b, ok, err := l.locate(s, f, offset, s.size.Load())
+	b, ok, err := s.locate(f, offset, s.size.Load())
 	if ok {
 		offset = min(offset, b.First)
 	}
@@ -104,11 +102,11 @@ func (l *Log) cutSegments(offset Offset) error {
 	l.active.seg.Release()
 	l.active.seg, l.active.file = s, f
 	size := s.size.Load()
-	b, ok, err := l.locate(s, f, offset, size)
+	b, ok, err := s.locate(f, offset, size)
 	if err != nil {
 		return err
 	}
-	x, err := l.indexesOf(s)
+	x, err := s.indexes()
 	if err != nil {
 		return err
 	}
@@ -149,30 +147,11 @@ func (l *Log) cutSegments(offset Offset) error {
 			return err
 		}
 	}
-	if err := l.largestAgain(s, x, size); err != nil {
+	if err := s.largestAgain(x, size); err != nil {
 		return err
 	}
 	l.becomeActive(activeSegment{seg: s, file: f, indexes: x, named: true})
 	return nil
-}
-
-// largestAgain finds a segment's largest timestamp after a cut: that of the last time index entry, or of a batch after it.
-func (l *Log) largestAgain(s *Segment, x *index.Set, size int64) error {
-	largest, _ := x.LastTime()
-	e, _, err := x.Lookup(largest.Offset)
-	if err != nil {
-		return err
-	}
-	from := int64(e.Pos)
-	scan := batchfile.ScanHeaders(l.fileOf(s), from, size, logfile.ScanChunk)
-	defer scan.Close()
-	for scan.Next() {
-		if ms := scan.Header.MaxTimestamp(); ms > largest.Timestamp {
-			largest = index.TimeEntry{Timestamp: ms, Offset: scan.Last}
-		}
-	}
-	s.setLargest(largest)
-	return scan.Err
 }
 
 // rewindProducers makes the producers' state that of a log that ends at end. mu is held.
@@ -204,7 +183,7 @@ func (l *Log) cutFile(s *Segment, offset Offset) error {
 		return err
 	}
 	defer s.Release()
-	b, ok, err := l.locate(s, f, offset, s.size.Load())
+	b, ok, err := s.locate(f, offset, s.size.Load())
 	if !ok {
 		return err
 	}

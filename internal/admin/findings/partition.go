@@ -75,7 +75,7 @@ func retentionOverdue(p *Partition, cfg *storage.Config) (text, fix string, err 
 	if err != nil || first <= 0 || (p.Now-first)/2-p.RetentionCheckMs <= cfg.RetentionMs {
 		return "", "", err
 	}
-	newest, err := p.Log.LargestTimestamp(oldest)
+	newest, err := oldest.LargestTimestamp()
 	if err != nil || p.Now-newest > cfg.RetentionMs { // the next retention check deletes it
 		return "", "", err
 	}
@@ -93,7 +93,7 @@ func futureTimestamps(p *Partition, cfg *storage.Config) (text, fix string, err 
 		segments = segments[:1]
 	}
 	for _, s := range segments {
-		newest, err := p.Log.LargestTimestamp(s)
+		newest, err := s.LargestTimestamp()
 		if err != nil {
 			return "", "", err
 		}

@@ -66,7 +66,7 @@ type repairWriter struct {
 }
 
 func (r *repairWriter) write(s *storage.Segment, damage []CorruptRange) error {
-	f, err := r.l.OpenSegment(s)
+	f, err := s.Open()
 	if err != nil {
 		return err
 	}

@@ -81,7 +81,7 @@ func verifySegment(ctx context.Context, l *storage.Log, s *storage.Segment, thro
 	}
 	c := verifier{ctx: ctx, log: l, base: s.BaseOffset(), throttle: throttle}
 	c.size, c.limit = view.Extent(s)
-	if c.file, err = l.OpenSegment(s); err != nil {
+	if c.file, err = s.Open(); err != nil {
 		return nil, err
 	}
 	defer c.file.Close()

@@ -56,7 +56,7 @@ func flipBits(t *testing.T, s *storage.Segment, pos int64, mask byte) {
 
 func segmentBytes(t *testing.T, l *storage.Log) (all string) {
 	for _, s := range l.LogSegments() {
-		f, err := l.OpenSegment(s)
+		f, err := s.Open()
 		storagetest.Must(t, err)
 		b, err := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt32)) // the whole file, not just Size
 		f.Close()

@@ -14,7 +14,6 @@ type Log interface {
 	EndOffset() Offset
 	LastStableOffset(highWatermark Offset) Offset
 	LogSegments() []*storage.Segment
-	LargestTimestamp(*storage.Segment) (int64, error)
 	BeginCompaction(limit Offset) (*storage.Compaction, error)
 }
 

@@ -120,7 +120,7 @@ func viewOf(l Log, checkpoint, hw Offset) (v logView, err error) {
 			continue
 		}
 		if v.cfg.MinCompactionLagMs > 0 {
-			if v.segments[i].largest, err = l.LargestTimestamp(s); err != nil {
+			if v.segments[i].largest, err = s.LargestTimestamp(); err != nil {
 				return v, err
 			}
 		}

@@ -80,7 +80,7 @@ func (c *counter) segment(s *storage.Segment, from, to Offset, tail bool) error 
 			return nil
 		}
 	}
-	f, err := c.l.OpenSegment(s)
+	f, err := s.Open()
 	if err != nil {
 		return err
 	}

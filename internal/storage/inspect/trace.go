@@ -105,7 +105,7 @@ func trace(l *storage.Log, offset, found, limit Offset, ms *int64) (*LookupTrace
 	}
 	defer d.Release()
 	s, batch := d.Segment(), d.Regions[0]
-	file, err := l.OpenSegment(s)
+	file, err := s.Open()
 	if err != nil {
 		return nil, err
 	}

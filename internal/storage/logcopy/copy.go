@@ -156,7 +156,7 @@ func (c *Copy) copyRecords(s *storage.Segment, pace func(int) error) error {
 	if begun && pos == s.Size() {
 		return nil
 	}
-	f, err := c.log.OpenSegment(s)
+	f, err := s.Open()
 	if err != nil {
 		return err
 	}

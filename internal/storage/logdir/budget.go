@@ -69,7 +69,7 @@ func (m *Manager) chooseToShed(held []*heldLog, bytes int64) map[*heldLog]int {
 			if segs[i+1].BaseOffset() > hw {
 				break
 			}
-			ms, err := h.log.LargestTimestamp(s)
+			ms, err := s.LargestTimestamp()
 			if err != nil {
 				break
 			}

@@ -57,13 +57,13 @@ func newUpload(log *storage.Log, locked storage.Locked, s *storage.Segment) (_ *
 	for t := range locked.AbortedTxns(u.Base, u.End) {
 		u.Index.Aborted = append(u.Index.Aborted, Abort{t.ProducerID, t.FirstOffset, t.LastOffset})
 	}
-	if u.MaxTimestamp, err = log.LargestTimestamp(s); err != nil {
+	if u.MaxTimestamp, err = s.LargestTimestamp(); err != nil {
 		return nil, err
 	}
 	if u.ProducerSnapshot, err = locked.ProducerSnapshot(u.End); err != nil {
 		return nil, err
 	}
-	if u.file, err = log.OpenSegment(s); err != nil {
+	if u.file, err = s.Open(); err != nil {
 		return nil, err
 	}
 	u.Content = io.NewSectionReader(u.file, 0, u.Bytes)
