@@ -4,32 +4,31 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// createSegment makes the files of a segment based at base; what was there of that name is replaced.
+// createSegment creates the files of an empty segment, and replaces any files of the same names.
 func (l *Log) createSegment(base Offset, cfg *Config) (activeSegment, error) {
 	s := newSegment(&l.shared, base, 0)
 	s.largestKnown = true
-	f, err := l.at.FS.OpenFile(l.at.Path(s.name(logfile.LogSuffix)), logfile.CreateFlags|os.O_TRUNC, 0o644)
+	f, err := l.dir.Create(s.FileName())
 	if err != nil {
 		return activeSegment{}, err
 	}
-	s.desc.Adopt(f)
+	s.file.Adopt(f)
 	s.ring.Store(new(tailRing))
 	var x *index.Set
 	if cfg.Preallocate {
 		err = f.Truncate(int64(cfg.SegmentBytes))
 	}
 	if err == nil {
-		x, err = index.Create(l.at, base, cfg.IndexBytesMax)
+		x, err = index.Create(l.dir, base, cfg.IndexBytesMax)
 	}
 	if err == nil {
-		err = index.RewriteTxns(l.at, base, nil)
+		err = index.RewriteTxns(l.dir, base, nil)
 	}
 	if err != nil {
 		return activeSegment{}, l.undoCreate(s, err)
@@ -43,16 +42,16 @@ func (l *Log) createSegment(base Offset, cfg *Config) (activeSegment, error) {
 func (l *Log) undoCreate(s *Segment, cause error) error {
 	s.retire()
 	s.Release()
-	l.active.named, l.renamed = false, true // the next flush makes the removal durable
+	l.active.nameSynced, l.renamesUnsynced = false, true // the next flush makes the removal durable
 	for _, suffix := range logfile.SegmentSuffixes {
-		if err := l.at.Remove(s.name(suffix)); err != nil {
+		if err := l.dir.Remove(s.name(suffix)); err != nil {
 			return l.fail(errors.Join(cause, err))
 		}
 	}
 	return cause
 }
 
-// becomeActive makes a segment with open file and growable indexes the one that is appended to. mu is held.
+// becomeActive makes a the active segment. Its file must be open, and its indexes ready for appends. mu is held.
 func (l *Log) becomeActive(a activeSegment) {
 	cfg := l.config.Load()
 	a.opened = nowMs()
@@ -60,21 +59,21 @@ func (l *Log) becomeActive(a activeSegment) {
 		a.jitterMs = rand.Int64N(limit)
 	}
 	a.seg.mu.Lock()
-	a.seg.modified = 0 // from here on it changes
+	a.seg.modified = 0 // appends change it
 	a.seg.mu.Unlock()
 	l.active = a
 }
 
-// activate makes the last segment of an opening the active one, and finds out where the log ends. A segment that was not
-// recovered is believed as far as its last index entry; what comes after must be whole batches.
-func (op *opening) activate(s *Segment) error {
-	f, err := s.Acquire() // given back when another segment becomes active
+// activate makes the last segment the active one, and finds the log end offset. A segment that was not recovered is
+// trusted up to its last index entry. The bytes after that must be whole batches.
+func (op *loader) activate(s *Segment) error {
+	f, err := s.Acquire() // released when another segment becomes active
 	if err != nil {
 		return err
 	}
 	op.active = activeSegment{seg: s, file: f}
-	if !op.endOK {
-		if err := op.trustTail(s); err != nil {
+	if !op.endKnown {
+		if err := op.findCleanEnd(s); err != nil {
 			return err
 		}
 	}
@@ -87,8 +86,8 @@ func (op *opening) activate(s *Segment) error {
 	return nil
 }
 
-// trustTail finds the end of a log that was stopped cleanly.
-func (op *opening) trustTail(s *Segment) error {
+// findCleanEnd finds the end offset of a log that was closed cleanly.
+func (op *loader) findCleanEnd(s *Segment) error {
 	x, err := s.loadIndexes()
 	if err == nil {
 		var fault error
@@ -115,22 +114,24 @@ func (op *opening) trustTail(s *Segment) error {
 	return nil
 }
 
-// recoverActive recovers the last segment after all.
-func (op *opening) recoverActive(fault string) error {
+// recoverActive recovers the last segment although the shutdown was clean.
+func (op *loader) recoverActive(fault string) error {
 	segs := op.segments.Load()
 	return op.recoverSegment(segs, len(segs)-1, false, "stopped cleanly, but: "+fault)
 }
 
-// tailFromIndex scans from the last index entry to the end of the file. fault: that is not whole batches.
-func (op *opening) tailFromIndex(s *Segment, x *index.Set) (fault, err error) {
+// tailFromIndex scans from the last index entry to the end of the file. fault means that those bytes are not whole
+// batches in order.
+func (op *loader) tailFromIndex(s *Segment, x *index.Set) (fault, err error) {
 	last, indexed := x.LastOffset()
 	from := int64(last.Pos)
 	scan := batchfile.ScanHeaders(op.active.file, from, s.size.Load(), batchfile.LocateChunk)
 	defer scan.Close()
 	op.end = s.base
-	for first := true; scan.Next(); first = false {
-		if first && indexed && scan.Last != last.Offset {
-			return nil, fmt.Errorf("%s: %w", s.name(logfile.IndexSuffix), logfile.Malformed("last entry (%d, %d) points to the batch of offset %d", last.Offset-s.base, last.Pos, scan.Last))
+	for scan.Next() {
+		if scan.Pos == from && indexed && scan.Last != last.Offset {
+			return nil, logfile.Malformed("%s: last entry (%d, %d) points to the batch of offset %d",
+				s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos, scan.Last)
 		}
 		if scan.First < op.end {
 			return fmt.Errorf("offset %d after %d at byte %d", scan.First, op.end-1, scan.Pos), nil
@@ -140,7 +141,7 @@ func (op *opening) tailFromIndex(s *Segment, x *index.Set) (fault, err error) {
 	return scan.Fault, scan.Err
 }
 
-// finishActive gives the active segment's files the form that a closed segment has. mu is held.
+// finishActive completes the active segment's indexes, and trims its preallocated files. mu is held.
 func (l *Log) finishActive(sync bool) error {
 	a := &l.active
 	largest, _ := a.seg.largestSoFar()
@@ -153,7 +154,7 @@ func (l *Log) finishActive(sync bool) error {
 		return err
 	}
 	if want := a.seg.size.Load(); size > want {
-		a.seg.cut.Store(true)
+		a.seg.needsSync.Store(true)
 		if err := a.file.Truncate(want); err != nil {
 			return err
 		}
@@ -164,9 +165,9 @@ func (l *Log) finishActive(sync bool) error {
 	return nil
 }
 
-// waited tells how long the active segment has waited for its successor when a batch with maxTime comes: by the records' own
-// times, or by the clock when they have none.
-func (l *Log) waited(maxTime int64) (int64, error) {
+// activeAge returns the active segment's age for segment.ms: from its first batch's timestamp to maxTime, or by the
+// clock if that batch has no timestamp.
+func (l *Log) activeAge(maxTime int64) (int64, error) {
 	a := &l.active
 	if !a.hasFirstTime {
 		scan := batchfile.ScanHeaders(a.file, 0, a.seg.size.Load(), batchfile.LocateChunk)
@@ -182,7 +183,7 @@ func (l *Log) waited(maxTime int64) (int64, error) {
 	return nowMs() - a.opened, nil
 }
 
-// rollCause tells why a set of n bytes, with these times and offsets, begins a new segment; "" if it does not. mu is held.
+// rollCause returns why n more bytes, with this max timestamp and last offset, need a new segment, or "". mu is held.
 func (l *Log) rollCause(n int64, maxTime int64, last Offset, cfg *Config) (string, error) {
 	a := &l.active
 	size := a.seg.size.Load()
@@ -194,7 +195,7 @@ func (l *Log) rollCause(n int64, maxTime int64, last Offset, cfg *Config) (strin
 		if cfg.Compact {
 			limit = min(limit, cfg.MaxCompactionLagMs)
 		}
-		waited, err := l.waited(maxTime)
+		waited, err := l.activeAge(maxTime)
 		if err != nil {
 			return "", err
 		}
@@ -221,12 +222,12 @@ func (l *Log) roll(base Offset, cause string) error {
 		if old.size.Load() > 0 {
 			return l.fail(fmt.Errorf("roll onto the base %d of a segment that is not empty", base))
 		}
-		// Its indexes were full though it holds nothing: it begins again.
+		// The segment is empty but its indexes are full, so only the indexes are reset.
 		if err := a.indexes.Reset(cfg.IndexBytesMax); err != nil {
 			return l.diskError(err)
 		}
 		a.sinceIndex = 0
-		l.event("roll", base, "%s is reused because it is empty: %s", old.name(logfile.LogSuffix), cause)
+		l.event("roll", base, "%s is reused because it is empty: %s", old.FileName(), cause)
 		return nil
 	}
 	if err := old.saveTxnIndex(); err != nil {
@@ -251,7 +252,7 @@ func (l *Log) roll(base Offset, cause string) error {
 		return l.diskError(l.undoCreate(next.seg, err))
 	}
 	segs := append(l.list()[:len(l.list()):len(l.list())], next.seg)
-	old.cut.Store(true) // its indexes need an fsync even if its records have had one
+	old.needsSync.Store(true) // its indexes need an fsync even if its records have had one
 	l.becomeActive(next)
 	l.segments.Store(segs)
 	old.ring.Store(nil)

@@ -13,52 +13,53 @@ import (
 	"github.com/quire-log/quire/internal/storage/producer"
 )
 
-// An Origin is who made a batch.
+// An Origin is the source of a batch.
 type Origin int
 
 const (
 	FromClient      Origin = iota // validated by every rule
-	FromCoordinator               // control batches allowed; times and bytes kept
+	FromCoordinator               // may be a control batch; is stored without validation
 )
 
-// AppendOptions go with an append of the leader.
+// AppendOptions are the options of a leader's append.
 type AppendOptions struct {
 	LeaderEpoch Epoch
 	Origin      Origin
-	// VerifyUnknownProducer: a producer that this log does not know must begin at sequence 0 (transactions v2).
+	// VerifyUnknownProducer requires an unknown producer to begin at sequence 0 (transaction version 2).
 	VerifyUnknownProducer bool
-	// NewEpochPerTransaction: a marker's epoch must be newer than its producer's, unless no transaction is open: then it is a
-	// marker come twice (transactions v2).
+	// NewEpochPerTransaction requires a marker to bump the producer's epoch (transaction version 2). Without an open
+	// transaction, a marker of the same epoch is accepted as a retry.
 	NewEpochPerTransaction bool
-	// Verification is what a client's transactional batch needs to open a transaction; nil: nothing is needed.
+	// Verification permits a client's batch to open a transaction. If nil, no permission is needed.
 	Verification *Verification
 }
 
 // AppendInfo says where a batch was appended.
 type AppendInfo struct {
 	BaseOffset, LastOffset Offset
-	LogAppendTime          int64 // ms; -1 unless the topic's times are the broker's; for a duplicate, the first one's
+	LogAppendTime          int64 // ms, of the original for a duplicate; -1 with CreateTime
 	LogStart               Offset
-	Duplicate              bool // nothing was written: the offsets are those of the first time
+	Duplicate              bool // nothing was written, and the offsets are the original's
 }
 
 // An UnexpectedOffsetError refuses a follower's batches: their offsets do not follow the log's end, or each other.
 type UnexpectedOffsetError struct {
 	Partition TopicPartition
 	Offset    Offset // of a batch
-	Want      Offset // the least that it could have been
+	Want      Offset // the lowest acceptable offset
 }
 
 func (e *UnexpectedOffsetError) Error() string {
 	return fmt.Sprintf("%s: a batch begins at offset %d, want %d or more", e.Partition, e.Offset, e.Want)
 }
 
-// scratch holds what validation needs to encode a batch again.
-var scratch = sync.Pool{New: func() any { return new([]byte) }}
+// reencodeBuffers are for batches that validation must encode again.
+var reencodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// Append writes one batch at the end, with its base offset, epoch and, by the topic's rules, times stamped in. batch is changed in place
-// and not kept. Errors: *record.InvalidError, *SequenceError, *RecordListTooLargeError, *DiskFullError, *FailedError.
-// When flush.messages demands it, it returns only after an fsync that covers the batch (concurrent appends share one).
+// Append writes one batch at the end of the log. It sets the base offset, the leader epoch and any LogAppendTime in
+// place, and does not keep batch. If flush.messages demands it, Append returns only after an fsync that covers the
+// batch; concurrent appends share one. Errors: *record.InvalidError, *SequenceError, *RecordListTooLargeError,
+// *DiskFullError, *FailedError.
 func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 	cfg := l.config.Load()
 	now := nowMs()
@@ -67,12 +68,12 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 		if l.diskFull() {
 			return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 		}
-		// Neither offsets nor the log's state matter here, so producers of one partition are validated side by side.
-		buf := scratch.Get().(*[]byte)
-		defer scratch.Put(buf)
+		// Validation needs no state of the log, so it runs outside the lock, concurrently for all producers.
+		buf := reencodeBuffers.Get().(*[]byte)
+		defer reencodeBuffers.Put(buf)
 		v, err := record.Validate(batch, cfg.rules(now, l.name), (*buf)[:0])
 		if err != nil {
-			l.future.refused(err, batch, cfg, now)
+			l.futureTimestamps.noteRejected(err, batch, cfg, now)
 			l.noteOversized(err, batch, cfg, now)
 			return AppendInfo{}, err
 		}
@@ -96,8 +97,8 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 	}
 	if !a.Duplicate {
 		a.LogAppendTime = appendTime
-		if ahead := batch.MaxTimestamp() - now; ahead > futureTolerance && o.Origin == FromClient {
-			l.noteFuture(a, ahead, cfg, now)
+		if ahead := batch.MaxTimestamp() - now; ahead > futureToleranceMs && o.Origin == FromClient {
+			l.noteFutureTimestamp(a, ahead, cfg, now)
 		}
 	}
 	// A duplicate waits too: the fsync of the original may still be running.
@@ -107,7 +108,7 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 	return a, nil
 }
 
-// append is Append of a sound batch. mu is held. The order is Kafka's: epoch, size, roll, producer.
+// append writes a validated batch. mu is held. The checks are in Kafka's order: epoch, size, roll, producer.
 func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, error) {
 	if err := l.usable(); err != nil {
 		return AppendInfo{}, err
@@ -136,7 +137,10 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, 
 		case v.Fault != 0:
 			return AppendInfo{}, &SequenceError{l.partition, v.Fault, v.Message}
 		case v.Duplicate:
-			return AppendInfo{BaseOffset: v.FirstOffset, LastOffset: v.LastOffset, LogAppendTime: v.Timestamp, LogStart: l.StartOffset(), Duplicate: true}, nil
+			return AppendInfo{
+				BaseOffset: v.FirstOffset, LastOffset: v.LastOffset, LogAppendTime: v.Timestamp,
+				LogStart: l.StartOffset(), Duplicate: true,
+			}, nil
 		}
 	}
 	pos := l.active.seg.size.Load()
@@ -153,7 +157,7 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, 
 	return AppendInfo{BaseOffset: base, LastOffset: last, LogAppendTime: -1, LogStart: l.StartOffset()}, nil
 }
 
-// rollIfDue begins a new segment if the rules demand it of a set of n bytes that begins at first. mu is held.
+// rollIfDue rolls the log if n more bytes, with offsets first to last, must not go into the active segment. mu is held.
 func (l *Log) rollIfDue(first Offset, n, maxTime int64, last Offset, cfg *Config) error {
 	cause, err := l.rollCause(n, maxTime, last, cfg)
 	if err != nil {
@@ -165,8 +169,8 @@ func (l *Log) rollIfDue(first Offset, n, maxTime int64, last Offset, cfg *Config
 	return l.roll(first, cause)
 }
 
-// write puts bytes at pos, the end of the active segment. When that fails, what was written is taken back; when that fails too,
-// the log is failed (I6). mu is held.
+// write writes at pos, the end of the active segment. It undoes a failed write by truncating, and fails the log if that
+// fails too (I6). mu is held.
 func (l *Log) write(b []byte, pos int64) error {
 	n, err := l.active.file.WriteAt(b, pos)
 	if err == nil && n == len(b) {
@@ -176,7 +180,7 @@ func (l *Log) write(b []byte, pos int64) error {
 		return l.diskError(err)
 	}
 	if err == nil {
-		err = fmt.Errorf("%s: %d of %d bytes were written", l.active.seg.name(logfile.LogSuffix), n, len(b))
+		err = fmt.Errorf("%s: %d of %d bytes were written", l.active.seg.FileName(), n, len(b))
 	}
 	cut := vfs.File.Truncate
 	if first, err := record.EntrySize(b); err == nil && int64(n) >= first { // a follower wrote whole batches
@@ -188,7 +192,7 @@ func (l *Log) write(b []byte, pos int64) error {
 	return l.diskError(err)
 }
 
-// index notes a batch that was written: its timestamp, its place, and index entries if they are due. mu is held.
+// index records a written batch's timestamp and position, and adds index entries if they are due. mu is held.
 func (l *Log) index(b batchfile.Location, maxTime int64, cfg *Config) {
 	a := &l.active
 	a.seg.observe(maxTime, b.Last)
@@ -205,8 +209,8 @@ func (l *Log) index(b batchfile.Location, maxTime int64, cfg *Config) {
 	a.seg.ring.Load().add(int64(b.First)-base, int64(b.Last)-base, b.Pos, b.Size)
 }
 
-// noteProducer changes the producers' state for a batch that was written. A .txnindex that cannot be written fails the log:
-// readers would be shown what was aborted. newEpochs is AppendOptions.NewEpochPerTransaction. mu is held.
+// noteProducer applies a written batch to the producer state. A failed write of the .txnindex fails the log, because
+// consumers would see aborted records. newEpochs is AppendOptions.NewEpochPerTransaction. mu is held.
 func (l *Log) noteProducer(b record.Batch, newEpochs bool) error {
 	a, aborted := l.producers.Apply(b, newEpochs)
 	if !aborted {
@@ -214,7 +218,7 @@ func (l *Log) noteProducer(b record.Batch, newEpochs bool) error {
 	}
 	s := l.active.seg
 	txns := s.AbortedTxns()
-	if err := index.WriteTxn(l.at, s.base, len(txns), a); err != nil && !vfs.Exhausted(err) {
+	if err := index.WriteTxn(l.dir, s.base, len(txns), a); err != nil && !vfs.Exhausted(err) {
 		return l.fail(err)
 	}
 	// Without space or a descriptor the entry stays in memory, until saveTxnIndex writes it or recovery rebuilds it (I11).
@@ -224,7 +228,7 @@ func (l *Log) noteProducer(b record.Batch, newEpochs bool) error {
 	return nil
 }
 
-// publish shows readers what was written. mu is held.
+// publish makes the written batches visible to readers. mu is held.
 func (l *Log) publish(end Offset, size int64) {
 	l.producers.SetEndOffset(end)
 	l.end.Store(int64(end))

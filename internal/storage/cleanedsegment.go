@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,30 +12,30 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A CleanedSegment is a segment while compaction writes it: files whose names end in .cleaned, which whoever opens the log removes.
+// A CleanedSegment is a segment that compaction or a repair is writing. The suffix of its files shows its state:
 //
-//	.cleaned   half-written              removed by the next Open
-//	.swap      whole, durable            completed by the next Open: it takes the place of what it was made from
-//	(final)    among the log's segments
+//	.cleaned  incomplete; OpenLog removes it
+//	.swap     complete and durable; OpenLog puts it in the place of its inputs
+//	none      one of the log's segments
 type CleanedSegment struct {
-	l       *Log
-	s       *Segment
-	f       vfs.File
-	builder *index.Builder
-	txns    []index.AbortedTxn
-	size    int64 // bytes handed to write
-	flushed int64 // bytes of them in the file
-	begun   int64 // bytes of those that are on their way to the disk
-	writes  sync.WaitGroup
-	writing atomic.Bool // one of them goes on
-	buf     []byte
-	next    Offset // after the last batch; the base while there is none
-	// published: it is among the log's segments, and remove has nothing to do.
+	l                *Log
+	s                *Segment
+	f                vfs.File
+	builder          *index.Builder
+	txns             []index.AbortedTxn
+	size             int64 // bytes appended
+	flushed          int64 // bytes written to the file
+	writebackPos     int64 // bytes whose writeback has been started
+	writeback        sync.WaitGroup
+	writebackRunning atomic.Bool
+	buf              []byte
+	next             Offset // after the last batch; the base while there is none
+	// published means that the segment is in the log, so Discard does nothing.
 	published bool
 }
 
-// newCleanOutput makes the .cleaned files of a segment based at base. buf lends its room for batches that wait to be written.
-func newCleanOutput(l *Log, base Offset, cfg *Config, buf []byte) (_ *CleanedSegment, err error) {
+// newCleanedSegment creates the .cleaned files of a segment. buf is its write buffer.
+func newCleanedSegment(l *Log, base Offset, cfg *Config, buf []byte) (_ *CleanedSegment, err error) {
 	s := newSegment(&l.shared, base, 0)
 	o := &CleanedSegment{l: l, s: s, builder: newIndexBuilder(s, cfg), buf: buf[:0], next: base}
 	defer func() {
@@ -44,10 +43,10 @@ func newCleanOutput(l *Log, base Offset, cfg *Config, buf []byte) (_ *CleanedSeg
 			o.Discard()
 		}
 	}()
-	if err := l.at.Remove(s.name(logfile.TxnIndexSuffix) + logfile.CleanedSuffix); err != nil {
+	if err := l.dir.Remove(s.name(logfile.TxnIndexSuffix) + logfile.CleanedSuffix); err != nil {
 		return nil, err
 	}
-	if o.f, err = l.at.FS.OpenFile(l.at.Path(s.name(logfile.LogSuffix)+logfile.CleanedSuffix), logfile.CreateFlags|os.O_TRUNC, 0o644); err != nil {
+	if o.f, err = l.dir.Create(s.FileName() + logfile.CleanedSuffix); err != nil {
 		return nil, err
 	}
 	if err := o.builder.Stage(logfile.CleanedSuffix); err != nil {
@@ -56,12 +55,13 @@ func newCleanOutput(l *Log, base Offset, cfg *Config, buf []byte) (_ *CleanedSeg
 	return o, nil
 }
 
-// Fits tells whether an entry of n bytes that ends at last can be in this segment: positions and offsets must fit an index.
+// Fits reports whether a batch of n bytes that ends at offset last can be appended. Its position and offset must fit
+// the index.
 func (o *CleanedSegment) Fits(n int, last Offset) bool {
 	return (o.size+int64(n) <= segmentBytesLimit || o.size == 0) && last-o.s.base < index.DeltaLimit
 }
 
-// Append appends an entry of the log.
+// Append appends one batch.
 func (o *CleanedSegment) Append(b []byte) error {
 	e := record.Entry(b)
 	o.builder.Add(o.size, int64(len(b)), e.LastOffset(), e.MaxTimestamp())
@@ -79,6 +79,7 @@ func (o *CleanedSegment) Append(b []byte) error {
 	return nil
 }
 
+// Flush writes the buffered batches to the file.
 func (o *CleanedSegment) Flush() error {
 	b := o.buf
 	o.buf = o.buf[:0]
@@ -91,35 +92,35 @@ func (o *CleanedSegment) Flush() error {
 func (o *CleanedSegment) write(b []byte) error {
 	wrote, err := o.f.WriteAt(b, o.flushed)
 	o.flushed += int64(wrote)
-	if o.flushed-o.begun >= writebackBytes && o.writing.CompareAndSwap(false, true) {
-		pos, n := o.begun, o.flushed-o.begun
-		o.begun = o.flushed
-		o.writes.Go(func() {
+	if o.flushed-o.writebackPos >= writebackBytes && o.writebackRunning.CompareAndSwap(false, true) {
+		pos, n := o.writebackPos, o.flushed-o.writebackPos
+		o.writebackPos = o.flushed
+		o.writeback.Go(func() {
 			vfs.StartWriteback(o.f, pos, n)
-			o.writing.Store(false)
+			o.writebackRunning.Store(false)
 		})
 	}
 	return err
 }
 
-// writebackBytes are written before the disk is set to work on them, so that the fsync of a large segment is not all that is waited for
-// in the end.
+// writebackBytes is how much is written before its writeback is started. That shortens the final fsync of a large
+// segment.
 const writebackBytes = 2 << 20
 
-// Seal makes the files whole and durable, names apart; beside: by fsyncs side by side. They get the time of the last segment that they
-// were made from.
-func (o *CleanedSegment) Seal(modified int64, beside bool) error {
+// Seal completes and fsyncs the files, but not their directory. If concurrent is set, the fsyncs run at the same time.
+// modified becomes the .log file's modification time, and should be that of the last input segment.
+func (o *CleanedSegment) Seal(modified int64, concurrent bool) error {
 	if err := o.Flush(); err != nil {
 		return err
 	}
-	o.writes.Wait()
+	o.writeback.Wait()
 	x, largest := o.builder.Finish()
 	o.s.setLargest(largest)
 	steps := append(o.builder.SyncSteps(), o.f.Sync)
 	if len(o.txns) > 0 {
 		steps = append(steps, o.writeTxnIndex)
 	}
-	if err := doAll(steps, beside); err != nil {
+	if err := runSteps(steps, concurrent); err != nil {
 		return err
 	}
 	s := o.s
@@ -129,13 +130,13 @@ func (o *CleanedSegment) Seal(modified int64, beside bool) error {
 	s.mu.Lock()
 	s.modified = modified
 	s.mu.Unlock()
-	s.desc.Adopt(o.f)
-	return o.l.at.FS.Chtimes(o.l.at.Path(s.name(logfile.LogSuffix)+logfile.CleanedSuffix), time.UnixMilli(modified))
+	s.file.Adopt(o.f)
+	return o.l.dir.FS.Chtimes(o.l.dir.Path(s.FileName()+logfile.CleanedSuffix), time.UnixMilli(modified))
 }
 
-// doAll takes steps one after another up to the first that fails, or all of them side by side.
-func doAll(steps []func() error, beside bool) error {
-	if !beside {
+// runSteps runs the steps in order up to the first error, or all of them concurrently.
+func runSteps(steps []func() error, concurrent bool) error {
+	if !concurrent {
 		for _, do := range steps {
 			if err := do(); err != nil {
 				return err
@@ -153,7 +154,7 @@ func doAll(steps []func() error, beside bool) error {
 }
 
 func (o *CleanedSegment) writeTxnIndex() error {
-	f, err := o.l.at.FS.OpenFile(o.l.at.Path(o.s.name(logfile.TxnIndexSuffix)+logfile.CleanedSuffix), logfile.CreateFlags|os.O_TRUNC, 0o644)
+	f, err := o.l.dir.Create(o.s.name(logfile.TxnIndexSuffix) + logfile.CleanedSuffix)
 	if err != nil {
 		return err
 	}
@@ -164,7 +165,7 @@ func (o *CleanedSegment) writeTxnIndex() error {
 	return errors.Join(err, f.Close())
 }
 
-// suffixes are those of the files that it has.
+// suffixes lists the suffixes of the segment's files.
 func (o *CleanedSegment) suffixes() []string {
 	if len(o.txns) > 0 {
 		return logfile.SegmentSuffixes[:]
@@ -172,25 +173,25 @@ func (o *CleanedSegment) suffixes() []string {
 	return logfile.SegmentSuffixes[:3]
 }
 
-// rename gives the files other names, that of the .log first: the indexes alone are no segment.
+// rename changes the files' state suffix. The .log file goes first, because indexes alone are not a segment.
 func (o *CleanedSegment) rename(from, to string) error {
-	at := o.l.at
+	dir := o.l.dir
 	for _, suffix := range o.suffixes() {
-		name := at.Path(o.s.name(suffix))
-		if err := at.FS.Rename(name+from, name+to); err != nil {
+		name := dir.Path(o.s.name(suffix))
+		if err := dir.FS.Rename(name+from, name+to); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Discard takes the files away, if they are not the log's yet. Those of a log that failed are left for Open, which knows whether they
-// are to take the place of others.
+// Discard removes the files, unless the segment is in the log. If the log has failed, they are left for OpenLog, which
+// decides whether they replace other segments.
 func (o *CleanedSegment) Discard() {
 	if o.published {
 		return
 	}
-	o.writes.Wait()
+	o.writeback.Wait()
 	if o.f != nil {
 		_ = o.f.Close()
 	}
@@ -199,24 +200,24 @@ func (o *CleanedSegment) Discard() {
 		return
 	}
 	for _, suffix := range logfile.SegmentSuffixes {
-		// A .cleaned file that stayed would make the next Open discard the .swap files of a later compaction.
-		if err := o.l.at.Remove(o.s.name(suffix) + logfile.CleanedSuffix); err != nil {
+		// A .cleaned file that stayed would make the next OpenLog discard the .swap files of a later compaction.
+		if err := o.l.dir.Remove(o.s.name(suffix) + logfile.CleanedSuffix); err != nil {
 			o.l.Fail(err)
 		}
 	}
 }
 
-// unswap takes away what of outputs has become .swap, durably: one that a crash left behind its .cleaned neighbours would take the place of
-// segments. To be called before any of them is removed.
-func unswap(at *logfile.Dir, outputs []*CleanedSegment) error {
+// removeSwapFiles durably removes the outputs' .swap files. Call it before discarding any output: without its .cleaned
+// neighbours, a .swap file would replace segments after a crash.
+func removeSwapFiles(dir *logfile.Dir, outputs []*CleanedSegment) error {
 	for _, o := range outputs {
 		for _, suffix := range logfile.SegmentSuffixes {
-			if err := at.Remove(o.s.name(suffix) + logfile.SwapSuffix); err != nil {
+			if err := dir.Remove(o.s.name(suffix) + logfile.SwapSuffix); err != nil {
 				return err
 			}
 		}
 	}
-	return at.Sync()
+	return dir.Sync()
 }
 
 // Size is the bytes appended so far.

@@ -13,8 +13,8 @@ type Compaction struct {
 	ReplicatedOffset Offset // see Log.SetReplicatedOffset
 }
 
-// BeginCompaction starts a round that cleans below limit. It flushes that part first, because recovery reads leader epochs from
-// the batches beyond the recovery point (I8). The caller calls End.
+// BeginCompaction starts a round that cleans below limit. It flushes that part first, because recovery reads leader
+// epochs from the batches beyond the recovery point (I8). The caller calls End.
 func (l *Log) BeginCompaction(limit Offset) (_ *Compaction, err error) {
 	select {
 	case l.rewriting <- struct{}{}:
@@ -44,7 +44,8 @@ func (c *Compaction) LastRecords() map[int64]producer.LastRecord {
 	return c.log.producers.LastRecords()
 }
 
-// Replace atomically puts sealed segments in the place of consecutive closed ones, and reports a "compact" event with cause.
+// Replace atomically puts sealed segments in the place of consecutive closed ones, and reports a "compact" event with
+// cause.
 func (c *Compaction) Replace(old []*Segment, cleaned []*CleanedSegment, cause string) error {
 	if !c.log.config.Load().Compact {
 		return abortf("cleanup.policy is no longer compact")
@@ -56,8 +57,8 @@ func (c *Compaction) Replace(old []*Segment, cleaned []*CleanedSegment, cause st
 	return nil
 }
 
-// ErrCleaningAborted ends a cleaning that has lost its ground: segments were deleted or truncated meanwhile, the topic is no longer
-// compacted, or the log or the cleaner stops. It is no failure.
+// ErrCleaningAborted means that a cleaning cannot go on: its segments were deleted or truncated, the topic is no longer
+// compacted, or the log or the cleaner is stopping. It is not a failure.
 var ErrCleaningAborted = errors.New("cleaning was aborted")
 
 func abortf(format string, args ...any) error {

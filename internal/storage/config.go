@@ -6,8 +6,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// A Config is what a topic's and the broker's settings come to for one log. A Log holds it behind an atomic pointer:
-// SetConfig replaces it whole, and it acts at once.
+// A Config is the topic and broker settings of one log. Log.SetConfig replaces it whole.
 type Config struct {
 	SegmentBytes      int32
 	SegmentMs         int64
@@ -35,8 +34,8 @@ type Config struct {
 
 	Tiered, RemoteCopyDisabled            bool  // remote.storage.enable, remote.log.copy.disable
 	LocalRetentionMs, LocalRetentionBytes int64 // of a tiered log
-	RemoteLookupMs                        int64 // remote.list.offsets.request.timeout.ms, likewise
-	RemoteFetchMs                         int64 // remote.fetch.max.wait.ms, likewise
+	RemoteLookupMs                        int64 // remote.list.offsets.request.timeout.ms
+	RemoteFetchMs                         int64 // remote.fetch.max.wait.ms
 
 	ProducerExpirationMs int64 // producer.id.expiration.ms, of the broker
 }
@@ -69,7 +68,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// rules are what the log demands of clients' batches now.
+// rules returns the validation rules for a client's batch.
 func (c *Config) rules(now int64, partition string) record.Rules {
 	return record.Rules{
 		Partition: partition, Now: now, LogAppendTime: c.LogAppendTime,

@@ -260,7 +260,7 @@ func checkLog(l *Log, w *workload) error {
 	if start > w.start && start > end {
 		return fmt.Errorf("log start %d, asked for was %d", start, w.start)
 	}
-	producers := producer.New(l.at, nil, nil)
+	producers := producer.New(l.dir, nil, nil)
 	next := start
 	first := l.list()[0].base
 	holes := false // what was lost with an unsynced segment, snapshots may still know of

@@ -16,7 +16,7 @@ type Cursor struct {
 	// Regions are the batches that were taken, and Size is their bytes.
 	Regions []vfs.Region
 	Size    int64
-	// RemoteDeadline is that of its reads.
+	// RemoteDeadline is ReadOptions.RemoteDeadline for the cursor's reads.
 	RemoteDeadline time.Time
 
 	log   *Log
@@ -33,13 +33,16 @@ const cursorStepsMax = 16
 // Cursor returns a cursor over the batches below limit.
 func (l *Log) Cursor(limit Offset) *Cursor { return &Cursor{log: l, limit: limit} }
 
-// Seek moves to the next batch that ends at offset or later, and returns its header and size. The header is valid until the next
-// call, and is nil if there is no such batch. The errors are Read's.
+// Seek moves to the next batch that ends at offset or later, and returns its header and size. The header is valid until
+// the next call, and is nil if there is no such batch. The errors are Read's.
 func (c *Cursor) Seek(offset Offset) (header record.Entry, size int64, err error) {
 	if offset >= c.limit {
 		return nil, 0, nil
 	}
-	for steps := 0; (steps < cursorStepsMax || c.data.Remote()) && c.advance(); steps++ {
+	for steps := 0; steps < cursorStepsMax || c.data.Remote(); steps++ {
+		if !c.advance() {
+			break
+		}
 		if c.scan.Last >= offset {
 			return c.scan.Header, c.scan.Size, nil
 		}
@@ -48,7 +51,8 @@ func (c *Cursor) Seek(offset Offset) (header record.Entry, size int64, err error
 		return nil, 0, err
 	}
 	c.leaveSegment()
-	if c.data, err = c.log.Read(offset, ReadOptions{MaxBytes: math.MaxInt64, Limit: c.limit, MinOneBatch: true, RemoteDeadline: c.RemoteDeadline}); err != nil || c.data.Size == 0 {
+	o := ReadOptions{MaxBytes: math.MaxInt64, Limit: c.limit, MinOneBatch: true, RemoteDeadline: c.RemoteDeadline}
+	if c.data, err = c.log.Read(offset, o); err != nil || c.data.Size == 0 {
 		return nil, 0, err
 	}
 	r := c.data.Regions[0]
@@ -71,7 +75,8 @@ func (c *Cursor) advance() bool {
 
 func (c *Cursor) scanError(offset Offset) error {
 	if c.scan.Fault != nil {
-		return &CorruptError{c.log.partition, path.Base(c.data.Regions[0].File.Name()), c.scan.NextPos, offset - 1, c.scan.Fault}
+		file := path.Base(c.data.Regions[0].File.Name())
+		return &CorruptError{c.log.partition, file, c.scan.NextPos, offset - 1, c.scan.Fault}
 	}
 	return c.scan.Err
 }
@@ -97,7 +102,7 @@ func (c *Cursor) leaveSegment() {
 	c.data, c.scan, c.taken = Data{}, batchfile.Scanner{}, false
 }
 
-// Release lets go of the files.
+// Release releases the files.
 func (c *Cursor) Release() {
 	c.leaveSegment()
 	for i := range c.held {

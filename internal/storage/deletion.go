@@ -10,13 +10,13 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A deletion is files that go at a time.
+// A deletion is files to unlink at a given time.
 type deletion struct {
 	at    time.Time
 	names []string
 }
 
-// A deletionQueue is what waits to be unlinked, the first first.
+// A deletionQueue holds the pending deletions, oldest first.
 type deletionQueue struct {
 	// mu guards the field below. It is a leaf.
 	mu    lock.Mutex
@@ -44,39 +44,48 @@ func (q *deletionQueue) pop() {
 	q.queue = slices.Delete(q.queue, 0, 1)
 }
 
-// discard takes away the files of segments that are no longer in the list: their names end in .deleted now, and they are
-// unlinked after file.delete.delay.ms, or at the next start. mu is held.
+// discard renames the files of segments that have left the list to .deleted. They are unlinked after
+// file.delete.delay.ms, or at the next start. mu is held.
 func (l *Log) discard(gone []*Segment) error {
-	var names []string
-	var errs error
-	away := func(name string) {
-		err := l.at.FS.Rename(l.at.Path(name), l.at.Path(name+logfile.DeletedSuffix))
-		switch {
-		case err == nil:
-			names = append(names, name+logfile.DeletedSuffix)
-		case !errors.Is(err, fs.ErrNotExist):
-			errs = errors.Join(errs, err)
-		}
-	}
-	// Until these renames are durable, a crash brings back what was perhaps never synced, and what follows it is not safe.
-	l.renamed = true
+	files := deletedFiles{dir: l.dir}
+	// Until these renames are durable, a crash can bring back unflushed segments, and recovery would cut off what
+	// follows them.
+	l.renamesUnsynced = true
 	for _, s := range gone {
 		s.retire()
 		for _, suffix := range logfile.SegmentSuffixes {
-			away(s.name(suffix))
+			files.rename(s.name(suffix))
 		}
 		if l.producers.ForgetSnapshot(s.base) {
-			away(logfile.Name(s.base, logfile.SnapshotSuffix))
+			files.rename(logfile.Name(s.base, logfile.SnapshotSuffix))
 		}
 	}
-	if errs != nil {
-		return l.diskError(errs)
+	if files.err != nil {
+		return l.diskError(files.err)
 	}
-	l.deleteLater(names)
+	l.deleteLater(files.names)
 	return nil
 }
 
-// unlinkLater is the goroutine that removes .deleted files when their time has come, until none is left or the log closes.
+// deletedFiles collects the files that were renamed to .deleted, and the errors of renaming.
+type deletedFiles struct {
+	dir   *logfile.Dir
+	names []string
+	err   error
+}
+
+// rename adds the .deleted suffix to a file, if it exists.
+func (d *deletedFiles) rename(name string) {
+	err := d.dir.FS.Rename(d.dir.Path(name), d.dir.Path(name+logfile.DeletedSuffix))
+	switch {
+	case err == nil:
+		d.names = append(d.names, name+logfile.DeletedSuffix)
+	case !errors.Is(err, fs.ErrNotExist):
+		d.err = errors.Join(d.err, err)
+	}
+}
+
+// unlinkLater is the goroutine that removes .deleted files when they are due, until none is left or the log closes.
 func (l *Log) unlinkLater(quit <-chan struct{}) {
 	for {
 		d, ok := l.deletions.first()
@@ -90,11 +99,11 @@ func (l *Log) unlinkLater(quit <-chan struct{}) {
 		select {
 		case <-quit:
 			timer.Stop()
-			return // what is left is removed by the next Open
+			return // OpenLog removes the rest
 		case <-timer.C:
 		}
 		for _, name := range d.names {
-			if err := l.at.Remove(name); err != nil {
+			if err := l.dir.Remove(name); err != nil {
 				l.event("delete-segment", -1, "%s could not be removed and stays until the next start: %v", name, err)
 			}
 		}
@@ -102,9 +111,12 @@ func (l *Log) unlinkLater(quit <-chan struct{}) {
 	}
 }
 
-// deleteLater has files unlinked after file.delete.delay.ms, or at the next start.
+// deleteDelayMsMax caps file.delete.delay.ms at a year, so that it fits a time.Duration.
+const deleteDelayMsMax = 365 * 24 * 3600 * 1000
+
+// deleteLater schedules files to be unlinked after file.delete.delay.ms, or at the next start.
 func (l *Log) deleteLater(names []string) {
-	delay := time.Duration(min(l.config.Load().FileDeleteDelayMs, int64(time.Hour/time.Millisecond)*24*365)) * time.Millisecond
+	delay := time.Duration(min(l.config.Load().FileDeleteDelayMs, deleteDelayMsMax)) * time.Millisecond
 	l.deletions.add(deletion{time.Now().Add(delay), names})
 	l.background.Start("delete", l.unlinkLater)
 }

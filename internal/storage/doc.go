@@ -13,8 +13,8 @@
 //	I10 retention depends only on the log's state and the time, and its explanation uses the same rules
 //	I11 the .txnindex of a closed segment or a cleanly closed log is complete and durable; recovery rebuilds the active one
 //	I12 a Region never returns bytes that were written after a truncation
-//	I13 a remote segment counts only as far as its leader epochs agree with the log's; local retention deletes only what such
-//	    segments hold and this broker has seen in its store, and a read of an offset that is in neither tier fails
+//	I13 a remote segment counts only as far as its leader epochs agree with the log's; local retention deletes
+//	    only what such segments hold and this broker has seen in its store; a read of an offset in neither tier fails
 //	I14 the leader epoch cache gives each batch its own epoch; a checkpoint that does not is rebuilt when the log opens or,
 //	    for older segments, by CheckEpochs, which EndOffsetForEpoch calls first and EpochAt does not
 //
@@ -30,8 +30,8 @@
 //	I19 Relocate switches directories with appends blocked, and only after the copy is complete and durable
 //	I20 a tiered log sends reads below its first segment to its RemoteTier, and fails them while it has none
 //
-// One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's error codes.
-// Package logdir owns the logs of a node, and package cleaner compacts them.
+// One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's
+// error codes. Package logdir owns the logs of a node, and package cleaner compacts them.
 package storage
 
 import (

@@ -16,7 +16,10 @@ func (l *Log) Entries(from, limit Offset) iter.Seq2[record.Entry, error] {
 	return func(yield func(record.Entry, error) bool) {
 		for from < limit {
 			e, err := l.entryAt(from, limit)
-			if e == nil && err == nil || !yield(e, err) || err != nil {
+			if e == nil && err == nil {
+				return
+			}
+			if !yield(e, err) || err != nil {
 				return
 			}
 			from = e.LastOffset() + 1

@@ -40,7 +40,7 @@ func (l *Log) CheckEpochs() error {
 }
 
 // checkNewestEpochs checks the last segment with records, and leaves those before it to CheckEpochs.
-func (op *opening) checkNewestEpochs() error {
+func (op *loader) checkNewestEpochs() error {
 	op.epochsUncheckedTo.Store(-1)
 	segs := op.segments.Load()
 	n := len(segs) - 1
@@ -133,10 +133,11 @@ func (l *Log) correctEpochs() error {
 		return err
 	}
 	if now := l.epochs.list(); !slices.Equal(was, now) {
-		l.event(EventEpochsRebuilt, -1, "%s disagreed with the batches and was rebuilt from them: it had %v, and has %v (epoch, start offset)",
+		l.event(EventEpochsRebuilt, -1,
+			"%s disagreed with the batches and was rebuilt from them: it had %v, and has %v (epoch, start offset)",
 			logfile.LeaderEpochs, was, now)
 	}
-	if err := l.epochs.saveIfRoom(math.MaxInt64); err != nil {
+	if err := l.epochs.saveUnlessFull(math.MaxInt64); err != nil {
 		return l.diskError(err)
 	}
 	return nil
@@ -160,7 +161,7 @@ func (l *Log) rebuildEpochs() (rising bool, err error) {
 	err = l.scanEpochChanges(func(b batchfile.Location, epoch Epoch) {
 		if epoch > latest {
 			keepInGap(b.First, epoch)
-			rebuilt, _ = assigned(rebuilt, epoch, b.First)
+			rebuilt, _ = withEpoch(rebuilt, epoch, b.First)
 			latest = epoch
 		}
 		rising = rising && (epoch == latest || epoch < 0)
@@ -175,7 +176,8 @@ func (l *Log) rebuildEpochs() (rising bool, err error) {
 	return rising, nil
 }
 
-// scanEpochChanges calls each with the batches of the log, but skips the rest of a segment if the next one begins in the same epoch.
+// scanEpochChanges calls each with the batches of the log, but skips the rest of a segment if the next one begins in
+// the same epoch.
 func (l *Log) scanEpochChanges(each func(b batchfile.Location, epoch Epoch)) error {
 	segs := slices.DeleteFunc(slices.Clone(l.list()), func(s *Segment) bool { return s.Size() == 0 })
 	firstEpochs := make([]Epoch, len(segs))

@@ -17,41 +17,42 @@ type EpochEntry = checkpoint.EpochEntry
 // An EpochHistory lists leader epochs in ascending order. It is immutable.
 type EpochHistory []EpochEntry
 
-// An epochCache knows the leader epochs of a log. One goroutine at a time changes it (the log's mu), any number reads.
+// An epochCache holds the leader epochs of a log. It changes under the log's mu, and is read without a lock.
 //
-// It is written behind: a line need not be durable before the recovery point passes its offset (I8). Until then the batches
-// at and after that offset tell the same, each by its own epoch, and a recovery reads them; if there are none, the leader epoch left
-// nothing that anybody could ask for, and Open drops its line anyhow. So to begin a leader epoch costs no fsync, and a log that
-// nobody writes to none at all, however often its leader changes. See docs/decisions/0002.
+// The checkpoint is written lazily: an entry need not be durable before the recovery point passes its offset (I8).
+// Until then recovery reads the epoch from the batches. An epoch without batches holds nothing that a follower could
+// ask for, and OpenLog drops its entry anyway. So a new leader epoch costs no fsync, and an idle log needs none however
+// often its leader changes. See docs/decisions/0002.
 type epochCache struct {
-	at      *logfile.Dir
-	entries atomic.Pointer[EpochHistory] // immutable
-	file    EpochHistory                 // what the file says, durably
-	unknown bool                         // what the file says is not known, or makes no sense
+	dir          *logfile.Dir
+	entries      atomic.Pointer[EpochHistory] // immutable
+	saved        EpochHistory                 // the durable content of the checkpoint
+	savedUnknown bool                         // the checkpoint is unreadable or malformed, or a write of it failed
 }
 
-func newEpochCache(at *logfile.Dir) *epochCache {
-	c := &epochCache{at: at}
+func newEpochCache(dir *logfile.Dir) *epochCache {
+	c := &epochCache{dir: dir}
 	c.entries.Store(&EpochHistory{})
 	return c
 }
 
-// load reads the file. Errors are as ReadEpochs's; entries that do not rise are an error, too.
+// load reads the checkpoint. Besides the errors of checkpoint.ReadEpochs, it rejects entries that do not increase.
 func (c *epochCache) load() error {
-	name := c.at.Path(logfile.LeaderEpochs)
-	l, err := checkpoint.ReadEpochs(c.at.FS, name)
+	name := c.dir.Path(logfile.LeaderEpochs)
+	l, err := checkpoint.ReadEpochs(c.dir.FS, name)
 	if err != nil {
-		c.unknown = true
+		c.savedUnknown = true
 		return err
 	}
 	for i, e := range l {
 		if e.Epoch < 0 || e.StartOffset < 0 || i > 0 && (e.Epoch <= l[i-1].Epoch || e.StartOffset <= l[i-1].StartOffset) {
-			c.unknown = true
-			return &checkpoint.Error{File: name, Line: i + 3, Err: fmt.Errorf("epoch %d at %d is not increasing", e.Epoch, e.StartOffset)}
+			c.savedUnknown = true
+			err := fmt.Errorf("epoch %d at %d is not increasing", e.Epoch, e.StartOffset)
+			return &checkpoint.Error{File: name, Line: i + 3, Err: err}
 		}
 	}
 	c.entries.Store(new(EpochHistory(l)))
-	c.file = l
+	c.saved = l
 	return nil
 }
 
@@ -64,9 +65,9 @@ func (c *epochCache) latest() Epoch {
 	return -1
 }
 
-// assigned returns the list once offset start is in epoch e, and whether it changed. Entries of later epochs or offsets
+// withEpoch returns the list once offset start is in epoch e, and whether it changed. Entries of later epochs or offsets
 // are dropped. An epoch that began earlier keeps its start: a replica that led without writing may fetch more of it.
-func assigned(l EpochHistory, e Epoch, start Offset) (EpochHistory, bool) {
+func withEpoch(l EpochHistory, e Epoch, start Offset) (EpochHistory, bool) {
 	n := len(l)
 	for n > 0 && (l[n-1].Epoch > e || l[n-1].StartOffset > start || l[n-1].StartOffset == start && l[n-1].Epoch != e) {
 		n--
@@ -77,9 +78,9 @@ func assigned(l EpochHistory, e Epoch, start Offset) (EpochHistory, bool) {
 	return append(l[:n:n], EpochEntry{Epoch: e, StartOffset: start}), true
 }
 
-// assign begins a leader epoch at start, or finds out while recovering that it began there.
+// assign records that epoch e begins at start.
 func (c *epochCache) assign(e Epoch, start Offset) {
-	if l, changed := assigned(c.list(), e, start); changed {
+	if l, changed := withEpoch(c.list(), e, start); changed {
 		c.entries.Store(&l)
 	}
 }
@@ -93,14 +94,14 @@ func (l EpochHistory) Below(offset Offset) EpochHistory {
 	return l[:n:n]
 }
 
-// cutEnd forgets the leader epochs that begin at or beyond end.
-func (c *epochCache) cutEnd(end Offset) {
+// truncateFromEnd drops the epochs that begin at or beyond end.
+func (c *epochCache) truncateFromEnd(end Offset) {
 	l := c.list().Below(end)
 	c.entries.Store(&l)
 }
 
-// cutStart forgets the offsets below start.
-func (c *epochCache) cutStart(start Offset) {
+// truncateFromStart drops the offsets below start.
+func (c *epochCache) truncateFromStart(start Offset) {
 	if l := c.list(); len(l) > 0 && l[0].StartOffset < start {
 		l = startingAt(l, start)
 		c.entries.Store(&l)
@@ -116,33 +117,34 @@ func startingAt(l EpochHistory, start Offset) EpochHistory {
 	return append([]EpochEntry{{Epoch: l[n-1].Epoch, StartOffset: start}}, l[n:]...)
 }
 
-// save makes the file right, and durable, as far as lines that begin below offset are concerned: nothing is written if it is.
-// After an error, of a full disk above all, the next save tries again.
+// save durably writes the checkpoint, unless it already has the entries that begin below offset. After an error, such
+// as a full disk, the next save tries again.
 func (c *epochCache) save(offset Offset) error {
 	l := c.list()
-	if !c.unknown && slices.Equal(l.Below(offset), c.file.Below(offset)) {
+	if !c.savedUnknown && slices.Equal(l.Below(offset), c.saved.Below(offset)) {
 		return nil
 	}
-	if err := checkpoint.WriteEpochs(c.at.FS, c.at.Path(logfile.LeaderEpochs), l); err != nil {
-		c.unknown = true
+	if err := checkpoint.WriteEpochs(c.dir.FS, c.dir.Path(logfile.LeaderEpochs), l); err != nil {
+		c.savedUnknown = true
 		return err
 	}
-	c.file, c.unknown = l, false
+	c.saved, c.savedUnknown = l, false
 	return nil
 }
 
-// saveIfRoom is save for cuts, which Open would make again from the log itself: a full disk doesn't keep them from happening.
-func (c *epochCache) saveIfRoom(offset Offset) error {
+// saveUnlessFull is save, but ignores a full disk. It is for truncations, which OpenLog repeats from the log's own
+// offsets.
+func (c *epochCache) saveUnlessFull(offset Offset) error {
 	if err := c.save(offset); err != nil && !vfs.Exhausted(err) {
 		return err
 	}
 	return nil
 }
 
-// unsavedFrom is where the first line begins that the file may lack, at most offset.
+// unsavedFrom returns the start of the first entry that the checkpoint may lack, at most offset.
 func (c *epochCache) unsavedFrom(offset Offset) Offset {
 	for i, e := range c.list() {
-		if c.unknown || i >= len(c.file) || c.file[i] != e {
+		if c.savedUnknown || i >= len(c.saved) || c.saved[i] != e {
 			return min(e.StartOffset, offset)
 		}
 	}
@@ -158,7 +160,7 @@ func (l EpochHistory) At(offset Offset) Epoch {
 	return l[n-1].Epoch
 }
 
-// endOf answers OffsetForLeaderEpoch; logEnd is where the latest leader epoch ends for now.
+// endOf answers OffsetForLeaderEpoch; the latest epoch ends at logEnd.
 func (c *epochCache) endOf(e Epoch, logEnd Offset) (Epoch, Offset) {
 	l := c.list()
 	if e < 0 || len(l) == 0 {

@@ -11,7 +11,7 @@ import (
 // A CorruptError reports bytes that this broker cannot have written.
 type CorruptError struct {
 	Partition TopicPartition
-	File      string // base name, as an operator would ls it
+	File      string // base name, without its directory
 	Pos       int64  // where in File
 	After     Offset // the last offset known to be good, -1 if none
 	Err       error  // what was wrong with the bytes
@@ -42,7 +42,8 @@ const (
 	CoordinatorFenced  = producer.CoordinatorFenced
 )
 
-// A SequenceError refuses a batch for its producer's epoch or sequence; Message says what came and what was expected.
+// A SequenceError refuses a batch for its producer's epoch or sequence; Message has the received and the expected
+// value.
 type SequenceError struct {
 	Partition TopicPartition
 	Fault     SequenceFault
@@ -62,8 +63,8 @@ func (e *RecordListTooLargeError) Error() string {
 	return fmt.Sprintf("%s: a batch of %d bytes is larger than segment.bytes %d", e.Partition, e.Size, e.SegmentBytes)
 }
 
-// A FailedError means that the log's disk failed it; nothing is written any more until it is reopened: see package logdir.
-// Full disks alone do not fail a log: see DiskFullError.
+// A FailedError means that a disk error took the log offline. Nothing is written until package logdir reopens it. A
+// full disk alone does not fail a log: see DiskFullError.
 type FailedError struct {
 	Partition TopicPartition
 	Err       error
@@ -74,7 +75,8 @@ func (e *FailedError) Error() string {
 }
 func (e *FailedError) Unwrap() error { return e.Err }
 
-// A DiskFullError means that there was no room for a batch, or no file descriptor; nothing of it was kept, and a later append may succeed.
+// A DiskFullError means that a write found no free space or no file descriptor. Nothing of it was kept, and a retry may
+// succeed.
 type DiskFullError struct {
 	Partition TopicPartition
 	Err       error
@@ -87,12 +89,12 @@ func (e *DiskFullError) Error() string {
 	return fmt.Sprintf("%s: no space: %v", e.Partition, e.Err)
 }
 
-// NoDescriptor tells that it was not the disk that was full, but the table of the process's or the system's open files.
+// NoDescriptor reports that the limit on open files was reached, and that the disk is not full.
 func (e *DiskFullError) NoDescriptor() bool { return vfs.NoDescriptor(e.Err) }
 
 func (e *DiskFullError) Unwrap() error { return e.Err }
 
-// IsTemporary tells whether what failed may be tried again once there is room or a file descriptor: nothing is wrong with the files.
+// IsTemporary reports whether err is only a lack of free space or file descriptors. The files are intact.
 func IsTemporary(err error) bool { return vfs.Exhausted(err) }
 
 // A TopicIDError means that a partition's directory belongs to another topic of the same name.
@@ -106,10 +108,11 @@ func (e *TopicIDError) Error() string {
 }
 
 // ErrDiskWatermark is why a client's append was refused before the disk was really full.
-var ErrDiskWatermark = errors.New("the log directory has less free space than disk.watermark.bytes: produce is refused until space is freed")
+var ErrDiskWatermark = errors.New("the log directory has less free space than disk.watermark.bytes: " +
+	"produce is refused until space is freed")
 
 // RequestScrub notes that a reader met corruption, so that the log is scrubbed soon.
-func (l *Log) RequestScrub() { l.suspect.Store(true) }
+func (l *Log) RequestScrub() { l.scrubRequested.Store(true) }
 
 // TakeScrubRequest reports whether RequestScrub was called since the last TakeScrubRequest.
-func (l *Log) TakeScrubRequest() bool { return l.suspect.Swap(false) }
+func (l *Log) TakeScrubRequest() bool { return l.scrubRequested.Swap(false) }

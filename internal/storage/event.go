@@ -5,12 +5,18 @@ import (
 	"time"
 )
 
-// An Event is a decision about somebody's data, with its cause.
+// An Event is something that happened to a partition's data, with its cause.
 type Event struct {
 	Partition TopicPartition
-	Kind      string // "roll", "scan" (all of a segment was read), "recover" (something was repaired), "truncate", "delete-segment", "rebuild-index", "log-start", "compact", "future-timestamp"; of the Manager "clean-failed", "log-failed", "log-online", "log-missing", "stray", "delete-log"; of a directory, without a Partition, "dir-offline", "dir-online", "disk-full", "disk-freed"
-	Offset    Offset // where
-	Cause     string // which rule, which value, such as "segment.bytes 1048576 would be exceeded"
+	// Kind is one of these, or a kind that package scrub or logmove defines:
+	//
+	//	from a log        roll, scan (a segment was read in full), recover (something was repaired), truncate,
+	//	                  delete-segment, rebuild-index, epochs-rebuilt, log-start, compact, future-timestamp
+	//	about a log       clean-failed, log-failed, log-online, log-missing, stray, delete-log
+	//	of a directory    dir-offline, dir-online, disk-full, disk-freed; these have no Partition
+	Kind   string
+	Offset Offset
+	Cause  string // the setting and its value, such as "segment.bytes 1048576 would be exceeded"
 }
 
 // CauseDeleteRecords is the Cause of the "log-start" event of Log.DeleteRecords.

@@ -9,20 +9,20 @@ import (
 // eventsMax bounds how many events a ring keeps.
 const eventsMax = 10_000
 
-// An EventRing keeps the last events, so that whoever asks why data went can be told.
+// An EventRing keeps the latest events, so that an operator can find out why records were deleted.
 type EventRing struct {
 	mu    lock.Mutex // guards the fields below
 	kept  []TimedEvent
 	added uint64
 }
 
-// A TimedEvent is an event and when it was.
+// A TimedEvent is an event with its time.
 type TimedEvent struct {
 	At time.Time
 	Event
 }
 
-// Add keeps an event; the oldest goes when there are too many.
+// Add records an event, and drops the oldest one if the ring is full.
 func (r *EventRing) Add(e Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -35,7 +35,7 @@ func (r *EventRing) Add(e Event) {
 	r.added++
 }
 
-// Last returns up to n events that want picks, the newest first.
+// Last returns up to n events that want accepts, newest first. A nil want accepts all.
 func (r *EventRing) Last(n int, want func(*Event) bool) (found []TimedEvent) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

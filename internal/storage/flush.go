@@ -22,7 +22,7 @@ func (l *Log) flushIfDue(cfg *Config, end Offset) error {
 // Flush fsyncs everything below the end offset and moves the recovery point there. Concurrent calls share an fsync.
 func (l *Log) Flush() error { return l.flushTo(l.EndOffset()) }
 
-// flushTo returns once the recovery point is at or beyond end, unless the log was cut below it meanwhile.
+// flushTo returns once the recovery point is at or beyond end, unless the log was truncated below end meanwhile.
 func (l *Log) flushTo(end Offset) error {
 	if err := l.Err(); err != nil {
 		return err
@@ -33,8 +33,8 @@ func (l *Log) flushTo(end Offset) error {
 	return l.syncs.Do(true, l.sync)
 }
 
-// sync makes the log durable up to its end or, unless all is wanted, up to the active segment's base, and moves the recovery
-// point. Only one runs at a time.
+// sync fsyncs the log and raises the recovery point: to the end offset if all is set, otherwise to the active segment's
+// base offset. Only one sync runs at a time.
 func (l *Log) sync(all bool) error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
@@ -44,17 +44,18 @@ func (l *Log) sync(all bool) error {
 		return err
 	}
 	segs, end, cuts := l.list(), l.EndOffset(), l.truncations.Load()
-	renamed, marks := l.renamed, l.rollMarks
-	newFiles, snapshots := !l.active.named || renamed, l.producers.Snapshots()
-	l.renamed = false
-	proven := end // where the recovery point may go: not beyond a line of an epoch that a full disk does not take (I8)
+	renamed, marks := l.renamesUnsynced, l.rollMarks
+	newFiles, snapshots := !l.active.nameSynced || renamed, l.producers.Snapshots()
+	l.renamesUnsynced = false
+	// The recovery point must not pass a leader epoch that a full disk keeps out of the checkpoint (I8).
+	proven := end
 	if err := l.epochs.save(end); vfs.Exhausted(err) {
 		proven = l.epochs.unsavedFrom(end)
 	} else if err != nil {
 		l.mu.Unlock()
 		return l.diskError(err)
 	}
-	// The snapshots of segments that are synced now are worth keeping, too.
+	// The producer snapshots of the newly synced segments are fsynced too.
 	synced := l.synced
 	var snaps []Offset
 	for _, o := range snapshots {
@@ -70,7 +71,7 @@ func (l *Log) sync(all bool) error {
 			end = s.base
 			break
 		}
-		if i < last && segs[i+1].base <= synced && !s.cut.Load() {
+		if i < last && segs[i+1].base <= synced && !s.needsSync.Load() {
 			continue
 		}
 		if err := s.sync(i < last); err != nil {
@@ -79,18 +80,19 @@ func (l *Log) sync(all bool) error {
 		newFiles = newFiles || i < last
 	}
 	for _, name := range marks {
-		if err := l.at.Remove(name); err != nil {
+		if err := l.dir.Remove(name); err != nil {
 			return l.fail(err)
 		}
 		newFiles = true
 	}
 	if newFiles {
 		for _, o := range snaps {
-			if err := logfile.Sync(l.at.FS, l.at.Path(logfile.Name(o, logfile.SnapshotSuffix))); err != nil && !logfile.NeedsRebuild(err) {
+			err := logfile.Sync(l.dir.FS, l.dir.Path(logfile.Name(o, logfile.SnapshotSuffix)))
+			if err != nil && !logfile.NeedsRebuild(err) {
 				return l.syncError(err, renamed)
 			}
 		}
-		if err := l.at.Sync(); err != nil {
+		if err := l.dir.Sync(); err != nil {
 			return l.syncError(err, renamed)
 		}
 	}
@@ -99,11 +101,12 @@ func (l *Log) sync(all bool) error {
 	defer l.mu.Unlock()
 	l.rollMarks = l.rollMarks[len(marks):]
 	if l.truncations.Load() != cuts {
-		// Bytes were taken back while others were synced; what is at these offsets now was perhaps not. Whoever needs it asks again.
+		// The log was truncated during the fsync, so these offsets may now hold unflushed bytes. A later flush covers
+		// them.
 		return nil
 	}
 	if newFiles && l.active.seg == segs[last] {
-		l.active.named = true
+		l.active.nameSynced = true
 	}
 	l.synced = max(l.synced, end)
 	if proven = min(proven, end); proven > l.RecoveryPoint() {
@@ -112,27 +115,28 @@ func (l *Log) sync(all bool) error {
 	return nil
 }
 
-// syncError makes the error of a sync. One that found no descriptor has synced nothing, and the next one begins again.
+// syncError classifies the error of a sync. Without a file descriptor nothing was synced, and the next sync starts
+// over. Any other error fails the log.
 func (l *Log) syncError(err error, renamed bool) error {
 	if !vfs.NoDescriptor(err) {
 		return l.fail(err)
 	}
 	l.mu.Lock()
-	l.renamed = l.renamed || renamed
+	l.renamesUnsynced = l.renamesUnsynced || renamed
 	l.mu.Unlock()
 	return &DiskFullError{l.partition, err}
 }
 
-// nameError makes the error of an fsync of the directory whose names have not been relied on yet.
-func (l *Log) nameError(err error) error {
+// dirSyncError classifies the error of a directory fsync that nothing relies on yet, and that can therefore be retried.
+func (l *Log) dirSyncError(err error) error {
 	if vfs.NoDescriptor(err) {
 		return &DiskFullError{l.partition, err}
 	}
 	return l.fail(err)
 }
 
-// sync fsyncs a segment's .log and, of a closed one, its indexes. Those of the active segment are rebuilt by a
-// recovery that finds the recovery point in it, so they need no fsync. A segment that is gone needs none either.
+// sync fsyncs the .log file and, for a closed segment, the indexes. The active segment's indexes need no fsync, because
+// recovery rebuilds them. A segment that is gone needs none either.
 func (s *Segment) sync(closed bool) (err error) {
 	_, err = s.Acquire()
 	if errors.Is(err, ErrSegmentGone) {
@@ -142,13 +146,13 @@ func (s *Segment) sync(closed bool) (err error) {
 		return err
 	}
 	defer s.Release()
-	cut := s.cut.Swap(false)
+	cut := s.needsSync.Swap(false)
 	defer func() {
 		if cut && err != nil {
-			s.cut.Store(true) // its indexes may not have been synced
+			s.needsSync.Store(true) // its indexes may not have been synced
 		}
 	}()
-	if err := s.desc.Sync(); err != nil {
+	if err := s.file.Sync(); err != nil {
 		return err
 	}
 	if !closed {
@@ -160,7 +164,7 @@ func (s *Segment) sync(closed bool) (err error) {
 	return nil
 }
 
-// flushRolled is the goroutine that a roll starts: it makes closed segments durable until none is left that is not.
+// flushRolled is the goroutine that a roll starts. It runs until all closed segments are durable.
 func (l *Log) flushRolled(quit <-chan struct{}) {
 	for {
 		select {
@@ -168,7 +172,7 @@ func (l *Log) flushRolled(quit <-chan struct{}) {
 			return
 		default:
 		}
-		// A failure fails the log: the next append says so.
+		// An error fails the log, and the next append reports it.
 		active := l.activeBase()
 		err := l.syncs.Do(false, l.sync)
 		if l.background.Ended("flush", func() bool { return err != nil || l.activeBase() == active }) {
@@ -205,7 +209,10 @@ func (l *Log) scheduleFlush(cfg *Config) {
 // flushOnTime is the goroutine that fsyncs the log flush.ms after its oldest unflushed append. It ends when there is none.
 func (l *Log) flushOnTime(quit <-chan struct{}) {
 	var pause time.Duration
-	for !l.background.Ended("flush.ms", func() bool { return l.dirtySince.Load() == nil }) {
+	for {
+		if l.background.Ended("flush.ms", func() bool { return l.dirtySince.Load() == nil }) {
+			return
+		}
 		since := l.dirtySince.Load()
 		interval := time.Duration(min(l.config.Load().FlushMs, flushMsNever)) * time.Millisecond
 		select {
@@ -234,5 +241,5 @@ func (l *Log) flushOnTime(quit <-chan struct{}) {
 func (l *Log) filesUnsynced() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.rollMarks) > 0 || slices.ContainsFunc(l.list(), func(s *Segment) bool { return s.cut.Load() })
+	return len(l.rollMarks) > 0 || slices.ContainsFunc(l.list(), func(s *Segment) bool { return s.needsSync.Load() })
 }

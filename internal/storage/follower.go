@@ -11,10 +11,10 @@ import (
 	"github.com/quire-log/quire/internal/storage/index"
 )
 
-// AppendAsFollower writes the leader's batches unchanged. Their offsets must rise from the log end offset on; gaps are allowed.
-// An empty log restarts at a first batch that spans its end. A partial last batch is ignored; if no batch is whole, nothing
-// is written and LastOffset is BaseOffset-1. A set larger than segment.bytes is split over several segments, so a prefix of it
-// may have been appended when a disk error is returned.
+// AppendAsFollower writes the leader's batches unchanged. Their offsets must rise from the log end offset on; gaps are
+// allowed. An empty log restarts at a first batch that spans its end. A partial last batch is ignored; if no batch is
+// whole, nothing is written and LastOffset is BaseOffset-1. A set larger than segment.bytes is split over several
+// segments, so a prefix of it may have been appended when a disk error is returned.
 //
 // Errors: *CorruptError, *UnexpectedOffsetError, *DiskFullError, *FailedError.
 func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
@@ -68,8 +68,11 @@ func (l *Log) splitSets(batches []byte, cfg *Config) (sets []batchSet, _ error) 
 			return nil, &UnexpectedOffsetError{l.partition, e.BaseOffset(), last + 1}
 		}
 		last = e.LastOffset()
-		if n := len(sets) - 1; n < 0 || len(sets[n].bytes)+len(e) > int(cfg.SegmentBytes) || last-sets[n].first >= index.DeltaLimit {
-			sets = append(sets, batchSet{bytes: batches[pos:pos], first: e.BaseOffset(), firstLast: last, maxTime: -1, legacy: e.Magic() < 2})
+		n := len(sets) - 1
+		if n < 0 || len(sets[n].bytes)+len(e) > int(cfg.SegmentBytes) || last-sets[n].first >= index.DeltaLimit {
+			sets = append(sets, batchSet{
+				bytes: batches[pos:pos], first: e.BaseOffset(), firstLast: last, maxTime: -1, legacy: e.Magic() < 2,
+			})
 		}
 		set := &sets[len(sets)-1]
 		set.bytes, set.last, set.maxTime = set.bytes[:len(set.bytes)+len(e)], last, max(set.maxTime, e.MaxTimestamp())
@@ -89,7 +92,9 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 		if end != l.StartOffset() || set.firstLast < end {
 			return &UnexpectedOffsetError{l.partition, set.first, end}
 		}
-		if err := l.restartAt(set.first, fmt.Sprintf("the leader's first batch, %d to %d, spans the start of a log without records", set.first, set.firstLast)); err != nil {
+		cause := fmt.Sprintf("the leader's first batch, %d to %d, spans the start of a log without records",
+			set.first, set.firstLast)
+		if err := l.restartAt(set.first, cause); err != nil {
 			return err
 		}
 	}
@@ -122,7 +127,7 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 	return nil
 }
 
-// eachEntry hands the entries of a sound set to each.
+// eachEntry calls each with every batch of a checked set.
 func eachEntry(batches []byte, each func(pos int64, e record.Entry) error) error {
 	for pos := int64(0); pos < int64(len(batches)); {
 		e, err := record.FirstEntry(batches[pos:])

@@ -9,31 +9,32 @@ import (
 // After a failed fsync Linux marks the unwritten pages clean and keeps serving them from memory. A later fsync skips them
 // and succeeds. So a log that may have seen such a failure writes its unflushed bytes again when it opens.
 //
-// An empty file carries that knowledge over a process restart. It needs no fsync: whatever loses it also clears the page cache.
+// An empty file carries that knowledge over a process restart. It needs no fsync: whatever loses it also clears the
+// page cache.
 const failureMarkName = ".quire-failed"
 
-// markFailure creates the failure mark. The disk may refuse that too, so it is tried again when the log closes, and logs with a
-// flush setting do not rely on it.
+// markFailure creates the failure mark. The disk may refuse that too, so it is tried again when the log closes, and
+// logs with a flush setting do not rely on it.
 func (l *Log) markFailure() {
-	_, err := logfile.Touch(l.at.FS, l.at.Path(failureMarkName))
-	l.unmarked.Store(err != nil)
+	_, err := logfile.Touch(l.dir.FS, l.dir.Path(failureMarkName))
+	l.failureUnmarked.Store(err != nil)
 }
 
 // rewriteUnflushed writes the bytes beyond the recovery point again, and removes the failure mark.
-func (op *opening) rewriteUnflushed() error {
+func (op *loader) rewriteUnflushed() error {
 	segs := op.segments.Load()
 	for i, s := range segs {
 		if i+1 < len(segs) && segs[i+1].base <= op.recoveryPoint {
 			continue
 		}
 		if err := op.rewriteSegment(s); err != nil {
-			return fmt.Errorf("%s: %w", s.name(logfile.LogSuffix), err)
+			return fmt.Errorf("%s: %w", s.FileName(), err)
 		}
 	}
-	return op.at.Remove(failureMarkName)
+	return op.dir.Remove(failureMarkName)
 }
 
-func (op *opening) rewriteSegment(s *Segment) error {
+func (op *loader) rewriteSegment(s *Segment) error {
 	f, err := s.Acquire()
 	if err != nil {
 		return err

@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
@@ -11,44 +10,44 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// leftovers completes or undoes what was interrupted. A .deleted file goes. Output of compaction that is not whole (.cleaned)
-// goes, and with it whole output that lies beyond it. What remains (.swap) takes the place of every segment that it covers.
-func (op *opening) leftovers() error {
-	fsys := op.at.FS
+// resolveLeftovers completes or undoes an interrupted deletion or compaction. It removes .deleted files, incomplete
+// output (.cleaned), and complete output (.swap) that lies beyond incomplete output. The other .swap files replace the
+// segments that they cover.
+func (op *loader) resolveLeftovers() error {
 	remove := func(name, why string) error {
 		if strings.Contains(name, logfile.LogSuffix) {
 			op.event("recover", -1, "%s removed: %s", name, why)
 		}
-		if err := fsys.Remove(op.at.Path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
+		return op.dir.Remove(name)
 	}
-	if len(op.list.leftovers) > 0 {
+	if len(op.files.leftovers) > 0 {
 		minCleaned := Offset(-1)
-		for _, name := range op.list.leftovers {
-			if base, _, ok := logfile.ParseName(name); ok && strings.HasSuffix(name, logfile.CleanedSuffix) && (minCleaned < 0 || base < minCleaned) {
+		for _, name := range op.files.leftovers {
+			base, _, ok := logfile.ParseName(name)
+			if ok && strings.HasSuffix(name, logfile.CleanedSuffix) && (minCleaned < 0 || base < minCleaned) {
 				minCleaned = base
 			}
 		}
 		var swaps []string
-		// First, and durably, what a crash after the removal of the .cleaned files would take for whole.
+		// These .swap files are removed first, and durably. Without the .cleaned files, the next start would take them
+		// for a complete swap.
 		dropped := false
-		for _, name := range op.list.leftovers {
+		for _, name := range op.files.leftovers {
 			base, _, ok := logfile.ParseName(name)
 			if strings.HasSuffix(name, logfile.SwapSuffix) && minCleaned >= 0 && ok && base >= minCleaned {
-				if err := remove(name, fmt.Sprintf("compaction had not finished the segment at offset %d", minCleaned)); err != nil {
+				why := fmt.Sprintf("compaction had not finished the segment at offset %d", minCleaned)
+				if err := remove(name, why); err != nil {
 					return err
 				}
 				dropped = true
 			}
 		}
 		if dropped {
-			if err := fsys.SyncDir(op.Dir()); err != nil {
+			if err := op.dir.Sync(); err != nil {
 				return err
 			}
 		}
-		for _, name := range op.list.leftovers {
+		for _, name := range op.files.leftovers {
 			base, _, ok := logfile.ParseName(name)
 			switch {
 			case strings.HasSuffix(name, logfile.DeletedSuffix):
@@ -68,11 +67,11 @@ func (op *opening) leftovers() error {
 			return err
 		}
 		op.created = true
-		if err := op.read(); err != nil {
+		if err := op.listDir(); err != nil {
 			return err
 		}
 	}
-	for _, name := range op.list.orphans {
+	for _, name := range op.files.orphans {
 		if err := remove(name, "it has no .log file"); err != nil {
 			return err
 		}
@@ -81,16 +80,16 @@ func (op *opening) leftovers() error {
 	return nil
 }
 
-// completeSwaps puts whole output of compaction in the place of what it was made from, in steps each of which is durable before the next
-// begins, as those of Log.swap, which says why.
-func (op *opening) completeSwaps(swaps []string) error {
+// completeSwaps puts complete compaction output in the place of its input segments. Each step is durable before the
+// next one begins; Log.swap explains why.
+func (op *loader) completeSwaps(swaps []string) error {
 	from, to := Offset(-1), Offset(-1)
 	for _, name := range swaps {
 		base, suffix, _ := logfile.ParseName(name)
 		if suffix != logfile.LogSuffix+logfile.SwapSuffix {
 			continue
 		}
-		f, err := op.at.FS.OpenFile(op.at.Path(name), 0, 0)
+		f, err := op.dir.FS.OpenFile(op.dir.Path(name), 0, 0)
 		if err != nil {
 			return err
 		}
@@ -116,30 +115,30 @@ func (op *opening) completeSwaps(swaps []string) error {
 	if len(swaps) == 0 {
 		return nil
 	}
-	entries, err := op.at.FS.ReadDir(op.Dir())
+	entries, err := op.dir.FS.ReadDir(op.Dir())
 	if err != nil {
 		return err
 	}
 	if from >= 0 {
-		to = max(to, from+1) // of an output without records, what has its name
+		to = max(to, from+1) // an empty output still replaces the segment of its name
 	}
-	there := make(map[string]bool, len(entries))
+	exists := make(map[string]bool, len(entries))
 	for _, e := range entries {
-		there[e.Name()] = true
+		exists[e.Name()] = true
 	}
 	for _, txnIndexes := range []bool{true, false} {
 		for _, e := range entries {
 			base, suffix, ok := logfile.ParseName(e.Name())
 			if !ok || base < from || base >= to || strings.HasSuffix(e.Name(), logfile.SwapSuffix) || e.IsDir() ||
-				(suffix == logfile.TxnIndexSuffix) != txnIndexes || ofOutput(there, base, suffix) {
+				(suffix == logfile.TxnIndexSuffix) != txnIndexes || belongsToSwap(exists, base, suffix) {
 				continue
 			}
-			if err := op.at.FS.Remove(op.at.Path(e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err := op.dir.Remove(e.Name()); err != nil {
 				return err
 			}
 		}
-		// Were a removal undone by a crash after a rename was not, there would be two that cover the same offsets.
-		if err := op.at.Sync(); err != nil {
+		// If a crash kept a later rename but undid a removal, two segments would cover the same offsets.
+		if err := op.dir.Sync(); err != nil {
 			return err
 		}
 	}
@@ -148,25 +147,27 @@ func (op *opening) completeSwaps(swaps []string) error {
 	for _, name := range swaps {
 		base, _, _ := logfile.ParseName(name)
 		if last >= 0 && base != last {
-			if err := op.at.Sync(); err != nil {
+			if err := op.dir.Sync(); err != nil {
 				return err
 			}
 		}
 		last = base
-		if err := op.at.FS.Rename(op.at.Path(name), op.at.Path(strings.TrimSuffix(name, logfile.SwapSuffix))); err != nil {
+		final := strings.TrimSuffix(name, logfile.SwapSuffix)
+		if err := op.dir.FS.Rename(op.dir.Path(name), op.dir.Path(final)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// ofOutput tells whether a file with its final name belongs to the output of compaction at base, whose .log is still a .swap.
-func ofOutput(there map[string]bool, base Offset, suffix string) bool {
+// belongsToSwap reports whether an index file that has its final name belongs to the compaction output at base, whose
+// .log file is still a .swap.
+func belongsToSwap(exists map[string]bool, base Offset, suffix string) bool {
 	switch suffix {
 	case logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix:
 	default:
 		return false
 	}
 	log := logfile.Name(base, logfile.LogSuffix)
-	return there[log+logfile.SwapSuffix] && !there[log] && !there[logfile.Name(base, suffix)+logfile.SwapSuffix]
+	return exists[log+logfile.SwapSuffix] && !exists[log] && !exists[logfile.Name(base, suffix)+logfile.SwapSuffix]
 }

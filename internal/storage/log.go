@@ -15,89 +15,94 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// LogOptions say how a log is opened.
+// LogOptions configure OpenLog.
 type LogOptions struct {
 	FS        vfs.FS
 	Dir       string // the partition's directory, such as /data/orders-3; created if missing
 	Partition TopicPartition
-	TopicID   TopicID // zero: not known; else written to partition.metadata before the first byte of data, and compared with what is there
-	// TopicIDRead: TopicID is what partition.metadata says, a moment ago.
+	// TopicID is written to partition.metadata before any data, and compared with an existing one. Zero means unknown.
+	TopicID TopicID
+	// TopicIDRead means that the caller has just read TopicID from partition.metadata.
 	TopicIDRead bool
 	Config      Config
-	// What the data directory's checkpoints say. Clean is whether it was stopped cleanly.
+	// Clean, RecoveryPoint and LogStart come from the log directory's clean shutdown file and checkpoints.
 	Clean         bool
 	RecoveryPoint Offset
 	LogStart      Offset
-	// AfterFailure: an fsync may have failed since the files were written, so that what lies beyond RecoveryPoint is written again.
+	// AfterFailure means that an fsync of the files may have failed. The bytes beyond RecoveryPoint are then written
+	// again.
 	AfterFailure bool
-	// Metadata: the log is the metadata log's (always recovered whole, never expires producers).
+	// Metadata marks the metadata log, which is always recovered in full and never expires producers.
 	Metadata bool
-	// SyncParent makes the names in the directory that holds Dir durable: several logs may share an fsync. nil: each has its own.
+	// SyncParent fsyncs the directory that holds Dir, so that several logs can share that fsync. If nil, the log does
+	// it itself.
 	SyncParent func() error
-	// DiskFull, while it is true, has clients' appends refused with a *DiskFullError. May be nil.
+	// While DiskFull is true, client appends fail with a *DiskFullError. May be nil.
 	DiskFull *atomic.Bool
 	// FlushSlots bounds, by its capacity, how many logs run a flush.ms fsync at once. May be nil.
 	FlushSlots chan struct{}
-	// Failed is called once, when the log fails; under its lock. May be nil.
+	// Failed is called once, with the log locked, when the log fails. May be nil.
 	Failed func()
-	// Compacts is called when SetConfig makes compaction due sooner than it was. May be nil.
-	Compacts func()
-	Events   func(Event) // rolls, recoveries, truncations, deletions, each with its cause; may be nil; must not block
+	// CompactionDue is called when SetConfig makes compaction due sooner than it was. May be nil.
+	CompactionDue func()
+	// Events receives rolls, recoveries, truncations and deletions. It must not block. May be nil.
+	Events func(Event)
 }
 
 // A Log is the log of one partition. All methods may be called from any goroutine.
 //
-// Its bytes are published in this order: written to the file, then end rises, then the active segment's size. So whoever reads
-// a size first and end after it finds no byte within the size that belongs to an offset at or beyond end (I5).
+// An append writes to the file, then raises the end offset, then raises the active segment's size. A reader that loads
+// the size before the end offset therefore finds only offsets below that end within the size (I5).
 type Log struct {
-	suspect atomic.Bool // see RequestScrub
+	scrubRequested atomic.Bool // see RequestScrub
 
-	partition TopicPartition
-	name      string // partition's, as messages have it
-	metadata  bool
-	events    func(Event)
-	failed    func() // see LogOptions
-	compacts  func() // see LogOptions
-	placement atomic.Pointer[LogDir]
-	at        *logfile.Dir
-	topicID   TopicID
+	partition       TopicPartition
+	name            string // the partition's name in messages
+	metadata        bool
+	events          func(Event)
+	onFailure       func() // see LogOptions
+	onCompactionDue func() // see LogOptions
+	placement       atomic.Pointer[LogDir]
+	dir             *logfile.Dir
+	topicID         TopicID
 	// rewriting holds a token during a compaction, a repair or a move.
 	rewriting chan struct{}
 	// syncMu keeps a move from switching directories during a sync. It is taken before mu.
 	syncMu lock.Mutex
 
-	config         atomic.Pointer[Config]
-	segments       segments.List[*Segment] // immutable, ascending; never empty; the last is active
-	end            atomic.Int64            // log end offset
-	start          atomic.Int64            // log start offset
-	recoveryPoint  atomic.Int64
-	truncations    atomic.Uint64 // raised under mu before bytes are removed; see View.Truncated
-	anyAborted     atomic.Bool   // some segment has, or had, a .txnindex
-	txnsUnchecked  bool          // a corrupt segment stopped checkTxnIndexes; set only while the log opens
-	lossMarked     atomic.Bool   // see SetLossMark
-	lostFlushed    bool          // see LostFlushed; set only while the log opens
-	failure        atomic.Pointer[FailedError]
-	unmarked       atomic.Bool               // the log failed and markFailure did too
-	replicated     atomic.Int64              // see SetReplicatedOffset
-	dirtySince     atomic.Pointer[time.Time] // the oldest append that waits for flush.ms; nil: none
-	flushMsChanged chan struct{}             // wakes flushOnTime
-	flushSlots     chan struct{}             // see LogOptions
-	future         futureClock
-	oversized      atomic.Pointer[OversizedBatch]
+	config           atomic.Pointer[Config]
+	segments         segments.List[*Segment] // immutable, ascending; never empty; the last is active
+	end              atomic.Int64            // log end offset
+	start            atomic.Int64            // log start offset
+	recoveryPoint    atomic.Int64
+	truncations      atomic.Uint64 // raised under mu before bytes are removed; see View.Truncated
+	anyAborted       atomic.Bool   // some segment has, or had, a .txnindex
+	txnsUnchecked    bool          // a corrupt segment stopped checkTxnIndexes; set only while the log opens
+	lossMarked       atomic.Bool   // see SetLossMark
+	lostFlushed      bool          // see LostFlushed; set only while the log opens
+	failure          atomic.Pointer[FailedError]
+	failureUnmarked  atomic.Bool               // the log failed, and its failure mark could not be written
+	replicated       atomic.Int64              // see SetReplicatedOffset
+	dirtySince       atomic.Pointer[time.Time] // the oldest append that waits for flush.ms; nil: none
+	flushMsChanged   chan struct{}             // wakes flushOnTime
+	flushSlots       chan struct{}             // see LogOptions
+	futureTimestamps futureTimestamps
+	oversized        atomic.Pointer[OversizedBatch]
 
 	remote atomic.Pointer[RemoteTier] // see AttachRemote
 	epochs *epochCache                // changed under mu
 	// epochsUncheckedTo is the offset up to which CheckEpochs has yet to compare epochs and batches, or -1.
 	epochsUncheckedTo atomic.Int64
-	// mu guards the fields below and all that changes the log: appends, rolls, truncations, deletions. It is held over writes,
-	// not over fsyncs of data. indexMu and the segments' locks may be taken under it.
+	// mu guards the fields below and every change to the log: appends, rolls, truncations and deletions. It is held
+	// during writes, but not during fsyncs of data. indexMu and the segments' locks may be taken under it.
 	mu        lock.Mutex
 	closed    bool
 	active    activeSegment
 	producers *producer.State
-	synced    Offset   // every byte below is fsynced: what the recovery point was before a raised log start pushed it up
-	renamed   bool     // names of segments were taken away since the last fsync of the directory
-	rollMarks []string // files to remove once the closed segments are durable; only sync shortens it
+	// synced is how far the log is fsynced. The recovery point is higher if the log start offset passed it.
+	synced          Offset
+	renamesUnsynced bool     // segment files were renamed or removed since the directory's last fsync
+	rollMarks       []string // files to remove once the closed segments are durable; only sync shortens it
 
 	shared     segmentContext
 	deletions  deletionQueue
@@ -105,23 +110,23 @@ type Log struct {
 	background segments.Background
 }
 
-// An activeSegment is what appending needs to know of the last segment, which it holds open.
+// An activeSegment is the append state of the last segment, whose file it holds open.
 type activeSegment struct {
 	seg          *Segment
 	file         vfs.File
 	indexes      *index.Set
 	sinceIndex   int64 // bytes since the last index entry
-	firstTime    int64 // the first batch's greatest time, which time-based rolls count from
+	firstTime    int64 // the first batch's max timestamp, from which segment.ms counts
 	hasFirstTime bool
 	opened       int64 // ms; when it was created, or opened
 	jitterMs     int64
-	named        bool // its name is durable
+	nameSynced   bool // its directory entry is fsynced
 }
 
 // list returns the segments.
 func (l *Log) list() []*Segment { return l.segments.Load() }
 
-// event tells whoever listens about a decision.
+// event passes an Event to LogOptions.Events.
 func (l *Log) event(kind string, offset Offset, format string, args ...any) {
 	if l.events != nil {
 		l.events(Event{Partition: l.partition, Kind: kind, Offset: offset, Cause: fmt.Sprintf(format, args...)})
@@ -130,7 +135,7 @@ func (l *Log) event(kind string, offset Offset, format string, args ...any) {
 
 func nowMs() int64 { return time.Now().UnixMilli() }
 
-// usable is nil, or why nothing can be done any more. mu is held by those who change the log.
+// usable returns an error if the log has failed or is closed. mu is held.
 func (l *Log) usable() error {
 	if err := l.failure.Load(); err != nil {
 		return err
@@ -141,23 +146,23 @@ func (l *Log) usable() error {
 	return nil
 }
 
-// errClosed is what a closed log says.
 var errClosed = errors.New("the log is closed")
 
-// fail ends the log for good: what is on disk is no longer known.
+// fail takes the log offline until it is reopened, because the state of its files is no longer known.
 func (l *Log) fail(err error) error {
 	f := &FailedError{l.partition, err}
 	if !l.failure.CompareAndSwap(nil, f) {
 		return l.failure.Load()
 	}
 	l.markFailure()
-	if l.failed != nil {
-		l.failed()
+	if l.onFailure != nil {
+		l.onFailure()
 	}
 	return f
 }
 
-// diskError makes the error of a write that left nothing behind: a full disk may be tried again, all else is final.
+// diskError classifies the error of a write that left nothing behind. A full disk can be retried; any other error fails
+// the log.
 func (l *Log) diskError(err error) error {
 	var failed *FailedError
 	if errors.As(err, &failed) {
@@ -173,11 +178,11 @@ func (l *Log) StartOffset() Offset       { return Offset(l.start.Load()) }
 func (l *Log) EndOffset() Offset         { return Offset(l.end.Load()) }
 func (l *Log) RecoveryPoint() Offset     { return Offset(l.recoveryPoint.Load()) }
 func (l *Log) Config() Config            { return *l.config.Load() }
-func (l *Log) Dir() string               { return l.at.Name() } // its directory, now
-func (l *Log) TopicID() TopicID          { return l.topicID }   // zero: none was ever given
+func (l *Log) Dir() string               { return l.dir.Name() } // changes with a move or a deletion
+func (l *Log) TopicID() TopicID          { return l.topicID }    // zero if the log has none
 func (l *Log) Partition() TopicPartition { return l.partition }
 
-// SetConfig acts at once, on a cleaning under way too.
+// SetConfig takes effect at once, also on a running compaction.
 func (l *Log) SetConfig(c Config) {
 	old := l.config.Swap(&c)
 	if old.Tiered && !c.Tiered {
@@ -192,20 +197,21 @@ func (l *Log) SetConfig(c Config) {
 			l.scheduleFlush(&c)
 		}
 	}
-	if l.compacts != nil && c.Compact && (!old.Compact || c.MinCleanableDirtyRatio < old.MinCleanableDirtyRatio ||
+	if l.onCompactionDue != nil && c.Compact && (!old.Compact || c.MinCleanableDirtyRatio < old.MinCleanableDirtyRatio ||
 		c.MinCompactionLagMs < old.MinCompactionLagMs || c.MaxCompactionLagMs < old.MaxCompactionLagMs) {
-		l.compacts()
+		l.onCompactionDue()
 	}
 }
 
-// SetReplicatedOffset records that every assigned replica holds the log below o. Compaction removes no tombstone or transaction
-// marker at or above o, so that a replica that is away still gets it. The default is no limit; the value is not stored.
+// SetReplicatedOffset records that every assigned replica holds the log below o. Compaction removes no tombstone or
+// transaction marker at or above o, so that a replica that is away still gets it. The default is no limit; the value is
+// not stored.
 func (l *Log) SetReplicatedOffset(o Offset) { l.replicated.Store(int64(o)) }
 
 // ReplicatedOffset returns what SetReplicatedOffset set.
 func (l *Log) ReplicatedOffset() Offset { return Offset(l.replicated.Load()) }
 
-// Err is nil, or why the log failed for good.
+// Err returns why the log has failed, or nil.
 func (l *Log) Err() error {
 	if err := l.failure.Load(); err != nil {
 		return err
@@ -213,8 +219,8 @@ func (l *Log) Err() error {
 	return nil
 }
 
-// LastStableOffset is the first offset of the earliest open transaction (or one whose marker is not below hw), at most hw.
-// What lies below the log start holds nothing back.
+// LastStableOffset is the first offset of the earliest open transaction (or one whose marker is not below hw), at most
+// hw. Offsets below the log start offset do not hold it back.
 func (l *Log) LastStableOffset(hw Offset) Offset {
 	stable := l.producers.LastStableOffset(hw)
 	if stable == hw {
@@ -223,14 +229,15 @@ func (l *Log) LastStableOffset(hw Offset) Offset {
 	return min(max(stable, l.StartOffset()), hw)
 }
 
-// Bounds are what a log holds, all of one moment: Start <= Stable <= HighWatermark <= End.
+// Bounds are a log's offsets at one moment: Start <= Stable <= HighWatermark <= End.
 type Bounds struct {
 	Start, Stable, HighWatermark, End Offset
 }
 
-// Bounds asks for the high watermark in the same moment. It waits for an append that writes, but not for one that fsyncs.
+// Bounds reads the log's offsets and the high watermark together. It waits for an append's write, but not for its
+// fsync.
 func (l *Log) Bounds(highWatermark func() Offset) Bounds {
-	// Start and end change under mu alone, and the high watermark is raised to ends that were, so none of them overtakes another here.
+	// Start and end change only under mu, and the high watermark rises only to earlier end offsets, so the order holds.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := Bounds{Start: l.StartOffset(), End: l.EndOffset()}
@@ -251,11 +258,11 @@ func (l *Log) AssignEpoch(e Epoch) error {
 	return nil
 }
 
-// LatestEpoch is the newest in the epoch cache, -1 if there is none. EpochAt is the epoch that offset was written in, -1 unknown.
+// LatestEpoch is the newest leader epoch, and EpochAt the epoch in which offset was written. Both return -1 if unknown.
 func (l *Log) LatestEpoch() Epoch          { return l.epochs.latest() }
 func (l *Log) EpochAt(offset Offset) Epoch { return l.epochs.list().At(offset) }
 
-// EndOffsetForEpoch answers OffsetForLeaderEpoch: the largest epoch known that is not above e, and where it ends. (-1, -1): unknown.
+// EndOffsetForEpoch answers OffsetForLeaderEpoch: the largest known epoch up to e and its end offset, or (-1, -1).
 func (l *Log) EndOffsetForEpoch(e Epoch) (Epoch, Offset) {
 	epoch, end := l.epochs.endOf(e, l.EndOffset())
 	if end < 0 || int64(end) > l.epochsUncheckedTo.Load() {
@@ -304,7 +311,8 @@ func (l *Log) Segments() []SegmentInfo {
 	return infos
 }
 
-// Close flushes, cuts preallocated files to their content, writes the producer snapshot and window at the log's end, and closes. Nothing is left running.
+// Close flushes the log, trims preallocated files, and writes the producer snapshot and window at the end offset. It
+// returns after the log's goroutines have ended.
 func (l *Log) Close() error {
 	l.background.Stop()
 	l.mu.Lock()
@@ -313,7 +321,7 @@ func (l *Log) Close() error {
 		return l.Err()
 	}
 	if err := l.Err(); err != nil {
-		l.shut()
+		l.closeFiles()
 		l.mu.Unlock()
 		return err
 	}
@@ -330,14 +338,14 @@ func (l *Log) Close() error {
 	if err == nil {
 		err = l.finishClose()
 	}
-	l.shut()
+	l.closeFiles()
 	if err != nil {
 		return l.diskError(err)
 	}
 	return nil
 }
 
-// finishClose makes the directory what a clean start expects. mu is held.
+// finishClose writes the files that a start after a clean shutdown relies on. mu is held.
 func (l *Log) finishClose() error {
 	if err := l.epochs.save(l.EndOffset()); err != nil {
 		return err
@@ -355,8 +363,8 @@ func (l *Log) finishClose() error {
 	if err != nil {
 		return err
 	}
-	if created || !l.active.named {
-		return l.at.Sync()
+	if created || !l.active.nameSynced {
+		return l.dir.Sync()
 	}
 	return nil
 }
@@ -366,16 +374,16 @@ func (l *Log) Abandon() {
 	l.background.Stop()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.shut()
+	l.closeFiles()
 }
 
-// shut closes what is open: regions that readers hold stay good. mu is held.
-func (l *Log) shut() {
+// closeFiles closes the log. Regions that readers hold stay readable. mu is held.
+func (l *Log) closeFiles() {
 	if l.closed {
 		return
 	}
 	l.closed = true
-	if l.unmarked.Load() {
+	if l.failureUnmarked.Load() {
 		l.markFailure()
 	}
 	if l.active.seg != nil {
@@ -390,7 +398,7 @@ func (l *Log) shut() {
 func (l *Log) MarkDeleted(newDir string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.at.MoveTo(newDir); err != nil {
+	if err := l.dir.MoveTo(newDir); err != nil {
 		return l.diskError(err)
 	}
 	if err := l.syncParent(); err != nil {
@@ -407,7 +415,7 @@ func (l *Log) syncParent() error {
 	if shared := l.placement.Load().SyncParent; shared != nil {
 		return shared()
 	}
-	return l.at.FS.SyncDir(path.Dir(l.Dir()))
+	return l.dir.FS.SyncDir(path.Dir(l.Dir()))
 }
 
 // diskFull reports whether the log directory is below disk.watermark.bytes.

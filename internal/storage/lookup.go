@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A TimestampOffset answers a lookup by time; Offset -1, Timestamp -1: none.
+// A TimestampOffset is the result of a lookup by time.
 type TimestampOffset struct {
 	Offset      Offset
 	Timestamp   int64
@@ -54,7 +54,8 @@ func (l *Log) OffsetForTimeBy(deadline time.Time, ms int64) (TimestampOffset, er
 	})
 }
 
-// OffsetOfMaxTimestamp finds the first record with the greatest time. As in Kafka, it looks at neither the log start nor remote segments.
+// OffsetOfMaxTimestamp finds the first record with the greatest time. As in Kafka, it looks at neither the log start
+// nor remote segments.
 func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 	return l.lookup(func(segs []*Segment) (TimestampOffset, error) {
 		var newest *Segment
@@ -109,7 +110,7 @@ func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset
 		return NoOffset, err
 	}
 	defer s.Release()
-	// Up to the last entry that is not above ms, no record is at or after ms, unless it is that entry's own batch.
+	// Before the batch of the last time index entry at or below ms, no record reaches ms.
 	from, err := x.LookupTime(ms)
 	if err != nil {
 		return NoOffset, err
@@ -139,13 +140,13 @@ func (l *Log) timeInSegment(s *Segment, ms int64, start Offset) (TimestampOffset
 	return NoOffset, scan.Err
 }
 
-// firstRecord finds the first record of a batch that is at or after ms, and not below from. However much the batch inflates to, it passes
-// by in a window.
+// firstRecord finds the first record of a batch that is at or after ms and not below from. It decompresses the batch as
+// a stream, so its memory does not grow with the batch.
 func (l *Log) firstRecord(e record.Entry, s *Segment, pos int64, from Offset, ms int64) (TimestampOffset, error) {
 	offset, at, err := e.FindTime(from, ms, record.DefaultDecompressMax)
 	if err != nil {
 		l.RequestScrub()
-		return NoOffset, &CorruptError{l.partition, s.name(logfile.LogSuffix), pos, e.BaseOffset() - 1, err}
+		return NoOffset, &CorruptError{l.partition, s.FileName(), pos, e.BaseOffset() - 1, err}
 	}
 	if offset < 0 {
 		return NoOffset, nil

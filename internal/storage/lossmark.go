@@ -6,7 +6,8 @@ import "github.com/quire-log/quire/internal/storage/logfile"
 // loss are soon rewritten, and after a restart the log would pass for complete.
 const lossMarkName = ".quire-lost-records"
 
-// LostFlushed reports whether opening missed something that a power cut cannot take: all segments, or records below the recovery point.
+// LostFlushed reports whether OpenLog found a loss that no power cut explains: of all segments, or of records below the
+// recovery point.
 func (l *Log) LostFlushed() bool { return l.lostFlushed }
 
 // LossMarked returns what SetLossMark last stored, also in an earlier run.
@@ -23,12 +24,12 @@ func (l *Log) SetLossMark(marked bool) (err error) {
 		return err
 	}
 	if marked {
-		_, err = logfile.Touch(l.at.FS, l.at.Path(lossMarkName))
+		_, err = logfile.Touch(l.dir.FS, l.dir.Path(lossMarkName))
 	} else {
-		err = l.at.Remove(lossMarkName)
+		err = l.dir.Remove(lossMarkName)
 	}
 	if err == nil {
-		err = l.at.Sync()
+		err = l.dir.Sync()
 	}
 	if err != nil {
 		return l.diskError(err)

@@ -16,19 +16,23 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// What the metadata log lost, every partition loses: those that it does not name become stray. So a start looks at it before anything is
-// changed, and refuses what recovery would cut away though it had been written whole:
+// A partition that the metadata log does not name becomes stray, so a loss in that log affects every partition. A start
+// therefore checks it before changing anything, and fails if recovery would cut off batches that were written
+// completely:
 //
-//	clean directory    any byte that is not of a whole batch
-//	unclean directory  a batch that is not right, with whole ones after it, while partitions are there. Without whole ones it is the torn
-//	                   end of the last append; without partitions it may be of a first start, which writes several batches
-//	                   before it fsyncs them, and of which a power cut may keep any. The same can befall changes that share an
-//	                   fsync later on: then the refusal is one too many, for nobody was told of them, but it loses nothing
-//	partitions         and no metadata log, or an empty one without a snapshot
+//	clean shutdown    any byte that is not part of a valid batch
+//	unclean shutdown  an invalid batch with valid ones after it, if there are partitions
+//	partitions exist  no metadata log, or an empty one without a snapshot
+//
+// An invalid batch without valid ones after it is the torn end of the last append. Without partitions, the damage may be
+// from a first start, which writes several batches before one fsync, so that a power cut can keep any of them. The same can
+// happen to later changes that share an fsync. The check then fails needlessly, since none of them was acknowledged, but
+// nothing is lost.
 
 const (
-	damageAdvice = "nothing was changed: restore the file from a backup, or save a copy and truncate it at that position to continue without the later metadata"
-	// afterDamageMax bounds how far whole batches are looked for behind damage.
+	damageAdvice = "nothing was changed: restore the file from a backup, " +
+		"or save a copy and truncate it at that position to continue without the later metadata"
+	// afterDamageMax bounds how far beyond the damage valid batches are searched for.
 	afterDamageMax = 64 << 20
 )
 
@@ -50,7 +54,7 @@ func (m MetadataCheck) Run() error {
 		return err
 	}
 	var bases []Offset
-	snapshot := Offset(0) // where the newest one ends
+	snapshot := Offset(0) // the end offset of the newest snapshot
 	emptying := false     // TruncateFullyAndStartAt was interrupted
 	for _, e := range entries {
 		if base, suffix, ok := logfile.ParseName(e.Name()); ok && suffix == logfile.LogSuffix {
@@ -66,9 +70,12 @@ func (m MetadataCheck) Run() error {
 	bytes := int64(0)
 	expect := Offset(-1)
 	for i, base := range bases {
-		if i > 0 && base > max(expect, snapshot) && (m.Clean || m.SomePartition != "" || m.RemotePartitions) &&
-			!slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == rollMarkName(bases[i-1], base) }) {
-			return fmt.Errorf("offsets %d to %d of the metadata log are missing before %s. Nothing was changed: restore the missing segment, or move the later ones away to continue without them", expect, base-1, logfile.Name(base, logfile.LogSuffix))
+		gap := i > 0 && base > max(expect, snapshot)
+		isRollMark := func(e fs.DirEntry) bool { return e.Name() == rollMarkName(bases[i-1], base) }
+		if gap && (m.Clean || m.SomePartition != "" || m.RemotePartitions) && !slices.ContainsFunc(entries, isRollMark) {
+			return fmt.Errorf("offsets %d to %d of the metadata log are missing before %s. Nothing was changed: "+
+				"restore the missing segment, or move the later ones away to continue without them",
+				expect, base-1, logfile.Name(base, logfile.LogSuffix))
 		}
 		size, next, err := m.checkMetadataSegment(dir, base, i == len(bases)-1)
 		if err != nil {
@@ -79,14 +86,16 @@ func (m MetadataCheck) Run() error {
 	if !m.Required || bytes > 0 || (len(bases) > 0 || emptying) && snapshot > 0 {
 		return nil
 	}
-	if there := m.SomePartition; there != "" {
-		return fmt.Errorf("the metadata log is missing or empty, but %s exists: without it every partition would be stray. Nothing was changed: restore %s from a backup, or set metadata.log.dir to its location; to begin a new cluster, move the partitions' directories away",
-			there, logfile.MetadataPartition)
+	if partition := m.SomePartition; partition != "" {
+		return fmt.Errorf("the metadata log is missing or empty, but %s exists: "+
+			"without it every partition would be stray. Nothing was changed: restore %s from a backup, "+
+			"or set metadata.log.dir to its location; to begin a new cluster, move the partitions' directories away",
+			partition, logfile.MetadataPartition)
 	}
 	return nil
 }
 
-// checkMetadataSegment reads a segment of the metadata log. next is where it ends.
+// checkMetadataSegment verifies one segment of the metadata log. next is its end offset.
 func (m MetadataCheck) checkMetadataSegment(dir string, base Offset, last bool) (size int64, next Offset, err error) {
 	name := logfile.Name(base, logfile.LogSuffix)
 	f, err := m.FS.OpenFile(path.Join(dir, name), 0, 0)
@@ -100,7 +109,7 @@ func (m MetadataCheck) checkMetadataSegment(dir string, base Offset, last bool) 
 	next = base
 	valid, fault, err := batchfile.Walk(f, size, func(_ int64, e record.Entry) error {
 		if e.BaseOffset() != next {
-			return &record.FormatError{Reason: fmt.Sprintf("offset %d where %d belongs", e.BaseOffset(), next)}
+			return formatErrorf("offset %d where %d belongs", e.BaseOffset(), next)
 		}
 		if err := e.Check(); err != nil {
 			return err
@@ -131,8 +140,9 @@ func (m MetadataCheck) checkMetadataSegment(dir string, base Offset, last bool) 
 	return 0, 0, fmt.Errorf("%w; this is not a torn write, because %s. %s", corrupt, why, damageAdvice)
 }
 
-// wholeBatchAfter looks behind damage at pos for a batch that is right, of offsets from least on: its position, -1 if there is none.
-func wholeBatchAfter(f vfs.File, pos, size int64, least Offset) (int64, error) {
+// wholeBatchAfter searches beyond the damage at pos for a valid batch that begins at or above offset minOffset. It returns
+// that batch's position, or -1.
+func wholeBatchAfter(f vfs.File, pos, size int64, minOffset Offset) (int64, error) {
 	rest := make([]byte, min(size-pos, afterDamageMax))
 	if err := logfile.ReadFull(f, rest, pos); err != nil {
 		return -1, err
@@ -142,7 +152,8 @@ func wholeBatchAfter(f vfs.File, pos, size int64, least Offset) (int64, error) {
 			continue
 		}
 		e, err := record.FirstEntry(rest[i:])
-		if err == nil && e.Magic() == 2 && e.BaseOffset() >= least && e.BaseOffset()-least < index.DeltaLimit && e.Check() == nil {
+		if err == nil && e.Magic() == 2 && e.BaseOffset() >= minOffset && e.BaseOffset()-minOffset < index.DeltaLimit &&
+			e.Check() == nil {
 			return pos + int64(i), nil
 		}
 	}

@@ -16,11 +16,15 @@ import (
 	"github.com/quire-log/quire/internal/storage/producer"
 )
 
-// OpenLog opens or creates a log, recovering what must be. When it returns, everything that it created is fsynced, names too.
+// OpenLog opens or creates a log, and recovers it if necessary. Every file and directory that it creates is durable on
+// return.
 func OpenLog(o LogOptions) (*Log, error) {
-	at := logfile.NewDir(o.FS, path.Clean(o.Dir))
-	l := &Log{partition: o.Partition, name: o.Partition.String(), metadata: o.Metadata, events: o.Events, failed: o.Failed, compacts: o.Compacts, rewriting: make(chan struct{}, 1), at: at, epochs: newEpochCache(at)}
-	l.shared = segmentContext{at: at, config: &l.config, event: l.event}
+	dir := logfile.NewDir(o.FS, path.Clean(o.Dir))
+	l := &Log{
+		partition: o.Partition, name: o.Partition.String(), metadata: o.Metadata, events: o.Events, onFailure: o.Failed,
+		onCompactionDue: o.CompactionDue, rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir),
+	}
+	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull})
 	l.flushMsChanged, l.flushSlots = make(chan struct{}, 1), o.FlushSlots
 	if l.flushSlots == nil {
@@ -29,17 +33,20 @@ func OpenLog(o LogOptions) (*Log, error) {
 	l.replicated.Store(math.MaxInt64)
 	l.config.Store(&o.Config)
 	l.segments.Store(nil)
-	op := &opening{Log: l, clean: o.Clean && !o.Metadata, logStart: max(o.LogStart, 0), recoveryPoint: o.RecoveryPoint, wantID: o.TopicID, idRead: o.TopicIDRead}
+	op := &loader{
+		Log: l, clean: o.Clean && !o.Metadata, logStart: max(o.LogStart, 0), recoveryPoint: o.RecoveryPoint,
+		wantID: o.TopicID, idRead: o.TopicIDRead,
+	}
 	if o.Metadata {
 		op.recoveryPoint = 0
 	}
 	l.mu.Lock()
 	err := op.run()
-	if err == nil && (o.AfterFailure || op.list.failed || !o.Clean && !o.Metadata && o.Config.flushes()) {
+	if err == nil && (o.AfterFailure || op.files.failed || !o.Clean && !o.Metadata && o.Config.flushes()) {
 		err = op.rewriteUnflushed()
 	}
 	if err != nil {
-		l.shut()
+		l.closeFiles()
 	}
 	l.unlock()
 	if err != nil {
@@ -52,28 +59,28 @@ func OpenLog(o LogOptions) (*Log, error) {
 	return l, nil
 }
 
-// An opening is a log while it opens. Its steps:
+// A loader opens a log, in these steps:
 //
-//	leftovers   what an interrupted deletion or compaction left is removed or completed
-//	load        segments from the names in the directory
-//	recover     those that may hold anything are read whole, and cut before the first bad batch
-//	settle      log start, epochs, producers, and the active segment follow from what there is
-type opening struct {
+//	resolveLeftovers  completes or undoes an interrupted deletion or compaction
+//	loadSegments      creates the segments from the file names
+//	recoverSegment    reads each segment that may be damaged, and truncates it before its first invalid batch
+//	deriveState       derives the log start offset, the epochs, the producer state and the active segment
+type loader struct {
 	*Log
 	clean         bool
 	logStart      Offset
 	recoveryPoint Offset
 	wantID        TopicID
-	idRead        bool // wantID is what partition.metadata says
+	idRead        bool // wantID was read from partition.metadata
 
-	list    listing
-	created bool // files or the directory: their names are to be fsynced
-	newDir  bool
-	end     Offset
-	endOK   bool // end is known: the last segment was recovered
+	files    listing
+	created  bool // files were created, so the directory needs an fsync
+	newDir   bool
+	end      Offset
+	endKnown bool // end is known, because the last segment was recovered
 }
 
-// A listing is the names of a partition's directory.
+// A listing is the files of a partition's directory.
 type listing struct {
 	segments  []listedSegment // ascending
 	snapshots []Offset        // ascending
@@ -82,7 +89,7 @@ type listing struct {
 	orphans   []string // index files without their .log
 	epochs    bool
 	meta      bool
-	failed    bool // the failure mark is there
+	failed    bool // the failure mark exists
 
 	txnChecksums bool
 }
@@ -95,34 +102,30 @@ type listedSegment struct {
 	txnIndex bool
 }
 
-func (op *opening) run() error {
-	if err := op.read(); err != nil {
+func (op *loader) run() error {
+	if err := op.listDir(); err != nil {
 		return err
 	}
-	if err := op.leftovers(); err != nil {
+	if err := op.resolveLeftovers(); err != nil {
 		return err
 	}
-	if err := op.identify(); err != nil {
+	if err := op.checkTopicID(); err != nil {
 		return err
 	}
-	for {
-		err := op.load()
-		if errors.Is(err, errSplit) {
-			for _, s := range op.segments.Load() {
-				s.retire()
-			}
-			op.created = true
-			err = op.read()
-			if err == nil {
-				continue
-			}
+	err := op.loadSegments()
+	for errors.Is(err, errSplit) {
+		for _, s := range op.segments.Load() {
+			s.retire()
 		}
-		if err != nil {
-			return err
+		op.created = true
+		if err = op.listDir(); err == nil {
+			err = op.loadSegments()
 		}
-		break
 	}
-	if err := op.settle(); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := op.deriveState(); err != nil {
 		return err
 	}
 	if err := op.checkNewestEpochs(); err != nil {
@@ -132,28 +135,28 @@ func (op *opening) run() error {
 		return err
 	}
 	if op.created {
-		if err := op.at.Sync(); err != nil {
+		if err := op.dir.Sync(); err != nil {
 			return err
 		}
 	}
-	op.active.named = op.created || op.clean // a clean stop left durable names
+	op.active.nameSynced = op.created || op.clean // a clean shutdown fsynced the directory
 	if op.newDir {
 		return op.syncParent()
 	}
 	return nil
 }
 
-// read lists the directory, which is made if it is missing.
-func (op *opening) read() error {
-	entries, err := op.at.FS.ReadDir(op.Dir())
+// listDir lists the directory, which it creates if it is missing.
+func (op *loader) listDir() error {
+	entries, err := op.dir.FS.ReadDir(op.Dir())
 	if errors.Is(err, fs.ErrNotExist) {
 		op.newDir, op.created = true, true
-		return op.at.FS.MkdirAll(op.Dir(), 0o755)
+		return op.dir.FS.MkdirAll(op.Dir(), 0o755)
 	}
 	if err != nil {
 		return err
 	}
-	op.list, op.rollMarks = listing{}, nil
+	op.files, op.rollMarks = listing{}, nil
 	type rest struct {
 		base Offset
 		name string
@@ -164,26 +167,27 @@ func (op *opening) read() error {
 		name := e.Name()
 		switch {
 		case name == logfile.LeaderEpochs:
-			op.list.epochs = true
+			op.files.epochs = true
 			continue
 		case strings.Contains(name, rollMarkInfix):
 			op.rollMarks = append(op.rollMarks, name)
 			continue
 		case name == logfile.TxnChecksums:
-			op.list.txnChecksums = true
+			op.files.txnChecksums = true
 			continue
 		case name == lossMarkName:
 			op.lossMarked.Store(true)
 			continue
 		case name == failureMarkName:
-			op.list.failed = true
+			op.files.failed = true
 			continue
 		case name == logfile.PartitionMetadata:
-			op.list.meta = true
+			op.files.meta = true
 			continue
 		case strings.HasSuffix(name, logfile.CleanedSuffix) || strings.HasSuffix(name, logfile.SwapSuffix) ||
-			strings.HasSuffix(name, logfile.DeletedSuffix) && !strings.HasSuffix(name, ".checkpoint"+logfile.DeletedSuffix):
-			op.list.leftovers = append(op.list.leftovers, name)
+			strings.HasSuffix(name, logfile.DeletedSuffix) &&
+				!strings.HasSuffix(name, ".checkpoint"+logfile.DeletedSuffix):
+			op.files.leftovers = append(op.files.leftovers, name)
 			continue
 		}
 		base, suffix, ok := logfile.ParseName(name)
@@ -192,22 +196,22 @@ func (op *opening) read() error {
 		}
 		switch suffix {
 		case logfile.LogSuffix:
-			op.list.segments = append(op.list.segments, listedSegment{base: base})
+			op.files.segments = append(op.files.segments, listedSegment{base: base})
 			logs = append(logs, e)
 		case logfile.SnapshotSuffix:
-			op.list.snapshots = append(op.list.snapshots, base)
+			op.files.snapshots = append(op.files.snapshots, base)
 		case logfile.WindowSuffix:
-			op.list.windows = append(op.list.windows, base)
+			op.files.windows = append(op.files.windows, base)
 		case logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix:
 			indexes = append(indexes, rest{base, name})
 		}
 	}
-	segs := op.list.segments
+	segs := op.files.segments
 	for _, x := range indexes {
 		i := sort.Search(len(segs), func(i int) bool { return segs[i].base >= x.base })
 		switch {
 		case i == len(segs) || segs[i].base != x.base:
-			op.list.orphans = append(op.list.orphans, x.name)
+			op.files.orphans = append(op.files.orphans, x.name)
 		case strings.HasSuffix(x.name, logfile.TxnIndexSuffix):
 			segs[i].txnIndex = true
 		case strings.HasSuffix(x.name, logfile.IndexSuffix) && !strings.HasSuffix(x.name, logfile.TimeIndexSuffix):
@@ -227,15 +231,15 @@ func (op *opening) read() error {
 	return nil
 }
 
-// identify compares the topic id with the directory's, or writes it down, before any data is.
-func (op *opening) identify() error {
-	name := op.at.Path(logfile.PartitionMetadata)
-	if op.idRead && op.list.meta && op.wantID != (TopicID{}) {
+// checkTopicID compares the topic id with partition.metadata, or writes that file before any data is written.
+func (op *loader) checkTopicID() error {
+	name := op.dir.Path(logfile.PartitionMetadata)
+	if op.idRead && op.files.meta && op.wantID != (TopicID{}) {
 		op.topicID = op.wantID
 		return nil
 	}
-	if op.list.meta {
-		id, err := ReadPartitionMetadata(op.at.FS, name)
+	if op.files.meta {
+		id, err := ReadPartitionMetadata(op.dir.FS, name)
 		switch {
 		case err == nil && op.wantID != (TopicID{}) && id != op.wantID:
 			return &TopicIDError{op.partition, id, op.wantID}
@@ -254,31 +258,31 @@ func (op *opening) identify() error {
 		return nil
 	}
 	op.created = true
-	return writePartitionMetadata(op.at.FS, name, op.topicID)
+	return writePartitionMetadata(op.dir.FS, name, op.topicID)
 }
 
-// load makes the segments, and recovers those that need it.
-func (op *opening) load() error {
-	segs := make([]*Segment, len(op.list.segments))
-	for i, s := range op.list.segments {
+// loadSegments creates the Segments, and recovers those that need it.
+func (op *loader) loadSegments() error {
+	segs := make([]*Segment, len(op.files.segments))
+	for i, s := range op.files.segments {
 		segs[i] = newSegment(&op.shared, s.base, s.size)
 		segs[i].modified = s.modified
 	}
 	op.segments.Store(segs)
-	op.producers = producer.New(op.at, op.list.snapshots, op.list.windows)
+	op.producers = producer.New(op.dir, op.files.snapshots, op.files.windows)
 
 	epochsLost, err := op.loadEpochs()
 	if err != nil {
 		return err
 	}
-	from := len(segs) // the first to be recovered for lack of a clean stop
+	from := len(segs) // the first segment that may hold unflushed bytes
 	if !op.clean {
-		from = max(sort.Search(len(segs), func(i int) bool { return segs[i].base > op.recoveryPoint })-1, 0)
+		from = SegmentAt(segs, op.recoveryPoint)
 	}
 	for i := 0; i < len(segs); i++ {
 		s, why := segs[i], ""
-		if op.list.segments[i].txnIndex {
-			txns, err := index.ReadTxns(op.at, s.base)
+		if op.files.segments[i].txnIndex {
+			txns, err := index.ReadTxns(op.dir, s.base)
 			if logfile.NeedsRebuild(err) {
 				why = err.Error()
 			} else if err != nil {
@@ -292,7 +296,7 @@ func (op *opening) load() error {
 			why = "the metadata log is always scanned in full"
 		case i >= from:
 			why = fmt.Sprintf("not stopped cleanly; recovery point %d", op.recoveryPoint)
-		case !op.list.segments[i].index:
+		case !op.files.segments[i].index:
 			why = s.name(logfile.IndexSuffix) + " is missing"
 		case why == "":
 			continue
@@ -303,7 +307,7 @@ func (op *opening) load() error {
 		segs = op.segments.Load()
 	}
 	if epochsLost {
-		op.epochs.cutEnd(0) // recovery has seen only the last segments
+		op.epochs.truncateFromEnd(0) // recovery has seen only the last segments
 		_, err = op.rebuildEpochs()
 	}
 	return err
@@ -311,22 +315,23 @@ func (op *opening) load() error {
 
 // removeAfter durably removes the segments after number i. It runs before segment i is cut: otherwise an interruption would
 // leave a gap that looks like one of compaction.
-func (op *opening) removeAfter(segs []*Segment, i int) error {
-	op.event("recover", segs[i+1].base, "%d segments from %s on removed: they follow the truncation point", len(segs)-i-1, segs[i+1].name(logfile.LogSuffix))
+func (op *loader) removeAfter(segs []*Segment, i int) error {
+	op.event("recover", segs[i+1].base, "%d segments from %s on removed: they follow the truncation point",
+		len(segs)-i-1, segs[i+1].FileName())
 	for _, gone := range segs[i+1:] {
 		if err := op.removeFiles(gone); err != nil {
 			return err
 		}
 	}
 	op.segments.Store(segs[: i+1 : i+1])
-	return op.at.Sync()
+	return op.dir.Sync()
 }
 
-// removeFiles unlinks a segment that Open decided against. Nobody reads yet, so nothing waits.
-func (op *opening) removeFiles(s *Segment) error {
+// removeFiles unlinks a segment at once. The log has no readers yet.
+func (op *loader) removeFiles(s *Segment) error {
 	s.retire()
 	for _, suffix := range logfile.SegmentSuffixes {
-		if err := op.at.FS.Remove(op.at.Path(s.name(suffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := op.dir.Remove(s.name(suffix)); err != nil {
 			return err
 		}
 	}
@@ -334,17 +339,18 @@ func (op *opening) removeFiles(s *Segment) error {
 	return op.producers.RemoveSnapshots(func(o Offset) bool { return o == base })
 }
 
-// loadEpochs reads leader-epoch-checkpoint. lost: it is missing, empty or makes no sense, and the batches must tell.
-func (op *opening) loadEpochs() (lost bool, err error) {
+// loadEpochs reads leader-epoch-checkpoint. lost means that it is missing, empty or malformed, so that the epochs must
+// be read from the batches.
+func (op *loader) loadEpochs() (lost bool, err error) {
 	err = op.epochs.load()
 	var malformed *checkpoint.Error
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		_, err := logfile.Touch(op.at.FS, op.at.Path(logfile.LeaderEpochs))
+		_, err := logfile.Touch(op.dir.FS, op.dir.Path(logfile.LeaderEpochs))
 		if err != nil && !vfs.Exhausted(err) {
 			return false, err
 		}
-		op.epochs.unknown = err != nil
+		op.epochs.savedUnknown = err != nil
 		op.created = true
 		return true, nil
 	case errors.As(err, &malformed):
@@ -354,8 +360,8 @@ func (op *opening) loadEpochs() (lost bool, err error) {
 	return len(op.epochs.list()) == 0, err
 }
 
-// settle derives everything else from the segments.
-func (op *opening) settle() error {
+// deriveState derives the offsets, the epochs, the producer state and the active segment from the segments.
+func (op *loader) deriveState() error {
 	segs := op.segments.Load()
 	cfg := op.config.Load()
 	if len(segs) > 0 {
@@ -365,7 +371,8 @@ func (op *opening) settle() error {
 	}
 	op.lostFlushed = len(segs) == 0 && !op.newDir || len(segs) > 0 && op.end < op.recoveryPoint
 	if len(segs) > 0 && op.end < op.logStart {
-		op.event("recover", op.logStart, "all segments removed: the log ends at %d, and its start was %d", op.end, op.logStart)
+		op.event("recover", op.logStart, "all segments removed: the log ends at %d, and its start was %d",
+			op.end, op.logStart)
 		op.active.seg.Release()
 		op.active = activeSegment{}
 		for _, s := range segs {
@@ -387,11 +394,11 @@ func (op *opening) settle() error {
 	}
 	start := max(op.logStart, segs[0].base)
 	if cfg.Tiered {
-		start = op.logStart // SetRemote corrects an old checkpoint
+		start = op.logStart // the RemoteTier corrects an old checkpoint
 	}
-	op.epochs.cutEnd(op.end)
-	op.epochs.cutStart(start)
-	if err := op.epochs.saveIfRoom(op.end); err != nil {
+	op.epochs.truncateFromEnd(op.end)
+	op.epochs.truncateFromStart(start)
+	if err := op.epochs.saveUnlessFull(op.end); err != nil {
 		return err
 	}
 	op.Log.end.Store(int64(op.end))
@@ -402,7 +409,7 @@ func (op *opening) settle() error {
 	}
 	op.synced = rp
 	op.Log.recoveryPoint.Store(int64(max(rp, start)))
-	if err := op.settleProducers(segs, start); err != nil {
+	if err := op.loadProducers(segs, start); err != nil {
 		return err
 	}
 	note, err := op.producers.RestoreWindow(op.clean)
@@ -412,14 +419,14 @@ func (op *opening) settle() error {
 	return err
 }
 
-// settleProducers removes snapshots that belong to nothing, and brings the producers' state to the log's end.
-func (op *opening) settleProducers(segs []*Segment, start Offset) error {
+// loadProducers removes the snapshots that belong to no segment, and restores the producer state at the log end offset.
+func (op *loader) loadProducers(segs []*Segment, start Offset) error {
 	ps := op.producers
 	isBase := func(o Offset) bool {
 		i := sort.Search(len(segs), func(i int) bool { return segs[i].base >= o })
 		return i < len(segs) && segs[i].base == o
 	}
-	stray := Offset(-1) // the newest one that is no segment's is kept, if it lies beyond the last segment's base
+	stray := Offset(-1) // the newest snapshot beyond the last segment's base offset is kept
 	for _, o := range ps.Snapshots() {
 		if !isBase(o) && o > segs[len(segs)-1].base {
 			stray = o
@@ -428,12 +435,12 @@ func (op *opening) settleProducers(segs []*Segment, start Offset) error {
 	if err := ps.RemoveSnapshots(func(o Offset) bool { return o != stray && !isBase(o) }); err != nil {
 		return err
 	}
-	// Kafka assumes that a cleanly stopped log without snapshots has no producers. Here the batches are read instead: a full
-	// disk may have refused the snapshot, and a forgotten open transaction would become visible.
+	// Kafka assumes that a cleanly stopped log without snapshots has no producers. Here the batches are read instead: a
+	// full disk may have refused the snapshot, and a forgotten open transaction would become visible.
 	if err := ps.RemoveSnapshots(func(o Offset) bool { return o > op.end || o <= start }); err != nil {
 		return err
 	}
-	if err := op.producersTo(segs, op.end, start); err != nil {
+	if err := op.restoreProducers(segs, op.end, start); err != nil {
 		return err
 	}
 	ps.AdvanceLogStart(start)

@@ -15,7 +15,7 @@ import (
 //	version: 0
 //	topic_id: ZFkOhdZhQCqCaLughEDlbw
 //
-// partMetaBytesMax bounds what is read of one.
+// partMetaBytesMax bounds how much of the file is read.
 const partMetaBytesMax = 4096
 
 // ReadPartitionMetadata reads the topic id in a partition.metadata. A missing file is an fs.ErrNotExist.

@@ -9,16 +9,15 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/index"
-	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A Data is what a read found: whole bytes of .log files. Release it once, after the last use of its regions.
+// Data is the result of a read, as regions of .log files. Release it once, after the last use of its regions.
 type Data struct {
-	Regions []vfs.Region // in order; today one, since an answer ends at its segment's end
+	Regions []vfs.Region // at most one, because a read ends with its segment
 	Size    int64        // bytes of all regions
 	// First is the base offset of the first batch, at or below the offset asked for.
 	First Offset
-	// UpperBound bounds the offsets that may be in Size bytes: for AbortedTransactions.
+	// UpperBound is above every offset in Regions. It is the limit for AbortedTransactions.
 	UpperBound Offset
 	// FromRemote is set by a RemoteTier. Regions then refer to its memory.
 	FromRemote RemoteBatches
@@ -32,7 +31,7 @@ func (d *Data) Remote() bool { return d.FromRemote != nil }
 // Segment returns the local segment that Regions refer to, or nil.
 func (d *Data) Segment() *Segment { return d.held }
 
-// Release lets go of the files. It may be called on the zero Data.
+// Release releases the files. It may be called on the zero Data.
 func (d *Data) Release() {
 	if d.held != nil {
 		d.held.Release()
@@ -46,20 +45,20 @@ func (d *Data) Release() {
 // ReadOptions bound a read.
 type ReadOptions struct {
 	MaxBytes int64
-	// Limit is the first offset not to be shown: high watermark, last stable offset, or log end.
+	// Limit is the first offset to withhold: the high watermark, the last stable offset or the log end offset.
 	Limit Offset
-	// MinOneBatch: the first batch is returned whole though it exceeds MaxBytes.
+	// MinOneBatch returns the first batch whole even if it exceeds MaxBytes.
 	MinOneBatch bool
 	// RemoteDeadline is when a read below the local segments fails with ErrRemotePending. Zero means in half a second.
 	RemoteDeadline time.Time
 }
 
-// listRetries bounds how often a read begins again because retention took the segment that it had chosen.
+// listRetries bounds how often a read restarts because its segment was deleted or replaced.
 const listRetries = 100
 
-// Read finds the batch that holds offset, or the next after it, and returns it and what follows within the bounds. Empty at Limit.
-// The bytes may end in the middle of a batch for MaxBytes, never for Limit: no batch that reaches it is shown.
-// *OutOfRangeError when offset < log start or > log end.
+// Read returns batches from the one that holds offset, or from the next one. MaxBytes may cut the last batch short. A
+// batch that reaches Limit is left out whole, so a read at Limit is empty. An offset below the log start offset or
+// above the log end offset is an *OutOfRangeError.
 func (l *Log) Read(offset Offset, o ReadOptions) (Data, error) {
 	for range listRetries {
 		d, err := l.read(offset, o)
@@ -73,7 +72,7 @@ func (l *Log) Read(offset Offset, o ReadOptions) (Data, error) {
 	return Data{}, &FailedError{l.partition, ErrSegmentGone}
 }
 
-// readable is nil, or why a log whose segments are gone cannot be read.
+// readable waits for a running change of the log, and returns an error if the log has failed or is closed.
 func (l *Log) readable() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,8 +94,10 @@ func (l *Log) read(offset Offset, o ReadOptions) (Data, error) {
 		o.Limit = limit
 		return tier.Read(offset, o)
 	}
-	i := sort.Search(len(segs), func(i int) bool { return segs[i].base > offset }) - 1
-	for i = max(i, 0); i < len(segs) && offset < limit && segs[i].base < limit; i++ {
+	for i := SegmentAt(segs, offset); i < len(segs); i++ {
+		if offset >= limit || segs[i].base >= limit {
+			break
+		}
 		next := Offset(-1)
 		if i+1 < len(segs) {
 			next = segs[i+1].base
@@ -109,7 +110,8 @@ func (l *Log) read(offset Offset, o ReadOptions) (Data, error) {
 	return Data{First: offset, UpperBound: offset}, nil
 }
 
-// readSegment reads from one segment; next is its successor's base, -1 for none. ok: the read ends here, perhaps empty.
+// readSegment reads from one segment. next is the next segment's base offset, or -1. ok means that the result is final,
+// even if it is empty.
 func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions) (d Data, ok bool, err error) {
 	f, err := s.Acquire()
 	if err != nil {
@@ -121,7 +123,7 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 		}
 	}()
 	view := s.viewOf(f) // before the size, which a truncation lowers before it cuts the view
-	// The size before the end: then all within it is below the end (see Log).
+	// Load the size before the end offset, so that every batch within the size is below that end (see Log).
 	size := s.size.Load()
 	end := l.EndOffset()
 	first, ok, err := s.locate(f, offset, size)
@@ -169,15 +171,17 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 	}, true, nil
 }
 
-// checkEnd tells whether the batch at offset claims to end at or beyond the end of the log, which a clean start has not looked for. A reader
-// that got nothing for it would wait there for ever. A truncation can look the same for a moment, so it is kept out.
+// checkEnd reports corruption if the batch at offset claims to reach the log end offset. A clean start does not check
+// that, and a consumer would wait at such a batch forever. It locks the log, because a running truncation can look the
+// same.
 func (l *Log) checkEnd(s *Segment, f vfs.File, offset Offset) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b, ok, err := s.locate(f, offset, s.size.Load())
 	if end := l.EndOffset(); err == nil && ok && b.Last >= end {
 		l.RequestScrub()
-		err = &CorruptError{l.partition, s.name(logfile.LogSuffix), b.Pos, offset - 1, fmt.Errorf("a batch claims the offsets %d to %d of a log that ends at %d", b.First, b.Last, end)}
+		fault := fmt.Errorf("a batch claims the offsets %d to %d of a log that ends at %d", b.First, b.Last, end)
+		return &CorruptError{l.partition, s.FileName(), b.Pos, offset - 1, fault}
 	}
 	return err
 }

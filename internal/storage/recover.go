@@ -14,12 +14,12 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// recoverSegment reads segment i whole, cuts it before the first invalid batch, rebuilds its indexes, and replays its batches
-// into the epochs and producers. If the segment is unflushed and the cut loses offsets, the later segments are removed too.
-// Cutting preallocated zeros or the remains of a truncation loses none.
-func (op *opening) recoverSegment(segs []*Segment, i int, unflushed bool, why string) error {
+// recoverSegment reads segment i whole, cuts it before the first invalid batch, rebuilds its indexes, and replays its
+// batches into the epochs and producers. If the segment is unflushed and the cut loses offsets, the later segments are
+// removed too. Cutting preallocated zeros or the remains of a truncation loses none.
+func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why string) error {
 	s := segs[i]
-	if err := op.producersTo(segs, s.base, op.logStart); err != nil {
+	if err := op.restoreProducers(segs, s.base, op.logStart); err != nil {
 		return err
 	}
 	f, err := s.Acquire()
@@ -30,7 +30,7 @@ func (op *opening) recoverSegment(segs []*Segment, i int, unflushed bool, why st
 	builder := newIndexBuilder(s, op.config.Load())
 	defer builder.Close()
 	var txns []index.AbortedTxn
-	expect := s.base // the least offset that may come
+	expect := s.base // the lowest acceptable offset
 	size := s.size.Load()
 	batches := 0
 	limit, overlaps, tooFar := s.base+index.DeltaLimit, false, Offset(-1)
@@ -41,28 +41,30 @@ func (op *opening) recoverSegment(segs []*Segment, i int, unflushed bool, why st
 		b := batchfile.Location{Pos: pos, Size: int64(len(e)), First: e.BaseOffset(), Last: e.LastOffset()}
 		switch {
 		case b.First < expect:
-			return &record.FormatError{Reason: fmt.Sprintf("offsets %d to %d come after %d", b.First, b.Last, expect-1)}
+			return formatErrorf("offsets %d to %d come after %d", b.First, b.Last, expect-1)
 		case b.First-expect >= index.DeltaLimit, op.metadata && b.First != expect:
-			// No log leaves such a gap. Base offsets lie outside of the checksum: this one's bytes were never written.
-			return &record.FormatError{Reason: fmt.Sprintf("offset %d follows %d", b.First, expect-1)}
+			// No log has such a gap. The base offset lies outside the CRC, so its bytes were probably never written.
+			return formatErrorf("offset %d follows %d", b.First, expect-1)
 		case b.Last >= limit && limit-s.base < index.DeltaLimit:
-			// The log was truncated to there and went on in the next segment; the cut of this one did not survive.
+			// The log was truncated here and continued in the next segment, but a crash undid this file's truncation.
 			overlaps = true
-			return &record.FormatError{Reason: fmt.Sprintf("offsets %d to %d reach into the next segment, which begins at %d", b.First, b.Last, limit)}
+			return formatErrorf("offsets %d to %d reach into the next segment, which begins at %d",
+				b.First, b.Last, limit)
 		}
 		if err := e.Check(); err != nil {
 			return err
 		}
 		if b.Last >= limit {
 			tooFar = b.First
-			return &record.FormatError{Reason: fmt.Sprintf("offset %d is too far from the segment's base", b.Last)}
+			return formatErrorf("offset %d is too far from the segment's base", b.Last)
 		}
 		expect = b.Last + 1
 		batches++
 		builder.Add(b.Pos, b.Size, b.Last, e.MaxTimestamp())
 		// The entries for unflushed batches may be missing or outdated. Assigning drops all later entries, which is
 		// right only here, where all later segments are read too.
-		if epoch := e.LeaderEpoch(); unflushed && epoch >= 0 && (epoch != op.EpochAt(b.First) || epoch != op.EpochAt(b.Last)) {
+		epoch := e.LeaderEpoch()
+		if unflushed && epoch >= 0 && (epoch != op.EpochAt(b.First) || epoch != op.EpochAt(b.Last)) {
 			op.epochs.assign(epoch, b.First)
 		}
 		if e.Magic() < 2 {
@@ -81,14 +83,14 @@ func (op *opening) recoverSegment(segs []*Segment, i int, unflushed bool, why st
 	}
 	x, largest := builder.Finish()
 	s.setLargest(largest)
-	op.event("scan", s.base, "%s: %d batches read, offsets end at %d (%s)", s.name(logfile.LogSuffix), batches, expect, why)
+	op.event("scan", s.base, "%s: %d batches read, offsets end at %d (%s)", s.FileName(), batches, expect, why)
 	follows := i+1 < len(segs) && (valid == size || overlaps || segs[i+1].base == expect)
 	torn := valid < size
 	if follows && unflushed && expect < limit && slices.Contains(op.rollMarks, rollMarkName(s.base, limit)) {
 		torn, follows, fault = true, false, fmt.Errorf("unflushed offsets %d to %d were lost", expect, limit-1)
 	}
 	if torn {
-		corrupt := &CorruptError{op.partition, s.name(logfile.LogSuffix), valid, expect - 1, fault}
+		corrupt := &CorruptError{op.partition, s.FileName(), valid, expect - 1, fault}
 		op.event("recover", expect, "%v: %d bytes cut", corrupt, size-valid)
 		if unflushed && !follows && i+1 < len(segs) {
 			if err := op.removeAfter(segs, i); err != nil {
@@ -96,7 +98,7 @@ func (op *opening) recoverSegment(segs []*Segment, i int, unflushed bool, why st
 			}
 			segs = segs[:i+1]
 		}
-		s.cut.Store(true)
+		s.needsSync.Store(true)
 		if err := cutDurably(f, valid); err != nil {
 			return err
 		}
@@ -104,7 +106,7 @@ func (op *opening) recoverSegment(segs []*Segment, i int, unflushed bool, why st
 	}
 	if len(txns) > 0 || op.segmentHasTxns(i) {
 		if unflushed && i == len(segs)-1 { // the active segment may do without its file for now (I11)
-			if err := index.RewriteTxns(op.at, s.base, txns); err != nil && !vfs.Exhausted(err) {
+			if err := index.RewriteTxns(op.dir, s.base, txns); err != nil && !vfs.Exhausted(err) {
 				return err
 			}
 			s.setAborted(txns)
@@ -125,20 +127,24 @@ func (op *opening) recoverSegment(segs []*Segment, i int, unflushed bool, why st
 		return err
 	}
 	if i == len(segs)-1 {
-		op.end, op.endOK = expect, true
+		op.end, op.endKnown = expect, true
 	}
 	return nil
 }
 
-// errSplit means that a segment was split in two: the directory is to be read again.
+func formatErrorf(format string, args ...any) error {
+	return &record.FormatError{Reason: fmt.Sprintf(format, args...)}
+}
+
+// errSplit means that a segment was split in two, and that the directory must be listed again.
 var errSplit = errors.New("a segment was split")
 
-// split moves what follows pos, beginning with offset base, to a segment of its own: an index cannot count so far. A crash in
-// between leaves both, and the next Open cuts the first where the second begins.
-func (op *opening) split(s *Segment, f vfs.File, pos int64, base Offset) error {
-	op.event("recover", base, "%s is split at byte %d: offset %d is too far from its base", s.name(logfile.LogSuffix), pos, base)
+// split moves the bytes from pos on to a new segment at base, because their offsets do not fit the index. A crash in
+// between leaves them in both files, and the next start truncates the first file where the second begins.
+func (op *loader) split(s *Segment, f vfs.File, pos int64, base Offset) error {
+	op.event("recover", base, "%s is split at byte %d: offset %d is too far from its base", s.FileName(), pos, base)
 	half := logfile.Name(base, logfile.LogSuffix) + logfile.CleanedSuffix
-	out, err := op.at.FS.OpenFile(op.at.Path(half), logfile.CreateFlags|os.O_TRUNC, 0o644)
+	out, err := op.dir.Create(half)
 	if err != nil {
 		return err
 	}
@@ -148,10 +154,10 @@ func (op *opening) split(s *Segment, f vfs.File, pos int64, base Offset) error {
 	if err = errors.Join(err, out.Close()); err != nil {
 		return err
 	}
-	if err := op.at.FS.Rename(op.at.Path(half), op.at.Path(logfile.Name(base, logfile.LogSuffix))); err != nil {
+	if err := op.dir.FS.Rename(op.dir.Path(half), op.dir.Path(logfile.Name(base, logfile.LogSuffix))); err != nil {
 		return err
 	}
-	if err := op.at.Sync(); err != nil {
+	if err := op.dir.Sync(); err != nil {
 		return err
 	}
 	if err := cutDurably(f, pos); err != nil {
@@ -160,12 +166,12 @@ func (op *opening) split(s *Segment, f vfs.File, pos int64, base Offset) error {
 	return errSplit
 }
 
-func (op *opening) segmentHasTxns(i int) bool {
-	return i < len(op.list.segments) && op.list.segments[i].txnIndex
+func (op *loader) segmentHasTxns(i int) bool {
+	return i < len(op.files.segments) && op.files.segments[i].txnIndex
 }
 
-// producersTo makes the producers' state that of the log below end: from the newest snapshot, and the batches after it.
-func (op *opening) producersTo(segs []*Segment, end, start Offset) error {
+// restoreProducers rebuilds the producer state at offset end from the newest snapshot and the batches after it.
+func (op *loader) restoreProducers(segs []*Segment, end, start Offset) error {
 	ps := op.producers
 	if ps.EndOffset() == end {
 		return nil
@@ -180,8 +186,8 @@ func (op *opening) producersTo(segs []*Segment, end, start Offset) error {
 	return op.replayProducers(segs, end)
 }
 
-// replayProducers reads the batches from where the producers' state ends to end. On the way it writes the snapshots that the
-// last two segments should have.
+// replayProducers applies the batches between the producer state's end offset and end. On the way it writes the
+// snapshots of the last two segments.
 func (l *Log) replayProducers(segs []*Segment, end Offset) error {
 	ps := l.producers
 	for i, s := range segs {
@@ -204,7 +210,7 @@ func (l *Log) replayProducers(segs []*Segment, end Offset) error {
 	return nil
 }
 
-// replaySegment tells producers of the batches of a segment from their state's end to end.
+// replaySegment is replayProducers for one segment.
 func (l *Log) replaySegment(s *Segment, end Offset) error {
 	ps := l.producers
 	f, err := s.Acquire()
@@ -254,8 +260,8 @@ func cutDurably(f vfs.File, size int64) error {
 	return f.Sync()
 }
 
-// WalkBatches calls each with the batches of a file, up to the first that is torn or corrupt; damage says why that one is.
-// A batch is valid during the call. err is the disk's or that of each.
+// WalkBatches calls each with the batches of a file, up to the first torn or corrupt one, which damage describes. A
+// batch is valid during the call. err is an error of the disk or of each.
 func WalkBatches(fsys vfs.FS, name string, each func(record.Batch) error) (damage, err error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {

@@ -20,7 +20,7 @@ type LogDir struct {
 
 // Files lists the files that a copy of the log needs. Deleted segments and roll marks are left out.
 func (r Rewrite) Files() (names []string, _ error) {
-	entries, err := r.log.at.FS.ReadDir(r.log.Dir())
+	entries, err := r.log.dir.FS.ReadDir(r.log.Dir())
 	for _, e := range entries {
 		name := e.Name()
 		if !e.IsDir() && !strings.HasSuffix(name, logfile.DeletedSuffix) && !strings.Contains(name, rollMarkInfix) {
@@ -35,7 +35,7 @@ func (r Rewrite) Files() (names []string, _ error) {
 func (r Rewrite) ReadFile(name string, read func(f io.ReaderAt, size int64) error) (found bool, _ error) {
 	r.log.shared.indexMu.Lock()
 	defer r.log.shared.indexMu.Unlock()
-	f, err := r.log.at.FS.OpenFile(r.log.at.Path(name), os.O_RDONLY, 0)
+	f, err := r.log.dir.FS.OpenFile(r.log.dir.Path(name), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -96,7 +96,7 @@ func (l *Log) switchDir(to Relocation) error {
 	if err := to.Commit(); err != nil {
 		return l.fail(err)
 	}
-	l.at.SetName(to.Dir)
+	l.dir.SetName(to.Dir)
 	l.placement.Store(&to.LogDir)
 	active := segs[len(segs)-1]
 	f, err := active.Acquire()

@@ -1,36 +1,31 @@
 package storage
 
-import (
-	"fmt"
+import "fmt"
 
-	"github.com/quire-log/quire/internal/storage/logfile"
-)
-
-// A policy decides about a log's oldest segments. It is asked for each in turn, the oldest first, until it says no. Another
-// policy is another function in policies.
-type policy struct {
-	name string
-	on   func(v *retentionView) bool
+// A retentionPolicy is one reason to delete segments. It is asked about each segment, oldest first, until it keeps one.
+type retentionPolicy struct {
+	name    string
+	applies func(v *retentionView) bool
 	// local means that, in a tiered log, it deletes only local copies of remote segments.
 	local bool
-	// begin looks at the log and returns the decision about segment i: why it goes, or "".
+	// begin starts a pass. Its result returns why segment i is deleted, or "" to keep it.
 	begin func(v *retentionView) func(i int) (cause string, err error)
 }
 
 // A retentionView is the log as a retention pass sees it.
 type retentionView struct {
-	l        *Log
-	cfg      *Config
-	segments []*Segment
-	start    Offset
-	now      int64 // ms
-	shed     int   // oldest segments that the disk's budget demands: see Manager.shed
+	l          *Log
+	cfg        *Config
+	segments   []*Segment
+	start      Offset
+	now        int64 // ms
+	overBudget int   // how many of the oldest segments retention.disk.percent deletes
 }
 
-var policies = []policy{
+var retentionPolicies = []retentionPolicy{
 	{
-		name: "log start offset",
-		on:   func(*retentionView) bool { return true },
+		name:    "log start offset",
+		applies: func(*retentionView) bool { return true },
 		begin: func(v *retentionView) func(int) (string, error) {
 			return func(i int) (string, error) {
 				if i+1 < len(v.segments) && v.segments[i+1].base <= v.start {
@@ -45,13 +40,13 @@ var policies = []policy{
 	sizePolicy("local.retention.bytes", true, func(c *Config) int64 { return c.LocalRetentionBytes }),
 	agePolicy("local.retention.ms", true, func(c *Config) int64 { return c.LocalRetentionMs }),
 	{
-		// Quire's own: Kafka knows no limit for all logs of a disk together.
-		name:  "retention.disk.percent",
-		on:    func(v *retentionView) bool { return v.cfg.Delete },
-		local: true,
+		// Kafka has no such limit for all logs of a disk together.
+		name:    "retention.disk.percent",
+		applies: func(v *retentionView) bool { return v.cfg.Delete },
+		local:   true,
 		begin: func(v *retentionView) func(int) (string, error) {
 			return func(i int) (string, error) {
-				if i < v.shed {
+				if i < v.overBudget {
 					return "retention.disk.percent is exceeded, and it is among the oldest segments of the disk", nil
 				}
 				return "", nil
@@ -60,7 +55,8 @@ var policies = []policy{
 	},
 }
 
-// limited reports whether local or total retention applies. The latter reaches local segments once no older ones are remote.
+// limited reports whether local or total retention applies. Total retention reaches the local segments only when no
+// older remote ones are left.
 func (v *retentionView) limited(local bool) bool {
 	if local {
 		return v.cfg.Tiered && !v.cfg.RemoteCopyDisabled
@@ -68,9 +64,9 @@ func (v *retentionView) limited(local bool) bool {
 	return v.cfg.Delete && (!v.cfg.Tiered || v.start >= v.segments[0].base)
 }
 
-func sizePolicy(name string, local bool, limit func(*Config) int64) policy {
+func sizePolicy(name string, local bool, limit func(*Config) int64) retentionPolicy {
 	on := func(v *retentionView) bool { return v.limited(local) && limit(v.cfg) >= 0 }
-	return policy{name, on, local, func(v *retentionView) func(int) (string, error) {
+	return retentionPolicy{name, on, local, func(v *retentionView) func(int) (string, error) {
 		over := v.l.Size() - limit(v.cfg)
 		return func(i int) (string, error) {
 			size := v.segments[i].size.Load()
@@ -83,9 +79,9 @@ func sizePolicy(name string, local bool, limit func(*Config) int64) policy {
 	}}
 }
 
-func agePolicy(name string, local bool, limit func(*Config) int64) policy {
+func agePolicy(name string, local bool, limit func(*Config) int64) retentionPolicy {
 	on := func(v *retentionView) bool { return v.limited(local) && limit(v.cfg) >= 0 }
-	return policy{name, on, local, func(v *retentionView) func(int) (string, error) {
+	return retentionPolicy{name, on, local, func(v *retentionView) func(int) (string, error) {
 		return func(i int) (string, error) {
 			ms, err := v.segments[i].LargestTimestamp()
 			if err != nil || ms > v.now || v.now-ms <= limit(v.cfg) {
@@ -96,21 +92,22 @@ func agePolicy(name string, local bool, limit func(*Config) int64) policy {
 	}}
 }
 
-// DeleteOldSegments applies retention (log start, size, time) to segments wholly below hw; it returns how many went.
+// DeleteOldSegments applies the log start offset and size and time retention to the segments that lie wholly below hw.
+// It returns how many it deleted.
 func (l *Log) DeleteOldSegments(hw Offset) (int, error) { return l.DeleteOldestSegments(hw, 0) }
 
-// DeleteOldestSegments is DeleteOldSegments that lets go of so many of the oldest segments besides, if cleanup.policy has delete.
-func (l *Log) DeleteOldestSegments(hw Offset, shed int) (int, error) {
+// DeleteOldestSegments is DeleteOldSegments, but deletes at least the oldest count segments if cleanup.policy includes
+// delete.
+func (l *Log) DeleteOldestSegments(hw Offset, count int) (int, error) {
 	l.mu.Lock()
 	defer l.unlock()
 	total := 0
-	v := retentionView{l: l}
-	for _, p := range policies {
+	for _, p := range retentionPolicies {
 		if err := l.usable(); err != nil {
 			return total, err
 		}
-		v.cfg, v.segments, v.start, v.now, v.shed = l.config.Load(), l.list(), l.StartOffset(), nowMs(), max(0, shed-total)
-		if !p.on(&v) {
+		v := retentionView{l, l.config.Load(), l.list(), l.StartOffset(), nowMs(), max(0, count-total)}
+		if !p.applies(&v) {
 			continue
 		}
 		n, err := l.applyPolicy(p, &v, hw)
@@ -122,8 +119,8 @@ func (l *Log) DeleteOldestSegments(hw Offset, shed int) (int, error) {
 	return total, nil
 }
 
-// applyPolicy lets go of what a policy lets go. mu is held.
-func (l *Log) applyPolicy(p policy, v *retentionView, hw Offset) (int, error) {
+// applyPolicy deletes the segments that one policy selects. mu is held.
+func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, error) {
 	decide := p.begin(v)
 	var causes []string
 	for i, s := range v.segments {
@@ -150,7 +147,8 @@ func (l *Log) applyPolicy(p policy, v *retentionView, hw Offset) (int, error) {
 		}
 		copied := SegmentAt(v.segments, l.ConfirmedEnd()) // keeps I13
 		if len(causes) == len(v.segments) && copied == len(causes)-1 {
-			if err := l.roll(l.EndOffset(), p.name+" is exceeded, and only a closed segment is uploaded"); err != nil && (copied == 0 || l.Err() != nil) {
+			err := l.roll(l.EndOffset(), p.name+" is exceeded, and only a closed segment is uploaded")
+			if err != nil && (copied == 0 || l.Err() != nil) {
 				return 0, err
 			}
 		}
@@ -178,14 +176,15 @@ func (l *Log) applyPolicy(p policy, v *retentionView, hw Offset) (int, error) {
 		return 0, err
 	}
 	for i, cause := range causes {
-		l.event("delete-segment", segs[i].base, "%s, %d bytes: %s", segs[i].name(logfile.LogSuffix), segs[i].size.Load(), cause)
+		l.event("delete-segment", segs[i].base, "%s, %d bytes: %s", segs[i].FileName(), segs[i].size.Load(), cause)
 	}
-	if !l.active.named {
-		// Old names must not go before the newest is sure to stay: the log would forget where it ends.
-		if err := l.at.Sync(); err != nil {
-			return 0, l.nameError(err)
+	if !l.active.nameSynced {
+		// The active segment's name must be durable before older ones are removed. Otherwise a crash could lose the end
+		// offset.
+		if err := l.dir.Sync(); err != nil {
+			return 0, l.dirSyncError(err)
 		}
-		l.active.named = true
+		l.active.nameSynced = true
 	}
 	if onlyCopies {
 		return l.discardInOrder(n)
@@ -198,8 +197,8 @@ func (l *Log) applyPolicy(p policy, v *retentionView, hw Offset) (int, error) {
 // discardInOrder keeps a power loss from bringing back a segment without its successor: readers would skip the hole.
 func (l *Log) discardInOrder(n int) (int, error) {
 	for i := range n {
-		if err := l.at.Sync(); err != nil {
-			return i, l.nameError(err)
+		if err := l.dir.Sync(); err != nil {
+			return i, l.dirSyncError(err)
 		}
 		segs := l.list()
 		l.segments.Store(segs[1:len(segs):len(segs)])
@@ -221,14 +220,15 @@ func (l *Log) raiseStart(start Offset, cause string) error {
 	}
 	l.event("log-start", start, "%s", cause)
 	l.producers.AdvanceLogStart(start)
-	l.epochs.cutStart(start)
-	if err := l.epochs.saveIfRoom(start + 1); err != nil {
+	l.epochs.truncateFromStart(start)
+	if err := l.epochs.saveUnlessFull(start + 1); err != nil {
 		return l.diskError(err)
 	}
 	return nil
 }
 
-// DeleteRecords raises the log start offset to offset, never lowers it, and returns the log start. Whole segments below it go with DeleteOldSegments.
+// DeleteRecords raises the log start offset to offset, never lowers it, and returns the result. DeleteOldSegments later
+// deletes the segments below it.
 func (l *Log) DeleteRecords(offset Offset) (Offset, error) {
 	l.mu.Lock()
 	defer l.unlock()

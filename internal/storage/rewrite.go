@@ -33,7 +33,7 @@ func (l *Log) Rewriting() bool { return len(l.rewriting) > 0 }
 func (r Rewrite) End() { r.log.endRewrite() }
 
 // Dir is the log's directory, for temporary files.
-func (r Rewrite) Dir() *logfile.Dir { return r.log.at }
+func (r Rewrite) Dir() *logfile.Dir { return r.log.dir }
 
 // Report passes an event to LogOptions.Events.
 func (r Rewrite) Report(kind string, offset Offset, cause string) {
@@ -57,7 +57,7 @@ func (r Rewrite) CloseSegment(s *Segment, cause string) error {
 
 // NewSegment creates an empty segment that buffers its writes in buf. The caller passes it to Replace or discards it.
 func (r Rewrite) NewSegment(base Offset, buf []byte) (*CleanedSegment, error) {
-	return newCleanOutput(r.log, base, r.log.config.Load(), buf)
+	return newCleanedSegment(r.log, base, r.log.config.Load(), buf)
 }
 
 // Replace atomically puts sealed segments in the place of consecutive closed ones (I9). It returns ErrCleaningAborted

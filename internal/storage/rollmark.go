@@ -7,8 +7,8 @@ import (
 // A roll fsyncs the closed segment in the background. A power cut in that time can lose whole batches at its end and keep
 // the next segment. The gap would look like one of compaction, and could hide an abort marker or make replicas diverge.
 //
-// So until that fsync an empty file BASE.rolled-NEXT says that segment BASE ends exactly at offset NEXT, and recovery ends the
-// log at such a gap. Kafka ignores the file. Its name is durable before the next segment is created.
+// So until that fsync an empty file BASE.rolled-NEXT says that segment BASE ends exactly at offset NEXT, and recovery
+// ends the log at such a gap. Kafka ignores the file. Its name is durable before the next segment is created.
 const rollMarkInfix = ".rolled-"
 
 func rollMarkName(base, next Offset) string {
@@ -29,15 +29,15 @@ func (l *Log) markRoll(next Offset) error {
 		return nil
 	}
 	name := rollMarkName(s.base, next)
-	created, err := logfile.Touch(l.at.FS, l.at.Path(name))
+	created, err := logfile.Touch(l.dir.FS, l.dir.Path(name))
 	if created {
 		l.rollMarks = append(l.rollMarks, name)
 	}
 	if err != nil {
 		return l.diskError(err)
 	}
-	if err := l.at.Sync(); err != nil {
-		return l.nameError(err)
+	if err := l.dir.Sync(); err != nil {
+		return l.dirSyncError(err)
 	}
 	return nil
 }

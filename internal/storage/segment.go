@@ -20,40 +20,42 @@ var ErrSegmentGone = segments.ErrGone
 
 // A segmentContext is what the segments of one log share.
 type segmentContext struct {
-	at     *logfile.Dir
+	dir    *logfile.Dir
 	config *atomic.Pointer[Config]
 	event  func(kind string, offset Offset, format string, args ...any)
 	// indexMu serialises loading and rebuilding the indexes of closed segments. It may be taken under the log's mu.
 	indexMu lock.Mutex
 }
 
-// A Segment is a .log file and what belongs to it. Its descriptor is open while somebody reads or appends, and a while longer
-// (see segments.File); what is known of a closed segment's indexes is read when first wanted.
+// A Segment is a .log file with its indexes. The file is open while it is in use, and for a while after that (see
+// segments.File). A closed segment's indexes are loaded on first use.
 type Segment struct {
 	*segmentContext
-	base Offset
-	size atomic.Int64 // bytes that reads may see
-	idx  atomic.Pointer[index.Set]
-	cut  atomic.Bool              // the file was made shorter since its last fsync
-	ring atomic.Pointer[tailRing] // where the last appended batches are; of the active segment
-	memo atomic.Pointer[any]      // see SetMemo
+	base      Offset
+	size      atomic.Int64 // bytes that reads may see
+	idx       atomic.Pointer[index.Set]
+	needsSync atomic.Bool              // it was trimmed or closed since its last fsync
+	ring      atomic.Pointer[tailRing] // the latest batches; nil unless the segment is active
+	memo      atomic.Pointer[any]      // see SetMemo
 
 	// view is the .log file as regions read it, so that a truncation can abort them.
 	view atomic.Pointer[vfs.View]
 	// txnsUnsaved means that the .txnindex on disk may differ from txns. The log's mu guards it.
 	txnsUnsaved bool
 
-	desc segments.File // the .log file; gone once it is deleted, or the log closed
+	file segments.File // the .log file; retired when the segment is deleted or the log closes
 
 	// mu guards the fields below. It is a leaf.
 	mu   lock.Mutex
-	txns []index.AbortedTxn // what .txnindex holds; loaded at Open
+	txns []index.AbortedTxn // what .txnindex holds; loaded by OpenLog
 
-	// largest is the greatest timestamp so far and the last offset of the batch that has it. (-1, base) is none; known says
-	// whether it was found out.
+	// largest is the largest timestamp and the last offset of the batch that has it, or (-1, base) if there is none. It
+	// is valid only if largestKnown is set.
 	largest      index.TimeEntry
 	largestKnown bool
-	modified     int64 // ms; the file's time, for segments whose records have none; 0: not known, as while it is active
+	// modified is the file's modification time in ms, which stands in if no record has a timestamp. It is 0 if unknown,
+	// as it is while the segment is active.
+	modified int64
 }
 
 func newSegment(shared *segmentContext, base Offset, size int64) *Segment {
@@ -66,21 +68,21 @@ func (s *Segment) name(suffix string) string { return logfile.Name(s.base, suffi
 
 // OpenFile opens the .log file, as segments.Opener.
 func (s *Segment) OpenFile() (vfs.File, error) {
-	return s.at.FS.OpenFile(s.at.Path(s.name(logfile.LogSuffix)), os.O_RDWR, 0)
+	return s.dir.FS.OpenFile(s.dir.Path(s.FileName()), os.O_RDWR, 0)
 }
 
-// Acquire opens the .log file if need be, and keeps it open until release.
-func (s *Segment) Acquire() (vfs.File, error) { return s.desc.Acquire(s) }
+// Acquire opens the .log file if necessary, and keeps it open until Release. Clients that only read use Open.
+func (s *Segment) Acquire() (vfs.File, error) { return s.file.Acquire(s) }
 
-// Release gives back what acquire gave.
-func (s *Segment) Release() { s.desc.Release() }
+// Release undoes one Acquire.
+func (s *Segment) Release() { s.file.Release() }
 
 // Gone reports whether the segment was deleted, replaced or closed.
-func (s *Segment) Gone() bool { return s.desc.Gone() }
+func (s *Segment) Gone() bool { return s.file.Gone() }
 
-// retire makes the last holder close the file, now or later.
+// retire marks the segment as gone. Its file closes when the last holder releases it.
 func (s *Segment) retire() {
-	s.desc.Retire()
+	s.file.Retire()
 	if idx := s.idx.Load(); idx != nil {
 		idx.Close()
 	}
@@ -99,7 +101,7 @@ func (s *Segment) setAborted(txns []index.AbortedTxn) {
 	s.txns = txns
 }
 
-// observe raises the largest timestamp to ms, which the batch ending at last has.
+// observe records the max timestamp of an appended batch that ends at offset last.
 func (s *Segment) observe(ms int64, last Offset) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,7 +123,7 @@ func (s *Segment) setLargest(e index.TimeEntry) {
 	s.largest, s.largestKnown = e, true
 }
 
-// LastModified is when the segment's file was last written, in ms. That of a closed segment is asked for once.
+// LastModified returns the file's modification time in ms. A closed segment caches it.
 func (s *Segment) LastModified() (int64, error) {
 	s.mu.Lock()
 	ms := s.modified
@@ -150,9 +152,9 @@ func (s *Segment) LastModified() (int64, error) {
 // tailSlots is how many of the last batches a ring remembers.
 const tailSlots = 8
 
-// A tailRing remembers where the last appended batches of the active segment are, so that a reader at the tail needs neither
-// index nor scan. Its writer is the appender; readers take no lock: a slot that was overtaken while it was read no longer fits
-// between its neighbours, and the reader falls back on the index.
+// A tailRing remembers where the latest batches of the active segment are, so that a reader at the end needs neither
+// the index nor a scan. Only the appender writes it. Readers take no lock: if appends may have overwritten a slot while
+// it was read, the reader falls back to the index.
 //
 //	ends[i]   last offset - base << 32 | position
 //	heads[i]  base offset - base << 32 | size
@@ -168,11 +170,11 @@ func (r *tailRing) add(first, last, pos, size int64) {
 	r.n.Store(n + 1)
 }
 
-// find returns the first batch whose last offset is not below target (relative to the segment's base). past: target is beyond
-// every batch. Neither ok nor past: the ring does not know.
+// find returns the first batch that ends at or after target, which is relative to the segment's base offset. past means
+// that target is beyond every batch. If neither ok nor past is set, the caller must use the index.
 func (r *tailRing) find(target int64) (b batchfile.Location, ok, past bool) {
 	n := r.n.Load()
-	// The slots read here are overwritten by the second append from now at the soonest.
+	// The next two appends cannot overwrite the slots that are read here.
 	i := n
 	for ; i > 0 && n-i < tailSlots-2; i-- {
 		slot := (i - 1) % tailSlots
@@ -181,7 +183,10 @@ func (r *tailRing) find(target int64) (b batchfile.Location, ok, past bool) {
 			ok, past = i < n, i == n
 			break
 		}
-		b = batchfile.Location{Pos: int64(end & 0xffffffff), Size: int64(head & 0xffffffff), First: Offset(head >> 32), Last: Offset(end >> 32)}
+		b = batchfile.Location{
+			Pos: int64(end & 0xffffffff), Size: int64(head & 0xffffffff),
+			First: Offset(head >> 32), Last: Offset(end >> 32),
+		}
 	}
 	if i == 0 && n > 0 && b.Pos == 0 {
 		ok = true // the segment's very first batch
@@ -199,7 +204,7 @@ func (s *Segment) viewOf(f vfs.File) *vfs.View {
 		if v != nil && v.File == f {
 			return v
 		}
-		s.view.CompareAndSwap(v, vfs.NewView(f)) // nobody holds an earlier descriptor
+		s.view.CompareAndSwap(v, vfs.NewView(f)) // a view of an earlier descriptor has no readers left
 	}
 }
 
@@ -208,7 +213,7 @@ func (s *Segment) saveTxnIndex() error {
 	if !s.txnsUnsaved {
 		return nil
 	}
-	err := index.RewriteTxns(s.at, s.base, s.AbortedTxns())
+	err := index.RewriteTxns(s.dir, s.base, s.AbortedTxns())
 	if err == nil {
 		err = s.syncTxnIndex()
 	}
@@ -219,20 +224,20 @@ func (s *Segment) saveTxnIndex() error {
 // syncTxnIndex makes the .txnindex, or its absence, durable.
 func (s *Segment) syncTxnIndex() error {
 	if len(s.AbortedTxns()) > 0 {
-		if err := logfile.Sync(s.at.FS, s.at.Path(s.name(logfile.TxnIndexSuffix))); err != nil {
+		if err := logfile.Sync(s.dir.FS, s.dir.Path(s.name(logfile.TxnIndexSuffix))); err != nil {
 			return err
 		}
 	}
-	return s.at.Sync()
+	return s.dir.Sync()
 }
 
 // replaceTxnIndex makes txns the segment's aborted transactions, atomically and durably.
 func (s *Segment) replaceTxnIndex(txns []index.AbortedTxn) (err error) {
 	switch {
 	case len(txns) == 0:
-		err = index.RewriteTxns(s.at, s.base, nil)
+		err = index.RewriteTxns(s.dir, s.base, nil)
 	case !slices.Equal(txns, s.AbortedTxns()):
-		err = vfs.ReplaceFile(s.at.FS, s.at.Path(s.name(logfile.TxnIndexSuffix)), index.EncodeTxns(txns))
+		err = vfs.ReplaceFile(s.dir.FS, s.dir.Path(s.name(logfile.TxnIndexSuffix)), index.EncodeTxns(txns))
 	}
 	if err != nil {
 		return err
@@ -241,7 +246,7 @@ func (s *Segment) replaceTxnIndex(txns []index.AbortedTxn) (err error) {
 	return s.syncTxnIndex()
 }
 
-// FirstBatchTimestamp is the greatest time of a segment's first batch; 0 if it has none.
+// FirstBatchTimestamp returns the max timestamp of the segment's first batch, or 0 if it has none.
 func (s *Segment) FirstBatchTimestamp() (int64, error) {
 	size := s.size.Load()
 	if size == 0 {
@@ -262,7 +267,7 @@ func (s *Segment) FirstBatchTimestamp() (int64, error) {
 	}
 	h, _, err := batchfile.ParseHeader(b, size)
 	if err != nil {
-		return 0, nil // whoever reads it all will say so
+		return 0, nil // a read or a scrub reports the corruption
 	}
 	return max(h.MaxTimestamp(), 0), nil
 }
@@ -295,7 +300,7 @@ func (s *Segment) IndexSizes() (offsets, times int64, _ error) {
 	}
 	var sizes [2]int64
 	for i, suffix := range []string{logfile.IndexSuffix, logfile.TimeIndexSuffix} {
-		if info, err := s.at.FS.Stat(s.at.Path(s.name(suffix))); err == nil {
+		if info, err := s.dir.FS.Stat(s.dir.Path(s.name(suffix))); err == nil {
 			sizes[i] = info.Size()
 		} else if !logfile.NeedsRebuild(err) {
 			return 0, 0, err

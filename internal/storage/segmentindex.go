@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// segmentBytesLimit is the largest .log file that there can be.
+	// segmentBytesLimit is the largest size of a .log file that an index can address.
 	segmentBytesLimit = math.MaxInt32
 )
 
-// indexes returns a segment's indexes. Those of a closed segment are read and checked when they are first wanted, and built
-// again from the .log file when they are missing or cannot be right (I4).
+// indexes returns the segment's indexes. A closed segment loads and checks them on first use, and rebuilds them from
+// the .log file if they are missing or malformed (I4).
 func (s *Segment) indexes() (*index.Set, error) {
 	if x := s.idx.Load(); x != nil {
 		return x, nil
@@ -27,7 +27,7 @@ func (s *Segment) indexes() (*index.Set, error) {
 	if x := s.idx.Load(); x != nil {
 		return x, nil
 	}
-	if s.Gone() { // the files of its name may be another's by now
+	if s.Gone() { // its file names may belong to a compacted segment by now
 		return nil, ErrSegmentGone
 	}
 	f, err := s.Acquire()
@@ -46,10 +46,10 @@ func (s *Segment) indexes() (*index.Set, error) {
 	return x, nil
 }
 
-// loadIndexes reads a segment's index files and believes them, or returns damage. The largest timestamp is noted.
+// loadIndexes reads and checks the index files, and records the largest timestamp. See index.Load for its errors.
 func (s *Segment) loadIndexes() (*index.Set, error) {
 	cfg := s.config.Load()
-	x, err := index.Load(s.at, s.base, s.size.Load(), cfg.IndexBytesMax, cfg.IndexInterval)
+	x, err := index.Load(s.dir, s.base, s.size.Load(), cfg.IndexBytesMax, cfg.IndexInterval)
 	if err != nil {
 		return nil, err
 	}
@@ -59,11 +59,11 @@ func (s *Segment) loadIndexes() (*index.Set, error) {
 }
 
 func newIndexBuilder(s *Segment, cfg *Config) *index.Builder {
-	return index.NewBuilder(s.at, s.base, cfg.IndexBytesMax, cfg.IndexInterval)
+	return index.NewBuilder(s.dir, s.base, cfg.IndexBytesMax, cfg.IndexInterval)
 }
 
-// rebuildIndexes makes both indexes of a segment from its headers, and writes them; a full disk leaves them in memory. It
-// returns what the scan saw last, too: its fault, if the .log does not end with a whole entry.
+// rebuildIndexes builds both indexes from the batch headers and writes them. On a full disk they stay in memory. It
+// also returns the finished scan, whose Fault is set if the file does not end with a whole batch.
 func (s *Segment) rebuildIndexes(f vfs.File, cause error) (*index.Set, batchfile.Scanner, error) {
 	b := newIndexBuilder(s, s.config.Load())
 	scan := batchfile.ScanHeaders(f, 0, s.size.Load(), logfile.ScanChunk)
@@ -77,7 +77,7 @@ func (s *Segment) rebuildIndexes(f vfs.File, cause error) (*index.Set, batchfile
 	x, largest := b.Finish()
 	s.setLargest(largest)
 	if !x.ConfirmEmpty(cause) {
-		s.event("rebuild-index", s.base, "%v: rebuilt from %s", cause, s.name(logfile.LogSuffix))
+		s.event("rebuild-index", s.base, "%v: rebuilt from %s", cause, s.FileName())
 	}
 	if err := x.Finish(true); err != nil && !vfs.Exhausted(err) {
 		return nil, scan, err
@@ -85,7 +85,8 @@ func (s *Segment) rebuildIndexes(f vfs.File, cause error) (*index.Set, batchfile
 	return x, scan, nil
 }
 
-// largestTime is the greatest timestamp in a segment and the last offset of the batch that has it; (-1, base) if no record has one.
+// largestTime returns the largest timestamp and the last offset of the batch that has it, or (-1, base) if there is
+// none.
 func (s *Segment) largestTime() (index.TimeEntry, error) {
 	if e, known := s.largestSoFar(); known {
 		return e, nil
@@ -97,7 +98,7 @@ func (s *Segment) largestTime() (index.TimeEntry, error) {
 	return e, nil
 }
 
-// LargestTimestamp is the greatest timestamp in a segment, or its file's time when no record has one.
+// LargestTimestamp returns the segment's largest timestamp, or its file's modification time if no record has one.
 func (s *Segment) LargestTimestamp() (int64, error) {
 	e, err := s.largestTime()
 	if err != nil || e.Timestamp >= 0 {
@@ -106,17 +107,17 @@ func (s *Segment) LargestTimestamp() (int64, error) {
 	return s.LastModified()
 }
 
-// upperBound is the offset of the first index entry at or beyond pos, or otherwise.
-func (s *Segment) upperBound(pos int64, otherwise Offset) (Offset, error) {
+// upperBound returns the offset of the first index entry at or beyond pos, at most limit.
+func (s *Segment) upperBound(pos int64, limit Offset) (Offset, error) {
 	x, err := s.indexes()
 	if err != nil {
 		return 0, err
 	}
-	return x.UpperBound(pos, otherwise)
+	return x.UpperBound(pos, limit)
 }
 
-// locate finds the first batch whose last offset is not below target within the first size bytes of a segment. !ok: there is none.
-// The most recent batches are remembered; for others it is the index and a scan of headers from there.
+// locate finds the first batch that ends at or after target, within the first size bytes. ok is false if there is none.
+// It tries the tail ring, and then the index and a scan of headers.
 func (s *Segment) locate(f vfs.File, target Offset, size int64) (b batchfile.Location, ok bool, err error) {
 	if target >= s.base {
 		if r := s.ring.Load(); r != nil {
@@ -127,22 +128,24 @@ func (s *Segment) locate(f vfs.File, target Offset, size int64) (b batchfile.Loc
 				return b, true, nil
 			}
 			if past || ok {
-				return batchfile.Location{}, false, nil // it is not within size yet
+				return batchfile.Location{}, false, nil // the batch is not published yet
 			}
 		}
 	}
-	for attempt := 0; ; attempt++ {
+	rebuilt := false
+	for {
 		x, err := s.indexes()
 		if err != nil {
 			return batchfile.Location{}, false, err
 		}
 		b, ok, err = s.locateByIndex(x, f, target, size)
-		if !logfile.NeedsRebuild(err) || attempt > 0 {
+		if !logfile.NeedsRebuild(err) || rebuilt {
 			return b, ok, err
 		}
-		if err := s.distrust(x, f, err); err != nil {
+		if err := s.replaceIndexes(x, f, err); err != nil {
 			return batchfile.Location{}, false, err
 		}
+		rebuilt = true
 	}
 }
 
@@ -154,35 +157,37 @@ func (s *Segment) locateByIndex(x *index.Set, f vfs.File, target Offset, size in
 	from := int64(last.Pos)
 	scan := batchfile.ScanHeaders(f, from, size, batchfile.LocateChunk)
 	defer scan.Close()
-	for first := true; scan.Next(); first = false {
-		if first && indexed && scan.Last != last.Offset {
-			return batchfile.Location{}, false, logfile.Malformed("%s: entry (%d, %d) points to the batch of offset %d", s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos, scan.Last)
+	for scan.Next() {
+		if scan.Pos == from && indexed && scan.Last != last.Offset {
+			return batchfile.Location{}, false, logfile.Malformed("%s: entry (%d, %d) points to the batch of offset %d",
+				s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos, scan.Last)
 		}
 		if scan.Last >= target {
 			return scan.Location, true, nil
 		}
 	}
 	if indexed && scan.NextPos == from && from < size && scan.Err == nil {
-		return batchfile.Location{}, false, logfile.Malformed("%s: entry (%d, %d) points to no batch", s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos)
+		return batchfile.Location{}, false, logfile.Malformed("%s: entry (%d, %d) points to no batch",
+			s.name(logfile.IndexSuffix), last.Offset-s.base, last.Pos)
 	}
 	if errors.Is(scan.Err, io.ErrUnexpectedEOF) {
-		return batchfile.Location{}, false, ErrSegmentGone // truncated under us
+		return batchfile.Location{}, false, ErrSegmentGone // truncated meanwhile
 	}
 	return batchfile.Location{}, false, scan.Err
 }
 
-// distrust replaces the indexes of a closed segment, which were found to be wrong, by new ones.
-func (s *Segment) distrust(x *index.Set, f vfs.File, cause error) error {
+// replaceIndexes rebuilds the indexes x of a closed segment, after a lookup found them wrong.
+func (s *Segment) replaceIndexes(x *index.Set, f vfs.File, cause error) error {
 	s.indexMu.Lock()
 	defer s.indexMu.Unlock()
 	if s.idx.Load() != x {
 		return nil
 	}
-	if s.Gone() { // compaction has put another in its place, and its indexes by the same names
+	if s.Gone() { // its file names may belong to a compacted segment by now
 		return ErrSegmentGone
 	}
 	if s.ring.Load() != nil {
-		return cause // the active segment's are in memory, and ours
+		return cause // the active segment's indexes were built by this process
 	}
 	fresh, _, err := s.rebuildIndexes(f, cause)
 	if err == nil {
@@ -191,15 +196,15 @@ func (s *Segment) distrust(x *index.Set, f vfs.File, cause error) error {
 	return err
 }
 
-// largestAgain finds a segment's largest timestamp after a cut: that of the last time index entry, or of a batch after it.
-func (s *Segment) largestAgain(x *index.Set, size int64) error {
+// recomputeLargest finds the largest timestamp after a truncation: in the last time index entry, or in a later batch.
+func (s *Segment) recomputeLargest(x *index.Set, size int64) error {
 	largest, _ := x.LastTime()
 	e, _, err := x.Lookup(largest.Offset)
 	if err != nil {
 		return err
 	}
 	from := int64(e.Pos)
-	scan := batchfile.ScanHeaders(s.desc.Held(), from, size, logfile.ScanChunk)
+	scan := batchfile.ScanHeaders(s.file.Held(), from, size, logfile.ScanChunk)
 	defer scan.Close()
 	for scan.Next() {
 		if ms := scan.Header.MaxTimestamp(); ms > largest.Timestamp {

@@ -40,7 +40,7 @@ func (r SegmentReader) Locate(offset Offset) (b batchfile.Location, ok bool, err
 // A SegmentIndex searches a segment's offset and time index. See index.Set.
 type SegmentIndex interface {
 	Lookup(Offset) (e index.OffsetEntry, indexed bool, err error)
-	UpperBound(pos int64, otherwise Offset) (Offset, error)
+	UpperBound(pos int64, limit Offset) (Offset, error)
 	TraceLookup(Offset) (index.Trace, error)
 	TraceLookupTime(ms int64) (index.Trace, error)
 }

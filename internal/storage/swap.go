@@ -2,33 +2,34 @@ package storage
 
 import (
 	"errors"
-	"io/fs"
 	"slices"
 
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// swap puts sealed outputs, ascending, in the place of the segments that they were made from, which is a run of the log's closed
-// ones. Readers go on: those who have an old segment open read it to its end, those who look for one find the new list.
+// swap replaces consecutive closed segments by sealed outputs, given in ascending order. A reader that holds an old
+// segment reads it to its end; later reads find the new list.
 //
-// A crash at any point leaves either all of what was, or what Open completes to all of what is, because each step is durable before
-// the next begins; within a step the names may reach the disk in any order:
+// A crash leaves either all old segments, or a state that OpenLog completes to all new ones. Each step is durable
+// before the next one begins; within a step, renames may reach the disk in any order:
 //
-//	1  .cleaned becomes .swap, output by output from the last      before: the outputs are nothing
-//	2  .txnindex files of what they replace become .deleted
-//	3  the other files of that become .deleted                     before: Open removes what lies within the offsets of a .swap
-//	4  .swap becomes final, output by output from the first
+//	1  the outputs are renamed from .cleaned to .swap, last one first; until then, OpenLog discards them
+//	2  the inputs' .txnindex files are renamed to .deleted
+//	3  the inputs' other files are renamed to .deleted; until then, OpenLog removes those that a .swap covers
+//	4  the outputs get their final names, first one first
 //
-// Open ignores a .swap that lies beyond a .cleaned, hence the order of 1. Of those that are left it takes the offsets from the first to the
-// last for what is to be removed, hence the order of 4: no final name lies between two of them. Of one output a part may be final: an
-// index is the output's, and not of what it replaces, if its .swap is gone. Only a .txnindex need not have had one, which is why those of
-// inputs go first: one whose .log has gone is the output's. See ofOutput.
+// OpenLog ignores a .swap that lies beyond a .cleaned, which explains the order of step 1. It removes the segments
+// between the first and the last remaining .swap, which explains the order of step 4: no final name may lie between two
+// .swap files. An output may be partly renamed; an index whose .swap is gone then belongs to the output. An output need
+// not have a .txnindex, so that rule cannot identify one. The inputs' .txnindex files therefore go first, and any that
+// is left once the input's .log is gone belongs to the output. See belongsToSwap.
 //
-// Segments at the end of the run of which nothing was kept lie beyond those offsets. They go one by one, from the first: should some
-// come back, then the last ones, so that no record comes back without what has superseded it.
+// Trailing inputs of which nothing was kept lie beyond the offsets of every .swap. They are deleted one by one, oldest
+// first. A crash can then bring back only the newest of them, so no record returns without the record that superseded
+// it.
 func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uint64) error {
 	// Without this a crash could keep one output file as .swap and lose the name of another, such as its .txnindex.
-	if err := l.at.Sync(); err != nil {
+	if err := l.dir.Sync(); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -43,18 +44,17 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 		return abortf("segments were deleted meanwhile")
 	case l.truncations.Load() != truncations:
 		return abortf("the log was truncated meanwhile")
-
 	}
 	dir := l.Dir()
-	for i := len(outputs) - 1; i >= 0; i-- {
-		if err := outputs[i].rename(logfile.CleanedSuffix, logfile.SwapSuffix); err != nil {
-			if failed := unswap(l.at, outputs); failed != nil {
+	for _, o := range slices.Backward(outputs) {
+		if err := o.rename(logfile.CleanedSuffix, logfile.SwapSuffix); err != nil {
+			if failed := removeSwapFiles(l.dir, outputs); failed != nil {
 				return l.fail(errors.Join(err, failed))
 			}
 			return err
 		}
-		// From here on a crash may complete the swap, so that an error leaves a directory of which nothing is known.
-		if err := l.at.FS.SyncDir(dir); err != nil {
+		// From here on a restart may complete the swap, so an error leaves the directory in an unknown state.
+		if err := l.dir.FS.SyncDir(dir); err != nil {
 			return l.fail(err)
 		}
 	}
@@ -66,20 +66,20 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 			l.anyAborted.Store(true)
 		}
 	}
-	// Nobody loads or rebuilds an index by its name while the names change hands.
+	// No index may be loaded or rebuilt by name during the renames.
 	l.shared.indexMu.Lock()
 	defer l.shared.indexMu.Unlock()
 	l.segments.Store(list)
-	names, err := l.putAway(inputs, outputs)
+	names, err := l.renameReplaced(inputs, outputs)
 	if err == nil {
-		err = l.at.FS.SyncDir(dir)
+		err = l.dir.FS.SyncDir(dir)
 	}
 	for _, o := range outputs {
 		if err == nil {
 			err = o.rename(logfile.SwapSuffix, "")
 		}
 		if err == nil {
-			err = l.at.FS.SyncDir(dir)
+			err = l.dir.FS.SyncDir(dir)
 		}
 	}
 	for _, o := range outputs {
@@ -93,42 +93,35 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	return nil
 }
 
-// putAway renames the files of segments that outputs replace, and the producer snapshots of bases that are no more. mu is held.
-func (l *Log) putAway(inputs []*Segment, outputs []*CleanedSegment) (names []string, errs error) {
-	away := func(name string) {
-		err := l.at.FS.Rename(l.at.Path(name), l.at.Path(name+logfile.DeletedSuffix))
-		switch {
-		case err == nil:
-			names = append(names, name+logfile.DeletedSuffix)
-		case !errors.Is(err, fs.ErrNotExist):
-			errs = errors.Join(errs, err)
-		}
-	}
+// renameReplaced renames the inputs' files to .deleted, with the producer snapshots whose base offset no output has. mu
+// is held.
+func (l *Log) renameReplaced(inputs []*Segment, outputs []*CleanedSegment) ([]string, error) {
+	files := deletedFiles{dir: l.dir}
 	for _, s := range inputs {
 		s.retire()
-		away(s.name(logfile.TxnIndexSuffix))
+		files.rename(s.name(logfile.TxnIndexSuffix))
 	}
-	if len(names) > 0 && errs == nil {
-		errs = l.at.Sync()
+	if len(files.names) > 0 && files.err == nil {
+		files.err = l.dir.Sync()
 	}
-	if errs != nil {
-		return names, errs
+	if files.err != nil {
+		return files.names, files.err
 	}
-	covered := outputs[len(outputs)-1].next // what Open would remove for the outputs ends there
+	covered := outputs[len(outputs)-1].next // after a crash, OpenLog removes the inputs below this offset
 	for _, s := range inputs {
 		for _, suffix := range logfile.SegmentSuffixes[:3] {
-			away(s.name(suffix))
+			files.rename(s.name(suffix))
 		}
 		stays := slices.ContainsFunc(outputs, func(o *CleanedSegment) bool { return o.s.base == s.base })
 		if !stays && l.producers.ForgetSnapshot(s.base) {
-			away(logfile.Name(s.base, logfile.SnapshotSuffix))
+			files.rename(logfile.Name(s.base, logfile.SnapshotSuffix))
 		}
-		if s.base >= covered && errs == nil {
-			errs = l.at.Sync()
+		if s.base >= covered && files.err == nil {
+			files.err = l.dir.Sync()
 		}
-		if errs != nil {
-			return names, errs
+		if files.err != nil {
+			return files.names, files.err
 		}
 	}
-	return names, nil
+	return files.names, nil
 }

@@ -7,18 +7,18 @@ import (
 	"fmt"
 )
 
-// reservedIDs is how many of the smallest ids have a meaning of their own, or may get one: no random id is among them.
+// reservedIDs is how many of the lowest ids Kafka reserves. No random id is among them.
 const reservedIDs = 100
 
 func (id TopicID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// ParseTopicID reads an id's text.
+// ParseTopicID parses the text form of an id.
 func ParseTopicID(s string) (TopicID, error) {
 	var id TopicID
 	if len(s) != base64.RawURLEncoding.EncodedLen(len(id)) {
 		return TopicID{}, fmt.Errorf("id %.40q has %d characters, want 22", s, len(s))
 	}
-	// Not strict: Java's decoder, too, passes over the last character's four spare bits.
+	// Like Java's decoder, this ignores the four spare bits of the last character.
 	n, err := base64.RawURLEncoding.Decode(id[:], []byte(s))
 	if err == nil && n != len(id) { // the decoder skips line ends
 		err = errors.New("the id contains a line break")
@@ -29,7 +29,8 @@ func ParseTopicID(s string) (TopicID, error) {
 	return id, nil
 }
 
-// RandomID draws an id for a topic or a directory: a version 4 uuid, whose text never begins with a dash, lest a tool take it for an option.
+// RandomID returns a version 4 UUID for a topic or a directory. Its text never begins with a dash, which a tool would
+// take for an option.
 func RandomID() TopicID {
 	for {
 		var id TopicID
@@ -42,7 +43,7 @@ func RandomID() TopicID {
 	}
 }
 
-// Reserved tells whether id is one of those that Kafka keeps for itself.
+// Reserved reports whether Kafka reserves the id.
 func (id TopicID) Reserved() bool {
 	for _, b := range id[:15] {
 		if b != 0 {

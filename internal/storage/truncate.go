@@ -10,10 +10,10 @@ import (
 	"github.com/quire-log/quire/internal/storage/index"
 )
 
-// Truncate durably removes the records at and above offset. A batch that spans offset is removed whole, and the log then ends
-// at that batch's base offset: read EndOffset afterwards. At or beyond the end only epochs are cut. Below the log start
-// offset, the log is emptied and starts at offset. Regions that reach into the removed bytes fail with vfs.ErrTruncated.
-// A crash leaves a prefix of the old log.
+// Truncate durably removes the records at and above offset. A batch that spans offset is removed whole, and the log
+// then ends at that batch's base offset: read EndOffset afterwards. At or beyond the end, only the leader epoch cache
+// is truncated. Below the log start offset, the log is emptied and starts at offset. Regions that reach into the
+// removed bytes fail with vfs.ErrTruncated. A crash leaves a prefix of the old log.
 func (l *Log) Truncate(offset Offset) error {
 	l.mu.Lock()
 	defer l.unlock()
@@ -21,8 +21,8 @@ func (l *Log) Truncate(offset Offset) error {
 		return err
 	}
 	if offset >= l.EndOffset() {
-		l.epochs.cutEnd(l.EndOffset())
-		if err := l.epochs.saveIfRoom(math.MaxInt64); err != nil {
+		l.epochs.truncateFromEnd(l.EndOffset())
+		if err := l.epochs.saveUnlessFull(math.MaxInt64); err != nil {
 			return l.diskError(err)
 		}
 		return nil
@@ -31,7 +31,8 @@ func (l *Log) Truncate(offset Offset) error {
 		return l.restartAt(offset, fmt.Sprintf("truncated to %d, below its start %d", offset, l.StartOffset()))
 	}
 	if offset < l.FirstBaseOffset() && l.Tiered() {
-		return l.restartWith(RemoteStart{LogStart: l.StartOffset(), LocalStart: offset, Epochs: l.epochs.list()}, "truncated below its local segments")
+		start := RemoteStart{LogStart: l.StartOffset(), LocalStart: offset, Epochs: l.epochs.list()}
+		return l.restartWith(start, "truncated below its local segments")
 	}
 	offset, err := l.batchBoundary(offset)
 	if err != nil {
@@ -50,8 +51,8 @@ func (l *Log) Truncate(offset Offset) error {
 	if err := l.cutSegments(offset); err != nil {
 		return l.fail(err)
 	}
-	l.epochs.cutEnd(offset)
-	if err := l.epochs.saveIfRoom(math.MaxInt64); err != nil {
+	l.epochs.truncateFromEnd(offset)
+	if err := l.epochs.saveUnlessFull(math.MaxInt64); err != nil {
 		return l.diskError(err)
 	}
 	if err := l.rewindProducers(offset); err != nil {
@@ -82,14 +83,14 @@ func (l *Log) discardTail(gone []*Segment) error {
 		if err := l.discard(gone[i : i+1]); err != nil {
 			return err
 		}
-		if err := l.at.Sync(); err != nil {
+		if err := l.dir.Sync(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// cutSegments removes what reaches offset from the files, and publishes the new end. mu is held.
+// cutSegments removes the batches from offset on from the files, and publishes the new end offset. mu is held.
 func (l *Log) cutSegments(offset Offset) error {
 	segs := l.list()
 	n := SegmentAt(segs, offset) + 1
@@ -122,11 +123,11 @@ func (l *Log) cutSegments(offset Offset) error {
 	if err := l.discardTail(gone); err != nil {
 		return err
 	}
-	// A snapshot that came back after a crash would describe records that others have replaced.
+	// A snapshot that came back after a crash would describe records that were replaced since.
 	if err := l.producers.RemoveSnapshots(func(o Offset) bool { return o > offset }); err != nil {
 		return err
 	}
-	if err := l.at.Sync(); err != nil {
+	if err := l.dir.Sync(); err != nil {
 		return err
 	}
 	if err := f.Truncate(size); err != nil {
@@ -143,18 +144,18 @@ func (l *Log) cutSegments(offset Offset) error {
 		txns = slices.Clip(txns[:i])
 		s.setAborted(txns)
 		s.txnsUnsaved = true
-		if err := index.RewriteTxns(l.at, s.base, txns); err != nil && !vfs.Exhausted(err) {
+		if err := index.RewriteTxns(l.dir, s.base, txns); err != nil && !vfs.Exhausted(err) {
 			return err
 		}
 	}
-	if err := s.largestAgain(x, size); err != nil {
+	if err := s.recomputeLargest(x, size); err != nil {
 		return err
 	}
-	l.becomeActive(activeSegment{seg: s, file: f, indexes: x, named: true})
+	l.becomeActive(activeSegment{seg: s, file: f, indexes: x, nameSynced: true})
 	return nil
 }
 
-// rewindProducers makes the producers' state that of a log that ends at end. mu is held.
+// rewindProducers rebuilds the producer state for a log that ends at end. mu is held.
 func (l *Log) rewindProducers(end Offset) error {
 	ps := l.producers
 	if _, err := ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff()); err != nil {
@@ -192,7 +193,7 @@ func (l *Log) cutFile(s *Segment, offset Offset) error {
 	return cutDurably(f, b.Pos)
 }
 
-// restartAt is TruncateFullyAndStartAt with mu held. When it fails, so has the log.
+// restartAt is TruncateFullyAndStartAt with mu held. An I/O error fails the log.
 func (l *Log) restartAt(offset Offset, cause string) error {
 	return l.restartWith(RemoteStart{LogStart: offset, LocalStart: offset}, cause)
 }
@@ -200,8 +201,8 @@ func (l *Log) restartAt(offset Offset, cause string) error {
 // restartWith is restartAt for a log that may keep earlier records in remote storage.
 func (l *Log) restartWith(s RemoteStart, cause string) error { return l.restartAfter(0, s, cause) }
 
-// restartAfter is restartWith, but the n oldest segments go only once the new one is durable. A crash in between then
-// leaves a log that knows where it ended. Those segments must begin below the log start offset.
+// restartAfter is restartWith, but the n oldest segments are deleted only once the new one is durable. A crash in
+// between then leaves a log that knows where it ended. Those segments must begin below the log start offset.
 func (l *Log) restartAfter(n int, s RemoteStart, cause string) error {
 	offset := s.LocalStart
 	l.event("truncate", offset, "emptied, to start at %d: %s", offset, cause)
@@ -221,7 +222,7 @@ func (l *Log) restartAfter(n int, s RemoteStart, cause string) error {
 		history = s.Epochs.Below(offset)
 	}
 	l.epochs.entries.Store(&history)
-	l.epochs.cutStart(s.LogStart)
+	l.epochs.truncateFromStart(s.LogStart)
 	l.producers.Reset(offset)
 	// No local batch can restore these after a crash, so they precede the segment.
 	if err == nil && len(history) > 0 {
@@ -238,11 +239,12 @@ func (l *Log) restartAfter(n int, s RemoteStart, cause string) error {
 		return l.fail(err)
 	}
 	l.becomeActive(next)
-	if err := l.at.Sync(); err != nil {
+	if err := l.dir.Sync(); err != nil {
 		next.seg.retire()
 		return l.fail(err)
 	}
-	// A reader that sees the new list and an old end or start finds nothing, or is out of range: both are true soon.
+	// A reader that sees the new list with an old start or end offset gets an empty or out-of-range result. Both are
+	// correct a moment later.
 	l.end.Store(int64(offset))
 	l.start.Store(int64(s.LogStart))
 	l.synced = offset
@@ -253,7 +255,7 @@ func (l *Log) restartAfter(n int, s RemoteStart, cause string) error {
 			return l.fail(err)
 		}
 	}
-	if err := l.epochs.saveIfRoom(math.MaxInt64); err != nil {
+	if err := l.epochs.saveUnlessFull(math.MaxInt64); err != nil {
 		return l.diskError(err)
 	}
 	return nil

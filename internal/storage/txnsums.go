@@ -5,7 +5,6 @@ import (
 	"errors"
 	"hash/crc32"
 	"io/fs"
-	"os"
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -15,9 +14,9 @@ import (
 	"github.com/quire-log/quire/internal/storage/producer"
 )
 
-// A .txnindex has no checksum, and a missing one looks like a segment without aborts. So a log with transactions writes the
-// file logfile.TxnChecksums at each roll and close: a txnChecksum for each segment with aborts, big-endian, then a CRC-32 of
-// them all. The file only spares the next start a scan of the batch headers, so it is not fsynced.
+// A .txnindex has no checksum, and a missing one looks like a segment without aborts. So a log with transactions writes
+// the file logfile.TxnChecksums at each roll and close: a txnChecksum for each segment with aborts, big-endian, then a
+// CRC-32 of them all. The file only spares the next start a scan of the batch headers, so it is not fsynced.
 type txnChecksum struct {
 	Base Offset
 	Size int64 // of the .log file; at another size the checksum is out of date
@@ -30,7 +29,8 @@ func (s *Segment) txnChecksum() txnChecksum {
 
 // hasTransactions reports whether the log is known to hold transaction markers. mu is held.
 func (l *Log) hasTransactions() bool {
-	return l.anyAborted.Load() || slices.ContainsFunc(l.producers.All(), func(p ProducerInfo) bool { return p.CoordinatorEpoch >= 0 })
+	hasMarker := func(p ProducerInfo) bool { return p.CoordinatorEpoch >= 0 }
+	return l.anyAborted.Load() || slices.ContainsFunc(l.producers.All(), hasMarker)
 }
 
 // saveTxnChecksums records the transaction indexes as correct, if there is space and a descriptor. mu is held.
@@ -48,9 +48,10 @@ func (l *Log) saveTxnChecksums() error {
 	if err != nil {
 		return err
 	}
-	f, err := l.at.FS.OpenFile(l.at.Path(logfile.TxnChecksums), logfile.CreateFlags|os.O_TRUNC, 0o644)
+	f, err := l.dir.Create(logfile.TxnChecksums)
 	if err == nil {
-		_, err = f.WriteAt(binary.BigEndian.AppendUint32(b, ^crc32.ChecksumIEEE(b)), 0) // inverted, so that zeros are invalid
+		// The CRC is inverted, so that a file of zeros is invalid.
+		_, err = f.WriteAt(binary.BigEndian.AppendUint32(b, ^crc32.ChecksumIEEE(b)), 0)
 		err = errors.Join(err, f.Close())
 	}
 	if vfs.Exhausted(err) {
@@ -80,14 +81,14 @@ func txnChecksumsMatch(b []byte, segs []*Segment) bool {
 	return true
 }
 
-// checkTxnIndexes rebuilds the transaction indexes that disagree with the batches, unless the checksums vouch for them.
-// It never changes a .log file.
-func (op *opening) checkTxnIndexes() error {
-	if !op.list.txnChecksums && !op.hasTransactions() {
+// checkTxnIndexes rebuilds the transaction indexes that disagree with the batches, unless their checksums match. It
+// never changes a .log file.
+func (op *loader) checkTxnIndexes() error {
+	if !op.files.txnChecksums && !op.hasTransactions() {
 		return nil
 	}
 	segs := op.segments.Load()
-	b, err := vfs.ReadFile(op.at.FS, op.at.Path(logfile.TxnChecksums))
+	b, err := vfs.ReadFile(op.dir.FS, op.dir.Path(logfile.TxnChecksums))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -92,7 +92,7 @@ func (h Locked) RaiseStart(start Offset, cause string) error { return h.log.rais
 
 // ProducerSnapshot returns the content of the producer snapshot at an offset, or nothing if the log has none there.
 func (h Locked) ProducerSnapshot(offset Offset) ([]byte, error) {
-	b, err := vfs.ReadFile(h.log.at.FS, h.log.at.Path(logfile.Name(offset, logfile.SnapshotSuffix)))
+	b, err := vfs.ReadFile(h.log.dir.FS, h.log.dir.Path(logfile.Name(offset, logfile.SnapshotSuffix)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -37,12 +37,12 @@ const scrubChunk = 256 << 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Verify reads every batch of a log and returns the damage it finds, in offset order. It checks the CRC and the header fields outside
-// it: length, magic, base offset and leader epoch. An unreadable sector (EIO) is damage too. A base offset that moved within
-// a gap left by compaction cannot be detected.
+// Verify reads every batch of a log and returns the damage it finds, in offset order. It checks the CRC and the header
+// fields outside it: length, magic, base offset and leader epoch. An unreadable sector (EIO) is damage too. A base
+// offset that moved within a gap left by compaction cannot be detected.
 //
-// throttle, if not nil, is called before each read; its error ends the scrub. Appends and reads continue meanwhile. A segment
-// that is deleted, compacted or truncated during its turn is skipped.
+// throttle, if not nil, is called before each read; its error ends the scrub. Appends and reads continue meanwhile. A
+// segment that is deleted, compacted or truncated during its turn is skipped.
 func Verify(ctx context.Context, l *storage.Log, throttle func(bytes int) error) ([]CorruptRange, error) {
 	var all []CorruptRange
 	epochsErr := l.CheckEpochs() // otherwise a wrong cache would make sound batches look corrupt
@@ -74,7 +74,9 @@ type verifier struct {
 	err    error  // ends the scrub, and is no damage
 }
 
-func verifySegment(ctx context.Context, l *storage.Log, s *storage.Segment, throttle func(int) error) ([]CorruptRange, error) {
+func verifySegment(
+	ctx context.Context, l *storage.Log, s *storage.Segment, throttle func(int) error,
+) ([]CorruptRange, error) {
 	view, err := l.View()
 	if err != nil {
 		return nil, err
@@ -124,14 +126,15 @@ func (c *verifier) run() (all []CorruptRange) {
 	return all
 }
 
-// resume finds a trustworthy batch after the damaged one at pos: by that one's size, or else by the index. It never searches
-// the bytes, because a record's value may look like a batch.
+// resume finds a trustworthy batch after the damaged one at pos: by that one's size, or else by the index. It never
+// searches the bytes, because a record's value may look like a batch.
 func (c *verifier) resume(pos, size int64, from storage.Offset) (int64, storage.Offset) {
 	if size > 0 && pos+size < c.size {
 		b, fault := c.check(pos + size)
 		damaged, err := c.read(pos, min(size, record.HeaderSize))
 		if fault == nil && err == nil && size >= record.HeaderSize {
-			if next := from + storage.Offset(record.Batch(damaged).LastOffsetDelta()) + 1; b.First > from && b.First == next {
+			next := from + storage.Offset(record.Batch(damaged).LastOffsetDelta()) + 1
+			if b.First > from && b.First == next {
 				return b.Pos, b.First
 			}
 		}
@@ -215,7 +218,8 @@ func (c *verifier) read(pos, n int64) ([]byte, error) {
 	return c.window[pos-c.at:][:n], nil
 }
 
-// checkEpoch compares a batch's leader epoch with the leader epoch cache. Converted messages of magic 0 and 1 have epoch -1.
+// checkEpoch compares a batch's leader epoch with the leader epoch cache. Converted messages of magic 0 and 1 have
+// epoch -1.
 func checkEpoch(l *storage.Log, e record.Entry) error {
 	if got, want := e.LeaderEpoch(), l.EpochAt(e.LastOffset()); got != want && got != -1 && want != -1 {
 		return fmt.Errorf("leader epoch %d at offset %d, want %d", got, e.BaseOffset(), want)

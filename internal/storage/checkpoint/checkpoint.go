@@ -13,25 +13,25 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
-// A checkpoint file is text, its lines ended by a newline, its words parted by a blank:
+// A checkpoint file is text. Each line ends with a newline, and spaces separate its fields:
 //
 //	0                the version
 //	2                how many entries follow
 //	orders 0 1500    an entry: topic, partition, offset; in leader-epoch-checkpoint epoch, start offset
 //	orders 1 1498
 //
-// A file of 0 bytes, or of the version alone, has no entries. Topic names hold no blanks. The order of entries is nobody's concern
-// in the offset files and ascending in the epochs'; ours are sorted, so that the same content is the same bytes.
+// An empty file, or one with only the version, has no entries. Topic names contain no spaces. Epoch entries are
+// ascending. Offset entries may be in any order; Quire sorts them, so that the same entries give the same bytes.
 const (
-	RecoveryPointFile   = "recovery-point-offset-checkpoint" // what is fsynced
+	RecoveryPointFile   = "recovery-point-offset-checkpoint" // how far each log is fsynced
 	LogStartFile        = "log-start-offset-checkpoint"      // only where the log starts inside its first segment
 	HighWatermarkFile   = "replication-offset-checkpoint"
-	CleanerFile         = "cleaner-offset-checkpoint" // where compaction goes on
+	CleanerFile         = "cleaner-offset-checkpoint" // each log's first dirty offset
 	checkpointVersion   = "0"
 	checkpointLineBytes = 1024 // more than a line can need: a name is at most 249 bytes
 )
 
-// A Error reports a checkpoint file that cannot have been written whole by a broker.
+// An Error reports a malformed checkpoint file.
 type Error struct {
 	File string // its path
 	Line int    // from 1
@@ -49,8 +49,8 @@ type EpochEntry struct {
 	StartOffset Offset
 }
 
-// ReadEpochs reads a leader-epoch-checkpoint. Whether epochs and offsets rise is for the caller to judge. Errors are a
-// *Error, or the file system's, fs.ErrNotExist among them.
+// ReadEpochs reads a leader-epoch-checkpoint. The caller checks that epochs and offsets increase. It returns an *Error
+// or an error of the file system, such as fs.ErrNotExist.
 func ReadEpochs(fsys vfs.FS, name string) ([]EpochEntry, error) {
 	var entries []EpochEntry
 	err := readCheckpoint(fsys, name, 2, func(words []string) error {
@@ -136,7 +136,8 @@ func appendCheckpointHead(b []byte, entries int) []byte {
 	return append(b, '\n')
 }
 
-// readCheckpoint hands the words of each entry to each, which must not keep the slice. The count that the file claims is compared, not trusted.
+// readCheckpoint calls each with the fields of every entry; each must not keep the slice. The entry count in the file
+// is verified, and never used to allocate.
 func readCheckpoint(fsys vfs.FS, name string, words int, each func(words []string) error) error {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
@@ -154,7 +155,7 @@ func readCheckpoint(fsys vfs.FS, name string, words int, each func(words []strin
 	return &Error{File: name, Line: line, Err: err}
 }
 
-// A readError is the file system's, not the content's.
+// A readError is an error of the file system, as opposed to malformed content.
 type readError struct{ err error }
 
 func (e *readError) Error() string { return e.err.Error() }

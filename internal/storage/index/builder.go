@@ -1,10 +1,6 @@
 package index
 
-import (
-	"os"
-
-	"github.com/quire-log/quire/internal/storage/logfile"
-)
+import "github.com/quire-log/quire/internal/storage/logfile"
 
 // A Builder makes a segment's indexes from its batches, by the same rules as an append.
 type Builder struct {
@@ -16,7 +12,7 @@ type Builder struct {
 // NewBuilder starts empty indexes. bytesMax is segment.index.bytes and interval is index.interval.bytes.
 func NewBuilder(dir *logfile.Dir, base Offset, bytesMax, interval int32) *Builder {
 	b := &Builder{set: newSet(dir, base, bytesMax), interval: int64(interval), largest: TimeEntry{-1, base}}
-	b.set.offsets.touched, b.set.times.touched = true, true
+	b.set.offsets.dirty, b.set.times.dirty = true, true
 	return b
 }
 
@@ -24,7 +20,7 @@ func NewBuilder(dir *logfile.Dir, base Offset, bytesMax, interval int32) *Builde
 // while the caller renames them.
 func (b *Builder) Stage(suffix string) error {
 	return b.set.each(func(x *indexFile) (err error) {
-		x.file, err = x.at.FS.OpenFile(x.at.Path(x.name+suffix), logfile.CreateFlags|os.O_TRUNC, 0o644)
+		x.file, err = x.dir.Create(x.name + suffix)
 		return err
 	})
 }

@@ -6,7 +6,7 @@ import (
 
 // An OffsetEntry is an entry of an .index file.
 type OffsetEntry struct {
-	Offset Offset // the last of the batch
+	Offset Offset // the batch's last offset
 	Pos    int32  // where the batch begins
 }
 
@@ -16,12 +16,12 @@ type TimeEntry struct {
 	Offset    Offset
 }
 
-// ParseOffsetEntry reads the entry that b, of at least OffsetEntrySize bytes, begins with; base is its segment's base offset.
+// ParseOffsetEntry parses the first OffsetEntrySize bytes of b. base is the segment's base offset.
 func ParseOffsetEntry(b []byte, base Offset) OffsetEntry {
 	return OffsetEntry{base + Offset(int32(binary.BigEndian.Uint32(b))), int32(binary.BigEndian.Uint32(b[4:]))}
 }
 
-// ParseTimeEntry reads the entry that b, of at least TimeEntrySize bytes, begins with; base is its segment's base offset.
+// ParseTimeEntry parses the first TimeEntrySize bytes of b. base is the segment's base offset.
 func ParseTimeEntry(b []byte, base Offset) TimeEntry {
 	return TimeEntry{int64(binary.BigEndian.Uint64(b)), base + Offset(int32(binary.BigEndian.Uint32(b[8:])))}
 }
@@ -33,7 +33,7 @@ type TxnEntry struct {
 	FirstOffset, LastOffset, LastStableOffset Offset
 }
 
-// ParseTxnEntry reads the entry that b, of at least TxnEntrySize bytes, begins with. Its version is not looked at.
+// ParseTxnEntry parses the first TxnEntrySize bytes of b. It does not check the version.
 func ParseTxnEntry(b []byte) TxnEntry {
 	return TxnEntry{
 		Version:          int16(binary.BigEndian.Uint16(b)),

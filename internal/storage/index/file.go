@@ -14,23 +14,23 @@ import (
 // An offset index entry is 8 bytes, big-endian; a time index entry 12:
 //
 //	0         4         8
-//	+---------+---------+             delta  the last offset of a batch, less the segment's base offset
+//	+---------+---------+             delta  the last offset of a batch, minus the segment's base offset
 //	|  delta  |   pos   |             pos    where that batch begins in the .log file
 //	+---------+---------+
 //
 //	0                   8        12
-//	+-------------------+---------+   time   no record up to delta has a greater one (ms)
-//	|       time        |  delta  |   delta  the last offset of the batch that has it, less the segment's base offset
+//	+-------------------+---------+   time   the largest timestamp up to delta, in ms
+//	|       time        |  delta  |   delta  the last offset of the batch that has it, minus the segment's base offset
 //	+-------------------+---------+
 //
-// Both fields of both rise strictly from entry to entry. The file of an active segment is as long as segment.index.bytes
-// allows, the rest being zeros (holes); that of a closed one ends with its last entry.
+// In both indexes, both fields increase strictly. An active segment's file is sparse and as long as segment.index.bytes
+// allows. A closed segment's file ends with its last entry.
 const (
 	OffsetEntrySize = 8
 	TimeEntrySize   = 12
 	entrySizeMax    = TimeEntrySize
 
-	// indexPageSize is read for a lookup: of each page, only the first entry stays in memory.
+	// indexPageSize is the read size of a lookup. Only the first entry of each page stays in memory.
 	indexPageSize = 4096
 )
 
@@ -42,41 +42,41 @@ func appendTimeEntry(dst []byte, ms int64, delta int32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(dst, uint64(ms)), uint32(delta))
 }
 
-// An entry is one of either index; a is its first field, b its second.
-type entry struct{ a, b int64 }
+// An entry is the two fields of an offset or time index entry.
+type entry struct{ key, value int64 }
 
 // A field of an entry to search by.
 type field int
 
 const (
-	byA field = iota
-	byB
+	byKey field = iota
+	byValue
 )
 
-// An indexFile keeps the entries of one .index or .timeindex file: the first of each page, and those at the end that no page
-// on disk holds yet. A closed segment's is read once, when it is first wanted, and opened again for each lookup.
+// An indexFile is one .index or .timeindex file. Memory holds the first entry of each page, and the entries after the
+// last page on disk. A closed segment's file is loaded on first use, and reopened for each lookup.
 //
-//	firsts  |p0|p1|p2|      one entry of each page of the first `paged` entries, whose pages are on disk
-//	tail             |....| entries after these; `written` of all are on disk
+//	pageHeads  |p0|p1|p2|       the first entry of each page on disk; those pages hold `paged` entries
+//	tail                |....|  the later entries; the first `written` of all entries are on disk
 type indexFile struct {
-	at        *logfile.Dir
+	dir       *logfile.Dir
 	name      string
 	entrySize int
 	max       int // entries that fit segment.index.bytes
 
-	// mu guards the fields below, and is held over reads and writes of the file. Nothing is locked under it.
-	mu      lock.Mutex
-	file    vfs.File // open while the segment is active and entries were written
-	touched bool     // the file on disk may be longer than its entries, or not synced
-	firsts  []byte
-	paged   int
-	tail    []byte
-	written int
-	last    entry // the last entry; only when count() > 0
+	// mu guards the fields below, and is held over reads and writes of the file. It is a leaf.
+	mu        lock.Mutex
+	file      vfs.File // open while the segment is active and entries were written
+	dirty     bool     // the file on disk may be longer than its entries, or not synced
+	pageHeads []byte
+	paged     int
+	tail      []byte
+	written   int
+	last      entry // the last entry; only when count() > 0
 }
 
-func newIndexFile(at *logfile.Dir, name string, entrySize int, bytesMax int32) *indexFile {
-	return &indexFile{at: at, name: name, entrySize: entrySize, max: int(bytesMax) / entrySize}
+func newIndexFile(dir *logfile.Dir, name string, entrySize int, bytesMax int32) *indexFile {
+	return &indexFile{dir: dir, name: name, entrySize: entrySize, max: int(bytesMax) / entrySize}
 }
 
 func (x *indexFile) perPage() int { return indexPageSize / x.entrySize }
@@ -89,7 +89,7 @@ func (x *indexFile) decode(e []byte) entry {
 	return entry{int64(int32(binary.BigEndian.Uint32(e))), int64(int32(binary.BigEndian.Uint32(e[4:])))}
 }
 
-// full tells whether only `reserve` more entries fit.
+// full reports whether at most reserve more entries fit.
 func (x *indexFile) full(reserve int) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -103,42 +103,42 @@ func (x *indexFile) lastEntry() (entry, bool) {
 	return x.last, x.count() > 0
 }
 
-// create makes the file of a new active segment, of its full length, or cuts one that is there to nothing and lengthens it.
+// create creates or empties the file of a new active segment, and extends it to its full length.
 func (x *indexFile) create() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	f, err := x.at.FS.OpenFile(x.at.Path(x.name), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := x.dir.Create(x.name)
 	if err != nil {
 		return err
 	}
-	x.touched = true
+	x.dirty = true
 	return errors.Join(f.Truncate(int64(x.max*x.entrySize)), f.Close())
 }
 
-// add appends an entry to memory, and a page to the file when one is full. A page that cannot be written stays in memory
-// and is tried again with the next: an index is a hint (I4), and no append fails for it.
+// add appends an entry in memory, and writes each full page. A page that cannot be written stays in memory and is
+// retried with the next entry. An index can be rebuilt, so no append fails because of it (I2).
 func (x *indexFile) add(e []byte) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.tail = append(x.tail, e...)
-	x.last, x.touched = x.decode(e), true
+	x.last, x.dirty = x.decode(e), true
 	if len(x.tail) >= x.perPage()*x.entrySize {
 		_ = x.write() // finish writes the page again and reports the error
 	}
 }
 
-// write brings all entries to the file, and gives whole pages out of memory. mu is held.
+// write writes all entries to the file, and drops the full pages from memory. mu is held.
 func (x *indexFile) write() error {
 	total := x.count()
 	if x.written < total {
 		if x.file == nil {
-			f, err := x.at.FS.OpenFile(x.at.Path(x.name), os.O_RDWR|os.O_CREATE, 0o644)
+			f, err := x.dir.FS.OpenFile(x.dir.Path(x.name), os.O_RDWR|os.O_CREATE, 0o644)
 			if err != nil {
 				return err
 			}
 			x.file = f
 		}
-		x.touched = true
+		x.dirty = true
 		if _, err := x.file.WriteAt(x.tail[(x.written-x.paged)*x.entrySize:], int64(x.written*x.entrySize)); err != nil {
 			return err
 		}
@@ -146,26 +146,26 @@ func (x *indexFile) write() error {
 	}
 	page := x.perPage() * x.entrySize
 	for len(x.tail) >= page {
-		x.firsts = append(x.firsts, x.tail[:x.entrySize]...)
+		x.pageHeads = append(x.pageHeads, x.tail[:x.entrySize]...)
 		x.paged += x.perPage()
 		x.tail = append(x.tail[:0], x.tail[page:]...)
 	}
 	return nil
 }
 
-// finish brings every entry to the file, cuts the file after the last, and closes it; with sync, durably. Lookups go on.
-// An empty file is not worth an fsync: should its cut be lost, the zeros are noticed as damage.
+// finish writes all entries, trims the file and closes it; with sync, durably. Lookups still work. An empty index needs
+// no fsync: if a crash undoes the trim, load rejects the zeros.
 func (x *indexFile) finish(sync bool) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !x.touched {
+	if !x.dirty {
 		return nil
 	}
 	if err := x.write(); err != nil {
 		return err
 	}
 	if x.file == nil {
-		f, err := x.at.FS.OpenFile(x.at.Path(x.name), os.O_RDWR|os.O_CREATE, 0o644)
+		f, err := x.dir.FS.OpenFile(x.dir.Path(x.name), os.O_RDWR|os.O_CREATE, 0o644)
 		if err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ func (x *indexFile) finish(sync bool) error {
 	err := x.file.Truncate(int64(x.count() * x.entrySize))
 	if sync && err == nil && x.count() > 0 {
 		if err = x.file.Sync(); err == nil {
-			x.touched = false
+			x.dirty = false
 		}
 	}
 	err = errors.Join(err, x.file.Close())
@@ -186,16 +186,16 @@ func (x *indexFile) finish(sync bool) error {
 func (x *indexFile) sync() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !x.touched || x.count() == 0 {
+	if !x.dirty || x.count() == 0 {
 		return nil
 	}
-	f, err := x.at.FS.OpenFile(x.at.Path(x.name), os.O_RDWR, 0)
+	f, err := x.dir.FS.OpenFile(x.dir.Path(x.name), os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
 	err = errors.Join(f.Sync(), f.Close())
 	if err == nil {
-		x.touched = false
+		x.dirty = false
 	}
 	return err
 }
@@ -207,14 +207,14 @@ func (x *indexFile) reset(bytesMax int32) error {
 		_ = x.file.Close()
 		x.file = nil
 	}
-	x.firsts, x.paged, x.tail, x.written, x.last = nil, 0, nil, 0, entry{}
+	x.pageHeads, x.paged, x.tail, x.written, x.last = nil, 0, nil, 0, entry{}
 	x.max = int(bytesMax) / x.entrySize
 	x.mu.Unlock()
 	return x.create()
 }
 
-// drop closes the file and forgets all, as for a failed or deleted log.
-func (x *indexFile) drop() {
+// close closes the file without writing, as for a failed or deleted log.
+func (x *indexFile) close() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.file != nil {
@@ -223,12 +223,12 @@ func (x *indexFile) drop() {
 	}
 }
 
-// load reads the file and checks every entry: both fields rise, none is negative, and a and b stay below their limits.
-// The zeros of a file that was never cut are damage, too. Damage is what NeedsRebuild says; other errors are the disk's.
-func (x *indexFile) load(limitA, limitB int64) error {
+// load reads the file and checks every entry: both fields increase, none is negative, and each is below its limit. The
+// zeros of an untrimmed file fail that check too. logfile.NeedsRebuild tells such damage from an error of the disk.
+func (x *indexFile) load(keyLimit, valueLimit int64) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	f, err := x.at.FS.OpenFile(x.at.Path(x.name), os.O_RDONLY, 0)
+	f, err := x.dir.FS.OpenFile(x.dir.Path(x.name), os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func (x *indexFile) load(limitA, limitB int64) error {
 	if size%int64(x.entrySize) != 0 {
 		return logfile.Malformed("%d bytes are not a whole number of entries", size)
 	}
-	x.firsts, x.paged, x.tail, x.written = nil, 0, nil, 0
+	x.pageHeads, x.paged, x.tail, x.written = nil, 0, nil, 0
 	buf := logfile.GetBuffer(logfile.ScanChunk)
 	defer logfile.PutBuffer(buf)
 	chunk := (*buf)[:len(*buf)/(x.perPage()*x.entrySize)*(x.perPage()*x.entrySize)] // whole pages
@@ -253,11 +253,11 @@ func (x *indexFile) load(limitA, limitB int64) error {
 		}
 		for at := 0; at < len(got); at += x.entrySize {
 			e := x.decode(got[at:])
-			if e.a <= prev.a || e.b <= prev.b || e.a >= limitA || e.b >= limitB {
-				return logfile.Malformed("entry %d is (%d, %d) after (%d, %d)", n, e.a, e.b, prev.a, prev.b)
+			if e.key <= prev.key || e.value <= prev.value || e.key >= keyLimit || e.value >= valueLimit {
+				return logfile.Malformed("entry %d is (%d, %d) after (%d, %d)", n, e.key, e.value, prev.key, prev.value)
 			}
 			if n%x.perPage() == 0 {
-				x.firsts = append(x.firsts, got[at:at+x.entrySize]...)
+				x.pageHeads = append(x.pageHeads, got[at:at+x.entrySize]...)
 			}
 			prev = e
 			n++
@@ -268,8 +268,8 @@ func (x *indexFile) load(limitA, limitB int64) error {
 	return nil
 }
 
-// growable prepares a loaded index for more entries: its last page comes back to memory.
-func (x *indexFile) growable() error {
+// prepareAppend prepares a loaded index for more entries: it reads the last page into memory.
+func (x *indexFile) prepareAppend() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.cut(x.count())
@@ -287,10 +287,10 @@ func (x *indexFile) cut(n int) error {
 				return err
 			}
 		}
-		x.tail, x.paged, x.firsts = tail, from, x.firsts[:pages*x.entrySize]
+		x.tail, x.paged, x.pageHeads = tail, from, x.pageHeads[:pages*x.entrySize]
 	}
 	if n < x.written {
-		x.written, x.touched = n, true
+		x.written, x.dirty = n, true
 	}
 	switch {
 	case len(x.tail) > 0:
@@ -311,28 +311,28 @@ func (x *indexFile) cut(n int) error {
 func (x *indexFile) cutFrom(f field, v int64) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	n, _, _, err := x.split(f, v-1)
+	n, _, _, err := x.floorLocked(f, v-1)
 	if err != nil {
 		return err
 	}
 	return x.cut(n)
 }
 
-// floor returns the last entry whose field f is not above v, and the one after it; n entries are not above v.
-// The file is read for at most one page.
+// floor returns the last entry whose field f is at most v, the entry after it, and the number n of entries up to v. It
+// reads at most one page.
 func (x *indexFile) floor(f field, v int64) (n int, last, next entry, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.split(f, v)
+	return x.floorLocked(f, v)
 }
 
-// split is floor with mu held.
-func (x *indexFile) split(f field, v int64) (n int, last, next entry, err error) {
+// floorLocked is floor with mu held.
+func (x *indexFile) floorLocked(f field, v int64) (n int, last, next entry, err error) {
 	return x.search(func(e entry) bool {
-		if f == byA {
-			return e.a > v
+		if f == byKey {
+			return e.key > v
 		}
-		return e.b > v
+		return e.value > v
 	})
 }
 
@@ -351,11 +351,11 @@ func (x *indexFile) search(isAbove func(entry) bool) (n int, last, next entry, e
 		}
 		return x.paged + i, last, next, nil
 	}
-	pages := len(x.firsts) / x.entrySize
-	p := sort.Search(pages, func(i int) bool { return above(x.firsts, i) })
+	pages := len(x.pageHeads) / x.entrySize
+	p := sort.Search(pages, func(i int) bool { return above(x.pageHeads, i) })
 	if p == 0 {
 		if pages > 0 {
-			next = pick(x.firsts, 0)
+			next = pick(x.pageHeads, 0)
 		}
 		return 0, last, next, nil
 	}
@@ -369,7 +369,7 @@ func (x *indexFile) search(isAbove func(entry) bool) (n int, last, next entry, e
 		return 0, last, next, err
 	}
 	i := sort.Search(inPage, func(i int) bool { return above(page, i) })
-	if i == 0 { // the file has changed under us
+	if i == 0 { // the file changed after it was loaded
 		return 0, last, next, logfile.Malformed("page %d no longer begins with the entry it began with", p)
 	}
 	last = pick(page, i-1)
@@ -377,7 +377,7 @@ func (x *indexFile) search(isAbove func(entry) bool) (n int, last, next entry, e
 	case i < inPage:
 		next = pick(page, i)
 	case p+1 < pages:
-		next = pick(x.firsts, p+1)
+		next = pick(x.pageHeads, p+1)
 	case inTail > 0:
 		next = pick(x.tail, 0)
 	}
@@ -389,7 +389,7 @@ func (x *indexFile) readAt(b []byte, pos int64) error {
 	if x.file != nil {
 		return logfile.ReadFull(x.file, b, pos)
 	}
-	f, err := x.at.FS.OpenFile(x.at.Path(x.name), os.O_RDONLY, 0)
+	f, err := x.dir.FS.OpenFile(x.dir.Path(x.name), os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -397,7 +397,7 @@ func (x *indexFile) readAt(b []byte, pos int64) error {
 	return logfile.ReadFull(f, b, pos)
 }
 
-// seal brings an index that is written apart from its name to its file, durably, and leaves that open.
+// seal writes, trims and fsyncs a staged index, and leaves its file open. See Builder.Stage.
 func (x *indexFile) seal() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -410,7 +410,7 @@ func (x *indexFile) seal() error {
 	if err := x.file.Sync(); err != nil {
 		return err
 	}
-	x.touched = false
+	x.dirty = false
 	return nil
 }
 

@@ -55,16 +55,16 @@ func FuzzIndex(f *testing.F) {
 		}
 		want := 0
 		for i := 0; i < len(b); i += size {
-			if x.decode(b[i:]).a <= v {
+			if x.decode(b[i:]).key <= v {
 				want++
 			}
 		}
 		for range 2 {
-			n, last, _, err := x.floor(byA, v)
+			n, last, _, err := x.floor(byKey, v)
 			if err != nil || n != want || n > 0 && last != x.decode(b[(n-1)*size:]) {
 				t.Fatalf("floor of %d: %d, %v, %v; want %d", v, n, last, err, want)
 			}
-			if err := x.growable(); err != nil {
+			if err := x.prepareAppend(); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -76,8 +76,9 @@ func newEmptyError(x *indexFile, logBytes int64) error {
 // The files are then correct, and Finish leaves them alone.
 func (x *Set) ConfirmEmpty(loadErr error) bool {
 	var empty *emptyError
-	if errors.As(loadErr, &empty) && (empty.file == x.times.name && x.times.count() == 0 || empty.file == x.offsets.name && x.offsets.count() == 0) {
-		x.offsets.touched, x.times.touched = false, false
+	isEmpty := func(f *indexFile) bool { return f.name == empty.file && f.count() == 0 }
+	if errors.As(loadErr, &empty) && (isEmpty(x.times) || isEmpty(x.offsets)) {
+		x.offsets.dirty, x.times.dirty = false, false
 		return true
 	}
 	return false
@@ -104,8 +105,10 @@ func (x *Set) OffsetsFull() bool { return x.offsets.full(0) }
 // TimesFull reports whether the time index has space only for the entry that a roll adds.
 func (x *Set) TimesFull() bool { return x.times.full(1) }
 
-func (x *Set) offsetEntry(e entry) OffsetEntry { return OffsetEntry{x.base + Offset(e.a), int32(e.b)} }
-func (x *Set) timeEntry(e entry) TimeEntry     { return TimeEntry{e.a, x.base + Offset(e.b)} }
+func (x *Set) offsetEntry(e entry) OffsetEntry {
+	return OffsetEntry{x.base + Offset(e.key), int32(e.value)}
+}
+func (x *Set) timeEntry(e entry) TimeEntry { return TimeEntry{e.key, x.base + Offset(e.value)} }
 
 // LastOffset returns the last offset index entry, or the start of the segment and false.
 func (x *Set) LastOffset() (OffsetEntry, bool) {
@@ -125,13 +128,13 @@ func (x *Set) LastTime() (TimeEntry, bool) {
 
 // Lookup returns the last entry at or below offset, or the start of the segment and false.
 func (x *Set) Lookup(offset Offset) (OffsetEntry, bool, error) {
-	n, e, _, err := x.offsets.floor(byA, int64(offset-x.base))
+	n, e, _, err := x.offsets.floor(byKey, int64(offset-x.base))
 	return x.offsetEntry(e), n > 0, err
 }
 
 // LookupTime returns the offset of the last entry at or before ms, or the base offset.
 func (x *Set) LookupTime(ms int64) (Offset, error) {
-	_, e, _, err := x.times.floor(byA, ms)
+	_, e, _, err := x.times.floor(byKey, ms)
 	return x.timeEntry(e).Offset, err
 }
 
@@ -139,7 +142,7 @@ func (x *Set) LookupTime(ms int64) (Offset, error) {
 func (x *Set) UpperBound(pos int64, limit Offset) (Offset, error) {
 	x.offsets.mu.Lock()
 	defer x.offsets.mu.Unlock()
-	n, _, next, err := x.offsets.split(byB, pos-1)
+	n, _, next, err := x.offsets.floorLocked(byValue, pos-1)
 	if err != nil || n == x.offsets.count() {
 		return limit, err
 	}
@@ -150,12 +153,12 @@ func (x *Set) UpperBound(pos int64, limit Offset) (Offset, error) {
 func (x *Set) Sizes() (offsets, times int64) { return x.offsets.size(), x.times.size() }
 
 // Activate prepares loaded indexes for appends.
-func (x *Set) Activate() error { return x.each((*indexFile).growable) }
+func (x *Set) Activate() error { return x.each((*indexFile).prepareAppend) }
 
 // TruncateTo removes the entries at and above offset, and prepares for appends.
 func (x *Set) TruncateTo(offset Offset) error {
 	delta := int64(offset - x.base)
-	return errors.Join(x.Activate(), x.offsets.cutFrom(byA, delta), x.times.cutFrom(byB, delta))
+	return errors.Join(x.Activate(), x.offsets.cutFrom(byKey, delta), x.times.cutFrom(byValue, delta))
 }
 
 // Reset empties the indexes and preallocates them for a new segment.index.bytes.
@@ -180,6 +183,6 @@ func (x *Set) Sync() error {
 
 // Close closes the files without writing. Lookups reopen them by their final names.
 func (x *Set) Close() {
-	x.offsets.drop()
-	x.times.drop()
+	x.offsets.close()
+	x.times.close()
 }

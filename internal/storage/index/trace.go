@@ -17,12 +17,12 @@ type Trace struct {
 
 // TraceLookup is Lookup with its comparisons.
 func (x *Set) TraceLookup(offset Offset) (Trace, error) {
-	return x.offsets.trace(int64(offset), entry{a: int64(x.base)})
+	return x.offsets.trace(int64(offset), entry{key: int64(x.base)})
 }
 
 // TraceLookupTime is LookupTime with its comparisons.
 func (x *Set) TraceLookupTime(ms int64) (Trace, error) {
-	return x.times.trace(ms, entry{b: int64(x.base)})
+	return x.times.trace(ms, entry{value: int64(x.base)})
 }
 
 // trace searches an index whose entries are relative to origin.
@@ -31,10 +31,10 @@ func (x *indexFile) trace(target int64, origin entry) (Trace, error) {
 	defer x.mu.Unlock()
 	t := Trace{Target: target, Entries: int64(x.count()), Probes: []Probe{}}
 	_, last, _, err := x.search(func(e entry) bool {
-		p := Probe{origin.a + e.a, origin.b + e.b, origin.a+e.a > target}
+		p := Probe{origin.key + e.key, origin.value + e.value, origin.key+e.key > target}
 		t.Probes = append(t.Probes, p)
 		return p.Above
 	})
-	t.Result = origin.b + last.b
+	t.Result = origin.value + last.value
 	return t, err
 }

@@ -11,15 +11,16 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A .txnindex file lists the transactions whose abort markers were appended while its segment was active. It is there only
-// if there were any. An entry is 34 bytes, big-endian, and entries rise by LastOffset:
+// A .txnindex file lists the transactions whose abort markers were appended while its segment was active. It exists
+// only if there were any. An entry is 34 bytes, big-endian, and entries rise by LastOffset:
 //
 //	0         2            10            18           26                 34
 //	+---------+------------+-------------+------------+------------------+
 //	| version | producerId | FirstOffset | LastOffset | lastStableOffset |   version 0
 //	+---------+------------+-------------+------------+------------------+
 //
-// FirstOffset may lie in an earlier segment; LastOffset is the marker's; lastStableOffset is what was stable right after it.
+// FirstOffset may lie in an earlier segment. LastOffset is the marker's offset, and lastStableOffset is the last stable
+// offset right after the marker.
 const TxnEntrySize = 34
 
 // An AbortedTxn is an entry of a .txnindex.
@@ -54,7 +55,8 @@ func parseTxnIndex(b []byte, base Offset) ([]AbortedTxn, error) {
 			LastStableOffset: Offset(binary.BigEndian.Uint64(b[26:])),
 		}
 		if a.LastOffset <= last || a.FirstOffset < 0 || a.FirstOffset > a.LastOffset {
-			return nil, logfile.Malformed("entry %d is [%d, %d] after %d", len(entries), a.FirstOffset, a.LastOffset, last)
+			return nil, logfile.Malformed("entry %d is [%d, %d] after %d",
+				len(entries), a.FirstOffset, a.LastOffset, last)
 		}
 		last = a.LastOffset
 		entries = append(entries, a)
@@ -63,8 +65,8 @@ func parseTxnIndex(b []byte, base Offset) ([]AbortedTxn, error) {
 }
 
 // ReadTxns reads a segment's .txnindex; a segment without one has no entries.
-func ReadTxns(at *logfile.Dir, base Offset) ([]AbortedTxn, error) {
-	b, err := vfs.ReadFile(at.FS, at.Path(logfile.Name(base, logfile.TxnIndexSuffix)))
+func ReadTxns(dir *logfile.Dir, base Offset) ([]AbortedTxn, error) {
+	b, err := vfs.ReadFile(dir.FS, dir.Path(logfile.Name(base, logfile.TxnIndexSuffix)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -78,9 +80,9 @@ func ReadTxns(at *logfile.Dir, base Offset) ([]AbortedTxn, error) {
 	return entries, nil
 }
 
-// WriteTxn puts entry number n (from 0) into a segment's .txnindex, making the file if it is the first.
-func WriteTxn(at *logfile.Dir, base Offset, n int, a AbortedTxn) error {
-	f, err := at.FS.OpenFile(at.Path(logfile.Name(base, logfile.TxnIndexSuffix)), os.O_RDWR|os.O_CREATE, 0o644)
+// WriteTxn writes entry number n, counted from 0, to a segment's .txnindex. It creates the file if necessary.
+func WriteTxn(dir *logfile.Dir, base Offset, n int, a AbortedTxn) error {
+	f, err := dir.FS.OpenFile(dir.Path(logfile.Name(base, logfile.TxnIndexSuffix)), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
@@ -89,15 +91,12 @@ func WriteTxn(at *logfile.Dir, base Offset, n int, a AbortedTxn) error {
 }
 
 // RewriteTxns makes a segment's .txnindex hold exactly these entries, and removes the file when there are none.
-func RewriteTxns(at *logfile.Dir, base Offset, entries []AbortedTxn) error {
-	name := at.Path(logfile.Name(base, logfile.TxnIndexSuffix))
+func RewriteTxns(dir *logfile.Dir, base Offset, entries []AbortedTxn) error {
+	name := logfile.Name(base, logfile.TxnIndexSuffix)
 	if len(entries) == 0 {
-		if err := at.FS.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
+		return dir.Remove(name)
 	}
-	f, err := at.FS.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := dir.FS.OpenFile(dir.Path(name), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}

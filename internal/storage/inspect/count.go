@@ -9,30 +9,29 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A segmentCount is how many records a closed segment has; it holds while the file has this size.
+// A segmentCount is the number of records in a closed segment. It is valid while the file has this size.
 type segmentCount struct {
 	size, records int64
-	exact         bool // false: of message sets, offsets were counted
+	exact         bool // false if offsets of legacy message sets were counted
 }
 
-// countBatchMax bounds what one batch may inflate to when the records within it are counted.
+// countBatchMax bounds the decompressed size of a batch whose records are counted one by one.
 const countBatchMax = 16 << 20
 
 // A counter counts the records of a range of offsets.
 type counter struct {
 	l        *storage.Log
 	from, to Offset
-	left     int64 // bytes of segments that may still be looked through
+	left     int64 // bytes that may still be scanned
 	n        int64
 	exact    bool
 }
 
-// CountRecords counts the records at offsets in [from, to). A log that is not compacted has one at each, and so has the active
-// segment, which compaction leaves alone. In others, headers of batches tell; a closed segment is looked through once, and its count
-// remembered. bytesMax bounds the bytes of segments that are looked through now: where it is not enough, and in message sets
-// before batches, offsets are counted instead, and exact is false; looked is how many bytes they were. Markers of transactions are no
-// records where headers are read.
-func CountRecords(l *storage.Log, from, to Offset, bytesMax int64) (n int64, exact bool, looked int64, err error) {
+// CountRecords counts the records at offsets in [from, to). An uncompacted log, and the active segment of any log,
+// count one record per offset. Other segments are counted from their batch headers, without transaction markers, and
+// cache their total. At most bytesMax bytes are scanned, and scanned says how many were. Beyond that limit, and for
+// legacy message sets, offsets are counted instead and exact is false.
+func CountRecords(l *storage.Log, from, to Offset, bytesMax int64) (n int64, exact bool, scanned int64, err error) {
 	from, to = max(from, l.StartOffset()), min(to, l.EndOffset())
 	if from >= to {
 		return 0, true, 0, nil
@@ -70,7 +69,7 @@ func (c *counter) run(segs []*storage.Segment) error {
 	return nil
 }
 
-// segment counts what a closed segment has in [from, to); tail: to is the segment's end.
+// segment counts the records of a closed segment in [from, to). tail means that to is the segment's end.
 func (c *counter) segment(s *storage.Segment, from, to Offset, tail bool) error {
 	size := s.Size()
 	whole := from == s.BaseOffset() && tail
@@ -89,7 +88,7 @@ func (c *counter) segment(s *storage.Segment, from, to Offset, tail bool) error 
 	if from > s.BaseOffset() {
 		b, ok, err := f.Locate(from)
 		if err != nil || !ok {
-			return err // nothing is there from that offset on
+			return err // no batch reaches that offset
 		}
 		begin = b.Pos
 	}

@@ -21,12 +21,14 @@ type SegmentReport struct {
 	EndOffset  Offset `json:"endOffset"` // the next one's base
 	Bytes      int64  `json:"bytes"`
 	Active     bool   `json:"active"`
-	// LargestTimestamp counts for retention.ms: of its records or, when none has one, the file's.
-	LargestTimestamp int64             `json:"largestTimestamp"`
-	Future           bool              `json:"future"` // that lies ahead of the clock, and holds up all that follows
-	KeptBy           []RetentionReason `json:"keptBy"` // none: it goes at the next check
-	DeletedBy        *RetentionReason  `json:"goesBy,omitempty"`
-	// Earliest is when time alone lets it go, in ms; -1: time alone never does.
+	// LargestTimestamp is what retention.ms counts from. It is the file's modification time if no record has a
+	// timestamp.
+	LargestTimestamp int64 `json:"largestTimestamp"`
+	// Future means that LargestTimestamp is ahead of the clock, which keeps all later segments too.
+	Future    bool              `json:"future"`
+	KeptBy    []RetentionReason `json:"keptBy"` // empty if the next check deletes it
+	DeletedBy *RetentionReason  `json:"goesBy,omitempty"`
+	// Earliest is when retention.ms deletes the segment at the earliest, in ms, or -1 for never.
 	Earliest int64 `json:"earliest"`
 
 	// For a tiered log: where the segment is, and what decides about its local copy.
@@ -49,10 +51,10 @@ type RetentionReport struct {
 	Remote        *RemoteStatus   `json:"remote,omitempty"`
 }
 
-// AgeBounds are the ages that a record can reach under a topic's settings, in ms; -1: no bound.
+// AgeBounds are the ages that a record can reach under a topic's settings, in ms. -1 means no bound.
 type AgeBounds struct {
-	Least int64  `json:"least"` // it is kept that long, unless a size limit comes first
-	Most  int64  `json:"most"`  // it is gone by then, as long as records keep coming or the segment's all expire
+	Least int64  `json:"least"` // it is kept this long, unless a size limit deletes it first
+	Most  int64  `json:"most"`  // it is deleted by then, if appends continue or its whole segment expires
 	Says  string `json:"says"`
 }
 
@@ -68,10 +70,11 @@ type retentionState struct {
 	segments  []storage.SegmentInfo
 }
 
-// explainRetention says of each segment which rules keep it, by the same rules as policies.
+// explainRetention says which rules keep each segment. It mirrors the retention policies of package storage. keeps I2
 func explainRetention(s retentionState) RetentionReport {
 	r := RetentionReport{
-		Partition: s.partition.String(), Now: s.now, CleanupPolicy: policyName(&s.cfg), LogStart: s.start, LogEnd: s.end, HighWatermark: s.hw,
+		Partition: s.partition.String(), Now: s.now, CleanupPolicy: policyName(&s.cfg), LogStart: s.start,
+		LogEnd: s.end, HighWatermark: s.hw,
 		Clock: "the producers' (message.timestamp.type=CreateTime)", Age: ageBounds(&s.cfg, s.checkMs),
 	}
 	if s.cfg.LogAppendTime {
@@ -81,25 +84,27 @@ func explainRetention(s retentionState) RetentionReport {
 		r.Bytes += g.Bytes
 	}
 	over := r.Bytes - s.cfg.RetentionBytes
-	waits := false
-	floor := int64(0) // the earliest of those before
+	olderKept := false
+	floor := int64(0) // no segment is deleted before an older one
 	for i, g := range s.segments {
 		next := s.end
 		if i+1 < len(s.segments) {
 			next = s.segments[i+1].BaseOffset
 		}
-		v := SegmentReport{BaseOffset: g.BaseOffset, EndOffset: next, Bytes: g.Bytes, Active: g.Active, LargestTimestamp: g.LargestTimestamp,
-			Future: g.LargestTimestamp > s.now, Earliest: -1}
+		v := SegmentReport{
+			BaseOffset: g.BaseOffset, EndOffset: next, Bytes: g.Bytes, Active: g.Active,
+			LargestTimestamp: g.LargestTimestamp, Future: g.LargestTimestamp > s.now, Earliest: -1,
+		}
 		keep := func(setting, value, says string, args ...any) {
 			v.KeptBy = append(v.KeptBy, RetentionReason{setting, value, fmt.Sprintf(says, args...)})
 		}
-		goes := func(setting, value, says string, args ...any) {
+		deleteBy := func(setting, value, says string, args ...any) {
 			if v.DeletedBy == nil {
 				v.DeletedBy = &RetentionReason{setting, value, fmt.Sprintf(says, args...)}
 			}
 		}
 		if !g.Active && next <= s.start {
-			goes("", "", "it is below the log start offset %d", s.start)
+			deleteBy("", "", "it is below the log start offset %d", s.start)
 		}
 		switch {
 		case !s.cfg.Delete:
@@ -109,21 +114,25 @@ func explainRetention(s retentionState) RetentionReport {
 				value := fmt.Sprint(s.cfg.RetentionBytes)
 				if over-g.Bytes >= 0 {
 					over -= g.Bytes
-					goes("retention.bytes", value, "the log would still have that much without it")
+					deleteBy("retention.bytes", value, "the log would still have that much without it")
 				} else {
 					keep("retention.bytes", value, "it is deleted once the log has %d bytes more", g.Bytes-over)
 				}
 			}
 			if s.cfg.RetentionMs >= 0 {
 				value := fmt.Sprint(s.cfg.RetentionMs)
-				due := add(g.LargestTimestamp, s.cfg.RetentionMs)
+				due := saturatingAdd(g.LargestTimestamp, s.cfg.RetentionMs)
 				switch {
 				case due < s.now:
-					goes("retention.ms", value, "its newest record is %s old", storage.FormatAge(s.now-g.LargestTimestamp))
+					deleteBy("retention.ms", value, "its newest record is %s old",
+						storage.FormatAge(s.now-g.LargestTimestamp))
 				case v.Future:
-					keep("retention.ms", value, "its newest record is dated %s ahead of now: it expires %s from now, and no later segment expires before then", storage.FormatAge(g.LargestTimestamp-s.now), storage.FormatAge(due-s.now))
+					keep("retention.ms", value, "its newest record is dated %s ahead of now: it expires %s from now, "+
+						"and no later segment expires before then",
+						storage.FormatAge(g.LargestTimestamp-s.now), storage.FormatAge(due-s.now))
 				default:
-					keep("retention.ms", value, "its newest record is %s old: it expires in %s", storage.FormatAge(s.now-g.LargestTimestamp), storage.FormatAge(due-s.now))
+					keep("retention.ms", value, "its newest record is %s old: it expires in %s",
+						storage.FormatAge(s.now-g.LargestTimestamp), storage.FormatAge(due-s.now))
 				}
 				v.Earliest = max(floor, due+1)
 				floor = v.Earliest
@@ -143,14 +152,14 @@ func explainRetention(s retentionState) RetentionReport {
 			v.KeptBy, v.DeletedBy, v.Earliest = nil, nil, -1
 			keep("", "", "it is active and empty: the next record goes here")
 		}
-		if waits && v.DeletedBy != nil {
+		if olderKept && v.DeletedBy != nil {
 			keep("", "", "segments are deleted oldest first: an earlier segment is still retained")
 			v.DeletedBy = nil
 		}
 		if v.DeletedBy != nil && g.Active {
 			v.DeletedBy.Says += "; an empty segment takes its place first"
 		}
-		waits = waits || v.DeletedBy == nil
+		olderKept = olderKept || v.DeletedBy == nil
 		if v.DeletedBy != nil {
 			v.Earliest = s.now
 		}
@@ -159,8 +168,8 @@ func explainRetention(s retentionState) RetentionReport {
 	return r
 }
 
-// add is a sum that ends at the largest number instead of going round.
-func add(a, b int64) int64 {
+// saturatingAdd returns a+b, limited so that adding 1 cannot overflow.
+func saturatingAdd(a, b int64) int64 {
 	if b > 0 && a > math.MaxInt64-b-1 {
 		return math.MaxInt64 - 1
 	}
@@ -179,17 +188,20 @@ func policyName(c *storage.Config) string {
 	return ""
 }
 
-// ageBounds says how old a record can become: age counts from the newest record of its segment, which is up to segment.ms younger.
+// ageBounds says how old a record can become. Retention counts from the segment's newest record, which is up to
+// segment.ms younger.
 func ageBounds(c *storage.Config, checkMs int64) AgeBounds {
 	if !c.Delete || c.RetentionMs < 0 {
 		b := AgeBounds{Least: -1, Most: -1, Says: "no age limit"}
 		if c.Delete && c.RetentionBytes >= 0 {
-			b.Says = fmt.Sprintf("no age limit; the oldest segments are deleted when the log has more than retention.bytes=%d", c.RetentionBytes)
+			b.Says = fmt.Sprintf("no age limit; the oldest segments are deleted when the log has more than "+
+				"retention.bytes=%d", c.RetentionBytes)
 		}
 		return b
 	}
-	b := AgeBounds{Least: c.RetentionMs, Most: add(add(c.RetentionMs, c.SegmentMs), max(checkMs, 0))}
-	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s", storage.FormatAge(b.Least), storage.FormatAge(b.Most))
+	b := AgeBounds{Least: c.RetentionMs, Most: saturatingAdd(saturatingAdd(c.RetentionMs, c.SegmentMs), max(checkMs, 0))}
+	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s",
+		storage.FormatAge(b.Least), storage.FormatAge(b.Most))
 	if checkMs >= 0 {
 		b.Says += " (retention.ms + segment.ms + log.retention.check.interval.ms)"
 	} else {
@@ -202,15 +214,15 @@ func ageBounds(c *storage.Config, checkMs int64) AgeBounds {
 	return b
 }
 
-// AgeBoundsOf says how old a record can become on a broker whose log.retention.check.interval.ms is checkMs; -1: not known.
+// AgeBoundsOf says how old a record can become. checkMs is log.retention.check.interval.ms, or -1 if it is unknown.
 func AgeBoundsOf(c storage.Config, checkMs int64) AgeBounds { return ageBounds(&c, checkMs) }
 
 // Retention explains what keeps each segment of a log under cfg, which need not be the log's own config.
 // checkMs is log.retention.check.interval.ms. tiers is nil unless the log is tiered.
 func Retention(l *storage.Log, tiers *Tiers, cfg storage.Config, hw Offset, checkMs int64) RetentionReport {
 	s := retentionState{
-		partition: l.Partition(), now: time.Now().UnixMilli(), cfg: cfg, start: l.StartOffset(), end: l.EndOffset(), hw: hw,
-		checkMs: checkMs, segments: l.Segments(),
+		partition: l.Partition(), now: time.Now().UnixMilli(), cfg: cfg, start: l.StartOffset(), end: l.EndOffset(),
+		hw: hw, checkMs: checkMs, segments: l.Segments(),
 	}
 	if tiers == nil {
 		return explainRetention(s)

@@ -44,7 +44,8 @@ type Tiers struct {
 func explainTiers(s retentionState, tiers *Tiers, confirmed Offset) RetentionReport {
 	status, remote := tiers.Status, tiers.RemoteOnly
 	local := s
-	local.cfg.Delete, local.cfg.RetentionMs, local.cfg.RetentionBytes = true, s.cfg.LocalRetentionMs, s.cfg.LocalRetentionBytes
+	local.cfg.Delete = true
+	local.cfg.RetentionMs, local.cfg.RetentionBytes = s.cfg.LocalRetentionMs, s.cfg.LocalRetentionBytes
 	s.segments = slices.Concat(remote, s.segments)
 	r := explainRetention(s)
 	r.Remote = status
@@ -58,10 +59,14 @@ func explainTiers(s retentionState, tiers *Tiers, confirmed Offset) RetentionRep
 		}
 		switch {
 		case status.CopyDisabled:
-			g.LocalCopy = []RetentionReason{{Says: "uploads are off (remote.log.copy.disable=true), so it stays until its records are deleted"}}
+			g.LocalCopy = []RetentionReason{{
+				Says: "uploads are off (remote.log.copy.disable=true), so it stays until its records are deleted",
+			}}
 			continue
 		case g.Location == onlyLocal:
-			g.LocalCopy = []RetentionReason{{Says: "it stays until it is closed, below the last stable offset, and uploaded"}}
+			g.LocalCopy = []RetentionReason{{
+				Says: "it stays until it is closed, below the last stable offset, and uploaded",
+			}}
 			continue
 		case g.EndOffset > confirmed:
 			g.LocalCopy = []RetentionReason{{Says: "it stays until this broker has found the copy in its store"}}

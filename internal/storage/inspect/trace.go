@@ -45,7 +45,8 @@ var ErrOnlyRemote = errors.New("only in remote storage, so there are no local fi
 
 // TraceOffset traces a Log.Read that misses the cache of recent batches. It returns nil if there is no record below limit.
 func TraceOffset(l *storage.Log, offset, limit Offset) (*LookupTrace, error) {
-	for next := offset; next == offset || next < limit; { // the first read reports an offset that is out of range
+	next := offset
+	for { // the first read runs even at the limit, to report an offset that is out of range
 		e, err := firstLocalEntry(l, next, limit)
 		if e == nil {
 			return nil, err
@@ -61,8 +62,10 @@ func TraceOffset(l *storage.Log, offset, limit Offset) (*LookupTrace, error) {
 			return nil, err
 		}
 		next = max(next, e.LastOffset()) + 1 // compaction has emptied the batch, or its end
+		if next >= limit {
+			return nil, nil
+		}
 	}
-	return nil, nil
 }
 
 // firstLocalEntry returns the first local batch that ends at or after an offset, or nil.
@@ -80,7 +83,8 @@ func firstLocalEntry(l *storage.Log, offset, limit Offset) (record.Entry, error)
 }
 
 func readLocalBatch(l *storage.Log, offset, limit Offset) (storage.Data, error) {
-	d, err := l.Read(offset, storage.ReadOptions{Limit: limit, MinOneBatch: true, RemoteDeadline: time.Now().Add(storage.InspectWait)})
+	deadline := time.Now().Add(storage.InspectWait)
+	d, err := l.Read(offset, storage.ReadOptions{Limit: limit, MinOneBatch: true, RemoteDeadline: deadline})
 	if err == nil && d.Size > 0 && d.Remote() {
 		d.Release()
 		err = fmt.Errorf("offset %d is %w", offset, ErrOnlyRemote)
@@ -114,7 +118,9 @@ func trace(l *storage.Log, offset, found, limit Offset, ms *int64) (*LookupTrace
 	if err != nil {
 		return nil, err
 	}
-	t := &LookupTrace{Offset: found, Removed: found > offset, Segment: s.BaseOffset(), File: s.FileName(), FileBytes: s.Size()}
+	t := &LookupTrace{
+		Offset: found, Removed: found > offset, Segment: s.BaseOffset(), File: s.FileName(), FileBytes: s.Size(),
+	}
 	if ms != nil {
 		times, err := x.TraceLookupTime(*ms)
 		if err != nil {
@@ -131,7 +137,9 @@ func trace(l *storage.Log, offset, found, limit Offset, ms *int64) (*LookupTrace
 		if t.ScannedCount++; t.ScannedCount > scannedMax {
 			t.Scanned = t.Scanned[1:]
 		}
-		t.Scanned = append(t.Scanned, ScannedBatch{scan.Pos, scan.Size, scan.First, scan.Last, scan.Header.MaxTimestamp()})
+		t.Scanned = append(t.Scanned, ScannedBatch{
+			scan.Pos, scan.Size, scan.First, scan.Last, scan.Header.MaxTimestamp(),
+		})
 	}
 	return t, cmp.Or(scan.Err, scan.Fault)
 }

@@ -129,7 +129,9 @@ func (c *Copy) complete() error {
 }
 
 // companionSuffixes are those of the files that belong to a closed segment's .log file.
-var companionSuffixes = []string{logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix, logfile.SnapshotSuffix}
+var companionSuffixes = []string{
+	logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix, logfile.SnapshotSuffix,
+}
 
 func (c *Copy) copySegments(pace func(int) error) error {
 	segs := c.view.Segments

@@ -10,21 +10,21 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// The loops of a Manager. Start begins them, Close and Abort wait for their end:
+// Start runs these loops, and Close and Abort wait for them:
 //
-//	checkpoints   one loop for each kind; a file is written only when its content has changed, or there is none
-//	retention     has each log drop the segments that its topic's rules let go
-//	cleaners      compact logs, one at a time each: see cleaner
-//	expiry        has each log forget producers that are silent
-//	disks         look how much space is left: see diskWatch
-//	prober        brings online logs and directories that failed: see prober
-//	removal       removes the directories of deleted partitions, after their delay
+//	checkpoints  one loop for each file; it writes only if the content has changed or the file is missing
+//	retention    deletes the segments that each topic's settings no longer keep
+//	cleaners     compact one log each at a time: see package cleaner
+//	expiry       drops idle producers
+//	disks        checks free space: see diskWatch
+//	prober       brings failed logs and directories back online
+//	removal      removes the directories of deleted partitions after their delay
 
-// Start begins the background work: flushing, checkpoints, retention, expiry of producers, removal of -delete directories.
+// Start begins the background work.
 func (m *Manager) Start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.started || m.ended {
+	if m.started || m.closed {
 		return
 	}
 	m.started = true
@@ -41,7 +41,8 @@ func (m *Manager) Start() {
 	loop(delay, m.o.LogStartCheckpointMs, m.eachDir(m.writeLogStarts))
 	loop(0, m.o.HighWatermarkCheckpointMs, m.eachDir(m.refreshAndWriteWatermarks))
 	loop(delay, m.o.RetentionCheckMs, m.applyRetention)
-	loop(millis(m.o.ProducerExpirationCheckMs), m.o.ProducerExpirationCheckMs, m.expireProducers) // not at once: a producer that came back with its log has a while to go on
+	// The first check waits, so that the producers restored with a log have time to continue.
+	loop(millis(m.o.ProducerExpirationCheckMs), m.o.ProducerExpirationCheckMs, m.expireProducers)
 
 	for _, d := range m.dirs {
 		if d.offline() != nil {
@@ -62,7 +63,8 @@ func (m *Manager) Start() {
 	m.cleaner.Start(ctx)
 }
 
-// millis is ms as a Duration: 0 for none, and for what a Duration cannot hold, so that log.flush.scheduler.interval.ms=9223372036854775807 is never.
+// millis converts ms to a Duration. It returns 0, meaning never, for values that are not positive or too large, such as
+// log.flush.scheduler.interval.ms=9223372036854775807.
 func millis(ms int64) time.Duration {
 	if ms <= 0 || ms > math.MaxInt64/int64(time.Millisecond) {
 		return 0
@@ -70,8 +72,8 @@ func millis(ms int64) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// eachDir runs a write on each directory that is online. A write that failed is tried again at the next turn; whether the directory
-// is given up is decided where the error was seen.
+// eachDir returns a task that runs write on each online directory. A failed write is retried at the next run; write
+// itself decides whether the directory goes offline.
 func (m *Manager) eachDir(write func(*dataDir) error) func(context.Context) {
 	return func(context.Context) {
 		for _, d := range m.dirs {
@@ -87,7 +89,7 @@ func (m *Manager) eachDir(write func(*dataDir) error) func(context.Context) {
 
 // Maintain runs one round of the periodic work on the caller's goroutine, for deterministic tests that do not call Start.
 func (m *Manager) Maintain(ctx context.Context) {
-	if m.prober.look(ctx, m, millis(m.o.Disk.CheckMs)) {
+	if m.prober.check(ctx, m, millis(m.o.Disk.CheckMs)) {
 		m.o.BackOnline()
 	}
 	m.applyRetention(ctx)
@@ -98,7 +100,8 @@ func (m *Manager) writeCheckpoints(d *dataDir) error {
 	return errors.Join(m.writeRecoveryPoints(d), m.writeLogStarts(d), m.writeHighWatermarks(d))
 }
 
-// writeMissing writes the checkpoints that a directory has never had: one in use has them all soon after its first start.
+// writeMissing creates the checkpoint files that a directory lacks, so that it has all of them soon after its first
+// start.
 func (m *Manager) writeMissing(d *dataDir) error {
 	d.mu.Lock()
 	missing := slices.ContainsFunc(d.checkpoints[:], func(c checkpointState) bool { return c.missing })
@@ -110,37 +113,38 @@ func (m *Manager) writeMissing(d *dataDir) error {
 }
 
 func (m *Manager) writeRecoveryPoints(d *dataDir) error {
-	return errors.Join(d.write(recoveryPoints, m.logsOf(d), recoveryPoint), d.writeCleaner())
+	return errors.Join(d.write(recoveryPoints, m.logsOf(d)), d.writeCleaner())
 }
 
 func (m *Manager) writeLogStarts(d *dataDir) error {
-	return d.write(logStarts, m.logsOf(d), logStart)
+	return d.write(logStarts, m.logsOf(d))
 }
 
 func (m *Manager) writeHighWatermarks(d *dataDir) error {
-	return d.write(highWatermarks, m.logsOf(d), watermark)
+	return d.write(highWatermarks, m.logsOf(d))
 }
 
 func (m *Manager) refreshAndWriteWatermarks(d *dataDir) error {
-	for _, h := range m.heldIn(d, nil) {
+	for _, h := range m.logsIn(d, nil) {
 		m.refreshWatermark(h)
 	}
 	return m.writeHighWatermarks(d)
 }
 
-func (m *Manager) logsOf(d *dataDir) func([]*heldLog) []*heldLog {
-	return func(into []*heldLog) []*heldLog { return m.heldIn(d, into) }
+func (m *Manager) logsOf(d *dataDir) func([]*managedLog) []*managedLog {
+	return func(into []*managedLog) []*managedLog { return m.logsIn(d, into) }
 }
 
-func recoveryPoint(h *heldLog) (Offset, bool) { return h.log.RecoveryPoint(), true }
+func recoveryPoint(h *managedLog) (Offset, bool) { return h.log.RecoveryPoint(), true }
 
-func watermark(h *heldLog) (Offset, bool) {
+func watermark(h *managedLog) (Offset, bool) {
 	hw := h.watermark.Load()
 	return Offset(hw), hw >= 0
 }
 
-// logStart gives only starts that lie inside the first segment: any other is that segment's name, unless the log is tiered.
-func logStart(h *heldLog) (Offset, bool) {
+// logStart returns a log's entry for the log start offset checkpoint. A start at the first segment's base offset needs
+// none, because the file name shows it, unless the log is tiered.
+func logStart(h *managedLog) (Offset, bool) {
 	start := h.log.StartOffset()
 	if start == 0 {
 		return 0, false // no segment begins below
@@ -151,27 +155,28 @@ func logStart(h *heldLog) (Offset, bool) {
 	return start, true
 }
 
-// applyRetention deletes nothing of a log whose high watermark nobody knows.
+// applyRetention runs the retention check on every log whose high watermark is known.
 func (m *Manager) applyRetention(ctx context.Context) {
-	for _, h := range m.heldIn(nil, nil) {
+	for _, h := range m.logsIn(nil, nil) {
 		if ctx.Err() != nil {
 			return
 		}
 		m.retainLog(h)
 	}
-	m.shed(ctx)
+	m.enforceDiskPercent(ctx)
 }
 
-// retainLog has a log drop what its rules let go, unless it is being cleaned: after that is time enough.
-func (m *Manager) retainLog(h *heldLog) {
+// retainLog applies retention to one log. A log that is being compacted waits until that is done.
+func (m *Manager) retainLog(h *managedLog) {
 	m.refreshWatermark(h)
 	hw, ok := watermark(h)
 	if !ok || h.log.Err() != nil || m.cleaner.Busy(h.tp) {
 		return
 	}
-	// A tiered log's segments do not show its start. With an old one, those that go without a copy would leave a gap.
+	// A tiered log's segments do not show its start offset. With an old checkpoint, deleting segments that have no copy
+	// would leave a gap.
 	if h.log.Tiered() && h.dir.savedStart(h) < h.log.StartOffset() {
-		if err := m.writeLogStarts(h.dir); err != nil { // a full disk needs the deletion all the more
+		if err := m.writeLogStarts(h.dir); err != nil { // go on: a full disk needs the deletion
 			m.log.Error("checkpoint write failed", "directory", h.dir.path, "error", err)
 		}
 	}
@@ -181,14 +186,14 @@ func (m *Manager) retainLog(h *heldLog) {
 }
 
 // savedStart returns the log start offset that the checkpoint has for a log, or 0.
-func (d *dataDir) savedStart(h *heldLog) Offset {
+func (d *dataDir) savedStart(h *managedLog) Offset {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return h.saved[logStarts].offset
 }
 
 func (m *Manager) expireProducers(ctx context.Context) {
-	for _, h := range m.heldIn(nil, nil) {
+	for _, h := range m.logsIn(nil, nil) {
 		if ctx.Err() != nil {
 			return
 		}

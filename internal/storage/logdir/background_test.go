@@ -352,7 +352,7 @@ func TestManyAtOnce(t *testing.T) {
 	}
 	group.Wait()
 	w.close(m, 1)
-	want := len(m.heldIn(nil, nil))
+	want := len(m.logsIn(nil, nil))
 	w.start()
 	if got := len(strings.Fields(w.ls("/a"))) + len(strings.Fields(w.ls("/b"))); got < want {
 		t.Errorf("%d directories for %d logs", got, want)

@@ -7,22 +7,23 @@ import (
 	"slices"
 )
 
-// retention.disk.percent: when the logs of a data directory come to more than that share of its volume, the oldest closed segments of
-// all of them go, whosever they are, until they do not. Only logs whose cleanup.policy has delete give any, and never one that not
-// all replicas have.
+// When the logs of a directory exceed retention.disk.percent of its volume, their oldest closed segments are deleted,
+// across all topics, until they fit. This affects only logs whose cleanup.policy includes delete, and only segments
+// below the high watermark.
 
-// SetDiskPercent changes the share of its volume that the logs of a directory may take; 0: no limit.
+// SetDiskPercent sets retention.disk.percent. 0 means no limit.
 func (m *Manager) SetDiskPercent(percent float64) { m.diskPercent.Store(math.Float64bits(percent)) }
 
-// A sheddable is a segment that may go.
-type sheddable struct {
-	h     *heldLog
+// A deletionCandidate is a segment that retention.disk.percent may delete.
+type deletionCandidate struct {
+	h     *managedLog
 	bytes int64
-	time  int64 // its largest, in ms
+	time  int64 // its largest timestamp, or that of an earlier segment if larger
 }
 
-// shed brings each directory within its budget. Without one, or within it, no disk is read.
-func (m *Manager) shed(ctx context.Context) {
+// enforceDiskPercent deletes segments in each directory that exceeds the limit. It reads no segment unless the limit is
+// exceeded.
+func (m *Manager) enforceDiskPercent(ctx context.Context) {
 	percent := math.Float64frombits(m.diskPercent.Load())
 	if percent <= 0 {
 		return
@@ -33,9 +34,9 @@ func (m *Manager) shed(ctx context.Context) {
 		}
 		usage, err := m.o.FS.Usage(d.path)
 		if err != nil {
-			continue // Dirs says so
+			continue // Dirs logs the error
 		}
-		held := m.heldIn(d, nil)
+		held := m.logsIn(d, nil)
 		over := -int64(float64(usage.Total) / 100 * percent)
 		for _, h := range held {
 			over += h.log.Size()
@@ -43,7 +44,7 @@ func (m *Manager) shed(ctx context.Context) {
 		if over <= 0 {
 			continue
 		}
-		for h, n := range m.chooseToShed(held, over) {
+		for h, n := range m.chooseOldest(held, over) {
 			hw, _ := watermark(h)
 			if _, err := h.log.DeleteOldestSegments(hw, n); err != nil {
 				m.log.Error("could not delete old segments", "partition", h.tp.String(), "error", err)
@@ -52,9 +53,10 @@ func (m *Manager) shed(ctx context.Context) {
 	}
 }
 
-// chooseToShed picks the oldest segments that together have so many bytes, or all that may go: a number of each log's first ones.
-func (m *Manager) chooseToShed(held []*heldLog, bytes int64) map[*heldLog]int {
-	var all []sheddable
+// chooseOldest picks the oldest segments that add up to bytes, or all candidates. It returns how many to delete from
+// each log.
+func (m *Manager) chooseOldest(held []*managedLog, bytes int64) map[*managedLog]int {
+	var all []deletionCandidate
 	for _, h := range held {
 		hw, ok := watermark(h)
 		if !ok || h.log.Err() != nil || !h.log.Config().Delete || m.cleaner.Busy(h.tp) {
@@ -73,13 +75,13 @@ func (m *Manager) chooseToShed(held []*heldLog, bytes int64) map[*heldLog]int {
 			if err != nil {
 				break
 			}
-			// A segment goes after those before it, whatever its time.
+			// A segment is never deleted before an earlier one of its log, whatever its timestamp.
 			newest = max(newest, ms)
-			all = append(all, sheddable{h, s.Size(), newest})
+			all = append(all, deletionCandidate{h, s.Size(), newest})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b sheddable) int { return cmp.Compare(a.time, b.time) })
-	chosen := map[*heldLog]int{}
+	slices.SortStableFunc(all, func(a, b deletionCandidate) int { return cmp.Compare(a.time, b.time) })
+	chosen := map[*managedLog]int{}
 	for _, s := range all {
 		if bytes <= 0 {
 			break

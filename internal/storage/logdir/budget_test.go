@@ -27,28 +27,28 @@ func TestShedOldest(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		m.fakeWatermarks()
-		m.shed(t.Context())
+		m.enforceDiskPercent(t.Context())
 		if n := len(a.Segments()) + len(b.Segments()); n != 7 {
 			t.Fatalf("%d segments without a budget", n)
 		}
 		one := a.Segments()[0].Bytes
 		over := a.Size() + b.Size() + kept.Size() - 3*one
-		chosen := m.chooseToShed(m.heldIn(nil, nil), 3*one)
+		chosen := m.chooseOldest(m.logsIn(nil, nil), 3*one)
 		w.fs.SetCapacity(over * 2)
 		m.SetDiskPercent(50)
 		if n := chosen[m.logs[TopicPartition{Topic: "a", Partition: 0}]]; n != 2 {
 			t.Errorf("%d of a chosen, want its first two", n)
 		}
-		m.shed(t.Context())
+		m.enforceDiskPercent(t.Context())
 		if a.StartOffset() != 40 || b.StartOffset() != 20 || kept.StartOffset() != 0 {
 			t.Errorf("log starts %d, %d, %d; want 40, 20, 0", a.StartOffset(), b.StartOffset(), kept.StartOffset())
 		}
-		m.shed(t.Context())
+		m.enforceDiskPercent(t.Context())
 		if a.StartOffset() != 40 || b.StartOffset() != 20 {
 			t.Error("within the budget, more went")
 		}
 		m.SetDiskPercent(0.001)
-		m.shed(t.Context())
+		m.enforceDiskPercent(t.Context())
 		if n := len(a.Segments()) + len(b.Segments()); n != 2 || kept.StartOffset() != 0 {
 			t.Errorf("%d segments; want the active ones alone", n)
 		}
@@ -58,7 +58,7 @@ func TestShedOldest(t *testing.T) {
 
 // fakeWatermarks hears all, as the loops do now and then.
 func (m *Manager) fakeWatermarks() {
-	for _, h := range m.heldIn(nil, nil) {
+	for _, h := range m.logsIn(nil, nil) {
 		m.refreshWatermark(h)
 	}
 }
@@ -79,7 +79,7 @@ func TestShedDoesNotCountOnSegmentsThatAreNotUploaded(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		m.fakeWatermarks()
-		if chosen := m.chooseToShed(m.heldIn(nil, nil), 1); chosen[m.logs[TopicPartition{Topic: "local"}]] != 1 {
+		if chosen := m.chooseOldest(m.logsIn(nil, nil), 1); chosen[m.logs[TopicPartition{Topic: "local"}]] != 1 {
 			t.Errorf("chose %v, want a segment of the local topic", chosen)
 		}
 	})

@@ -12,18 +12,18 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
-// The clean mark says by being there that every log of its directory was flushed and closed, its indexes trimmed. It is
-// the last thing that a stop writes and the first that a start removes. Its content is one JSON object without a newline,
+// The clean shutdown file, or clean mark, shows that every log of its directory was flushed and closed, with trimmed
+// indexes. A shutdown writes it last, and a start removes it first. It holds one JSON object without a newline:
 //
 //	{"version":0,"brokerEpoch":11}
 //
-// and of old releases "0" or nothing: then the broker epoch is unknown.
+// Old Kafka releases wrote "0" or nothing. The broker epoch is then unknown.
 const (
 	cleanMarkFile     = ".kafka_cleanshutdown"
 	cleanMarkBytesMax = 4096
 )
 
-// readCleanMark tells whether dir has a clean mark, and which broker epoch it gives, -1 for none.
+// readCleanMark reports whether dir has a clean shutdown file, and returns its broker epoch or -1.
 func readCleanMark(fsys vfs.FS, dir string) (brokerEpoch int64, clean bool, err error) {
 	f, err := fsys.OpenFile(path.Join(dir, cleanMarkFile), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,10 +53,12 @@ func parseCleanMark(b []byte) (brokerEpoch int64) {
 
 // writeCleanMark is durable when it returns.
 func writeCleanMark(fsys vfs.FS, dir string, brokerEpoch int64) error {
-	return vfs.WriteFile(fsys, path.Join(dir, cleanMarkFile), fmt.Appendf(nil, `{"version":0,"brokerEpoch":%d}`, brokerEpoch))
+	content := fmt.Appendf(nil, `{"version":0,"brokerEpoch":%d}`, brokerEpoch)
+	return vfs.WriteFile(fsys, path.Join(dir, cleanMarkFile), content)
 }
 
-// removeCleanMark is durable when it returns: a mark that came back after a crash would let the next start trust what nobody flushed.
+// removeCleanMark is durable when it returns. If the file came back after a crash, the next start would trust unflushed
+// bytes.
 func removeCleanMark(fsys vfs.FS, dir string) error {
 	err := fsys.Remove(path.Join(dir, cleanMarkFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -7,25 +7,25 @@ import (
 	"github.com/quire-log/quire/internal/storage/cleaner"
 )
 
-// cleanedTo is up to where the checkpoint says that a log is clean, -1 if nothing.
+// cleanedTo returns a log's first dirty offset from the cleaner's checkpoint, or -1.
 func (d *dataDir) cleanedTo(tp TopicPartition) Offset {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if o, ok := d.cleaner.kept[tp]; ok {
+	if o, ok := d.cleaner.entries[tp]; ok {
 		return o
 	}
 	return -1
 }
 
-// setCleaned changes it, unless the log has been deleted.
-func (m *Manager) setCleaned(h *heldLog, to Offset) error {
+// setCleaned stores a log's first dirty offset, unless the log was deleted.
+func (m *Manager) setCleaned(h *managedLog, to Offset) error {
 	d := h.dir
 	d.mu.Lock()
 	if m.Log(h.tp) != h.log {
 		d.mu.Unlock()
 		return nil
 	}
-	d.cleaner.kept[h.tp] = to
+	d.cleaner.entries[h.tp] = to
 	d.cleaner.changed = true
 	d.mu.Unlock()
 	err := d.writeCleaner()
@@ -43,7 +43,7 @@ func (m *Manager) CleanerStatuses() []cleaner.Status { return m.cleaner.Statuses
 
 // compacted lists the idle logs whose cleanup.policy includes compact.
 func (m *Manager) compacted() (all []cleaner.Partition) {
-	for _, h := range m.heldIn(nil, nil) {
+	for _, h := range m.logsIn(nil, nil) {
 		if h.log.Config().Compact && !h.log.Rewriting() {
 			all = append(all, cleanable{m, h})
 		}
@@ -51,10 +51,10 @@ func (m *Manager) compacted() (all []cleaner.Partition) {
 	return all
 }
 
-// cleanable is a heldLog as a cleaner.Partition.
+// cleanable is a managedLog as a cleaner.Partition.
 type cleanable struct {
 	m *Manager
-	h *heldLog
+	h *managedLog
 }
 
 func (c cleanable) Log() cleaner.Log            { return c.h.log }

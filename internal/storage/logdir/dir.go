@@ -2,7 +2,6 @@ package logdir
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -25,38 +24,40 @@ type dataDir struct {
 	fs   vfs.FS
 	log  *slog.Logger
 	path string
-	lock io.Closer // nil while it has not been possible to take it; the start's, then the prober's
+	lock io.Closer // nil until it is taken; owned by the start, then by the prober
 
-	found  catalog // at the start
+	found  dirContents // at the start
 	disk   diskWatch
 	growth growth
 
-	// failure is why the directory is offline, until it is brought online; failed is told then.
-	failure atomic.Pointer[error]
-	failed  func()
-	// metadataOnly: it is no entry of log.dirs, and holds the metadata log alone.
+	// failure is why the directory is offline, or nil. onFailure is called when it is set.
+	failure   atomic.Pointer[error]
+	onFailure func()
+	// metadataOnly means that the directory is not in log.dirs, and holds only the metadata log.
 	metadataOnly bool
-	// partitions counts the logs here, open or failed, for the choice of a place; guarded by Manager.mu.
+	// partitions counts the logs here, open or failed, to place new ones; guarded by Manager.mu.
 	partitions int
-	// claims are logs that are being made here, so that many at once are spread over the directories; guarded by Manager.mu.
-	claims int
-	names  segments.SyncGroup
-	// loaded: LoadLogs went through the whole directory. Guarded by Manager.mu.
+	// creating counts the logs being created here, so that concurrent creations spread over the directories. Guarded by
+	// Manager.mu.
+	creating  int
+	nameSyncs segments.SyncGroup
+	// loaded means that LoadLogs has gone through the whole directory. Guarded by Manager.mu.
 	loaded bool
 
-	// mu guards the fields below, and is held while they are written, so that none overtakes a newer one. Manager.mu may be taken under it.
+	// mu guards the fields below. It is held while a checkpoint is written, so that an older one never overwrites a
+	// newer one. Manager.mu may be taken under it.
 	mu   lock.Mutex
 	meta Meta
-	// clean is whether it had a clean mark when it was read, and brokerEpoch what that said.
+	// clean is whether the directory had a clean shutdown file, and brokerEpoch the epoch in that file.
 	clean       bool
 	brokerEpoch int64
 	checkpoints [checkpointKinds]checkpointState
 	cleaner     checkpointState
-	scratch     []*heldLog // of the last write, kept for its space
+	scratch     []*managedLog // reused by each call of write
 }
 
-// A checkpointKind is one of the checkpoints that the Manager derives from the logs. The cleaner's, whose entries are the cleaner's to
-// change, only loses those of deleted partitions.
+// A checkpointKind is one of the checkpoints that the Manager derives from the logs. The cleaner's checkpoint is not
+// among them: the cleaner sets its entries, and the Manager drops those of deleted partitions.
 type checkpointKind int
 
 const (
@@ -66,21 +67,30 @@ const (
 	checkpointKinds
 )
 
-var checkpointFiles = [checkpointKinds]string{checkpoint.RecoveryPointFile, checkpoint.LogStartFile, checkpoint.HighWatermarkFile}
+var checkpointFiles = [checkpointKinds]string{
+	checkpoint.RecoveryPointFile, checkpoint.LogStartFile, checkpoint.HighWatermarkFile,
+}
+
+// checkpointValues return a log's entry for each checkpoint, or false if it has none. They run under dataDir.mu, and
+// so must not call ManagerOptions.HighWatermark.
+var checkpointValues = [checkpointKinds]func(*managedLog) (Offset, bool){
+	recoveryPoints: recoveryPoint, logStarts: logStart, highWatermarks: watermark,
+}
 
 // A checkpointState is a checkpoint file of a data directory.
 type checkpointState struct {
-	// kept are the entries that the file had at the start, of partitions whose logs are not open: not yet, or
-	// because they failed. They are written again and again, lest a later start take such a log for a new one.
-	kept map[TopicPartition]Offset
-	// changed: entries of kept or of logs came or went since the file was written.
+	// entries are those of the logs that are not open, because they have failed or are not loaded yet. Every write
+	// repeats them, or a later start would take such a log for a new one. The cleaner's checkpoint keeps all of its
+	// entries here.
+	entries map[TopicPartition]Offset
+	// changed means that entries were added or dropped since the file was written.
 	changed bool
-	// missing: there was no file at the start, nor is there yet. Kafka's tools and people look for one.
+	// missing means that the file does not exist yet. Kafka's tools and operators expect it to.
 	missing bool
 }
 
-// catalog is what a data directory holds, as the start found it.
-type catalog struct {
+// dirContents is what a log directory held at the start.
+type dirContents struct {
 	live    []foundDir
 	futures []foundDir
 	deleted []string // names of -delete directories
@@ -92,16 +102,19 @@ type foundDir struct {
 }
 
 // ownLeftovers are the temporary files that a crash can leave in a data directory.
-var ownLeftovers = []string{checkpoint.RecoveryPointFile, checkpoint.LogStartFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile, metaFile, bootstrapFile, cleanMarkFile, probeFile}
+var ownLeftovers = []string{
+	checkpoint.RecoveryPointFile, checkpoint.LogStartFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile,
+	metaFile, bootstrapFile, cleanMarkFile, probeFile,
+}
 
-// openDir locks and reads a directory and changes nothing in it. What the operating system refuses makes it an offline one; what
-// is wrong with its content, or held by another, is an error.
+// openDir locks and reads a directory without changing it. An error of the operating system takes the directory
+// offline. Invalid content, or a lock held by another process, is returned as an error.
 func openDir(fsys vfs.FS, log *slog.Logger, name string, locks *DirLocks) (*dataDir, error) {
 	d := &dataDir{fs: fsys, log: log, path: name, brokerEpoch: -1}
 	for i := range d.checkpoints {
-		d.checkpoints[i].kept = map[TopicPartition]Offset{}
+		d.checkpoints[i].entries = map[TopicPartition]Offset{}
 	}
-	d.cleaner.kept = map[TopicPartition]Offset{}
+	d.cleaner.entries = map[TopicPartition]Offset{}
 	if _, err := fsys.Stat(name); err != nil {
 		d.fail(err)
 		return d, nil
@@ -140,7 +153,7 @@ func (d *dataDir) read() error {
 		return err
 	}
 	if !formatted {
-		return &DirError{d.path, fmt.Errorf("no `%s` found in %s (%s)", metaFile, d.path, formatHint)}
+		return dirErrorf(d.path, "no `%s` found in %s (%s)", metaFile, d.path, formatHint)
 	}
 	d.meta = meta
 	if d.brokerEpoch, d.clean, err = readCleanMark(d.fs, d.path); err != nil {
@@ -148,11 +161,11 @@ func (d *dataDir) read() error {
 	}
 	for kind, name := range checkpointFiles {
 		c := &d.checkpoints[kind]
-		if c.kept, c.missing, err = d.readCheckpoint(name); err != nil {
+		if c.entries, c.missing, err = d.readCheckpoint(name); err != nil {
 			return err
 		}
 	}
-	if d.cleaner.kept, _, err = d.readCheckpoint(checkpoint.CleanerFile); err != nil {
+	if d.cleaner.entries, _, err = d.readCheckpoint(checkpoint.CleanerFile); err != nil {
 		return err
 	}
 	if err := d.list(); err != nil {
@@ -161,7 +174,8 @@ func (d *dataDir) read() error {
 	return d.checkOwner()
 }
 
-// readCheckpoint takes a malformed file for an empty one: recovery then begins at the front of each log, and logs start at their first segment.
+// readCheckpoint treats a malformed file as empty. Each log is then recovered from its beginning, and starts at its
+// first segment.
 func (d *dataDir) readCheckpoint(name string) (_ map[TopicPartition]Offset, missing bool, _ error) {
 	offsets, err := checkpoint.ReadOffsets(d.fs, path.Join(d.path, name))
 	var malformed *checkpoint.Error
@@ -171,14 +185,15 @@ func (d *dataDir) readCheckpoint(name string) (_ map[TopicPartition]Offset, miss
 	case errors.Is(err, fs.ErrNotExist):
 		missing = true
 	case errors.As(err, &malformed):
-		d.log.Warn("checkpoint file is malformed: all its values are taken as zero", "file", malformed.File, "line", malformed.Line, "error", malformed.Err)
+		d.log.Warn("checkpoint file is malformed: all its values are taken as zero",
+			"file", malformed.File, "line", malformed.Line, "error", malformed.Err)
 	default:
 		return nil, false, err
 	}
 	return map[TopicPartition]Offset{}, missing, nil
 }
 
-// list fills the catalog. What is not Kafka's is named and left alone.
+// list fills d.found. It logs foreign directories and leaves them alone.
 func (d *dataDir) list() error {
 	entries, err := d.fs.ReadDir(d.path)
 	if err != nil {
@@ -199,7 +214,8 @@ func (d *dataDir) list() error {
 		case kind == logfile.DirFuture:
 			d.found.futures = append(d.found.futures, foundDir{name, tp})
 		case kind == logfile.DirStray:
-			d.log.Info("stray partition: it was not in the metadata at an earlier start; delete it if its data is not needed", "directory", path.Join(d.path, name))
+			d.log.Info("stray partition: it was not in the metadata at an earlier start; "+
+				"delete it if its data is not needed", "directory", path.Join(d.path, name))
 		default:
 			d.found.live = append(d.found.live, foundDir{name, tp})
 		}
@@ -207,13 +223,13 @@ func (d *dataDir) list() error {
 	return nil
 }
 
-// syncNames makes the names of partitions' directories durable. Those who come at the same time share an fsync.
+// syncNames makes the names of the partition directories durable. Concurrent callers share an fsync.
 func (d *dataDir) syncNames() error {
-	return d.names.Do(true, func(bool) error { return d.fs.SyncDir(d.path) })
+	return d.nameSyncs.Do(true, func(bool) error { return d.fs.SyncDir(d.path) })
 }
 
-// begin makes the directory one in use: from here on a crash leaves an unclean one.
-func (d *dataDir) begin() error {
+// markInUse removes temporary files and the clean shutdown file. After that, a crash leaves the directory unclean.
+func (d *dataDir) markInUse() error {
 	for _, name := range ownLeftovers {
 		if err := d.fs.Remove(path.Join(d.path, name+".tmp")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -232,65 +248,68 @@ func (d *dataDir) offline() error {
 // fail takes the directory offline, until the prober brings it online.
 func (d *dataDir) fail(err error) {
 	if d.failure.CompareAndSwap(nil, &err) {
-		d.log.Error("log directory is offline; its partitions are unavailable until it recovers", "directory", d.path, "error", err)
-		if d.failed != nil {
-			d.failed()
+		d.log.Error("log directory is offline; its partitions are unavailable until it recovers",
+			"directory", d.path, "error", err)
+		if d.onFailure != nil {
+			d.onFailure()
 		}
 	}
 }
 
-// id is its directory.id; zero: not known yet.
+// id returns the directory.id, or zero if it is not known yet.
 func (d *dataDir) id() storage.TopicID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.meta.DirectoryID
 }
 
-// isDirFault tells a disk's or mount's failure from one that time or the owner of a partition may fix, such as a full disk.
+// isDirFault reports whether err is a failure of the disk or the mount. Other errors, such as a full disk, can pass or
+// concern one partition.
 func isDirFault(err error) bool {
-	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENODEV) || errors.Is(err, syscall.ESTALE) ||
-		errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, errOtherVolume)
+	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENODEV) ||
+		errors.Is(err, syscall.ESTALE) || errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) ||
+		errors.Is(err, errOtherVolume)
 }
 
-// adopt enters a log that was opened: the checkpoints have its entries from it now. enter puts it among the directory's logs, at once
-// with that, lest a write in between find the partition neither here nor there.
-func (d *dataDir) adopt(h *heldLog, enter func()) {
+// adopt makes an opened log the source of its checkpoint entries. enter adds it to the Manager's logs under the same
+// lock, or a checkpoint written in between would leave the partition out.
+func (d *dataDir) adopt(h *managedLog, enter func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for kind := range checkpointKinds {
 		c := &d.checkpoints[kind]
 		// The file's entry stays true until the log's own value differs from it.
-		if offset, ok := c.kept[h.tp]; ok {
+		if offset, ok := c.entries[h.tp]; ok {
 			h.saved[kind] = savedOffset{offset, true}
-			delete(c.kept, h.tp)
+			delete(c.entries, h.tp)
 		}
 	}
 	enter()
 }
 
-// forget drops a partition's entries; the files have them until they are written next.
+// forget drops a partition's checkpoint entries. The files keep them until their next write.
 func (d *dataDir) forget(tp TopicPartition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for kind := range checkpointKinds {
-		delete(d.checkpoints[kind].kept, tp)
+		delete(d.checkpoints[kind].entries, tp)
 		d.checkpoints[kind].changed = true
 	}
-	if _, ok := d.cleaner.kept[tp]; ok {
-		delete(d.cleaner.kept, tp)
+	if _, ok := d.cleaner.entries[tp]; ok {
+		delete(d.cleaner.entries, tp)
 		d.cleaner.changed = true
 	}
 }
 
-// retainOnly drops the entries of partitions whose directories are gone. failed tells which have one, but no log: of those all entries
-// stay; of the others with a log, open, the cleaner's.
+// retainOnly drops the entries of partitions whose directories are gone. A failed partition keeps all of its entries,
+// and an open one its cleaner entry.
 func (d *dataDir) retainOnly(failed, open func(TopicPartition) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	drop := func(c *checkpointState, has func(TopicPartition) bool) {
-		before := len(c.kept)
-		maps.DeleteFunc(c.kept, func(tp TopicPartition, _ Offset) bool { return !has(tp) })
-		c.changed = c.changed || len(c.kept) != before
+		before := len(c.entries)
+		maps.DeleteFunc(c.entries, func(tp TopicPartition, _ Offset) bool { return !has(tp) })
+		c.changed = c.changed || len(c.entries) != before
 	}
 	for kind := range checkpointKinds {
 		drop(&d.checkpoints[kind], failed)
@@ -298,9 +317,9 @@ func (d *dataDir) retainOnly(failed, open func(TopicPartition) bool) {
 	drop(&d.cleaner, func(tp TopicPartition) bool { return failed(tp) || open(tp) })
 }
 
-// write writes a checkpoint if its content differs from the file's. logs appends the directory's open ones; it is asked once the lock is
-// held, so that a log which is deleted meanwhile cannot come back. value must not call out: see HighWatermark.
-func (d *dataDir) write(kind checkpointKind, logs func([]*heldLog) []*heldLog, value func(*heldLog) (Offset, bool)) error {
+// write writes a checkpoint if its content has changed. logs appends the directory's open logs. It runs under d.mu, so
+// that the entry of a deleted log cannot come back.
+func (d *dataDir) write(kind checkpointKind, logs func([]*managedLog) []*managedLog) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.scratch = logs(d.scratch[:0])
@@ -308,14 +327,14 @@ func (d *dataDir) write(kind checkpointKind, logs func([]*heldLog) []*heldLog, v
 	c := &d.checkpoints[kind]
 	changed := c.changed || c.missing
 	for _, h := range d.scratch {
-		offset, ok := value(h)
+		offset, ok := checkpointValues[kind](h)
 		h.next = savedOffset{offset, ok}
 		changed = changed || h.next != h.saved[kind]
 	}
 	if !changed {
 		return nil
 	}
-	offsets := maps.Clone(c.kept)
+	offsets := maps.Clone(c.entries)
 	for _, h := range d.scratch {
 		if h.next.ok {
 			offsets[h.tp] = h.next.offset
@@ -331,14 +350,14 @@ func (d *dataDir) write(kind checkpointKind, logs func([]*heldLog) []*heldLog, v
 	return nil
 }
 
-// writeCleaner writes the cleaner's checkpoint if entries have gone.
+// writeCleaner writes the cleaner's checkpoint if it has changed.
 func (d *dataDir) writeCleaner() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.cleaner.changed {
 		return nil
 	}
-	if err := d.writeFile(checkpoint.CleanerFile, d.cleaner.kept); err != nil {
+	if err := d.writeFile(checkpoint.CleanerFile, d.cleaner.entries); err != nil {
 		return err
 	}
 	d.cleaner.changed = false
@@ -347,7 +366,7 @@ func (d *dataDir) writeCleaner() error {
 
 // writeFile writes a checkpoint; d.mu is held.
 func (d *dataDir) writeFile(name string, offsets map[TopicPartition]Offset) error {
-	if err := d.isThere(d.meta.DirectoryID); err != nil {
+	if err := d.checkMountedAs(d.meta.DirectoryID); err != nil {
 		d.fail(err)
 		return err
 	}
@@ -358,22 +377,23 @@ func (d *dataDir) writeFile(name string, offsets map[TopicPartition]Offset) erro
 	return err
 }
 
-// pendingChange tells whether some file may have entries that a log of the partition made again must not find.
+// pendingChange reports whether a checkpoint file may have stale entries, which a recreated log must not inherit.
 func (d *dataDir) pendingChange() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.cleaner.changed || slices.ContainsFunc(d.checkpoints[:], func(c checkpointState) bool { return c.changed })
 }
 
-// forgetIfKept drops the entries that the files have of a partition without a log.
-func (d *dataDir) forgetIfKept(tp TopicPartition) {
+// forgetIfListed is forget for a partition without an open log. It changes nothing if no checkpoint lists the
+// partition.
+func (d *dataDir) forgetIfListed(tp TopicPartition) {
 	d.mu.Lock()
 	kept := false
 	for kind := range checkpointKinds {
-		_, ok := d.checkpoints[kind].kept[tp]
+		_, ok := d.checkpoints[kind].entries[tp]
 		kept = kept || ok
 	}
-	_, inCleaner := d.cleaner.kept[tp]
+	_, inCleaner := d.cleaner.entries[tp]
 	d.mu.Unlock()
 	if kept || inCleaner {
 		d.forget(tp)
@@ -381,8 +401,9 @@ func (d *dataDir) forgetIfKept(tp TopicPartition) {
 }
 
 // savedBeyond reports whether a checkpoint file may hold an offset of the log beyond end.
-func (d *dataDir) savedBeyond(h *heldLog, end Offset) bool {
+func (d *dataDir) savedBeyond(h *managedLog, end Offset) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.cleaner.changed || slices.ContainsFunc(h.saved[:], func(s savedOffset) bool { return s.ok && s.offset > end })
+	return d.cleaner.changed ||
+		slices.ContainsFunc(h.saved[:], func(s savedOffset) bool { return s.ok && s.offset > end })
 }

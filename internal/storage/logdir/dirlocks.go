@@ -2,22 +2,22 @@ package logdir
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"path"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
-// lockFile is the file whose lock says that a data directory is in use; Kafka's nodes heed it too.
+// lockFile is locked while a log directory is in use. Kafka respects the same lock.
 const lockFile = ".lock"
 
-// DirLocks are data directories that belong to this process alone: what it finds in them stays true until it changes it itself. So a
-// directory is formatted under its lock, and OpenManager takes the locks over.
+// DirLocks are the locks of log directories that no other process can change. A directory is formatted under its lock,
+// and OpenManager then takes the lock over.
 type DirLocks struct{ held map[string]io.Closer }
 
-// LockDirs makes the directories that are missing, and locks all. One that another has is an error, and nothing stays locked. One that
-// the operating system refuses to make or lock is left out: OpenManager, which tries again, finds the reason and takes it offline.
+// LockDirs creates the missing directories and locks all of them. If another process holds one, it returns an error and
+// keeps no lock. A directory that cannot be created or locked for another reason is skipped: OpenManager tries again,
+// and takes it offline.
 func LockDirs(fsys vfs.FS, dirs []string) (*DirLocks, error) {
 	l := &DirLocks{map[string]io.Closer{}}
 	for _, dir := range dirs {
@@ -41,7 +41,7 @@ func LockDirs(fsys vfs.FS, dirs []string) (*DirLocks, error) {
 	return l, nil
 }
 
-// Close gives back the locks that no Manager took over.
+// Close releases the locks that no Manager took over.
 func (l *DirLocks) Close() error {
 	var errs []error
 	for dir, lock := range l.held {
@@ -51,7 +51,7 @@ func (l *DirLocks) Close() error {
 	return errors.Join(errs...)
 }
 
-// take hands over the lock of a directory, and takes it first if there is none. l may be nil.
+// take transfers a directory's lock to the caller, and acquires it first if necessary. l may be nil.
 func (l *DirLocks) take(fsys vfs.FS, dir string) (io.Closer, error) {
 	if l != nil && l.held[dir] != nil {
 		lock := l.held[dir]
@@ -61,11 +61,13 @@ func (l *DirLocks) take(fsys vfs.FS, dir string) (io.Closer, error) {
 	return lockDir(fsys, dir)
 }
 
-// lockDir locks a directory; a DirError tells that it is somebody else's.
+// lockDir locks a directory. A *DirError means that another process holds the lock.
 func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
 	lock, err := fsys.Lock(path.Join(dir, lockFile))
 	if errors.Is(err, vfs.ErrLocked) {
-		return nil, &DirError{dir, fmt.Errorf("failed to acquire lock on file %s in %s. A Kafka instance in another process or thread is using this directory: stop it first, or give this node directories of its own (log.dirs): %w", lockFile, dir, err)}
+		return nil, dirErrorf(dir, "failed to acquire lock on file %s in %s. "+
+			"A Kafka instance in another process or thread is using this directory: stop it first, "+
+			"or give this node directories of its own (log.dirs): %w", lockFile, dir, err)
 	}
 	return lock, err
 }

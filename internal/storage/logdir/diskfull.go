@@ -3,7 +3,6 @@ package logdir
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path"
@@ -12,63 +11,62 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A full disk is a mode of a data directory, which begins and ends by itself:
+// A log directory moves between three states by itself, according to its free space:
 //
-//	normal    free space is above the watermark, and the reserve is on the disk: a file of zeros that takes up space
-//	full      it was below: clients' appends to the logs there are refused, all else goes on, for it takes little
-//	          or gives space: fetches, group commits, markers, deletes, retention, compaction, checkpoints
-//	pressed   it was below a quarter of that: the reserve is given up to what goes on
+//	normal    Free space is above the watermark. The reserve, a file of zeros, occupies some of the disk.
+//	full      Free space fell below the watermark, and client appends are refused. Everything else needs little space
+//	          or frees some, and goes on: fetches, offset commits, markers, deletions, retention, compaction, checkpoints.
+//	critical  Free space fell below a quarter of the watermark. The reserve is released for the work that goes on.
 //
-// It is normal again once there is space for watermark, a quarter more, and the reserve.
+// It is normal again once the free space covers 1.25 times the watermark, plus the reserve.
 //
-// A second, smaller reserve is given up by nobody but a start that finds neither space nor the first one: it needs a few pages for the
-// metadata log and the checkpoints. Once the node runs the small reserve is made again, on a full disk of half of what is left; it grows
-// when the disk is full no more.
+// A second, smaller reserve is released only by a start that finds neither free space nor the first reserve. A start
+// needs a few pages for the metadata log and the checkpoints. The running node recreates this start reserve, on a full
+// disk from half of the free space, and grows it when the disk is no longer full.
 
-// DiskOptions say when a directory counts as full. The zero ones never do.
+// DiskOptions say when a directory counts as full. With the zero value it never does.
 type DiskOptions struct {
-	WatermarkBytes int64 // free space below which clients' appends are refused; at most a twentieth of the volume counts
-	ReserveBytes   int64 // at most a hundredth of the volume counts
-	CheckMs        int64 // how often the volumes are looked at
+	WatermarkBytes int64 // client appends are refused below this free space; capped at 5% of the volume
+	ReserveBytes   int64 // capped at 1% of the volume
+	CheckMs        int64 // the interval between checks
 }
 
 const (
 	reserveFile = ".quire-reserve" // Kafka ignores plain files that it does not know
-	// startReserveFile is the reserve of starts, and startReserveBytes its size; at most a hundredth of the volume counts.
+	// startReserveFile is the start reserve, and startReserveBytes its size, capped at 1% of the volume.
 	startReserveFile  = ".quire-reserve-start"
 	startReserveBytes = 1 << 20
-	// unfinishedSuffix is what a reserve's name ends with while it is written, reserveStep at a time.
+	// unfinishedSuffix marks a reserve file while it is written, reserveStep bytes at a time.
 	unfinishedSuffix = ".tmp"
 	reserveStep      = 256 << 10
-	// forecastSpan is over how long the rate is taken at which a disk fills.
+	// forecastSpan is the period over which a disk's fill rate is measured.
 	forecastSpan = 10 * time.Minute
-	// forecastWarns is from when on the log warns.
-	forecastWarns = 24 * time.Hour
+	// forecastWarnBelow is the time until full below which a warning is logged.
+	forecastWarnBelow = 24 * time.Hour
 )
 
-// reserveFiles are in the order in which a start gives them up.
+// reserveFiles are in the order in which a start releases them.
 var reserveFiles = [...]string{reserveFile, startReserveFile}
 
-// A diskWatch watches over the space of a data directory.
+// A diskWatch tracks the free space of a log directory.
 type diskWatch struct {
 	full atomic.Bool // clients' appends are refused
 
-	// mu guards the fields below. It is held over the writing of a reserve, so who asks for the state may wait that long; of the others
-	// only the lock of growth is taken under it.
-	mu         lock.Mutex
-	reserved   bool
-	unwritable bool         // writing a reserve failed, and that was logged
-	forStart   int64        // bytes of the reserve of starts that are there, as far as this run knows
-	stuck      bool         // the reserve could not be given up, and that was said
-	samples    []diskSample // of the last forecastSpan, the oldest first
-	fullIn     time.Duration
-	filling    bool // fullIn is known
-	foreign    bool // most of that growth is outside the logs
-	warned     time.Time
+	// mu guards the fields below. It is held while a reserve is written, so DiskStates may wait that long. Only
+	// growth.mu is taken under it.
+	mu            lock.Mutex
+	reserved      bool
+	unwritable    bool         // writing a reserve failed, and that was logged
+	startReserved int64        // the size of the start reserve, as far as this run knows
+	releaseFailed bool         // releasing the reserve failed, and that was logged
+	samples       []diskSample // of the last forecastSpan, the oldest first
+	fullIn        time.Duration
+	filling       bool // fullIn is known
+	foreign       bool // most of that growth is outside the logs
+	warned        time.Time
 }
 
 type diskSample struct {
@@ -76,7 +74,7 @@ type diskSample struct {
 	usable int64
 }
 
-// watchDisks looks at the space of each directory.
+// watchDisks checks the free space of each online directory.
 func (m *Manager) watchDisks(context.Context) {
 	for _, d := range m.dirs {
 		if d.offline() == nil {
@@ -86,7 +84,7 @@ func (m *Manager) watchDisks(context.Context) {
 	}
 }
 
-// watchDisk looks at one. The reserve is not made while a node starts: that should take no time.
+// watchDisk checks one directory. A start passes makeReserve=false, because writing the reserve takes time.
 func (m *Manager) watchDisk(d *dataDir, makeReserve bool) {
 	o := m.o.Disk
 	usage, err := m.o.FS.Usage(d.path)
@@ -97,73 +95,77 @@ func (m *Manager) watchDisk(d *dataDir, makeReserve bool) {
 	w := &d.disk
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	was := w.full.Load()
-	back := watermark + watermark/4
+	wasFull := w.full.Load()
+	resumeAt := watermark + watermark/4
 	if !w.reserved {
-		back += reserve
+		resumeAt += reserve
 	}
 	switch {
-	case !was && usage.Usable < watermark:
+	case !wasFull && usage.Usable < watermark:
 		w.full.Store(true)
-		m.log.Error("a log directory is full: produce and replication to its partitions are refused until space is freed", "directory", d.path, "usable", usage.Usable, "watermark", watermark)
-		m.o.Events(storage.Event{Kind: "disk-full", Offset: -1, Cause: fmt.Sprintf("%s has %d bytes left, less than disk.watermark.bytes allows (%d)", d.path, usage.Usable, watermark)})
-	case was && usage.Usable >= back:
+		m.log.Error("a log directory is full: produce and replication to its partitions are refused until space is freed",
+			"directory", d.path, "usable", usage.Usable, "watermark", watermark)
+		m.event(TopicPartition{}, "disk-full", "%s has %d bytes left, less than disk.watermark.bytes allows (%d)",
+			d.path, usage.Usable, watermark)
+	case wasFull && usage.Usable >= resumeAt:
 		w.full.Store(false)
-		w.samples = nil // what filled it has gone
-		m.log.Info("a log directory has free space again; produce is accepted", "directory", d.path, "usable", usage.Usable)
-		m.o.Events(storage.Event{Kind: "disk-freed", Offset: -1, Cause: fmt.Sprintf("%s has %d bytes left", d.path, usage.Usable)})
+		w.samples = nil // the old samples no longer predict anything
+		m.log.Info("a log directory has free space again; produce is accepted",
+			"directory", d.path, "usable", usage.Usable)
+		m.event(TopicPartition{}, "disk-freed", "%s has %d bytes left", d.path, usage.Usable)
 	}
 	switch {
 	case w.full.Load() && usage.Usable < watermark/4 && w.reserved:
 		if err := m.o.FS.Remove(path.Join(d.path, reserveFile)); err == nil || errors.Is(err, fs.ErrNotExist) {
-			w.reserved, w.stuck = false, false
+			w.reserved, w.releaseFailed = false, false
 			m.log.Warn("released the reserve file of a full log directory", "directory", d.path, "bytes", reserve)
-		} else if !w.stuck {
-			w.stuck = true // it is tried again, and said no more
-			m.log.Error("the reserve of a full log directory could not be released", "directory", d.path, "bytes", reserve, "error", err)
+		} else if !w.releaseFailed {
+			w.releaseFailed = true // retried at each check, but logged once
+			m.log.Error("the reserve of a full log directory could not be released",
+				"directory", d.path, "bytes", reserve, "error", err)
 		}
 	case makeReserve && !w.full.Load() && !w.reserved && reserve > 0 && usage.Usable > watermark+reserve:
 		if w.reserved = m.writeReserve(d, reserveFile, reserve); w.reserved {
-			w.samples = nil // the reserve is not what fills the disk
+			w.samples = nil // writing the reserve is not growth
 		}
 	}
 	if makeReserve && o.ReserveBytes > 0 {
-		m.reserveForStart(d, min(startReserveBytes, usage.Total/100), usage.Usable)
+		m.writeStartReserve(d, min(startReserveBytes, usage.Total/100), usage.Usable)
 	}
 	if len(w.samples) == 0 {
 		if now, err := m.o.FS.Usage(d.path); err == nil {
-			usage = now // without what the reserves took
+			usage = now // the first sample is taken after the reserves were written
 		}
 	}
 	m.forecast(d, usage.Usable-watermark)
 }
 
-// reserveForStart makes the reserve of starts, of want bytes. On a full disk it has what an earlier run left of it, or half of what is
-// left; it grows once there is space. w.mu is held.
-func (m *Manager) reserveForStart(d *dataDir, want, usable int64) {
+// writeStartReserve writes a start reserve of want bytes. On a full disk it keeps the file of an earlier run or takes
+// half of the free space, and grows later. disk.mu is held.
+func (m *Manager) writeStartReserve(d *dataDir, want, usable int64) {
 	w := &d.disk
-	if w.forStart >= want || w.full.Load() && w.forStart > 0 {
+	if w.startReserved >= want || w.full.Load() && w.startReserved > 0 {
 		return
 	}
 	if w.full.Load() {
-		var there int64
+		var existing int64
 		if info, err := m.o.FS.Stat(path.Join(d.path, startReserveFile)); err == nil {
-			there = info.Size()
+			existing = info.Size()
 		}
-		want = min(want, max(there, usable/2))
+		want = min(want, max(existing, usable/2))
 	}
 	if want > 0 && m.writeReserve(d, startReserveFile, want) {
-		w.forStart = want
-		w.samples = nil // see the other reserve
+		w.startReserved = want
+		w.samples = nil // writing the reserve is not growth
 	}
 }
 
-// writeReserve makes a reserve's file of that size; false: there was no space after all. The file is written under another name and takes
-// its own when it is whole: so one that is there can be counted on, and one that cannot grow stays as it was.
+// writeReserve writes a reserve file of the given size, and reports success. It writes under a temporary name, so that
+// an existing reserve is always complete and survives a failed attempt to grow it.
 func (m *Manager) writeReserve(d *dataDir, file string, bytes int64) bool {
 	name := path.Join(d.path, file)
 	if info, err := m.o.FS.Stat(name); err == nil && info.Size() >= bytes {
-		return info.Size() == bytes || m.cutReserve(name, bytes)
+		return info.Size() == bytes || m.shrinkReserve(name, bytes)
 	}
 	f, err := m.o.FS.OpenFile(name+unfinishedSuffix, logfile.CreateFlags|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -177,14 +179,14 @@ func (m *Manager) writeReserve(d *dataDir, file string, bytes int64) bool {
 		err = m.o.FS.Rename(name+unfinishedSuffix, name)
 	}
 	if err != nil {
-		_ = m.o.FS.Remove(name + unfinishedSuffix) // else a start does
+		_ = m.o.FS.Remove(name + unfinishedSuffix) // if this fails, the next start removes it
 		return d.reserveFailed(err)
 	}
 	return true
 }
 
-// cutReserve makes a reserve smaller, which needs no space.
-func (m *Manager) cutReserve(name string, bytes int64) bool {
+// shrinkReserve makes a reserve smaller, which needs no space.
+func (m *Manager) shrinkReserve(name string, bytes int64) bool {
 	f, err := m.o.FS.OpenFile(name, os.O_RDWR, 0o644)
 	if err != nil {
 		return false
@@ -192,13 +194,13 @@ func (m *Manager) cutReserve(name string, bytes int64) bool {
 	return errors.Join(f.Truncate(bytes), f.Close()) == nil
 }
 
-// freeForStart gives up a reserve where a start would find no space to write a checkpoint in.
-func (d *dataDir) freeForStart(o DiskOptions) {
+// releaseReserveAtStart removes one reserve file if the start would otherwise lack the space for a checkpoint.
+func (d *dataDir) releaseReserveAtStart(o DiskOptions) {
 	if o.WatermarkBytes <= 0 {
 		return
 	}
 	for _, file := range reserveFiles {
-		name := path.Join(d.path, file+unfinishedSuffix) // of a run that was killed over it
+		name := path.Join(d.path, file+unfinishedSuffix) // left by a run that was killed while writing it
 		if err := d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			d.log.Warn("could not remove an incomplete reserve file", "file", name, "error", err)
 		}
@@ -220,28 +222,31 @@ func (d *dataDir) freeForStart(o DiskOptions) {
 	}
 }
 
-// forecast tells from the last samples when a directory will be full. space is what is left above the watermark. w.mu is held.
-func (m *Manager) forecast(d *dataDir, room int64) {
+// forecast estimates from the recent samples when a directory will be full. free is the space above the watermark.
+// disk.mu is held.
+func (m *Manager) forecast(d *dataDir, free int64) {
 	w, now := &d.disk, time.Now()
 	for len(w.samples) > 1 && now.Sub(w.samples[0].at) > forecastSpan {
 		w.samples = w.samples[1:]
 	}
-	w.samples = append(w.samples, diskSample{now, room})
+	w.samples = append(w.samples, diskSample{now, free})
 	first := w.samples[0]
-	w.fullIn, w.filling = fullIn(now.Sub(first.at), first.usable-room, room)
-	w.foreign = w.filling && d.growth.isBelow(float64(first.usable-room)/now.Sub(first.at).Seconds()/2)
-	if w.filling && w.fullIn < forecastWarns && room > 0 && now.Sub(w.warned) >= time.Hour {
+	w.fullIn, w.filling = fullIn(now.Sub(first.at), first.usable-free, free)
+	w.foreign = w.filling && d.growth.isBelow(float64(first.usable-free)/now.Sub(first.at).Seconds()/2)
+	if w.filling && w.fullIn < forecastWarnBelow && free > 0 && now.Sub(w.warned) >= time.Hour {
 		w.warned = now
-		m.log.Warn("a log directory is filling up", "directory", d.path, "full_in", w.fullIn.Round(time.Minute), "bytes_left", room, "filled_by", d.growth.says(float64(room)/w.fullIn.Seconds()))
+		m.log.Warn("a log directory is filling up", "directory", d.path, "full_in", w.fullIn.Round(time.Minute),
+			"bytes_left", free, "filled_by", d.growth.describe(float64(free)/w.fullIn.Seconds()))
 	}
 }
 
-// fullIn is when space is used up, if as much goes on being used as in the last span; false: it is not being used, or nothing is known.
-func fullIn(span time.Duration, used, room int64) (time.Duration, bool) {
+// fullIn returns when the free space runs out, if used bytes are added in every span. It returns false if usage is not
+// growing, if span is too short to tell, or if that is over a year away.
+func fullIn(span time.Duration, used, free int64) (time.Duration, bool) {
 	if span < time.Minute || used <= 0 {
 		return 0, false
 	}
-	seconds := float64(max(room, 0)) / (float64(used) / span.Seconds())
+	seconds := float64(max(free, 0)) / (float64(used) / span.Seconds())
 	if seconds > (365 * 24 * time.Hour).Seconds() {
 		return 0, false
 	}
@@ -269,7 +274,8 @@ func (m *Manager) DiskStates() []DiskState {
 	return states
 }
 
-// reserveFailed reports once that a reserve could not be written, and returns false. The next check retries. disk.mu is held.
+// reserveFailed reports once that a reserve could not be written, and returns false. The next check retries. disk.mu is
+// held.
 func (d *dataDir) reserveFailed(err error) bool {
 	if !vfs.Exhausted(err) && !d.disk.unwritable {
 		d.disk.unwritable = true

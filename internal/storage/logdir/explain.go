@@ -21,7 +21,7 @@ func (m *Manager) ExplainRetention(tp TopicPartition, tiers func(*storage.Log) *
 	return &r
 }
 
-// AgeBoundsFor says how old a record of a topic with these settings can become.
+// AgeBoundsFor returns how old a record can become under a topic's settings.
 func (m *Manager) AgeBoundsFor(c storage.Config) inspect.AgeBounds {
 	return inspect.AgeBoundsOf(c, m.o.RetentionCheckMs)
 }

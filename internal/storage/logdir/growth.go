@@ -11,10 +11,10 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 )
 
-// Which topics fill a disk is known by how large their logs were a while ago.
+// Comparing the sizes of the logs over time shows which topics are filling a disk.
 
 const (
-	growthEvery = time.Minute // between two looks at all logs of a directory
+	growthInterval = time.Minute // between two samples of a directory
 	// growthShown is how many topics a warning names.
 	growthShown = 3
 )
@@ -31,24 +31,24 @@ type topicSizes struct {
 	bytes map[string]int64
 }
 
-// TopicGrowth is by how much the logs of a topic grow, retention and compaction counted in; negative: they shrink.
+// TopicGrowth is the net growth of a topic's logs, after retention and compaction. It is negative if they shrink.
 type TopicGrowth struct {
 	Topic          string
 	BytesPerSecond float64
 }
 
-// sampleGrowth notes how large the topics of a directory are, now and then. One goroutine calls it.
+// sampleGrowth records the sizes of a directory's topics, at most once per growthInterval. One goroutine calls it.
 func (m *Manager) sampleGrowth(d *dataDir) {
 	g, now := &d.growth, time.Now()
 	g.mu.Lock()
 	n := len(g.samples)
-	due := n == 0 || now.Sub(g.samples[n-1].at) >= growthEvery
+	due := n == 0 || now.Sub(g.samples[n-1].at) >= growthInterval
 	g.mu.Unlock()
 	if !due {
 		return
 	}
 	s := topicSizes{now, map[string]int64{}}
-	for _, h := range m.heldIn(d, nil) {
+	for _, h := range m.logsIn(d, nil) {
 		s.bytes[h.tp.Topic] += h.log.Size()
 	}
 	g.mu.Lock()
@@ -59,7 +59,8 @@ func (m *Manager) sampleGrowth(d *dataDir) {
 	g.samples = append(g.samples, s)
 }
 
-// rates add the growth of each topic to rates. A topic that was not there at the beginning began with nothing; one that is gone is left out.
+// rates adds each topic's growth in bytes per second to rates. A new topic counts from zero, and a deleted one is left
+// out.
 func (g *growth) rates(rates map[string]float64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -73,7 +74,7 @@ func (g *growth) rates(rates map[string]float64) {
 	}
 }
 
-// fastest sorts topics by their growth, the fastest first, and keeps n that grow.
+// fastest returns up to n growing topics, the fastest first.
 func fastest(rates map[string]float64, n int) []TopicGrowth {
 	var all []TopicGrowth
 	for topic, rate := range rates {
@@ -87,7 +88,8 @@ func fastest(rates map[string]float64, n int) []TopicGrowth {
 	return all[:min(n, len(all))]
 }
 
-// FastestTopics are the n topics whose logs here grew most over the last minutes, the fastest first; none until two minutes have passed.
+// FastestTopics returns the n topics that grew most on this node over the last minutes, the fastest first. It returns
+// none in the first two minutes.
 func (m *Manager) FastestTopics(n int) []TopicGrowth {
 	rates := map[string]float64{}
 	for _, d := range m.dirs[:len(m.o.Dirs)] {
@@ -109,29 +111,30 @@ func (g *growth) isBelow(bytesPerSecond float64) bool {
 	return known && bytesPerSecond > 0
 }
 
-// says names what fills a disk by so many bytes a second: the topics that grow most, and what is in no log here when that is more than
-// all of them are.
-func (g *growth) says(filling float64) string {
+// describe says what is filling a disk at the given bytes per second: the fastest topics and, if they outgrow all logs
+// together, the files outside the logs.
+func (g *growth) describe(filling float64) string {
 	rates := map[string]float64{}
 	g.rates(rates)
 	logs := 0.0
-	var said []string
+	var parts []string
 	for _, t := range fastest(rates, growthShown) {
-		said = append(said, fmt.Sprintf("%s %s an hour", t.Topic, roundBytes(t.BytesPerSecond*3600)))
+		parts = append(parts, fmt.Sprintf("%s %s an hour", t.Topic, roundBytes(t.BytesPerSecond*3600)))
 	}
 	for _, rate := range rates {
 		logs += max(rate, 0)
 	}
 	switch {
-	case said == nil:
+	case parts == nil:
 		return "files other than topic logs"
 	case logs < filling/2:
-		return fmt.Sprintf("files outside these topics %s an hour, %s", roundBytes((filling-logs)*3600), strings.Join(said, ", "))
+		return fmt.Sprintf("files outside these topics %s an hour, %s",
+			roundBytes((filling-logs)*3600), strings.Join(parts, ", "))
 	}
-	return strings.Join(said, ", ")
+	return strings.Join(parts, ", ")
 }
 
-// roundBytes is a number of bytes as a person says it.
+// roundBytes formats a size for messages, such as "1.5 GiB".
 func roundBytes(n float64) string {
 	for _, unit := range []string{"B", "KiB", "MiB", "GiB"} {
 		if math.Abs(n) < 1024 {

@@ -23,7 +23,7 @@ func TestGrowthSays(t *testing.T) {
 		{g, 12 * mebibyte, "files outside these topics 10 MiB an hour, orders 2 MiB an hour"},
 		{&growth{}, mebibyte, "files other than topic logs"},
 	} {
-		if got := c.g.says(c.filling); got != c.want {
+		if got := c.g.describe(c.filling); got != c.want {
 			t.Errorf("%g bytes a second: %q, want %q", c.filling, got, c.want)
 		}
 	}

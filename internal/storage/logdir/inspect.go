@@ -13,8 +13,8 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// CheckTextFile reads one of a directory's text files, which its name tells: a checkpoint of epochs or offsets, or a partition.metadata.
-// known is false for a file that is none of these. Errors name the file and what is wrong with it.
+// CheckTextFile validates an epoch or offset checkpoint or a partition.metadata, as its name says. known is false for
+// any other file. An error names the file and the fault.
 func CheckTextFile(fsys vfs.FS, name string) (known bool, err error) {
 	switch path.Base(name) {
 	case logfile.LeaderEpochs:
@@ -29,7 +29,7 @@ func CheckTextFile(fsys vfs.FS, name string) (known bool, err error) {
 	return true, err
 }
 
-// PartitionDirectory tells whether a directory's name is that of a partition, and whether one that was deleted and is going away.
+// PartitionDirectory reports whether name is that of a partition's directory, and whether it is marked for deletion.
 func PartitionDirectory(name string) (partition, deleted bool) {
 	_, kind, ok := logfile.ParseDirName(name)
 	return ok, kind == logfile.DirDeleted

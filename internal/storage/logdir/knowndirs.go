@@ -33,7 +33,8 @@ func (e *DirsMissingError) Error() string {
 	for i, id := range ids {
 		names[i] = cmp.Or(e.Dirs[id], "directory.id "+id)
 	}
-	return fmt.Sprintf("%s: its log may be in a directory that is missing from log.dirs (%s): add the directory again, or set log.dirs.lost=%s to recreate its partitions empty",
+	return fmt.Sprintf("%s: its log may be in a directory that is missing from log.dirs (%s): "+
+		"add the directory again, or set log.dirs.lost=%s to recreate its partitions empty",
 		e.Partition, strings.Join(names, ", "), strings.Join(ids, ","))
 }
 
@@ -120,9 +121,10 @@ func (m *Manager) missingDirs() map[string]string {
 	return missing
 }
 
-// CheckAssignments compares the directories with the metadata of the last run: the directory ids in the broker's registration,
-// and each of its replicas with its assigned directory id. Call it before the broker registers again. If a replica has no log,
-// these ids count as known directories. If all have one, directories that are no longer configured are forgotten.
+// CheckAssignments compares the directories with the metadata of the last run: the directory ids in the broker's
+// registration, and each of its replicas with its assigned directory id. Call it before the broker registers again. If
+// a replica has no log, these ids count as known directories. If all have one, directories that are no longer
+// configured are forgotten.
 func (m *Manager) CheckAssignments(registered []storage.TopicID, replicas map[TopicPartition]storage.TopicID) error {
 	absent := maps.Clone(replicas)
 	for _, d := range m.dirs {

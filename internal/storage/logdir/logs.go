@@ -15,14 +15,17 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// LoadLogs opens every partition's log that it finds, several at a time, recovering where needed. keep tells what metadata says of a
-// directory (topic id as found in partition.metadata, zero if none): false makes it -stray. nil keeps all.
+// A keepFunc reports whether the metadata assigns a partition with this topic id to the node. See LoadLogs.
+type keepFunc = func(tp TopicPartition, id storage.TopicID) bool
+
+// LoadLogs opens and recovers the logs of all partitions, several at a time. keep gets each partition with the topic id
+// from its partition.metadata, or zero. If it returns false, the directory is renamed to -stray. A nil keep keeps all.
 //
 // keep is asked again when a directory that failed is brought online, and may answer otherwise then.
 //
-// A log that cannot be opened stays as it is and is named by Dirs, and by CreateLog; the others go on. An error means that ctx ended: what
-// is open until then is closed by Close.
-func (m *Manager) LoadLogs(ctx context.Context, keep func(tp TopicPartition, id storage.TopicID) bool) error {
+// A log that cannot be opened keeps its files, and is reported by Dirs and CreateLog. The other logs are still loaded.
+// An error means that ctx ended; Close then closes the logs that are open.
+func (m *Manager) LoadLogs(ctx context.Context, keep keepFunc) error {
 	m.mu.Lock()
 	m.keep = keep
 	m.mu.Unlock()
@@ -35,7 +38,7 @@ func (m *Manager) LoadLogs(ctx context.Context, keep func(tp TopicPartition, id 
 	return dirs.Wait()
 }
 
-func (m *Manager) loadDir(ctx context.Context, d *dataDir, keep func(TopicPartition, storage.TopicID) bool) error {
+func (m *Manager) loadDir(ctx context.Context, d *dataDir, keep keepFunc) error {
 	begun := time.Now()
 	m.log.Info("loading logs", "directory", d.path, "logs", len(d.found.live), "clean", d.clean)
 	group, ctx := errgroup.WithContext(ctx)
@@ -52,17 +55,17 @@ func (m *Manager) loadDir(ctx context.Context, d *dataDir, keep func(TopicPartit
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if err := d.there(); err != nil { // what could not be opened came to nothing with it: the prober reads it again
+	if err := d.checkMounted(); err != nil { // the volume vanished meanwhile; the prober loads it again
 		d.fail(err)
 		return nil
 	}
-	m.forgetGone(d)
+	m.dropStaleEntries(d)
 	m.log.Info("loaded logs", "directory", d.path, "logs", len(d.found.live), "took", time.Since(begun))
 	return nil
 }
 
-// forgetGone drops the checkpoints' entries of what a directory that was gone through has not.
-func (m *Manager) forgetGone(d *dataDir) {
+// dropStaleEntries drops the checkpoint entries of partitions that a fully loaded directory does not have.
+func (m *Manager) dropStaleEntries(d *dataDir) {
 	d.retainOnly(func(tp TopicPartition) bool {
 		m.mu.RLock()
 		defer m.mu.RUnlock()
@@ -77,29 +80,29 @@ func (m *Manager) forgetGone(d *dataDir) {
 	d.loaded = true
 }
 
-// kept is what LoadLogs was told to ask.
-func (m *Manager) kept() func(TopicPartition, storage.TopicID) bool {
+// currentKeep returns the argument of LoadLogs.
+func (m *Manager) currentKeep() keepFunc {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.keep
 }
 
-// load opens one log. Its failure is kept, not returned.
-func (m *Manager) load(d *dataDir, f foundDir, keep func(TopicPartition, storage.TopicID) bool) {
+// load opens one log. An error is recorded in m.failed.
+func (m *Manager) load(d *dataDir, f foundDir, keep keepFunc) {
 	stripe := m.stripe(f.tp)
 	stripe.Lock()
 	defer stripe.Unlock()
 	m.mu.RLock()
-	ended := m.ended
+	closed := m.closed
 	m.mu.RUnlock()
-	if ended {
+	if closed {
 		return
 	}
 	m.loadAs(d, f, keep, d.clean, false)
 }
 
-// loadAs is load, the stripe held. afterFailure: see open.
-func (m *Manager) loadAs(d *dataDir, f foundDir, keep func(TopicPartition, storage.TopicID) bool, clean, afterFailure bool) {
+// loadAs is load with the stripe held. See open for afterFailure.
+func (m *Manager) loadAs(d *dataDir, f foundDir, keep keepFunc, clean, afterFailure bool) {
 	dir := path.Join(d.path, f.name)
 	id, err := m.topicIDIn(d, dir)
 	switch {
@@ -113,8 +116,9 @@ func (m *Manager) loadAs(d *dataDir, f foundDir, keep func(TopicPartition, stora
 		err = m.open(d, f.tp, id, true, clean, afterFailure)
 	}
 	if err != nil {
-		m.log.Error("log cannot be opened: its partition is offline, and its files are unchanged", "partition", f.tp.String(), "directory", dir, "error", err)
-		m.o.Events(storage.Event{Partition: f.tp, Kind: "log-failed", Offset: -1, Cause: err.Error()})
+		m.log.Error("log cannot be opened: its partition is offline, and its files are unchanged",
+			"partition", f.tp.String(), "directory", dir, "error", err)
+		m.event(f.tp, "log-failed", "%s", err)
 		m.mu.Lock()
 		m.failed[f.tp] = failedLog{d, f.name, err, afterFailure}
 		d.partitions++
@@ -122,15 +126,15 @@ func (m *Manager) loadAs(d *dataDir, f foundDir, keep func(TopicPartition, stora
 	}
 }
 
-// topicIDIn returns the topic id in a partition's directory, zero without a partition.metadata. That the file is missing is believed only
-// of a directory that is there.
+// topicIDIn returns the topic id in a partition's directory, or zero without a partition.metadata. The file counts as
+// missing only if the log directory is still mounted.
 func (m *Manager) topicIDIn(d *dataDir, dir string) (storage.TopicID, error) {
 	name := path.Join(dir, logfile.PartitionMetadata)
 	id, err := storage.ReadPartitionMetadata(m.o.FS, name)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return id, err
 	}
-	if err := d.there(); err != nil {
+	if err := d.checkMounted(); err != nil {
 		return storage.TopicID{}, err
 	}
 	if id, err = storage.ReadPartitionMetadata(m.o.FS, name); !errors.Is(err, fs.ErrNotExist) {
@@ -140,11 +144,11 @@ func (m *Manager) topicIDIn(d *dataDir, dir string) (storage.TopicID, error) {
 	return storage.TopicID{}, err
 }
 
-// open opens the log of tp in d, whose entries in the checkpoints hold for it. afterFailure: an fsync of its files
-// may have failed since they were last opened. The caller holds tp's stripe.
+// open opens the log of tp in d with its checkpoint entries. afterFailure means that an fsync of its files may have
+// failed since they were last opened. The caller holds tp's stripe.
 func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead, clean, afterFailure bool) error {
 	d.mu.Lock()
-	recovery, start := d.checkpoints[recoveryPoints].kept[tp], d.checkpoints[logStarts].kept[tp]
+	recovery, start := d.checkpoints[recoveryPoints].entries[tp], d.checkpoints[logStarts].entries[tp]
 	d.mu.Unlock()
 	l, err := storage.OpenLog(storage.LogOptions{
 		FS:            m.o.FS,
@@ -162,18 +166,18 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 		Events:        m.o.Events,
 		FlushSlots:    m.flushSlots,
 		Failed:        func() { m.prober.logFailed(tp) },
-		Compacts:      m.cleaner.Wake,
+		CompactionDue: m.cleaner.Wake,
 	})
 	if err != nil {
 		return err
 	}
-	h := &heldLog{tp: tp, log: l, dir: d}
+	h := &managedLog{tp: tp, log: l, dir: d}
 	h.watermark.Store(-1)
 	m.mu.Lock()
-	if hw, ok := m.restored[tp]; ok {
-		h.short = hw > l.EndOffset()
-		m.restored[tp] = min(max(hw, l.LocalStartOffset()), l.EndOffset())
-		h.watermark.Store(int64(m.restored[tp]))
+	if hw, ok := m.storedWatermarks[tp]; ok {
+		h.belowWatermark = hw > l.EndOffset()
+		m.storedWatermarks[tp] = min(max(hw, l.LocalStartOffset()), l.EndOffset())
+		h.watermark.Store(int64(m.storedWatermarks[tp]))
 	}
 	m.mu.Unlock()
 	d.adopt(h, func() {
@@ -185,16 +189,18 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 	return nil
 }
 
-// makeStray renames a directory that metadata does not know. Nothing is deleted: should metadata be wrong, the data is there.
+// makeStray renames a directory that the metadata does not know. It deletes nothing, in case the metadata is wrong.
 func (m *Manager) makeStray(d *dataDir, f foundDir, id storage.TopicID) error {
 	name := logfile.FormatDirName(f.tp, logfile.DirStray)
 	cause := fmt.Sprintf("the metadata has no partition %s with topic id %v on this node", f.tp, id)
 	if id == (storage.TopicID{}) {
 		cause = "its " + logfile.PartitionMetadata + " is missing, so its topic id is unknown"
 	}
-	m.log.Error("stray partition: its directory is renamed and kept, and an empty log may replace it; if this is unexpected, stop the node and inspect it",
-		"partition", f.tp.String(), "directory", path.Join(d.path, f.name), "renamed", path.Join(d.path, name), "cause", cause)
-	m.o.Events(storage.Event{Partition: f.tp, Kind: "stray", Offset: -1, Cause: cause})
+	m.log.Error("stray partition: its directory is renamed and kept, and an empty log may replace it; "+
+		"if this is unexpected, stop the node and inspect it",
+		"partition", f.tp.String(), "directory", path.Join(d.path, f.name),
+		"renamed", path.Join(d.path, name), "cause", cause)
+	m.event(f.tp, "stray", "%s", cause)
 	return m.rename(d, f.name, name)
 }
 
@@ -205,13 +211,14 @@ func (m *Manager) rename(d *dataDir, name, newName string) error {
 	return m.o.FS.SyncDir(d.path)
 }
 
-// CreateLog makes and opens a partition's log in the directory with the fewest partitions. An open log of the same topic id is returned as it is.
-// Errors: *TopicIDError, *FailedError when there is a log that could not be opened, *DirsOfflineError when there may be one: see CreateNewLog.
+// CreateLog creates a partition's log in the directory with the fewest partitions. It returns an open log of the same
+// topic id unchanged. Errors: *TopicIDError; *FailedError if the log exists but could not be opened; *DirsOfflineError
+// if it may exist in an offline directory (see CreateNewLog).
 func (m *Manager) CreateLog(tp TopicPartition, id storage.TopicID) (*storage.Log, error) {
 	return m.create(tp, id, false, true)
 }
 
-// CreateNewLog is CreateLog for a partition that has just come into being, so that no directory which is offline can hold it.
+// CreateNewLog is CreateLog for a partition that was just created, which no offline directory can hold.
 func (m *Manager) CreateNewLog(tp TopicPartition, id storage.TopicID) (*storage.Log, error) {
 	return m.create(tp, id, true, false)
 }
@@ -225,7 +232,7 @@ func (m *Manager) CreateFirstLog(tp TopicPartition, id storage.TopicID) (*storag
 func (m *Manager) WasCheckpointed(tp TopicPartition) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	_, ok := m.restored[tp]
+	_, ok := m.storedWatermarks[tp]
 	return ok
 }
 
@@ -234,11 +241,11 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected 
 	stripe.Lock()
 	defer stripe.Unlock()
 	m.mu.RLock()
-	held, failed, ended := m.logs[tp], m.failed[tp], m.ended
+	held, failed, closed := m.logs[tp], m.failed[tp], m.closed
 	m.mu.RUnlock()
 	switch {
-	case ended:
-		return nil, errEnded
+	case closed:
+		return nil, errClosed
 	case held != nil:
 		if have := held.log.TopicID(); have != id && have != (storage.TopicID{}) && id != (storage.TopicID{}) {
 			return nil, &storage.TopicIDError{Partition: tp, Have: have, Want: id}
@@ -261,17 +268,18 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected 
 	var tried []*dataDir
 	var errs []error
 	for {
-		d := m.claim(tried)
+		d := m.pickDir(tried)
 		if d == nil {
-			return nil, &storage.FailedError{Partition: tp, Err: errors.Join(append(errs, errors.New("no log directory is online"))...)}
+			errs = append(errs, errors.New("no log directory is online"))
+			return nil, &storage.FailedError{Partition: tp, Err: errors.Join(errs...)}
 		}
 		err := m.createIn(d, tp, id)
 		m.mu.Lock()
-		d.claims--
+		d.creating--
 		m.mu.Unlock()
 		if err == nil {
 			if expected {
-				m.missed(d, tp)
+				m.reportRecreated(d, tp)
 			}
 			return m.Log(tp), nil
 		}
@@ -283,15 +291,16 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected 
 	}
 }
 
-// missed says that a partition begins again which was there before.
-func (m *Manager) missed(d *dataDir, tp TopicPartition) {
+// reportRecreated reports that the log of an existing partition was missing and is now empty.
+func (m *Manager) reportRecreated(d *dataDir, tp TopicPartition) {
 	const cause = "the log of an existing partition is in no log directory and is recreated empty. Its records are copied " +
 		"from another replica if there is one; otherwise they are lost"
 	m.log.Warn(cause, "partition", tp.String(), "directory", path.Join(d.path, tp.String()))
 	m.o.Events(storage.Event{Partition: tp, Kind: "log-missing", Offset: 0, Cause: cause})
 }
 
-// reopen opens a log that the start could not, for lack of space or of descriptors. The caller holds tp's stripe.
+// reopen retries a log that could not be opened for lack of free space or file descriptors. The caller holds tp's
+// stripe.
 func (m *Manager) reopen(tp TopicPartition, id storage.TopicID, failed failedLog) (*storage.Log, error) {
 	d := failed.dir
 	have, err := storage.ReadPartitionMetadata(m.o.FS, path.Join(d.path, failed.name, logfile.PartitionMetadata))
@@ -311,12 +320,12 @@ func (m *Manager) reopen(tp TopicPartition, id storage.TopicID, failed failedLog
 		return nil, &storage.FailedError{Partition: tp, Err: err}
 	}
 	delete(m.failed, tp)
-	d.partitions-- // it was counted as a failed one, too
+	d.partitions-- // it was also counted as a failed log
 	m.log.Info("a log that could not be opened is open now", "partition", tp.String(), "directory", d.path)
 	return m.logs[tp].log, nil
 }
 
-// unreadDirs are those that were offline from the start, so that nobody knows what they hold.
+// unreadDirs lists the directories that have been offline since the start, whose contents are unknown.
 func (m *Manager) unreadDirs() (paths []string) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -329,14 +338,15 @@ func (m *Manager) unreadDirs() (paths []string) {
 }
 
 func (m *Manager) createIn(d *dataDir, tp TopicPartition, id storage.TopicID) error {
-	if err := d.there(); err != nil {
+	if err := d.checkMounted(); err != nil {
 		return err
 	}
-	// A checkpoint's entry of a former log of this name would, after a crash, cut the new one or pass it as recovered.
+	// After a crash, the checkpoint entries of an earlier log of this name would truncate the new one or skip its
+	// recovery.
 	m.mu.Lock()
-	delete(m.restored, tp)
+	delete(m.storedWatermarks, tp)
 	m.mu.Unlock()
-	d.forgetIfKept(tp)
+	d.forgetIfListed(tp)
 	if d.pendingChange() {
 		if err := m.writeCheckpoints(d); err != nil {
 			return err
@@ -346,25 +356,25 @@ func (m *Manager) createIn(d *dataDir, tp TopicPartition, id storage.TopicID) er
 	_, statErr := m.o.FS.Stat(dir)
 	err := m.open(d, tp, id, false, true, false)
 	if err != nil && errors.Is(statErr, fs.ErrNotExist) {
-		err = errors.Join(err, m.o.FS.RemoveAll(dir)) // it never held anything, but the next start would call it stray
+		err = errors.Join(err, m.o.FS.RemoveAll(dir)) // it is empty, but the next start would report it as stray
 	}
 	return err
 }
 
-// DeleteLog takes a partition away: its directory is renamed, its checkpoint entries go, and its files after log.segment.delete.delay.ms.
-// A log that failed is taken away alike. One that does not exist is an fs.ErrNotExist.
+// DeleteLog renames a partition's directory and drops its checkpoint entries, also if its log has failed. The files are
+// removed after log.segment.delete.delay.ms. An unknown partition is an fs.ErrNotExist.
 func (m *Manager) DeleteLog(tp TopicPartition) error {
 	stripe := m.stripe(tp)
 	stripe.Lock()
 	defer stripe.Unlock()
 	m.mu.RLock()
-	held, failed, ended := m.logs[tp], m.failed[tp], m.ended
+	held, failed, closed := m.logs[tp], m.failed[tp], m.closed
 	m.mu.RUnlock()
 	name := logfile.FormatDirName(tp, logfile.DirDeleted)
 	var d *dataDir
 	switch {
-	case ended:
-		return errEnded
+	case closed:
+		return errClosed
 	case held != nil:
 		d = held.dir
 		if err := held.log.MarkDeleted(path.Join(d.path, name)); err != nil {
@@ -373,7 +383,7 @@ func (m *Manager) DeleteLog(tp TopicPartition) error {
 	case failed.err != nil:
 		d = failed.dir
 		if err := m.rename(d, failed.name, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err // else it is gone already: see lose
+			return err // a missing directory is no error: see markMissing
 		}
 	default:
 		return fmt.Errorf("%s: %w", tp, fs.ErrNotExist)
@@ -384,7 +394,7 @@ func (m *Manager) DeleteLog(tp TopicPartition) error {
 	}
 	delete(m.logs, tp)
 	delete(m.failed, tp)
-	delete(m.restored, tp)
+	delete(m.storedWatermarks, tp)
 	d.partitions--
 	m.mu.Unlock()
 	m.cleaner.Abort(tp, "the partition was deleted")
@@ -394,18 +404,19 @@ func (m *Manager) DeleteLog(tp TopicPartition) error {
 		r.log = held.log
 	}
 	delay := m.deleteDelay.Load()
-	m.o.Events(storage.Event{Partition: tp, Kind: "delete-log", Offset: -1, Cause: fmt.Sprintf("the partition was deleted; its files are removed in %d ms (log.segment.delete.delay.ms)", delay)})
+	m.event(tp, "delete-log",
+		"the partition was deleted; its files are removed in %d ms (log.segment.delete.delay.ms)", delay)
 	m.remover.add(r, millis(delay))
 	return nil
 }
 
-// Truncate is the log's Truncate, after which the checkpoints know of it: were the recovery point on disk still the old one, then after later
-// appends and a crash it would vouch for bytes that nobody fsynced. Nothing is to be appended until it returns.
+// Truncate truncates a log and updates the checkpoints. Otherwise, after more appends and a crash, the old recovery
+// point would cover bytes that were never fsynced. The caller must not append until it returns.
 func (m *Manager) Truncate(tp TopicPartition, offset Offset) error {
 	return m.truncate(tp, func(l *storage.Log) error { return l.Truncate(offset) })
 }
 
-// TruncateFullyAndStartAt is the log's, after which the checkpoints know of it.
+// TruncateFullyAndStartAt empties a log, and updates the checkpoints as Truncate does.
 func (m *Manager) TruncateFullyAndStartAt(tp TopicPartition, offset Offset) error {
 	return m.truncate(tp, func(l *storage.Log) error { return l.TruncateFullyAndStartAt(offset) })
 }
@@ -442,22 +453,22 @@ func (m *Manager) truncate(tp TopicPartition, cut func(*storage.Log) error) erro
 	stripe.Lock()
 	defer stripe.Unlock()
 	m.mu.RLock()
-	h, ended := m.logs[tp], m.ended
+	h, closed := m.logs[tp], m.closed
 	m.mu.RUnlock()
 	switch {
-	case ended:
-		return errEnded
+	case closed:
+		return errClosed
 	case h == nil:
 		return fmt.Errorf("%s: %w", tp, fs.ErrNotExist)
 	}
 	if err := cut(h.log); err != nil {
 		return err
 	}
-	m.lowerCleaned(h)
+	m.lowerCleanerCheckpoint(h)
 	end := h.log.EndOffset()
 	m.mu.Lock()
-	if m.restored[tp] > end {
-		m.restored[tp] = end
+	if m.storedWatermarks[tp] > end {
+		m.storedWatermarks[tp] = end
 	}
 	m.mu.Unlock()
 	h.watermark.Store(min(h.watermark.Load(), int64(end)))
@@ -467,14 +478,15 @@ func (m *Manager) truncate(tp TopicPartition, cut func(*storage.Log) error) erro
 	return m.writeCheckpoints(h.dir)
 }
 
-// lowerCleaned has what a truncated log gets again counted as dirty. writeRecoveryPoints writes it.
-func (m *Manager) lowerCleaned(h *heldLog) {
+// lowerCleanerCheckpoint makes the records that follow a truncation count as dirty. writeRecoveryPoints stores the
+// change.
+func (m *Manager) lowerCleanerCheckpoint(h *managedLog) {
 	segments := h.log.Segments()
 	active := segments[len(segments)-1].BaseOffset
 	h.dir.mu.Lock()
 	defer h.dir.mu.Unlock()
-	if to, ok := h.dir.cleaner.kept[h.tp]; ok && to > active {
-		h.dir.cleaner.kept[h.tp] = active
+	if to, ok := h.dir.cleaner.entries[h.tp]; ok && to > active {
+		h.dir.cleaner.entries[h.tp] = active
 		h.dir.cleaner.changed = true
 	}
 }

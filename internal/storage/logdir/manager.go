@@ -24,23 +24,24 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// ManagerOptions say where logs live and how they are kept. Times are milliseconds; an interval that is zero, negative or beyond 292 years
-// is never.
+// ManagerOptions configure a Manager. Times are in milliseconds. An interval that is zero, negative or above 292 years
+// turns its task off.
 type ManagerOptions struct {
 	FS   vfs.FS
 	Dirs []string // log.dirs
-	// MetadataDir is the one that holds __cluster_metadata-0; default Dirs[0].
+	// MetadataDir holds __cluster_metadata-0. The default is Dirs[0].
 	MetadataDir string
 	// LostDirs is log.dirs.lost: the ids of directories whose partitions may be recreated empty.
 	LostDirs []string
-	// MetadataRequired: partitions without a metadata log are refused, since nothing tells what they are.
+	// MetadataRequired refuses partitions without a metadata log, because nothing identifies them.
 	MetadataRequired bool
-	// RemotePartitions: other nodes may depend on the metadata log, so damage to it is refused even without partitions here.
+	// RemotePartitions means that other nodes may depend on the metadata log, so damage to it is refused even without
+	// partitions here.
 	RemotePartitions bool
-	// Locks, if not nil, are what LockDirs took; those of the directories belong to the Manager once it is open.
+	// Locks is the result of LockDirs, or nil. The Manager takes over the locks of its directories.
 	Locks     *DirLocks
 	NodeID    int32
-	ClusterID string // compared with what the directories say; "": whatever they agree on
+	ClusterID string // must match meta.properties; if "", the directories must agree
 
 	RecoveryThreads           int   // num.recovery.threads.per.data.dir
 	FlushCheckpointMs         int64 // log.flush.offset.checkpoint.interval.ms
@@ -49,29 +50,30 @@ type ManagerOptions struct {
 	RetentionCheckMs          int64 // log.retention.check.interval.ms
 	InitialTaskDelayMs        int64 // log.initial.task.delay.ms
 	ProducerExpirationCheckMs int64 // producer.id.expiration.check.interval.ms
-	// SegmentDeleteDelayMs is log.segment.delete.delay.ms, of directories of deleted partitions, until SetDeleteDelay.
+	// SegmentDeleteDelayMs is log.segment.delete.delay.ms: how long a deleted partition's directory stays.
+	// SetDeleteDelay changes it.
 	SegmentDeleteDelayMs int64
-	// Cleaner is how compaction works until SetCleaner; the zero one cleans nothing.
+	// Cleaner is the log.cleaner settings, which SetCleaner changes. The zero value compacts nothing.
 	Cleaner cleaner.Settings
 	Disk    DiskOptions // when a directory counts as full
-	// DiskPercent is retention.disk.percent until SetDiskPercent; 0: no limit.
+	// DiskPercent is retention.disk.percent, which SetDiskPercent changes. 0 means no limit.
 	DiskPercent float64
-	// ConfigFor gives the settings of a topic; it is asked when a log is opened. nil: the defaults.
+	// ConfigFor returns a topic's settings when one of its logs is opened. If nil, logs get the defaults.
 	ConfigFor func(topic string) storage.Config
 	Events    func(storage.Event) // may be nil; must not block
-	// BackOnline is called after logs or directories that had failed are in use again, so that who serves partitions asks for their logs
-	// again. May be nil. The Manager holds no lock while it runs, and waits for it when it closes.
+	// BackOnline is called after failed logs or directories are online again, so that the replicas get their new logs.
+	// May be nil. The Manager holds no lock while it runs, and waits for it when closing.
 	BackOnline func()
-	// HighWatermark tells a partition's, for retention and the checkpoint; nil, false: unknown, and what the last stop knew counts.
-	// The Manager holds no lock while it runs.
+	// HighWatermark returns a partition's high watermark, for retention and the checkpoint. If it is nil or returns
+	// false, the checkpointed value is used. The Manager holds no lock while it runs.
 	HighWatermark func(TopicPartition) (Offset, bool)
-	Log           *slog.Logger // nil: discard
+	Log           *slog.Logger // nil discards the output
 }
 
-// A Manager owns the data directories: their locks, meta.properties, checkpoints, clean marks, and all logs; the metadata log is not among
-// those that its methods list.
+// A Manager owns the log directories: their locks, meta.properties, checkpoints, clean shutdown files and logs. Its
+// lists of logs leave out the metadata log.
 //
-// Locks are taken in this order: a stripe, a directory's mu, mu; no disk and no callback under mu.
+// The lock order is a stripe, a directory's mu, mu. No disk access or callback runs under mu.
 type Manager struct {
 	o             ManagerOptions
 	log           *slog.Logger
@@ -82,21 +84,21 @@ type Manager struct {
 	known         knownDirs
 	flushSlots    chan struct{} // shared by all logs
 
-	// stripes make the creation and the deletion of one partition follow each other.
+	// stripes serialise the creation and deletion of each partition.
 	stripes [64]lock.Mutex
 	seed    maphash.Seed
 
 	mu       lock.RWMutex // guards the fields below
-	logs     map[TopicPartition]*heldLog
+	logs     map[TopicPartition]*managedLog
 	cordoned []*dataDir
-	failed   map[TopicPartition]failedLog // those that could not be opened
-	// restored are the high watermarks of the last stop.
-	restored    map[TopicPartition]Offset
-	metadataLog *storage.Log
-	moves       map[TopicPartition]*move
-	keep        func(TopicPartition, storage.TopicID) bool // of LoadLogs
-	started     bool
-	ended       bool
+	failed   map[TopicPartition]failedLog // logs that could not be opened
+	// storedWatermarks are the high watermarks from the checkpoints of the last run.
+	storedWatermarks map[TopicPartition]Offset
+	metadataLog      *storage.Log
+	moves            map[TopicPartition]*move
+	keep             keepFunc // the argument of LoadLogs
+	started          bool
+	closed           bool
 
 	cleaner     *cleaner.Cleaner
 	diskPercent atomic.Uint64 // the bits of a float64
@@ -110,19 +112,19 @@ type Manager struct {
 // timedFlushesMax bounds the flush.ms fsyncs that run at once. Each blocks a thread.
 const timedFlushesMax = 64
 
-// A heldLog is an open log and what the Manager remembers of it.
-type heldLog struct {
-	short bool // it was opened with less than its stored high watermark
+// A managedLog is an open log with its checkpoint state.
+type managedLog struct {
+	belowWatermark bool // it ended below its stored high watermark when it was opened
 
 	tp  TopicPartition
 	log *storage.Log
 	dir *dataDir
 
-	// saved is what each checkpoint file has of it, and next what is being written. Guarded by dir.mu.
+	// saved is the log's entry in each checkpoint file, and next the entry being written. Guarded by dir.mu.
 	saved [checkpointKinds]savedOffset
 	next  savedOffset
 
-	// watermark is the high watermark as last heard, of the last stop to begin with; -1: unknown.
+	// watermark is the latest known high watermark, at first the checkpointed one, or -1.
 	watermark atomic.Int64
 }
 
@@ -140,19 +142,21 @@ type failedLog struct {
 	afterFailure bool
 }
 
-// A DirsOfflineError refuses to make a log that may exist on a directory that cannot be read: a second, empty one would take its place.
+// A DirsOfflineError refuses to create a log that may exist in an unreadable directory. The new, empty log would
+// replace it.
 type DirsOfflineError struct {
 	Partition TopicPartition
 	Dirs      []string
 }
 
 func (e *DirsOfflineError) Error() string {
-	return fmt.Sprintf("%s: cannot create the log because log directories %v are offline and may hold it", e.Partition, e.Dirs)
+	return fmt.Sprintf("%s: cannot create the log because log directories %v are offline and may hold it",
+		e.Partition, e.Dirs)
 }
 
-// OpenManager locks the directories, unless they are locked, and reads them (formatting none: see Format), deletes leftovers, and removes the clean marks, but opens no log yet.
-// Errors say which directory and what to do. A directory that cannot be read is offline, and no error as long as another can and the
-// metadata directory is not it.
+// OpenManager locks and reads the directories, and removes temporary files and clean shutdown files. It formats nothing
+// (see Format) and opens no log. An error names the directory and the remedy. An unreadable directory is only taken
+// offline, unless it is the metadata directory or no other is usable.
 func OpenManager(o ManagerOptions) (_ *Manager, err error) {
 	if len(o.Dirs) == 0 {
 		return nil, errors.New("no log directory is configured: set log.dirs")
@@ -172,17 +176,17 @@ func OpenManager(o ManagerOptions) (_ *Manager, err error) {
 	if o.Events == nil {
 		o.Events = func(storage.Event) {}
 	}
-	o.FS = segments.Sparing(o.FS)
+	o.FS = segments.CachedFS(o.FS)
 	m := &Manager{
-		o:          o,
-		log:        o.Log,
-		seed:       maphash.MakeSeed(),
-		logs:       map[TopicPartition]*heldLog{},
-		failed:     map[TopicPartition]failedLog{},
-		restored:   map[TopicPartition]Offset{},
-		prober:     newProber(),
-		moves:      map[TopicPartition]*move{},
-		flushSlots: make(chan struct{}, timedFlushesMax),
+		o:                o,
+		log:              o.Log,
+		seed:             maphash.MakeSeed(),
+		logs:             map[TopicPartition]*managedLog{},
+		failed:           map[TopicPartition]failedLog{},
+		storedWatermarks: map[TopicPartition]Offset{},
+		prober:           newProber(),
+		moves:            map[TopicPartition]*move{},
+		flushSlots:       make(chan struct{}, timedFlushesMax),
 	}
 	m.cleaner = cleaner.New(o.Cleaner, m.compacted, o.Events, o.Log)
 	m.SetDiskPercent(o.DiskPercent)
@@ -198,7 +202,7 @@ func OpenManager(o ManagerOptions) (_ *Manager, err error) {
 	if err := m.checkDirs(); err != nil {
 		return nil, err
 	}
-	if err := m.beginDirs(); err != nil {
+	if err := m.markDirsInUse(); err != nil {
 		return nil, err
 	}
 	if err := m.loadKnownDirs(); err != nil {
@@ -217,16 +221,18 @@ func (m *Manager) openDirs() error {
 	}
 	for i, p := range paths {
 		if slices.Contains(paths[:i], p) {
-			return &DirError{p, errors.New("is listed twice in log.dirs")}
+			return dirErrorf(p, "is listed twice in log.dirs")
 		}
 		d, err := openDir(m.o.FS, m.log, p, m.o.Locks)
 		if err != nil {
 			return err
 		}
-		d.failed = m.prober.notify
+		d.onFailure = m.prober.notify
 		if i >= len(m.o.Dirs) {
 			d.metadataOnly = true
-			d.found.live = slices.DeleteFunc(d.found.live, func(f foundDir) bool { return f.tp.Topic != logfile.MetadataTopic })
+			d.found.live = slices.DeleteFunc(d.found.live, func(f foundDir) bool {
+				return f.tp.Topic != logfile.MetadataTopic
+			})
 			d.found.deleted = nil
 		}
 		m.dirs = append(m.dirs, d)
@@ -237,13 +243,13 @@ func (m *Manager) openDirs() error {
 	return nil
 }
 
-// checkDirs looks for what must not be, before anything is changed.
+// checkDirs finds the conditions that must stop a start, before anything is changed.
 func (m *Manager) checkDirs() (err error) {
 	if err := m.metadataDir.offline(); err != nil {
-		return &DirError{m.metadataDir.path, fmt.Errorf("the metadata directory cannot be used: %w", err)}
+		return dirErrorf(m.metadataDir.path, "the metadata directory cannot be used: %w", err)
 	}
 	if m.fewestPartitions(nil) == nil {
-		return &DirError{m.dirs[0].path, fmt.Errorf("no directory of log.dirs can be used: %w", m.dirs[0].offline())}
+		return dirErrorf(m.dirs[0].path, "no directory of log.dirs can be used: %w", m.dirs[0].offline())
 	}
 	if m.meta, err = checkMetas(m.dirs, m.o.NodeID, m.o.ClusterID); err != nil {
 		return err
@@ -253,12 +259,14 @@ func (m *Manager) checkDirs() (err error) {
 		for _, f := range d.found.live {
 			if f.tp.Topic == logfile.MetadataTopic {
 				if d != m.metadataDir || f.tp != logfile.MetadataPartition {
-					return &DirError{d.path, fmt.Errorf("found %s, which belongs only in the metadata directory %s: set metadata.log.dir to where the metadata log is, or move the other away", f.name, m.metadataDir.path)}
+					return dirErrorf(d.path, "found %s, which belongs only in the metadata directory %s: "+
+						"set metadata.log.dir to where the metadata log is, or move the other away",
+						f.name, m.metadataDir.path)
 				}
 				continue
 			}
 			if other := holders[f.tp]; other != nil {
-				return &DirError{d.path, fmt.Errorf("found %s, and in %s too: move one of them away", f.name, other.path)}
+				return dirErrorf(d.path, "found %s, and in %s too: move one of them away", f.name, other.path)
 			}
 			holders[f.tp] = d
 		}
@@ -266,26 +274,28 @@ func (m *Manager) checkDirs() (err error) {
 	}
 	check := storage.MetadataCheck{
 		FS: m.o.FS, Dir: path.Join(m.metadataDir.path, logfile.MetadataPartition.String()),
-		Clean: m.metadataDir.clean, Required: m.o.MetadataRequired, SomePartition: m.firstPartition(), RemotePartitions: m.o.RemotePartitions,
+		Clean: m.metadataDir.clean, Required: m.o.MetadataRequired, SomePartition: m.firstPartition(),
+		RemotePartitions: m.o.RemotePartitions,
 	}
 	if err := check.Run(); err != nil {
 		if m.metadataDir.leftByZooKeeper() {
-			return &DirError{m.metadataDir.path, errors.New("meta.properties has version=0 and there is no metadata log, so this broker used ZooKeeper: migrate to KRaft with Kafka 3.9 first")}
+			return dirErrorf(m.metadataDir.path, "meta.properties has version=0 and there is no metadata log, "+
+				"so this broker used ZooKeeper: migrate to KRaft with Kafka 3.9 first")
 		}
 		return &DirError{check.Dir, err}
 	}
 	return nil
 }
 
-func (m *Manager) beginDirs() error {
+func (m *Manager) markDirsInUse() error {
 	m.previousEpoch = -1
 	first := true
 	for _, d := range m.dirs {
 		if d.offline() != nil {
 			continue
 		}
-		d.freeForStart(m.o.Disk)
-		err := d.begin()
+		d.releaseReserveAtStart(m.o.Disk)
+		err := d.markInUse()
 		if err == nil && d.meta.DirectoryID == (storage.TopicID{}) {
 			meta := Meta{ClusterID: m.meta.ClusterID, NodeID: m.meta.NodeID, DirectoryID: storage.RandomID()}
 			if err = writeMeta(m.o.FS, d.path, meta); err == nil {
@@ -294,7 +304,7 @@ func (m *Manager) beginDirs() error {
 		}
 		if err != nil {
 			if d == m.metadataDir {
-				return &DirError{d.path, fmt.Errorf("the metadata directory cannot be used: %w", err)}
+				return dirErrorf(d.path, "the metadata directory cannot be used: %w", err)
 			}
 			d.fail(err)
 			continue
@@ -307,20 +317,25 @@ func (m *Manager) beginDirs() error {
 		} else if d.brokerEpoch != m.previousEpoch {
 			m.previousEpoch = -1
 		}
-		for tp, offset := range d.checkpoints[highWatermarks].kept {
-			m.restored[tp] = offset
+		for tp, offset := range d.checkpoints[highWatermarks].entries {
+			m.storedWatermarks[tp] = offset
 		}
 	}
 	m.meta.DirectoryID = m.metadataDir.meta.DirectoryID
 	return nil
 }
 
-// SetDeleteDelay changes for how many ms the directories of partitions that are deleted from now on stay.
+// SetDeleteDelay sets log.segment.delete.delay.ms for partitions that are deleted from now on.
 func (m *Manager) SetDeleteDelay(ms int64) { m.deleteDelay.Store(ms) }
 
-// DynamicSettings tells what SetCleaner, SetDiskPercent and SetDeleteDelay said last.
+// DynamicSettings returns the current values of SetCleaner, SetDiskPercent and SetDeleteDelay.
 func (m *Manager) DynamicSettings() (c cleaner.Settings, diskPercent float64, deleteDelayMs int64) {
 	return m.cleaner.Settings(), math.Float64frombits(m.diskPercent.Load()), m.deleteDelay.Load()
+}
+
+// event passes an event without an offset to ManagerOptions.Events. tp is zero for an event of a directory.
+func (m *Manager) event(tp TopicPartition, kind, format string, args ...any) {
+	m.o.Events(storage.Event{Partition: tp, Kind: kind, Offset: -1, Cause: fmt.Sprintf(format, args...)})
 }
 
 func (m *Manager) stripe(tp TopicPartition) *lock.Mutex {
@@ -349,8 +364,8 @@ func (m *Manager) Logs() []*storage.Log {
 	return logs
 }
 
-// heldIn appends the open logs of a directory, nil: of all.
-func (m *Manager) heldIn(d *dataDir, held []*heldLog) []*heldLog {
+// logsIn appends the open logs of directory d, or of all directories if d is nil.
+func (m *Manager) logsIn(d *dataDir, held []*managedLog) []*managedLog {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for _, h := range m.logs {
@@ -361,11 +376,12 @@ func (m *Manager) heldIn(d *dataDir, held []*heldLog) []*heldLog {
 	return held
 }
 
-// ReachesHighWatermark reports whether the partition has an open log that reached its stored high watermark when it was opened.
+// ReachesHighWatermark reports whether the partition has an open log that reached its stored high watermark when it was
+// opened.
 func (m *Manager) ReachesHighWatermark(tp TopicPartition) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.logs[tp] != nil && !m.logs[tp].short
+	return m.logs[tp] != nil && !m.logs[tp].belowWatermark
 }
 
 // HasPartitions reports whether the directories held any partition at the start. Call it before LoadLogs.
@@ -377,13 +393,13 @@ func (m *Manager) CheckpointedHighWatermark(tp TopicPartition) Offset {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if h := m.logs[tp]; h != nil {
-		return min(max(m.restored[tp], h.log.LocalStartOffset()), h.log.EndOffset())
+		return min(max(m.storedWatermarks[tp], h.log.LocalStartOffset()), h.log.EndOffset())
 	}
-	return m.restored[tp]
+	return m.storedWatermarks[tp]
 }
 
-// refreshWatermark asks for a log's high watermark, and keeps it.
-func (m *Manager) refreshWatermark(h *heldLog) {
+// refreshWatermark updates h.watermark from ManagerOptions.HighWatermark.
+func (m *Manager) refreshWatermark(h *managedLog) {
 	if m.o.HighWatermark != nil {
 		if hw, ok := m.o.HighWatermark(h.tp); ok {
 			h.watermark.Store(int64(hw))
@@ -391,18 +407,19 @@ func (m *Manager) refreshWatermark(h *heldLog) {
 	}
 }
 
-// MetadataLog opens __cluster_metadata-0 in the metadata directory; Close of the manager closes it. Asked again, it returns the same.
+// MetadataLog opens __cluster_metadata-0 in the metadata directory. Later calls return the same log. Manager.Close
+// closes it.
 func (m *Manager) MetadataLog(c storage.Config) (*storage.Log, error) {
 	stripe := m.stripe(logfile.MetadataPartition)
 	stripe.Lock()
 	defer stripe.Unlock()
 	m.mu.RLock()
-	l, ended := m.metadataLog, m.ended
+	l, closed := m.metadataLog, m.closed
 	m.mu.RUnlock()
-	if l != nil || ended {
-		if ended {
-			return nil, errEnded
-		}
+	if closed {
+		return nil, errClosed
+	}
+	if l != nil {
 		return l, nil
 	}
 	l, err := storage.OpenLog(storage.LogOptions{
@@ -423,13 +440,13 @@ func (m *Manager) MetadataLog(c storage.Config) (*storage.Log, error) {
 	return l, nil
 }
 
-// errEnded answers those who come after Close or Abort.
-var errEnded = errors.New("the log manager is closed")
+// errClosed is returned after Close or Abort.
+var errClosed = errors.New("the log manager is closed")
 
 // Meta is what meta.properties says; its DirectoryID is the metadata directory's.
 func (m *Manager) Meta() Meta { return m.meta }
 
-// PreviousBrokerEpoch is the broker epoch in the clean marks of the last stop, -1 if it was not clean.
+// PreviousBrokerEpoch is the broker epoch in the clean shutdown files, or -1 if the last shutdown was unclean.
 func (m *Manager) PreviousBrokerEpoch() int64 { return m.previousEpoch }
 
 // A DirInfo describes a data directory.
@@ -437,7 +454,7 @@ type DirInfo struct {
 	Path   string
 	ID     storage.TopicID // directory.id
 	Usage  vfs.Usage
-	Err    error // why it is offline; nil: it is not
+	Err    error // why it is offline, or nil
 	Logs   []*storage.Log
 	Failed map[TopicPartition]error // partitions whose log could not be opened, and why
 }
@@ -454,7 +471,7 @@ func (m *Manager) Dirs() []DirInfo {
 				info.Usage = usage
 			}
 		}
-		for _, h := range m.heldIn(d, nil) {
+		for _, h := range m.logsIn(d, nil) {
 			info.Logs = append(info.Logs, h.log)
 		}
 		m.mu.RLock()
@@ -469,10 +486,11 @@ func (m *Manager) Dirs() []DirInfo {
 	return infos
 }
 
-// Close stops the background work, closes every log, writes the checkpoints and, where all closed without error, the clean mark with brokerEpoch.
-// The locks go last. Of several calls of Close and Abort only the first does anything.
+// Close stops the background work, closes every log and writes the checkpoints. A directory whose logs all closed
+// without error gets a clean shutdown file with brokerEpoch. The locks are released last. Only the first call of Close
+// or Abort does anything.
 func (m *Manager) Close(brokerEpoch int64) error {
-	if !m.end() {
+	if !m.stopWork() {
 		return nil
 	}
 	errs := make([]error, len(m.dirs))
@@ -484,11 +502,11 @@ func (m *Manager) Close(brokerEpoch int64) error {
 	return errors.Join(append(errs, m.unlock())...)
 }
 
-// end stops the background work. It is true once.
-func (m *Manager) end() bool {
+// stopWork stops the background work. Only its first call returns true.
+func (m *Manager) stopWork() bool {
 	m.mu.Lock()
-	first := !m.ended
-	m.ended = true
+	first := !m.closed
+	m.closed = true
 	stop := m.stop
 	for _, v := range m.moves {
 		v.cancel()
@@ -502,7 +520,7 @@ func (m *Manager) end() bool {
 	}
 	m.loops.Wait()
 	m.cleaner.Wait()
-	for i := range m.stripes { // whoever makes or deletes a log is done after this, and nobody begins any more
+	for i := range m.stripes { // wait for running creations and deletions; new ones see m.closed
 		m.stripes[i].Lock()
 		m.stripes[i].Unlock() //lint:ignore SA2001 waiting is all
 	}
@@ -524,12 +542,12 @@ func (m *Manager) closeDir(d *dataDir, brokerEpoch int64) error {
 		return nil
 	}
 	offline := d.offline()
-	held := m.heldIn(d, nil)
-	// The watermarks are asked for before the logs close: whoever knows them may look there.
+	held := m.logsIn(d, nil)
+	// Get the high watermarks first, because the callback may read the logs.
 	for _, h := range held {
 		m.refreshWatermark(h)
 	}
-	var group errgroup.Group // not WithContext: one that fails must not keep the others from closing
+	var group errgroup.Group // not WithContext: one failure must not keep other logs from closing
 	group.SetLimit(max(1, m.o.RecoveryThreads))
 	errs := make([]error, len(held)+1)
 	for i, h := range held {
@@ -552,18 +570,19 @@ func (m *Manager) closeDir(d *dataDir, brokerEpoch int64) error {
 	}
 	err := errors.Join(errs...)
 
-	logs := func(into []*heldLog) []*heldLog { return append(into, held...) }
+	logs := func(into []*managedLog) []*managedLog { return append(into, held...) }
 	err = errors.Join(err,
-		d.write(recoveryPoints, logs, recoveryPoint),
-		d.write(logStarts, logs, logStart),
-		d.write(highWatermarks, logs, watermark),
+		d.write(recoveryPoints, logs),
+		d.write(logStarts, logs),
+		d.write(highWatermarks, logs),
 		d.writeCleaner())
 	switch {
 	case offline != nil:
 		m.log.Error("log directory is offline and not marked clean", "directory", d.path, "error", offline)
-		return nil // that its logs failed was said when they did
+		return nil // the failures of its logs were already reported
 	case err != nil:
-		m.log.Error("log directory is not marked clean: the next start recovers its logs", "directory", d.path, "error", err)
+		m.log.Error("log directory is not marked clean: the next start recovers its logs",
+			"directory", d.path, "error", err)
 		return err
 	case unrecovered:
 		m.log.Warn("log directory is not marked clean because some logs were not recovered", "directory", d.path)
@@ -572,12 +591,12 @@ func (m *Manager) closeDir(d *dataDir, brokerEpoch int64) error {
 	return writeCleanMark(m.o.FS, d.path, brokerEpoch)
 }
 
-// Abort ends everything as it is, writing nothing: what a second SIGTERM wants.
+// Abort closes everything without writing, as after a second SIGTERM.
 func (m *Manager) Abort() {
-	if !m.end() {
+	if !m.stopWork() {
 		return
 	}
-	for _, h := range m.heldIn(nil, nil) {
+	for _, h := range m.logsIn(nil, nil) {
 		h.log.Abandon()
 	}
 	m.mu.RLock()
@@ -615,20 +634,21 @@ func (m *Manager) Cordon(paths []string) (ids [][16]byte) {
 	return ids
 }
 
-// claim is the directory to put a log in, nil if all but those of avoid are offline. The log counts among its claims until it is made.
-func (m *Manager) claim(avoid []*dataDir) *dataDir {
+// pickDir chooses the directory for a new log, and counts the log in its creating field. It returns nil if every
+// directory outside avoid is offline.
+func (m *Manager) pickDir(avoid []*dataDir) *dataDir {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	// A replica that was assigned just before the last directory was cordoned still needs one.
 	d := cmp.Or(m.fewestPartitions(slices.Concat(avoid, m.cordoned)), m.fewestPartitions(avoid))
 	if d != nil {
-		d.claims++
+		d.creating++
 	}
 	return d
 }
 
-// fewestPartitions is the directory with the fewest logs that can be used and is none of avoid, nil if there is none. mu is held, or nobody
-// else has the Manager yet.
+// fewestPartitions returns the online directory outside avoid with the fewest logs, or nil. mu is held, or the Manager
+// is not shared yet.
 func (m *Manager) fewestPartitions(avoid []*dataDir) *dataDir {
 	usable := slices.DeleteFunc(slices.Clone(m.dirs[:len(m.o.Dirs)]), func(d *dataDir) bool {
 		return d.offline() != nil || slices.Contains(avoid, d)
@@ -636,10 +656,12 @@ func (m *Manager) fewestPartitions(avoid []*dataDir) *dataDir {
 	if len(usable) == 0 {
 		return nil
 	}
-	return slices.MinFunc(usable, func(a, b *dataDir) int { return cmp.Compare(a.partitions+a.claims, b.partitions+b.claims) })
+	return slices.MinFunc(usable, func(a, b *dataDir) int {
+		return cmp.Compare(a.partitions+a.creating, b.partitions+b.creating)
+	})
 }
 
-// firstPartition is the directory of some partition that is not the metadata's; "" if there is none.
+// firstPartition returns the directory of any partition other than the metadata log, or "".
 func (m *Manager) firstPartition() string {
 	for _, d := range m.dirs {
 		for _, f := range d.found.live {

@@ -17,8 +17,8 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A meta.properties tells a data directory's owner, in the form of java.util.Properties: ISO 8859-1, written with an empty
-// comment and the date before the entries, whose order means nothing.
+// A meta.properties identifies the owner of a log directory. It has the format of java.util.Properties: ISO 8859-1,
+// with an empty comment and the date before the entries, which are in any order.
 //
 //	#
 //	#Sun Nov 29 23:38:36 UTC 2026
@@ -27,19 +27,21 @@ import (
 //	version=1
 //	cluster.id=Z29sZGVuLWNsdXN0ZXItMQ
 //
-// Version 0 (or none), of ZooKeeper's days, says broker.id for node.id, and may lack the cluster's and the directory's id.
+// Version 0, or no version, is from ZooKeeper mode. It has broker.id for node.id, and may lack cluster.id and
+// directory.id.
 const (
-	metaFile         = "meta.properties"
-	metaBytesMax     = 64 << 10
-	bootstrapFile    = "bootstrap.checkpoint"
-	metaDateLayout   = "Mon Jan 02 15:04:05 MST 2006"
-	keyVersion       = "version"
-	keyClusterID     = "cluster.id"
-	keyNodeID        = "node.id"
-	keyBrokerID      = "broker.id"
-	keyDirectoryID   = "directory.id"
-	formatHint       = "have you run `kafka-storage.sh` to format the directory?"
-	movedDataAdvice  = "if you moved your data, make sure that the configured node id matches; a new node needs new directories"
+	metaFile        = "meta.properties"
+	metaBytesMax    = 64 << 10
+	bootstrapFile   = "bootstrap.checkpoint"
+	metaDateLayout  = "Mon Jan 02 15:04:05 MST 2006"
+	keyVersion      = "version"
+	keyClusterID    = "cluster.id"
+	keyNodeID       = "node.id"
+	keyBrokerID     = "broker.id"
+	keyDirectoryID  = "directory.id"
+	formatHint      = "have you run `kafka-storage.sh` to format the directory?"
+	movedDataAdvice = "if you moved your data, make sure that the configured node id matches; " +
+		"a new node needs new directories"
 	wrongClusterHint = "check log.dirs, metadata.log.dir and the mounted volumes"
 )
 
@@ -47,8 +49,8 @@ var metaLoader = properties.Loader{Encoding: properties.ISO_8859_1, DisableExpan
 
 // A Meta is the content of meta.properties.
 type Meta struct {
-	ClusterID   string // "" in version 0: none was given
-	NodeID      int32  // -1 in version 0: none was given
+	ClusterID   string // "" if a version 0 file has none
+	NodeID      int32  // -1 if a version 0 file has none
 	DirectoryID storage.TopicID
 }
 
@@ -61,7 +63,11 @@ type DirError struct {
 func (e *DirError) Error() string { return fmt.Sprintf("%s: %v", e.Dir, e.Err) }
 func (e *DirError) Unwrap() error { return e.Err }
 
-// Formatted tells whether dir has a meta.properties, and reads it. A directory that does not exist is not formatted.
+func dirErrorf(dir, format string, args ...any) error {
+	return &DirError{dir, fmt.Errorf(format, args...)}
+}
+
+// Formatted reports whether dir has a meta.properties, and reads it. A directory that does not exist is not formatted.
 func Formatted(fsys vfs.FS, dir string) (Meta, bool, error) {
 	f, err := fsys.OpenFile(path.Join(dir, metaFile), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -77,7 +83,7 @@ func Formatted(fsys vfs.FS, dir string) (Meta, bool, error) {
 	}
 	meta, err := parseMeta(b)
 	if err != nil {
-		return Meta{}, true, &DirError{dir, fmt.Errorf("%s: %w", metaFile, err)}
+		return Meta{}, true, dirErrorf(dir, "%s: %w", metaFile, err)
 	}
 	return meta, true, nil
 }
@@ -125,7 +131,8 @@ func parseMeta(b []byte) (Meta, error) {
 			return Meta{}, fmt.Errorf("%s: %w", keyDirectoryID, err)
 		}
 		if meta.DirectoryID.Reserved() {
-			return Meta{}, fmt.Errorf("%s %v is a reserved id: remove the line, and the next start generates a new one", keyDirectoryID, meta.DirectoryID)
+			return Meta{}, fmt.Errorf("%s %v is a reserved id: remove the line, and the next start generates a new one",
+				keyDirectoryID, meta.DirectoryID)
 		}
 	}
 	return meta, nil
@@ -149,7 +156,7 @@ func appendMeta(b []byte, meta Meta, now time.Time) []byte {
 	return b
 }
 
-// appendPropertyValue escapes what a reader of properties would take for something else.
+// appendPropertyValue appends a value with the escapes of java.util.Properties.
 func appendPropertyValue(b []byte, value string) []byte {
 	for i, r := range value {
 		switch {
@@ -178,19 +185,19 @@ func writeMeta(fsys vfs.FS, dir string, meta Meta) error {
 	return vfs.WriteFile(fsys, path.Join(dir, metaFile), appendMeta(nil, meta, time.Now()))
 }
 
-// Format makes dir, if need be, and writes its bootstrap.checkpoint (whose bytes are given; none: none) and its meta.properties, fsynced, the
-// directory and its parents too. meta.properties is last, since it makes a directory a formatted one. A zero DirectoryID
-// gets a random one. A directory that is formatted already is an fs.ErrExist.
+// Format creates dir if necessary, and durably writes bootstrap.checkpoint, unless bootstrap is empty, and
+// meta.properties. meta.properties is last, because it marks the directory as formatted. A zero DirectoryID is replaced
+// by a random one. A directory that is already formatted is an fs.ErrExist.
 func Format(fsys vfs.FS, dir string, meta Meta, bootstrap []byte) error {
 	switch _, done, err := Formatted(fsys, dir); {
 	case done:
-		return &DirError{dir, fmt.Errorf("is formatted already: %w", errors.Join(fs.ErrExist, err))}
+		return dirErrorf(dir, "is formatted already: %w", errors.Join(fs.ErrExist, err))
 	case err != nil:
 		return &DirError{dir, err}
 	case meta.ClusterID == "":
-		return &DirError{dir, errors.New("cannot be formatted without a cluster id")}
+		return dirErrorf(dir, "cannot be formatted without a cluster id")
 	case meta.NodeID < 0:
-		return &DirError{dir, fmt.Errorf("cannot be formatted for node id %d", meta.NodeID)}
+		return dirErrorf(dir, "cannot be formatted for node id %d", meta.NodeID)
 	}
 	if meta.DirectoryID == (storage.TopicID{}) {
 		meta.DirectoryID = storage.RandomID()
@@ -209,7 +216,8 @@ func Format(fsys vfs.FS, dir string, meta Meta, bootstrap []byte) error {
 	return nil
 }
 
-// makeDir makes dir and what is missing above it, durably; the parent is synced in any case, since who made dir may not have done it.
+// makeDir durably creates dir and its missing parents. It always fsyncs the parent, because whatever created dir may
+// not have.
 func makeDir(fsys vfs.FS, dir string) error {
 	top := path.Dir(dir)
 	for top != path.Dir(top) {
@@ -231,7 +239,7 @@ func makeDir(fsys vfs.FS, dir string) error {
 	}
 }
 
-// checkMetas holds the directories' metas, by path, against each other and what is configured.
+// checkMetas checks the directories' meta.properties against each other and against the configured ids.
 func checkMetas(dirs []*dataDir, nodeID int32, clusterID string) (Meta, error) {
 	var first *dataDir
 	seen := make(map[storage.TopicID]string)
@@ -240,19 +248,23 @@ func checkMetas(dirs []*dataDir, nodeID int32, clusterID string) (Meta, error) {
 			continue
 		}
 		if d.meta.NodeID >= 0 && d.meta.NodeID != nodeID {
-			return Meta{}, &DirError{d.path, fmt.Errorf("stored node id %d doesn't match previous node id %d in %s: %s", d.meta.NodeID, nodeID, path.Join(d.path, metaFile), movedDataAdvice)}
+			return Meta{}, dirErrorf(d.path, "stored node id %d doesn't match previous node id %d in %s: %s",
+				d.meta.NodeID, nodeID, path.Join(d.path, metaFile), movedDataAdvice)
 		}
 		if d.meta.ClusterID != "" {
 			if clusterID == "" {
 				clusterID = d.meta.ClusterID
 			}
 			if d.meta.ClusterID != clusterID {
-				return Meta{}, &DirError{d.path, fmt.Errorf("invalid cluster.id in: %s. Expected %s, but read %s%s: %s", path.Join(d.path, metaFile), clusterID, d.meta.ClusterID, sourceOfClusterID(dirs, clusterID), wrongClusterHint)}
+				return Meta{}, dirErrorf(d.path, "invalid cluster.id in: %s. Expected %s, but read %s%s: %s",
+					path.Join(d.path, metaFile), clusterID, d.meta.ClusterID, sourceOfClusterID(dirs, clusterID),
+					wrongClusterHint)
 			}
 		}
 		if id := d.meta.DirectoryID; id != (storage.TopicID{}) {
 			if other, twice := seen[id]; twice {
-				return Meta{}, &DirError{d.path, fmt.Errorf("duplicate directory ID %v, found in %s too: if one is a copy, remove the line directory.id from its %s", id, other, metaFile)}
+				return Meta{}, dirErrorf(d.path, "duplicate directory ID %v, found in %s too: if one is a copy, "+
+					"remove the line directory.id from its %s", id, other, metaFile)
 			}
 			seen[id] = d.path
 		}
@@ -261,7 +273,8 @@ func checkMetas(dirs []*dataDir, nodeID int32, clusterID string) (Meta, error) {
 		}
 	}
 	if clusterID == "" {
-		return Meta{}, &DirError{first.path, fmt.Errorf("%s gives no cluster.id, and none is configured: add the line cluster.id=…", metaFile)}
+		return Meta{}, dirErrorf(first.path, "%s gives no cluster.id, and none is configured: add the line cluster.id=…",
+			metaFile)
 	}
 	return Meta{ClusterID: clusterID, NodeID: nodeID}, nil
 }
@@ -270,7 +283,8 @@ func checkMetas(dirs []*dataDir, nodeID int32, clusterID string) (Meta, error) {
 func sourceOfClusterID(dirs []*dataDir, id string) string {
 	for _, d := range dirs {
 		if d.offline() == nil && d.meta.ClusterID == id {
-			return fmt.Sprintf(". The expected id is from %s, so one of the two directories belongs to another cluster", path.Join(d.path, metaFile))
+			return fmt.Sprintf(". The expected id is from %s, so one of the two directories belongs to another cluster",
+				path.Join(d.path, metaFile))
 		}
 	}
 	return ""
@@ -282,8 +296,9 @@ func (d *dataDir) checkOwner() error {
 	if d.meta != (Meta{NodeID: -1}) || len(d.found.live) == 0 {
 		return nil
 	}
-	return &DirError{d.path, fmt.Errorf("%s is empty or corrupt, but the directory holds %s: restore the file, or write it with version=1, "+
-		"cluster.id, node.id and, if known, the former directory.id", metaFile, d.found.live[0].name)}
+	return dirErrorf(d.path,
+		"%s is empty or corrupt, but the directory holds %s: restore the file, or write it with version=1, "+
+			"cluster.id, node.id and, if known, the former directory.id", metaFile, d.found.live[0].name)
 }
 
 // leftByZooKeeper reports whether the directory has a ZooKeeper broker's meta.properties and no metadata log.

@@ -39,7 +39,7 @@ var (
 
 // A move is a MoveLog in progress.
 type move struct {
-	h      *heldLog
+	h      *managedLog
 	to     *dataDir
 	future *logfile.Dir
 	cancel context.CancelFunc
@@ -69,12 +69,14 @@ func (m *Manager) FutureLogs() (all []FutureLog) {
 	return all
 }
 
-// MoveLog moves a partition's log to dir, one of log.dirs, and returns when it is there. The *storage.Log stays the same and
-// stays in use. throttle, if not nil, is called before each piece is copied. Cancelling ctx, deleting the partition or closing
-// the Manager abandons the move; a restart does not resume it.
+// MoveLog moves a partition's log to dir, one of log.dirs, and returns when it is there. The *storage.Log stays the
+// same and stays in use. throttle, if not nil, is called before each piece is copied. Cancelling ctx, deleting the
+// partition or closing the Manager abandons the move; a restart does not resume it.
 //
 // Errors: ErrLogDirNotFound, ErrMoveInProgress, fs.ErrNotExist without an open log, syscall.ENAMETOOLONG, and disk errors.
-func (m *Manager) MoveLog(ctx context.Context, tp TopicPartition, dir string, throttle func(ctx context.Context, bytes int) error) (err error) {
+func (m *Manager) MoveLog(
+	ctx context.Context, tp TopicPartition, dir string, throttle func(ctx context.Context, bytes int) error,
+) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	v, err := m.beginMove(tp, dir, cancel)
@@ -122,8 +124,8 @@ func (m *Manager) beginMove(tp TopicPartition, dir string, cancel context.Cancel
 	defer m.mu.Unlock()
 	h := m.logs[tp]
 	switch {
-	case m.ended:
-		return nil, errEnded
+	case m.closed:
+		return nil, errClosed
 	case i < 0:
 		return nil, fmt.Errorf("%q: %w", dir, ErrLogDirNotFound)
 	case h == nil:
@@ -140,7 +142,7 @@ func (m *Manager) beginMove(tp TopicPartition, dir string, cancel context.Cancel
 }
 
 func (v *move) createFuture() error {
-	if err := cmp.Or(v.to.offline(), v.to.there()); err != nil {
+	if err := cmp.Or(v.to.offline(), v.to.checkMounted()); err != nil {
 		return &storage.FailedError{Partition: v.h.tp, Err: err}
 	}
 	if err := v.to.fs.MkdirAll(v.future.Name(), 0o755); err != nil {
@@ -184,11 +186,11 @@ func (m *Manager) finishMove(v *move) error {
 	})
 	if !committed {
 		if v.future != nil {
-			v.to.forgetIfKept(tp)
+			v.to.forgetIfListed(tp)
 		}
 		return err
 	}
-	h := &heldLog{tp: tp, log: old.log, dir: v.to}
+	h := &managedLog{tp: tp, log: old.log, dir: v.to}
 	h.watermark.Store(old.watermark.Load())
 	v.to.adopt(h, func() {
 		m.mu.Lock()
@@ -204,18 +206,18 @@ func (m *Manager) finishMove(v *move) error {
 }
 
 // inherit takes over the checkpoint entries of a log in another directory.
-func (d *dataDir) inherit(h *heldLog) {
+func (d *dataDir) inherit(h *managedLog) {
 	d.forget(h.tp)
 	cleaned := h.dir.cleanedTo(h.tp)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for kind, value := range [...]func(*heldLog) (Offset, bool){recoveryPoints: recoveryPoint, logStarts: logStart, highWatermarks: watermark} {
+	for kind, value := range checkpointValues {
 		if offset, ok := value(h); ok {
-			d.checkpoints[kind].kept[h.tp], d.checkpoints[kind].changed = offset, true
+			d.checkpoints[kind].entries[h.tp], d.checkpoints[kind].changed = offset, true
 		}
 	}
 	if cleaned >= 0 {
-		d.cleaner.kept[h.tp], d.cleaner.changed = cleaned, true
+		d.cleaner.entries[h.tp], d.cleaner.changed = cleaned, true
 	}
 }
 
@@ -277,7 +279,8 @@ func (m *Manager) holdFuture(d *dataDir, f foundDir) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.logs[f.tp] == nil && m.failed[f.tp].err == nil {
-		m.failed[f.tp] = failedLog{dir: d, name: f.name, err: fmt.Errorf("its move to %s was interrupted: restart with all log directories online", d.path)}
+		err := fmt.Errorf("its move to %s was interrupted: restart with all log directories online", d.path)
+		m.failed[f.tp] = failedLog{dir: d, name: f.name, err: err}
 		d.partitions++
 	}
 }

@@ -18,16 +18,16 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// What fails is offline, and is brought online once it works again:
+// A log or directory that fails goes offline, and comes back online once it works again:
 //
-//	failed      a write or an fsync that failed fails its log; the directory is probed at once. A directory that fails the
-//	            probe, a checkpoint, the creation of a log or a removal is offline, and all logs in it are failed
-//	probed      a file is written, fsynced, read back and removed; the pauses between probes grow from
-//	            disk.check.interval.ms to probePauseMax
-//	brought online  the directory is read again as a start reads it; each log that failed is opened and recovered as after a crash,
-//	            and what lies beyond its recovery point is written again: see storage.LogOptions.AfterFailure
+//	failed  A failed write or fsync fails its log, and the directory is probed at once. A directory goes offline,
+//	        with all its logs, if the probe, a checkpoint, the creation of a log or a removal fails.
+//	probed  A file is written, fsynced, read back and removed. The pause between probes grows from
+//	        disk.check.interval.ms to probePauseMax.
+//	online  The directory is read as at a start. Each failed log is recovered as after a crash, and its bytes
+//	        beyond the recovery point are written again: see storage.LogOptions.AfterFailure.
 //
-// The metadata log is not among them: who writes it decides upon what it remembers of it, and must begin again.
+// The metadata log is never reopened. Its writer's state in memory depends on it, so the node must restart.
 
 const (
 	probeFile     = ".quire-probe" // with .tmp; Kafka ignores plain files that it does not know
@@ -37,41 +37,44 @@ const (
 	reopenPauseMax = 10 * time.Minute
 )
 
-// A prober brings online what failed. One goroutine runs it.
+// A prober brings failed logs and directories back online. One goroutine runs it.
 type prober struct {
-	wake chan struct{} // of capacity 1: something has failed
+	wake chan struct{} // signals a new failure
 
 	mu     lock.Mutex // a leaf; guards failed
 	failed map[TopicPartition]bool
 
 	// The rest belongs to the goroutine.
-	dirs map[*dataDir]*pace
-	logs map[TopicPartition]*pace
+	dirs map[*dataDir]*backoff
+	logs map[TopicPartition]*backoff
 }
 
-// A pace says when something is tried again: after pauses that double.
-type pace struct {
-	next  time.Time
-	pause time.Duration
-	told  bool // of a log: that it has failed
+// A backoff schedules retries with doubling pauses.
+type backoff struct {
+	next     time.Time
+	pause    time.Duration
+	reported bool // the log's failure was reported
 }
 
-func (p *pace) due() bool { return !time.Now().Before(p.next) }
+func (p *backoff) due() bool { return !time.Now().Before(p.next) }
 
-// again plans the next try. Pauses begin again after a long time without one.
-func (p *pace) again(least, most time.Duration) {
-	if now := time.Now(); now.Sub(p.next) > 2*most {
+// schedule sets the time of the next try. The pause resets after a long time without one.
+func (p *backoff) schedule(minPause, maxPause time.Duration) {
+	if now := time.Now(); now.Sub(p.next) > 2*maxPause {
 		p.pause = 0
 	}
-	p.pause = min(max(least, 2*p.pause), max(least, most))
+	p.pause = min(max(minPause, 2*p.pause), max(minPause, maxPause))
 	p.next = time.Now().Add(p.pause)
 }
 
 func newProber() *prober {
-	return &prober{wake: make(chan struct{}, 1), failed: map[TopicPartition]bool{}, dirs: map[*dataDir]*pace{}, logs: map[TopicPartition]*pace{}}
+	return &prober{
+		wake: make(chan struct{}, 1), failed: map[TopicPartition]bool{}, dirs: map[*dataDir]*backoff{},
+		logs: map[TopicPartition]*backoff{},
+	}
 }
 
-// notify has the prober look now.
+// notify wakes the prober.
 func (p *prober) notify() {
 	select {
 	case p.wake <- struct{}{}:
@@ -79,7 +82,7 @@ func (p *prober) notify() {
 	}
 }
 
-// logFailed is told by a log that failed, under its lock.
+// logFailed is called by a log that has failed, with that log locked.
 func (p *prober) logFailed(tp TopicPartition) {
 	p.mu.Lock()
 	p.failed[tp] = true
@@ -117,75 +120,77 @@ func (p *prober) run(ctx context.Context, m *Manager) {
 		case <-p.wake:
 		case <-tick.C:
 		}
-		if p.look(ctx, m, every) {
+		if p.check(ctx, m, every) {
 			m.o.BackOnline()
 		}
 	}
 }
 
-// look probes what failed, and tells whether anything was brought online.
-func (p *prober) look(ctx context.Context, m *Manager, every time.Duration) (back bool) {
+// check probes what has failed, and reports whether anything came back online.
+func (p *prober) check(ctx context.Context, m *Manager, every time.Duration) (recovered bool) {
 	for _, d := range m.dirs {
 		if d.offline() != nil && p.dirs[d] == nil {
-			m.announce(d)
-			p.dirs[d] = &pace{}
-			p.dirs[d].again(every, probePauseMax)
+			m.failLogs(d)
+			p.dirs[d] = &backoff{}
+			p.dirs[d].schedule(every, probePauseMax)
 		}
 	}
 	for _, tp := range p.failedPartitions() {
-		back = p.lookAt(m, tp, every) || back
+		recovered = p.checkLog(m, tp, every) || recovered
 	}
-	for tp, pace := range p.logs {
-		if !pace.told && time.Since(pace.next) > 2*reopenPauseMax {
-			delete(p.logs, tp) // its pauses would begin again
+	for tp, retry := range p.logs {
+		if !retry.reported && time.Since(retry.next) > 2*reopenPauseMax {
+			delete(p.logs, tp) // its pause would reset anyway
 		}
 	}
-	for d, pace := range p.dirs {
+	for d, retry := range p.dirs {
 		if ctx.Err() != nil {
-			return back
+			return recovered
 		}
-		if !pace.due() {
+		if !retry.due() {
 			continue
 		}
 		if err := m.bringOnline(ctx, d); err != nil {
-			pace.again(every, probePauseMax)
-			m.log.Info("a log directory is still offline", "directory", d.path, "error", err, "again_in", pace.pause)
+			retry.schedule(every, probePauseMax)
+			m.log.Info("a log directory is still offline", "directory", d.path, "error", err, "again_in", retry.pause)
 			continue
 		}
 		delete(p.dirs, d)
-		back = true
+		recovered = true
 	}
-	return back
+	return recovered
 }
 
-// lookAt sees to a log that failed: its directory may have failed as a whole.
-func (p *prober) lookAt(m *Manager, tp TopicPartition, every time.Duration) bool {
-	d, why := m.failureOf(tp)
-	its := p.logs[tp]
+// checkLog probes a failed log's directory, which may have failed as a whole, and reopens the log when it is due. It
+// reports whether the log is online again.
+func (p *prober) checkLog(m *Manager, tp TopicPartition, every time.Duration) bool {
+	d, cause := m.failureOf(tp)
+	retry := p.logs[tp]
 	switch {
 	case d == nil:
-		p.forget(tp) // deleted, or reopened, or beyond help
-		if its != nil {
-			its.told = false
+		p.forget(tp) // deleted, reopened, or failed in a way that no retry fixes
+		if retry != nil {
+			retry.reported = false
 		}
 		return false
 	case d.offline() != nil:
 		return false // it comes back with its directory
 	}
-	if its == nil {
-		its = &pace{}
-		p.logs[tp] = its
+	if retry == nil {
+		retry = &backoff{}
+		p.logs[tp] = retry
 	}
-	first := !its.told
+	first := !retry.reported
 	if first {
-		its.told = true
-		if its.due() { // else it failed a short while after it was reopened, and its pause goes on
-			its.again(every, reopenPauseMax)
+		retry.reported = true
+		if retry.due() { // otherwise it failed again soon after reopening, and keeps its pause
+			retry.schedule(every, reopenPauseMax)
 		}
-		m.log.Error("a log has failed: its partition is offline until its disk works", "partition", tp.String(), "directory", d.path, "error", why)
-		m.o.Events(storage.Event{Partition: tp, Kind: "log-failed", Offset: -1, Cause: why.Error()})
+		m.log.Error("a log has failed: its partition is offline until its disk works",
+			"partition", tp.String(), "directory", d.path, "error", cause)
+		m.event(tp, "log-failed", "%s", cause)
 	}
-	due := its.due()
+	due := retry.due()
 	if !due && !first {
 		return false
 	}
@@ -196,18 +201,20 @@ func (p *prober) lookAt(m *Manager, tp TopicPartition, every time.Duration) bool
 	if !due {
 		return false
 	}
-	its.again(every, reopenPauseMax)
-	if !m.reopenFailed(d, foundDir{tp.String(), tp}, m.kept()) {
+	retry.schedule(every, reopenPauseMax)
+	if !m.reopenFailed(d, foundDir{tp.String(), tp}, m.currentKeep()) {
 		return false
 	}
 	p.forget(tp)
-	its.told = false
-	m.log.Info("reopened a failed log; its partition is online", "partition", tp.String(), "directory", d.path, "had_failed", why)
-	m.o.Events(storage.Event{Partition: tp, Kind: "log-online", Offset: -1, Cause: fmt.Sprintf("its directory %s works; it had failed: %v", d.path, why)})
+	retry.reported = false
+	m.log.Info("reopened a failed log; its partition is online",
+		"partition", tp.String(), "directory", d.path, "had_failed", cause)
+	m.event(tp, "log-online", "its directory %s works; it had failed: %v", d.path, cause)
 	return true
 }
 
-// failureOf tells where a log that failed, or that its disk kept from being opened, is, and why; nil: there is none such.
+// failureOf returns the directory and the error of a log that has failed, or that a disk error kept from opening.
+// Otherwise both are nil.
 func (m *Manager) failureOf(tp TopicPartition) (*dataDir, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -223,27 +230,28 @@ func (m *Manager) failureOf(tp TopicPartition) (*dataDir, error) {
 	return nil, nil
 }
 
-// announce tells that a directory is offline, and fails the logs in it.
-func (m *Manager) announce(d *dataDir) {
+// failLogs reports that a directory is offline, and fails its logs.
+func (m *Manager) failLogs(d *dataDir) {
 	err := d.offline()
-	held := m.heldIn(d, nil)
-	m.o.Events(storage.Event{Kind: "dir-offline", Offset: -1, Cause: fmt.Sprintf("%s: %v; %d partitions are offline", d.path, err, len(held))})
+	held := m.logsIn(d, nil)
+	m.event(TopicPartition{}, "dir-offline", "%s: %v; %d partitions are offline", d.path, err, len(held))
 	for _, h := range held {
 		h.log.Fail(fmt.Errorf("log directory %s is offline: %w", d.path, err))
 	}
 }
 
-// there tells whether the directory is there, and the one that it was: where a volume was unmounted is one that is empty, and takes files.
-func (d *dataDir) there() error { return d.isThere(d.id()) }
+// checkMounted verifies that the directory still has its meta.properties and directory id. An unmounted volume leaves
+// an empty directory that still accepts files.
+func (d *dataDir) checkMounted() error { return d.checkMountedAs(d.id()) }
 
-func (d *dataDir) isThere(known storage.TopicID) error {
+func (d *dataDir) checkMountedAs(known storage.TopicID) error {
 	meta, formatted, err := Formatted(d.fs, d.path)
 	var damaged *DirError
 	switch {
 	case errors.As(err, &damaged):
-		return nil // whoever reads the directory again looks at it closely
+		return nil // rescan reports a damaged file
 	case vfs.NoDescriptor(err):
-		return nil // that says nothing of the directory
+		return nil // the directory itself may be fine
 	case err != nil:
 		return err
 	case !formatted:
@@ -256,15 +264,15 @@ func (d *dataDir) isThere(known storage.TopicID) error {
 
 var errOtherVolume = errors.New("another volume is mounted there")
 
-// probe tells whether a directory can be used.
+// probe returns an error unless the directory is mounted and a file can be written to it and read back.
 func (d *dataDir) probe() error {
-	if err := d.there(); err != nil {
+	if err := d.checkMounted(); err != nil {
 		return err
 	}
 	name := path.Join(d.path, probeFile+".tmp")
 	err := d.tryFile(name)
 	if vfs.Exhausted(err) {
-		err = nil // that is a mode, not a failure
+		err = nil // a full disk stays online: see diskfull.go
 	}
 	if rm := d.fs.Remove(name); rm != nil && !errors.Is(rm, fs.ErrNotExist) {
 		err = errors.Join(err, rm)
@@ -299,11 +307,11 @@ func (d *dataDir) tryFile(name string) error {
 
 // bringOnline brings an offline directory online, if it works again.
 func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
-	why := d.offline()
+	cause := d.offline()
 	if err := d.probe(); err != nil {
 		return err
 	}
-	// The lock is of the directory as it is now: the old one may be a file of a volume that is gone.
+	// Lock the directory again, because the old lock file may be on a volume that is gone.
 	if err := d.unlock(); err != nil {
 		m.log.Warn("could not release the directory lock", "directory", d.path, "error", err)
 	}
@@ -311,7 +319,7 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 	if d.lock, err = lockDir(m.o.FS, d.path); err != nil {
 		return err
 	}
-	found, err := m.readAgain(d)
+	found, err := m.rescan(d)
 	if err != nil {
 		return err
 	}
@@ -320,13 +328,14 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 		return nil
 	}
 	begun := time.Now()
-	m.log.Info("a log directory is accessible again: recovering its logs", "directory", d.path, "logs", len(found), "had_failed", why)
-	there := map[TopicPartition]bool{}
+	m.log.Info("a log directory is accessible again: recovering its logs",
+		"directory", d.path, "logs", len(found), "had_failed", cause)
+	present := map[TopicPartition]bool{}
 	var group errgroup.Group
 	group.SetLimit(max(1, m.o.RecoveryThreads))
-	keep := m.kept()
+	keep := m.currentKeep()
 	for _, f := range found {
-		there[f.tp] = true
+		present[f.tp] = true
 		group.Go(func() error {
 			if ctx.Err() == nil {
 				m.reopenFailed(d, f, keep)
@@ -338,28 +347,29 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// Had it gone meanwhile, what was not found in it would be taken for lost, though it comes back with it.
-	if err := d.there(); err != nil {
-		for _, h := range m.heldIn(d, nil) {
+	// If the volume vanished during the recovery, its logs must not be reported as lost: they return with it.
+	if err := d.checkMounted(); err != nil {
+		for _, h := range m.logsIn(d, nil) {
 			h.log.Fail(fmt.Errorf("log directory %s is offline: %w", d.path, err))
 		}
 		return err
 	}
-	for _, h := range m.heldIn(d, nil) {
-		if !there[h.tp] {
-			m.lose(d, h)
+	for _, h := range m.logsIn(d, nil) {
+		if !present[h.tp] {
+			m.markMissing(d, h)
 		}
 	}
-	m.forgetGone(d)
+	m.dropStaleEntries(d)
 	d.failure.Store(nil)
 	m.watchDisk(d, true)
 	m.log.Info("a log directory is online again", "directory", d.path, "logs", len(found), "took", time.Since(begun))
-	m.o.Events(storage.Event{Kind: "dir-online", Offset: -1, Cause: fmt.Sprintf("%s works again; %d logs were recovered; it had failed: %v", d.path, len(found), why)})
+	m.event(TopicPartition{}, "dir-online", "%s works again; %d logs were recovered; it had failed: %v",
+		d.path, len(found), cause)
 	return nil
 }
 
-// readAgain reads an offline directory as a start would, and makes it one in use.
-func (m *Manager) readAgain(d *dataDir) ([]foundDir, error) {
+// rescan reads an offline directory as a start would, marks it as in use, and returns its partitions.
+func (m *Manager) rescan(d *dataDir) ([]foundDir, error) {
 	now := &dataDir{fs: d.fs, log: d.log, path: d.path, brokerEpoch: -1}
 	if err := now.read(); err != nil {
 		return nil, err
@@ -379,10 +389,11 @@ func (m *Manager) readAgain(d *dataDir) ([]foundDir, error) {
 		case f.tp.Topic != logfile.MetadataTopic:
 			live = append(live, f)
 		case d != m.metadataDir:
-			return nil, &DirError{d.path, fmt.Errorf("found %s, which belongs only in the metadata directory %s", f.name, m.metadataDir.path)}
+			return nil, dirErrorf(d.path, "found %s, which belongs only in the metadata directory %s",
+				f.name, m.metadataDir.path)
 		}
 	}
-	if err := now.begin(); err != nil {
+	if err := now.markInUse(); err != nil {
 		return nil, err
 	}
 	if now.meta.DirectoryID == (storage.TopicID{}) {
@@ -397,9 +408,9 @@ func (m *Manager) readAgain(d *dataDir) ([]foundDir, error) {
 	d.mu.Unlock()
 	m.mu.Lock()
 	first := !d.loaded
-	for tp, offset := range now.checkpoints[highWatermarks].kept {
+	for tp, offset := range now.checkpoints[highWatermarks].entries {
 		if m.logs[tp] == nil {
-			m.restored[tp] = offset
+			m.storedWatermarks[tp] = offset
 		}
 	}
 	m.mu.Unlock()
@@ -414,34 +425,35 @@ func (m *Manager) readAgain(d *dataDir) ([]foundDir, error) {
 	return live, nil
 }
 
-// reopenFailed opens a log that failed, or was never read, and tells whether it is open. keep is LoadLogs's.
-func (m *Manager) reopenFailed(d *dataDir, f foundDir, keep func(TopicPartition, storage.TopicID) bool) bool {
+// reopenFailed opens a log that has failed or was never loaded, and reports whether it is open. keep is as for
+// LoadLogs.
+func (m *Manager) reopenFailed(d *dataDir, f foundDir, keep keepFunc) bool {
 	stripe := m.stripe(f.tp)
 	stripe.Lock()
 	defer stripe.Unlock()
 	m.mu.RLock()
-	old, failed, ended := m.logs[f.tp], m.failed[f.tp], m.ended
+	old, failed, closed := m.logs[f.tp], m.failed[f.tp], m.closed
 	m.mu.RUnlock()
-	if ended {
+	if closed {
 		return false
 	}
 	if old != nil && (old.dir != d || old.log.Err() == nil) {
 		if old.dir == d {
 			return true
 		}
-		// A topic of that name was made again while the directory was away.
+		// The topic was recreated in another directory while this one was offline.
 		keep = func(TopicPartition, storage.TopicID) bool { return false }
 	}
 	afterFailure := old != nil || failed.dir == d && failed.afterFailure
 	if old != nil && old.dir == d {
 		m.cleaner.Abort(f.tp, "its log failed")
 		old.log.Abandon()
-		d.expect(old)
+		d.keepEntries(old)
 		m.mu.Lock()
 		if hw, ok := watermark(old); ok {
-			m.restored[f.tp] = hw
+			m.storedWatermarks[f.tp] = hw
 		}
-		delete(m.logs, f.tp) // the stripe keeps others from making one
+		delete(m.logs, f.tp) // the stripe keeps it from being recreated meanwhile
 		d.partitions--
 		m.mu.Unlock()
 	}
@@ -455,18 +467,19 @@ func (m *Manager) reopenFailed(d *dataDir, f foundDir, keep func(TopicPartition,
 	return m.Log(f.tp) != nil
 }
 
-// expect makes the checkpoints' entries of a log that failed those of one that is not open.
-func (d *dataDir) expect(h *heldLog) {
+// keepEntries moves a failed log's checkpoint entries to those of the logs that are not open.
+func (d *dataDir) keepEntries(h *managedLog) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for kind := range checkpointKinds {
 		c := &d.checkpoints[kind]
-		if _, known := c.kept[h.tp]; !known && h.saved[kind].ok {
-			c.kept[h.tp] = h.saved[kind].offset
+		if _, known := c.entries[h.tp]; !known && h.saved[kind].ok {
+			c.entries[h.tp] = h.saved[kind].offset
 		}
 	}
-	if start, ok := logStart(h); ok && start > d.checkpoints[logStarts].kept[h.tp] { // keeps I3: it was promised
-		d.checkpoints[logStarts].kept[h.tp] = start
+	// A log start offset never falls (storage I3).
+	if start, ok := logStart(h); ok && start > d.checkpoints[logStarts].entries[h.tp] {
+		d.checkpoints[logStarts].entries[h.tp] = start
 		d.checkpoints[logStarts].changed = true
 	}
 }
@@ -480,8 +493,9 @@ func (m *Manager) dropFailed(tp TopicPartition) {
 	}
 }
 
-// lose takes away a log whose directory did not come back. It is not made again: that would pass for an empty partition.
-func (m *Manager) lose(d *dataDir, h *heldLog) {
+// markMissing closes a log that its recovered directory no longer has. It is not recreated, because it would pass for
+// an empty partition.
+func (m *Manager) markMissing(d *dataDir, h *managedLog) {
 	stripe := m.stripe(h.tp)
 	stripe.Lock()
 	defer stripe.Unlock()
@@ -489,13 +503,15 @@ func (m *Manager) lose(d *dataDir, h *heldLog) {
 	mine := m.logs[h.tp] == h
 	if mine {
 		delete(m.logs, h.tp)
-		m.failed[h.tp] = failedLog{d, h.tp.String(), fmt.Errorf("%s no longer exists: %w", path.Join(d.path, h.tp.String()), fs.ErrNotExist), true}
+		err := fmt.Errorf("%s no longer exists: %w", path.Join(d.path, h.tp.String()), fs.ErrNotExist)
+		m.failed[h.tp] = failedLog{d, h.tp.String(), err, true}
 	}
 	m.mu.Unlock()
 	if !mine {
 		return
 	}
 	h.log.Abandon()
-	m.log.Error("a partition is missing from its recovered log directory and stays offline", "partition", h.tp.String(), "directory", d.path)
-	m.o.Events(storage.Event{Partition: h.tp, Kind: "log-failed", Offset: -1, Cause: fmt.Sprintf("its directory is missing from %s", d.path)})
+	m.log.Error("a partition is missing from its recovered log directory and stays offline",
+		"partition", h.tp.String(), "directory", d.path)
+	m.event(h.tp, "log-failed", "its directory is missing from %s", d.path)
 }

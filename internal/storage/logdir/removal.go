@@ -12,12 +12,12 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A removal is a -delete directory that is to go.
+// A removal is a -delete directory that waits to be removed.
 type removal struct {
 	dir  *dataDir
 	name string
 	tp   TopicPartition // of log
-	log  *storage.Log   // still open for those who read it; nil for one that an earlier run left
+	log  *storage.Log   // still open for its readers; nil if an earlier run left the directory
 	due  time.Time
 }
 
@@ -25,27 +25,29 @@ type removal struct {
 type removals struct {
 	mu    lock.Mutex    // guards the fields below
 	queue []removal     // by due, the earliest first
-	wake  chan struct{} // closed when another comes first; nil: nobody waits
+	wake  chan struct{} // closed when the queue gets a new head; nil if run is not waiting
 }
 
-func (r *removals) add(what removal, delay time.Duration) {
+func (r *removals) add(item removal, delay time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	what.due = time.Now().Add(delay)
-	at, _ := slices.BinarySearchFunc(r.queue, what.due, func(q removal, due time.Time) int { // after those of the same time
+	item.due = time.Now().Add(delay)
+	// After the removals that are due at the same time.
+	at, _ := slices.BinarySearchFunc(r.queue, item.due, func(q removal, due time.Time) int {
 		if q.due.After(due) {
 			return 1
 		}
 		return -1
 	})
-	r.queue = slices.Insert(r.queue, at, what)
+	r.queue = slices.Insert(r.queue, at, item)
 	if at == 0 && r.wake != nil {
 		close(r.wake)
 		r.wake = nil
 	}
 }
 
-// next returns when the first removal is due, if there is one, and a channel that closes when another comes first.
+// next returns when the first removal is due, if there is one, and a channel that closes when the queue gets a new
+// head.
 func (r *removals) next() (due time.Time, ok bool, wake <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -62,10 +64,10 @@ func (r *removals) next() (due time.Time, ok bool, wake <-chan struct{}) {
 func (r *removals) pop() removal {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	what := r.queue[0]
+	item := r.queue[0]
 	r.queue[0] = removal{}
 	r.queue = r.queue[1:]
-	return what
+	return item
 }
 
 func (r *removals) run(ctx context.Context, m *Manager) {
@@ -89,11 +91,12 @@ func (r *removals) run(ctx context.Context, m *Manager) {
 			continue
 		case <-timer.C:
 		}
-		what := r.pop() // if another came first in this moment, that is due as well
-		if err := what.do(m); err != nil {
-			m.log.Error("could not remove the directory of a deleted partition; the next start retries", "directory", path.Join(what.dir.path, what.name), "error", err)
+		item := r.pop() // a head that was added just now is due as well
+		if err := item.do(m); err != nil {
+			m.log.Error("could not remove the directory of a deleted partition; the next start retries",
+				"directory", path.Join(item.dir.path, item.name), "error", err)
 			if errors.Is(err, syscall.EIO) {
-				what.dir.fail(err)
+				item.dir.fail(err)
 			}
 		}
 	}
@@ -110,13 +113,13 @@ func (r removal) do(m *Manager) error {
 	return nil
 }
 
-// abandon lets go of the logs that wait; their directories are for the next start to remove. No run is under way any more.
+// abandon closes the queued logs, and leaves their directories for the next start to remove. run must have returned.
 func (r *removals) abandon() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, what := range r.queue {
-		if what.log != nil {
-			what.log.Abandon()
+	for _, item := range r.queue {
+		if item.log != nil {
+			item.log.Abandon()
 		}
 	}
 	r.queue = nil

@@ -3,11 +3,11 @@ package logfile
 import "sync"
 
 const (
-	// ScanChunk is read at once where headers alone are looked at.
+	// ScanChunk is the read size of a scan of batch headers.
 	ScanChunk = 64 << 10
-	// RecoveryChunk is read at once where every byte is.
+	// RecoveryChunk is the read size when every byte is needed.
 	RecoveryChunk = 1 << 20
-	// PooledMax bounds the buffers that are kept; a larger batch's is left to the collector.
+	// PooledMax is the largest buffer that is pooled.
 	PooledMax = 4 << 20
 )
 
@@ -33,7 +33,7 @@ func GetBuffer(n int) *[]byte {
 	return &b
 }
 
-// PutBuffer gives a buffer back.
+// PutBuffer returns a buffer to its pool.
 func PutBuffer(b *[]byte) {
 	switch {
 	case len(*b) > PooledMax:

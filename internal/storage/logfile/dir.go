@@ -3,6 +3,7 @@ package logfile
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -29,6 +30,11 @@ func (d *Dir) Path(file string) string { return d.Name() + "/" + file }
 
 // Sync makes the directory's entries durable.
 func (d *Dir) Sync() error { return d.FS.SyncDir(d.Name()) }
+
+// Create opens a file for reading and writing. It creates the file, or empties an existing one.
+func (d *Dir) Create(file string) (vfs.File, error) {
+	return d.FS.OpenFile(d.Path(file), CreateFlags|os.O_TRUNC, 0o644)
+}
 
 // Remove removes a file if it exists.
 func (d *Dir) Remove(file string) error {

@@ -8,15 +8,16 @@ import (
 	"strings"
 )
 
-// The directory of a partition is named TOPIC-PARTITION, and one that is on its way TOPIC-PARTITION.ID-KIND, where ID is 32
-// random hex digits. A file system takes 255 bytes for a name, so of a long topic -delete and -stray keep only the head.
+// A DirKind is the suffix of a partition's directory. A live one is named TOPIC-PARTITION, and any other
+// TOPIC-PARTITION.ID-KIND, where ID is 32 random hex digits. A name has at most 255 bytes, so -delete and -stray
+// shorten a long topic.
 type DirKind string
 
 const (
 	DirLive    DirKind = ""
-	DirDeleted DirKind = "-delete" // its partition was deleted; it goes after a delay
-	DirFuture  DirKind = "-future" // a copy, not yet complete, that is to replace the partition's directory on another disk
-	DirStray   DirKind = "-stray"  // metadata knows no such partition here; nothing removes it but its owner's hand
+	DirDeleted DirKind = "-delete" // its partition was deleted; it is removed after a delay
+	DirFuture  DirKind = "-future" // an unfinished copy of a partition from another log directory
+	DirStray   DirKind = "-stray"  // not in the metadata; only an operator removes it
 )
 
 const (
@@ -24,14 +25,16 @@ const (
 	topicNameMax = 249
 
 	MetadataTopic = "__cluster_metadata"
-	// RemoteIndexCacheDir is tiered storage's, the one directory of Kafka's that is no partition.
+	// RemoteIndexCacheDir belongs to Kafka's tiered storage. It is the only directory that Kafka creates for no
+	// partition.
 	RemoteIndexCacheDir = "remote-log-index-cache"
 )
 
 // MetadataPartition is the partition of the metadata log.
 var MetadataPartition = TopicPartition{MetadataTopic, 0}
 
-// ParseDirName reads a directory's name; of -delete and -stray the topic may be cut short. ok is false for what no broker makes.
+// ParseDirName parses a directory name. The topic of a -delete or -stray directory may be shortened. ok is false for a
+// name that no broker creates.
 func ParseDirName(name string) (tp TopicPartition, kind DirKind, ok bool) {
 	for _, k := range []DirKind{DirDeleted, DirFuture, DirStray} {
 		rest, found := strings.CutSuffix(name, string(k))
@@ -57,7 +60,7 @@ func ParseDirName(name string) (tp TopicPartition, kind DirKind, ok bool) {
 	return TopicPartition{name[:dash], int32(n)}, kind, true
 }
 
-// FormatDirName makes a name; every call for another kind than DirLive makes another one.
+// FormatDirName returns a directory name. For any kind but DirLive, each call returns a new one.
 func FormatDirName(tp TopicPartition, kind DirKind) string {
 	if kind == DirLive {
 		return tp.String()
@@ -66,7 +69,7 @@ func FormatDirName(tp TopicPartition, kind DirKind) string {
 	rand.Read(id[:]) // never fails
 	tail := fmt.Sprintf("-%d.%s%s", tp.Partition, hex.EncodeToString(id[:]), kind)
 	topic := tp.Topic
-	if kind != DirFuture { // a -future directory becomes the partition's: it must keep the name whole
+	if kind != DirFuture { // a -future directory is renamed back, so it needs the whole topic
 		topic = topic[:min(len(topic), dirNameMax-len(tail))]
 	}
 	return topic + tail

@@ -10,10 +10,10 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
-// CreateFlags are for files that must not be there yet, or whose content no longer counts.
+// CreateFlags open a file for reading and writing, and create it if it is missing.
 const CreateFlags = os.O_RDWR | os.O_CREATE
 
-// ReadFull fills b from pos; io.ErrUnexpectedEOF when the file ends before that.
+// ReadFull fills b from pos. It returns io.ErrUnexpectedEOF if the file ends first.
 func ReadFull(f io.ReaderAt, b []byte, pos int64) error {
 	n, err := f.ReadAt(b, pos)
 	if n == len(b) {
@@ -34,7 +34,7 @@ func Sync(fsys vfs.FS, name string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// Touch creates an empty file if name is missing, and tells whether it did.
+// Touch creates an empty file if name is missing, and reports whether it did.
 func Touch(fsys vfs.FS, name string) (bool, error) {
 	if _, err := fsys.Stat(name); err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return false, err
@@ -73,5 +73,6 @@ func Malformed(format string, args ...any) error { return malformedError(fmt.Spr
 
 // NeedsRebuild reports whether err means that a derived file is missing, short or malformed, and not that the disk failed.
 func NeedsRebuild(err error) bool {
-	return err != nil && (errors.As(err, new(malformedError)) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrUnexpectedEOF))
+	return err != nil &&
+		(errors.As(err, new(malformedError)) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrUnexpectedEOF))
 }

@@ -13,11 +13,11 @@ const (
 	TimeIndexSuffix = ".timeindex"
 	TxnIndexSuffix  = ".txnindex"
 	SnapshotSuffix  = ".snapshot"
-	WindowSuffix    = ".window" // ours alone
+	WindowSuffix    = ".window" // Kafka ignores it
 
-	DeletedSuffix = ".deleted" // renamed, waits to be unlinked
-	CleanedSuffix = ".cleaned" // half-written output of compaction
-	SwapSuffix    = ".swap"    // whole output of compaction, not yet in place
+	DeletedSuffix = ".deleted" // waits to be unlinked
+	CleanedSuffix = ".cleaned" // incomplete compaction output
+	SwapSuffix    = ".swap"    // complete compaction output that is not in place yet
 
 	LeaderEpochs      = "leader-epoch-checkpoint"
 	PartitionMetadata = "partition.metadata"
@@ -29,7 +29,7 @@ var SegmentSuffixes = [...]string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIn
 // Name is the name of a file that belongs to an offset.
 func Name(offset Offset, suffix string) string { return fmt.Sprintf("%020d%s", offset, suffix) }
 
-// ParseName splits a name into its offset and what follows the digits. Names that begin otherwise are not ours.
+// ParseName splits a file name into its offset and its suffix. ok is false unless it begins with 20 digits and a dot.
 func ParseName(name string) (offset Offset, suffix string, ok bool) {
 	dot := strings.IndexByte(name, '.')
 	if dot != 20 {

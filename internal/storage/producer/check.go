@@ -53,7 +53,9 @@ func (ps *State) Check(b record.Batch, rules Rules) (Verdict, error) {
 	}
 	if p != nil && rules.FromClient {
 		if d, ok := p.duplicate(b); ok {
-			return Verdict{Duplicate: true, FirstOffset: d.firstOffset(), LastOffset: d.lastOffset, Timestamp: d.timestamp}, nil
+			return Verdict{
+				Duplicate: true, FirstOffset: d.firstOffset(), LastOffset: d.lastOffset, Timestamp: d.timestamp,
+			}, nil
 		}
 	}
 	if rules.Verification != nil && b.IsTransactional() {
@@ -70,32 +72,39 @@ func checkData(p *entry, b record.Batch, offset Offset, o Rules) Verdict {
 	id, epoch, first := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
 	if p == nil {
 		if o.FromClient && o.VerifyUnknownProducer && first != 0 {
-			return refuse(OutOfOrderSequence, "producer %d is unknown to this partition and began with sequence %d at offset %d, want 0", id, first, offset)
+			return refuse(OutOfOrderSequence,
+				"producer %d is unknown to this partition and began with sequence %d at offset %d, want 0",
+				id, first, offset)
 		}
 		return Verdict{}
 	}
 	if epoch < p.epoch {
-		return refuse(OldProducerEpoch, "epoch %d of producer %d at offset %d is older than the last seen, %d", epoch, id, offset, p.epoch)
+		return refuse(OldProducerEpoch, "epoch %d of producer %d at offset %d is older than the last seen, %d",
+			epoch, id, offset, p.epoch)
 	}
 	if o.FromClient {
 		switch last := p.lastSequence(); {
 		case epoch != p.epoch && p.epoch != -1:
 			if first != 0 {
-				return refuse(OutOfOrderSequence, "sequence %d of producer %d at offset %d is the first of epoch %d after %d, want 0", first, id, offset, epoch, p.epoch)
+				return refuse(OutOfOrderSequence,
+					"sequence %d of producer %d at offset %d is the first of epoch %d after %d, want 0",
+					first, id, offset, epoch, p.epoch)
 			}
-		case p.epoch == -1: // nothing is known of it
+		case p.epoch == -1: // no batch of this producer is known
 		case int64(first) == int64(last)+1 || first == 0 && last == 1<<31-1:
 		default:
-			return refuse(OutOfOrderSequence, "sequence %d of producer %d at offset %d follows %d", first, id, offset, last)
+			return refuse(OutOfOrderSequence, "sequence %d of producer %d at offset %d follows %d",
+				first, id, offset, last)
 		}
 	}
 	if p.txnStart >= 0 && !b.IsTransactional() {
-		return refuse(InvalidTxnState, "producer %d wrote outside its transaction, which is open since offset %d", id, p.txnStart)
+		return refuse(InvalidTxnState, "producer %d wrote outside its transaction, which is open since offset %d",
+			id, p.txnStart)
 	}
 	return Verdict{}
 }
 
-// checkMarker decides the same for a transaction marker.
+// checkMarker is checkData for a transaction marker.
 func checkMarker(p *entry, b record.Batch, m marker, offset Offset, o Rules) Verdict {
 	if p == nil {
 		return Verdict{}
@@ -103,10 +112,13 @@ func checkMarker(p *entry, b record.Batch, m marker, offset Offset, o Rules) Ver
 	id, epoch := b.ProducerID(), b.ProducerEpoch()
 	// Kafka can leave a transaction open in the highest epoch, which no marker can exceed.
 	if epoch < p.epoch || o.NewEpochPerTransaction && epoch == p.epoch && p.txnStart >= 0 && epoch < math.MaxInt16 {
-		return refuse(OldProducerEpoch, "epoch %d in a marker for producer %d at offset %d is not newer than the last seen, %d", epoch, id, offset, p.epoch)
+		return refuse(OldProducerEpoch,
+			"epoch %d in a marker for producer %d at offset %d is not newer than the last seen, %d",
+			epoch, id, offset, p.epoch)
 	}
 	if m.coordinatorEpoch < p.coordinatorEpoch {
-		return refuse(CoordinatorFenced, "coordinator epoch %d in a marker for producer %d at offset %d is older than the last seen, %d",
+		return refuse(CoordinatorFenced,
+			"coordinator epoch %d in a marker for producer %d at offset %d is older than the last seen, %d",
 			m.coordinatorEpoch, id, offset, p.coordinatorEpoch)
 	}
 	return Verdict{}

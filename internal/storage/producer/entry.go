@@ -4,24 +4,24 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// duplicateWindow is how many of a producer's last batches are recognised when they come again.
+// duplicateWindow is how many of a producer's last batches are recognised as duplicates.
 const duplicateWindow = 5
 
-// A sentBatch is what is remembered of a producer's batch.
+// A sentBatch identifies one of a producer's latest batches.
 type sentBatch struct {
 	lastSequence int32
 	lastOffset   Offset
-	delta        int32 // last offset - first offset, and the same of sequences
+	delta        int32 // last offset minus first offset; sequences span the same
 	timestamp    int64
 }
 
 func (b *sentBatch) firstSequence() int32 { return addSequence(b.lastSequence, -b.delta) }
 func (b *sentBatch) firstOffset() Offset  { return b.lastOffset - Offset(b.delta) }
 
-// addSequence counts on from a sequence; after 2147483647 comes 0.
+// addSequence adds n to a sequence number, which wraps from 2147483647 to 0.
 func addSequence(sequence, n int32) int32 { return int32((int64(sequence) + int64(n)) & 0x7fffffff) }
 
-// A entry is what a log knows of one.
+// An entry is the state of one producer.
 type entry struct {
 	id               int64
 	epoch            int16
@@ -61,8 +61,8 @@ type marker struct {
 	coordinatorEpoch int32
 }
 
-// readMarker reads the marker in a control batch of a producer. An empty one (all compacted away) and other kinds of control
-// record are none.
+// readMarker reads the transaction marker in a control batch. It returns false for a batch that compaction emptied, and
+// for other control records.
 func readMarker(b record.Batch, r *record.Reader) (marker, bool, error) {
 	if err := r.Reset(b, markerBytesMax); err != nil {
 		return marker{}, false, err
@@ -92,7 +92,7 @@ func (p *entry) adoptEpoch(epoch int16) {
 	}
 }
 
-// addData notes a data batch that was appended. It tells whether it opened a transaction.
+// addData records an appended data batch, and reports whether it opened a transaction.
 func (p *entry) addData(b record.Batch) (opened bool) {
 	p.adoptEpoch(b.ProducerEpoch())
 	if len(p.sent) == duplicateWindow {
@@ -108,7 +108,7 @@ func (p *entry) addData(b record.Batch) (opened bool) {
 	return false
 }
 
-// addMarker notes a marker that was appended. It returns the transaction that it ended, if there was data in it.
+// addMarker records an appended marker. It returns the transaction that the marker ended, if that had any data.
 func (p *entry) addMarker(b record.Batch, m marker) (completedTxn, bool) {
 	p.adoptEpoch(b.ProducerEpoch())
 	done := completedTxn{p.id, p.txnStart, b.LastOffset(), !m.commit}

@@ -5,26 +5,25 @@ import (
 	"errors"
 	"hash/crc32"
 	"maps"
-	"os"
 	"slices"
 
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A .snapshot file holds what a log knew of its producers below the offset in the file's name. Big-endian:
+// A .snapshot file holds the producer state at the offset in its name. Big-endian:
 //
 //	0         2       6       10
 //	+---------+-------+-------+---------+-----
 //	| version |  crc  | count | entries |        version 1; crc is CRC-32C of everything after it
 //	+---------+-------+-------+---------+-----
 //
-//	entry, 46 bytes; ours rise by producer id, in Kafka's order means nothing:
+//	entry, 46 bytes; Quire sorts them by producer id, and Kafka does not:
 //	0            8       10             14           22            26          34                 38              46
 //	+------------+-------+--------------+------------+-------------+-----------+------------------+---------------+
 //	| producerId | epoch | lastSequence | lastOffset | offsetDelta | timestamp | coordinatorEpoch | txnFirstOffset|
 //	+------------+-------+--------------+------------+-------------+-----------+------------------+---------------+
 //
-// Of a producer's batches it keeps the last alone; -1 stands for none of anything.
+// Only a producer's last batch is stored. In any field, -1 means none.
 const (
 	snapshotHeaderSize = 10
 	snapshotEntrySize  = 46
@@ -57,7 +56,7 @@ func appendSnapshot(dst []byte, producers map[int64]*entry) []byte {
 	return dst
 }
 
-// parseSnapshot reads a whole .snapshot file. What is wrong with one is an error of logfile.Malformed.
+// parseSnapshot parses a .snapshot file. Its errors are logfile.Malformed.
 func parseSnapshot(b []byte) ([]*entry, error) {
 	if len(b) < snapshotHeaderSize {
 		return nil, logfile.Malformed("%d bytes are too few for a snapshot", len(b))
@@ -95,10 +94,10 @@ func parseSnapshot(b []byte) ([]*entry, error) {
 	return producers, nil
 }
 
-// writeSnapshot writes a .snapshot file; with sync, durably. It is no atomic replacement: a torn one fails its checksum, and
-// the one before it is used.
-func writeSnapshot(at *logfile.Dir, offset Offset, content []byte, sync bool) error {
-	f, err := at.FS.OpenFile(at.Path(logfile.Name(offset, logfile.SnapshotSuffix)), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+// writeSnapshot writes a .snapshot file; with sync, durably. The write is not atomic: a torn file fails its checksum,
+// and the previous snapshot is used.
+func writeSnapshot(dir *logfile.Dir, offset Offset, content []byte, sync bool) error {
+	f, err := dir.Create(logfile.Name(offset, logfile.SnapshotSuffix))
 	if err != nil {
 		return err
 	}

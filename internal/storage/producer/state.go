@@ -15,25 +15,26 @@ import (
 // State is what one log knows of its producers: Kafka's ProducerStateManager. The caller serialises all calls except
 // LastStableOffset, which has its own lock so that a fetch never waits for a write.
 type State struct {
-	verifications map[int64]*Verification // by producer id: transactions about to open
-	at            *logfile.Dir
-	byID          map[int64]*entry
-	txns          txnSet
-	end           Offset   // the state is that of the log below end
-	snapshots     []Offset // of the .snapshot files that exist, ascending
-	snapped       Offset   // the state at this offset was written to a file, or needs none
-	windows       []Offset // of the .window files that exist
-	windowed      Offset   // the .window file of this offset is of this state when that is at the same; -1: none is
-	reader        record.Reader
+	verifications  map[int64]*Verification // by producer id: transactions about to open
+	dir            *logfile.Dir
+	byID           map[int64]*entry
+	txns           txnSet
+	end            Offset   // the state is that of the log below end
+	snapshots      []Offset // of the .snapshot files that exist, ascending
+	snapshotOffset Offset   // the state at this offset has a snapshot, or needs none
+	windows        []Offset // of the .window files that exist
+	windowOffset   Offset   // the offset of the .window file that matches this state, or -1
+	reader         record.Reader
 }
 
 // New returns an empty State for a log whose directory has .snapshot and .window files at these offsets, ascending.
 func New(dir *logfile.Dir, snapshots, windows []Offset) *State {
-	return &State{at: dir, byID: map[int64]*entry{}, snapshots: snapshots, windows: windows, windowed: -1}
+	return &State{dir: dir, byID: map[int64]*entry{}, snapshots: snapshots, windows: windows, windowOffset: -1}
 }
 
-// Apply records a batch that is in the log, without checks. The header is enough, except of a control batch. If the batch aborts
-// a transaction, Apply returns its index entry. newEpochs is Rules.NewEpochPerTransaction.
+// Apply records a batch that is in the log, without checks. Only a control batch must be whole; the header of any other
+// is enough. If the batch aborts a transaction, Apply returns its index entry. newEpochs is
+// Rules.NewEpochPerTransaction.
 func (ps *State) Apply(b record.Batch, newEpochs bool) (_ index.AbortedTxn, aborted bool) {
 	if !b.HasProducer() {
 		return index.AbortedTxn{}, false
@@ -55,7 +56,9 @@ func (ps *State) Apply(b record.Batch, newEpochs bool) (_ index.AbortedTxn, abor
 	if !ok {
 		return index.AbortedTxn{}, false
 	}
-	a := index.AbortedTxn{ProducerID: id, FirstOffset: done.first, LastOffset: done.last, LastStableOffset: ps.txns.stableAfter(done)}
+	a := index.AbortedTxn{
+		ProducerID: id, FirstOffset: done.first, LastOffset: done.last, LastStableOffset: ps.txns.stableAfter(done),
+	}
 	ps.txns.complete(done)
 	return a, done.aborted
 }
@@ -75,14 +78,15 @@ func (ps *State) EndOffset() Offset { return ps.end }
 // SetEndOffset records that every batch below end was applied.
 func (ps *State) SetEndOffset(end Offset) { ps.end = end }
 
-// LastStableOffset is the first offset of the earliest transaction that is open or whose marker is not below hw; at most hw.
+// LastStableOffset is the first offset of the earliest transaction that is open or whose marker is not below hw; at
+// most hw.
 func (ps *State) LastStableOffset(hw Offset) Offset { return ps.txns.lastStable(hw) }
 
 // AdvanceLogStart records a new log start offset. No snapshot is needed there.
 func (ps *State) AdvanceLogStart(start Offset) {
 	ps.txns.forgetBelow(start)
 	if len(ps.snapshots) == 0 {
-		ps.snapped = max(ps.snapped, start)
+		ps.snapshotOffset = max(ps.snapshotOffset, start)
 	}
 }
 
@@ -100,14 +104,15 @@ func (ps *State) ForgetSnapshot(offset Offset) bool {
 
 // Save writes the snapshot and the window of a clean shutdown. created means that the directory needs an fsync.
 func (ps *State) Save() (created bool, err error) {
-	before := ps.snapped
+	before := ps.snapshotOffset
 	if err := ps.TakeSnapshot(true); err != nil {
 		return false, err
 	}
-	return ps.snapped != before, ps.saveWindow()
+	return ps.snapshotOffset != before, ps.saveWindow()
 }
 
-// Expire forgets the producers without an open transaction, and the verifications, that were last active at or before cutoff (ms).
+// Expire forgets the producers without an open transaction, and the verifications, that were last active at or before
+// cutoff (ms).
 func (ps *State) Expire(cutoff int64) {
 	maps.DeleteFunc(ps.byID, func(_ int64, p *entry) bool { return p.expired(cutoff) })
 	maps.DeleteFunc(ps.verifications, func(_ int64, v *Verification) bool { return v.began <= cutoff })
@@ -126,11 +131,11 @@ func (ps *State) All() []Info {
 func (ps *State) Reset(end Offset) {
 	clear(ps.byID)
 	ps.txns.clear()
-	ps.end, ps.snapped, ps.windowed = end, 0, -1
+	ps.end, ps.snapshotOffset, ps.windowOffset = end, 0, -1
 }
 
-// adopt takes producers from a snapshot, but those that now are expired.
-func (ps *State) adopt(all []*entry, cutoff int64) {
+// restore adds the producers of a snapshot, except those that have expired.
+func (ps *State) restore(all []*entry, cutoff int64) {
 	for _, p := range all {
 		if p.expired(cutoff) {
 			continue
@@ -142,18 +147,18 @@ func (ps *State) adopt(all []*entry, cutoff int64) {
 	}
 }
 
-// LoadSnapshot makes the state that of the newest usable snapshot at or below end and above start, or the empty one. Unusable
-// snapshots are removed. It returns a note of what was wrong with them, for an event.
+// LoadSnapshot resets the state to the newest valid snapshot in (start, end], or to the empty state. It removes invalid
+// snapshots, and returns a note on each.
 func (ps *State) LoadSnapshot(start, end Offset, cutoff int64) (notes []string, err error) {
 	ps.Reset(start)
-	ps.snapped = start // a log without records needs no file that says so
+	ps.snapshotOffset = start // an empty log needs no snapshot
 	for i := len(ps.snapshots) - 1; i >= 0; i-- {
 		offset := ps.snapshots[i]
 		if offset > end || offset <= start {
 			continue
 		}
 		name := logfile.Name(offset, logfile.SnapshotSuffix)
-		b, err := vfs.ReadFile(ps.at.FS, ps.at.Path(name))
+		b, err := vfs.ReadFile(ps.dir.FS, ps.dir.Path(name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return notes, err
 		}
@@ -165,8 +170,8 @@ func (ps *State) LoadSnapshot(start, end Offset, cutoff int64) (notes []string, 
 			}
 			continue
 		}
-		ps.adopt(all, cutoff)
-		ps.end, ps.snapped = offset, offset
+		ps.restore(all, cutoff)
+		ps.end, ps.snapshotOffset = offset, offset
 		return notes, nil
 	}
 	return notes, nil
@@ -174,12 +179,12 @@ func (ps *State) LoadSnapshot(start, end Offset, cutoff int64) (notes []string, 
 
 // TakeSnapshot writes the state at end, unless a file has it. A full disk is no error: older snapshots and the log suffice.
 func (ps *State) TakeSnapshot(sync bool) error {
-	if ps.end <= ps.snapped {
+	if ps.end <= ps.snapshotOffset {
 		return nil
 	}
-	err := writeSnapshot(ps.at, ps.end, appendSnapshot(nil, ps.byID), sync)
+	err := writeSnapshot(ps.dir, ps.end, appendSnapshot(nil, ps.byID), sync)
 	if err != nil {
-		_ = ps.at.FS.Remove(ps.at.Path(logfile.Name(ps.end, logfile.SnapshotSuffix)))
+		_ = ps.dir.FS.Remove(ps.dir.Path(logfile.Name(ps.end, logfile.SnapshotSuffix)))
 		if vfs.Exhausted(err) {
 			return nil
 		}
@@ -188,29 +193,29 @@ func (ps *State) TakeSnapshot(sync bool) error {
 	if i, found := slices.BinarySearch(ps.snapshots, ps.end); !found {
 		ps.snapshots = slices.Insert(ps.snapshots, i, ps.end)
 	}
-	ps.snapped = ps.end
+	ps.snapshotOffset = ps.end
 	return nil
 }
 
-// RemoveSnapshots unlinks the files whose offset which picks.
+// RemoveSnapshots unlinks the snapshots whose offset which accepts.
 func (ps *State) RemoveSnapshots(which func(Offset) bool) error {
 	var errs error
 	ps.snapshots = slices.DeleteFunc(ps.snapshots, func(o Offset) bool {
 		if !which(o) {
 			return false
 		}
-		if err := ps.at.FS.Remove(ps.at.Path(logfile.Name(o, logfile.SnapshotSuffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := ps.dir.Remove(logfile.Name(o, logfile.SnapshotSuffix)); err != nil {
 			errs = errors.Join(errs, err)
 		}
-		if o == ps.snapped {
-			ps.snapped = 0
+		if o == ps.snapshotOffset {
+			ps.snapshotOffset = 0
 		}
 		return true
 	})
 	return errs
 }
 
-// A Info is what a log knows of a producer.
+// Info describes a producer.
 type Info struct {
 	ProducerID       int64
 	ProducerEpoch    int16
@@ -220,13 +225,14 @@ type Info struct {
 	CurrentTxnStart  Offset // -1: none open
 }
 
-// A LastRecord is where a producer that is known wrote last.
+// A LastRecord is a producer's latest write.
 type LastRecord struct {
-	LastDataOffset Offset // of its data; -1: its newest epoch has none
+	LastDataOffset Offset // -1 if its latest epoch has no data
 	ProducerEpoch  int16
 }
 
-// LastRecords says where each known producer wrote last: those batches keep what is known of it.
+// LastRecords returns the latest write of each producer. Compaction keeps those batches, so that the state can be
+// rebuilt.
 func (ps *State) LastRecords() map[int64]LastRecord {
 	all := make(map[int64]LastRecord, len(ps.byID))
 	for id, p := range ps.byID {
@@ -239,7 +245,7 @@ func (ps *State) LastRecords() map[int64]LastRecord {
 	return all
 }
 
-// Producer is what the log knows of one producer; false: nothing.
+// Producer describes one producer, if the log knows it.
 func (ps *State) Producer(id int64) (Info, bool) {
 	p := ps.byID[id]
 	if p == nil {
@@ -248,13 +254,14 @@ func (ps *State) Producer(id int64) (Info, bool) {
 	return p.info(), true
 }
 
-// Install durably adopts another replica's snapshot, after Reset to its offset. A damaged one is skipped, as a local one would be.
+// Install durably adopts another replica's snapshot, after Reset to its offset. A damaged one is skipped, as a local
+// one would be.
 func (ps *State) Install(snapshot []byte, cutoff int64) error {
 	if all, err := parseSnapshot(snapshot); err == nil {
-		ps.adopt(all, cutoff)
+		ps.restore(all, cutoff)
 	}
 	if err := ps.TakeSnapshot(true); err != nil {
 		return err
 	}
-	return ps.at.Sync()
+	return ps.dir.Sync()
 }

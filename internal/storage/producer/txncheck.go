@@ -18,8 +18,8 @@ type TxnIndexChecker struct {
 	reader  record.Reader
 }
 
-// A seenAbort is an abort marker and the bounds of its index entry. They are bounds because retention and compaction may have
-// removed the beginning of any transaction.
+// A seenAbort is an abort marker and the bounds of its index entry. They are bounds because retention and compaction
+// may have removed the beginning of any transaction.
 type seenAbort struct {
 	producerID         int64
 	marker             Offset
@@ -67,21 +67,24 @@ func (c *TxnIndexChecker) Add(e record.Entry) {
 func (c *TxnIndexChecker) Entries() (entries []index.AbortedTxn) {
 	for _, a := range c.aborts {
 		if a.firstMax < a.marker {
-			entries = append(entries, index.AbortedTxn{ProducerID: a.producerID, FirstOffset: a.firstMax, LastOffset: a.marker, LastStableOffset: a.stableMax})
+			entries = append(entries, index.AbortedTxn{
+				ProducerID: a.producerID, FirstOffset: a.firstMax, LastOffset: a.marker, LastStableOffset: a.stableMax,
+			})
 		}
 	}
 	return entries
 }
 
-// EndSegment checks the entries of the segment's .txnindex; a missing file has none. It returns the first disagreement and the
-// number of the entry where it is.
+// EndSegment checks the entries of the segment's .txnindex; a missing file has none. It returns the first disagreement
+// and the number of the entry where it is.
 func (c *TxnIndexChecker) EndSegment(entries []index.AbortedTxn) (n int, err error) {
 	aborts := c.aborts
 	c.aborts = nil
 	for _, a := range aborts {
 		if n == len(entries) || entries[n].LastOffset > a.marker {
 			if a.firstMax < a.marker {
-				return n, fmt.Errorf("no entry for the aborted transaction of producer %d at offsets %d to %d", a.producerID, a.firstMax, a.marker)
+				return n, fmt.Errorf("no entry for the aborted transaction of producer %d at offsets %d to %d",
+					a.producerID, a.firstMax, a.marker)
 			}
 			continue
 		}
@@ -89,8 +92,10 @@ func (c *TxnIndexChecker) EndSegment(entries []index.AbortedTxn) (n int, err err
 		if e.LastOffset < a.marker {
 			break
 		}
-		if e.ProducerID != a.producerID || e.FirstOffset < a.firstMin || e.FirstOffset > a.firstMax || e.LastStableOffset > a.stableMax {
-			return n, fmt.Errorf("the entry for the abort at offset %d has producer %d, first offset %d and last stable offset %d; the log has %d, %d and %d",
+		if e.ProducerID != a.producerID || e.FirstOffset < a.firstMin || e.FirstOffset > a.firstMax ||
+			e.LastStableOffset > a.stableMax {
+			return n, fmt.Errorf("the entry for the abort at offset %d has producer %d, "+
+				"first offset %d and last stable offset %d; the log has %d, %d and %d",
 				a.marker, e.ProducerID, e.FirstOffset, e.LastStableOffset, a.producerID, a.firstMax, a.stableMax)
 		}
 		n++

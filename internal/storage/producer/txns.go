@@ -10,12 +10,12 @@ import (
 
 // A txnSet is the transactions that hold back the last stable offset.
 type txnSet struct {
-	any atomic.Bool // without it, nobody needs mu
+	nonEmpty atomic.Bool // while false, lastStable need not take mu
 
 	// mu guards the fields below. It is a leaf: nothing is locked under it.
 	mu   lock.Mutex
 	open []openTxn      // by first offset
-	done []completedTxn // in the order of their markers; until the high watermark has passed those
+	done []completedTxn // in marker order; kept until the high watermark passes the marker
 }
 
 type openTxn struct {
@@ -28,7 +28,7 @@ func (t *txnSet) begin(id int64, first Offset) {
 	defer t.mu.Unlock()
 	i := sort.Search(len(t.open), func(i int) bool { return t.open[i].first > first })
 	t.open = slices.Insert(t.open, i, openTxn{id, first})
-	t.any.Store(true)
+	t.nonEmpty.Store(true)
 }
 
 func (t *txnSet) complete(c completedTxn) {
@@ -43,17 +43,17 @@ func (t *txnSet) forgetBelow(start Offset) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.done = slices.DeleteFunc(t.done, func(c completedTxn) bool { return c.last < start })
-	t.any.Store(len(t.open)+len(t.done) > 0)
+	t.nonEmpty.Store(len(t.open)+len(t.done) > 0)
 }
 
 func (t *txnSet) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.open, t.done = nil, nil
-	t.any.Store(false)
+	t.nonEmpty.Store(false)
 }
 
-// stableAfter is the last stable offset right after the marker of c: what its .txnindex entry keeps.
+// stableAfter returns the last stable offset right after c's marker, for its .txnindex entry.
 func (t *txnSet) stableAfter(c completedTxn) Offset {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -67,7 +67,7 @@ func (t *txnSet) stableAfter(c completedTxn) Offset {
 
 // lastStable is the first offset of the earliest transaction that is open, or whose marker is not below hw; at most hw.
 func (t *txnSet) lastStable(hw Offset) Offset {
-	if !t.any.Load() {
+	if !t.nonEmpty.Load() {
 		return hw
 	}
 	t.mu.Lock()
@@ -75,7 +75,7 @@ func (t *txnSet) lastStable(hw Offset) Offset {
 	for len(t.done) > 0 && t.done[0].last < hw {
 		t.done = t.done[1:]
 	}
-	t.any.Store(len(t.open)+len(t.done) > 0)
+	t.nonEmpty.Store(len(t.open)+len(t.done) > 0)
 	stable := hw
 	if len(t.open) > 0 {
 		stable = min(stable, t.open[0].first)

@@ -7,25 +7,25 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// A Verification is the permission to open a producer's transaction in a log. Between asking the transaction coordinator whether the
-// partition is part of the transaction and the append, the transaction may end: its marker then revokes it, so that
-// no batch opens a transaction that nobody is going to end.
+// A Verification permits a producer to open a transaction in a log. The transaction may end between the check with its
+// coordinator and the append. The marker then revokes the permission, so that no batch opens a hanging transaction.
 type Verification struct {
 	producerID int64
 	epoch      int16
-	lowest     int32 // the lowest first sequence of the batches that asked for it
+	lowest     int32 // the lowest first sequence of the batches that share it
 	began      int64 // ms
-	open       bool  // nothing need be asked: the transaction is open
+	open       bool  // the transaction is already open
 }
 
-// Open tells that the producer's transaction was open already, so that nobody need be asked.
+// Open reports that the transaction was already open, so the coordinator need not be asked.
 func (v *Verification) Open() bool { return v.open }
 
-// alreadyOpen are all that need not ask; an append that comes with it finds the transaction still open, or is refused.
+// alreadyOpen is shared by all producers with an open transaction. An append with it is refused if the transaction has
+// ended since.
 var alreadyOpen = &Verification{open: true}
 
-// BeginVerification is called before a producer's transactional batch is appended: it is to be handed on with Rules.
-// Batches of a producer that come at the same time share one.
+// BeginVerification is called before a transactional batch is appended. Pass the result in Rules. Concurrent batches of
+// one producer share a Verification.
 func (ps *State) BeginVerification(producerID int64, epoch int16, firstSequence int32) *Verification {
 	if p := ps.byID[producerID]; p != nil && p.txnStart >= 0 && p.epoch == epoch {
 		return alreadyOpen
@@ -42,8 +42,8 @@ func (ps *State) BeginVerification(producerID int64, epoch int16, firstSequence 
 	return v
 }
 
-// Verified tells whether an append that comes with v would be let into a transaction now. It is for those who append with
-// FromCoordinator, and let no marker come between.
+// Verified reports whether v still admits a transactional append. It is for coordinators, which must keep markers out
+// until they have appended.
 func (ps *State) Verified(v *Verification, producerID int64, epoch int16) bool {
 	if p := ps.byID[producerID]; p != nil && p.txnStart >= 0 && p.epoch == epoch {
 		return true
@@ -51,23 +51,23 @@ func (ps *State) Verified(v *Verification, producerID int64, epoch int16) bool {
 	return !v.open && ps.verifications[producerID] == v
 }
 
-// EndVerification gives up a verification that came to nothing, and will not come to anything by trying again.
+// EndVerification drops a verification that failed permanently.
 func (ps *State) EndVerification(v *Verification) {
 	if ps.verifications[v.producerID] == v {
 		delete(ps.verifications, v.producerID)
 	}
 }
 
-// RevokeVerification takes the permission, as a marker of that epoch does, where no marker is to be written. newEpochs is
-// Rules.NewEpochPerTransaction.
+// RevokeVerification revokes a verification as a marker of that epoch does. newEpochs is Rules.NewEpochPerTransaction.
 func (ps *State) RevokeVerification(producerID int64, epoch int16, newEpochs bool) {
 	if v := ps.verifications[producerID]; v != nil && int32(v.epoch) < endedBelow(epoch, newEpochs) {
 		delete(ps.verifications, producerID)
 	}
 }
 
-// endedBelow is the first epoch whose transaction a marker of an epoch does not end. Where each transaction has an epoch of its own, a
-// marker has that of the next one, which may have been begun already: the producer hears of the end before its markers are written.
+// endedBelow returns the lowest epoch whose transaction a marker does not end. With one epoch per transaction, a marker
+// carries the next transaction's epoch. That transaction may have begun, because EndTxn is answered before the markers
+// are written.
 func endedBelow(epoch int16, newEpochs bool) int32 {
 	if newEpochs {
 		return int32(epoch)
@@ -81,11 +81,15 @@ func (ps *State) checkVerified(p *entry, b record.Batch, offset Offset, v *Verif
 		return Verdict{}
 	}
 	if v.open || ps.verifications[b.ProducerID()] != v {
-		return refuse(InvalidTxnState, "the transaction of producer %d, epoch %d, ended before its batch was appended at offset %d", b.ProducerID(), b.ProducerEpoch(), offset)
+		return refuse(InvalidTxnState,
+			"the transaction of producer %d, epoch %d, ended before its batch was appended at offset %d",
+			b.ProducerID(), b.ProducerEpoch(), offset)
 	}
-	// A producer that this log does not know may begin anywhere, but not with what it sent later than a batch that waits to be sent again.
+	// An unknown producer may begin at any sequence, but must not overtake an earlier batch that is waiting for its
+	// retry.
 	if b.BaseSequence() > v.lowest {
-		return refuse(OutOfOrderSequence, "sequence %d of producer %d at offset %d came before %d", b.BaseSequence(), b.ProducerID(), offset, v.lowest)
+		return refuse(OutOfOrderSequence, "sequence %d of producer %d at offset %d came before %d",
+			b.BaseSequence(), b.ProducerID(), offset, v.lowest)
 	}
 	return Verdict{}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"os"
 	"slices"
 
@@ -14,8 +13,9 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A .window file holds what a .snapshot file has no room for: of producers with several batches in their duplicate window, all
-// of them, so that a clean stop forgets none. Kafka ignores the name. Its offset is the log's end at the stop. Big-endian:
+// A .snapshot file has only the last batch of each producer. A .window file has the whole duplicate window, so that a
+// clean shutdown forgets no batch. Kafka ignores the file. It is named after the log end offset at the shutdown.
+// Big-endian:
 //
 //	0         2       6       10
 //	+---------+-------+-------+---------+-----
@@ -28,15 +28,15 @@ import (
 //	| producerId | epoch | batches | lastSequence | lastOffset | offsetDelta | timestamp | ...
 //	+------------+-------+---------+--------------+------------+-------------+-----------+-----
 //
-// It is a hint, and never fsynced. It counts after a clean stop alone, if it is of the log's end, and if each producer's last
-// batch in it is the one that the snapshot or the log tells of: whoever wrote to the log since, Kafka too, moved one of them.
+// The file is a hint, and is never fsynced. It is used only after a clean shutdown, if it is at the log end offset, and
+// if each producer's last batch matches the snapshot or the log. Any later append, by Kafka too, changes one of those.
 const (
 	windowHeaderSize = 10
 	windowEntrySize  = 11
 	windowBatchSize  = 24
 	windowVersion    = 1
 
-	// windowProducersMax bounds the entries: those who wrote last have the most to resend.
+	// windowProducersMax bounds the entries. The latest writers are kept, because they are the most likely to retry.
 	windowProducersMax = 10_000
 	windowBytesMax     = windowHeaderSize + windowProducersMax*(windowEntrySize+duplicateWindow*windowBatchSize)
 )
@@ -68,7 +68,7 @@ func appendWindow(dst []byte, all []producerWindow) []byte {
 	return dst
 }
 
-// parseWindow reads a whole .window file. What is wrong with one is an error of logfile.Malformed.
+// parseWindow parses a .window file. Its errors are logfile.Malformed.
 func parseWindow(b []byte) ([]producerWindow, error) {
 	if len(b) < windowHeaderSize {
 		return nil, logfile.Malformed("%d bytes are too few for a window file", len(b))
@@ -106,8 +106,10 @@ func parseWindow(b []byte) ([]producerWindow, error) {
 				delta:        int32(binary.BigEndian.Uint32(b[12:])),
 				timestamp:    int64(binary.BigEndian.Uint64(b[16:])),
 			}
-			if s.lastSequence < 0 || s.delta < 0 || s.firstOffset() < 0 || j > 0 && s.firstOffset() <= w.sent[j-1].lastOffset {
-				return nil, logfile.Malformed("batch %d of producer %d ends at offset %d, %d after its first", j, w.id, s.lastOffset, s.delta)
+			if s.lastSequence < 0 || s.delta < 0 || s.firstOffset() < 0 ||
+				j > 0 && s.firstOffset() <= w.sent[j-1].lastOffset {
+				return nil, logfile.Malformed("batch %d of producer %d ends at offset %d, %d after its first",
+					j, w.id, s.lastOffset, s.delta)
 			}
 			w.sent[j] = s
 			b = b[windowBatchSize:]
@@ -120,7 +122,7 @@ func parseWindow(b []byte) ([]producerWindow, error) {
 	return all, nil
 }
 
-// windowList is what the .window file should say now.
+// windowList returns the entries for a .window file of the current state.
 func (ps *State) windowList() []producerWindow {
 	var all []producerWindow
 	for _, p := range ps.byID {
@@ -137,10 +139,10 @@ func (ps *State) windowList() []producerWindow {
 	return all
 }
 
-// saveWindow writes the .window file of the log's end, unless there is one, or nothing to say; others go. A full disk is no
-// error: the file is a hint.
+// saveWindow replaces the .window files by one at the end offset, unless that one is current or would be empty. A full
+// disk is no error, because the file is a hint.
 func (ps *State) saveWindow() error {
-	if ps.windowed == ps.end {
+	if ps.windowOffset == ps.end {
 		return nil
 	}
 	if err := ps.removeWindows(func(Offset) bool { return true }); err != nil {
@@ -150,31 +152,31 @@ func (ps *State) saveWindow() error {
 	if len(all) == 0 {
 		return nil
 	}
-	name := ps.at.Path(logfile.Name(ps.end, logfile.WindowSuffix))
-	f, err := ps.at.FS.OpenFile(name, logfile.CreateFlags|os.O_TRUNC, 0o644)
+	name := ps.dir.Path(logfile.Name(ps.end, logfile.WindowSuffix))
+	f, err := ps.dir.FS.OpenFile(name, logfile.CreateFlags|os.O_TRUNC, 0o644)
 	if err == nil {
 		_, err = f.WriteAt(appendWindow(nil, all), 0)
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
-		_ = ps.at.FS.Remove(name)
+		_ = ps.dir.FS.Remove(name)
 		if vfs.Exhausted(err) {
 			return nil
 		}
 		return err
 	}
-	ps.windows, ps.windowed = append(ps.windows, ps.end), ps.end
+	ps.windows, ps.windowOffset = append(ps.windows, ps.end), ps.end
 	return nil
 }
 
-// removeWindows unlinks the .window files whose offset which picks.
+// removeWindows unlinks the .window files whose offset which accepts.
 func (ps *State) removeWindows(which func(Offset) bool) error {
 	var errs error
 	ps.windows = slices.DeleteFunc(ps.windows, func(o Offset) bool {
 		if !which(o) {
 			return false
 		}
-		if err := ps.at.FS.Remove(ps.at.Path(logfile.Name(o, logfile.WindowSuffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := ps.dir.Remove(logfile.Name(o, logfile.WindowSuffix)); err != nil {
 			errs = errors.Join(errs, err)
 		}
 		return true
@@ -182,17 +184,18 @@ func (ps *State) removeWindows(which func(Offset) bool) error {
 	return errs
 }
 
-// loadWindow has producers know again the batches that the .window file of the log's end tells of. note says why it does not count.
+// loadWindow restores the duplicate windows from the .window file at the end offset. note says why the file was
+// rejected.
 func (ps *State) loadWindow() (note string, err error) {
 	name := logfile.Name(ps.end, logfile.WindowSuffix)
-	info, err := ps.at.FS.Stat(ps.at.Path(name))
+	info, err := ps.dir.FS.Stat(ps.dir.Path(name))
 	if err != nil {
 		return "", err
 	}
 	if info.Size() > windowBytesMax {
 		return fmt.Sprintf("%s has %d bytes", name, info.Size()), nil
 	}
-	b, err := vfs.ReadFile(ps.at.FS, ps.at.Path(name))
+	b, err := vfs.ReadFile(ps.dir.FS, ps.dir.Path(name))
 	if err != nil {
 		return "", err
 	}
@@ -200,13 +203,14 @@ func (ps *State) loadWindow() (note string, err error) {
 	if err != nil {
 		return fmt.Sprintf("%s: %v", name, err), nil
 	}
-	for _, w := range all { // nothing is taken over unless everything fits
+	for _, w := range all { // restore nothing unless every entry matches
 		p := ps.byID[w.id]
 		if p == nil {
 			continue // expired since
 		}
 		if last := w.sent[len(w.sent)-1]; p.epoch != w.epoch || len(p.sent) == 0 || p.sent[len(p.sent)-1] != last {
-			return fmt.Sprintf("%s belongs to another log: the last batch of producer %d was not the one at offset %d", name, w.id, last.lastOffset), nil
+			return fmt.Sprintf("%s belongs to another log: the last batch of producer %d was not the one at offset %d",
+				name, w.id, last.lastOffset), nil
 		}
 	}
 	for _, w := range all {
@@ -214,7 +218,7 @@ func (ps *State) loadWindow() (note string, err error) {
 			p.sent = w.sent
 		}
 	}
-	ps.windowed = ps.end
+	ps.windowOffset = ps.end
 	return "", nil
 }
 
@@ -225,5 +229,5 @@ func (ps *State) RestoreWindow(clean bool) (note string, err error) {
 			return "", err
 		}
 	}
-	return note, ps.removeWindows(func(o Offset) bool { return o != ps.windowed })
+	return note, ps.removeWindows(func(o Offset) bool { return o != ps.windowOffset })
 }

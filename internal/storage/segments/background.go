@@ -8,18 +8,18 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 )
 
-// A Background is the goroutines of a log. Each ends by itself or when Stop is called, and is waited for there.
+// A Background runs the goroutines of a log. Each ends by itself or at Stop, which waits for it.
 type Background struct {
 	wait sync.WaitGroup
 
 	// mu guards the fields below. It is a leaf.
 	mu      lock.Mutex
-	quit    chan struct{} // closed by Stop; made by the first that starts
+	quit    chan struct{} // closed by Stop; created by the first Start
 	stopped bool
 	running map[string]bool
 }
 
-// Start runs f, unless a goroutine of that name runs or all were stopped.
+// Start runs f, unless a goroutine of that name is running or Stop was called.
 func (b *Background) Start(name string, f func(quit <-chan struct{})) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -34,7 +34,7 @@ func (b *Background) Start(name string, f func(quit <-chan struct{})) {
 	b.wait.Go(func() { f(quit) })
 }
 
-// Ended is called by a goroutine about to return, when done, checked under the lock, says that nothing is left to do.
+// Ended unregisters a goroutine if done, which runs under the lock, returns true. The goroutine must then return.
 func (b *Background) Ended(name string, done func() bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -45,7 +45,7 @@ func (b *Background) Ended(name string, done func() bool) bool {
 	return true
 }
 
-// Stop ends all goroutines and returns when they are gone; none starts any more.
+// Stop ends all goroutines and waits for them. Start does nothing afterwards.
 func (b *Background) Stop() {
 	b.mu.Lock()
 	if !b.stopped {
@@ -58,7 +58,7 @@ func (b *Background) Stop() {
 	b.wait.Wait()
 }
 
-// Repeat calls do after delay and then every interval, the pause beginning when do has returned, until ctx ends.
+// Repeat calls do after delay, and again interval after each call has returned, until ctx ends.
 func Repeat(ctx context.Context, delay, interval time.Duration, do func(context.Context)) {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()

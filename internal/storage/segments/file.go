@@ -8,7 +8,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
-// ErrGone is what a File says that was retired since the list of segments was read: read the list again.
+// ErrGone means that a File was retired after its segment was listed. List the segments again.
 var ErrGone = errors.New("the segment was deleted or closed")
 
 // An Opener opens a segment's file, under whatever name it has now.
@@ -16,8 +16,8 @@ type Opener interface {
 	OpenFile() (vfs.File, error)
 }
 
-// A File is the descriptor of a segment's file: open while somebody holds it, and a while longer (see idleFilesMax). The
-// zero File is not open.
+// A File is the descriptor of a segment's file. It is open while it is held, and for a while after that (see
+// idleFilesMax). The zero File is not open.
 type File struct {
 	// mu guards the fields below. idle.mu may be taken under it.
 	mu       lock.Mutex
@@ -28,7 +28,7 @@ type File struct {
 	closeErr error
 }
 
-// Acquire opens the file by o if need be, and keeps it open until Release.
+// Acquire opens the file through o if necessary, and keeps it open until Release.
 func (f *File) Acquire(o Opener) (vfs.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -56,7 +56,7 @@ func (f *File) Adopt(file vfs.File) {
 	f.file, f.refs = file, 1
 }
 
-// Release gives back what Acquire gave.
+// Release undoes one Acquire.
 func (f *File) Release() {
 	f.mu.Lock()
 	var evicted *File
@@ -73,7 +73,7 @@ func (f *File) Release() {
 	}
 }
 
-// Retire makes the last holder close the file, now or later.
+// Retire forbids reopening the file. It closes when the last holder releases it.
 func (f *File) Retire() {
 	f.mu.Lock()
 	f.gone = true
@@ -88,7 +88,7 @@ func (f *File) Held() vfs.File {
 	return f.file
 }
 
-// Gone tells whether Retire was called.
+// Gone reports whether Retire was called.
 func (f *File) Gone() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -104,11 +104,11 @@ func (f *File) closeIdle() {
 	}
 }
 
-// idleFilesMax bounds the descriptors that are kept open, in the whole process, for segments that nobody reads now.
+// idleFilesMax bounds the descriptors that are kept open, in the whole process, for segments that are not in use.
 const idleFilesMax = 512
 
-// idle lists the files that are open and held by nobody, the longest idle first. Descriptors are the process's, so there is
-// one list for all logs.
+// idle lists the open files without a holder, the longest idle first. All logs share it, because the limit on
+// descriptors is per process.
 var idle = idleList{max: idleFilesMax}
 
 type idleNode struct {
@@ -144,8 +144,8 @@ func (l *idleList) add(f *File) (evicted *File) {
 	return evicted
 }
 
-// takeFirst takes from the list the longest idle of those that nobody has his hands on, and returns it with its mu held; nil: there is
-// none. It only tries the locks, so that whoever holds one of them may call it.
+// takeFirst removes the longest idle file that is not locked, and returns it with its mu held, or nil. It uses TryLock,
+// so that the holder of a File's mu may call it.
 func (l *idleList) takeFirst() *File {
 	l.mu.Lock()
 	defer l.mu.Unlock()

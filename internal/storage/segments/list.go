@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 )
 
-// A List is a log's segments, the oldest first: copy-on-write behind one pointer. Any number of goroutines load it, one at a
-// time changes it.
+// A List is a log's segments, oldest first. It is copy-on-write: any number of goroutines load it, and one at a time
+// changes it.
 type List[S any] struct{ p atomic.Pointer[[]S] }
 
-// Load returns the segments as they are now. Nobody changes the slice, the caller included.
+// Load returns the current segments. The caller must not change the slice.
 func (l *List[S]) Load() []S {
 	if p := l.p.Load(); p != nil {
 		return *p
@@ -17,7 +17,7 @@ func (l *List[S]) Load() []S {
 	return nil
 }
 
-// Store replaces the list by segs, which the caller gives away.
+// Store replaces the list by segs, which the caller must not change afterwards.
 func (l *List[S]) Store(segs []S) { l.p.Store(&segs) }
 
 // Append adds s as the newest.
@@ -26,9 +26,9 @@ func (l *List[S]) Append(s S) {
 	l.Store(append(segs[:len(segs):len(segs)], s))
 }
 
-// DropFirst takes the n oldest away and returns them.
+// DropFirst removes the n oldest segments and returns them.
 func (l *List[S]) DropFirst(n int) []S {
 	segs := l.Load()
-	l.Store(slices.Clone(segs[n:])) // a part of the old slice would keep what was dropped from being collected
+	l.Store(slices.Clone(segs[n:])) // a subslice would keep the dropped segments in memory
 	return segs[:n:n]
 }

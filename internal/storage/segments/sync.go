@@ -4,25 +4,25 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 )
 
-// A SyncGroup lets those who wait for an fsync share one: while one runs, all who come form the next round; when it ends, the
-// first of them to wake leads that round, and the others wait for its end.
+// A SyncGroup lets concurrent callers share an fsync. Those that arrive while one runs form the next round. When it
+// ends, the first of them to wake runs that round's fsync, and the others wait for it.
 type SyncGroup struct {
 	// mu guards the fields below. It is a leaf.
 	mu      lock.Mutex
 	running bool
-	next    *syncRound // those who wait for their turn; nil: nobody
+	next    *syncRound // nil if no caller waits
 }
 
-// A syncRound is one fsync and those who wait for it.
+// A syncRound is one fsync and the callers that wait for it.
 type syncRound struct {
-	lead chan struct{} // one token: whoever takes it leads
+	lead chan struct{} // the caller that takes its one token runs the fsync
 	done chan struct{} // closed at the end
-	all  bool          // somebody wants the active segment synced, too
+	all  bool          // a caller wants the active segment synced too
 	err  error
 }
 
-// Do returns after a sync that began after Do was called: of all or, when nobody in the round wants more, of closed segments.
-// Only one sync runs at a time.
+// Do returns after a sync that began after Do was called. sync's argument is true if any caller in the round passed
+// all. Only one sync runs at a time.
 func (g *SyncGroup) Do(all bool, sync func(all bool) error) error {
 	g.mu.Lock()
 	if !g.running {
@@ -44,11 +44,11 @@ func (g *SyncGroup) Do(all bool, sync func(all bool) error) error {
 	}
 }
 
-// run leads a round (nil: of one), and hands the lead on.
+// run syncs for round r, or for this caller alone if r is nil, and then starts the next round.
 func (g *SyncGroup) run(r *syncRound, all bool, sync func(all bool) error) error {
 	if r != nil {
 		g.mu.Lock()
-		g.next = nil // whoever comes from here on may have written after the sync began
+		g.next = nil // later callers may have written after this sync began
 		all = r.all
 		g.mu.Unlock()
 	}

@@ -42,7 +42,8 @@ type deletion struct {
 	epoch Epoch
 }
 
-// With adds a segment. It keeps no entry that another reaches in both end and epoch, so only unclean elections leave several.
+// With adds a segment. It keeps no entry that another reaches in both end and epoch, so only unclean elections leave
+// several.
 func (all Deletions) With(s *Segment) Deletions {
 	added := deletion{s.End, s.EpochAt(s.End - 1)}
 	if slices.ContainsFunc(all, func(d deletion) bool { return d.end >= added.end && d.epoch >= added.epoch }) {

@@ -80,8 +80,8 @@ func (f segmentFile) ReadAt(p []byte, pos int64) (int, error) {
 	return len(p), nil
 }
 
-// around returns the positions between which the first batch lies that reaches both offset and ms, if only one of them matters.
-// Otherwise the batch may lie later.
+// around returns the two index positions between which the search for a batch begins. If only one of offset and ms
+// restricts the search, the batch lies between them. Otherwise it may lie later.
 func (f segmentFile) around(x *Index, offset Offset, ms int64) (from, to int64) {
 	i := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Offset > offset && x.Entries[i].Time >= ms })
 	if i > 0 {
@@ -105,13 +105,17 @@ func (f segmentFile) seek(in io.ReaderAt, from, to int64, offset Offset, ms int6
 	return batchfile.Location{}, cmp.Or(scan.Err, scan.Fault)
 }
 
-// load finds the batch of an offset between two positions. If that is within o's size limit, content begins with it.
-// The caller puts buf back unless it is nil.
-func (f segmentFile) load(from, to int64, offset Offset, o storage.ReadOptions) (first batchfile.Location, content []byte, buf *[]byte, err error) {
+// load finds the batch of an offset between two positions. If that batch is within o's size limit, content begins with
+// it. The caller passes buf to logfile.PutBuffer unless it is nil.
+func (f segmentFile) load(
+	from, to int64, offset Offset, o storage.ReadOptions,
+) (first batchfile.Location, content []byte, buf *[]byte, err error) {
 	size := min(o.MaxBytes, ReadMax)
 	if !o.MinOneBatch {
-		if first, err = f.seek(f, from, to, offset, math.MinInt64); err == nil && first.Size > 0 && first.Size <= o.MaxBytes {
-			content, buf, err = batchfile.ReadEntry(f, batchfile.Location{Pos: first.Pos, Size: min(max(size, first.Size), f.Bytes-first.Pos)})
+		first, err = f.seek(f, from, to, offset, math.MinInt64)
+		if err == nil && first.Size > 0 && first.Size <= o.MaxBytes {
+			size = min(max(size, first.Size), f.Bytes-first.Pos)
+			content, buf, err = batchfile.ReadEntry(f, batchfile.Location{Pos: first.Pos, Size: size})
 		}
 		return first, content, buf, err
 	}

@@ -53,7 +53,9 @@ func (l *Log) Status() *inspect.RemoteStatus {
 	if !l.local.Tiered() {
 		return nil
 	}
-	s := &inspect.RemoteStatus{LocalStart: l.local.LocalStartOffset(), CopiedEnd: l.CopiedEnd(), LastFailure: l.failure.Load()}
+	s := &inspect.RemoteStatus{
+		LocalStart: l.local.LocalStartOffset(), CopiedEnd: l.CopiedEnd(), LastFailure: l.failure.Load(),
+	}
 	s.CopyDisabled = l.local.Config().RemoteCopyDisabled
 	if c := l.copies.Load(); c != nil && c.err != nil {
 		s.Unconfirmed = c.err.Error()

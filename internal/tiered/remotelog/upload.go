@@ -16,7 +16,7 @@ import (
 // indexInterval is the bytes between the entries of a Index.
 const indexInterval = 128 << 10
 
-// An Upload is a closed segment with all that is copied beside it. Release it after use.
+// An Upload is a closed segment with the data that is uploaded alongside it. Release it after use.
 type Upload struct {
 	Segment                               // without ID and Locator
 	Content          *io.SectionReader    // fails after a truncation
@@ -70,7 +70,8 @@ func newUpload(log *storage.Log, locked storage.Locked, s *storage.Segment) (_ *
 	return u, nil
 }
 
-// Scan checks and indexes every batch, and hands it to each. A corrupt segment must stay local, where a replica can repair it.
+// Scan checks and indexes every batch, and hands it to each. A corrupt segment must stay local, where a replica can
+// repair it.
 func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 	in := bufio.NewScanner(io.NewSectionReader(u.Content, 0, u.Bytes))
 	in.Buffer(make([]byte, min(u.Bytes, 1<<20)), math.MaxInt32)

@@ -34,7 +34,7 @@ func (o throughFS) OpenFile() (vfs.File, error) { return o.fs.OpenFile("f", os.O
 func TestIdleFilesMakeRoom(t *testing.T) {
 	o := &opener{mem: vfs.NewMem()}
 	const room = 5
-	fsys := Sparing(scarceFS{o.mem, o, room})
+	fsys := CachedFS(scarceFS{o.mem, o, room})
 	through := throughFS{fsys}
 	files := make([]File, 3*room)
 	for i := range files {
@@ -70,7 +70,7 @@ func TestIdleFilesMakeRoom(t *testing.T) {
 // Those who need room at once neither wait for each other nor lose a file.
 func TestIdleFilesMakeRoomConcurrently(t *testing.T) {
 	o := &opener{mem: vfs.NewMem()}
-	through := throughFS{Sparing(scarceFS{o.mem, o, 8})}
+	through := throughFS{CachedFS(scarceFS{o.mem, o, 8})}
 	files := make([]File, 32)
 	var group sync.WaitGroup
 	for g := range 4 {
