@@ -65,7 +65,7 @@ func (all Deletions) End(history storage.EpochHistory) (end Offset) {
 	return end
 }
 
-// A offsetRange is offsets of this log that one remote segment holds.
+// An offsetRange is offsets of this log that one remote segment holds.
 type offsetRange struct {
 	*Segment
 	from, to Offset
@@ -158,7 +158,7 @@ func (v *view) contiguous(start, limit Offset) (ranges []offsetRange, end Offset
 	return ranges, end
 }
 
-// Oldest returns nil if the log has none.
+// Oldest returns the first remote segment of the log, or nil.
 func (l *Log) Oldest() *Segment {
 	if ranges := l.currentView().after(l.local.StartOffset()); len(ranges) > 0 {
 		return ranges[0].Segment
@@ -209,7 +209,7 @@ func (l *Log) ConfirmedEnd() Offset {
 }
 
 // SetSegments records what remote storage holds, and applies retention to the records that are only there.
-// A *RemoteError means that some offsets of the log are in neither tier.
+// A *storage.RemoteError means that some offsets of the log are in neither tier.
 func (l *Log) SetSegments(segs *Segments) error {
 	return l.local.WithLock(func(locked storage.Locked) error { return l.setSegments(locked, segs) })
 }

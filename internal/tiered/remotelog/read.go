@@ -25,21 +25,21 @@ type Reader interface {
 	ReadAhead(segments []*Segment, pos int64)
 }
 
-// A Index is the offset, time and transaction index of a remote segment.
+// An Index is the offset, time and transaction index of a remote segment.
 type Index struct {
 	Entries []IndexEntry `json:"entries"`
 	// Aborted are the aborted transactions that overlap the segment, wherever their markers are.
 	Aborted []Abort `json:"aborted"`
 }
 
-// A IndexEntry points to a batch.
+// An IndexEntry points to a batch.
 type IndexEntry struct {
 	Position int64  `json:"position"`
 	Offset   Offset `json:"offset"` // all earlier batches are below it
 	Time     int64  `json:"time"`   // no earlier batch has a later timestamp
 }
 
-// A Abort is an aborted transaction.
+// An Abort is an aborted transaction.
 type Abort struct {
 	ProducerID int64  `json:"producer"`
 	First      Offset `json:"first"`
