@@ -251,10 +251,9 @@ func (l *Log) roll(base Offset, cause string) error {
 	if err != nil {
 		return l.diskError(l.undoCreate(next.seg, err))
 	}
-	segs := append(l.list()[:len(l.list()):len(l.list())], next.seg)
 	old.needsSync.Store(true) // its indexes need an fsync even if its records have had one
 	l.becomeActive(next)
-	l.segments.Store(segs)
+	l.segments.Append(next.seg)
 	old.ring.Store(nil)
 	old.Release()
 	l.event("roll", base, "%s", cause)

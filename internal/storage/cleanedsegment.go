@@ -154,15 +154,7 @@ func runSteps(steps []func() error, concurrent bool) error {
 }
 
 func (o *CleanedSegment) writeTxnIndex() error {
-	f, err := o.l.dir.Create(o.s.name(logfile.TxnIndexSuffix) + logfile.CleanedSuffix)
-	if err != nil {
-		return err
-	}
-	b := index.EncodeTxns(o.txns)
-	if _, err = f.WriteAt(b, 0); err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
+	return o.l.dir.Write(o.s.name(logfile.TxnIndexSuffix)+logfile.CleanedSuffix, index.EncodeTxns(o.txns), true)
 }
 
 // suffixes lists the suffixes of the segment's files.

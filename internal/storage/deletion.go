@@ -95,12 +95,10 @@ func (l *Log) unlinkLater(quit <-chan struct{}) {
 			}
 			continue
 		}
-		timer := time.NewTimer(time.Until(d.at))
 		select {
 		case <-quit:
-			timer.Stop()
 			return // OpenLog removes the rest
-		case <-timer.C:
+		case <-time.After(time.Until(d.at)):
 		}
 		for _, name := range d.names {
 			if err := l.dir.Remove(name); err != nil {

@@ -137,10 +137,7 @@ func (l *Log) correctEpochs() error {
 			"%s disagreed with the batches and was rebuilt from them: it had %v, and has %v (epoch, start offset)",
 			logfile.LeaderEpochs, was, now)
 	}
-	if err := l.epochs.saveUnlessFull(math.MaxInt64); err != nil {
-		return l.diskError(err)
-	}
-	return nil
+	return l.diskError(l.epochs.saveUnlessFull(math.MaxInt64))
 }
 
 // rebuildEpochs reads the epochs from the batches. It keeps the entries that no batch contradicts: those of remote

@@ -161,11 +161,11 @@ func (l *Log) fail(err error) error {
 	return f
 }
 
-// diskError classifies the error of a write that left nothing behind. A full disk can be retried; any other error fails
-// the log.
+// diskError classifies the error of a write that left nothing behind, if there is one. A full disk can be retried; any
+// other error fails the log.
 func (l *Log) diskError(err error) error {
 	var failed *FailedError
-	if errors.As(err, &failed) {
+	if err == nil || errors.As(err, &failed) {
 		return err
 	}
 	if vfs.Exhausted(err) {
@@ -339,10 +339,7 @@ func (l *Log) Close() error {
 		err = l.finishClose()
 	}
 	l.closeFiles()
-	if err != nil {
-		return l.diskError(err)
-	}
-	return nil
+	return l.diskError(err)
 }
 
 // finishClose writes the files that a start after a clean shutdown relies on. mu is held.

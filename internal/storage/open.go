@@ -157,53 +157,42 @@ func (op *loader) listDir() error {
 		return err
 	}
 	op.files, op.rollMarks = listing{}, nil
-	type rest struct {
+	type indexFile struct {
 		base Offset
 		name string
 	}
-	var indexes []rest
+	var indexes []indexFile
 	logs := make([]fs.DirEntry, 0, len(entries)/3)
 	for _, e := range entries {
 		name := e.Name()
+		base, suffix, ok := logfile.ParseName(name)
 		switch {
 		case name == logfile.LeaderEpochs:
 			op.files.epochs = true
-			continue
 		case strings.Contains(name, rollMarkInfix):
 			op.rollMarks = append(op.rollMarks, name)
-			continue
 		case name == logfile.TxnChecksums:
 			op.files.txnChecksums = true
-			continue
 		case name == lossMarkName:
 			op.lossMarked.Store(true)
-			continue
 		case name == failureMarkName:
 			op.files.failed = true
-			continue
 		case name == logfile.PartitionMetadata:
 			op.files.meta = true
-			continue
 		case strings.HasSuffix(name, logfile.CleanedSuffix) || strings.HasSuffix(name, logfile.SwapSuffix) ||
 			strings.HasSuffix(name, logfile.DeletedSuffix) &&
 				!strings.HasSuffix(name, ".checkpoint"+logfile.DeletedSuffix):
 			op.files.leftovers = append(op.files.leftovers, name)
-			continue
-		}
-		base, suffix, ok := logfile.ParseName(name)
-		if !ok || e.IsDir() {
-			continue
-		}
-		switch suffix {
-		case logfile.LogSuffix:
+		case !ok || e.IsDir():
+		case suffix == logfile.LogSuffix:
 			op.files.segments = append(op.files.segments, listedSegment{base: base})
 			logs = append(logs, e)
-		case logfile.SnapshotSuffix:
+		case suffix == logfile.SnapshotSuffix:
 			op.files.snapshots = append(op.files.snapshots, base)
-		case logfile.WindowSuffix:
+		case suffix == logfile.WindowSuffix:
 			op.files.windows = append(op.files.windows, base)
-		case logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix:
-			indexes = append(indexes, rest{base, name})
+		case suffix == logfile.IndexSuffix, suffix == logfile.TimeIndexSuffix, suffix == logfile.TxnIndexSuffix:
+			indexes = append(indexes, indexFile{base, name})
 		}
 	}
 	segs := op.files.segments

@@ -3,11 +3,10 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // A partition.metadata is two lines, the last without its newline:
@@ -20,12 +19,7 @@ const partMetaBytesMax = 4096
 
 // ReadPartitionMetadata reads the topic id in a partition.metadata. A missing file is an fs.ErrNotExist.
 func ReadPartitionMetadata(fsys vfs.FS, name string) (TopicID, error) {
-	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
-	if err != nil {
-		return TopicID{}, err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.NewSectionReader(f, 0, partMetaBytesMax))
+	b, err := logfile.ReadAtMost(fsys, name, partMetaBytesMax)
 	if err != nil {
 		return TopicID{}, err
 	}

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"sort"
@@ -59,17 +58,12 @@ const listRetries = 100
 // Read returns batches from the one that holds offset, or from the next one. MaxBytes may cut the last batch short. A
 // batch that reaches Limit is left out whole, so a read at Limit is empty. An offset below the log start offset or
 // above the log end offset is an *OutOfRangeError.
-func (l *Log) Read(offset Offset, o ReadOptions) (Data, error) {
-	for range listRetries {
-		d, err := l.read(offset, o)
-		if !errors.Is(err, ErrSegmentGone) {
-			return d, err
-		}
-		if err := l.readable(); err != nil {
-			return Data{}, err
-		}
-	}
-	return Data{}, &FailedError{l.partition, ErrSegmentGone}
+func (l *Log) Read(offset Offset, o ReadOptions) (d Data, err error) {
+	err = l.WithSegments(func(segs []*Segment) error {
+		d, err = l.read(segs, offset, o)
+		return err
+	})
+	return d, err
 }
 
 // readable waits for a running change of the log, and returns an error if the log has failed or is closed.
@@ -79,8 +73,7 @@ func (l *Log) readable() error {
 	return l.usable()
 }
 
-func (l *Log) read(offset Offset, o ReadOptions) (Data, error) {
-	segs := l.list()
+func (l *Log) read(segs []*Segment, offset Offset, o ReadOptions) (Data, error) {
 	start, end := l.StartOffset(), l.EndOffset()
 	if offset < start || offset > end {
 		return Data{}, &OutOfRangeError{l.partition, offset, start, end}

@@ -221,10 +221,7 @@ func (l *Log) raiseStart(start Offset, cause string) error {
 	l.event("log-start", start, "%s", cause)
 	l.producers.AdvanceLogStart(start)
 	l.epochs.truncateFromStart(start)
-	if err := l.epochs.saveUnlessFull(start + 1); err != nil {
-		return l.diskError(err)
-	}
-	return nil
+	return l.diskError(l.epochs.saveUnlessFull(start + 1))
 }
 
 // DeleteRecords raises the log start offset to offset, never lowers it, and returns the result. DeleteOldSegments later

@@ -22,10 +22,7 @@ func (l *Log) Truncate(offset Offset) error {
 	}
 	if offset >= l.EndOffset() {
 		l.epochs.truncateFromEnd(l.EndOffset())
-		if err := l.epochs.saveUnlessFull(math.MaxInt64); err != nil {
-			return l.diskError(err)
-		}
-		return nil
+		return l.diskError(l.epochs.saveUnlessFull(math.MaxInt64))
 	}
 	if offset < l.StartOffset() {
 		return l.restartAt(offset, fmt.Sprintf("truncated to %d, below its start %d", offset, l.StartOffset()))
@@ -130,10 +127,7 @@ func (l *Log) cutSegments(offset Offset) error {
 	if err := l.dir.Sync(); err != nil {
 		return err
 	}
-	if err := f.Truncate(size); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
+	if err := cutDurably(f, size); err != nil {
 		return err
 	}
 	if err := x.TruncateTo(offset); err != nil {
@@ -255,8 +249,5 @@ func (l *Log) restartAfter(n int, s RemoteStart, cause string) error {
 			return l.fail(err)
 		}
 	}
-	if err := l.epochs.saveUnlessFull(math.MaxInt64); err != nil {
-		return l.diskError(err)
-	}
-	return nil
+	return l.diskError(l.epochs.saveUnlessFull(math.MaxInt64))
 }

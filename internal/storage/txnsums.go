@@ -48,12 +48,8 @@ func (l *Log) saveTxnChecksums() error {
 	if err != nil {
 		return err
 	}
-	f, err := l.dir.Create(logfile.TxnChecksums)
-	if err == nil {
-		// The CRC is inverted, so that a file of zeros is invalid.
-		_, err = f.WriteAt(binary.BigEndian.AppendUint32(b, ^crc32.ChecksumIEEE(b)), 0)
-		err = errors.Join(err, f.Close())
-	}
+	// The CRC is inverted, so that a file of zeros is invalid.
+	err = l.dir.Write(logfile.TxnChecksums, binary.BigEndian.AppendUint32(b, ^crc32.ChecksumIEEE(b)), false)
 	if vfs.Exhausted(err) {
 		return nil
 	}

@@ -2,9 +2,11 @@ package checkpoint
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -75,10 +77,7 @@ func ReadEpochs(fsys vfs.FS, name string) ([]EpochEntry, error) {
 func WriteEpochs(fsys vfs.FS, name string, entries []EpochEntry) error {
 	b := appendCheckpointHead(nil, len(entries))
 	for _, e := range entries {
-		b = strconv.AppendInt(b, int64(e.Epoch), 10)
-		b = append(b, ' ')
-		b = strconv.AppendInt(b, int64(e.StartOffset), 10)
-		b = append(b, '\n')
+		b = fmt.Appendf(b, "%d %d\n", e.Epoch, e.StartOffset)
 	}
 	return vfs.WriteFile(fsys, name, b)
 }
@@ -106,11 +105,10 @@ func ReadOffsets(fsys vfs.FS, name string) (map[TopicPartition]Offset, error) {
 
 // AppendOffsets appends the bytes of a checkpoint of the data directory.
 func AppendOffsets(b []byte, offsets map[TopicPartition]Offset) []byte {
-	sorted := make([]TopicPartition, 0, len(offsets))
-	for tp := range offsets {
-		sorted = append(sorted, tp)
-	}
-	slices.SortFunc(sorted, compareTopicPartitions)
+	sorted := slices.AppendSeq(make([]TopicPartition, 0, len(offsets)), maps.Keys(offsets))
+	slices.SortFunc(sorted, func(a, b TopicPartition) int {
+		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
 	b = appendCheckpointHead(b, len(sorted))
 	for _, tp := range sorted {
 		b = append(b, tp.Topic...)
@@ -123,17 +121,8 @@ func AppendOffsets(b []byte, offsets map[TopicPartition]Offset) []byte {
 	return b
 }
 
-func compareTopicPartitions(a, b TopicPartition) int {
-	if c := strings.Compare(a.Topic, b.Topic); c != 0 {
-		return c
-	}
-	return int(a.Partition) - int(b.Partition)
-}
-
 func appendCheckpointHead(b []byte, entries int) []byte {
-	b = append(b, checkpointVersion+"\n"...)
-	b = strconv.AppendInt(b, int64(entries), 10)
-	return append(b, '\n')
+	return fmt.Appendf(b, "%s\n%d\n", checkpointVersion, entries)
 }
 
 // readCheckpoint calls each with the fields of every entry; each must not keep the slice. The entry count in the file

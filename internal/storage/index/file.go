@@ -127,16 +127,24 @@ func (x *indexFile) add(e []byte) {
 	}
 }
 
+// open opens the file for writing, unless it is open. mu is held.
+func (x *indexFile) open() error {
+	if x.file != nil {
+		return nil
+	}
+	f, err := x.dir.FS.OpenFile(x.dir.Path(x.name), logfile.CreateFlags, 0o644)
+	if err == nil {
+		x.file = f
+	}
+	return err
+}
+
 // write writes all entries to the file, and drops the full pages from memory. mu is held.
 func (x *indexFile) write() error {
 	total := x.count()
 	if x.written < total {
-		if x.file == nil {
-			f, err := x.dir.FS.OpenFile(x.dir.Path(x.name), os.O_RDWR|os.O_CREATE, 0o644)
-			if err != nil {
-				return err
-			}
-			x.file = f
+		if err := x.open(); err != nil {
+			return err
 		}
 		x.dirty = true
 		if _, err := x.file.WriteAt(x.tail[(x.written-x.paged)*x.entrySize:], int64(x.written*x.entrySize)); err != nil {
@@ -164,12 +172,8 @@ func (x *indexFile) finish(sync bool) error {
 	if err := x.write(); err != nil {
 		return err
 	}
-	if x.file == nil {
-		f, err := x.dir.FS.OpenFile(x.dir.Path(x.name), os.O_RDWR|os.O_CREATE, 0o644)
-		if err != nil {
-			return err
-		}
-		x.file = f
+	if err := x.open(); err != nil {
+		return err
 	}
 	err := x.file.Truncate(int64(x.count() * x.entrySize))
 	if sync && err == nil && x.count() > 0 {
@@ -202,11 +206,8 @@ func (x *indexFile) sync() error {
 
 // reset forgets every entry and gives the file its full length.
 func (x *indexFile) reset(bytesMax int32) error {
+	x.close()
 	x.mu.Lock()
-	if x.file != nil {
-		_ = x.file.Close()
-		x.file = nil
-	}
 	x.pageHeads, x.paged, x.tail, x.written, x.last = nil, 0, nil, 0, entry{}
 	x.max = int(bytesMax) / x.entrySize
 	x.mu.Unlock()

@@ -4,12 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"path"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // The clean shutdown file, or clean mark, shows that every log of its directory was flushed and closed, with trimmed
@@ -25,15 +24,10 @@ const (
 
 // readCleanMark reports whether dir has a clean shutdown file, and returns its broker epoch or -1.
 func readCleanMark(fsys vfs.FS, dir string) (brokerEpoch int64, clean bool, err error) {
-	f, err := fsys.OpenFile(path.Join(dir, cleanMarkFile), os.O_RDONLY, 0)
+	b, err := logfile.ReadAtMost(fsys, path.Join(dir, cleanMarkFile), cleanMarkBytesMax)
 	if errors.Is(err, fs.ErrNotExist) {
 		return -1, false, nil
 	}
-	if err != nil {
-		return -1, false, err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.NewSectionReader(f, 0, cleanMarkBytesMax))
 	if err != nil {
 		return -1, false, err
 	}

@@ -387,15 +387,14 @@ func (d *dataDir) pendingChange() bool {
 // forgetIfListed is forget for a partition without an open log. It changes nothing if no checkpoint lists the
 // partition.
 func (d *dataDir) forgetIfListed(tp TopicPartition) {
-	d.mu.Lock()
-	kept := false
-	for kind := range checkpointKinds {
-		_, ok := d.checkpoints[kind].entries[tp]
-		kept = kept || ok
+	lists := func(c checkpointState) bool {
+		_, ok := c.entries[tp]
+		return ok
 	}
-	_, inCleaner := d.cleaner.entries[tp]
+	d.mu.Lock()
+	listed := lists(d.cleaner) || slices.ContainsFunc(d.checkpoints[:], lists)
 	d.mu.Unlock()
-	if kept || inCleaner {
+	if listed {
 		d.forget(tp)
 	}
 }

@@ -9,9 +9,7 @@ import (
 // ExplainRetention says what keeps each segment of a partition. It returns nil if the partition has no open log here.
 // tiers describes a log's remote tier.
 func (m *Manager) ExplainRetention(tp TopicPartition, tiers func(*storage.Log) *inspect.Tiers) *inspect.RetentionReport {
-	m.mu.RLock()
-	h := m.logs[tp]
-	m.mu.RUnlock()
+	h := m.managed(tp)
 	if h == nil {
 		return nil
 	}
@@ -28,9 +26,7 @@ func (m *Manager) AgeBoundsFor(c storage.Config) inspect.AgeBounds {
 
 // ExplainCompaction says why a partition is cleaned or not. It returns nil if the partition has no open log here.
 func (m *Manager) ExplainCompaction(tp TopicPartition) (*cleaner.Report, error) {
-	m.mu.RLock()
-	h := m.logs[tp]
-	m.mu.RUnlock()
+	h := m.managed(tp)
 	if h == nil {
 		return nil, nil
 	}

@@ -67,13 +67,11 @@ func (m *Manager) loadDir(ctx context.Context, d *dataDir, keep keepFunc) error 
 // dropStaleEntries drops the checkpoint entries of partitions that a fully loaded directory does not have.
 func (m *Manager) dropStaleEntries(d *dataDir) {
 	d.retainOnly(func(tp TopicPartition) bool {
-		m.mu.RLock()
-		defer m.mu.RUnlock()
-		return m.failed[tp].dir == d
+		_, failed, _ := m.lookup(tp)
+		return failed.dir == d
 	}, func(tp TopicPartition) bool {
-		m.mu.RLock()
-		defer m.mu.RUnlock()
-		return m.logs[tp] != nil && m.logs[tp].dir == d
+		h := m.managed(tp)
+		return h != nil && h.dir == d
 	})
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -92,13 +90,9 @@ func (m *Manager) load(d *dataDir, f foundDir, keep keepFunc) {
 	stripe := m.stripe(f.tp)
 	stripe.Lock()
 	defer stripe.Unlock()
-	m.mu.RLock()
-	closed := m.closed
-	m.mu.RUnlock()
-	if closed {
-		return
+	if _, _, closed := m.lookup(f.tp); !closed {
+		m.loadAs(d, f, keep, d.clean, false)
 	}
-	m.loadAs(d, f, keep, d.clean, false)
 }
 
 // loadAs is load with the stripe held. See open for afterFailure.
@@ -240,9 +234,7 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected 
 	stripe := m.stripe(tp)
 	stripe.Lock()
 	defer stripe.Unlock()
-	m.mu.RLock()
-	held, failed, closed := m.logs[tp], m.failed[tp], m.closed
-	m.mu.RUnlock()
+	held, failed, closed := m.lookup(tp)
 	switch {
 	case closed:
 		return nil, errClosed
@@ -367,9 +359,7 @@ func (m *Manager) DeleteLog(tp TopicPartition) error {
 	stripe := m.stripe(tp)
 	stripe.Lock()
 	defer stripe.Unlock()
-	m.mu.RLock()
-	held, failed, closed := m.logs[tp], m.failed[tp], m.closed
-	m.mu.RUnlock()
+	held, failed, closed := m.lookup(tp)
 	name := logfile.FormatDirName(tp, logfile.DirDeleted)
 	var d *dataDir
 	switch {
@@ -425,9 +415,7 @@ func (m *Manager) TruncateFullyAndStartAt(tp TopicPartition, offset Offset) erro
 // before the first append: after a crash the old value would vouch for unflushed bytes. Opening does not do this itself,
 // because the old value is the evidence of the loss until the caller has recorded that.
 func (m *Manager) LowerRecoveryPoint(tp TopicPartition) error {
-	m.mu.RLock()
-	h := m.logs[tp]
-	m.mu.RUnlock()
+	h := m.managed(tp)
 	if h == nil || !h.log.LostFlushed() {
 		return nil
 	}
@@ -436,9 +424,7 @@ func (m *Manager) LowerRecoveryPoint(tp TopicPartition) error {
 
 // DeleteRecordsDurably is the log's DeleteRecords, but stores the new log start offset at once.
 func (m *Manager) DeleteRecordsDurably(tp TopicPartition, offset Offset) error {
-	m.mu.RLock()
-	h := m.logs[tp]
-	m.mu.RUnlock()
+	h := m.managed(tp)
 	if h == nil {
 		return fmt.Errorf("%s: %w", tp, fs.ErrNotExist)
 	}
@@ -452,9 +438,7 @@ func (m *Manager) truncate(tp TopicPartition, cut func(*storage.Log) error) erro
 	stripe := m.stripe(tp)
 	stripe.Lock()
 	defer stripe.Unlock()
-	m.mu.RLock()
-	h, closed := m.logs[tp], m.closed
-	m.mu.RUnlock()
+	h, _, closed := m.lookup(tp)
 	switch {
 	case closed:
 		return errClosed

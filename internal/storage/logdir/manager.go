@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -317,9 +318,7 @@ func (m *Manager) markDirsInUse() error {
 		} else if d.brokerEpoch != m.previousEpoch {
 			m.previousEpoch = -1
 		}
-		for tp, offset := range d.checkpoints[highWatermarks].entries {
-			m.storedWatermarks[tp] = offset
-		}
+		maps.Copy(m.storedWatermarks, d.checkpoints[highWatermarks].entries)
 	}
 	m.meta.DirectoryID = m.metadataDir.meta.DirectoryID
 	return nil
@@ -343,11 +342,23 @@ func (m *Manager) stripe(tp TopicPartition) *lock.Mutex {
 	return &m.stripes[h%uint64(len(m.stripes))]
 }
 
-// Log returns an open log, or nil.
-func (m *Manager) Log(tp TopicPartition) *storage.Log {
+// managed returns a partition's open log, or nil.
+func (m *Manager) managed(tp TopicPartition) *managedLog {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if h := m.logs[tp]; h != nil {
+	return m.logs[tp]
+}
+
+// lookup returns a partition's open log or nil, why its log could not be opened, and whether the Manager is closed.
+func (m *Manager) lookup(tp TopicPartition) (_ *managedLog, _ failedLog, closed bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.logs[tp], m.failed[tp], m.closed
+}
+
+// Log returns an open log, or nil.
+func (m *Manager) Log(tp TopicPartition) *storage.Log {
+	if h := m.managed(tp); h != nil {
 		return h.log
 	}
 	return nil
@@ -379,9 +390,8 @@ func (m *Manager) logsIn(d *dataDir, held []*managedLog) []*managedLog {
 // ReachesHighWatermark reports whether the partition has an open log that reached its stored high watermark when it was
 // opened.
 func (m *Manager) ReachesHighWatermark(tp TopicPartition) bool {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.logs[tp] != nil && !m.logs[tp].belowWatermark
+	h := m.managed(tp)
+	return h != nil && !h.belowWatermark
 }
 
 // HasPartitions reports whether the directories held any partition at the start. Call it before LoadLogs.

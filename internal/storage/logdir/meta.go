@@ -3,9 +3,7 @@ package logdir
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"path"
 	"strconv"
 	"time"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // A meta.properties identifies the owner of a log directory. It has the format of java.util.Properties: ISO 8859-1,
@@ -69,15 +68,10 @@ func dirErrorf(dir, format string, args ...any) error {
 
 // Formatted reports whether dir has a meta.properties, and reads it. A directory that does not exist is not formatted.
 func Formatted(fsys vfs.FS, dir string) (Meta, bool, error) {
-	f, err := fsys.OpenFile(path.Join(dir, metaFile), os.O_RDONLY, 0)
+	b, err := logfile.ReadAtMost(fsys, path.Join(dir, metaFile), metaBytesMax+1)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Meta{}, false, nil
 	}
-	if err != nil {
-		return Meta{}, false, err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.NewSectionReader(f, 0, metaBytesMax+1))
 	if err != nil {
 		return Meta{}, false, err
 	}

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -91,13 +93,10 @@ func (p *prober) logFailed(tp TopicPartition) {
 }
 
 // failedPartitions are the partitions whose logs failed.
-func (p *prober) failedPartitions() (tps []TopicPartition) {
+func (p *prober) failedPartitions() []TopicPartition {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for tp := range p.failed {
-		tps = append(tps, tp)
-	}
-	return tps
+	return slices.Collect(maps.Keys(p.failed))
 }
 
 func (p *prober) forget(tp TopicPartition) {
@@ -431,9 +430,7 @@ func (m *Manager) reopenFailed(d *dataDir, f foundDir, keep keepFunc) bool {
 	stripe := m.stripe(f.tp)
 	stripe.Lock()
 	defer stripe.Unlock()
-	m.mu.RLock()
-	old, failed, closed := m.logs[f.tp], m.failed[f.tp], m.closed
-	m.mu.RUnlock()
+	old, failed, closed := m.lookup(f.tp)
 	if closed {
 		return false
 	}

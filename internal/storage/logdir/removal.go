@@ -73,23 +73,16 @@ func (r *removals) pop() removal {
 func (r *removals) run(ctx context.Context, m *Manager) {
 	for {
 		due, ok, wake := r.next()
-		if !ok {
-			select {
-			case <-ctx.Done():
-				return
-			case <-wake:
-			}
-			continue
+		var timeout <-chan time.Time
+		if ok {
+			timeout = time.After(time.Until(due))
 		}
-		timer := time.NewTimer(time.Until(due))
 		select {
 		case <-ctx.Done():
-			timer.Stop()
 			return
 		case <-wake:
-			timer.Stop()
 			continue
-		case <-timer.C:
+		case <-timeout:
 		}
 		item := r.pop() // a head that was added just now is due as well
 		if err := item.do(m); err != nil {

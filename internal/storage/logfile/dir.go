@@ -36,6 +36,18 @@ func (d *Dir) Create(file string) (vfs.File, error) {
 	return d.FS.OpenFile(d.Path(file), CreateFlags|os.O_TRUNC, 0o644)
 }
 
+// Write replaces a file's content in place, and with sync fsyncs it. A crash can leave the file torn.
+func (d *Dir) Write(file string, content []byte, sync bool) error {
+	f, err := d.Create(file)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt(content, 0); err == nil && sync {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
 // Remove removes a file if it exists.
 func (d *Dir) Remove(file string) error {
 	if err := d.FS.Remove(d.Path(file)); !errors.Is(err, fs.ErrNotExist) {

@@ -25,6 +25,16 @@ func ReadFull(f io.ReaderAt, b []byte, pos int64) error {
 	return err
 }
 
+// ReadAtMost returns the first n bytes of a file, or all of a shorter one.
+func ReadAtMost(fsys vfs.FS, name string, n int64) ([]byte, error) {
+	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.NewSectionReader(f, 0, n))
+}
+
 // Sync makes a file's bytes durable.
 func Sync(fsys vfs.FS, name string) error {
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)

@@ -2,7 +2,6 @@ package producer
 
 import (
 	"encoding/binary"
-	"errors"
 	"hash/crc32"
 	"maps"
 	"slices"
@@ -92,18 +91,4 @@ func parseSnapshot(b []byte) ([]*entry, error) {
 		b = b[snapshotEntrySize:]
 	}
 	return producers, nil
-}
-
-// writeSnapshot writes a .snapshot file; with sync, durably. The write is not atomic: a torn file fails its checksum,
-// and the previous snapshot is used.
-func writeSnapshot(dir *logfile.Dir, offset Offset, content []byte, sync bool) error {
-	f, err := dir.Create(logfile.Name(offset, logfile.SnapshotSuffix))
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(content, 0)
-	if err == nil && sync {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
 }

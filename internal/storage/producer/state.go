@@ -182,12 +182,8 @@ func (ps *State) TakeSnapshot(sync bool) error {
 	if ps.end <= ps.snapshotOffset {
 		return nil
 	}
-	err := writeSnapshot(ps.dir, ps.end, appendSnapshot(nil, ps.byID), sync)
-	if err != nil {
-		_ = ps.dir.FS.Remove(ps.dir.Path(logfile.Name(ps.end, logfile.SnapshotSuffix)))
-		if vfs.Exhausted(err) {
-			return nil
-		}
+	// The write is not atomic: a torn file fails its checksum, and the previous snapshot is used.
+	if ok, err := ps.writeOptional(logfile.SnapshotSuffix, appendSnapshot(nil, ps.byID), sync); !ok {
 		return err
 	}
 	if i, found := slices.BinarySearch(ps.snapshots, ps.end); !found {
@@ -197,6 +193,20 @@ func (ps *State) TakeSnapshot(sync bool) error {
 	return nil
 }
 
+// writeOptional writes the file of the end offset, and removes it again if that fails. A full disk is no error.
+func (ps *State) writeOptional(suffix string, content []byte, sync bool) (written bool, _ error) {
+	name := logfile.Name(ps.end, suffix)
+	err := ps.dir.Write(name, content, sync)
+	if err == nil {
+		return true, nil
+	}
+	_ = ps.dir.Remove(name) // a torn file that stays fails its checksum
+	if vfs.Exhausted(err) {
+		return false, nil
+	}
+	return false, err
+}
+
 // RemoveSnapshots unlinks the snapshots whose offset which accepts.
 func (ps *State) RemoveSnapshots(which func(Offset) bool) error {
 	var errs error
@@ -204,9 +214,7 @@ func (ps *State) RemoveSnapshots(which func(Offset) bool) error {
 		if !which(o) {
 			return false
 		}
-		if err := ps.dir.Remove(logfile.Name(o, logfile.SnapshotSuffix)); err != nil {
-			errs = errors.Join(errs, err)
-		}
+		errs = errors.Join(errs, ps.dir.Remove(logfile.Name(o, logfile.SnapshotSuffix)))
 		if o == ps.snapshotOffset {
 			ps.snapshotOffset = 0
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"os"
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -152,17 +151,7 @@ func (ps *State) saveWindow() error {
 	if len(all) == 0 {
 		return nil
 	}
-	name := ps.dir.Path(logfile.Name(ps.end, logfile.WindowSuffix))
-	f, err := ps.dir.FS.OpenFile(name, logfile.CreateFlags|os.O_TRUNC, 0o644)
-	if err == nil {
-		_, err = f.WriteAt(appendWindow(nil, all), 0)
-		err = errors.Join(err, f.Close())
-	}
-	if err != nil {
-		_ = ps.dir.FS.Remove(name)
-		if vfs.Exhausted(err) {
-			return nil
-		}
+	if ok, err := ps.writeOptional(logfile.WindowSuffix, appendWindow(nil, all), false); !ok {
 		return err
 	}
 	ps.windows, ps.windowOffset = append(ps.windows, ps.end), ps.end
@@ -176,9 +165,7 @@ func (ps *State) removeWindows(which func(Offset) bool) error {
 		if !which(o) {
 			return false
 		}
-		if err := ps.dir.Remove(logfile.Name(o, logfile.WindowSuffix)); err != nil {
-			errs = errors.Join(errs, err)
-		}
+		errs = errors.Join(errs, ps.dir.Remove(logfile.Name(o, logfile.WindowSuffix)))
 		return true
 	})
 	return errs
