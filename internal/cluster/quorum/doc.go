@@ -10,4 +10,5 @@
 //	I5  a voter is a node id and, from kraft.version 1 on, a directory id
 //	I6  a voter that may have lost its log helps no candidate that may lack a committed record
 //	I7  no message from a peer can stop this node
+//	I8  a node that waits for its disk stops answering as the leader once another voter may have taken over
 package quorum

@@ -59,9 +59,9 @@ func (q *Quorum) drive(input func() error) (err error) {
 			err = errors.Join(fmt.Errorf("a message contradicts this node's metadata log: %v", p), q.restartRaft())
 		}
 	}()
-	err = input()
+	err = q.withKeepAlive(input)
 	for q.err == nil && q.raft.HasReady() {
-		if err := q.handleReady(); err != nil {
+		if err := q.withKeepAlive(q.handleReady); err != nil {
 			return q.diskFailed(err)
 		}
 	}
@@ -123,7 +123,7 @@ func (q *Quorum) handleReady() error {
 }
 
 func (q *Quorum) persist(rd raft.Ready) error {
-	defer q.keepAlive()()
+	defer func(began time.Time) { q.lastWrite = time.Since(began) }(time.Now())
 	if err := q.saveElection(); err != nil {
 		return err
 	}

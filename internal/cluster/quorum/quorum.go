@@ -83,6 +83,7 @@ type Quorum struct {
 
 	observers observerTable
 	successor atomic.Pointer[successor]
+	answers   atomic.Uint64 // counts the voters' answers to heartbeats
 	refusals  rate.Sometimes
 
 	ctx        context.Context

@@ -22,7 +22,7 @@ func (q *Quorum) Receive(conn context.Context, body []byte) error {
 	if m == nil {
 		return err
 	}
-	q.noteSuccessor(m)
+	q.noteAnswer(m)
 	select {
 	case q.inbox <- func() { q.logRefusal(m, q.deliver(conn, m)) }:
 	default:

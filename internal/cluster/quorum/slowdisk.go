@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -19,8 +18,12 @@ type successor struct {
 	at time.Time
 }
 
-func (q *Quorum) noteSuccessor(m *message) {
-	if m.raft.GetType() == pb.MsgHeartbeatResp && !m.slowDisk && q.status.Load().Voters.has(m.from) {
+func (q *Quorum) noteAnswer(m *message) {
+	if m.raft.GetType() != pb.MsgHeartbeatResp || !q.status.Load().Voters.has(m.from) {
+		return
+	}
+	q.answers.Add(1)
+	if !m.slowDisk {
 		q.successor.Store(&successor{m.from.id, time.Now()})
 	}
 }
@@ -48,46 +51,70 @@ func (q *Quorum) yieldIfStalled() {
 	}
 }
 
-// keepAlive repeats the latest heartbeats until stop is called, so that a slow fsync causes no election. Raft allows
-// the network to repeat any message. A leader gives up if its disk is stalled and another voter's is not. mu is held.
-func (q *Quorum) keepAlive() (stop func()) {
-	leads, began := q.leads(), time.Now()
+// withKeepAlive runs work, which may wait for the disk. Meanwhile raft does not run and the status is not published, so this
+// stands in for both. It repeats the latest heartbeats, so that a slow disk causes no election; raft allows the network to repeat
+// any message. And it withdraws this node's claim to lead once another voter has taken over, or should. mu is held. keeps I8
+func (q *Quorum) withKeepAlive(work func() error) error {
+	leads := q.leads()
+	if !leads {
+		q.disown()
+	}
+	if q.sole() {
+		return work()
+	}
 	heartbeats := map[*link][]byte{}
 	for _, p := range q.peers {
 		if p.link != nil && time.Since(p.heartbeatAt) < writeTimeout && (leads || p == q.peers[q.status.Load().Leader]) {
 			heartbeats[p.link] = p.heartbeat
 		}
 	}
-	if len(heartbeats) == 0 {
-		return func() { q.lastWrite = time.Since(began) }
-	}
 	ctx, cancel := context.WithCancel(q.ctx)
-	var repeating sync.WaitGroup
-	repeating.Go(func() {
-		for peer.Sleep(ctx, q.o.Timers.tick(), nil) {
-			_, stalled := q.disk()
-			_, replaceable := q.healthySuccessor()
-			if waited := time.Since(began); waited > writeTimeout || leads && replaceable && (stalled || waited > slowDiskMax) {
-				q.disown()
-				return
-			}
-			for l, body := range heartbeats {
-				l.put(body)
-			}
+	ended := make(chan struct{})
+	timer := time.AfterFunc(q.o.Timers.tick(), func() { // most work is over before it fires
+		defer close(ended)
+		if q.repeat(ctx, heartbeats, leads) && q.disown() {
+			q.o.Logger.Warn("giving up the leadership of the quorum, because the metadata disk is stalled", "dir", q.log.Dir())
 		}
 	})
-	return func() {
-		cancel()
-		repeating.Wait()
-		q.lastWrite = time.Since(began)
-	}
+	defer func() {
+		if cancel(); !timer.Stop() {
+			<-ended
+		}
+	}()
+	return work()
 }
 
-// disown stops answering as the leader while the disk holds mu. Brokers would else stay with this node, and lose their sessions at the next.
-func (q *Quorum) disown() {
-	if s := q.status.Load(); s.Leader == q.o.NodeID {
-		s.Leader, s.LeaderAddress, s.Active = -1, "", false
-		q.status.Store(s)
-		q.o.Logger.Warn("giving up the leadership of the quorum, because the metadata disk is stalled", "dir", q.log.Dir())
+// repeat sends heartbeats at each tick until ctx ends, or until it gives up. A leader gives up early if its disk is stalled
+// and another voter's is not, or if no voter has answered for so long that the others may have elected a leader.
+func (q *Quorum) repeat(ctx context.Context, heartbeats map[*link][]byte, leads bool) (gaveUp bool) {
+	began, answers, silentTicks := time.Now(), q.answers.Load(), 0
+	for ctx.Err() == nil {
+		if silentTicks++; q.answers.Load() != answers {
+			answers, silentTicks = q.answers.Load(), 0
+		}
+		_, stalled := q.disk()
+		_, replaceable := q.healthySuccessor()
+		waited := time.Since(began)
+		shouldYield := replaceable && (stalled || waited > slowDiskMax)
+		if waited > writeTimeout || leads && (shouldYield || silentTicks > 2*electionTicks) {
+			return true
+		}
+		for l, body := range heartbeats {
+			l.put(body)
+		}
+		peer.Sleep(ctx, q.o.Timers.tick(), nil)
 	}
+	return false
+}
+
+// disown stops answering as the leader while the disk holds mu, and reports whether this node did. Brokers would otherwise
+// stay with this node, and lose their sessions at the next leader.
+func (q *Quorum) disown() bool {
+	s := q.status.Load()
+	if s.Leader != q.o.NodeID {
+		return false
+	}
+	s.Leader, s.LeaderAddress, s.Active = -1, "", false
+	q.status.Store(s)
+	return true
 }

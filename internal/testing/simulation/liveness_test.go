@@ -115,7 +115,7 @@ func (s *schedule) stalledDisk(id int32) {
 	s.log.Info("SIMULATION: slow disk", "node", id, "fsync", latency)
 	defer s.slowDown(latency, id)()
 	leads := func() bool {
-		return s.controller() == id || slices.ContainsFunc(topics, func(t string) bool { return s.leader(t) == id })
+		return s.node(id).Quorum().Active || slices.ContainsFunc(topics, func(t string) bool { return s.leader(t) == id })
 	}
 	if s.await("a stalled node leads nothing", func() bool { return !leads() }) > yieldWithin {
 		s.t.Fatalf("LIVENESS: node %d led for more than %v with a stalled disk", id, yieldWithin)

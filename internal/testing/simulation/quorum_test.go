@@ -305,3 +305,40 @@ func TestLoneControllerRefusesDamagedMetadata(t *testing.T) {
 		})
 	}
 }
+
+// Brokers stay with a controller for as long as it answers as the leader, and the next one would fence them all.
+func TestBrokersLeaveAControllerWithAHungDisk(t *testing.T) {
+	write := func(c *cluster, _ int32) {
+		_ = c.configureVia(route{c, 4}, kmsg.ConfigResourceType(metadata.GroupResource), "g", "consumer.session.timeout.ms", "50000") // it may time out
+	}
+	for name, meanwhile := range map[string]func(c *cluster, controller int32){
+		"idle":    func(*cluster, int32) {},
+		"writing": write,
+		"writing and cut from the voters": func(c *cluster, id int32) {
+			c.net.hold(func(p packet) bool { return p.key == kmsg.Key(peer.RaftKey) && (p.from == id || p.to == id) })
+			write(c, id)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, func(c *cluster) {
+				for id := int32(1); id <= 3; id++ {
+					c.add(id, "process.roles=controller")
+				}
+				c.add(4)
+				c.heal()
+				time.Sleep(2 * time.Second)
+				old, began := c.controller(), time.Now()
+				defer c.slowDown(time.Minute, old)()
+				meanwhile(c, old)
+				for ; time.Since(began) < serveWithin; time.Sleep(100 * time.Millisecond) {
+					if c.image().Broker(4).Fenced {
+						c.t.Fatal("the broker was fenced")
+					}
+				}
+				if leader := c.node(4).Quorum().Leader; leader == old || leader != c.controller() {
+					c.t.Fatalf("the broker follows controller %d; %d has a hung disk, and %d leads", leader, old, c.controller())
+				}
+			})
+		})
+	}
+}
