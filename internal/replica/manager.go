@@ -150,10 +150,9 @@ func (m *Manager) Apply(img *metadata.Image, d *metadata.Delta) error {
 // apply opens what is missing of the topics and follows their leaders, many partitions at a time. What was not there in the image before
 // is new, so that no directory which cannot be read may hold it.
 func (m *Manager) apply(was, img *metadata.Image, changed []*metadata.Topic) {
-	var work errgroup.Group
-	work.SetLimit(openAtOnce)
 	m.image.Store(img)
 	var touched []*Partition
+	var steps []func()
 	next := make([]*topic, 0, len(changed))
 	for _, t := range changed {
 		n := &topic{name: t.Name, id: t.ID, partitions: make([]*Partition, len(t.Partitions))}
@@ -186,18 +185,12 @@ func (m *Manager) apply(was, img *metadata.Image, changed []*metadata.Topic) {
 				continue
 			}
 			touched = append(touched, p)
-			if len(changed) == 1 && len(t.Partitions) == 1 {
-				m.follow(img, p, said, minISR, isNew)
-				continue
-			}
-			work.Go(func() error {
-				m.follow(img, p, said, minISR, isNew)
-				return nil
-			})
+			steps = append(steps, func() { m.follow(img, p, said, minISR, isNew) })
 		}
 		next = append(next, n)
 	}
-	work.Wait()
+	// Only now is every loss marked. A step may rewrite its directory's checkpoints, which are the evidence. keeps I9
+	runAll(steps)
 
 	m.mu.Lock()
 	for _, n := range next {
@@ -218,6 +211,23 @@ func (m *Manager) apply(was, img *metadata.Image, changed []*metadata.Topic) {
 			signal(m.directoriesDue)
 		}
 	}
+}
+
+// runAll runs steps that wait for the disk side by side, and a single one on the caller's goroutine.
+func runAll(steps []func()) {
+	if len(steps) == 1 {
+		steps[0]()
+		return
+	}
+	var work errgroup.Group
+	work.SetLimit(openAtOnce)
+	for _, step := range steps {
+		work.Go(func() error {
+			step()
+			return nil
+		})
+	}
+	work.Wait()
 }
 
 // checkComplete notices at a start that a replica's log is missing, or ends below the high watermark

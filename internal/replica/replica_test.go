@@ -46,6 +46,12 @@ func newCluster(t testing.TB, dirs ...string) *cluster {
 	if err := logdir.Format(c.fs, dirs[0], meta, nil); err != nil {
 		t.Fatal(err)
 	}
+	c.open(dirs)
+	t.Cleanup(c.close)
+	return c
+}
+
+func (c *cluster) open(dirs []string) {
 	var err error
 	c.logs, err = logdir.OpenManager(logdir.ManagerOptions{
 		FS: c.fs, Dirs: dirs, NodeID: self, RecoveryThreads: 1, SegmentDeleteDelayMs: 60000,
@@ -55,7 +61,7 @@ func newCluster(t testing.TB, dirs ...string) *cluster {
 		HighWatermark: func(tp TopicPartition) (Offset, bool) { return c.m.HighWatermark(tp) },
 	})
 	if err != nil {
-		t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	c.m = NewManager(Options{
 		NodeID: self, Logs: c.logs,
@@ -67,13 +73,13 @@ func newCluster(t testing.TB, dirs ...string) *cluster {
 		},
 		MinISR: func(*metadata.Image, string) int { return c.minISR },
 	})
-	t.Cleanup(func() {
-		c.m.Close()
-		if err := c.logs.Close(-1); err != nil {
-			t.Errorf("closing the logs: %v", err)
-		}
-	})
-	return c
+}
+
+func (c *cluster) close() {
+	c.m.Close()
+	if err := c.logs.Close(-1); err != nil {
+		c.t.Errorf("closing the logs: %v", err)
+	}
 }
 
 // apply replays records and has the manager follow.

@@ -2,10 +2,16 @@ package replica
 
 import (
 	"errors"
+	"fmt"
+	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // A log that came back with less than it had is led in a later epoch only. keeps I6
@@ -52,5 +58,47 @@ func TestShorterLogWaitsForAnEpoch(t *testing.T) {
 	}
 	if epoch, end := shorter.EndOffsetForEpoch(0); epoch > 0 || end != 2 {
 		t.Errorf("epoch %d ends at %d", epoch, end)
+	}
+}
+
+// A directory's checkpoints are the only evidence that its logs lost flushed records, and taking one log into use
+// rewrites them for all. After a crash at that point, a log without its mark would pass for complete. keeps I9
+func TestEveryLossIsMarkedBeforeACheckpointIsWritten(t *testing.T) {
+	const partitions = 2 * openAtOnce
+	c, id := newCluster(t), kmeta.RandomUUID()
+	created := []kmeta.Record{&kmeta.TopicRecord{Name: "t", TopicID: id}}
+	var leaderless []kmeta.Record
+	for i := range int32(partitions) {
+		created = append(created, &kmeta.PartitionRecord{
+			PartitionID: i, TopicID: id, Replicas: []int32{self, 2}, ISR: []int32{self}, Leader: self, Directories: make([]kmeta.UUID, 2),
+		})
+		change := moved(id, i, -1).(*kmeta.PartitionChangeRecord)
+		change.ISR = []int32{2}
+		leaderless = append(leaderless, change)
+	}
+	c.apply(created...)
+	for _, p := range c.m.Partitions() {
+		storagetest.Must(t, storagetest.ErrOf(p.Append(batchOf(t, "a"), 1, storage.AppendOptions{})))
+	}
+	c.apply(leaderless...)
+	c.close()
+	for i := range partitions {
+		storagetest.Must(t, vfs.WriteFile(c.fs, fmt.Sprintf("data/t-%d/%020d.log", i, 0), nil))
+	}
+	c.open([]string{"data"})
+	storagetest.Must(t, c.logs.LoadLogs(t.Context(), func(TopicPartition, storage.TopicID) bool { return true }))
+
+	marked, markedAtCheckpoint := 0, -1
+	c.fs.FailEvery(syscall.EIO, func(op, name string) bool { // it only observes
+		if op == "create" && strings.HasSuffix(name, ".quire-lost-records") {
+			marked++
+		} else if markedAtCheckpoint < 0 && strings.Contains(name, "recovery-point-offset-checkpoint") {
+			markedAtCheckpoint = marked
+		}
+		return false
+	})
+	c.m.Load(c.replayer.Image())
+	if markedAtCheckpoint != partitions {
+		t.Errorf("%d of %d logs were marked when the recovery points were first written", markedAtCheckpoint, partitions)
 	}
 }
