@@ -42,6 +42,7 @@ var simulationMutations = []mutation{
 	{"a silent connection is replaced", "wire/peer/silence.go", "if r.limit > 0 {", "if false {"},
 	{"witnesses confirm a suspicion", "cluster/liveness/monitor.go", "case c.reports[thisNode] == reached || m.reported(c, reached): // keeps I5\n\t\treturn false", "case true:\n\t\treturn true"},
 	{"a stalled broker gives up leadership", "cluster/controller/sessions.go", "c.relieveStalled()", ""},
+	{"a deposed controller says so before it writes", "cluster/quorum/slowdisk.go", "if !leads {", "if false {"},
 	{"a vote is stored before it is sent", "cluster/quorum/electionstate.go", "(next.VotedID < 0 || next.VotedID == stored.vote()) && (!leads || stored.LeaderID == q.o.NodeID)", "true || !leads"},
 	{"metadata is flushed before it is acknowledged", "cluster/quorum/drive.go", "q.log.Flush()", "error(nil)"},
 	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},

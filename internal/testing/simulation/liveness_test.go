@@ -123,6 +123,14 @@ func (s *schedule) stalledDisk(id int32) {
 	s.expectService(id)
 }
 
+// idleStall stalls the controller's disk while no client writes, so that the handover is the first to wait for it.
+func (s *schedule) idleStall() {
+	time.Sleep(requestTimeout) // late changes of the voters arrive
+	if s.heal(); len(s.node(1).Quorum().Voters.Members) >= 3 {
+		s.stalledDisk(s.controller())
+	}
+}
+
 func (s *schedule) allDisksSlow() {
 	s.log.Info("SIMULATION: all disks are slow")
 	before := s.node(1).Quorum().Epoch

@@ -102,6 +102,9 @@ func runSchedule(c *cluster) {
 	stop()
 	check()
 	s.checkReplicas()
+	if c.random.IntN(4) == 0 {
+		s.idleStall()
+	}
 	c.t.Logf("history %08x", crc32.ChecksumIEEE(fmt.Append(nil, s.committedRecords)))
 }
 
