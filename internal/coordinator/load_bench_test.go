@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/cputime"
 )
 
 // loadRecords is how many commits BenchmarkLoadOffsets has loaded: 750 MB.
@@ -127,7 +127,7 @@ func readAll(b *testing.B, log *storage.Log, atOnce int, reader *record.Reader) 
 func loadAll(b *testing.B, running *shards[*groupMachine], p *replica.Partition) {
 	b.SetBytes(p.Log().Size())
 	b.ReportAllocs()
-	report := processorTime(b)
+	report := cputime.Start(b)
 	for b.Loop() {
 		s := newShard(&shards[*groupMachine]{
 			topic: OffsetsTopic, ctx: running.ctx, loads: make(chan struct{}, 1), loadBuffer: running.loadBuffer, log: running.log, find: running.find,
@@ -139,20 +139,4 @@ func loadAll(b *testing.B, running *shards[*groupMachine], p *replica.Partition)
 	}
 	report(b)
 	b.ReportMetric(float64(loadRecords)*float64(b.N)/b.Elapsed().Seconds(), "records/s")
-}
-
-// processorTime reports, when it is called, what an operation takes of the processors, which other work on the machine does not change.
-func processorTime(b *testing.B) func(*testing.B) {
-	now := func() time.Duration {
-		var u syscall.Rusage
-		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-			b.Fatal(err)
-		}
-		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-	}
-	begin := now()
-	return func(b *testing.B) {
-		b.ReportMetric(float64((now()-begin).Nanoseconds())/float64(b.N), "cpu-ns/op")
-		b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "op/s")
-	}
 }

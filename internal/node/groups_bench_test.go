@@ -3,12 +3,12 @@ package node
 import (
 	"fmt"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/testing/cputime"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -52,22 +52,6 @@ func (c *dataClient) awaitGroups(n *Node) {
 	}
 }
 
-// processorTime reports, when it is called, what an operation takes of the processors, which other work on the machine does not change.
-func processorTime(b *testing.B) func(*testing.B) {
-	now := func() time.Duration {
-		var u syscall.Rusage
-		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-			b.Fatal(err)
-		}
-		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-	}
-	begin := now()
-	return func(b *testing.B) {
-		b.ReportMetric(float64((now()-begin).Nanoseconds())/float64(b.N), "cpu-ns/op")
-		b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "op/s")
-	}
-}
-
 // BenchmarkOffsetCommit commits for 1,000 groups: by handlers called side by side, and through sockets, where a client of its own
 // takes its share of the processors.
 func BenchmarkOffsetCommit(b *testing.B) {
@@ -83,7 +67,7 @@ func BenchmarkOffsetCommit(b *testing.B) {
 		var next atomic.Int64
 		b.SetParallelism(32) // connections for each processor
 		b.ReportAllocs()
-		used := processorTime(b)
+		used := cputime.Start(b)
 		b.ResetTimer()
 		b.RunParallel(func(pb *testing.PB) {
 			req := wire.NewRequest(int16(kmsg.OffsetCommit), 9, nil, nil)
@@ -105,7 +89,7 @@ func BenchmarkOffsetCommit(b *testing.B) {
 		const depth = 8
 		b.SetParallelism(16)
 		b.ReportAllocs()
-		used := processorTime(b)
+		used := cputime.Start(b)
 		b.ResetTimer()
 		b.RunParallel(func(pb *testing.PB) {
 			c := dialNode(b, n)

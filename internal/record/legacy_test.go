@@ -6,6 +6,8 @@ import (
 	"hash/crc32"
 	"strings"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // An old message, as it is written: nothing in the project writes them but these tests.
@@ -192,7 +194,7 @@ func TestFirstEntry(t *testing.T) {
 		if fmt.Sprint(err) != q.want && !(err == nil && q.want == "") {
 			t.Errorf("%s: %v, want %q", q.name, err, q.want)
 		}
-		if err == nil && int64(len(e)) != must(EntrySize(q.src)) {
+		if err == nil && int64(len(e)) != must.Get(EntrySize(q.src)) {
 			t.Errorf("%s: %d bytes", q.name, len(e))
 		}
 	}
@@ -201,11 +203,4 @@ func TestFirstEntry(t *testing.T) {
 			t.Errorf("taken for a batch: %x", b)
 		}
 	}
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

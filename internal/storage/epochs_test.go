@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func wantEpochs(t *testing.T, got []EpochEntry, want string) {
@@ -21,17 +22,17 @@ func TestEmptyEpochDoesNotMoveTheEpochBefore(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		mem := newMem(t)
 		l := openTest(t, mem, testConfig())
-		must(t, errOf(l.AppendAsFollower(append(leaderBatches(0, 1, 0), leaderBatches(2, 2, 1)...))))
-		must(t, l.AssignEpoch(2))
-		must(t, l.Flush()) // the file has the empty epoch too
-		must(t, errOf(l.AppendAsFollower(leaderBatches(6, 1, 1))))
+		must.Succeed(t, errOf(l.AppendAsFollower(append(leaderBatches(0, 1, 0), leaderBatches(2, 2, 1)...))))
+		must.Succeed(t, l.AssignEpoch(2))
+		must.Succeed(t, l.Flush()) // the file has the empty epoch too
+		must.Succeed(t, errOf(l.AppendAsFollower(leaderBatches(6, 1, 1))))
 		if crash {
 			l.Abandon()
 			o := testOptions(mem, testConfig())
 			o.Clean, o.RecoveryPoint = false, 6
 			var err error
 			l, err = OpenLog(o)
-			must(t, err)
+			must.Succeed(t, err)
 		}
 		wantEpochs(t, l.Epochs(), "[{0 0} {1 2}]")
 		l.Abandon()
@@ -43,12 +44,12 @@ func closedLogOfThreeEpochs(t *testing.T) (*vfs.Mem, LogOptions) {
 	mem := newMem(t)
 	l := openTest(t, mem, testConfig())
 	for i := range 3 {
-		must(t, errOf(l.AppendAsFollower(leaderBatches(Offset(200*i), 100, Epoch(2*i+1)))))
+		must.Succeed(t, errOf(l.AppendAsFollower(leaderBatches(Offset(200*i), 100, Epoch(2*i+1)))))
 	}
 	if n := len(l.Segments()); n < 6 {
 		t.Fatalf("only %d segments", n)
 	}
-	must(t, l.Close())
+	must.Succeed(t, l.Close())
 	o := testOptions(mem, testConfig())
 	o.Clean, o.RecoveryPoint = true, 600
 	return mem, o
@@ -73,11 +74,11 @@ func TestWrongCheckpointIsRebuilt(t *testing.T) {
 				entries = append(entries, EpochEntry{Epoch: Epoch(e[0]), StartOffset: Offset(e[1])})
 			}
 			name := o.Dir + "/leader-epoch-checkpoint"
-			must(t, checkpoint.WriteEpochs(mem, name, entries))
+			must.Succeed(t, checkpoint.WriteEpochs(mem, name, entries))
 			var kinds []string
 			o.Clean, o.Events = clean, func(e Event) { kinds = append(kinds, e.Kind) }
 			l, err := OpenLog(o)
-			must(t, err)
+			must.Succeed(t, err)
 			if epoch, end := l.EndOffsetForEpoch(2); epoch != 1 || end != 200 {
 				t.Errorf("%v: epoch %d ends at %d", wrong, epoch, end)
 			}
@@ -85,7 +86,7 @@ func TestWrongCheckpointIsRebuilt(t *testing.T) {
 				t.Errorf("%v: the scrub finds %v, %v", wrong, damage, err)
 			}
 			saved, err := checkpoint.ReadEpochs(mem, name)
-			must(t, err)
+			must.Succeed(t, err)
 			wantEpochs(t, saved, "[{1 0} {3 200} {5 400}]")
 			if clean && !slices.Contains(kinds, EventEpochsRebuilt) {
 				t.Errorf("%v: the events are %v", wrong, kinds)
@@ -98,14 +99,14 @@ func TestWrongCheckpointIsRebuilt(t *testing.T) {
 func TestRebuildKeepsEntriesInGaps(t *testing.T) {
 	mem := newMem(t)
 	l := openTest(t, mem, testConfig())
-	must(t, errOf(l.AppendAsFollower(slices.Concat(leaderBatches(0, 1, 0), leaderBatches(10, 1, 2), leaderBatches(12, 2, 3)))))
-	must(t, l.Close())
+	must.Succeed(t, errOf(l.AppendAsFollower(slices.Concat(leaderBatches(0, 1, 0), leaderBatches(10, 1, 2), leaderBatches(12, 2, 3)))))
+	must.Succeed(t, l.Close())
 	wrong := []EpochEntry{{Epoch: 0}, {Epoch: 1, StartOffset: 4}, {Epoch: 2, StartOffset: 7}, {Epoch: 3, StartOffset: 14}}
 	o := testOptions(mem, testConfig())
 	o.Clean = true
-	must(t, checkpoint.WriteEpochs(mem, o.Dir+"/leader-epoch-checkpoint", wrong))
+	must.Succeed(t, checkpoint.WriteEpochs(mem, o.Dir+"/leader-epoch-checkpoint", wrong))
 	l, err := OpenLog(o)
-	must(t, err)
+	must.Succeed(t, err)
 	defer l.Abandon()
 	wantEpochs(t, l.Epochs(), "[{0 0} {1 4} {2 7} {3 12}]")
 }
@@ -113,12 +114,12 @@ func TestRebuildKeepsEntriesInGaps(t *testing.T) {
 // Rebuilding the index of an old segment after a crash must not touch the epochs of the flushed segments after it.
 func TestRecoveryOfAnOldSegmentKeepsLaterEpochs(t *testing.T) {
 	mem, o := closedLogOfThreeEpochs(t)
-	must(t, mem.Remove(o.Dir+"/00000000000000000000.index"))
+	must.Succeed(t, mem.Remove(o.Dir+"/00000000000000000000.index"))
 	entries := []EpochEntry{{Epoch: 1, StartOffset: 4}, {Epoch: 3, StartOffset: 200}, {Epoch: 5, StartOffset: 400}}
-	must(t, checkpoint.WriteEpochs(mem, o.Dir+"/leader-epoch-checkpoint", entries))
+	must.Succeed(t, checkpoint.WriteEpochs(mem, o.Dir+"/leader-epoch-checkpoint", entries))
 	o.Clean, o.LogStart = false, 4
 	l, err := OpenLog(o)
-	must(t, err)
+	must.Succeed(t, err)
 	defer l.Abandon()
 	wantEpochs(t, l.Epochs(), "[{1 4} {3 200} {5 400}]")
 }
@@ -126,8 +127,8 @@ func TestRecoveryOfAnOldSegmentKeepsLaterEpochs(t *testing.T) {
 func TestTruncationBeyondTheEndDropsAnEmptyEpoch(t *testing.T) {
 	l := openTest(t, newMem(t), testConfig())
 	defer l.Abandon()
-	must(t, errOf(l.AppendAsFollower(leaderBatches(0, 1, 1))))
-	must(t, l.AssignEpoch(2))
-	must(t, l.Truncate(l.EndOffset()+1))
+	must.Succeed(t, errOf(l.AppendAsFollower(leaderBatches(0, 1, 1))))
+	must.Succeed(t, l.AssignEpoch(2))
+	must.Succeed(t, l.Truncate(l.EndOffset()+1))
 	wantEpochs(t, l.Epochs(), "[{1 0}]")
 }

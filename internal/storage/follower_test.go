@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // leaderBatches returns n batches of two records from offset from on.
@@ -41,7 +42,7 @@ func TestFollowerTrimsAndSplits(t *testing.T) {
 	}
 	large := batch(500, 1000) // the leader took it under an earlier segment.bytes
 	large.SetBaseOffset(198)
-	must(t, errOf(l.AppendAsFollower(large)))
+	must.Succeed(t, errOf(l.AppendAsFollower(large)))
 	if got, err := Consume(l, false); err != nil || len(got) != 100 {
 		t.Errorf("%d batches, %v", len(got), err)
 	}
@@ -53,7 +54,7 @@ func TestFollowerOnFullDisk(t *testing.T) {
 		o := testOptions(mem, testConfig())
 		o.Metadata, o.DiskFull = metadata, new(atomic.Bool)
 		l, err := OpenLog(o)
-		must(t, err)
+		must.Succeed(t, err)
 		mem.SetCapacity(0)
 		if _, err := l.AppendAsFollower(leaderBatches(0, 1, 7)); !IsTemporary(err) || l.LatestEpoch() != -1 {
 			t.Errorf("refused append: %v, latest epoch %d", err, l.LatestEpoch())
@@ -70,15 +71,15 @@ func TestFollowerOnFullDisk(t *testing.T) {
 func TestTruncationAbortsRegions(t *testing.T) {
 	l := openTest(t, newMem(t), testConfig())
 	defer l.Abandon()
-	must(t, errOf(l.AppendAsFollower(leaderBatches(0, 5, 1))))
+	must.Succeed(t, errOf(l.AppendAsFollower(leaderBatches(0, 5, 1))))
 	read := func(limit Offset) vfs.Region {
 		d, err := l.Read(0, ReadOptions{MaxBytes: 1 << 20, Limit: limit})
-		must(t, err)
+		must.Succeed(t, err)
 		t.Cleanup(d.Release)
 		return d.Regions[0]
 	}
 	regions := []vfs.Region{read(10), read(6), read(2)}
-	must(t, l.Truncate(6), l.Truncate(3), errOf(l.AppendAsFollower(leaderBatches(2, 5, 2))))
+	must.Succeed(t, l.Truncate(6), l.Truncate(3), errOf(l.AppendAsFollower(leaderBatches(2, 5, 2))))
 	for i, r := range append(regions, read(12)) {
 		if _, err := r.WriteTo(io.Discard); i < 2 && !errors.Is(err, vfs.ErrTruncated) || i >= 2 && err != nil {
 			t.Errorf("region %d: %v", i, err)
@@ -91,7 +92,7 @@ func TestTruncationCrash(t *testing.T) {
 	for n := 1; ; n++ {
 		mem := newMem(t)
 		l := openTest(t, mem, testConfig())
-		must(t, errOf(l.AppendAsFollower(leaderBatches(0, 80, 1))), l.Flush())
+		must.Succeed(t, errOf(l.AppendAsFollower(leaderBatches(0, 80, 1))), l.Flush())
 		mem.CrashAfter(n)
 		done := l.Truncate(11) == nil
 		l.Abandon()

@@ -1,20 +1,14 @@
 package storage
 
 import (
-	"errors"
 	"math"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
-)
 
-func must(t testing.TB, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/quire-log/quire/internal/testing/must"
+)
 
 func errOf[T any](_ T, err error) error { return err }
 
@@ -31,7 +25,7 @@ func TestRestartAfterFailedFsync(t *testing.T) {
 	l.Abandon()
 	broken = false
 	l = openTest(t, mem, cfg)
-	must(t, errOf(l.Append(batch(1, 1000), AppendOptions{})))
+	must.Succeed(t, errOf(l.Append(batch(1, 1000), AppendOptions{})))
 	l.Abandon()
 	l = openTest(t, mem.AfterCrash(0), cfg)
 	defer l.Abandon()
@@ -56,7 +50,7 @@ func TestDuplicateWaitsForFsync(t *testing.T) {
 			t.Error("acknowledged while the fsync runs")
 		}
 		close(disk.gate)
-		must(t, <-done, <-done)
+		must.Succeed(t, <-done, <-done)
 	})
 }
 
@@ -71,7 +65,7 @@ func TestFlushMs(t *testing.T) {
 		}{{5000, 4999, 0}, {5000, 1, 2}, {5000, 100, 2}, {200, 100, 4}, {0, 0, 5}, {math.MaxInt64, 1e9, 5}} {
 			cfg.FlushMs = step.flushMs
 			l.SetConfig(cfg)
-			must(t, errOf(l.Append(batch(1, 1000), AppendOptions{})))
+			must.Succeed(t, errOf(l.Append(batch(1, 1000), AppendOptions{})))
 			time.Sleep(time.Duration(step.sleepMs) * time.Millisecond)
 			synctest.Wait()
 			if got := l.RecoveryPoint(); got != step.want {
@@ -86,11 +80,11 @@ func TestTimeIndexGrowsAfterCleanStart(t *testing.T) {
 	o := testOptions(newMem(t), testConfig())
 	for ms := range int64(3) {
 		l, err := OpenLog(o)
-		must(t, err)
+		must.Succeed(t, err)
 		if got := l.Segments()[0].LargestTimestamp; ms > 0 && got != ms {
 			t.Errorf("largest timestamp %d, want %d", got, ms)
 		}
-		must(t, errOf(l.Append(batch(1, ms+1), AppendOptions{})), l.Close())
+		must.Succeed(t, errOf(l.Append(batch(1, ms+1), AppendOptions{})), l.Close())
 		o.Clean = true
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // A clean stop forgets no batch of a window; a file that does not fit the log is not believed, and goes.
@@ -57,7 +58,7 @@ func TestWindowSurvivesCleanStop(t *testing.T) {
 	}
 	elsewhere := vfs.NewMem()
 	second := openTest(t, elsewhere, testConfig())
-	must(t, errOf(second.Append(txnBatch(t, 7, 0, 0), AppendOptions{})), errOf(second.Append(txnBatch(t, 7, 0, 1), AppendOptions{})), second.Close())
+	must.Succeed(t, errOf(second.Append(txnBatch(t, 7, 0, 0), AppendOptions{})), errOf(second.Append(txnBatch(t, 7, 0, 1), AppendOptions{})), second.Close())
 	other := []byte(get(t, elsewhere, dir+"/"+logfile.Name(2, logfile.WindowSuffix)))
 	if err = f.Truncate(0); err == nil {
 		_, err = f.WriteAt(other, 0)

@@ -2,12 +2,11 @@ package webconsole_test
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/testing/cputime"
 	"github.com/quire-log/quire/quiretest"
 
 	"github.com/quire-log/quire/internal/testing/must"
@@ -42,17 +41,11 @@ func BenchmarkLists(b *testing.B) {
 		b.Run(list.name, func(b *testing.B) {
 			c.t = b
 			c.want("GET "+list.path, 200, list.want)
-			before := processorTime(b)
+			before := cputime.Used(b)
 			for b.Loop() {
 				c.want("GET "+list.path, 200, list.want)
 			}
-			b.ReportMetric((processorTime(b)-before).Seconds()*1000/float64(b.N), "cpu-ms/op")
+			b.ReportMetric((cputime.Used(b)-before).Seconds()*1000/float64(b.N), "cpu-ms/op")
 		})
 	}
-}
-
-func processorTime(b *testing.B) time.Duration {
-	var usage syscall.Rusage
-	must.Succeed(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

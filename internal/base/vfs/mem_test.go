@@ -14,14 +14,9 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
-)
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/quire-log/quire/internal/testing/must"
+)
 
 func write(t *testing.T, f File, s string, off int64) {
 	t.Helper()
@@ -64,8 +59,8 @@ func contentOr(fsys FS, name string) string {
 func TestCrashOfBytes(t *testing.T) {
 	m := NewMem()
 	f := create(t, m, "f", "synced")
-	must(t, f.Sync())
-	must(t, m.SyncDir("."))
+	must.Succeed(t, f.Sync())
+	must.Succeed(t, m.SyncDir("."))
 	write(t, f, "-AB", 6)
 	seen := map[string]int{}
 	nonsense := 0
@@ -96,8 +91,8 @@ func TestCrashOfBytes(t *testing.T) {
 func TestCrashOfOverwritesAndTruncations(t *testing.T) {
 	m := NewMem()
 	f := create(t, m, "f", "abcdef")
-	must(t, f.Sync())
-	must(t, m.SyncDir("."))
+	must.Succeed(t, f.Sync())
+	must.Succeed(t, m.SyncDir("."))
 	write(t, f, "X", 1)
 	write(t, f, "Y", 4)
 	read := func(after *Mem) string { return content(t, after, "f") }
@@ -105,9 +100,9 @@ func TestCrashOfOverwritesAndTruncations(t *testing.T) {
 
 	m = NewMem()
 	f = create(t, m, "f", "abcdef")
-	must(t, f.Sync())
-	must(t, m.SyncDir("."))
-	must(t, f.Truncate(2))
+	must.Succeed(t, f.Sync())
+	must.Succeed(t, m.SyncDir("."))
+	must.Succeed(t, f.Truncate(2))
 	wantOutcomes(t, "truncation", outcomes(m, read), "abcdef", "ab")
 	if _, err := m.Stat("f"); !errors.Is(err, ErrCrashed) {
 		t.Errorf("the old file system answers: %v", err)
@@ -130,61 +125,61 @@ func TestCrashOfNames(t *testing.T) {
 	start := func() *Mem {
 		m := NewMem()
 		for _, s := range []string{"a", "b"} {
-			must(t, create(t, m, s, s).Sync())
+			must.Succeed(t, create(t, m, s, s).Sync())
 		}
-		must(t, m.SyncDir("."))
+		must.Succeed(t, m.SyncDir("."))
 		return m
 	}
 	m := start()
-	must(t, create(t, m, "c", "c").Sync())
+	must.Succeed(t, create(t, m, "c", "c").Sync())
 	wantOutcomes(t, "create", outcomes(m, list), "a=a b=b ", "a=a b=b c=c ")
 
 	m = start()
-	must(t, m.Remove("a"))
+	must.Succeed(t, m.Remove("a"))
 	wantOutcomes(t, "remove", outcomes(m, list), "a=a b=b ", "b=b ")
 
 	m = start()
-	must(t, m.Rename("a", "b"))
+	must.Succeed(t, m.Rename("a", "b"))
 	wantOutcomes(t, "rename", outcomes(m, list), "a=a b=b ", "b=a ")
 
 	m = start()
-	must(t, m.Rename("a", "x"))
-	must(t, m.Rename("x", "y"))
+	must.Succeed(t, m.Rename("a", "x"))
+	must.Succeed(t, m.Rename("x", "y"))
 	wantOutcomes(t, "renamed twice", outcomes(m, list), "a=a b=b ", "b=b x=a ", "b=b y=a ")
 
 	m = start()
-	must(t, m.Rename("a", "x"))
-	must(t, m.Remove("b"))
-	must(t, m.SyncDir("."))
+	must.Succeed(t, m.Rename("a", "x"))
+	must.Succeed(t, m.Remove("b"))
+	must.Succeed(t, m.SyncDir("."))
 	wantOutcomes(t, "synced", outcomes(m, list), "x=a ")
 
 	m = NewMem()
-	must(t, m.MkdirAll("d/e", 0o755))
-	must(t, create(t, m, "d/e/f", "f").Sync())
-	must(t, m.SyncDir("d/e"))
-	must(t, m.SyncDir("d"))
+	must.Succeed(t, m.MkdirAll("d/e", 0o755))
+	must.Succeed(t, create(t, m, "d/e/f", "f").Sync())
+	must.Succeed(t, m.SyncDir("d/e"))
+	must.Succeed(t, m.SyncDir("d"))
 	wantOutcomes(t, "directories above that are not synced", outcomes(m, func(after *Mem) string { return contentOr(after, "d/e/f") }),
 		"f", syscall.ENOENT.Error())
 	m = NewMem()
-	must(t, m.MkdirAll("d/e", 0o755))
-	must(t, create(t, m, "d/e/f", "f").Sync())
+	must.Succeed(t, m.MkdirAll("d/e", 0o755))
+	must.Succeed(t, create(t, m, "d/e/f", "f").Sync())
 	for _, d := range []string{".", "d", "d/e"} {
-		must(t, m.SyncDir(d))
+		must.Succeed(t, m.SyncDir(d))
 	}
 	wantOutcomes(t, "all synced", outcomes(m, func(after *Mem) string { return contentOr(after, "d/e/f") }), "f")
 
 	// A file that moves between directories is in one of them, also when a later move is synced before an earlier one.
 	m = NewMem()
 	for _, d := range []string{"a", "b", "c"} {
-		must(t, m.MkdirAll(d, 0o755))
+		must.Succeed(t, m.MkdirAll(d, 0o755))
 	}
-	must(t, create(t, m, "a/f", "f").Sync())
-	must(t, m.SyncDir("."))
-	must(t, m.SyncDir("a"))
-	must(t, m.Rename("a/f", "b/f"))
-	must(t, m.Rename("b/f", "c/f"))
-	must(t, m.SyncDir("c"))
-	must(t, m.SyncDir("a"))
+	must.Succeed(t, create(t, m, "a/f", "f").Sync())
+	must.Succeed(t, m.SyncDir("."))
+	must.Succeed(t, m.SyncDir("a"))
+	must.Succeed(t, m.Rename("a/f", "b/f"))
+	must.Succeed(t, m.Rename("b/f", "c/f"))
+	must.Succeed(t, m.SyncDir("c"))
+	must.Succeed(t, m.SyncDir("a"))
 	wantOutcomes(t, "moved twice", outcomes(m, func(after *Mem) string {
 		return names(t, after, "a") + "|" + names(t, after, "b") + "|" + names(t, after, "c")
 	}), "||f")
@@ -194,12 +189,12 @@ func TestCrashRemovesLocksAndKeepsCapacity(t *testing.T) {
 	m := NewMem()
 	m.SetCapacity(100)
 	_, err := m.Lock("l")
-	must(t, err)
-	must(t, create(t, m, "f", strings.Repeat("x", 60)).Sync())
-	must(t, m.SyncDir("."))
+	must.Succeed(t, err)
+	must.Succeed(t, create(t, m, "f", strings.Repeat("x", 60)).Sync())
+	must.Succeed(t, m.SyncDir("."))
 	m = m.AfterCrash(1)
 	_, err = m.Lock("l")
-	must(t, err)
+	must.Succeed(t, err)
 	if u, err := m.Usage("."); u != (Usage{100, 40}) || err != nil {
 		t.Errorf("Usage %+v, %v", u, err)
 	}
@@ -210,9 +205,9 @@ func TestWriteFileCrashes(t *testing.T) {
 	const old, new = "the old content", "and the new, which is longer"
 	for n := 1; ; n++ {
 		m := NewMem()
-		must(t, m.MkdirAll("d", 0o755))
-		must(t, m.SyncDir("."))
-		must(t, WriteFile(m, "d/f", []byte(old)))
+		must.Succeed(t, m.MkdirAll("d", 0o755))
+		must.Succeed(t, m.SyncDir("."))
+		must.Succeed(t, WriteFile(m, "d/f", []byte(old)))
 		m.CrashAfter(n)
 		err := WriteFile(m, "d/f", []byte(new))
 		got := outcomes(m, func(after *Mem) string { return contentOr(after, "d/f") })
@@ -255,14 +250,14 @@ func TestCrashAfter(t *testing.T) {
 		m.Remove("f"), m.RemoveAll("f"), m.MkdirAll("d", 0o755), m.Chtimes("f", time.Now())} {
 		wantError(t, fmt.Sprint(i), err, ErrCrashed)
 	}
-	must(t, f.Close())
+	must.Succeed(t, f.Close())
 	m = NewMem()
 	m.CrashAfter(0)
 	wantError(t, "at once", m.MkdirAll("d", 0o755), ErrCrashed)
 	m = NewMem()
 	m.CrashAfter(1)
 	m.CrashAfter(-1)
-	must(t, m.MkdirAll("a/b/c", 0o755))
+	must.Succeed(t, m.MkdirAll("a/b/c", 0o755))
 }
 
 func TestFailNth(t *testing.T) {
@@ -310,12 +305,12 @@ func TestFailNth(t *testing.T) {
 func TestFailedSyncLosesBytes(t *testing.T) {
 	m := NewMem()
 	f := create(t, m, "f", "safe")
-	must(t, f.Sync())
-	must(t, m.SyncDir("."))
+	must.Succeed(t, f.Sync())
+	must.Succeed(t, m.SyncDir("."))
 	write(t, f, "gone", 4)
 	m.FailNth(1, syscall.EIO, func(op, name string) bool { return op == "sync" })
 	wantError(t, "sync", f.Sync(), syscall.EIO)
-	must(t, f.Sync())
+	must.Succeed(t, f.Sync())
 	if got := content(t, m, "f"); got != "safegone" {
 		t.Errorf("before the crash: %q", got)
 	}
@@ -340,22 +335,22 @@ func TestCapacity(t *testing.T) {
 	if n != 0 || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("full: %d, %v", n, err)
 	}
-	must(t, f.Truncate(8))
+	must.Succeed(t, f.Truncate(8))
 	write(t, g, "yz", 0)
 	if u, _ := m.Usage("."); u != (Usage{10, 0}) {
 		t.Errorf("Usage %+v", u)
 	}
 	// Room comes back with the last handle, not with the name.
-	must(t, m.Remove("f"))
+	must.Succeed(t, m.Remove("f"))
 	if u, _ := m.Usage("."); u.Usable != 0 {
 		t.Errorf("Usage %+v, though the file is open", u)
 	}
-	must(t, f.Close())
+	must.Succeed(t, f.Close())
 	if u, _ := m.Usage("."); u.Usable != 8 {
 		t.Errorf("Usage %+v after Close", u)
 	}
-	must(t, WriteFile(m, "h", []byte("1234")))
-	must(t, WriteFile(m, "h", []byte("5678"))) // needs both at once
+	must.Succeed(t, WriteFile(m, "h", []byte("1234")))
+	must.Succeed(t, WriteFile(m, "h", []byte("5678"))) // needs both at once
 	if err := WriteFile(m, "h", []byte("123456")); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("WriteFile without room: %v", err)
 	}
@@ -373,7 +368,7 @@ func TestSparse(t *testing.T) {
 	files := make([]File, 1000)
 	for i := range files {
 		files[i] = create(t, m, fmt.Sprint(i), "")
-		must(t, files[i].Truncate(10<<30))
+		must.Succeed(t, files[i].Truncate(10<<30))
 	}
 	if u, _ := m.Usage("."); u.Usable != 100 {
 		t.Errorf("Usage %+v", u)
@@ -383,11 +378,11 @@ func TestSparse(t *testing.T) {
 	if n, err := files[7].ReadAt(p, 5<<30-1); n != 5 || err != nil || string(p) != "\x00end\x00" {
 		t.Errorf("read %q, %v", p[:n], err)
 	}
-	must(t, files[7].Sync())
-	must(t, m.SyncDir("."))
+	must.Succeed(t, files[7].Sync())
+	must.Succeed(t, m.SyncDir("."))
 	after := m.AfterCrash(3)
 	f, err := after.OpenFile("7", os.O_RDWR, 0)
-	must(t, err)
+	must.Succeed(t, err)
 	if size, err := f.Size(); size != 10<<30 || err != nil {
 		t.Errorf("size after the crash %d, %v", size, err)
 	}

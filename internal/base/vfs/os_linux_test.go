@@ -13,18 +13,20 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // pipe is a TCP connection's two ends.
 func pipe(t *testing.T) (server *net.TCPConn, client net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	must.Succeed(t, err)
 	defer l.Close()
 	client, err = net.Dial("tcp", l.Addr().String())
-	must(t, err)
+	must.Succeed(t, err)
 	conn, err := l.Accept()
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = conn.Close(); _ = client.Close() })
 	return conn.(*net.TCPConn), client
 }
@@ -47,7 +49,7 @@ func TestSendfile(t *testing.T) {
 				done <- result{n, err}
 			}()
 			got, err := io.ReadAll(client)
-			must(t, err)
+			must.Succeed(t, err)
 			if res := <-done; res.n != r.Len || res.err != nil || !bytes.Equal(got, data[r.Pos:r.Pos+r.Len]) {
 				t.Errorf("sent %d, %v; received %d", res.n, res.err, len(got))
 			}
@@ -67,8 +69,8 @@ func TestSendfile(t *testing.T) {
 				results <- err
 			}()
 		}
-		must(t, <-results)
-		must(t, <-results)
+		must.Succeed(t, <-results)
+		must.Succeed(t, <-results)
 	})
 	t.Run("the file is shorter", func(t *testing.T) {
 		server, client := pipe(t)
@@ -80,7 +82,7 @@ func TestSendfile(t *testing.T) {
 	})
 	t.Run("the name is gone", func(t *testing.T) { // I4
 		g := create(t, OS(), dir+"/g", "unlinked")
-		must(t, os.Remove(dir+"/g"))
+		must.Succeed(t, os.Remove(dir+"/g"))
 		server, client := pipe(t)
 		n, err := Region{g, 2, 3}.WriteTo(server)
 		_ = server.Close()
@@ -91,7 +93,7 @@ func TestSendfile(t *testing.T) {
 	})
 	t.Run("the file is closed", func(t *testing.T) {
 		g := create(t, OS(), dir+"/h", "closed")
-		must(t, g.Close())
+		must.Succeed(t, g.Close())
 		server, _ := pipe(t)
 		if n, err := (Region{g, 0, 3}).WriteTo(server); n != 0 || !errors.Is(err, os.ErrClosed) {
 			t.Errorf("%d, %v", n, err)
@@ -102,7 +104,7 @@ func TestSendfile(t *testing.T) {
 // A peer that reads nothing holds the sender until the deadline, or the end of the connection on either side.
 func TestSendfileEnds(t *testing.T) {
 	f := create(t, OS(), t.TempDir()+"/f", "")
-	must(t, f.Truncate(64<<20)) // more than sockets hold
+	must.Succeed(t, f.Truncate(64<<20)) // more than sockets hold
 	r := Region{f, 0, 64 << 20}
 	for what, tt := range map[string]struct {
 		end  func(server *net.TCPConn, client net.Conn)
@@ -140,10 +142,10 @@ func TestSendfileEnds(t *testing.T) {
 // A deadline holds however fast the peer reads: it is looked at between chunks.
 func TestSendfileDeadlineWhileFlowing(t *testing.T) {
 	f := create(t, OS(), t.TempDir()+"/f", "")
-	must(t, f.Truncate(1<<40))
+	must.Succeed(t, f.Truncate(1<<40))
 	server, client := pipe(t)
 	go func() { _, _ = io.Copy(io.Discard, client) }()
-	must(t, server.SetWriteDeadline(time.Now().Add(20*time.Millisecond)))
+	must.Succeed(t, server.SetWriteDeadline(time.Now().Add(20*time.Millisecond)))
 	if n, err := (Region{f, 0, 1 << 40}).WriteTo(server); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("%d, %v", n, err)
 	}
@@ -153,7 +155,7 @@ func TestSendfileDeadlineWhileFlowing(t *testing.T) {
 func TestLockAgainstAnotherProcess(t *testing.T) {
 	if name := os.Getenv("QUIRE_TEST_LOCK"); name != "" {
 		f, err := os.OpenFile(name, os.O_RDWR, 0)
-		must(t, err)
+		must.Succeed(t, err)
 		err = unix.FcntlFlock(f.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
 		fmt.Printf("locked: %v\n", err == nil)
 		_, _ = io.Copy(io.Discard, os.Stdin) // until the parent has looked
@@ -165,25 +167,25 @@ func TestLockAgainstAnotherProcess(t *testing.T) {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestLockAgainstAnotherProcess$")
 		cmd.Env = append(os.Environ(), "QUIRE_TEST_LOCK="+name)
 		in, err := cmd.StdinPipe()
-		must(t, err)
+		must.Succeed(t, err)
 		out, err := cmd.StdoutPipe()
-		must(t, err)
-		must(t, cmd.Start())
+		must.Succeed(t, err)
+		must.Succeed(t, cmd.Start())
 		line := make([]byte, 64)
 		n, err := out.Read(line)
-		must(t, err)
+		must.Succeed(t, err)
 		do()
 		_ = in.Close()
 		_, _ = io.Copy(io.Discard, out)
-		must(t, cmd.Wait())
+		must.Succeed(t, cmd.Wait())
 		return strings.HasPrefix(string(line[:n]), "locked: true")
 	}
 	l, err := OS().Lock(name)
-	must(t, err)
+	must.Succeed(t, err)
 	if other(func() {}) {
 		t.Error("another process got the lock that we have")
 	}
-	must(t, l.Close())
+	must.Succeed(t, l.Close())
 	if !other(func() {
 		_, err := OS().Lock(name)
 		wantError(t, "while another process has it", err, ErrLocked)
@@ -191,6 +193,6 @@ func TestLockAgainstAnotherProcess(t *testing.T) {
 		t.Error("another process did not get a lock that nobody has")
 	}
 	l, err = OS().Lock(name)
-	must(t, err)
-	must(t, l.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, l.Close())
 }

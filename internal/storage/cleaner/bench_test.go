@@ -5,13 +5,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/cputime"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -46,14 +46,14 @@ func BenchmarkClean(b *testing.B) {
 					b.Fatal(err)
 				}
 				p := planClean(2000, v)
-				before := processorTime(b)
+				before := cputime.Used(b)
 				b.StartTimer()
 				_, stats, err := round.run(b.Context(), l, p.First, p.Limit, 2000)
 				if err != nil {
 					b.Fatal(err)
 				}
 				b.StopTimer()
-				busy += processorTime(b) - before
+				busy += cputime.Used(b) - before
 				if testing.Verbose() {
 					b.Log(&stats)
 				}
@@ -124,15 +124,6 @@ func linkDir(b *testing.B, from, to string) {
 			b.Fatal(err)
 		}
 	}
-}
-
-// processorTime is what the process has used of processors.
-func processorTime(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // residentBytes is what the process has in memory, where the system tells.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func TestAFailedCredentialSourceEndsTheChain(t *testing.T) {
@@ -51,7 +53,7 @@ func TestAFailedCredentialSourceEndsTheChain(t *testing.T) {
 				t.Setenv(c.variable, c.value)
 			}
 			if c.file != "" {
-				must(t, os.WriteFile(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), []byte(c.file), 0o600))
+				must.Succeed(t, os.WriteFile(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), []byte(c.file), 0o600))
 			}
 			s := open(t, bucketAt+server.URL)
 			confine(t, s, server, instance)

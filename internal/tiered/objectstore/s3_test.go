@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // confine lets a store connect only to the given mocks.
@@ -41,7 +43,7 @@ func TestAnExplicitEndpointIsKept(t *testing.T) {
 		transport.Proxy, transport.DialContext = nil, func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, server.Listener.Addr().String())
 		}
-		if must(t, s.Delete(t.Context(), "a")); host.Load() != endpoint {
+		if must.Succeed(t, s.Delete(t.Context(), "a")); host.Load() != endpoint {
 			t.Errorf("a request for %s went to %s", endpoint, host.Load())
 		}
 	}
@@ -60,7 +62,7 @@ func TestServerSideEncryption(t *testing.T) {
 			m.ServeHTTP(w, r)
 		}))
 		t.Cleanup(server.Close)
-		must(t, Probe(t.Context(), open(t, bucketAt+server.URL+parameters), "test"))
+		must.Succeed(t, Probe(t.Context(), open(t, bucketAt+server.URL+parameters), "test"))
 	}
 }
 
@@ -77,7 +79,7 @@ func TestMissingObjectWithoutListPermission(t *testing.T) {
 	if err := s.Read(ctx, "a", 0, []byte{0}); Damaged(err) || !errors.Is(err, ErrDeniedOrMissing) {
 		t.Error("while nothing can be read:", err)
 	}
-	must(t, PutBytes(ctx, s, OwnerKey, []byte{0}))
+	must.Succeed(t, PutBytes(ctx, s, OwnerKey, []byte{0}))
 	if err := s.Read(ctx, "a", 0, []byte{0}); !Damaged(err) || !strings.Contains(err.Error(), "s3:ListBucket") {
 		t.Error("while the owner object can be read:", err)
 	}

@@ -23,14 +23,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/must"
 )
-
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A mockS3 serves PutObject, GetObject and DeleteObject.
 type mockS3 struct {
@@ -94,7 +88,7 @@ func isolate(t *testing.T) {
 
 func open(t *testing.T, address string) Store {
 	s, err := Open(address, vfs.OS())
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(s.Close)
 	return s
 }
@@ -114,11 +108,11 @@ func TestLifeOfAnObject(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, p := t.Context(), make([]byte, 3)
-			must(t, Probe(ctx, s, "test"), PutBytes(ctx, s, "a/empty", nil), PutBytes(ctx, s, "a/b", []byte("0123456")), s.Read(ctx, "a/b", 2, p[:1], p[1:]))
+			must.Succeed(t, Probe(ctx, s, "test"), PutBytes(ctx, s, "a/empty", nil), PutBytes(ctx, s, "a/b", []byte("0123456")), s.Read(ctx, "a/b", 2, p[:1], p[1:]))
 			if string(p) != "234" || s.Read(ctx, "a/b", 5, p) == nil {
 				t.Errorf("read %q, or beyond the end", p)
 			}
-			if must(t, s.Delete(ctx, "a/b"), s.Delete(ctx, "a/b"), s.Delete(ctx, "c/d")); s.Read(ctx, "a/b", 0, p) == nil {
+			if must.Succeed(t, s.Delete(ctx, "a/b"), s.Delete(ctx, "a/b"), s.Delete(ctx, "c/d")); s.Read(ctx, "a/b", 0, p) == nil {
 				t.Error("read a deleted object")
 			}
 		})
@@ -254,7 +248,7 @@ func TestUnusualURL(t *testing.T) {
 func TestCredentialVariables(t *testing.T) {
 	s := serve(t, &mockS3{})
 	t.Setenv("AWS_ACCESS_KEY_ID", "test\r\n")
-	must(t, Probe(t.Context(), s, "test"))
+	must.Succeed(t, Probe(t.Context(), s, "test"))
 	s = serve(t, &mockS3{})
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
 	if err := Probe(t.Context(), s, "test"); err == nil || !strings.Contains(err.Error(), "secret access key is missing") {
@@ -265,7 +259,7 @@ func TestCredentialVariables(t *testing.T) {
 func TestOnlyAMissingOrShortObjectIsDamaged(t *testing.T) {
 	ctx, p := t.Context(), make([]byte, 2)
 	for _, s := range []Store{open(t, "file://"+t.TempDir()), serve(t, &mockS3{})} {
-		must(t, PutBytes(ctx, s, "a", []byte{0}))
+		must.Succeed(t, PutBytes(ctx, s, "a", []byte{0}))
 		for _, err := range []error{s.Read(ctx, "b", 0, p), s.Read(ctx, "a", 0, p), s.Read(ctx, "a", 5, p)} {
 			if !Damaged(err) {
 				t.Errorf("%T: %v", s, err)
@@ -282,5 +276,5 @@ func TestOnlyAMissingOrShortObjectIsDamaged(t *testing.T) {
 
 func TestProbeRemovesALateProbe(t *testing.T) {
 	dir := t.TempDir()
-	must(t, os.WriteFile(dir+"/probe-test", nil, 0o644), Probe(t.Context(), open(t, "file://"+dir), "test"), os.Remove(dir))
+	must.Succeed(t, os.WriteFile(dir+"/probe-test", nil, 0o644), Probe(t.Context(), open(t, "file://"+dir), "test"), os.Remove(dir))
 }
