@@ -14,7 +14,7 @@ func parseSteps(t *testing.T, script string) (steps []step) {
 		n := len(words) - 2
 		kind := slices.IndexFunc(stepKinds, func(k *stepKind) bool { return k.name == strings.Join(words[:n], " ") })
 		broker, brokerErr := strconv.Atoi(words[n])
-		arg, argErr := strconv.Atoi(words[n+1])
+		arg, argErr := strconv.ParseUint(words[n+1], 10, 32)
 		if kind < 0 || brokerErr != nil || argErr != nil {
 			t.Fatalf("malformed step %q", text)
 		}
@@ -47,6 +47,8 @@ func TestPastFaults(t *testing.T) {
 			"catch up 1 0, kill 1 0, kill 2 0"},
 		"a cut log keeps its old recovery point": {threeMinOne, "produce 2 311, produce 3 426, catch up 2 338, catch up 3 50, depose 2 867, " +
 			"cut log 3 553, catch up 3 599, cut power soon 3 292, depose 1 140"},
+		"a refused ISR change arrives again": {three, "fence 3 0, start 3 0, publish 1 0, fetch 3 0, isr hop 1 0, lose 1 0, fence 3 0, change isr 1 0, " +
+			"lag 2 1, produce 1 0, catch up 2 0, start 3 0, deliver late 1 0"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

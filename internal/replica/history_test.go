@@ -45,6 +45,9 @@ type step struct {
 	arg    uint32
 }
 
+// String has the form that parseSteps reads.
+func (s step) String() string { return fmt.Sprintf("%s %d %d", s.kind.name, s.broker+1, s.arg) }
+
 func generate(seed uint64) history {
 	r := rand.New(rand.NewPCG(seed, 1))
 	h := history{settings: settings{
@@ -86,7 +89,7 @@ func (h history) run(pool *actorPool, trace *strings.Builder) (violation string)
 	c.create()
 	for _, s := range h.steps {
 		if trace != nil {
-			fmt.Fprintf(trace, "%-16s broker %d, %3d", s.kind.name, s.broker+1, s.arg%1000)
+			fmt.Fprintf(trace, "%-30s", s)
 		}
 		s.kind.run(c, c.hosts[s.broker], s.arg)
 		c.afterStep()
