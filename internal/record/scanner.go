@@ -28,7 +28,6 @@ type Scanner struct {
 	rec     scannedRecord
 	err     error
 
-	in           *zstdDecompressor // owns the memory of records; nil if the batch or decompressed does
 	decompressed []byte
 	plain        []byte // records of a rewritten batch, before they are compressed
 	general      Reader // parses non-canonical records, and words the errors
@@ -62,28 +61,8 @@ func (s *Scanner) Reset(b Batch, limit int) error {
 	if b.Codec() == None || b.Count() == 0 && len(s.records) == 0 {
 		return nil
 	}
-	if b.Codec() != Zstd {
-		var err error
-		if s.decompressed, err = Decompress(s.decompressed[:0], s.records, b.Codec(), limit); err != nil {
-			return s.fail(err)
-		}
-		s.records = s.decompressed
-		return nil
-	}
-	in, err := openDecompressor(Zstd, s.records)
-	if err != nil {
-		return s.fail(err)
-	}
-	z := in.(*zstdDecompressor)
-	if all, ok := z.whole(); ok {
-		s.in, s.records = z, all // no copy is needed
-		if len(all) > limit {
-			return s.fail(&TooLargeError{limit})
-		}
-		return nil
-	}
-	z.close()
-	if s.decompressed, err = Decompress(s.decompressed[:0], s.records, Zstd, limit); err != nil {
+	var err error
+	if s.decompressed, err = Decompress(s.decompressed[:0], s.records, b.Codec(), limit); err != nil {
 		return s.fail(err)
 	}
 	s.records = s.decompressed
@@ -126,10 +105,6 @@ func DecompressInto(dst []byte, b Batch) ([]byte, error) {
 
 // Close releases the batch. The Scanner keeps its buffers, unless they are unusually large.
 func (s *Scanner) Close() {
-	if s.in != nil {
-		s.in.close()
-		s.in = nil
-	}
 	if cap(s.decompressed) > pooledBufferMax {
 		s.decompressed = nil
 	}

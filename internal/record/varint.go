@@ -20,12 +20,8 @@ func varint32(b []byte) (v int32, n int) {
 	return longVarint32(b)
 }
 
-// longVarint32 is the part of varint32 that is not inlined. It tries two bytes first, the usual size of a length.
+// longVarint32 is the part of varint32 that is not inlined.
 func longVarint32(b []byte) (v int32, n int) {
-	if len(b) >= 2 && b[0] >= 0x80 && b[1] < 0x80 {
-		u := uint32(b[0]&0x7f) | uint32(b[1])<<7
-		return int32(u>>1) ^ -int32(u&1), 2
-	}
 	var u uint32
 	for i, c := range b[:min(len(b), maxVarint32)] {
 		u |= uint32(c&0x7f) << (7 * i)

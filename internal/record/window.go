@@ -10,8 +10,7 @@ import (
 // and a larger one is streamed.
 const windowBytes = 64 << 10
 
-// A window slides over a batch's records as they are decompressed. It covers all of an uncompressed batch, and of one
-// that was decompressed in one step.
+// A window slides over a batch's records as they are decompressed. It covers all of an uncompressed batch.
 type window struct {
 	in    decompressor // nil for an uncompressed batch
 	all   bool         // view reaches the end of the records
@@ -31,15 +30,6 @@ func (w *window) open(b Batch, limit int) error {
 	w.all, w.view, w.err = false, nil, nil
 	if w.in, w.err = openDecompressor(b.Codec(), b.Payload()); w.err != nil {
 		return w.err
-	}
-	if z, ok := w.in.(*zstdDecompressor); ok {
-		if all, ok := z.whole(); ok {
-			w.all, w.view, w.err = true, all, io.EOF
-			if len(all) > limit {
-				w.view, w.err = all[:limit], &TooLargeError{limit}
-			}
-			return nil
-		}
 	}
 	if w.buf == nil {
 		w.buf = make([]byte, windowBytes)

@@ -120,9 +120,6 @@ func (z *zstdDecompressor) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// whole returns the decompressed payload, if it was decompressed in one step.
-func (z *zstdDecompressor) whole() ([]byte, bool) { return z.block, z.stream == nil }
-
 func (z *zstdDecompressor) close() {
 	if z.stream != nil {
 		_ = z.stream.Reset(nil)
