@@ -144,6 +144,7 @@ func ErrorClass(e *kerr.Error) string {
 var errorClasses = map[int16]string{
 	-1:  "UnknownServerException",
 	2:   "CorruptRecordException",
+	6:   "NotLeaderOrFollowerException",
 	7:   "TimeoutException",
 	10:  "RecordTooLargeException",
 	11:  "ControllerMovedException",

@@ -52,6 +52,7 @@ func TestBrokerErrors(t *testing.T) {
 		{36, nil, "org.apache.kafka.common.errors.TopicExistsException: Topic with this name already exists."},
 		{36, &own, "org.apache.kafka.common.errors.TopicExistsException: " + own},
 		{3, nil, "org.apache.kafka.common.errors.UnknownTopicOrPartitionException: This server does not host this topic-partition."},
+		{6, &own, "org.apache.kafka.common.errors.NotLeaderOrFollowerException: " + own},
 		{87, nil, "org.apache.kafka.common.InvalidRecordException: This record has failed the validation on broker and hence will be rejected."},
 		{-1, nil, "org.apache.kafka.common.errors.UnknownServerException: The server experienced an unexpected error when processing the request."},
 		{9999, nil, "org.apache.kafka.common.errors.UnknownServerException: The server experienced an unexpected error when processing the request."},
