@@ -91,7 +91,9 @@ func (q *Quorum) Describe(req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumR
 }
 
 func (q *Quorum) describe(resp *kmsg.DescribeQuorumResponse, r *kmsg.DescribeQuorumResponseTopicPartition) *kerr.Error {
-	q.mu.Lock()
+	if !q.mu.lockUnlessHung() {
+		return kerr.RequestTimedOut
+	}
 	defer q.mu.Unlock()
 	s := q.status.Load()
 	if s.Leader != q.o.NodeID {

@@ -12,7 +12,6 @@ import (
 	"go.etcd.io/raft/v3"
 	"golang.org/x/time/rate"
 
-	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/metalog"
@@ -91,7 +90,7 @@ type Quorum struct {
 	background sync.WaitGroup
 
 	// mu guards the fields below. It is held over writes to the disk, but not over network calls.
-	mu           lock.Mutex
+	mu           diskLock
 	lastWrite    time.Duration // how long the latest write to the disk took
 	raft         *raft.RawNode
 	stable       Offset // the log end that raft knows to be stored
@@ -115,6 +114,7 @@ type Quorum struct {
 // Open reads quorum-state and finds the voters. A sole voter's log is replayed when it returns.
 func Open(ctx context.Context, o Options) (*Quorum, error) {
 	q := &Quorum{o: o, log: o.Log, pool: peer.NewPool(o.Dialer), writes: make(chan struct{}, 1), peers: map[int32]*peerState{}}
+	q.mu = make(diskLock, 1)
 	q.inbox, q.refusals.Interval = make(chan func(), inboxLength), 10*time.Second
 	q.observers.progress = map[replicaKey]progress{}
 	stored, err := q.loadElection()

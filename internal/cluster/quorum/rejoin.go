@@ -117,7 +117,9 @@ func (q *Quorum) maySupport(candidate logPosition) bool {
 
 // Problem says what is wrong with this node's part in the quorum and what to do, or is nil.
 func (q *Quorum) Problem() error {
-	q.mu.Lock()
+	if !q.mu.lockUnlessHung() {
+		return fmt.Errorf("a write to %s has not finished within %v: check the disk", q.log.Dir(), slowDiskMax)
+	}
 	defer q.mu.Unlock()
 	former, listed := q.voters.find(q.o.NodeID)
 	switch s := q.status.Load(); {

@@ -12,6 +12,22 @@ import (
 // slowDiskMax is how long a leader waits for its disk if a voter with a healthy disk can take over.
 const slowDiskMax = 5 * time.Second
 
+// A diskLock is a mutex whose holder may wait for the disk.
+type diskLock chan struct{}
+
+func (l diskLock) Lock()   { l <- struct{}{} }
+func (l diskLock) Unlock() { <-l }
+
+// lockUnlessHung is Lock, but gives up after slowDiskMax. Requests and health checks use it.
+func (l diskLock) lockUnlessHung() bool {
+	select {
+	case l <- struct{}{}:
+		return true
+	case <-time.After(slowDiskMax):
+		return false
+	}
+}
+
 // A successor is the voter that last answered a heartbeat with a healthy disk. It is read without Quorum.mu.
 type successor struct {
 	id int32

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -337,6 +338,14 @@ func TestBrokersLeaveAControllerWithAHungDisk(t *testing.T) {
 				}
 				if leader := c.node(4).Quorum().Leader; leader == old || leader != c.controller() {
 					c.t.Fatalf("the broker follows controller %d; %d has a hung disk, and %d leads", leader, old, c.controller())
+				}
+				describe := &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
+					{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
+				}}
+				ctx, cancel := context.WithTimeout(c.t.Context(), yieldWithin)
+				defer cancel()
+				if _, err := c.hosts[old].clients.Load().Request(ctx, address(old, controllerPort), describe); err != nil {
+					c.t.Fatalf("DescribeQuorum waits for the hung disk: %v", err)
 				}
 			})
 		})
