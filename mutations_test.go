@@ -33,6 +33,7 @@ var historyMutations = []mutation{
 	{"a truncation rewinds the producer state", "storage/truncate.go", "ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff())", "0, error(nil)"},
 	{"only a complete replica is elected", "cluster/controller/partitionchange.go", "ch.unclean && i >= 0", "i >= 0"},
 	{"an unclean restart leaves the ELR", "cluster/controller/registration.go", "leave(r.BrokerID, !clean)", "leave(r.BrokerID, !clean && false)"},
+	{"a refused ISR change cannot succeed later", "replica/alterpartition.go", "p.propose(s, t.members, c.adding)", "t.pending = nil"},
 	{"an outdated ISR change is refused", "cluster/controller/alterpartition.go", "case ask.PartitionEpoch < p.PartitionEpoch:", "case false:"},
 }
 

@@ -156,7 +156,11 @@ func isReport(m *call) bool { return m.to == nil && m.req.Key() == kmsg.AssignRe
 func (c *cluster) firstMissing(h *host) storage.Offset {
 	next := c.deletedTo
 	for _, b := range h.batches {
-		if int(next) < len(c.committed) && b.first <= next && next <= b.last && c.committed[next] == b {
+		if int(next) >= len(c.committed) || b.first > next || next > b.last {
+			continue
+		}
+		// The batch is still unknown if only a later write of an offline leader has been acknowledged.
+		if known := c.committed[next]; known == b || known == (batch{}) {
 			next = b.last + 1
 		}
 	}

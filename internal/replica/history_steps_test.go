@@ -65,6 +65,7 @@ var stepKinds = []*stepKind{
 			c.deliver(c.delayed[int(arg)%n])
 		}
 	}},
+	{"outrun isr change", 2, (*cluster).outrunISRChange},
 	{"lag", 3, (*cluster).lag},
 	{"fence", 2, func(c *cluster, h *host, _ uint32) { c.fence(h) }},
 	{"register", 1, func(c *cluster, h *host, _ uint32) { c.start(h) }},
@@ -216,6 +217,48 @@ func (c *cluster) depose(_ *host, arg uint32) {
 	for i, h := range c.hosts {
 		if arg>>(1+2*i)%4 > 0 {
 			c.apply(h, len(c.records))
+		}
+	}
+}
+
+// outrunISRChange has h leave the ISR and ask to return. The leader's request for that is delayed, and the cluster moves on
+// in some of the ways that make it outdated. It may then arrive.
+func (c *cluster) outrunISRChange(h *host, arg uint32) {
+	c.fence(h)
+	c.unfence(h)
+	c.publish()
+	leader := c.leaderNear(h)
+	if h.process == nil || leader == nil {
+		return
+	}
+	// Each part is a step of its own, after which a process may have ended.
+	parts := []func(){
+		func() { c.round(h.process, h.process.fetchLoop()) },
+		func() { c.hop(leader, changingISR) },
+		func() { c.lose(leader, changingISR) },
+		func() { c.fence(h) },
+		func() { c.round(leader, changingISR) },
+		func() { c.produce(h, 0) },
+		func() {
+			for _, other := range c.hosts {
+				if other != h {
+					c.catchUp(other)
+				}
+			}
+		},
+		func() { c.unfence(h) },
+		func() {
+			if n := len(c.delayed); n > 0 {
+				c.deliver(c.delayed[n-1])
+			}
+		},
+	}
+	for i, part := range parts {
+		if c.afterStep(); h.process == nil || leader.ended {
+			return
+		}
+		if skip := arg>>(3*i)%8 == 0; !skip {
+			part()
 		}
 	}
 }
