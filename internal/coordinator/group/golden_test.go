@@ -169,7 +169,7 @@ func replayFile(t *testing.T, s *Shard, src []byte) {
 		}
 		for rd.Next() {
 			r := rd.Record()
-			e := Entry{Record: Record{r.Key, r.Value}, Offset: int64(r.Offset)}
+			e := Entry{Record: Record{Key: r.Key, Value: r.Value}, Offset: int64(r.Offset)}
 			if b.IsControl() {
 				typ, err := record.ParseControlKey(r.Key)
 				if err != nil {
@@ -179,7 +179,7 @@ func replayFile(t *testing.T, s *Shard, src []byte) {
 				continue
 			}
 			if b.IsTransactional() {
-				e.Producer = &Producer{b.ProducerID(), b.ProducerEpoch()}
+				e.Producer = &Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
 			}
 			if err := s.Replay(&e); err != nil {
 				t.Fatal(err)
