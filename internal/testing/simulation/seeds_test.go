@@ -98,6 +98,9 @@ func runSchedule(c *cluster) {
 	if c.random.IntN(3) == 0 {
 		s.replaceDisk()
 	}
+	for _, h := range c.hosts {
+		h.clockOffset.Store(0) // retention follows the wall clock, so a node that is behind would keep its segments
+	}
 	time.Sleep(time.Second)
 	stop()
 	check()
