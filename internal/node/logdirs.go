@@ -68,6 +68,7 @@ func (n *Node) openLogs(ctx context.Context) error {
 	n.logs, err = logdir.OpenManager(logdir.ManagerOptions{
 		FS: n.options.FS, Dirs: dirs, MetadataDir: metadataDir, Locks: locks, NodeID: n.id, ClusterID: n.clusterID, MetadataRequired: !n.replicatesMetadata(),
 		RemotePartitions:          len(n.endpoints(true)) > 0,
+		MetadataIsCopy:            n.replicatesMetadata() && !n.isController(),
 		RecoveryThreads:           n.cfg.Logs.RecoveryThreads,
 		FlushCheckpointMs:         n.cfg.Logs.FlushCheckpointMs,
 		LogStartCheckpointMs:      n.cfg.Logs.LogStartCheckpointMs,

@@ -75,6 +75,7 @@ func Inspect(ctx context.Context, properties map[string]string) (found Inspectio
 	n := &Node{options: Options{FS: vfs.OS()}, log: slog.New(slog.DiscardHandler)}
 	n.configure(properties)
 	o := logdir.ManagerOptions{FS: n.options.FS, Log: n.log, NodeID: -1, MetadataRequired: !n.replicatesMetadata(), RemotePartitions: n.isController()}
+	o.MetadataIsCopy = n.replicatesMetadata() && !n.isController()
 	if o.Dirs, o.MetadataDir, err = n.directories(); err != nil {
 		return found, err
 	}

@@ -21,7 +21,7 @@ import (
 // completely:
 //
 //	clean shutdown    any byte that is not part of a valid batch
-//	unclean shutdown  an invalid batch with valid ones after it, if there are partitions
+//	unclean shutdown  an invalid batch with valid ones after it, on a controller, if there are partitions
 //	partitions exist  no metadata log, or an empty one without a snapshot
 //
 // An invalid batch without valid ones after it is the torn end of the last append. Without partitions, the damage may be
@@ -43,6 +43,7 @@ type MetadataCheck struct {
 	Clean            bool   // the last shutdown was clean
 	Required         bool   // partitions without a metadata log are an error
 	RemotePartitions bool   // other nodes may have partitions that depend on this log
+	Copy             bool   // this node is no controller, so it fetches again whatever recovery cuts off
 	SomePartition    string // the directory of any other partition; "" if there is none
 }
 
@@ -122,7 +123,7 @@ func (m MetadataCheck) checkMetadataSegment(dir string, base Offset, last bool) 
 	}
 	why := "the directory was stopped cleanly"
 	if !m.Clean {
-		if m.SomePartition == "" && !m.RemotePartitions {
+		if m.Copy || m.SomePartition == "" && !m.RemotePartitions {
 			return size, next, nil
 		}
 		switch whole, err := wholeBatchAfter(f, valid, size, next); {
@@ -137,7 +138,7 @@ func (m MetadataCheck) checkMetadataSegment(dir string, base Offset, last bool) 
 		}
 	}
 	corrupt := &CorruptError{logfile.MetadataPartition, name, valid, next - 1, fault}
-	return 0, 0, fmt.Errorf("%w; this is not a torn write, because %s. %s", corrupt, why, damageAdvice)
+	return 0, 0, fmt.Errorf("%w; this is not a torn last write, because %s. %s", corrupt, why, damageAdvice)
 }
 
 // wholeBatchAfter searches beyond the damage at pos for a valid batch that begins at or above offset minOffset. It returns

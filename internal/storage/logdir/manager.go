@@ -39,6 +39,8 @@ type ManagerOptions struct {
 	// RemotePartitions means that other nodes may depend on the metadata log, so damage to it is refused even without
 	// partitions here.
 	RemotePartitions bool
+	// MetadataIsCopy means that this node is no controller. After a crash, its metadata log is cut at any damage.
+	MetadataIsCopy bool
 	// Locks is the result of LockDirs, or nil. The Manager takes over the locks of its directories.
 	Locks     *DirLocks
 	NodeID    int32
@@ -276,7 +278,7 @@ func (m *Manager) checkDirs() (err error) {
 	check := storage.MetadataCheck{
 		FS: m.o.FS, Dir: path.Join(m.metadataDir.path, logfile.MetadataPartition.String()),
 		Clean: m.metadataDir.clean, Required: m.o.MetadataRequired, SomePartition: m.firstPartition(),
-		RemotePartitions: m.o.RemotePartitions,
+		RemotePartitions: m.o.RemotePartitions, Copy: m.o.MetadataIsCopy,
 	}
 	if err := check.Run(); err != nil {
 		if m.metadataDir.leftByZooKeeper() {

@@ -144,7 +144,8 @@ func (c *cluster) boot(ids ...int32) {
 		if h.started != nil {
 			continue
 		}
-		if h.powerOn != nil {
+		afterPowerCut := h.powerOn != nil
+		if afterPowerCut {
 			h.powerOn()
 			h.powerOn = nil
 		}
@@ -157,6 +158,13 @@ func (c *cluster) boot(ids ...int32) {
 		go func(started chan error) {
 			c.useClockOf(h)
 			n, err := node.Start(ctx, o)
+			// A controller cannot tell a hole that the power cut left from corruption. The operator does what its error says.
+			if afterPowerCut && id <= c.voters && err != nil && strings.Contains(err.Error(), "a valid batch follows") {
+				c.log.Info("SIMULATION: move the metadata log away", "node", id, "error", err)
+				if err = o.FS.RemoveAll("data/" + storage.MetadataPartition.String()); err == nil {
+					n, err = node.Start(ctx, o)
+				}
+			}
 			h.node.Store(n)
 			started <- err
 			close(started)

@@ -161,3 +161,19 @@ func TestLastLeaderThatLostFlushedRecordsErasesNoReplica(t *testing.T) {
 		})
 	}
 }
+
+// A power cut can keep a later batch of a shared fsync and lose an earlier one. A broker's metadata log is only a copy.
+func TestBrokerStartsWithAHoleInItsMetadataLog(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launch(4)
+		c.must(c.create("t", []int32{4, 1}))
+		c.heal()
+		c.must(errorOf(c.produce(c.leader("t"), "t", plain, "x")))
+		c.kill(4)
+		c.damage(4, "__cluster_metadata-0", ".log", flipBit)
+		c.heal()
+		if log := c.converged("t"); len(log) != 1 {
+			c.t.Fatalf("the log is %v", log)
+		}
+	})
+}
