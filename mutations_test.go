@@ -27,7 +27,7 @@ var historyMutations = []mutation{
 	{"a follower joins the ISR only when it has caught up", "replica/isr.go", "f.LogEnd >= max(p.HighWatermark(), s.epochStart) &&", ""},
 	{"followers truncate by leader epoch", "replica/follower.go", "at.lastEpoch = s.log.EpochAt(at.end - 1)", ""},
 	{"a follower truncates to its own end of the epoch", "replica/follower.go", "offset = min(offset, end)", ""},
-	{"a follower restarts below the leader's start", "replica/follower.go", "if overlaps(batches, end) {", "if false {"},
+	{"a follower restarts below the leader's start", "replica/follower.go", "if Offset(r.LogStartOffset) >= asked.end &&", "if false &&"},
 	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
 	{"a leader notices an epoch that it lacks", "api/fetchread.go", "int32(epoch) < ask.lastEpoch ||", ""},
 	{"a truncation rewinds the producer state", "storage/truncate.go", "ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff())", "0, error(nil)"},
