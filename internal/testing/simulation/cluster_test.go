@@ -70,18 +70,23 @@ func simulate(t *testing.T, seed uint64, test func(*cluster)) {
 	})
 	defer watchdog.Stop()
 	cryptotest.SetGlobalRandom(t, seed) // ids, and raft's election timeouts
+	skipped := false
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0)), net: newNetwork(seed), hosts: map[int32]*host{}, voters: 3, remote: vfs.NewMem(), log: slog.New(slog.NewTextHandler(&log, nil))}
 		c.dialer = &peer.Dialer{Dial: c.net.dialer(clientHost)}
 		defer func() {
 			c.kill(c.ids()...)
+			skipped = t.Skipped()
 			if t.Failed() {
 				t.Log(log.String())
 			}
 		}()
 		test(c)
 	})
+	if skipped {
+		t.SkipNow() // synctest reports a skip inside its bubble as a pass
+	}
 }
 
 // add formats a node: a combined one if its id is among the voters, else a broker. Settings are KEY=VALUE.
