@@ -60,6 +60,7 @@ func commands() []entry {
 		{"container", "run a node from KAFKA_* variables in the container image, or check its health", serve.Container},
 		{"completion", "print a completion script for bash, zsh or fish", quireCompletion},
 		{"classic", "read, write, check and import logs of Kafka 0.7", classic.Run},
+		{"topic", "list, create, describe, configure and delete topics", topic},
 		{"group", "reset the offsets of a running group; show group lag and events", groups.Group},
 		{"kafka-acls", "list, add and remove ACLs", acls.Run},
 		{"kafka-broker-api-versions", "list the API versions of each broker", cluster.BrokerAPIVersions},
@@ -98,6 +99,13 @@ func commands() []entry {
 		{"kafka-verifiable-producer", "produce numbers and print each result as JSON", verifiable.Producer},
 		{"kafka-verifiable-share-consumer", "consume in a share group and print events as JSON", verifiable.ShareConsumer},
 	}
+}
+
+// topic is `quire topic`, whose subcommands come from several packages.
+func topic(env command.Env, args []string) int {
+	return command.Dispatch(env, "quire topic", []command.Subcommand{
+		{Name: "list", Summary: "list topics", Run: topics.List},
+	}, args)
 }
 
 const toolPrefix = "kafka-"

@@ -4,4 +4,5 @@
 //	I1  config providers are resolved before a connection is configured
 //	I2  errors carry the exception that Java's client would throw, and never a password
 //	I3  a Producer or Consumer continues when its topic is deleted and recreated
+//	I4  the properties of a profile are used only with the addresses that it was saved with
 package client

@@ -85,7 +85,7 @@ func (c *Parser) UsageError(format string, a ...any) int {
 
 // Fail tells why there is no answer, and returns the exit code.
 func (c *Parser) Fail(err error) int {
-	fmt.Fprintf(c.Env.Stderr, "%s: %s\n", c.name, PlainText(err))
+	fmt.Fprintf(c.Env.Stderr, "%s: %s\n", c.name, PrintableExcept(PlainText(err), "\n\t"))
 	return ExitFailure
 }
 

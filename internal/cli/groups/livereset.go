@@ -3,7 +3,6 @@ package groups
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -212,7 +211,7 @@ func (r *liveReset) show(g *consumerGroup, commits []committed, rows []client.Pa
 		}
 		table = append(table, line)
 	}
-	printTable(r.env.Stdout, table)
+	command.WriteTable(r.env.Stdout, table[0], table[1:])
 	protocol := "classic"
 	if g.epoch != nil {
 		protocol = "consumer"
@@ -229,23 +228,6 @@ func (r *liveReset) show(g *consumerGroup, commits []committed, rows []client.Pa
 			break
 		}
 		fmt.Fprintf(r.env.Stdout, "  %s  %s  %s\n", m.id, m.clientID, m.host)
-	}
-}
-
-// printTable prints rows in columns that are as wide as they must be.
-func printTable(w io.Writer, rows [][]string) {
-	width := make([]int, len(rows[0]))
-	for _, row := range rows {
-		for i, cell := range row {
-			width[i] = max(width[i], len(cell))
-		}
-	}
-	for _, row := range rows {
-		var line strings.Builder
-		for i, cell := range row {
-			fmt.Fprintf(&line, "%-*s  ", width[i], cell)
-		}
-		fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
 	}
 }
 

@@ -115,7 +115,7 @@ func groupLag(env command.Env, args []string) int {
 			table = append(table, []string{p.Group, p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.Committed, 10),
 				strconv.FormatInt(p.LogStartOffset, 10), strconv.FormatInt(p.LastStableOffset, 10), lag, behind.String()})
 		}
-		printTable(c.Env.Stdout, table)
+		command.WriteTable(c.Env.Stdout, table[0], table[1:])
 		return len(answer.Partitions), nil
 	})
 }

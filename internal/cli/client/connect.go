@@ -1,0 +1,164 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/javacompat"
+)
+
+const (
+	// connectTimeout bounds the first answer of a cluster, unless request.timeout.ms is set.
+	connectTimeout = 5 * time.Second
+	// startGrace is how long a refused connection is tried again: a script may just have started the node.
+	startGrace = 2 * time.Second
+)
+
+// Admin connects to the cluster and logs in. If that fails, the error says within seconds which address was tried, where it
+// came from and how to change it. The client logs nothing; Plain words the errors of its calls.
+func (c *Connection) Admin(env command.Env) (*Admin, error) {
+	t, err := c.target()
+	if err != nil {
+		return nil, err
+	}
+	props := Properties{"default.api.timeout.ms": "30000", "request.timeout.ms": "25000"}
+	maps.Copy(props, t.props)
+	env.Stderr = io.Discard
+	a, err := NewAdmin(env, props, "quire")
+	if err != nil {
+		return nil, t.unreachable(javacompat.AsException(err))
+	}
+	timeout := connectTimeout
+	if t.props.Has("request.timeout.ms") {
+		timeout = a.reqTimeout
+	}
+	if err := t.probe(a.Client, timeout); err != nil {
+		a.Close()
+		return nil, err
+	}
+	return a, nil
+}
+
+// probe checks that a bootstrap server answers, and one of the brokers that it names.
+func (t target) probe(cl *kgo.Client, timeout time.Duration) error {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	meta, err := firstAnswer(cl.SeedBrokers(), *req, timeout)
+	for began := time.Now(); errors.Is(err, syscall.ECONNREFUSED) && time.Since(began) < startGrace; {
+		time.Sleep(DialBackoffMin)
+		meta, err = firstAnswer(cl.SeedBrokers(), *req, timeout)
+	}
+	if refused := loginFailure(cl, err); refused != nil {
+		err = refused
+	}
+	if err != nil {
+		return t.unreachable(err)
+	}
+	var brokers []*kgo.Broker
+	var advertised []string
+	for _, b := range meta.Brokers {
+		brokers = append(brokers, cl.Broker(int(b.NodeID)))
+		advertised = append(advertised, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+	}
+	shown := min(len(brokers), probedMax)
+	if _, err := firstAnswer(brokers, *req, timeout); err != nil {
+		return fmt.Errorf("%s answers, but its brokers advertise %s, which cannot be reached from here: %s\nUse another listener, or correct advertised.listeners",
+			t.props[bootstrapKey], strings.Join(advertised[:shown], ", "), dialCause(err))
+	}
+	return nil
+}
+
+// probedMax bounds the brokers that are asked at a time.
+const probedMax = 3
+
+// firstAnswer asks some brokers at a time, so that one that is down costs no wait. It returns the first answer, or else the
+// most telling error.
+func firstAnswer(brokers []*kgo.Broker, req kmsg.MetadataRequest, timeout time.Duration) (*kmsg.MetadataResponse, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	type answer struct {
+		resp *kmsg.MetadataResponse
+		err  error
+	}
+	answers, turns := make(chan answer, len(brokers)), make(chan struct{}, probedMax)
+	for _, b := range brokers {
+		go func(req kmsg.MetadataRequest) {
+			turns <- struct{}{}
+			resp, err := req.RequestWith(ctx, b)
+			answers <- answer{resp, err}
+			<-turns
+		}(req)
+	}
+	var failure error
+	for range brokers {
+		select {
+		case a := <-answers:
+			if a.err == nil {
+				return a.resp, nil
+			}
+			if _, dialed := errors.AsType[*net.OpError](a.err); failure == nil || !dialed && ctx.Err() == nil {
+				failure = a.err
+			}
+		case <-ctx.Done():
+			return nil, fmt.Errorf("no answer within %s", command.FormatDuration(timeout))
+		}
+	}
+	return nil, failure
+}
+
+// unreachable is the error of a cluster that cannot be used.
+func (t target) unreachable(cause error) error {
+	origin, advice := "the default", "Start a node there, or name the cluster with --bootstrap-server, "+serverVariable+" or quire profile save"
+	if t.origin != "" {
+		origin, advice = "from "+t.origin, "Check that a broker listens there, or name another with --bootstrap-server or --profile"
+	}
+	_, closed := errors.AsType[*kgo.ErrFirstReadEOF](cause)
+	if closed || isHandshakeFailure(cause) || errors.Is(cause, io.EOF) {
+		advice = "Give the settings for TLS and the login with --command-config FILE, or save them with quire profile save"
+		if t.skipped != "" {
+			advice += ". Profile " + t.skipped + " was not used, because it is for other addresses"
+		}
+	}
+	return fmt.Errorf("cannot connect to %s (%s): %s\n%s", t.props[bootstrapKey], origin, dialCause(cause), advice)
+}
+
+// dialCause is why a connection failed, without the address.
+func dialCause(err error) string {
+	_, closed := errors.AsType[*kgo.ErrFirstReadEOF](err)
+	errno, failed := errors.AsType[syscall.Errno](err)
+	_, dialed := errors.AsType[*net.OpError](err)
+	switch {
+	case isHandshakeFailure(err):
+	case closed || errors.Is(err, io.EOF):
+		return "the server closed the connection; it may need a login, or is not a broker"
+	case dialed && failed:
+		return errno.Error()
+	}
+	return strings.NewReplacer("Failed to create new KafkaAdminClient: ", "",
+		"No resolvable bootstrap urls given in bootstrap.servers", "the host name is unknown").Replace(Plain(err).Error())
+}
+
+// Run connects, does the work of a command, reports its error, and returns the exit code.
+func (c *Connection) Run(p *command.Parser, work func(*Admin) error) int {
+	a, err := c.Admin(p.Env)
+	if err == nil {
+		defer a.Close()
+		err = work(a)
+	}
+	if err != nil {
+		return p.Fail(Plain(err))
+	}
+	return command.ExitOK
+}

@@ -1,0 +1,45 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// answerMax bounds a line that answers a question.
+const answerMax = 4096
+
+// Confirm returns nil if the command may go on: yes (the flag --yes) is set, or the person at the terminal agrees.
+// question is a whole sentence, such as "Delete topic orders?".
+func Confirm(env Env, question string, yes bool) error {
+	if yes {
+		return nil
+	}
+	question = PrintableExcept(question, "\n")
+	if !env.Terminal {
+		return fmt.Errorf("%s There is no terminal to ask on: add --yes to confirm", question)
+	}
+	fmt.Fprintf(env.Stderr, "%s [y/N] ", question)
+	answer, err := readAnswer(env.Stdin)
+	if err != nil {
+		return fmt.Errorf("cannot read the answer: %w", err)
+	}
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+		return errors.New("cancelled; nothing was changed")
+	}
+	return nil
+}
+
+// readAnswer reads a line byte by byte, so that it leaves the answer to a later question unread.
+func readAnswer(r io.Reader) (string, error) {
+	var line []byte
+	for b := make([]byte, 1); len(line) < answerMax; line = append(line, b[0]) {
+		if _, err := io.ReadFull(r, b); errors.Is(err, io.EOF) || err == nil && b[0] == '\n' {
+			break
+		} else if err != nil {
+			return "", err
+		}
+	}
+	return string(line), nil
+}

@@ -1,0 +1,62 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// WriteTable writes the table of one of quire's own commands: columns aligned with spaces, cells as Printable has them.
+// head may be nil. The command table reports a failed write to standard output.
+func WriteTable(w io.Writer, head []string, rows [][]string) {
+	if head != nil {
+		rows = append([][]string{head}, rows...)
+	}
+	var widths []int
+	for _, row := range rows {
+		for i, cell := range row {
+			if i == len(widths) {
+				widths = append(widths, 0)
+			}
+			widths[i] = max(widths[i], utf8.RuneCountInString(Printable(cell)))
+		}
+	}
+	for _, row := range rows {
+		var line strings.Builder
+		for i, cell := range row {
+			Pad(&line, Printable(cell), widths[i]+2)
+		}
+		fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
+	}
+}
+
+// WriteJSON writes a value as indented JSON.
+func WriteJSON(w io.Writer, v any) error {
+	e := json.NewEncoder(w)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	return e.Encode(v)
+}
+
+// Printable escapes what a terminal would act on or cannot show: control characters, marks that turn the direction of
+// text, and bytes that are not UTF-8.
+func Printable(text string) string { return PrintableExcept(text, "") }
+
+// PrintableExcept is Printable, but leaves the characters of keep as they are.
+func PrintableExcept(text, keep string) string {
+	var out strings.Builder
+	for text != "" {
+		r, size := utf8.DecodeRuneInString(text)
+		char := text[:size]
+		if (r == utf8.RuneError && size == 1 || unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) && !strings.Contains(keep, char) {
+			char = strings.Trim(strconv.QuoteToASCII(char), `"`)
+		}
+		out.WriteString(char)
+		text = text[size:]
+	}
+	return out.String()
+}

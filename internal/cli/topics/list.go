@@ -1,0 +1,61 @@
+package topics
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+const listAbout = `Example:
+  quire topic list
+
+Usage: quire topic list [--internal]
+
+Lists the topics that you may describe.
+`
+
+// List is `quire topic list`.
+func List(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire topic list", listAbout)
+	conn := client.ConnectionFlags(c.Flags)
+	internal := c.Flags.Bool("internal", false, "include internal topics")
+	asJSON := c.Flags.Bool("json", false, "print JSON")
+	words, ok, code := c.Parse(args)
+	if !ok {
+		return code
+	}
+	if len(words) > 0 {
+		return c.UsageError("unexpected argument %q", words[0])
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		meta, err := a.Metadata("listTopics", nil)
+		if err != nil {
+			return err
+		}
+		type listed struct {
+			Name       string `json:"name"`
+			Partitions int    `json:"partitions"`
+			Replicas   int    `json:"replicationFactor"`
+			Internal   bool   `json:"internal"`
+		}
+		all := []listed{}
+		for _, t := range meta.Topics {
+			if t.Topic != nil && len(t.Partitions) > 0 && (*internal || !t.IsInternal) {
+				all = append(all, listed{*t.Topic, len(t.Partitions), len(t.Partitions[0].Replicas), t.IsInternal})
+			}
+		}
+		slices.SortFunc(all, func(a, b listed) int { return cmp.Compare(a.Name, b.Name) })
+		if *asJSON {
+			return command.WriteJSON(env.Stdout, all)
+		}
+		var rows [][]string
+		for _, t := range all {
+			rows = append(rows, []string{t.Name, strconv.Itoa(t.Partitions), strconv.Itoa(t.Replicas)})
+		}
+		command.WriteTable(env.Stdout, []string{"TOPIC", "PARTITIONS", "REPLICAS"}, rows)
+		return nil
+	})
+}
