@@ -61,7 +61,7 @@ var brokerLog = []Option{
 	{Key: "log.dirs", Type: List, NoDefault: true, Whole: notEmptyList,
 		Doc: "Directories that hold the logs, separated by commas; overrides log.dir. Quire uses ./data when neither is set."},
 	{Key: "log.dirs.lost", Type: List, NoDefault: true, Own: true,
-		Doc: "Ids of log directories that are permanently lost, separated by commas. Their partitions are recreated empty. Without this setting, a partition whose directory is missing from log.dirs stays offline, and the log names the id."},
+		Doc: "Ids of log directories that are permanently lost, separated by commas. Their partitions are recreated empty. Without this setting, a partition whose directory is missing from log.dirs stays offline, and the log names the id. A node whose directories are all empty takes over its former replicas and vote only if this names its former directories."},
 	{Key: "log.flush.interval.messages", Type: Long, Default: "9223372036854775807", Check: atLeast(1), Mode: ClusterWide,
 		Doc: "Records after which a log is fsynced before the append is acknowledged."},
 	{Key: "log.flush.interval.ms", Type: Long, NoDefault: true, Mode: ClusterWide,

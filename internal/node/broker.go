@@ -21,21 +21,8 @@ import (
 // registerBroker returns when this node's metadata includes the registration. Only then is it recent
 // enough to say which partition directories are strays.
 func (n *Node) registerBroker(ctx context.Context) (err error) {
-	r := kmsg.BrokerRegistrationRequest{
-		BrokerID: n.id, ClusterID: n.clusterID, IncarnationID: n.incarnation,
-		LogDirs: n.usableDirectories(), PreviousBrokerEpoch: n.logs.PreviousBrokerEpoch(),
-	}
-	for _, e := range n.endpoints(false) {
-		r.Listeners = append(r.Listeners, kmsg.BrokerRegistrationRequestListener{Name: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol})
-	}
-	features := metadata.SupportedFeatures()
-	if n.fileLayers().Clustered() {
-		features = append(features, metadata.PingFeature)
-	}
-	for _, f := range features {
-		r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
-	}
-	r.Rack = n.cfg.Broker.Rack
+	r := n.registration(n.id, n.clusterID, n.usableDirectories())
+	r.PreviousBrokerEpoch = n.logs.PreviousBrokerEpoch()
 	n.broker, err = lifecycle.Register(ctx, lifecycle.Options{
 		Registration: r, Controller: n.toController, Quorum: n.quorum.Status(), Published: n.published,
 		Pings:     liveness.PingerOptions{Dialer: &n.controllerDialer, BrokerID: n.id, Incarnation: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(), Disk: &n.dataDisks},
@@ -50,6 +37,23 @@ func (n *Node) registerBroker(ctx context.Context) (err error) {
 		return b != nil && b.IncarnationID == n.incarnation
 	})
 	return err
+}
+
+// registration describes this process as a broker.
+func (n *Node) registration(id int32, clusterID string, dirs [][16]byte) kmsg.BrokerRegistrationRequest {
+	r := kmsg.BrokerRegistrationRequest{BrokerID: id, ClusterID: clusterID, IncarnationID: n.incarnation, LogDirs: dirs, PreviousBrokerEpoch: -1}
+	for _, e := range n.endpoints(false) {
+		r.Listeners = append(r.Listeners, kmsg.BrokerRegistrationRequestListener{Name: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol})
+	}
+	features := metadata.SupportedFeatures()
+	if n.fileLayers().Clustered() {
+		features = append(features, metadata.PingFeature)
+	}
+	for _, f := range features {
+		r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
+	}
+	r.Rack = n.cfg.Broker.Rack
+	return r
 }
 
 // loadReplicas opens the logs of the partitions that img gives this broker. A node that is only a controller gets an empty manager.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,16 +25,28 @@ func (e *OtherClusterError) Error() string {
 	return fmt.Sprintf("%s holds the data of cluster %s, but this node belongs to cluster %s", e.Dir, e.Stored, e.Configured)
 }
 
-// format gives the data directories a meta.properties for a new cluster, when none has one. When some have, the others must, as in Kafka,
-// unless no node has run yet: then a first start was interrupted, and goes on.
-// nodeID < 0: not configured; the directories' own, else 1. It returns what the directories agree on.
-func (n *Node) format(fsys vfs.FS, dirs []string, nodeID int32) (logdir.Meta, error) {
+// errNoClusterID is what planFormat says of the empty directories of a node that is one of several.
+var errNoClusterID = errors.New("it is not formatted, and a node of a cluster does not choose a cluster id by itself: " +
+	"mount the right volume, or run `quire kafka-storage format --cluster-id ID --config FILE` with the id that all nodes share")
+
+// format gives the data directories a meta.properties when none has one: for the cluster that the node joins, or else for a new one.
+// When some have, the others must, as in Kafka, unless no node has run yet: then a first start was interrupted, and goes on.
+// nodeID < 0: not configured; the directories' own, else a free one, else 1. It returns what the directories agree on.
+func (n *Node) format(ctx context.Context, fsys vfs.FS, dirs []string, nodeID int32, joining *newcomer) (logdir.Meta, error) {
 	meta, bare, err := n.planFormat(fsys, dirs, nodeID)
+	ids := map[string]kmeta.UUID{}
+	for _, dir := range bare {
+		ids[dir] = kmeta.RandomUUID()
+	}
+	if joining != nil && errors.Is(err, errNoClusterID) {
+		meta, err = joining.identity(ctx, ids)
+	}
 	if err != nil {
 		return meta, err
 	}
 	for _, dir := range bare {
-		if err := Format(fsys, dir, meta.ClusterID, meta.NodeID); errors.Is(err, fs.ErrExist) {
+		own := logdir.Meta{ClusterID: meta.ClusterID, NodeID: meta.NodeID, DirectoryID: storage.TopicID(ids[dir])}
+		if err := FormatAs(fsys, dir, own); errors.Is(err, fs.ErrExist) {
 			return meta, fmt.Errorf("%s: formatting: %w, but it is not a directory: a file, or a symbolic link to nothing, is in its place", dir, err)
 		} else if err != nil {
 			return meta, fmt.Errorf("%s: formatting: %w", dir, err)
@@ -43,7 +56,7 @@ func (n *Node) format(fsys vfs.FS, dirs []string, nodeID int32) (logdir.Meta, er
 	return meta, nil
 }
 
-// planFormat makes the checks of format, and returns the directories to format. It writes nothing.
+// planFormat makes the checks of format, and returns the directories to format, also with errNoClusterID. It writes nothing.
 func (n *Node) planFormat(fsys vfs.FS, dirs []string, nodeID int32) (logdir.Meta, []string, error) {
 	var meta logdir.Meta
 	var bare []string
@@ -77,9 +90,14 @@ func (n *Node) planFormat(fsys vfs.FS, dirs []string, nodeID int32) (logdir.Meta
 			return meta, nil, err
 		}
 	}
-	if !found && len(bare) > 0 && n.options.ClusterID == "" && n.fileLayers().Clustered() {
-		return meta, nil, &logdir.DirError{Dir: bare[0], Err: errors.New("it is not formatted, and a node of a cluster does not choose a cluster id by itself: " +
-			"mount the right volume, or run `quire kafka-storage format --cluster-id ID --config FILE` with the id that all nodes share")}
+	if l := n.fileLayers(); !found && len(bare) > 0 && n.options.ClusterID == "" {
+		if l.Clustered() {
+			return meta, bare, &logdir.DirError{Dir: bare[0], Err: errNoClusterID}
+		}
+		if others := l.BootstrapServers(); len(others) > 0 && len(l.Voters()) == 0 {
+			return meta, nil, fmt.Errorf("controller.quorum.bootstrap.servers names another node, %s, but this node has the controller role and no controller listener, "+
+				"so it would start a second cluster: add CONTROLLER://HOST:PORT to listeners, or set process.roles=broker; for a single node, remove that setting", others[0])
+		}
 	}
 	if found && len(bare) > 0 && begun(fsys, dirs) {
 		// It may be a disk that is not mounted: formatted, it would hide what it holds.
@@ -150,10 +168,15 @@ func (n *Node) readBootstrap(dir string) ([]kmeta.Record, error) {
 
 // Format formats a directory as kafka-storage format does by default, with more bootstrap records.
 func Format(fsys vfs.FS, dir, clusterID string, nodeID int32, more ...kmeta.Record) error {
+	return FormatAs(fsys, dir, logdir.Meta{ClusterID: clusterID, NodeID: nodeID, DirectoryID: storage.TopicID(kmeta.RandomUUID())}, more...)
+}
+
+// FormatAs is Format with a given directory id.
+func FormatAs(fsys vfs.FS, dir string, meta logdir.Meta, more ...kmeta.Record) error {
 	bootstrap := metadata.Snapshot{Records: append(metadata.BootstrapRecords(), more...)}
 	data, err := bootstrap.AppendTo(nil, time.Now().UnixMilli())
 	if err != nil {
 		return err
 	}
-	return logdir.Format(fsys, dir, logdir.Meta{ClusterID: clusterID, NodeID: nodeID, DirectoryID: storage.TopicID(kmeta.RandomUUID())}, data)
+	return logdir.Format(fsys, dir, meta, data)
 }

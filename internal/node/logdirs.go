@@ -42,7 +42,11 @@ func (n *Node) openLogs(ctx context.Context) error {
 	if id := n.cfg.NodeID; id != nil {
 		nodeID = *id
 	}
-	if err := n.checkMissingDirs(n.options.FS, all, nodeID); err != nil {
+	joining, err := n.findCluster(ctx, all, nodeID)
+	if err == nil && joining == nil {
+		err = n.checkMissingDirs(n.options.FS, all, nodeID)
+	}
+	if err != nil {
 		return err
 	}
 	// Locked before anything is written: of two nodes that are started at once one alone may format.
@@ -51,7 +55,7 @@ func (n *Node) openLogs(ctx context.Context) error {
 		return err
 	}
 	defer locks.Close()
-	meta, err := n.format(n.options.FS, all, nodeID)
+	meta, err := n.format(ctx, n.options.FS, all, nodeID, joining)
 	if err != nil {
 		return err
 	}

@@ -30,11 +30,14 @@ import (
 const serveUsage = `Example:
   quire serve
   quire serve server.properties --override listeners=PLAINTEXT://127.0.0.1:19092
+  quire serve --join kafka1.example.com:9093
 
-Usage: quire serve [server.properties] [--override key=value]...
+Usage: quire serve [server.properties] [--join HOST:PORT,...] [--override key=value]...
 
 Runs a node. SIGTERM or Ctrl-C shuts it down cleanly; a second signal stops it immediately.
 The file is Kafka's server.properties. Without one, the node stores data in ./data and listens on 127.0.0.1:9092.
+With --join, a node with empty log directories becomes a part of the cluster of those controllers. Unless settings say otherwise,
+it takes a free node.id, and listens on ports 9092 and 9093 of every interface (of 127.0.0.1, if the controllers are there).
 
 `
 
@@ -220,6 +223,7 @@ func serveProperties(env command.Env, args []string) (*serverconfig.File, int) {
 	flags.SetOutput(env.Stderr)
 	flags.Usage = func() {}
 	overrides := flags.StringArray("override", nil, serverconfig.OverrideHelp)
+	join := flags.StringSlice("join", nil, "`HOST:PORT` of one or more controller listeners of the cluster to join")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
 			fmt.Fprint(env.Stdout, serveUsage, flags.FlagUsages())
@@ -241,7 +245,10 @@ func serveProperties(env command.Env, args []string) (*serverconfig.File, int) {
 		fmt.Fprintf(env.Stderr, "quire serve: %v\n", err)
 		return nil, 1
 	}
-	if err := file.Override(*overrides); err != nil {
+	if err = file.Override(*overrides); err == nil && flags.Changed("join") {
+		err = applyJoin(file.Values, *join)
+	}
+	if err != nil {
 		fmt.Fprintf(env.Stderr, "quire serve: %v\n", err)
 		return nil, 2
 	}

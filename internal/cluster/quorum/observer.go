@@ -265,34 +265,44 @@ func (o *observer) step(m *pb.Message, s *metalog.Snapshot) error {
 
 func (o *observer) fetchSnapshot(id metalog.SnapshotID) error {
 	q := o.q
-	var data bytes.Buffer
-	for size := int64(1); int64(data.Len()) < size; {
-		p := kmsg.NewFetchSnapshotRequestTopicPartition()
-		p.CurrentLeaderEpoch, p.Position, p.ReplicaDirectoryID = int32(o.leader.epoch), int64(data.Len()), q.o.DirectoryID
-		p.SnapshotID.EndOffset, p.SnapshotID.Epoch = int64(id.End), int32(id.Epoch)
-		req := kmsg.NewPtrFetchSnapshotRequest()
-		req.ClusterID, req.ReplicaID, req.MaxBytes = &q.o.ClusterID, q.o.NodeID, metalog.ReadBytes
-		req.Topics = []kmsg.FetchSnapshotRequestTopic{{Topic: metadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{p}}}
-		answer, err := o.request(req)
-		if err != nil {
-			return err
-		}
-		resp := answer.(*kmsg.FetchSnapshotResponse)
-		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return fmt.Errorf("FetchSnapshot of %s: error code %d", id.Name(), resp.ErrorCode)
-		}
-		r := &resp.Topics[0].Partitions[0]
-		if size = r.Size; r.ErrorCode != 0 || r.Position != p.Position || len(r.Bytes) == 0 || size > snapshotBytesMax {
-			return fmt.Errorf("FetchSnapshot of %s: error code %d, %d of %d bytes at position %d", id.Name(), r.ErrorCode, len(r.Bytes), size, r.Position)
-		}
-		data.Write(r.Bytes)
-	}
-	s, err := metalog.ParseSnapshot(id, data.Bytes())
+	from := kmsg.NewFetchSnapshotRequest()
+	from.ClusterID, from.ReplicaID = &q.o.ClusterID, q.o.NodeID
+	s, err := downloadSnapshot(id, from, o.leader.epoch, q.o.DirectoryID, o.request)
 	if err != nil {
-		return fmt.Errorf("snapshot %s of node %d: %w", id.Name(), o.leader.id, err)
+		return fmt.Errorf("node %d: %w", o.leader.id, err)
 	}
 	if id.End <= q.log.Committed() || id.Epoch < 0 || id.Epoch > o.leader.epoch {
 		return fmt.Errorf("snapshot %s of node %d does not continue this node's log", id.Name(), o.leader.id)
 	}
 	return o.step(&pb.Message{Type: pb.MsgSnap.Enum(), Term: new(uint64(o.leader.epoch)), Snapshot: q.raftSnapshot(id)}, s)
+}
+
+// downloadSnapshot reads a snapshot from the leader of epoch. req names the cluster and the replica that asks.
+func downloadSnapshot(id metalog.SnapshotID, req kmsg.FetchSnapshotRequest, epoch Epoch, directory [16]byte, send func(kmsg.Request) (kmsg.Response, error)) (*metalog.Snapshot, error) {
+	var data bytes.Buffer
+	for size := int64(1); int64(data.Len()) < size; {
+		p := kmsg.NewFetchSnapshotRequestTopicPartition()
+		p.CurrentLeaderEpoch, p.Position, p.ReplicaDirectoryID = int32(epoch), int64(data.Len()), directory
+		p.SnapshotID.EndOffset, p.SnapshotID.Epoch = int64(id.End), int32(id.Epoch)
+		req.MaxBytes = metalog.ReadBytes
+		req.Topics = []kmsg.FetchSnapshotRequestTopic{{Topic: metadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{p}}}
+		answer, err := send(&req)
+		if err != nil {
+			return nil, err
+		}
+		resp := answer.(*kmsg.FetchSnapshotResponse)
+		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return nil, fmt.Errorf("FetchSnapshot of %s: error code %d", id.Name(), resp.ErrorCode)
+		}
+		r := &resp.Topics[0].Partitions[0]
+		if size = r.Size; r.ErrorCode != 0 || r.Position != p.Position || len(r.Bytes) == 0 || size > snapshotBytesMax {
+			return nil, fmt.Errorf("FetchSnapshot of %s: error code %d, %d of %d bytes at position %d", id.Name(), r.ErrorCode, len(r.Bytes), size, r.Position)
+		}
+		data.Write(r.Bytes)
+	}
+	s, err := metalog.ParseSnapshot(id, data.Bytes())
+	if err != nil {
+		return nil, fmt.Errorf("snapshot %s: %w", id.Name(), err)
+	}
+	return s, nil
 }

@@ -1,0 +1,42 @@
+package metalog
+
+import "github.com/quire-log/quire/internal/metadata"
+
+// A Scan replays a metadata log that arrives from another node, and stores none of it.
+type Scan struct {
+	in    inspector
+	epoch Epoch
+}
+
+// NewScan starts at offset 0.
+func NewScan() *Scan {
+	return &Scan{in: inspector{dir: "the fetched metadata log", replayer: metadata.NewReplayer(metadata.Empty()), voters: &Voters{}}}
+}
+
+// Position is the next offset, and the epoch of the record before it.
+func (s *Scan) Position() (Offset, Epoch) { return s.in.end, s.epoch }
+
+// Install continues from a snapshot.
+func (s *Scan) Install(from *Snapshot) {
+	s.in.replayer, s.in.voters, s.in.end, s.epoch = metadata.NewReplayer(from.image), from.voters, from.ID.End, from.ID.Epoch
+}
+
+// Add replays those batches of a Fetch response that continue the log.
+func (s *Scan) Add(data []byte) error {
+	batches, err := Split(data)
+	if err != nil {
+		return err
+	}
+	for _, b := range batches {
+		if b.BaseOffset() == s.in.end {
+			s.epoch = b.LeaderEpoch()
+		}
+		if err := s.in.replay(b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Contents is what has been replayed.
+func (s *Scan) Contents() Contents { return Contents{s.in.replayer.Image(), s.in.voters} }
