@@ -113,7 +113,12 @@ func (c *cluster) noteMetadata(before *metadata.Image) {
 		return
 	}
 	for _, h := range c.hosts {
-		if len(h.batches) > 0 && h.end > leader.end && !h.damaged && !h.unseen && slices.Contains(now.Replicas, h.id) && slices.Contains(was.Replicas, h.id) {
+		end := h.end
+		// A truncation that failed half-way may have cut the log since it was last observed.
+		if part := h.process.partition(); part != nil && part.CheckReplica(-1) == nil {
+			end = min(end, part.Log().EndOffset())
+		}
+		if len(h.batches) > 0 && end > leader.end && !h.damaged && !h.unseen && slices.Contains(now.Replicas, h.id) && slices.Contains(was.Replicas, h.id) {
 			violated("replica I9: broker %d is elected with a log that lost records, and broker %d has more", leader.id, h.id)
 		}
 	}

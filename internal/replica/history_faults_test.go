@@ -31,6 +31,8 @@ func TestPastFaults(t *testing.T) {
 	flushing.flushes = true
 	threeMinOne := two
 	threeMinOne.replicas = 3
+	threeFlushing := threeMinOne
+	threeFlushing.flushes = true
 	withoutELR := two
 	withoutELR.elr = false
 	for name, c := range map[string]struct {
@@ -49,6 +51,8 @@ func TestPastFaults(t *testing.T) {
 			"cut log 3 553, catch up 3 599, cut power soon 3 292, depose 1 140"},
 		"a refused ISR change arrives again": {three, "fence 3 0, start 3 0, publish 1 0, fetch 3 0, isr hop 1 0, lose 1 0, fence 3 0, change isr 1 0, " +
 			"lag 2 1, produce 1 0, catch up 2 0, start 3 0, deliver late 1 0"},
+		"a failed truncation has cut the longer log": {threeFlushing, "produce 1 327611731, depose 2 2712655032, remove log 3 0, toggle io errors 1 0, " +
+			"settle 3 0, depose 2 2967501493, kill 1 0"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
