@@ -68,6 +68,7 @@ type indexFile struct {
 	mu        lock.Mutex
 	file      vfs.File // open while the segment is active and entries were written
 	dirty     bool     // the file on disk may be longer than its entries, or not synced
+	active    bool     // entries may have been added or cut since the last finish
 	pageHeads []byte
 	paged     int
 	tail      []byte
@@ -111,7 +112,7 @@ func (x *indexFile) create() error {
 	if err != nil {
 		return err
 	}
-	x.dirty = true
+	x.dirty, x.active = true, true
 	return errors.Join(f.Truncate(int64(x.max*x.entrySize)), f.Close())
 }
 
@@ -121,7 +122,7 @@ func (x *indexFile) add(e []byte) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.tail = append(x.tail, e...)
-	x.last, x.dirty = x.decode(e), true
+	x.last, x.dirty, x.active = x.decode(e), true, true
 	if len(x.tail) >= x.perPage()*x.entrySize {
 		_ = x.write() // finish writes the page again and reports the error
 	}
@@ -176,6 +177,7 @@ func (x *indexFile) finish(sync bool) error {
 		return err
 	}
 	err := x.file.Truncate(int64(x.count() * x.entrySize))
+	x.active = err != nil
 	if sync && err == nil && x.count() > 0 {
 		if err = x.file.Sync(); err == nil {
 			x.dirty = false
@@ -186,7 +188,7 @@ func (x *indexFile) finish(sync bool) error {
 	return err
 }
 
-// sync makes the finished file durable.
+// sync makes the finished file durable. If a truncation has made its segment active again, the next finish is still due.
 func (x *indexFile) sync() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -199,7 +201,7 @@ func (x *indexFile) sync() error {
 	}
 	err = errors.Join(f.Sync(), f.Close())
 	if err == nil {
-		x.dirty = false
+		x.dirty = x.active
 	}
 	return err
 }
@@ -291,7 +293,7 @@ func (x *indexFile) cut(n int) error {
 		x.tail, x.paged, x.pageHeads = tail, from, x.pageHeads[:pages*x.entrySize]
 	}
 	if n < x.written {
-		x.written, x.dirty = n, true
+		x.written, x.dirty, x.active = n, true, true
 	}
 	switch {
 	case len(x.tail) > 0:
@@ -411,7 +413,7 @@ func (x *indexFile) seal() error {
 	if err := x.file.Sync(); err != nil {
 		return err
 	}
-	x.dirty = false
+	x.dirty, x.active = false, false
 	return nil
 }
 

@@ -3,6 +3,7 @@ package index
 import (
 	"bytes"
 	"encoding/hex"
+	"errors"
 	"math"
 	"os"
 	"testing"
@@ -83,5 +84,37 @@ func TestIndexEntryBytes(t *testing.T) {
 	txn := appendTxnEntry(nil, AbortedTxn{4000, 120, 131, 132})
 	if got, want := hex.EncodeToString(txn), "0000"+"0000000000000fa0"+"0000000000000078"+"0000000000000083"+"0000000000000084"; got != want {
 		t.Errorf("txn entry = %s, want %s", got, want)
+	}
+}
+
+// The fsync that a roll started can reach a segment after a truncation has made it the active one again.
+func TestLateSyncLeavesTheFinishDue(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Set)
+		want   TimeEntry
+	}{
+		"cut":              {func(*Set) {}, TimeEntry{100, 1}},
+		"cut and appended": {func(x *Set) { x.Append(3, 200, TimeEntry{150, 3}) }, TimeEntry{150, 3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := logfile.NewDir(vfs.NewMem(), "")
+			x, err := Create(dir, 0, 1200)
+			if err != nil {
+				t.Fatal(err)
+			}
+			x.Append(1, 100, TimeEntry{100, 1})
+			x.Append(2, 200, TimeEntry{200, 2})
+			err = errors.Join(x.Finish(false), x.TruncateTo(2))
+			c.change(x)
+			if err := errors.Join(err, x.Sync(), x.Finish(true)); err != nil {
+				t.Fatal(err)
+			}
+			if x, err = Load(dir, 0, 300, 1200, 100); err != nil {
+				t.Fatal(err)
+			}
+			if got, _ := x.LastTime(); got != c.want {
+				t.Errorf("the stored time index ends with %v, want %v", got, c.want)
+			}
+		})
 	}
 }
