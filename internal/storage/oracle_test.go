@@ -27,29 +27,41 @@ var (
 func TestKafkaOracle(t *testing.T) {
 	kafka, failures := startKafkaLog(t), 0
 	for seed := *oracleSeed; seed < *oracleSeed+*oracleSequences && failures < 5; seed++ {
-		r := rand.New(rand.NewPCG(seed, 0))
-		var kinds []string // each seed has its own mix, so that rare combinations come up
-		for _, kind := range oracleKinds {
-			kinds = append(kinds, slices.Repeat([]string{kind}, r.IntN(4))...)
-		}
-		ops := []oracleOp{{"new", r.Uint64()}}
-		for range 10 + r.IntN(70) {
-			ops = append(ops, oracleOp{append(kinds, "produce")[r.IntN(len(kinds)+1)], r.Uint64()})
-		}
-		if kafka.difference(t, ops) == "" {
+		ops := oracleSequence(seed)
+		first := kafka.difference(t, ops)
+		if first == "" {
 			continue
 		}
+		failures++
+		if again := kafka.difference(t, ops); again != first {
+			t.Errorf("seed %d depends on timing. Its first run:\n%s\nIts second run:\n%s", seed, first, cmp.Or(again, "no difference"))
+			continue
+		}
+		shrunk := first
 		for before := 0; before != len(ops); {
 			before = len(ops)
 			for i := len(ops) - 1; i > 0; i-- {
-				if fewer := slices.Delete(slices.Clone(ops), i, i+1); kafka.difference(t, fewer) != "" {
-					ops = fewer
+				fewer := slices.Delete(slices.Clone(ops), i, i+1)
+				if report := kafka.difference(t, fewer); report != "" {
+					ops, shrunk = fewer, report
 				}
 			}
 		}
-		failures++
-		t.Errorf("replay with -oracle-seed %d -oracle-sequences 1. The shrunk sequence:\n%s", seed, kafka.difference(t, ops))
+		t.Errorf("replay with -oracle-seed %d -oracle-sequences 1. The shrunk sequence:\n%s", seed, shrunk)
 	}
+}
+
+func oracleSequence(seed uint64) []oracleOp {
+	r := rand.New(rand.NewPCG(seed, 0))
+	var kinds []string // each seed has its own mix, so that rare combinations come up
+	for _, kind := range oracleKinds {
+		kinds = append(kinds, slices.Repeat([]string{kind}, r.IntN(4))...)
+	}
+	ops := []oracleOp{{"new", r.Uint64()}}
+	for range 10 + r.IntN(70) {
+		ops = append(ops, oracleOp{append(kinds, "produce")[r.IntN(len(kinds)+1)], r.Uint64()})
+	}
+	return ops
 }
 
 // A kafkaLog is a JVM that runs testdata/LogOracle.java.
