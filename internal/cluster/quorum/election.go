@@ -66,6 +66,14 @@ func (q *Quorum) planCampaign(absent int32) {
 	})
 }
 
+// outranks reports whether the sender of a pre-vote request should be elected rather than this node: by its log, then by the
+// lower id. Two voters whose requests cross would grant both, and then each vote for itself. So the outranked one ignores the
+// grants that it gets. That lasts for one attempt, because the other may be unable to win. mu is held.
+func (q *Quorum) outranks(m *message) bool {
+	own, theirs := q.position(), logPosition{Epoch(m.raft.GetLogTerm()), Offset(m.raft.GetIndex())}
+	return Epoch(m.raft.GetTerm()) > q.election.LeaderEpoch && q.voters.has(m.from) && (own.before(theirs) || own == theirs && m.from.id < q.o.NodeID)
+}
+
 // transferLeadership asks the live voter with the longest log to take over. It reports whether there is one. mu is held.
 func (q *Quorum) transferLeadership(except int32) bool {
 	if !q.leads() {

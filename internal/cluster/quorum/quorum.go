@@ -103,6 +103,7 @@ type Quorum struct {
 	peers        map[int32]*peerState
 	rejoin       *rejoinState // nil: the log is complete (I6)
 	campaign     *time.Timer  // nil: no early election is planned
+	deferring    bool         // this node has given up its current pre-vote for another voter's
 	pushedAt     time.Time    // when the leader last sent a raft message
 	needSnapshot bool
 	fetchedFrom  leaderHint

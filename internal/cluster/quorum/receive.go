@@ -117,6 +117,13 @@ func (q *Quorum) step(p *peerState, m *message) error {
 		if !q.maySupport(logPosition{Epoch(r.GetLogTerm()), Offset(r.GetIndex())}) {
 			return nil
 		}
+		if r.GetType() == pb.MsgPreVote && q.outranks(m) {
+			q.deferring = true
+		}
+	case pb.MsgPreVoteResp:
+		if q.deferring && !r.GetReject() {
+			return nil
+		}
 	case pb.MsgVoteResp:
 		if !r.GetReject() {
 			p.granted = epoch

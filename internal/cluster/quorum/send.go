@@ -106,6 +106,7 @@ func (q *Quorum) sendRaft(r *pb.Message) {
 		q.send(to, &message{kind: kindNeedSnapshot})
 		return
 	case pb.MsgVote, pb.MsgPreVote:
+		q.deferring = false
 		if !q.maySupport(q.position()) {
 			return
 		}

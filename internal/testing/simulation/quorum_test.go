@@ -353,3 +353,22 @@ func TestBrokersLeaveAControllerWithAHungDisk(t *testing.T) {
 		})
 	}
 }
+
+// With long round trips, the two remaining voters often time out before either hears of the other.
+func TestNoSplitVoteOnASlowNetwork(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launch(3)
+		c.net.setRoundTrip(300 * time.Millisecond)
+		for range 12 {
+			c.heal()
+			time.Sleep(3 * time.Second)
+			id := c.controller()
+			before, thaw := c.node(id).Quorum().Epoch, c.net.freeze(id)
+			took := c.await("another voter leads", func() bool { return c.controller() > 0 && c.controller() != id })
+			if epoch := c.node(c.controller()).Quorum().Epoch; epoch != before+1 {
+				c.t.Errorf("LIVENESS: an election took %v, and from epoch %d to %d", took, before, epoch)
+			}
+			thaw()
+		}
+	})
+}
