@@ -114,7 +114,7 @@ func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 		s := p.state.Load()
 		want := directoryReport{meta: s.meta}
 		switch {
-		case s.gone:
+		case s.gone, s.stale: // keeps I10
 		case p.unusable(s, now):
 			if recorded || s.electable(p.nodeID) && (len(s.meta.ISR) > 1 || s.err == errShorter) {
 				want.directory = metadata.LostDirectory

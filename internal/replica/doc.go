@@ -11,4 +11,6 @@
 //	    while the ISR is smaller than min.insync.replicas
 //	I8  a follower applies a fetch response only in the leader epoch and at the offset that it asked for
 //	I9  a replica that lost its log, or flushed records of it, is not elected while another replica may have more
+//	I10 a replica never continues a compacted log from before its assignment; it empties that log only while
+//	    another replica leads, and while the controller cannot have it in the ISR or ELR
 package replica

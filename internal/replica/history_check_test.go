@@ -30,6 +30,7 @@ type hostModel struct {
 	erased           bool // its log, or committed records that it had flushed, were removed
 	restarted        bool // it has registered since it was erased
 	unseen           bool // it changed in the step that the power cut ended, so its log is known only after the next start
+	movedOff         bool // the controller has taken its replica away, and it still has records from before
 	cutAhead         bool // the power goes during one of its next disk operations
 
 	log           *storage.Log // batches is of this log, and these offsets
@@ -42,6 +43,13 @@ type hostModel struct {
 // erase notes that only these batches are left of a stopped broker's log.
 func (h *hostModel) erase(left []batch, end storage.Offset) {
 	h.erased, h.restarted, h.batches, h.end = true, false, left, end
+}
+
+// noteEmptied runs whenever a log may have been emptied or removed, before it can fetch again.
+func (h *host) noteEmptied() {
+	if part := h.process.partition(); part == nil || part.Log() != nil && part.Log().StartOffset() == part.Log().EndOffset() {
+		h.movedOff = false
+	}
 }
 
 type batch struct {
@@ -96,6 +104,16 @@ func (c *cluster) noteMetadata(before *metadata.Image) {
 	}
 	if len(now.Replicas) < len(was.Replicas) && len(now.ISR)+len(now.ELR) < c.minISR {
 		c.mayLose = true // as in Kafka, a reassignment may end with fewer complete replicas than min.insync.replicas
+	}
+	for _, h := range c.hosts {
+		switch assigned := slices.Contains(now.Replicas, h.id); {
+		case !assigned && slices.Contains(was.Replicas, h.id):
+			h.movedOff = c.compacted && len(h.batches) > 0
+		case h.movedOff && slices.Contains(now.ISR, h.id):
+			if h.movedOff = false; now.LeaderEpoch == was.LeaderEpoch && len(h.batches) > 0 {
+				violated("replica I10: broker %d joins the ISR with a compacted log of an earlier assignment", h.id)
+			}
+		}
 	}
 	defer func() {
 		for _, h := range c.hosts { // a new member has copied what its leader has
@@ -197,6 +215,7 @@ func (c *cluster) observe(h *host) {
 		h.led = nil
 		return
 	}
+	h.noteEmptied()
 	log, hw := part.Log(), part.HighWatermark()
 	h.unseen = false
 	if n := len(h.batches); log != h.log || log.StartOffset() != h.start || log.EndOffset() != h.end || n > 0 && h.batches[n-1].epoch != log.EpochAt(h.end-1) {

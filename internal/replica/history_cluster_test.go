@@ -158,6 +158,7 @@ func (c *cluster) mount(h *host, disk *vfs.Mem) {
 func (c *cluster) logConfig() storage.Config {
 	cfg := storage.DefaultConfig()
 	cfg.IndexInterval, cfg.FileDeleteDelayMs, cfg.RetentionMs = 100, 0, -1
+	cfg.Compact = c.compacted
 	if c.smallSegments {
 		cfg.SegmentBytes = 300
 	}
@@ -224,6 +225,7 @@ func (c *cluster) start(h *host) {
 	p.replayer, h.restarted = metadata.NewReplayer(p.image), true
 	must(p.logs.LoadLogs(ctx, func(storage.TopicPartition, storage.TopicID) bool { return slices.Contains(c.meta().Replicas, h.id) }))
 	p.replicas.Load(p.image)
+	h.noteEmptied()
 }
 
 func (c *cluster) heartbeat(h *host, req kmsg.BrokerHeartbeatRequest) {
@@ -261,6 +263,7 @@ func (c *cluster) apply(h *host, n int) {
 	must(err)
 	must(p.replicas.Apply(img, delta))
 	p.applied, p.image = to, img
+	h.noteEmptied()
 }
 
 func (c *cluster) publish() {

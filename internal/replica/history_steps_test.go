@@ -76,6 +76,7 @@ var stepKinds = []*stepKind{
 		}
 	}},
 	{"reassign", 1, (*cluster).reassign},
+	{"move off and back", 1, (*cluster).moveOffAndBack},
 	{"delete records", 1, (*cluster).deleteRecords},
 	{"maintain", 2, running(func(_ *cluster, p *process, _ uint32) { time.Sleep(200 * time.Millisecond); p.logs.Maintain(ctx) })},
 	{"stop", 1, (*cluster).stop},
@@ -171,8 +172,12 @@ func (c *cluster) produce(h *host, arg uint32) {
 			b.BaseSequence = known.LastSequence + 1
 		}
 	}
+	var key []byte
+	if c.compacted {
+		key = []byte("k")
+	}
 	for range 1 + arg>>5%3 {
-		b.Add(record.Record{Timestamp: now, Value: fmt.Appendf(nil, "%04d", c.counter)})
+		b.Add(record.Record{Timestamp: now, Key: key, Value: fmt.Appendf(nil, "%04d", c.counter)})
 	}
 	batch, err := b.Batch(nil)
 	must(err)
@@ -305,6 +310,14 @@ func (c *cluster) reassign(_ *host, arg uint32) {
 		}
 	}
 	c.reassignTo(target)
+}
+
+// moveOffAndBack takes the replica from h and returns it, before any broker learns of that. A running h may then apply both as one delta.
+func (c *cluster) moveOffAndBack(h *host, _ uint32) {
+	if replicas := c.meta().Replicas; len(replicas) > 1 && slices.Contains(replicas, h.id) {
+		c.reassignTo(slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return id == h.id }))
+		c.reassignTo(replicas)
+	}
 }
 
 func (c *cluster) reassignTo(target []int32) {

@@ -34,6 +34,7 @@ type settings struct {
 	brokers, replicas, minISR int
 	elr, flushes              bool
 	smallSegments             bool
+	compacted                 bool // the cleaner does not run
 	fetchBytes                int32
 	// reckless allows more faults than replication can survive. Records may then be lost, but replicas must converge.
 	reckless bool
@@ -52,7 +53,7 @@ func generate(seed uint64) history {
 	r := rand.New(rand.NewPCG(seed, 1))
 	h := history{settings: settings{
 		brokers: 3, replicas: 3, minISR: 2, elr: r.IntN(5) > 0, flushes: r.IntN(4) == 0, smallSegments: r.IntN(3) == 0,
-		fetchBytes: []int32{100, 1 << 20, 1 << 20}[r.IntN(3)], reckless: r.IntN(4) == 0,
+		fetchBytes: []int32{100, 1 << 20, 1 << 20}[r.IntN(3)], reckless: r.IntN(4) == 0, compacted: seed%3 == 0,
 	}}
 	switch r.IntN(8) {
 	case 0:

@@ -233,8 +233,8 @@ func (m *Manager) checkPartitions(now time.Time) {
 		if s.isr != nil {
 			p.checkISR(now)
 		}
-		lost := s.meta.Directory(p.nodeID) == metadata.LostDirectory
-		if lost != p.unusable(s, now) || p.mayEraseOthers(s, m.image.Load()) {
+		dir := s.meta.Directory(p.nodeID)
+		if (dir == metadata.LostDirectory) != p.unusable(s, now) || dir == metadata.UnassignedDirectory || p.mayEraseOthers(s, m.image.Load()) {
 			signal(m.directoriesDue)
 		}
 	}

@@ -66,6 +66,8 @@ type state struct {
 	recreated bool
 	// lostFlushed makes recreated hold for a log with records too: at the start it lacked committed ones that were on disk.
 	lostFlushed bool
+	// stale means that the log may be left from an earlier assignment, and has not been emptied yet (I10).
+	stale bool
 }
 
 func newPartition(m *Manager, tp TopicPartition, id kmeta.UUID) *Partition {
@@ -141,6 +143,7 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	}
 	newEpoch := s.leaderEpoch != s.meta.LeaderEpoch
 	s.leader, s.leaderEpoch = s.meta.Leader, s.meta.LeaderEpoch
+	s.stale = (s.stale || newEpoch) && p.mayPredateAssignment(s)
 	if s.leader != p.nodeID || log != s.log {
 		p.resign(s)
 	}
@@ -159,6 +162,11 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 			return s.err
 		}
 		p.take(s, log)
+	}
+	if s.stale {
+		if s.err = p.emptyStale(s, log); s.err != nil {
+			return s.err
+		}
 	}
 	if s.leader >= 0 {
 		s.recreated, s.lostFlushed = false, false

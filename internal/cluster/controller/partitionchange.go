@@ -116,7 +116,8 @@ func (ch *partitionChange) directory(brokerID int32) kmeta.UUID {
 	if slices.Contains(ch.before.Replicas, brokerID) {
 		return ch.before.Directory(brokerID)
 	}
-	return defaultDirectory(ch.e.img.Broker(brokerID))
+	// Even a broker with one directory has to report it. That tells it that a log which it already has is of an earlier assignment.
+	return metadata.UnassignedDirectory
 }
 
 // completeReassignment drops the old replicas once the new ones are in sync. A lower replication

@@ -5,6 +5,12 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // The local logs of these topics lose records by design. A seed has at most one of them.
@@ -156,4 +162,68 @@ func (t *shrinkingTopic) checkLocal(id int32, end int64) {
 			t.violation("%s: broker %d has offset %d without its tombstone", t.name, id, r.offset)
 		}
 	}
+}
+
+func TestReplicaMovedOffAndBack(t *testing.T) {
+	for name, leave := range map[string]func(*cluster) (back func()){
+		"stopped": func(c *cluster) func() { c.stop(C); return func() {} },
+		"killed":  func(c *cluster) func() { c.kill(C); return func() {} },
+		"cut off": func(c *cluster) func() { return c.net.isolate(C) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				c.put("deleted=1", "kept=1")
+				c.converged("t")
+				back := leave(c)
+				c.awaitISR(A, A, B)
+				c.must(c.reassign("t", A, B))
+				c.put("deleted=")
+				hasDeleted := func(id int32) bool {
+					return slices.ContainsFunc(c.logOf(id, "t"), func(r stored) bool { return r.key == "deleted" })
+				}
+				c.await("the tombstone has expired", func() bool { c.put("hot=1"); return !hasDeleted(A) })
+				c.must(c.reassign("t", A, B, C))
+				back()
+				if c.heal(); hasDeleted(C) || c.logOf(C, "t")[0].key != "kept" {
+					c.t.Fatalf("SAFETY: the replica that came back has %v", c.logOf(C, "t"))
+				}
+			}, compactQuickly...)
+		})
+	}
+}
+
+var compactQuickly = []string{"log.cleanup.policy=compact", "log.roll.ms=1000", "log.cleaner.delete.retention.ms=1000",
+	"log.cleaner.min.cleanable.ratio=0.01", "log.cleaner.backoff.ms=1000"}
+
+func TestRestartKeepsTheCopyOfANewReplica(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.reassign("t", A, B))
+		c.put("a=1", "b=1")
+		c.await("the replica is gone", func() bool { return c.replica(C, "t") == nil })
+		defer c.holdCalls(kmsg.AlterPartition, false)()
+		c.must(c.reassign("t", A, B, C))
+		time.Sleep(2 * time.Second)
+		c.stop(C)
+		defer c.starve(A, C)()
+		if c.start(C); len(c.partition("t").Adding) != 1 || len(c.logOf(C, "t")) != 2 {
+			c.t.Fatalf("after a restart the new replica of %+v has %v", *c.partition("t"), c.logOf(C, "t"))
+		}
+	}, compactQuickly...)
+}
+
+func TestFormerReplicaKeepsItsLogWithoutALeader(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("a=1")
+		c.converged("t")
+		c.stop(C)
+		c.must(c.reassign("t", A, B))
+		c.must(c.reassign("t", A, B, C))
+		c.stop(B, A)
+		c.start(C)
+		time.Sleep(2 * time.Second)
+		if p := c.partition("t"); len(c.logOf(C, "t")) != 1 || p.Directory(C) != metadata.UnassignedDirectory {
+			c.t.Fatalf("SAFETY: the only running replica of %+v has %v", *p, c.logOf(C, "t"))
+		}
+		c.expect("1")
+	}, compactQuickly...)
 }
