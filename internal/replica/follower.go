@@ -65,7 +65,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 			return errOutdated
 		}
 		if Offset(r.LogStartOffset) >= asked.end && asked.start < asked.end && asked.lastEpoch != asked.leaderEpoch {
-			if err := p.dropUnverified(asked.end, batches); err != nil {
+			if err := p.dropUnverified(asked.end); err != nil {
 				return err
 			}
 		}
@@ -87,21 +87,13 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 }
 
 // dropUnverified durably removes a log that lies wholly below the leader's start, where the leader has no epochs to
-// compare. It may have diverged, so a crash must not bring it back. The producer state stays unless the batches prove that.
-func (p *Partition) dropUnverified(end Offset, batches []byte) error {
+// compare. It may have diverged, so a crash must not bring it back. The producer state stays, unless the next batch spans
+// end: that proves the divergence, and AppendAsFollower then restarts the log.
+func (p *Partition) dropUnverified(end Offset) error {
 	if p.raise(end) {
 		p.waiters.wake()
 	}
-	if overlaps(batches, end) {
-		return p.m.o.Logs.TruncateFullyAndStartAt(p.tp, end)
-	}
 	return p.m.o.Logs.DeleteRecordsDurably(p.tp, end)
-}
-
-// overlaps reports whether the first batch is sound and begins below end.
-func overlaps(batches []byte, end Offset) bool {
-	first, err := record.FirstEntry(batches)
-	return err == nil && first.Check() == nil && first.BaseOffset() < end
 }
 
 // wholeBatches drops the partial batch that a size limit leaves at the end of a response.
