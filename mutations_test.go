@@ -30,7 +30,7 @@ var historyMutations = []mutation{
 	{"a follower restarts below the leader's start", "replica/follower.go", "if Offset(r.LogStartOffset) >= asked.end &&", "if false &&"},
 	{"a compacted log of an earlier assignment is emptied", "replica/partition.go", "if s.stale {", "if s.stale = false; s.stale {"},
 	{"an added replica has no directory yet", "cluster/controller/partitionchange.go", "return metadata.UnassignedDirectory", "return defaultDirectory(ch.e.img.Broker(brokerID))"},
-	{"a replica that may be elected is not emptied", "replica/returning.go", " && !s.electable(p.nodeID)", ""},
+	{"a replica that may be elected is not emptied", "metadata/directories.go", "!slices.Contains(p.ISR, brokerID) && ", ""},
 	{"a stale log reports no directory", "replica/directories.go", "case s.gone, s.stale:", "case s.gone:"},
 	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
 	{"a leader notices an epoch that it lacks", "api/fetchread.go", "int32(epoch) < ask.lastEpoch ||", ""},

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"encoding/binary"
 	"path"
 	"slices"
 	"time"
@@ -138,9 +139,11 @@ func (m *Manager) assignDirectories(ctx context.Context, changes []directoryChan
 	req.BrokerID, req.BrokerEpoch = m.o.NodeID, m.o.BrokerEpoch()
 	topics := map[kmeta.UUID][]kmsg.AssignReplicasToDirsRequestDirectoryTopic{}
 	for _, c := range changes {
+		ask := kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: c.partition.tp.Partition}
+		ask.UnknownTags.Set(metadata.ReportEpochTag, binary.BigEndian.AppendUint32(nil, uint32(c.meta.LeaderEpoch))) // keeps I10
 		topics[c.directory] = append(topics[c.directory], kmsg.AssignReplicasToDirsRequestDirectoryTopic{
 			TopicID:    c.partition.id,
-			Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{Partition: c.partition.tp.Partition}},
+			Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{ask},
 		})
 	}
 	for id, list := range topics {
@@ -150,6 +153,6 @@ func (m *Manager) assignDirectories(ctx context.Context, changes []directoryChan
 	if err != nil {
 		return err
 	}
-	// An error of a single partition means that it was deleted or moved, which the next image shows.
+	// An error of a single partition means that it was deleted or moved, or has a new leader epoch, which the next image shows.
 	return kerr.ErrorForCode(resp.ErrorCode)
 }

@@ -33,6 +33,8 @@ func TestPastFaults(t *testing.T) {
 	threeMinOne.replicas = 3
 	threeFlushing := threeMinOne
 	threeFlushing.flushes = true
+	compacted := threeMinOne
+	compacted.compacted = true
 	withoutELR := two
 	withoutELR.elr = false
 	for name, c := range map[string]struct {
@@ -53,6 +55,8 @@ func TestPastFaults(t *testing.T) {
 			"lag 2 1, produce 1 0, catch up 2 0, start 3 0, deliver late 1 0"},
 		"a failed truncation has cut the longer log": {threeFlushing, "produce 1 327611731, depose 2 2712655032, remove log 3 0, toggle io errors 1 0, " +
 			"settle 3 0, depose 2 2967501493, kill 1 0"},
+		"a report from before a move off and back": {compacted, "produce 1 0, settle 1 0, move off and back 2 0, publish 1 0, fetch 2 0, any hop 2 3, " +
+			"move off and back 2 0, any hop 2 3, any hop 2 3"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

@@ -2,9 +2,7 @@ package replica
 
 import (
 	"fmt"
-	"slices"
 
-	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -14,8 +12,7 @@ import (
 
 // mayPredateAssignment reports whether the log may be a compacted one of an earlier assignment, on which no election relies.
 func (p *Partition) mayPredateAssignment(s *state) bool {
-	return s.meta.Directory(p.nodeID) == metadata.UnassignedDirectory && !s.electable(p.nodeID) && !slices.Contains(s.meta.LastKnownELR, p.nodeID) &&
-		p.m.o.ConfigFor(p.m.image.Load(), p.tp.Topic).Compact
+	return s.meta.NewlyAssigned(p.nodeID) && p.m.o.ConfigFor(p.m.image.Load(), p.tp.Topic).Compact
 }
 
 // emptyStale empties a stale log once another replica leads. Until then it may be the best copy that is left.

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"encoding/binary"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,6 +32,8 @@ func (c *Controller) AssignReplicasToDirs(ctx context.Context, r *kmsg.AssignRep
 						rp.ErrorCode = refused.Code
 					} else if !slices.Contains(ch.replicas, b.ID) {
 						rp.ErrorCode = kerr.NotLeaderForPartition.Code
+					} else if ch.before.NewlyAssigned(b.ID) && ofAnotherEpoch(&p.UnknownTags, ch.before) {
+						rp.ErrorCode = kerr.FencedLeaderEpoch.Code
 					} else if rec := ch.moveTo(b, dir.ID); rec != nil {
 						recs = append(recs, rec)
 					}
@@ -46,6 +49,17 @@ func (c *Controller) AssignReplicasToDirs(ctx context.Context, r *kmsg.AssignRep
 		resp.Directories = nil
 	}
 	return resp
+}
+
+// ofAnotherEpoch reports whether a broker made its report in another leader epoch. Removing a replica raises the epoch, so the
+// report may be of an earlier assignment. It would hide from the broker that its log is stale.
+func ofAnotherEpoch(tags *kmsg.Tags, p *metadata.Partition) (other bool) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == metadata.ReportEpochTag && len(value) == 4 {
+			other = metadata.Epoch(binary.BigEndian.Uint32(value)) != p.LeaderEpoch
+		}
+	})
+	return other
 }
 
 func (ch *partitionChange) moveTo(b *metadata.Broker, directory kmeta.UUID) *kmeta.PartitionChangeRecord {
