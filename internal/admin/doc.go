@@ -1,4 +1,4 @@
-// Package admin serves operators over HTTP: /livez, /readyz, /health, /metrics, /explain/*, /events, /groups/events and /groups/lag.
+// Package admin serves operators over HTTP: /livez, /readyz, /health, /controllers, /metrics, /explain/*, /events, /groups/events and /groups/lag.
 // Brokers serve the JSON routes over a private API key too. The package also keeps the request and topic counters behind /metrics.
 //
 //	I1  no route changes the node's state

@@ -139,7 +139,7 @@ func quorumFindings(q *kmsg.DescribeQuorumResponseTopicPartition) (all []Finding
 		switch {
 		case replaced:
 			all = append(all, findings.New(true, findings.Quorum, fmt.Sprintf("voter %d runs with a new metadata directory, so it is an observer and cannot vote", v.ReplicaID),
-				fmt.Sprintf("run kafka-metadata-quorum remove-controller --controller-id %d --controller-directory-id %s, then add-controller on that node", v.ReplicaID, storage.TopicID(v.ReplicaDirectoryID))))
+				fmt.Sprintf("run quire cluster add-voter %d", v.ReplicaID)))
 		case now-v.LastFetchTimestamp > voterPatience.Milliseconds():
 			all = append(all, findings.New(true, findings.Quorum, fmt.Sprintf("voter %d does not answer the active controller %d; the quorum needs %d of its %d voters",
 				v.ReplicaID, q.LeaderID, len(q.CurrentVoters)/2+1, len(q.CurrentVoters)), "start it, or check its controller listener; stop no other voter meanwhile"))

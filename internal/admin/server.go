@@ -122,6 +122,7 @@ func (a *Server) routes() http.Handler {
 	a.explainRoutes(mux)
 	mux.HandleFunc("GET /groups/events", a.showGroupEvents)
 	mux.HandleFunc("GET /groups/lag", a.showLags)
+	mux.HandleFunc("GET /controllers", a.showControllers)
 	mux.HandleFunc("GET /health", a.showHealth)
 	root := http.NewServeMux()
 	// Requests that wait for other brokers must not use up the slots for those brokers' own requests, or for scrapes.

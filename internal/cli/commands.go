@@ -26,6 +26,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/argparse"
 	"github.com/quire-log/quire/internal/cli/metadatashell"
 	"github.com/quire-log/quire/internal/cli/migrate"
+	"github.com/quire-log/quire/internal/cli/operate"
 	"github.com/quire-log/quire/internal/cli/perf"
 	"github.com/quire-log/quire/internal/cli/reassign"
 	"github.com/quire-log/quire/internal/cli/serve"
@@ -62,6 +63,7 @@ func commands() []entry {
 		{"classic", "read, write, check and import logs of Kafka 0.7", classic.Run},
 		{"topic", "list, create, describe, configure and delete topics", topic},
 		{"group", "reset the offsets of a running group; show group lag and events", groups.Group},
+		{"cluster", "add and remove voters", operate.Cluster},
 		{"kafka-acls", "list, add and remove ACLs", acls.Run},
 		{"kafka-broker-api-versions", "list the API versions of each broker", cluster.BrokerAPIVersions},
 		{"kafka-client-metrics", "manage client metrics subscriptions", configs.ClientMetrics},

@@ -24,9 +24,9 @@ func Voters(voters int, observers []int32, hosts map[string]int) []Finding {
 	switch {
 	case voters < 3 && len(observers) > 0:
 		return []Finding{New(false, Quorum, fmt.Sprintf("the controllers %v are observers, and the quorum of %d survives no voter's failure", observers, voters),
-			"run kafka-metadata-quorum add-controller on each of them; if they have controller.quorum.auto.join.enable=true, their logs say why they have not joined")}
+			"run quire cluster add-voter for each of them; if they have controller.quorum.auto.join.enable=true, their logs say why they have not joined")}
 	case voters == 2:
-		return []Finding{New(false, Quorum, "the quorum has two voters and needs both, so it survives no failure", "add a third controller, and stop no voter until then")}
+		return []Finding{New(false, Quorum, "the quorum has two voters and needs both, so it survives no failure", "start a third controller and run quire cluster add-voter; stop no voter until then")}
 	}
 	for host, n := range hosts {
 		if voters > 2 && 2*n > voters {

@@ -106,41 +106,6 @@ func metadataQuorum(env command.Env, values *argparse.Values) error {
 	return quorumStatus(admin, env)
 }
 
-// A quorum is what its leader says of the metadata log.
-type quorum struct {
-	kmsg.DescribeQuorumResponseTopicPartition
-	nodes  []kmsg.DescribeQuorumResponseNode
-	leader kmsg.DescribeQuorumResponseTopicPartitionReplicaState
-}
-
-func describeQuorum(a *client.Admin) (*quorum, error) {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic = "__cluster_metadata"
-	topic.Partitions = append(topic.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
-	req.Topics = append(req.Topics, topic)
-	resp, err := client.Call[*kmsg.DescribeQuorumResponse](a, "describeMetadataQuorum", req)
-	if err != nil {
-		return nil, javacompat.ExecutionException(err)
-	}
-	if e := javacompat.BrokerError(resp.ErrorCode, resp.ErrorMessage); e != nil {
-		return nil, javacompat.ExecutionException(e)
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, javacompat.ExecutionException(javacompat.BrokerError(-1, nil))
-	}
-	q := &quorum{DescribeQuorumResponseTopicPartition: resp.Topics[0].Partitions[0], nodes: resp.Nodes}
-	if e := javacompat.BrokerError(q.ErrorCode, q.ErrorMessage); e != nil {
-		return nil, javacompat.ExecutionException(e)
-	}
-	for _, v := range q.CurrentVoters {
-		if v.ReplicaID == q.LeaderID {
-			q.leader = v
-		}
-	}
-	return q, nil
-}
-
 func quorumStatus(a *client.Admin, env command.Env) error {
 	endpoints := client.BrokerEndpoints
 	if a.UsesControllers() {
@@ -150,12 +115,12 @@ func quorumStatus(a *client.Admin, env command.Env) error {
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
-	q, err := describeQuorum(a)
+	q, err := a.DescribeQuorum()
 	if err != nil {
-		return err
+		return javacompat.ExecutionException(err)
 	}
 	// How far the last voter is behind the leader; the leader itself is not behind.
-	last := q.leader
+	last := q.Leader
 	for _, v := range q.CurrentVoters {
 		if v.LogEndOffset < last.LogEndOffset {
 			last = v
@@ -165,22 +130,22 @@ func quorumStatus(a *client.Admin, env command.Env) error {
 	switch {
 	case last.ReplicaID == q.LeaderID:
 		lagMs = 0
-	case q.leader.LastCaughtUpTimestamp >= 0 && last.LastCaughtUpTimestamp >= 0:
-		lagMs = q.leader.LastCaughtUpTimestamp - last.LastCaughtUpTimestamp
+	case q.Leader.LastCaughtUpTimestamp >= 0 && last.LastCaughtUpTimestamp >= 0:
+		lagMs = q.Leader.LastCaughtUpTimestamp - last.LastCaughtUpTimestamp
 	}
 	fmt.Fprintf(env.Stdout, "ClusterId:              %s\n", cluster.ClusterID)
 	fmt.Fprintf(env.Stdout, "LeaderId:               %d\n", q.LeaderID)
 	fmt.Fprintf(env.Stdout, "LeaderEpoch:            %d\n", q.LeaderEpoch)
 	fmt.Fprintf(env.Stdout, "HighWatermark:          %d\n", q.HighWatermark)
-	fmt.Fprintf(env.Stdout, "MaxFollowerLag:         %d\n", q.leader.LogEndOffset-last.LogEndOffset)
+	fmt.Fprintf(env.Stdout, "MaxFollowerLag:         %d\n", q.Leader.LogEndOffset-last.LogEndOffset)
 	fmt.Fprintf(env.Stdout, "MaxFollowerLagTimeMs:   %d\n", lagMs)
-	fmt.Fprintf(env.Stdout, "CurrentVoters:          %s\n", q.list(q.CurrentVoters, true))
-	fmt.Fprintf(env.Stdout, "CurrentObservers:       %s\n", q.list(q.Observers, false))
+	fmt.Fprintf(env.Stdout, "CurrentVoters:          %s\n", listNodes(q, q.CurrentVoters, true))
+	fmt.Fprintf(env.Stdout, "CurrentObservers:       %s\n", listNodes(q, q.Observers, false))
 	return nil
 }
 
-// list is nodes in JSON, with their addresses if asked for and known.
-func (q *quorum) list(replicas []kmsg.DescribeQuorumResponseTopicPartitionReplicaState, addresses bool) string {
+// listNodes is nodes in JSON, with their addresses if asked for and known.
+func listNodes(q *client.Quorum, replicas []kmsg.DescribeQuorumResponseTopicPartitionReplicaState, addresses bool) string {
 	parts := make([]string, len(replicas))
 	for i, r := range replicas {
 		text := fmt.Sprintf(`{"id": %d`, r.ReplicaID)
@@ -188,7 +153,7 @@ func (q *quorum) list(replicas []kmsg.DescribeQuorumResponseTopicPartitionReplic
 			text += fmt.Sprintf(`, "directoryId": "%s"`, kmeta.UUID(r.ReplicaDirectoryID))
 		}
 		var endpoints []string
-		for _, n := range q.nodes {
+		for _, n := range q.Nodes {
 			if n.NodeID != r.ReplicaID || !addresses {
 				continue
 			}
@@ -205,9 +170,9 @@ func (q *quorum) list(replicas []kmsg.DescribeQuorumResponseTopicPartitionReplic
 }
 
 func quorumReplication(a *client.Admin, env command.Env, human bool) error {
-	q, err := describeQuorum(a)
+	q, err := a.DescribeQuorum()
 	if err != nil {
-		return err
+		return javacompat.ExecutionException(err)
 	}
 	now := time.Now().UnixMilli()
 	when := func(stamp int64, what string) (string, error) {
@@ -234,7 +199,7 @@ func quorumReplication(a *client.Admin, env command.Env, human bool) error {
 				return err
 			}
 			rows = append(rows, []string{strconv.Itoa(int(r.ReplicaID)), kmeta.UUID(r.ReplicaDirectoryID).String(), strconv.FormatInt(r.LogEndOffset, 10),
-				strconv.FormatInt(q.leader.LogEndOffset-r.LogEndOffset, 10), fetched, caughtUp, status})
+				strconv.FormatInt(q.Leader.LogEndOffset-r.LogEndOffset, 10), fetched, caughtUp, status})
 		}
 		return nil
 	}
@@ -286,14 +251,8 @@ func removeController(a *client.Admin, env command.Env, values *argparse.Values)
 	done := "DRY RUN of removing "
 	if !values.Has("dry-run") {
 		done = "Removed "
-		req := kmsg.NewPtrRemoveRaftVoterRequest()
-		req.VoterID, req.VoterDirectoryID = int32(id), directory
-		resp, err := client.Call[*kmsg.RemoveRaftVoterResponse](a, "removeRaftVoter", req)
-		if err != nil {
+		if err := a.RemoveVoter(int32(id), directory); err != nil {
 			return javacompat.ExecutionException(err)
-		}
-		if e := javacompat.BrokerError(resp.ErrorCode, resp.ErrorMessage); e != nil {
-			return javacompat.ExecutionException(e)
 		}
 	}
 	fmt.Fprintf(env.Stdout, "%s KRaft controller %d with directory id %s\n", done, id, directory)
@@ -331,24 +290,19 @@ func addController(a *client.Admin, env command.Env, server client.Properties, d
 	case meta.DirectoryID == (storage.TopicID{}):
 		return jopt.Terse("No directory id found in %s", dir)
 	}
-	req := kmsg.NewPtrAddRaftVoterRequest()
-	req.TimeoutMillis, req.VoterID, req.VoterDirectoryID = a.TimeoutMillis(), int32(id), meta.DirectoryID
-	if req.Listeners, err = controllerListeners(server); err != nil {
+	listeners, err := controllerListeners(server)
+	if err != nil {
 		return err
 	}
 	var endpoints []string
-	for _, l := range req.Listeners {
+	for _, l := range listeners {
 		endpoints = append(endpoints, fmt.Sprintf("%s://%s:%d", l.Name, l.Host, l.Port))
 	}
 	done := "DRY RUN of adding"
 	if !dryRun {
 		done = "Added"
-		resp, err := client.Call[*kmsg.AddRaftVoterResponse](a, "addRaftVoter", req)
-		if err != nil {
+		if err := a.AddVoter(int32(id), meta.DirectoryID, listeners); err != nil {
 			return javacompat.ExecutionException(err)
-		}
-		if e := javacompat.BrokerError(resp.ErrorCode, resp.ErrorMessage); e != nil {
-			return javacompat.ExecutionException(e)
 		}
 	}
 	fmt.Fprintf(env.Stdout, "%s controller %d with directory id %s and endpoints: %s\n", done, id, meta.DirectoryID, strings.Join(endpoints, ", "))

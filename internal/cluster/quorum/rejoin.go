@@ -128,8 +128,7 @@ func (q *Quorum) Problem() error {
 	case s.Stalled:
 		return fmt.Errorf("%s cannot be written: free some disk space", q.log.Dir())
 	case listed && q.o.Controller && !q.votesIn(q.voters):
-		return fmt.Errorf("voter %d has directory id %s, but this node's is %s, so it only observes. If its disk was replaced, run "+
-			"`kafka-metadata-quorum --bootstrap-server BROKER remove-controller --controller-id %[1]d --controller-directory-id %[2]s`, then `add-controller`",
+		return fmt.Errorf("voter %d has directory id %s, but this node's is %s, so it only observes. If its disk was replaced, run `quire cluster add-voter %[1]d`",
 			q.o.NodeID, former.VoterDirectoryID, q.o.DirectoryID)
 	case s.Leader >= 0:
 		return nil
@@ -147,7 +146,7 @@ func (q *Quorum) Problem() error {
 func (q *Quorum) MissingVote() error {
 	if v := q.status.Load().Voters; q.o.Controller && len(v.Members) > 0 && !q.votesIn(v) {
 		return fmt.Errorf("this node has the controller role, but only the voters %v can elect a controller: "+
-			"run `kafka-metadata-quorum add-controller` for it, or set controller.quorum.auto.join.enable=true", v.IDs())
+			"run `quire cluster add-voter %d`, or set process.roles=broker", v.IDs(), q.o.NodeID)
 	}
 	return nil
 }
