@@ -104,6 +104,10 @@ func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps
 func adapt(s step) []step {
 	hasPrefix := func(prefix string) bool { return strings.HasPrefix(s.command, prefix) }
 	switch {
+	case hasPrefix("quire init ") && strings.Contains(s.command, "--nodes"): // nine ports in a row
+		s.command += " --port 19091 --admin-port 19641 --console-port 18081"
+	case hasPrefix("quire init ") && strings.Contains(s.command, "--add-node"):
+		s.command += " --port 19191"
 	case hasPrefix("quire init "):
 		s.command += " --port 9092 --admin-port 9644"
 	case hasPrefix("quire explain ") && !strings.Contains(s.command, "--bootstrap-server"):

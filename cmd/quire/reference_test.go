@@ -82,6 +82,7 @@ var routes = map[string][2]string{
 	"GET /explain/acl":        {"`principal`, `operation`, `resource`, `host`", "JSON: `allowed`, and the deciding rule in `reason`."},
 	"GET /explain/config":     {"`topic`, `key`", "JSON: a topic config with its source; 404 for an unknown topic or key."},
 	"GET /explain/leader":     {"`topic`, optional `partition`", "JSON: the leader, each replica's state and progress, and recent changes with their causes; 404 for an unknown topic or partition."},
+	"GET /controllers":        {"", "JSON: each registered controller's `id` and `listeners`; `outdated` if the node now runs as a broker only."},
 	"GET /health":             {"", "JSON: the [findings](console.md#findings), each with its cause and fix; `[]` if there are none."},
 	"GET /groups/events":      {"optional `group`, `topic`, `kind`", "JSON: recent joins, leaves, rebalances and out-of-range fetches."},
 	"GET /groups/lag":         {"optional `group`", "JSON: lag per partition, in records and seconds."},

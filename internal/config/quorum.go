@@ -78,6 +78,14 @@ func (l Layers) Clustered() bool {
 	return len(l.BootstrapServers()) > 0 && l.hasControllerListener()
 }
 
+// Joins reports whether a node with empty directories asks other controllers for its cluster id. A static voter is never new.
+func (l Layers) Joins() bool {
+	if len(l.Voters()) > 0 {
+		return !l.HasRole("controller")
+	}
+	return l.Clustered() && len(l.BootstrapServers()) > 0
+}
+
 func (l Layers) hasControllerListener() bool {
 	listeners, _ := Listeners(l.Static, "listeners") // checkListeners reports the error
 	return slices.ContainsFunc(listeners, func(a ListenerAddress) bool {

@@ -180,3 +180,26 @@ func FormatAs(fsys vfs.FS, dir string, meta logdir.Meta, more ...kmeta.Record) e
 	}
 	return logdir.Format(fsys, dir, meta, data)
 }
+
+// WriteVoters writes the snapshot from which a new dynamic quorum learns its voters. Call it before dir is formatted.
+func WriteVoters(fsys vfs.FS, dir string, voters []kmeta.QuorumVoter) error {
+	now := time.Now().UnixMilli()
+	snapshot := metadata.Snapshot{LastContainedTimestamp: now, KRaftVersion: &kmeta.KRaftVersion{KRaftVersion: 1}, Voters: &kmeta.KRaftVoters{Voters: voters}}
+	data, err := snapshot.AppendTo(nil, now)
+	if err != nil {
+		return err
+	}
+	partition := path.Join(dir, storage.MetadataPartition.String())
+	if err := fsys.MkdirAll(partition, 0o755); err != nil {
+		return err
+	}
+	if err := vfs.WriteFile(fsys, path.Join(partition, "00000000000000000000-0000000000.checkpoint"), data); err != nil {
+		return err
+	}
+	// logdir.Format syncs only the directories that it creates.
+	for d := dir; ; d = path.Dir(d) {
+		if err := fsys.SyncDir(d); err != nil || d == path.Dir(d) {
+			return err
+		}
+	}
+}

@@ -45,7 +45,7 @@ func (n *Node) findCluster(ctx context.Context, dirs []string, nodeID int32) (*n
 	n.id = nodeID
 	j := &newcomer{n: n, dir: bare[0], addresses: n.otherControllers(&metalog.Voters{}), id: nodeID, chooses: nodeID < 0}
 	switch {
-	case len(j.addresses) == 0 || n.isController() && len(l.Voters()) > 0: // a static voter is never new
+	case !l.Joins():
 		return nil, nil
 	case j.chooses && !l.HasRole("broker"):
 		return nil, errors.New("a node that is only a controller cannot choose its id: set node.id to one that no other node has")

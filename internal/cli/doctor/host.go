@@ -96,6 +96,9 @@ func (d *doctor) directories(l config.Layers) (running bool) {
 			d.problem("directory", fmt.Sprintf("set node.id=%d, or give the node another directory", meta.NodeID), "%s belongs to node %d, but node.id=%s", dir, meta.NodeID, l.Of("node.id").Text)
 		case formatted:
 			cluster, first = meta.ClusterID, dir
+		case l.Joins() && serverconfig.IsNew(l):
+			d.warn("directory", "if this node has run before, mount its volume or correct log.dirs", "%s is not formatted: the node asks the controllers to join their cluster", dir)
+			continue
 		case l.Clustered():
 			d.problem("directory", "run quire kafka-storage format with the id that all nodes share", "%s is not formatted, and a node of a cluster does not format it", dir)
 			continue

@@ -92,9 +92,11 @@ func runContainer(env command.Env, root string, environ []string) int {
 	for _, w := range slices.Concat(c.Warnings, report.Unmet) {
 		slog.New(slog.NewTextHandler(env.Stderr, nil)).Warn(w) // at any log level: it often explains the error below
 	}
-	if len(report.Errors) == 0 && lacksVoters(report.Resolved) {
+	if len(report.Errors) == 0 && joinsAsController(report.Resolved, environ) {
+		c.ClusterID = ""
+	} else if len(report.Errors) == 0 && lacksVoters(report.Resolved) {
 		report.Errors = append(report.Errors, errors.New("a new controller needs KAFKA_CONTROLLER_QUORUM_VOTERS, such as 1@localhost:9093; "+
-			"for a dynamic quorum, format the volume first with kafka-storage.sh"))
+			"to join a running cluster, set KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS and no CLUSTER_ID; for a new dynamic quorum, format the volume first with kafka-storage.sh"))
 	}
 	for _, err := range report.Errors {
 		fmt.Fprintln(env.Stderr, "quire:", c.Explain(err))
@@ -124,6 +126,12 @@ func (l launch) containerReady(stdout io.Writer, adminAddr string) {
 			"Without a SASL listener, also set KAFKA_CONSOLE_ALLOW_INSECURE=true.")
 	}
 	fmt.Fprint(stdout, readyLines)
+}
+
+// joinsAsController reports whether a controller takes its cluster id from the others. A broker keeps the default id, as in apache/kafka.
+func joinsAsController(properties map[string]string, environ []string) bool {
+	l := config.Layers{Static: config.Complete(properties)}
+	return l.HasRole("controller") && l.Joins() && strings.TrimSpace(container.Variables(environ)["CLUSTER_ID"]) == ""
 }
 
 // lacksVoters reports whether a controller would be formatted without knowing its quorum. It would become a cluster of its own.

@@ -39,6 +39,8 @@ func TestContainerRun(t *testing.T) {
 	}{
 		{"KAFKA_NUM_PARTITIONS=x", 1, "KAFKA_NUM_PARTITIONS: Invalid value"},
 		{"KAFKA_PROCESS_ROLES=broker,controller KAFKA_CONTROLLER_QUORUM_VOTER=1@localhost:1", 1, "needs KAFKA_CONTROLLER_QUORUM_VOTERS"},
+		{"KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0 KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=" + closedAddress(t) +
+			" KAFKA_INITIAL_BROKER_REGISTRATION_TIMEOUT_MS=50", 1, "could not join a cluster"},
 		{"CLUSTER_ID=first", 0, "cluster=first"},
 		{"CLUSTER_ID=second", 1, "Set CLUSTER_ID=first"},
 		{"CLUSTER_ID=first KAFKA_PROCESS_ROLES=broker,controller KAFKA_LOG4J_ROOT_LOGLEVEL=error KAFKA_NODEID=1", 0, "did you mean KAFKA_NODE_ID?"},

@@ -12,6 +12,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/security/auth"
@@ -78,32 +79,66 @@ sasl.password={password}
 
 func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// files returns the content of each file by its name.
-func (p plan) files(password string) (map[string]string, error) {
-	ca, err := certgen.NewAuthority("Quire CA "+rand.Text()[:8], authorityDays*day)
-	if err != nil {
-		return nil, err
-	}
-	names := append([]string{"localhost", "127.0.0.1", "::1"}, p.hosts...)
+func newAuthority() (*certgen.Identity, error) {
+	return certgen.NewAuthority("Quire CA "+rand.Text()[:8], authorityDays*day)
+}
+
+// issue returns the content of a node's server.pem.
+func issue(ca *certgen.Identity, hosts ...string) (string, error) {
+	names := append([]string{"localhost", "127.0.0.1", "::1"}, hosts...)
 	slices.Sort(names)
 	server, err := ca.Issue("quire-node", serverDays*day, slices.Compact(names)...)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	var bind string // every interface
-	if host := p.hosts[0]; host == "localhost" || net.ParseIP(host).IsLoopback() {
-		bind = host
+	return server.KeyPEM + server.CertPEM, nil
+}
+
+// bindHost is where a node listens that is reached at host.
+func bindHost(host string) string {
+	if config.IsLoopback(host) {
+		return host
 	}
-	fill := strings.NewReplacer(
-		"{dir}", escape(p.dir), "{unescaped-dir}", p.dir, "{user}", p.user, "{password}", password,
-		"{bind}", address(bind, p.port), "{address}", address(p.hosts[0], p.port),
-		"{controller}", address("127.0.0.1", p.port+1), "{admin}", address("127.0.0.1", p.adminPort),
+	return "" // every interface
+}
+
+// fill replaces the words of a template that do not depend on a node, and the given pairs.
+func (p plan) fill(template, servers, password string, pairs ...string) string {
+	return strings.NewReplacer(append(pairs,
+		"{dir}", escape(p.dir), "{unescaped-dir}", p.dir, "{user}", p.user, "{password}", password, "{address}", servers,
 		"{jaas}", fmt.Sprintf("org.apache.kafka.common.security.scram.ScramLoginModule required username=%q password=%q;", p.user, password),
-	).Replace
+	)...).Replace(template)
+}
+
+// sharedFiles returns the files of the authority and the clients by name.
+func (p plan) sharedFiles(ca *certgen.Identity, servers, password string) map[string]string {
 	return map[string]string{
-		"ca.pem": ca.CertPEM, "ca-key.pem": ca.KeyPEM, "server.pem": server.KeyPEM + server.CertPEM,
-		"server.properties": fill(serverProperties), "client.properties": fill(clientProperties), "librdkafka.properties": fill(librdkafkaProperties),
-	}, nil
+		"ca.pem": ca.CertPEM, "ca-key.pem": ca.KeyPEM,
+		"client.properties": p.fill(clientProperties, servers, password), "librdkafka.properties": p.fill(librdkafkaProperties, servers, password),
+	}
+}
+
+// writeNode writes a single node.
+func (p plan) writeNode() error {
+	if err := p.claim(); err != nil {
+		return err
+	}
+	password, server := rand.Text(), address(p.hosts[0], p.port)
+	ca, err := newAuthority()
+	if err != nil {
+		return err
+	}
+	user, err := p.credential(password)
+	if err != nil {
+		return err
+	}
+	files := p.sharedFiles(ca, server, password)
+	if files["server.pem"], err = issue(ca, p.hosts...); err != nil {
+		return err
+	}
+	files["server.properties"] = p.fill(serverProperties, server, password,
+		"{bind}", address(bindHost(p.hosts[0]), p.port), "{controller}", address("127.0.0.1", p.port+1), "{admin}", address("127.0.0.1", p.adminPort))
+	return p.create([]string{"data"}, files, func() error { return node.Format(vfs.OS(), p.path("data"), kmeta.RandomUUID().String(), 1, user) })
 }
 
 // escape makes text a value of a properties file, which Java reads as Latin-1.
@@ -119,14 +154,14 @@ func escape(text string) string {
 	return string(b)
 }
 
-// format formats the log directory with the user's SCRAM credential.
-func (p plan) format(password string) error {
+// credential is the super user's SCRAM credential, for the first records of the metadata log.
+func (p plan) credential(password string) (kmeta.Record, error) {
 	h := auth.ScramSHA512
 	user := &kmeta.UserScramCredentialRecord{Name: p.user, Mechanism: h.Number, Salt: []byte(rand.Text()), Iterations: auth.IterationsMin}
 	salted, err := pbkdf2.Key(h.New, password, user.Salt, auth.IterationsMin, h.Size)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	user.StoredKey, user.ServerKey = h.Keys(salted)
-	return node.Format(vfs.OS(), p.path("data"), kmeta.RandomUUID().String(), 1, user)
+	return user, nil
 }

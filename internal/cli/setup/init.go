@@ -1,7 +1,7 @@
 package setup
 
 import (
-	"crypto/rand"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -9,22 +9,31 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/config"
 )
 
 const about = `Example:
   quire init --secure ./secure
   quire init --secure /srv/quire --host kafka.example.com
+  quire init --secure /srv/quire --hosts kafka1,kafka2,kafka3
+  quire init --secure /srv/quire --add-node kafka4
 
-Usage: quire init --secure DIR [--host NAME] [--port N] [--user NAME]
+Usage: quire init --secure DIR [--host NAME | --nodes N | --hosts NAME,... | --add-node NAME] [--port N] [--user NAME]
 
 Writes a working node with TLS, SCRAM logins and ACLs into a new or empty directory: a certificate authority, a server
 certificate, a super user, server.properties, and properties for Java and librdkafka clients.
+--nodes and --hosts write a cluster, with a directory for each node. A node takes three ports from --port on, and further
+nodes on its host take the following ones. --add-node writes one more node into the directory of such a cluster.
 `
+
+const defaultAdminPort, defaultConsolePort = 9644, 8085
 
 // Init is `quire init`.
 func Init(env command.Env, args []string) int {
@@ -32,26 +41,53 @@ func Init(env command.Env, args []string) int {
 	var p plan
 	secure := c.Flags.Bool("secure", false, "use TLS, logins and ACLs (required)")
 	c.Flags.StringSliceVar(&p.hosts, "host", []string{"localhost"}, "`NAME` or address by which clients reach the node; repeat it to add names to the certificate")
+	nodes := c.Flags.Int("nodes", 0, "write a cluster of `N` nodes on localhost")
+	hosts := c.Flags.StringSlice("hosts", nil, "write a cluster with one node for each of these `NAMES`")
+	added := c.Flags.String("add-node", "", "add a node on the host `NAME` to the cluster in DIR")
 	c.Flags.IntVar(&p.port, "port", 9092, "port for clients; the controller takes the next one")
-	c.Flags.IntVar(&p.adminPort, "admin-port", 9644, "port of admin.listener on 127.0.0.1")
+	c.Flags.IntVar(&p.adminPort, "admin-port", defaultAdminPort, "port of admin.listener on 127.0.0.1")
+	c.Flags.IntVar(&p.consolePort, "console-port", defaultConsolePort, "port of a cluster node's console.listener on 127.0.0.1")
 	c.Flags.StringVar(&p.user, "user", "admin", "`NAME` of the super user")
 	words, ok, code := c.Parse(args)
-	switch {
+	given := c.Flags.Changed
+	modes := slices.DeleteFunc([]string{"host", "nodes", "hosts", "add-node"}, func(flag string) bool { return !given(flag) })
+	cluster := given("nodes") || given("hosts")
+	switch size := *nodes + len(*hosts); {
 	case !ok:
 		return code
 	case !*secure:
 		return c.UsageError("--secure is required; a node without security needs no files: run quire serve")
 	case len(words) != 1 || words[0] == "":
 		return c.UsageError("expected one directory")
+	case len(modes) > 1:
+		return c.UsageError("--%s and --%s exclude each other", modes[0], modes[1])
+	case cluster && (size < nodesMin || size > nodesMax):
+		return c.UsageError("--%s: expected %d to %d nodes, since fewer survive no failure; for a single node use --host, and for more --add-node", modes[0], nodesMin, nodesMax)
+	case given("add-node") && given("user"):
+		return c.UsageError("--user does not apply to --add-node: the cluster has its super user")
+	case given("console-port") && !cluster && !given("add-node"):
+		return c.UsageError("--console-port applies only to the nodes of a cluster")
+	case given("nodes"):
+		p.hosts = slices.Repeat(p.hosts, *nodes)
+	case given("hosts"):
+		p.hosts = *hosts
+	case given("add-node"):
+		p.hosts = []string{*added}
 	}
 	var err error
 	if p.dir, err = filepath.Abs(words[0]); err != nil {
 		return c.Fail(err)
 	}
-	if err := p.check(); err != nil {
+	if err := p.check(cmp.Or(append(modes, "host")...)); err != nil {
 		return c.UsageError("%v", err)
 	}
-	if err := p.write(); err != nil {
+	switch {
+	case cluster:
+		return p.initCluster(c)
+	case given("add-node"):
+		return p.initMember(c)
+	}
+	if err := p.writeNode(); err != nil {
 		return c.Fail(err)
 	}
 	fmt.Fprintf(env.Stdout, `Wrote a secured node to %s. Start it, and connect as %s:
@@ -65,23 +101,73 @@ Give clients ca.pem. Move ca-key.pem to a safe place: you need it to renew serve
 	return 0
 }
 
+func (p plan) initCluster(c *command.Parser) int {
+	all, err := p.members()
+	if err != nil {
+		return c.UsageError("%v", err)
+	}
+	if err := p.writeCluster(all); err != nil {
+		return c.Fail(err)
+	}
+	fmt.Fprintf(c.Env.Stdout, "Wrote a secured cluster of %d nodes to %s. Start them in any order:\n\n", len(all), p.dir)
+	for _, m := range all {
+		fmt.Fprintln(c.Env.Stdout, p.startLine(m))
+	}
+	fmt.Fprintf(c.Env.Stdout, `
+Connect as %s:
+
+  quire kafka-topics --bootstrap-server %s --command-config %s --list
+
+The password is in client.properties. It also opens the web console, at https://localhost:%d on the first node.
+Give clients ca.pem. Keep ca-key.pem off the nodes: you need it to add a node, and to renew each server.pem within %d days.
+`, p.user, shellQuote(address(all[0].host, all[0].port)), shellQuote(p.path("client.properties")), all[0].consolePort, serverDays)
+	return command.ExitOK
+}
+
+func (p plan) initMember(c *command.Parser) int {
+	m, err := p.addNode(c.Flags.Changed)
+	if err != nil {
+		return c.Fail(err)
+	}
+	fmt.Fprintf(c.Env.Stdout, `Wrote node %d. It joins the cluster when it starts. The second command makes it a voter:
+
+%s
+  quire cluster add-voter %[1]d --command-config %[3]s
+`, m.id, p.startLine(m), shellQuote(p.path("client.properties")))
+	return command.ExitOK
+}
+
+func (p plan) startLine(m member) string {
+	line := "  quire serve " + shellQuote(p.path(m.name()+"/server.properties"))
+	if !config.IsLoopback(m.host) {
+		line += fmt.Sprintf("   # on %s, after copying %s to the same path there", m.host, m.name())
+	}
+	return line
+}
+
 // A plan is what the user asked for.
 type plan struct {
-	dir, user       string
-	hosts           []string
-	port, adminPort int
+	dir, user                    string
+	hosts                        []string
+	port, adminPort, consolePort int
 }
 
 func (p plan) path(name string) string { return filepath.Join(p.dir, name) }
 
-func (p plan) check() error {
+func checkUser(name string) error {
+	if !regexp.MustCompile(`^[\w.@-]{1,255}$`).MatchString(name) || name == "ANONYMOUS" {
+		return fmt.Errorf("--user %q: expected letters, digits and ._@-, and not ANONYMOUS", name)
+	}
+	return nil
+}
+
+// check refuses bad flags. hostFlag is the one that gave the hosts.
+func (p plan) check(hostFlag string) error {
 	switch {
 	case p.port < 1 || p.port >= math.MaxUint16:
 		return fmt.Errorf("--port %d: expected 1 to %d", p.port, math.MaxUint16-1)
 	case p.adminPort < 1 || p.adminPort > math.MaxUint16 || p.adminPort == p.port || p.adminPort == p.port+1:
 		return fmt.Errorf("--admin-port %d: expected 1 to %d, other than %d and %d", p.adminPort, math.MaxUint16, p.port, p.port+1)
-	case !regexp.MustCompile(`^[\w.@-]{1,255}$`).MatchString(p.user) || p.user == "ANONYMOUS":
-		return fmt.Errorf("--user %q: expected letters, digits and ._@-, and not ANONYMOUS", p.user)
 	case strings.Contains(p.dir, ",") || strings.ContainsFunc(p.dir, unicode.IsControl) || !utf8.ValidString(p.dir):
 		return fmt.Errorf("%q: log.dirs cannot hold a comma, a control character or invalid UTF-8", p.dir)
 	case len(p.hosts) == 0:
@@ -89,13 +175,14 @@ func (p plan) check() error {
 	}
 	for _, host := range p.hosts {
 		if ip := net.ParseIP(host); ip.IsUnspecified() || ip == nil && !regexp.MustCompile(`^\w[\w-]*(\.[\w-]+)*$`).MatchString(host) {
-			return fmt.Errorf("--host %q: expected a host name or an address that clients can connect to, without a port", host)
+			return fmt.Errorf("--%s %q: expected a host name or an address that clients can connect to, without a port", hostFlag, host)
 		}
 	}
-	return nil
+	return checkUser(p.user)
 }
 
-func (p plan) write() (err error) {
+// claim creates the directory, or checks that it is empty.
+func (p plan) claim() error {
 	if err := os.MkdirAll(p.dir, 0o700); err != nil {
 		return err
 	}
@@ -104,15 +191,12 @@ func (p plan) write() (err error) {
 	} else if len(entries) > 0 {
 		return fmt.Errorf("%s is not empty; nothing was changed", p.dir)
 	}
-	password := rand.Text()
-	files, err := p.files(password)
-	if err != nil {
-		return err
-	}
-	if err := os.Mkdir(p.path("data"), 0o700); err != nil { // of two concurrent runs, one ends here
-		return err
-	}
-	written := []string{"data"}
+	return nil
+}
+
+// create makes new directories and files, and then calls format.
+func (p plan) create(dirs []string, files map[string]string, format func() error) (err error) {
+	var written []string
 	defer func() { // keeps I1
 		if err != nil {
 			for _, name := range written {
@@ -120,6 +204,12 @@ func (p plan) write() (err error) {
 			}
 		}
 	}()
+	for _, name := range dirs {
+		if err := os.Mkdir(p.path(name), 0o700); err != nil { // of two concurrent runs, one ends here
+			return err
+		}
+		written = append(written, name)
+	}
 	for name, text := range files {
 		f, err := os.OpenFile(p.path(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err != nil {
@@ -131,7 +221,12 @@ func (p plan) write() (err error) {
 			return err
 		}
 	}
-	return p.format(password)
+	for _, name := range append(dirs, ".") {
+		if err := vfs.OS().SyncDir(p.path(name)); err != nil {
+			return err
+		}
+	}
+	return format()
 }
 
 func shellQuote(word string) string {

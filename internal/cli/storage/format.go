@@ -21,12 +21,10 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
-
-// metadataPartition is where the log of metadata is kept.
-const metadataPartition = "__cluster_metadata-0"
 
 // formatting is one call of kafka-storage format.
 type formatting struct {
@@ -329,36 +327,11 @@ func (f *formatting) directory(env command.Env, fsys vfs.FS, dir string) error {
 	}
 	fmt.Fprintf(env.Stdout, "Formatting %s %s with metadata.version %s.\n", kind, dir, metadata.MetadataVersionName(f.release))
 	if dir == f.metadataDir && f.voters != nil {
-		if err := f.writeVoters(fsys, dir, now); err != nil {
+		if err := node.WriteVoters(fsys, dir, f.voters); err != nil {
 			return err
 		}
 	}
 	return logdir.Format(fsys, dir, meta, data)
-}
-
-// writeVoters writes the snapshot from which a dynamic quorum learns who belongs to it.
-func (f *formatting) writeVoters(fsys vfs.FS, dir string, now int64) error {
-	snapshot := metadata.Snapshot{LastContainedTimestamp: now, KRaftVersion: &kmeta.KRaftVersion{KRaftVersion: 1}, Voters: &kmeta.KRaftVoters{Voters: f.voters}}
-	data, err := snapshot.AppendTo(nil, now)
-	if err != nil {
-		return err
-	}
-	partition := path.Join(dir, metadataPartition)
-	if err := fsys.MkdirAll(partition, 0o755); err != nil {
-		return err
-	}
-	if err := vfs.WriteFile(fsys, path.Join(partition, "00000000000000000000-0000000000.checkpoint"), data); err != nil {
-		return err
-	}
-	// logdir.Format syncs what lies above dir, which it finds there already: so this is done here.
-	for d := dir; ; d = path.Dir(d) {
-		if err := fsys.SyncDir(d); err != nil {
-			return err
-		}
-		if d == path.Dir(d) {
-			return nil
-		}
-	}
 }
 
 // describe is the bootstrap metadata as Java prints it.

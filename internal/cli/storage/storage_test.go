@@ -105,7 +105,7 @@ func TestStorageFormatStandalone(t *testing.T) {
 	if code, _, complaints := runStorage(dir, "format", "-t", testCluster, "-c", file, "--standalone"); code != 0 {
 		t.Fatal(complaints)
 	}
-	s := readBootstrap(t, filepath.Join(dir, "a", metadataPartition, "00000000000000000000-0000000000.checkpoint"))
+	s := readBootstrap(t, filepath.Join(dir, "a", "__cluster_metadata-0", "00000000000000000000-0000000000.checkpoint"))
 	meta, _, err := logdir.Formatted(vfs.OS(), filepath.Join(dir, "a"))
 	if err != nil || s.Voters == nil || len(s.Voters.Voters) != 1 {
 		t.Fatalf("%v, %+v", err, s)

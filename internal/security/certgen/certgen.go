@@ -1,12 +1,15 @@
 package certgen
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"net"
 	"time"
 )
@@ -24,6 +27,20 @@ type Identity struct {
 // NewAuthority creates a self-signed authority.
 func NewAuthority(name string, lifetime time.Duration) (*Identity, error) {
 	return create(nil, name, lifetime, &x509.Certificate{IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign})
+}
+
+// LoadAuthority reads an authority that NewAuthority created.
+func LoadAuthority(certPEM, keyPEM []byte) (*Identity, error) {
+	bom := []byte("\ufeff")
+	pair, err := tls.X509KeyPair(bytes.TrimPrefix(certPEM, bom), bytes.TrimPrefix(keyPEM, bom))
+	if err != nil {
+		return nil, err
+	}
+	key, ok := pair.PrivateKey.(*ecdsa.PrivateKey)
+	if !ok || !pair.Leaf.IsCA {
+		return nil, errors.New("not a certificate authority with an ECDSA key")
+	}
+	return &Identity{pair.Leaf, key, encode("CERTIFICATE", pair.Leaf.Raw), string(keyPEM)}, nil
 }
 
 // Issue creates a client certificate, which is also a server certificate for hosts.

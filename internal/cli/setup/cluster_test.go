@@ -1,0 +1,62 @@
+package setup
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/quire-log/quire/internal/cli/serverconfig"
+	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+// The guide to a secured cluster starts the nodes.
+func TestInitCluster(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), `é \ 日本`)
+	expect := func(line string, code int, want string) {
+		t.Helper()
+		got, stdout, stderr := clitest.Run(Init, "", append(strings.Fields(line), "--secure", dir)...)
+		if got != code || !strings.Contains(stdout+stderr, want) {
+			t.Fatalf("%s: code %d, want %d and %q:\n%s%s", line, got, code, want, stdout, stderr)
+		}
+	}
+	expect("--nodes 2", 2, "expected 3 to 9 nodes")
+	expect("--nodes 3 --hosts a,b,c", 2, "exclude each other")
+	expect("--hosts a,b,c:1", 2, `--hosts "c:1"`)
+	expect("--hosts a,b,localhost", 2, "cannot reach each other")
+	expect("--nodes 3 --admin-port 9096", 2, "used twice")
+	expect("--nodes 3 --port 65530", 2, "out of range")
+	expect("--add-node d", 1, "no such file")
+	expect("--hosts a,b,b", 0, "on b, after copying node-3")
+	expect("--nodes 3", 1, "is not empty")
+	expect("--add-node localhost", 1, "cannot reach each other")
+	expect("--add-node b --port 9093", 1, "used twice")
+
+	for _, name := range []string{"ca.pem", "ca-key.pem", "client.properties", "node-2/server.properties"} { // as an editor on Windows saves them
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		must.Succeed(t, err)
+		must.Succeed(t, os.WriteFile(filepath.Join(dir, name), []byte("\ufeff"+strings.ReplaceAll(string(text), "\n", "\r\n")), 0o600))
+	}
+	expect("--add-node b", 0, "Wrote node 4")
+	fourth := filepath.Join(dir, "node-4", "server.properties") // becomes a broker only
+	text, err := os.ReadFile(fourth)
+	must.Succeed(t, err)
+	must.Succeed(t, os.WriteFile(fourth, []byte(strings.NewReplacer("broker,controller", "broker", "CONTROLLER://b:9099,", "", "CONTROLLER://:9099,", "").Replace(string(text))), 0o600))
+	expect("--add-node d", 0, "Wrote node 5")
+	for name, want := range map[string]string{"node-1": "CLIENTS://a:9092", "node-3": "CLIENTS://b:9095", "node-4": "CLIENTS://b:9098", "node-5": "CLIENTS://d:9092"} {
+		file, err := serverconfig.Read(filepath.Join(dir, name, "server.properties"))
+		must.Succeed(t, err)
+		if r := file.Validate(); len(r.Errors)+len(r.Warnings) > 0 || !strings.HasPrefix(file.Values["advertised.listeners"], want) {
+			t.Errorf("%s: %v %v, advertised.listeners=%s", name, r.Errors, r.Warnings, file.Values["advertised.listeners"])
+		}
+		if info, err := os.Stat(filepath.Join(dir, name, "server.pem")); err != nil || info.Mode().Perm() != 0o600 {
+			t.Errorf("the key of %s is not private: %v", name, err)
+		}
+	}
+	must.Succeed(t, os.Remove(filepath.Join(dir, "ca-key.pem")))
+	expect("--add-node e", 1, "needs ca.pem and ca-key.pem")
+	if _, err := os.Stat(filepath.Join(dir, "node-6")); err == nil {
+		t.Error("a refused node was written")
+	}
+}
