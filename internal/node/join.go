@@ -3,7 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -119,9 +119,15 @@ func (j *newcomer) discover(ctx context.Context) error {
 
 // badCredentials reports whether either side of a connection refused the other.
 func badCredentials(err error) bool {
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	if each, ok := err.(interface{ Unwrap() []error }); ok { // one per address
+		return slices.ContainsFunc(each.Unwrap(), badCredentials)
+	}
+	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
+	_, misnamed := errors.AsType[x509.HostnameError](err)
+	_, invalid := errors.AsType[x509.CertificateInvalidError](err)
 	alert, _ := errors.AsType[*net.OpError](err)
-	return untrusted || alert != nil && alert.Op == "remote error" || errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+	return untrusted || misnamed || invalid || alert != nil && alert.Op == "remote error" ||
+		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 }
 
 // A tenure is what the cluster knows of a node id.

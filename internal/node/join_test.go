@@ -18,6 +18,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/memnet"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -143,16 +144,40 @@ func TestJoinNeedsCredentials(t *testing.T) {
 	})
 }
 
+func TestJoinNeedsCertificates(t *testing.T) {
+	onSite(t, func(s site) {
+		own, err := certgen.NewAuthority("own", time.Hour)
+		must.Succeed(s, err)
+		other, err := certgen.NewAuthority("other", time.Hour)
+		must.Succeed(s, err)
+		secured := func(issuer, trusted *certgen.Identity) []string {
+			cert, err := issuer.Issue("node", time.Hour, "127.0.0.1")
+			must.Succeed(s, err)
+			return []string{
+				"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.client.auth", "required", "ssl.keystore.type", "PEM", "ssl.truststore.type", "PEM",
+				"ssl.keystore.key", cert.KeyPEM, "ssl.keystore.certificate.chain", cert.CertPEM, "ssl.truststore.certificates", trusted.CertPEM,
+				"controller.quorum.bootstrap.servers", "127.0.0.1:9100,127.0.0.1:9101", // the first is down
+			}
+		}
+		s.start(1, append(secured(own, own), "controller.quorum.bootstrap.servers", "")...)
+		s.refused(2, "cannot join: check this node's certificate", secured(own, other)...)
+		s.refused(2, "cannot join: check this node's certificate", secured(other, own)...)
+		s.start(2, secured(own, own)...)
+	})
+}
+
 // Empty directories may be a disk that is not mounted, so a node with replicas comes back only when they are given up.
 func TestWipedNodeJoinsOnlyWhenItsDisksAreGivenUp(t *testing.T) {
 	onSite(t, func(s site) {
-		first := s.start(1)
+		first := s.start(1, "metadata.max.retention.bytes", "1")
 		second := s.start(2)
+		must.Succeed(s, first.metadataLog.WriteSnapshot())
 		s.await(func() bool { return first.Image().Broker(2).Active() })
 		created, err := (&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 2}}}).RequestWith(s.Context(), first.toController)
 		must.Succeed(s, err)
 		must.Succeed(s, kerr.ErrorForCode(created.Topics[0].ErrorCode))
 		must.Succeed(s, first.metadataLog.WriteSnapshot())
+		s.await(func() bool { return first.metadataLog.Base().End > 0 }) // so that a newcomer reads a snapshot
 		lost := second.logs.Meta().DirectoryID.String()
 		second.Abort()
 		s.await(func() bool { return first.Image().Broker(2).Fenced })
