@@ -203,3 +203,20 @@ func TestInterruptedJoinGoesOn(t *testing.T) {
 		}
 	})
 }
+
+// A node that has run alone must not seem to have joined, whichever listener it was pointed at.
+func TestSingleNodeWithDataDoesNotJoinAnotherCluster(t *testing.T) {
+	const servers = "controller.quorum.bootstrap.servers"
+	onSite(t, func(s site) {
+		s.start(1)
+		disk := vfs.NewMem()
+		alone, err := s.try(2, disk, servers, "")
+		must.Succeed(s, err)
+		must.Succeed(s, alone.Close(s.Context()))
+		for _, address := range []string{"127.0.0.1:9101", "127.0.0.1:9001"} {
+			if _, err := s.try(2, disk, servers, address); err == nil || !strings.Contains(err.Error(), "belongs to another cluster") {
+				s.Fatalf("the start with %s: %v", address, err)
+			}
+		}
+	})
+}

@@ -39,6 +39,12 @@ func Survey(ctx context.Context, d *peer.Dialer, addresses []string, clusterID s
 				return
 			}
 			defer conn.Close()
+			if conn.Serves(kmsg.Metadata) { // a broker ignores the cluster id of a Fetch
+				if resp, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, conn); err == nil && resp.ErrorCode == 0 && resp.ClusterID != clusterID {
+					problems[i] = foreignCluster(address, clusterID)
+				}
+				return
+			}
 			req := kmsg.NewPtrFetchRequest()
 			req.ClusterID = &clusterID
 			switch resp, err := req.RequestWith(ctx, conn); {
