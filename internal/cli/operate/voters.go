@@ -349,7 +349,7 @@ func addVoter(ctx context.Context, a *client.Admin, v candidate) error {
 		case former.up:
 			return false, fmt.Errorf("another process with node.id=%d has become the voter: stop one of them", v.id)
 		default:
-			return false, a.RemoveVoter(v.id, former.directory)
+			return false, requestRemoval(a, former)
 		}
 	})
 }

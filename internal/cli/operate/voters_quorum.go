@@ -200,8 +200,18 @@ func removeVoter(ctx context.Context, a *client.Admin, id int32, force bool) err
 		if _, err := checkVoterRemoval(q, id, force); err != nil {
 			return false, err
 		}
-		return false, a.RemoveVoter(id, v.directory)
+		return false, requestRemoval(a, v)
 	})
+}
+
+// requestRemoval asks once. A leader that has just taken over refuses until it has heard from the other voters, so that
+// refusal is retried, and the caller's own check decides.
+func requestRemoval(a *client.Admin, v quorumMember) error {
+	err := a.RemoveVoter(v.id, v.directory)
+	if hasCode(err, kerr.InvalidRequest) {
+		return javacompat.BrokerError(kerr.RequestTimedOut.Code, new(client.Plain(err).Error()))
+	}
+	return err
 }
 
 // changeVoters calls step until it finds the quorum as wanted and that state is committed. A request's outcome is unknown
