@@ -110,8 +110,6 @@ func adapt(s step) []step {
 		s.command += " --port 19191"
 	case hasPrefix("quire init "):
 		s.command += " --port 9092 --admin-port 9644"
-	case hasPrefix("quire explain ") && !strings.Contains(s.command, "--bootstrap-server"):
-		s.command += " --admin-url 127.0.0.1:9644"
 	case s.command == "quire serve":
 		s.command += " --override listeners=PLAINTEXT://127.0.0.1:9092"
 		fallthrough
@@ -148,6 +146,9 @@ func startShell(t *testing.T, program string) *shell {
 	defer writeEnd.Close()
 	cmd := exec.Command("sh")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir, "KAFKA_OPTS=", "PATH="+dir+"/bin:"+os.Getenv("PATH"))
+	ports := freePorts(t)
+	// The variable stands in for the default address, whose port is replaced too.
+	cmd.Env = append(cmd.Env, ports.Replace("QUIRE_BOOTSTRAP_SERVER=localhost:9092"), "QUIRE_PROFILE=", "QUIRE_PROFILE_DIR="+dir+"/.config/quire/profiles")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	// Every descendant inherits the extra file, so the pipe ends only when all of them have exited.
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = writeEnd, writeEnd, []*os.File{writeEnd}
@@ -166,7 +167,7 @@ func startShell(t *testing.T, program string) *shell {
 			t.Logf("%s", logs)
 		}
 	})
-	sh := &shell{t, freePorts(t), input, output, bufio.NewReader(output)}
+	sh := &shell{t, ports, input, output, bufio.NewReader(output)}
 	// The trap ends the nodes if the test process dies, which closes the shell's input.
 	sh.check(step{fmt.Sprintf("trap 'kill -KILL -$$' EXIT; '%s' link bin && ln -sf '%[1]s' bin/quire", program), "..."})
 	return sh

@@ -23,11 +23,11 @@ import (
 	"github.com/quire-log/quire/internal/cli/dumplog"
 	"github.com/quire-log/quire/internal/cli/explain"
 	"github.com/quire-log/quire/internal/cli/groups"
-	"github.com/quire-log/quire/internal/cli/javacompat/argparse"
 	"github.com/quire-log/quire/internal/cli/metadatashell"
 	"github.com/quire-log/quire/internal/cli/migrate"
 	"github.com/quire-log/quire/internal/cli/operate"
 	"github.com/quire-log/quire/internal/cli/perf"
+	"github.com/quire-log/quire/internal/cli/profiles"
 	"github.com/quire-log/quire/internal/cli/reassign"
 	"github.com/quire-log/quire/internal/cli/serve"
 	"github.com/quire-log/quire/internal/cli/setup"
@@ -62,7 +62,12 @@ func commands() []entry {
 		{"completion", "print a completion script for bash, zsh or fish", quireCompletion},
 		{"classic", "read, write, check and import logs of Kafka 0.7", classic.Run},
 		{"topic", "list, create, describe, configure and delete topics", topic},
-		{"group", "reset the offsets of a running group; show group lag and events", groups.Group},
+		{"produce", "write lines of standard input to a topic", console.Produce},
+		{"consume", "print the records of a topic", console.Consume},
+		{"group", "list and describe groups; show lag and events; reset offsets", groups.Group},
+		{"profile", "save a cluster's address and credentials, and switch between clusters", profiles.Run},
+		{"user", "list, create and delete SCRAM users; change passwords", configs.User},
+		{"acl", "list, add and remove ACLs", acls.ACL},
 		{"cluster", "add and remove voters", operate.Cluster},
 		{"kafka-acls", "list, add and remove ACLs", acls.Run},
 		{"kafka-broker-api-versions", "list the API versions of each broker", cluster.BrokerAPIVersions},
@@ -107,6 +112,10 @@ func commands() []entry {
 func topic(env command.Env, args []string) int {
 	return command.Dispatch(env, "quire topic", []command.Subcommand{
 		{Name: "list", Summary: "list topics", Run: topics.List},
+		{Name: "create", Summary: "create topics", Run: topics.Create},
+		{Name: "describe", Summary: "show a topic's partitions, offsets, sizes and configs", Run: topics.Describe},
+		{Name: "config", Summary: "show or change a topic's configs", Run: topics.Config},
+		{Name: "delete", Summary: "delete topics", Run: topics.Delete},
 	}, args)
 }
 
@@ -189,6 +198,9 @@ func (w *errorRecorder) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// Unwrap lets command.IsTerminal see the stream.
+func (w *errorRecorder) Unwrap() io.Writer { return w.Writer }
+
 func (w *errorRecorder) failure() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -199,40 +211,4 @@ func interrupted() <-chan os.Signal {
 	ch := make(chan os.Signal, 2)
 	signal.Notify(ch, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	return ch
-}
-
-// nearest returns the command most like a name that is none.
-func nearest(name string) string {
-	if c, ok := lookup("kafka-" + name); ok {
-		return c.name
-	}
-	var names []string
-	for _, c := range commands() {
-		names = append(names, c.name)
-	}
-	near := argparse.Similar(name, names, names)
-	if len(near) == 0 {
-		return ""
-	}
-	return near[0]
-}
-
-// help lists the commands; with a command's name it is that command's --help.
-func help(env command.Env, args []string) int {
-	if len(args) > 0 && args[0] != "help" {
-		if c, ok := lookup(args[0]); ok {
-			return c.run(env, append(slices.Clone(args[1:]), "--help"))
-		}
-	}
-	fmt.Fprint(env.Stdout, "Quire is a Kafka broker and Kafka's command-line tools in one program.\n\n  quire COMMAND [ARGUMENT...]\n\nCommands:\n")
-	all := commands()
-	width := 0
-	for _, c := range all {
-		width = max(width, len(c.name))
-	}
-	for _, c := range all {
-		fmt.Fprintf(env.Stdout, "  %-*s  %s\n", width, c.name, c.summary)
-	}
-	fmt.Fprint(env.Stdout, "\nThe kafka-* commands are called like Kafka's scripts; COMMAND --help shows their options.\n")
-	return 0
 }

@@ -67,14 +67,15 @@ func TestHelpOfCommands(t *testing.T) {
 		args, want string
 		code       int
 	}{
-		{"help", "Commands:\n", command.ExitOK},
-		{"help help", "Commands:\n", command.ExitOK},
-		{"help nothing", "Commands:\n", command.ExitOK},
+		{"help", "\nRun a node:\n  dev  ", command.ExitOK},
+		{"help help", "\nRun a node:\n  dev  ", command.ExitOK},
+		{"help nothing", "\nRun a node:\n  dev  ", command.ExitOK},
 		{"help serve", "Usage: quire serve", command.ExitOK},
 		{"help group lag", "Usage: quire group lag", command.ExitOK},
 		{"help kafka-topics.sh", "--bootstrap-server", 1},
 		{"help link", "Usage: quire link DIR", command.ExitOK},
 		{"link --help", "Usage: quire link DIR", command.ExitOK},
+		{"status", "Did you mean quire cluster status?", command.ExitUsage},
 		{"link", "quire link: expected one directory", command.ExitUsage},
 	} {
 		var out bytes.Buffer
@@ -104,7 +105,14 @@ func TestCompletions(t *testing.T) {
 		{"verify --h", ""},
 		{"config check --eff", "--effective"},
 		{"kafka-groups --con", "--consumer"},
-		{"group ", "events lag reset"},
+		{"group ", "list describe reset lag events"},
+		{"topic cr", "create"},
+		{"topic create --ret", "--retention"},
+		{"topic create ", ""},
+		{"consume orders --fo", "--follow"},
+		{"consume orders ", ""},
+		{"consume --from ", ""},
+		{"help prod", "produce"},
 		{"group reset --to-d", "--to-datetime"},
 		{"group lag --adm", "--admin-url"},
 		{"classic im", "import"},
@@ -229,6 +237,7 @@ func TestCompletionScripts(t *testing.T) {
 			}
 			for _, c := range []struct{ line, asked string }{
 				{"quire kafka-topics --des", "quire completion words -- kafka-topics --des"},
+				{"quire consume --bootstrap-server localhost : 9092 ''", "quire completion words -- consume --bootstrap-server localhost:9092 "},
 				{"/opt/quire kafka-topics ''", "/opt/quire completion words -- kafka-topics "},
 				{"/opt/kafka-topics.sh --des", "quire completion words -- kafka-topics.sh --des"},
 			} {

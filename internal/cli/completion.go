@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,7 +18,8 @@ const completionAbout = `Example:
 
 Usage: quire completion bash|zsh|fish
 
-Prints a shell completion script for quire and the kafka-* links. To install it:
+Prints a shell completion script for quire and the kafka-* links. It completes commands and flags, and the names of
+topics, groups, users and profiles. To install it:
   bash  echo 'source <(quire completion bash)' >> ~/.bashrc
   zsh   quire completion zsh > "${fpath[1]}/_quire"
   fish  quire completion fish > ~/.config/fish/conf.d/quire.fish
@@ -28,10 +30,21 @@ Prints a shell completion script for quire and the kafka-* links. To install it:
 var completionScripts = map[string]string{
 	"bash": `# bash completion of quire
 _quire() {
-	local quire=$1 line=("${COMP_WORDS[@]:1:COMP_CWORD}") words
+	local quire=$1 line=() i word glue= typed=${COMP_WORDS[COMP_CWORD]//\\/}
+	# bash splits words at ":", "=" and "@", as in HOST:PORT. Join them again.
+	for ((i = 1; i <= COMP_CWORD; i++)); do
+		word=${COMP_WORDS[i]//\\/}
+		if ((i > 1)) && [[ $word == [:=@] || $glue ]]; then line[${#line[@]} - 1]+=$word; else line+=("$word"); fi
+		if [[ $word == [:=@] ]]; then glue=1; else glue=; fi
+	done
+	[[ $typed == [:=] ]] && typed=
+	local kept=${line[${#line[@]} - 1]%"$typed"}
 	case ${1##*/} in kafka-*) quire=quire line=("${1##*/}" "${line[@]}");; esac
-	words=$("$quire" completion words -- "${line[@]}" 2>/dev/null)
-	COMPREPLY=($(compgen -W "$words" -- "$2"))
+	COMPREPLY=()
+	while IFS= read -r word; do
+		printf -v word %q "${word#"$kept"}"
+		COMPREPLY+=("$word")
+	done < <("$quire" completion words -- "${line[@]}" 2>/dev/null)
 }
 complete -o bashdefault -o default -F _quire quire NAMES
 `,
@@ -103,30 +116,77 @@ func quireCompletion(env command.Env, args []string) int {
 	return command.ExitOK
 }
 
-// completions are the words that may stand where the last of words does: commands, their words, or their options. Nil: a file, perhaps.
+// completions are the words that may stand where the last of words does: commands, their words, their options, or names.
+// Nil: a file, perhaps.
 func completions(words []string) []string {
 	if len(words) == 0 {
 		return nil
 	}
 	name, last := strings.TrimSuffix(words[0], ".sh"), words[len(words)-1]
 	between := words[1:max(1, len(words)-1)]
-	sub := slices.IndexFunc(between, func(w string) bool { return slices.Contains(wordsOf(name), w) })
+	subs, sub, before := wordsOf(name), "", ""
+	at := slices.IndexFunc(between, func(w string) bool { return slices.Contains(subs, w) })
+	if at >= 0 {
+		sub = between[at]
+	}
+	if len(between) > 0 {
+		before = between[len(between)-1]
+	}
 	var all []string
-	switch {
-	case len(words) == 1:
-		for _, c := range commands() {
-			all = append(all, c.name)
+	switch option, _, joined := strings.Cut(last, "="); {
+	case len(words) == 1 || len(words) == 2 && name == "help":
+		all = commandNames()
+	case joined && strings.HasPrefix(last, "--"):
+		for _, value := range namesOf(optionPlaceholders[option], between) {
+			all = append(all, option+"="+value)
 		}
 	case strings.HasPrefix(last, "-"):
-		word := ""
-		if sub >= 0 {
-			word = between[sub]
-		}
-		all = optionsOf(name, word)
-	case sub < 0 && (len(between) == 0 || !strings.HasPrefix(between[len(between)-1], "-")): // behind an option its value stands
-		all = wordsOf(name)
+		all = optionsOf(name, sub)
+	case optionPlaceholders[before] != "":
+		all = namesOf(optionPlaceholders[before], between)
+	case subs == nil || at >= 0:
+		all = namesOf(placeholderOf(name, sub, between[at+1:]), between)
+	case !strings.HasPrefix(before, "-"): // behind an option its value stands
+		all = subs
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(w string) bool { return !strings.HasPrefix(w, last) })
+}
+
+// optionPlaceholders are the options whose values are names.
+var optionPlaceholders = map[string]string{"--topic": "TOPIC", "--group": "GROUP", "-g": "GROUP", "--profile": "PROFILE"}
+
+var (
+	subcommandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*)  +\S`)
+	// valuedOption matches the line of an option that takes a value.
+	valuedOption = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+) \S`)
+)
+
+// placeholderOf reads from the help of one of quire's own commands what its first argument stands for, such as TOPIC.
+// It is "" if that cannot follow args.
+func placeholderOf(name, sub string, args []string) string {
+	c, ok := lookup(name)
+	if !ok || strings.HasPrefix(name, toolPrefix) {
+		return ""
+	}
+	text := helpOf(c, append(strings.Fields(sub), "--help")...)
+	usage := regexp.MustCompile(`(?m)^(?:Usage:| {6}) quire ` + regexp.QuoteMeta(strings.TrimSpace(name+" "+sub)) + ` [\[(]?([A-Z]+)(\.\.\.)?`).FindStringSubmatch(text)
+	if usage == nil {
+		return ""
+	}
+	valued := map[string]bool{}
+	for _, m := range valuedOption.FindAllStringSubmatch(text, -1) {
+		valued[m[1]], valued[m[2]] = true, true
+	}
+	for i := 0; i < len(args); i++ {
+		if valued[args[i]] {
+			if i++; i == len(args) {
+				return ""
+			}
+		} else if !strings.HasPrefix(args[i], "-") && usage[2] == "" {
+			return ""
+		}
+	}
+	return usage[1]
 }
 
 // wordsOf are the words of which one follows a command's name.
@@ -140,8 +200,6 @@ func wordsOf(name string) []string {
 		return []string{"retention", "compaction", "leader", "config", "events"}
 	case "completion":
 		return []string{"bash", "fish", "zsh"}
-	case "group":
-		return []string{"events", "lag", "reset"}
 	case "container":
 		return []string{"health", "run"}
 	case "classic":
@@ -151,13 +209,16 @@ func wordsOf(name string) []string {
 		"kafka-cluster": cluster.Parser, "kafka-features": cluster.FeaturesParser, "kafka-metadata-quorum": cluster.MetadataQuorumParser,
 		"kafka-storage": storage.Parser, "kafka-transactions": transactions.Parser,
 	}
-	parser, ok := parsers[name]
-	if !ok {
-		return nil
-	}
 	var words []string
-	for _, c := range parser().Commands {
-		words = append(words, c.Name)
+	if parser, ok := parsers[name]; ok {
+		for _, c := range parser().Commands {
+			words = append(words, c.Name)
+		}
+	} else if c, ok := lookup(name); ok && !strings.HasPrefix(name, toolPrefix) {
+		_, listed, _ := strings.Cut(helpOf(c, "--help"), "\nCommands:\n") // as command.Dispatch prints them
+		for _, m := range subcommandLine.FindAllStringSubmatch(listed, -1) {
+			words = append(words, m[1])
+		}
 	}
 	return words
 }
@@ -172,7 +233,7 @@ func optionsOf(name, word string) []string {
 	switch {
 	case word != "" && strings.HasPrefix(name, toolPrefix):
 		options = append(optionsIn(c, "--help"), optionsIn(c, word, "--help")...)
-	case word != "" && (name == "group" || name == "classic"):
+	case word != "":
 		options = optionsIn(c, word, "--help")
 	default:
 		options = optionsIn(c, "--help")
@@ -184,11 +245,16 @@ func optionsOf(name, word string) []string {
 	return slices.Compact(options)
 }
 
-// optionsIn reads the options in what a command prints.
-func optionsIn(c entry, args ...string) (options []string) {
+// helpOf is what a command prints, on both streams.
+func helpOf(c entry, args ...string) string {
 	var help strings.Builder
 	c.run(command.Env{Stdin: strings.NewReader(""), Stdout: &help, Stderr: &help}, args)
-	for line := range strings.Lines(help.String()) {
+	return help.String()
+}
+
+// optionsIn reads the options in what a command prints.
+func optionsIn(c entry, args ...string) (options []string) {
+	for line := range strings.Lines(helpOf(c, args...)) {
 		for word := range strings.FieldsSeq(line) {
 			word = strings.TrimRight(strings.TrimLeft(word, "[("), "],:).")
 			if strings.HasPrefix(word, "--") && len(word) > 2 && !strings.ContainsAny(word, "'`\"=<|") && !strings.HasSuffix(word, "-") {

@@ -335,11 +335,11 @@ func TestGroupResetWays(t *testing.T) {
 		}
 	}
 	if code, _, complaint := quire1(t, "group", "reset", "--bootstrap-server", n.Addr(), "--group", "g", "--topic", "nowhere", "--to-latest"); code != 1 ||
-		!strings.Contains(complaint, "unknown topic or partition") || strings.Contains(complaint, "Exception") {
+		!strings.Contains(complaint, `no such topic "nowhere"`) || strings.Contains(complaint, "Exception") {
 		t.Errorf("a topic that is not there: code %d, %s", code, complaint)
 	}
-	if code, _, complaint := quire1(t, "group", "reset", "--bootstrap-server", n.Addr(), "--group", "g", "--topic", "orders", "--to-datetime", "yesterday"); code != 1 ||
-		!strings.HasPrefix(complaint, "quire group reset: Error parsing timestamp.") {
+	if code, _, complaint := quire1(t, "group", "reset", "--bootstrap-server", n.Addr(), "--group", "g", "--topic", "orders", "--to-datetime", "yesterday"); code != 2 ||
+		!strings.HasPrefix(complaint, `quire group reset: --to-datetime: "yesterday" is not a time`) {
 		t.Errorf("no time: code %d, %s", code, complaint)
 	}
 }

@@ -274,13 +274,30 @@ func (c *aclsCommand) operations() []kmsg.ACLOperation {
 	}
 	var all []kmsg.ACLOperation
 	for _, word := range words {
-		i := slices.IndexFunc(javacompat.ACLOperations, func(o string) bool {
-			return strings.EqualFold(o, strings.ReplaceAll(strings.TrimSpace(word), "_", ""))
-		})
-		all = append(all, kmsg.ACLOperation(max(i, 0)))
+		all = append(all, operationOf(word))
 	}
 	return all
 }
+
+// operationOf reads the name of an operation in any case. What there is not is unknown.
+func operationOf(word string) kmsg.ACLOperation {
+	i := slices.IndexFunc(javacompat.ACLOperations, func(o string) bool {
+		return strings.EqualFold(o, strings.ReplaceAll(strings.TrimSpace(word), "_", ""))
+	})
+	return kmsg.ACLOperation(max(i, 0))
+}
+
+// The operations of --producer and --consumer.
+var (
+	producerOperations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
+		kmsg.ACLResourceTypeTopic:           {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate},
+		kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe},
+	}
+	consumerOperations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
+		kmsg.ACLResourceTypeTopic: {kmsg.ACLOperationRead, kmsg.ACLOperationDescribe},
+		kmsg.ACLResourceTypeGroup: {kmsg.ACLOperationRead},
+	}
+)
 
 // rules are what the command line is about.
 func (c *aclsCommand) rules() (*aclRules, error) {
@@ -307,8 +324,8 @@ func (c *aclsCommand) rules() (*aclRules, error) {
 		}
 	}
 	if producer {
-		err = errors.Join(add(kmsg.ACLResourceTypeTopic, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate),
-			add(kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe))
+		err = errors.Join(add(kmsg.ACLResourceTypeTopic, producerOperations[kmsg.ACLResourceTypeTopic]...),
+			add(kmsg.ACLResourceTypeTransactionalId, producerOperations[kmsg.ACLResourceTypeTransactionalId]...))
 		if c.set.Has("idempotent") {
 			entries, e := c.rulesFor(kmsg.ACLOperationIdempotentWrite)
 			err = errors.Join(err, e)
@@ -316,7 +333,8 @@ func (c *aclsCommand) rules() (*aclRules, error) {
 		}
 	}
 	if consumer {
-		err = errors.Join(err, add(kmsg.ACLResourceTypeTopic, kmsg.ACLOperationRead, kmsg.ACLOperationDescribe), add(kmsg.ACLResourceTypeGroup, kmsg.ACLOperationRead))
+		err = errors.Join(err, add(kmsg.ACLResourceTypeTopic, consumerOperations[kmsg.ACLResourceTypeTopic]...),
+			add(kmsg.ACLResourceTypeGroup, consumerOperations[kmsg.ACLResourceTypeGroup]...))
 	}
 	if err != nil {
 		return nil, javacompat.AsException(err)
@@ -385,21 +403,32 @@ func (c *aclsCommand) add() error {
 			continue
 		}
 		fmt.Fprintf(c.env.Stdout, "Adding ACLs for resource `%s`: \n %s\n\n", p, aclText(fresh))
-		req := kmsg.NewPtrCreateACLsRequest()
+		var all []acl
 		for _, e := range fresh {
-			creation := kmsg.NewCreateACLsRequestCreation()
-			creation.ResourceType, creation.ResourceName, creation.ResourcePatternType = p.typ, p.name, p.pattern
-			creation.Principal, creation.Host, creation.Operation, creation.PermissionType = e.principal, e.host, e.operation, e.permission
-			req.Creations = append(req.Creations, creation)
+			all = append(all, acl{p, e})
 		}
-		resp, err := client.Call[*kmsg.CreateACLsResponse](c.Admin, "createAcls", req)
-		if err != nil {
+		if err := createACLs(c.Admin, all); err != nil {
 			return javacompat.ExecutionException(err)
 		}
-		for _, r := range resp.Results {
-			if e := javacompat.BrokerError(r.ErrorCode, r.ErrorMessage); e != nil {
-				return javacompat.ExecutionException(e)
-			}
+	}
+	return nil
+}
+
+func createACLs(a *client.Admin, all []acl) error {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for _, r := range all {
+		creation := kmsg.NewCreateACLsRequestCreation()
+		creation.ResourceType, creation.ResourceName, creation.ResourcePatternType = r.typ, r.name, r.pattern
+		creation.Principal, creation.Host, creation.Operation, creation.PermissionType = r.principal, r.host, r.operation, r.permission
+		req.Creations = append(req.Creations, creation)
+	}
+	resp, err := client.Call[*kmsg.CreateACLsResponse](a, "createAcls", req)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Results {
+		if e := javacompat.BrokerError(r.ErrorCode, r.ErrorMessage); e != nil {
+			return e
 		}
 	}
 	return nil

@@ -365,7 +365,7 @@ func TestClassicWrongUse(t *testing.T) {
 		{[]string{"append", empty + "/t"}, 2, "named TOPIC_NUMBER"},
 		{[]string{"append", empty + "/t_0", "--codec", "lz4"}, 2, "one of none, gzip, snappy"},
 		{[]string{"append", empty + "/t_0", "--magic", "2"}, 2, "0 or 1"},
-		{[]string{"import", empty}, 2, "--topic and --bootstrap-server are needed"},
+		{[]string{"import", empty}, 2, "--topic is needed"},
 		{[]string{"serve", empty, "--listen", "nonsense"}, 1, "nonsense"},
 		{[]string{"serve", empty, "--partitions", "1000000"}, 1, "at most 100000"},
 	} {

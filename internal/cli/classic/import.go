@@ -50,32 +50,27 @@ const (
 )
 
 func classicImport(env command.Env, args []string) int {
-	f := newClassicFlags(env, "import", "DIR --topic T --bootstrap-server B [OPTION]...", "Produces every message of a log to a Kafka topic, in order, each with its old offset in a header. Partition n becomes\n"+
+	f := newClassicFlags(env, "import", "DIR --topic T [OPTION]...", "Produces every message of a log to a Kafka topic, in order, each with its old offset in a header. Partition n becomes\n"+
 		"partition n. An interrupted import resumes without duplicates: each batch is a transaction, and a new run fences the\nprevious one. Consume with isolation.level=read_committed. The import stops at an invalid entry.")
 	topic := f.String("topic", "", "`TOPIC` to produce into; it is created if it is missing")
-	server := f.String("bootstrap-server", "", "`HOST:PORT,...` to connect to")
+	conn := client.ConnectionFlags(f.FlagSet)
 	partition := f.Int32("partition", -1, "target partition `N`, when importing one log (default: the number in the directory name)")
 	f.Lookup("partition").DefValue = "0" // the text says the default
 	skip := f.Bool("skip-invalid", false, "skip invalid entries and report them on standard error")
-	properties := f.String("command-config", "", "client properties `FILE`")
 	dir, code, ok := f.dir(args)
 	if !ok {
 		return code
 	}
-	if *topic == "" || *server == "" {
-		return f.wrong(errors.New("--topic and --bootstrap-server are needed"))
+	if *topic == "" {
+		return f.wrong(errors.New("--topic is needed"))
+	}
+	props, err := conn.Properties()
+	if err != nil {
+		return f.failed(err)
 	}
 	complaints := &sharedWriter{w: env.Stderr}
 	defer complaints.close()
-	i := importer{env: env, complaints: complaints, name: f.name, topic: *topic, skip: *skip, config: client.Properties{}}
-	if *properties != "" {
-		read, err := client.LoadProperties(*properties)
-		if err != nil {
-			return f.failed(err)
-		}
-		i.config = read
-	}
-	i.config["bootstrap.servers"] = *server
+	i := importer{env: env, complaints: complaints, name: f.name, topic: *topic, skip: *skip, config: props}
 	logs, err := classicLogs(dir)
 	if err != nil {
 		return f.failed(err)

@@ -24,6 +24,7 @@ import (
 // first call, and sends no more than it is asked to.
 type Admin struct {
 	Client     *kgo.Client
+	Properties Properties    // as the user gave them; set by Connection.Admin, for producers and consumers of the same cluster
 	APITimeout time.Duration // of one call, retries included
 	reqTimeout time.Duration
 	dial       *dialWatch

@@ -6,13 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/url"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -21,45 +22,59 @@ const adminQueryTimeout = 30 * time.Second
 
 // An AdminTarget is where a command sends its queries of admin routes: to an admin listener, or to a broker.
 type AdminTarget struct {
-	flags              *pflag.FlagSet
-	url, servers, file *string
+	conn *Connection
+	url  *string
 }
 
-// AdminTargetFlags defines --admin-url, --bootstrap-server and --command-config.
+// AdminTargetFlags defines --admin-url and the flags of a Connection.
 func AdminTargetFlags(flags *pflag.FlagSet) *AdminTarget {
-	o, _ := config.Lookup(config.Broker(), "admin.listener")
-	return &AdminTarget{
-		flags:   flags,
-		url:     flags.String("admin-url", "http://"+o.Default, "URL of any node's admin.listener"),
-		servers: flags.String("bootstrap-server", "", "`HOST:PORT` of any broker, instead of --admin-url"),
-		file:    flags.String("command-config", "", "client properties `FILE`, for TLS and a login"),
-	}
+	return &AdminTarget{ConnectionFlags(flags), flags.String("admin-url", "", "`URL` of any node's admin.listener, instead of a broker")}
 }
 
 // Check returns the usage error of the parsed flags, if any.
 func (t *AdminTarget) Check() error {
-	switch broker := t.flags.Changed("bootstrap-server"); {
-	case broker && t.flags.Changed("admin-url"):
-		return errors.New("give either --bootstrap-server or --admin-url")
-	case broker && *t.servers == "":
-		return errors.New("--bootstrap-server is empty")
-	}
-	return nil
-}
-
-// Get returns the body and the HTTP status of a route.
-func (t *AdminTarget) Get(path string, query url.Values) (body []byte, status int, err error) {
-	props := Properties{}
-	if *t.file != "" {
-		if props, err = LoadProperties(*t.file); err != nil {
-			return nil, 0, err
+	for _, name := range []string{"bootstrap-server", "profile"} {
+		if t.conn.flags.Changed(name) && t.conn.flags.Changed("admin-url") {
+			return fmt.Errorf("give either --%s or --admin-url", name)
 		}
 	}
-	if *t.servers == "" {
+	return t.conn.check()
+}
+
+// Get returns the body and the HTTP status of a route. If nothing names a cluster, it tries the default admin listener
+// before the default broker: that needs no login on a node whose brokers do.
+func (t *AdminTarget) Get(path string, query url.Values) (body []byte, status int, err error) {
+	if t.conn.flags.Changed("admin-url") {
+		props, err := t.conn.fileProperties()
+		if err != nil {
+			return nil, 0, err
+		}
 		return props.getAdminHTTP(*t.url, path, query)
 	}
-	props["bootstrap.servers"] = *t.servers
-	return props.QueryAdmin(path, query)
+	to, err := t.conn.target()
+	if err != nil {
+		return nil, 0, err
+	}
+	var httpErr error
+	if to.origin == "" || to.origin == *t.conn.file && to.props.Has("admin.username") && isLoopbackAddress(to.props[bootstrapKey]) {
+		if body, status, httpErr = to.props.getAdminHTTP(t.conn.defaultAdmin, path, query); httpErr == nil {
+			return body, status, nil
+		}
+	}
+	if body, status, err = to.props.QueryAdmin(path, query); err == nil {
+		return body, status, nil
+	}
+	if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
+		err = to.unreachable(dial)
+	} else if isHandshakeFailure(err) {
+		err = to.unreachable(javacompat.AsException(err))
+	} else if to.skipped != "" {
+		err = fmt.Errorf("%w\nProfile %s was not used, because it is for other addresses", err, to.skipped)
+	}
+	if _, down := errors.AsType[*net.OpError](httpErr); httpErr != nil && !down {
+		err = errors.Join(httpErr, err)
+	}
+	return nil, 0, err
 }
 
 // QueryAdmin gets an admin route from the first of bootstrap.servers that answers.

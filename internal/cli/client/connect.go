@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -40,6 +41,7 @@ func (c *Connection) Admin(env command.Env) (*Admin, error) {
 	if err != nil {
 		return nil, t.unreachable(javacompat.AsException(err))
 	}
+	a.Properties = t.props
 	timeout := connectTimeout
 	if t.props.Has("request.timeout.ms") {
 		timeout = a.reqTimeout
@@ -120,13 +122,16 @@ func firstAnswer(brokers []*kgo.Broker, req kmsg.MetadataRequest, timeout time.D
 
 // unreachable is the error of a cluster that cannot be used.
 func (t target) unreachable(cause error) error {
-	origin, advice := "the default", "Start a node there, or name the cluster with --bootstrap-server, "+serverVariable+" or quire profile save"
+	origin, advice := "the default", "Start a node there, or name the cluster with --bootstrap-server, "+ServerVariable+" or quire profile save"
 	if t.origin != "" {
 		origin, advice = "from "+t.origin, "Check that a broker listens there, or name another with --bootstrap-server or --profile"
 	}
 	_, closed := errors.AsType[*kgo.ErrFirstReadEOF](cause)
 	if closed || isHandshakeFailure(cause) || errors.Is(cause, io.EOF) {
 		advice = "Give the settings for TLS and the login with --command-config FILE, or save them with quire profile save"
+		if Is(cause, kerr.SaslAuthenticationFailed) {
+			advice = "Check the user and the password in the profile or in --command-config"
+		}
 		if t.skipped != "" {
 			advice += ". Profile " + t.skipped + " was not used, because it is for other addresses"
 		}
@@ -157,8 +162,13 @@ func (c *Connection) Run(p *command.Parser, work func(*Admin) error) int {
 		defer a.Close()
 		err = work(a)
 	}
-	if err != nil {
+	if exit, ok := errors.AsType[*command.ExitError](err); ok {
+		return exit.Code
+	} else if err != nil {
 		return p.Fail(Plain(err))
 	}
 	return command.ExitOK
 }
+
+// Address names the cluster in a question: it is the bootstrap servers.
+func (a *Admin) Address() string { return a.Properties[bootstrapKey] }

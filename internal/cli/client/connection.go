@@ -11,28 +11,36 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/config"
 )
 
 const (
-	serverVariable  = "QUIRE_BOOTSTRAP_SERVER"
-	profileVariable = "QUIRE_PROFILE"
-	defaultServer   = "localhost:9092"
-	bootstrapKey    = "bootstrap.servers"
+	// The environment variables that name a cluster and a profile.
+	ServerVariable  = "QUIRE_BOOTSTRAP_SERVER"
+	ProfileVariable = "QUIRE_PROFILE"
+
+	defaultServer = "localhost:9092"
+	bootstrapKey  = "bootstrap.servers"
 )
 
 // A Connection is how one of quire's own commands finds its cluster.
 type Connection struct {
 	flags                  *pflag.FlagSet
 	servers, file, profile *string
+	// Where a node listens by default.
+	defaultServer, defaultAdmin string
 }
 
 // ConnectionFlags defines --bootstrap-server, --command-config and --profile.
 func ConnectionFlags(flags *pflag.FlagSet) *Connection {
+	admin, _ := config.Lookup(config.Broker(), "admin.listener")
 	return &Connection{
+		defaultServer: defaultServer, defaultAdmin: admin.Default,
+
 		flags:   flags,
-		servers: flags.String("bootstrap-server", "", "`HOST:PORT` of any broker (default: $"+serverVariable+", the profile, "+defaultServer+")"),
+		servers: flags.String("bootstrap-server", "", "`HOST:PORT` of any broker (default: $"+ServerVariable+", the profile, "+defaultServer+")"),
 		file:    flags.String("command-config", "", "client properties `FILE`, for TLS and a login"),
-		profile: flags.String("profile", "", "use the saved connection `NAME`"),
+		profile: flags.String("profile", "", "use the saved connection `PROFILE`"),
 	}
 }
 
@@ -51,21 +59,43 @@ func (c *Connection) Properties() (Properties, error) {
 	return t.props, err
 }
 
-func (c *Connection) target() (target, error) {
+// Named is Properties, but also reports whether a flag, the variable or a profile names the cluster.
+func (c *Connection) Named() (props Properties, named bool, err error) {
+	t, err := c.target()
+	return t.props, t.origin != "", err
+}
+
+// check refuses an empty flag, which is mostly an unset variable of a script, instead of using another cluster.
+func (c *Connection) check() error {
 	for _, name := range []string{"bootstrap-server", "profile"} {
-		if f := c.flags.Lookup(name); f.Changed && strings.TrimSpace(f.Value.String()) == "" { // an unset variable of a script
-			return target{}, fmt.Errorf("--%s is empty", name)
+		if f := c.flags.Lookup(name); f.Changed && strings.TrimSpace(f.Value.String()) == "" {
+			return fmt.Errorf("--%s is empty", name)
 		}
 	}
-	t := target{props: Properties{}}
-	var err error
-	if *c.file != "" {
-		if t.props, err = ReadProperties(*c.file); err == nil {
-			t.props, err = t.props.Resolved()
-		}
-		if err != nil {
-			return target{}, fmt.Errorf("--command-config: %w", Plain(err))
-		}
+	return nil
+}
+
+// fileProperties are the resolved properties of --command-config, if it is given.
+func (c *Connection) fileProperties() (Properties, error) {
+	if *c.file == "" {
+		return Properties{}, nil
+	}
+	props, err := ReadProperties(*c.file)
+	if err == nil {
+		props, err = props.Resolved()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--command-config: %w", Plain(err))
+	}
+	return props, nil
+}
+
+func (c *Connection) target() (t target, err error) {
+	if err = c.check(); err == nil {
+		t.props, err = c.fileProperties()
+	}
+	if err != nil {
+		return target{}, err
 	}
 	var servers string
 	switch {
@@ -74,11 +104,14 @@ func (c *Connection) target() (target, error) {
 	case *c.profile != "":
 	case t.props[bootstrapKey] != "":
 		servers, t.origin = t.props[bootstrapKey], *c.file
-	case os.Getenv(serverVariable) != "":
-		servers, t.origin = os.Getenv(serverVariable), serverVariable
+	case os.Getenv(ServerVariable) != "":
+		servers, t.origin = os.Getenv(ServerVariable), ServerVariable
 	}
 	name, saved, err := c.loadProfile()
 	own := saved[bootstrapKey]
+	if resolved, err := saved.Resolved(); err == nil { // the address may come from a config provider
+		own = resolved[bootstrapKey]
+	}
 	switch {
 	case err != nil && (servers == "" || *c.profile != ""):
 		return target{}, err
@@ -97,18 +130,40 @@ func (c *Connection) target() (target, error) {
 	case *c.file == "":
 		t.skipped = name
 	}
-	t.props[bootstrapKey] = cmp.Or(servers, defaultServer)
-	for address := range strings.SplitSeq(strings.TrimRight(t.props[bootstrapKey], ", "), ",") {
-		if !addressPattern().MatchString(strings.TrimSpace(address)) {
-			return target{}, fmt.Errorf("%q (from %s) is not an address: write HOST:PORT, such as %s", address, t.origin, defaultServer)
-		}
+	t.props[bootstrapKey] = cmp.Or(servers, c.defaultServer)
+	if err := checkAddresses(t.props[bootstrapKey], " (from "+t.origin+")"); err != nil {
+		return target{}, err
 	}
 	return t, nil
 }
 
+func checkAddresses(servers, origin string) error {
+	for address := range strings.SplitSeq(strings.TrimRight(servers, ", "), ",") {
+		if !addressPattern().MatchString(strings.TrimSpace(address)) {
+			return fmt.Errorf("%q%s is not an address: write HOST:PORT, such as %s", address, origin, defaultServer)
+		}
+	}
+	return nil
+}
+
+// Check finds what would keep the properties from making a connection, without making one.
+func (c Properties) Check() error {
+	c, err := c.Resolved()
+	if err == nil {
+		err = checkAddresses(c[bootstrapKey], "")
+	}
+	if err == nil {
+		_, err = c.Dialer()
+	}
+	if _, logsIn, _ := c.securityProtocol(); err == nil && logsIn {
+		_, err = c.login()
+	}
+	return Plain(err)
+}
+
 // loadProfile reads the profile that the flag, the variable or `quire profile use` names. name is "" if none does.
 func (c *Connection) loadProfile() (name string, props Properties, err error) {
-	name = cmp.Or(*c.profile, os.Getenv(profileVariable))
+	name = cmp.Or(*c.profile, os.Getenv(ProfileVariable))
 	profiles, err := UserProfiles()
 	if err != nil && name == "" {
 		return "", nil, nil

@@ -2,8 +2,10 @@ package client
 
 import (
 	"net"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/quiretest"
 )
 
 func connection(t *testing.T, args ...string) *Connection {
@@ -26,7 +29,7 @@ func TestConnectionOrder(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	t.Setenv("QUIRE_PROFILE_DIR", dir)
-	t.Setenv(profileVariable, "")
+	t.Setenv(ProfileVariable, "")
 	for name, text := range map[string]string{
 		"prod.properties": "bootstrap.servers=p1:1,p2:1\r\nsecret=prod\r\n", "test.properties": "bootstrap.servers=t:1\nsecret=test",
 		"file": "bootstrap.servers=f:1\nsecret=file", "login": "secret=login",
@@ -50,7 +53,7 @@ func TestConnectionOrder(t *testing.T) {
 		{"", "kafka", "", `"kafka" (from QUIRE_BOOTSTRAP_SERVER) is not an address: write HOST:PORT, such as localhost:9092`},
 	} {
 		must.Succeed(t, os.WriteFile("current", []byte(c.current+"\n"), 0o600))
-		t.Setenv(serverVariable, c.variable)
+		t.Setenv(ServerVariable, c.variable)
 		props, err := connection(t, strings.Fields(c.args)...).Properties()
 		got := props[bootstrapKey] + " " + props["secret"]
 		if err != nil {
@@ -84,7 +87,7 @@ func TestConnectionSaysWhatItTried(t *testing.T) {
 		misadvertised:                "its brokers advertise " + closed.String(),
 		rude:                         "--command-config",
 	} {
-		t.Setenv(serverVariable, servers)
+		t.Setenv(ServerVariable, servers)
 		a, err := connection(t).Admin(command.Env{})
 		if err == nil {
 			a.Close()
@@ -92,5 +95,28 @@ func TestConnectionSaysWhatItTried(t *testing.T) {
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", servers, err, want)
 		}
+	}
+}
+
+// Without a named cluster, a query goes to the default admin listener, and to the default broker if that is not there.
+func TestAdminTargetDefaults(t *testing.T) {
+	node := quiretest.Start(t)
+	get := func(admin string, args ...string) string {
+		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+		target := AdminTargetFlags(flags)
+		target.conn.defaultAdmin, target.conn.defaultServer = admin, node.Addr()
+		must.Succeed(t, flags.Parse(args))
+		body, _, err := target.Get("/groups/events", nil)
+		must.Succeed(t, err)
+		return strings.TrimSpace(string(body))
+	}
+	admin := clitest.FakeAdminHTTP(t, map[string]string{"/groups/events?": "by HTTP"})
+	gone := httptest.NewServer(nil)
+	gone.Close()
+	got := []string{get(admin), get(gone.URL), get(admin, "--bootstrap-server", node.Addr())}
+	t.Setenv(ServerVariable, node.Addr())
+	got = append(got, get(admin), get(gone.URL, "--admin-url", admin))
+	if want := []string{"by HTTP", "[]", "[]", "[]", "by HTTP"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

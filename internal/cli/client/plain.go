@@ -3,7 +3,10 @@ package client
 import (
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -28,6 +31,30 @@ func Plain(err error) error {
 		}
 	}
 	return plainError{errors.New(callTimeout.ReplaceAllString(text, "the request timed out")), err}
+}
+
+// Is reports whether a broker's error is among the causes of err.
+func Is(err error, codes ...*kerr.Error) bool {
+	for ; err != nil; err = errors.Unwrap(err) {
+		class := javacompat.AsException(err).Class
+		if slices.ContainsFunc(codes, func(k *kerr.Error) bool { return class == javacompat.ErrorClass(k) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsDenied reports whether the ACLs refused a request.
+func IsDenied(err error) bool {
+	return Is(err, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed)
+}
+
+// Needs is Plain, but a denial names the permission that the request needs, such as "Read on topic orders".
+func Needs(err error, permission string) error {
+	if IsDenied(err) {
+		return plainError{errors.New("permission denied: this needs " + permission + " (see quire acl add)"), err}
+	}
+	return Plain(err)
 }
 
 type plainError struct {

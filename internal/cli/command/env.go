@@ -48,6 +48,9 @@ func SignalCode(sig os.Signal) int {
 
 // IsTerminal reports whether a stream is a character device other than the null device.
 func IsTerminal(stream any) bool {
+	if w, ok := stream.(interface{ Unwrap() io.Writer }); ok {
+		stream = w.Unwrap()
+	}
 	f, ok := stream.(*os.File)
 	if !ok {
 		return false

@@ -2,10 +2,12 @@ package command
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
+	"syscall"
 	"unicode"
 	"unicode/utf8"
 )
@@ -34,12 +36,23 @@ func WriteTable(w io.Writer, head []string, rows [][]string) {
 	}
 }
 
-// WriteJSON writes a value as indented JSON.
+// Cell is a number in a table, or "-" if it is not known.
+func Cell(n *int64) string {
+	if n == nil {
+		return "-"
+	}
+	return strconv.FormatInt(*n, 10)
+}
+
+// WriteJSON writes a value as indented JSON. A reader that has left, as after `| head`, is no error.
 func WriteJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
-	return e.Encode(v)
+	if err := e.Encode(v); !errors.Is(err, syscall.EPIPE) {
+		return err
+	}
+	return nil
 }
 
 // Printable escapes what a terminal would act on or cannot show: control characters, marks that turn the direction of

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -46,6 +47,25 @@ func (c *Parser) Parse(args []string) (words []string, ok bool, code int) {
 	return c.Flags.Args(), true, ExitOK
 }
 
+// ParseWords is Parse for a command that takes from least to most words, none of them empty; most is -1 for any number.
+// what names a word, such as "a topic".
+func (c *Parser) ParseWords(args []string, least, most int, what string) (words []string, ok bool, code int) {
+	switch words, ok, code = c.Parse(args); {
+	case !ok:
+	case most >= 0 && len(words) > most:
+		return nil, false, c.UsageError("unexpected argument %q", words[most])
+	case len(words) < least || slices.Contains(words, ""):
+		return nil, false, c.UsageError("expected %s", what)
+	}
+	return words, ok, code
+}
+
+// JSONFlag defines --json.
+func (c *Parser) JSONFlag() *bool { return c.Flags.Bool("json", false, "print JSON") }
+
+// YesFlag defines --yes, for Confirm.
+func (c *Parser) YesFlag() *bool { return c.Flags.BoolP("yes", "y", false, "do not ask") }
+
 // SuggestFlag adds to a complaint about an unknown flag the one that may have been meant.
 func SuggestFlag(flags *pflag.FlagSet, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
@@ -78,7 +98,7 @@ func (c *Parser) usage(w io.Writer) {
 
 // UsageError complains about the command line, shows the help, and returns the exit code.
 func (c *Parser) UsageError(format string, a ...any) int {
-	fmt.Fprintf(c.Env.Stderr, c.name+": "+format+"\n\n", a...)
+	fmt.Fprintf(c.Env.Stderr, "%s: %s\n\n", c.name, PrintableExcept(fmt.Sprintf(format, a...), "\n"))
 	c.usage(c.Env.Stderr)
 	return ExitUsage
 }
@@ -89,8 +109,8 @@ func (c *Parser) Fail(err error) int {
 	return ExitFailure
 }
 
-// exceptionClasses begin the texts of Kafka's tools.
-var exceptionClasses = regexp.MustCompile(`^(?:(?:[a-z]\w*\.)+[A-Z]\w*(?:Exception|Error): )+`)
+// exceptionClasses begin the texts of Kafka's tools, and of their causes.
+var exceptionClasses = regexp.MustCompile(`\b(?:[a-z]\w*\.)+[A-Z]\w*(?:Exception|Error): `)
 
 // PlainText is an error's text without classes of exceptions: quire's own commands tell nobody of Java.
 func PlainText(err error) string { return exceptionClasses.ReplaceAllString(err.Error(), "") }

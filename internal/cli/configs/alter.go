@@ -426,27 +426,37 @@ func (c *configsCommand) alterCredentials(ch *configChange, set, remove []string
 		if iterations < client.ScramIterationsMin {
 			return javacompat.Throw(javacompat.IllegalArgument, fmt.Sprintf("Iterations %d is less than the minimum %d required for %s", iterations, client.ScramIterationsMin, mechanism))
 		}
-		u := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
-		u.Name, u.Iterations, u.Salt = user, int32(iterations), make([]byte, client.ScramSaltSize)
-		rand.Read(u.Salt) // never fails
-		var newHash func() hash.Hash
-		u.Mechanism, newHash = scramMechanism(mechanism)
-		var err error
-		if u.SaltedPassword, err = pbkdf2.Key(newHash, m[2], u.Salt, int(iterations), newHash().Size()); err != nil {
-			return fmt.Errorf("salting the password of %s: %w", user, err)
+		u, err := scramUpsertion(user, mechanism, m[2], int32(iterations))
+		if err != nil {
+			return err
 		}
 		req.Upsertions = append(req.Upsertions, u)
 	}
 	if err := c.RequireBrokers(); err != nil {
 		return executionError(err)
 	}
-	resp, err := client.Call[*kmsg.AlterUserSCRAMCredentialsResponse](c.Admin, "alterUserScramCredentials", req)
+	return executionError(sendCredentials(c.Admin, req))
+}
+
+func scramUpsertion(user, mechanism, password string, iterations int32) (u kmsg.AlterUserSCRAMCredentialsRequestUpsertion, err error) {
+	u.Name, u.Iterations, u.Salt = user, iterations, make([]byte, client.ScramSaltSize)
+	rand.Read(u.Salt) // never fails
+	var newHash func() hash.Hash
+	u.Mechanism, newHash = scramMechanism(mechanism)
+	if u.SaltedPassword, err = pbkdf2.Key(newHash, password, u.Salt, int(iterations), newHash().Size()); err != nil {
+		err = fmt.Errorf("salting the password of %s: %w", user, err)
+	}
+	return u, err
+}
+
+func sendCredentials(a *client.Admin, req *kmsg.AlterUserSCRAMCredentialsRequest) error {
+	resp, err := client.Call[*kmsg.AlterUserSCRAMCredentialsResponse](a, "alterUserScramCredentials", req)
 	if err != nil {
-		return executionError(err)
+		return err
 	}
 	for _, r := range resp.Results {
 		if e := javacompat.BrokerError(r.ErrorCode, r.ErrorMessage); e != nil {
-			return executionError(e)
+			return e
 		}
 	}
 	return nil

@@ -1,3 +1,3 @@
-// Package console implements the console producer, consumer and share consumer. It keeps the invariants of package
+// Package console implements quire produce and quire consume, and the console producer, consumer and share consumer. It keeps the invariants of package
 // command.
 package console

@@ -2,12 +2,15 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/cli/client"
@@ -28,7 +31,8 @@ Usage: quire doctor [FILE] [--bootstrap-server HOST:PORT]
 Checks system limits, the clock, log directories, free space, fsync latency, ports, advertised addresses, replication factors
 and message size limits. FILE is the server.properties of a running or stopped node. --bootstrap-server checks a running
 Quire or Kafka cluster and its partitions; of Quire also the quorum, fenced brokers and the findings of the web console.
-With neither, it checks this machine and the default configuration, or in the container image the container's node.
+With neither, it checks the cluster of QUIRE_BOOTSTRAP_SERVER or of the profile in use. If there is none, it checks the
+default configuration, or in the container image the container's node.
 Exit code: 0 no problem, 1 a problem was found, 2 usage error.
 `
 
@@ -39,15 +43,16 @@ type doctor struct {
 	dial               client.DialFunc // with TLS if --command-config asks for it
 	inContainer        bool            // published ports are out of reach
 	problems, warnings int64
-	partitionsReported bool // by health, with their causes
-	replicasReported   bool // of internal topics, by health
+	asJSON             bool
+	checks             []check // for --json
+	partitionsReported bool    // by health, with their causes
+	replicasReported   bool    // of internal topics, by health
 }
 
 // Run is `quire doctor`.
 func Run(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire doctor", doctorAbout)
-	bootstrap := c.Flags.String("bootstrap-server", "", "`HOST:PORT` of a running broker")
-	commandConfig := c.Flags.String("command-config", "", "client properties file, for SASL and TLS")
+	conn, asJSON := client.ConnectionFlags(c.Flags), c.JSONFlag()
 	clientConfigs := c.Flags.StringArray("client-config", nil, "producer or consumer properties `FILE` to compare with the broker's limits; may be repeated")
 	timeout := c.Flags.Duration("timeout", 5*time.Second, "timeout of each connection and request")
 	words, ok, code := c.Parse(args)
@@ -74,28 +79,35 @@ func Run(env command.Env, args []string) int {
 		}
 		clients = append(clients, sizes)
 	}
-	login := client.Properties{}
-	if *commandConfig != "" {
+	// A FILE is about one node, which need not belong to the cluster of the variable or the profile.
+	byFlag := c.Flags.Changed("bootstrap-server") || c.Flags.Changed("profile")
+	login, named := client.Properties{}, false
+	if byFlag || len(words) == 0 {
 		var err error
-		if login, err = client.LoadProperties(*commandConfig); err != nil {
+		if login, named, err = conn.Named(); err != nil {
 			return c.Fail(err)
 		}
 	}
-	d := &doctor{env: env, timeout: *timeout, dial: new(net.Dialer).DialContext}
+	d := &doctor{env: env, timeout: *timeout, dial: new(net.Dialer).DialContext, asJSON: *asJSON}
 	d.machine()
-	if *bootstrap == "" || len(words) == 1 {
+	if !named || len(words) == 1 {
 		file, ofContainer, err := nodeFile("/", c.Flags.Arg(0))
 		if err != nil {
 			return c.Fail(err)
 		}
 		d.inContainer = ofContainer
-		if address := d.node(file, clients); ofContainer {
-			*bootstrap = address
+		if address := d.node(file, clients); ofContainer && address != "" {
+			login["bootstrap.servers"], named = address, true
 		}
 	}
-	if *bootstrap != "" {
-		login["bootstrap.servers"] = *bootstrap
+	if named {
 		d.cluster(login, clients)
+	}
+	if *asJSON {
+		if err := command.WriteJSON(env.Stdout, map[string]any{"problems": d.problems, "warnings": d.warnings, "checks": d.checks}); err != nil {
+			return c.Fail(err)
+		}
+		d.env.Stdout = io.Discard
 	}
 	return d.end()
 }
@@ -110,30 +122,44 @@ func nodeFile(root, name string) (file *serverconfig.File, ofContainer bool, err
 	return file, true, err
 }
 
-func (d *doctor) say(state, subject, format string, a ...any) {
-	fmt.Fprintf(d.env.Stdout, "%-8s %-10s %s\n", state, subject, fmt.Sprintf(format, a...))
+// A check is a line of the report.
+type check struct {
+	State   string `json:"state"` // ok, note, warning or problem
+	Subject string `json:"subject"`
+	Message string `json:"message"`
+	Advice  string `json:"advice,omitempty"`
 }
 
-func (d *doctor) ok(subject, format string, a ...any) { d.say("ok", subject, format, a...) }
+func (d *doctor) say(state, subject, advice, message string) {
+	message = command.PlainText(errors.New(message))
+	if d.asJSON {
+		d.checks = append(d.checks, check{strings.ToLower(state), subject, message, advice})
+		return
+	}
+	fmt.Fprintf(d.env.Stdout, "%-8s %-10s %s\n", state, subject, command.PrintableExcept(message, "\n"))
+	if advice != "" {
+		fmt.Fprintf(d.env.Stdout, "%-19s -> %s\n", "", command.PrintableExcept(advice, "\n"))
+	}
+}
+
+func (d *doctor) ok(subject, format string, a ...any) {
+	d.say("ok", subject, "", fmt.Sprintf(format, a...))
+}
+
+func (d *doctor) note(subject, format string, a ...any) {
+	d.say("note", subject, "", fmt.Sprintf(format, a...))
+}
 
 // warn tells of what may make trouble, and what to do about it.
 func (d *doctor) warn(subject, advice, format string, a ...any) {
 	d.warnings++
-	d.say("warning", subject, format, a...)
-	d.advise(advice)
+	d.say("warning", subject, advice, fmt.Sprintf(format, a...))
 }
 
 // problem tells of what does make trouble, and what to do about it.
 func (d *doctor) problem(subject, advice, format string, a ...any) {
 	d.problems++
-	d.say("PROBLEM", subject, format, a...)
-	d.advise(advice)
-}
-
-func (d *doctor) advise(advice string) {
-	if advice != "" {
-		fmt.Fprintf(d.env.Stdout, "%-19s -> %s\n", "", advice)
-	}
+	d.say("PROBLEM", subject, advice, fmt.Sprintf(format, a...))
 }
 
 func (d *doctor) end() int {

@@ -14,7 +14,7 @@ import (
 func (d *doctor) health(login client.Properties) {
 	body, status, err := login.QueryAdmin("/health", nil)
 	if err != nil {
-		d.say("note", "cluster", "no answer to Quire's health query, as from Kafka: the quorum and fenced brokers are not checked")
+		d.note("cluster", "no answer to Quire's health query, as from Kafka: the quorum and fenced brokers are not checked")
 		return
 	}
 	var all []admin.Finding

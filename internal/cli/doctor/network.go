@@ -102,7 +102,7 @@ func (d *doctor) advertised(a config.ListenerAddress, advertised []config.Listen
 	address := net.JoinHostPort(told.Host, strconv.Itoa(int(told.Port)))
 	if err := d.leadsBack(address, l); err != nil && !(err == errUsesTLS && strings.HasSuffix(a.Protocol, "SSL")) {
 		if d.inContainer && (told.Port != a.Port || config.IsLoopback(told.Host) || net.ParseIP(told.Host) != nil || told.Host == "host.docker.internal") {
-			d.say("note", "address", "%s of listener %s may be a published port, which cannot be checked from inside the container", address, a.Name)
+			d.note("address", "%s of listener %s may be a published port, which cannot be checked from inside the container", address, a.Name)
 			return
 		}
 		d.problem("address", "set advertised.listeners to an address that clients can reach", "%s of listener %s: %v", address, a.Name, err)
@@ -110,7 +110,7 @@ func (d *doctor) advertised(a config.ListenerAddress, advertised []config.Listen
 	}
 	d.ok("address", "%s, advertised by listener %s, is reachable from here", address, a.Name)
 	if ip := net.ParseIP(told.Host); told.Host == "localhost" || ip != nil && ip.IsLoopback() {
-		d.say("note", "address", "%s is a loopback address: only local clients can connect", address)
+		d.note("address", "%s is a loopback address: only local clients can connect", address)
 	}
 }
 
@@ -212,15 +212,15 @@ func (d *doctor) cluster(login client.Properties, clients []clientSizes) {
 	}
 	login["bootstrap.servers"] = strings.Join(answering, ",")
 	login["default.api.timeout.ms"] = strconv.FormatInt(max(1, d.timeout.Milliseconds()), 10)
-	a, err := client.NewAdmin(d.env, login, "quire-doctor")
+	a, err := client.NewAdmin(command.Env{Stderr: io.Discard}, login, "quire-doctor")
 	if err != nil {
-		d.problem("broker", "", "%v", err)
+		d.problem("broker", "", "%v", client.Plain(err))
 		return
 	}
 	defer a.Close()
 	resp, err := a.Metadata("listNodes", nil)
 	if err != nil {
-		d.problem("broker", "pass SASL and TLS settings with --command-config", "%v", err)
+		d.problem("broker", "pass SASL and TLS settings with --command-config", "%v", client.Plain(err))
 		return
 	}
 	for _, b := range resp.Brokers {

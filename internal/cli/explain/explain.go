@@ -24,7 +24,7 @@ import (
 const explainUsage = `Example:
   quire explain retention orders-1
   quire explain config orders retention.ms
-  quire explain leader orders-1 --bootstrap-server localhost:9092
+  quire explain leader orders-1
   quire explain acl User:alice Read Topic:orders
 
 Usage: quire explain retention TOPIC[-PARTITION]
@@ -119,7 +119,7 @@ func Run(env command.Env, args []string) int {
 		err = client.Incomplete(body)
 	}
 	if err != nil {
-		fmt.Fprintln(env.Stderr, "quire explain:", err)
+		fmt.Fprintln(env.Stderr, "quire explain:", command.PrintableExcept(command.PlainText(err), "\n"))
 		return 1
 	}
 	if path == "/events" && !*asJSON && strings.TrimSpace(string(body)) == "[]" {

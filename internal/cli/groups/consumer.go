@@ -90,8 +90,9 @@ func consumerGroupsParser() *jopt.Parser {
 // groupsCommand is one call of kafka-consumer-groups or of one of its siblings, with its client.
 type groupsCommand struct {
 	*client.Admin
-	env command.Env
-	set *jopt.OptionSet
+	env    command.Env
+	set    *jopt.OptionSet
+	native bool // it is one of quire's own commands
 }
 
 // ConsumerGroups is kafka-consumer-groups. Once its command line is accepted, it ends with 0 whatever happens.
@@ -262,7 +263,7 @@ func newGroupsCommand(env command.Env, set *jopt.OptionSet) (*groupsCommand, err
 		return nil, err
 	}
 	admin.APITimeout = time.Duration(int32(timeout)) * time.Millisecond
-	return &groupsCommand{admin, env, set}, nil
+	return &groupsCommand{Admin: admin, env: env, set: set}, nil
 }
 
 // validateRegex judges an expression as the broker's RE2 does, which speaks as Go's.

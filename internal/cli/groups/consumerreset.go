@@ -276,6 +276,10 @@ func (c *groupsCommand) walk() *resetWalk {
 			fmt.Fprintf(c.env.Stdout, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n", p.Partition, p.Topic)
 		},
 		moved: func(r client.PartitionOffset, side string, to int64) {
+			if c.native {
+				fmt.Fprintf(c.env.Stderr, "Warning: %s has no offset %d; %d is the nearest.\n", r.TopicPartition, r.Offset, to)
+				return
+			}
 			javacompat.LogLine(c.env.Stderr, "WARN", fmt.Sprintf("New offset (%d) is %s offset for topic partition %s. Value will be set to %d", r.Offset, side, r.TopicPartition, to),
 				"org.apache.kafka.tools.OffsetsUtils", nil)
 		},

@@ -1,38 +1,88 @@
 package groups
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
 
-const groupAbout = `Example:
-  quire group reset --group billing --topic orders --to-datetime 2026-01-31T12:00:00.000
+// Group is `quire group`.
+func Group(env command.Env, args []string) int {
+	return command.Dispatch(env, "quire group", []command.Subcommand{
+		{Name: "list", Summary: "list groups of every type", Run: groupList},
+		{Name: "describe", Summary: "show a group's members, offsets and lag", Run: groupDescribe},
+		{Name: "reset", Summary: "reset a group's offsets while its consumers run", Run: groupReset},
+		{Name: "lag", Summary: "show consumer lag in records and seconds", Run: groupLag},
+		{Name: "events", Summary: "list joins, leaves and rebalances with their causes", Run: groupEvents},
+	}, args)
+}
 
-Usage: quire group COMMAND
+const groupListAbout = `Example:
+  quire group list
 
-Commands:
-  reset   reset a group's offsets while its consumers run
-  lag     show consumer lag in records and seconds
-  events  list joins, leaves and rebalances with their causes
+Usage: quire group list
 
-See quire group COMMAND --help.
+Lists the classic, consumer, share and streams groups that you may describe.
 `
 
-// Group is `quire group`: what Kafka's tools cannot do for groups.
-func Group(env command.Env, args []string) int {
-	c := command.NewParser(env, "quire group", groupAbout)
-	run := map[string]command.Func{"reset": groupReset, "lag": groupLag, "events": groupEvents}
-	switch {
-	case len(args) == 0:
-		return c.UsageError("expected a command")
-	case run[args[0]] != nil:
-		return run[args[0]](env, args[1:])
-	}
-	words, ok, code := c.Parse(args)
-	if !ok {
+// A listedGroup is a row of `quire group list`.
+type listedGroup struct {
+	Name     string `json:"name"`
+	Type     string `json:"type"`
+	Protocol string `json:"protocol"`
+	State    string `json:"state"`
+}
+
+func groupList(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire group list", groupListAbout)
+	conn := client.ConnectionFlags(c.Flags)
+	asJSON := c.JSONFlag()
+	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
 		return code
 	}
-	if len(words) == 0 {
-		return c.UsageError("expected a command")
+	return conn.Run(c, func(a *client.Admin) error {
+		all, err := listedGroups(a)
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return command.WriteJSON(env.Stdout, all)
+		}
+		var rows [][]string
+		for _, g := range all {
+			rows = append(rows, []string{g.Name, g.Type, g.State})
+		}
+		command.WriteTable(env.Stdout, []string{"GROUP", "TYPE", "STATE"}, rows)
+		return nil
+	})
+}
+
+func listedGroups(a *client.Admin) ([]listedGroup, error) {
+	groups, err := requestGroups(a, kmsg.NewPtrListGroupsRequest())
+	all := []listedGroup{}
+	for _, g := range groups {
+		all = append(all, listedGroup{g.Group, strings.ToLower(g.GroupType), g.ProtocolType, g.GroupState})
 	}
-	return c.UsageError("no command %q", words[0])
+	slices.SortFunc(all, func(a, b listedGroup) int { return cmp.Compare(a.Name, b.Name) })
+	return all, err
+}
+
+// Names lists the groups that the user may describe, in order.
+func Names(a *client.Admin) ([]string, error) {
+	all, err := listedGroups(a)
+	var names []string
+	for _, g := range all {
+		names = append(names, g.Name)
+	}
+	return names, err
+}
+
+func noSuchGroup(names []string, id string) error {
+	return fmt.Errorf("no such group %q%s", id, cmp.Or(command.DidYouMean(names, id), "; see quire group list"))
 }

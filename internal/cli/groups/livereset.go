@@ -17,10 +17,10 @@ import (
 )
 
 const groupResetAbout = `Example:
-  quire group reset --group billing --topic orders --to-datetime 2026-01-31T12:00:00.000
-  quire group reset --group billing --topic orders --to-datetime 2026-01-31T12:00:00.000 --execute
+  quire group reset billing --topic orders --to-datetime 2026-01-31T12:00:00Z
+  quire group reset billing --all-topics --by-duration 1h --execute
 
-Usage: quire group reset --group GROUP (--topic TOPIC[:0,1,...]... | --all-topics) TARGET [--execute]
+Usage: quire group reset GROUP (--topic TOPIC[:0,1,...]... | --all-topics) TARGET [--execute]
 
 Resets a group's offsets while its consumers run. Without --execute it only prints the plan.
 With --execute it removes the members and commits the new offsets. The members rejoin and continue from those offsets;
@@ -30,6 +30,9 @@ It works with Quire and Kafka, and with the classic and consumer protocols. It c
 partitions manually.
 Exit code: 0 success, 1 failure, 2 usage error.
 `
+
+// newGroup is the state of a group that does not exist yet.
+const newGroup = "new"
 
 // resetMembersMax bounds the members that are shown by name.
 const resetMembersMax = 20
@@ -41,28 +44,33 @@ var errStillMembers = errors.New("members rejoined before the offsets could be c
 func groupReset(env command.Env, args []string) int {
 	own := command.NewParser(env, "quire group reset", groupResetAbout)
 	f := own.Flags
-	servers := f.String("bootstrap-server", "127.0.0.1:9092", "brokers to connect to")
-	config := f.String("command-config", "", "client properties file")
-	group := f.String("group", "", "the group to reset")
-	f.StringArray("topic", nil, "topic to reset: TOPIC, or TOPIC:0,1,... for some partitions; may be repeated")
+	conn := client.ConnectionFlags(f)
+	group := f.String("group", "", "the `GROUP`, instead of the argument; this way it need not exist yet")
+	f.StringArray("topic", nil, "topic to reset: `TOPIC`, or TOPIC:0,1,... for some partitions; may be repeated")
 	f.Bool("all-topics", false, "all partitions that the group has committed")
 	f.Bool("to-earliest", false, "reset to the earliest offset")
 	f.Bool("to-latest", false, "reset to the latest offset")
 	f.Bool("to-current", false, "reset to the committed offset, or the latest if there is none")
 	f.Int64("to-offset", 0, "reset to this offset")
 	f.Int64("shift-by", 0, "shift by this many offsets; negative shifts back")
-	f.String("to-datetime", "", "reset to a time: YYYY-MM-DDThh:mm:ss.sss, in UTC")
-	f.String("by-duration", "", "reset to this long ago: PnDTnHnMnS")
+	f.String("to-datetime", "", "reset to a `TIME`, such as 2026-01-31 or 2026-01-31T12:00:00Z; UTC without a zone")
+	f.String("by-duration", "", "reset to this `DURATION` ago, such as 1h30m or 7d")
 	f.String("from-file", "", "reset to the offsets in a CSV file: TOPIC,PARTITION,OFFSET")
 	execute := f.Bool("execute", false, "apply the reset")
 	f.Bool("dry-run", false, "only print the plan (the default)")
-	timeout := f.Duration("timeout", 30*time.Second, "how long to wait for a rebalance, and to retry if members rejoin first")
-	words, ok, code := own.Parse(args)
+	timeout := own.Duration("timeout", 30*time.Second, "how long to wait for a rebalance, and to retry if members rejoin first")
+	words, ok, code := own.ParseWords(args, 0, 1, "a group")
 	if !ok {
 		return code
 	}
+	mustExist := len(words) == 1
+	if mustExist && *group != "" {
+		return own.UsageError("give the group either as an argument or with --group")
+	} else if mustExist {
+		*group = words[0]
+	}
 	// The ways are those of kafka-consumer-groups, which knows how to go them.
-	jopt := []string{"--reset-offsets", "--group", *group}
+	jopt := []string{"--reset-offsets", "--group=" + *group}
 	var ways []string
 	for _, name := range slices.Concat([]string{"topic", "all-topics"}, resetWays) {
 		flag := f.Lookup(name)
@@ -81,15 +89,17 @@ func groupReset(env command.Env, args []string) int {
 				jopt = append(jopt, "--"+name+"="+topic)
 			}
 		default:
-			jopt = append(jopt, "--"+name+"="+flag.Value.String())
+			value, err := inKafkasWords(name, flag.Value.String())
+			if err != nil {
+				return own.UsageError("--%s: %v", name, err)
+			}
+			jopt = append(jopt, "--"+name+"="+value)
 		}
 	}
 	scoped := f.Changed("topic") || f.Changed("all-topics")
 	switch {
-	case len(words) > 0:
-		return own.UsageError("unexpected argument %q", words[0])
 	case *group == "":
-		return own.UsageError("--group is required")
+		return own.UsageError("expected a group")
 	case len(ways) == 0:
 		return own.UsageError("expected one of --%s", strings.Join(resetWays, ", --"))
 	case len(ways) > 1:
@@ -105,36 +115,60 @@ func groupReset(env command.Env, args []string) int {
 	if err != nil {
 		return own.UsageError("%v", err)
 	}
-	props := client.Properties{}
-	if *config != "" {
-		if props, err = client.LoadProperties(*config); err != nil {
-			return own.Fail(err)
+	return conn.Run(own, func(a *client.Admin) error {
+		a.APITimeout = *timeout
+		r := &liveReset{groupsCommand{Admin: a, env: env, set: set, native: true}, *group, mustExist || f.Changed("all-topics")}
+		return client.Needs(r.run(*execute, *timeout), "Read on group "+*group+" and on its topics")
+	})
+}
+
+// inKafkasWords turns the value of a flag into the one form that kafka-consumer-groups reads.
+func inKafkasWords(flag, value string) (string, error) {
+	switch flag {
+	case "to-datetime":
+		t, err := command.ParseTime(value)
+		if err == nil && t.UnixMilli() < 0 { // such timestamps mean "latest" and the like
+			err = fmt.Errorf("%s is before 1970; use --to-earliest", value)
 		}
+		return t.UTC().Format("2006-01-02T15:04:05.000Z"), err
+	case "by-duration":
+		if d, err := javacompat.ParseDuration(value); err == nil && d < 0 {
+			return value, nil
+		}
+		d, err := command.ParseDuration(value)
+		if err == nil && time.Now().Add(-d).UnixMilli() < 0 {
+			err = fmt.Errorf("%s ago is before 1970; use --to-earliest", value)
+		}
+		return fmt.Sprintf("PT%.3fS", d.Seconds()), err
 	}
-	props["bootstrap.servers"] = *servers
-	admin, err := client.NewAdmin(env, props, "quire-group")
-	if err != nil {
-		return own.Fail(err)
-	}
-	defer admin.Close()
-	admin.APITimeout = *timeout
-	r := &liveReset{groupsCommand{admin, env, set}, *group}
-	if err := r.run(*execute, *timeout); err != nil {
-		return own.Fail(err)
-	}
-	return command.ExitOK
+	return value, nil
 }
 
 // A liveReset moves one group.
 type liveReset struct {
 	groupsCommand
-	id string
+	id        string
+	mustExist bool
 }
 
 func (r *liveReset) run(execute bool, timeout time.Duration) error {
 	g, err := r.group()
 	if err != nil {
 		return err
+	}
+	if g.state == newGroup || g.state == "Dead" {
+		names, _ := Names(r.Admin) // only for a better message
+		if r.mustExist {
+			return noSuchGroup(names, r.id)
+		} else if hint := command.DidYouMean(names, r.id); hint != "" {
+			fmt.Fprintln(r.env.Stderr, command.Printable("Warning: group "+r.id+" does not exist yet"+hint))
+		}
+	}
+	for _, option := range r.set.All("topic") {
+		topic, _, _ := strings.Cut(option, ":")
+		if _, err := r.Topic(topic); err != nil {
+			return err
+		}
 	}
 	commits, err := committedBy(r.Admin, r.id)
 	if err != nil {
@@ -147,7 +181,7 @@ func (r *liveReset) run(execute bool, timeout time.Duration) error {
 		rows, err = r.resetPlan(r.id, commits)
 	}
 	if err != nil && isKafkaError(err, kerr.UnknownTopicOrPartition) {
-		return fmt.Errorf("unknown topic or partition (see kafka-topics --list): %s", command.PlainText(err))
+		return fmt.Errorf("unknown topic or partition (see quire topic describe): %s", command.PlainText(err))
 	}
 	if err != nil {
 		return err
@@ -183,7 +217,7 @@ func (r *liveReset) group() (*consumerGroup, error) {
 				return nil, fmt.Errorf("%s is a %s group; use kafka-%[2]s-groups --reset-offsets", r.id, kind)
 			}
 		}
-		return &consumerGroup{id: r.id, state: "new"}, nil
+		return &consumerGroup{id: r.id, state: newGroup}, nil
 	}
 	return g, err
 }
@@ -216,7 +250,7 @@ func (r *liveReset) show(g *consumerGroup, commits []committed, rows []client.Pa
 	if g.epoch != nil {
 		protocol = "consumer"
 	}
-	fmt.Fprintf(r.env.Stdout, "\nGroup %s (%s protocol) is %s and has %s", r.id, protocol, g.state, command.Count(int64(len(g.members)), "member"))
+	fmt.Fprintf(r.env.Stdout, "\nGroup %s (%s protocol) is %s and has %s", command.Printable(r.id), protocol, g.state, command.Count(int64(len(g.members)), "member"))
 	if len(g.members) == 0 {
 		fmt.Fprintln(r.env.Stdout, ".")
 		return
@@ -227,7 +261,7 @@ func (r *liveReset) show(g *consumerGroup, commits []committed, rows []client.Pa
 			fmt.Fprintf(r.env.Stdout, "  and %d more\n", len(g.members)-i)
 			break
 		}
-		fmt.Fprintf(r.env.Stdout, "  %s  %s  %s\n", m.id, m.clientID, m.host)
+		fmt.Fprintln(r.env.Stdout, command.Printable("  "+m.id+"  "+m.clientID+"  "+m.host))
 	}
 }
 

@@ -114,7 +114,7 @@ func streamsReset(env command.Env, set *jopt.OptionSet) (int, error) {
 		return 1, err
 	}
 	defer admin.Close()
-	c := &streamsResetCommand{groupsCommand{admin, env, set}, id, nil, set.Has("dry-run")}
+	c := &streamsResetCommand{groupsCommand{Admin: admin, env: env, set: set}, id, nil, set.Has("dry-run")}
 	if err := c.refuseMembers(); err != nil {
 		return 1, err
 	}

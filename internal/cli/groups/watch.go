@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -44,7 +45,7 @@ func askGroups(env command.Env, args []string, name, about, path string, show fu
 	own := command.NewParser(env, name, about)
 	target := client.AdminTargetFlags(own.Flags)
 	asJSON := own.Flags.Bool("json", false, "print the JSON response")
-	group := own.Flags.String("group", "", "the group to show; same as the GROUP argument")
+	group := own.Flags.String("group", "", "the `GROUP` to show; same as the GROUP argument")
 	words, ok, code := own.Parse(args)
 	if !ok {
 		return code
@@ -72,14 +73,19 @@ func askGroups(env command.Env, args []string, name, about, path string, show fu
 		if _, err = env.Stdout.Write(body); err == nil {
 			err = client.Incomplete(body)
 		}
+		if err == nil && query.Has("group") && len(groupsIn(body)) == 0 {
+			err = requireGroup(target, words[0])
+		}
+	case query.Has("group") && len(groupsIn(body)) == 0 && client.Incomplete(body) == nil:
+		if err = requireGroup(target, words[0]); err == nil {
+			fmt.Fprintf(env.Stderr, "no data for group %s yet\n", command.Printable(words[0]))
+		}
 	default:
 		var rows int
 		if rows, err = show(own, body); err == nil {
 			err = client.Incomplete(body)
 		}
-		if g := query.Get("group"); err == nil && rows == 0 && g != "" {
-			fmt.Fprintf(env.Stderr, "no data for group %s: it does not exist, has no committed offsets, or its coordinator is unavailable\n", g)
-		} else if err == nil && rows == 0 {
+		if err == nil && rows == 0 {
 			fmt.Fprintln(env.Stderr, "no data for any group yet")
 		}
 	}
@@ -87,6 +93,35 @@ func askGroups(env command.Env, args []string, name, about, path string, show fu
 		return own.Fail(err)
 	}
 	return command.ExitOK
+}
+
+// groupsIn lists the groups of the rows in a response of /groups/lag or /groups/events.
+func groupsIn(body []byte) (names []string) {
+	var answer struct{ Partitions []struct{ Group string } }
+	if json.Unmarshal(body, &answer) != nil && json.Unmarshal(body, &answer.Partitions) != nil {
+		return nil // client.Incomplete reports it
+	}
+	for _, row := range answer.Partitions {
+		names = append(names, row.Group)
+	}
+	return names
+}
+
+// requireGroup fails if a group has neither offsets nor events. The admin listener has no list of groups.
+func requireGroup(target *client.AdminTarget, id string) error {
+	var names []string
+	for _, query := range []url.Values{{"group": {id}}, nil} { // the answers about all groups may be cut short
+		for _, path := range []string{"/groups/lag", "/groups/events"} {
+			body, _, err := target.Get(path, query)
+			if err != nil {
+				return err
+			}
+			if names = append(names, groupsIn(body)...); slices.Contains(names, id) {
+				return nil
+			}
+		}
+	}
+	return noSuchGroup(names, id)
 }
 
 // groupLag is `quire group lag`.
@@ -158,7 +193,7 @@ func groupEvents(env command.Env, args []string) int {
 			if e.Cause != "" {
 				line = append(line, "- "+e.Cause)
 			}
-			fmt.Fprintln(c.Env.Stdout, strings.Join(line, "  "))
+			fmt.Fprintln(c.Env.Stdout, command.Printable(strings.Join(line, "  ")))
 		}
 		return len(answer), nil
 	})

@@ -135,22 +135,7 @@ func (t *topicsCommand) create() error {
 	if w.name == "" {
 		return javacompat.Throw(javacompat.KafkaErrors+"InvalidTopicException", "The given topic name '' cannot be represented in a request.")
 	}
-	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = w.name, int32(w.partitions), int16(w.replication)
-	for p, brokers := range w.assignment {
-		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-		a.Partition, a.Replicas = int32(p), brokers
-		topic.ReplicaAssignment = append(topic.ReplicaAssignment, a)
-	}
-	for key, value := range w.configs {
-		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = key, &value
-		topic.Configs = append(topic.Configs, c)
-	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = t.TimeoutMillis()
-	req.Topics = append(req.Topics, topic)
-	resp, err := client.Call[*kmsg.CreateTopicsResponse](t.Admin, "createTopics", req)
+	resp, err := w.send(t.Admin)
 	if err != nil {
 		return err
 	}
@@ -169,6 +154,26 @@ func (t *topicsCommand) create() error {
 		}
 	}
 	return nil
+}
+
+// send asks for the topic to be created.
+func (w *wantedTopic) send(a *client.Admin) (*kmsg.CreateTopicsResponse, error) {
+	topic := kmsg.NewCreateTopicsRequestTopic()
+	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = w.name, int32(w.partitions), int16(w.replication)
+	for p, brokers := range w.assignment {
+		r := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
+		r.Partition, r.Replicas = int32(p), brokers
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, r)
+	}
+	for key, value := range w.configs {
+		c := kmsg.NewCreateTopicsRequestTopicConfig()
+		c.Name, c.Value = key, &value
+		topic.Configs = append(topic.Configs, c)
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.TimeoutMillis = a.TimeoutMillis()
+	req.Topics = append(req.Topics, topic)
+	return client.Call[*kmsg.CreateTopicsResponse](a, "createTopics", req)
 }
 
 // ageSays tells how old a record of a topic that was created with these settings can become.

@@ -1,3 +1,3 @@
-// Package topics implements kafka-topics, kafka-get-offsets and kafka-delete-records. It keeps the invariants of package
+// Package topics implements quire topic, kafka-topics, kafka-get-offsets and kafka-delete-records. It keeps the invariants of package
 // command.
 package topics

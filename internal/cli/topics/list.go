@@ -22,13 +22,9 @@ func List(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire topic list", listAbout)
 	conn := client.ConnectionFlags(c.Flags)
 	internal := c.Flags.Bool("internal", false, "include internal topics")
-	asJSON := c.Flags.Bool("json", false, "print JSON")
-	words, ok, code := c.Parse(args)
-	if !ok {
+	asJSON := c.JSONFlag()
+	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
 		return code
-	}
-	if len(words) > 0 {
-		return c.UsageError("unexpected argument %q", words[0])
 	}
 	return conn.Run(c, func(a *client.Admin) error {
 		meta, err := a.Metadata("listTopics", nil)

@@ -2,6 +2,7 @@ package clitest
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +16,12 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/testing/must"
 )
+
+func init() {
+	if err := errors.Join(os.Setenv("QUIRE_PROFILE_DIR", os.DevNull), os.Unsetenv("QUIRE_PROFILE"), os.Unsetenv("QUIRE_BOOTSTRAP_SERVER")); err != nil {
+		panic(err)
+	}
+}
 
 // FakeAdminHTTP serves canned answers by path and query, and 404 for all else.
 func FakeAdminHTTP(t *testing.T, answers map[string]string) string {

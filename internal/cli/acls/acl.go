@@ -1,0 +1,337 @@
+package acls
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/javacompat"
+)
+
+// ACL is `quire acl`.
+func ACL(env command.Env, args []string) int {
+	return command.Dispatch(env, "quire acl", []command.Subcommand{
+		{Name: "list", Summary: "list ACLs", Run: aclList},
+		{Name: "add", Summary: "allow or deny operations to a user", Run: aclAdd},
+		{Name: "remove", Summary: "remove ACLs of a user", Run: aclRemove},
+	}, args)
+}
+
+const aclListAbout = `Example:
+  quire acl list
+  quire acl list shop --topic orders
+
+Usage: quire acl list [USER]
+
+Lists ACLs: all, or those that apply to a user or to resources, including prefixes and wildcards.
+`
+
+const aclAddAbout = `Example:
+  quire acl add shop --producer --topic orders
+  quire acl add billing --consumer --topic orders --group billing
+  quire acl add intern --deny --operation Read,Write --topic payments. --prefix
+
+Usage: quire acl add USER (--producer | --consumer | --operation OPERATION) RESOURCE...
+
+Adds ACLs. USER is a name, a principal such as User:CN=shop, or '*' for everyone. A resource named '*' is every one of its type.
+A denial wins over a permission. quire explain acl names the rule that decides.
+`
+
+const aclRemoveAbout = `Example:
+  quire acl remove shop --producer --topic orders
+  quire acl remove shop --all
+
+Usage: quire acl remove USER (--all | the flags of quire acl add)
+
+Shows the ACLs that match, asks, and removes them. With resources but no operations, all of the user's ACLs on them match.
+`
+
+// An acl is one rule.
+type acl struct {
+	aclPattern
+	aclEntry
+}
+
+func aclList(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire acl list", aclListAbout)
+	conn, resources, asJSON := client.ConnectionFlags(c.Flags), resourceFlags(c), c.JSONFlag()
+	words, ok, code := c.ParseWords(args, 0, 1, "a user")
+	if !ok {
+		return code
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		all, err := describeACLs(a, resources(kmsg.ACLResourcePatternTypeMatch))
+		if err != nil {
+			return err
+		}
+		if len(words) > 0 {
+			all = slices.DeleteFunc(all, func(r acl) bool { return r.principal != principalOf(words[0]) && r.principal != "User:*" })
+		}
+		return writeACLs(env.Stdout, all, *asJSON)
+	})
+}
+
+func aclAdd(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire acl add", aclAddAbout)
+	conn, f, asJSON := client.ConnectionFlags(c.Flags), newRuleFlags(c), c.JSONFlag()
+	words, ok, code := c.ParseWords(args, 1, 1, "a user")
+	if !ok {
+		return code
+	}
+	rules, err := f.rules(principalOf(words[0]))
+	if err == nil && *f.consumer && !slices.ContainsFunc(rules, func(r acl) bool { return r.typ == kmsg.ACLResourceTypeGroup }) {
+		fmt.Fprintln(env.Stderr, "Without --group, this user can consume only outside a group.")
+	}
+	for _, r := range rules {
+		if r.typ == kmsg.ACLResourceTypeTopic && strings.ContainsAny(r.name, "*,") && (r.name != "*" || *f.prefix) {
+			err = fmt.Errorf("no topic can match %q: give the start of the names with --prefix, or repeat --topic", r.name)
+		}
+	}
+	if err != nil {
+		return c.UsageError("%v", err)
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		if err := createACLs(a, rules); err != nil {
+			return refusal(err, "Alter")
+		}
+		return writeACLs(env.Stdout, rules, *asJSON)
+	})
+}
+
+func aclRemove(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire acl remove", aclRemoveAbout)
+	conn, f, yes := client.ConnectionFlags(c.Flags), newRuleFlags(c), c.YesFlag()
+	everything := c.Flags.Bool("all", false, "remove every ACL of the user, denials too")
+	words, ok, code := c.ParseWords(args, 1, 1, "a user")
+	if !ok {
+		return code
+	}
+	principal, named := principalOf(words[0]), f.named()
+	if *everything == (named != nil) {
+		return c.UsageError("expected either --all or resources")
+	}
+	var exact []acl
+	if *f.producer || *f.consumer || len(*f.operations) > 0 {
+		var err error
+		if exact, err = f.rules(principal); err != nil {
+			return c.UsageError("%v", err)
+		}
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		found, err := describeACLs(a, named)
+		if err != nil {
+			return err
+		}
+		found = slices.DeleteFunc(found, func(r acl) bool {
+			return r.principal != principal || exact != nil && !slices.Contains(exact, r) ||
+				*f.deny && r.permission != kmsg.ACLPermissionTypeDeny || c.Flags.Changed("host") && r.host != *f.host
+		})
+		if len(found) == 0 {
+			return fmt.Errorf("no ACL of %s matches; see quire acl list", principal)
+		}
+		count := command.Count(int64(len(found)), "ACL")
+		if err := writeACLs(env.Stdout, found, false); err != nil {
+			return err
+		}
+		if err := command.Confirm(env, fmt.Sprintf("Remove %s from %s?", count, a.Address()), *yes); err != nil {
+			return err
+		}
+		for i, r := range found {
+			if err := (&aclsCommand{Admin: a}).delete(r.aclPattern, []aclEntry{r.aclEntry}); err != nil {
+				return fmt.Errorf("%d of %s were removed: %w", i, count, refusal(err, "Alter"))
+			}
+		}
+		fmt.Fprintf(env.Stdout, "Removed %s.\n", count)
+		return nil
+	})
+}
+
+func principalOf(user string) string {
+	if strings.Contains(user, ":") {
+		return user
+	}
+	return "User:" + user
+}
+
+// resourceFlags defines the flags that name resources. The function returns these, or nil.
+func resourceFlags(c *command.Parser) func(kmsg.ACLResourcePatternType) []aclPattern {
+	names := map[kmsg.ACLResourceType]*[]string{
+		kmsg.ACLResourceTypeTopic:           c.Flags.StringArray("topic", nil, "a `TOPIC`; may be repeated"),
+		kmsg.ACLResourceTypeGroup:           c.Flags.StringArray("group", nil, "a `GROUP`; may be repeated"),
+		kmsg.ACLResourceTypeTransactionalId: c.Flags.StringArray("transactional-id", nil, "a transactional `ID`; may be repeated"),
+	}
+	cluster := c.Flags.Bool("cluster", false, "the cluster")
+	return func(pattern kmsg.ACLResourcePatternType) (found []aclPattern) {
+		for typ, of := range names {
+			for _, name := range *of {
+				found = append(found, aclPattern{typ, name, pattern})
+			}
+		}
+		if *cluster {
+			found = append(found, clusterPattern)
+		}
+		slices.SortFunc(found, comparePatterns)
+		return found
+	}
+}
+
+// ruleFlags say which rules are added or removed.
+type ruleFlags struct {
+	resources                        func(kmsg.ACLResourcePatternType) []aclPattern
+	producer, consumer, deny, prefix *bool
+	operations                       *[]string
+	host                             *string
+}
+
+func newRuleFlags(c *command.Parser) *ruleFlags {
+	return &ruleFlags{
+		resources:  resourceFlags(c),
+		producer:   c.Flags.Bool("producer", false, "Write, Describe and Create on topics; Write and Describe on transactional ids"),
+		consumer:   c.Flags.Bool("consumer", false, "Read and Describe on topics; Read on groups"),
+		deny:       c.Flags.Bool("deny", false, "deny the operations instead of allowing them"),
+		prefix:     c.Flags.Bool("prefix", false, "the resources are all whose names begin like this"),
+		operations: c.Flags.StringSlice("operation", nil, "`OPERATION`s with commas, such as Read,Describe or All"),
+		host:       c.Flags.String("host", "*", "only for clients at this `IP` address"),
+	}
+}
+
+func (f *ruleFlags) named() []aclPattern {
+	if *f.prefix {
+		return f.resources(kmsg.ACLResourcePatternTypePrefixed)
+	}
+	return f.resources(kmsg.ACLResourcePatternTypeLiteral)
+}
+
+// rules are the ACLs that the flags spell.
+func (f *ruleFlags) rules(principal string) ([]acl, error) {
+	role, named := *f.producer || *f.consumer, f.named()
+	_, badHost := netip.ParseAddr(*f.host)
+	switch kind, name, _ := strings.Cut(principal, ":"); {
+	case kind == "" || name == "":
+		return nil, fmt.Errorf("%q is not a principal: write NAME or TYPE:NAME", principal)
+	case kind != "User" && strings.EqualFold(kind, "User"):
+		return nil, fmt.Errorf("%s would match nobody; did you mean User:%s?", principal, name)
+	case named == nil:
+		return nil, errors.New("expected a resource: --topic, --group, --transactional-id or --cluster")
+	case role == (len(*f.operations) > 0):
+		return nil, errors.New("expected either --operation, or --producer or --consumer")
+	case role && *f.deny:
+		return nil, errors.New("--deny needs --operation, because denying a role would also deny Describe")
+	case *f.host != "*" && badHost != nil:
+		return nil, fmt.Errorf("--host %q is not an IP address", *f.host)
+	}
+	permission := kmsg.ACLPermissionTypeAllow
+	if *f.deny {
+		permission = kmsg.ACLPermissionTypeDeny
+	}
+	var rules []acl
+	for _, p := range named {
+		operations, err := f.operationsOn(p.typ)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range operations {
+			rules = append(rules, acl{p, aclEntry{principal, *f.host, o, permission}})
+		}
+	}
+	return sortACLs(rules), nil
+}
+
+func (f *ruleFlags) operationsOn(typ kmsg.ACLResourceType) (operations []kmsg.ACLOperation, err error) {
+	if *f.producer {
+		operations = append(operations, producerOperations[typ]...)
+	}
+	if *f.consumer {
+		operations = append(operations, consumerOperations[typ]...)
+	}
+	valid := append(slices.Clone(aclSupported[typ]), kmsg.ACLOperationAll)
+	for _, word := range *f.operations {
+		o := operationOf(strings.ReplaceAll(word, "-", ""))
+		if !slices.Contains(valid, o) {
+			var names []string
+			for _, o := range valid {
+				names = append(names, operationName(o))
+			}
+			return nil, fmt.Errorf("a %s has no operation %q; it has %s", typeName(typ), word, strings.Join(names, ", "))
+		}
+		operations = append(operations, o)
+	}
+	if operations == nil {
+		return nil, fmt.Errorf("this role has no operation on a %s: leave out --%[1]s, or use --operation", typeName(typ))
+	}
+	return operations, nil
+}
+
+func operationName(o kmsg.ACLOperation) string {
+	if o < 0 || int(o) >= len(javacompat.ACLOperations) {
+		o = kmsg.ACLOperationUnknown
+	}
+	return javacompat.ACLOperations[o]
+}
+
+// typeName is a resource type as its flag spells it.
+func typeName(typ kmsg.ACLResourceType) string {
+	return strings.ReplaceAll(strings.ToLower(typ.String()), "_", "-")
+}
+
+func describeACLs(a *client.Admin, of []aclPattern) ([]acl, error) {
+	rules, err := (&aclsCommand{Admin: a}).describe(of)
+	if err != nil {
+		return nil, refusal(err, "Describe")
+	}
+	var all []acl
+	for p, entries := range rules.entries {
+		for _, e := range entries {
+			all = append(all, acl{p, e})
+		}
+	}
+	return sortACLs(all), nil
+}
+
+// refusal words the failure of a request that needs an operation on the cluster.
+func refusal(err error, operation string) error {
+	if client.Is(err, kerr.SecurityDisabled) {
+		return errors.New("this cluster has no authorizer, so it allows everything: set authorizer.class.name, as quire init --secure does")
+	}
+	return client.Needs(err, operation+" on the cluster")
+}
+
+func comparePatterns(a, b aclPattern) int {
+	return cmp.Or(cmp.Compare(a.typ, b.typ), cmp.Compare(a.name, b.name), cmp.Compare(a.pattern, b.pattern))
+}
+
+func sortACLs(all []acl) []acl {
+	slices.SortFunc(all, func(a, b acl) int {
+		return cmp.Or(cmp.Compare(a.principal, b.principal), comparePatterns(a.aclPattern, b.aclPattern),
+			cmp.Compare(a.permission, b.permission), cmp.Compare(a.host, b.host), cmp.Compare(a.operation, b.operation))
+	})
+	return slices.Compact(all)
+}
+
+func writeACLs(w io.Writer, all []acl, asJSON bool) error {
+	keys := []string{"principal", "permission", "operation", "type", "name", "pattern", "host"}
+	objects := []map[string]string{}
+	var rows [][]string
+	for _, r := range all {
+		row := []string{r.principal, strings.ToLower(r.permission.String()), operationName(r.operation), typeName(r.typ), r.name, strings.ToLower(r.pattern.String()), r.host}
+		object := map[string]string{}
+		for i, key := range keys {
+			object[key] = row[i]
+		}
+		rows, objects = append(rows, row), append(objects, object)
+	}
+	if asJSON {
+		return command.WriteJSON(w, objects)
+	}
+	command.WriteTable(w, strings.Fields(strings.ToUpper(strings.Join(keys, " "))), rows)
+	return nil
+}

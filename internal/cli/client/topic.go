@@ -1,0 +1,84 @@
+package client
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/javacompat"
+)
+
+// TopicNames lists the topics that the user may describe, in order.
+func (a *Admin) TopicNames() ([]string, error) {
+	meta, err := a.Metadata("listTopics", nil)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, t := range meta.Topics {
+		if t.Topic != nil {
+			names = append(names, *t.Topic)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// Topic describes a topic, with its partitions in order. It never creates one. The error for a typo suggests a name.
+func (a *Admin) Topic(name string) (*kmsg.MetadataResponseTopic, error) {
+	meta, err := a.Metadata("describeTopics", []string{name})
+	if err != nil {
+		return nil, err
+	}
+	if len(meta.Topics) != 1 {
+		return nil, fmt.Errorf("the broker described %d topics instead of one", len(meta.Topics))
+	}
+	t := &meta.Topics[0]
+	if t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.InvalidTopicException.Code {
+		names, _ := a.TopicNames() // only for a better message
+		return nil, fmt.Errorf("no such topic %q%s", name, cmp.Or(command.DidYouMean(names, name), "; see quire topic list and quire topic create"))
+	}
+	if e := javacompat.BrokerError(t.ErrorCode, nil); e != nil {
+		return nil, Needs(e, "Describe on topic "+name)
+	}
+	t.Topic = &name
+	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+	return t, nil
+}
+
+// Configs returns all configs of a topic or broker, in order.
+func (a *Admin) Configs(typ kmsg.ConfigResourceType, name string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: typ, ResourceName: name}}
+	resp, err := Call[*kmsg.DescribeConfigsResponse](a, "describeConfigs", req)
+	if err != nil {
+		return nil, err
+	}
+	var all []kmsg.DescribeConfigsResponseResourceConfig
+	for _, r := range resp.Resources {
+		if e := javacompat.BrokerError(r.ErrorCode, r.ErrorMessage); e != nil {
+			return nil, e
+		}
+		all = append(all, r.Configs...)
+	}
+	slices.SortFunc(all, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
+	return all, nil
+}
+
+// Offsets returns the first and the next offset of each partition of a topic. Those without a leader are left out.
+func (a *Admin) Offsets(t *kmsg.MetadataResponseTopic) (starts, ends map[TopicPartition]int64, err error) {
+	var led []TopicPartition
+	for _, p := range t.Partitions {
+		if p.Leader >= 0 {
+			led = append(led, TopicPartition{*t.Topic, p.Partition})
+		}
+	}
+	if starts, err = a.ListOffsets(led, OffsetSpecs["earliest"], true); err == nil {
+		ends, err = a.ListOffsets(led, OffsetSpecs["latest"], true)
+	}
+	return starts, ends, err
+}

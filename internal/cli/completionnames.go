@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/configs"
+	"github.com/quire-log/quire/internal/cli/groups"
+)
+
+// completionTimeout is how long a shell waits for names from a cluster.
+const completionTimeout = 1500 * time.Millisecond
+
+// nameListers ask a cluster for what a placeholder of a command's help stands for.
+var nameListers = map[string]func(*client.Admin) ([]string, error){"TOPIC": (*client.Admin).TopicNames, "GROUP": groups.Names, "USER": configs.UserNames}
+
+// namesOf returns the names that a placeholder stands for, from the cluster that a command line would use. A failure
+// gives none, and a name with control characters is left out.
+func namesOf(placeholder string, line []string) (names []string) {
+	if profiles, err := client.UserProfiles(); placeholder == "PROFILE" && err == nil {
+		names, _ = profiles.Names()
+	}
+	list := nameListers[placeholder]
+	if list == nil {
+		return names
+	}
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	conn := client.ConnectionFlags(flags)
+	for i, word := range line {
+		name, value, joined := strings.Cut(strings.TrimPrefix(word, "--"), "=")
+		if !joined && i+1 < len(line) {
+			value = line[i+1]
+		}
+		if rest, ok := strings.CutPrefix(value, "~/"); ok {
+			home, _ := os.UserHomeDir() // without one the file is not found
+			value = filepath.Join(home, rest)
+		}
+		if strings.HasPrefix(word, "--") && flags.Lookup(name) != nil && flags.Set(name, value) != nil {
+			return nil
+		}
+	}
+	found := make(chan []string, 1)
+	go func() { // ends with the process if it is late
+		var names []string
+		if a, err := conn.Admin(command.Env{Stderr: io.Discard}); err == nil {
+			names, _ = list(a)
+			a.Close()
+		}
+		found <- names
+	}()
+	select {
+	case names = <-found:
+	case <-time.After(completionTimeout):
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return command.Printable(name) != name })
+}

@@ -1,0 +1,281 @@
+package configs
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/javacompat"
+)
+
+// User is `quire user`.
+func User(env command.Env, args []string) int {
+	return command.Dispatch(env, "quire user", []command.Subcommand{
+		{Name: "list", Summary: "list the SCRAM users", Run: userList},
+		{Name: "create", Summary: "create a user with a password", Run: userCreate},
+		{Name: "password", Summary: "change a user's password", Run: userPassword},
+		{Name: "delete", Summary: "delete a user", Run: userDelete},
+	}, args)
+}
+
+const userListAbout = `Example:
+  quire user list
+
+Usage: quire user list
+
+Lists the users that have SCRAM credentials. Logins by PLAIN, OAuth, Kerberos or certificate are configured on the brokers.
+`
+
+const userCreateAbout = `Example:
+  quire user create shop
+  quire user create shop --password-stdin <shop.password
+
+Usage: quire user create NAME
+
+Asks for a password, and creates credentials for SCRAM-SHA-256 and SCRAM-SHA-512, so that either works once a listener enables it.
+Give the user its rights with quire acl add.
+`
+
+const userPasswordAbout = `Example:
+  quire user password shop
+
+Usage: quire user password USER
+
+Asks for a password, and sets it for each mechanism that the user has. Open connections stay until they log in again.
+Brokers that log in as this user need the new password in their sasl.jaas.config.
+`
+
+const userDeleteAbout = `Example:
+  quire user delete shop
+
+Usage: quire user delete USER
+
+Deletes a user's credentials, after asking. Open connections stay until they log in again. The user's ACLs and quotas stay too.
+`
+
+func userList(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire user list", userListAbout)
+	conn, asJSON := client.ConnectionFlags(c.Flags), c.JSONFlag()
+	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
+		return code
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		users, err := usersOf(a)
+		if err != nil {
+			return err
+		}
+		objects := []map[string]any{}
+		var rows [][]string
+		for _, name := range slices.Sorted(maps.Keys(users)) {
+			mechanisms := slices.Sorted(maps.Keys(users[name]))
+			objects = append(objects, map[string]any{"name": name, "mechanisms": mechanisms})
+			rows = append(rows, []string{name, strings.Join(mechanisms, ",")})
+		}
+		if *asJSON {
+			return command.WriteJSON(env.Stdout, objects)
+		}
+		command.WriteTable(env.Stdout, []string{"USER", "MECHANISMS"}, rows)
+		return nil
+	})
+}
+
+func userCreate(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire user create", userCreateAbout)
+	conn, setPassword := client.ConnectionFlags(c.Flags), passwordFlags(c)
+	only := c.Flags.String("mechanism", "", "create only the credential for `MECHANISM`")
+	words, ok, code := c.ParseWords(args, 1, 1, "a user name")
+	if !ok {
+		return code
+	}
+	name, wanted := words[0], credentials{}
+	for _, mechanism := range scramKeys {
+		if *only == "" || strings.EqualFold(*only, mechanism) {
+			wanted[mechanism] = scramIterationsDefault
+		}
+	}
+	if len(wanted) == 0 {
+		return c.UsageError("--mechanism must be %s", strings.Join(scramKeys, " or "))
+	}
+	if bare, ok := strings.CutPrefix(name, "User:"); ok {
+		return c.UsageError("%q is a principal; the user's name is %q", name, bare)
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		users, err := usersOf(a)
+		if err != nil {
+			return err
+		}
+		if users[name] != nil {
+			return fmt.Errorf("user %s exists already; quire user password changes its password", name)
+		}
+		if err := setPassword(a, name, wanted); err != nil {
+			return err
+		}
+		usable := slices.Sorted(maps.Keys(wanted))
+		if enabled, known := enabledMechanisms(a); known {
+			usable = slices.DeleteFunc(usable, func(m string) bool { return !slices.Contains(enabled, m) })
+		}
+		if len(usable) == 0 {
+			fmt.Fprintf(env.Stderr, "Created user %s. It can log in once a listener has %s in sasl.enabled.mechanisms.\n",
+				command.Printable(name), strings.Join(slices.Sorted(maps.Keys(wanted)), " or "))
+		} else {
+			fmt.Fprintf(env.Stderr, "Created user %s, which logs in with %s.\n", command.Printable(name), strings.Join(usable, " or "))
+		}
+		return nil
+	})
+}
+
+func userPassword(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire user password", userPasswordAbout)
+	conn, setPassword := client.ConnectionFlags(c.Flags), passwordFlags(c)
+	words, ok, code := c.ParseWords(args, 1, 1, "a user")
+	if !ok {
+		return code
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		has, err := credentialsOf(a, words[0])
+		if err == nil {
+			err = setPassword(a, words[0], has)
+		}
+		if err == nil {
+			fmt.Fprintf(env.Stderr, "Changed the password of %s.\n", command.Printable(words[0]))
+		}
+		return err
+	})
+}
+
+func userDelete(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire user delete", userDeleteAbout)
+	conn, yes := client.ConnectionFlags(c.Flags), c.YesFlag()
+	words, ok, code := c.ParseWords(args, 1, 1, "a user")
+	if !ok {
+		return code
+	}
+	name := words[0]
+	return conn.Run(c, func(a *client.Admin) error {
+		has, err := credentialsOf(a, name)
+		if err != nil {
+			return err
+		}
+		if err := command.Confirm(env, fmt.Sprintf("Clients and brokers will no longer log in as %s. Delete the user from %s?", name, a.Address()), *yes); err != nil {
+			return err
+		}
+		err = has.alter(a, func(mechanism string, req *kmsg.AlterUserSCRAMCredentialsRequest) error {
+			number, _ := scramMechanism(mechanism)
+			req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: name, Mechanism: number}}
+			return nil
+		})
+		if err == nil {
+			fmt.Fprintf(env.Stdout, "Deleted user %s. Its ACLs stay until quire acl remove --all removes them.\n", command.Printable(name))
+		}
+		return err
+	})
+}
+
+// passwordFlags defines where a password comes from. The function gets it, and sets a user's credentials.
+// A generated password is all that goes to standard output.
+func passwordFlags(c *command.Parser) func(*client.Admin, string, credentials) error {
+	fromStdin := c.PasswordStdinFlag()
+	generate := c.Flags.Bool("generate", false, "make a random password and print it")
+	return func(a *client.Admin, user string, of credentials) (err error) {
+		password := rand.Text()
+		switch {
+		case *generate && *fromStdin:
+			return errors.New("give either --generate or --password-stdin")
+		case *generate: // first, so that no password is set that nobody has seen
+			_, err = fmt.Fprintln(c.Env.Stdout, password)
+		default:
+			password, err = command.ReadPassword(c.Env, *fromStdin, "New password of "+user+": ", "Again: ")
+		}
+		if err != nil {
+			return err
+		}
+		return of.alter(a, func(mechanism string, req *kmsg.AlterUserSCRAMCredentialsRequest) error {
+			u, err := scramUpsertion(user, mechanism, password, of[mechanism])
+			req.Upsertions = append(req.Upsertions, u)
+			return err
+		})
+	}
+}
+
+// credentials are a user's mechanisms, with their iterations.
+type credentials map[string]int32
+
+// alter sends a request for each mechanism, because one request may not name a user twice.
+func (c credentials) alter(a *client.Admin, fill func(string, *kmsg.AlterUserSCRAMCredentialsRequest) error) error {
+	for i, mechanism := range slices.Sorted(maps.Keys(c)) {
+		req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
+		err := fill(mechanism, req)
+		if err == nil {
+			err = client.Needs(sendCredentials(a, req), "Alter on the cluster")
+		}
+		if err != nil && i > 0 {
+			return fmt.Errorf("the credential for %s was not changed, but the other one was: %w", mechanism, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func usersOf(a *client.Admin) (map[string]credentials, error) {
+	resp, err := client.Call[*kmsg.DescribeUserSCRAMCredentialsResponse](a, "describeUserScramCredentials", kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
+	if err == nil {
+		err = javacompat.BrokerErrorOrNil(resp.ErrorCode, resp.ErrorMessage)
+	}
+	if err != nil {
+		return nil, client.Needs(err, "Describe on the cluster")
+	}
+	users := map[string]credentials{}
+	for _, r := range resp.Results {
+		if e := javacompat.BrokerError(r.ErrorCode, r.ErrorMessage); e != nil {
+			return nil, e
+		}
+		users[r.User] = credentials{}
+		for _, info := range r.CredentialInfos {
+			if n := int(info.Mechanism); n >= 1 && n <= len(scramKeys) {
+				users[r.User][scramKeys[n-1]] = info.Iterations
+			}
+		}
+	}
+	return users, nil
+}
+
+// UserNames lists the SCRAM users in order.
+func UserNames(a *client.Admin) ([]string, error) {
+	users, err := usersOf(a)
+	return slices.Sorted(maps.Keys(users)), err
+}
+
+func credentialsOf(a *client.Admin, name string) (credentials, error) {
+	users, err := usersOf(a)
+	if err == nil && users[name] == nil {
+		err = fmt.Errorf("no such user %q%s", name, command.DidYouMean(slices.Sorted(maps.Keys(users)), name))
+	}
+	return users[name], err
+}
+
+// enabledMechanisms are those of any listener of one broker. known is false if the broker does not tell them all.
+func enabledMechanisms(a *client.Admin) (enabled []string, known bool) {
+	cluster, err := a.DescribeCluster(client.BrokerEndpoints, false)
+	if err != nil || len(cluster.Brokers) == 0 {
+		return nil, false
+	}
+	configs, err := a.Configs(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(cluster.Brokers[0].NodeID)))
+	for _, c := range configs {
+		if strings.HasSuffix(c.Name, "sasl.enabled.mechanisms") {
+			if c.Value == nil {
+				return nil, false
+			}
+			enabled = append(enabled, command.SplitList(*c.Value)...)
+		}
+	}
+	return enabled, err == nil
+}

@@ -1,0 +1,28 @@
+package console
+
+import (
+	"bytes"
+	"encoding/json"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A record survives being printed as JSON and read again, and no line breaks the reader.
+func FuzzJSONRecord(f *testing.F) {
+	f.Add([]byte(`{"key":"k","value":null,"headers":[{"key":"h","valueBase64":"/w=="}]}`))
+	f.Add([]byte("\xff"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		r, err := fromJSON(b)
+		if err != nil {
+			r = &kgo.Record{Key: b, Value: b}
+		}
+		line, err := json.Marshal(toJSON(r))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if again, err := fromJSON(line); err != nil || !bytes.Equal(again.Key, r.Key) || !bytes.Equal(again.Value, r.Value) || len(again.Headers) != len(r.Headers) {
+			t.Errorf("%s became %+v (%v)", line, again, err)
+		}
+	})
+}

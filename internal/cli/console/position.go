@@ -1,0 +1,177 @@
+package console
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/javacompat"
+)
+
+// A position is a place in each partition of a topic. The zero position is the start.
+type position struct {
+	kind int
+	n    int64
+}
+
+const (
+	atOffset = iota
+	fromEnd  // n is 0 or negative
+	atTime   // n is in ms since 1970
+)
+
+func parsePosition(text string) (position, error) {
+	n, notNumber := strconv.ParseInt(text, 10, 64)
+	at, notTime := command.ParseTime(text)
+	age, notAge := command.ParseDuration(text)
+	switch {
+	case text == "start" || text == "earliest":
+		return position{}, nil
+	case text == "end" || text == "latest":
+		return position{kind: fromEnd}, nil
+	case notNumber == nil && n < 0:
+		return position{fromEnd, n}, nil
+	case notNumber == nil:
+		return position{atOffset, n}, nil
+	case notAge == nil:
+		at = time.Now().Add(-age)
+	case notTime != nil:
+		return position{}, fmt.Errorf("%q is not a position: write start, end, 42, -10, 1h or 2026-01-31T12:00:00Z", text)
+	}
+	return position{atTime, max(at.UnixMilli(), 0)}, nil
+}
+
+// offset is the start, the end or a time, for a group.
+func (p position) offset() kgo.Offset {
+	switch p.kind {
+	case atTime:
+		return kgo.NewOffset().AfterMilli(p.n)
+	case fromEnd:
+		return kgo.NewOffset().AtEnd()
+	}
+	return kgo.NewOffset().AtStart()
+}
+
+// A span is the offsets of a partition from next up to, but without, end.
+type span struct{ next, end int64 }
+
+// spansOf finds two positions in some partitions of a topic, or in all. A position outside a log moves to its nearest end.
+func spansOf(a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from, until position) (map[int32]*span, error) {
+	for _, p := range only {
+		if err := checkPartition(t, p); err != nil {
+			return nil, err
+		}
+	}
+	chosen := *t
+	chosen.Partitions = nil
+	for _, p := range t.Partitions {
+		if only != nil && !slices.Contains(only, p.Partition) {
+			continue
+		}
+		if p.Leader < 0 {
+			return nil, fmt.Errorf("partition %d of %s has no leader; --partition reads the others", p.Partition, *t.Topic)
+		}
+		chosen.Partitions = append(chosen.Partitions, p)
+	}
+	starts, ends, err := a.Offsets(&chosen)
+	if err != nil {
+		return nil, err
+	}
+	var found [2]map[client.TopicPartition]int64
+	for i, at := range []position{from, until} {
+		found[i] = map[client.TopicPartition]int64{}
+		if at.kind == atTime {
+			if found[i], err = a.ListOffsets(client.SortedPartitions(ends), at.n, true); err != nil {
+				return nil, err
+			}
+		}
+		for p, end := range ends {
+			offset := found[i][p]
+			switch {
+			case at.kind == atOffset:
+				offset = at.n
+			case at.kind == fromEnd:
+				offset = end + at.n
+			case offset < 0: // no record is that late
+				offset = end
+			}
+			found[i][p] = min(max(offset, starts[p]), end)
+		}
+	}
+	spans := map[int32]*span{}
+	for p := range ends {
+		spans[p.Partition] = &span{found[0][p], found[1][p]}
+	}
+	return spans, nil
+}
+
+// dropExhausted deletes the spans that have no record left for a consumer. franz-go does not tell when it has passed aborted
+// records or emptied batches, waits behind an open transaction, or finds its records deleted.
+func dropExhausted(a *client.Admin, t *kmsg.MetadataResponseTopic, spans map[int32]*span, committed bool) error {
+	now, err := a.Topic(*t.Topic)
+	if err != nil {
+		return err
+	}
+	if now.TopicID != t.TopicID {
+		return fmt.Errorf("topic %s was deleted and created again", *t.Topic)
+	}
+	for _, p := range slices.Sorted(maps.Keys(spans)) {
+		exhausted, err := spans[p].exhausted(a, now, p, committed)
+		if err != nil || !exhausted {
+			return err // one partition with records is reason enough to wait
+		}
+		delete(spans, p)
+	}
+	return nil
+}
+
+func (s span) exhausted(a *client.Admin, t *kmsg.MetadataResponseTopic, partition int32, committed bool) (bool, error) {
+	if int(partition) >= len(t.Partitions) || t.Partitions[partition].Leader < 0 {
+		return false, nil
+	}
+	req, isolation := kmsg.NewPtrFetchRequest(), kgo.ReadUncommitted()
+	if committed {
+		req.IsolationLevel, isolation = 1, kgo.ReadCommitted()
+	}
+	for s.next < s.end {
+		ask := kmsg.NewFetchRequestTopicPartition()
+		ask.Partition, ask.FetchOffset, ask.PartitionMaxBytes = partition, s.next, 64<<10
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: *t.Topic, TopicID: t.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{ask}}}
+		resp, err := client.CallBroker[*kmsg.FetchResponse](a, "fetch", t.Partitions[partition].Leader, req)
+		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return false, err
+		}
+		answer := &resp.Topics[0].Partitions[0]
+		if answer.ErrorCode == kerr.OffsetOutOfRange.Code {
+			p := client.TopicPartition{Topic: *t.Topic, Partition: partition}
+			starts, err := a.ListOffsets([]client.TopicPartition{p}, client.OffsetSpecs["earliest"], true)
+			if err != nil || starts[p] <= s.next {
+				return false, err
+			}
+			s.next = starts[p]
+			continue
+		}
+		if answer.ErrorCode != 0 {
+			return false, nil // the consumer meets it too, and retries or fails
+		}
+		read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: s.next, IsolationLevel: isolation}, answer, kgo.DefaultDecompressor(), nil)
+		switch {
+		case read.Err != nil:
+			return false, fmt.Errorf("%s at offset %d: %w", javacompat.PartitionName(*t.Topic, partition), s.next, read.Err)
+		case len(read.Records) > 0:
+			return read.Records[0].Offset >= s.end, nil
+		case next <= s.next: // nothing more can be read, unless the broker throttles this client
+			return resp.ThrottleMillis == 0 && (committed && answer.LastStableOffset <= s.next || answer.HighWatermark >= s.end), nil
+		}
+		s.next = next
+	}
+	return true, nil
+}

@@ -1,0 +1,210 @@
+package groups
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+const groupDescribeAbout = `Example:
+  quire group describe billing
+
+Usage: quire group describe GROUP
+
+Shows the state, offsets and members of a consumer, share or streams group. LAG is the end offset minus the committed
+offset; quire group lag counts records and seconds instead. For a share group, COMMITTED is the start offset.
+`
+
+// A groupSummary is what `quire group describe` shows. What is not known is nil.
+type groupSummary struct {
+	listedGroup
+	Lag        int64              `json:"lag"`
+	Partitions []partitionSummary `json:"partitions"`
+	Members    []memberSummary    `json:"members"`
+}
+
+type partitionSummary struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed *int64 `json:"committed"`
+	End       *int64 `json:"endOffset"`
+	Lag       *int64 `json:"lag"`
+}
+
+type memberSummary struct {
+	ID       string             `json:"id"`
+	Instance *string            `json:"instanceId"`
+	Client   string             `json:"clientId"`
+	Host     string             `json:"host"`
+	Assigned map[string][]int32 `json:"assigned"`
+	text     string             // of Assigned
+}
+
+func groupDescribe(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire group describe", groupDescribeAbout)
+	conn := client.ConnectionFlags(c.Flags)
+	asJSON := c.JSONFlag()
+	words, ok, code := c.ParseWords(args, 1, 1, "a group")
+	if !ok {
+		return code
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		s, err := summarize(groupsCommand{Admin: a, env: env}, words[0])
+		if err != nil {
+			return client.Needs(err, "Describe on group "+words[0]+" and on its topics")
+		}
+		if *asJSON {
+			return command.WriteJSON(env.Stdout, s)
+		}
+		s.write(env.Stdout)
+		return nil
+	})
+}
+
+func summarize(c groupsCommand, id string) (*groupSummary, error) {
+	all, err := listedGroups(c.Admin)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(all, func(g listedGroup) bool { return g.Name == id })
+	if i < 0 {
+		// The list leaves out what the user may not see.
+		if _, err := groupOf(c.Admin, id); err != nil && !isKafkaError(err, kerr.GroupIDNotFound) {
+			return nil, err
+		}
+		names, _ := Names(c.Admin) // only for a better message
+		return nil, noSuchGroup(names, id)
+	}
+	s := &groupSummary{listedGroup: all[i], Partitions: []partitionSummary{}, Members: []memberSummary{}}
+	members, err := membersOf(c, s.listedGroup)
+	if err != nil {
+		return nil, err
+	}
+	places, err := placesOf(c, s.listedGroup)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range members {
+		slices.SortFunc(m.assigned, client.ComparePartitions)
+		one := memberSummary{m.id, m.instance, m.clientID, m.host, map[string][]int32{}, assignmentText(m.assigned)}
+		for _, p := range m.assigned {
+			one.Assigned[p.Topic] = append(one.Assigned[p.Topic], p.Partition)
+			if _, committed := places[p]; !committed {
+				places[p] = partitionSummary{}
+			}
+		}
+		s.Members = append(s.Members, one)
+	}
+	slices.SortFunc(s.Members, func(a, b memberSummary) int { return cmp.Compare(a.ID, b.ID) })
+	partitions := client.SortedPartitions(places)
+	ends, err := c.ListOffsets(partitions, client.OffsetSpecs["latest"], false)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range partitions {
+		row := places[p]
+		row.Topic, row.Partition = p.Topic, p.Partition
+		if end, ok := ends[p]; ok {
+			if row.End = &end; row.Lag == nil && row.Committed != nil {
+				row.Lag = new(end - *row.Committed)
+			}
+		}
+		if row.Lag != nil {
+			s.Lag += max(*row.Lag, 0)
+		}
+		s.Partitions = append(s.Partitions, row)
+	}
+	return s, nil
+}
+
+func membersOf(c groupsCommand, listed listedGroup) (members []groupMember, err error) {
+	switch listed.Type {
+	case "share":
+		g, err := (&shareGroupsCommand{c}).describeShare(listed.Name)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range g.Members {
+			one := groupMember{id: m.MemberID, host: m.ClientHost, clientID: m.ClientID}
+			for _, t := range m.Assignment.TopicPartitions {
+				for _, p := range t.Partitions {
+					one.assigned = append(one.assigned, client.TopicPartition{Topic: t.Topic, Partition: p})
+				}
+			}
+			members = append(members, one)
+		}
+	case "streams":
+		g, err := (&streamsGroupsCommand{c}).describeStreams(listed.Name)
+		if err != nil {
+			return nil, err
+		}
+		for i, m := range g.Members {
+			alone := *g
+			alone.Members = g.Members[i : i+1]
+			assigned, err := alone.assigned()
+			if err == nil {
+				assigned, err = (&streamsGroupsCommand{c}).existing(assigned)
+			}
+			if err != nil {
+				return nil, err
+			}
+			members = append(members, groupMember{id: m.MemberID, instance: m.InstanceID, host: m.ClientHost, clientID: m.ClientID, assigned: assigned})
+		}
+	default:
+		g, err := groupOf(c.Admin, listed.Name)
+		if err != nil {
+			return nil, err
+		}
+		members = g.members
+	}
+	return members, nil
+}
+
+// placesOf returns where a group is in each partition. Only the coordinator of a share group knows the lag.
+func placesOf(c groupsCommand, g listedGroup) (map[client.TopicPartition]partitionSummary, error) {
+	places := map[client.TopicPartition]partitionSummary{}
+	known := func(n int64) *int64 {
+		if n < 0 {
+			return nil
+		}
+		return &n
+	}
+	if g.Type == "share" {
+		offsets, err := (&shareGroupsCommand{c}).shareOffsets(g.Name)
+		for _, o := range offsets {
+			places[o.TopicPartition] = partitionSummary{Committed: known(o.start), Lag: known(o.lag)}
+		}
+		return places, err
+	}
+	commits, err := committedBy(c.Admin, g.Name)
+	for _, o := range commits {
+		places[o.TopicPartition] = partitionSummary{Committed: known(o.offset)}
+	}
+	return places, err
+}
+
+func (s *groupSummary) write(w io.Writer) {
+	fmt.Fprintf(w, "Group %s (%s) is %s. It has %s and a lag of %d.\n", command.Printable(s.Name), s.Type, s.State, command.Count(int64(len(s.Members)), "member"), s.Lag)
+	var partitions, members [][]string
+	for _, p := range s.Partitions {
+		partitions = append(partitions, []string{p.Topic, strconv.Itoa(int(p.Partition)), command.Cell(p.Committed), command.Cell(p.End), command.Cell(p.Lag)})
+	}
+	for _, m := range s.Members {
+		members = append(members, []string{m.ID, m.Client, m.Host, m.text})
+	}
+	if partitions != nil {
+		fmt.Fprintln(w)
+		command.WriteTable(w, []string{"TOPIC", "PARTITION", "COMMITTED", "END", "LAG"}, partitions)
+	}
+	if members != nil {
+		fmt.Fprintln(w)
+		command.WriteTable(w, []string{"MEMBER", "CLIENT-ID", "HOST", "PARTITIONS"}, members)
+	}
+}

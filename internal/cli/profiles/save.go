@@ -1,0 +1,172 @@
+package profiles
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/config"
+)
+
+const saveAbout = `Example:
+  quire profile save local --command-config secure/client.properties --use
+  quire profile save prod --bootstrap-server kafka.example.com:9092 --tls --user shop
+
+Usage: quire profile save NAME [--bootstrap-server HOST:PORT] [--command-config FILE]
+
+Saves a connection as a client properties file that only you can read. Relative paths in it are made absolute.
+Profiles are in QUIRE_PROFILE_DIR, by default ~/.config/quire/profiles on Linux.
+A profile's credentials are used only with the addresses that it was saved with.
+`
+
+// loginModules are the mechanisms with a password.
+var loginModules = map[string]string{
+	"SCRAM-SHA-512": "org.apache.kafka.common.security.scram.ScramLoginModule",
+	"SCRAM-SHA-256": "org.apache.kafka.common.security.scram.ScramLoginModule",
+	"PLAIN":         "org.apache.kafka.common.security.plain.PlainLoginModule",
+}
+
+func save(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire profile save", saveAbout)
+	servers := c.Flags.String("bootstrap-server", "", "`HOST:PORT` of one or more brokers, with commas")
+	file := c.Flags.String("command-config", "", "copy the client properties of `FILE`")
+	useTLS := c.Flags.Bool("tls", false, "connect with TLS, and trust the system's certificate authorities")
+	ca := c.Flags.String("ca", "", "connect with TLS, and trust the certificates in this PEM `FILE`")
+	user := c.Flags.String("user", "", "log in as `NAME`, and ask for the password")
+	mechanism := c.Flags.String("mechanism", "", "the `MECHANISM` of --user: SCRAM-SHA-512 (the default), SCRAM-SHA-256 or PLAIN")
+	fromStdin, yes := c.PasswordStdinFlag(), c.YesFlag()
+	current := c.Flags.Bool("use", false, "also make it the profile in use")
+	words, ok, code := c.ParseWords(args, 1, 1, "a name")
+	switch *mechanism = strings.ToUpper(*mechanism); {
+	case !ok:
+		return code
+	case *servers == "" && *file == "":
+		return c.UsageError("expected --bootstrap-server or --command-config")
+	case *user == "" && (*fromStdin || *mechanism != ""):
+		return c.UsageError("--password-stdin and --mechanism need --user")
+	case *mechanism != "" && loginModules[*mechanism] == "":
+		return c.UsageError("no mechanism %q; others than these need --command-config", *mechanism)
+	}
+	name := words[0]
+	return withProfiles(c, func(p client.Profiles) error {
+		path, err := p.Path(name)
+		if err != nil {
+			return err
+		}
+		props := client.Properties{}
+		if *file != "" {
+			if props, err = client.ReadProperties(*file); err != nil {
+				return err
+			}
+		}
+		if props["bootstrap.servers"] = cmp.Or(*servers, props["bootstrap.servers"]); props["bootstrap.servers"] == "" {
+			return fmt.Errorf("%s has no bootstrap.servers: add --bootstrap-server", *file)
+		}
+		if *ca != "" {
+			props["ssl.truststore.type"], props["ssl.truststore.location"] = "PEM", *ca
+			delete(props, "ssl.truststore.password")
+			delete(props, "ssl.truststore.certificates")
+		}
+		if _, err := os.Stat(path); err == nil {
+			if err := command.Confirm(env, "Replace profile "+name+"?", *yes); err != nil {
+				return err
+			}
+		}
+		if *user != "" {
+			password, err := command.ReadPassword(env, *fromStdin, "Password of "+*user+": ")
+			if err != nil {
+				return err
+			}
+			setLogin(props, *mechanism, *user, password)
+		}
+		if *user != "" || *useTLS || *ca != "" {
+			setProtocol(props, *useTLS || *ca != "", *user != "")
+		}
+		if err := errors.Join(makeAbsolute(props), props.Check()); err != nil {
+			return err
+		}
+		var text strings.Builder
+		for _, key := range slices.Sorted(maps.Keys(props)) {
+			text.WriteString(config.FormatProperty(key, props[key]))
+		}
+		if err := writePrivate(path, text.String()); err != nil {
+			return err
+		}
+		if *current {
+			return makeCurrent(env, p, name)
+		}
+		fmt.Fprintf(env.Stdout, "Saved profile %s. Choose it with --profile %[1]s, or with quire profile use %[1]s.\n", name)
+		return nil
+	})
+}
+
+var jaasEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+// setLogin replaces the user of the properties.
+func setLogin(props client.Properties, mechanism, user, password string) {
+	if mechanism == "" && loginModules[props["sasl.mechanism"]] != "" {
+		mechanism = props["sasl.mechanism"]
+	}
+	props["sasl.mechanism"] = cmp.Or(mechanism, "SCRAM-SHA-512")
+	props["sasl.jaas.config"] = fmt.Sprintf(`%s required username="%s" password="%s";`,
+		loginModules[props["sasl.mechanism"]], jaasEscapes.Replace(user), jaasEscapes.Replace(password))
+	delete(props, "admin.username")
+	delete(props, "admin.password")
+}
+
+// setProtocol adds TLS or a login to security.protocol. It takes neither away.
+func setProtocol(props client.Properties, encrypts, logsIn bool) {
+	was := strings.ToUpper(strings.TrimSpace(props["security.protocol"]))
+	protocol := "PLAINTEXT"
+	if encrypts || strings.HasSuffix(was, "SSL") {
+		protocol = "SSL"
+	}
+	if logsIn || strings.HasPrefix(was, "SASL_") {
+		protocol = "SASL_" + protocol
+	}
+	props["security.protocol"] = protocol
+}
+
+// Each pattern has three groups: what precedes a path, the path, and what follows.
+var (
+	wholePath    = regexp.MustCompile(`^(\s*)([^$\s].*?)(\s*)$`)
+	providerPath = regexp.MustCompile(`(\$\{[^}:]+:)([^}:]+)(:[^}]*\})`)
+	jaasPath     = regexp.MustCompile(`(\b(?:keyTab|ticketCache)\s*=\s*")([^"$][^"]*)(")`)
+)
+
+// makeAbsolute rewrites the relative paths in properties, which start at the working directory.
+func makeAbsolute(props client.Properties) error {
+	dir, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	rewrite := func(pattern *regexp.Regexp, value, dir string) string {
+		return pattern.ReplaceAllStringFunc(value, func(match string) string {
+			m := pattern.FindStringSubmatch(match)
+			if filepath.IsAbs(m[2]) || strings.Contains(m[2], ":") { // or a URL
+				return match
+			}
+			return m[1] + filepath.Join(dir, m[2]) + m[3]
+		})
+	}
+	for key, value := range props {
+		if props.Has("config.providers") {
+			value = rewrite(providerPath, value, dir)
+		}
+		if strings.HasSuffix(key, ".location") || strings.HasSuffix(key, ".file") {
+			value = rewrite(wholePath, value, dir)
+		} else if key == "sasl.jaas.config" {
+			value = rewrite(jaasPath, value, jaasEscapes.Replace(dir))
+		}
+		props[key] = value
+	}
+	return nil
+}

@@ -1,0 +1,256 @@
+package topics
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/config"
+)
+
+const configAbout = `Example:
+  quire topic config orders
+  quire topic config orders retention.ms=7d retention.bytes=10GiB
+  quire topic config orders --reset retention.ms
+
+Usage: quire topic config TOPIC [KEY... | KEY=VALUE...] [--reset KEY]...
+
+Shows the configs of a topic with their sources, or changes them. A key that ends in .ms takes a duration, and one that ends
+in .bytes takes a size. retention.ms and retention.bytes also take "unlimited". It asks before a change that can delete records.
+`
+
+// Config is `quire topic config`.
+func Config(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire topic config", configAbout)
+	conn := client.ConnectionFlags(c.Flags)
+	resets := c.Flags.StringSlice("reset", nil, "remove the topic's own value of `KEY`, so that the cluster's applies")
+	asJSON, yes := c.JSONFlag(), c.YesFlag()
+	words, ok, code := c.ParseWords(args, 1, -1, "a topic")
+	if !ok {
+		return code
+	}
+	topic, keys := words[0], words[1:]
+	changes := map[string]*string{} // nil resets
+	if len(*resets) > 0 || slices.ContainsFunc(keys, func(w string) bool { return strings.Contains(w, "=") }) {
+		values, err := parseConfigs(keys)
+		if err != nil {
+			return c.UsageError("%v", err)
+		}
+		for key, value := range values {
+			changes[key] = &value
+		}
+		for _, key := range *resets {
+			if changes[key] != nil {
+				return c.UsageError("%s is both set and reset", key)
+			}
+			changes[key] = nil
+		}
+		keys = slices.Sorted(maps.Keys(changes))
+	}
+	for _, key := range keys {
+		if _, err := topicOption(key); err != nil {
+			return c.UsageError("%v", err)
+		}
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		if _, err := a.Topic(topic); err != nil {
+			return err
+		}
+		settings, err := settingsOf(a, topic)
+		if len(changes) > 0 && (err == nil || client.IsDenied(err)) {
+			if err = change(env, a, topic, settings, changes, *yes); err != nil {
+				return err
+			}
+			// Another broker may not show the change yet, and the user may not be allowed to look.
+			if settings, err = settingsOf(a, topic); client.IsDenied(err) {
+				err = nil
+			}
+			for key, value := range changes {
+				if value != nil {
+					settings = append(slices.DeleteFunc(settings, func(s setting) bool { return s.Key == key }), setting{key, *value, ownSource})
+				}
+			}
+			slices.SortFunc(settings, func(a, b setting) int { return cmp.Compare(a.Key, b.Key) })
+		}
+		if err != nil {
+			return err
+		}
+		settings = slices.DeleteFunc(settings, func(s setting) bool { return len(keys) > 0 && !slices.Contains(keys, s.Key) })
+		if *asJSON {
+			return command.WriteJSON(env.Stdout, settings)
+		}
+		writeSettings(env.Stdout, settings)
+		return nil
+	})
+}
+
+// A setting is a config of a topic.
+type setting struct {
+	Key    string `json:"key"`
+	Value  string `json:"value"`
+	Source string `json:"source"`
+}
+
+const ownSource = "topic"
+
+var sources = map[kmsg.ConfigSource]string{
+	kmsg.ConfigSourceDynamicTopicConfig: ownSource, kmsg.ConfigSourceDynamicBrokerConfig: "broker",
+	kmsg.ConfigSourceDynamicDefaultBrokerConfig: "cluster", kmsg.ConfigSourceStaticBrokerConfig: "server.properties",
+}
+
+func settingsOf(a *client.Admin, topic string) ([]setting, error) {
+	configs, err := a.Configs(kmsg.ConfigResourceTypeTopic, topic)
+	settings := []setting{}
+	for _, c := range configs {
+		if c.Value != nil {
+			settings = append(settings, setting{c.Name, *c.Value, cmp.Or(sources[c.Source], "default")})
+		}
+	}
+	return settings, client.Needs(err, "DescribeConfigs on topic "+topic)
+}
+
+func writeSettings(w io.Writer, settings []setting) {
+	var rows [][]string
+	for _, s := range settings {
+		rows = append(rows, []string{s.Key, readable(s.Key, s.Value), s.Source})
+	}
+	command.WriteTable(w, []string{"KEY", "VALUE", "SOURCE"}, rows)
+}
+
+// change applies changes to a topic whose settings are now, as far as the user may see them.
+func change(env command.Env, a *client.Admin, topic string, now []setting, changes map[string]*string, yes bool) error {
+	var request client.ConfigChanges
+	var risks []string
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		request.Add(kmsg.ConfigResourceTypeTopic, topic, key, changes[key])
+		var old *setting
+		if i := slices.IndexFunc(now, func(s setting) bool { return s.Key == key }); i >= 0 {
+			old = &now[i]
+		}
+		if !canDelete(key, old, changes[key]) {
+			continue
+		}
+		risk, to := key, "the cluster's value"
+		if old != nil {
+			risk += " from " + readable(key, old.Value)
+		}
+		if changes[key] != nil {
+			to = readable(key, *changes[key])
+		}
+		risks = append(risks, risk+" to "+to)
+	}
+	question := fmt.Sprintf("Changing %s can delete records of %s. Continue?", strings.Join(risks, " and "), topic)
+	if err := command.Confirm(env, question, yes || len(risks) == 0); err != nil {
+		return err
+	}
+	return client.Needs(a.AlterConfigs(request), "AlterConfigs on topic "+topic)
+}
+
+// canDelete reports whether a change can delete records that would have been kept. old is nil if it is not known, and value
+// is nil for a reset.
+func canDelete(key string, old *setting, value *string) bool {
+	switch {
+	case key == "remote.log.delete.on.disable":
+		return value != nil && strings.EqualFold(*value, "true")
+	case key != "retention.ms" && key != "retention.bytes" && key != "cleanup.policy":
+		return false
+	case old == nil:
+		return true
+	case value == nil:
+		return old.Source == ownSource
+	case key == "cleanup.policy":
+		return slices.ContainsFunc(command.SplitList(*value), func(p string) bool { return !slices.Contains(command.SplitList(old.Value), p) })
+	}
+	was, _ := strconv.ParseInt(old.Value, 10, 64) // both were validated
+	will, _ := strconv.ParseInt(*value, 10, 64)
+	return will >= 0 && (was < 0 || will < was)
+}
+
+func topicOption(key string) (*config.Option, error) {
+	o, ok := config.Lookup(config.Topic(), key)
+	if ok {
+		return o, nil
+	}
+	near := config.Nearest(config.Topic(), key)
+	if _, ok := config.Lookup(config.Topic(), key+".ms"); ok {
+		near = key + ".ms"
+	}
+	if near != "" {
+		return nil, fmt.Errorf("no topic config %q; did you mean %s?", key, near)
+	}
+	return nil, fmt.Errorf("no topic config %q; quire topic config TOPIC lists them", key)
+}
+
+// parseConfigs reads KEY=VALUE words, and turns values with units into the numbers that a broker takes.
+func parseConfigs(pairs []string) (map[string]string, error) {
+	values := map[string]string{}
+	for _, pair := range pairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok {
+			return nil, fmt.Errorf("expected KEY=VALUE, got %q", pair)
+		}
+		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
+		if _, twice := values[key]; twice {
+			return nil, fmt.Errorf("%s is set twice", key)
+		}
+		o, err := topicOption(key)
+		if err != nil {
+			return nil, err
+		}
+		if values[key], err = withoutUnit(key, value); err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
+		}
+		if err := o.Validate(values[key]); err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
+}
+
+func isNumber(text string) bool {
+	_, err := strconv.ParseInt(text, 10, 64)
+	return err == nil
+}
+
+// hasNoLimit reports whether -1 means "unlimited" for a key.
+func hasNoLimit(key string) bool { return key == "retention.ms" || key == "retention.bytes" }
+
+func withoutUnit(key, value string) (string, error) {
+	switch {
+	case isNumber(value):
+	case value == "unlimited" && hasNoLimit(key):
+		return "-1", nil
+	case strings.HasSuffix(key, ".ms"):
+		d, err := command.ParseDuration(value)
+		return strconv.FormatInt(d.Milliseconds(), 10), err
+	case strings.HasSuffix(key, ".bytes"):
+		n, err := command.ParseSize(value)
+		return strconv.FormatInt(n, 10), err
+	}
+	return value, nil
+}
+
+// readable is a value with its meaning, such as "604800000 (7d)".
+func readable(key, value string) string {
+	n, err := strconv.ParseInt(value, 10, 64)
+	switch {
+	case err != nil:
+	case n == -1 && hasNoLimit(key) || n == math.MaxInt64:
+		return value + " (unlimited)"
+	case strings.HasSuffix(key, ".ms") && n > 0 && n <= client.MaxMillis:
+		return value + " (" + command.FormatDuration(time.Duration(n)*time.Millisecond) + ")"
+	case strings.HasSuffix(key, ".bytes") && n > 0:
+		return value + " (" + command.FormatSize(n) + ")"
+	}
+	return value
+}

@@ -1,0 +1,99 @@
+package topics
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/config"
+)
+
+const createAbout = `Example:
+  quire topic create orders --partitions 6 --retention 30d
+  quire topic create customers --compact --config segment.bytes=100MiB
+
+Usage: quire topic create NAME...
+
+Creates topics. What the flags leave out is the cluster's default. Configs take units, as in quire topic config.
+`
+
+// Create is `quire topic create`.
+func Create(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire topic create", createAbout)
+	conn := client.ConnectionFlags(c.Flags)
+	partitions := c.Flags.Int32P("partitions", "p", 0, "create `N` partitions")
+	replicas := c.Flags.Int16P("replication-factor", "r", 0, "keep `N` replicas of each partition")
+	pairs := c.Flags.StringArrayP("config", "c", nil, "set a topic config, as `KEY=VALUE`; may be repeated")
+	retention := c.Flags.String("retention", "", "keep records for this `DURATION`, such as 7d, or unlimited")
+	compact := c.Flags.Bool("compact", false, "keep the latest record of each key; with --retention, only for that long")
+	ifMissing := c.Flags.Bool("if-not-exists", false, "succeed if the topic exists, and leave it as it is")
+	names, ok, code := c.ParseWords(args, 1, -1, "a topic name")
+	if !ok {
+		return code
+	}
+	w := wantedTopic{partitions: -1, replication: -1}
+	if c.Flags.Changed("partitions") {
+		w.partitions = int64(*partitions)
+	}
+	if c.Flags.Changed("replication-factor") {
+		w.replication = int64(*replicas)
+	}
+	if c.Flags.Changed("partitions") && w.partitions < 1 || c.Flags.Changed("replication-factor") && w.replication < 1 {
+		return c.UsageError("--partitions and --replication-factor must be at least 1")
+	}
+	if c.Flags.Changed("retention") {
+		if isNumber(*retention) && *retention != "-1" {
+			return c.UsageError("--retention needs a unit, such as %sd or %[1]sh", *retention)
+		}
+		*pairs = append(*pairs, "retention.ms="+*retention)
+	}
+	if *compact && c.Flags.Changed("retention") {
+		*pairs = append(*pairs, "cleanup.policy=compact,delete")
+	} else if *compact {
+		*pairs = append(*pairs, "cleanup.policy=compact")
+	}
+	var err error
+	if w.configs, err = parseConfigs(*pairs); err == nil {
+		err = config.ValidateTopic(w.configs)
+	}
+	if err != nil {
+		return c.UsageError("%v", err)
+	}
+	for _, name := range names {
+		if strings.Contains(name, "=") {
+			return c.UsageError("%q is not a topic name; a config needs --config before it", name)
+		}
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		var failures []error
+		for _, w.name = range names {
+			failures = append(failures, createOne(env, a, &w, *ifMissing))
+		}
+		return errors.Join(failures...)
+	})
+}
+
+func createOne(env command.Env, a *client.Admin, w *wantedTopic, ifMissing bool) error {
+	resp, err := w.send(a)
+	if err != nil {
+		return client.Plain(err)
+	}
+	for _, t := range resp.Topics {
+		switch {
+		case t.ErrorCode == kerr.TopicAlreadyExists.Code && ifMissing:
+			fmt.Fprintf(env.Stdout, "Topic %s exists already.\n", w.name)
+		case t.ErrorCode != 0:
+			return client.Needs(javacompat.BrokerError(t.ErrorCode, t.ErrorMessage), "Create on topic "+w.name)
+		case t.NumPartitions < 1: // the user may not describe its configs
+			fmt.Fprintf(env.Stdout, "Created topic %s.\n", w.name)
+		default:
+			fmt.Fprintf(env.Stdout, "Created topic %s with %s and replication factor %d.\n", w.name, command.Count(int64(t.NumPartitions), "partition"), t.ReplicationFactor)
+		}
+	}
+	return nil
+}

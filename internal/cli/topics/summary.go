@@ -1,0 +1,146 @@
+package topics
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+const describeAbout = `Example:
+  quire topic describe orders
+
+Usage: quire topic describe TOPIC
+
+Shows each partition's leader, replicas, offsets and size on the leader's disk, and the configs that the topic sets.
+Sizes need Describe on the cluster, and configs need DescribeConfigs on the topic; without these they are left out.
+`
+
+// A summary is what `quire topic describe` shows. What is not known is nil.
+type summary struct {
+	Name       string             `json:"name"`
+	ID         string             `json:"id"`
+	Internal   bool               `json:"internal"`
+	Partitions []partitionSummary `json:"partitions"`
+	Configs    []setting          `json:"configs"`
+}
+
+type partitionSummary struct {
+	Partition int32   `json:"partition"`
+	Leader    int32   `json:"leader"` // -1: none
+	Replicas  []int32 `json:"replicas"`
+	ISR       []int32 `json:"isr"`
+	Start     *int64  `json:"startOffset"`
+	End       *int64  `json:"endOffset"`
+	Bytes     *int64  `json:"bytes"`
+}
+
+// Describe is `quire topic describe`.
+func Describe(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire topic describe", describeAbout)
+	conn := client.ConnectionFlags(c.Flags)
+	asJSON := c.JSONFlag()
+	words, ok, code := c.ParseWords(args, 1, 1, "a topic")
+	if !ok {
+		return code
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		s, err := summarize(a, words[0])
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return command.WriteJSON(env.Stdout, s)
+		}
+		s.write(env.Stdout)
+		return nil
+	})
+}
+
+func summarize(a *client.Admin, name string) (*summary, error) {
+	t, err := a.Topic(name)
+	if err != nil {
+		return nil, err
+	}
+	starts, ends, err := a.Offsets(t)
+	if err != nil {
+		return nil, err
+	}
+	sizes, err := leaderSizes(a, t)
+	if err != nil {
+		return nil, err
+	}
+	s := &summary{Name: name, ID: formatUUID(t.TopicID), Internal: t.IsInternal}
+	if settings, err := settingsOf(a, name); err == nil {
+		s.Configs = slices.DeleteFunc(settings, func(s setting) bool { return s.Source != ownSource })
+	} else if !client.IsDenied(err) {
+		return nil, err
+	}
+	for _, p := range t.Partitions {
+		known := func(values map[client.TopicPartition]int64) *int64 {
+			if n, ok := values[client.TopicPartition{Topic: name, Partition: p.Partition}]; ok {
+				return &n
+			}
+			return nil
+		}
+		s.Partitions = append(s.Partitions, partitionSummary{p.Partition, p.Leader, p.Replicas, append([]int32{}, p.ISR...), known(starts), known(ends), known(sizes)})
+	}
+	return s, nil
+}
+
+// leaderSizes asks each leader for the bytes of its partitions. A broker that refuses names no directory.
+func leaderSizes(a *client.Admin, t *kmsg.MetadataResponseTopic) (map[client.TopicPartition]int64, error) {
+	led := map[int32][]int32{}
+	for _, p := range t.Partitions {
+		if p.Leader >= 0 {
+			led[p.Leader] = append(led[p.Leader], p.Partition)
+		}
+	}
+	sizes := map[client.TopicPartition]int64{}
+	for leader, partitions := range led {
+		req := kmsg.NewPtrDescribeLogDirsRequest()
+		req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: *t.Topic, Partitions: partitions}}
+		resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](a, "describeLogDirs", leader, req)
+		if err != nil {
+			return nil, err
+		}
+		for _, dir := range resp.Dirs {
+			for _, topic := range dir.Topics {
+				for _, p := range topic.Partitions {
+					if !p.IsFuture {
+						sizes[client.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = p.Size
+					}
+				}
+			}
+		}
+	}
+	return sizes, nil
+}
+
+func (s *summary) write(w io.Writer) {
+	var rows [][]string
+	for _, p := range s.Partitions {
+		leader, state, size := strconv.Itoa(int(p.Leader)), "ok", "-"
+		if p.Leader < 0 {
+			leader, state = "-", "offline"
+		} else if len(p.ISR) < len(p.Replicas) {
+			state = "under-replicated"
+		}
+		if p.Bytes != nil {
+			size = command.FormatSize(*p.Bytes)
+		}
+		rows = append(rows, []string{strconv.Itoa(int(p.Partition)), leader, command.JoinIDs(p.Replicas, ","), command.JoinIDs(p.ISR, ","),
+			command.Cell(p.Start), command.Cell(p.End), size, state})
+	}
+	fmt.Fprintf(w, "Topic %s has %s. Its id is %s.\n\n", s.Name, command.Count(int64(len(rows)), "partition"), s.ID)
+	command.WriteTable(w, []string{"PARTITION", "LEADER", "REPLICAS", "ISR", "START", "END", "SIZE", "STATE"}, rows)
+	if len(s.Configs) > 0 {
+		fmt.Fprintln(w)
+		writeSettings(w, s.Configs)
+	}
+}
