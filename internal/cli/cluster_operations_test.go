@@ -46,7 +46,7 @@ func TestClusteredFilesMayAskForThreeReplicas(t *testing.T) {
 	} {
 		file := clitest.File(t, "file", fmt.Sprintf("process.roles=%s\nlisteners=%s\nlog.dirs=%s\nnode.id=2\ncontroller.listener.names=CONTROLLER\n"+
 			"controller.quorum.bootstrap.servers=127.0.0.1:21093\noffsets.topic.replication.factor=3", roles, listeners, t.TempDir()))
-		expect(t, 1, "kafka-storage format", "doctor", file)
+		expect(t, 0, "asks the controllers to join", "doctor", file)
 		mustQuire(t, "kafka-storage", "format", "--cluster-id", "c2ltdWxhdGlvbi0wMDAwMQ", "--config", file, "--no-initial-controllers")
 		if said := mustQuire(t, "config", "check", file) + mustQuire(t, "doctor", file); strings.Contains(said, "replicas need") {
 			t.Errorf("%s: %s", roles, said)
