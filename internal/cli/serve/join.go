@@ -50,7 +50,7 @@ func applyJoin(values map[string]string, addresses []string) error {
 		}
 	}
 	if l := layers(); len(l.BootstrapServers()) == 0 && serverconfig.IsNew(l) {
-		return fmt.Errorf("--join %s names only this node's own listeners (%s): give another node's address, or other ports with --override listeners=...",
+		return fmt.Errorf("--join %s names only this node's own listeners (%s): give another node's address, or other ports with --override listeners=PLAINTEXT://HOST:PORT",
 			strings.Join(addresses, ","), values["listeners"])
 	}
 	return nil
