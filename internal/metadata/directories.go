@@ -39,3 +39,8 @@ func (b *Broker) HasOnline(directory UUID) bool {
 	}
 	return directory.IsReserved() || len(b.Directories) == 0 || slices.Contains(b.Directories, directory)
 }
+
+// Cordoned reports whether none of the broker's directories takes new replicas.
+func (b *Broker) Cordoned() bool {
+	return len(b.Directories) > 0 && !slices.ContainsFunc(b.Directories, func(id UUID) bool { return !slices.Contains(b.CordonedDirectories, id) })
+}
