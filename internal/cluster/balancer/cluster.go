@@ -1,0 +1,183 @@
+package balancer
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// Settings are the balancer.* configs.
+type Settings struct {
+	Auto        bool
+	DeadAfter   time.Duration
+	DiskPercent int64
+	Throttle    int64 // bytes per second, with the override of the running operations
+}
+
+// SettingsOf resolves the settings under img. static is server.properties.
+func SettingsOf(img *metadata.Image, static map[string]string) Settings {
+	l := config.Layers{DynamicDefault: img.Configs(metadata.BrokerResource, ""), Static: static}
+	return Settings{
+		Auto:        l.Of("balancer.auto.enable").Bool(),
+		DeadAfter:   l.Of("balancer.dead.broker.ms").Duration(time.Millisecond),
+		DiskPercent: l.Of("balancer.disk.percent").Int64(),
+		Throttle:    cmp.Or(img.Operations().Throttle, l.Of("balancer.throttle.bytes.per.second").Int64()),
+	}
+}
+
+// A Cluster is all that the balancer knows at one moment.
+type Cluster struct {
+	Settings
+	Operations metadata.Operations
+	Brokers    []*Broker // by id
+	Partitions []Partition
+	Quorum     Quorum
+}
+
+// A Broker is registered, or is named as a replica.
+type Broker struct {
+	ID         int32
+	Rack       string
+	Registered bool
+	Up         bool
+	Cordoned   bool  // none of its directories takes new replicas
+	Dead       bool  // it has been down for so long that its replicas are replaced
+	Load       *Load // nil if it has not said
+}
+
+// A Partition is one partition's metadata and size.
+type Partition struct {
+	*metadata.Partition
+	Topic  *metadata.Topic
+	Number int32
+	Bytes  int64 // of its largest replica
+	MinISR int
+	Own    bool // its reassignment is the balancer's
+}
+
+// Name returns TOPIC-PARTITION.
+func (p *Partition) Name() string { return fmt.Sprintf("%s-%d", p.Topic.Name, p.Number) }
+
+// required is how many of that many replicas must be in sync for writes with acks=all.
+func (p *Partition) required(replicas int) int { return min(p.MinISR, replicas) }
+
+// Observe puts the metadata and the brokers' loads together. The caller adds the Quorum.
+func Observe(img *metadata.Image, s Settings, loads map[int32]*Load, minISR func(topic string) int) *Cluster {
+	c := &Cluster{Settings: s, Operations: img.Operations(), Partitions: make([]Partition, 0, img.PartitionCount())}
+	known := map[int32]bool{}
+	for b := range img.Brokers() {
+		known[b.ID] = true
+		c.Brokers = append(c.Brokers, &Broker{ID: b.ID, Rack: *cmp.Or(b.Rack, new("")), Registered: true, Up: b.Active(), Cordoned: b.Cordoned(), Load: loads[b.ID]})
+	}
+	own, first := map[*metadata.Partition]bool{}, map[string]int{}
+	for _, m := range img.BalancerMoves() {
+		own[m.Topic.Partitions[m.Partition]] = true
+	}
+	for t := range img.Topics() {
+		first[t.Name] = len(c.Partitions)
+		required := minISR(t.Name)
+		for n, p := range t.Partitions {
+			c.Partitions = append(c.Partitions, Partition{Partition: p, Topic: t, Number: int32(n), MinISR: required, Own: p.Reassigning() && own[p]})
+			for _, id := range p.Replicas {
+				if !known[id] {
+					known[id], c.Brokers = true, append(c.Brokers, &Broker{ID: id})
+				}
+			}
+		}
+	}
+	slices.SortFunc(c.Brokers, func(a, b *Broker) int { return cmp.Compare(a.ID, b.ID) })
+	for _, load := range loads {
+		for _, d := range load.Directories {
+			for name, sizes := range d.Sizes {
+				t := img.Topic(name)
+				for n, size := range sizes {
+					if t != nil && n >= 0 && int(n) < len(t.Partitions) {
+						p := &c.Partitions[first[name]+int(n)]
+						p.Bytes = max(p.Bytes, size)
+					}
+				}
+			}
+		}
+	}
+	return c
+}
+
+// Broker returns the broker with that id, or nil.
+func (c *Cluster) Broker(id int32) *Broker {
+	if i, ok := slices.BinarySearchFunc(c.Brokers, id, func(b *Broker, id int32) int { return cmp.Compare(b.ID, id) }); ok {
+		return c.Brokers[i]
+	}
+	return nil
+}
+
+// Leaving reports whether a broker is to lose all its replicas.
+func (c *Cluster) Leaving(id int32) bool {
+	b := c.Broker(id)
+	return b != nil && b.Dead || slices.Contains(c.Operations.Decommission, id)
+}
+
+// missing is how many bytes a broker has yet to copy of a partition that is being added to it.
+func (c *Cluster) missing(p *Partition, id int32) int64 {
+	if slices.Contains(p.ISR, id) {
+		return 0
+	}
+	return max(p.Bytes-c.Broker(id).Load.size(p), 0)
+}
+
+// A Quorum is the controller quorum as its leader sees it.
+type Quorum struct {
+	Leader  int32   `json:"leader"`
+	Dynamic bool    `json:"dynamic"` // its voters can change
+	Voters  []Voter `json:"voters"`
+}
+
+// A Voter is a member of the quorum.
+type Voter struct {
+	ID        int32         `json:"id"`
+	Up        bool          `json:"up"`
+	Directory metadata.UUID `json:"-"`
+}
+
+// voterSilenceMax is how long a voter may be silent or behind, and still count as up.
+const voterSilenceMax = 3 * time.Second
+
+// QuorumOf reads an answer to DescribeQuorum. A voter whose broker is fenced counts as down, since that is noticed sooner.
+func QuorumOf(img *metadata.Image, r *kmsg.DescribeQuorumResponseTopicPartition, dynamic bool) Quorum {
+	q := Quorum{Leader: r.LeaderID, Dynamic: dynamic}
+	var now int64 // by the leader's clock
+	for _, v := range r.CurrentVoters {
+		now = max(now, v.LastFetchTimestamp)
+	}
+	for _, v := range r.CurrentVoters {
+		recent := func(at int64) bool { return now-at <= voterSilenceMax.Milliseconds() }
+		b := img.Broker(v.ReplicaID)
+		up := recent(v.LastFetchTimestamp) && (v.LogEndOffset >= r.HighWatermark || recent(v.LastCaughtUpTimestamp)) && (b == nil || !b.Fenced)
+		q.Voters = append(q.Voters, Voter{v.ReplicaID, up || v.ReplicaID == r.LeaderID, v.ReplicaDirectoryID})
+	}
+	slices.SortFunc(q.Voters, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
+	return q
+}
+
+// Votes reports whether a node is a voter.
+func (q Quorum) Votes(id int32) bool {
+	return slices.ContainsFunc(q.Voters, func(v Voter) bool { return v.ID == id })
+}
+
+// Spare is how many more voters may fail after some have been removed and others stopped. It is negative without a majority.
+func (q Quorum) Spare(removed, stopped []int32) int {
+	voters, up := 0, 0
+	for _, v := range q.Voters {
+		if !slices.Contains(removed, v.ID) {
+			if voters++; v.Up && !slices.Contains(stopped, v.ID) {
+				up++
+			}
+		}
+	}
+	return up - (voters/2 + 1)
+}

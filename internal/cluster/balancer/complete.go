@@ -1,0 +1,139 @@
+package balancer
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// complete takes a partition off the brokers that leave, and gives it the replication factor that was asked for. keeps I3
+func (p *planner) complete(e *entry) {
+	factor := cmp.Or(p.Operations.Factor(e.Topic.Name), len(e.nodes))
+	leaves := slices.ContainsFunc(e.nodes, func(n *node) bool { return n.leaving })
+	if e.Reassigning() {
+		p.noteStalled(e)
+	}
+	// A running move is replaced only if it leads to a broker that leaves, since it might never end.
+	if !leaves && (factor == len(e.nodes) || e.Reassigning()) {
+		return
+	}
+	if e.Leader < 0 {
+		note(&p.Obstacles, e.Partition, fmt.Sprintf("no broker that runs has all the records; the replicas are on %v", slices.Sorted(slices.Values(e.Replicas))),
+			"start one of those brokers. If their disks are lost, delete the topic or run kafka-leader-election --election-type unclean")
+		return
+	}
+	if factor < len(e.nodes) && factor < e.MinISR {
+		note(&p.Obstacles, e.Partition, fmt.Sprintf("a replication factor of %d is below min.insync.replicas=%d", factor, e.MinISR),
+			fmt.Sprintf("first run quire topic config %s min.insync.replicas=%d", e.Topic.Name, factor))
+		return
+	}
+	nodes := slices.DeleteFunc(slices.Clone(e.nodes), func(n *node) bool { return n.leaving })
+	for len(nodes) > factor {
+		least := p.leastNeeded(e, nodes)
+		nodes = slices.DeleteFunc(nodes, func(n *node) bool { return n == least })
+	}
+	for len(nodes) < factor {
+		n := p.choose(e, nodes, factor)
+		if n == nil {
+			return
+		}
+		nodes = append(nodes, n)
+	}
+	if racksOf(nodes) < min(racksOf(e.nodes), factor) && !slices.ContainsFunc(e.nodes, func(n *node) bool { return !n.Registered }) {
+		note(&p.Risks, e.Partition, "too few racks remain, so replicas that are in different racks now would share one", "add a broker to the rack that loses one")
+	}
+	if e.blocksWrites() && slices.ContainsFunc(nodes, func(n *node) bool { return !slices.Contains(e.Replicas, n.ID) }) {
+		note(&p.Risks, e.Partition, fmt.Sprintf("min.insync.replicas=%d is above the replication factor, so acks=all would be refused until the new replicas are in sync", e.MinISR),
+			fmt.Sprintf("first run quire topic config %s min.insync.replicas=%d, and raise it afterwards", e.Topic.Name, len(e.Replicas)))
+	}
+	p.assign(e, nodes)
+	e.fixed = true
+}
+
+// blocksWrites reports whether adding replicas would stop writes with acks=all. As in Kafka, min.insync.replicas is capped by
+// the number of replicas, and those that are being added count.
+func (p *Partition) blocksWrites() bool {
+	return len(p.ISR) == len(p.Replicas) && len(p.ISR) < p.MinISR
+}
+
+// leastNeeded picks the replica to drop: one that is out of sync, shares its rack, and is on a busy broker.
+func (p *planner) leastNeeded(e *entry, nodes []*node) *node {
+	return slices.MaxFunc(nodes, func(a, b *node) int {
+		return cmp.Or(
+			compareBool(!slices.Contains(e.ISR, a.ID), !slices.Contains(e.ISR, b.ID)),
+			inRack(nodes, a.rack)-inRack(nodes, b.rack),
+			cmp.Compare(p.cost(a, e), p.cost(b, e)),
+			compareBool(a.ID != e.Leader, b.ID != e.Leader))
+	})
+}
+
+func compareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// choose picks the broker for one more replica, from the racks that have the fewest. It does not settle for another rack when
+// those brokers are down or full, but notes an obstacle and returns nil. keeps I2
+func (p *planner) choose(e *entry, nodes []*node, factor int) *node {
+	var best *node
+	var bestCost float64
+	var bestRank int // lower is better: by rack, and then by whether it can take the replica
+	candidates := 0
+	for _, n := range p.nodes {
+		if !n.candidate() {
+			continue
+		}
+		if candidates++; slices.Contains(nodes, n) {
+			continue
+		}
+		rank := 3 * inRack(nodes, n.rack)
+		switch {
+		case !n.fits(e, 0):
+			rank += 2
+		case !p.ready(n):
+			rank++
+		}
+		if cost := p.cost(n, e); best == nil || rank < bestRank || rank == bestRank && cost < bestCost {
+			best, bestRank, bestCost = n, rank, cost
+		}
+	}
+	switch {
+	case best == nil:
+		note(&p.Obstacles, e.Partition, fmt.Sprintf("a replication factor of %d needs %[1]d brokers, and only %d can take replicas", factor, candidates),
+			"add a broker, or choose a lower factor with quire topic set-replication")
+	case bestRank%3 == 2:
+		note(&p.Obstacles, e.Partition, fmt.Sprintf("the disk of broker %d would be more than %d%% full", best.ID, p.DiskPercent),
+			"add a broker or a disk, lower retention, or raise balancer.disk.percent")
+	case bestRank%3 == 1:
+		p.noteAbsent(e.Partition, best.Broker)
+	default:
+		return best
+	}
+	return nil
+}
+
+func (p *planner) noteAbsent(part *Partition, b *Broker) {
+	if slices.Contains(p.Operations.Maintenance, b.ID) {
+		note(&p.Obstacles, part, fmt.Sprintf("broker %d is in maintenance", b.ID), fmt.Sprintf("run quire cluster maintenance %d --end", b.ID))
+	} else {
+		note(&p.Obstacles, part, fmt.Sprintf("broker %d is down or does not answer", b.ID), fmt.Sprintf("start it, or run quire cluster decommission %d", b.ID))
+	}
+}
+
+// noteStalled says why a running move that the operations wait for makes no progress.
+func (p *planner) noteStalled(e *entry) {
+	if !e.Own && !slices.ContainsFunc(e.Removing, p.Leaving) {
+		return
+	}
+	for _, n := range e.nodes {
+		needed := slices.Contains(e.Adding, n.ID) || len(without(e.Adding, e.ISR)) == 0 || e.Leader < 0
+		if needed && !n.Up && !n.leaving {
+			p.noteAbsent(e.Partition, n.Broker)
+		}
+	}
+}

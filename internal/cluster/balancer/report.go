@@ -1,0 +1,152 @@
+package balancer
+
+import (
+	"slices"
+
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// A Report is the state of a cluster and what remains of its operations, as operators see them.
+type Report struct {
+	Brokers    []BrokerReport      `json:"brokers"`
+	Quorum     Quorum              `json:"quorum"`
+	Operations metadata.Operations `json:"operations"`
+	Automatic  bool                `json:"automatic"`
+	// Decommissioned are the ids of former brokers.
+	Decommissioned []int32   `json:"decommissioned"`
+	Survives       Tolerance `json:"survives"`
+	// Running are the first of the RunningCount reassignments, whoever started them.
+	Running      []MoveReport `json:"running"`
+	RunningCount int          `json:"running_count"`
+	Plan         PlanReport   `json:"plan"`
+}
+
+// A BrokerReport is a broker's state and load.
+type BrokerReport struct {
+	ID   int32  `json:"id"`
+	Rack string `json:"rack"`
+	Up   bool   `json:"up"`
+	// OutOfSync counts its replicas that are not in the ISR.
+	OutOfSync int `json:"out_of_sync"`
+	// Free is the free disk space in bytes, or -1 if the broker did not say.
+	Free  int64 `json:"free"`
+	Now   Share `json:"now"`
+	After Share `json:"after"` // the plan
+}
+
+// A Share is what a broker holds.
+type Share struct {
+	Replicas int   `json:"replicas"`
+	Leaders  int   `json:"leaders"`
+	Bytes    int64 `json:"bytes"`
+}
+
+// A MoveReport is a running or planned reassignment.
+type MoveReport struct {
+	Partition string  `json:"partition"`
+	From      []int32 `json:"from"`
+	To        []int32 `json:"to"`
+	Bytes     int64   `json:"bytes"` // that remain to be copied
+}
+
+// A PlanReport sums up the remaining work, which includes the balancer's running moves.
+type PlanReport struct {
+	Partitions     int   `json:"partitions"` // that change their brokers
+	Leaders        int   `json:"leaders"`    // partitions that change only their leader
+	DirectoryMoves int   `json:"directory_moves"`
+	Bytes          int64 `json:"bytes"`
+	Throttle       int64 `json:"throttle"`
+	// Seconds is how long the busiest broker needs at that throttle.
+	Seconds   int64        `json:"seconds"`
+	Moves     []MoveReport `json:"moves"` // the first that have not started
+	Survives  Tolerance    `json:"survives"`
+	Obstacles []Obstacle   `json:"obstacles"`
+	Risks     []Obstacle   `json:"risks"`
+}
+
+// Empty reports whether nothing moves.
+func (p PlanReport) Empty() bool { return p.Partitions+p.Leaders+p.DirectoryMoves == 0 }
+
+// listedMax bounds each list of moves in a Report.
+const listedMax = 1000
+
+// Report plans the operations and sums them up.
+func (c *Cluster) Report() Report {
+	plan := c.Plan()
+	obstacles, risks := c.VoterChange()
+	r := Report{Quorum: c.Quorum, Operations: c.Operations, Automatic: c.Auto, Survives: c.Tolerance(), Brokers: c.brokerReports(plan)}
+	r.Plan = PlanReport{
+		Throttle: c.Throttle, Survives: c.ToleranceAfter(plan), DirectoryMoves: len(plan.Directories),
+		Obstacles: append(obstacles, plan.Obstacles...), Risks: append(risks, plan.Risks...),
+	}
+	sends, receives := map[int32]int64{}, map[int32]int64{}
+	describe := func(list *[]MoveReport, p *Partition, to, added []int32, counts bool) {
+		m := MoveReport{Partition: p.Name(), From: without(p.Replicas, p.Adding), To: to}
+		for _, id := range added {
+			if m.Bytes += c.missing(p, id); counts {
+				receives[id] += c.missing(p, id)
+			}
+		}
+		if counts {
+			r.Plan.Partitions, r.Plan.Bytes, sends[p.Leader] = r.Plan.Partitions+1, r.Plan.Bytes+m.Bytes, sends[p.Leader]+m.Bytes
+		}
+		if len(*list) < listedMax {
+			*list = append(*list, m)
+		}
+	}
+	for i := range c.Partitions {
+		if p := &c.Partitions[i]; p.Reassigning() {
+			r.RunningCount++
+			describe(&r.Running, p, p.Target(), p.Adding, p.Own || slices.ContainsFunc(p.Removing, c.Leaving))
+		}
+	}
+	for _, m := range plan.Moves {
+		if m.LeaderOnly() {
+			r.Plan.Leaders++
+		} else {
+			describe(&r.Plan.Moves, m.Partition, m.To, m.Added(), true)
+		}
+	}
+	for _, m := range plan.Directories {
+		r.Plan.Bytes, receives[m.Broker] = r.Plan.Bytes+m.Bytes, receives[m.Broker]+m.Bytes
+	}
+	for _, b := range c.Brokers {
+		r.Plan.Seconds = max(r.Plan.Seconds, max(sends[b.ID], receives[b.ID])/c.Throttle)
+	}
+	return r
+}
+
+func (c *Cluster) brokerReports(plan Plan) []BrokerReport {
+	reports, byID := make([]BrokerReport, len(c.Brokers)), map[int32]*BrokerReport{}
+	for i, b := range c.Brokers {
+		reports[i] = BrokerReport{ID: b.ID, Rack: b.Rack, Up: b.Up, Free: b.Load.Free()}
+		byID[b.ID] = &reports[i]
+	}
+	targets := plan.targets()
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		for _, id := range p.Replicas {
+			b, bytes := byID[id], p.Bytes
+			if slices.Contains(p.Adding, id) {
+				bytes -= c.missing(p, id)
+			} else if !slices.Contains(p.ISR, id) {
+				b.OutOfSync++
+			}
+			b.Now.add(bytes, id == p.Leader)
+		}
+		target, leader := targets(p), p.Leader
+		if leader >= 0 && (p.Own || !slices.Equal(target, p.Replicas) || c.Operations.Rebalance) {
+			leader = target[0]
+		}
+		for _, id := range target {
+			byID[id].After.add(p.Bytes, id == leader)
+		}
+	}
+	return reports
+}
+
+func (s *Share) add(bytes int64, leads bool) {
+	if s.Replicas, s.Bytes = s.Replicas+1, s.Bytes+bytes; leads {
+		s.Leaders++
+	}
+}

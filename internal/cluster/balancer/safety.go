@@ -1,0 +1,173 @@
+package balancer
+
+import (
+	"fmt"
+	"slices"
+)
+
+// A Tolerance says how many more nodes may fail at once, whichever they are. A negative number means that the thing is lost already.
+type Tolerance struct {
+	// Quorum is how many the controller quorum survives.
+	Quorum int `json:"quorum"`
+	// Records is how many leave every partition a replica with all its records. Writes is how many leave acks=all working.
+	// Both are nil without partitions.
+	Records *Limit `json:"records"`
+	Writes  *Limit `json:"writes"`
+}
+
+// A Limit is a number of failures, and the first partition that survives no more.
+type Limit struct {
+	Failures  int    `json:"failures"`
+	Partition string `json:"partition"`
+}
+
+// Failures is how many failures leave everything working.
+func (t Tolerance) Failures() int {
+	if t.Writes == nil {
+		return t.Quorum
+	}
+	return min(t.Quorum, t.Writes.Failures)
+}
+
+// Tolerance is that of the cluster now.
+func (c *Cluster) Tolerance() Tolerance {
+	return c.tolerance(c.Quorum.Spare(nil, nil), func(p *Partition) (inSync, replicas int) {
+		if p.Leader < 0 {
+			return 0, len(p.Replicas)
+		}
+		return len(p.ISR), len(p.Replicas)
+	})
+}
+
+// ToleranceAfter is that of the cluster once the plan and the running moves are complete, and the nodes in maintenance have stopped.
+func (c *Cluster) ToleranceAfter(plan Plan) Tolerance {
+	targets := plan.targets()
+	return c.tolerance(c.Quorum.Spare(c.Operations.Decommission, c.Operations.Maintenance), func(p *Partition) (inSync, replicas int) {
+		target := targets(p)
+		for _, id := range target {
+			added := !slices.Contains(p.Replicas, id) || slices.Contains(p.Adding, id)
+			if p.Leader >= 0 && (added || slices.Contains(p.ISR, id)) && !slices.Contains(c.Operations.Maintenance, id) {
+				inSync++
+			}
+		}
+		return inSync, len(target)
+	})
+}
+
+// targets returns a function that gives the replicas of a partition after the plan.
+func (plan Plan) targets() func(*Partition) []int32 {
+	moved := make(map[*Partition][]int32, len(plan.Moves))
+	for _, m := range plan.Moves {
+		moved[m.Partition] = m.To
+	}
+	return func(p *Partition) []int32 {
+		if to, ok := moved[p]; ok {
+			return to
+		}
+		return p.Target()
+	}
+}
+
+func (c *Cluster) tolerance(quorum int, count func(*Partition) (inSync, replicas int)) Tolerance {
+	t := Tolerance{Quorum: quorum}
+	lower := func(l **Limit, failures int, p *Partition) {
+		if *l == nil || failures < (*l).Failures {
+			*l = &Limit{failures, p.Name()}
+		}
+	}
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		inSync, replicas := count(p)
+		lower(&t.Records, inSync-1, p)
+		lower(&t.Writes, inSync-p.required(replicas), p)
+	}
+	return t
+}
+
+// CanStop says what keeps a node from stopping now. Obstacles pass by themselves or with a repair; risks stay until the
+// cluster has more replicas or voters. Nodes that asked for maintenance before it count as stopped, so two never wait for each other.
+func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
+	earlier := c.Operations.Maintenance
+	if i := slices.Index(earlier, id); i >= 0 {
+		earlier = earlier[:i]
+	}
+	stopped, fix := append(slices.Clone(earlier), id), "start the nodes that are down, and let them catch up"
+	if len(earlier) > 0 {
+		fix = fmt.Sprintf("finish with node %d first, and run quire cluster maintenance %[1]d --end", earlier[0])
+	}
+	switch q := c.Quorum; {
+	case !q.Votes(id) || q.Spare(nil, stopped) >= 0:
+	case len(q.Voters) < 3:
+		note(&risks, nil, fmt.Sprintf("the controller quorum has no majority without node %d", id), "add voters with quire cluster add-voter until there are three")
+	default:
+		note(&obstacles, nil, fmt.Sprintf("too few of the other %d voters are up", len(q.Voters)-1), fix)
+	}
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		switch required := p.required(len(p.Replicas)); {
+		case !slices.Contains(p.ISR, id) || len(without(p.ISR, stopped)) >= required:
+		case len(p.Replicas) == 1:
+			note(&risks, p, fmt.Sprintf("broker %d has the only replica", id), "add replicas with quire topic set-replication")
+		case len(p.Replicas) == required:
+			note(&risks, p, "min.insync.replicas needs every replica, so acks=all would be refused", "add a replica with quire topic set-replication")
+		default:
+			note(&obstacles, p, "too few other replicas are in sync", fix)
+		}
+	}
+	return obstacles, risks
+}
+
+// VoterChange says what keeps the decommissioned brokers from giving up their votes, and what that would risk.
+func (c *Cluster) VoterChange() (obstacles, risks []Obstacle) {
+	q, leaving := c.Quorum, c.Operations.Decommission
+	staying := slices.DeleteFunc(slices.Clone(q.Voters), func(v Voter) bool { return slices.Contains(leaving, v.ID) })
+	down := slices.IndexFunc(staying, func(v Voter) bool { return !v.Up })
+	const addFirst = "first make another node a voter with quire cluster add-voter"
+	switch spare := q.Spare(leaving, nil); {
+	case len(staying) == len(q.Voters) || spare > 0 && q.Dynamic:
+	case len(staying) == 0:
+		note(&obstacles, nil, "no voter would remain in the controller quorum", addFirst)
+	case !q.Dynamic:
+		note(&obstacles, nil, "the broker is a voter, and the voters of a static quorum cannot change",
+			"run kafka-features upgrade --feature kraft.version=1, and replace controller.quorum.voters by controller.quorum.bootstrap.servers")
+	case down >= 0:
+		note(&obstacles, nil, fmt.Sprintf("voter %d is down, so the remaining quorum would survive no failure", staying[down].ID), "start it, or replace it with quire cluster add-voter and remove-voter")
+	default:
+		note(&risks, nil, fmt.Sprintf("the controller quorum would have %d of its %d voters left, and survive no failure", len(staying), len(q.Voters)), addFirst)
+	}
+	return obstacles, risks
+}
+
+// NextVoterToRemove picks an empty broker that is being decommissioned, if the quorum can do without it now. Those that are down go first.
+func (c *Cluster) NextVoterToRemove() (next Voter, ok bool) {
+	q, leaving := c.Quorum, c.Operations.Decommission
+	if obstacles, _ := c.VoterChange(); len(obstacles) > 0 {
+		return Voter{}, false
+	}
+	for _, v := range q.Voters {
+		safe := !v.Up || q.Spare([]int32{v.ID}, c.Operations.Maintenance) >= max(min(q.Spare(leaving, nil), 1), 0)
+		if slices.Contains(leaving, v.ID) && safe && c.Empty(v.ID) && (!ok || next.Up && (!v.Up || next.ID == q.Leader)) {
+			next, ok = v, true
+		}
+	}
+	return next, ok
+}
+
+// HasSuccessor reports whether a voter besides those is up.
+func (q Quorum) HasSuccessor(others []int32) bool {
+	return slices.ContainsFunc(q.Voters, func(v Voter) bool { return v.Up && !slices.Contains(others, v.ID) })
+}
+
+// Leads counts the partitions, and the quorum, that a node in maintenance has yet to hand over.
+func (c *Cluster) Leads(id int32) (count int) {
+	maintenance := append(slices.Clone(c.Operations.Maintenance), id)
+	if c.Quorum.Leader == id && c.Quorum.HasSuccessor(maintenance) {
+		count++
+	}
+	for i := range c.Partitions {
+		if p := &c.Partitions[i]; p.Leader == id && len(without(p.ISR, maintenance)) > 0 {
+			count++
+		}
+	}
+	return count
+}
