@@ -1,5 +1,5 @@
-// Package admin serves operators over HTTP: /livez, /readyz, /health, /controllers, /metrics, /explain/*, /events, /groups/events and /groups/lag.
-// Brokers serve the JSON routes over a private API key too. The package also keeps the request and topic counters behind /metrics.
+// Package admin serves operators over HTTP: /livez, /readyz, /health, /cluster, /controllers, /metrics, /explain/*, /events, /groups/events
+// and /groups/lag. Brokers serve the JSON routes over a private API key too. The package also keeps the request and topic counters behind /metrics.
 //
 //	I1  no route changes the node's state
 //	I2  connections, concurrent requests and the series for topics, partitions and groups are bounded

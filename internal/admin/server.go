@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
@@ -56,6 +57,8 @@ type Options struct {
 	Controller    kmsg.Requestor
 	History       *history.History
 	Scrub         func() scrub.Stats
+	Load          func() *balancer.Load
+	Balancer      func(*metadata.Image) balancer.Settings
 	MinISR        func(img *metadata.Image, topic string) int
 	TLS           map[string]*tlsconfig.Reloader // by listener name
 	Access        Access
@@ -124,6 +127,8 @@ func (a *Server) routes() http.Handler {
 	mux.HandleFunc("GET /groups/lag", a.showLags)
 	mux.HandleFunc("GET /controllers", a.showControllers)
 	mux.HandleFunc("GET /health", a.showHealth)
+	mux.HandleFunc("GET /cluster", a.showCluster)
+	mux.HandleFunc("GET /cluster/load", a.showLoad)
 	root := http.NewServeMux()
 	// Requests that wait for other brokers must not use up the slots for those brokers' own requests, or for scrapes.
 	local, cluster := atMost(requestsMax, mux), atMost(requestsMax, mux)

@@ -128,6 +128,7 @@ var accessByKey = map[kmsg.Key]access{
 	kmsg.AssignReplicasToDirs:   betweenNodes,
 	kmsg.Key(peer.RaftKey):      betweenNodes,
 	kmsg.Key(peer.PingKey):      betweenNodes,
+	kmsg.Key(peer.LoadKey):      betweenNodes,
 }
 
 // accessOf returns the declaration of an API on a broker listener or a controller listener.

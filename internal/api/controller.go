@@ -50,7 +50,9 @@ func (h *Controller) Table() []wire.API {
 		h.enveloped[i].Handle = h.Metadata.authorized(accessOf(kmsg.Key(a.Key), true), a.Handle)
 	}
 	// ApiVersions does not list the private APIs.
-	rows = slices.Concat(withAPIVersions(rows, h.Metadata.Node), []wire.API{{Key: peer.RaftKey, Handle: h.handleRaft}, {Key: peer.PingKey, Handle: h.handlePing}})
+	rows = slices.Concat(withAPIVersions(rows, h.Metadata.Node), []wire.API{
+		{Key: peer.RaftKey, Handle: h.handleRaft}, {Key: peer.PingKey, Handle: h.handlePing}, {Key: peer.LoadKey, Handle: h.handleLoad},
+	})
 	return h.Metadata.guard(rows, true)
 }
 
@@ -67,4 +69,12 @@ func (h *Controller) handlePing(ctx context.Context, req *wire.Request) wire.Res
 		return wire.Close(err)
 	}
 	return wire.Reply(&peer.Private{APIKey: peer.PingKey, Body: body})
+}
+
+func (h *Controller) handleLoad(_ context.Context, req *wire.Request) wire.Response {
+	body, err := h.Controller.ReportLoad(req.Body)
+	if err != nil {
+		return wire.Close(err)
+	}
+	return wire.Reply(&peer.Private{APIKey: peer.LoadKey, Body: body})
 }

@@ -49,6 +49,9 @@ func (n *Node) registration(id int32, clusterID string, dirs [][16]byte) kmsg.Br
 	if n.fileLayers().Clustered() {
 		features = append(features, metadata.PingFeature)
 	}
+	if n.fileLayers().Clustered() || len(n.endpoints(true)) > 0 { // other nodes can join
+		features = append(features, metadata.BalancerFeature)
+	}
 	for _, f := range features {
 		r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}

@@ -10,6 +10,7 @@ import (
 func (n *Node) followStorage(img *metadata.Image) {
 	cfg := n.dynamic(img)
 	n.cordon(cfg)
+	n.logs.PreferFreeSpace(img.Balancing())
 	n.logs.SetCleaner(cleanerConfig(cfg.Dynamic))
 	n.logs.SetDiskPercent(cfg.Logs.DiskPercent)
 	n.logs.SetDeleteDelay(cfg.Logs.DeleteDelayMs)

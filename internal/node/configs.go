@@ -66,7 +66,7 @@ func (n *Node) logConfigChanges(d *metadata.Delta) {
 		log := n.log.With("resource", kmsg.ConfigResourceType(r.Type).String(), "name", r.Name)
 		for _, key := range slices.Sorted(maps.Keys(after)) {
 			value := after[key]
-			if old, had := before[key]; had && old == value {
+			if old, had := before[key]; had && old == value || key == metadata.MovesKey {
 				continue
 			}
 			if o, known := config.BrokerOption(key); r.Type == metadata.BrokerResource && (!known || o.Sensitive()) {

@@ -9,11 +9,11 @@ import (
 // moveWorkersMax bounds num.replica.alter.log.dirs.threads.
 const moveWorkersMax = 64
 
-// startMaintenance starts the scrub and the moves between log directories. Both idle without the broker role.
+// startMaintenance starts the scrub, the moves between log directories and the broker's part in balancing. All idle without the broker role.
 func (n *Node) startMaintenance() {
 	n.mover = logmove.New(logmove.Options{
 		Logs: n.logs, Moved: n.replicas.DirectoriesChanged, Events: n.event,
-		BytesPerSecond: func() int64 { return n.dynamic(n.image()).Logs.MoveBytesPerSecond },
+		BytesPerSecond: n.directoryMoveRate,
 	})
 	workers := len(n.logs.Dirs())
 	if threads := n.cfg.Logs.MoveThreads; threads != nil {
@@ -26,6 +26,10 @@ func (n *Node) startMaintenance() {
 		NodeID: n.id, Partitions: n.replicas.Partitions, Brokers: n.toBrokers, Events: n.event, Log: n.loggers.named(loggerStorage),
 		BytesPerSecond: func() int64 { return n.dynamic(n.image()).Logs.ScrubBytesPerSecond }, Interval: n.cfg.Logs.ScrubInterval,
 	})
+	if n.broker != nil {
+		n.background.Go(n.reportLoad)
+		n.background.Go(n.stopIfDecommissioned)
+	}
 	n.background.Go(func() {
 		if _, err := n.published.Await(n.running, n.servesWithOthers); err == nil {
 			n.scrubber.Run(n.running)

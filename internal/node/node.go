@@ -89,6 +89,7 @@ type Node struct {
 	replicas     *replica.Manager
 	tiered       *tiered.Manager // nil unless tiered storage is on
 	mover        *logmove.Mover
+	refusedMoves sync.Map // directories to which a move of this rebalance failed
 	scrubber     *scrub.Scrubber
 	groups       *coordinator.Groups
 	shares       *shares

@@ -211,7 +211,11 @@ func (n *Node) registerController(ctx context.Context) error {
 	for _, e := range n.endpoints(true) {
 		req.Listeners = append(req.Listeners, kmsg.ControllerRegistrationRequestListener{Name: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol})
 	}
-	for _, f := range metadata.SupportedFeatures() {
+	features := metadata.SupportedFeatures()
+	if n.fileLayers().Clustered() {
+		features = append(features, metadata.BalancerFeature)
+	}
+	for _, f := range features {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
 	resp, err := req.RequestWith(ctx, n.toController)

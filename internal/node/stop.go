@@ -43,7 +43,7 @@ func (n *Node) stopBroker(ctx context.Context) error {
 	for b := range n.image().Brokers() {
 		alone = alone && (b.ID == n.id || b.Fenced)
 	}
-	if !alone && ctx.Err() == nil && n.cfg.Broker.ControlledShutdown {
+	if !alone && ctx.Err() == nil && n.image().Broker(n.id) != nil && n.cfg.Broker.ControlledShutdown {
 		if err := n.handOver(ctx); err != nil {
 			n.log.Warn("stopping without a controlled shutdown; the logs are still closed cleanly", "error", err)
 		}

@@ -57,6 +57,7 @@ type Manager struct {
 	directoriesDue chan struct{}
 
 	leaderThrottle, followerThrottle throttle
+	movesOut, movesIn                moveThrottle
 
 	remoteStarts atomic.Int32 // lookups in flight
 }
@@ -74,7 +75,9 @@ type Options struct {
 	Logs      *logdir.Manager
 	ConfigFor func(img *metadata.Image, topic string) storage.Config
 	MinISR    func(img *metadata.Image, topic string) int
-	Log       *slog.Logger
+	// BalancerRate is the limit of the balancer's moves in bytes per second. Nil is no limit.
+	BalancerRate func(*metadata.Image) int64
+	Log          *slog.Logger
 
 	// Controller reaches the active controller, and Brokers the other brokers. Without them the ISR
 	// does not change and followers do not fetch.

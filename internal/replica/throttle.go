@@ -31,6 +31,15 @@ type throttleRule struct {
 func (m *Manager) configureThrottles(img *metadata.Image) {
 	m.leaderThrottle.rule.Store(readThrottleRule(img, m.o.NodeID, "leader.replication.throttled.rate", "leader.replication.throttled.replicas"))
 	m.followerThrottle.rule.Store(readThrottleRule(img, m.o.NodeID, "follower.replication.throttled.rate", "follower.replication.throttled.replicas"))
+	var rule *throttleRule
+	if moves := img.BalancerMoves(); len(moves) > 0 && m.o.BalancerRate != nil {
+		rule = &throttleRule{bytesPerSecond: float64(m.o.BalancerRate(img)), replicas: map[TopicPartition]bool{}}
+		for _, move := range moves {
+			rule.replicas[TopicPartition{Topic: move.Topic.Name, Partition: move.Partition}] = true
+		}
+	}
+	m.movesOut.configure(rule)
+	m.movesIn.configure(rule)
 }
 
 // readThrottleRule reads dynamic settings, which the controller has validated.
@@ -88,11 +97,16 @@ func (t *throttle) holds(p *Partition, follower int32) bool {
 	return time.Now().Before(t.paidUntil)
 }
 
-// Throttled reports whether leader.replication.throttled.rate forbids sending records to a follower now.
-func (p *Partition) Throttled(follower int32) bool { return p.m.leaderThrottle.holds(p, follower) }
+// Throttled reports whether a throttle forbids sending records to a follower now.
+func (p *Partition) Throttled(follower int32) bool {
+	return p.m.leaderThrottle.holds(p, follower) || p.m.movesOut.holds(p, follower)
+}
 
-// SentToFollower counts bytes towards leader.replication.throttled.rate.
-func (p *Partition) SentToFollower(bytes int64) { p.m.leaderThrottle.record(p.tp, bytes) }
+// SentToFollower counts bytes towards the throttles.
+func (p *Partition) SentToFollower(follower int32, bytes int64) {
+	p.m.leaderThrottle.record(p.tp, bytes)
+	p.m.movesOut.record(p, follower, bytes, p.HighWatermark())
+}
 
 // Limits returns the replication limits in effect. A rate of 0 is no limit.
 func (m *Manager) Limits() (fetchers int, leaderRate, followerRate float64) {

@@ -195,7 +195,7 @@ func TestCrashRemovesLocksAndKeepsCapacity(t *testing.T) {
 	m = m.AfterCrash(1)
 	_, err = m.Lock("l")
 	must.Succeed(t, err)
-	if u, err := m.Usage("."); u != (Usage{100, 40}) || err != nil {
+	if u, err := m.Usage("."); u != (Usage{Total: 100, Usable: 40}) || err != nil {
 		t.Errorf("Usage %+v, %v", u, err)
 	}
 }
@@ -337,7 +337,7 @@ func TestCapacity(t *testing.T) {
 	}
 	must.Succeed(t, f.Truncate(8))
 	write(t, g, "yz", 0)
-	if u, _ := m.Usage("."); u != (Usage{10, 0}) {
+	if u, _ := m.Usage("."); u != (Usage{Total: 10}) {
 		t.Errorf("Usage %+v", u)
 	}
 	// Room comes back with the last handle, not with the name.

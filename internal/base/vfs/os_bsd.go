@@ -64,7 +64,7 @@ func (osFS) Usage(name string) (Usage, error) {
 		return Usage{}, &fs.PathError{Op: "statfs", Path: name, Err: err}
 	}
 	unit := int64(st.Bsize)
-	return Usage{Total: int64(st.Blocks) * unit, Usable: int64(st.Bavail) * unit}, nil
+	return Usage{Total: int64(st.Blocks) * unit, Usable: int64(st.Bavail) * unit, Volume: uint64(uint32(st.Fsid.Val[0]))}, nil
 }
 
 // startWriteback and sendfile are implemented only on Linux. Here, regions are copied.

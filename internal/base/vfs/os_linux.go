@@ -50,7 +50,13 @@ func (osFS) Usage(name string) (Usage, error) {
 	if unit == 0 {
 		unit = int64(st.Bsize)
 	}
-	return Usage{Total: int64(st.Blocks) * unit, Usable: int64(st.Bavail) * unit}, nil
+	var file unix.Stat_t
+	for err := error(unix.EINTR); err != nil; err = unix.Stat(name, &file) {
+		if err != unix.EINTR {
+			return Usage{}, &fs.PathError{Op: "stat", Path: name, Err: err}
+		}
+	}
+	return Usage{Total: int64(st.Blocks) * unit, Usable: int64(st.Bavail) * unit, Volume: uint64(file.Dev)}, nil
 }
 
 func startWriteback(f *osFile, pos, n int64) {

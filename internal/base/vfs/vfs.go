@@ -31,7 +31,10 @@ type FS interface {
 }
 
 // Usage is the size of a volume and the free space that this process may use, in bytes.
-type Usage struct{ Total, Usable int64 }
+type Usage struct {
+	Total, Usable int64
+	Volume        uint64 // the same for all directories of a volume; 0 if the system does not say
+}
 
 // A File is an open file. Reads and writes take a position, so many goroutines can share one File.
 type File interface {

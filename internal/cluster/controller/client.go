@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -56,6 +57,22 @@ func (c *Client) Forward(ctx context.Context, req kmsg.Request, from acl.Session
 		return Refuse(req, err)
 	}
 	return resp
+}
+
+// ReportLoad tries once to give the body of a peer.LoadKey request to the active controller, and returns the response's.
+func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
+	s := c.quorum.Status().Load()
+	switch {
+	case c.local != nil && s.Leader == c.local.options.NodeID:
+		return c.local.ReportLoad(body)
+	case s.LeaderAddress == "" || !c.quorum.Log().Image().Balances(s.Leader):
+		return nil, errors.New("no active controller runs the balancer")
+	}
+	resp, err := c.sendTo(ctx, s, &peer.Private{APIKey: peer.LoadKey, Body: body})
+	if err != nil {
+		return nil, err
+	}
+	return resp.(*peer.Private).Body, nil
 }
 
 // send gives req to the controller in this process, or sends remote to another node.

@@ -92,6 +92,8 @@ func (c *Controller) alter(ctx context.Context, changes []configChange, validate
 	for i, ch := range changes {
 		if denied := session.CheckConfigs(acl.AlterConfigs, ch.resource, ch.name); denied != nil {
 			changes[i].err = denied
+		} else {
+			changes[i].err = checkStateChange(session, &ch)
 		}
 	}
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
@@ -124,7 +126,7 @@ func (c *Controller) decideChanges(img *metadata.Image, changes []configChange) 
 		}
 		recs = append(recs, own...)
 	}
-	return append(recs, clearELR(img, recs)...)
+	return slices.Concat(c.endMaintenance(img, recs), recs, clearELR(img, recs))
 }
 
 // checkForm refuses what no state of the cluster could make good.
@@ -182,6 +184,7 @@ func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmet
 		return nil, err
 	}
 	if ch.resource == metadata.BrokerResource {
+		keepState(ch, before, after)
 		now := c.Layers(img, c.options.NodeID)
 		if ch.name != "" {
 			now.DynamicBroker = before

@@ -44,6 +44,7 @@ type Controller struct {
 	fencedAt   atomic.Int64
 	operations chan *operation
 	sessions   sessions
+	balancing  balancing
 
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -58,6 +59,7 @@ func Start(o Options) *Controller {
 	c.background.Go(c.runWriter)
 	c.background.Go(c.runSessions)
 	c.background.Go(c.runElections)
+	c.background.Go(c.runBalancer)
 	if c.tokenSecret() != "" {
 		c.background.Go(c.runTokenExpiry)
 	}

@@ -14,6 +14,9 @@ type election struct {
 	img    *metadata.Image
 	active map[int32]*metadata.Broker // brokers that may lead
 	elr    bool                       // eligible.leader.replicas.version is 1
+	// avoided are the brokers that become leaders only if no other can.
+	avoided []int32
+	moves   map[*metadata.Partition]bool // see balances
 
 	// The settings of the topic that was decided last. Partitions come topic by topic.
 	topic   *metadata.Topic
@@ -23,6 +26,7 @@ type election struct {
 
 func (c *Controller) election(img *metadata.Image) *election {
 	e := &election{c: c, img: img, active: map[int32]*metadata.Broker{}, elr: img.Feature(metadata.ELRVersion) > 0}
+	e.avoided = img.Operations().Maintenance
 	for b := range img.Brokers() {
 		if b.Active() {
 			e.active[b.ID] = b
@@ -62,6 +66,17 @@ func (e *election) leave(brokerID int32, lostRecords bool) []kmeta.Record {
 func (e *election) join(b *metadata.Broker) []kmeta.Record {
 	e.active[b.ID] = b
 	return e.changes(func(p *metadata.Partition) bool { return p.Leader < 0 && slices.Contains(p.Replicas, b.ID) }, nil)
+}
+
+// balances reports whether the balancer started a partition's reassignment.
+func (e *election) balances(p *metadata.Partition) bool {
+	if e.moves == nil {
+		e.moves = map[*metadata.Partition]bool{}
+		for _, m := range e.img.BalancerMoves() {
+			e.moves[m.Topic.Partitions[m.Partition]] = true
+		}
+	}
+	return e.moves[p]
 }
 
 // rules looks up what the topic's settings say.

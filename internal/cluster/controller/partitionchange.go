@@ -26,6 +26,7 @@ type partitionChange struct {
 	incomplete                      []int32              // replicas that may have lost records
 	moved                           map[int32]kmeta.UUID // new directories, by broker
 	preferred                       bool                 // the first replica leads if it can
+	handOver                        bool                 // the leader stays only if no other replica can lead
 	unclean                         bool                 // any replica may lead if no complete one can
 }
 
@@ -127,6 +128,9 @@ func (ch *partitionChange) completeReassignment() {
 		return
 	}
 	isr, replicas := excluding(ch.isr, ch.removing), excluding(ch.replicas, ch.removing)
+	if len(isr) < min(ch.minISR, len(replicas), len(ch.isr)) && ch.e.balances(ch.before) { // keeps I8
+		return
+	}
 	if len(isr) > 0 && containsAll(isr, ch.adding) && (len(ch.adding) >= len(ch.removing) || containsAll(isr, replicas)) {
 		ch.isr, ch.replicas, ch.adding, ch.removing = isr, replicas, nil, nil
 	}
@@ -155,8 +159,14 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 		complete = elr
 	}
 	candidates := append([]int32{ch.before.Leader}, ch.replicas...)
-	if ch.preferred {
+	if ch.preferred && !slices.Contains(ch.e.avoided, candidates[1]) {
 		candidates[0], candidates[1] = candidates[1], candidates[0]
+	}
+	if avoided := ch.e.avoided; len(avoided) > 0 {
+		if !ch.handOver {
+			avoided = excluding(avoided, []int32{ch.before.Leader})
+		}
+		candidates = append(excluding(candidates, avoided), including(candidates, avoided)...)
 	}
 	for _, id := range candidates {
 		if slices.Contains(complete, id) && ch.online(id) {

@@ -61,9 +61,9 @@ type placer struct {
 
 func newPlacer(img *metadata.Image) *placer {
 	p := &placer{successors: map[[2]int32]int{}}
-	racks := map[string]int{}
+	racks, leaving := map[string]int{}, img.Operations().Decommission
 	for b := range img.Brokers() {
-		if allCordoned(b) {
+		if b.Cordoned() || slices.Contains(leaving, b.ID) {
 			continue
 		}
 		rack := *cmp.Or(b.Rack, new(string))
@@ -143,22 +143,21 @@ func (p *placer) replicas(leader *candidate, factor int) []int32 {
 	return ids
 }
 
-func allCordoned(b *metadata.Broker) bool {
-	return len(b.Directories) > 0 && len(excluding(b.Directories, b.CordonedDirectories)) == 0
-}
-
-// newPartition puts the active replicas in the ISR, and makes the first of them the leader.
+// newPartition puts the active replicas in the ISR, and makes the first of them that is not in maintenance the leader.
 func newPartition(img *metadata.Image, topic kmeta.UUID, n int32, replicas []int32) *kmeta.PartitionRecord {
 	p := &kmeta.PartitionRecord{PartitionID: n, TopicID: topic, Replicas: replicas, Leader: -1, ISR: []int32{}}
+	maintenance := img.Operations().Maintenance
 	for _, id := range replicas {
 		b := img.Broker(id)
 		if b.Active() {
 			p.ISR = append(p.ISR, id)
-			p.Leader = p.ISR[0]
 		}
 		if img.MetadataVersion() >= metadata.DirectoriesLevel {
 			p.Directories = append(p.Directories, defaultDirectory(b))
 		}
+	}
+	if candidates := append(excluding(p.ISR, maintenance), p.ISR...); len(candidates) > 0 {
+		p.Leader = candidates[0]
 	}
 	return p
 }

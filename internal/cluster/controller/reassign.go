@@ -67,17 +67,15 @@ func (e *election) reassign(topic string, n int32, target []int32, mayChangeFact
 	}
 	seen[p] = true
 	ch := e.change(t, n)
-	original := excluding(p.Replicas, p.Adding)
 	if target == nil {
-		if len(p.Adding) == 0 && len(p.Removing) == 0 {
+		if !p.Reassigning() {
 			return nil, refuse(kerr.NoReassignmentInProgress, kerr.NoReassignmentInProgress.Description)
 		}
-		ch.replicas, ch.isr, ch.adding, ch.removing = original, including(p.ISR, original), nil, nil
-		if len(ch.isr) == 0 {
-			if !ch.unclean || len(original) == 0 {
+		if ch.revert(); len(ch.isr) == 0 {
+			if !ch.unclean || len(ch.replicas) == 0 {
 				return nil, refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", topic, n))
 			}
-			ch.isr = original[:1]
+			ch.isr = ch.replicas[:1]
 		}
 		return ch.record(), nil
 	}
@@ -87,7 +85,19 @@ func (e *election) reassign(topic string, n int32, target []int32, mayChangeFact
 	if factor := len(p.Replicas) - len(p.Removing); !mayChangeFactor && len(target) != factor {
 		return nil, refuse(kerr.InvalidReplicationFactor, fmt.Sprintf("The replication factor is changed from %d to %d", factor, len(target)))
 	}
-	// As in Kafka, the replicas of an unfinished reassignment count as current ones, so a later cancellation keeps them.
+	ch.reassign(target)
+	return ch.record(), nil
+}
+
+// revert drops the replicas that are being added.
+func (ch *partitionChange) revert() {
+	original := excluding(ch.before.Replicas, ch.before.Adding)
+	ch.replicas, ch.isr, ch.adding, ch.removing = original, including(ch.before.ISR, original), nil, nil
+}
+
+// reassign starts a reassignment. As in Kafka, the replicas of an unfinished one count as current ones, so a later cancellation keeps them.
+func (ch *partitionChange) reassign(target []int32) {
+	p := ch.before
 	ch.adding, ch.removing = excluding(target, p.Replicas), excluding(p.Replicas, target)
 	if len(ch.adding) == 0 {
 		ch.adding = including(p.Adding, target)
@@ -95,7 +105,6 @@ func (e *election) reassign(topic string, n int32, target []int32, mayChangeFact
 	slices.Sort(ch.adding)
 	slices.Sort(ch.removing)
 	ch.replicas = slices.Concat(target, ch.removing)
-	return ch.record(), nil
 }
 
 // excluding returns the ids that are not in others, including those that are; neither is nil.

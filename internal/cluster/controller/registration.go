@@ -75,6 +75,9 @@ func (c *Controller) checkRegistration(img *metadata.Image, r *kmsg.BrokerRegist
 	}
 	dirs := uuids(r.LogDirs)
 	shares := func(b *metadata.Broker) bool { return len(excluding(dirs, b.Directories)) < len(dirs) }
+	if former, ok := img.FormerBroker(r.BrokerID); ok && shares(&metadata.Broker{Directories: former.Directories}) {
+		return refuse(kerr.BrokerIDNotRegistered, "")
+	}
 	if old := img.Broker(r.BrokerID); old != nil && old.IncarnationID != r.IncarnationID && c.sessions.valid(old, c.sessionTimeout()) {
 		// Kafka waits for the session to expire. But a process that holds the lock on the old one's
 		// directory, or that is this very node, proves that the old one has ended.

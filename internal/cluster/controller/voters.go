@@ -39,7 +39,12 @@ func (c *Controller) describeQuorum(ctx context.Context, r *kmsg.DescribeQuorumR
 
 func (c *Controller) addVoter(ctx context.Context, r *kmsg.AddRaftVoterRequest) *kmsg.AddRaftVoterResponse {
 	resp := r.ResponseKind().(*kmsg.AddRaftVoterResponse)
-	resp.ErrorCode, resp.ErrorMessage = c.onQuorum(ctx, func() error { return c.quorum.AddVoter(ctx, r) })
+	resp.ErrorCode, resp.ErrorMessage = c.onQuorum(ctx, func() error {
+		if err := checkNewVoter(c.Image(), r.VoterID); err != nil {
+			return err
+		}
+		return c.quorum.AddVoter(ctx, r)
+	})
 	return resp
 }
 

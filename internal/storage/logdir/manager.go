@@ -105,7 +105,8 @@ type Manager struct {
 
 	cleaner     *cleaner.Cleaner
 	diskPercent atomic.Uint64 // the bits of a float64
-	deleteDelay atomic.Int64  // ms
+	preferFree  atomic.Bool
+	deleteDelay atomic.Int64 // ms
 	remover     removals
 	prober      *prober
 	stop        context.CancelFunc // of the background loops
@@ -649,10 +650,12 @@ func (m *Manager) Cordon(paths []string) (ids [][16]byte) {
 // pickDir chooses the directory for a new log, and counts the log in its creating field. It returns nil if every
 // directory outside avoid is offline.
 func (m *Manager) pickDir(avoid []*dataDir) *dataDir {
+	free := m.freeSpace()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	closed := slices.Concat(avoid, m.cordoned)
 	// A replica that was assigned just before the last directory was cordoned still needs one.
-	d := cmp.Or(m.fewestPartitions(slices.Concat(avoid, m.cordoned)), m.fewestPartitions(avoid))
+	d := cmp.Or(m.fewestPartitions(slices.Concat(closed, fuller(free, closed))), m.fewestPartitions(closed), m.fewestPartitions(avoid))
 	if d != nil {
 		d.creating++
 	}

@@ -6,6 +6,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 const (
 	RaftKey int16 = 30000 // a raft message between voters; it has no response
 	PingKey int16 = 30001 // a broker's liveness signal
+	LoadKey int16 = 30002 // a broker's load, for the balancer
 )
 
 // A Private is a request or a response of one of those APIs. It has only version 0.

@@ -1,0 +1,164 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// A ClusterReport is the answer of /cluster.
+type ClusterReport struct {
+	balancer.Report
+	// Outdated says why the report may not be current, and is empty if it is.
+	Outdated string `json:"outdated,omitempty"`
+	// Unsupported are the voters that run Kafka or an older release. They would not carry out operations.
+	Unsupported []int32 `json:"unsupported,omitempty"`
+	// Stop is set if the query names a node for maintenance.
+	Stop *StopReport `json:"stop,omitempty"`
+}
+
+// A StopReport says whether a node can stop.
+type StopReport struct {
+	Obstacles []balancer.Obstacle `json:"obstacles"`
+	Risks     []balancer.Obstacle `json:"risks"`
+	// Leads counts the leaderships that it has yet to hand over.
+	Leads int `json:"leads"`
+}
+
+func (a *Server) showLoad(w http.ResponseWriter, _ *http.Request) { writeJSON(w, a.node.Load()) }
+
+// showCluster reports on the cluster as if the operations in the query had been started. Operations is what really runs.
+func (a *Server) showCluster(w http.ResponseWriter, r *http.Request) {
+	var report ClusterReport
+	cluster, img, err := a.observe(r)
+	if err != nil {
+		report.Outdated = "the active controller does not answer: " + err.Error()
+	}
+	running, query := img.Operations(), r.URL.Query()
+	if err := addOperations(cluster, img, query); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	if query.Has("maintenance") {
+		id := cluster.Operations.Maintenance[slices.IndexFunc(cluster.Operations.Maintenance, func(id int32) bool { return fmt.Sprint(id) == query.Get("maintenance") })]
+		report.Stop = &StopReport{Leads: cluster.Leads(id)}
+		report.Stop.Obstacles, report.Stop.Risks = cluster.CanStop(id)
+	}
+	report.Report = cluster.Report()
+	report.Operations = running
+	for _, b := range img.Decommissioned() {
+		report.Decommissioned = append(report.Decommissioned, b.ID)
+	}
+	for _, v := range cluster.Quorum.Voters {
+		if v.Up && v.ID != a.node.ID && !img.Balances(v.ID) {
+			report.Unsupported = append(report.Unsupported, v.ID)
+		}
+	}
+	writeJSON(w, report)
+}
+
+// observe returns the cluster with all metadata that was committed before the request. After an error it may be older.
+func (a *Server) observe(r *http.Request) (*balancer.Cluster, *metadata.Image, error) {
+	q, err := a.describeQuorum(r.Context())
+	if err == nil {
+		err = a.awaitMetadata(r.Context(), metadata.Offset(q.HighWatermark-1))
+	}
+	img, loads := a.node.Image(), map[int32]*balancer.Load{}
+	if img.Broker(a.node.ID) != nil {
+		loads[a.node.ID] = a.node.Load()
+	}
+	asked := slices.DeleteFunc(a.peers(r), func(id int32) bool { return !img.Balances(id) })
+	load := r.Clone(r.Context())
+	load.URL = &url.URL{Path: "/cluster/load"}
+	for _, got := range ask[*balancer.Load](a, load, asked, nil) {
+		if got.err == nil && got.value != nil {
+			loads[got.broker] = got.value
+		}
+	}
+	cluster := balancer.Observe(img, a.node.Balancer(img), loads, func(topic string) int { return a.node.MinISR(img, topic) })
+	for _, b := range cluster.Brokers {
+		b.Up = b.Up && (b.Load != nil || !slices.Contains(asked, b.ID))
+	}
+	voters := a.node.Quorum.Status().Load().Voters
+	if err == nil {
+		cluster.Quorum = balancer.QuorumOf(img, q, voters.KRaftVersion > 0)
+		return cluster, img, nil
+	}
+	cluster.Quorum = balancer.Quorum{Leader: -1, Dynamic: voters.KRaftVersion > 0}
+	for _, id := range voters.IDs() {
+		cluster.Quorum.Voters = append(cluster.Quorum.Voters, balancer.Voter{ID: id})
+	}
+	return cluster, img, err
+}
+
+func (a *Server) awaitMetadata(ctx context.Context, offset metadata.Offset) error {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout/2)
+	defer cancel()
+	for a.node.Image().Offset() < offset && !a.node.Quorum.Log().State().Load().InTransaction {
+		if !peer.Sleep(ctx, 5*time.Millisecond, nil) {
+			return fmt.Errorf("node %d is behind with its metadata", a.node.ID)
+		}
+	}
+	return nil
+}
+
+// addOperations adds those that a query names.
+func addOperations(c *balancer.Cluster, img *metadata.Image, query url.Values) error {
+	o := &c.Operations
+	o.Rebalance = o.Rebalance || query.Get("rebalance") == "true"
+	var brokers []int32
+	for _, b := range c.Brokers {
+		brokers = append(brokers, b.ID)
+	}
+	for key, list := range map[string]*[]int32{"decommission": &o.Decommission, "maintenance": &o.Maintenance} {
+		for _, text := range query[key] {
+			n, err := strconv.ParseInt(text, 10, 32)
+			id := int32(n)
+			_, former := img.FormerBroker(id)
+			switch {
+			case err != nil || fmt.Sprint(id) != text:
+				return fmt.Errorf("%s: %q is not a node id", key, text)
+			case slices.Contains(*list, id) || former && key == "decommission":
+			case c.Broker(id) != nil || c.Quorum.Votes(id) && key == "maintenance":
+				*list = append(*list, id)
+			case c.Quorum.Votes(id):
+				return fmt.Errorf("node %d is a controller and no broker: run quire cluster remove-voter %[1]d", id)
+			default:
+				return fmt.Errorf("there is no broker %d; the brokers are %v", id, brokers)
+			}
+		}
+	}
+	for _, text := range query["replication"] {
+		topic, number, _ := strings.Cut(text, ":")
+		factor, err := strconv.Atoi(number)
+		switch {
+		case err != nil || factor < 1:
+			return fmt.Errorf("replication: %q is not TOPIC:FACTOR", text)
+		case topic == metadata.AllTopics:
+			o.Replication = nil
+		case img.Topic(topic) == nil:
+			return fmt.Errorf("there is no topic %q", topic)
+		}
+		wanted := map[string]int{}
+		maps.Copy(wanted, o.Replication)
+		o.Replication, wanted[topic] = wanted, factor
+	}
+	if query.Has("throttle") {
+		rate, err := strconv.ParseInt(query.Get("throttle"), 10, 64)
+		if err != nil || rate < 1 {
+			return fmt.Errorf("throttle: %q is not a number of bytes per second", query.Get("throttle"))
+		}
+		c.Throttle = rate
+	}
+	return nil
+}

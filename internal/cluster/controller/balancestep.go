@@ -1,0 +1,192 @@
+package controller
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/cluster/liveness"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// formerBrokersMax bounds the decommissioned brokers that the cluster remembers.
+const formerBrokersMax = 50
+
+// A balanceStep is what the balancer decided on one image. Its records are made on a later one, and leave out what no longer fits.
+type balanceStep struct {
+	cluster                     *balancer.Cluster
+	plan                        balancer.Plan
+	batch                       []balancer.Move
+	abandoned                   []*balancer.Partition
+	startsRebalance, rebalanced bool
+
+	e       *election
+	changed map[*metadata.Partition]bool
+	recs    []kmeta.Record
+	events  []string
+}
+
+func (s *balanceStep) records(c *Controller, img *metadata.Image) []kmeta.Record {
+	s.e, s.changed = c.election(img), map[*metadata.Partition]bool{}
+	for id, b := range s.e.active {
+		if c.options.Liveness.Disk(b) == liveness.DiskStalled {
+			s.e.avoided = append(s.e.avoided, id)
+		}
+	}
+	moves := s.moveReplicas()
+	s.setState(metadata.MovesKey, joinItems(moves))
+	s.relieveMaintenance()
+	s.finishOperations(c)
+	return s.recs
+}
+
+// current returns a change of a partition that is still as the plan saw it, or nil. keeps I7
+func (s *balanceStep) current(p *balancer.Partition) *partitionChange {
+	t := s.e.img.TopicByID(p.Topic.ID)
+	if t == nil || t.Partitions[p.Number] != p.Partition || s.changed[p.Partition] {
+		return nil
+	}
+	return s.e.change(t, p.Number)
+}
+
+func (s *balanceStep) add(ch *partitionChange) {
+	ch.unclean = false
+	if rec := ch.record(); rec != nil {
+		s.recs, s.changed[ch.before] = append(s.recs, rec), true
+	}
+}
+
+// moveReplicas reverts, starts and finishes moves, and returns those that go on.
+func (s *balanceStep) moveReplicas() (moves []metadata.BalancerMove) {
+	for _, p := range s.abandoned {
+		if ch := s.current(p); ch != nil && ch.revertsSafely() {
+			s.add(ch)
+			s.events = append(s.events, "reverted the move of "+p.Name())
+		}
+	}
+	for _, m := range s.batch {
+		ch := s.current(m.Partition)
+		if ch == nil || slices.ContainsFunc(m.Added(), func(id int32) bool { return s.e.active[id] == nil }) {
+			continue
+		}
+		ch.reassign(m.To)
+		ch.preferred = m.LeaderOnly()
+		if s.add(ch); !m.LeaderOnly() || m.Reassigning() {
+			moves = append(moves, metadata.BalancerMove{Topic: ch.topic, Partition: ch.number, Target: m.To})
+		}
+	}
+	if len(moves) > 0 {
+		s.events = append(s.events, fmt.Sprintf("started to move %d of %d partitions", len(moves), len(s.plan.Moves)))
+	}
+	var running []metadata.BalancerMove
+	for _, m := range s.e.img.BalancerMoves() {
+		if ch := s.e.change(m.Topic, m.Partition); !s.changed[ch.before] {
+			if ch.preferred = !ch.before.Reassigning(); !ch.preferred {
+				running = append(running, m)
+			}
+			s.add(ch) // a lower min.insync.replicas may let it complete
+		}
+	}
+	return append(running, moves...)
+}
+
+// revertsSafely makes the target that of a cancelled reassignment, unless writes or records depend on a new replica. keeps I8
+func (ch *partitionChange) revertsSafely() bool {
+	ch.revert()
+	return len(ch.isr) > 0 && len(ch.isr) >= min(ch.minISR, len(ch.replicas), len(ch.before.ISR)) && slices.ContainsFunc(ch.isr, ch.online)
+}
+
+// relieveMaintenance moves leadership from nodes in maintenance to other replicas in the ISR.
+func (s *balanceStep) relieveMaintenance() {
+	maintenance := s.cluster.Operations.Maintenance
+	if len(maintenance) == 0 {
+		return
+	}
+	s.recs = append(s.recs, s.e.changes(func(p *metadata.Partition) bool {
+		return !s.changed[p] && slices.Contains(maintenance, p.Leader) &&
+			slices.ContainsFunc(p.ISR, func(id int32) bool { return s.e.active[id] != nil && !slices.Contains(s.e.avoided, id) })
+	}, func(ch *partitionChange) { ch.handOver = true })...)
+}
+
+// finishOperations removes the operations that are done from the metadata.
+func (s *balanceStep) finishOperations(c *Controller) {
+	img, o := s.e.img, s.cluster.Operations
+	switch {
+	case s.startsRebalance:
+		s.setState(metadata.RebalanceKey, "true")
+		s.events = append(s.events, "started a rebalance, because a broker has few replicas or a disk is filling")
+	case s.rebalanced:
+		s.setState(metadata.RebalanceKey, "")
+		s.events = append(s.events, "finished the rebalance")
+	}
+	if open := s.cluster.Replicating(); len(open) < len(o.Replication) {
+		var items []string
+		for _, topic := range slices.Sorted(maps.Keys(open)) {
+			items = append(items, fmt.Sprintf("%s:%d", topic, open[topic]))
+		}
+		s.setState(metadata.ReplicationKey, strings.Join(items, ","))
+		s.events = append(s.events, "finished changing a replication factor")
+	}
+	var voters []int32
+	if c.quorum != nil {
+		voters = c.quorum.Status().Load().Voters.IDs()
+	}
+	var gone []int32
+	former := img.Decommissioned()
+	for _, id := range o.Decommission {
+		if slices.Contains(voters, id) || slices.Contains(gone, id) || !s.cluster.Empty(id) || hasReplicas(img, id) { // keeps I8
+			continue
+		}
+		entry := metadata.FormerBroker{ID: id}
+		if b := img.Broker(id); b != nil {
+			entry.Directories = b.Directories[:min(len(b.Directories), 16)]
+			s.recs = append(s.recs, &kmeta.UnregisterBrokerRecord{BrokerID: id, BrokerEpoch: b.Epoch})
+		}
+		if _, known := img.FormerBroker(id); !known {
+			former = append(former, entry)
+		}
+		name := strconv.Itoa(int(id))
+		s.recs = append(s.recs, difference(&configChange{resource: metadata.BrokerResource, name: name}, img.Configs(metadata.BrokerResource, name), nil)...)
+		gone, s.events = append(gone, id), append(s.events, "decommissioned broker "+name)
+	}
+	if len(gone) > 0 {
+		s.setState(metadata.DecommissionKey, joinItems(excluding(o.Decommission, gone)))
+		s.setState(metadata.MaintenanceKey, joinItems(excluding(o.Maintenance, gone)))
+		s.setState(metadata.DecommissionedKey, joinItems(former[max(len(former)-formerBrokersMax, 0):]))
+	}
+	if !img.Balancing() {
+		s.setState(metadata.ThrottleKey, "")
+	}
+}
+
+func hasReplicas(img *metadata.Image, id int32) bool {
+	for t := range img.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return slices.Contains(p.Replicas, id) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// setState changes a state config. The empty value deletes it.
+func (s *balanceStep) setState(key, value string) {
+	rec := &kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: key}
+	if value != "" {
+		rec.Value = &value
+	}
+	if before, had := s.e.img.Config(metadata.BrokerResource, "", key); before != value || had && value == "" {
+		s.recs = append(s.recs, rec)
+	}
+}
+
+func joinItems[T any](items []T) string {
+	texts := make([]string, len(items))
+	for i, item := range items {
+		texts[i] = fmt.Sprint(item)
+	}
+	return strings.Join(texts, ",")
+}
