@@ -19,6 +19,8 @@ import (
 // A ClusterReport is the answer of /cluster.
 type ClusterReport struct {
 	balancer.Report
+	// Decommissioned are the former brokers, with their items of balancer.state.decommissioned.
+	Decommissioned map[int32]string `json:"decommissioned"`
 	// Outdated says why the report may not be current, and is empty if it is.
 	Outdated string `json:"outdated,omitempty"`
 	// Unsupported are the voters that run Kafka or an older release. They would not carry out operations.
@@ -39,7 +41,7 @@ func (a *Server) showLoad(w http.ResponseWriter, _ *http.Request) { writeJSON(w,
 
 // showCluster reports on the cluster as if the operations in the query had been started. Operations is what really runs.
 func (a *Server) showCluster(w http.ResponseWriter, r *http.Request) {
-	var report ClusterReport
+	report := ClusterReport{Decommissioned: map[int32]string{}}
 	cluster, img, err := a.observe(r)
 	if err != nil {
 		report.Outdated = "the active controller does not answer: " + err.Error()
@@ -57,7 +59,7 @@ func (a *Server) showCluster(w http.ResponseWriter, r *http.Request) {
 	report.Report = cluster.Report()
 	report.Operations = running
 	for _, b := range img.Decommissioned() {
-		report.Decommissioned = append(report.Decommissioned, b.ID)
+		report.Decommissioned[b.ID] = b.String()
 	}
 	for _, v := range cluster.Quorum.Voters {
 		if v.Up && v.ID != a.node.ID && !img.Balances(v.ID) {

@@ -68,7 +68,7 @@ func commands() []entry {
 		{"profile", "save a cluster's address and credentials, and switch between clusters", profiles.Run},
 		{"user", "list, create and delete SCRAM users; change passwords", configs.User},
 		{"acl", "list, add and remove ACLs", acls.ACL},
-		{"cluster", "add and remove voters", operate.Cluster},
+		{"cluster", "show the status; rebalance; decommission a broker; maintenance; change voters", operate.Cluster},
 		{"kafka-acls", "list, add and remove ACLs", acls.Run},
 		{"kafka-broker-api-versions", "list the API versions of each broker", cluster.BrokerAPIVersions},
 		{"kafka-client-metrics", "manage client metrics subscriptions", configs.ClientMetrics},
@@ -116,6 +116,7 @@ func topic(env command.Env, args []string) int {
 		{Name: "describe", Summary: "show a topic's partitions, offsets, sizes and configs", Run: topics.Describe},
 		{Name: "config", Summary: "show or change a topic's configs", Run: topics.Config},
 		{Name: "delete", Summary: "delete topics", Run: topics.Delete},
+		{Name: "set-replication", Summary: "change the replication factor", Run: operate.SetReplication},
 	}, args)
 }
 

@@ -36,6 +36,8 @@ type Operations struct {
 	Decommission []int32        `json:"decommission"`
 	Maintenance  []int32        `json:"maintenance"` // in the order of the requests
 	Replication  map[string]int `json:"replication"` // the wanted factor by topic
+	// RebalanceCancelled tells how the last rebalance ended.
+	RebalanceCancelled bool `json:"rebalance_cancelled"`
 	// Throttle replaces the default rate of moves until they have ended. It is 0 if not set.
 	Throttle int64 `json:"throttle"`
 }
@@ -73,11 +75,12 @@ func numbers(fields []string) (ids []int32) {
 
 // Operations returns the operations that are under way.
 func (i *Image) Operations() Operations {
-	rebalance, _ := i.Config(BrokerResource, "", RebalanceKey)
+	rebalance, set := i.Config(BrokerResource, "", RebalanceKey)
 	o := Operations{
-		Rebalance:    IsTrue(rebalance),
-		Decommission: numbers(slices.Concat(i.stateItems(DecommissionKey)...)),
-		Maintenance:  numbers(slices.Concat(i.stateItems(MaintenanceKey)...)),
+		Rebalance:          IsTrue(rebalance),
+		RebalanceCancelled: set && !IsTrue(rebalance),
+		Decommission:       numbers(slices.Concat(i.stateItems(DecommissionKey)...)),
+		Maintenance:        numbers(slices.Concat(i.stateItems(MaintenanceKey)...)),
 	}
 	for _, item := range i.stateItems(ReplicationKey) {
 		if factor := numbers(item[1:]); len(factor) == 1 && factor[0] > 0 {

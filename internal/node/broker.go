@@ -46,11 +46,8 @@ func (n *Node) registration(id int32, clusterID string, dirs [][16]byte) kmsg.Br
 		r.Listeners = append(r.Listeners, kmsg.BrokerRegistrationRequestListener{Name: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.Protocol})
 	}
 	features := metadata.SupportedFeatures()
-	if n.fileLayers().Clustered() {
-		features = append(features, metadata.PingFeature)
-	}
 	if n.fileLayers().Clustered() || len(n.endpoints(true)) > 0 { // other nodes can join
-		features = append(features, metadata.BalancerFeature)
+		features = append(features, metadata.PingFeature, metadata.BalancerFeature)
 	}
 	for _, f := range features {
 		r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
@@ -76,7 +73,7 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.id, Logs: n.logs, ConfigFor: n.logConfig, MinISR: n.minISR, Log: n.loggers.named(loggerReplica),
 		Controller: n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.mayBeReplaced,
-		RemoteStart: n.remoteStart,
+		RemoteStart: n.remoteStart, BalancerRate: func(img *metadata.Image) int64 { return n.balancerSettings(img).Throttle },
 		LagMax:      n.cfg.Replica.LagMax,
 		Fetch: replica.FetchOptions{
 			Fetchers: func(img *metadata.Image) int { return n.dynamic(img).ReplicaFetchers },

@@ -42,3 +42,9 @@ func TestDispatch(t *testing.T) {
 		}
 	}
 }
+
+func TestProgressLine(t *testing.T) {
+	if got, want := progressLine(512, 1024, "orders-0"), "[===============               ]  50% of 1.0 KiB  orders-0"; got != want {
+		t.Errorf("line %q, want %q", got, want)
+	}
+}

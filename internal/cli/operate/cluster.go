@@ -1,11 +1,73 @@
 package operate
 
-import "github.com/quire-log/quire/internal/cli/command"
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+)
 
 // Cluster is `quire cluster`.
 func Cluster(env command.Env, args []string) int {
 	return command.Dispatch(env, "quire cluster", []command.Subcommand{
+		{Name: "status", Summary: "show brokers, quorum, load, moves, findings, and how many failures the cluster survives", Run: Status},
+		{Name: "rebalance", Summary: "even out replicas, leaders and disk use", Run: Rebalance},
+		{Name: "decommission", Summary: "empty a broker and remove it from the cluster", Run: Decommission},
+		{Name: "maintenance", Summary: "prepare a node to stop, or bring it back", Run: Maintenance},
 		{Name: "add-voter", Summary: "make controllers voters of the quorum", Run: AddVoter},
 		{Name: "remove-voter", Summary: "take a node's vote away", Run: RemoveVoter},
 	}, args)
+}
+
+// A clusterCommand is what the commands that change a cluster share.
+type clusterCommand struct {
+	*command.Parser
+	connection  *client.Connection
+	dryRun, yes *bool
+	admin       *client.Admin
+}
+
+func newClusterCommand(env command.Env, name, about string) *clusterCommand {
+	p := command.NewParser(env, name, about)
+	return &clusterCommand{
+		Parser: p, connection: client.ConnectionFlags(p.Flags),
+		dryRun: p.Flags.Bool("dry-run", false, "show the plan, and change nothing"), yes: p.Flags.BoolP("yes", "y", false, "do not ask"),
+	}
+}
+
+// ids parses the command line.
+func (c *clusterCommand) ids(args []string) (ids []int32, ok bool, code int) {
+	words, ok, code := c.Parse(args)
+	if !ok {
+		return nil, false, code
+	}
+	for _, word := range command.SplitList(strings.Join(words, ",")) {
+		id, err := strconv.ParseUint(word, 10, 31)
+		if err != nil {
+			return nil, false, c.UsageError("%q is not a node id", word)
+		}
+		if !slices.Contains(ids, int32(id)) {
+			ids = append(ids, int32(id))
+		}
+	}
+	if len(ids) == 0 {
+		return nil, false, c.UsageError("expected a node id")
+	}
+	return ids, true, command.ExitOK
+}
+
+// run leaves signals their default action: each change is one record, so the command may end at any time.
+func (c *clusterCommand) run(work func(context.Context) error) int {
+	return c.connection.Run(c.Parser, func(a *client.Admin) error {
+		c.admin = a
+		return work(context.Background())
+	})
+}
+
+func (c *clusterCommand) say(format string, args ...any) {
+	fmt.Fprintln(c.Env.Stdout, command.PrintableExcept(fmt.Sprintf(format, args...), "\n"))
 }

@@ -44,57 +44,8 @@ Exit code: 0 once the change is committed, 1 refused or failed, 2 usage error.
 // registrationGrace is how long after it has caught up a node may take to register as a controller.
 const registrationGrace = 3 * time.Second
 
-// A voterCommand is what add-voter and remove-voter share.
-type voterCommand struct {
-	*command.Parser
-	connection  *client.Connection
-	dryRun, yes *bool
-	admin       *client.Admin
-}
-
-func newVoterCommand(env command.Env, name, about string) *voterCommand {
-	p := command.NewParser(env, name, about)
-	return &voterCommand{
-		Parser: p, connection: client.ConnectionFlags(p.Flags),
-		dryRun: p.Flags.Bool("dry-run", false, "show the plan, and change nothing"), yes: p.Flags.BoolP("yes", "y", false, "do not ask"),
-	}
-}
-
-// ids parses the command line.
-func (c *voterCommand) ids(args []string) (ids []int32, ok bool, code int) {
-	words, ok, code := c.Parse(args)
-	if !ok {
-		return nil, false, code
-	}
-	for _, word := range command.SplitList(strings.Join(words, ",")) {
-		id, err := strconv.ParseUint(word, 10, 31)
-		if err != nil {
-			return nil, false, c.UsageError("%q is not a node id", word)
-		}
-		if !slices.Contains(ids, int32(id)) {
-			ids = append(ids, int32(id))
-		}
-	}
-	if len(ids) == 0 {
-		return nil, false, c.UsageError("expected a node id")
-	}
-	return ids, true, command.ExitOK
-}
-
-// run leaves signals their default action: each change is one record, so the command may end at any time.
-func (c *voterCommand) run(work func(context.Context) error) int {
-	return c.connection.Run(c.Parser, func(a *client.Admin) error {
-		c.admin = a
-		return work(context.Background())
-	})
-}
-
-func (c *voterCommand) say(format string, args ...any) {
-	fmt.Fprintln(c.Env.Stdout, command.PrintableExcept(fmt.Sprintf(format, args...), "\n"))
-}
-
 // carryOut shows a plan, asks, does it, and shows the result.
-func (c *voterCommand) carryOut(ctx context.Context, steps []string, safety string, do func() error) error {
+func (c *clusterCommand) carryOut(ctx context.Context, steps []string, safety string, do func() error) error {
 	c.say("Plan:\n  %s\n%s", strings.Join(steps, "\n  "), safety)
 	if *c.dryRun {
 		c.say("Dry run: nothing was changed.")
@@ -115,7 +66,7 @@ func (c *voterCommand) carryOut(ctx context.Context, steps []string, safety stri
 }
 
 // controllers returns the registrations of the controllers by id.
-func (c *voterCommand) controllers() (map[int32]admin.Controller, error) {
+func (c *clusterCommand) controllers() (map[int32]admin.Controller, error) {
 	props, err := c.connection.Properties()
 	if err != nil {
 		return nil, err
@@ -147,7 +98,7 @@ func noControllerRole(id int32) error {
 
 // RemoveVoter is `quire cluster remove-voter`.
 func RemoveVoter(env command.Env, args []string) int {
-	c := newVoterCommand(env, "quire cluster remove-voter", removeVoterAbout)
+	c := newClusterCommand(env, "quire cluster remove-voter", removeVoterAbout)
 	force := c.Flags.Bool("force", false, "go on although the quorum will survive no failure, to shrink to one node")
 	ids, ok, code := c.ids(args)
 	if !ok {
@@ -159,7 +110,7 @@ func RemoveVoter(env command.Env, args []string) int {
 	return c.run(func(ctx context.Context) error { return c.remove(ctx, ids[0], *force) })
 }
 
-func (c *voterCommand) remove(ctx context.Context, id int32, force bool) error {
+func (c *clusterCommand) remove(ctx context.Context, id int32, force bool) error {
 	q, err := readQuorum(ctx, c.admin)
 	if err != nil {
 		return err
@@ -198,7 +149,7 @@ func (c *voterCommand) remove(ctx context.Context, id int32, force bool) error {
 
 // AddVoter is `quire cluster add-voter`.
 func AddVoter(env command.Env, args []string) int {
-	c := newVoterCommand(env, "quire cluster add-voter", addVoterAbout)
+	c := newClusterCommand(env, "quire cluster add-voter", addVoterAbout)
 	timeout := c.Flags.Duration("timeout", 30*time.Second, "how long to wait for the nodes to join and catch up")
 	ids, ok, code := c.ids(args)
 	if !ok {
@@ -216,7 +167,7 @@ type candidate struct {
 	listeners []kmsg.AddRaftVoterRequestListener
 }
 
-func (c *voterCommand) add(ctx context.Context, ids []int32, timeout time.Duration) error {
+func (c *clusterCommand) add(ctx context.Context, ids []int32, timeout time.Duration) error {
 	q, candidates, err := c.awaitCandidates(ctx, ids, timeout)
 	if err != nil {
 		return err
@@ -250,7 +201,7 @@ func (c *voterCommand) add(ctx context.Context, ids []int32, timeout time.Durati
 }
 
 // awaitCandidates waits until each node is a running voter, or a controller that has caught up. It returns the latter.
-func (c *voterCommand) awaitCandidates(ctx context.Context, ids []int32, timeout time.Duration) (quorumState, []candidate, error) {
+func (c *clusterCommand) awaitCandidates(ctx context.Context, ids []int32, timeout time.Duration) (quorumState, []candidate, error) {
 	caughtUpAt, told := map[int32]time.Time{}, map[int32]bool{}
 	for began := time.Now(); ; pause(ctx) {
 		q, err := readQuorum(ctx, c.admin)

@@ -138,7 +138,7 @@ func (w *verifiedLog) batch(walk *logfile.Walker, each func(*logfile.Header)) (p
 	}
 	w.v.batches++
 	w.end = b.Last + 1
-	w.v.bar.add(b.Bytes, filepath.Base(filepath.Dir(w.name)))
+	w.v.bar.Add(b.Bytes, filepath.Base(filepath.Dir(w.name)))
 	each(b)
 	return pos, ""
 }

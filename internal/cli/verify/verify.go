@@ -39,7 +39,7 @@ func Run(env command.Env, args []string) int {
 	case len(dirs) == 0:
 		return c.UsageError("expected a directory")
 	}
-	v := &verifier{out: env.Stdout, bar: newProgress(env.Stderr)}
+	v := &verifier{out: env.Stdout, bar: command.NewProgress(env.Stderr)}
 	for _, dir := range dirs {
 		if err := v.plan(dir); err != nil {
 			fmt.Fprintf(env.Stderr, "quire verify: %v\n", err)
@@ -51,9 +51,9 @@ func Run(env command.Env, args []string) int {
 	for _, job := range v.jobs {
 		job()
 	}
-	v.bar.clear()
+	v.bar.Clear()
 	fmt.Fprintf(env.Stdout, "%s, %s, %s, %s in %s: ", command.Count(v.partitions, "partition"), command.Count(v.segments, "segment"), command.Count(v.batches, "batch"),
-		command.Count(v.records, "record"), command.FormatSize(v.bar.done))
+		command.Count(v.records, "record"), command.FormatSize(v.bar.Done))
 	if v.damaged > 0 {
 		fmt.Fprintf(env.Stdout, "%s damaged\n", command.Count(v.damaged, "file"))
 		return command.ExitFailure
@@ -65,7 +65,7 @@ func Run(env command.Env, args []string) int {
 // A verifier reads data directories. It plans first, so that it knows how much there is to read.
 type verifier struct {
 	out   io.Writer
-	bar   *progress
+	bar   *command.Progress
 	jobs  []func() // in order
 	locks []io.Closer
 
@@ -83,7 +83,7 @@ func (v *verifier) close() {
 
 // bad tells of a file's first bad byte, or of the whole file (pos < 0).
 func (v *verifier) bad(file string, pos int64, why string) {
-	v.bar.clear()
+	v.bar.Clear()
 	v.damaged++
 	if pos >= 0 {
 		fmt.Fprintf(v.out, "%s: byte %d: %s\n", file, pos, why)
@@ -160,10 +160,10 @@ func (v *verifier) planFile(name string, e os.DirEntry) {
 	}
 	switch {
 	case filepath.Ext(name) == ".checkpoint":
-		v.bar.total += info.Size()
+		v.bar.Total += info.Size()
 		v.jobs = append(v.jobs, func() { v.snapshotOfMetadata(name) })
 	case filepath.Ext(name) == ".snapshot":
-		v.bar.total += info.Size()
+		v.bar.Total += info.Size()
 		v.jobs = append(v.jobs, func() { v.producers(name) })
 	case e.Name() == "quorum-state":
 		v.jobs = append(v.jobs, func() { v.quorumState(name) })
@@ -194,7 +194,7 @@ func (v *verifier) planPartition(dir string) error {
 			if err != nil {
 				return err
 			}
-			v.bar.total += info.Size()
+			v.bar.Total += info.Size()
 			p.logs = append(p.logs, name)
 			v.jobs = append(v.jobs, func() { p.segment(name) })
 		case ".index", ".timeindex", ".txnindex":
@@ -223,7 +223,7 @@ func (v *verifier) producers(name string) {
 		return
 	}
 	defer f.Close()
-	v.bar.add(size, name)
+	v.bar.Add(size, name)
 	if size > logfile.SnapshotBytesMax {
 		v.bad(name, logfile.SnapshotBytesMax, "too large for a producer snapshot")
 		return

@@ -131,12 +131,6 @@ func TestVerifyRefuses(t *testing.T) {
 	}
 }
 
-func TestProgressLine(t *testing.T) {
-	if got, want := progressLine(512, 1024, "orders-0"), "[===============               ]  50% of 1.0 KiB  orders-0"; got != want {
-		t.Errorf("line %q, want %q", got, want)
-	}
-}
-
 // verify finds a transaction index that is missing, short or wrong, and its advice repairs it.
 func TestVerifyTransactionIndex(t *testing.T) {
 	check := func(_ any, err error) {

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"slices"
 )
 
@@ -82,4 +83,27 @@ func (p *planner) passLeadership(entries []*entry, open []*node, within int, may
 		}
 	}
 	return false
+}
+
+// spreadSuccessors orders the followers of the partitions that move anyway. The second replica takes over from a failed
+// leader, so each leader's partitions should have different ones.
+func (p *planner) spreadSuccessors() {
+	successors, moves := map[[2]*node]int{}, map[*entry]bool{}
+	for _, e := range p.changed {
+		moves[e] = !slices.EqualFunc(e.nodes, e.Target(), func(n *node, id int32) bool { return n.ID == id })
+	}
+	for _, e := range p.entries {
+		if len(e.nodes) > 1 && (!e.changed || !moves[e]) {
+			successors[[2]*node(e.nodes)]++
+		}
+	}
+	for _, e := range p.changed {
+		if len(e.nodes) > 1 && moves[e] {
+			leader := e.nodes[0]
+			slices.SortStableFunc(e.nodes[1:], func(a, b *node) int {
+				return cmp.Or(compareBool(a.rack == leader.rack, b.rack == leader.rack), successors[[2]*node{leader, a}]-successors[[2]*node{leader, b}])
+			})
+			successors[[2]*node(e.nodes)]++
+		}
+	}
 }

@@ -112,6 +112,7 @@ func (c *Cluster) Plan() Plan {
 	} else {
 		p.evenLeaders(p.changed)
 	}
+	p.spreadSuccessors()
 	for _, e := range p.changed {
 		m := Move{Partition: e.Partition}
 		for _, n := range e.nodes {

@@ -320,3 +320,19 @@ func BenchmarkPlan(b *testing.B) {
 		}
 	}
 }
+
+func TestNewReplicasShareTheWorkOfAFailedLeader(t *testing.T) {
+	m := newModel(1, "")
+	m.addTopic(60, 1, m.sizes()["uniform"])
+	m.addBroker("")
+	m.addBroker("")
+	m.Operations.Replication = map[string]int{metadata.AllTopics: 3}
+	m.apply(m.Plan().Moves)
+	pairs := map[[2]int32]int{}
+	for _, p := range m.Partitions {
+		pairs[[2]int32(p.Replicas)]++
+	}
+	if counts := slices.Collect(maps.Values(pairs)); len(counts) != 6 || slices.Min(counts) < 9 {
+		t.Errorf("leaders and their successors: %v", pairs)
+	}
+}

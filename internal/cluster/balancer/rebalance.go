@@ -11,7 +11,7 @@ import (
 
 const (
 	// tolerance is the share of the mean by which two brokers may differ.
-	tolerance = 0.04
+	tolerance = 0.025
 	// bytesNegligible is a difference in bytes that is not worth a move.
 	bytesNegligible = 1 << 20
 )

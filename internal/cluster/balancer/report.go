@@ -12,9 +12,9 @@ type Report struct {
 	Quorum     Quorum              `json:"quorum"`
 	Operations metadata.Operations `json:"operations"`
 	Automatic  bool                `json:"automatic"`
-	// Decommissioned are the ids of former brokers.
-	Decommissioned []int32   `json:"decommissioned"`
-	Survives       Tolerance `json:"survives"`
+	// Replicating are the replication factors that were asked for and are not reached.
+	Replicating map[string]int `json:"replicating"`
+	Survives    Tolerance      `json:"survives"`
 	// Running are the first of the RunningCount reassignments, whoever started them.
 	Running      []MoveReport `json:"running"`
 	RunningCount int          `json:"running_count"`
@@ -74,7 +74,7 @@ const listedMax = 1000
 func (c *Cluster) Report() Report {
 	plan := c.Plan()
 	obstacles, risks := c.VoterChange()
-	r := Report{Quorum: c.Quorum, Operations: c.Operations, Automatic: c.Auto, Survives: c.Tolerance(), Brokers: c.brokerReports(plan)}
+	r := Report{Quorum: c.Quorum, Operations: c.Operations, Automatic: c.Auto, Replicating: c.Replicating(), Survives: c.Tolerance(), Brokers: c.brokerReports(plan)}
 	r.Plan = PlanReport{
 		Throttle: c.Throttle, Survives: c.ToleranceAfter(plan), DirectoryMoves: len(plan.Directories),
 		Obstacles: append(obstacles, plan.Obstacles...), Risks: append(risks, plan.Risks...),

@@ -248,6 +248,9 @@ func (b *Broker) keepSession(ctx context.Context) error {
 	}
 	_, err := b.heartbeat(ctx, false)
 	if errors.Is(err, kerr.BrokerIDNotRegistered) {
+		if _, decommissioned := b.o.Published.Load().FormerBroker(b.o.Registration.BrokerID); decommissioned {
+			return nil // the node stops
+		}
 		b.o.Log.Warn("this broker was unregistered while it runs, and registers again")
 		b.mu.Lock()
 		b.registered = -1

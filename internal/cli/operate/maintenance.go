@@ -1,0 +1,129 @@
+package operate
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+
+	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+const maintenanceAbout = `Example:
+  quire cluster maintenance 2 --yes     # then stop, change and start node 2
+  quire cluster maintenance 2 --end
+
+Usage: quire cluster maintenance ID [--dry-run] [--yes] [--force] [--detach] [--timeout DURATION]
+       quire cluster maintenance ID --end [--force]
+
+Moves leadership away from a node, keeps it away, and waits until the node can stop without making a partition or the
+controller quorum unavailable. Nodes that are in maintenance already count as stopped. --dry-run only says whether it can stop now.
+--end waits until the node runs and is in sync, and gives its leadership back. With --force it does not wait.
+Exit code: 0 the node can stop, or is back; 1 it cannot stop, or is not back; 2 usage error.
+`
+
+// Maintenance is `quire cluster maintenance`.
+func Maintenance(env command.Env, args []string) int {
+	c := newBalancerCommand(env, "quire cluster maintenance", maintenanceAbout)
+	end := c.Flags.Bool("end", false, "end the maintenance")
+	ids, ok, code := c.ids(args)
+	if !ok {
+		return code
+	}
+	if len(ids) > 1 {
+		return c.UsageError("expected one node id")
+	}
+	id, query := ids[0], url.Values{"maintenance": {fmt.Sprint(ids[0])}}
+	return c.connect(func() error {
+		r, err := c.report(query, startPatience)
+		switch {
+		case err != nil:
+			return err
+		case *end:
+			return c.endMaintenance(id, r)
+		}
+		return c.beginMaintenance(id, query, r)
+	})
+}
+
+func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.ClusterReport) (err error) {
+	switch {
+	case len(r.Stop.Obstacles) > 0:
+		c.say("Node %d cannot stop now:\n%s", id, describeObstacles(r.Stop.Obstacles))
+	case len(r.Stop.Risks) == 0:
+		c.say("Node %d can stop safely. While it is stopped, the cluster %s.", id, describeTolerance(r.Plan.Survives))
+	}
+	if slices.Contains(r.Operations.Maintenance, id) {
+		c.say("It is in maintenance already.")
+		err = c.acceptRisks(r.Stop.Risks)
+	} else {
+		c.say("Plan: hand over %s, and keep leadership away from node %d. No data moves.", command.Count(int64(r.Stop.Leads), "leadership"), id)
+		err = c.commit(r, r.Stop.Risks, fmt.Sprintf("Put node %d into maintenance?", id), addState(metadata.MaintenanceKey, fmt.Sprint(id)))
+	}
+	switch {
+	case err != nil:
+		return err
+	case *c.dryRun && len(r.Stop.Obstacles) > 0:
+		return fmt.Errorf("node %d cannot stop now", id)
+	case *c.dryRun || *c.detach:
+		return nil
+	}
+	r, err = c.await(query, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+		obstacles := r.Stop.Obstacles
+		if r.Stop.Leads > 0 {
+			obstacles = append(obstacles, balancer.Obstacle{Cause: "leadership has not moved yet", Fix: "check the disks of the other replicas with quire cluster status"})
+		}
+		return len(obstacles) == 0 || !slices.Contains(r.Operations.Maintenance, id), fmt.Sprintf("waiting until node %d can stop", id), obstacles
+	})
+	switch {
+	case err != nil:
+		return err
+	case !slices.Contains(r.Operations.Maintenance, id):
+		return fmt.Errorf("the maintenance of node %d was ended meanwhile", id)
+	case len(r.Stop.Risks) > 0 && !*c.force:
+		return fmt.Errorf("node %d is in maintenance, but cannot stop safely:\n%s", id, describeObstacles(r.Stop.Risks))
+	}
+	c.say("Node %d is in maintenance, and can stop now. Afterwards, run quire cluster maintenance %[1]d --end.", id)
+	return nil
+}
+
+func (c *balancerCommand) endMaintenance(id int32, r *admin.ClusterReport) error {
+	switch {
+	case !slices.Contains(r.Operations.Maintenance, id):
+		c.say("Node %d is not in maintenance. Nothing to do.", id)
+		return nil
+	case *c.dryRun:
+		c.say("Dry run: the maintenance of node %d would end.", id)
+		return nil
+	case !*c.force && !*c.detach:
+		_, err := c.await(nil, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+			obstacles := absence(id, r)
+			return len(obstacles) == 0, fmt.Sprintf("waiting until node %d is back", id), obstacles
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if err := c.change(removeState(metadata.MaintenanceKey, fmt.Sprint(id))); err != nil {
+		return err
+	}
+	c.say("The maintenance of node %d has ended.", id)
+	c.sayTolerance(nil)
+	return nil
+}
+
+// absence says why a node is not back from its maintenance.
+func absence(id int32, r *admin.ClusterReport) []balancer.Obstacle {
+	const anyway = "; --force ends the maintenance without waiting"
+	down := r.Quorum.Votes(id) && !slices.ContainsFunc(r.Quorum.Voters, func(v balancer.Voter) bool { return v.ID == id && v.Up })
+	i := slices.IndexFunc(r.Brokers, func(b balancer.BrokerReport) bool { return b.ID == id })
+	switch {
+	case down || i >= 0 && !r.Brokers[i].Up:
+		return []balancer.Obstacle{{Cause: fmt.Sprintf("node %d is down", id), Fix: "start it" + anyway}}
+	case i >= 0 && r.Brokers[i].OutOfSync > 0:
+		return []balancer.Obstacle{{Cause: fmt.Sprintf("broker %d is not in sync yet", id), Fix: "let it catch up" + anyway}}
+	}
+	return nil
+}

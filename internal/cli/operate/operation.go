@@ -1,0 +1,263 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// logEvery is how often progress is printed where no bar can be drawn.
+const logEvery = 10 * time.Second
+
+// A balancerCommand is a command whose work the active controller does.
+type balancerCommand struct {
+	*clusterCommand
+	*session
+	force, detach *bool
+	timeout       *time.Duration
+	throttle      *string // nil if it moves no data
+	cancel        *bool
+}
+
+func newBalancerCommand(env command.Env, name, about string) *balancerCommand {
+	c := &balancerCommand{clusterCommand: newClusterCommand(env, name, about)}
+	c.force = c.Flags.Bool("force", false, "accept the risks that the plan names")
+	c.detach = c.Flags.Bool("detach", false, "start the work, and do not wait for it")
+	c.timeout = c.Duration("timeout", 30*time.Minute, "stop waiting when the work has been blocked for this long")
+	return c
+}
+
+func newMoveCommand(env command.Env, name, about string) *balancerCommand {
+	c := newBalancerCommand(env, name, about+`
+The active controller does the work, so it goes on if this command ends. Run the command again to follow it.
+Exit code: 0 done, 1 refused, cancelled or still blocked, 2 usage error.
+`)
+	c.throttle = c.Flags.String("throttle", "", "`SIZE` per second that each broker may send and receive (default: balancer.throttle.bytes.per.second)")
+	c.cancel = c.Flags.Bool("cancel", false, "end the work, and revert the moves that have not completed")
+	return c
+}
+
+func (c *balancerCommand) connect(work func() error) int {
+	return c.run(func(context.Context) (err error) {
+		if c.session, err = newSession(c.clusterCommand.admin, c.connection); err != nil {
+			return err
+		}
+		return work()
+	})
+}
+
+// An operation is one kind of work that moves replicas.
+type operation struct {
+	name     string // such as "the rebalance"
+	question string
+	query    url.Values
+	// running reports whether it is under way. needed reports whether there is work to start, or was when it ended.
+	running, needed func(*admin.ClusterReport) bool
+	// unfinished, if not nil, replaces needed after the end.
+	unfinished    func(*admin.ClusterReport) bool
+	start, cancel func(*admin.ClusterReport) ([]stateChange, error)
+	// steps, if not nil, are what the plan has besides moves.
+	steps      func(*admin.ClusterReport) []string
+	idle, done string
+}
+
+// perform runs an operation, or cancels it.
+func (c *balancerCommand) perform(op operation) int {
+	var throttle []stateChange
+	if c.Flags.Changed("throttle") {
+		rate, err := command.ParseSize(strings.TrimSuffix(*c.throttle, "/s"))
+		if err != nil || rate < 1 {
+			return c.UsageError("--throttle: %q is not a size above 0, such as 100MiB", *c.throttle)
+		}
+		op.query.Set("throttle", strconv.FormatInt(rate, 10))
+		throttle = append(throttle, setState(metadata.ThrottleKey, op.query.Get("throttle")))
+	}
+	return c.connect(func() error {
+		r, err := c.report(op.query, startPatience)
+		switch {
+		case err != nil:
+			return err
+		case *c.cancel:
+			return c.cancelOperation(op, r)
+		case op.running(r):
+			c.say("%s is under way.", sentence(op.name))
+			if c.showPlan(op, r); *c.dryRun {
+				return nil
+			}
+			if throttle != nil {
+				err = c.change(throttle...)
+			}
+		case !op.needed(r):
+			c.say("%s", op.idle)
+			return nil
+		default:
+			err = c.start(op, r, throttle)
+		}
+		if err != nil || *c.dryRun {
+			return err
+		}
+		if *c.detach {
+			c.say("%s goes on in the cluster. quire cluster status shows its progress.", sentence(op.name))
+			return nil
+		}
+		return c.follow(op)
+	})
+}
+
+func (c *balancerCommand) start(op operation, r *admin.ClusterReport, throttle []stateChange) error {
+	changes, err := op.start(r)
+	if err != nil {
+		return err
+	}
+	obstacles, risks := r.Plan.Obstacles, r.Plan.Risks
+	if r.Operations.MovesData() { // what concerns only the other operations does not stop this one
+		others, err := c.report(nil, startPatience)
+		if err != nil {
+			return err
+		}
+		isAmong := func(list []balancer.Obstacle) func(balancer.Obstacle) bool {
+			return func(o balancer.Obstacle) bool { return o.Partitions > 0 && slices.Contains(list, o) }
+		}
+		obstacles, risks = slices.DeleteFunc(slices.Clone(obstacles), isAmong(others.Plan.Obstacles)), slices.DeleteFunc(slices.Clone(risks), isAmong(others.Plan.Risks))
+	}
+	if len(obstacles) > 0 {
+		return fmt.Errorf("refused, and nothing was changed:\n%s", describeObstacles(obstacles))
+	}
+	c.showPlan(op, r)
+	return c.commit(r, risks, op.question, append(changes, throttle...)...)
+}
+
+// commit makes the changes if the plan is acceptable, the operator agrees, and it is no dry run.
+func (c *balancerCommand) commit(r *admin.ClusterReport, risks []balancer.Obstacle, question string, changes ...stateChange) error {
+	if len(r.Unsupported) > 0 {
+		return fmt.Errorf("the voters %s run Kafka or an older release, which would not do this work: upgrade them first", command.JoinIDs(r.Unsupported, ", "))
+	}
+	if err := c.acceptRisks(risks); err != nil {
+		return err
+	}
+	if *c.dryRun {
+		c.say("Dry run: nothing was changed.")
+		return nil
+	}
+	if err := command.Confirm(c.Env, question, *c.yes); err != nil {
+		return err
+	}
+	return c.change(changes...)
+}
+
+func (c *balancerCommand) acceptRisks(risks []balancer.Obstacle) error {
+	switch {
+	case len(risks) == 0:
+	case !*c.force:
+		return fmt.Errorf("refused, and nothing was changed:\n%s\nTo accept that, add --force", describeObstacles(risks))
+	default:
+		c.say("Accepted by --force:\n%s", describeObstacles(risks))
+	}
+	return nil
+}
+
+func (c *balancerCommand) follow(op operation) error {
+	r, err := c.await(op.query, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+		return !op.running(r), describeRemainder(r.Plan), r.Plan.Obstacles
+	})
+	if op.unfinished == nil {
+		op.unfinished = op.needed
+	}
+	switch {
+	case err != nil:
+		return err
+	case op.unfinished(r):
+		return fmt.Errorf("%s was cancelled before it was complete", op.name)
+	}
+	c.say("%s", op.done)
+	c.sayTolerance(nil)
+	return nil
+}
+
+// sayTolerance prints what the cluster survives now. The work is done, so it is no failure if that is unknown.
+func (c *balancerCommand) sayTolerance(query url.Values) {
+	if r, err := c.report(query, startPatience); err == nil {
+		c.say("The cluster %s.", describeTolerance(r.Survives))
+	}
+}
+
+func (c *balancerCommand) cancelOperation(op operation, r *admin.ClusterReport) error {
+	changes, err := op.cancel(r)
+	switch {
+	case err != nil:
+		return err
+	case len(changes) == 0:
+		c.say("Nothing to cancel: %s is not under way.", op.name)
+		return nil
+	case *c.dryRun:
+		c.say("Dry run: %s would be cancelled.", op.name)
+		return nil
+	}
+	if err := c.change(changes...); err != nil {
+		return err
+	}
+	if !*c.detach {
+		_, err = c.await(nil, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+			return r.Plan.Partitions == 0 || r.Operations.MovesData(), "reverting the running moves", r.Plan.Obstacles
+		})
+	}
+	if err == nil {
+		c.say("Cancelled %s. Replicas that have moved stay where they are.", op.name)
+	}
+	if r.Automatic && op.query.Has("rebalance") {
+		c.say("balancer.auto.enable is true, so the controller may start another.")
+	}
+	return err
+}
+
+// await shows progress until check says that the work is done, and returns that report.
+func (c *balancerCommand) await(query url.Values, check func(*admin.ClusterReport) (done bool, remains string, obstacles []balancer.Obstacle)) (*admin.ClusterReport, error) {
+	bar := command.NewProgress(c.Env.Stderr)
+	defer bar.Clear()
+	var shown, before string
+	logged, blockedSince := time.Now(), time.Now()
+	for {
+		began := time.Now()
+		r, err := c.report(query, contactPatience)
+		if err != nil {
+			return nil, fmt.Errorf("cannot follow the work, which stays in the cluster; run the command again: %w", err)
+		}
+		done, remains, obstacles := check(r)
+		if done {
+			return r, nil
+		}
+		// Obstacles often pass within a moment, and their counts change, so they are shown when their causes have lasted.
+		causes := ""
+		for _, o := range obstacles {
+			causes += o.Cause
+		}
+		if causes == "" || remains != before {
+			blockedSince = time.Now()
+		}
+		if before = remains; causes != shown && time.Since(blockedSince) > time.Second {
+			bar.Clear()
+			c.say("Waiting, because:\n%s", describeObstacles(obstacles))
+			shown = causes
+		}
+		if causes != "" && time.Since(blockedSince) >= *c.timeout {
+			return nil, fmt.Errorf("still blocked after %s. The request stays in the cluster:\n%s", command.FormatDuration(*c.timeout), describeObstacles(obstacles))
+		}
+		bar.Total = max(bar.Total, r.Plan.Bytes)
+		if bar.Done = bar.Total - r.Plan.Bytes; command.IsTerminal(c.Env.Stderr) {
+			bar.Add(0, remains)
+		} else if time.Since(logged) > logEvery {
+			c.say("%s", sentence(remains)+".")
+			logged = time.Now()
+		}
+		time.Sleep(max(pollEvery, 2*min(time.Since(began), 2*time.Second)))
+	}
+}

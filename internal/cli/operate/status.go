@@ -1,0 +1,169 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+const statusAbout = `Example:
+  quire cluster status --bootstrap-server localhost:9092
+
+Usage: quire cluster status [--json]
+
+Shows the brokers and their load, the controller quorum, running operations, findings, and how many failures the cluster
+can survive now.
+Exit code: 0, or 1 if the cluster or its active controller does not answer, 2 usage error.
+`
+
+// A status is what `quire cluster status --json` prints.
+type status struct {
+	*admin.ClusterReport
+	Findings []admin.Finding `json:"findings"`
+	// FindingsError says why Findings is missing.
+	FindingsError string `json:"findings_error,omitempty"`
+}
+
+// Status is `quire cluster status`.
+func Status(env command.Env, args []string) int {
+	p := command.NewParser(env, "quire cluster status", statusAbout)
+	c := &clusterCommand{Parser: p, connection: client.ConnectionFlags(p.Flags)}
+	asJSON := p.Flags.Bool("json", false, "print JSON")
+	words, ok, code := p.Parse(args)
+	if !ok {
+		return code
+	}
+	if len(words) > 0 {
+		return p.UsageError("unexpected argument %q", words[0])
+	}
+	return c.run(func(context.Context) error {
+		s, err := newSession(c.admin, c.connection)
+		if err != nil {
+			return err
+		}
+		r, outdated := s.report(nil, 0)
+		if r == nil {
+			return outdated
+		}
+		st := status{ClusterReport: r}
+		if err := s.get("/health", nil, &st.Findings); err != nil {
+			st.FindingsError = err.Error()
+		}
+		if !*asJSON {
+			c.showStatus(st)
+		} else if err := command.WriteJSON(env.Stdout, st); err != nil {
+			return err
+		}
+		return outdated
+	})
+}
+
+func (c *clusterCommand) showStatus(st status) {
+	t := st.Survives
+	c.say("The cluster %s.", describeTolerance(t))
+	var voters []string
+	for _, v := range st.Quorum.Voters {
+		switch {
+		case v.ID == st.Quorum.Leader:
+			voters = append(voters, fmt.Sprintf("%d (active)", v.ID))
+		case !v.Up && st.Outdated == "":
+			voters = append(voters, fmt.Sprintf("%d (down)", v.ID))
+		default:
+			voters = append(voters, fmt.Sprint(v.ID))
+		}
+	}
+	rows := [][]string{{"  Controller quorum:", survives(t.Quorum), "voters " + strings.Join(voters, ", ")}}
+	if t.Records != nil {
+		rows = append(rows,
+			[]string{"  Writes with acks=all:", survives(t.Writes.Failures), "least: " + t.Writes.Partition},
+			[]string{"  Acknowledged records:", survives(t.Records.Failures), "least: " + t.Records.Partition})
+	}
+	command.WriteTable(c.Env.Stdout, nil, rows)
+
+	rows = nil
+	for _, b := range st.Brokers {
+		free := "-"
+		if b.Free >= 0 {
+			free = command.FormatSize(b.Free)
+		}
+		rows = append(rows, []string{
+			fmt.Sprint(b.ID), rack(b), state(b, st.Operations), fmt.Sprint(b.Now.Replicas), fmt.Sprint(b.OutOfSync), fmt.Sprint(b.Now.Leaders), command.FormatSize(b.Now.Bytes), free,
+		})
+	}
+	c.say("")
+	command.WriteTable(c.Env.Stdout, []string{"BROKER", "RACK", "STATE", "REPLICAS", "BEHIND", "LEADERS", "SIZE", "FREE"}, rows)
+	c.showOperations(st.ClusterReport)
+
+	switch {
+	case st.FindingsError != "":
+		c.say("\nFindings are not shown: %s", st.FindingsError)
+	case len(st.Findings) == 0:
+		c.say("\nNothing needs attention.")
+	default:
+		c.say("\nFindings:")
+	}
+	for _, f := range st.Findings {
+		if c.say("  %s: %s", map[bool]string{true: "problem", false: "warning"}[f.Problem], command.Printable(f.Text)); f.Fix != "" {
+			c.say("    Fix: %s", command.Printable(f.Fix))
+		}
+	}
+}
+
+func survives(n int) string {
+	if n < 0 {
+		return "unavailable"
+	}
+	return failures(n)
+}
+
+func state(b balancer.BrokerReport, o metadata.Operations) string {
+	text := map[bool]string{true: "up", false: "down"}[b.Up]
+	if slices.Contains(o.Maintenance, b.ID) {
+		text += ", maintenance"
+	}
+	if slices.Contains(o.Decommission, b.ID) {
+		text += ", leaving"
+	}
+	return text
+}
+
+func (c *clusterCommand) showOperations(r *admin.ClusterReport) {
+	o := r.Operations
+	var names []string
+	if o.Rebalance {
+		names = append(names, "rebalance")
+	}
+	if len(o.Decommission) > 0 {
+		names = append(names, "decommission "+command.JoinIDs(o.Decommission, " "))
+	}
+	for _, topic := range slices.Sorted(maps.Keys(o.Replication)) {
+		names = append(names, fmt.Sprintf("set-replication %s %d", strings.Replace(topic, metadata.AllTopics, "--all", 1), o.Replication[topic]))
+	}
+	for _, id := range o.Maintenance {
+		names = append(names, fmt.Sprint("maintenance ", id))
+	}
+	if r.Automatic {
+		c.say("\nAutomatic balancing is on.")
+	}
+	if len(names) > 0 {
+		c.say("\nUnder way: %s.", strings.Join(names, "; "))
+	}
+	if !r.Plan.Empty() {
+		c.say("%s, at %s/s per broker.", sentence(describeRemainder(r.Plan)), command.FormatSize(r.Plan.Throttle))
+	}
+	if len(r.Plan.Obstacles) > 0 {
+		c.say("Waiting, because:\n%s", describeObstacles(r.Plan.Obstacles))
+	}
+	if r.RunningCount > 0 {
+		c.say("\nRunning moves:")
+		c.showMoves(r.Running, r.RunningCount)
+	}
+}
