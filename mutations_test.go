@@ -38,6 +38,9 @@ var historyMutations = []mutation{
 	{"only a complete replica is elected", "cluster/controller/partitionchange.go", "ch.unclean && i >= 0", "i >= 0"},
 	{"an unclean restart leaves the ELR", "cluster/controller/registration.go", "leave(r.BrokerID, !clean)", "leave(r.BrokerID, !clean && false)"},
 	{"a refused ISR change cannot succeed later", "replica/alterpartition.go", "p.propose(s, t.members, c.adding)", "t.pending = nil"},
+	{"a move waits until min.insync.replicas can spare the old replica", "cluster/controller/partitionchange.go", "if ch.needs(ch.removing) &&", "if false &&"},
+	{"a move is not reverted while its new replica is needed", "cluster/controller/balancestep.go", "return !needed &&", "return (true || needed) &&"},
+	{"only an empty broker is unregistered", "cluster/controller/balancestep.go", " || !s.cluster.Empty(id) || hasReplicas(img, id)", ""},
 	{"an outdated ISR change is refused", "cluster/controller/alterpartition.go", "case ask.PartitionEpoch < p.PartitionEpoch:", "case false:"},
 }
 

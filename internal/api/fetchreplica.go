@@ -65,7 +65,7 @@ func (h *Data) countReplication(s *fetchState) {
 	for i := range s.parts {
 		if part := &s.parts[i]; part.result.data.Size > 0 {
 			if p := h.partition(&s.head, part.key); p != nil {
-				p.SentToFollower(s.head.replica, part.result.data.Size)
+				p.SentToFollower(s.head.replica, replica.Offset(part.ask.offset), part.result.data.Size)
 			}
 		}
 	}

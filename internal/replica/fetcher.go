@@ -261,6 +261,9 @@ func (f *fetcher) request() (req *kmsg.FetchRequest, partitions int) {
 		if item.retryAt.After(now) {
 			ok, wait = false, min(wait, item.retryAt.Sub(now)+time.Millisecond)
 		}
+		if f.m.movesIn.covers(item.p, self) {
+			wait = min(wait, moveFetchWait)
+		}
 		if !ok || f.m.followerThrottle.holds(item.p, self) || f.m.movesIn.holds(item.p, self) {
 			if item.inSession {
 				f.forgotten, item.inSession = append(f.forgotten, key), false

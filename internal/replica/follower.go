@@ -74,7 +74,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 				return err
 			}
 			p.m.followerThrottle.record(p.tp, int64(len(batches)))
-			p.m.movesIn.record(p, p.m.o.NodeID, int64(len(batches)), Offset(r.HighWatermark))
+			p.m.movesIn.record(p, p.m.o.NodeID, int64(len(batches)), asked.end, Offset(r.HighWatermark))
 		}
 		if p.raise(min(Offset(r.HighWatermark), log.EndOffset())) {
 			p.waiters.wake()

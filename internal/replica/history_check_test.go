@@ -102,7 +102,7 @@ func (c *cluster) noteMetadata(before *metadata.Image) {
 	if was == nil {
 		return
 	}
-	if len(now.Replicas) < len(was.Replicas) && len(now.ISR)+len(now.ELR) < c.minISR {
+	if own := c.checkBalancer(before); !own && len(now.Replicas) < len(was.Replicas) && len(now.ISR)+len(now.ELR) < c.minISR {
 		c.mayLose = true // as in Kafka, a reassignment may end with fewer complete replicas than min.insync.replicas
 	}
 	for _, h := range c.hosts {

@@ -45,6 +45,7 @@ type cluster struct {
 	delayed     []*call // requests that their senders have given up
 	counter     int32   // makes ids and records unique
 	missingLogs int     // events that report a lost log
+	reassigning bool    // an operator's own reassignment is being decided
 	model
 }
 
@@ -229,6 +230,9 @@ func (c *cluster) start(h *host) {
 }
 
 func (c *cluster) heartbeat(h *host, req kmsg.BrokerHeartbeatRequest) {
+	if c.Image().Broker(h.id) == nil { // decommissioned
+		return
+	}
 	req.BrokerID, req.BrokerEpoch = h.id, c.Image().Broker(h.id).Epoch
 	c.controller.Heartbeat(ctx, &req)
 }

@@ -77,6 +77,8 @@ var stepKinds = []*stepKind{
 	}},
 	{"reassign", 1, (*cluster).reassign},
 	{"move off and back", 1, (*cluster).moveOffAndBack},
+	{"operate", 2, (*cluster).operate},
+	{"balance", 2, (*cluster).balance},
 	{"delete records", 1, (*cluster).deleteRecords},
 	{"maintain", 2, running(func(_ *cluster, p *process, _ uint32) { time.Sleep(200 * time.Millisecond); p.logs.Maintain(ctx) })},
 	{"stop", 1, (*cluster).stop},
@@ -321,6 +323,8 @@ func (c *cluster) moveOffAndBack(h *host, _ uint32) {
 }
 
 func (c *cluster) reassignTo(target []int32) {
+	c.reassigning = true
+	defer func() { c.reassigning = false }()
 	c.controller.AlterPartitionReassignments(ctx, &kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
 		{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: target}}},
 	}})
@@ -377,11 +381,17 @@ func (c *cluster) heal(trace *strings.Builder) {
 	written := false
 	for round := range healRounds {
 		c.settle()
+		if c.Image().Balancing() {
+			c.balance(nil, 1)
+			for _, h := range c.hosts {
+				c.start(h)
+			}
+		}
 		if trace != nil && round < 6 {
 			fmt.Fprintf(trace, "%-30s  %v\n", "heal", c)
 		}
 		m := c.meta()
-		if len(m.ISR) == len(m.Replicas) && m.Leader > 0 {
+		if len(m.ISR) == len(m.Replicas) && m.Leader > 0 && !c.operating() {
 			if written && c.converged() {
 				return
 			}

@@ -63,6 +63,9 @@ func generate(seed uint64) history {
 	case 2:
 		h.minISR = 1
 	}
+	if seed%7 == 0 { // so that replicas can move
+		h.brokers = 4
+	}
 	// Each history leaves out some kinds of steps and favours others, which reaches states that an even mix rarely does.
 	var kinds []*stepKind
 	for _, kind := range stepKinds {

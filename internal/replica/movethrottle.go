@@ -3,6 +3,7 @@ package replica
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
 )
@@ -16,14 +17,17 @@ type moveThrottle struct {
 	copies map[copyKey]copyState
 }
 
+// moveFetchWait is how long a fetch waits while a move is held back. Short pauses keep the copy from running in bursts.
+const moveFetchWait = 25 * time.Millisecond
+
 type copyKey struct {
 	tp       TopicPartition
 	follower int32
 }
 
 type copyState struct {
-	highWatermark Offset // the leader's, at the last transfer
-	credit        int64  // bytes that producers have added since the move began, and that were not copied yet
+	from, highWatermark Offset // of the last transfer
+	credit              Offset // how many offsets may be copied without counting
 }
 
 func (t *moveThrottle) configure(rule *throttleRule) {
@@ -45,23 +49,24 @@ func (t *moveThrottle) holds(p *Partition, follower int32) bool {
 	return t.covers(p, follower) && t.limit.holds(p, follower)
 }
 
-func (t *moveThrottle) record(p *Partition, follower int32, bytes int64, highWatermark Offset) {
-	log := p.Log()
-	if log == nil || !t.covers(p, follower) {
+// record counts a transfer from an offset on. Each offset by which the leader's high watermark grows makes one offset free.
+// How many offsets a transfer has shows only at the next one, so it is taken to be like the last.
+func (t *moveThrottle) record(p *Partition, follower int32, bytes int64, from, highWatermark Offset) {
+	if !t.covers(p, follower) {
 		return
 	}
-	perOffset := float64(log.Size()) / float64(max(log.EndOffset()-log.LocalStartOffset(), 1))
 	t.mu.Lock()
 	if t.copies == nil {
 		t.copies = map[copyKey]copyState{}
 	}
 	key := copyKey{p.tp, follower}
 	s, known := t.copies[key]
-	if known {
-		s.credit += int64(float64(max(highWatermark-s.highWatermark, 0)) * perOffset)
+	if copied := from - s.from; known && copied > 0 {
+		s.credit += max(highWatermark-s.highWatermark, 0)
+		free := min(s.credit, copied)
+		s.credit, bytes = s.credit-free, int64(float64(bytes)*float64(copied-free)/float64(copied))
 	}
-	free := min(s.credit, bytes)
-	t.copies[key] = copyState{highWatermark, s.credit - free}
+	t.copies[key] = copyState{from, highWatermark, s.credit}
 	t.mu.Unlock()
-	t.limit.record(p.tp, bytes-free)
+	t.limit.charge(p.tp, bytes, 4*moveFetchWait)
 }

@@ -75,7 +75,10 @@ func (r *throttleRule) covers(tp TopicPartition) bool {
 // throttleWindow is the longest pause that past bytes can cause, as Kafka's 11 samples of one second.
 const throttleWindow = 11 * time.Second
 
-func (t *throttle) record(tp TopicPartition, bytes int64) {
+func (t *throttle) record(tp TopicPartition, bytes int64) { t.charge(tp, bytes, time.Second) }
+
+// charge counts bytes. Up to burst of a rate that was not used is made up for.
+func (t *throttle) charge(tp TopicPartition, bytes int64, burst time.Duration) {
 	rule := t.rule.Load()
 	if bytes == 0 || !rule.covers(tp) {
 		return
@@ -83,7 +86,7 @@ func (t *throttle) record(tp TopicPartition, bytes int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
-	owed := max(t.paidUntil.Sub(now), -time.Second).Seconds() + float64(bytes)/rule.bytesPerSecond
+	owed := max(t.paidUntil.Sub(now), -burst).Seconds() + float64(bytes)/rule.bytesPerSecond
 	t.paidUntil = now.Add(time.Duration(min(owed, throttleWindow.Seconds()) * float64(time.Second)))
 }
 
@@ -103,9 +106,9 @@ func (p *Partition) Throttled(follower int32) bool {
 }
 
 // SentToFollower counts bytes towards the throttles.
-func (p *Partition) SentToFollower(follower int32, bytes int64) {
+func (p *Partition) SentToFollower(follower int32, from Offset, bytes int64) {
 	p.m.leaderThrottle.record(p.tp, bytes)
-	p.m.movesOut.record(p, follower, bytes, p.HighWatermark())
+	p.m.movesOut.record(p, follower, bytes, from, p.HighWatermark())
 }
 
 // Limits returns the replication limits in effect. A rate of 0 is no limit.

@@ -96,8 +96,9 @@ func (s *balanceStep) moveReplicas() (moves []metadata.BalancerMove) {
 
 // revertsSafely makes the target that of a cancelled reassignment, unless writes or records depend on a new replica. keeps I8
 func (ch *partitionChange) revertsSafely() bool {
+	needed := ch.needs(ch.adding)
 	ch.revert()
-	return len(ch.isr) > 0 && len(ch.isr) >= min(ch.minISR, len(ch.replicas), len(ch.before.ISR)) && slices.ContainsFunc(ch.isr, ch.online)
+	return !needed && slices.ContainsFunc(ch.isr, ch.online)
 }
 
 // relieveMaintenance moves leadership from nodes in maintenance to other replicas in the ISR.

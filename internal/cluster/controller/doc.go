@@ -9,5 +9,5 @@
 //	I5  records are written at the version that Kafka 4.3.1 would choose at the finalized metadata.version
 //	I6  ISR and ELR hold only replicas with every committed record; only an unclean election looks beyond them
 //	I7  the balancer's work is in the metadata, and a step changes only partitions and operations that are still as it planned them
-//	I8  the balancer elects only cleanly, never shrinks an ISR below min.insync.replicas, and unregisters only an empty broker without a vote
+//	I8  the balancer elects only cleanly, drops no replica that min.insync.replicas needs, and unregisters only an empty broker without a vote
 package controller

@@ -128,12 +128,23 @@ func (ch *partitionChange) completeReassignment() {
 		return
 	}
 	isr, replicas := excluding(ch.isr, ch.removing), excluding(ch.replicas, ch.removing)
-	if len(isr) < min(ch.minISR, len(replicas), len(ch.isr)) && ch.e.balances(ch.before) { // keeps I8
+	if ch.needs(ch.removing) && ch.e.balances(ch.before) { // keeps I8
 		return
 	}
 	if len(isr) > 0 && containsAll(isr, ch.adding) && (len(ch.adding) >= len(ch.removing) || containsAll(isr, replicas)) {
 		ch.isr, ch.replicas, ch.adding, ch.removing = isr, replicas, nil, nil
 	}
+}
+
+// needs reports whether dropping those replicas would leave fewer than min.insync.replicas in sync, or with all records.
+func (ch *partitionChange) needs(ids []int32) bool {
+	required := min(ch.minISR, len(excluding(ch.replicas, ids)))
+	for _, members := range [][]int32{ch.isr, slices.Concat(ch.isr, ch.eligible())} {
+		if len(excluding(members, ids)) < min(required, len(members)) {
+			return true
+		}
+	}
+	return false
 }
 
 // eligible returns the ELR (KIP-966): the replicas that left an ISR which is now too small to move the high watermark.

@@ -34,14 +34,15 @@ const clusterID = "c2ltdWxhdGlvbi0wMDAwMQ"
 
 // A cluster is nodes on a simulated network. Only the test's own goroutine starts and stops them.
 type cluster struct {
-	t      *testing.T
-	random *rand.Rand
-	net    *network
-	hosts  map[int32]*host
-	voters int32 // nodes 1 to voters are in controller.quorum.voters
-	log    *slog.Logger
-	dialer *peer.Dialer // of clients
-	remote *vfs.Mem     // the remote store of all brokers
+	leaving int32 // a broker that is being decommissioned, so that its start may be refused
+	t       *testing.T
+	random  *rand.Rand
+	net     *network
+	hosts   map[int32]*host
+	voters  int32 // nodes 1 to voters are in controller.quorum.voters
+	log     *slog.Logger
+	dialer  *peer.Dialer // of clients
+	remote  *vfs.Mem     // the remote store of all brokers
 }
 
 type host struct {
@@ -207,7 +208,7 @@ func (c *cluster) end(id int32, how string) *node.Node {
 	c.log.Info("SIMULATION: "+how, "node", id)
 	h.latency.Store(0)
 	h.cancel()
-	if err := <-h.started; err != nil && !errors.Is(err, context.Canceled) && h.powerOn == nil {
+	if err := <-h.started; err != nil && !errors.Is(err, context.Canceled) && h.powerOn == nil && id != c.leaving {
 		c.t.Errorf("the start of node %d: %v", id, err)
 	}
 	h.started = nil

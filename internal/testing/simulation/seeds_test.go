@@ -47,6 +47,7 @@ type schedule struct {
 	movable          []string // the topics that are reassigned
 	victim           int32
 	releases         []func()
+	operated         bool // the round has started an operation
 }
 
 func runSchedule(c *cluster) {
@@ -55,7 +56,7 @@ func runSchedule(c *cluster) {
 	c.voters = 3 + c.random.Int32N(nodes-2)
 	settings := []string{"leader.imbalance.check.interval.seconds=5", "metadata.max.retention.bytes=1", "initial.broker.registration.timeout.ms=300000",
 		fmt.Sprint("metadata.log.max.record.bytes.between.snapshots=", 500<<c.random.IntN(6)),
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000"}
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000", "balancer.dead.broker.ms=2000"}
 	shrinking := []string{"", compactedTopic, tieredTopic}[c.random.IntN(3)]
 	settings = append(settings, shrinkingSettings[shrinking]...)
 	if s.flushes {
@@ -94,6 +95,11 @@ func runSchedule(c *cluster) {
 	for range 2 {
 		s.heal()
 		s.round()
+		s.heal()
+		s.finishOperations()
+	}
+	if c.random.IntN(3) == 0 {
+		s.decommission()
 	}
 	if c.random.IntN(3) == 0 {
 		s.replaceDisk()
@@ -127,12 +133,15 @@ func (s *schedule) target() int32 {
 	return s.anyNode()
 }
 
-// round lets several faults overlap, and then heals the cluster.
+// round lets several faults overlap, and then ends those of the network.
 func (s *schedule) round() {
 	s.victim = s.target()
 	for range 2 + s.random.IntN(5) {
 		if *clockSteps && s.random.IntN(2) == 0 {
 			s.stepClock(s.target())
+		}
+		if s.leaving == 0 && s.random.IntN(6) == 0 {
+			s.operate()
 		}
 		s.fault()
 		time.Sleep(time.Duration(s.random.Int64N(int64(5*time.Second) >> s.random.IntN(7))))
@@ -142,7 +151,6 @@ func (s *schedule) round() {
 		release()
 	}
 	s.releases = nil
-	s.heal()
 }
 
 func (s *schedule) fault() {
