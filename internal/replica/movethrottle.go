@@ -31,7 +31,11 @@ type copyState struct {
 }
 
 func (t *moveThrottle) configure(rule *throttleRule) {
-	t.limit.rule.Store(rule)
+	if before := t.limit.rule.Swap(rule); before != nil && rule != nil && rule.bytesPerSecond > before.bytesPerSecond {
+		t.limit.mu.Lock()
+		t.limit.paidUntil = time.Now() // a higher rate applies at once
+		t.limit.mu.Unlock()
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.copies, func(k copyKey, _ copyState) bool { return !rule.covers(k.tp) })

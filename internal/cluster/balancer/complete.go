@@ -43,7 +43,7 @@ func (p *planner) complete(e *entry) {
 		note(&p.Risks, e.Partition, "too few racks remain, so replicas that are in different racks now would share one", "add a broker to the rack that loses one")
 	}
 	if e.blocksWrites() && slices.ContainsFunc(nodes, func(n *node) bool { return !slices.Contains(e.Replicas, n.ID) }) {
-		note(&p.Risks, e.Partition, fmt.Sprintf("min.insync.replicas=%d is above the replication factor, so acks=all would be refused until the new replicas are in sync", e.MinISR),
+		note(&p.Risks, e.Partition, fmt.Sprintf("the replication factor is below min.insync.replicas=%d, so acks=all would be refused until the new replicas are in sync", e.MinISR),
 			fmt.Sprintf("first run quire topic config %s min.insync.replicas=%d, and raise it afterwards", e.Topic.Name, len(e.Replicas)))
 	}
 	p.assign(e, nodes)

@@ -109,7 +109,7 @@ func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
 		case len(p.Replicas) == 1:
 			note(&risks, p, fmt.Sprintf("broker %d has the only replica", id), "add replicas with quire topic set-replication")
 		case len(p.Replicas) == required:
-			note(&risks, p, "min.insync.replicas needs every replica, so acks=all would be refused", "add a replica with quire topic set-replication")
+			note(&risks, p, "all replicas are needed for min.insync.replicas, so acks=all would be refused", "add a replica with quire topic set-replication")
 		default:
 			note(&obstacles, p, "too few other replicas are in sync", fix)
 		}
