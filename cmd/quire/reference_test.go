@@ -83,6 +83,8 @@ var routes = map[string][2]string{
 	"GET /explain/config":     {"`topic`, `key`", "JSON: a topic config with its source; 404 for an unknown topic or key."},
 	"GET /explain/leader":     {"`topic`, optional `partition`", "JSON: the leader, each replica's state and progress, and recent changes with their causes; 404 for an unknown topic or partition."},
 	"GET /controllers":        {"", "JSON: each registered controller's `id` and `listeners`; `outdated` if the node now runs as a broker only."},
+	"GET /cluster":            {"optional `rebalance=true`, `decommission`, `replication=TOPIC:FACTOR`, `maintenance`, `throttle`", "JSON: what `quire cluster status --json` prints, without the findings. With parameters, `plan` and `stop` are as if those operations had been started."},
+	"GET /cluster/load":       {"", "JSON: this broker's log directories, with their space and the size of each replica."},
 	"GET /health":             {"", "JSON: the [findings](console.md#findings), each with its cause and fix; `[]` if there are none."},
 	"GET /groups/events":      {"optional `group`, `topic`, `kind`", "JSON: recent joins, leaves, rebalances and out-of-range fetches."},
 	"GET /groups/lag":         {"optional `group`", "JSON: lag per partition, in records and seconds."},

@@ -175,7 +175,7 @@ func brokerFindings(img *metadata.Image) (all []Finding) {
 		}
 		if b.Fenced {
 			all = append(all, findings.New(true, findings.Broker, fmt.Sprintf("broker %d is fenced: %s", b.ID, cause),
-				fmt.Sprintf("start it and read its log; if it is permanently lost, reassign its partitions and run kafka-cluster unregister --id %d", b.ID)))
+				fmt.Sprintf("start it and read its log; if it is permanently lost, run quire cluster decommission %d", b.ID)))
 		}
 	}
 	return all

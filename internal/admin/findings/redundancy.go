@@ -13,7 +13,7 @@ func InternalTopic(name string, replicas, brokers int) []Finding {
 		return nil
 	}
 	f := New(false, InternalReplicas, fmt.Sprintf("%s has partitions with replication factor %d, although the cluster has %d brokers: losing %[2]d of them loses that state", name, replicas, brokers),
-		fmt.Sprintf("give it %d replicas with kafka-reassign-partitions", want))
+		fmt.Sprintf("run quire topic set-replication %s %d", name, want))
 	f.Subject, f.Topic = "replicas", name
 	return []Finding{f}
 }
