@@ -13,4 +13,5 @@
 //	I9  a replica that lost its log, or flushed records of it, is not elected while another replica may have more
 //	I10 a replica never continues a compacted log from before its assignment; it empties that log only while
 //	    another replica leads, and while the controller cannot have it in the ISR or ELR
+//	I11 a replica that a reassignment adds has flushed the records that it copied before it joins the ISR
 package replica

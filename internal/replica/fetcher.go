@@ -67,6 +67,7 @@ type fetchItem struct {
 	retryAt   time.Time
 	failures  failures
 	remote    *remoteLookup
+	copy      copyProgress
 }
 
 // failures paces the retries and the log lines of something that keeps failing.
@@ -264,7 +265,10 @@ func (f *fetcher) request() (req *kmsg.FetchRequest, partitions int) {
 		if f.m.movesIn.covers(item.p, self) {
 			wait = min(wait, moveFetchWait)
 		}
-		if !ok || f.m.followerThrottle.holds(item.p, self) || f.m.movesIn.holds(item.p, self) {
+		if ok && f.awaitsFlush(item, at) {
+			ok, wait = false, min(wait, copyFlushPoll)
+		}
+		if !ok || f.m.followerThrottle.holds(item.p, self) || !item.copy.complete && f.m.movesIn.holds(item.p, self) {
 			if item.inSession {
 				f.forgotten, item.inSession = append(f.forgotten, key), false
 			}
@@ -302,6 +306,7 @@ func (f *fetcher) request() (req *kmsg.FetchRequest, partitions int) {
 func (f *fetcher) apply(ctx context.Context, item *fetchItem, r *kmsg.FetchResponseTopicPartition) {
 	err := kerr.ErrorForCode(r.ErrorCode)
 	if err == nil {
+		item.copy.answered, item.copy.highWatermark = r.DivergingEpoch.EndOffset < 0, Offset(r.HighWatermark)
 		err = item.p.applyFetch(item.sent, r)
 	} else if errors.Is(err, kerr.OffsetMovedToTieredStorage) {
 		err = f.skipRemote(item)
@@ -317,6 +322,10 @@ func (f *fetcher) apply(ctx context.Context, item *fetchItem, r *kmsg.FetchRespo
 		item.failures = failures{}
 		return
 	}
+	f.pause(item, err)
+}
+
+func (f *fetcher) pause(item *fetchItem, err error) {
 	pause, warn := item.failures.add(f.m.o.Fetch.Backoff)
 	item.retryAt = time.Now().Add(pause)
 	if warn {

@@ -45,6 +45,7 @@ type Manager struct {
 	cancel     context.CancelFunc
 	background sync.WaitGroup
 	spawn      func(func()) // background.Go, except in the deterministic test, which runs the rounds of each loop itself
+	aside      func(func()) // background.Go, except in that test, which waits for the function
 	replicated sync.Once    // starts the periodic work with the first partition that has other replicas
 
 	fetchersMu lock.Mutex
@@ -60,6 +61,7 @@ type Manager struct {
 	movesOut, movesIn                moveThrottle
 
 	remoteStarts atomic.Int32 // lookups in flight
+	copyFlushes  atomic.Int32 // flushes of new replicas in flight
 }
 
 // A topic is immutable.
@@ -93,7 +95,7 @@ type Options struct {
 
 func NewManager(o Options) *Manager {
 	m := newManager(o)
-	m.spawn = m.background.Go
+	m.spawn, m.aside = m.background.Go, m.background.Go
 	if o.Brokers != nil {
 		m.network = peerNetwork{o.Brokers}
 	}

@@ -49,8 +49,10 @@ func (t *moveThrottle) covers(p *Partition, follower int32) bool {
 	return slices.Contains(meta.Adding, follower) && !slices.Contains(meta.ISR, follower)
 }
 
+// holds lets a follower pass that the high watermark waits for, since producers would wait with it.
 func (t *moveThrottle) holds(p *Partition, follower int32) bool {
-	return t.covers(p, follower) && t.limit.holds(p, follower)
+	return t.covers(p, follower) && t.limit.holds(p, follower) &&
+		!slices.ContainsFunc(p.Followers(), func(f Follower) bool { return f.ID == follower && f.joining })
 }
 
 // record counts a transfer from an offset on. Each offset by which the leader's high watermark grows makes one offset free.
