@@ -151,25 +151,38 @@ func (b FormerBroker) String() string {
 	return item
 }
 
-// Decommissioned returns the brokers that were decommissioned and whose ids are not in use again, oldest first.
-func (i *Image) Decommissioned() (all []FormerBroker) {
+// Had reports whether one of the directories was the broker's.
+func (b FormerBroker) Had(directories []UUID) bool {
+	return slices.ContainsFunc(directories, func(id UUID) bool { return slices.Contains(b.Directories, id) })
+}
+
+// Decommissioned returns those of FormerBrokers whose ids are not in use again.
+func (i *Image) Decommissioned() []FormerBroker {
+	return slices.DeleteFunc(i.FormerBrokers(), func(b FormerBroker) bool { return i.Broker(b.ID) != nil })
+}
+
+// FormerBrokers returns the brokers that were decommissioned, oldest first. Several may have had the same id.
+// It leaves out one that a controller of Kafka, or of an older release, has let back in.
+func (i *Image) FormerBrokers() (all []FormerBroker) {
 	for _, item := range i.stateItems(DecommissionedKey) {
-		if id := numbers(item[:1]); len(id) == 1 && i.Broker(id[0]) == nil {
+		if id := numbers(item[:1]); len(id) == 1 {
 			b := FormerBroker{ID: id[0]}
 			for _, field := range item[1:] {
 				if directory, err := kmeta.ParseUUID(field); err == nil {
 					b.Directories = append(b.Directories, directory)
 				}
 			}
-			all = append(all, b)
+			if now := i.Broker(b.ID); now == nil || len(b.Directories) > 0 && !b.Had(now.Directories) {
+				all = append(all, b)
+			}
 		}
 	}
 	return all
 }
 
-// FormerBroker returns the entry of Decommissioned with that id.
+// FormerBroker returns the last entry of Decommissioned with that id.
 func (i *Image) FormerBroker(id int32) (FormerBroker, bool) {
-	for _, b := range i.Decommissioned() {
+	for _, b := range slices.Backward(i.Decommissioned()) {
 		if b.ID == id {
 			return b, true
 		}

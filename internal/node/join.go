@@ -223,6 +223,9 @@ func (j *newcomer) chooseID() error {
 		}
 		return nil
 	}
+	for _, b := range img.FormerBrokers() {
+		highest = max(highest, b.ID)
+	}
 	for c := range img.Controllers() {
 		highest = max(highest, c.ID)
 	}

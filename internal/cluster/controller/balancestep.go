@@ -137,7 +137,7 @@ func (s *balanceStep) finishOperations(c *Controller) {
 		voters = c.quorum.Status().Load().Voters.IDs()
 	}
 	var gone []int32
-	former := img.Decommissioned()
+	former := img.FormerBrokers()
 	for _, id := range o.Decommission {
 		if slices.Contains(voters, id) || slices.Contains(gone, id) || !s.cluster.Empty(id) || hasReplicas(img, id) { // keeps I8
 			continue

@@ -75,7 +75,8 @@ func (c *Controller) checkRegistration(img *metadata.Image, r *kmsg.BrokerRegist
 	}
 	dirs := uuids(r.LogDirs)
 	shares := func(b *metadata.Broker) bool { return len(excluding(dirs, b.Directories)) < len(dirs) }
-	if former, ok := img.FormerBroker(r.BrokerID); ok && shares(&metadata.Broker{Directories: former.Directories}) {
+	// Also when the id is in use again: the former broker would replace its successor, and lead its partitions with empty logs.
+	if slices.ContainsFunc(img.FormerBrokers(), func(b metadata.FormerBroker) bool { return b.ID == r.BrokerID && b.Had(dirs) }) {
 		return refuse(kerr.BrokerIDNotRegistered, "")
 	}
 	if old := img.Broker(r.BrokerID); old != nil && old.IncarnationID != r.IncarnationID && c.sessions.valid(old, c.sessionTimeout()) {
