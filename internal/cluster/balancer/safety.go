@@ -102,16 +102,31 @@ func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
 	default:
 		note(&obstacles, nil, fmt.Sprintf("too few of the other %d voters are up", len(q.Voters)-1), fix)
 	}
-	for i := range c.Partitions {
-		p := &c.Partitions[i]
-		switch required := p.required(len(p.Replicas)); {
-		case !slices.Contains(p.ISR, id) || len(without(p.ISR, stopped)) >= required:
-		case len(p.Replicas) == 1:
+	absent := slices.Clone(stopped)
+	for _, b := range c.Brokers {
+		if !b.Up { // it stays in the ISR until its failure is noticed
+			absent = append(absent, b.ID)
+		}
+	}
+	bears := func(p *Partition, replicas, isr []int32) bool {
+		// An earlier node may stop as soon as this one has caught up.
+		reliedOn := slices.Contains(isr, id) || slices.Contains(replicas, id) && len(without(isr, earlier)) < len(isr)
+		switch required := p.required(len(replicas)); {
+		case !reliedOn || len(without(isr, absent)) >= required:
+			return true
+		case len(replicas) == 1:
 			note(&risks, p, fmt.Sprintf("broker %d has the only replica", id), "add replicas with quire topic set-replication")
-		case len(p.Replicas) == required:
+		case len(replicas) == required:
 			note(&risks, p, "all replicas are needed for min.insync.replicas, so acks=all would be refused", "add a replica with quire topic set-replication")
 		default:
 			note(&obstacles, p, "too few other replicas are in sync", fix)
+		}
+		return false
+	}
+	for i := range c.Partitions {
+		// A running move may complete before the node stops.
+		if p := &c.Partitions[i]; bears(p, p.Replicas, p.ISR) && p.Reassigning() {
+			bears(p, p.Target(), without(slices.Concat(p.ISR, without(p.Adding, p.ISR)), p.Removing))
 		}
 	}
 	return obstacles, risks

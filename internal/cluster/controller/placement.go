@@ -47,7 +47,7 @@ func checkReplicas(img *metadata.Image, replicas []int32) error {
 type candidate struct {
 	id       int32
 	rack     int // an index
-	inactive int // 1 if it is fenced or stopping
+	inactive int // 2 if it is fenced or stopping, 1 if it is in maintenance
 	follows  int // replicas given to it as a follower
 }
 
@@ -61,21 +61,28 @@ type placer struct {
 
 func newPlacer(img *metadata.Image) *placer {
 	p := &placer{successors: map[[2]int32]int{}}
-	racks, leaving := map[string]int{}, img.Operations().Decommission
+	racks, o := map[string]int{}, img.Operations()
+	var resting []*candidate
 	for b := range img.Brokers() {
-		if b.Cordoned() || slices.Contains(leaving, b.ID) {
+		if b.Cordoned() || slices.Contains(o.Decommission, b.ID) {
 			continue
 		}
 		rack := *cmp.Or(b.Rack, new(string))
 		if _, ok := racks[rack]; !ok {
 			racks[rack] = len(racks)
 		}
-		c := &candidate{id: b.ID, rack: racks[rack], inactive: 1}
+		c := &candidate{id: b.ID, rack: racks[rack], inactive: 2}
 		p.all = append(p.all, c)
-		if b.Active() {
-			c.inactive = 0
-			p.active = append(p.active, c)
+		switch {
+		case !b.Active():
+		case slices.Contains(o.Maintenance, b.ID):
+			c.inactive, resting = 1, append(resting, c)
+		default:
+			c.inactive, p.active = 0, append(p.active, c)
 		}
+	}
+	if len(p.active) == 0 {
+		p.active = resting
 	}
 	p.racks = len(racks)
 	return p
