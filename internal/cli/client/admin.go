@@ -30,7 +30,8 @@ type Admin struct {
 	dial       *dialWatch
 	versions   *kmsg.ApiVersionsResponse // nil until asked
 
-	controllers *controllerRoute // nil: brokers are asked
+	controllers  *controllerRoute // nil: brokers are asked
+	avoidsSilent bool
 }
 
 const (
@@ -87,6 +88,9 @@ func (a *Admin) request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	}
 	if group, ok := groupRoutedHere(req); ok {
 		return a.requestCoordinator(ctx, group, req)
+	}
+	if a.avoidsSilent {
+		return a.askWhoAnswers(ctx, req)
 	}
 	return a.Client.Request(ctx, req)
 }

@@ -57,10 +57,10 @@ func (c *Connection) Admin(env command.Env) (*Admin, error) {
 func (t target) probe(cl *kgo.Client, timeout time.Duration) error {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
-	meta, err := firstAnswer(cl.SeedBrokers(), *req, timeout)
+	meta, _, err := firstAnswer(cl.SeedBrokers(), *req, timeout)
 	for began := time.Now(); errors.Is(err, syscall.ECONNREFUSED) && time.Since(began) < startGrace; {
 		time.Sleep(DialBackoffMin)
-		meta, err = firstAnswer(cl.SeedBrokers(), *req, timeout)
+		meta, _, err = firstAnswer(cl.SeedBrokers(), *req, timeout)
 	}
 	if refused := loginFailure(cl, err); refused != nil {
 		err = refused
@@ -75,7 +75,7 @@ func (t target) probe(cl *kgo.Client, timeout time.Duration) error {
 		advertised = append(advertised, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
 	}
 	shown := min(len(brokers), probedMax)
-	if _, err := firstAnswer(brokers, *req, timeout); err != nil {
+	if _, _, err := firstAnswer(brokers, *req, timeout); err != nil {
 		return fmt.Errorf("%s answers, but its brokers advertise %s, which cannot be reached from here: %s\nUse another listener, or correct advertised.listeners",
 			t.props[bootstrapKey], strings.Join(advertised[:shown], ", "), dialCause(err))
 	}
@@ -87,11 +87,12 @@ const probedMax = 3
 
 // firstAnswer asks some brokers at a time, so that one that is down costs no wait. It returns the first answer, or else the
 // most telling error.
-func firstAnswer(brokers []*kgo.Broker, req kmsg.MetadataRequest, timeout time.Duration) (*kmsg.MetadataResponse, error) {
+func firstAnswer(brokers []*kgo.Broker, req kmsg.MetadataRequest, timeout time.Duration) (*kmsg.MetadataResponse, *kgo.Broker, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	type answer struct {
 		resp *kmsg.MetadataResponse
+		from *kgo.Broker
 		err  error
 	}
 	answers, turns := make(chan answer, len(brokers)), make(chan struct{}, probedMax)
@@ -99,7 +100,7 @@ func firstAnswer(brokers []*kgo.Broker, req kmsg.MetadataRequest, timeout time.D
 		go func(req kmsg.MetadataRequest) {
 			turns <- struct{}{}
 			resp, err := req.RequestWith(ctx, b)
-			answers <- answer{resp, err}
+			answers <- answer{resp, b, err}
 			<-turns
 		}(req)
 	}
@@ -108,16 +109,31 @@ func firstAnswer(brokers []*kgo.Broker, req kmsg.MetadataRequest, timeout time.D
 		select {
 		case a := <-answers:
 			if a.err == nil {
-				return a.resp, nil
+				return a.resp, a.from, nil
 			}
 			if _, dialed := errors.AsType[*net.OpError](a.err); failure == nil || !dialed && ctx.Err() == nil {
 				failure = a.err
 			}
 		case <-ctx.Done():
-			return nil, fmt.Errorf("no answer within %s", command.FormatDuration(timeout))
+			return nil, nil, fmt.Errorf("no answer within %s", command.FormatDuration(timeout))
 		}
 	}
-	return nil, failure
+	return nil, nil, failure
+}
+
+// AvoidSilentBrokers sends each later request to a broker that has just answered. Any broker must be able to serve those requests.
+// A broker that hangs stays in the metadata for a while, and a request that is sent to it waits for its whole timeout.
+func (a *Admin) AvoidSilentBrokers() { a.avoidsSilent = true }
+
+func (a *Admin) askWhoAnswers(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	probe := kmsg.NewMetadataRequest()
+	probe.Topics = []kmsg.MetadataRequestTopic{}
+	if _, b, _ := firstAnswer(append(a.Client.DiscoveredBrokers(), a.Client.SeedBrokers()...), probe, connectTimeout); b != nil {
+		if resp, err := b.Request(ctx, req); err == nil {
+			return resp, nil
+		}
+	}
+	return a.Client.Request(ctx, req) // it retries, and reports a failure that lasts
 }
 
 // unreachable is the error of a cluster that cannot be used.

@@ -64,6 +64,7 @@ func (c *clusterCommand) ids(args []string) (ids []int32, ok bool, code int) {
 func (c *clusterCommand) run(work func(context.Context) error) int {
 	return c.connection.Run(c.Parser, func(a *client.Admin) error {
 		c.admin = a
+		a.AvoidSilentBrokers()
 		return work(context.Background())
 	})
 }

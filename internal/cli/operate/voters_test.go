@@ -161,3 +161,14 @@ func TestVoterCommandsObeyACLs(t *testing.T) {
 	c.expect(AddVoter, "2 --dry-run", 0, "Add voter 2")
 	c.expect(AddVoter, "2 --yes", 1, "needs Alter")
 }
+
+func TestCommandsAvoidABrokerThatHangs(t *testing.T) {
+	c := growFromOne(t, 2, nil)
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	must.Succeed(t, err)
+	defer silent.Close()
+	must.Succeed(t, c.try(3, "process.roles", "broker", "listeners", "PLAINTEXT://127.0.0.1:0", "advertised.listeners", "PLAINTEXT://"+silent.Addr().String()))
+	for range 8 { // the client library picks brokers at random
+		c.expect(AddVoter, "1", 0, "Nothing to do")
+	}
+}
