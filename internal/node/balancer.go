@@ -28,15 +28,23 @@ func (n *Node) balancerSettings(img *metadata.Image) balancer.Settings {
 // load describes this broker's directories.
 func (n *Node) load() *balancer.Load {
 	img := n.image()
-	load := &balancer.Load{Broker: n.id, Offset: int64(img.Offset()), Moving: len(n.mover.FutureLogs()) > 0}
+	load := &balancer.Load{Broker: n.id, Offset: int64(img.Offset()), Moving: len(n.mover.FutureLogs()) > 0, Failed: map[string][]int32{}}
 	self := img.Broker(n.id)
 	for _, info := range n.logs.Dirs() {
+		for tp := range info.Failed {
+			load.Failed[tp.Topic] = append(load.Failed[tp.Topic], tp.Partition)
+		}
+		for _, log := range info.Logs {
+			if tp := log.Partition(); info.Err != nil || log.Err() != nil {
+				load.Failed[tp.Topic] = append(load.Failed[tp.Topic], tp.Partition)
+			}
+		}
 		if info.Err != nil {
 			continue
 		}
 		_, refused := n.refusedMoves.Load(info.Path)
 		d := balancer.Directory{
-			Path: info.Path, Volume: info.Usage.Volume, Total: info.Usage.Total, Free: info.Usage.Usable, Sizes: map[string]map[int32]int64{},
+			Path: info.Path, Volume: info.Usage.Volume, Total: info.Usage.Total, Free: info.Usage.Usable, Freeing: info.Freeing, Sizes: map[string]map[int32]int64{},
 			Closed: refused || self != nil && slices.Contains(self.CordonedDirectories, kmeta.UUID(info.ID)),
 		}
 		for _, log := range info.Logs {

@@ -72,15 +72,20 @@ func (c *Cluster) Batch(plan Plan) (batch []Move) {
 }
 
 // Abandoned returns the running moves that should be reverted: any that adds a broker which leaves, and the balancer's own if
-// they add a broker that is gone or no operation wants them any more.
-func (c *Cluster) Abandoned(gone func(id int32) bool) (all []*Partition) {
+// they add a broker that is gone, have been stuck on a disk, or no operation wants them any more.
+func (c *Cluster) Abandoned(gone func(id int32) bool, stuck func(*Partition) bool) (all []*Partition) {
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
-		if slices.ContainsFunc(p.Adding, c.Leaving) || p.Own && (slices.ContainsFunc(without(p.Adding, p.ISR), gone) || !c.wants(p)) {
+		if slices.ContainsFunc(p.Adding, c.Leaving) || p.Own && (slices.ContainsFunc(without(p.Adding, p.ISR), gone) || stuck(p) || !c.wants(p)) {
 			all = append(all, p)
 		}
 	}
 	return all
+}
+
+// Stuck reports whether the disk of a broker that is being added to a partition cannot take it.
+func (c *Cluster) Stuck(p *Partition) bool {
+	return slices.ContainsFunc(p.Adding, func(id int32) bool { return c.diskFault(p, id) != "" })
 }
 
 func (c *Cluster) wants(p *Partition) bool {

@@ -59,6 +59,8 @@ type Partition struct {
 	Bytes  int64 // of its largest replica
 	MinISR int
 	Own    bool // its reassignment is the balancer's
+	// Offline are the brokers that have lost the directory of their replica. It is set only during a reassignment.
+	Offline []int32
 }
 
 // Name returns TOPIC-PARTITION.
@@ -85,6 +87,10 @@ func Observe(img *metadata.Image, s Settings, loads map[int32]*Load, minISR func
 		for n, p := range t.Partitions {
 			c.Partitions = append(c.Partitions, Partition{Partition: p, Topic: t, Number: int32(n), MinISR: required, Own: p.Reassigning() && own[p]})
 			for _, id := range p.Replicas {
+				if p.Reassigning() && img.Broker(id) != nil && !img.Broker(id).HasOnline(p.Directory(id)) {
+					last := &c.Partitions[len(c.Partitions)-1]
+					last.Offline = append(last.Offline, id)
+				}
 				if !known[id] {
 					known[id], c.Brokers = true, append(c.Brokers, &Broker{ID: id})
 				}
@@ -128,6 +134,18 @@ func (c *Cluster) missing(p *Partition, id int32) int64 {
 		return 0
 	}
 	return max(p.Bytes-c.Broker(id).Load.size(p), 0)
+}
+
+// diskFault says why a broker's disk keeps its replica of a partition that is being reassigned out of the ISR, or is empty.
+func (c *Cluster) diskFault(p *Partition, id int32) string {
+	switch {
+	case slices.Contains(p.ISR, id):
+	case slices.Contains(p.Offline, id):
+		return "is offline or cannot be written"
+	case c.Broker(id).Load.lacks(p, c.missing(p, id)):
+		return "is too full"
+	}
+	return ""
 }
 
 // A Quorum is the controller quorum as its leader sees it.

@@ -6,6 +6,8 @@ import (
 	"slices"
 )
 
+const diskFix = "quire cluster status names the directory and its repair"
+
 // complete takes a partition off the brokers that leave, and gives it the replication factor that was asked for. keeps I3
 func (p *planner) complete(e *entry) {
 	factor := cmp.Or(p.Operations.Factor(e.Topic.Name), len(e.nodes))
@@ -56,11 +58,12 @@ func (p *Partition) blocksWrites() bool {
 	return len(p.ISR) == len(p.Replicas) && len(p.ISR) < p.MinISR
 }
 
-// leastNeeded picks the replica to drop: one that is out of sync, shares its rack, and is on a busy broker.
+// leastNeeded picks the replica to drop: one that is out of sync, may be gone, shares its rack, and is on a busy broker.
 func (p *planner) leastNeeded(e *entry, nodes []*node) *node {
 	return slices.MaxFunc(nodes, func(a, b *node) int {
 		return cmp.Or(
 			compareBool(!slices.Contains(e.ISR, a.ID), !slices.Contains(e.ISR, b.ID)),
+			compareBool(!a.Up, !b.Up), compareBool(!p.ready(a), !p.ready(b)),
 			inRack(nodes, a.rack)-inRack(nodes, b.rack),
 			cmp.Compare(p.cost(a, e), p.cost(b, e)),
 			compareBool(a.ID != e.Leader, b.ID != e.Leader))
@@ -106,6 +109,8 @@ func (p *planner) choose(e *entry, nodes []*node, factor int) *node {
 	case best == nil:
 		note(&p.Obstacles, e.Partition, fmt.Sprintf("a replication factor of %d needs %[1]d brokers, and only %d can take replicas", factor, candidates),
 			"add a broker, or choose a lower factor with quire topic set-replication")
+	case best.Load.failed(e.Partition):
+		note(&p.Obstacles, e.Partition, fmt.Sprintf("broker %d has an earlier copy in a log directory that is offline", best.ID), diskFix)
 	case bestRank%3 == 2:
 		note(&p.Obstacles, e.Partition, fmt.Sprintf("the disk of broker %d would be more than %d%% full", best.ID, p.DiskPercent),
 			"add a broker or a disk, lower retention, or raise balancer.disk.percent")
@@ -132,8 +137,12 @@ func (p *planner) noteStalled(e *entry) {
 	}
 	for _, n := range e.nodes {
 		needed := slices.Contains(e.Adding, n.ID) || len(without(e.Adding, e.ISR)) == 0 || e.Leader < 0
-		if needed && !n.Up && !n.leaving {
+		switch fault := p.diskFault(e.Partition, n.ID); {
+		case !needed || n.leaving:
+		case !n.Up:
 			p.noteAbsent(e.Partition, n.Broker)
+		case fault != "":
+			note(&p.Obstacles, e.Partition, fmt.Sprintf("the log directory of a replica on broker %d %s", n.ID, fault), diskFix)
 		}
 	}
 }

@@ -65,18 +65,19 @@ func (l *Load) shelves(percent int64) (shelves []*shelf) {
 	if l == nil || len(l.Directories) < 2 {
 		return nil
 	}
-	// The space of a volume is what its logs hold and what is free. Directories on one volume share it.
-	held, sharing, space := map[uint64]int64{}, map[uint64]int64{}, 0.0
+	// The space of a volume is what its logs hold, deleted ones too, and what is free. Directories on one volume share it.
+	held, freeing, sharing, space := map[uint64]int64{}, map[uint64]int64{}, map[uint64]int64{}, 0.0
 	for _, d := range l.Directories {
 		if !d.Closed {
 			held[d.Volume], sharing[d.Volume] = held[d.Volume]+d.bytes(), sharing[d.Volume]+1
+			freeing[d.Volume] += d.Freeing
 		}
 	}
 	for _, d := range l.Directories {
 		if d.Closed || d.Total <= 0 {
 			continue
 		}
-		s := &shelf{path: d.Path, bytes: d.bytes(), room: roomOf(held[d.Volume], d.Free, percent-marginPercent), weight: float64((held[d.Volume]+d.Free)/sharing[d.Volume] + 1)}
+		s := &shelf{path: d.Path, bytes: d.bytes(), room: roomOf(held[d.Volume], d.Free, percent-marginPercent), weight: float64((held[d.Volume]+freeing[d.Volume]+d.Free)/sharing[d.Volume] + 1)}
 		for topic, sizes := range d.Sizes {
 			for n, size := range sizes {
 				s.replicas = append(s.replicas, DirectoryMove{Broker: l.Broker, Topic: topic, Partition: n, Bytes: size})

@@ -13,6 +13,8 @@ type Load struct {
 	Offset      int64       `json:"offset"`
 	Directories []Directory `json:"directories"` // without those that are offline
 	Moving      bool        `json:"moving"`      // a replica is moving between them
+	// Failed are the partitions, by topic, whose logs are offline. The broker makes no second log of those.
+	Failed map[string][]int32 `json:"failed,omitempty"`
 }
 
 // A Directory is a log directory.
@@ -23,6 +25,8 @@ type Directory struct {
 	// Total and Free are those of its volume, or 0 if they are unknown.
 	Total int64 `json:"total"`
 	Free  int64 `json:"free"`
+	// Freeing is what its deleted replicas take until their files are removed.
+	Freeing int64 `json:"freeing"`
 	// Closed means that it takes no replicas.
 	Closed bool `json:"closed"`
 	// Sizes are the bytes of its replicas, by topic and partition.
@@ -55,7 +59,7 @@ func (l *Load) Bytes() (sum int64) {
 	return sum
 }
 
-// Free is the free space of the volumes that take replicas, or -1 if it is unknown. l may be nil.
+// Free is the free space of the broker's volumes, or -1 if it is unknown. l may be nil.
 func (l *Load) Free() (sum int64) {
 	if l == nil {
 		return -1
@@ -64,19 +68,46 @@ func (l *Load) Free() (sum int64) {
 		switch {
 		case d.Total <= 0:
 			return -1
-		case !d.Closed && !slices.ContainsFunc(l.Directories[:i], func(o Directory) bool { return !o.Closed && o.Volume == d.Volume }):
+		case !slices.ContainsFunc(l.Directories[:i], func(o Directory) bool { return o.Volume == d.Volume }):
 			sum += d.Free
 		}
 	}
 	return sum
 }
 
-// room is how many bytes the broker can take. It is negative if the broker has too many.
+// room is how many bytes the directories that take replicas can take now. It is negative if they have too many.
 func (l *Load) room(percent int64) int64 {
-	if free := l.Free(); free >= 0 {
-		return roomOf(l.Bytes(), free, percent)
+	if l.Free() < 0 {
+		return unlimited
 	}
-	return unlimited
+	open := &Load{Directories: slices.DeleteFunc(slices.Clone(l.Directories), func(d Directory) bool { return d.Closed })}
+	return roomOf(open.Bytes(), open.Free(), percent)
+}
+
+// excess is how many bytes the broker has beyond that share of its space. Replicas that have left do not count, or each plan
+// would move more until their files are removed. keeps I4
+func (l *Load) excess(percent int64) int64 {
+	free := l.Free()
+	if free < 0 {
+		return 0
+	}
+	for _, d := range l.Directories {
+		free += d.Freeing
+	}
+	return -roomOf(l.Bytes(), free, percent)
+}
+
+// failed reports whether a partition is in Failed. l may be nil.
+func (l *Load) failed(p *Partition) bool {
+	return l != nil && slices.Contains(l.Failed[p.Topic.Name], p.Number)
+}
+
+// lacks reports whether the directory with a partition's replica has no space for that many more bytes. l may be nil.
+func (l *Load) lacks(p *Partition, bytes int64) bool {
+	return l.Free() >= 0 && slices.ContainsFunc(l.Directories, func(d Directory) bool {
+		_, has := d.Sizes[p.Topic.Name][p.Number]
+		return has && bytes > d.Free+d.Freeing
+	})
 }
 
 // largestRoom is how many bytes the emptiest directory can take. The replicas of a batch go there.
@@ -102,5 +133,5 @@ func (l *Load) size(p *Partition) (size int64) {
 
 // Overfull reports whether one of the directories is beyond that share. l may be nil.
 func (l *Load) Overfull(percent int64) bool {
-	return l.Free() >= 0 && slices.ContainsFunc(l.Directories, func(d Directory) bool { return roomOf(d.bytes(), d.Free, percent) < 0 })
+	return l.Free() >= 0 && slices.ContainsFunc(l.Directories, func(d Directory) bool { return roomOf(d.bytes(), d.Free+d.Freeing, percent) < 0 })
 }

@@ -187,7 +187,7 @@ func (p *planner) ready(n *node) bool {
 
 // fits reports whether the node has room for a partition, and that much to spare. keeps I2
 func (n *node) fits(e *entry, spare int64) bool {
-	return slices.Contains(e.Replicas, n.ID) || e.Bytes <= min(n.room-spare, n.largestRoom)
+	return slices.Contains(e.Replicas, n.ID) || e.Bytes <= min(n.room-spare, n.largestRoom) && !n.Load.failed(e.Partition)
 }
 
 // assign gives a partition new replicas.

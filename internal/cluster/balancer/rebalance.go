@@ -126,11 +126,12 @@ func (p *planner) spreadRacks(open []*node) {
 
 // relieve moves replicas away from a broker until it is within balancer.disk.percent.
 func (p *planner) relieve(from *node, open []*node) {
-	if from.Load.room(p.DiskPercent) >= 0 {
+	excess := from.Load.excess(p.DiskPercent)
+	if excess <= 0 {
 		return
 	}
 	// Its space does not change when a replica leaves, so this is the most that it may hold.
-	limit := from.Load.Bytes() + from.Load.room(p.DiskPercent)
+	limit := from.Load.Bytes() - excess
 	for from.bytes > limit {
 		e := from.nearest(from.bytes-limit, 1, math.MaxInt64, nil, func(e *entry) bool {
 			return slices.ContainsFunc(open, func(n *node) bool { return e.canMove(from, n) })

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -27,6 +28,8 @@ const (
 	loadPatience = 5 * time.Second
 	// targetPatience is how long a move waits for a broker that is down, before it is reverted.
 	targetPatience = time.Minute
+	// diskPatience is how long it waits for a disk that is offline or too full.
+	diskPatience = 5 * time.Second
 	// autoSettle is how long all brokers must be up before an automatic rebalance, and autoRest the least time between two.
 	autoSettle, autoRest = 10 * time.Second, time.Minute
 )
@@ -38,6 +41,7 @@ type balancing struct {
 	wrote      metadata.Offset // an offset that includes its last change
 	rebalanced time.Time       // when it last saw a rebalance
 	resigned   time.Time
+	stuck      map[*metadata.Partition]time.Time // since when moves wait for a disk
 
 	mu    lock.Mutex // guards the fields below
 	loads map[int32]*balancer.Load
@@ -102,10 +106,18 @@ func (c *Controller) Balance(ctx context.Context) error {
 		s.startsRebalance = c.rebalanceDue(img, cluster)
 		s.rebalanced = c.rebalanceDone(img, s)
 	}
+	stuck := map[*metadata.Partition]time.Time{}
 	s.abandoned = cluster.Abandoned(func(id int32) bool {
 		p := c.balancing.brokers[id]
 		return !p.up && time.Since(p.since) > targetPatience
+	}, func(p *balancer.Partition) bool {
+		if !cluster.Stuck(p) {
+			return false
+		}
+		stuck[p.Partition] = cmp.Or(c.balancing.stuck[p.Partition], time.Now())
+		return time.Since(stuck[p.Partition]) > diskPatience
 	})
+	c.balancing.stuck = stuck
 	var wrote bool
 	err := c.write(ctx, func(d draft) (recs []kmeta.Record, _ error) {
 		if reflect.DeepEqual(d.img.Operations(), img.Operations()) { // keeps I7

@@ -391,7 +391,7 @@ func (m *Manager) DeleteLog(tp TopicPartition) error {
 	d.forget(tp)
 	r := removal{dir: d, name: name, tp: tp}
 	if held != nil {
-		r.log = held.log
+		r.log, r.bytes = held.log, held.log.Size()
 	}
 	delay := m.deleteDelay.Load()
 	m.event(tp, "delete-log",

@@ -470,13 +470,15 @@ type DirInfo struct {
 	Err    error // why it is offline, or nil
 	Logs   []*storage.Log
 	Failed map[TopicPartition]error // partitions whose log could not be opened, and why
+	// Freeing is the size of the deleted logs whose files are not removed yet.
+	Freeing int64
 }
 
 // Dirs describes the data directories, in the order of log.dirs.
 func (m *Manager) Dirs() []DirInfo {
 	infos := make([]DirInfo, 0, len(m.o.Dirs))
 	for _, d := range m.dirs[:len(m.o.Dirs)] {
-		info := DirInfo{Path: d.path, ID: d.id(), Err: d.offline(), Failed: map[TopicPartition]error{}}
+		info := DirInfo{Path: d.path, ID: d.id(), Err: d.offline(), Freeing: m.remover.bytesIn(d), Failed: map[TopicPartition]error{}}
 		if info.Err == nil {
 			if usage, err := m.o.FS.Usage(d.path); err != nil {
 				m.log.Warn("size of a log directory's volume is unknown", "directory", d.path, "error", err)

@@ -200,7 +200,7 @@ func (m *Manager) finishMove(v *move) error {
 		v.to.partitions++
 	})
 	old.dir.forget(tp)
-	m.remover.add(removal{dir: old.dir, name: deleted, tp: tp}, millis(m.deleteDelay.Load()))
+	m.remover.add(removal{dir: old.dir, name: deleted, tp: tp, bytes: old.log.Size()}, millis(m.deleteDelay.Load()))
 	m.log.Info("moved a log", "partition", tp.String(), "from", old.dir.path, "to", v.to.path)
 	return err
 }

@@ -14,11 +14,12 @@ import (
 
 // A removal is a -delete directory that waits to be removed.
 type removal struct {
-	dir  *dataDir
-	name string
-	tp   TopicPartition // of log
-	log  *storage.Log   // still open for its readers; nil if an earlier run left the directory
-	due  time.Time
+	dir   *dataDir
+	name  string
+	tp    TopicPartition // of log
+	log   *storage.Log   // still open for its readers; nil if an earlier run left the directory
+	due   time.Time
+	bytes int64 // of its segments; 0 if unknown
 }
 
 // removals is the queue of directories to be removed.
@@ -58,6 +59,18 @@ func (r *removals) next() (due time.Time, ok bool, wake <-chan struct{}) {
 		return r.queue[0].due, true, r.wake
 	}
 	return time.Time{}, false, r.wake
+}
+
+// bytesIn is the space that the queued removals will free in a directory.
+func (r *removals) bytesIn(d *dataDir) (sum int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, item := range r.queue {
+		if item.dir == d {
+			sum += item.bytes
+		}
+	}
+	return sum
 }
 
 // pop takes the first removal, which is due.
