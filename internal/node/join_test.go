@@ -18,6 +18,8 @@ import (
 
 	"github.com/quire-log/quire/internal/base/memnet"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -99,6 +101,20 @@ func TestNodesJoinAtOnceWithFreeIDs(t *testing.T) {
 		}
 		if slices.Sort(ids); !slices.Equal(ids, []int32{2, 3, 4, 5}) {
 			s.Errorf("the nodes took the ids %v", ids)
+		}
+	})
+}
+
+func TestJoinDoesNotChooseTheIDOfADecommissionedBroker(t *testing.T) {
+	onSite(t, func(s site) {
+		first := s.start(1)
+		former := "7:" + kmeta.RandomUUID().String()
+		_, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: metadata.DecommissionedKey, Value: &former}},
+		}}}).RequestWith(s.Context(), first.toController)
+		must.Succeed(s, err)
+		if n := s.start(2); n.id != 8 {
+			s.Errorf("the node took the id %d, want 8", n.id)
 		}
 	})
 }
