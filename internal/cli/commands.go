@@ -64,7 +64,7 @@ func commands() []entry {
 		{"topic", "list, create, describe, configure and delete topics", topic},
 		{"produce", "write lines of standard input to a topic", console.Produce},
 		{"consume", "print the records of a topic", console.Consume},
-		{"group", "list and describe groups; show lag and events; reset offsets", groups.Group},
+		{"group", "list, describe and delete groups; show lag and events; reset offsets", groups.Group},
 		{"profile", "save a cluster's address and credentials, and switch between clusters", profiles.Run},
 		{"user", "list, create and delete SCRAM users; change passwords", configs.User},
 		{"acl", "list, add and remove ACLs", acls.ACL},
@@ -116,6 +116,7 @@ func topic(env command.Env, args []string) int {
 		{Name: "describe", Summary: "show a topic's partitions, offsets, sizes and configs", Run: topics.Describe},
 		{Name: "config", Summary: "show or change a topic's configs", Run: topics.Config},
 		{Name: "delete", Summary: "delete topics", Run: topics.Delete},
+		{Name: "add-partitions", Summary: "raise the number of partitions", Run: topics.AddPartitions},
 		{Name: "set-replication", Summary: "change the replication factor", Run: operate.SetReplication},
 	}, args)
 }
@@ -155,7 +156,9 @@ func Main(argv []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	c, ok := lookup(name)
 	if !ok {
 		fmt.Fprintf(stderr, "quire: no command %q\n", name)
-		if near := nearest(name); near != "" {
+		if strings.HasPrefix(name, "-") {
+			fmt.Fprintln(stderr, "Flags go after the command, as in quire topic list --profile prod.")
+		} else if near := nearest(name); near != "" {
 			fmt.Fprintf(stderr, "Did you mean %s?\n", near)
 		}
 		fmt.Fprintln(stderr, "quire help lists the commands.")

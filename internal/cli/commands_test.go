@@ -105,7 +105,7 @@ func TestCompletions(t *testing.T) {
 		{"verify --h", ""},
 		{"config check --eff", "--effective"},
 		{"kafka-groups --con", "--consumer"},
-		{"group ", "list describe reset lag events"},
+		{"group ", "list describe reset delete lag events"},
 		{"topic cr", "create"},
 		{"topic create --ret", "--retention"},
 		{"topic create ", ""},
@@ -156,7 +156,8 @@ func TestDev(t *testing.T) {
 	if code := <-ended; code != 0 {
 		t.Fatalf("code %d\n%s%s", code, stdout.String(), stderr.String())
 	}
-	if !regexp.MustCompile(`^A node serves Kafka clients at 127\.0\.0\.1:\d+\.`).MatchString(stdout.String()) || stderr.String() != "" {
+	if !regexp.MustCompile(`^A node serves Kafka clients at 127\.0\.0\.1:\d+\.`).MatchString(stdout.String()) || stderr.String() != "" ||
+		!regexp.MustCompile(`export QUIRE_BOOTSTRAP_SERVER=127\.0\.0\.1:\d+\n  quire topic create`).MatchString(stdout.String()) {
 		t.Errorf("it printed\n%s%s", stdout.String(), stderr.String())
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -186,15 +187,16 @@ func TestDevCluster(t *testing.T) {
 	var out clitest.LockedBuffer
 	signals := make(chan os.Signal, 1)
 	examples := func() {
-		for _, line := range regexp.MustCompile(`quire (kafka-topics|explain) .*`).FindAllString(out.String(), -1) {
-			if code := Main(strings.Fields(line), strings.NewReader(""), &out, &out); code != 0 {
+		_, address, _ := strings.Cut(regexp.MustCompile(`export QUIRE_BOOTSTRAP_SERVER=.*`).FindString(out.String()), "=")
+		for _, line := range append(regexp.MustCompile(`quire .*`).FindAllString(out.String(), -1), "quire explain leader orders") {
+			if code := Main(strings.Fields(line+" --bootstrap-server "+address), strings.NewReader("hello\n"), &out, &out); code != 0 {
 				t.Errorf("%s: code %d", line, code)
 			}
 		}
 		signals <- syscall.SIGINT
 	}
 	code := serve.Dev(command.Env{Stdout: &started{&out, examples}, Stderr: &out, Interrupted: func() <-chan os.Signal { return signals }}, []string{"--brokers", "3"})
-	if code != 0 || strings.Count(out.String(), ": in sync") != 9 {
+	if code != 0 || strings.Count(out.String(), ": in sync") != 9 || !strings.Contains(out.String(), "\nhello\n") {
 		t.Errorf("code %d\n%s", code, out.String())
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {

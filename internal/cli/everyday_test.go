@@ -95,6 +95,12 @@ func TestEverydayTopics(t *testing.T) {
 		"topic config orders cleanup.policy=never":          "must be one of",
 		"topic config orders segment.ms=1h --reset segment": "did you mean segment.ms?",
 		"topic describe orders users":                       `unexpected argument "users"`,
+		"topic create t 3":                                  "write --partitions 3",
+		"topic create t --replicas 3":                       "did you mean --replication-factor?",
+		"topic config orders retention.ms 1d":               "write retention.ms=1d",
+		"topic config orders partitions=8":                  "quire topic add-partitions",
+		"topic add-partitions orders 8":                     "--total",
+		"--profile prod topic list":                         "Flags go after the command",
 		"topic lsit":                                        "did you mean list?",
 	} {
 		u.run(line, command.ExitUsage, want)
@@ -106,6 +112,11 @@ func TestEverydayTopics(t *testing.T) {
 	u.run("topic delete orders nothing --yes", 1, `no such topic "nothing"`)
 	u.run("consume orders -g g -n 1", 0, "a")
 	u.run("topic delete __consumer_offsets --yes", 1, "internal topic")
+	u.run("topic add-partitions __consumer_offsets --total 99 --yes", 1, "internal topic")
+	u.run("topic add-partitions orders --total 1 --yes", 1, "has 2 partitions, and none can be removed")
+	u.run("topic add-partitions users --total 3", 1, "from 1 to 3 partitions cannot be undone...--yes")
+	u.prints("topic add-partitions users --total 3 --yes", "Topic users now has 3 partitions.\n")
+	u.prints("topic add-partitions users --total 3", "Topic users has 3 partitions already.\n")
 	u.run("topic list --internal", 0, "__consumer_offsets...orders")
 	for _, answer := range []string{"n\n", "y\n"} {
 		var out strings.Builder
@@ -213,7 +224,7 @@ func TestEverydayGroups(t *testing.T) {
 	u.prints("consume orders --group billing -n 2", "a\nb\n")
 	u.prints("group list", "GROUP    TYPE     STATE\nbilling  classic  Empty\n")
 	u.run("group describe billing", 0, "has 0 members and a lag of 1...\norders 0 2 3 1\n")
-	for _, line := range []string{"describe", "lag", "lag --json", "events", "reset --topic orders --to-earliest --execute"} {
+	for _, line := range []string{"describe", "delete --yes billing", "lag", "lag --json", "events", "reset --topic orders --to-earliest --execute"} {
 		u.run("group "+line+" biling", 1, `no such group "biling"; did you mean billing?`)
 	}
 	u.run("group reset --group biling --topic orders --to-earliest", 0, "does not exist yet; did you mean billing?")
@@ -234,6 +245,7 @@ func TestEverydayGroups(t *testing.T) {
 	u.pipe("d\n", "produce orders", 0, "")
 	(&secured{T: t}).await("the member prints the rest", func() bool { return out.String() == "c\nd\n" })
 	u.run("group describe billing", 0, "is Stable. It has 1 member...quire-consume /127.0.0.1 orders:0\n")
+	u.run("group delete billing --yes", 1, "it has members")
 	signals <- syscall.SIGINT
 	if code := <-ended; code != 130 {
 		t.Errorf("code %d\n%s", code, out.String())
@@ -242,6 +254,10 @@ func TestEverydayGroups(t *testing.T) {
 
 	tool(t, address, "", "kafka-share-groups", "--reset-offsets", "--group", "workers", "--topic", "orders", "--to-earliest", "--execute")
 	u.run("group describe workers", 0, "(share) is Empty...\norders 0 0 4 4\n")
+
+	u.run("group delete workers billing", 1, "Delete billing, workers...--yes")
+	u.prints("group delete workers billing --yes", "Deleted group billing.\nDeleted group workers.\n")
+	u.prints("group list --json", "[]\n")
 }
 
 func TestEverydayAccess(t *testing.T) {
@@ -285,6 +301,7 @@ group.initial.rebalance.delay.ms=0
 		"produce orders": "Write on topic orders", "consume orders": "Read on topic orders", "consume orders -g g": "Read on group g",
 		"topic config orders": "DescribeConfigs on topic orders", "topic config orders segment.ms=1h": "AlterConfigs on topic orders",
 		"topic delete orders --yes": "Delete on topic orders", "user delete old --yes": "Alter on the cluster",
+		"topic add-partitions orders --total 2 --yes": "Alter on topic orders", "group delete g --yes": "Delete on group g",
 	})
 	root.run("acl add shop --producer --consumer --topic orders --group g", 0, "")
 	shop.pipe("b\n", "produce orders", 0, "Wrote 1 record")

@@ -44,7 +44,28 @@ func TestDispatch(t *testing.T) {
 }
 
 func TestProgressLine(t *testing.T) {
-	if got, want := progressLine(512, 1024, "orders-0"), "[===============               ]  50% of 1.0 KiB  orders-0"; got != want {
-		t.Errorf("line %q, want %q", got, want)
+	for room, want := range map[int]string{
+		79: "[===============               ]  50% of 1.0 KiB  orders-0",
+		38: "[=====     ]  50% of 1.0 KiB  orders-0",
+		37: " 50% of 1.0 KiB  orders-0",
+		10: " 50% of 1.",
+	} {
+		if got := progressLine(512, 1024, "orders-0", room); got != want {
+			t.Errorf("in %d columns: %q, want %q", room, got, want)
+		}
+	}
+	if got := progressLine(0, 0, "waiting", 79); got != "waiting" {
+		t.Errorf("without a total: %q", got)
+	}
+}
+
+func TestUsageErrorFitsATerminal(t *testing.T) {
+	var out strings.Builder
+	c := NewParser(Env{Stderr: &out, Terminal: true}, "quire x", "Example:\n  quire x a\n\nUsage: quire x A\n       quire x --all\n\nDoes it.\n")
+	c.Flags.String("from", "", "where")
+	c.Parse([]string{"--from-beginning"})
+	want := "quire x: unknown flag: --from-beginning; did you mean --from start?\n\nUsage: quire x A\n       quire x --all\nSee quire x --help.\n"
+	if out.String() != want {
+		t.Errorf("got\n%s", out.String())
 	}
 }

@@ -66,11 +66,21 @@ func (c *Parser) JSONFlag() *bool { return c.Flags.Bool("json", false, "print JS
 // YesFlag defines --yes, for Confirm.
 func (c *Parser) YesFlag() *bool { return c.Flags.BoolP("yes", "y", false, "do not ask") }
 
+// foreignFlags maps flags of Kafka's tools and of rpk to the flag that does their work here, with its value if that is fixed.
+var foreignFlags = map[string]string{
+	"brokers": "bootstrap-server", "broker-list": "bootstrap-server", "from-beginning": "from start", "offset": "from",
+	"max-messages": "count", "num": "count", "replicas": "replication-factor", "no-confirm": "yes",
+}
+
 // SuggestFlag adds to a complaint about an unknown flag the one that may have been meant.
 func SuggestFlag(flags *pflag.FlagSet, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
 		return err
+	}
+	meant := foreignFlags[unknown.GetSpecifiedName()]
+	if name, _, _ := strings.Cut(meant, " "); flags.Lookup(name) != nil {
+		return fmt.Errorf("%w; did you mean --%s?", err, meant)
 	}
 	var names []string
 	flags.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
@@ -96,10 +106,18 @@ func (c *Parser) usage(w io.Writer) {
 	}
 }
 
+// usageLines matches the synopsis in a command's help.
+var usageLines = regexp.MustCompile(`(?m)^Usage: .*\n(?: +\S.*\n)*`)
+
 // UsageError complains about the command line, shows the help, and returns the exit code.
+// A terminal gets only the synopsis, because the whole help would push the complaint off the screen.
 func (c *Parser) UsageError(format string, a ...any) int {
 	fmt.Fprintf(c.Env.Stderr, "%s: %s\n\n", c.name, PrintableExcept(fmt.Sprintf(format, a...), "\n"))
-	c.usage(c.Env.Stderr)
+	if c.Env.Terminal {
+		fmt.Fprintf(c.Env.Stderr, "%sSee %s --help.\n", usageLines.FindString(c.about), c.name)
+	} else {
+		c.usage(c.Env.Stderr)
+	}
 	return ExitUsage
 }
 

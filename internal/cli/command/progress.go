@@ -5,10 +5,14 @@ import (
 	"io"
 	"strings"
 	"time"
+	"unicode/utf8"
+
+	"golang.org/x/term"
 )
 
 const (
-	progressWidth = 30 // of the bar
+	progressWidth = 30 // of the bar, if there is room
+	progressLeast = 10 // a shorter bar is left out
 	progressEach  = 100 * time.Millisecond
 )
 
@@ -36,24 +40,38 @@ func (p *Progress) Add(n int64, what string) {
 		return
 	}
 	p.drawn = time.Now()
-	line := progressLine(p.Done, p.Total, what)
-	fmt.Fprintf(p.w, "\r%-*s", p.width, line)
-	p.width = len(line)
+	room := p.room()
+	line := progressLine(p.Done, p.Total, what, room)
+	fmt.Fprintf(p.w, "\r%-*s", min(p.width, room), line)
+	p.width = utf8.RuneCountInString(line)
+}
+
+// room is how long a line can be without wrapping, after which a carriage return would not reach its start.
+func (p *Progress) room() int {
+	if f, ok := p.w.(interface{ Fd() uintptr }); ok {
+		if columns, _, err := term.GetSize(int(f.Fd())); err == nil && columns > 0 {
+			return columns - 1
+		}
+	}
+	return 79
 }
 
 // Clear takes the bar off the screen, before anything else is printed.
 func (p *Progress) Clear() {
 	if p.w != nil && p.width > 0 {
-		fmt.Fprintf(p.w, "\r%*s\r", p.width, "")
+		fmt.Fprintf(p.w, "\r%*s\r", min(p.width, p.room()), "")
 		p.width = 0
 	}
 }
 
-func progressLine(done, total int64, what string) string {
-	part := 1.0
-	if total > 0 {
-		part = min(1, float64(done)/float64(total))
+func progressLine(done, total int64, what string, room int) string {
+	text := what
+	if total > 0 { // without bytes to count, 100% would claim that the work is done
+		part := min(1, float64(done)/float64(total))
+		text = fmt.Sprintf("%3.0f%% of %s  %s", 100*part, FormatSize(total), what)
+		if width := min(progressWidth, room-len("[] ")-utf8.RuneCountInString(text)); width >= progressLeast {
+			text = fmt.Sprintf("[%-*s] %s", width, strings.Repeat("=", int(part*float64(width))), text)
+		}
 	}
-	full := int(part * progressWidth)
-	return fmt.Sprintf("[%s%s] %3.0f%% of %s  %s", strings.Repeat("=", full), strings.Repeat(" ", progressWidth-full), part*100, FormatSize(total), what)
+	return fmt.Sprintf("%.*s", room, text)
 }

@@ -18,6 +18,7 @@ func Group(env command.Env, args []string) int {
 		{Name: "list", Summary: "list groups of every type", Run: groupList},
 		{Name: "describe", Summary: "show a group's members, offsets and lag", Run: groupDescribe},
 		{Name: "reset", Summary: "reset a group's offsets while its consumers run", Run: groupReset},
+		{Name: "delete", Summary: "delete groups and their offsets", Run: groupDelete},
 		{Name: "lag", Summary: "show consumer lag in records and seconds", Run: groupLag},
 		{Name: "events", Summary: "list joins, leaves and rebalances with their causes", Run: groupEvents},
 	}, args)

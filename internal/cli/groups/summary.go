@@ -68,21 +68,29 @@ func groupDescribe(env command.Env, args []string) int {
 	})
 }
 
+// findGroup looks up a group of any type. The error for a typo suggests a name.
+func findGroup(a *client.Admin, id string) (listedGroup, error) {
+	all, err := listedGroups(a)
+	if err != nil {
+		return listedGroup{}, err
+	}
+	if i := slices.IndexFunc(all, func(g listedGroup) bool { return g.Name == id }); i >= 0 {
+		return all[i], nil
+	}
+	// The list leaves out what the user may not see.
+	if _, err := groupOf(a, id); err != nil && !isKafkaError(err, kerr.GroupIDNotFound) {
+		return listedGroup{}, err
+	}
+	names, _ := Names(a) // only for a better message
+	return listedGroup{}, noSuchGroup(names, id)
+}
+
 func summarize(c groupsCommand, id string) (*groupSummary, error) {
-	all, err := listedGroups(c.Admin)
+	listed, err := findGroup(c.Admin, id)
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(all, func(g listedGroup) bool { return g.Name == id })
-	if i < 0 {
-		// The list leaves out what the user may not see.
-		if _, err := groupOf(c.Admin, id); err != nil && !isKafkaError(err, kerr.GroupIDNotFound) {
-			return nil, err
-		}
-		names, _ := Names(c.Admin) // only for a better message
-		return nil, noSuchGroup(names, id)
-	}
-	s := &groupSummary{listedGroup: all[i], Partitions: []partitionSummary{}, Members: []memberSummary{}}
+	s := &groupSummary{listedGroup: listed, Partitions: []partitionSummary{}, Members: []memberSummary{}}
 	members, err := membersOf(c, s.listedGroup)
 	if err != nil {
 		return nil, err

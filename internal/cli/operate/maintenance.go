@@ -70,7 +70,8 @@ func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.
 	case *c.dryRun || *c.detach:
 		return nil
 	}
-	r, err = c.await(query, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+	left := fmt.Sprintf("Do not stop node %d. It stays in maintenance until quire cluster maintenance %[1]d --end", id)
+	r, err = c.await(query, left, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
 		obstacles := r.Stop.Obstacles
 		if r.Stop.Leads > 0 {
 			obstacles = append(obstacles, balancer.Obstacle{Cause: "leadership has not moved yet", Fix: "check the disks of the other replicas with quire cluster status"})
@@ -98,7 +99,7 @@ func (c *balancerCommand) endMaintenance(id int32, r *admin.ClusterReport) error
 		c.say("Dry run: the maintenance of node %d would end.", id)
 		return nil
 	case !*c.force && !*c.detach:
-		_, err := c.await(nil, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+		_, err := c.await(nil, fmt.Sprintf("Node %d stays in maintenance until you run this command again", id), func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
 			obstacles := absence(id, r)
 			return len(obstacles) == 0, fmt.Sprintf("waiting until node %d is back", id), obstacles
 		})

@@ -143,7 +143,7 @@ func SetReplication(env command.Env, args []string) int {
 	topic, subject := words[0], "topic "+words[0]
 	factor, err := strconv.Atoi(words[1])
 	if err != nil || factor < 1 || factor > 9999 {
-		return c.UsageError("%q is not a replication factor", words[1])
+		return c.UsageError("%q is not a replication factor, which is a number from 1 on and comes last", words[1])
 	}
 	if *all {
 		subject = "all topics"
@@ -151,6 +151,7 @@ func SetReplication(env command.Env, args []string) int {
 	item := fmt.Sprintf("%s:%d", topic, factor)
 	return c.perform(operation{
 		name: "the change of the replication factor of " + subject, question: fmt.Sprintf("Set the replication factor of %s to %d?", subject, factor),
+		topic:   topic,
 		query:   url.Values{"replication": {item}},
 		idle:    fmt.Sprintf("The replication factor of %s is %d already. Nothing to do.", subject, factor),
 		done:    fmt.Sprintf("The replication factor of %s is %d.", subject, factor),

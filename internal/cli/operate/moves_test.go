@@ -43,7 +43,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	c.expect(Decommission, "3 --yes --force", 1, "needs 3 brokers, and only 2", "(orders-", "Fix: add a broker")
 	c.expect(SetReplication, "orders", 2, "expected a topic or --all")
 	c.expect(SetReplication, "orders 0", 2, "not a replication factor")
-	c.expect(SetReplication, "order 2 --yes", 1, `there is no topic "order"`)
+	c.expect(SetReplication, "order 2 --yes", 1, `there is no topic "order"; did you mean orders?`)
 	c.expect(SetReplication, "orders 4 --yes", 1, "needs 4 brokers")
 	c.expect(SetReplication, "orders 1 --yes --force", 1, "below min.insync.replicas=2")
 	c.expect(SetReplication, "orders 3", 0, "is 3 already")
@@ -77,12 +77,14 @@ func TestMaintenanceTakesTurns(t *testing.T) {
 		t.Error("the node in maintenance leads")
 	}
 	c.expect(Maintenance, "3 --dry-run", 1, "Node 3 cannot stop now", "quire cluster maintenance 1 --end")
-	c.expect(Maintenance, "3 --yes --timeout 300ms", 1, "still blocked")
+	c.expect(Maintenance, "3 --yes --timeout 300ms", 1, "still blocked", "Do not stop node 3", "quire cluster maintenance 3 --end")
 	c.expect(Status, "", 0, "Under way: maintenance 1; maintenance 3.")
 	c.expect(Maintenance, "1 --end", 0, "has ended")
 	must.Eventually(t, "node 1 leads again", func() bool { return leads(1) })
 	c.expect(Maintenance, "3", 0, "in maintenance already", "can stop now")
 	c.nodes[3].Abort()
+	must.Eventually(t, "node 3 is fenced", func() bool { return c.nodes[2].Image().Broker(3).Fenced })
+	c.expect(Maintenance, "3 --end --timeout 300ms", 1, "Node 3 stays in maintenance until you run this command again")
 	c.expect(Maintenance, "3 --end --force", 0, "has ended")
 }
 

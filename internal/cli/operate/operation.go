@@ -59,6 +59,7 @@ func (c *balancerCommand) connect(work func() error) int {
 type operation struct {
 	name     string // such as "the rebalance"
 	question string
+	topic    string // the one that it names, if any
 	query    url.Values
 	// running reports whether it is under way. needed reports whether there is work to start, or was when it ended.
 	running, needed func(*admin.ClusterReport) bool
@@ -84,6 +85,9 @@ func (c *balancerCommand) perform(op operation) int {
 	return c.connect(func() error {
 		r, err := c.report(op.query, startPatience)
 		switch {
+		case err != nil && op.topic != "" && strings.Contains(err.Error(), "no topic"):
+			names, _ := c.session.admin.TopicNames() // only for a better message
+			return fmt.Errorf("%w%s", err, command.DidYouMean(names, op.topic))
 		case err != nil:
 			return err
 		case *c.cancel:
@@ -166,7 +170,10 @@ func (c *balancerCommand) acceptRisks(risks []balancer.Obstacle) error {
 }
 
 func (c *balancerCommand) follow(op operation) error {
-	r, err := c.await(op.query, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+	if c.Env.Terminal {
+		c.say("Ctrl-C does not stop the work. Run the command again to follow it, or with --cancel to stop it.")
+	}
+	r, err := c.await(op.query, "The request stays in the cluster; --cancel withdraws it", func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
 		return !op.running(r), describeRemainder(r.Plan), r.Plan.Obstacles
 	})
 	if op.unfinished == nil {
@@ -206,7 +213,7 @@ func (c *balancerCommand) cancelOperation(op operation, r *admin.ClusterReport) 
 		return err
 	}
 	if !*c.detach {
-		_, err = c.await(nil, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+		_, err = c.await(nil, "The cancellation stays in the cluster", func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
 			return r.Plan.Partitions == 0 || r.Operations.MovesData(), "reverting the running moves", r.Plan.Obstacles
 		})
 	}
@@ -219,8 +226,8 @@ func (c *balancerCommand) cancelOperation(op operation, r *admin.ClusterReport) 
 	return err
 }
 
-// await shows progress until check says that the work is done, and returns that report.
-func (c *balancerCommand) await(query url.Values, check func(*admin.ClusterReport) (done bool, remains string, obstacles []balancer.Obstacle)) (*admin.ClusterReport, error) {
+// await shows progress until check says that the work is done, and returns that report. left says what remains if it gives up.
+func (c *balancerCommand) await(query url.Values, left string, check func(*admin.ClusterReport) (done bool, remains string, obstacles []balancer.Obstacle)) (*admin.ClusterReport, error) {
 	bar := command.NewProgress(c.Env.Stderr)
 	defer bar.Clear()
 	var shown, before string
@@ -249,7 +256,7 @@ func (c *balancerCommand) await(query url.Values, check func(*admin.ClusterRepor
 			shown = causes
 		}
 		if causes != "" && time.Since(blockedSince) >= *c.timeout {
-			return nil, fmt.Errorf("still blocked after %s. The request stays in the cluster:\n%s", command.FormatDuration(*c.timeout), describeObstacles(obstacles))
+			return nil, fmt.Errorf("still blocked after %s. %s:\n%s", command.FormatDuration(*c.timeout), left, describeObstacles(obstacles))
 		}
 		bar.Total = max(bar.Total, r.Plan.Bytes)
 		if bar.Done = bar.Total - r.Plan.Bytes; command.IsTerminal(c.Env.Stderr) {

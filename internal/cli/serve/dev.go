@@ -70,9 +70,10 @@ func Dev(env command.Env, args []string) int {
 	fmt.Fprintf(env.Stdout, `A node serves Kafka clients at %[1]s. Ctrl-C stops it and deletes its data.
 Try, in another terminal:
 
-  quire kafka-topics --bootstrap-server %[1]s --create --topic orders --partitions 3
-  quire kafka-console-producer --bootstrap-server %[1]s --topic orders
-  quire kafka-console-consumer --bootstrap-server %[1]s --topic orders --from-beginning
+  export QUIRE_BOOTSTRAP_SERVER=%[1]s
+  quire topic create orders --partitions 3
+  echo hello | quire produce orders
+  quire consume orders
   quire explain retention orders --admin-url %[2]s
 
 `, node.Addr(), node.AdminAddr())

@@ -27,10 +27,11 @@ func devCluster(c devRun, o localcluster.Options) int {
 %s
 Try, in another terminal:
 
-  quire kafka-topics --bootstrap-server %[3]s --create --topic orders --partitions 3
-  quire kafka-console-producer --bootstrap-server %[3]s --topic orders
-  quire kafka-console-consumer --bootstrap-server %[3]s --topic orders --from-beginning
-  quire explain leader orders --bootstrap-server %[3]s
+  export QUIRE_BOOTSTRAP_SERVER=%[3]s
+  quire topic create orders --partitions 3
+  echo hello | quire produce orders
+  quire consume orders
+  quire cluster status
 
 `, o.Nodes, nodes.String(), cluster.Addr(1))
 	return c.serve(cluster.Addr(1), cluster.Node(1).ConsoleURL(), func(context.Context) error { return cluster.Close() })

@@ -48,7 +48,7 @@ ssl.truststore.location={dir}/ca.pem
 listener.name.controller.ssl.client.auth=required
 listener.name.brokers.ssl.client.auth=required
 
-# Add users with kafka-configs, and give them rights with kafka-acls.
+# Add users with quire user create, and give them rights with quire acl add.
 sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256
 listener.name.clients.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 listener.name.clients.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;

@@ -42,7 +42,7 @@ ssl.truststore.type=PEM
 ssl.truststore.location={dir}/ca.pem
 listener.name.controller.ssl.client.auth=required
 
-# Add users with kafka-configs, and give them rights with kafka-acls.
+# Add users with quire user create, and give them rights with quire acl add.
 sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256
 sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512
 listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config={jaas}

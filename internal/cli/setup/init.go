@@ -93,11 +93,12 @@ func Init(env command.Env, args []string) int {
 	fmt.Fprintf(env.Stdout, `Wrote a secured node to %s. Start it, and connect as %s:
 
   quire serve %s
-  quire kafka-topics --bootstrap-server %s --command-config %s --list
+  quire profile save secure --command-config %s --use
+  quire cluster status
 
 The password is in client.properties. It also opens https://localhost:%d.
 Give clients ca.pem. Move ca-key.pem to a safe place: you need it to renew server.pem within %d days.
-`, p.dir, p.user, shellQuote(p.path("server.properties")), shellQuote(address(p.hosts[0], p.port)), shellQuote(p.path("client.properties")), p.adminPort, serverDays)
+`, p.dir, p.user, shellQuote(p.path("server.properties")), shellQuote(p.path("client.properties")), p.adminPort, serverDays)
 	return 0
 }
 
@@ -116,11 +117,12 @@ func (p plan) initCluster(c *command.Parser) int {
 	fmt.Fprintf(c.Env.Stdout, `
 Connect as %s:
 
-  quire kafka-topics --bootstrap-server %s --command-config %s --list
+  quire profile save secure --command-config %s --use
+  quire cluster status
 
 The password is in client.properties. It also opens the web console, at https://localhost:%d on the first node.
 Give clients ca.pem. Keep ca-key.pem off the nodes: you need it to add a node, and to renew each server.pem within %d days.
-`, p.user, shellQuote(address(all[0].host, all[0].port)), shellQuote(p.path("client.properties")), all[0].consolePort, serverDays)
+`, p.user, shellQuote(p.path("client.properties")), all[0].consolePort, serverDays)
 	return command.ExitOK
 }
 

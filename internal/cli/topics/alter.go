@@ -218,8 +218,7 @@ func (t *topicsCommand) alter() error {
 			return err
 		}
 	}
-	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.TimeoutMillis = t.TimeoutMillis()
+	var topics []kmsg.CreatePartitionsRequestTopic
 	for _, name := range names {
 		topic := kmsg.NewCreatePartitionsRequestTopic()
 		topic.Topic, topic.Count = name, int32(w.partitions)
@@ -232,9 +231,16 @@ func (t *topicsCommand) alter() error {
 			a.Replicas = w.assignment[p]
 			topic.Assignment = append(topic.Assignment, a)
 		}
-		req.Topics = append(req.Topics, topic)
+		topics = append(topics, topic)
 	}
-	resp, err := client.Call[*kmsg.CreatePartitionsResponse](t.Admin, "createPartitions", req)
+	return createPartitions(t.Admin, topics)
+}
+
+// createPartitions raises the partition counts of topics, and returns the first refusal.
+func createPartitions(a *client.Admin, topics []kmsg.CreatePartitionsRequestTopic) error {
+	req := kmsg.NewPtrCreatePartitionsRequest()
+	req.TimeoutMillis, req.Topics = a.TimeoutMillis(), topics
+	resp, err := client.Call[*kmsg.CreatePartitionsResponse](a, "createPartitions", req)
 	if err != nil {
 		return err
 	}

@@ -57,8 +57,10 @@ func Config(env command.Env, args []string) int {
 		}
 		keys = slices.Sorted(maps.Keys(changes))
 	}
-	for _, key := range keys {
-		if _, err := topicOption(key); err != nil {
+	for i, key := range keys {
+		if _, err := topicOption(key); err != nil && i > 0 && len(changes) == 0 {
+			return c.UsageError("%v\nTo set a value, write %s=%s", err, keys[i-1], key)
+		} else if err != nil {
 			return c.UsageError("%v", err)
 		}
 	}
@@ -180,6 +182,12 @@ func topicOption(key string) (*config.Option, error) {
 	o, ok := config.Lookup(config.Topic(), key)
 	if ok {
 		return o, nil
+	}
+	switch key {
+	case "partitions", "num.partitions":
+		return nil, fmt.Errorf("no topic config %q; use --partitions for a new topic, and quire topic add-partitions later", key)
+	case "replicas", "replication.factor":
+		return nil, fmt.Errorf("no topic config %q; use --replication-factor for a new topic, and quire topic set-replication later", key)
 	}
 	near := config.Nearest(config.Topic(), key)
 	if _, ok := config.Lookup(config.Topic(), key+".ms"); ok {

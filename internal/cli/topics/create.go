@@ -64,6 +64,9 @@ func Create(env command.Env, args []string) int {
 	if err != nil {
 		return c.UsageError("%v", err)
 	}
+	if len(names) == 2 && !isNumber(names[0]) && isNumber(names[1]) {
+		return c.UsageError("write --partitions %s for that many partitions; to create a topic of that name, name it alone", names[1])
+	}
 	for _, name := range names {
 		if strings.Contains(name, "=") {
 			return c.UsageError("%q is not a topic name; a config needs --config before it", name)

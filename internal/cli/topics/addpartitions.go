@@ -1,0 +1,59 @@
+package topics
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+const addPartitionsAbout = `Example:
+  quire topic add-partitions orders --total 12
+
+Usage: quire topic add-partitions TOPIC --total N
+
+Adds partitions until the topic has N, after asking. Records stay where they are, so a key's new records may go to another
+partition than its old ones. Partitions cannot be removed.
+`
+
+// AddPartitions is `quire topic add-partitions`.
+func AddPartitions(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire topic add-partitions", addPartitionsAbout)
+	conn := client.ConnectionFlags(c.Flags)
+	total, yes := c.Flags.Int32("total", 0, "the topic has `N` partitions afterwards"), c.YesFlag()
+	words, ok, code := c.Parse(args)
+	if !ok {
+		return code
+	}
+	if len(words) != 1 || *total < 1 {
+		return c.UsageError("expected a topic, and --total with the number of partitions that it is to have")
+	}
+	name, wanted := words[0], command.Count(int64(*total), "partition")
+	return conn.Run(c, func(a *client.Admin) error {
+		t, err := a.Topic(name)
+		if err != nil {
+			return err
+		}
+		now := len(t.Partitions)
+		switch {
+		case t.IsInternal:
+			return fmt.Errorf("%s is an internal topic; with more partitions, its coordinators would not find their state", name)
+		case now > int(*total):
+			return fmt.Errorf("%s has %d partitions, and none can be removed: --total is the number afterwards", name, now)
+		case now == int(*total):
+			fmt.Fprintf(env.Stdout, "Topic %s has %s already.\n", name, wanted)
+			return nil
+		}
+		question := fmt.Sprintf("Going from %d to %s cannot be undone, and changes the partition of keys in %s. Continue?", now, wanted, name)
+		if err := command.Confirm(env, question, *yes); err != nil {
+			return err
+		}
+		if err := createPartitions(a, []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: *total}}); err != nil {
+			return client.Needs(err, "Alter on topic "+name)
+		}
+		fmt.Fprintf(env.Stdout, "Topic %s now has %s.\n", name, wanted)
+		return nil
+	})
+}
