@@ -8,6 +8,8 @@ var brokerQuorum = []Option{
 		Doc: "Time without a ping after which a broker that no other broker reaches is fenced. A fifth of it applies if its connection closed. Set the same value on all nodes."},
 	{Key: "broker.session.timeout.ms", Type: Int, Default: "9000",
 		Doc: "Time without a heartbeat after which a broker is fenced."},
+	{Key: "controller.state.recovery", Type: String, NoDefault: true, Mode: ClusterWide, Own: true,
+		Doc: "The last recovery of the quorum. quire cluster recover sets it. Delete it only when the former voters' disks are destroyed."},
 	{Key: "controller.performance.always.log.threshold.ms", Type: Long, Default: "2000", Check: atLeast(0), Internal: true, NoEffect: noEventQueue,
 		Doc: "Controller events that take longer than this are logged."},
 	{Key: "controller.performance.sample.period.ms", Type: Long, Default: "60000", Check: atLeast(100), Internal: true, NoEffect: noEventQueue,

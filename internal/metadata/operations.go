@@ -21,8 +21,8 @@ const (
 	DecommissionedKey = "balancer.state.decommissioned" // ID:DIRECTORY:...,...
 )
 
-// IsBalancerState reports whether a broker config is one of those.
-func IsBalancerState(key string) bool { return strings.HasPrefix(key, "balancer.state.") }
+// IsState reports whether a broker config is one of those, or RecoveryKey.
+func IsState(key string) bool { return strings.HasPrefix(key, "balancer.state.") || key == RecoveryKey }
 
 // BalancerFeature, in the registration of a node in a cluster, says that it takes part in balancing. It is never finalized.
 var BalancerFeature = FeatureRange{Name: "quire.balancer.version", Max: 1}

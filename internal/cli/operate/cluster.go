@@ -20,6 +20,7 @@ func Cluster(env command.Env, args []string) int {
 		{Name: "maintenance", Summary: "prepare a node to stop, or bring it back", Run: Maintenance},
 		{Name: "add-voter", Summary: "make controllers voters of the quorum", Run: AddVoter},
 		{Name: "remove-voter", Summary: "take a node's vote away", Run: RemoveVoter},
+		{Name: "recover", Summary: "rebuild a quorum that has lost most of its voters", Run: Recover},
 	}, args)
 }
 

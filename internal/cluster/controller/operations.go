@@ -23,7 +23,7 @@ func checkStateChange(session acl.Session, ch *configChange) error {
 	}
 	for _, op := range ch.ops {
 		switch {
-		case !metadata.IsBalancerState(op.key):
+		case !metadata.IsState(op.key):
 		case ch.name != "" && op.value != nil:
 			return refuse(kerr.InvalidRequest, op.key+" can be set only for the whole cluster.")
 		case !session.Allowed(acl.Alter, acl.Cluster, acl.ClusterName):
@@ -36,12 +36,12 @@ func checkStateChange(session acl.Session, ch *configChange) error {
 // keepState carries the state through a request that replaces all configs, and drops lists that have become empty.
 func keepState(ch *configChange, before, after map[string]string) {
 	for key, value := range before {
-		if ch.whole && metadata.IsBalancerState(key) {
+		if ch.whole && metadata.IsState(key) {
 			after[key] = value
 		}
 	}
 	for key, value := range after {
-		if metadata.IsBalancerState(key) && (value == "" || ch.whole && before[key] != value) {
+		if metadata.IsState(key) && (value == "" || ch.whole && before[key] != value) {
 			delete(after, key)
 		}
 	}

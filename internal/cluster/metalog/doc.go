@@ -7,4 +7,5 @@
 //	I3  a snapshot ends at the end of a batch, outside any metadata transaction, and names the voters at that offset
 //	I4  a log that contradicts the newest snapshot, or ends before it, is emptied when it is opened
 //	I5  after an error other than a full disk, nothing more is written or replayed
+//	I6  a recovery reuses no offset, leader epoch or producer id that the former quorum is likely to have used
 package metalog

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -20,6 +21,10 @@ import (
 type Contents struct {
 	Image  *metadata.Image
 	Voters *Voters
+	// End is the offset after the last record. Epoch and Written are that record's.
+	End     Offset
+	Epoch   Epoch
+	Written time.Time
 }
 
 // Inspect replays the metadata log in dir without opening it, so it changes nothing. It stops at the first damaged batch,
@@ -61,7 +66,7 @@ func Inspect(fsys vfs.FS, dir string, featuresOnly bool) (Contents, error) {
 			}
 		}
 	}
-	return Contents{in.replayer.Image(), in.voters}, nil
+	return in.contents(), nil
 }
 
 func noSnapshot(dir string, start Offset) error {
@@ -75,13 +80,20 @@ type inspector struct {
 	replayer *metadata.Replayer
 	voters   *Voters
 	end      Offset
+	epoch    Epoch
+	written  int64
+}
+
+func (in *inspector) contents() Contents {
+	return Contents{in.replayer.Image(), in.voters, in.end, in.epoch, time.UnixMilli(in.written)}
 }
 
 func (in *inspector) readSnapshot(id SnapshotID) error {
 	var all []kmeta.Record
-	voters, closed := &Voters{}, false
+	voters, closed, written := &Voters{}, false, int64(0)
 	damage, err := storage.WalkBatches(in.fs, path.Join(in.dir, id.Name()), func(b record.Batch) error {
 		recs, err := readRecords(b, in.prefix)
+		written = b.MaxTimestamp()
 		if all, closed = append(all, recs...), b.IsControl() && b.BaseOffset() > 0; err == nil {
 			voters, err = voters.After(b)
 		}
@@ -96,7 +108,7 @@ func (in *inspector) readSnapshot(id SnapshotID) error {
 			return err
 		}
 	}
-	in.replayer, in.voters, in.end = replayer, voters, id.End
+	in.replayer, in.voters, in.end, in.epoch, in.written = replayer, voters, id.End, id.Epoch, written
 	return nil
 }
 
@@ -104,7 +116,7 @@ func (in *inspector) replay(b record.Batch) error {
 	if b.BaseOffset() != in.end { // in the snapshot, or after damage
 		return nil
 	}
-	in.end = b.LastOffset() + 1
+	in.end, in.epoch, in.written = b.LastOffset()+1, b.LeaderEpoch(), b.MaxTimestamp()
 	recs, err := readRecords(b, in.prefix)
 	if err == nil && len(recs) > 0 {
 		_, _, err = in.replayer.Replay(recs, b.LastOffset(), b.LeaderEpoch())

@@ -3,10 +3,7 @@ package metalog
 import "github.com/quire-log/quire/internal/metadata"
 
 // A Scan replays a metadata log that arrives from another node, and stores none of it.
-type Scan struct {
-	in    inspector
-	epoch Epoch
-}
+type Scan struct{ in inspector }
 
 // NewScan starts at offset 0.
 func NewScan() *Scan {
@@ -14,11 +11,11 @@ func NewScan() *Scan {
 }
 
 // Position is the next offset, and the epoch of the record before it.
-func (s *Scan) Position() (Offset, Epoch) { return s.in.end, s.epoch }
+func (s *Scan) Position() (Offset, Epoch) { return s.in.end, s.in.epoch }
 
 // Install continues from a snapshot.
 func (s *Scan) Install(from *Snapshot) {
-	s.in.replayer, s.in.voters, s.in.end, s.epoch = metadata.NewReplayer(from.image), from.voters, from.ID.End, from.ID.Epoch
+	s.in.replayer, s.in.voters, s.in.end, s.in.epoch = metadata.NewReplayer(from.image), from.voters, from.ID.End, from.ID.Epoch
 }
 
 // Add replays those batches of a Fetch response that continue the log.
@@ -28,9 +25,6 @@ func (s *Scan) Add(data []byte) error {
 		return err
 	}
 	for _, b := range batches {
-		if b.BaseOffset() == s.in.end {
-			s.epoch = b.LeaderEpoch()
-		}
 		if err := s.in.replay(b); err != nil {
 			return err
 		}
@@ -39,4 +33,4 @@ func (s *Scan) Add(data []byte) error {
 }
 
 // Contents is what has been replayed.
-func (s *Scan) Contents() Contents { return Contents{s.in.replayer.Image(), s.in.voters} }
+func (s *Scan) Contents() Contents { return s.in.contents() }

@@ -50,6 +50,9 @@ type Snapshot struct {
 	voters *Voters
 }
 
+// Image is the metadata that the snapshot holds.
+func (s *Snapshot) Image() *metadata.Image { return s.image }
+
 // ParseSnapshot checks and replays the content of a snapshot file.
 func ParseSnapshot(id SnapshotID, data []byte) (*Snapshot, error) {
 	file, err := metadata.ReadSnapshot(data)

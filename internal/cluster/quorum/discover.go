@@ -64,6 +64,25 @@ func Discover(ctx context.Context, d *peer.Dialer, addresses []string, controlle
 	return c, c.read(ctx, d)
 }
 
+// FindLeader returns the address of the active controller if one of the controllers at addresses knows one, or else "".
+// It fails if one answers but will not say.
+func FindLeader(ctx context.Context, d *peer.Dialer, addresses []string, clusterID string) (string, error) {
+	leaders, refusals := make([]string, len(addresses)), make([]error, len(addresses))
+	var asking sync.WaitGroup
+	for i, address := range addresses {
+		asking.Go(func() {
+			c, err := introduce(ctx, d, address, false)
+			if _, refused := errors.AsType[WrongTargetError](err); refused {
+				refusals[i] = err
+			} else if err == nil && c.ID == clusterID {
+				leaders[i] = c.LeaderAddress
+			}
+		})
+	}
+	asking.Wait()
+	return cmp.Or(leaders...), cmp.Or(refusals...)
+}
+
 // introduce asks one address for its cluster id and its leader.
 func introduce(ctx context.Context, d *peer.Dialer, address string, controller bool) (*Cluster, error) {
 	conn, err := d.Connect(ctx, address)

@@ -9,6 +9,7 @@
 //	I4  a voters record counts from its append on; the leader changes one voter at a time, and never removes itself
 //	I5  a voter is a node id and, from kraft.version 1 on, a directory id
 //	I6  a voter that may have lost its log helps no candidate that may lack a committed record
-//	I7  no message from a peer can stop this node
+//	I7  no message from a peer can stop this node, except by I9
 //	I8  a node that waits for its disk stops answering as the leader once another voter may have taken over
+//	I9  after a recovery, no former voter affects the new quorum, each stops once it is reached, and no node drops newer metadata unasked
 package quorum

@@ -39,6 +39,7 @@ const (
 	kindPosition                 // answers that
 	kindLostLog                  // the sender has less than it acknowledged to the receiver
 	kindNeedSnapshot             // the receiver is behind the start of the sender's log
+	kindSuperseded               // the quorum was recovered, and the new one starts at the position's end
 )
 
 func (m *message) isAnswer() bool {
@@ -83,7 +84,7 @@ func decodeMessage(data []byte) (*message, error) {
 	if m.kind == kindRaft {
 		head = r.Bytes()
 	}
-	if !r.Ok() || m.kind < kindRaft || m.kind > kindNeedSnapshot || m.from.id < 0 || len(head) > raftBytesMax {
+	if !r.Ok() || m.kind < kindRaft || m.kind > kindSuperseded || m.from.id < 0 || len(head) > raftBytesMax {
 		return nil, errors.New("invalid header")
 	}
 	if m.kind != kindRaft {

@@ -274,6 +274,9 @@ func (o *observer) fetchSnapshot(id metalog.SnapshotID) error {
 	if id.End <= q.log.Committed() || id.Epoch < 0 || id.Epoch > o.leader.epoch {
 		return fmt.Errorf("snapshot %s of node %d does not continue this node's log", id.Name(), o.leader.id)
 	}
+	if err := q.checkRecovered(s); err != nil {
+		return err
+	}
 	return o.step(&pb.Message{Type: pb.MsgSnap.Enum(), Term: new(uint64(o.leader.epoch)), Snapshot: q.raftSnapshot(id)}, s)
 }
 

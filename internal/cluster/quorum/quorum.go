@@ -79,6 +79,8 @@ type Quorum struct {
 	pool   *peer.Pool
 	writes chan struct{} // held from a decision to its commit
 	inbox  chan func()   // inputs from other voters, in the order of their arrival
+	// formerVoters has a message whose sender is to be told of a recovery.
+	formerVoters chan *message
 
 	observers observerTable
 	successor atomic.Pointer[successor]
@@ -118,6 +120,10 @@ func Open(ctx context.Context, o Options) (*Quorum, error) {
 	q.mu = make(diskLock, 1)
 	q.inbox, q.refusals.Interval = make(chan func(), inboxLength), 10*time.Second
 	q.observers.progress = map[replicaKey]progress{}
+	q.formerVoters = make(chan *message, 1)
+	if err := q.checkSuperseded(); err != nil {
+		return nil, err
+	}
 	stored, err := q.loadElection()
 	if err != nil {
 		return nil, err
@@ -157,6 +163,7 @@ func (q *Quorum) Start() error {
 		q.background.Go(q.runTicks)
 		q.background.Go(q.runObserver)
 		q.background.Go(q.publishAddress)
+		q.background.Go(q.runNotices)
 	}
 	return err
 }

@@ -22,9 +22,21 @@ func (q *Quorum) Receive(conn context.Context, body []byte) error {
 	if m == nil {
 		return err
 	}
-	q.noteAnswer(m)
+	input := func() { q.logRefusal(m, q.deliver(conn, m)) }
+	switch {
+	case m.kind == kindSuperseded:
+		input = func() { q.hearSuperseded(m.position.end) }
+	case q.fromFormerQuorum(m):
+		select {
+		case q.formerVoters <- m:
+		default:
+		}
+		return nil
+	default:
+		q.noteAnswer(m)
+	}
 	select {
-	case q.inbox <- func() { q.logRefusal(m, q.deliver(conn, m)) }:
+	case q.inbox <- input:
 	default:
 	}
 	return nil
@@ -55,6 +67,7 @@ func (q *Quorum) admit(body []byte) (*message, error) {
 		return nil, fmt.Errorf("malformed raft message: %w", err)
 	case m.clusterID != q.o.ClusterID:
 		return nil, fmt.Errorf("node %d has cluster id %q, but this node has %q: format all nodes with the same cluster id", m.from.id, m.clusterID, q.o.ClusterID)
+	case m.kind == kindSuperseded: // the new voter may have this node's id
 	case m.from.id == q.o.NodeID:
 		return nil, fmt.Errorf("the node at %q has node.id %d too: give each node its own", m.address, q.o.NodeID)
 	case m.to.id != q.o.NodeID:

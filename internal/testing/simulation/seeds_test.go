@@ -104,6 +104,9 @@ func runSchedule(c *cluster) {
 	if c.random.IntN(3) == 0 {
 		s.replaceDisk()
 	}
+	if c.random.IntN(6) == 0 && !*clockSteps {
+		s.recoverQuorum()
+	}
 	for _, h := range c.hosts {
 		h.clockOffset.Store(0) // retention follows the wall clock, so a node that is behind would keep its segments
 	}

@@ -1,0 +1,105 @@
+package metalog
+
+import (
+	"encoding/json"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// The former quorum may have used leader epochs and producer ids that a copy does not know. A recovery skips this many.
+const (
+	epochsSkipped      = 1000
+	producerIDsSkipped = 10_000_000
+)
+
+// Recover makes dir the log of a new quorum of one voter, with all that a copy holds. former are the addresses of the voters that
+// it replaces. The new snapshot alone decides, so a crash leaves the old log or the new one, and Recover can run again. keeps I6
+func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, former map[int32]string, now time.Time) error {
+	// By the clock, a second recovery is ahead of the first, even if it is from an older copy.
+	id := SnapshotID{End: max(from.End+1<<30, Offset(now.UnixMilli())), Epoch: max(from.Epoch+epochsSkipped, Epoch(now.Unix()/60))}
+	marker, err := json.Marshal(metadata.Recovery{Start: id.End, FromEpoch: from.Epoch, FromEnd: from.End, Voters: former})
+	if err != nil {
+		return err
+	}
+	var records []kmeta.Record
+	elr := from.Image.Feature(metadata.ELRVersion) > 0
+	for _, r := range from.Image.Records() {
+		switch r := r.(type) {
+		case *kmeta.PartitionRecord:
+			r.LeaderEpoch, r.PartitionEpoch = r.LeaderEpoch+epochsSkipped, r.PartitionEpoch+epochsSkipped
+			// Without a controller no ISR has shrunk, so all its members are complete. As eligible replicas, the survivors
+			// stay so when they restart before the lost brokers are fenced.
+			if elr && r.Leader >= 0 {
+				r.EligibleLeaderReplicas = slices.Sorted(slices.Values(slices.Concat(r.ISR, r.EligibleLeaderReplicas)))
+				r.Leader, r.ISR, r.LastKnownELR = -1, []int32{}, []int32{r.Leader}
+			}
+		case *kmeta.RegisterBrokerRecord:
+			r.Fenced = r.Fenced || elr
+		case *kmeta.ProducerIDsRecord:
+			continue
+		case *kmeta.ConfigRecord:
+			if r.ResourceType == metadata.BrokerResource && r.Name == metadata.RecoveryKey {
+				continue
+			}
+		}
+		records = append(records, r)
+	}
+	snapshot := metadata.Snapshot{
+		Epoch: id.Epoch, LastContainedTimestamp: now.UnixMilli(),
+		KRaftVersion: &kmeta.KRaftVersion{KRaftVersion: 1}, Voters: &kmeta.KRaftVoters{Voters: []kmeta.QuorumVoter{voter}},
+		Records: append(records,
+			&kmeta.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: max(from.Image.NextProducerID(), 0) + producerIDsSkipped},
+			&kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: metadata.RecoveryKey, Value: new(string(marker))}),
+	}
+	data, err := snapshot.AppendTo(nil, now.UnixMilli())
+	if err == nil {
+		_, err = ParseSnapshot(id, data)
+	}
+	if err == nil {
+		err = fsys.MkdirAll(dir, 0o755)
+	}
+	if err == nil {
+		err = vfs.WriteFile(fsys, path.Join(dir, id.Name()), data)
+	}
+	if err == nil {
+		err = fsys.SyncDir(path.Dir(dir))
+	}
+	if err == nil {
+		err = setAside(fsys, dir, id)
+	}
+	if err == nil { // a sole voter takes a snapshot without any segment for a lost log
+		err = vfs.WriteFile(fsys, path.Join(dir, logfile.Name(id.End, logfile.LogSuffix)), nil)
+	}
+	return err
+}
+
+// setAside moves the files of the former log into a folder, where they are kept and no damage in them stops the start.
+func setAside(fsys vfs.FS, dir string, kept SnapshotID) error {
+	entries, err := fsys.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	start := logfile.Name(kept.End, "")
+	folder := path.Join(dir, "before-recovery-"+start)
+	if err := fsys.MkdirAll(folder, 0o755); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if !e.IsDir() && !strings.HasPrefix(e.Name(), start) && e.Name() != "partition.metadata" {
+			if err := fsys.Rename(path.Join(dir, e.Name()), path.Join(folder, e.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	if err := fsys.SyncDir(folder); err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}

@@ -1,0 +1,31 @@
+package metadata
+
+import (
+	"encoding/json"
+)
+
+// RecoveryKey is the cluster's default broker config that holds its last Recovery, as JSON.
+const RecoveryKey = "controller.state.recovery"
+
+// A Recovery says how a quorum was rebuilt from one copy of its metadata log.
+type Recovery struct {
+	// Start is the first offset of the new quorum. It lies far beyond all that the former one can write.
+	Start Offset `json:"start"`
+	// FromEpoch and FromEnd are where that copy ended.
+	FromEpoch Epoch  `json:"from_epoch"`
+	FromEnd   Offset `json:"from_end"`
+	// Voters are the addresses of the former voters, by node id.
+	Voters map[int32]string `json:"voters"`
+}
+
+// Recovery returns the cluster's last recovery. It is zero if there was none.
+func (i *Image) Recovery() Recovery {
+	var r Recovery
+	if text, ok := i.Config(BrokerResource, "", RecoveryKey); !ok || json.Unmarshal([]byte(text), &r) != nil {
+		return Recovery{}
+	}
+	return r
+}
+
+// Precedes reports whether a log that ends there has records, and all of them are of the former quorum.
+func (r Recovery) Precedes(end Offset) bool { return 0 < end && end < r.Start }
