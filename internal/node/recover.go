@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path"
 	"slices"
 	"time"
@@ -130,14 +131,11 @@ func (r *Recovery) findVoters(ctx context.Context) error {
 			r.Former[v.VoterID] = peer.Address(v.Endpoints[0].Host, v.Endpoints[0].Port)
 		}
 	}
+	addresses := slices.AppendSeq(n.otherControllers(best.Voters), maps.Values(r.Former)) // this node too may still lead
 	for _, e := range n.endpoints(true) {
 		if r.Former[n.id] == peer.Address(e.Host, e.Port) {
 			delete(r.Former, n.id)
 		}
-	}
-	addresses := n.otherControllers(best.Voters)
-	for _, address := range r.Former {
-		addresses = append(addresses, address)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*n.controllerDialer.Timeout())
 	defer cancel()
