@@ -25,6 +25,8 @@ type ClusterReport struct {
 	Outdated string `json:"outdated,omitempty"`
 	// Unsupported are the voters that run Kafka or an older release. They would not carry out operations.
 	Unsupported []int32 `json:"unsupported,omitempty"`
+	// Unstoppable are the brokers in maintenance that run and must not stop now.
+	Unstoppable []int32 `json:"unstoppable,omitempty"`
 	// Stop is set if the query names a node for maintenance.
 	Stop *StopReport `json:"stop,omitempty"`
 }
@@ -55,6 +57,11 @@ func (a *Server) showCluster(w http.ResponseWriter, r *http.Request) {
 		id := cluster.Operations.Maintenance[slices.IndexFunc(cluster.Operations.Maintenance, func(id int32) bool { return fmt.Sprint(id) == query.Get("maintenance") })]
 		report.Stop = &StopReport{Leads: cluster.Leads(id)}
 		report.Stop.Obstacles, report.Stop.Risks = cluster.CanStop(id)
+	}
+	for _, id := range running.Maintenance {
+		if obstacles, _ := cluster.CanStop(id); len(obstacles) > 0 && img.Broker(id).Active() {
+			report.Unstoppable = append(report.Unstoppable, id)
+		}
 	}
 	report.Report = cluster.Report()
 	report.Operations = running
@@ -118,9 +125,9 @@ func (a *Server) awaitMetadata(ctx context.Context, offset metadata.Offset) erro
 func addOperations(c *balancer.Cluster, img *metadata.Image, query url.Values) error {
 	o := &c.Operations
 	o.Rebalance = o.Rebalance || query.Get("rebalance") == "true"
-	var brokers []int32
+	var brokers []string
 	for _, b := range c.Brokers {
-		brokers = append(brokers, b.ID)
+		brokers = append(brokers, fmt.Sprint(b.ID))
 	}
 	for key, list := range map[string]*[]int32{"decommission": &o.Decommission, "maintenance": &o.Maintenance} {
 		for _, text := range query[key] {
@@ -136,7 +143,7 @@ func addOperations(c *balancer.Cluster, img *metadata.Image, query url.Values) e
 			case c.Quorum.Votes(id):
 				return fmt.Errorf("node %d is a controller and no broker: run quire cluster remove-voter %[1]d", id)
 			default:
-				return fmt.Errorf("there is no broker %d; the brokers are %v", id, brokers)
+				return fmt.Errorf("there is no broker %d; the brokers are %s", id, strings.Join(brokers, ", "))
 			}
 		}
 	}

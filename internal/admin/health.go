@@ -168,12 +168,16 @@ func (a *Server) describeQuorum(ctx context.Context) (*kmsg.DescribeQuorumRespon
 }
 
 func brokerFindings(img *metadata.Image) (all []Finding) {
+	maintenance := img.Operations().Maintenance
 	for b := range img.Brokers() {
 		cause := "it is down, still starting, or cannot reach the controllers"
 		if b.InControlledShutdown {
 			cause = "it was shut down"
 		}
-		if b.Fenced {
+		if b.Fenced && slices.Contains(maintenance, b.ID) {
+			all = append(all, findings.New(false, findings.Broker, fmt.Sprintf("broker %d is down for maintenance", b.ID),
+				fmt.Sprintf("start it, and run quire cluster maintenance %d --end", b.ID)))
+		} else if b.Fenced {
 			all = append(all, findings.New(true, findings.Broker, fmt.Sprintf("broker %d is fenced: %s", b.ID, cause),
 				fmt.Sprintf("start it and read its log; if it is permanently lost, run quire cluster decommission %d", b.ID)))
 		}

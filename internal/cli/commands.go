@@ -68,7 +68,7 @@ func commands() []entry {
 		{"profile", "save a cluster's address and credentials, and switch between clusters", profiles.Run},
 		{"user", "list, create and delete SCRAM users; change passwords", configs.User},
 		{"acl", "list, add and remove ACLs", acls.ACL},
-		{"cluster", "show the status; rebalance; decommission a broker; maintenance; change voters", operate.Cluster},
+		{"cluster", "show the status; rebalance; decommission a broker; maintenance; change voters", operateCluster},
 		{"kafka-acls", "list, add and remove ACLs", acls.Run},
 		{"kafka-broker-api-versions", "list the API versions of each broker", cluster.BrokerAPIVersions},
 		{"kafka-client-metrics", "manage client metrics subscriptions", configs.ClientMetrics},
@@ -106,6 +106,12 @@ func commands() []entry {
 		{"kafka-verifiable-producer", "produce numbers and print each result as JSON", verifiable.Producer},
 		{"kafka-verifiable-share-consumer", "consume in a share group and print events as JSON", verifiable.ShareConsumer},
 	}
+}
+
+// operateCluster is `quire cluster`, whose subcommands come from several packages.
+func operateCluster(env command.Env, args []string) int {
+	config := command.Subcommand{Name: "config", Summary: "show or change the configs of the whole cluster", Run: topics.ClusterConfig}
+	return command.Dispatch(env, "quire cluster", append(operate.Subcommands(), config), args)
 }
 
 // topic is `quire topic`, whose subcommands come from several packages.

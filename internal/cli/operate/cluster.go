@@ -11,9 +11,9 @@ import (
 	"github.com/quire-log/quire/internal/cli/command"
 )
 
-// Cluster is `quire cluster`.
-func Cluster(env command.Env, args []string) int {
-	return command.Dispatch(env, "quire cluster", []command.Subcommand{
+// Subcommands are those of `quire cluster` that this package has.
+func Subcommands() []command.Subcommand {
+	return []command.Subcommand{
 		{Name: "status", Summary: "show brokers, quorum, load, moves, findings, and how many failures the cluster survives", Run: Status},
 		{Name: "rebalance", Summary: "even out replicas, leaders and disk use", Run: Rebalance},
 		{Name: "decommission", Summary: "empty a broker and remove it from the cluster", Run: Decommission},
@@ -21,7 +21,7 @@ func Cluster(env command.Env, args []string) int {
 		{Name: "add-voter", Summary: "make controllers voters of the quorum", Run: AddVoter},
 		{Name: "remove-voter", Summary: "take a node's vote away", Run: RemoveVoter},
 		{Name: "recover", Summary: "rebuild a quorum that has lost most of its voters", Run: Recover},
-	}, args)
+	}
 }
 
 // A clusterCommand is what the commands that change a cluster share.

@@ -18,8 +18,9 @@ const maintenanceAbout = `Example:
 Usage: quire cluster maintenance ID [--dry-run] [--yes] [--force] [--detach] [--timeout DURATION]
        quire cluster maintenance ID --end [--force]
 
-Moves leadership away from a node, keeps it away, and waits until the node can stop without making a partition or the
-controller quorum unavailable. Nodes that are in maintenance already count as stopped. --dry-run only says whether it can stop now.
+Waits until a node can stop without making a partition or the controller quorum unavailable. It then moves leadership away
+from the node, and keeps it away. Nodes that are in maintenance already count as stopped.
+--dry-run only says whether it can stop now.
 --end waits until the node runs and is in sync, and gives its leadership back. With --force it does not wait.
 Exit code: 0 the node can stop, or is back; 1 it cannot stop, or is not back; 2 usage error.
 `
@@ -60,7 +61,9 @@ func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.
 		err = c.acceptRisks(r.Stop.Risks)
 	} else {
 		c.say("Plan: hand over %s, and keep leadership away from node %d. No data moves.", command.Count(int64(r.Stop.Leads), "leadership"), id)
-		err = c.commit(r, r.Stop.Risks, fmt.Sprintf("Put node %d into maintenance?", id), addState(metadata.MaintenanceKey, fmt.Sprint(id)))
+		if err = c.agree(r, r.Stop.Risks, fmt.Sprintf("Put node %d into maintenance?", id)); err == nil && !*c.dryRun {
+			err = c.enterMaintenance(id, query)
+		}
 	}
 	switch {
 	case err != nil:
@@ -88,6 +91,19 @@ func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.
 	}
 	c.say("Node %d is in maintenance, and can stop now. Afterwards, run quire cluster maintenance %[1]d --end.", id)
 	return nil
+}
+
+// enterMaintenance first waits for the node's turn, in which it keeps its leadership.
+func (c *balancerCommand) enterMaintenance(id int32, query url.Values) error {
+	if !*c.detach {
+		_, err := c.await(query, fmt.Sprintf("Do not stop node %d. Nothing was changed", id), func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+			return len(r.Stop.Obstacles) == 0, fmt.Sprintf("waiting until node %d can stop", id), r.Stop.Obstacles
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return c.change(addState(metadata.MaintenanceKey, fmt.Sprint(id)))
 }
 
 func (c *balancerCommand) endMaintenance(id int32, r *admin.ClusterReport) error {

@@ -39,12 +39,12 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	c.expect(Rebalance, "--throttle fast", 2, "such as 100MiB")
 	c.expect(Rebalance, "", 0, "Nothing to do")
 	c.expect(Rebalance, "--cancel", 0, "Nothing to cancel")
-	c.expect(Decommission, "9 --yes", 1, "there is no broker 9; the brokers are [1 2 3]")
-	c.expect(Decommission, "3 --yes --force", 1, "needs 3 brokers, and only 2", "(orders-", "Fix: add a broker")
+	c.expect(Decommission, "9 --yes", 1, "there is no broker 9; the brokers are 1, 2, 3")
+	c.expect(Decommission, "3 --yes --force", 1, "factor of 3: 2 can take", "(orders-", "Fix: add a broker")
 	c.expect(SetReplication, "orders", 2, "expected a topic or --all")
 	c.expect(SetReplication, "orders 0", 2, "not a replication factor")
 	c.expect(SetReplication, "order 2 --yes", 1, `there is no topic "order"; did you mean orders?`)
-	c.expect(SetReplication, "orders 4 --yes", 1, "needs 4 brokers")
+	c.expect(SetReplication, "orders 4 --yes", 1, "factor of 4: 3 can take")
 	c.expect(SetReplication, "orders 1 --yes --force", 1, "below min.insync.replicas=2")
 	c.expect(SetReplication, "orders 3", 0, "is 3 already")
 	c.expect(SetReplication, "orders 2", 1, "Move 3 partitions", "Afterwards it survives no failure", "add --yes")
@@ -77,14 +77,20 @@ func TestMaintenanceTakesTurns(t *testing.T) {
 		t.Error("the node in maintenance leads")
 	}
 	c.expect(Maintenance, "3 --dry-run", 1, "Node 3 cannot stop now", "quire cluster maintenance 1 --end")
-	c.expect(Maintenance, "3 --yes --timeout 300ms", 1, "still blocked", "Do not stop node 3", "quire cluster maintenance 3 --end")
-	c.expect(Status, "", 0, "Under way: maintenance 1; maintenance 3.")
+	c.expect(Maintenance, "3 --yes --timeout 300ms", 1, "still blocked", "Do not stop node 3. Nothing was changed")
+	if !leads(3) {
+		t.Error("a node that waits has lost its leadership")
+	}
+	c.expect(Maintenance, "3 --yes --detach", 0, "cannot stop now")
+	c.expect(Maintenance, "3 --timeout 300ms", 1, "Do not stop node 3", "quire cluster maintenance 3 --end")
+	c.expect(Status, "", 0, "up, maintenance, do not stop", "Under way: maintenance 1; maintenance 3.")
 	c.expect(Maintenance, "1 --end", 0, "has ended")
 	must.Eventually(t, "node 1 leads again", func() bool { return leads(1) })
 	c.expect(Maintenance, "3", 0, "in maintenance already", "can stop now")
 	c.nodes[3].Abort()
 	must.Eventually(t, "node 3 is fenced", func() bool { return c.nodes[2].Image().Broker(3).Fenced })
 	c.expect(Maintenance, "3 --end --timeout 300ms", 1, "Node 3 stays in maintenance until you run this command again")
+	c.expect(Status, "", 0, "warning: broker 3 is down for maintenance")
 	c.expect(Maintenance, "3 --end --force", 0, "has ended")
 }
 
@@ -130,6 +136,21 @@ func TestRebalanceFillsLogDirectories(t *testing.T) {
 	c.expect(Rebalance, "--yes", 0, "Move 1 replica between log directories.", "The cluster is rebalanced.")
 	if first(large[0]) == first(large[1]) {
 		t.Error("both large replicas are in one directory")
+	}
+}
+
+func TestClusterConfig(t *testing.T) {
+	c := growFromOne(t, 2, nil)
+	c.expect(topics.ClusterConfig, "balancer.auto.enabled=true", 2, "did you mean balancer.auto.enable?")
+	c.expect(topics.ClusterConfig, "log.dirs=x", 2, "cannot change while a node runs")
+	c.expect(topics.ClusterConfig, "balancer.state.rebalance=true", 2, "belongs to the commands")
+	c.expect(topics.ClusterConfig, "balancer.disk.percent=5", 2, "at least 10")
+	c.expect(topics.ClusterConfig, "log.retention.ms=1h", 1, "can delete records", "--yes")
+	c.expect(topics.ClusterConfig, "balancer.dead.broker.ms=5m balancer.throttle.bytes.per.second=1MiB", 0, "Changed")
+	c.expect(topics.ClusterConfig, "", 0, "300000 (5m)", "1048576")
+	c.expect(topics.ClusterConfig, "--reset balancer.dead.broker.ms", 0, "Changed")
+	if left := c.nodes[2].Image().Configs(metadata.BrokerResource, ""); len(left) != 2 {
+		t.Errorf("the cluster has %v, want the throttle and min.insync.replicas", left)
 	}
 }
 

@@ -137,11 +137,14 @@ func (c *balancerCommand) start(op operation, r *admin.ClusterReport, throttle [
 		return fmt.Errorf("refused, and nothing was changed:\n%s", describeObstacles(obstacles))
 	}
 	c.showPlan(op, r)
-	return c.commit(r, risks, op.question, append(changes, throttle...)...)
+	if err := c.agree(r, risks, op.question); err != nil || *c.dryRun {
+		return err
+	}
+	return c.change(append(changes, throttle...)...)
 }
 
-// commit makes the changes if the plan is acceptable, the operator agrees, and it is no dry run.
-func (c *balancerCommand) commit(r *admin.ClusterReport, risks []balancer.Obstacle, question string, changes ...stateChange) error {
+// agree fails unless the plan is acceptable and the operator agrees. A dry run does not ask.
+func (c *balancerCommand) agree(r *admin.ClusterReport, risks []balancer.Obstacle, question string) error {
 	if len(r.Unsupported) > 0 {
 		return fmt.Errorf("the voters %s run Kafka or an older release, which would not do this work: upgrade them first", command.JoinIDs(r.Unsupported, ", "))
 	}
@@ -152,10 +155,7 @@ func (c *balancerCommand) commit(r *admin.ClusterReport, risks []balancer.Obstac
 		c.say("Dry run: nothing was changed.")
 		return nil
 	}
-	if err := command.Confirm(c.Env, question, *c.yes); err != nil {
-		return err
-	}
-	return c.change(changes...)
+	return command.Confirm(c.Env, question, *c.yes)
 }
 
 func (c *balancerCommand) acceptRisks(risks []balancer.Obstacle) error {

@@ -95,7 +95,7 @@ func (c *clusterCommand) showStatus(st status) {
 			free = command.FormatSize(b.Free)
 		}
 		rows = append(rows, []string{
-			fmt.Sprint(b.ID), rack(b), state(b, st.Operations), fmt.Sprint(b.Now.Replicas), fmt.Sprint(b.OutOfSync), fmt.Sprint(b.Now.Leaders), command.FormatSize(b.Now.Bytes), free,
+			fmt.Sprint(b.ID), rack(b), state(b, st.ClusterReport), fmt.Sprint(b.Now.Replicas), fmt.Sprint(b.OutOfSync), fmt.Sprint(b.Now.Leaders), command.FormatSize(b.Now.Bytes), free,
 		})
 	}
 	c.say("")
@@ -124,10 +124,14 @@ func survives(n int) string {
 	return failures(n)
 }
 
-func state(b balancer.BrokerReport, o metadata.Operations) string {
+func state(b balancer.BrokerReport, r *admin.ClusterReport) string {
+	o := r.Operations
 	text := map[bool]string{true: "up", false: "down"}[b.Up]
 	if slices.Contains(o.Maintenance, b.ID) {
 		text += ", maintenance"
+	}
+	if slices.Contains(r.Unstoppable, b.ID) {
+		text += ", do not stop"
 	}
 	if slices.Contains(o.Decommission, b.ID) {
 		text += ", leaving"

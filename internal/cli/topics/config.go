@@ -199,8 +199,10 @@ func topicOption(key string) (*config.Option, error) {
 	return nil, fmt.Errorf("no topic config %q; quire topic config TOPIC lists them", key)
 }
 
-// parseConfigs reads KEY=VALUE words, and turns values with units into the numbers that a broker takes.
-func parseConfigs(pairs []string) (map[string]string, error) {
+func parseConfigs(pairs []string) (map[string]string, error) { return parsePairs(pairs, topicOption) }
+
+// parsePairs reads KEY=VALUE words, and turns values with units into the numbers that a broker takes.
+func parsePairs(pairs []string, option func(key string) (*config.Option, error)) (map[string]string, error) {
 	values := map[string]string{}
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
@@ -211,7 +213,7 @@ func parseConfigs(pairs []string) (map[string]string, error) {
 		if _, twice := values[key]; twice {
 			return nil, fmt.Errorf("%s is set twice", key)
 		}
-		o, err := topicOption(key)
+		o, err := option(key)
 		if err != nil {
 			return nil, err
 		}
@@ -231,7 +233,10 @@ func isNumber(text string) bool {
 }
 
 // hasNoLimit reports whether -1 means "unlimited" for a key.
-func hasNoLimit(key string) bool { return key == "retention.ms" || key == "retention.bytes" }
+func hasNoLimit(key string) bool {
+	key = strings.TrimPrefix(key, "log.")
+	return key == "retention.ms" || key == "retention.bytes"
+}
 
 func withoutUnit(key, value string) (string, error) {
 	switch {
@@ -241,7 +246,7 @@ func withoutUnit(key, value string) (string, error) {
 	case strings.HasSuffix(key, ".ms"):
 		d, err := command.ParseDuration(value)
 		return strconv.FormatInt(d.Milliseconds(), 10), err
-	case strings.HasSuffix(key, ".bytes"):
+	case strings.HasSuffix(key, ".bytes"), strings.HasSuffix(key, ".bytes.per.second"):
 		n, err := command.ParseSize(value)
 		return strconv.FormatInt(n, 10), err
 	}

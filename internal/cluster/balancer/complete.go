@@ -107,7 +107,7 @@ func (p *planner) choose(e *entry, nodes []*node, factor int) *node {
 	}
 	switch {
 	case best == nil:
-		note(&p.Obstacles, e.Partition, fmt.Sprintf("a replication factor of %d needs %[1]d brokers, and only %d can take replicas", factor, candidates),
+		note(&p.Obstacles, e.Partition, fmt.Sprintf("too few brokers for a replication factor of %d: %d can take replicas", factor, candidates),
 			"add a broker, or choose a lower factor with quire topic set-replication")
 	case best.Load.failed(e.Partition):
 		note(&p.Obstacles, e.Partition, fmt.Sprintf("broker %d has an earlier copy in a log directory that is offline", best.ID), diskFix)

@@ -216,7 +216,7 @@ func TestObstaclesAndRisks(t *testing.T) {
 		prepare        func(*model, *Partition)
 		obstacle, risk string
 	}{
-		"too few brokers": {[]string{"", ""}, []int32{1, 2}, func(m *model, _ *Partition) { decommission(m) }, "needs 2 brokers, and only 1", ""},
+		"too few brokers": {[]string{"", ""}, []int32{1, 2}, func(m *model, _ *Partition) { decommission(m) }, "factor of 2: 1 can take", ""},
 		"too few racks":   {[]string{"a", "b", "b"}, []int32{1, 2}, func(m *model, _ *Partition) { decommission(m) }, "", "too few racks"},
 		"the rack's other broker is down": {[]string{"a", "b", "b", "a"}, []int32{1, 2}, func(m *model, _ *Partition) {
 			decommission(m)

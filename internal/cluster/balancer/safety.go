@@ -100,7 +100,7 @@ func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
 	case len(q.Voters) < 3:
 		note(&risks, nil, fmt.Sprintf("the controller quorum has no majority without node %d", id), "add voters with quire cluster add-voter until there are three")
 	default:
-		note(&obstacles, nil, fmt.Sprintf("too few of the other %d voters are up", len(q.Voters)-1), fix)
+		note(&obstacles, nil, "too few other voters are up and not in maintenance", fix)
 	}
 	absent := slices.Clone(stopped)
 	for _, b := range c.Brokers {

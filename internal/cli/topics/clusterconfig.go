@@ -1,0 +1,114 @@
+package topics
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+const clusterConfigAbout = `Example:
+  quire cluster config
+  quire cluster config min.insync.replicas=2 balancer.auto.enable=true
+  quire cluster config --reset balancer.auto.enable
+
+Usage: quire cluster config [KEY=VALUE...] [--reset KEY]...
+
+Shows or changes the dynamic broker configs that hold for the whole cluster. They take precedence over each node's file.
+Values take units, as in quire topic config. It asks before a change of retention or of the cleanup policy.
+`
+
+// ClusterConfig is `quire cluster config`.
+func ClusterConfig(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire cluster config", clusterConfigAbout)
+	conn := client.ConnectionFlags(c.Flags)
+	resets := c.Flags.StringSlice("reset", nil, "remove the cluster's value of `KEY`, so that each node's file applies")
+	asJSON, yes := c.JSONFlag(), c.YesFlag()
+	words, ok, code := c.Parse(args)
+	if !ok {
+		return code
+	}
+	values, err := parsePairs(words, clusterOption)
+	if err != nil {
+		return c.UsageError("%v", err)
+	}
+	var request client.ConfigChanges
+	keys := slices.Sorted(maps.Keys(values))
+	for _, key := range keys {
+		request.Add(kmsg.ConfigResourceTypeBroker, "", key, new(values[key]))
+	}
+	for _, key := range *resets {
+		if _, err := clusterOption(key); err != nil {
+			return c.UsageError("%v", err)
+		}
+		if slices.Contains(keys, key) {
+			return c.UsageError("%s is named twice", key)
+		}
+		request.Add(kmsg.ConfigResourceTypeBroker, "", key, nil)
+		keys = append(keys, key)
+	}
+	risks := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !strings.Contains(key, "retention.") && key != "log.cleanup.policy" })
+	return conn.Run(c, func(a *client.Admin) error {
+		if len(keys) == 0 {
+			return showClusterConfig(env, a, *asJSON)
+		}
+		question := fmt.Sprintf("Changing %s can delete records of every topic. Continue?", strings.Join(risks, " and "))
+		if err := command.Confirm(env, question, *yes || len(risks) == 0); err != nil {
+			return err
+		}
+		if err := a.AlterConfigs(request); err != nil {
+			return client.Needs(err, "AlterConfigs on the cluster")
+		}
+		if *asJSON {
+			return showClusterConfig(env, a, true)
+		}
+		fmt.Fprintf(env.Stdout, "Changed %s for the cluster.\n", strings.Join(keys, ", "))
+		return nil
+	})
+}
+
+func showClusterConfig(env command.Env, a *client.Admin, asJSON bool) error {
+	configs, err := a.Configs(kmsg.ConfigResourceTypeBroker, "")
+	if err != nil {
+		return client.Needs(err, "DescribeConfigs on the cluster")
+	}
+	settings := []setting{}
+	for _, c := range configs {
+		switch {
+		case metadata.IsState(c.Name): // quire cluster status shows it
+		case c.Value == nil:
+			settings = append(settings, setting{c.Name, "[hidden]", sources[c.Source]})
+		default:
+			settings = append(settings, setting{c.Name, *c.Value, sources[c.Source]})
+		}
+	}
+	if asJSON {
+		return command.WriteJSON(env.Stdout, settings)
+	}
+	writeSettings(env.Stdout, settings)
+	return nil
+}
+
+func clusterOption(key string) (*config.Option, error) {
+	switch o, ok := config.BrokerOption(key); {
+	case !ok:
+		var names []string
+		for _, o := range config.Broker() {
+			names = append(names, o.Key)
+		}
+		return nil, fmt.Errorf("no broker config %q%s", key, command.DidYouMean(names, key))
+	case o.Mode == config.ReadOnly:
+		return nil, fmt.Errorf("%s cannot change while a node runs: set it in each node's file, and restart them", key)
+	case metadata.IsState(key):
+		return nil, fmt.Errorf("%s belongs to the commands of quire cluster", key)
+	default:
+		return o, nil
+	}
+}
