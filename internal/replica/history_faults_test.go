@@ -35,12 +35,16 @@ func TestPastFaults(t *testing.T) {
 	threeFlushing.flushes = true
 	compacted := threeMinOne
 	compacted.compacted = true
+	bothNeeded := two
+	bothNeeded.minISR = 2
 	withoutELR := two
 	withoutELR.elr = false
 	for name, c := range map[string]struct {
 		settings
 		script string
 	}{
+		"the balancer takes over a reassignment that could complete at once": {bothNeeded, "depose 3 108899134, operate 2 1082982232, operate 2 2752838332, catch up 3 1759682643, depose 1 3795065078, " +
+			"depose 2 3360522293, move off and back 2 3702736618, fence 2 1422304394, catch up 3 193307661, operate 2 4216790433"},
 		"new disk after an I/O error":        {two, lastReplicaStanding + "toggle io errors 1 0, produce 1 0, report 1 0, replace disk 1 0, start 2 0"},
 		"log removed after a stop":           {two, lastReplicaStanding + "stop 1 0, remove log 1 0, start 2 0"},
 		"log removed after a kill":           {two, lastReplicaStanding + "remove log 1 1, register 1 0, kill 1 0, start 1 0, kill 1 0"},

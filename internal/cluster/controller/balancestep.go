@@ -74,7 +74,7 @@ func (s *balanceStep) moveReplicas() (moves []metadata.BalancerMove) {
 			continue
 		}
 		ch.reassign(m.To)
-		ch.preferred = m.LeaderOnly()
+		ch.preferred, ch.balanced = m.LeaderOnly(), true
 		if s.add(ch); !m.LeaderOnly() || m.Reassigning() {
 			moves = append(moves, metadata.BalancerMove{Topic: ch.topic, Partition: ch.number, Target: m.To})
 		}

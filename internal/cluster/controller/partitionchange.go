@@ -26,6 +26,7 @@ type partitionChange struct {
 	incomplete                      []int32              // replicas that may have lost records
 	moved                           map[int32]kmeta.UUID // new directories, by broker
 	preferred                       bool                 // the first replica leads if it can
+	balanced                        bool                 // the balancer starts its reassignment
 	handOver                        bool                 // the leader stays only if no other replica can lead
 	unclean                         bool                 // any replica may lead if no complete one can
 }
@@ -128,7 +129,7 @@ func (ch *partitionChange) completeReassignment() {
 		return
 	}
 	isr, replicas := excluding(ch.isr, ch.removing), excluding(ch.replicas, ch.removing)
-	if ch.needs(ch.removing) && ch.e.balances(ch.before) { // keeps I8
+	if ch.needs(ch.removing) && (ch.balanced || ch.e.balances(ch.before)) { // keeps I8
 		return
 	}
 	if len(isr) > 0 && containsAll(isr, ch.adding) && (len(ch.adding) >= len(ch.removing) || containsAll(isr, replicas)) {
