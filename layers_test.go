@@ -14,7 +14,7 @@ var subsystems = [][]string{
 	{"cli"},
 	{"node"},
 	{"webconsole"},
-	{"api", "admin"},
+	{"api", "admin", "backup"},
 	{"share"},
 	{"coordinator", "tiered"},
 	{"cluster"},

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quire-log/quire/internal/metadata"
@@ -43,6 +45,10 @@ func (a clusterMetrics) Collect(ch chan<- prometheus.Metric) {
 	shrinks, expands := a.node.History.ISRChanges()
 	counter("quire_isr_shrinks_total", "Replicas that left the ISR of a partition led by this broker.", shrinks)
 	counter("quire_isr_expands_total", "Replicas that joined the ISR of a partition led by this broker.", expands)
+
+	if at, ok := a.node.Image().LastBackup(); ok {
+		gauge("quire_backup_age_seconds", "Age of the cluster's last good backup. Absent until there is one.", int64(max(time.Since(at), 0).Seconds()))
+	}
 
 	s := a.node.Scrub()
 	counter("quire_scrub_bytes_total", "Bytes that the scrub has read.", s.Bytes)

@@ -77,6 +77,9 @@ func (h *Data) readPartition(head *fetchRequest, img *metadata.Image, part *fetc
 	if log == nil {
 		return fetchFailed(codeKafkaStorageError)
 	}
+	if head.replica == consumerReplica && log.Restoring() {
+		return fetchFailed(codeNotLeaderOrFollower)
+	}
 	if limit < 0 {
 		return fetchFailed(codeUnknownServerError) // Kafka has no better code for it
 	}

@@ -121,6 +121,9 @@ func (h *Data) listOffset(req *wire.Request, received time.Time, img *metadata.I
 	if code != codeNone {
 		return noOffset, code
 	}
+	if m.ReplicaID == consumerReplica && log.Restoring() {
+		return noOffset, codeNotLeaderOrFollower
+	}
 	// What may be seen: a consumer's isolation level decides, everybody else sees all.
 	current := p.HighWatermarkCurrent()
 	visible := log.EndOffset()

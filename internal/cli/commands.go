@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/quire-log/quire/internal/cli/acls"
+	"github.com/quire-log/quire/internal/cli/backup"
 	"github.com/quire-log/quire/internal/cli/classic"
 	"github.com/quire-log/quire/internal/cli/cluster"
 	"github.com/quire-log/quire/internal/cli/command"
@@ -69,6 +70,7 @@ func commands() []entry {
 		{"user", "list, create and delete SCRAM users; change passwords", configs.User},
 		{"acl", "list, add and remove ACLs", acls.ACL},
 		{"cluster", "show the status; rebalance; decommission a broker; maintenance; change voters", operateCluster},
+		{"backup", "back up to S3 or a directory, and restore with the same offsets", backup.Run},
 		{"kafka-acls", "list, add and remove ACLs", acls.Run},
 		{"kafka-broker-api-versions", "list the API versions of each broker", cluster.BrokerAPIVersions},
 		{"kafka-client-metrics", "manage client metrics subscriptions", configs.ClientMetrics},

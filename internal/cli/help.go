@@ -14,7 +14,7 @@ var tasks = []struct{ title, commands string }{
 	{"Run a node", "dev serve init container"},
 	{"Work with topics and records", "topic produce consume group"},
 	{"Connect and control access", "profile user acl"},
-	{"Operate and diagnose", "cluster doctor explain config verify migrate"},
+	{"Operate and diagnose", "cluster backup doctor explain config verify migrate"},
 	{"Other commands", "classic link completion version help"},
 }
 

@@ -95,7 +95,7 @@ var (
 	topicTable         = table(topicOptions)
 	groupTable         = table(groupOptions)
 	clientMetricsTable = table(clientMetricsOptions)
-	brokerTable        = table(brokerNode, brokerLog, brokerReplication, brokerQuorum, brokerGroups, brokerQuotas, brokerTiered, brokerSecurity, brokerBalancer)
+	brokerTable        = table(brokerNode, brokerLog, brokerReplication, brokerQuorum, brokerGroups, brokerQuotas, brokerTiered, brokerSecurity, brokerBalancer, brokerBackup)
 )
 
 // table joins parts into one sorted table, once it is asked for: most runs of a tool never do.

@@ -10,6 +10,7 @@
 //	I5  a shard appends only in the leader epoch that it was loaded for, and its work ends with that epoch
 //	I6  markers are sent after the decision is committed, and a transaction completes after all its markers are committed
 //	I7  a transaction that is open in a partition but unknown to its coordinator is aborted before its producer writes there again
+//	I8  from the return of PauseCommits until the pause ends, no commit is decided here and none lacks a marker
 //
 // Connections, request decoding and the controller are not known here.
 package coordinator

@@ -97,7 +97,7 @@ func (r *recovery) inspect(partitions []*replica.Partition) {
 	var found []*suspect
 	for _, p := range partitions {
 		log := p.Log()
-		if log == nil || p.CheckLeader(-1) != nil {
+		if log == nil || p.CheckLeader(-1) != nil || log.Restoring() { // a restore ends its transactions itself
 			continue
 		}
 		for _, state := range log.Producers() {

@@ -27,6 +27,7 @@ type Transactions struct {
 	ids      producerIDs
 	markers  markerSender
 	recovery recovery
+	commits  commitGate
 	// durable is set while some topic has flush.messages=1. Transaction state and transactional offsets are then fsynced too.
 	durable atomic.Bool
 
@@ -205,6 +206,12 @@ func (t *Transactions) InitProducerID(ctx context.Context, r txn.Init) txn.Initi
 
 // EndTxn commits or aborts. It returns when the decision is committed; the markers follow.
 func (t *Transactions) EndTxn(ctx context.Context, r txn.End) txn.Ended {
+	if r.Commit {
+		if !t.commits.enter(ctx) {
+			return txn.Ended{Code: kerr.CoordinatorNotAvailable.Code, ProducerID: -1, ProducerEpoch: -1}
+		}
+		defer t.commits.leave()
+	}
 	if r.Commit && r.Version < txn.V2 {
 		// Before version 2 only the decision time tells one transaction's marker from the previous one's (see hasMarker), so a
 		// commit is never decided in the millisecond in which its transaction began.

@@ -22,7 +22,9 @@ const (
 )
 
 // IsState reports whether a broker config is one of those, or RecoveryKey.
-func IsState(key string) bool { return strings.HasPrefix(key, "balancer.state.") || key == RecoveryKey }
+func IsState(key string) bool {
+	return strings.HasPrefix(key, "balancer.state.") || key == RecoveryKey || strings.HasPrefix(key, backupStatePrefix)
+}
 
 // BalancerFeature, in the registration of a node in a cluster, says that it takes part in balancing. It is never finalized.
 var BalancerFeature = FeatureRange{Name: "quire.balancer.version", Max: 1}

@@ -40,6 +40,11 @@ func (n *Node) apiTable() []wire.API {
 	return table
 }
 
+// backupAPI serves quire backup.
+func (n *Node) backupAPI() wire.API {
+	return (&api.Backup{Node: n.apiNode(n.image), Replicas: n.replicas, Transactions: n.transactions}).API()
+}
+
 // advertised returns this node's address for a connection: the advertised one, or else the one that the client dialled.
 func (n *Node) advertised(c *wire.Conn) (host string, port int32, ok bool) {
 	l := n.listenerNamed(c.Listener())

@@ -122,6 +122,10 @@ func (n *Node) logConfig(img *metadata.Image, topic string) storage.Config {
 		// Broker defaults, retention.disk.percent and overrides that are already stored must not drop coordinator state either.
 		draft.Delete, draft.Compact = false, topic != coordinator.ShareStateTopic && (draft.Compact || draft.Delete)
 	}
+	if _, draft.Restoring = img.Restoring(img.Topic(topic)); draft.Restoring {
+		draft.Delete, draft.Compact = false, false
+		draft.RetentionMs, draft.RetentionBytes, draft.localMs, draft.localBytes = -1, -1, -1, -1
+	}
 	return draft.finish()
 }
 

@@ -221,7 +221,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 	n.admin = n.newAdmin()
 	n.served = n.apiTable()
 	n.consoleAPI = n.newConsoleAPI()
-	n.wire = n.newServer(append(n.served, n.admin.QueryAPI(), n.consoleAPI.RelayAPI()))
+	n.wire = n.newServer(append(n.served, n.admin.QueryAPI(), n.consoleAPI.RelayAPI(), n.backupAPI()))
 	n.limitConnections(img)
 	n.reloadTLS()
 	n.background.Go(n.runPublisher)

@@ -139,6 +139,14 @@ func AppendEmpty(dst []byte, of Batch) []byte {
 	return dst
 }
 
+// AppendGap appends a batch that takes one offset, and has neither records nor a producer.
+func AppendGap(dst []byte, timestamp int64) []byte {
+	start := len(dst)
+	dst = append(dst, make([]byte, HeaderSize)...)
+	putHeader(Batch(dst[start:]), header{baseTimestamp: -1, maxTimestamp: timestamp, producerID: -1, producerEpoch: -1, baseSequence: -1})
+	return dst
+}
+
 // AppendCompressed appends an uncompressed batch to dst with its records compressed, even if that makes them larger.
 // level is as in Compress. The header is kept, except that a batch without a producer id gets the base sequence -1.
 func AppendCompressed(dst []byte, of Batch, c Codec, level int) ([]byte, error) {

@@ -26,7 +26,8 @@ type Partition struct {
 	mu    lock.RWMutex
 	state atomic.Pointer[state] // stored under mu, loaded without it where no append follows
 
-	retried pace
+	retried   pace
+	restoring lock.Mutex // orders the writes of a restore; taken before mu
 
 	highWatermark atomic.Int64
 	refusedAt     atomic.Pointer[time.Time] // when an append last found the disk full

@@ -38,7 +38,12 @@ type Config struct {
 	RemoteFetchMs                         int64 // remote.fetch.max.wait.ms
 
 	ProducerExpirationMs int64 // producer.id.expiration.ms, of the broker
+
+	Restoring bool // the topic is closed to clients until a restore is complete
 }
+
+// Restoring is Config().Restoring.
+func (l *Log) Restoring() bool { return l.config.Load().Restoring }
 
 // DefaultConfig is Kafka 4.3's defaults.
 func DefaultConfig() Config {

@@ -25,6 +25,7 @@ const (
 	HangingTransaction Kind = "hanging_transaction"
 	RemoteStorage      Kind = "remote_storage"
 	InternalReplicas   Kind = "internal_replicas"
+	Backup             Kind = "backup"
 
 	// Pending stands in for findings that are not computed yet.
 	Pending Kind = "pending"
@@ -33,7 +34,7 @@ const (
 // Kinds lists every Kind but Pending.
 var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, FutureTimestamps,
-	GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, InternalReplicas,
+	GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, InternalReplicas, Backup,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

@@ -185,6 +185,9 @@ func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmet
 	}
 	if ch.resource == metadata.BrokerResource {
 		keepState(ch, before, after)
+		if err := checkStaysOpen(before, after); err != nil {
+			return nil, err
+		}
 		now := c.Layers(img, c.options.NodeID)
 		if ch.name != "" {
 			now.DynamicBroker = before

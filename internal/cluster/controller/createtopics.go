@@ -132,6 +132,10 @@ func (c *Controller) createTopic(img *metadata.Image, m *mutator, t *kmsg.Create
 		return nil, none, refuse(kerr.InvalidTopicException, fmt.Sprintf("Topic '%s' collides with existing topic: %s", t.Topic, other))
 	}
 	t = new(*t)
+	origin, err := c.takeOrigin(img, m, t)
+	if err != nil {
+		return nil, none, err
+	}
 	t.Configs = withInternalConfigs(t)
 	overrides, err := c.checkOverrides(img, t)
 	if err != nil {
@@ -151,7 +155,7 @@ func (c *Controller) createTopic(img *metadata.Image, m *mutator, t *kmsg.Create
 	for img.TopicByID(id) != nil {
 		id = kmeta.RandomUUID()
 	}
-	recs := []kmeta.Record{&kmeta.TopicRecord{Name: name, TopicID: id}}
+	recs := append(closeTopic(id, origin), &kmeta.TopicRecord{Name: name, TopicID: id})
 	for _, kv := range t.Configs {
 		value := strings.Clone(*kv.Value)
 		recs = append(recs, &kmeta.ConfigRecord{ResourceType: metadata.TopicResource, ResourceName: name, Name: strings.Clone(kv.Name), Value: &value})

@@ -104,7 +104,7 @@ func (c *Controller) deleteTopics(img *metadata.Image, m *mutator, asked []kmsg.
 				answers = append(answers, deleted(t.Topic, kmeta.UUID{}, err))
 				continue
 			}
-			recs = append(recs, &kmeta.RemoveTopicRecord{TopicID: topic.ID})
+			recs = append(recs, removeTopic(img, topic)...)
 			answers = append(answers, deleted(&topic.Name, topic.ID, nil))
 		default:
 			n := ids[t.TopicID]
@@ -132,7 +132,7 @@ func (c *Controller) deleteTopics(img *metadata.Image, m *mutator, asked []kmsg.
 				answers = append(answers, deleted(name, t.TopicID, err))
 				continue
 			}
-			recs = append(recs, &kmeta.RemoveTopicRecord{TopicID: topic.ID})
+			recs = append(recs, removeTopic(img, topic)...)
 			answers = append(answers, deleted(&topic.Name, topic.ID, nil))
 		}
 	}

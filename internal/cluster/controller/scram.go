@@ -92,7 +92,7 @@ func checkScram(ch *scramChange) error {
 		return refuse(kerr.UnacceptableCredential, "Too few iterations")
 	case ch.upsert.Iterations > auth.IterationsMax:
 		return refuse(kerr.UnacceptableCredential, "Too many iterations")
-	case len(ch.upsert.Salt) == 0 || len(ch.upsert.SaltedPassword) == 0:
+	case len(ch.upsert.Salt) == 0 || len(ch.upsert.SaltedPassword) == 0 && restoredKeys(ch.upsert) == nil:
 		return refuse(kerr.UnacceptableCredential, "Salt and salted password must not be empty")
 	case len(ch.upsert.Salt) > scramBytesMax || len(ch.upsert.SaltedPassword) > scramBytesMax:
 		return refuse(kerr.UnacceptableCredential, "Salt or salted password too long")
@@ -111,6 +111,9 @@ func decideScram(img *metadata.Image, ch *scramChange) (kmeta.Record, error) {
 		return &kmeta.RemoveUserScramCredentialRecord{Name: ch.user, Mechanism: ch.mechanism}, nil
 	}
 	stored, server := auth.ScramByNumber(ch.mechanism).Keys(ch.upsert.SaltedPassword)
+	if keys := restoredKeys(ch.upsert); keys != nil {
+		stored, server = keys[:len(stored):len(stored)], keys[len(stored):]
+	}
 	return &kmeta.UserScramCredentialRecord{
 		Name: ch.user, Mechanism: ch.mechanism, Salt: slices.Clone(ch.upsert.Salt), // a view of the request
 		StoredKey: stored, ServerKey: server, Iterations: ch.upsert.Iterations,

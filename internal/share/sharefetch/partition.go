@@ -56,7 +56,7 @@ func (p *partition) leader() (*replica.Partition, error) {
 	if p.state != nil && r.CheckLeader(p.state.leaderEpoch) != nil {
 		p.unload()
 	}
-	return r, r.CheckCurrentLeader(-1)
+	return r, r.CheckOpen()
 }
 
 // ready returns the replica if records can be acquired. Otherwise it starts a load, whose end wakes the waiters. mu is held.

@@ -5,4 +5,5 @@
 //	I3  deleting an object that does not exist succeeds, and removes whatever a failed Put left
 //	I4  no error or URL shows a credential
 //	I5  a credential source that is configured and fails is an error; the next source is not tried
+//	I6  a listing has every object that existed from its start to its end, and perhaps parts that a failed Put left
 package objectstore

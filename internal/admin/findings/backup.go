@@ -1,0 +1,16 @@
+package findings
+
+import (
+	"fmt"
+
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// BackupAge reports a last good backup that is too old.
+func BackupAge(ageMs, maxMs int64) []Finding {
+	if ageMs <= maxMs {
+		return nil
+	}
+	return []Finding{New(false, Backup, fmt.Sprintf("the last good backup is %s old, and backup.max.age.ms allows %s", storage.FormatAge(ageMs), storage.FormatAge(maxMs)),
+		"run quire backup create, and check its schedule; if backups were ended on purpose, delete the cluster's config backup.state.last.ms")}
+}

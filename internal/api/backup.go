@@ -1,0 +1,162 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+const (
+	// restoreTimeout bounds the wait for followers. It is below the client's timeout, so that it gets the cause.
+	restoreTimeout = 20 * time.Second
+	restoresAtOnce = 16
+	pauseNameMax   = 64
+)
+
+// Backup handles peer.BackupKey. Every operation needs Alter on the cluster.
+type Backup struct {
+	*Node
+	Replicas     Replicas
+	Transactions *coordinator.Transactions
+}
+
+// API returns the row of the private API.
+func (h *Backup) API() wire.API {
+	handle := h.handle
+	if h.Authorizer != nil {
+		handle = h.authorized(byHandler("Alter on the cluster"), handle)
+	}
+	return wire.API{Key: peer.BackupKey, Handle: handle}
+}
+
+func backupResult(err error) peer.BackupResult {
+	if err == nil {
+		return peer.BackupResult{}
+	}
+	code, _ := errorCode(err)
+	return peer.BackupResult{Code: code, Message: err.Error()}
+}
+
+func (h *Backup) handle(ctx context.Context, req *wire.Request) wire.Response {
+	var resp peer.BackupResponse
+	req.Waits()
+	resp.BackupResult = backupResult(h.serve(ctx, req, &resp))
+	body, err := json.Marshal(resp)
+	if err != nil {
+		return wire.Close(err)
+	}
+	return wire.Reply(&peer.Private{APIKey: peer.BackupKey, Body: body})
+}
+
+func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *peer.BackupResponse) error {
+	if !req.Allowed(acl.Alter, acl.Cluster, acl.ClusterName) {
+		return fmt.Errorf("%s needs Alter on the cluster for a backup or a restore: %w", req.Session().Principal, kerr.ClusterAuthorizationFailed)
+	}
+	var r peer.BackupRequest
+	batches, err := r.Decode(req.Body)
+	if err != nil {
+		return fmt.Errorf("%v: %w", err, kerr.InvalidRequest)
+	}
+	img := h.Image()
+	switch {
+	case r.Op == peer.BackupDescribe:
+		for t := range img.Topics() {
+			topic := peer.BackupTopic{Name: t.Name, ID: t.ID}
+			if origin, closed := img.Restoring(t); closed {
+				topic.Origin = &origin
+			}
+			resp.Topics = append(resp.Topics, topic)
+		}
+	case r.Op == peer.BackupUsers:
+		h.Audit.Backup(req.Session(), "read the SCRAM credentials")
+		for c := range img.ScramCredentials() {
+			resp.Users = append(resp.Users, peer.ScramCredential{
+				User: c.Name, Mechanism: c.Mechanism, Iterations: c.Iterations, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey,
+			})
+		}
+	case r.Op == peer.BackupPause && len(r.Pause) <= pauseNameMax:
+		h.Audit.Backup(req.Session(), "pause commits for "+r.Pause)
+		return h.Transactions.PauseCommits(ctx, r.Pause)
+	case r.Op == peer.BackupResume:
+		return h.Transactions.ResumeCommits(r.Pause)
+	case r.Op == peer.BackupWrite:
+		resp.Writes = h.restore(ctx, req, img, r.Writes, batches)
+	default:
+		return fmt.Errorf("unknown backup operation %.64q: %w", r.Op, kerr.InvalidRequest)
+	}
+	return nil
+}
+
+// restore appends to all partitions before it waits for the followers of any.
+func (h *Backup) restore(ctx context.Context, req *wire.Request, img *metadata.Image, writes []peer.RestoreWrite, batches [][]byte) []peer.BackupResult {
+	partitions, written, errs := make([]*replica.Partition, len(writes)), make([]replica.Restored, len(writes)), make([]error, len(writes))
+	var work errgroup.Group
+	work.SetLimit(restoresAtOnce)
+	for i, w := range writes {
+		if partitions[i], errs[i] = h.closedPartition(img, w); errs[i] != nil {
+			continue
+		}
+		if w.Seal && w.Partition == 0 {
+			h.Audit.Backup(req.Session(), fmt.Sprintf("complete the restore of topic %s from %s", partitions[i].TopicPartition().Topic, w.Origin))
+		}
+		work.Go(func() error {
+			if w.Seal {
+				written[i], errs[i] = partitions[i].Seal(replica.Offset(w.Start), replica.Offset(w.After))
+			} else {
+				written[i], errs[i] = partitions[i].Restore(replica.Offset(w.After), batches[i])
+			}
+			return nil
+		})
+	}
+	_ = work.Wait() // the results are in errs
+	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
+	defer cancel()
+	for i, w := range writes {
+		if errs[i] == nil {
+			errs[i] = partitions[i].AwaitCommit(ctx, written[i].Epoch, written[i].End)
+		}
+		if errs[i] == nil && w.Seal && w.Start > 0 {
+			_, errs[i] = partitions[i].DeleteRecords(replica.Offset(w.Start))
+		}
+	}
+	results := make([]peer.BackupResult, len(writes))
+	for i, w := range writes {
+		if errs[i] == nil && w.Seal && w.Start > 0 {
+			errs[i] = partitions[i].AwaitLogStart(ctx, replica.Offset(w.Start))
+		}
+		results[i] = backupResult(errs[i])
+		results[i].End = int64(written[i].End)
+	}
+	return results
+}
+
+// closedPartition finds a partition that the restore with w's origin may write.
+func (h *Backup) closedPartition(img *metadata.Image, w peer.RestoreWrite) (*replica.Partition, error) {
+	t := img.TopicByID(w.TopicID)
+	if t == nil {
+		return nil, kerr.UnknownTopicID
+	}
+	switch origin, closed := img.Restoring(t); {
+	case !closed:
+		return nil, fmt.Errorf("topic %s is open to clients: %w", t.Name, kerr.PolicyViolation)
+	case origin != w.Origin: // or this broker has not seen the change yet
+		return nil, fmt.Errorf("another restore has taken topic %s: %w", t.Name, kerr.FencedLeaderEpoch)
+	case w.Start < 0 || w.Start > 1<<62:
+		return nil, kerr.InvalidRequest
+	}
+	if p := h.Replicas.PartitionByID(t.ID, w.Partition); p != nil {
+		return p, nil
+	}
+	return nil, kerr.NotLeaderForPartition
+}

@@ -1,0 +1,287 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// The times of ListOffsets.
+const latest, earliest = -1, -2
+
+// A source is a partition of the cluster during one round.
+type source struct {
+	*Partition
+	topic   *sourceTopic
+	number  int32
+	leader  string
+	epoch   int32
+	cut     int64 // where the round ends
+	compare bool  // the next fetch reads the last batch again
+	anew    bool  // the round began without extents
+}
+
+func (s *source) String() string { return fmt.Sprintf("%s-%d", s.topic.Name, s.number) }
+
+type partitionKey struct {
+	topic     string
+	partition int32
+}
+
+// A leader is a broker and the partitions that it leads, by topic.
+type leader struct {
+	address string
+	sources []*source
+}
+
+// each calls do for all items at the same time, and returns the first error that will not pass, or else the first.
+func each[T any](items []T, do func(int, T) error) (first error) {
+	errs := make([]error, len(items))
+	var work sync.WaitGroup
+	for i, item := range items {
+		work.Go(func() { errs[i] = do(i, item) })
+	}
+	work.Wait()
+	for _, err := range errs {
+		if first == nil || err != nil && isTransient(first) && !isTransient(err) {
+			first = err
+		}
+	}
+	return first
+}
+
+// listOffsets returns an offset for each source, in the shape of leaders.
+func (c *Cluster) listOffsets(ctx context.Context, leaders []leader, at int64, isolation int8) ([][]int64, error) {
+	offsets := make([][]int64, len(leaders))
+	return offsets, each(leaders, func(i int, l leader) error {
+		req := kmsg.NewPtrListOffsetsRequest()
+		req.IsolationLevel = isolation
+		for n, s := range l.sources {
+			if n == 0 || s.topic != l.sources[n-1].topic {
+				req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: s.topic.Name})
+			}
+			t := &req.Topics[len(req.Topics)-1]
+			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: s.number, CurrentLeaderEpoch: s.epoch, Timestamp: at})
+		}
+		resp, err := ask[*kmsg.ListOffsetsResponse](ctx, c, l.address, req)
+		if err != nil {
+			return err
+		}
+		found := map[partitionKey]int64{}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode != 0 {
+					return refusal(p.ErrorCode, nil, "reading the offsets of %s-%d", t.Topic, p.Partition)
+				}
+				found[partitionKey{t.Topic, p.Partition}] = p.Offset
+			}
+		}
+		for _, s := range l.sources {
+			offset, ok := found[partitionKey{s.topic.Name, s.number}]
+			if !ok || offset < 0 {
+				return transientf("%s gave no offset for %s", l.address, s)
+			}
+			offsets[i] = append(offsets[i], offset)
+		}
+		return nil
+	})
+}
+
+// A cut is the offsets of one point in time.
+type cut struct {
+	time   time.Time // before any of them was read
+	point  Point
+	pause  time.Duration
+	ends   [][]int64
+	groups []Group
+	shared bool // there are share groups
+}
+
+// takeCut reads the committed offsets and then the high watermarks, with commits paused if all brokers can. keeps I4
+func (c *Cluster) takeCut(ctx context.Context, v *view, leaders []leader, id string, canPause bool) (*cut, error) {
+	brokers := v.addresses()
+	before, err := c.coordinators(ctx, v, canPause)
+	if err != nil {
+		return nil, err
+	}
+	k := &cut{time: time.Now(), point: Paused}
+	read := func() (err error) {
+		if k.groups, k.shared, err = c.groupOffsets(ctx, brokers, false); err == nil {
+			k.ends, err = c.listOffsets(ctx, leaders, latest, 0)
+		}
+		return err
+	}
+	if canPause {
+		name := id + "/" + rand.Text()[:8]
+		tell := func(ctx context.Context, op string) error {
+			return each(brokers, func(_ int, address string) error {
+				_, err := c.private(ctx, address, peer.BackupRequest{Op: op, Pause: name})
+				return err
+			})
+		}
+		if err = tell(ctx, peer.BackupPause); err == nil {
+			err = read()
+		}
+		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second) // by then it has expired
+		defer cancel()
+		err = cmp.Or(err, tell(ending, peer.BackupResume))
+		k.pause = time.Since(k.time)
+	} else if err = read(); err == nil {
+		k.point, err = c.checkIdle(ctx, brokers, leaders, k)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// A coordinator that moved may have been missed, by the pause or by the list of groups.
+	if after, err := c.coordinators(ctx, v, canPause); err != nil || after != before {
+		return nil, cmp.Or(err, transientf("a coordinator moved while the offsets were read"))
+	}
+	return k, nil
+}
+
+// checkIdle reads the offsets again. If nothing changed and nothing is pending, no transaction was between its markers.
+func (c *Cluster) checkIdle(ctx context.Context, brokers []string, leaders []leader, k *cut) (Point, error) {
+	groups, _, err := c.groupOffsets(ctx, brokers, true)
+	if errors.Is(err, kerr.UnstableOffsetCommit) {
+		return Live, nil
+	} else if err != nil {
+		return "", err
+	}
+	for _, isolation := range []int8{1, 0} {
+		if ends, err := c.listOffsets(ctx, leaders, latest, isolation); err != nil || !reflect.DeepEqual(ends, k.ends) {
+			return Live, err
+		}
+	}
+	if !reflect.DeepEqual(groups, k.groups) {
+		return Live, nil
+	}
+	return Idle, nil
+}
+
+// coordinators describes the leaders of the coordinators' partitions. All brokers must agree on them, and all must be in v.
+// Unless strict, the client need not be allowed to see them.
+func (c *Cluster) coordinators(ctx context.Context, v *view, strict bool) (string, error) {
+	brokers := v.addresses()
+	seen := make([]string, len(brokers))
+	err := each(brokers, func(i int, address string) error {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(kmeta.OffsetsLog.String())}, {Topic: new(kmeta.TransactionsLog.String())}}
+		req.AllowAutoTopicCreation = false
+		resp, err := ask[*kmsg.MetadataResponse](ctx, c, address, req)
+		if err != nil {
+			return err
+		}
+		var leaders []string
+		for _, t := range resp.Topics {
+			if t.Topic == nil {
+				continue
+			}
+			if strict && t.ErrorCode != 0 && t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+				return refusal(t.ErrorCode, nil, "describing %s", *t.Topic)
+			}
+			for _, p := range t.Partitions {
+				if v.brokers[p.Leader] == "" {
+					return transientf("%s-%d has no leader", *t.Topic, p.Partition)
+				}
+				leaders = append(leaders, fmt.Sprint(*t.Topic, p.Partition, p.Leader, p.LeaderEpoch))
+			}
+		}
+		slices.Sort(leaders)
+		seen[i] = fmt.Sprint(leaders)
+		return nil
+	})
+	if err == nil && len(slices.Compact(seen)) > 1 {
+		err = transientf("the brokers disagree on the coordinators")
+	}
+	return seen[0], err
+}
+
+// groupOffsets returns the committed offsets of all groups, in order, and whether some groups are share groups.
+func (c *Cluster) groupOffsets(ctx context.Context, brokers []string, stable bool) (all []Group, shared bool, _ error) {
+	var mu sync.Mutex
+	byName := map[string][]GroupOffset{}
+	err := each(brokers, func(_ int, address string) error {
+		listed, err := ask[*kmsg.ListGroupsResponse](ctx, c, address, kmsg.NewPtrListGroupsRequest())
+		if err != nil {
+			return err
+		} else if listed.ErrorCode != 0 {
+			return refusal(listed.ErrorCode, nil, "listing the groups of %s", address)
+		}
+		var names []string
+		for _, g := range listed.Groups {
+			if g.ProtocolType != "share" {
+				names = append(names, g.Group)
+			}
+		}
+		groups, err := c.fetchOffsets(ctx, address, names, stable)
+		mu.Lock()
+		defer mu.Unlock()
+		shared = shared || len(names) < len(listed.Groups)
+		maps.Copy(byName, groups)
+		return err
+	})
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		slices.SortFunc(byName[name], func(a, b GroupOffset) int {
+			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+		})
+		all = append(all, Group{name, byName[name]})
+	}
+	return all, shared, err
+}
+
+func (c *Cluster) fetchOffsets(ctx context.Context, address string, names []string, stable bool) (map[string][]GroupOffset, error) {
+	const manyGroupsMin, topicNamesMax = 8, 9
+	offsets := map[string][]GroupOffset{}
+	for len(names) > 0 {
+		req := &kmsg.OffsetFetchRequest{Group: names[0], RequireStable: stable}
+		for _, name := range names[:min(len(names), itemsPerRequest)] {
+			req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1})
+		}
+		resp, err := ask[*kmsg.OffsetFetchResponse](ctx, c, address, upTo{req, topicNamesMax})
+		if err != nil {
+			return nil, err
+		}
+		if req.Version < manyGroupsMin {
+			one := kmsg.OffsetFetchResponseGroup{Group: names[0], ErrorCode: resp.ErrorCode}
+			for _, t := range resp.Topics {
+				topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+				for _, p := range t.Partitions {
+					topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
+				}
+				one.Topics = append(one.Topics, topic)
+			}
+			req.Groups, resp.Groups = req.Groups[:1], []kmsg.OffsetFetchResponseGroup{one}
+		}
+		if len(resp.Groups) != len(req.Groups) {
+			return nil, transientf("%s gave the offsets of %d groups instead of %d", address, len(resp.Groups), len(req.Groups))
+		}
+		for _, g := range resp.Groups {
+			code := g.ErrorCode
+			for _, t := range g.Topics {
+				for _, p := range t.Partitions {
+					if code = cmp.Or(code, p.ErrorCode); p.Offset >= 0 {
+						offsets[g.Group] = append(offsets[g.Group], GroupOffset{t.Topic, p.Partition, p.Offset, *cmp.Or(p.Metadata, new(""))})
+					}
+				}
+			}
+			if code != 0 && code != kerr.GroupIDNotFound.Code {
+				return nil, refusal(code, nil, "reading the offsets of group %q", g.Group)
+			}
+		}
+		names = names[len(req.Groups):]
+	}
+	return offsets, nil
+}

@@ -1,0 +1,402 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// producerShift is added to the producer ids of restored batches. A cluster allocates ids from 0, a thousand at a time, and
+// never gets this far. So no producer of the target, present or future, is taken for one of the source. keeps I9
+const producerShift = 1 << 48
+
+// Run carries out the plan. Each step can be repeated, so after a failure a new plan continues where this one stopped.
+func (p *Plan) Run(ctx context.Context) error {
+	steps := []func(context.Context) error{p.deleteStale, p.createTopics, p.claim, p.updateConfigs, p.copyRecords}
+	if !p.options.KeepClosed {
+		// Groups go first: if they have members, the topics can still be continued from a newer backup.
+		steps = append(steps, p.commitOffsets, p.seal, p.restoreSecurity, p.open)
+	}
+	for _, step := range steps {
+		if err := p.cluster.retry(ctx, func() int64 { return p.written }, func() error { return step(ctx) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteStale deletes the closed topics that cannot be continued.
+func (p *Plan) deleteStale(ctx context.Context) error {
+	for _, t := range p.Topics {
+		if t.Action != RestartTopic {
+			continue
+		}
+		existing, err := p.describe(ctx)
+		if err != nil {
+			return err
+		}
+		if e := existing[t.Name]; e.ID != t.old {
+			continue
+		} else if e.Origin == nil {
+			return fmt.Errorf("topic %s was opened meanwhile", t.Name)
+		}
+		resp, err := askAny[*kmsg.DeleteTopicsResponse](ctx, p.cluster, &kmsg.DeleteTopicsRequest{TimeoutMillis: 20000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.old}}})
+		for i := 0; err == nil && i < len(resp.Topics); i++ {
+			err = refusal(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage, "deleting the unfinished copy of topic %s", t.Name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// describe returns the topics once all live brokers agree on the plan's.
+func (p *Plan) describe(ctx context.Context) (topics map[string]peer.BackupTopic, _ error) {
+	v, err := p.cluster.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, address := range v.addresses() {
+		some, err := p.cluster.describe(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range p.Topics {
+			if a, b := some[t.Name], topics[t.Name]; topics != nil && (a.ID != b.ID || *cmp.Or(a.Origin, new("")) != *cmp.Or(b.Origin, new(""))) {
+				return nil, transientf("the brokers disagree on topic %s", t.Name)
+			}
+		}
+		topics = some
+	}
+	return topics, nil
+}
+
+func (p *Plan) createTopics(ctx context.Context) error {
+	missing := map[string]*Target{}
+	for _, t := range p.Topics {
+		if t.id == [16]byte{} {
+			missing[t.Name] = t
+		}
+	}
+	targets := slices.SortedFunc(maps.Values(missing), func(a, b *Target) int { return cmp.Compare(a.Name, b.Name) })
+	err := creations(targets, func(req *kmsg.CreateTopicsRequest) error {
+		resp, err := askAny[*kmsg.CreateTopicsResponse](ctx, p.cluster, req)
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Topics {
+			if t := missing[r.Topic]; t != nil && r.ErrorCode == 0 {
+				t.id = r.TopicID
+				delete(missing, r.Topic)
+				p.written++
+			} else if r.ErrorCode != kerr.TopicAlreadyExists.Code {
+				err = cmp.Or(err, refusal(r.ErrorCode, r.ErrorMessage, "creating topic %s", r.Topic))
+			}
+		}
+		return err
+	})
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	existing, err := p.describe(ctx) // a request whose response was lost may have created them
+	if err != nil {
+		return err
+	}
+	for name, t := range missing {
+		switch e, exists := existing[name]; {
+		case !exists || e.ID == t.old:
+			return transientf("topic %s is not in the metadata yet", name)
+		case e.Origin == nil || *e.Origin != t.origin.String():
+			return fmt.Errorf("somebody else created topic %s meanwhile: a client may have, with auto.create.topics.enable", name)
+		default:
+			t.id = e.ID
+		}
+	}
+	return nil
+}
+
+// claim sets the origin of every topic, and waits for the brokers. An older restore can then write no more.
+func (p *Plan) claim(ctx context.Context) error {
+	existing, err := p.describe(ctx)
+	if err != nil {
+		return err
+	}
+	changes := map[string]*string{}
+	for _, t := range p.Topics {
+		switch e := existing[t.Name]; {
+		case e.ID != t.id:
+			return transientf("topic %s is deleted, or not in the metadata yet", t.Name)
+		case e.Origin == nil:
+			return fmt.Errorf("topic %s was opened meanwhile", t.Name)
+		case *e.Origin == t.origin.String():
+		case *e.Origin != t.claimed:
+			return fmt.Errorf("another restore has taken topic %s", t.Name)
+		case len(changes) < itemsPerRequest:
+			changes[metadata.RestoreKey(t.id)] = new(t.origin.String())
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return cmp.Or(p.cluster.setState(ctx, changes), transientf("the brokers have not seen the restore's claim yet"))
+}
+
+// updateConfigs gives continued topics the configs of this plan.
+func (p *Plan) updateConfigs(ctx context.Context) error {
+	continued := slices.DeleteFunc(slices.Clone(p.Topics), func(t *Target) bool { return t.Action != ContinueTopic })
+	for targets := range slices.Chunk(continued, 100) {
+		req := &kmsg.AlterConfigsRequest{}
+		for _, t := range targets {
+			r := kmsg.AlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name}
+			for key, value := range t.configs {
+				r.Configs = append(r.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: key, Value: &value})
+			}
+			req.Resources = append(req.Resources, r)
+		}
+		resp, err := askAny[*kmsg.AlterConfigsResponse](ctx, p.cluster, req)
+		for i := 0; err == nil && i < len(resp.Resources); i++ {
+			r := resp.Resources[i]
+			err = refusal(r.ErrorCode, r.ErrorMessage, "setting the configs of topic %s", r.ResourceName)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A sink is a partition of the target during one attempt.
+type sink struct {
+	*Partition
+	topic  *Target
+	number int32
+	leader string
+	end    int64 // of its log
+}
+
+type write struct {
+	*sink
+	batches []byte
+	seal    bool
+}
+
+func (p *Plan) sinks(ctx context.Context) (sinks []*sink, _ error) {
+	v, err := p.cluster.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range p.Topics {
+		for n, from := range t.From.Partitions {
+			s := &sink{Partition: from, topic: t, number: int32(n)}
+			if s.leader, _, err = v.leader(t.Name, s.number); err != nil {
+				return nil, err
+			}
+			sinks = append(sinks, s)
+		}
+	}
+	return sinks, nil
+}
+
+// send gives writes to their leaders, and notes where the logs then end.
+func (p *Plan) send(ctx context.Context, writes []write) error {
+	byLeader := map[string][]write{}
+	for _, w := range writes {
+		byLeader[w.leader] = append(byLeader[w.leader], w)
+	}
+	return each(slices.Collect(maps.Keys(byLeader)), func(_ int, address string) error {
+		const writesPerRequest = 250 // each may need an fsync
+		for writes := range slices.Chunk(byLeader[address], writesPerRequest) {
+			req, batches := peer.BackupRequest{Op: peer.BackupWrite}, [][]byte{}
+			for _, w := range writes {
+				r := peer.RestoreWrite{TopicID: w.topic.id, Partition: w.number, Origin: w.topic.origin.String(), After: w.end, Size: len(w.batches)}
+				if w.seal {
+					if r.Seal, r.Start, r.After = true, w.Start, 0; len(w.Extents) > 0 {
+						r.After = w.End
+					}
+				}
+				req.Writes, batches = append(req.Writes, r), append(batches, w.batches)
+			}
+			resp, err := p.cluster.private(ctx, address, req, batches...)
+			if err != nil {
+				return err
+			} else if len(resp.Writes) != len(writes) {
+				return fmt.Errorf("%s answered %d of %d writes", address, len(resp.Writes), len(writes))
+			}
+			for i, r := range resp.Writes {
+				if r.Code != 0 {
+					return refusal(r.Code, &r.Message, "restoring %s-%d on %s", writes[i].topic.Name, writes[i].number, address)
+				}
+				writes[i].end = r.End
+			}
+		}
+		return nil
+	})
+}
+
+// copyRecords asks where each log ends, and appends the rest. keeps I8
+func (p *Plan) copyRecords(ctx context.Context) error {
+	sinks, err := p.sinks(ctx)
+	if err != nil {
+		return err
+	}
+	var writes []write
+	for _, s := range sinks {
+		writes = append(writes, write{sink: s})
+	}
+	if err := p.send(ctx, writes); err != nil {
+		return err
+	}
+	var done, total int64
+	pieces := make([][]piece[*sink], len(p.Backup.Packs))
+	for _, s := range sinks {
+		if s.end > s.End && !s.topic.origin.sealed {
+			return fmt.Errorf("%s-%d ends at offset %d, and the backup at %d: delete the topic, and restore it again", s.topic.Name, s.number, s.end, s.End)
+		}
+		for i := range s.Extents {
+			e := &s.Extents[i]
+			if total += int64(e.Size); e.End <= s.end {
+				done += int64(e.Size)
+			} else {
+				pieces[e.Pack] = append(pieces[e.Pack], piece[*sink]{Extent: e, of: s})
+			}
+		}
+	}
+	for pieces, err := range readPacks(ctx, p.store, p.Backup.Packs, pieces, p.options.limiter()) {
+		if err != nil {
+			return err
+		}
+		writes = nil
+		for _, c := range pieces {
+			batches, err := prepare(c.batches, record.Offset(max(c.of.end, c.of.Start)))
+			if err != nil {
+				return fmt.Errorf("%s: %w", packKey(p.Backup.Packs[c.Pack].Name), err)
+			}
+			writes, done = append(writes, write{sink: c.of, batches: batches}), done+int64(c.Size)
+		}
+		if err := p.send(ctx, writes); err != nil {
+			return err
+		}
+		p.written++
+		p.options.report(done, total)
+	}
+	return nil
+}
+
+// prepare drops the batches that end below from, and changes the producer ids of the others in place.
+func prepare(batches []byte, from record.Offset) ([]byte, error) {
+	for rest := batches; len(rest) > 0; {
+		e, err := record.FirstEntry(rest)
+		if err != nil {
+			return nil, err
+		}
+		if rest = rest[len(e):]; e.LastOffset() < from {
+			batches = rest
+		} else if b := e.Batch(); e.Magic() == 2 && b.HasProducer() {
+			// The extent's checksum has covered these bytes since the batch's own was checked.
+			if b.ProducerID() > math.MaxInt64-producerShift {
+				return nil, fmt.Errorf("the producer id %d at offset %d is too large to restore", b.ProducerID(), b.BaseOffset())
+			}
+			b.SetProducer(b.ProducerID()+producerShift, b.ProducerEpoch(), b.BaseSequence())
+		}
+	}
+	return batches, nil
+}
+
+// seal aborts the transactions that were open at the backup's point. From here on no other backup can continue the topics.
+func (p *Plan) seal(ctx context.Context) error {
+	for _, t := range p.Topics {
+		if !t.origin.sealed {
+			t.claimed = t.origin.String()
+			t.origin.sealed = true
+		}
+	}
+	if err := p.claim(ctx); err != nil {
+		return err
+	}
+	sinks, err := p.sinks(ctx)
+	if err != nil {
+		return err
+	}
+	var writes []write
+	for _, s := range sinks {
+		writes = append(writes, write{sink: s, seal: true})
+	}
+	if err = p.send(ctx, writes); errors.Is(err, kerr.OffsetNotAvailable) { // an unclean election or a power loss took records
+		return cmp.Or(p.copyRecords(ctx), err)
+	}
+	return err
+}
+
+// commitOffsets commits without leader epochs, which are those of the source.
+func (p *Plan) commitOffsets(ctx context.Context) error {
+	const topicNamesMax = 9
+	for ; p.committed < len(p.Groups); p.committed++ {
+		g := p.Groups[p.committed]
+		found, err := askAny[*kmsg.FindCoordinatorResponse](ctx, p.cluster, upTo{&kmsg.FindCoordinatorRequest{CoordinatorKey: g.Name}, 3})
+		if err == nil {
+			err = refusal(found.ErrorCode, found.ErrorMessage, "finding the coordinator of group %q", g.Name)
+		}
+		if err != nil {
+			return err
+		}
+		for offsets := range slices.Chunk(g.Offsets, itemsPerRequest) {
+			req := &kmsg.OffsetCommitRequest{Group: g.Name, Generation: -1}
+			for i, o := range offsets {
+				if i == 0 || o.Topic != offsets[i-1].Topic {
+					req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic})
+				}
+				t := &req.Topics[len(req.Topics)-1]
+				t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: -1, Metadata: &o.Metadata})
+			}
+			resp, err := ask[*kmsg.OffsetCommitResponse](ctx, p.cluster, joinHostPort(found.Host, found.Port), upTo{req, topicNamesMax})
+			if err != nil {
+				return err
+			}
+			for _, t := range resp.Topics {
+				for _, r := range t.Partitions {
+					if r.ErrorCode == kerr.UnknownMemberID.Code || r.ErrorCode == kerr.RebalanceInProgress.Code {
+						return fmt.Errorf("group %q has members, so its offsets cannot be set: stop them and run the command again, or add --no-groups", g.Name)
+					} else if r.ErrorCode != 0 {
+						return refusal(r.ErrorCode, nil, "committing the offset of group %q in %s-%d", g.Name, t.Topic, r.Partition)
+					}
+				}
+			}
+		}
+		p.written++
+	}
+	return nil
+}
+
+// open gives the topics to clients, and returns when every live broker has done so.
+func (p *Plan) open(ctx context.Context) error {
+	const topicsAtOnce = 9000 // below the controller's limit of records for one change
+	existing, err := p.describe(ctx)
+	if err != nil {
+		return err
+	}
+	changes := map[string]*string{}
+	for _, t := range p.Topics {
+		switch e := existing[t.Name]; {
+		case e.ID != t.id || e.Origin != nil && *e.Origin != t.origin.String():
+			return fmt.Errorf("topic %s was deleted, or another restore has taken it", t.Name)
+		case e.Origin != nil && len(changes) < topicsAtOnce:
+			changes[metadata.RestoreKey(t.id)] = nil
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return cmp.Or(p.cluster.setState(ctx, changes), transientf("the brokers have not opened the topics yet"))
+}

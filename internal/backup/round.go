@@ -1,0 +1,266 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// A backup is made in rounds. Each takes a cut and copies up to it. Whatever disturbs a round, such as a new leader, retention
+// or compaction, only means that another follows, which keeps what was copied if it is still the log's history.
+
+// compactedSlack is how far a compacted partition's backup may grow beyond twice its last full copy before it is copied anew.
+const compactedSlack = 64 << 20
+
+// isInternal reports whether a topic holds the state of brokers, which belongs to one cluster.
+func isInternal(name string) bool {
+	return slices.Contains([]string{kmeta.OffsetsLog.String(), kmeta.TransactionsLog.String(), kmeta.SharesLog.String(), metadata.RemoteLogMetadataTopic}, name)
+}
+
+// reset forgets what was copied.
+func (p *Partition) reset(start int64) { *p = Partition{Start: start, End: start, LastEpoch: -1} }
+
+// choose returns the names of the topics to copy, in order.
+func (c *creation) choose(ctx context.Context, v *view) ([]string, error) {
+	names := slices.Compact(slices.Sorted(slices.Values(c.CreateOptions.Topics)))
+	all := len(names) == 0
+	if all {
+		names = slices.DeleteFunc(slices.Sorted(maps.Keys(v.topics)), func(name string) bool { return isInternal(name) || v.topics[name].IsInternal })
+	}
+	for _, name := range names {
+		if isInternal(name) {
+			return nil, fmt.Errorf("topic %s is internal: a backup has the offsets of groups without it", name)
+		} else if v.topics[name] == nil {
+			return nil, fmt.Errorf("topic %q does not exist, or the client lacks Describe on it", name)
+		}
+	}
+	if !c.quire {
+		return names, nil
+	}
+	described, err := c.cluster.describe(ctx, v.addresses()[0])
+	if err != nil {
+		return nil, err
+	}
+	for name, t := range described {
+		at, chosen := slices.BinarySearch(names, name)
+		switch {
+		case chosen && t.Origin != nil && !all:
+			return nil, fmt.Errorf("topic %s is closed until its restore is complete", name)
+		case chosen && t.Origin != nil:
+			if names = slices.Delete(names, at, at+1); c.Manifest != nil {
+				c.warn("Topic %s is not in the backup: its restore is not complete.", name)
+			}
+		case all && v.topics[name] == nil && !isInternal(name):
+			return nil, c.checkVisible(ctx, name)
+		}
+	}
+	return names, nil
+}
+
+// checkVisible says why the metadata lacked a topic. A backup of all topics must not leave one out in silence.
+func (c *creation) checkVisible(ctx context.Context, name string) error {
+	resp, err := askAny[*kmsg.MetadataResponse](ctx, c.cluster, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
+	if err == nil && len(resp.Topics) == 1 {
+		err = refusal(resp.Topics[0].ErrorCode, nil, "topic %s needs Read and DescribeConfigs, or choose others with --topic", name)
+	}
+	return cmp.Or(err, transientf("the brokers disagree on whether topic %s exists", name))
+}
+
+// sources makes the manifest's topics those of the cluster, and returns their partitions by leader.
+func (c *creation) sources(ctx context.Context, v *view) ([]leader, error) {
+	names, err := c.choose(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	earlier := map[string]*Topic{}
+	for _, t := range c.Manifest.Topics {
+		earlier[t.Name] = t
+	}
+	var chosen []*Topic
+	topics, led := map[string]*sourceTopic{}, map[string][]*source{}
+	for _, name := range names {
+		said, t := v.topics[name], earlier[name]
+		if said.ErrorCode != 0 || len(said.Partitions) == 0 {
+			return nil, cmp.Or(refusal(said.ErrorCode, nil, "describing topic %s", name), transientf("topic %s has no partitions", name))
+		}
+		if id := kmeta.UUID(said.TopicID).String(); t == nil || t.ID != id || len(t.Partitions) > len(said.Partitions) { // keeps I5
+			t = &Topic{Name: name, ID: id}
+		}
+		t.Replicas = len(said.Partitions[0].Replicas)
+		topics[name], chosen = &sourceTopic{Topic: t, id: said.TopicID}, append(chosen, t)
+		for n, p := range said.Partitions {
+			if n == len(t.Partitions) {
+				t.Partitions = append(t.Partitions, &Partition{LastEpoch: -1})
+			}
+			t.Replicas = max(min(t.Replicas, len(p.Replicas)), 1) // a reassignment has more for a while
+			s := &source{Partition: t.Partitions[n], topic: topics[name], number: int32(n)}
+			if s.leader, s.epoch, err = v.leader(name, s.number); err != nil {
+				return nil, err
+			}
+			led[s.leader] = append(led[s.leader], s)
+		}
+	}
+	c.Manifest.Topics = chosen
+	var leaders []leader
+	for _, address := range slices.Sorted(maps.Keys(led)) {
+		leaders = append(leaders, leader{address, led[address]})
+	}
+	return leaders, c.cluster.readConfigs(ctx, topics)
+}
+
+// round returns nil if the manifest now holds one point in time.
+func (c *creation) round(ctx context.Context) error {
+	v, err := c.cluster.view(ctx)
+	if err != nil {
+		return err
+	}
+	if v.clusterID != c.ClusterID {
+		return fmt.Errorf("the brokers are now those of cluster %s", v.clusterID)
+	}
+	leaders, err := c.sources(ctx, v)
+	if err != nil {
+		return err
+	}
+	// Before the cut, so that nothing is left out that a group had yet to read then.
+	starts, err := c.cluster.listOffsets(ctx, leaders, earliest, 0)
+	if err != nil {
+		return err
+	}
+	for i, l := range leaders {
+		for n, s := range l.sources {
+			s.trim(starts[i][n])
+		}
+	}
+	if err := each(leaders, func(_ int, l leader) error { return c.cluster.dropDiverged(ctx, l) }); err != nil {
+		return err
+	}
+	if len(c.CreateOptions.Topics) == 0 {
+		if err := c.cluster.readSecurity(ctx, c.Manifest, v, c.quire, c.warn); err != nil {
+			return err
+		}
+	}
+	k, err := c.cluster.takeCut(ctx, v, leaders, c.ID, c.quire)
+	if err != nil {
+		return err
+	}
+	for i, l := range leaders {
+		for n, s := range l.sources {
+			if s.cut = k.ends[i][n]; s.cut < s.End {
+				s.reset(starts[i][n])
+			}
+			if s.cut < s.Start {
+				return transientf("%s ends at offset %d, before its start", s, s.cut)
+			}
+			s.anew = len(s.Extents) == 0
+		}
+	}
+	if err := c.copyAll(ctx, leaders, k.time); err != nil {
+		return err
+	}
+	if err := c.checkUnchanged(ctx, v); err != nil {
+		return err
+	}
+	c.adopt(k)
+	return nil
+}
+
+// trim follows retention, and lets go of a copy that compaction has made much larger than its log.
+func (s *source) trim(start int64) {
+	if start >= s.End || start < s.Start || s.topic.compacted && s.BaseBytes > 0 && s.bytes() > 2*s.BaseBytes+compactedSlack {
+		s.reset(start)
+	}
+	s.Start = start
+	s.Extents = slices.DeleteFunc(s.Extents, func(e Extent) bool { return e.End <= start })
+	// Without a topic id or a leader epoch, only the batch itself shows that the log is still the same.
+	s.compare = len(s.Extents) > 0 && (s.topic.id == [16]byte{} || s.LastEpoch < 0 || s.epoch < 0)
+}
+
+// dropDiverged forgets the copies whose last batch is no longer in the leader's log. keeps I5
+func (c *Cluster) dropDiverged(ctx context.Context, l leader) error {
+	req, asked := kmsg.NewPtrOffsetForLeaderEpochRequest(), map[partitionKey]*source{}
+	req.ReplicaID = -1
+	for _, s := range l.sources {
+		if len(s.Extents) == 0 || s.LastEpoch < 0 || s.epoch < 0 {
+			continue
+		}
+		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != s.topic.Name {
+			req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: s.topic.Name})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: s.number, CurrentLeaderEpoch: s.epoch, LeaderEpoch: s.LastEpoch})
+		asked[partitionKey{s.topic.Name, s.number}] = s
+	}
+	if len(asked) == 0 {
+		return nil
+	}
+	resp, err := ask[*kmsg.OffsetForLeaderEpochResponse](ctx, c, l.address, req)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				return refusal(p.ErrorCode, nil, "reading the leader epochs of %s-%d", t.Topic, p.Partition)
+			}
+			key := partitionKey{t.Topic, p.Partition}
+			if s := asked[key]; s != nil && (p.LeaderEpoch != s.LastEpoch || p.EndOffset < s.End) {
+				s.reset(s.Start)
+				s.compare = false
+			}
+			delete(asked, key)
+		}
+	}
+	if len(asked) > 0 {
+		return transientf("%s did not give the leader epochs of all partitions", l.address)
+	}
+	return nil
+}
+
+// checkUnchanged notices a topic that was recreated while it was asked about by name.
+func (c *creation) checkUnchanged(ctx context.Context, before *view) error {
+	now, err := c.cluster.view(ctx)
+	if err != nil {
+		return err
+	}
+	for _, t := range c.Manifest.Topics {
+		if is := now.topics[t.Name]; is == nil || is.TopicID != before.topics[t.Name].TopicID {
+			return transientf("topic %s was deleted while it was copied", t.Name)
+		}
+	}
+	return nil
+}
+
+// adopt makes a cut the backup's point.
+func (c *creation) adopt(k *cut) {
+	c.Time, c.Point, c.PauseMs = k.time.UTC().Truncate(time.Millisecond), k.point, float64(k.pause.Microseconds())/1000
+	topics := map[string]*Topic{}
+	for _, t := range c.Manifest.Topics {
+		topics[t.Name] = t
+	}
+	for _, g := range k.groups {
+		var offsets []GroupOffset
+		for _, o := range g.Offsets {
+			if t := topics[o.Topic]; t != nil && o.Partition >= 0 && int(o.Partition) < len(t.Partitions) {
+				o.Offset = min(o.Offset, t.Partitions[o.Partition].End) // a client can commit any number
+				offsets = append(offsets, o)
+			}
+		}
+		if len(offsets) > 0 {
+			c.Groups = append(c.Groups, Group{g.Name, offsets})
+		}
+	}
+	if k.shared {
+		c.warn("The positions of share groups are not in the backup.")
+	}
+	if k.point == Live {
+		c.warn("The source cannot pause commits and was not idle, so a transaction may be in the backup in part. For an exact copy, stop its clients and back up again.")
+	}
+}

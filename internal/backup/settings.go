@@ -1,0 +1,255 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// inheritedConfigs decide which records a topic keeps and takes. A backup holds them also if the source's brokers set them for
+// all topics, because the defaults of the target could delete what was restored.
+var inheritedConfigs = []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "max.message.bytes", "message.timestamp.type"}
+
+// A sourceTopic is a topic of the cluster during one round.
+type sourceTopic struct {
+	*Topic
+	id         [16]byte
+	compacted  bool
+	tombstones time.Duration // delete.retention.ms
+}
+
+func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopic) error {
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(topics)), itemsPerRequest) {
+		req := &kmsg.DescribeConfigsRequest{}
+		for _, name := range names {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+		}
+		resp, err := askAny[*kmsg.DescribeConfigsResponse](ctx, c, req)
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			t := topics[r.ResourceName]
+			if r.ErrorCode != 0 {
+				return refusal(r.ErrorCode, r.ErrorMessage, "reading the configs of topic %s, which needs DescribeConfigs on it", r.ResourceName)
+			} else if t == nil {
+				continue
+			}
+			t.Configs = map[string]string{}
+			for _, v := range r.Configs {
+				if v.Value == nil {
+					continue
+				}
+				if v.Source == kmsg.ConfigSourceDynamicTopicConfig || v.Source != kmsg.ConfigSourceDefaultConfig && slices.Contains(inheritedConfigs, v.Name) {
+					t.Configs[v.Name] = *v.Value
+				}
+				switch v.Name {
+				case "cleanup.policy":
+					t.compacted = strings.Contains(*v.Value, "compact")
+				case "delete.retention.ms":
+					ms, _ := strconv.ParseInt(*v.Value, 10, 64) // 0 is the careful value
+					t.tombstones = time.Duration(min(ms, 1<<40)) * time.Millisecond
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// readSecurity adds the ACLs, the quotas and the SCRAM users to a manifest. A source that is not Quire may withhold each.
+func (c *Cluster) readSecurity(ctx context.Context, m *Manifest, v *view, quire bool, warn func(string, ...any)) error {
+	versions, err := askAny[*kmsg.ApiVersionsResponse](ctx, c, kmsg.NewPtrApiVersionsRequest())
+	if err != nil {
+		return err
+	}
+	read := func(what string, key kmsg.Key, read func() error) error {
+		if !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() }) {
+			warn("The %s are not in the backup: the source cannot list them.", what)
+			return nil
+		}
+		err := read()
+		if err != nil && !quire && !isTransient(err) {
+			warn("The %s are not in the backup: %v.", what, err)
+			return nil
+		}
+		return err
+	}
+	return errors.Join(
+		read("ACLs", kmsg.DescribeACLs, func() (err error) { m.ACLs, err = c.acls(ctx); return ignore(err, kerr.SecurityDisabled) }),
+		read("quotas", kmsg.DescribeClientQuotas, func() (err error) { m.Quotas, err = c.quotas(ctx); return err }),
+		read("SCRAM users", kmsg.DescribeUserSCRAMCredentials, func() error {
+			if quire {
+				resp, err := c.private(ctx, v.addresses()[0], peer.BackupRequest{Op: peer.BackupUsers})
+				if err == nil {
+					m.Users = resp.Users
+				}
+				return err
+			}
+			users, err := c.users(ctx)
+			if len(users) > 0 {
+				return fmt.Errorf("the source does not give out the keys of its %d credentials, so create the users again", len(users))
+			}
+			return err
+		}))
+}
+
+func ignore(err, expected error) error {
+	if errors.Is(err, expected) {
+		return nil
+	}
+	return err
+}
+
+func (c *Cluster) acls(ctx context.Context) (all []ACL, _ error) {
+	resp, err := askAny[*kmsg.DescribeACLsResponse](ctx, c, &kmsg.DescribeACLsRequest{
+		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.Resources {
+		for _, a := range r.ACLs {
+			all = append(all, ACL{int8(r.ResourceType), r.ResourceName, int8(r.ResourcePatternType), a.Principal, a.Host, int8(a.Operation), int8(a.PermissionType)})
+		}
+	}
+	return all, refusal(resp.ErrorCode, resp.ErrorMessage, "reading the ACLs")
+}
+
+func (c *Cluster) quotas(ctx context.Context) (all []Quota, _ error) {
+	resp, err := askAny[*kmsg.DescribeClientQuotasResponse](ctx, c, &kmsg.DescribeClientQuotasRequest{})
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range resp.Entries {
+		q := Quota{map[string]*string{}, map[string]float64{}}
+		for _, part := range e.Entity {
+			q.Entity[part.Type] = part.Name
+		}
+		for _, v := range e.Values {
+			q.Values[v.Key] = v.Value
+		}
+		all = append(all, q)
+	}
+	return all, refusal(resp.ErrorCode, nil, "reading the quotas, which needs DescribeConfigs on the cluster")
+}
+
+type credential struct {
+	user      string
+	mechanism int8
+}
+
+func (c *Cluster) users(ctx context.Context) (map[credential]bool, error) {
+	resp, err := askAny[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, c, &kmsg.DescribeUserSCRAMCredentialsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	all := map[credential]bool{}
+	for _, r := range resp.Results {
+		for _, info := range r.CredentialInfos {
+			all[credential{r.User, info.Mechanism}] = true
+		}
+	}
+	return all, refusal(resp.ErrorCode, resp.ErrorMessage, "listing the SCRAM users")
+}
+
+// planSecurity chooses the ACLs, quotas and users of the backup that the target lacks. What it has stays as it is.
+func (p *Plan) planSecurity(ctx context.Context) error {
+	c, m := p.cluster, p.Backup
+	p.ACLs, p.Quotas, p.Users = nil, nil, nil
+	if len(m.ACLs) > 0 {
+		have, err := c.acls(ctx)
+		if errors.Is(err, kerr.SecurityDisabled) {
+			p.warn("The backup's %d ACLs are not restored: the cluster has no authorizer, so every client may do everything.", len(m.ACLs))
+		} else if err != nil {
+			return err
+		} else {
+			has := map[ACL]bool{}
+			for _, a := range have {
+				has[a] = true
+			}
+			p.ACLs = slices.DeleteFunc(slices.Clone(m.ACLs), func(a ACL) bool { return has[a] })
+		}
+	}
+	if len(m.Quotas) > 0 {
+		have, err := c.quotas(ctx)
+		if err != nil {
+			return err
+		}
+		p.Quotas = slices.DeleteFunc(slices.Clone(m.Quotas), func(q Quota) bool {
+			return slices.ContainsFunc(have, func(h Quota) bool {
+				return maps.EqualFunc(h.Entity, q.Entity, func(a, b *string) bool { return a == b || a != nil && b != nil && *a == *b })
+			})
+		})
+	}
+	if len(m.Users) > 0 {
+		have, err := c.users(ctx)
+		if err != nil {
+			return err
+		}
+		p.Users = slices.DeleteFunc(slices.Clone(m.Users), func(u peer.ScramCredential) bool { return have[credential{u.User, u.Mechanism}] })
+	}
+	return nil
+}
+
+// restoreSecurity creates the ACLs last, since they may take rights from the client. It can be repeated.
+func (p *Plan) restoreSecurity(ctx context.Context) error {
+	for _, u := range p.Users { // a request may name a user only once
+		upsert := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: u.User, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt}
+		upsert.UnknownTags.Set(peer.ScramKeysTag, slices.Concat(u.StoredKey, u.ServerKey))
+		resp, err := askAny[*kmsg.AlterUserSCRAMCredentialsResponse](ctx, p.cluster,
+			&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsert}})
+		for i := 0; err == nil && i < len(resp.Results); i++ {
+			err = refusal(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage, "restoring user %q", u.User)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for quotas := range slices.Chunk(p.Quotas, itemsPerRequest) {
+		req := &kmsg.AlterClientQuotasRequest{}
+		for _, q := range quotas {
+			var entry kmsg.AlterClientQuotasRequestEntry
+			for kind, name := range q.Entity {
+				entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: name})
+			}
+			for key, value := range q.Values {
+				entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: key, Value: value})
+			}
+			req.Entries = append(req.Entries, entry)
+		}
+		resp, err := askAny[*kmsg.AlterClientQuotasResponse](ctx, p.cluster, req)
+		for i := 0; err == nil && i < len(resp.Entries); i++ {
+			err = refusal(resp.Entries[i].ErrorCode, resp.Entries[i].ErrorMessage, "restoring a quota (--no-security leaves them out)")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for acls := range slices.Chunk(p.ACLs, itemsPerRequest) {
+		req := &kmsg.CreateACLsRequest{}
+		for _, a := range acls {
+			req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+				ResourceType: kmsg.ACLResourceType(a.ResourceType), ResourceName: a.Resource, ResourcePatternType: kmsg.ACLResourcePatternType(a.PatternType),
+				Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+			})
+		}
+		resp, err := askAny[*kmsg.CreateACLsResponse](ctx, p.cluster, req)
+		for i := 0; err == nil && i < len(resp.Results); i++ {
+			err = refusal(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage, "restoring an ACL (--no-security leaves them out)")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

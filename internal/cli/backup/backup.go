@@ -1,0 +1,156 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+// Run is `quire backup`.
+func Run(env command.Env, args []string) int {
+	return command.Dispatch(env, "quire backup", []command.Subcommand{
+		{Name: "create", Summary: "copy a cluster, or some of its topics, to S3 or a directory", Run: Create},
+		{Name: "restore", Summary: "bring topics back with the same offsets and group positions", Run: Restore},
+		{Name: "list", Summary: "list the backups in a store, or the topics of one", Run: List},
+		{Name: "verify", Summary: "read a backup and check all of it", Run: Verify},
+		{Name: "prune", Summary: "remove old backups, and the data that only they need", Run: Prune},
+	}, args)
+}
+
+const urlHelp = `URL is s3://BUCKET/PREFIX, with the parameters and credentials of tiered storage, or file:///DIRECTORY.`
+
+// A storeCommand is what the commands share.
+type storeCommand struct {
+	*command.Parser
+	store    backup.Store
+	throttle *string // nil without the flag
+	transfer backup.Transfer
+	progress *command.Progress
+}
+
+func newStoreCommand(env command.Env, name, about string) *storeCommand {
+	return &storeCommand{Parser: command.NewParser(env, "quire backup "+name, about+"\n\n"+urlHelp), progress: command.NewProgress(env.Stderr)}
+}
+
+func (c *storeCommand) throttleFlag() {
+	c.throttle = c.Flags.String("throttle", "", "move at most this `SIZE` per second, such as 50MiB")
+}
+
+func (c *storeCommand) backupFlag(usage string) *string { return c.Flags.String("backup", "", usage) }
+
+// parse reads the command line and opens the store, which the caller closes.
+func (c *storeCommand) parse(args []string) (ok bool, code int) {
+	words, ok, code := c.ParseWords(args, 1, 1, "the URL of a store")
+	if !ok {
+		return false, code
+	}
+	for _, name := range []string{"backup", "until", "keep-within"} { // a script's empty variable must not widen the command
+		if f := c.Flags.Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
+			return false, c.UsageError("--%s is empty", name)
+		}
+	}
+	var err error
+	if c.Flags.Changed("throttle") {
+		if c.transfer.BytesPerSecond, err = command.ParseSize(*c.throttle); err != nil || c.transfer.BytesPerSecond == 0 {
+			return false, c.UsageError("--throttle: expected a size above 0, such as 50MiB")
+		}
+	}
+	c.transfer.Progress = func(done, total int64) {
+		c.progress.Total = total
+		c.progress.Add(done-c.progress.Done, "")
+	}
+	if c.store, err = backup.Open(words[0]); err != nil {
+		return false, c.UsageError("%v", err)
+	}
+	return true, command.ExitOK
+}
+
+// The commands leave signals their default action: each may end at any time, and a pause of commits expires.
+
+func (c *storeCommand) run(work func(context.Context) error) int {
+	err := work(context.Background())
+	if c.progress.Clear(); err != nil {
+		return c.Fail(printable(err))
+	}
+	return command.ExitOK
+}
+
+func (c *storeCommand) runOn(connection *client.Connection, work func(context.Context, *backup.Cluster, *client.Admin) error) int {
+	return connection.Run(c.Parser, func(a *client.Admin) error {
+		pool, seeds, err := a.Peers()
+		if err != nil {
+			return err
+		}
+		defer pool.Close()
+		defer c.progress.Clear()
+		return printable(work(context.Background(), &backup.Cluster{Pool: pool, Seeds: seeds, Patience: a.APITimeout}, a))
+	})
+}
+
+// printable keeps the names in a backup or a cluster from acting on the terminal.
+func printable(err error) error {
+	if _, exit := errors.AsType[*command.ExitError](err); err == nil || exit {
+		return err
+	}
+	return errors.New(command.PrintableExcept(err.Error(), "\n"))
+}
+
+func (c *storeCommand) say(format string, args ...any) {
+	c.progress.Clear()
+	fmt.Fprintln(c.Env.Stdout, command.PrintableExcept(fmt.Sprintf(format, args...), "\n"))
+}
+
+func (c *storeCommand) warn(warnings []string) {
+	for _, w := range warnings {
+		fmt.Fprintln(c.Env.Stderr, "Warning: "+command.Printable(w))
+	}
+}
+
+func count(n int, thing string) string { return command.Count(int64(n), thing) }
+func formatTime(t time.Time) string    { return t.UTC().Format(time.RFC3339) }
+
+const createAbout = `Examples:
+  quire backup create s3://backups/production
+  quire backup create file:///mnt/backups/orders --topic orders,payments --throttle 50MiB
+
+Usage: quire backup create URL [--topic TOPIC]... [--throttle SIZE] [--full]
+
+Copies the records, topic configs and group offsets of one point in time. Without --topic it also copies the ACLs, quotas
+and SCRAM users, so the store holds secrets. It copies only what the last backup lacks, and continues one that was
+interrupted. The cluster may run Apache Kafka.`
+
+// Create is `quire backup create`.
+func Create(env command.Env, args []string) int {
+	c := newStoreCommand(env, "create", createAbout)
+	connection := client.ConnectionFlags(c.Flags)
+	topics := c.Flags.StringSlice("topic", nil, "copy only this `TOPIC`; repeat it or use commas")
+	full := c.Flags.Bool("full", false, "copy everything again, and share no data with earlier backups")
+	c.throttleFlag()
+	if ok, code := c.parse(args); !ok {
+		return code
+	}
+	defer c.store.Close()
+	if c.Flags.Changed("topic") && len(*topics) == 0 {
+		return c.UsageError("--topic is empty")
+	}
+	return c.runOn(connection, func(ctx context.Context, cluster *backup.Cluster, _ *client.Admin) error {
+		b, err := backup.Create(ctx, cluster, c.store, backup.CreateOptions{Transfer: c.transfer, Topics: *topics, Full: *full})
+		if err != nil {
+			return err
+		}
+		c.say("Backup %s is good: %s, %s, %s.", b.ID, count(len(b.Topics), "topic"), count(len(b.Groups), "group"), command.FormatSize(b.Bytes()))
+		switch b.Point {
+		case backup.Paused:
+			c.say("Wrote %s. Commits were paused for %.1f ms.", command.FormatSize(b.Written), b.PauseMs)
+		default:
+			c.say("Wrote %s. The source was %s.", command.FormatSize(b.Written), b.Point)
+		}
+		c.warn(b.Warnings)
+		return nil
+	})
+}

@@ -1,0 +1,2 @@
+// Package backup is `quire backup`: the flags, questions and output around package internal/backup.
+package backup

@@ -1,0 +1,106 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+const restoreAbout = `Examples:
+  quire backup restore s3://backups/production
+  quire backup restore s3://backups/production --topic orders=orders-monday --until 2026-03-02T09:00:00Z --no-groups
+
+Usage: quire backup restore URL [--backup ID] [--topic OLD[=NEW]]... [--until TIME] [--keep-closed] [--dry-run] [--yes]
+
+Creates the topics of a backup with the same offsets, and sets the positions of its groups. Without --topic it also adds
+the ACLs, quotas and SCRAM users that the cluster lacks. It shows its plan, and asks. The topics are closed to clients
+until all is complete; after a failure, run the command again.`
+
+// Restore is `quire backup restore`.
+func Restore(env command.Env, args []string) int {
+	c := newStoreCommand(env, "restore", restoreAbout)
+	var o backup.RestoreOptions
+	connection, yes, id := client.ConnectionFlags(c.Flags), c.YesFlag(), c.backupFlag("the `ID` of the backup, instead of the newest")
+	topics := c.Flags.StringSlice("topic", nil, "restore only this topic, or with `OLD=NEW` under another name; repeat it or use commas")
+	until := c.Flags.String("until", "", "end each partition before its first batch with a timestamp after this `TIME`")
+	configs := c.Flags.StringArray("config", nil, "replace a config of the topics, as `KEY=VALUE`")
+	dryRun := c.Flags.Bool("dry-run", false, "show the plan, and change nothing")
+	c.Flags.IntVar(&o.Replicas, "replication-factor", 0, "replicas of each partition, instead of as many as in the backup")
+	c.Flags.BoolVar(&o.KeepClosed, "keep-closed", false, "copy the records and leave the topics closed, to continue from a newer backup")
+	c.Flags.BoolVar(&o.NoGroups, "no-groups", false, "leave the offsets of groups as they are")
+	c.Flags.BoolVar(&o.NoSecurity, "no-security", false, "leave the ACLs, quotas and SCRAM users as they are")
+	c.throttleFlag()
+	if ok, code := c.parse(args); !ok {
+		return code
+	}
+	defer c.store.Close()
+	o.Transfer, o.Backup, o.Configs = c.transfer, *id, map[string]string{}
+	if c.Flags.Changed("replication-factor") && (o.Replicas < 1 || o.Replicas > math.MaxInt16) {
+		return c.UsageError("--replication-factor must be from 1 to %d", math.MaxInt16)
+	}
+	if c.Flags.Changed("topic") {
+		if o.Topics = map[string]string{}; len(*topics) == 0 {
+			return c.UsageError("--topic is empty")
+		}
+	}
+	for _, text := range *topics {
+		from, to, renamed := strings.Cut(text, "=")
+		if _, twice := o.Topics[from]; twice || from == "" || renamed && to == "" {
+			return c.UsageError("--topic %q: expected OLD or OLD=NEW, and each topic once", text)
+		}
+		o.Topics[from] = to
+	}
+	for _, text := range *configs {
+		key, value, ok := strings.Cut(text, "=")
+		if !ok || key == "" {
+			return c.UsageError("--config %q: expected KEY=VALUE", text)
+		}
+		o.Configs[key] = value
+	}
+	if *until != "" {
+		var err error
+		if o.Until, err = command.ParseTime(*until); err != nil {
+			return c.UsageError("--until: %v", err)
+		} else if o.Until.UnixMilli() <= 0 {
+			return c.UsageError("--until must be after 1970")
+		}
+	}
+	return c.runOn(connection, func(ctx context.Context, cluster *backup.Cluster, a *client.Admin) error {
+		p, err := backup.NewPlan(ctx, cluster, c.store, o)
+		if err != nil {
+			return err
+		}
+		if c.showPlan(p); *dryRun {
+			return nil
+		}
+		if err := command.Confirm(env, fmt.Sprintf("Restore into the cluster at %s?", a.Address()), *yes); err != nil {
+			return err
+		}
+		if err := p.Run(ctx); err != nil {
+			return fmt.Errorf("%w\nThe restore is not complete. Run the command again to continue it", err)
+		}
+		if o.KeepClosed {
+			c.say("Copied %s. They stay closed until a restore without --keep-closed.", count(len(p.Topics), "topic"))
+		} else {
+			c.say("Restored %s and %s.", count(len(p.Topics), "topic"), count(len(p.Groups), "group"))
+		}
+		return nil
+	})
+}
+
+func (c *storeCommand) showPlan(p *backup.Plan) {
+	c.say("Backup %s holds cluster %s at %s.", p.Backup.ID, p.Backup.ClusterID, formatTime(p.Backup.Time))
+	var rows [][]string
+	for _, t := range p.Topics {
+		rows = append(rows, []string{t.Name, t.From.Name, strconv.Itoa(len(t.From.Partitions)), strconv.Itoa(t.Replicas), command.FormatSize(t.From.Bytes()), string(t.Action)})
+	}
+	command.WriteTable(c.Env.Stdout, []string{"TOPIC", "FROM", "PARTITIONS", "REPLICAS", "SIZE", "ACTION"}, rows)
+	c.say("Sets the offsets of %s. Adds %s, %s and %s.", count(len(p.Groups), "group"), count(len(p.ACLs), "ACL"), count(len(p.Quotas), "quota"), count(len(p.Users), "SCRAM credential"))
+	c.warn(p.Warnings)
+}

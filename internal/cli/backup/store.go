@@ -1,0 +1,177 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+// The commands of this file need no cluster.
+
+const listAbout = `Example:
+  quire backup list s3://backups/production
+
+Usage: quire backup list URL [--backup ID] [--json]
+
+Lists the backups, oldest first. A good one is finished and has all its objects; only verify reads them.`
+
+// List is `quire backup list`.
+func List(env command.Env, args []string) int {
+	c := newStoreCommand(env, "list", listAbout)
+	id, asJSON := c.backupFlag("list the topics of the backup with this `ID`"), c.JSONFlag()
+	if ok, code := c.parse(args); !ok {
+		return code
+	}
+	defer c.store.Close()
+	return c.run(func(ctx context.Context) error {
+		if *id != "" {
+			return c.listTopics(ctx, *id, *asJSON)
+		}
+		all, err := c.store.Backups(ctx)
+		switch {
+		case err != nil:
+			return err
+		case *asJSON:
+			return command.WriteJSON(env.Stdout, all)
+		case len(all) == 0:
+			c.say("The store has no backups.")
+		default:
+			c.showBackups(all)
+		}
+		return nil
+	})
+}
+
+func (c *storeCommand) showBackups(all []backup.Summary) {
+	var rows [][]string
+	var problems []string
+	for _, b := range all {
+		row := []string{b.ID, b.State, formatTime(b.Time), "-", "-", "-", "-"}
+		if b.Point != "" {
+			copy(row[3:], []string{string(b.Point), strconv.Itoa(b.Topics), strconv.Itoa(b.Groups), command.FormatSize(b.Bytes)})
+		}
+		if rows = append(rows, row); b.Problem != "" {
+			problems = append(problems, b.ID+": "+b.Problem)
+		}
+	}
+	command.WriteTable(c.Env.Stdout, []string{"BACKUP", "STATE", "TIME", "POINT", "TOPICS", "GROUPS", "SIZE"}, rows)
+	c.warn(problems)
+}
+
+func (c *storeCommand) listTopics(ctx context.Context, id string, asJSON bool) error {
+	m, err := c.store.Load(ctx, id)
+	if err != nil {
+		return err
+	}
+	type topic struct {
+		Name       string `json:"name"`
+		Partitions int    `json:"partitions"`
+		Replicas   int    `json:"replicas"`
+		Bytes      int64  `json:"bytes"`
+	}
+	topics, rows := []topic{}, [][]string{}
+	for _, t := range m.Topics {
+		topics = append(topics, topic{t.Name, len(t.Partitions), t.Replicas, t.Bytes()})
+		rows = append(rows, []string{t.Name, strconv.Itoa(len(t.Partitions)), strconv.Itoa(t.Replicas), command.FormatSize(t.Bytes())})
+	}
+	if c.warn(m.Warnings); asJSON {
+		return command.WriteJSON(c.Env.Stdout, topics)
+	}
+	command.WriteTable(c.Env.Stdout, []string{"TOPIC", "PARTITIONS", "REPLICAS", "SIZE"}, rows)
+	return nil
+}
+
+const verifyAbout = `Example:
+  quire backup verify s3://backups/production
+
+Usage: quire backup verify URL [--backup ID] [--throttle SIZE]
+
+Reads all of the newest backup, and checks every checksum and the order of the offsets. It exits with 1 on any damage.`
+
+// Verify is `quire backup verify`.
+func Verify(env command.Env, args []string) int {
+	c := newStoreCommand(env, "verify", verifyAbout)
+	id := c.backupFlag("the `ID` of the backup, instead of the newest")
+	c.throttleFlag()
+	if ok, code := c.parse(args); !ok {
+		return code
+	}
+	defer c.store.Close()
+	return c.run(func(ctx context.Context) error {
+		m, err := c.store.Load(ctx, *id)
+		if err != nil {
+			return err
+		}
+		problems, err := c.store.Verify(ctx, m, c.transfer)
+		for _, p := range problems {
+			c.say("%v", p)
+		}
+		if err != nil {
+			return err
+		} else if len(problems) > 0 {
+			return fmt.Errorf("backup %s has %s, and later backups may share them: run quire backup create --full", m.ID, count(len(problems), "damaged object"))
+		}
+		c.say("Backup %s is intact: %s, %s.", m.ID, count(len(m.Topics), "topic"), command.FormatSize(m.Bytes()))
+		c.warn(m.Warnings)
+		return nil
+	})
+}
+
+const pruneAbout = `Example:
+  quire backup prune s3://backups/production --keep-last 7 --keep-within 30d --yes
+
+Usage: quire backup prune URL [--keep-last N] [--keep-within DURATION] [--dry-run] [--yes]
+
+Removes the backups that neither flag keeps, and unfinished ones that have written nothing for a day. It always keeps the
+newest good backup, and is safe while a backup runs.`
+
+// Prune is `quire backup prune`.
+func Prune(env command.Env, args []string) int {
+	c := newStoreCommand(env, "prune", pruneAbout)
+	last := c.Flags.Int("keep-last", 0, "keep the newest `N` good backups")
+	within := c.Flags.String("keep-within", "", "keep the backups that are not older than this `DURATION`, such as 30d")
+	dryRun, yes := c.Flags.Bool("dry-run", false, "show the plan, and change nothing"), c.YesFlag()
+	if ok, code := c.parse(args); !ok {
+		return code
+	}
+	defer c.store.Close()
+	var age time.Duration
+	var err error
+	if c.Flags.Changed("keep-last") && *last < 1 {
+		return c.UsageError("--keep-last must be at least 1")
+	} else if *within != "" {
+		if age, err = command.ParseDuration(*within); err != nil {
+			return c.UsageError("--keep-within: %v", err)
+		}
+	} else if *last == 0 {
+		return c.UsageError("expected --keep-last or --keep-within")
+	}
+	return c.run(func(ctx context.Context) error {
+		all, err := c.store.Backups(ctx)
+		if err != nil {
+			return err
+		}
+		expired := backup.Expired(all, *last, age, time.Now())
+		if len(expired) > 0 {
+			c.showBackups(expired)
+		}
+		if *dryRun {
+			c.say("Would remove %s, and keep %d.", count(len(expired), "backup"), len(all)-len(expired))
+			return nil
+		}
+		if len(expired) > 0 {
+			if err := command.Confirm(env, fmt.Sprintf("Remove %s, and keep %d?", count(len(expired), "backup"), len(all)-len(expired)), *yes); err != nil {
+				return err
+			}
+		}
+		freed, err := c.store.Prune(ctx, expired)
+		if err == nil {
+			c.say("Removed %s, and freed %s.", count(len(expired), "backup"), command.FormatSize(freed))
+		}
+		return err
+	})
+}

@@ -1,0 +1,104 @@
+package peer
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+)
+
+// BackupKey is the private API of broker listeners that backups and restores use. ApiVersions does not list it. The request is
+// a four-byte length, a BackupRequest as JSON, and the batches of its writes. The response is a BackupResponse as JSON.
+const BackupKey int16 = 30120
+
+// ScramKeysTag is a tagged field of an upsertion in AlterUserScramCredentials that has no salted password: the stored key, then
+// the server key. Those are all that a cluster, and so its backup, has of a password.
+const ScramKeysTag = 30120
+
+// The operations of a BackupRequest.
+const (
+	BackupDescribe = "describe" // lists the topics
+	BackupUsers    = "users"    // lists the SCRAM credentials
+	BackupPause    = "pause"    // holds back commits of transactions, and waits for those that are decided
+	BackupResume   = "resume"   // ends a pause, and fails if it had expired
+	BackupWrite    = "write"    // changes partitions of closed topics
+)
+
+type BackupRequest struct {
+	Op     string         `json:"op"`
+	Pause  string         `json:"pause,omitempty"` // names the pause
+	Writes []RestoreWrite `json:"writes,omitempty"`
+}
+
+// A RestoreWrite appends batches to a partition of a closed topic, or seals it. With neither it only asks for the end offset.
+type RestoreWrite struct {
+	TopicID   [16]byte `json:"topic_id"`
+	Partition int32    `json:"partition"`
+	Origin    string   `json:"origin"`          // must be the topic's
+	After     int64    `json:"after,omitempty"` // the log must end there; for a seal, there or later
+	Size      int      `json:"size,omitempty"`  // of its batches
+	Seal      bool     `json:"seal,omitempty"`  // aborts the open transactions, and sets the log start offset
+	Start     int64    `json:"start,omitempty"`
+}
+
+type BackupResponse struct {
+	BackupResult
+	Topics []BackupTopic     `json:"topics,omitempty"`
+	Users  []ScramCredential `json:"users,omitempty"`
+	Writes []BackupResult    `json:"writes,omitempty"`
+}
+
+// A BackupResult has one of Kafka's error codes.
+type BackupResult struct {
+	Code    int16  `json:"code,omitempty"`
+	Message string `json:"message,omitempty"`
+	End     int64  `json:"end,omitempty"` // of the log after a write; all below it is committed
+}
+
+type BackupTopic struct {
+	Name   string   `json:"name"`
+	ID     [16]byte `json:"id"`
+	Origin *string  `json:"origin,omitempty"` // nil if the topic is open
+}
+
+type ScramCredential struct {
+	User       string `json:"user"`
+	Mechanism  int8   `json:"mechanism"`
+	Iterations int32  `json:"iterations"`
+	Salt       []byte `json:"salt"`
+	StoredKey  []byte `json:"stored_key"`
+	ServerKey  []byte `json:"server_key"`
+}
+
+// Encode returns the request with the batches of its writes.
+func (r *BackupRequest) Encode(batches ...[]byte) (*Private, error) {
+	head, err := json.Marshal(r)
+	size := 4 + len(head)
+	for _, b := range batches {
+		size += len(b)
+	}
+	body := append(binary.BigEndian.AppendUint32(make([]byte, 0, size), uint32(len(head))), head...)
+	for _, b := range batches {
+		body = append(body, b...)
+	}
+	return &Private{APIKey: BackupKey, Body: body}, err
+}
+
+// Decode reads a request, and returns the batches of each write as views of body.
+func (r *BackupRequest) Decode(body []byte) (batches [][]byte, _ error) {
+	const headMax = 4 << 20
+	if len(body) < 4 || int64(binary.BigEndian.Uint32(body)) > int64(min(len(body)-4, headMax)) {
+		return nil, errors.New("the backup request is cut short or too large")
+	}
+	end := 4 + int(binary.BigEndian.Uint32(body))
+	if err := json.Unmarshal(body[4:end], r); err != nil {
+		return nil, err
+	}
+	body = body[end:]
+	for _, w := range r.Writes {
+		if w.Size < 0 || w.Size > len(body) {
+			return nil, errors.New("the backup request lacks the batches that it announces")
+		}
+		batches, body = append(batches, body[:w.Size]), body[w.Size:]
+	}
+	return batches, nil
+}
