@@ -73,7 +73,7 @@ func (r refused) Unwrap() error { return r.code }
 // retry calls try until it succeeds, fails for good, or has failed for the cluster's patience while progress, which may be nil,
 // returned the same.
 func (c *Cluster) retry(ctx context.Context, progress func() int64, try func() error) error {
-	patience, since, last := cmp.Or(c.Patience, defaultPatience), time.Now(), int64(0)
+	patience, since, last := cmp.Or(c.Patience, defaultPatience), time.Time{}, int64(0)
 	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, 2*time.Second) {
 		err := try()
 		if err != nil && ctx.Err() != nil {
@@ -84,6 +84,9 @@ func (c *Cluster) retry(ctx context.Context, progress func() int64, try func() e
 		}
 		if progress != nil && progress() != last {
 			since, last, backoff = time.Now(), progress(), 10*time.Millisecond
+		}
+		if since.IsZero() {
+			since = time.Now()
 		}
 		if time.Since(since) >= patience {
 			return fmt.Errorf("no progress for %v: %v", patience, err)
@@ -210,7 +213,7 @@ func (c *Cluster) foreignBroker(ctx context.Context, v *view) (string, error) {
 			} else if !isTransient(err) {
 				return "", err
 			}
-			if _, err := ask[*kmsg.ApiVersionsResponse](ctx, c, address, kmsg.NewPtrApiVersionsRequest()); err != nil {
+			if _, err := ask[*kmsg.ApiVersionsResponse](ctx, c, address, upTo{kmsg.NewPtrApiVersionsRequest(), 0}); err != nil {
 				return "", err
 			}
 			if refusals++; refusals == 2 {

@@ -222,6 +222,7 @@ func (f *fetch) take(s *source, batches []byte, began time.Time) error {
 	extent.CRC = objectstore.Checksum(0, batches)
 	f.parts, f.size, f.offsets, f.progressed = append(f.parts, batches), f.size+extent.Size, f.offsets+extent.End-s.End, true
 	s.Extents, s.End, s.LastEpoch, s.LastCRC = append(s.Extents, extent), extent.End, int32(last.LeaderEpoch()), last.CRC()
+	s.compare = s.topic.id == [16]byte{} && s.End < s.cut // a topic without an id can be recreated between two fetches
 	return nil
 }
 

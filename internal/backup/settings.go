@@ -68,7 +68,10 @@ func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopi
 
 // readSecurity adds the ACLs, the quotas and the SCRAM users to a manifest. A source that is not Quire may withhold each.
 func (c *Cluster) readSecurity(ctx context.Context, m *Manifest, v *view, quire bool, warn func(string, ...any)) error {
-	versions, err := askAny[*kmsg.ApiVersionsResponse](ctx, c, kmsg.NewPtrApiVersionsRequest())
+	versions, err := askAny[*kmsg.ApiVersionsResponse](ctx, c, upTo{kmsg.NewPtrApiVersionsRequest(), 0})
+	if err == nil {
+		err = refusal(versions.ErrorCode, nil, "listing the APIs")
+	}
 	if err != nil {
 		return err
 	}

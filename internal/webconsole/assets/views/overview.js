@@ -16,6 +16,7 @@ const kinds = {
   quorum: ['The controller quorum is degraded'],
   broker: ['A broker is unavailable'],
   partitions: ['Replicas are out of sync'],
+  backup: ['A backup is overdue, or a restore is not complete'],
   internal_replicas: ['An internal topic has too few replicas'],
   corruption: ['A segment is corrupt'],
   disk_unavailable: ['A disk takes no writes'],

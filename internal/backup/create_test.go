@@ -1,0 +1,353 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/quiretest"
+)
+
+// transact writes n to three partitions, and commits n+1 as the offset of a group, in one transaction.
+func transact(ctx context.Context, c *kgo.Client, id string, n int, commit bool) error {
+	if err := c.BeginTransaction(); err != nil {
+		return err
+	}
+	for p := range int32(3) {
+		if err := c.ProduceSync(ctx, &kgo.Record{Topic: "out", Partition: p, Key: []byte(id), Value: []byte(strconv.Itoa(n))}).FirstErr(); err != nil {
+			return err
+		}
+	}
+	producer, epoch, err := c.ProducerID(ctx)
+	if err != nil {
+		return err
+	}
+	req := kmsg.NewPtrTxnOffsetCommitRequest()
+	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = id, id, producer, epoch
+	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "out", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(n + 1), LeaderEpoch: -1}}}}
+	resp, err := req.RequestWith(ctx, c)
+	if err == nil {
+		err = refusal(resp.Topics[0].Partitions[0].ErrorCode, nil, "committing")
+	}
+	return errors.Join(err, c.EndTransaction(ctx, kgo.TransactionEndTry(commit)))
+}
+
+// Requests are slow here, so that transactions end between any two of them unless they are paused.
+func TestBackupIsOnePoint(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 3), Store{newMemory()}
+		s.createTopic("out", 3)
+		s.commit("first", "out", 0, 0)
+		var writers sync.WaitGroup
+		stop := make(chan struct{})
+		for _, id := range []string{"a", "b"} {
+			c := s.newClient(kgo.TransactionalID(id))
+			ok(t, transact(t.Context(), c, id, 0, true))
+			writers.Go(func() {
+				for n, try := 1, 0; ; try++ {
+					select {
+					case <-stop:
+						return
+					case <-time.After(7 * time.Millisecond):
+					}
+					if err := transact(t.Context(), c, id, n, try%4 != 0); err != nil {
+						t.Error(err)
+						return
+					} else if try%4 != 0 {
+						n++
+					}
+				}
+			})
+		}
+		slow := s.hooked(func(_ string, call func() error) error { time.Sleep(10 * time.Millisecond); return call() })
+		var ids []string
+		for range 4 {
+			b, err := Create(t.Context(), slow, store, CreateOptions{})
+			ok(t, err)
+			same(t, "the point", b.Point, Paused)
+			ids = append(ids, b.ID)
+		}
+		close(stop)
+		writers.Wait()
+		target := newSite(t, 1)
+		for _, id := range ids {
+			target.restore(store, RestoreOptions{Backup: id})
+			for _, p := range target.read("out") {
+				same(t, "the last stable offset", p.Stable, p.End)
+				for _, group := range []string{"a", "b"} {
+					n, _ := strconv.Atoi(strings.Fields(target.committed(group, "out")[0])[0])
+					var want []string
+					for i := range n {
+						want = append(want, fmt.Sprintf("%s=%d", group, i))
+					}
+					same(t, "the output below the group's offset", slices.DeleteFunc(values(p), func(v string) bool { return v[:1] != group }), want)
+				}
+			}
+			target.deleteTopic("out")
+		}
+	})
+}
+
+func TestPauseHoldsCommitsUntilItExpires(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := newSite(t, 3)
+		s.createTopic("out", 3)
+		c := s.newClient(kgo.TransactionalID("a"))
+		s.commit("a", "out", 0, 0)
+		ok(t, transact(t.Context(), c, "a", 0, true))
+		for _, address := range s.Addrs() {
+			_, err := s.cluster().private(t.Context(), address, peer.BackupRequest{Op: peer.BackupPause, Pause: "p"})
+			ok(t, err)
+		}
+		for _, p := range s.read("out") {
+			same(t, "the output after the pause began", values(p), []string{"a=0"})
+		}
+		began := time.Now()
+		ok(t, transact(t.Context(), c, "a", 1, false))
+		same(t, "whether an abort waited", time.Since(began) >= time.Second, false)
+		ok(t, transact(t.Context(), c, "a", 1, true))
+		if waited := time.Since(began); waited < coordinator.PauseMax-time.Second || waited > coordinator.PauseMax+time.Second {
+			t.Fatalf("a commit waited %v for a pause that nobody ended", waited)
+		}
+		time.Sleep(time.Second)
+		_, err := s.cluster().private(t.Context(), s.Addr(1), peer.BackupRequest{Op: peer.BackupResume, Pause: "p"})
+		fails(t, err, "did not last")
+	})
+}
+
+func TestExpiredPauseIsRepeated(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := newSite(t, 1)
+		s.createTopic("t", 1)
+		b, err := Create(t.Context(), s.hooked(before("ListGroups", 1, func() { time.Sleep(coordinator.PauseMax) })), Store{newMemory()}, small)
+		ok(t, err)
+		same(t, "whether the long pause counted", b.PauseMs >= 1000, false)
+	})
+}
+
+func TestIncrementalCopiesOnlyWhatIsNew(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1), Store{newMemory()}
+		s.createTopic("t", 2)
+		for i := range 100 {
+			produce(t, s.client, "t", int32(i%2), "k="+strings.Repeat("v", 10_000))
+		}
+		first, err := Create(t.Context(), s.cluster(), store, CreateOptions{})
+		ok(t, err)
+		produce(t, s.client, "t", 0, "k="+strings.Repeat("v", 10_000))
+		s.Restart(1) // a new leader epoch continues the log
+		second := s.backUp(store)
+		if second.Written*50 > first.Written {
+			t.Fatalf("after 1%% of new data it wrote %d bytes, and at first %d", second.Written, first.Written)
+		}
+		same(t, "the copy", s.copyOf(store, "", "t"), s.read("t"))
+	})
+}
+
+// Each change happens between two backups, and then before each of the first fetches of the second.
+func TestSourceChanges(t *testing.T) {
+	changes := map[string]func(*site){
+		"recreated": func(s *site) { s.deleteTopic("t"); s.createTopic("t", 1); s.fill("t", 0, 30) },
+		"shorter":   func(s *site) { s.deleteTopic("t"); s.createTopic("t", 1); s.fill("t", 0, 2) },
+		"trimmed":   func(s *site) { s.trim("t", 0, 19) },
+		"emptied":   func(s *site) { s.trim("t", 0, 20) },
+		"restarted": func(s *site) { s.Restart(1); s.fill("t", 0, 2) },
+	}
+	for name, change := range changes {
+		for _, old := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, "/without ids=", old), func(t *testing.T) {
+				bubble(t, func(t *testing.T) {
+					s := newSite(t, 1)
+					for fetch := range 3 {
+						store := Store{newMemory()}
+						s.createTopic("t", 1)
+						s.fill("t", 0, 10)
+						backUp := func(c *Cluster) string {
+							if old {
+								c = likeOldKafka(c)
+							}
+							b, err := Create(t.Context(), c, store, small)
+							ok(t, err)
+							return b.ID
+						}
+						first, want := backUp(s.cluster()), s.read("t")
+						if s.fill("t", 0, 10); fetch == 0 {
+							change(s)
+						}
+						backUp(s.hooked(before("Fetch", fetch, func() { change(s) })))
+						same(t, "the first backup", s.copyOf(store, first, "t"), want)
+						same(t, "the second backup", s.copyOf(store, "", "t"), s.read("t"))
+						s.deleteTopic("t")
+					}
+				})
+			})
+		}
+	}
+}
+
+// likeOldKafka hides topic ids and Quire's own API, and takes one group in an OffsetFetch.
+func likeOldKafka(c *Cluster) *Cluster {
+	pool := c.Pool
+	return &Cluster{Seeds: c.Seeds, Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+		switch req.Key() {
+		case peer.BackupKey:
+			return nil, errors.New("EOF")
+		case kmsg.Metadata.Int16():
+			req = upTo{req, 9}
+		case kmsg.OffsetFetch.Int16():
+			req = upTo{req, 7}
+		}
+		return pool.Request(ctx, address, req)
+	})}
+}
+
+func TestSourceThatCannotPause(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1), Store{newMemory()}
+		s.createTopic("t", 1)
+		s.fill("t", 0, 3)
+		s.commit("g", "t", 0, 1)
+		s.commit("h", "t", 0, 99)
+		b, err := Create(t.Context(), likeOldKafka(s.cluster()), store, small)
+		ok(t, err)
+		same(t, "the point", b.Point, Idle)
+		same(t, "the groups", b.Groups, []Group{{"g", []GroupOffset{{"t", 0, 1, "note"}}}, {"h", []GroupOffset{{"t", 0, 3, "note"}}}})
+		b, err = Create(t.Context(), likeOldKafka(s.hooked(before("ListGroups", 2, func() { s.fill("t", 0, 1) }))), store, small)
+		ok(t, err)
+		same(t, "the point", b.Point, Live)
+		fails(t, errors.New(strings.Join(b.Warnings, " ")), "in part")
+		_, err = NewPlan(t.Context(), likeOldKafka(s.cluster()), store, RestoreOptions{})
+		fails(t, err, "runs Apache Kafka or an older Quire")
+	})
+}
+
+func TestTruncatedLogIsCopiedAgain(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 3), Store{newMemory()}
+		resp, err := (&kmsg.CreateTopicsRequest{TimeoutMillis: 10000, Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic: "t", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
+			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("1")}, {Name: "unclean.leader.election.enable", Value: new("true")}},
+		}}}).RequestWith(t.Context(), s.client)
+		ok(t, errors.Join(err, refusal(resp.Topics[0].ErrorCode, nil, "creating")))
+		produce(t, s.client, "t", 0, "k=both")
+		s.Stop(2)
+		produce(t, s.client, "t", 0, "k=lost", "k=lost")
+		s.backUp(store)
+		s.Kill(1)
+		s.Restart(2)
+		produce(t, s.newClient(), "t", 0, "k=new", "k=new", "k=new")
+		s.backUp(store)
+		same(t, "the copy", values(newSite(t, 1).copyOf(store, "", "t")...), []string{"k=both", "k=new", "k=new", "k=new"})
+	})
+}
+
+func compactingSite(t *testing.T) *site {
+	s := newSite(t, 1, quiretest.With("log.cleaner.backoff.ms", "1000"))
+	s.createTopic("t", 1, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0", "delete.retention.ms=60000")
+	return s
+}
+
+// compactUntilGone writes to t until the cleaner has removed a record.
+func (s *site) compactUntilGone(value string) {
+	for i := 0; slices.Contains(values(s.read("t")...), value); i++ {
+		if time.Sleep(10 * time.Second); i > 100 {
+			s.t.Fatalf("%s is never compacted", value)
+		}
+		produce(s.t, s.client, "t", 0, fmt.Sprint("filler=", time.Now().Unix()))
+	}
+}
+
+func TestCompactionDuringBackupLosesNoKey(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := compactingSite(t), Store{newMemory()}
+		produce(t, s.client, "t", 0, "k=old", "other=1")
+		_, err := Create(t.Context(), s.hooked(before("Fetch", 1, func() {
+			produce(t, s.client, "t", 0, "k=new")
+			s.compactUntilGone("k=old")
+		})), store, small)
+		ok(t, err)
+		if got := values(s.copyOf(store, "", "t")...); !slices.Contains(got, "k=new") {
+			t.Fatalf("the key is lost: %v", got)
+		}
+	})
+}
+
+func TestRemovedTombstoneAndMarkerAreNotMissed(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := compactingSite(t), Store{newMemory()}
+		produce(t, s.client, "t", 0, "k=deleted")
+		c := s.newClient(kgo.TransactionalID("a"))
+		ok(t, c.BeginTransaction())
+		produce(t, c, "t", 0, "x=aborted")
+		s.backUp(store)
+		ok(t, c.EndTransaction(t.Context(), kgo.TryAbort))
+		ok(t, c.BeginTransaction())
+		produce(t, c, "t", 0, "y=committed")
+		ok(t, c.EndTransaction(t.Context(), kgo.TryCommit))
+		produce(t, s.client, "t", 0, "k")
+		s.compactUntilGone("k=")
+		s.backUp(store)
+		got := slices.DeleteFunc(values(s.copyOf(store, "", "t")...), func(v string) bool { return strings.HasPrefix(v, "filler") })
+		same(t, "the copy", got, []string{"y=committed"})
+	})
+}
+
+func TestRefusals(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, m := newSite(t, 1), newMemory()
+		s.createTopic("t", 1)
+		s.fill("t", 0, 10)
+		_, err := Create(t.Context(), s.cluster(), Store{m}, CreateOptions{Topics: []string{"typo"}})
+		fails(t, err, `"typo" does not exist`)
+		same(t, "the objects", len(m.objects), 0)
+		s.backUp(Store{m})
+		_, err = Create(t.Context(), newSite(t, 1).cluster(), Store{m}, small)
+		fails(t, err, "prefix of its own")
+		_, err = NewPlan(t.Context(), s.cluster(), Store{m}, RestoreOptions{})
+		fails(t, err, "never overwrites")
+		_, err = NewPlan(t.Context(), s.cluster(), Store{m}, RestoreOptions{Topics: map[string]string{"t": "__consumer_offsets"}})
+		fails(t, err, "internal topic")
+		_, err = NewPlan(t.Context(), s.cluster(), Store{m}, RestoreOptions{Topics: map[string]string{"t": "u"}, Configs: map[string]string{"retention.ms": "soon"}})
+		fails(t, err, "retention.ms")
+		v, err := s.cluster().view(t.Context())
+		ok(t, err)
+		fails(t, s.cluster().setState(t.Context(), map[string]*string{"backup.state.restore." + kmeta.UUID(v.topics["t"].TopicID).String(): new("x")}), "cannot be added")
+		resp, err := s.cluster().private(t.Context(), s.Addr(1), peer.BackupRequest{Op: peer.BackupWrite, Writes: []peer.RestoreWrite{{TopicID: v.topics["t"].TopicID, Seal: true, Start: 99}}})
+		ok(t, err)
+		fails(t, errors.New(resp.Writes[0].Message), "open to clients")
+		s.Stop(1)
+		_, err = Create(t.Context(), s.cluster(), Store{m}, small)
+		fails(t, err, "no progress for 1m0s")
+	})
+}
+
+func TestThrottle(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1), Store{newMemory()}
+		s.createTopic("t", 1)
+		for range 20 {
+			produce(t, s.client, "t", 0, "k="+strings.Repeat("v", 50_000))
+		}
+		var done, total int64
+		began, slow := time.Now(), Transfer{100_000, func(d, t int64) { done, total = d, t }}
+		b, err := Create(t.Context(), s.cluster(), store, CreateOptions{Transfer: slow})
+		ok(t, err)
+		same(t, "the progress", []int64{done, total}, []int64{b.Bytes(), b.Bytes()})
+		s.restore(store, RestoreOptions{Transfer: slow, Topics: map[string]string{"t": "u"}})
+		if took := time.Since(began); took < 17*time.Second || took > 23*time.Second { // on the simulated clock
+			t.Fatalf("2 MB at 100 kB/s took %v", took)
+		}
+	})
+}

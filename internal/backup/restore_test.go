@@ -1,0 +1,274 @@
+package backup
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/quiretest"
+)
+
+func TestRoundTrip(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1, quiretest.With("log.retention.ms", "-1")), Store{newMemory()}
+		s.createTopic("t", 4, "segment.ms=123456")
+		for range 3 { // the source's leader epochs get ahead
+			s.Restart(1)
+			s.fill("t", 0, 5)
+		}
+		s.fill("t", 1, 5)
+		s.trim("t", 1, 5)
+		for range 3 {
+			s.client.Produce(t.Context(), &kgo.Record{Topic: "t", Partition: 2}, nil)
+		}
+		ok(t, s.client.Flush(t.Context()))
+		s.trim("t", 2, 2)
+		c := s.newClient(kgo.TransactionalID("a"))
+		for _, commit := range []bool{true, false, true} {
+			ok(t, c.BeginTransaction())
+			produce(t, c, "t", 0, "k=txn")
+			ok(t, c.EndTransaction(t.Context(), kgo.TransactionEndTry(commit)))
+		}
+		ok(t, c.BeginTransaction())
+		produce(t, c, "t", 0, "k=open")
+		produce(t, s.client, "t", 0, "k=behind")
+		s.commit("g", "t", 0, 7)
+		s.backUp(store)
+		ok(t, c.EndTransaction(t.Context(), kgo.TryAbort))
+		time.Sleep(time.Second)
+		want := s.read("t")
+
+		target := newSite(t, 3)
+		target.restore(store, RestoreOptions{Replicas: 3})
+		for id := 1; id <= 3; id++ { // every replica gets to lead
+			same(t, "the restored topic", target.read("t"), want)
+			target.Restart(id)
+			time.Sleep(5 * time.Second)
+		}
+		same(t, "the group", target.committed("g", "t"), map[int32]string{0: "7 -1 note"})
+		configs, err := target.admin.DescribeTopicConfigs(t.Context(), "t")
+		ok(t, err)
+		for _, c := range configs[0].Configs {
+			if want, set := map[string]string{"segment.ms": "123456", "retention.ms": "-1"}[c.Key]; set {
+				same(t, c.Key, c.MaybeValue(), want)
+			}
+		}
+		produce(t, target.client, "t", 1, "k=next")
+		same(t, "the end after a write", target.read("t")[1].End, int64(6))
+	})
+}
+
+// Both clusters give out the same first producer id, so the new batch would look like a duplicate of the restored one.
+func TestRestoredProducersAreNotTheTargets(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, target, store := newSite(t, 1), newSite(t, 1), Store{newMemory()}
+		s.createTopic("t", 1)
+		produce(t, s.client, "t", 0, "k=old")
+		s.backUp(store)
+		target.restore(store, RestoreOptions{})
+		produce(t, target.client, "t", 0, "k=new")
+		same(t, "the records", values(target.read("t")...), []string{"k=old", "k=new"})
+	})
+}
+
+func TestClosedUntilCompleteAndContinued(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1), Store{newMemory()}
+		target := newSite(t, 1, quiretest.With("log.retention.check.interval.ms", "1000"), quiretest.With("log.initial.task.delay.ms", "0"))
+		s.createTopic("t", 1)
+		s.fill("t", 0, 10)
+		c := s.newClient(kgo.TransactionalID("a"))
+		ok(t, c.BeginTransaction())
+		produce(t, c, "t", 0, "k=committed later")
+		s.backUp(store)
+		p := target.restore(store, RestoreOptions{KeepClosed: true, Configs: map[string]string{"retention.ms": "1"}})
+		fails(t, errors.New(strings.Join(p.Warnings, " ")), "Retention deletes them")
+		target.checkClosed("t")
+		target.Kill(1)
+		target.Restart(1)
+		time.Sleep(20 * time.Second) // retention, and the check for hanging transactions, have their turn
+		target.checkClosed("t")
+		b := target.backUp(Store{newMemory()})
+		fails(t, errors.New(strings.Join(b.Warnings, " ")), "restore is not complete")
+
+		ok(t, c.EndTransaction(t.Context(), kgo.TryCommit))
+		s.trim("t", 0, 4)
+		s.fill("t", 0, 3)
+		s.backUp(store)
+		p = target.restore(store, RestoreOptions{})
+		same(t, "the action and the warnings", []any{p.Topics[0].Action, len(p.Warnings)}, []any{ContinueTopic, 0})
+		time.Sleep(20 * time.Second)
+		same(t, "the topic", target.read("t"), s.read("t"))
+	})
+}
+
+func TestRestoreStartsOverOrRefuses(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1), Store{newMemory()}
+		s.createTopic("t", 1)
+		s.createTopic("other", 1)
+		s.fill("t", 0, 5)
+		first, want := s.backUp(store), s.read("t")
+		s.fill("t", 0, 5)
+		s.backUp(store)
+		stale := s.restore(store, RestoreOptions{Topics: map[string]string{"t": "u"}, KeepClosed: true})
+		_, err := NewPlan(t.Context(), s.cluster(), store, RestoreOptions{Topics: map[string]string{"other": "u"}})
+		fails(t, err, "never overwrites")
+
+		r := peer.RestoreWrite{TopicID: stale.Topics[0].id, Origin: stale.Topics[0].origin.String(), After: 10}
+		corrupt := record.Batch(record.AppendGap(nil, 0))
+		corrupt.SetBaseOffset(10)
+		corrupt[30]++
+		for _, bad := range [][]byte{record.AppendGap(nil, 0), corrupt, corrupt[:40]} {
+			r.Size = len(bad)
+			resp, err := s.cluster().private(t.Context(), s.Addr(1), peer.BackupRequest{Op: peer.BackupWrite, Writes: []peer.RestoreWrite{r}}, bad)
+			ok(t, err)
+			fails(t, errors.New(resp.Writes[0].Message), "INVALID_RECORD")
+		}
+
+		p := s.restore(store, RestoreOptions{Backup: first.ID, Topics: map[string]string{"t": "u"}})
+		same(t, "the action", p.Topics[0].Action, RestartTopic)
+		same(t, "the topic", s.read("u"), want)
+	})
+}
+
+func TestRestoreSurvivesFailover(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, target, store := newSite(t, 1), newSite(t, 3), Store{newMemory()}
+		s.createTopic("t", 3)
+		for i := range 60 {
+			s.fill("t", int32(i%3), 1)
+		}
+		s.backUp(store)
+		_, err := restore(t.Context(), target.hooked(before("write", 8, func() { target.Kill(2) })), store, RestoreOptions{Replicas: 3})
+		ok(t, err)
+		target.Restart(2)
+		time.Sleep(5 * time.Second)
+		target.Stop(1)
+		same(t, "the topic", target.read("t"), s.read("t"))
+	})
+}
+
+func TestUntil(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1), Store{newMemory()}
+		s.createTopic("t", 2)
+		s.fill("t", 0, 5)
+		until, want := time.Now(), s.read("t")
+		time.Sleep(time.Second)
+		s.fill("t", 0, 5)
+		s.fill("t", 1, 5)
+		s.commit("g", "t", 0, 9)
+		s.backUp(store)
+		s.restore(store, RestoreOptions{Topics: map[string]string{"t": "u"}, Until: until})
+		same(t, "the topic", s.read("u"), want)
+		same(t, "the group", s.committed("g", "u"), map[int32]string{0: "5 -1 note"})
+	})
+}
+
+func TestGroupWithMembersKeepsTopicsClosed(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1), Store{newMemory()}
+		s.createTopic("t", 1)
+		s.fill("t", 0, 5)
+		s.commit("g", "t", 0, 2)
+		s.backUp(store)
+		member := s.newClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+		ok(t, member.PollFetches(t.Context()).Err())
+		o := RestoreOptions{Topics: map[string]string{"t": "u"}}
+		_, err := restore(t.Context(), s.cluster(), store, o)
+		fails(t, err, "has members")
+		s.checkClosed("u")
+		member.Close()
+		s.restore(store, o)
+		same(t, "the group", s.committed("g", "u"), map[int32]string{0: "2 -1 note"})
+	})
+}
+
+// A log may start further on than an index can count from 0.
+func TestHighOffsets(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const high = 1 << 40
+		m, batch := newMemory(), record.NewBuilder()
+		batch.BaseOffset, batch.LeaderEpoch = high, 99
+		batch.Add(record.Record{Timestamp: time.Now().UnixMilli(), Key: []byte("k"), Value: []byte("v")})
+		pack, err := batch.Batch(nil)
+		ok(t, err)
+		manifest := sampleManifest(pack, high)
+		content, err := manifest.encode()
+		ok(t, err)
+		for key, value := range map[string][]byte{startedName: nil, manifestName: content, doneName: nil} {
+			m.objects[runKey(manifest.ID, key)] = value
+		}
+		m.objects[packKey(manifest.Packs[0].Name)] = pack
+		s := newSite(t, 3)
+		s.restore(Store{m}, RestoreOptions{})
+		for id := 1; id <= 3; id++ {
+			got := s.read("t")
+			same(t, "the offsets", []int64{got[0].Start, got[0].End, got[1].Start, got[1].End}, []int64{high, high + 1, high, high})
+			same(t, "the records", values(got...), []string{"k=v"})
+			s.Restart(id)
+			time.Sleep(5 * time.Second)
+		}
+	})
+}
+
+func TestSecurityIsRestored(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		secured := []quiretest.Option{
+			quiretest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), quiretest.With("super.users", "User:ANONYMOUS"),
+		}
+		s, target, store := newSite(t, 1, secured...), newSite(t, 3, secured...), Store{newMemory()}
+		_, err := s.admin.CreateACLs(t.Context(), kadm.NewACLs().Allow("User:ann").Topics("t").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternPrefixed))
+		ok(t, err)
+		_, err = s.admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("ann")}, {Type: "client-id"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
+		}})
+		ok(t, err)
+		user := func(s *site, name string, mechanism kadm.ScramMechanism) {
+			_, err = s.admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: name, Mechanism: mechanism, Iterations: 4096, Password: "secret"}})
+			ok(t, err)
+			time.Sleep(time.Second)
+		}
+		user(s, "ann", kadm.ScramSha512)
+		user(s, "bob", kadm.ScramSha256)
+		user(target, "bob", kadm.ScramSha256)
+		want, bob := s.backUp(store), target.backUp(Store{newMemory()}).Users[0]
+		same(t, "the counts", []int{len(want.ACLs), len(want.Quotas), len(want.Users)}, []int{1, 1, 2})
+		target.restore(store, RestoreOptions{})
+		time.Sleep(time.Second)
+		got := target.backUp(Store{newMemory()})
+		same(t, "the restored security", []any{got.ACLs, got.Quotas, got.Users}, []any{want.ACLs, want.Quotas, []peer.ScramCredential{want.Users[0], bob}})
+	})
+}
+
+func TestRightsAreNeeded(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := newSite(t, 1, quiretest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), quiretest.With("allow.everyone.if.no.acl.found", "true"))
+		store := Store{newMemory()}
+		s.createTopic("t", 1)
+		s.createTopic("hidden", 1)
+		s.backUp(store)
+		create := func(b *kadm.ACLBuilder) {
+			_, err := s.admin.CreateACLs(t.Context(), b.ResourcePatternType(kadm.ACLPatternLiteral))
+			ok(t, err)
+			time.Sleep(time.Second)
+		}
+		create(kadm.NewACLs().Allow("User:ann").Topics("hidden").Operations(kadm.OpRead))
+		_, err := Create(t.Context(), s.cluster(), store, small)
+		fails(t, err, "topic hidden needs Read")
+		create(kadm.NewACLs().Allow("User:ANONYMOUS").Clusters().Operations(kadm.OpDescribe, kadm.OpCreate, kadm.OpClusterAction))
+		_, err = Create(t.Context(), s.cluster(), store, CreateOptions{Topics: []string{"t"}})
+		fails(t, err, "needs Alter on the cluster")
+		_, err = NewPlan(t.Context(), s.cluster(), store, RestoreOptions{Topics: map[string]string{"t": "u"}})
+		fails(t, err, "needs Alter on the cluster")
+		_, err = s.admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"quire.restore": new("x")}, "u")
+		fails(t, err, "CLUSTER_AUTHORIZATION_FAILED")
+	})
+}
