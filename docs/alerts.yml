@@ -44,6 +44,13 @@ groups:
         annotations:
           summary: An internal topic has too few replicas
           description: *details
+      - alert: QuireBackupNeedsAttention
+        expr: quire_findings{kind="backup"} > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: A backup is overdue, or a restore is not complete
+          description: *details
       - alert: QuireDiskFilling
         expr: quire_findings{kind="disk_filling"} > 0
         for: 5m

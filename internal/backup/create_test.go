@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -350,4 +353,54 @@ func TestThrottle(t *testing.T) {
 			t.Fatalf("2 MB at 100 kB/s took %v", took)
 		}
 	})
+}
+
+// One topic takes the commit marker, and the other cannot until a node is back.
+func TestBackupWaitsForDecidedCommits(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 3), Store{newMemory()}
+		s.createTopic("quick", 1)
+		s.createTopic("stuck", 1, "min.insync.replicas=3")
+		c := s.newClient(kgo.TransactionalID("a"))
+		ok(t, c.BeginTransaction())
+		produce(t, c, "quick", 0, "k=v")
+		produce(t, c, "stuck", 0, "k=v")
+		s.Stop(3)
+		time.Sleep(5 * time.Second)
+		ok(t, c.EndTransaction(t.Context(), kgo.TryCommit))
+		_, err := Create(t.Context(), s.cluster(), store, small)
+		fails(t, err, `transactional id "a" still lacks markers`)
+		s.Restart(3)
+		s.backUp(store)
+		same(t, "both topics", values(slices.Concat(s.copyOf(store, "", "quick"), s.copyOf(store, "", "stuck"))...), []string{"k=v", "k=v"})
+	})
+}
+
+func TestMetricFindingsAndAudit(t *testing.T) {
+	audit := filepath.Join(t.TempDir(), "audit.log")
+	s := &site{t: t, net: quiretest.NewNetwork()} // the audit log has a goroutine that a bubble would wait for
+	s.Cluster = quiretest.StartCluster(t, 1, quiretest.OnNetwork(s.net), quiretest.WithTopic("t", 1), quiretest.With("audit.log.file", audit), quiretest.With("backup.max.age.ms", "3600000"))
+	s.pool = peer.NewPool(&peer.Dialer{Dial: s.net.DialContext, Silence: time.Minute})
+	defer s.pool.Close()
+	shows := func(path, text string) bool {
+		body, _, err := peer.ReadAdminResponse(s.pool.Request(t.Context(), s.Addr(1), peer.AdminRequest(path, nil)))
+		ok(t, err)
+		return strings.Contains(string(body), text)
+	}
+	store := Store{newMemory()}
+	same(t, "the metric before a backup", shows("/metrics", "quire_backup_age_seconds"), false)
+	s.backUp(store)
+	same(t, "the metric and the finding", []bool{shows("/metrics", "\nquire_backup_age_seconds "), shows("/health", "last good backup")}, []bool{true, false})
+	ok(t, s.cluster().setState(t.Context(), map[string]*string{metadata.LastBackupKey: new("0")}))
+	o := RestoreOptions{Topics: map[string]string{"t": "u"}, KeepClosed: true}
+	s.restore(store, o)
+	same(t, "the findings", []bool{shows("/health", "last good backup"), shows("/health", "restore is complete: u")}, []bool{true, true})
+	o.KeepClosed = false
+	s.restore(store, o)
+	same(t, "the finding after the restore", shows("/health", "restore is complete"), false)
+	events, err := os.ReadFile(audit)
+	ok(t, err)
+	for _, want := range []string{"pause commits for", "read the SCRAM credentials", "complete the restore of topic u"} {
+		same(t, want, strings.Contains(string(events), want), true)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"io"
+	"os"
 	"testing"
 	"time"
 
@@ -98,4 +99,25 @@ func FuzzManifest(f *testing.F) {
 		ok(t, err)
 		same(t, "the size", again.Bytes(), size)
 	})
+}
+
+func TestDirectoryIsPrivateAndListed(t *testing.T) {
+	dir := t.TempDir()
+	store, err := Open("file://" + dir)
+	ok(t, err)
+	defer store.Close()
+	ok(t, objectstore.PutBytes(t.Context(), store, runKey(sampleID, startedName), []byte("{}")))
+	ok(t, objectstore.PutBytes(t.Context(), store, runsDir+"/notes.txt", []byte("not ours")))
+	all, err := store.Backups(t.Context())
+	ok(t, err)
+	same(t, "the backups", []any{len(all), all[0].ID, all[0].State}, []any{1, sampleID, Unfinished})
+	_, err = store.Prune(t.Context(), all)
+	ok(t, err)
+	info, err := os.Stat(dir + "/" + runsDir + "/notes.txt")
+	ok(t, err)
+	same(t, "the permissions", info.Mode().Perm(), os.FileMode(0o600))
+	unmounted, err := Open("file://" + dir + "/unmounted")
+	ok(t, err)
+	_, err = unmounted.Backups(t.Context())
+	fails(t, err, "does not exist")
 }
