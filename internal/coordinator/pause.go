@@ -15,6 +15,7 @@ import (
 const (
 	// PauseMax is when a pause of commits expires, so that a backup which dies holds nobody for longer.
 	PauseMax  = 5 * time.Second
+	drainMax  = time.Second // so that one commit which is stuck does not hold up the others for long
 	pausesMax = 16
 	pausePoll = time.Millisecond
 )
@@ -101,12 +102,12 @@ func (g *commitGate) resume(name string) bool {
 }
 
 // PauseCommits begins a pause, and returns when every commit that this broker has decided is complete. If that takes more than
-// half of PauseMax, it ends the pause and fails.
+// drainMax, it ends the pause and fails.
 func (t *Transactions) PauseCommits(ctx context.Context, name string) error {
 	if !t.commits.pause(name) {
 		return fmt.Errorf("too many pauses, or one of that name: %w", kerr.ConcurrentTransactions)
 	}
-	ctx, cancel := context.WithTimeout(ctx, PauseMax/2)
+	ctx, cancel := context.WithTimeout(ctx, drainMax)
 	defer cancel()
 	for {
 		cause := "a commit is not decided yet"
