@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -81,6 +82,7 @@ func (c *creation) copyAll(ctx context.Context, leaders []leader, cutTime time.T
 type fetch struct {
 	*creation
 	parts      [][]byte
+	crc        uint32 // of the last part
 	size       int32
 	offsets    int64 // by which the partitions advanced
 	progressed bool
@@ -220,6 +222,7 @@ func (f *fetch) take(s *source, batches []byte, began time.Time) error {
 	}
 	batches = batches[:extent.Size]
 	extent.CRC = objectstore.Checksum(0, batches)
+	f.crc = extent.CRC
 	f.parts, f.size, f.offsets, f.progressed = append(f.parts, batches), f.size+extent.Size, f.offsets+extent.End-s.End, true
 	s.Extents, s.End, s.LastEpoch, s.LastCRC = append(s.Extents, extent), extent.End, int32(last.LeaderEpoch()), last.CRC()
 	s.compare = s.topic.id == [16]byte{} && s.End < s.cut // a topic without an id can be recreated between two fetches
@@ -231,16 +234,17 @@ func (f *fetch) write(ctx context.Context) error {
 	if f.size == 0 {
 		return nil
 	}
-	content := f.parts[0]
-	if len(f.parts) > 1 {
-		content = slices.Concat(f.parts...)
-	}
-	name, store, putCtx := fmt.Sprintf("%s/%d", f.ID, f.packs), f.store, f.putsEnded
+	name, store, putCtx, parts, crc := fmt.Sprintf("%s/%d", f.ID, f.packs), f.store, f.putsEnded, f.parts, f.crc
 	f.Packs = append(f.Packs, Pack{name, int64(f.size)})
 	f.packs, f.copied, f.Written = f.packs+1, f.copied+int64(f.size), f.Written+int64(f.size)
-	f.puts.Go(func() error { return objectstore.PutBytes(putCtx, store, packKey(name), content) })
+	f.puts.Go(func() error {
+		if len(parts) > 1 {
+			return objectstore.PutBytes(putCtx, store, packKey(name), slices.Concat(parts...))
+		}
+		return store.Put(putCtx, packKey(name), io.NewSectionReader(bytes.NewReader(parts[0]), 0, int64(len(parts[0]))), crc)
+	})
 	if putCtx.Err() != nil {
 		return cmp.Or(f.puts.Wait(), ctx.Err())
 	}
-	return pace(ctx, f.limit, len(content))
+	return pace(ctx, f.limit, int(f.size))
 }

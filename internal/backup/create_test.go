@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -403,4 +404,42 @@ func TestMetricFindingsAndAudit(t *testing.T) {
 	for _, want := range []string{"pause commits for", "read the SCRAM credentials", "complete the restore of topic u"} {
 		same(t, want, strings.Contains(string(events), want), true)
 	}
+}
+
+func TestRemoteSegmentsAreCopied(t *testing.T) {
+	dir, remote := t.TempDir(), t.TempDir()
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1, quiretest.OnDisk(dir), quiretest.With("remote.log.storage.system.enable", "true"), quiretest.With("remote.log.storage.url", "file://"+remote),
+			quiretest.With("rlmm.config.remote.log.metadata.topic.num.partitions", "1"), quiretest.With("log.retention.check.interval.ms", "10000")), Store{newMemory()}
+		s.createTopic("t", 1, "remote.storage.enable=true", "segment.ms=1000", "local.retention.bytes=1")
+		for i := 0; ; i++ {
+			s.fill("t", 0, 3)
+			if _, err := os.Stat(dir + "/1/t-0/00000000000000000000.log"); os.IsNotExist(err) && i > 0 {
+				break
+			} else if time.Sleep(30 * time.Second); i > 20 {
+				t.Fatal("the first segment stays local")
+			}
+		}
+		b, want := s.backUp(store), s.read("t")
+		same(t, "the topics and the start", []any{len(b.Topics), want[0].Start}, []any{1, int64(0)})
+		same(t, "the copy", s.copyOf(store, "", "t"), want)
+	})
+}
+
+func TestFullStoreLeavesEarlierBackupsGood(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, m := twoGenerations(t)
+		s.fill("t", 0, 30)
+		want := checkGood(t, Store{m})
+		_, err := Create(t.Context(), s.cluster(), hooked(Store{m}, func(what string, call func() error) error {
+			if strings.HasPrefix(what, "put data/") && strings.HasSuffix(what, "/3") {
+				return syscall.ENOSPC
+			}
+			return call()
+		}), small)
+		fails(t, err, syscall.ENOSPC.Error())
+		same(t, "the good backups", checkGood(t, Store{m}), want)
+		same(t, "the warnings of the next", s.backUp(Store{m}).Warnings, []string(nil))
+		same(t, "its records", s.copyOf(Store{m}, "", "t"), s.read("t"))
+	})
 }

@@ -181,7 +181,7 @@ func (s *site) hooked(h hook) *Cluster {
 		what := kmsg.NameForKey(req.Key())
 		if p, private := req.(*peer.Private); private {
 			var r peer.BackupRequest
-			_, err := r.Decode(p.Body)
+			_, err := r.Decode(p.AppendTo(nil))
 			ok(s.t, err)
 			what = r.Op
 		}

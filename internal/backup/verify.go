@@ -13,7 +13,7 @@ import (
 )
 
 // readsAhead bounds the packs that are read before their turn.
-const readsAhead = 3
+const readsAhead = 2
 
 // A Transfer paces and reports the bytes that a command moves.
 type Transfer struct {

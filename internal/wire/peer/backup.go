@@ -72,15 +72,7 @@ type ScramCredential struct {
 // Encode returns the request with the batches of its writes.
 func (r *BackupRequest) Encode(batches ...[]byte) (*Private, error) {
 	head, err := json.Marshal(r)
-	size := 4 + len(head)
-	for _, b := range batches {
-		size += len(b)
-	}
-	body := append(binary.BigEndian.AppendUint32(make([]byte, 0, size), uint32(len(head))), head...)
-	for _, b := range batches {
-		body = append(body, b...)
-	}
-	return &Private{APIKey: BackupKey, Body: body}, err
+	return &Private{APIKey: BackupKey, Body: append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...), Rest: batches}, err
 }
 
 // Decode reads a request, and returns the batches of each write as views of body.

@@ -1,6 +1,10 @@
 package peer
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // API keys that only Quire controllers serve. ApiVersions does not list them.
 const (
@@ -13,6 +17,7 @@ const (
 type Private struct {
 	APIKey int16
 	Body   []byte
+	Rest   [][]byte // follows Body in a request that is sent
 }
 
 func (p *Private) Key() int16                  { return p.APIKey }
@@ -20,9 +25,20 @@ func (*Private) MaxVersion() int16             { return 0 }
 func (*Private) SetVersion(int16)              {}
 func (*Private) GetVersion() int16             { return 0 }
 func (*Private) IsFlexible() bool              { return false }
-func (p *Private) AppendTo(dst []byte) []byte  { return append(dst, p.Body...) }
 func (p *Private) ResponseKind() kmsg.Response { return &Private{APIKey: p.APIKey} }
 func (p *Private) RequestKind() kmsg.Request   { return &Private{APIKey: p.APIKey} }
+
+func (p *Private) AppendTo(dst []byte) []byte {
+	size := len(p.Body)
+	for _, b := range p.Rest {
+		size += len(b)
+	}
+	dst = append(slices.Grow(dst, size), p.Body...)
+	for _, b := range p.Rest {
+		dst = append(dst, b...)
+	}
+	return dst
+}
 
 func (p *Private) ReadFrom(src []byte) error {
 	p.Body = src
