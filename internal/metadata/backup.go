@@ -10,7 +10,7 @@ import (
 const (
 	backupStatePrefix = "backup.state."
 	// LastBackupKey is the time of the last good backup, in ms.
-	LastBackupKey = backupStatePrefix + "last.ms"
+	LastBackupKey = "backup.state.last.ms"
 	// RestorePrefix and a topic id make the key that keeps a topic closed. Its value, the origin, is the restore's own note.
 	RestorePrefix = backupStatePrefix + "restore."
 )
