@@ -21,7 +21,7 @@ const (
 	DecommissionedKey = "balancer.state.decommissioned" // ID:DIRECTORY:...,...
 )
 
-// IsState reports whether a broker config is one of those, or RecoveryKey.
+// IsState reports whether a broker config is one of those, RecoveryKey, or the state of backups and restores.
 func IsState(key string) bool {
 	return strings.HasPrefix(key, "balancer.state.") || key == RecoveryKey || strings.HasPrefix(key, backupStatePrefix)
 }
