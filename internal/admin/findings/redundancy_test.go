@@ -13,8 +13,8 @@ func TestRedundancy(t *testing.T) {
 	}{
 		{InternalTopic("t", 1, 1), "[]"},
 		{InternalTopic("t", 3, 5), "[]"},
-		{InternalTopic("t", 1, 2), "give it 2 replicas"},
-		{InternalTopic("t", 2, 5), "give it 3 replicas"},
+		{InternalTopic("t", 1, 2), "set-replication t 2"},
+		{InternalTopic("t", 2, 5), "set-replication t 3"},
 		{Voters(1, nil, map[string]int{"a": 1}), "[]"},
 		{Voters(3, []int32{4}, map[string]int{"a": 1, "b": 1, "c": 1}), "[]"},
 		{Voters(2, nil, nil), "two voters"},
