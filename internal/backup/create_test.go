@@ -443,3 +443,45 @@ func TestFullStoreLeavesEarlierBackupsGood(t *testing.T) {
 		same(t, "its records", s.copyOf(Store{m}, "", "t"), s.read("t"))
 	})
 }
+
+// A deposed leader that has not heard of its successor still answers, with a high watermark from before the last commit.
+func TestDeposedLeaderDoesNotSetThePoint(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 3), Store{newMemory()}
+		s.createTopic("out", 3)
+		s.Restart(1)
+		s.commit("a", "out", 0, 0)
+		ok(t, transact(t.Context(), s.newClient(kgo.TransactionalID("a")), "a", 0, true))
+		v, err := s.cluster().view(t.Context())
+		ok(t, err)
+		deposed := v.topics["out"].Partitions[slices.IndexFunc(v.topics["out"].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.LeaderEpoch > 0 })]
+		c, stale := s.cluster(), true
+		c.Pool = poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+			list, lists := req.(*kmsg.ListOffsetsRequest)
+			old := false
+			for i := 0; lists && i < len(list.Topics[0].Partitions); i++ {
+				if p := &list.Topics[0].Partitions[i]; p.Partition == deposed.Partition && p.CurrentLeaderEpoch < deposed.LeaderEpoch {
+					p.CurrentLeaderEpoch, old = deposed.LeaderEpoch, true
+					stale = p.Timestamp != latest
+				}
+			}
+			resp, err := s.pool.Request(ctx, address, req)
+			switch r := resp.(type) {
+			case *kmsg.MetadataResponse:
+				if at := slices.IndexFunc(r.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == "out" }); at >= 0 && stale {
+					r.Topics[at].Partitions[deposed.Partition].LeaderEpoch--
+				}
+			case *kmsg.ListOffsetsResponse:
+				for i, p := range r.Topics[0].Partitions {
+					if old && p.Partition == deposed.Partition {
+						r.Topics[0].Partitions[i].Offset = 0
+					}
+				}
+			}
+			return resp, err
+		})
+		_, err = Create(t.Context(), c, store, small)
+		ok(t, err)
+		same(t, "the transaction's records", values(s.copyOf(store, "", "out")...), []string{"a=0", "a=0", "a=0"})
+	})
+}
