@@ -77,7 +77,7 @@ func (c *Controller) checkRegistration(img *metadata.Image, r *kmsg.BrokerRegist
 	shares := func(b *metadata.Broker) bool { return len(excluding(dirs, b.Directories)) < len(dirs) }
 	// Also when the id is in use again: the former broker would replace its successor, and lead its partitions with empty logs.
 	if slices.ContainsFunc(img.FormerBrokers(), func(b metadata.FormerBroker) bool { return b.ID == r.BrokerID && b.Had(dirs) }) {
-		return refuse(kerr.BrokerIDNotRegistered, "")
+		return refuse(kerr.PolicyViolation, "")
 	}
 	if old := img.Broker(r.BrokerID); old != nil && old.IncarnationID != r.IncarnationID && c.sessions.valid(old, c.sessionTimeout()) {
 		// Kafka waits for the session to expire. But a process that holds the lock on the old one's

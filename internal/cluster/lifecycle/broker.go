@@ -98,7 +98,7 @@ var registrationAdvice = map[int16]string{
 	kerr.ClusterAuthorizationFailed.Code:  "this broker's principal needs ClusterAction on the cluster",
 	kerr.InconsistentClusterID.Code:       "the controllers have another cluster id than meta.properties; check their addresses",
 	kerr.UnsupportedVersion.Code:          "the cluster uses a feature level that this version does not support; upgrade this node",
-	kerr.BrokerIDNotRegistered.Code:       "this node was decommissioned; to use it again, empty its log directories, or run quire cluster decommission --cancel with its id",
+	kerr.PolicyViolation.Code:             "this node was decommissioned; to use it again, empty its log directories, or run quire cluster decommission --cancel with its id",
 	kerr.InvalidRegistration.Code:         "another broker has the id of one of its log directories; format a copied directory again",
 }
 
