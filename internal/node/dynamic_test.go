@@ -25,6 +25,7 @@ func acting(n *Node) string {
 	fmt.Fprintf(&b, "verifies %v, in sync %d\n", n.transactions.VerificationEnabled(), n.minISR(img, "orders"))
 	fmt.Fprintf(&b, "connections %+v\n", n.wire.ConnectionLimits())
 	b.WriteString(fmt.Sprintln(n.replicas.Limits()))
+	fmt.Fprintf(&b, "balancer %+v\n", n.balancerSettings(img))
 	fmt.Fprintln(&b, n.scrubber.Rate(), n.mover.Rate(), fmt.Sprint(n.tiered.Limits()), n.replicas.Partition("tiered", 0).Log().Config())
 	return b.String()
 }
@@ -45,12 +46,13 @@ func TestDynamicOptionsAct(t *testing.T) {
 		"log.cleaner.threads": "2", "num.replica.fetchers": "2", "retention.disk.percent": "50", "log.cleaner.dedupe.buffer.size": "67108864",
 		"group.consumer.assignment.interval.ms": "5000", "log.segment.bytes": "2097152", "log.index.size.max.bytes": "4096",
 		"compression.gzip.level": "5", "compression.lz4.level": "5", "compression.zstd.level": "5", "min.insync.replicas": "2",
-		"max.connections.per.ip.overrides": "127.0.0.1:7", "remote.log.manager.copier.thread.pool.size": "12",
+		"max.connections.per.ip.overrides": "127.0.0.1:7", "remote.log.manager.copier.thread.pool.size": "12", "balancer.disk.percent": "50",
 	}
 	// A codec's effort is seen where the codec is used.
 	codecs := map[string]string{"compression.gzip.level": "gzip", "compression.lz4.level": "lz4", "compression.zstd.level": "zstd"}
-	// The controller and package tiered read these when they decide, and their own tests see them act.
-	elsewhere := map[string]bool{"unclean.leader.election.enable": true, "unsafe.internal.topic.changes.enable": true, "remote.log.storage.adopt": true}
+	// The controller and the packages tiered and admin read these when they decide, and other tests see them act. So it is with
+	// the configs that hold the state of operations.
+	elsewhere := map[string]bool{"unclean.leader.election.enable": true, "unsafe.internal.topic.changes.enable": true, "remote.log.storage.adopt": true, "backup.max.age.ms": true}
 	alter := func(op kmsg.IncrementalAlterConfigOp, key, value string) {
 		t.Helper()
 		r := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -67,7 +69,7 @@ func TestDynamicOptionsAct(t *testing.T) {
 	}
 	seen := 0
 	for _, o := range config.Broker() {
-		if o.Mode != config.ClusterWide || o.Inert() || elsewhere[o.Key] || o.Key == "num.recovery.threads.per.data.dir" || o.Key == "config.providers" { // both are refused
+		if o.Mode != config.ClusterWide || o.Inert() || elsewhere[o.Key] || metadata.IsState(o.Key) || o.Key == "num.recovery.threads.per.data.dir" || o.Key == "config.providers" { // both are refused
 			continue
 		}
 		value := values[o.Key]
