@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -68,18 +69,41 @@ func (t target) probe(cl *kgo.Client, timeout time.Duration) error {
 	if err != nil {
 		return t.unreachable(err)
 	}
-	var brokers []*kgo.Broker
 	var advertised []string
 	for _, b := range meta.Brokers {
-		brokers = append(brokers, cl.Broker(int(b.NodeID)))
 		advertised = append(advertised, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
 	}
-	shown := min(len(brokers), probedMax)
-	if _, _, err := firstAnswer(brokers, *req, timeout); err != nil {
-		return fmt.Errorf("%s answers, but its brokers advertise %s, which cannot be reached from here: %s\nUse another listener, or correct advertised.listeners",
-			t.props[bootstrapKey], strings.Join(advertised[:shown], ", "), dialCause(err))
+	if len(advertised) == 0 {
+		return nil
 	}
-	return nil
+	if err := learnBrokers(cl, advertised, *req, timeout); err != nil {
+		return fmt.Errorf("%s answers, but its brokers advertise %s, which cannot be reached from here: %s\nUse another listener, or correct advertised.listeners",
+			t.props[bootstrapKey], strings.Join(advertised[:min(len(advertised), probedMax)], ", "), dialCause(err))
+	}
+	seeds, err := t.props.bootstrap(io.Discard)
+	if err != nil {
+		return err
+	}
+	return cl.UpdateSeedBrokers(seeds...)
+}
+
+// learnBrokers has the client load the metadata from one of the addresses that answers, which becomes its only seed. By itself
+// it would ask the bootstrap servers in turn, and give up after a few that are down.
+func learnBrokers(cl *kgo.Client, addresses []string, req kmsg.MetadataRequest, timeout time.Duration) error {
+	if err := cl.UpdateSeedBrokers(addresses...); err != nil {
+		return err
+	}
+	seeds := cl.SeedBrokers()
+	_, from, err := firstAnswer(seeds, req, timeout)
+	if err == nil {
+		err = cl.UpdateSeedBrokers(addresses[slices.Index(seeds, from)])
+	}
+	if err == nil {
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		_, err = req.RequestWith(ctx, cl)
+	}
+	return err
 }
 
 // probedMax bounds the brokers that are asked at a time.

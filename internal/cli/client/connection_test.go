@@ -99,6 +99,25 @@ func TestConnectionSaysWhatItTried(t *testing.T) {
 }
 
 // Without a named cluster, a query goes to the default admin listener, and to the default broker if that is not there.
+func TestConnectionNeedsOnlyOneBootstrapServer(t *testing.T) {
+	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
+	servers := []string{clitest.StartFakeBroker(t, func(b *clitest.FakeBroker, _ kmsg.Request, resp kmsg.Response) bool {
+		b.FillMetadata(resp.(*kmsg.MetadataResponse), "t")
+		return true
+	}, 3).Address}
+	for range 12 {
+		l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
+		servers = append(servers, l.Addr().String())
+		must.Succeed(t, l.Close())
+	}
+	t.Setenv(ServerVariable, strings.Join(servers, ","))
+	for range 5 {
+		a, err := connection(t).Admin(command.Env{})
+		must.Succeed(t, err)
+		a.Close()
+	}
+}
+
 func TestAdminTargetDefaults(t *testing.T) {
 	node := quiretest.Start(t)
 	get := func(admin string, args ...string) string {
