@@ -26,7 +26,7 @@ func BenchmarkProduceDuringMove(b *testing.B) {
 	c.must(err)
 	c.must(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
 	c.write(0, "moved", 0)
-	conn, small := c.connect(0), pack(1024, 1024)
+	conn, small := c.connect(0), pack(1200, 1024)
 	defer conn.Close()
 	c.must(pipeline(conn, "moved", 0, pack(64<<10, 1024), backlog/(64<<10)))
 	c.warmPageCache(3 * backlog)
