@@ -182,7 +182,9 @@ func (c *cluster) start(ids ...int32) {
 	c.t.Helper()
 	c.boot(ids...)
 	for _, id := range ids {
-		c.must(<-c.hosts[id].started)
+		if err := <-c.hosts[id].started; err != nil {
+			c.t.Fatalf("LIVENESS: node %d does not start: %v", id, err)
+		}
 	}
 }
 
@@ -375,6 +377,9 @@ func (c *cluster) logOf(id int32, topic string) (all []stored) {
 // converged waits until all replicas of a topic have committed their whole logs, checks that these are equal, and returns one.
 func (c *cluster) converged(topic string) []stored {
 	c.t.Helper()
+	if c.image().Topic(topic) == nil {
+		c.t.Fatalf("SAFETY: topic %s is lost", topic)
+	}
 	var replicas []int32
 	c.await("the replicas of "+topic+" have converged", func() bool {
 		replicas = c.partition(topic).Replicas
