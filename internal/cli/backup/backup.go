@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/backup"
@@ -65,12 +67,26 @@ func (c *storeCommand) parse(args []string) (ok bool, code int) {
 		c.progress.Add(done-c.progress.Done, "")
 	}
 	if c.store, err = backup.Open(words[0]); err != nil {
+		if dir, absErr := filepath.Abs(words[0]); absErr == nil && !strings.Contains(words[0], ":") {
+			return false, c.UsageError("%v; for this directory, write file://%s", err, command.Printable(filepath.ToSlash(dir)))
+		}
 		return false, c.UsageError("%v", err)
 	}
 	return true, command.ExitOK
 }
 
-// The commands leave signals their default action: each may end at any time, and a pause of commits expires.
+// interruptible runs work until a signal, and then says what is left behind. Everything else leaves signals their default action:
+// each command may end at any time, and a pause of commits expires.
+func (c *storeCommand) interruptible(left string, work func(context.Context) error) error {
+	ctx, end := command.UntilInterrupted(c.Env)
+	err := work(ctx)
+	if sig := end(); sig != nil && err != nil {
+		c.progress.Clear()
+		fmt.Fprintln(c.Env.Stderr, "Interrupted. "+left)
+		return &command.ExitError{Code: command.SignalCode(sig)}
+	}
+	return err
+}
 
 func (c *storeCommand) run(work func(context.Context) error) int {
 	err := work(context.Background())
@@ -138,8 +154,17 @@ func Create(env command.Env, args []string) int {
 	if c.Flags.Changed("topic") && len(*topics) == 0 {
 		return c.UsageError("--topic is empty")
 	}
-	return c.runOn(connection, func(ctx context.Context, cluster *backup.Cluster, _ *client.Admin) error {
-		b, err := backup.Create(ctx, cluster, c.store, backup.CreateOptions{Transfer: c.transfer, Topics: *topics, Full: *full})
+	return c.runOn(connection, func(ctx context.Context, cluster *backup.Cluster, a *client.Admin) error {
+		if len(*topics) > 0 && !*full {
+			if err := c.checkChoice(ctx, a, *topics); err != nil {
+				return err
+			}
+		}
+		var b *backup.Created
+		err := c.interruptible("The backup is unfinished, and the earlier ones are unchanged. Run the command again.", func(ctx context.Context) (err error) {
+			b, err = backup.Create(ctx, cluster, c.store, backup.CreateOptions{Transfer: c.transfer, Topics: *topics, Full: *full})
+			return err
+		})
 		if err != nil {
 			return err
 		}

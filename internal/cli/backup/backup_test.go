@@ -10,11 +10,12 @@ import (
 	"github.com/quire-log/quire/quiretest"
 )
 
-func TestCommands(t *testing.T) {
+// start starts a node with the topic t. run runs a command line, in which URL is the store in dir.
+func start(t *testing.T) (dir string, run func(line string, wantCode int, want string)) {
 	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
 	t.Setenv("QUIRE_BOOTSTRAP_SERVER", quiretest.StartCluster(t, 1, quiretest.WithTopic("t", 2)).Addr(1))
-	dir := t.TempDir()
-	run := func(line string, wantCode int, want string) {
+	dir = t.TempDir()
+	return dir, func(line string, wantCode int, want string) {
 		t.Helper()
 		var out strings.Builder
 		code := Run(command.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out}, strings.Fields(strings.ReplaceAll(line, "URL", "file://"+dir)))
@@ -22,9 +23,13 @@ func TestCommands(t *testing.T) {
 			t.Fatalf("%s: code %d and\n%s\nwant %d and %q", line, code, &out, wantCode, want)
 		}
 	}
+}
+
+func TestCommands(t *testing.T) {
+	dir, run := start(t)
 	for line, want := range map[string]string{
 		"create":                                  "expected the URL",
-		"create /tmp":                             "file://DIRECTORY",
+		"create /tmp":                             "for this directory, write file:///tmp",
 		"create URL --topic=":                     "--topic is empty",
 		"create URL --throttle 0":                 "above 0",
 		"restore URL --topic=":                    "--topic is empty",

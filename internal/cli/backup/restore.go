@@ -2,14 +2,18 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
 const restoreAbout = `Examples:
@@ -74,15 +78,22 @@ func Restore(env command.Env, args []string) int {
 	return c.runOn(connection, func(ctx context.Context, cluster *backup.Cluster, a *client.Admin) error {
 		p, err := backup.NewPlan(ctx, cluster, c.store, o)
 		if err != nil {
-			return err
+			return c.suggestOlder(ctx, err, o.Backup, slices.Collect(maps.Keys(o.Topics)))
 		}
-		if c.showPlan(p); *dryRun {
+		c.showPlan(p)
+		if c.warn(planWarnings(p, o.Until)); *dryRun {
 			return nil
 		}
 		if err := command.Confirm(env, fmt.Sprintf("Restore into the cluster at %s?", a.Address()), *yes); err != nil {
 			return err
 		}
-		if err := p.Run(ctx); err != nil {
+		err = c.interruptible("The topics stay closed to clients. Run the command again to continue, or delete them.", p.Run)
+		if _, interrupted := errors.AsType[*command.ExitError](err); interrupted {
+			return err
+		} else if objectstore.Damaged(err) {
+			return fmt.Errorf("%w\nThe backup is damaged, and the topics stay closed to clients. quire backup verify names the damage. "+
+				"Restore an intact --backup, or the other topics with --topic, and delete the topics that are left", err)
+		} else if err != nil {
 			return fmt.Errorf("%w\nThe restore is not complete. Run the command again to continue it", err)
 		}
 		if o.KeepClosed {
@@ -102,5 +113,4 @@ func (c *storeCommand) showPlan(p *backup.Plan) {
 	}
 	command.WriteTable(c.Env.Stdout, []string{"TOPIC", "FROM", "PARTITIONS", "REPLICAS", "SIZE", "ACTION"}, rows)
 	c.say("Sets the offsets of %s. Adds %s, %s and %s.", count(len(p.Groups), "group"), count(len(p.ACLs), "ACL"), count(len(p.Quotas), "quota"), count(len(p.Users), "SCRAM credential"))
-	c.warn(p.Warnings)
 }

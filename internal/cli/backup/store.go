@@ -104,7 +104,7 @@ func Verify(env command.Env, args []string) int {
 	return c.run(func(ctx context.Context) error {
 		m, err := c.store.Load(ctx, *id)
 		if err != nil {
-			return err
+			return c.suggestOlder(ctx, err, *id, nil)
 		}
 		problems, err := c.store.Verify(ctx, m, c.transfer)
 		for _, p := range problems {
@@ -157,7 +157,13 @@ func Prune(env command.Env, args []string) int {
 		}
 		expired := backup.Expired(all, *last, age, time.Now())
 		if len(expired) > 0 {
-			c.showBackups(expired)
+			lost, err := c.lostTopics(ctx, all, expired)
+			if err != nil {
+				return err
+			}
+			if c.showBackups(expired); len(lost) > 0 {
+				c.warn([]string{"No good backup that is kept has these topics: " + some(lost) + "."})
+			}
 		}
 		if *dryRun {
 			c.say("Would remove %s, and keep %d.", count(len(expired), "backup"), len(all)-len(expired))
