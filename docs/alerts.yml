@@ -65,6 +65,20 @@ groups:
         annotations:
           summary: Data outlives its retention
           description: *details
+      - alert: QuireRetentionHeld
+        expr: quire_findings{kind="retention_held"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Retention waits for a group
+          description: *details
+      - alert: QuireRetentionIgnored
+        expr: quire_findings{kind="retention_ignored"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A replica ignores a retention setting
+          description: *details
       - alert: QuireFutureTimestamps
         expr: quire_findings{kind="future_timestamps"} > 0
         for: 5m

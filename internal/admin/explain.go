@@ -45,7 +45,8 @@ type Setting struct {
 }
 
 var (
-	retentionKeys  = []string{"cleanup.policy", "retention.ms", "retention.bytes", "segment.ms", "segment.bytes", "message.timestamp.type", "file.delete.delay.ms"}
+	retentionKeys  = []string{"cleanup.policy", "retention.ms", "retention.bytes", "segment.ms", "segment.bytes", "message.timestamp.type", "file.delete.delay.ms", storage.ExactKey}
+	holdKeys       = []string{storage.HoldGroupsKey, storage.HoldMaxMsKey, storage.HoldMaxBytesKey}
 	tieredKeys     = []string{"remote.storage.enable", "local.retention.ms", "local.retention.bytes", "remote.log.copy.disable"}
 	compactionKeys = []string{"cleanup.policy", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms", "delete.retention.ms", "segment.ms"}
 )
@@ -100,6 +101,9 @@ func (a *Server) explain(keys []string, report func(storage.TopicPartition) (any
 		t, settings := img.Topic(topic), a.topicSettings(img, topic, keys)
 		if slices.Contains(keys, "retention.ms") && slices.Contains(img.TieredTopics(), topic) {
 			settings = append(settings, a.topicSettings(img, topic, tieredKeys)...)
+		}
+		if _, held := img.Config(metadata.TopicResource, topic, storage.HoldGroupsKey); held && slices.Contains(keys, "retention.ms") {
+			settings = append(settings, a.topicSettings(img, topic, holdKeys)...)
 		}
 		remote, failures := a.askLeaders(r, t, asked)
 		all := []explanation{}

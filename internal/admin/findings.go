@@ -20,7 +20,7 @@ const positionsCheckedMax = 10_000
 func (a *Server) dataFindings() []Finding {
 	all, ok := a.findings.Get(func() []Finding {
 		img := a.node.Image()
-		return findings.Merge(slices.Concat(a.diskFindings(), a.logFindings(img), a.groupFindings(img)))
+		return findings.Merge(slices.Concat(a.diskFindings(), a.logFindings(img), a.holdFindings(), a.groupFindings(img)))
 	})
 	if !ok {
 		return []Finding{findings.New(false, findings.Pending, fmt.Sprintf("broker %d is still checking its logs and groups", a.node.ID), "retry shortly")}
@@ -61,6 +61,7 @@ func (a *Server) logFindings(img *metadata.Image) (all []Finding) {
 			if p.Log, p.Bounds, p.CleanerErr = r.Log(), bounds, cleanerErrs[r.TopicPartition()]; notLeader != nil || p.Log == nil {
 				continue
 			}
+			p.OlderReplicas = a.olderReplicas(img, t.Partitions[n])
 			found, err := p.Check()
 			if all = append(all, found...); err != nil {
 				a.node.Log.Debug("failed to check a partition", "partition", r.TopicPartition().String(), "error", err)
@@ -84,6 +85,9 @@ func (a *Server) groupFindings(img *metadata.Image) (all []Finding) {
 		p := findings.Position{
 			Group: l.Group, Partition: l.topicPartition(), Committed: l.Committed, LogStart: l.LogStart, LogEnd: l.LogEnd, LogBytes: -1,
 			LagMs: int64(l.Seconds * 1000), RetentionMs: value("retention.ms").Int64(), RetentionBytes: value("retention.bytes").Int64(),
+		}
+		if slices.Contains(value(storage.HoldGroupsKey).Items(), l.Group) { // holdFindings says when it loses records
+			p.RetentionMs, p.RetentionBytes = -1, -1
 		}
 		if r := a.node.Replicas.Partition(l.Topic, l.Partition); r != nil {
 			if log := r.Log(); log != nil && !log.Tiered() {

@@ -15,6 +15,7 @@ type storageMetrics struct {
 type storageDescs struct {
 	full, fullIn                               *prometheus.Desc
 	future, futureRefused, growth              *prometheus.Desc
+	held, capIn, capInBytes                    *prometheus.Desc
 	uncleanable, cleaning, cleanedAge, shrunk  *prometheus.Desc
 	cleanSeconds, cleanRead, cleanKept, cleanN *prometheus.Desc
 }
@@ -28,6 +29,9 @@ func newStorageDescs() (d storageDescs) {
 	d.future = desc("quire_future_batches_total", "Accepted batches whose largest timestamp is more than a second ahead of this node's clock, by topic; absent if there are none.", "topic")
 	d.futureRefused = desc("quire_future_batches_refused_total", "Batches rejected for a timestamp beyond message.timestamp.after.max.ms, by topic; absent if there are none.", "topic")
 	d.growth = desc("quire_topic_growth_bytes_per_second", "Growth rate of a topic over the last few minutes. Only the fastest-growing topics are listed.", "topic")
+	d.held = desc("quire_retention_held_bytes", "Bytes that retention would delete, but that a group of retention.hold.groups has not read, in the partitions that this node leads.", "topic", "group")
+	d.capIn = desc("quire_retention_hold_cap_seconds", "Time until retention.hold.max.ms releases unread records of a partition that this node leads; absent if nothing is unread.", "topic")
+	d.capInBytes = desc("quire_retention_hold_cap_bytes", "Growth after which retention.hold.max.bytes releases unread records of a partition that this node leads; absent if nothing is unread.", "topic")
 	d.uncleanable = desc("quire_cleaner_uncleanable_partitions", "Partitions whose last compaction failed; each is retried.")
 	d.cleaning = desc("quire_cleaner_running", "Partitions being compacted.")
 	d.cleanN = desc("quire_cleaner_cleaned_partitions", "Partitions compacted since startup.")
@@ -60,6 +64,7 @@ func (c storageMetrics) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	c.collectFuture(ch)
+	c.collectHolds(ch)
 	for _, t := range c.server.node.Logs.FastestTopics(topicGrowthMax) {
 		gauge(c.growth, t.BytesPerSecond, t.Topic)
 	}

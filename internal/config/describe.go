@@ -121,7 +121,7 @@ func describe(table []Option, overrides map[string]string, value func(*Option) V
 	var entries []Entry
 	for i := range table {
 		o := &table[i]
-		if _, set := overrides[o.Key]; set || !o.Hidden() {
+		if _, set := overrides[o.Key]; set || !o.Hidden() || o.Own && value(o).Source != Default {
 			entries = append(entries, entry(o.Key, value(o), false))
 		}
 	}

@@ -94,6 +94,8 @@ var brokerLog = []Option{
 		Doc: "Size of a partition beyond which its oldest segments are deleted, -1 means no limit."},
 	{Key: "log.retention.check.interval.ms", Type: Long, Default: "300000", Check: atLeast(1),
 		Doc: "Interval between retention checks."},
+	{Key: "log.retention.exact", Type: Boolean, Default: "false", Mode: ClusterWide, Own: true,
+		Doc: "Default of retention.exact: whether each record is deleted when it expires, instead of with its segment. A topic with retention.hold.groups ignores it."},
 	{Key: "log.retention.hours", Type: Int, Default: "168",
 		Doc: "Retention time in hours, if neither log.retention.ms nor log.retention.minutes is set."},
 	{Key: "log.retention.minutes", Type: Int, NoDefault: true,

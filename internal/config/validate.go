@@ -119,12 +119,15 @@ func javaDouble(n float64) string {
 }
 
 // ValidateTopic checks a topic's overrides, each by its row and the rules over several; unknown names: "Unknown topic config name: x".
-// It leaves out the rules of tiered storage, which depend on the broker.
+// It leaves out the rules of tiered storage and retention, which depend on the broker.
 func ValidateTopic(overrides map[string]string) error { return validateTopic(overrides, Layers{}) }
 
 // ValidateTopicOn is ValidateTopic where broker values supply what the topic leaves out.
 func ValidateTopicOn(overrides map[string]string, l Layers) error {
 	if err := validateTopic(overrides, l); err != nil {
+		return err
+	}
+	if err := checkRetention(topicValues(overrides, l)); err != nil {
 		return err
 	}
 	return checkTiering(topicValues(overrides, l), l)

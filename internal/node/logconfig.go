@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
@@ -34,6 +35,10 @@ var configSetters = map[string]func(*configDraft, config.Value){
 	"max.message.bytes":               func(d *configDraft, v config.Value) { d.MaxMessageBytes = int32(v.Int64()) },
 	"retention.ms":                    func(d *configDraft, v config.Value) { d.RetentionMs = v.Int64() },
 	"retention.bytes":                 func(d *configDraft, v config.Value) { d.RetentionBytes = v.Int64() },
+	"retention.exact":                 func(d *configDraft, v config.Value) { d.RetentionExact = v.Bool() },
+	"retention.hold.groups":           func(d *configDraft, v config.Value) { d.HoldGroups = strings.Join(v.Items(), ",") },
+	"retention.hold.max.ms":           func(d *configDraft, v config.Value) { d.HoldMaxMs = v.Int64() },
+	"retention.hold.max.bytes":        func(d *configDraft, v config.Value) { d.HoldMaxBytes = v.Int64() },
 	"remote.storage.enable":           func(d *configDraft, v config.Value) { d.Tiered = v.Bool() },
 	"remote.log.copy.disable":         func(d *configDraft, v config.Value) { d.RemoteCopyDisabled = v.Bool() },
 	"local.retention.ms":              func(d *configDraft, v config.Value) { d.localMs = v.Int64() },
@@ -115,6 +120,9 @@ func (n *Node) logConfig(img *metadata.Image, topic string) storage.Config {
 	for key := range overrides {
 		draft.set(key, overrides, cfg.layers)
 	}
+	if draft.HoldGroups != "" { // the broker's default may have changed since the hold was set
+		draft.RetentionExact = false
+	}
 	switch {
 	case topic == tiered.MetadataTopic: // whoever created it, it is the only list of the remote segments
 		draft.Delete, draft.Compact, draft.FlushMessages = false, false, 1
@@ -123,6 +131,9 @@ func (n *Node) logConfig(img *metadata.Image, topic string) storage.Config {
 		draft.Delete, draft.Compact = false, topic != coordinator.ShareStateTopic && (draft.Compact || draft.Delete)
 	}
 	if _, draft.Restoring = img.Restoring(img.Topic(topic)); draft.Restoring {
+		if draft.Exact() { // so that the restored segments expire in time
+			draft.SegmentMs, draft.SegmentJitterMs = min(draft.SegmentMs, draft.ExactStepMs()), 0
+		}
 		draft.Delete, draft.Compact = false, false
 		draft.RetentionMs, draft.RetentionBytes, draft.localMs, draft.localBytes = -1, -1, -1, -1
 	}

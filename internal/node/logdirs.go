@@ -116,7 +116,7 @@ func (n *Node) event(e storage.Event) {
 		level = slog.LevelDebug
 	case scrub.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed:
 		level = slog.LevelError
-	case "future-timestamp", storage.EventEpochsRebuilt:
+	case "future-timestamp", storage.EventHoldOverridden, storage.EventEpochsRebuilt:
 		level = slog.LevelWarn
 	case "recover":
 		if e.Partition == storage.MetadataPartition { // whatever it lost is lost to every client

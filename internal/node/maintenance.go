@@ -9,7 +9,7 @@ import (
 // moveWorkersMax bounds num.replica.alter.log.dirs.threads.
 const moveWorkersMax = 64
 
-// startMaintenance starts the scrub, the moves between log directories and the broker's part in balancing. All idle without the broker role.
+// startMaintenance starts the scrub, the moves between log directories, retention holds and the broker's part in balancing. All idle without the broker role.
 func (n *Node) startMaintenance() {
 	n.mover = logmove.New(logmove.Options{
 		Logs: n.logs, Moved: n.replicas.DirectoriesChanged, Events: n.event,
@@ -28,6 +28,7 @@ func (n *Node) startMaintenance() {
 	})
 	if n.broker != nil {
 		n.background.Go(n.reportLoad)
+		n.background.Go(n.followHolds)
 		n.background.Go(n.stopIfDecommissioned)
 	}
 	n.background.Go(func() {

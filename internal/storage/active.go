@@ -202,6 +202,11 @@ func (l *Log) rollCause(n int64, maxTime int64, last Offset, cfg *Config) (strin
 		if waited > limit-a.jitterMs {
 			return fmt.Sprintf("segment.ms %d minus %d of jitter has elapsed: %d", limit, a.jitterMs, waited), nil
 		}
+		if cfg.Exact() {
+			if cause := exactRollCause(waited, maxTime, cfg); cause != "" {
+				return cause, nil
+			}
+		}
 	}
 	switch {
 	case a.indexes.OffsetsFull():

@@ -63,7 +63,7 @@ var reencodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 	cfg := l.config.Load()
 	now := nowMs()
-	appendTime := int64(-1)
+	appendTime, ahead, dated := int64(-1), int64(0), false
 	if o.Origin == FromClient {
 		if l.diskFull() {
 			return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
@@ -84,6 +84,8 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 		if cfg.LogAppendTime {
 			appendTime = now
 		}
+		ahead = batch.MaxTimestamp() - now
+		dated = cfg.Exact() && dateByAppend(batch, cfg, now)
 	} else if b, err := record.FirstBatch(batch); err != nil || len(b) != len(batch) || b.LastOffsetDelta() < 0 {
 		return AppendInfo{}, &record.InvalidError{Fault: record.FaultInvalid, Message: "not exactly one complete batch"}
 	}
@@ -97,8 +99,8 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 	}
 	if !a.Duplicate {
 		a.LogAppendTime = appendTime
-		if ahead := batch.MaxTimestamp() - now; ahead > futureToleranceMs && o.Origin == FromClient {
-			l.noteFutureTimestamp(a, ahead, cfg, now)
+		if ahead > futureToleranceMs {
+			l.noteFutureTimestamp(a, ahead, dated, cfg, now)
 		}
 	}
 	// A duplicate waits too: the fsync of the original may still be running.

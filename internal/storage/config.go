@@ -22,6 +22,10 @@ type Config struct {
 	RetentionBytes    int64
 	FileDeleteDelayMs int64
 
+	RetentionExact          bool   // see Exact
+	HoldGroups              string // retention.hold.groups, separated by commas; see Holds
+	HoldMaxMs, HoldMaxBytes int64
+
 	MaxCompactionLagMs, MinCompactionLagMs, DeleteRetentionMs int64
 	MinCleanableDirtyRatio                                    float64
 
@@ -60,6 +64,8 @@ func DefaultConfig() Config {
 		RetentionMs:       7 * 24 * hour,
 		RetentionBytes:    -1,
 		FileDeleteDelayMs: 60 * 1000,
+		HoldMaxMs:         -1,
+		HoldMaxBytes:      -1,
 
 		MaxCompactionLagMs:     math.MaxInt64,
 		DeleteRetentionMs:      24 * hour,

@@ -112,9 +112,14 @@ func (l *Log) unlinkLater(quit <-chan struct{}) {
 // deleteDelayMsMax caps file.delete.delay.ms at a year, so that it fits a time.Duration.
 const deleteDelayMsMax = 365 * 24 * 3600 * 1000
 
-// deleteLater schedules files to be unlinked after file.delete.delay.ms, or at the next start.
+// deleteLater schedules files to be unlinked after file.delete.delay.ms, or at the next start. With retention.exact
+// there is no delay; readers do not need one (I7).
 func (l *Log) deleteLater(names []string) {
-	delay := time.Duration(min(l.config.Load().FileDeleteDelayMs, deleteDelayMsMax)) * time.Millisecond
+	cfg := l.config.Load()
+	delay := time.Duration(min(cfg.FileDeleteDelayMs, deleteDelayMsMax)) * time.Millisecond
+	if cfg.Exact() {
+		delay = 0
+	}
 	l.deletions.add(deletion{time.Now().Add(delay), names})
 	l.background.Start("delete", l.unlinkLater)
 }

@@ -30,6 +30,16 @@
 //	I19 Relocate switches directories with appends blocked, and only after the copy is complete and durable
 //	I20 a tiered log sends reads below its first segment to its RemoteTier, and fails them while it has none
 //
+// # Exact retention and holds
+//
+// A step is Config.ExactStepMs. A record's time is its timestamp, or its append if it has none or one more than a step later.
+//
+//	I21 with retention.exact, a check leaves the log start offset at the first record whose time is within retention.ms, or at
+//	    the high watermark; it passes no record whose timestamp and append are both within retention.ms
+//	I22 with retention.exact, the first check later than retention.ms and two steps after an append removes its bytes
+//	I23 retention.ms and retention.bytes delete no segment that a group of retention.hold.groups is not known to have read,
+//	    unless the leader finds a cap reached or the disk is filling; each such deletion has an EventHoldOverridden
+//
 // One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's
 // error codes. Package logdir owns the logs of a node, and package cleaner compacts them.
 package storage

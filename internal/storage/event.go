@@ -11,7 +11,8 @@ type Event struct {
 	// Kind is one of these, or a kind that package scrub or logmove defines:
 	//
 	//	from a log        roll, scan (a segment was read in full), recover (something was repaired), truncate,
-	//	                  delete-segment, rebuild-index, epochs-rebuilt, log-start, compact, future-timestamp
+	//	                  delete-segment, rebuild-index, epochs-rebuilt, log-start, compact, future-timestamp,
+	//	                  hold-overridden
 	//	about a log       clean-failed, log-failed, log-online, log-missing, stray, delete-log
 	//	of a directory    dir-offline, dir-online, disk-full, disk-freed; these have no Partition
 	Kind   string

@@ -26,19 +26,22 @@ type futureTimestamps struct {
 	warnedAt           atomic.Int64 // ms
 }
 
-// noteFutureTimestamp counts an accepted batch, and warns.
-func (l *Log) noteFutureTimestamp(a AppendInfo, ahead int64, cfg *Config, now int64) {
+// noteFutureTimestamp counts an accepted batch, and warns. dated is the result of dateByAppend.
+func (l *Log) noteFutureTimestamp(a AppendInfo, ahead int64, dated bool, cfg *Config, now int64) {
 	n := l.futureTimestamps.accepted.Add(1)
 	warnedAt := l.futureTimestamps.warnedAt.Load()
 	recently := warnedAt != 0 && now-warnedAt < futureWarningIntervalMs
 	if recently || !l.futureTimestamps.warnedAt.CompareAndSwap(warnedAt, now) {
 		return
 	}
+	effect := "they keep their segment from expiring until then"
+	if dated {
+		effect = ExactKey + " counts their age from now"
+	}
 	l.event("future-timestamp", a.LastOffset, "a producer's clock is ahead: "+
 		"records up to offset %d are dated up to %s after now (batches so far: %d); "+
-		"they keep their segment from expiring until then. "+
-		"message.timestamp.after.max.ms=%d refuses what is further ahead",
-		a.LastOffset, FormatAge(ahead), n, cfg.TimestampAfterMaxMs)
+		"%s. message.timestamp.after.max.ms=%d refuses what is further ahead",
+		a.LastOffset, FormatAge(ahead), n, effect, cfg.TimestampAfterMaxMs)
 }
 
 // noteRejected counts a batch that was rejected for a timestamp too far ahead.

@@ -88,6 +88,8 @@ type Log struct {
 	flushSlots       chan struct{}             // see LogOptions
 	futureTimestamps futureTimestamps
 	oversized        atomic.Pointer[OversizedBatch]
+	groupOffsets     atomic.Pointer[[]GroupOffset] // see SetGroupOffsets
+	diskFilling      atomic.Bool                   // see SetDiskFilling
 
 	remote atomic.Pointer[RemoteTier] // see AttachRemote
 	epochs *epochCache                // changed under mu
@@ -187,6 +189,9 @@ func (l *Log) SetConfig(c Config) {
 	old := l.config.Swap(&c)
 	if old.Tiered && !c.Tiered {
 		l.leaveRemote()
+	}
+	if c.HoldGroups != old.HoldGroups {
+		l.groupOffsets.Store(nil)
 	}
 	if c.FlushMs != old.FlushMs {
 		select {

@@ -8,6 +8,8 @@ type retentionPolicy struct {
 	applies func(v *retentionView) bool
 	// local means that, in a tiered log, it deletes only local copies of remote segments.
 	local bool
+	// waits means that it leaves the segments that a Hold keeps.
+	waits bool
 	// begin starts a pass. Its result returns why segment i is deleted, or "" to keep it.
 	begin func(v *retentionView) func(i int) (cause string, err error)
 }
@@ -20,6 +22,14 @@ type retentionView struct {
 	start      Offset
 	now        int64 // ms
 	overBudget int   // how many of the oldest segments retention.disk.percent deletes
+}
+
+// end returns the offset at which segment i ends.
+func (v *retentionView) end(i int) Offset {
+	if i+1 < len(v.segments) {
+		return v.segments[i+1].base
+	}
+	return v.l.EndOffset()
 }
 
 var retentionPolicies = []retentionPolicy{
@@ -66,7 +76,7 @@ func (v *retentionView) limited(local bool) bool {
 
 func sizePolicy(name string, local bool, limit func(*Config) int64) retentionPolicy {
 	on := func(v *retentionView) bool { return v.limited(local) && limit(v.cfg) >= 0 }
-	return retentionPolicy{name, on, local, func(v *retentionView) func(int) (string, error) {
+	return retentionPolicy{name, on, local, !local, func(v *retentionView) func(int) (string, error) {
 		over := v.l.Size() - limit(v.cfg)
 		return func(i int) (string, error) {
 			size := v.segments[i].size.Load()
@@ -81,7 +91,7 @@ func sizePolicy(name string, local bool, limit func(*Config) int64) retentionPol
 
 func agePolicy(name string, local bool, limit func(*Config) int64) retentionPolicy {
 	on := func(v *retentionView) bool { return v.limited(local) && limit(v.cfg) >= 0 }
-	return retentionPolicy{name, on, local, func(v *retentionView) func(int) (string, error) {
+	return retentionPolicy{name, on, local, !local, func(v *retentionView) func(int) (string, error) {
 		return func(i int) (string, error) {
 			ms, err := v.segments[i].LargestTimestamp()
 			if err != nil || ms > v.now || v.now-ms <= limit(v.cfg) {
@@ -124,11 +134,7 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 	decide := p.begin(v)
 	var causes []string
 	for i, s := range v.segments {
-		bound, last := l.EndOffset(), i == len(v.segments)-1
-		if !last {
-			bound = v.segments[i+1].base
-		}
-		if hw < bound || last && s.size.Load() == 0 {
+		if hw < v.end(i) || i == len(v.segments)-1 && s.size.Load() == 0 {
 			break
 		}
 		cause, err := decide(i)
@@ -139,6 +145,14 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 			break
 		}
 		causes = append(causes, cause)
+	}
+	hold, override := l.Hold(), p.name+" is exceeded"
+	if p.waits && len(hold.Groups) > 0 { // keeps I23
+		n, why, err := v.unheld(hold, len(causes))
+		if err != nil {
+			return 0, err
+		}
+		causes, override = causes[:n], why
 	}
 	onlyCopies := p.local && v.cfg.Tiered
 	if onlyCopies && len(causes) > 0 {
@@ -172,8 +186,11 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		if err := l.epochs.save(segs[n].base); err != nil {
 			return 0, l.diskError(err)
 		}
-	} else if err := l.raiseStart(segs[n].base, p.name); err != nil {
-		return 0, err
+	} else {
+		l.reportOverride(hold, segs[n].base, override)
+		if err := l.raiseStart(segs[n].base, p.name); err != nil {
+			return 0, err
+		}
 	}
 	for i, cause := range causes {
 		l.event("delete-segment", segs[i].base, "%s, %d bytes: %s", segs[i].FileName(), segs[i].size.Load(), cause)

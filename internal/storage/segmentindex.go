@@ -99,12 +99,18 @@ func (s *Segment) largestTime() (index.TimeEntry, error) {
 }
 
 // LargestTimestamp returns the segment's largest timestamp, or its file's modification time if no record has one.
+// With retention.exact it is at most a step after that time, for batches that dateByAppend has not seen.
 func (s *Segment) LargestTimestamp() (int64, error) {
 	e, err := s.largestTime()
-	if err != nil || e.Timestamp >= 0 {
+	cfg := s.config.Load()
+	if err != nil || e.Timestamp >= 0 && !cfg.Exact() {
 		return e.Timestamp, err
 	}
-	return s.LastModified()
+	modified, err := s.LastModified()
+	if err != nil || e.Timestamp < 0 {
+		return modified, err
+	}
+	return min(e.Timestamp, modified+cfg.ExactStepMs()), nil
 }
 
 // upperBound returns the offset of the first index entry at or beyond pos, at most limit.

@@ -73,6 +73,7 @@ const leftoversMax = 3
 
 // lead deletes a partition's expired and unfinished segments, and uploads the next one if there is any.
 func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
+	_ = t.note(l.partitionID, remotelog.Of(l.log).ExpireRecords()) // which reports it; the next turn tries again
 	start := l.log.StartOffset()
 	firstEpoch := l.log.EpochAt(start)
 	for _, s := range c.segments(l.partitionID, func(s segment) bool {

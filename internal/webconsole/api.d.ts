@@ -37,7 +37,9 @@ declare namespace Api {
   /** earliest is when time alone deletes the segment, or -1. */
   interface RetainedSegment extends Segment { keptBy: Rule[] | null; goesBy?: Rule; earliest: number; location?: string; localCopy?: Rule[] }
   interface RemoteStatus { localStartOffset: number; segments: number; bytes: number; lagSegments: number; lagBytes: number; lastFailure?: { at: number; error: string } }
-  interface Retention { now: number; cleanupPolicy: string; retentionMs: number; segmentMs: number; checkIntervalMs: number; oldestTimestamp: number; oldestKeptTimestamp: number; segments: RetainedSegment[]; remote?: RemoteStatus; age: { least: number; most: number; says: string } }
+  /** capAt and capInBytes are -1 without that cap, or if nothing is unread. */
+  interface Hold { groups: { group: string; committed: number; unknown?: string; heldBytes: number }[]; heldBytes: number; capAt: number; capInBytes: number; diskFilling?: boolean; says: string }
+  interface Retention { now: number; cleanupPolicy: string; retentionMs: number; segmentMs: number; checkIntervalMs: number; oldestTimestamp: number; oldestKeptTimestamp: number; segments: RetainedSegment[]; remote?: RemoteStatus; exact?: { nextStartOffset: number; says: string }; hold?: Hold; age: { least: number; most: number; says: string } }
   interface Cleaner { says: string; bound?: string; running: boolean; firstDirtyOffset: number; firstUncleanableOffset: number; cleanBytes: number; dirtyBytes: number; dirtyRatio: number; lastEnd: number; lastDid?: string; error?: string; tombstones: string }
   interface CleanerPreview { from: number; next: number; partial: boolean; records: Verdict[] }
   interface Verdict { offset: number; key: Bytes; drop: boolean; reason: string; supersededBy?: number; deleteHorizon?: number }

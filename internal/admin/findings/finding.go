@@ -17,6 +17,8 @@ const (
 	DiskUnavailable    Kind = "disk_unavailable"
 	DiskFilling        Kind = "disk_filling"
 	RetentionOverdue   Kind = "retention_overdue"
+	RetentionHeld      Kind = "retention_held"
+	RetentionIgnored   Kind = "retention_ignored"
 	FutureTimestamps   Kind = "future_timestamps"
 	GroupNearRetention Kind = "group_near_retention"
 	CompactionStalled  Kind = "compaction_stalled"
@@ -33,7 +35,7 @@ const (
 
 // Kinds lists every Kind but Pending.
 var Kinds = []Kind{
-	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, FutureTimestamps,
+	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, FutureTimestamps,
 	GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, InternalReplicas, Backup,
 }
 

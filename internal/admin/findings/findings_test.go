@@ -28,11 +28,11 @@ func TestPartitionRules(t *testing.T) {
 	now := time.Now().UnixMilli()
 	grown := Partition{Growth: history.Growth{At: now, From: 4, To: 8}}
 	for name, tc := range map[string]struct {
-		minutesOld                      []int64
-		bytes                           int
-		compact, keyless, transactional bool
-		state                           Partition
-		want                            Kind
+		minutesOld                                         []int64
+		bytes                                              int
+		compact, keyless, transactional, exact, laterExact bool
+		state                                              Partition
+		want                                               Kind
 	}{
 		"empty":                   {},
 		"within twice retention":  {minutesOld: []int64{110, 0}},
@@ -40,6 +40,10 @@ func TestPartitionRules(t *testing.T) {
 		"waiting for the check":   {minutesOld: []int64{130}},
 		"future":                  {minutesOld: []int64{-30}, want: FutureTimestamps},
 		"future, never deleted":   {minutesOld: []int64{-30}, compact: true},
+		"exact":                   {minutesOld: []int64{130, 0, -30}, exact: true},
+		"exact, older segment":    {minutesOld: []int64{130, 0}, laterExact: true, want: RetentionOverdue},
+		"exact, older replica":    {exact: true, state: Partition{OlderReplicas: []int32{2}}, want: RetentionIgnored},
+		"older replica":           {state: Partition{OlderReplicas: []int32{2}}},
 		"too large":               {minutesOld: []int64{0}, bytes: 2 << 20, want: RecordsTooLarge},
 		"old active segment":      {minutesOld: []int64{2000, 0}, bytes: 600 << 10, compact: true, want: CompactionStalled},
 		"young active segment":    {minutesOld: []int64{200, 0}, bytes: 600 << 10, compact: true},
@@ -51,6 +55,7 @@ func TestPartitionRules(t *testing.T) {
 	} {
 		cfg, p := storage.DefaultConfig(), tc.state
 		cfg.RetentionMs, cfg.Compact, cfg.Delete, cfg.IndexBytesMax = hourMs, tc.compact, !tc.compact, 1200
+		cfg.RetentionExact = tc.exact
 		p.Log, p.Now, p.TransactionMaxMs = storagetest.Open(t, storagetest.NewMem(t), cfg), now, 15*minuteMs
 		for _, age := range tc.minutesOld {
 			b, r := record.NewBuilder(), record.Record{Timestamp: now - age*minuteMs, Value: make([]byte, tc.bytes)}
@@ -67,6 +72,9 @@ func TestPartitionRules(t *testing.T) {
 				t.Fatalf("%s: %v", name, err)
 			}
 		}
+		cfg.RetentionExact = tc.exact || tc.laterExact
+		p.Log.SetConfig(cfg)
+		storagetest.Must(t, p.Log.ExpireRecords(p.Log.EndOffset()))
 		p.Bounds = p.Log.Bounds(p.Log.EndOffset)
 		got, err := p.Check()
 		storagetest.Must(t, err)

@@ -29,6 +29,7 @@ type Partition struct {
 	CleanerOff       bool
 	CleanerErr       error // of the last cleaning
 	Growth           history.Growth
+	OlderReplicas    []int32 // on brokers that ignore retention.exact and holds
 }
 
 // A rule returns an empty text if it finds nothing.
@@ -40,6 +41,7 @@ var partitionRules = []struct {
 	check   rule
 }{
 	{RetentionOverdue, "retention", retentionOverdue},
+	{RetentionIgnored, "retention", retentionIgnored},
 	{FutureTimestamps, "retention", futureTimestamps},
 	{CompactionStalled, "compaction", compactionStalled},
 	{RecordsTooLarge, "sizes", recordsTooLarge},
@@ -67,7 +69,10 @@ func (p *Partition) expires(cfg *storage.Config) bool {
 
 // retentionOverdue allows twice retention.ms, which Kafka's defaults reach.
 func retentionOverdue(p *Partition, cfg *storage.Config) (text, fix string, err error) {
-	if !p.expires(cfg) || cfg.SegmentMs <= cfg.RetentionMs { // so most partitions need no read
+	if p.expires(cfg) && cfg.Exact() {
+		return exactOverdue(p, cfg)
+	}
+	if !p.expires(cfg) || cfg.Holds() || cfg.SegmentMs <= cfg.RetentionMs { // so most partitions need no read
 		return "", "", nil
 	}
 	oldest := p.Log.LogSegments()[0]
@@ -81,11 +86,11 @@ func retentionOverdue(p *Partition, cfg *storage.Config) (text, fix string, err 
 	}
 	return fmt.Sprintf("records are %s old although retention.ms is %s, because a segment is deleted only when its newest record expires, and segment.ms is %s",
 			storage.FormatAge(p.Now-first), storage.FormatAge(cfg.RetentionMs), storage.FormatAge(cfg.SegmentMs)),
-		"set segment.ms to a fraction of retention.ms", nil
+		"set retention.exact=true, or segment.ms to a fraction of retention.ms", nil
 }
 
 func futureTimestamps(p *Partition, cfg *storage.Config) (text, fix string, err error) {
-	if !p.expires(cfg) {
+	if !p.expires(cfg) || cfg.Exact() {
 		return "", "", nil
 	}
 	segments := p.Log.LogSegments()

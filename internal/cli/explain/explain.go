@@ -178,6 +178,8 @@ type explainedReport struct {
 		LogStartOffset, LogEndOffset, HighWatermark, Bytes                       int64
 		Segments                                                                 []explainedSegment
 		Remote                                                                   *inspect.RemoteStatus
+		Exact                                                                    *inspect.ExactReport
+		Hold                                                                     *inspect.HoldReport
 		Age                                                                      struct{ Says string }
 
 		Due, Running                                                     bool
@@ -273,6 +275,15 @@ func showReports(w io.Writer, body []byte) error {
 		} else {
 			fmt.Fprintf(w, "%s: log start offset %d, log end offset %d, %d bytes, cleanup.policy=%s (%s)\n", r.Partition, r.LogStartOffset, r.LogEndOffset, r.Bytes, r.CleanupPolicy, from["cleanup.policy"])
 			fmt.Fprintf(w, "  timestamp source: %s\n  %s\n", r.Clock, r.Age.Says)
+			if r.Exact != nil {
+				fmt.Fprintf(w, "  retention.exact=true (%s): %s\n", from["retention.exact"], r.Exact.Says)
+			}
+			if r.Hold != nil {
+				fmt.Fprintf(w, "  hold: %s\n", r.Hold.Says)
+				for _, g := range r.Hold.Groups {
+					fmt.Fprintf(w, "    %s\n", command.PrintableExcept(g.Says, ""))
+				}
+			}
 			showRemote(w, r.Remote)
 			for _, s := range r.Segments {
 				active, newest := "", "empty"

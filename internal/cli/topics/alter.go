@@ -193,6 +193,10 @@ func ageSays(configs []kmsg.CreateTopicsResponseTopicConfig) string {
 			c.RetentionMs = n
 		case kv.Name == "retention.bytes" && number:
 			c.RetentionBytes = n
+		case kv.Name == storage.ExactKey:
+			c.RetentionExact = *kv.Value == "true"
+		case kv.Name == storage.HoldGroupsKey:
+			c.HoldGroups = *kv.Value
 		case kv.Name == "segment.ms" && number:
 			c.SegmentMs = n
 		}

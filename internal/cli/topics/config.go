@@ -162,8 +162,14 @@ func change(env command.Env, a *client.Admin, topic string, now []setting, chang
 // is nil for a reset.
 func canDelete(key string, old *setting, value *string) bool {
 	switch {
-	case key == "remote.log.delete.on.disable":
+	case key == "remote.log.delete.on.disable", key == "retention.exact" && (old == nil || old.Value != "true"):
 		return value != nil && strings.EqualFold(*value, "true")
+	case key == "retention.hold.groups":
+		return old != nil && (value == nil || slices.ContainsFunc(command.SplitList(old.Value), func(g string) bool { return !slices.Contains(command.SplitList(*value), g) }))
+	case key == "retention.hold.max.ms", key == "retention.hold.max.bytes":
+		if old == nil || value == nil { // they are described only where they are set
+			return false
+		}
 	case key != "retention.ms" && key != "retention.bytes" && key != "cleanup.policy":
 		return false
 	case old == nil:

@@ -185,7 +185,7 @@ func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmet
 	}
 	if ch.resource == metadata.BrokerResource {
 		keepState(ch, before, after)
-		if err := checkStaysOpen(before, after); err != nil {
+		if err := cmp.Or(checkStaysOpen(before, after), c.checkRetentionChange(img, "", before, after)); err != nil {
 			return nil, err
 		}
 		now := c.Layers(img, c.options.NodeID)
@@ -413,7 +413,7 @@ func (c *Controller) checkTopicConfigs(img *metadata.Image, topic string, before
 	if err := config.ValidateTopicOn(after, c.Layers(img, c.options.NodeID)); err != nil {
 		return err
 	}
-	return cmp.Or(checkTieringChange(topic, before, after), c.checkInternalConfigs(img, topic, before, after))
+	return cmp.Or(checkTieringChange(topic, before, after), c.checkInternalConfigs(img, topic, before, after), c.checkRetentionChange(img, topic, before, after))
 }
 
 // clearELR returns the records that forget who was eligible to lead, where recs change how many replicas must be in sync:

@@ -335,7 +335,8 @@ func (c *cleanRound) group(end, limit Offset) (groups [][]*storage.Segment, err 
 			last = segs[i+1].BaseOffset() - 1
 		}
 		indexMax := int64(c.cfg.IndexBytesMax)
-		if len(g) > 0 && (bytes+size > int64(c.cfg.SegmentBytes) || offsets+ix > indexMax || times+tx > indexMax ||
+		// With retention.exact, a merged segment would keep expired records until its newest one expires.
+		if len(g) > 0 && (c.cfg.Exact() || bytes+size > int64(c.cfg.SegmentBytes) || offsets+ix > indexMax || times+tx > indexMax ||
 			size > 0 && last-g[0].BaseOffset() > math.MaxInt32) {
 			groups = append(groups, g)
 			g, bytes, offsets, times = nil, 0, 0, 0

@@ -49,6 +49,14 @@ type RetentionReport struct {
 	Segments      []SegmentReport `json:"segments"`
 	Age           AgeBounds       `json:"age"`
 	Remote        *RemoteStatus   `json:"remote,omitempty"`
+	Exact         *ExactReport    `json:"exact,omitempty"`
+	Hold          *HoldReport     `json:"hold,omitempty"`
+}
+
+// An ExactReport says what retention.exact does at the next check.
+type ExactReport struct {
+	NextStart Offset `json:"nextStartOffset"` // as far as the local segments show
+	Says      string `json:"says"`
 }
 
 // AgeBounds are the ages that a record can reach under a topic's settings, in ms. -1 means no bound.
@@ -68,6 +76,9 @@ type retentionState struct {
 	hw        Offset
 	checkMs   int64 // log.retention.check.interval.ms
 	segments  []storage.SegmentInfo
+	expired   Offset // see storage.Log.FirstUnexpired
+	searchErr error  // of that search
+	hold      storage.Hold
 }
 
 // explainRetention says which rules keep each segment. It mirrors the retention policies of package storage. keeps I2
@@ -105,6 +116,9 @@ func explainRetention(s retentionState) RetentionReport {
 		}
 		if !g.Active && next <= s.start {
 			deleteBy("", "", "it is below the log start offset %d", s.start)
+		}
+		if s.cfg.Exact() && next <= s.expired {
+			deleteBy(storage.ExactKey, "true", "all records below offset %d have expired", s.expired)
 		}
 		switch {
 		case !s.cfg.Delete:
@@ -165,6 +179,18 @@ func explainRetention(s retentionState) RetentionReport {
 		}
 		r.Segments = append(r.Segments, v)
 	}
+	if s.cfg.Exact() {
+		r.Exact = &ExactReport{s.expired, "the log starts at its first record that has not expired"}
+		switch {
+		case s.searchErr != nil:
+			r.Exact.Says = fmt.Sprintf("records from offset %d on cannot be checked: %v", s.expired, s.searchErr)
+		case s.expired > s.start:
+			r.Exact.Says = fmt.Sprintf("offsets %d to %d have expired, and cannot be read after the next check", s.start, s.expired-1)
+		}
+	}
+	if len(s.hold.Groups) > 0 {
+		explainHold(&r, s.hold)
+	}
 	return r
 }
 
@@ -199,13 +225,25 @@ func ageBounds(c *storage.Config, checkMs int64) AgeBounds {
 		}
 		return b
 	}
-	b := AgeBounds{Least: c.RetentionMs, Most: saturatingAdd(saturatingAdd(c.RetentionMs, c.SegmentMs), max(checkMs, 0))}
+	slack, slackMs := "segment.ms", c.SegmentMs
+	if c.Exact() {
+		slackMs = 2 * c.ExactStepMs()
+		slack = storage.FormatAge(slackMs) + " under " + storage.ExactKey
+	}
+	b := AgeBounds{Least: c.RetentionMs, Most: saturatingAdd(saturatingAdd(c.RetentionMs, slackMs), max(checkMs, 0))}
 	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s",
 		storage.FormatAge(b.Least), storage.FormatAge(b.Most))
 	if checkMs >= 0 {
-		b.Says += " (retention.ms + segment.ms + log.retention.check.interval.ms)"
+		b.Says += " (retention.ms + " + slack + " + log.retention.check.interval.ms)"
 	} else {
-		b.Says += " (retention.ms + segment.ms), at the next retention check"
+		b.Says += " (retention.ms + " + slack + "), at the next retention check"
+	}
+	if c.Holds() {
+		unread := int64(-1)
+		if b.Says += "; an unread one stays until a cap of " + storage.HoldGroupsKey + " is reached"; c.HoldMaxMs >= 0 {
+			unread = saturatingAdd(b.Most, max(c.HoldMaxMs-c.RetentionMs, 0))
+		}
+		b.Most = unread
 	}
 	if c.RetentionBytes >= 0 {
 		b.Least = 0
@@ -222,8 +260,9 @@ func AgeBoundsOf(c storage.Config, checkMs int64) AgeBounds { return ageBounds(&
 func Retention(l *storage.Log, tiers *Tiers, cfg storage.Config, hw Offset, checkMs int64) RetentionReport {
 	s := retentionState{
 		partition: l.Partition(), now: time.Now().UnixMilli(), cfg: cfg, start: l.StartOffset(), end: l.EndOffset(),
-		hw: hw, checkMs: checkMs, segments: l.Segments(),
+		hw: hw, checkMs: checkMs, segments: l.Segments(), hold: l.Hold(),
 	}
+	s.expired, s.searchErr = l.FirstUnexpired(&cfg, hw, s.now)
 	if tiers == nil {
 		return explainRetention(s)
 	}

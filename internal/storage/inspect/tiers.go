@@ -46,9 +46,13 @@ func explainTiers(s retentionState, tiers *Tiers, confirmed Offset) RetentionRep
 	local := s
 	local.cfg.Delete = true
 	local.cfg.RetentionMs, local.cfg.RetentionBytes = s.cfg.LocalRetentionMs, s.cfg.LocalRetentionBytes
+	local.cfg.RetentionExact, local.hold, local.expired = false, storage.Hold{}, 0
+	s.hold.DiskFilling = s.hold.DiskFilling && len(remote) == 0 // deleting remote segments frees no disk
 	s.segments = slices.Concat(remote, s.segments)
 	r := explainRetention(s)
-	r.Remote = status
+	if r.Remote = status; r.Exact != nil && len(remote) > 0 {
+		r.Exact.Says = "the oldest records are only in remote storage, where they expire every remote.log.manager.task.interval.ms"
+	}
 	for i := range remote {
 		r.Segments[i].Location = onlyRemote
 	}

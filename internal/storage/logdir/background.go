@@ -157,22 +157,38 @@ func logStart(h *managedLog) (Offset, bool) {
 
 // applyRetention runs the retention check on every log whose high watermark is known.
 func (m *Manager) applyRetention(ctx context.Context) {
+	unsaved := map[*dataDir]bool{}
 	for _, h := range m.logsIn(nil, nil) {
 		if ctx.Err() != nil {
 			return
 		}
 		m.retainLog(h)
+		if h.log.Exact() && h.dir.offline() == nil {
+			unsaved[h.dir] = true
+		}
 	}
 	m.enforceDiskPercent(ctx)
+	for d := range unsaved { // or a crash would make expired records readable again
+		if err := m.writeLogStarts(d); err != nil {
+			m.log.Error("checkpoint write failed", "directory", d.path, "error", err)
+		}
+	}
 }
 
-// retainLog applies retention to one log. A log that is being compacted waits until that is done.
+// retainLog applies retention to one log. A log that is being compacted keeps its segments until that is done.
 func (m *Manager) retainLog(h *managedLog) {
 	m.refreshWatermark(h)
 	hw, ok := watermark(h)
-	if !ok || h.log.Err() != nil || m.cleaner.Busy(h.tp) {
+	if !ok || h.log.Err() != nil {
 		return
 	}
+	if err := h.log.ExpireRecords(hw); err != nil {
+		m.log.Error("could not apply retention.exact", "partition", h.tp.String(), "error", err)
+	}
+	if m.cleaner.Busy(h.tp) {
+		return
+	}
+	h.log.SetDiskFilling(h.dir.disk.low.Load())
 	// A tiered log's segments do not show its start offset. With an old checkpoint, deleting segments that have no copy
 	// would leave a gap.
 	if h.log.Tiered() && h.dir.savedStart(h) < h.log.StartOffset() {

@@ -23,6 +23,8 @@ import (
 //
 // It is normal again once the free space covers 1.25 times the watermark, plus the reserve.
 //
+// Below lowFactor times the watermark, and while it is full, retention ignores retention.hold.groups.
+//
 // A second, smaller reserve is released only by a start that finds neither free space nor the first reserve. A start
 // needs a few pages for the metadata log and the checkpoints. The running node recreates this start reserve, on a full
 // disk from half of the free space, and grows it when the disk is no longer full.
@@ -42,6 +44,8 @@ const (
 	// unfinishedSuffix marks a reserve file while it is written, reserveStep bytes at a time.
 	unfinishedSuffix = ".tmp"
 	reserveStep      = 256 << 10
+	// lowFactor leaves deletions time to free space before producers are refused.
+	lowFactor = 2
 	// forecastSpan is the period over which a disk's fill rate is measured.
 	forecastSpan = 10 * time.Minute
 	// forecastWarnBelow is the time until full below which a warning is logged.
@@ -54,6 +58,7 @@ var reserveFiles = [...]string{reserveFile, startReserveFile}
 // A diskWatch tracks the free space of a log directory.
 type diskWatch struct {
 	full atomic.Bool // clients' appends are refused
+	low  atomic.Bool // holds are overridden
 
 	// mu guards the fields below. It is held while a reserve is written, so DiskStates may wait that long. Only
 	// growth.mu is taken under it.
@@ -80,6 +85,19 @@ func (m *Manager) watchDisks(context.Context) {
 		if d.offline() == nil {
 			m.sampleGrowth(d)
 			m.watchDisk(d, true)
+			m.overrideHolds(d)
+		}
+	}
+}
+
+// overrideHolds applies retention to the logs with a hold if their disk is low, since the next check may come too late.
+func (m *Manager) overrideHolds(d *dataDir) {
+	if !d.disk.low.Load() {
+		return
+	}
+	for _, h := range m.logsIn(d, nil) {
+		if cfg := h.log.Config(); cfg.Holds() {
+			m.retainLog(h)
 		}
 	}
 }
@@ -114,6 +132,7 @@ func (m *Manager) watchDisk(d *dataDir, makeReserve bool) {
 			"directory", d.path, "usable", usage.Usable)
 		m.event(TopicPartition{}, "disk-freed", "%s has %d bytes left", d.path, usage.Usable)
 	}
+	w.low.Store(w.full.Load() || usage.Usable < lowFactor*watermark)
 	switch {
 	case w.full.Load() && usage.Usable < watermark/4 && w.reserved:
 		if err := m.o.FS.Remove(path.Join(d.path, reserveFile)); err == nil || errors.Is(err, fs.ErrNotExist) {

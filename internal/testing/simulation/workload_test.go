@@ -42,6 +42,9 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 	if shrinking != "" {
 		clients = append(clients, w.shrinkingClients(shrinking, replicas())...)
 	}
+	if shrinking == tieredTopic {
+		clients = append(clients, w.retentionClients(c.partition(shrinking).Replicas)...)
+	}
 	checks := make([]func(), len(clients))
 	var running sync.WaitGroup
 	for i, client := range clients {

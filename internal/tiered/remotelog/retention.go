@@ -19,7 +19,7 @@ func (l *Log) remoteOnly() (infos []storage.SegmentInfo, end Offset) {
 	return infos, min(end, local)
 }
 
-// expire raises the log start offset past the remote segments that exceed retention.bytes or retention.ms.
+// expire raises the log start offset past the remote segments that exceed retention.bytes or retention.ms, and are not held.
 func (l *Log) expire(locked storage.Locked) error {
 	cfg := l.local.Config()
 	if !cfg.Tiered || !cfg.Delete {
@@ -30,16 +30,25 @@ func (l *Log) expire(locked storage.Locked) error {
 	for _, s := range infos {
 		size += s.Bytes
 	}
-	for _, s := range infos {
-		if size -= s.Bytes; cfg.RetentionBytes >= 0 && size >= cfg.RetentionBytes {
-			cause = "retention.bytes"
-		} else if cfg.RetentionMs >= 0 && time.Now().UnixMilli()-s.LargestTimestamp > cfg.RetentionMs {
-			cause = "retention.ms"
+	hold, override := l.local.Hold(), ""
+	hold.DiskFilling = false // deleting remote segments frees no disk
+	for i, s := range infos {
+		size -= s.Bytes
+		age, end := time.Now().UnixMilli()-s.LargestTimestamp, start
+		if i+1 < len(infos) {
+			end = infos[i+1].BaseOffset
+		}
+		held, why := hold.Keeps(end, age, size)
+		if !held && cfg.RetentionBytes >= 0 && size >= cfg.RetentionBytes {
+			cause, override = "retention.bytes", why
+		} else if !held && cfg.RetentionMs >= 0 && age > cfg.RetentionMs {
+			cause, override = "retention.ms", why
 		} else {
 			start = s.BaseOffset
 			break
 		}
 	}
+	locked.ReportOverride(hold, start, override)
 	return locked.RaiseStart(start, cause)
 }
 

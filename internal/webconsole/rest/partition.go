@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
@@ -107,6 +108,12 @@ func explainRetention(c *call) (any, error) {
 	if v.Oldest, err = firstTimestampFrom(l.Log, 0); err != nil {
 		return nil, err
 	}
+	if v.Exact != nil && l.StartOffset() >= l.FirstBaseOffset() {
+		if v.Oldest, err = timestampAt(l.Log, l.StartOffset()); err == nil {
+			v.OldestKept, err = timestampAt(l.Log, v.Exact.NextStart)
+		}
+		return v, err
+	}
 	for _, s := range v.Segments {
 		if s.DeletedBy == nil {
 			v.OldestKept, err = firstTimestampFrom(l.Log, s.BaseOffset)
@@ -168,6 +175,19 @@ func previewCleaner(c *call) (any, error) {
 // clamp moves an offset into the range that consumers see.
 func (l ledLog) clamp(o storage.Offset) storage.Offset {
 	return min(max(o, l.bounds.Start), l.bounds.HighWatermark)
+}
+
+// timestampAt returns the timestamp of the first local record at or after an offset, or 0 if there is none.
+func timestampAt(l *storage.Log, offset storage.Offset) (int64, error) {
+	for e, err := range l.Entries(offset, l.EndOffset()) {
+		if err != nil {
+			return 0, err
+		}
+		if at, ms, err := e.FindTime(offset, -1, record.DefaultDecompressMax); err != nil || at >= 0 {
+			return max(ms, 0), err
+		}
+	}
+	return 0, nil
 }
 
 // firstTimestampFrom returns the first timestamp of the first segment at or after base, or 0 if there is none.

@@ -22,6 +22,8 @@ const kinds = {
   disk_unavailable: ['A disk takes no writes'],
   disk_filling: ['A disk is filling'],
   retention_overdue: ['Data outlives its retention', '/retention'],
+  retention_held: ['Retention waits for a group', '/retention'],
+  retention_ignored: ['A replica ignores a retention setting', '/retention'],
   future_timestamps: ['Future timestamps block retention', '/retention'],
   group_near_retention: ['A group is falling behind retention'],
   compaction_stalled: ['A compacted topic does not shrink', '/cleaner'],

@@ -3,8 +3,8 @@ import { request, useApi } from '../lib/api.js';
 import { Chart, timeSteps } from '../lib/chart.js';
 import { count, duration, plural, relative, sentence, size, sum } from '../lib/format.js';
 import { ask, withValue } from '../lib/forms.js';
-import { param, setParams, topicPath, withParams } from '../lib/router.js';
-import { badge, button, card, code, empty, html, loaded, muted, notice, pageOf, pager, stats, table } from '../lib/widgets.js';
+import { groupPath, param, setParams, topicPath, withParams } from '../lib/router.js';
+import { badge, button, card, code, empty, html, link, loaded, muted, notice, pageOf, pager, stats, table } from '../lib/widgets.js';
 import { legend, offsetsOf, strip } from './ruler.js';
 
 const settings = ['retention.ms', 'segment.ms'];
@@ -22,7 +22,8 @@ function slider(key, reported, stops) {
 }
 
 /** The oldest record's age rises until its segment is deleted, then falls by that segment's span. @param {Api.Retention} r */
-function ageChart({ age, retentionMs, segmentMs }) {
+function ageChart({ age, retentionMs, segmentMs, exact, checkIntervalMs }) {
+  if (exact) segmentMs = age.most - retentionMs - checkIntervalMs;
   if (duration(age.most) === 'unlimited') return empty('The oldest record’s age has no limit.');
   const points = [0, 1, 2, 3].flatMap((n) => [[n * segmentMs, age.most - segmentMs, retentionMs], [(n + 1) * segmentMs, age.most, retentionMs]]);
   return h(Chart, { label: sentence(age.says), series: ['Oldest record', 'retention.ms'], points, steps: timeSteps, format: duration, formatX: duration });
@@ -33,7 +34,7 @@ function whatIfCard(topic, r, current) {
   const changes = Object.entries(whatIf());
   const going = r.segments.filter((s) => s.goesBy);
   return card('What if', html`<div class="body stack">
-    ${slider('retention.ms', r.retentionMs, [...timeSteps, -1])}${slider('segment.ms', r.segmentMs, timeSteps)}
+    ${slider('retention.ms', r.retentionMs, [...timeSteps, -1])}${!r.exact && slider('segment.ms', r.segmentMs, timeSteps)}
     <p class="muted">${sentence(r.age.says)}</p>
     <div class="actions">
       ${ask('Apply to topic', {
@@ -64,6 +65,20 @@ const tiers = ({ bytes, segments, localStartOffset, lagBytes, lastFailure }, now
   lastFailure && notice(`Remote storage last failed ${relative(lastFailure.at, now)}: ${lastFailure.error}`, 'warn'),
 ];
 
+/** @param {Api.Hold} hold @param {number} now */
+const holdCard = ({ groups, heldBytes, capAt, capInBytes, diskFilling }, now) => card('Held for groups', html`
+  <div class="body stack">
+    ${diskFilling && notice('The disk is almost full, so retention deletes unread records.', 'warn')}
+    ${stats({
+    'Held beyond retention': size(heldBytes), 'Time cap reached': capAt < 0 ? 'never' : relative(Math.max(capAt, now + 1000), now),
+    'Size cap reached': capInBytes < 0 ? 'never' : `after ${size(capInBytes)} more`,
+  })}
+  </div>
+  ${table('Groups that retention waits for', groups, [
+    ['Group', (g) => link(groupPath(g.group), g.group)], ['Holds', (g) => size(g.heldBytes), 'num'],
+    ['Committed offset', (g) => g.unknown ? muted(`unknown: ${g.unknown}`) : g.committed < 0 ? muted('none') : count(g.committed), 'text'],
+  ])}`, code('retention.hold.groups'));
+
 /** @param {import('./partition.js').PartitionProps} props */
 export function Retention({ topic, path }) {
   /** @type {import('../lib/api.js').Resource<Api.Retention>} */
@@ -76,6 +91,8 @@ export function Retention({ topic, path }) {
     'Oldest record now': age(r.oldestTimestamp), 'After the next check': age(r.oldestKeptTimestamp), 'Oldest a record gets': duration(r.age.most),
     'Next deletion': deletion(r.segments[0], r.now), 'Checked every': duration(r.checkIntervalMs),
   })}
+      ${r.exact && notice(html`${code('retention.exact=true')} ${sentence(r.exact.says)}`)}
+      ${r.hold && holdCard(r.hold, r.now)}
       ${r.remote && tiers(r.remote, r.now)}
       ${r.cleanupPolicy.includes('delete') && html`<div class="columns">
         ${whatIfCard(topic, r, resource.current)}${card('Age of the oldest record', ageChart(r), muted('Upper bound under steady traffic'))}

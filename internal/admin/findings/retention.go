@@ -1,0 +1,57 @@
+package findings
+
+import (
+	"fmt"
+
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/inspect"
+)
+
+// Held reports the groups for which a partition keeps records beyond its retention.
+func Held(tp storage.TopicPartition, hold *inspect.HoldReport) (all []Finding) {
+	for _, g := range hold.Groups {
+		if g.HeldBytes == 0 {
+			continue
+		}
+		fix := "start the group's consumers before the cap is reached, raise the cap, or remove the group from " + storage.HoldGroupsKey
+		if g.Unknown != "" {
+			fix = "bring the group's coordinator back; with ACLs, the brokers need Describe on the group and the topic"
+		}
+		all = append(all, Finding{
+			Kind: RetentionHeld, Subject: "retention", Topic: tp.Topic, Partition: new(tp.Partition), Group: g.Group,
+			Text: fmt.Sprintf("%s: %s. In all, %s", tp, g.Says, hold.Says), Fix: fix,
+		})
+	}
+	return all
+}
+
+func retentionIgnored(p *Partition, cfg *storage.Config) (text, fix string, err error) {
+	key := storage.ExactKey
+	if cfg.Holds() {
+		key = storage.HoldGroupsKey
+	}
+	if len(p.OlderReplicas) == 0 || !cfg.Exact() && !cfg.Holds() {
+		return "", "", nil
+	}
+	return fmt.Sprintf("broker %d has a replica and runs Apache Kafka or an older Quire, which ignores %s", p.OlderReplicas[0], key),
+		"upgrade that broker, or move the replica", nil
+}
+
+// exactOverdue finds a segment that spans more than retention.exact allows.
+func exactOverdue(p *Partition, cfg *storage.Config) (text, fix string, err error) {
+	oldest := p.Log.LogSegments()[0]
+	if oldest.BaseOffset() >= p.Bounds.Start {
+		return "", "", nil
+	}
+	first, err := oldest.FirstBatchTimestamp()
+	if err != nil {
+		return "", "", err
+	}
+	newest, err := oldest.LargestTimestamp()
+	if slack := 2 * cfg.ExactStepMs(); err != nil || first <= 0 || p.Now-first <= cfg.RetentionMs || newest-p.Now+cfg.RetentionMs <= slack {
+		return "", "", err
+	}
+	return fmt.Sprintf("expired records cannot be read, but their bytes stay for another %s, because the segment at offset %d was written without %s or with a longer retention.ms",
+			storage.FormatAge(newest-p.Now+cfg.RetentionMs), oldest.BaseOffset(), storage.ExactKey),
+		"wait for that segment to expire, or delete its remaining records with kafka-delete-records", nil
+}

@@ -1,0 +1,86 @@
+package admin
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/inspect"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
+)
+
+// holds yields the report of each partition with retention.hold.groups that this broker leads.
+func (a *Server) holds() iter.Seq2[storage.TopicPartition, *inspect.RetentionReport] {
+	return func(yield func(storage.TopicPartition, *inspect.RetentionReport) bool) {
+		for _, l := range a.node.Logs.Logs() {
+			if !l.Hold().Leads {
+				continue
+			}
+			if r := a.node.Logs.ExplainRetention(l.Partition(), remotelog.Tiers); r != nil && r.Hold != nil && !yield(l.Partition(), r) {
+				return
+			}
+		}
+	}
+}
+
+func (a *Server) holdFindings() (all []Finding) {
+	for tp, r := range a.holds() {
+		all = append(all, findings.Held(tp, r.Hold)...)
+	}
+	return all
+}
+
+// olderReplicas lists the other brokers with a replica of p that ignore retention.exact and holds.
+func (a *Server) olderReplicas(img *metadata.Image, p *metadata.Partition) (older []int32) {
+	for _, id := range p.Replicas {
+		if id != a.node.ID && img.Broker(id).IgnoresRetention() {
+			older = append(older, id)
+		}
+	}
+	return older
+}
+
+// holdTopicsMax bounds the topics whose holds have metrics.
+const holdTopicsMax = 1000
+
+// collectHolds sums what is held over a topic's partitions, and takes the nearest of their caps.
+func (c storageMetrics) collectHolds(ch chan<- prometheus.Metric) {
+	type topicHold struct {
+		held         map[string]int64 // by group
+		ms, bytesCap []int64
+	}
+	topics := map[string]*topicHold{}
+	for tp, r := range c.server.holds() {
+		t := topics[tp.Topic]
+		if t == nil {
+			t = &topicHold{held: map[string]int64{}}
+			topics[tp.Topic] = t
+		}
+		for _, g := range r.Hold.Groups {
+			t.held[g.Group] += g.HeldBytes
+		}
+		if r.Hold.CapAt >= 0 {
+			t.ms = append(t.ms, r.Hold.CapAt-r.Now)
+		}
+		if r.Hold.CapInBytes >= 0 {
+			t.bytesCap = append(t.bytesCap, r.Hold.CapInBytes)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(topics))[:min(len(topics), holdTopicsMax)] {
+		t := topics[name]
+		for group, bytes := range t.held {
+			ch <- constMetric(c.held, prometheus.GaugeValue, float64(bytes), name, group)
+		}
+		if len(t.ms) > 0 {
+			ch <- constMetric(c.capIn, prometheus.GaugeValue, float64(slices.Min(t.ms))/1000, name)
+		}
+		if len(t.bytesCap) > 0 {
+			ch <- constMetric(c.capInBytes, prometheus.GaugeValue, float64(slices.Min(t.bytesCap)), name)
+		}
+	}
+}

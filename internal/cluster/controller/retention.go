@@ -1,0 +1,37 @@
+package controller
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// checkRetentionChange refuses to turn on retention.exact, its broker default or a hold where it would be ignored. topic is ""
+// for a broker's configs. Turning them off is always allowed.
+func (c *Controller) checkRetentionChange(img *metadata.Image, topic string, before, after map[string]string) error {
+	var key string
+	switch groups := after["retention.hold.groups"]; {
+	case topic == "":
+		if key = "log.retention.exact"; !metadata.IsTrue(after[key]) || metadata.IsTrue(before[key]) {
+			return nil
+		}
+	case metadata.IsTrue(after["retention.exact"]) && !metadata.IsTrue(before["retention.exact"]):
+		key = "retention.exact"
+	case strings.TrimSpace(groups) != "" && strings.TrimSpace(before["retention.hold.groups"]) == "":
+		key = "retention.hold.groups"
+	default:
+		return nil
+	}
+	if t, internal := internalTopics[topic]; internal {
+		return refuse(kerr.InvalidConfig, fmt.Sprintf("%s cannot be set on %s, which holds %s.", key, topic, t.holds))
+	}
+	for b := range img.Brokers() { // not only the replicas, since those can move
+		if b.ID != c.options.NodeID && b.IgnoresRetention() {
+			return refuse(kerr.InvalidConfig, fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which ignores %s. Upgrade or unregister it.", b.ID, key))
+		}
+	}
+	return nil
+}
