@@ -240,7 +240,9 @@ func (c *Cluster) groupOffsets(ctx context.Context, brokers []string, stable boo
 	var mu sync.Mutex
 	byName := map[string][]GroupOffset{}
 	err := each(brokers, func(_ int, address string) error {
-		listed, err := ask[*kmsg.ListGroupsResponse](ctx, c, address, kmsg.NewPtrListGroupsRequest())
+		req := kmsg.NewPtrListGroupsRequest()
+		req.UnknownTags.Set(peer.AllGroupsTag, []byte{1})
+		listed, err := ask[*kmsg.ListGroupsResponse](ctx, c, address, req)
 		if err != nil {
 			return err
 		} else if listed.ErrorCode != 0 {

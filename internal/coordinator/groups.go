@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Groups is this broker's group coordinator. A *kerr.Error from its methods means that the group's state machine gave no
@@ -142,9 +143,16 @@ func (g *Groups) deleteGroup(name string) (int16, *kerr.Error) {
 	}).wait()
 }
 
-// ListGroups lists the groups that this broker coordinates.
+// ListGroups lists the groups that this broker coordinates. See also peer.AllGroupsTag.
 func (g *Groups) ListGroups(r *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, *kerr.Error) {
-	return queryAll(g.shards, func(m *groupMachine, now time.Time) []kmsg.ListGroupsResponseGroup { return m.ListGroups(now, r) })
+	if tagValue(&r.UnknownTags, peer.AllGroupsTag) == nil {
+		return queryAll(g.shards, func(m *groupMachine, now time.Time) []kmsg.ListGroupsResponseGroup { return m.ListGroups(now, r) })
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), PauseMax) // a backup has no use for a later answer
+	defer cancel()
+	return queryComplete(ctx, g.shards, func(m *groupMachine, now time.Time) []kmsg.ListGroupsResponseGroup {
+		return m.ListGroups(now, &kmsg.ListGroupsRequest{})
+	})
 }
 
 // IsAssigned reports whether a client is known to be a member of a group and to own a partition.

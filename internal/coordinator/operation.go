@@ -121,6 +121,30 @@ func query[M machine, T any](c *shards[M], partition int32, read func(m M, now t
 	})
 }
 
+// queryComplete is queryAll for a caller that must miss nothing. A partition that answers NOT_COORDINATOR may have no other
+// leader yet, so it is an error, and so is one whose records are not committed before ctx ends.
+func queryComplete[M machine, T any](ctx context.Context, c *shards[M], read func(m M, now time.Time) []T) (all []T, _ *kerr.Error) {
+	var asked []*operation[M, []T] // all at once, since each waits for its followers
+	for _, s := range c.all() {
+		q := newOperation(func(m M, now time.Time, reply func([]T)) effect {
+			reply(read(m, now))
+			return effect{}
+		})
+		if err := q.begin(c, s.partition); err != nil {
+			return nil, err
+		}
+		asked = append(asked, q)
+	}
+	for _, q := range asked {
+		some, err := q.wait(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}
+
 // queryAll concatenates what read returns for each partition that this broker leads.
 func queryAll[M machine, T any](c *shards[M], read func(m M, now time.Time) []T) ([]T, *kerr.Error) {
 	var all []T

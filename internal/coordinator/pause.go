@@ -112,7 +112,7 @@ func (t *Transactions) PauseCommits(ctx context.Context, name string) error {
 	for {
 		cause := "a commit is not decided yet"
 		if t.commits.empty() {
-			prepared, err := queryAll(t.shards, func(m *txnMachine, now time.Time) []txn.Listed {
+			prepared, err := queryComplete(ctx, t.shards, func(m *txnMachine, now time.Time) []txn.Listed {
 				return m.List(now, txn.Filter{States: []txn.State{txn.PrepareCommit}, LongerThanMs: -1})
 			})
 			switch {

@@ -14,6 +14,10 @@ const BackupKey int16 = 30120
 // the server key. Those are all that a cluster, and so its backup, has of a password.
 const ScramKeysTag = 30120
 
+// AllGroupsTag is a tagged field of ListGroups, with one byte. The broker then ignores the filters, and fails unless each of its
+// coordinators answers. Without it, as in Kafka, it leaves out those that cannot.
+const AllGroupsTag = 30120
+
 // The operations of a BackupRequest.
 const (
 	BackupDescribe = "describe" // lists the topics
