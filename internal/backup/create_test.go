@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,14 +13,17 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -483,5 +487,56 @@ func TestDeposedLeaderDoesNotSetThePoint(t *testing.T) {
 		_, err = Create(t.Context(), c, store, small)
 		ok(t, err)
 		same(t, "the transaction's records", values(s.copyOf(store, "", "out")...), []string{"a=0", "a=0", "a=0"})
+	})
+}
+
+// hungFiles blocks the opening of files, like a network file system whose server is gone.
+type hungFiles struct {
+	vfs.FS
+	part    string
+	release chan struct{}
+}
+
+func (f hungFiles) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if strings.Contains(name, f.part) {
+		<-f.release
+	}
+	return f.FS.OpenFile(name, flag, perm)
+}
+
+func TestHungStoreEndsEachCommand(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, files := newSite(t, 1), vfs.NewMem()
+		ok(t, files.MkdirAll("/store", 0o755))
+		open := func(files vfs.FS) Store {
+			store, err := objectstore.Open("file:///store", files)
+			ok(t, err)
+			return Store{store.(objectstore.Lister)}
+		}
+		s.createTopic("t", 1)
+		s.fill("t", 0, 10)
+		store, o := open(files), RestoreOptions{Topics: map[string]string{"t": "u"}}
+		first := s.backUp(store)
+		s.fill("t", 0, 30)
+		for _, part := range []string{startedName, "/data/", manifestName, doneName} {
+			release, began := make(chan struct{}), time.Now()
+			hung := open(hungFiles{files, part, release})
+			_, err := Create(t.Context(), s.cluster(), hung, small)
+			fails(t, err, "made no progress")
+			if part == "/data/" {
+				_, err = restore(t.Context(), s.cluster(), hung, o)
+				fails(t, err, "made no progress")
+				_, err = hung.Verify(t.Context(), first.Manifest, Transfer{})
+				fails(t, err, "made no progress")
+			}
+			same(t, "whether the commands took more than 20 s each", time.Since(began) > 65*time.Second, false)
+			same(t, "the good backups", checkGood(t, store), []string{first.ID})
+			close(release) // the abandoned calls go on
+			synctest.Wait()
+		}
+		checkGood(t, store)
+		s.backUp(store)
+		s.restore(store, o)
+		same(t, "the topic", s.read("u"), s.read("t"))
 	})
 }

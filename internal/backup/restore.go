@@ -294,24 +294,65 @@ func (p *Plan) copyRecords(ctx context.Context) error {
 	return nil
 }
 
-// prepare drops the batches that end below from, and changes the producer ids of the others in place.
+// prepare drops the batches that end below from, changes the producer ids of the others in place, and converts old formats.
 func prepare(batches []byte, from record.Offset) ([]byte, error) {
+	var converted []byte // all entries so far, once one of them is old
+	var reader record.Reader
 	for rest := batches; len(rest) > 0; {
 		e, err := record.FirstEntry(rest)
 		if err != nil {
 			return nil, err
 		}
-		if rest = rest[len(e):]; e.LastOffset() < from {
+		switch rest = rest[len(e):]; {
+		case e.LastOffset() < from:
 			batches = rest
-		} else if b := e.Batch(); e.Magic() == 2 && b.HasProducer() {
-			// The extent's checksum has covered these bytes since the batch's own was checked.
-			if b.ProducerID() > math.MaxInt64-producerShift {
-				return nil, fmt.Errorf("the producer id %d at offset %d is too large to restore", b.ProducerID(), b.BaseOffset())
+		case e.Magic() < 2:
+			if converted == nil {
+				converted = slices.Clone(batches[:len(batches)-len(rest)-len(e)])
 			}
-			b.SetProducer(b.ProducerID()+producerShift, b.ProducerEpoch(), b.BaseSequence())
+			if converted, err = appendConverted(converted, e, &reader); err != nil {
+				return nil, fmt.Errorf("the message at offset %d: %w", e.LastOffset(), err)
+			}
+		default:
+			if b := e.Batch(); b.HasProducer() {
+				// The extent's checksum has covered these bytes since the batch's own was checked.
+				if b.ProducerID() > math.MaxInt64-producerShift {
+					return nil, fmt.Errorf("the producer id %d at offset %d is too large to restore", b.ProducerID(), b.BaseOffset())
+				}
+				b.SetProducer(b.ProducerID()+producerShift, b.ProducerEpoch(), b.BaseSequence())
+			}
+			if converted != nil {
+				converted = append(converted, e...)
+			}
 		}
 	}
+	if converted != nil {
+		return converted, nil
+	}
 	return batches, nil
+}
+
+// appendConverted appends a message of format 0 or 1 as a batch. A message has no field for the leader epoch, so a former leader
+// would take it for one of its own epoch, truncate it, and fetch it again without end.
+func appendConverted(dst []byte, e record.Entry, r *record.Reader) ([]byte, error) {
+	if err := r.ResetEntry(e, record.DefaultDecompressMax); err != nil {
+		return nil, err
+	}
+	b := record.NewBuilder()
+	if b.Codec = e.Codec(); e.IsLogAppendTime() {
+		b.Attributes = record.AttrLogAppendTime
+	}
+	for r.Next() {
+		if b.Len() == 0 {
+			b.BaseOffset = r.Record().Offset
+		}
+		b.AddAt(int32(r.Record().Offset-b.BaseOffset), *r.Record())
+	}
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	b.LastOffsetDelta = int32(e.LastOffset() - b.BaseOffset)
+	return b.Batch(dst)
 }
 
 // seal aborts the transactions that were open at the backup's point. From here on no other backup can continue the topics.

@@ -1,15 +1,21 @@
 package backup
 
 import (
+	"encoding/binary"
 	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -191,22 +197,86 @@ func TestGroupWithMembersKeepsTopicsClosed(t *testing.T) {
 	})
 }
 
+func storeOf(t *testing.T, manifest *Manifest, packs ...[]byte) *memory {
+	m := newMemory()
+	content, err := manifest.encode()
+	ok(t, err)
+	for key, value := range map[string][]byte{startedName: nil, manifestName: content, doneName: nil} {
+		m.objects[runKey(manifest.ID, key)] = value
+	}
+	for i, pack := range packs {
+		m.objects[packKey(manifest.Packs[i].Name)] = pack
+	}
+	return m
+}
+
+// oldMessage returns a message of format 0 or 1 with the key k.
+func oldMessage(magic int8, offset, ms int64, attributes int8, value []byte) (m []byte) {
+	if magic == 0 {
+		m = (&kmsg.MessageV0{Offset: offset, Attributes: attributes, Key: []byte("k"), Value: value}).AppendTo(nil)
+	} else {
+		m = (&kmsg.MessageV1{Offset: offset, Magic: 1, Attributes: attributes, Timestamp: ms, Key: []byte("k"), Value: value}).AppendTo(nil)
+	}
+	binary.BigEndian.PutUint32(m[8:], uint32(len(m)-record.LogOverhead))
+	binary.BigEndian.PutUint32(m[12:], crc32.ChecksumIEEE(m[16:]))
+	return m
+}
+
+// Messages of formats 0 and 1 have no leader epoch, by which a former leader could find its place in the new leader's log.
+func TestOldFormatsSurviveFailover(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		manifest, now := sampleManifest(nil, 0), time.Now().UnixMilli()
+		part := &Partition{Start: 1}
+		manifest.Packs, manifest.Topics[0].Partitions = nil, []*Partition{part}
+		var packs [][]byte
+		var want []string
+		for i := range int64(12) { // three offsets each, of which the middle one is a gap
+			magic, base, ms := int8(i/6), 3*i, []int64{-1, now}[i/6]
+			two := func(base int64) []byte {
+				return slices.Concat(oldMessage(magic, base, now, 0, []byte("a")), oldMessage(magic, base+2, now, 0, []byte("b")))
+			}
+			pack := two(base)
+			if i%2 == 0 {
+				inner, err := record.Compress(nil, two(base*int64(1-magic)), record.Gzip, record.DefaultLevel)
+				ok(t, err)
+				pack = oldMessage(magic, base+2, now, int8(record.Gzip), inner)
+			}
+			want = append(want, fmt.Sprintf("%d %d k=a", base, ms), fmt.Sprintf("%d %d k=b", base+2, ms))
+			packs, manifest.Packs = append(packs, pack), append(manifest.Packs, Pack{fmt.Sprint(sampleID, "/", i), int64(len(pack))})
+			part.End = base + 3
+			part.Extents = append(part.Extents, Extent{Pack: int32(i), Size: int32(len(pack)), CRC: objectstore.Checksum(0, pack), End: part.End, MinTime: ms, MaxTime: ms})
+		}
+		s, store := newSite(t, 3), Store{storeOf(t, manifest, packs...)}
+		checkGood(t, store)
+		partition := func() kmsg.MetadataResponseTopicPartition {
+			v, err := s.cluster().view(t.Context())
+			ok(t, err)
+			return v.topics["t"].Partitions[0]
+		}
+		var former int
+		_, err := restore(t.Context(), s.hooked(before("write", 5, func() { former = int(partition().Leader); s.Stop(former) })), store, RestoreOptions{})
+		ok(t, err)
+		s.Restart(former)
+		time.Sleep(time.Minute)
+		same(t, "the replicas in sync", len(partition().ISR), 3)
+		for id := 1; id <= 3; id++ {
+			same(t, "the topic", s.read("t"), []contents{{Start: 1, Stable: part.End, End: part.End, Records: want[1:]}})
+			s.Restart(id)
+			time.Sleep(5 * time.Second)
+		}
+	})
+}
+
 // A log may start further on than an index can count from 0.
 func TestHighOffsets(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const high = 1 << 40
-		m, batch := newMemory(), record.NewBuilder()
+		batch := record.NewBuilder()
 		batch.BaseOffset, batch.LeaderEpoch = high, 99
 		batch.Add(record.Record{Timestamp: time.Now().UnixMilli(), Key: []byte("k"), Value: []byte("v")})
 		pack, err := batch.Batch(nil)
 		ok(t, err)
-		manifest := sampleManifest(pack, high)
-		content, err := manifest.encode()
-		ok(t, err)
-		for key, value := range map[string][]byte{startedName: nil, manifestName: content, doneName: nil} {
-			m.objects[runKey(manifest.ID, key)] = value
-		}
-		m.objects[packKey(manifest.Packs[0].Name)] = pack
+		m := storeOf(t, sampleManifest(pack, high), pack)
 		s := newSite(t, 3)
 		s.restore(Store{m}, RestoreOptions{})
 		for id := 1; id <= 3; id++ {
