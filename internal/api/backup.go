@@ -123,7 +123,8 @@ func (h *Backup) restore(ctx context.Context, req *wire.Request, img *metadata.I
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	for i, w := range writes {
-		if errs[i] == nil {
+		// A question is answered at once: a truncated log can end inside a gap, which followers pass only with the next batch.
+		if errs[i] == nil && (w.Seal || len(batches[i]) > 0) {
 			errs[i] = partitions[i].AwaitCommit(ctx, written[i].Epoch, written[i].End)
 		}
 		if errs[i] == nil && w.Seal && w.Start > 0 {
