@@ -27,5 +27,8 @@ func (i *Image) Recovery() Recovery {
 	return r
 }
 
+// Lost reports whether an offset is of the former quorum, and beyond the copy.
+func (r Recovery) Lost(offset Offset) bool { return r.FromEnd <= offset && offset < r.Start }
+
 // Precedes reports whether a log that ends there has records, and all of them are of the former quorum.
 func (r Recovery) Precedes(end Offset) bool { return 0 < end && end < r.Start }

@@ -4,7 +4,8 @@
 //	I1  the order of __remote_log_metadata alone decides a segment's state; a broker acts only on records that it has read back
 //	I2  a segment is recorded as started before its first object is written, and as deleting before one is removed
 //	I3  a log learns of a segment only after all its objects are verified and it is recorded as finished
-//	I4  a finished segment is deleted only below the log start offset or its epoch, or after its topic was deleted or left tiering
+//	I4  a finished segment is deleted only below the log start offset or its epoch, or after its topic was deleted or left tiering;
+//	    metadata that was recovered from a copy older than the upload proves neither
 //	I5  every byte that is read is checked against a checksum that is rooted in the segment's record
 //	I6  the caches and the calls in flight are bounded, and no reader waits beyond its deadline
 //	I7  a local segment is given up for its copy only when no sweeper from before the topic was last tiered can delete that copy

@@ -260,9 +260,9 @@ func (t *tier) deleteObjects(p partitionID, s *remotelog.Segment) error {
 func (t *tier) removeUntiered(c *catalog, image func() *metadata.Image) error {
 	for _, p := range c.untiered(image()) {
 		for _, s := range c.segments(p, func(segment) bool { return true }) {
-			// An image older than the upload may not have the topic yet.
+			// An image older than the upload may not have the topic yet. Nor may one that was recovered from an older copy.
 			l, _ := locatorOf(s.Segment)
-			if img := image(); img.Offset() >= l.seen && !img.Tiered(p.topicID) {
+			if img := image(); img.Offset() >= l.seen && !img.Tiered(p.topicID) && !img.Recovery().Lost(l.seen) {
 				if err := t.remove(c, p, s, untieredAt(img.Offset())); errors.Is(err, errClaimPending) {
 					return nil
 				} else if err != nil {

@@ -13,17 +13,25 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// The former quorum may have used leader epochs and producer ids that a copy does not know. A recovery skips this many.
+// The former quorum may have used leader epochs and producer ids that a copy does not know. A recovery skips at least this many.
 const (
 	epochsSkipped      = 1000
 	producerIDsSkipped = 10_000_000
 )
 
+// byClock returns the least offset, epoch and producer id of a recovery. So a second recovery is ahead of all that the first has
+// given out, although its copy knows nothing of that. The epochs last until 2097, and the ids stay below those of restored
+// batches, which begin at 2^48.
+func byClock(now time.Time) (_ Offset, _ Epoch, producerID int64) {
+	ms := min(now.UnixMilli(), 4e12)
+	return Offset(now.UnixMilli()), Epoch(ms / 2000), ms * 32
+}
+
 // Recover makes dir the log of a new quorum of one voter, with all that a copy holds. former are the addresses of the voters that
 // it replaces. The new snapshot alone decides, so a crash leaves the old log or the new one, and Recover can run again. keeps I6
 func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, former map[int32]string, now time.Time) error {
-	// By the clock, a second recovery is ahead of the first, even if it is from an older copy.
-	id := SnapshotID{End: max(from.End+1<<30, Offset(now.UnixMilli())), Epoch: max(from.Epoch+epochsSkipped, Epoch(now.Unix()/60))}
+	offset, epoch, producerID := byClock(now)
+	id := SnapshotID{End: max(from.End+1<<30, offset), Epoch: max(from.Epoch+epochsSkipped, epoch)}
 	marker, err := json.Marshal(metadata.Recovery{Start: id.End, FromEpoch: from.Epoch, FromEnd: from.End, Voters: former})
 	if err != nil {
 		return err
@@ -33,7 +41,7 @@ func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, fo
 	for _, r := range from.Image.Records() {
 		switch r := r.(type) {
 		case *kmeta.PartitionRecord:
-			r.LeaderEpoch, r.PartitionEpoch = r.LeaderEpoch+epochsSkipped, r.PartitionEpoch+epochsSkipped
+			r.LeaderEpoch, r.PartitionEpoch = max(r.LeaderEpoch+epochsSkipped, int32(epoch)), r.PartitionEpoch+epochsSkipped
 			// Without a controller no ISR has shrunk, so all its members are complete. As eligible replicas, the survivors
 			// stay so when they restart before the lost brokers are fenced.
 			if elr && r.Leader >= 0 {
@@ -55,7 +63,7 @@ func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, fo
 		Epoch: id.Epoch, LastContainedTimestamp: now.UnixMilli(),
 		KRaftVersion: &kmeta.KRaftVersion{KRaftVersion: 1}, Voters: &kmeta.KRaftVoters{Voters: []kmeta.QuorumVoter{voter}},
 		Records: append(records,
-			&kmeta.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: max(from.Image.NextProducerID(), 0) + producerIDsSkipped},
+			&kmeta.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: max(from.Image.NextProducerID()+producerIDsSkipped, producerID)},
 			&kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: metadata.RecoveryKey, Value: new(string(marker))}),
 	}
 	data, err := snapshot.AppendTo(nil, now.UnixMilli())

@@ -4,29 +4,50 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
-func (c *cluster) planRecovery(id int32) (*node.Recovery, error) {
+func (c *cluster) planRecovery(id int32, from ...string) (*node.Recovery, error) {
 	h := c.hosts[id]
-	return node.PlanRecovery(c.t.Context(), node.Options{FS: h.fs, Properties: h.properties, Dial: c.net.dialer(id)}, nil)
+	return node.PlanRecovery(c.t.Context(), node.Options{FS: h.fs, Properties: h.properties, Dial: c.net.dialer(id)}, from)
 }
 
-func (c *cluster) recoverOn(id int32) {
+func (c *cluster) recoverOn(id int32, from ...string) {
 	c.t.Helper()
 	c.log.Info("SIMULATION: recover the quorum", "node", id)
-	plan, err := c.planRecovery(id)
+	plan, err := c.planRecovery(id, from...)
 	c.must(err)
 	c.must(plan.Apply())
+}
+
+// copyMetadata puts what --from needs of one node on the disk of another, and returns that directory.
+func (c *cluster) copyMetadata(from, to int32) string {
+	source, target, folder := c.hosts[from].fs, c.hosts[to].fs, storage.MetadataPartition.String()
+	entries, err := source.ReadDir("data/" + folder)
+	c.must(errors.Join(err, target.MkdirAll("copy/"+folder, 0o755)))
+	names := []string{"meta.properties"}
+	for _, e := range entries {
+		names = append(names, folder+"/"+e.Name())
+	}
+	for _, name := range names {
+		content, err := vfs.ReadFile(source, "data/"+name)
+		c.must(errors.Join(err, vfs.WriteFile(target, "copy/"+name, content)))
+	}
+	return "copy"
 }
 
 // pointAt changes a node's file as the command says, so that it finds the voters.
@@ -198,6 +219,96 @@ func TestRecoveryFromAnOlderCopyDeletesNothing(t *testing.T) {
 			return strings.HasPrefix(name, "unknown-0") && strings.HasSuffix(name, "-stray")
 		}) {
 			c.t.Fatalf("SAFETY: the broker has %v", names)
+		}
+	})
+}
+
+func TestRecoveryFromTheCopyOfABroker(t *testing.T) {
+	lostMajority(t, func(c *cluster) {
+		c.stop(1)
+		c.must(c.create("later", []int32{4}, "min.insync.replicas=1"))
+		c.await("it takes a record", func() bool { return errorOf(c.produce(4, "later", plain, "kept")) == nil })
+		c.kill(2, 3)
+		time.Sleep(5 * time.Second)
+		_, err := c.planRecovery(1, "nowhere")
+		c.contains(fmt.Sprint(err), "nowhere has no meta.properties")
+		c.recoverOn(1, c.copyMetadata(4, 1))
+		c.start(1) // broker 4 has kept running
+		for _, topic := range []string{"later", "t"} {
+			c.await("the survivors serve", func() bool { return errorOf(c.produce(c.leader(topic), topic, plain, "after")) == nil })
+		}
+		if later, t := c.logOf(4, "later"), c.logOf(1, "t"); later[0].value != "kept" || t[0].value != "before" {
+			c.t.Fatalf("SAFETY: the logs are %v and %v", later, t)
+		}
+	})
+}
+
+// The guide's way to keep a newer copy is a second recovery, which does not know what the first has given out.
+func TestSecondRecoveryReusesNothing(t *testing.T) {
+	lostMajority(t, func(c *cluster) {
+		c.must(c.create("own", []int32{1}, "min.insync.replicas=1"))
+		c.stop(1)
+		c.must(c.create("later", []int32{4}))
+		c.kill(2, 3)
+		c.stop(4)
+		write := func(value string) {
+			c.start(1)
+			var p producer
+			c.await("it has a producer id", func() (ok bool) { id, err := c.initProducer(1, nil); p = id; return err == nil })
+			c.await("it takes a record", func() bool { return errorOf(c.produce(1, "own", p, value)) == nil })
+		}
+		c.recoverOn(1)
+		write("first")
+		c.stop(1)
+		time.Sleep(15 * time.Second)
+		c.dropMetadata(1)
+		c.recoverOn(1, c.copyMetadata(4, 1))
+		write("second")
+		if log := c.logOf(1, "own"); len(log) != 2 || log[1].epoch <= log[0].epoch {
+			c.t.Fatalf("SAFETY: two acknowledged records of two leader epochs are stored as %+v", log)
+		}
+	})
+}
+
+func TestRecoveryFromAnOlderCopyKeepsRemoteSegments(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.must(c.remote.MkdirAll("/store", 0o755))
+		c.launch(4, append(shrinkingSettings[tieredTopic], "min.insync.replicas=1", "rlmm.config.remote.log.metadata.topic.min.isr=1")...)
+		c.heal()
+		store, err := objectstore.Open("file:///store", c.remote)
+		c.must(err)
+		objects := func(topic string) (count int) {
+			entries, err := c.remote.ReadDir("/store")
+			c.must(err)
+			for _, e := range slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !e.IsDir() }) {
+				all, err := store.(objectstore.Lister).List(c.t.Context(), e.Name())
+				c.must(err)
+				count += len(slices.DeleteFunc(all, func(o objectstore.Object) bool { return !strings.Contains(o.Key, topic) }))
+			}
+			return count
+		}
+		tier := func(topic string) {
+			c.must(c.create(topic, []int32{4}, "segment.ms=1000", "remote.storage.enable=true", "local.retention.ms=1000"))
+			c.await("it takes a record", func() bool { return errorOf(c.produce(4, topic, plain, "kept")) == nil })
+			c.await("the record is only remote", func() bool { return c.replica(4, topic).Log().LocalStartOffset() > 0 })
+		}
+		tier("earlier")
+		c.must(c.reassign(metadata.RemoteLogMetadataTopic, 4))
+		c.await("the journal has moved", func() bool { return len(c.partition(metadata.RemoteLogMetadataTopic).Replicas) == 1 })
+		c.heal()
+		c.stop(1)
+		tier("later")
+		before := objects("later")
+		c.kill(2, 3)
+		c.stop(4)
+		c.recoverOn(1)
+		c.dropMetadata(4)
+		c.start(1, 4)
+		_, err = (&kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: c.topicID("earlier")}}}).RequestWith(c.t.Context(), c.anyBroker())
+		c.must(err)
+		c.await("a deleted topic leaves the store", func() bool { return objects("earlier") == 0 })
+		if time.Sleep(10 * time.Second); before == 0 || objects("later") != before {
+			c.t.Fatalf("SAFETY: %d of %d objects are left", objects("later"), before)
 		}
 	})
 }
