@@ -45,6 +45,7 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 	if shrinking == tieredTopic {
 		clients = append(clients, w.retentionClients(c.partition(shrinking).Replicas)...)
 	}
+	clients = append(clients, func() func() { return w.backUp(shrinking) })
 	checks := make([]func(), len(clients))
 	var running sync.WaitGroup
 	for i, client := range clients {
