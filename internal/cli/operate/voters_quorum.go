@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -133,13 +134,11 @@ func (q quorumState) without(id int32) quorumState {
 
 // survives is how many more voters may fail. It is negative without a running majority.
 func (q quorumState) survives() int {
-	spare := -(len(q.voters)/2 + 1)
+	var quorum balancer.Quorum
 	for _, v := range q.voters {
-		if v.up {
-			spare++
-		}
+		quorum.Voters = append(quorum.Voters, balancer.Voter{ID: v.id, Up: v.up})
 	}
-	return spare
+	return quorum.Spare(nil, nil)
 }
 
 // voterList is like "1, 2, 3 (down)".
