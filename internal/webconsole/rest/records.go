@@ -5,17 +5,16 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/record/partitioner"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -223,7 +222,7 @@ func partitionKey(c *call) (any, error) {
 		return nil, badRequest("key is required: a record without a key may go to any partition")
 	}
 	return map[string]any{
-		"murmur2": kgo.StickyKeyPartitioner(nil).ForTopic(t.Name).Partition(&kgo.Record{Key: body.Key}, len(t.Partitions)),
-		"crc32":   crc32.ChecksumIEEE(body.Key) % uint32(len(t.Partitions)),
+		"murmur2": partitioner.Murmur2.Partition(body.Key, len(t.Partitions)),
+		"crc32":   partitioner.CRC32.Partition(body.Key, len(t.Partitions)),
 	}, nil
 }

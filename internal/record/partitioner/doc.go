@@ -1,0 +1,2 @@
+// Package partitioner has the functions with which the common producers choose a key's partition.
+package partitioner
