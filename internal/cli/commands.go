@@ -30,6 +30,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/perf"
 	"github.com/quire-log/quire/internal/cli/profiles"
 	"github.com/quire-log/quire/internal/cli/reassign"
+	"github.com/quire-log/quire/internal/cli/repartition"
 	"github.com/quire-log/quire/internal/cli/serve"
 	"github.com/quire-log/quire/internal/cli/setup"
 	"github.com/quire-log/quire/internal/cli/storage"
@@ -125,6 +126,7 @@ func topic(env command.Env, args []string) int {
 		{Name: "config", Summary: "show or change a topic's configs", Run: topics.Config},
 		{Name: "delete", Summary: "delete topics", Run: topics.Delete},
 		{Name: "add-partitions", Summary: "raise the number of partitions", Run: topics.AddPartitions},
+		{Name: "repartition", Summary: "copy a topic to one with another number of partitions, in key order", Run: repartition.Run},
 		{Name: "set-replication", Summary: "change the replication factor", Run: operate.SetReplication},
 	}, args)
 }

@@ -15,7 +15,7 @@ const addPartitionsAbout = `Example:
 Usage: quire topic add-partitions TOPIC --total N
 
 Adds partitions until the topic has N, after asking. Records stay where they are, so a key's new records may go to another
-partition than its old ones. Partitions cannot be removed.
+partition than its old ones. Partitions cannot be removed. quire topic repartition keeps the order of keys.
 `
 
 // AddPartitions is `quire topic add-partitions`.

@@ -1,0 +1,312 @@
+package repartition
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/record"
+)
+
+const (
+	fetchBytesMax   = 1 << 20
+	decodedBytesMax = 8 << 20 // of one fetch, exceeded by one batch at most
+	recordOverhead  = 256     // memory of a kgo.Record besides its content
+	// timestampMax is the last millisecond that franz-go can hold, in the year 2262.
+	timestampMax = math.MaxInt64 / int64(time.Millisecond)
+)
+
+// A cluster is the requests that need no transaction. Each is repeated while its failure may pass.
+type cluster struct {
+	client   *kgo.Client
+	admin    *kadm.Client
+	patience time.Duration
+}
+
+type transient struct{ error }
+
+func (t transient) Unwrap() error { return t.error }
+
+func isDenied(err error) bool {
+	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
+}
+
+func isTransient(err error) bool {
+	if isDenied(err) { // franz-go calls every failure to get a producer id retryable
+		return false
+	}
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+		return !slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return !isTransient(e.Err) })
+	}
+	return errors.As(err, new(transient)) || kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) || errors.As(err, new(net.Error)) || errors.Is(err, io.EOF)
+}
+
+// keeps I7
+func (c *cluster) retry(ctx context.Context, what string, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, c.patience)
+	defer cancel()
+	var last error
+	for pause := 5 * time.Millisecond; ; pause = min(2*pause, client.DialBackoffMax) {
+		err := try(ctx)
+		switch {
+		case err == nil:
+			return nil
+		case ctx.Err() != nil:
+			return fmt.Errorf("%s did not succeed within %s: %w", what, command.FormatDuration(c.patience), cmp.Or(last, err))
+		case !isTransient(err):
+			return fmt.Errorf("%s: %w", what, err)
+		}
+		last = err
+		command.Pause(ctx, pause)
+	}
+}
+
+type topic struct {
+	name     string
+	id       [16]byte // zero before Kafka 2.8
+	leaders  []int32  // by partition
+	replicas int
+	internal bool
+}
+
+func (c *cluster) lookUp(ctx context.Context, name string) (*topic, error) {
+	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, c.client)
+	if err != nil {
+		return nil, err
+	} else if len(resp.Topics) != 1 {
+		return nil, fmt.Errorf("the broker described %d topics instead of one", len(resp.Topics))
+	}
+	said := resp.Topics[0]
+	if err := kerr.ErrorForCode(said.ErrorCode); err != nil || len(said.Partitions) == 0 {
+		return nil, cmp.Or[error](err, kerr.LeaderNotAvailable)
+	}
+	t := &topic{name: name, id: said.TopicID, replicas: math.MaxInt16, internal: said.IsInternal}
+	slices.SortFunc(said.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+	for _, p := range said.Partitions {
+		t.leaders, t.replicas = append(t.leaders, p.Leader), min(t.replicas, len(p.Replicas)) // a partition that moves has more
+	}
+	return t, nil
+}
+
+// topic returns nil if there is no such topic.
+func (c *cluster) topic(ctx context.Context, name string) (t *topic, _ error) {
+	err := c.retry(ctx, "describing topic "+name, func(ctx context.Context) (err error) {
+		if t, err = c.lookUp(ctx, name); errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return nil
+		}
+		return err
+	})
+	return t, err
+}
+
+// create returns the topic of that name, even if somebody else has just created it.
+func (c *cluster) create(ctx context.Context, name string, partitions, replicas int, configs map[string]string) (t *topic, _ error) {
+	values := map[string]*string{}
+	for key, value := range configs {
+		values[key] = &value
+	}
+	err := c.retry(ctx, "creating topic "+name, func(ctx context.Context) error {
+		r, err := c.admin.CreateTopic(ctx, int32(partitions), int16(replicas), values, name)
+		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return withMessage(err, r.ErrMessage)
+		}
+		t, err = c.lookUp(ctx, name)
+		return err
+	})
+	return t, err
+}
+
+func withMessage(err error, message string) error {
+	if err == nil || message == "" {
+		return err
+	}
+	return fmt.Errorf("%s (%w)", message, err)
+}
+
+// configs returns all configs of a topic, and those that it sets itself.
+func (c *cluster) configs(ctx context.Context, name string) (all, own map[string]string, _ error) {
+	all, own = map[string]string{}, map[string]string{}
+	return all, own, c.retry(ctx, "reading the configs of topic "+name, func(ctx context.Context) error {
+		described, err := c.admin.DescribeTopicConfigs(ctx, name)
+		if err != nil {
+			return err
+		}
+		r, err := described.On(name, nil)
+		for _, config := range r.Configs {
+			if all[config.Key] = config.MaybeValue(); config.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				own[config.Key] = config.MaybeValue()
+			}
+		}
+		return cmp.Or(err, r.Err)
+	})
+}
+
+// A bound is a kind of offset of a partition.
+type bound struct {
+	timestamp int64
+	isolation int8
+}
+
+var logStart, stableEnd, highWatermark = bound{-2, 0}, bound{-1, 1}, bound{-1, 0}
+
+func (c *cluster) offsets(ctx context.Context, t *topic, b bound) ([]int64, error) {
+	offsets := make([]int64, len(t.leaders))
+	return offsets, c.retry(ctx, "listing the offsets of topic "+t.name, func(ctx context.Context) error {
+		req := kmsg.NewPtrListOffsetsRequest()
+		req.IsolationLevel, req.Topics = b.isolation, []kmsg.ListOffsetsRequestTopic{{Topic: t.name}}
+		for p := range offsets {
+			offsets[p] = -1
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: int32(p), CurrentLeaderEpoch: -1, Timestamp: b.timestamp})
+		}
+		resp, err := req.RequestWith(ctx, c.client)
+		if err != nil {
+			return err
+		}
+		for _, said := range resp.Topics {
+			for _, p := range said.Partitions {
+				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+					return fmt.Errorf("partition %d: %w", p.Partition, err)
+				} else if p.Partition >= 0 && int(p.Partition) < len(offsets) {
+					offsets[p.Partition] = p.Offset
+				}
+			}
+		}
+		if p := slices.Index(offsets, -1); p >= 0 {
+			return transient{fmt.Errorf("partition %d has no offset", p)}
+		}
+		return nil
+	})
+}
+
+// A span is the offsets from from to before to in a partition.
+type span struct {
+	*topic
+	partition   int
+	from, to    int64
+	uncommitted bool
+}
+
+// A page is the first records of a span.
+type page struct {
+	records []*kgo.Record
+	next    int64 // the offset after the page
+	holes   bool  // it has offsets without a record or marker
+	memory  int   // that its records keep in use
+}
+
+// A limitedDecompressor refuses further batches after decodedBytesMax, since franz-go decodes a whole response at once.
+type limitedDecompressor struct {
+	memory  *int
+	refused bool
+}
+
+var decompressor = kgo.DefaultDecompressor()
+
+func (d *limitedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if d.refused = *d.memory > decodedBytesMax; d.refused {
+		return nil, errors.New("the batch is left for the next fetch")
+	}
+	return decompressor.Decompress(src, codec)
+}
+
+// fetch reads at least one offset of a span that is not empty. The merge needs to say which partition is read next, which a
+// consumer does not allow.
+func (c *cluster) fetch(ctx context.Context, s span, bytes int) (p page, _ error) {
+	again := false
+	err := c.retry(ctx, fmt.Sprintf("reading %s-%d at offset %d", s.name, s.partition, s.from), func(ctx context.Context) error {
+		if again {
+			now, err := c.lookUp(ctx, s.name)
+			if err != nil {
+				return err
+			} else if now.id != s.id {
+				return errors.New("the topic was deleted and created again")
+			}
+			copy(s.leaders, now.leaders)
+		}
+		if again = true; s.leaders[s.partition] < 0 {
+			return kerr.LeaderNotAvailable
+		}
+		req, wanted := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+		wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = int32(s.partition), s.from, int32(bytes)
+		req.MaxBytes, req.MinBytes, req.MaxWaitMillis, req.SessionEpoch = int32(bytes), 1, 500, -1
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: s.name, TopicID: s.id, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
+		if !s.uncommitted {
+			req.IsolationLevel = 1
+		}
+		resp, err := req.RequestWith(ctx, c.client.Broker(int(s.leaders[s.partition])))
+		if err != nil {
+			return transient{err}
+		} else if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the response lacks the partition"))
+		}
+		p, err = decode(s, &resp.Topics[0].Partitions[0])
+		return err
+	})
+	return p, err
+}
+
+func decode(s span, said *kmsg.FetchResponseTopicPartition) (p page, _ error) {
+	for rest := said.RecordBatches; ; {
+		e, err := record.FirstEntry(rest)
+		if err != nil { // the end; franz-go reports damage
+			break
+		} else if e.MaxTimestamp() > timestampMax {
+			return p, fmt.Errorf("the batch at offset %d has the timestamp %d, which is after the year 2262 and cannot be copied", e.BaseOffset(), e.MaxTimestamp())
+		}
+		rest = rest[len(e):]
+	}
+	o := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: s.from, Partition: int32(s.partition), IsolationLevel: kgo.ReadCommitted()}
+	if s.uncommitted {
+		o.IsolationLevel = kgo.ReadUncommitted()
+	}
+	d := &limitedDecompressor{memory: &p.memory}
+	got, next := kgo.ProcessFetchPartition(o, said, d, func(m kgo.FetchBatchMetrics) {
+		if p.memory += m.NumRecords * recordOverhead; m.CompressionType != 0 {
+			p.memory += m.UncompressedBytes
+		}
+	})
+	if got.Err != nil && !d.refused {
+		return p, got.Err
+	} else if next <= s.from {
+		return p, transient{errors.New("the broker returns no records there; a transaction may be open")}
+	}
+	p.next, p.holes = min(next, s.to), next-s.from > int64(len(got.Records))
+	p.records = slices.DeleteFunc(got.Records, func(r *kgo.Record) bool { return r.Attrs.IsControl() || r.Offset >= s.to })
+	p.memory += len(said.RecordBatches)
+	return p, nil
+}
+
+// scan visits the records of a span.
+func (c *cluster) scan(ctx context.Context, s span, visit func(*kgo.Record) error) error {
+	for s.from < s.to {
+		p, err := c.fetch(ctx, s, fetchBytesMax)
+		if err != nil {
+			return err
+		}
+		for _, r := range p.records {
+			if err := visit(r); err != nil {
+				return err
+			}
+		}
+		s.from = p.next
+	}
+	return nil
+}
+
+func (c *cluster) count(ctx context.Context, s span) (n int64, _ error) {
+	err := c.scan(ctx, s, func(*kgo.Record) error { n++; return nil })
+	return n, err
+}

@@ -1,0 +1,130 @@
+package repartition
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// holds are the configs under which a topic takes every record and keeps it as it is. keeps I4
+func (j *job) holds() map[string]string {
+	unlimited := strconv.FormatInt(math.MaxInt64, 10)
+	holds := map[string]string{
+		"cleanup.policy":                  "delete",
+		"retention.ms":                    "-1",
+		"retention.bytes":                 "-1",
+		"retention.exact":                 "false",
+		"max.message.bytes":               strconv.Itoa(batchBytesMax),
+		"message.timestamp.type":          "CreateTime",
+		"message.timestamp.before.max.ms": unlimited,
+		"message.timestamp.after.max.ms":  unlimited,
+	}
+	if _, known := j.sourceConfigs["message.timestamp.after.max.ms"]; !known { // before Kafka 3.6
+		holds["message.timestamp.difference.max.ms"] = unlimited
+	}
+	maps.DeleteFunc(holds, func(key, _ string) bool {
+		_, known := j.sourceConfigs[key]
+		return !known
+	})
+	return holds
+}
+
+// finalConfigs are the source's own, except those that name its replicas, and the user's.
+func (j *job) finalConfigs() map[string]string {
+	configs := maps.Clone(j.sourceOwn)
+	maps.DeleteFunc(configs, func(key, _ string) bool { return strings.HasSuffix(key, ".throttled.replicas") })
+	maps.Copy(configs, j.Configs)
+	return configs
+}
+
+func (j *job) heldConfigs() map[string]string {
+	configs := j.finalConfigs()
+	maps.DeleteFunc(configs, func(key, _ string) bool { return strings.HasPrefix(key, "retention.") })
+	maps.Copy(configs, j.holds())
+	return configs
+}
+
+func (j *job) journalConfigs() map[string]string {
+	configs := j.holds()
+	configs["segment.bytes"] = strconv.Itoa(128 << 20)
+	if value, ok := j.sourceOwn["min.insync.replicas"]; ok {
+		configs["min.insync.replicas"] = value
+	}
+	return configs
+}
+
+// number returns a config of the source, or no limit if it has none.
+func (j *job) number(key string) int64 {
+	n, err := strconv.ParseInt(j.sourceConfigs[key], 10, 64)
+	if err != nil {
+		return math.MaxInt64
+	}
+	return n
+}
+
+// checkHeld refuses a target that has lost its holds, or records. keeps I4
+func (j *job) checkHeld(ctx context.Context) error {
+	starts, err := j.offsets(ctx, j.target, logStart)
+	if err != nil {
+		return err
+	} else if slices.Max(starts) > 0 {
+		return j.hopeless("records of topic %s were deleted", j.Target)
+	}
+	configs, _, err := j.configs(ctx, j.Target)
+	holds := j.holds()
+	for _, key := range slices.Sorted(maps.Keys(holds)) {
+		if err == nil && configs[key] != holds[key] {
+			err = fmt.Errorf("topic %s must have %s=%s until the copy is finished, and has %q: set it again with quire topic config", j.Target, key, holds[key], configs[key])
+		}
+	}
+	return err
+}
+
+// release replaces the target's holds with configs, or only lets the cluster check them.
+func (j *job) release(ctx context.Context, configs map[string]string, onlyCheck bool) error {
+	var changes []kadm.AlterConfig
+	for key, value := range configs {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value})
+	}
+	for key := range j.holds() {
+		if _, set := configs[key]; !set {
+			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
+		}
+	}
+	alter := j.admin.AlterTopicConfigs
+	if onlyCheck {
+		alter = j.admin.ValidateAlterTopicConfigs
+	}
+	return j.retry(ctx, "setting the configs of topic "+j.Target, func(ctx context.Context) error {
+		all, err := alter(ctx, changes, j.Target)
+		if err != nil {
+			return err
+		}
+		r, err := all.On(j.Target, nil)
+		return cmp.Or(err, withMessage(r.Err, r.ErrMessage))
+	})
+}
+
+// retentionWarnings say what the target's retention will delete once it has its final configs.
+func (j *job) retentionWarnings() (warnings []string) {
+	value := func(key string) string { return cmp.Or(j.Configs[key], j.sourceConfigs[key]) }
+	if !strings.Contains(value("cleanup.policy"), "delete") {
+		return nil
+	}
+	if ms, err := strconv.ParseInt(value("retention.ms"), 10, 64); err == nil && ms >= 0 && j.state.OldestMs > 0 && j.now().UnixMilli()-j.state.OldestMs > ms {
+		warnings = append(warnings, fmt.Sprintf("Some records are older than retention.ms=%d. After the finish, retention deletes them, read or not; --config retention.ms=-1 keeps them.", ms))
+	}
+	largest := slices.Max(append(slices.Collect(maps.Values(j.state.Bytes)), 0))
+	if bytes, err := strconv.ParseInt(value("retention.bytes"), 10, 64); err == nil && bytes >= 0 && largest > bytes {
+		warnings = append(warnings, fmt.Sprintf("A partition has up to %d bytes, more than retention.bytes=%d. After the finish, retention may delete its oldest records, read or not; "+
+			"--config retention.bytes=%[1]d keeps them.", largest, bytes))
+	}
+	return warnings
+}

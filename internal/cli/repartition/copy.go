@@ -1,0 +1,194 @@
+package repartition
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/record/partitioner"
+)
+
+const (
+	recordsPerTransaction = 32768
+	bytesPerTransaction   = 8 << 20
+	batchHeaderBytes      = 128 // rounded up
+	// freshEach is how often a run without new records notes that it is up to date.
+	freshEach = time.Minute
+)
+
+// copyRound copies the source up to its present last stable offsets.
+func (j *job) copyRound(ctx context.Context) error {
+	began := j.now()
+	ends, err := j.checkSource(ctx)
+	if err != nil {
+		return err
+	}
+	if j.state.Copied == 0 {
+		j.state.FreshMs = began.UnixMilli()
+	}
+	m, err := j.newMerge(ctx, ends)
+	if err != nil {
+		return err
+	}
+	if len(m.all) == 0 && (!j.compacted() || began.UnixMilli()-j.state.FreshMs < min(freshEach.Milliseconds(), j.number("delete.retention.ms")/2)) {
+		return nil
+	}
+	for more := true; more; {
+		entry := &state{counts: j.state.counts, FreshMs: j.state.FreshMs, Positions: map[int]int64{}}
+		records, origins, err := j.collect(ctx, m, entry)
+		if err != nil {
+			return err
+		}
+		var left int64
+		for _, c := range m.all {
+			if left += c.to - c.position(); c.position() != j.state.Positions[c.partition] {
+				entry.Positions[c.partition] = c.position()
+			}
+		}
+		if more = m.Len() > 0; !more {
+			entry.FreshMs = began.UnixMilli()
+		}
+		var write func(context.Context) error
+		if len(records) > 0 {
+			write = func(ctx context.Context) error { return j.write(ctx, records, origins, entry) }
+		}
+		if err := cmp.Or(j.commit(entry, write), ctx.Err()); err != nil {
+			return err
+		}
+		j.progress(j.state.Copied, left)
+	}
+	return nil
+}
+
+// collect takes the records of one transaction, and gives them their partitions. keeps I3
+func (j *job) collect(ctx context.Context, m *merge, entry *state) (records []*kgo.Record, origins []origin, _ error) {
+	hash := partitioner.Named(j.state.Partitioner)
+	for bytes := 0; m.Len() > 0 && len(records) < j.recordsPerTransaction && bytes < bytesPerTransaction; {
+		r, err := m.take(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		o := origin{source: int(r.Partition), sourceOffset: r.Offset, target: int(r.Partition) % j.state.Partitions}
+		if hash == nil && r.Key != nil {
+			return nil, nil, fmt.Errorf("the record at offset %d of %s-%d has a key, and none had when the copy began: name the producers' partitioner with --partitioner", r.Offset, j.Source, o.source)
+		}
+		if hash != nil && hash.Hashes(r.Key) {
+			o.target = hash.Partition(r.Key, j.state.Partitions)
+			if home := hash.Partition(r.Key, j.state.SourcePartitions); home != o.source {
+				if entry.Misplaced++; !j.state.MergeByTime {
+					return nil, nil, fmt.Errorf("the record at offset %d of %s-%d has a key that %s puts in partition %d.\n%s", r.Offset, j.Source, o.source, hash.Name, home, mergeAdvice)
+				}
+			}
+		}
+		if ms := r.Timestamp.UnixMilli(); ms > 0 {
+			if ms < entry.NewestMs {
+				entry.Backward++
+			}
+			entry.OldestMs, entry.NewestMs = min(cmp.Or(entry.OldestMs, ms), ms), max(entry.NewestMs, ms)
+		}
+		records = append(records, &kgo.Record{Topic: j.Target, Partition: int32(o.target), Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp})
+		origins, bytes = append(origins, o), bytes+size(r)
+	}
+	entry.Copied += int64(len(records))
+	return records, origins, nil
+}
+
+// write produces records and their origins, and notes the target's new ends in the entry.
+func (j *job) write(ctx context.Context, records []*kgo.Record, origins []origin, entry *state) error {
+	// Batches stay within the limits that the target has in the end, unless they have only one record.
+	limit := int(min(fetchBytesMax, j.number("max.message.bytes"), j.number("segment.bytes"))) - batchHeaderBytes
+	buffered := make([]int, j.state.Partitions)
+	for _, r := range records {
+		if buffered[r.Partition] > 0 && buffered[r.Partition]+size(r) > limit {
+			if err := j.flush(ctx); err != nil {
+				return err
+			}
+			clear(buffered)
+		}
+		buffered[r.Partition] += size(r)
+		j.produce(ctx, r)
+	}
+	if err := j.flush(ctx); err != nil {
+		return err
+	}
+	entry.Ends, entry.Bytes = map[int]int64{}, map[int]int64{}
+	for i, r := range records {
+		p := int(r.Partition)
+		end, continued := entry.Ends[p]
+		if !continued {
+			if end, entry.Bytes[p] = j.state.Ends[p], j.state.Bytes[p]; end > 0 && r.Offset == end+1 {
+				end++ // the marker of the last transaction
+			}
+		}
+		if r.Offset != end && !j.state.Finished {
+			if continued {
+				return j.foreign(p)
+			}
+			aborted, err := j.checkGap(ctx, p, r.Offset)
+			if entry.Aborted += aborted; err != nil {
+				return err
+			}
+		}
+		origins[i].targetOffset, entry.Ends[p] = r.Offset, r.Offset+1
+		entry.Bytes[p] += int64(size(r))
+	}
+	j.produce(ctx, &kgo.Record{Topic: j.journal.name, Partition: originPartition, Value: encodeOrigins(origins, j.state.SourcePartitions, j.state.Partitions)})
+	return nil
+}
+
+// checkGap checks that no committed record lies between the last copied one of a target partition and an offset.
+// It returns the number of aborted ones. keeps I4
+func (j *job) checkGap(ctx context.Context, partition int, to int64) (aborted int64, _ error) {
+	gap := span{topic: j.target, partition: partition, from: j.state.Ends[partition], to: to}
+	if gap.to < gap.from {
+		return 0, j.hopeless("%s-%d has lost copied records, as after an unclean election", j.Target, partition)
+	} else if n, err := j.count(ctx, gap); err != nil {
+		return 0, err
+	} else if n > 0 {
+		return 0, j.foreign(partition)
+	}
+	gap.uncommitted = true
+	return j.count(ctx, gap)
+}
+
+func (j *job) foreign(partition int) error {
+	return j.hopeless("another producer has written to %s-%d, so its keys may be out of order", j.Target, partition)
+}
+
+func (j *job) lost(partition int, offset int64) error {
+	return j.hopeless("records of %s-%d from offset %d were deleted before they were copied; raise the topic's retention first", j.Source, partition, offset)
+}
+
+// checkSource returns the source's last stable offsets, if the copy can go on from its positions. keeps I6
+func (j *job) checkSource(ctx context.Context) ([]int64, error) {
+	if err := j.loadSource(ctx); err != nil {
+		return nil, err
+	} else if err := j.checkArguments(); err != nil {
+		return nil, err
+	}
+	ends, err := j.offsets(ctx, j.source, stableEnd)
+	for p := 0; err == nil && p < len(ends); p++ {
+		if ends[p] < j.state.Positions[p] {
+			err = j.hopeless("%s-%d has lost records that were copied, as after an unclean election", j.Source, p)
+		}
+	}
+	return ends, err
+}
+
+func (j *job) compacted() bool { return strings.Contains(j.sourceConfigs["cleanup.policy"], "compact") }
+
+// checkTombstones is called when offsets are missing in the source. If a tombstone was among them, the copy of its key's old
+// value would live for ever. keeps I6
+func (j *job) checkTombstones() error {
+	behindMs := j.now().UnixMilli() - j.state.FreshMs
+	if !j.compacted() || j.state.Copied == 0 || behindMs <= j.number("delete.retention.ms") {
+		return nil
+	}
+	return j.hopeless("the copy is %s behind, which is more than the delete.retention.ms of %s, so compaction may have removed tombstones that it needs; raise that config first",
+		command.FormatDuration(time.Duration(behindMs)*time.Millisecond), j.Source)
+}

@@ -1,0 +1,96 @@
+package repartition
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/record/partitioner"
+)
+
+// sampleOffsets are read at each end of each partition.
+const sampleOffsets = 200
+
+// A fit counts records with a key, and those that each of partitioner.All puts elsewhere.
+type fit struct {
+	keys   int
+	misses map[*partitioner.Partitioner]int
+}
+
+// A sample is what the ends of the source's partitions say about its producers.
+type sample struct {
+	oldest, newest fit
+	codecs         [5]int // records by compression type
+}
+
+func (j *job) sample(ctx context.Context) (*sample, error) {
+	starts, err := j.offsets(ctx, j.source, logStart)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := j.offsets(ctx, j.source, stableEnd)
+	if err != nil {
+		return nil, err
+	}
+	s := &sample{}
+	for _, f := range []*fit{&s.newest, &s.oldest} {
+		f.misses = map[*partitioner.Partitioner]int{}
+		for p := range ends {
+			part := span{topic: j.source, partition: p, from: max(starts[p], ends[p]-sampleOffsets), to: ends[p]}
+			if f == &s.oldest {
+				part.from, part.to = starts[p], min(part.from, starts[p]+sampleOffsets)
+			}
+			err := j.scan(ctx, part, func(r *kgo.Record) error {
+				if s.codecs[min(int(r.Attrs.CompressionType()), len(s.codecs)-1)]++; r.Key != nil {
+					f.keys++
+				}
+				for _, candidate := range partitioner.All {
+					if candidate.Hashes(r.Key) && candidate.Partition(r.Key, len(ends)) != p {
+						f.misses[candidate]++
+					}
+				}
+				return nil
+			})
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return s, nil
+}
+
+// codec is the one that most records have, so that the target is about as large as the source and its consumers can read it.
+func (s *sample) codec() kgo.CompressionCodec {
+	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+	return codecs[slices.Index(s.codecs[:], slices.Max(s.codecs[:]))]
+}
+
+const mergeAdvice = "A key may have records in several partitions, as after a partition increase or with mixed or custom partitioners, " +
+	"and only timestamps can order those. To accept that, name the partitioner that the producers will use with --partitioner, and add --merge-by-time"
+
+// choose returns the name of the producers' partitioner, or "" if the sample has no keys. named may be "".
+func (s *sample) choose(named string, mergeByTime bool) (string, error) {
+	keys := s.oldest.keys + s.newest.keys
+	var fitting, shares []string
+	for _, p := range partitioner.All {
+		misses := s.oldest.misses[p] + s.newest.misses[p]
+		if shares = append(shares, fmt.Sprintf("%s %d", p.Name, keys-misses)); misses == 0 || mergeByTime && s.newest.misses[p] == 0 {
+			fitting = append(fitting, p.Name)
+		}
+	}
+	counted := fmt.Sprintf("of %d sampled records with a key, these are where each would put them: %s", keys, strings.Join(shares, ", "))
+	switch {
+	case named != "" && (mergeByTime || slices.Contains(fitting, named)), keys == 0:
+		return named, nil
+	case named != "":
+		return "", fmt.Errorf("the partitioner %s does not fit; %s.\n%s", named, counted, mergeAdvice)
+	case len(fitting) == 0:
+		return "", fmt.Errorf("no partitioner fits; %s.\n%s", counted, mergeAdvice)
+	case len(fitting) > 1:
+		return "", fmt.Errorf("the records fit several partitioners: %s. Name that of the producers with --partitioner", strings.Join(fitting, ", "))
+	}
+	return fitting[0], nil
+}
