@@ -53,6 +53,7 @@ var simulationMutations = []mutation{
 	{"a deposed controller says so before it writes", "cluster/quorum/slowdisk.go", "if !leads {", "if false {"},
 	{"a vote is stored before it is sent", "cluster/quorum/electionstate.go", "(next.VotedID < 0 || next.VotedID == stored.vote()) && (!leads || stored.LeaderID == q.o.NodeID)", "true || !leads"},
 	{"metadata is flushed before it is acknowledged", "cluster/quorum/drive.go", "q.log.Flush()", "error(nil)"},
+	{"a follower keeps what its leader holds", "storage/hold.go", "case h.DiskFilling:", "case h.DiskFilling || !h.Leads:"},
 	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
 }
 

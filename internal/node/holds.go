@@ -32,9 +32,9 @@ func (n *Node) followHolds() {
 			peer.Sleep(n.running, interval, nil)
 			continue
 		}
-		// Only a change of the metadata can add a hold. The pause makes one look at the topics serve many changes.
+		// Only a change of configs can add a hold. The pause makes one look at the topics serve many changes.
 		peer.Sleep(n.running, min(interval, time.Second), nil)
-		if _, err := n.published.Await(n.running, func(now *metadata.Image) bool { return now != img }); err != nil {
+		if _, err := n.published.Await(n.running, func(now *metadata.Image) bool { return now.ConfigsVersion() != img.ConfigsVersion() }); err != nil {
 			return
 		}
 	}

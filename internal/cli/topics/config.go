@@ -87,6 +87,11 @@ func Config(env command.Env, args []string) int {
 		if err != nil {
 			return err
 		}
+		for _, key := range keys { // brokers describe Quire's own configs only where they are set
+			if o, _ := topicOption(key); o.Own && len(settings) > len(changes) && !slices.ContainsFunc(settings, func(s setting) bool { return s.Key == key }) {
+				settings = append(settings, setting{key, o.Default, "default"})
+			}
+		}
 		settings = slices.DeleteFunc(settings, func(s setting) bool { return len(keys) > 0 && !slices.Contains(keys, s.Key) })
 		if *asJSON {
 			return command.WriteJSON(env.Stdout, settings)

@@ -82,7 +82,7 @@ func (w *workload) holdForAGroup() func() {
 	var read, end int64
 	commit := func() bool {
 		offsets := w.image().Topic(coordinator.OffsetsTopic)
-		return w.commit(offsets.Partitions[coordinator.PartitionFor(offsets, "holder")].Leader, "holder", heldTopic, read) == nil
+		return offsets != nil && w.commit(offsets.Partitions[coordinator.PartitionFor(offsets, "holder")].Leader, "holder", heldTopic, read) == nil
 	}
 	for turn := 1; w.pause(500); turn++ {
 		if offset, err := w.produce(w.leader(heldTopic), heldTopic, plain, "x"); err == nil {

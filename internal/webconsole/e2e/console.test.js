@@ -135,6 +135,20 @@ test('a partition shows its ruler, a lookup and a retention preview', async () =
   assert.equal((await api('GET', '/topics/shop-orders')).retentionMs, 3_600_000);
 });
 
+test('the retention view shows exact retention and a hold', async () => {
+  await api('POST', '/topics', { name: 'visits', configs: { 'retention.exact': 'true' } });
+  await api('POST', '/topics/visits/partitions/0/records', { value: base64('unread') });
+  await open('/topics/visits/partitions/0/retention');
+  await see('retention.exact=true');
+  await audit('exact');
+  await api('PATCH', '/topics/visits/configs', { 'retention.exact': null, 'retention.hold.groups': 'archive', 'retention.hold.max.bytes': '1000000000' });
+  await see('none', rows('Groups that retention waits for').filter({ hasText: 'archive' }));
+  await see(/after .* more/);
+  await audit('hold');
+  await open('/topics');
+  await api('DELETE', '/topics/visits');
+});
+
 test('the cleaner leaves gaps', async () => {
   await open('/topics/customers/partitions/0/cleaner');
   await see('Gaps: 0 offsets');

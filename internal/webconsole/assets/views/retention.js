@@ -70,8 +70,8 @@ const holdCard = ({ groups, heldBytes, capAt, capInBytes, diskFilling }, now) =>
   <div class="body stack">
     ${diskFilling && notice('The disk is almost full, so retention deletes unread records.', 'warn')}
     ${stats({
-    'Held beyond retention': size(heldBytes), 'Time cap reached': capAt < 0 ? 'never' : relative(Math.max(capAt, now + 1000), now),
-    'Size cap reached': capInBytes < 0 ? 'never' : `after ${size(capInBytes)} more`,
+    'Held beyond retention': size(heldBytes), 'Time cap reached': capAt < 0 ? 'not applicable' : relative(Math.max(capAt, now + 1000), now),
+    'Size cap reached': capInBytes < 0 ? 'not applicable' : `after ${size(capInBytes)} more`,
   })}
   </div>
   ${table('Groups that retention waits for', groups, [
