@@ -21,9 +21,10 @@ const (
 	DecommissionedKey = "balancer.state.decommissioned" // ID:DIRECTORY:...,...
 )
 
-// IsState reports whether a broker config is one of those, RecoveryKey, or the state of backups and restores.
+// IsState reports whether a broker config is one of those, RecoveryKey, or the state of backups, restores and erase requests.
 func IsState(key string) bool {
-	return strings.HasPrefix(key, "balancer.state.") || key == RecoveryKey || strings.HasPrefix(key, backupStatePrefix)
+	return strings.HasPrefix(key, "balancer.state.") || key == RecoveryKey || strings.HasPrefix(key, backupStatePrefix) ||
+		strings.HasPrefix(key, ErasePrefix)
 }
 
 // BalancerFeature, in the registration of a node in a cluster, says that it takes part in balancing. It is never finalized.
