@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/erasure"
 )
 
 // A Config is the topic and broker settings of one log. Log.SetConfig replaces it whole.
@@ -43,7 +44,8 @@ type Config struct {
 
 	ProducerExpirationMs int64 // producer.id.expiration.ms, of the broker
 
-	Restoring bool // the topic is closed to clients until a restore is complete
+	Restoring bool         // the topic is closed to clients until a restore is complete
+	Erasure   *erasure.Set // the keys that were erased from the topic
 }
 
 // Restoring is Config().Restoring.

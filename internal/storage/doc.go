@@ -40,6 +40,11 @@
 //	I23 retention.ms and retention.bytes delete no segment that a group of retention.hold.groups is not known to have read,
 //	    unless the leader finds a cap reached or the disk is filling; each such deletion has an EventHoldOverridden
 //
+// # Erased keys
+//
+//	I24 once Config.Erasure has a request, no read returns a record that it covers, and no such record is written
+//	I25 unless ErasurePending, no file of the log has such a record, also after a crash
+//
 // One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's
 // error codes. Package logdir owns the logs of a node, and package cleaner compacts them.
 package storage

@@ -11,15 +11,16 @@ import (
 	"github.com/quire-log/quire/internal/storage/index"
 )
 
-// AppendAsFollower writes the leader's batches unchanged. Their offsets must rise from the log end offset on; gaps are
-// allowed. An empty log restarts at a first batch that spans its end. A partial last batch is ignored; if no batch is
+// AppendAsFollower writes the leader's batches unchanged, except for erased records. Their offsets must rise from the
+// log end offset on; gaps are allowed.
+// An empty log restarts at a first batch that spans its end. A partial last batch is ignored; if no batch is
 // whole, nothing is written and LastOffset is BaseOffset-1. A set larger than segment.bytes is split over several
 // segments, so a prefix of it may have been appended when a disk error is returned.
 //
 // Errors: *CorruptError, *UnexpectedOffsetError, *DiskFullError, *FailedError.
 func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 	cfg := l.config.Load()
-	sets, err := l.splitSets(batches, cfg)
+	sets, err := l.splitSets(l.withoutErased(batches, cfg), cfg)
 	if err != nil {
 		return AppendInfo{}, err
 	}

@@ -91,6 +91,7 @@ type Log struct {
 	groupOffsets     atomic.Pointer[[]GroupOffset] // see SetGroupOffsets
 	diskFilling      atomic.Bool                   // see SetDiskFilling
 
+	erased atomic.Pointer[string]     // see erasedMarkName
 	remote atomic.Pointer[RemoteTier] // see AttachRemote
 	epochs *epochCache                // changed under mu
 	// epochsUncheckedTo is the offset up to which CheckEpochs has yet to compare epochs and batches, or -1.

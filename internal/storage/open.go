@@ -175,6 +175,10 @@ func (op *loader) listDir() error {
 			op.files.txnChecksums = true
 		case name == lossMarkName:
 			op.lossMarked.Store(true)
+		case name == erasedMarkName:
+			if err := op.loadErasedMark(); err != nil {
+				return err
+			}
 		case name == failureMarkName:
 			op.files.failed = true
 		case name == logfile.PartitionMetadata:

@@ -118,7 +118,7 @@ func (r *repairWriter) add(e record.Entry) error {
 
 // replace appends the other replica's batches for d.
 func (r *repairWriter) replace(d CorruptRange) error {
-	from, before, gaps := max(d.From, r.l.StartOffset()), r.out.Size(), false
+	from, n, gaps := max(d.From, r.l.StartOffset()), int64(0), false
 	var fetched []byte
 	for next := from; next < d.To; {
 		e, err := record.FirstEntry(fetched)
@@ -141,14 +141,14 @@ func (r *repairWriter) replace(d CorruptRange) error {
 		if err != nil {
 			return fmt.Errorf("%w: at offset %d: %w", errReplicaDiffers, next, err)
 		}
-		if err := r.add(e); err != nil {
+		if err := r.add(r.l.WithoutErased(e)); err != nil { // the other replica may not know of an erasure yet
 			return err
 		}
 		gaps = gaps || e.BaseOffset() > next
-		next, fetched = e.LastOffset()+1, fetched[len(e):]
+		next, fetched, n = e.LastOffset()+1, fetched[len(e):], n+int64(len(e))
 	}
 	// Batches from another stage of compaction could lack a tombstone that this replica needs, or bring back a deleted key.
-	if n := r.out.Size() - before; from < d.To && n != d.Len && (gaps || r.l.Config().Compact) {
+	if from < d.To && n != d.Len && (gaps || r.l.Config().Compact) {
 		return fmt.Errorf("%w: it has %d bytes there, not %d", errReplicaDiffers, n, d.Len)
 	}
 	return nil

@@ -19,14 +19,9 @@ import (
 // MB/s and cpu-s/GiB are of what the records take uncompressed. rss-MiB is what the process has resident at the end beyond what it had at the start,
 // of which map-MiB are the map.
 func BenchmarkClean(b *testing.B) {
-	for _, c := range []struct {
-		name  string
-		codec record.Codec
-		value int
-	}{{"plain-1KiB", record.None, 1000}, {"plain-100B", record.None, 100}, {"zstd-1KiB", record.Zstd, 1000}, {"lz4-1KiB", record.LZ4, 1000}} {
+	for _, c := range benchLogs {
 		b.Run(c.name, func(b *testing.B) {
-			cfg := storage.DefaultConfig()
-			cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.FileDeleteDelayMs, cfg.TimestampAfterMaxMs = true, false, 32<<20, 0, 1<<60
+			cfg := benchConfig()
 			from, inflated := benchLog(b, cfg, c.codec, c.value)
 			round := cleanRound{memory: 128 << 20, loadFactor: 0.9, workers: workerCount}
 			resident, busy := residentBytes(b), time.Duration(0)
@@ -70,6 +65,18 @@ func BenchmarkClean(b *testing.B) {
 			b.ReportMetric(float64(len(round.m.slots)*mapSlotSize)/(1<<20), "map-MiB")
 		})
 	}
+}
+
+var benchLogs = []struct {
+	name  string
+	codec record.Codec
+	value int
+}{{"plain-1KiB", record.None, 1000}, {"plain-100B", record.None, 100}, {"zstd-1KiB", record.Zstd, 1000}, {"lz4-1KiB", record.LZ4, 1000}}
+
+func benchConfig() storage.Config {
+	cfg := storage.DefaultConfig()
+	cfg.Compact, cfg.Delete, cfg.SegmentBytes, cfg.FileDeleteDelayMs, cfg.TimestampAfterMaxMs = true, false, 32<<20, 0, 1<<60
+	return cfg
 }
 
 // benchLog writes a log and closes it; its last segment is empty.

@@ -190,7 +190,7 @@ func (c *Cleaner) work(ctx context.Context, i int) {
 			return
 		}
 		if round == nil {
-			round = &cleanRound{pace: c.pace, workers: workerCount}
+			round = &cleanRound{pace: c.Pace, workers: workerCount}
 		}
 		round.loadFactor, round.ioLimited = cfg.LoadFactor, cfg.limited()
 		round.memory = min(cfg.DedupeBytes/int64(cfg.Threads), mapBytesMax)
@@ -381,8 +381,8 @@ func (c *Cleaner) checkpoint(h Partition, end Offset) {
 	}
 }
 
-// pace waits until n more bytes are within log.cleaner.io.max.bytes.per.second.
-func (c *Cleaner) pace(ctx context.Context, n int) error {
+// Pace waits until n more bytes are within log.cleaner.io.max.bytes.per.second.
+func (c *Cleaner) Pace(ctx context.Context, n int) error {
 	c.mu.Lock()
 	rate := c.cfg.BytesPerSecond
 	if !c.cfg.limited() {

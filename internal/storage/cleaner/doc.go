@@ -1,4 +1,4 @@
-// Package cleaner compacts logs. A round maps each key of the dirty section to its last offset, then copies the segments
+// Package cleaner compacts logs, and erases keys from them. A round of compaction maps each key of the dirty section to its last offset, then copies the segments
 // without the superseded records.
 //
 //	I1  a retained record keeps its offset, order and content
@@ -7,8 +7,9 @@
 //	I4  groups of segments are replaced in offset order, so a deleted key never returns after a crash
 //	I5  memory is the offset map plus bounded buffers
 //	I6  a log that cannot be cleaned is retried with backoff and delays no other log
+//	I7  Erase changes only the segments that hold an erased record, and keeps every batch in them
 //
-// The cleaner reaches a log only through the Log and Partition interfaces.
+// Compaction reaches a log only through the Log and Partition interfaces.
 package cleaner
 
 import (

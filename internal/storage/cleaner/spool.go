@@ -1,9 +1,7 @@
 package cleaner
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"sort"
 
 	"github.com/quire-log/quire/internal/base/lock"
@@ -50,13 +48,9 @@ func newSpool(at *logfile.Dir, base Offset, chunks int, limit int64) (*spool, er
 	if err != nil {
 		return nil, err
 	}
-	name := at.Path(logfile.Name(base, spoolSuffix) + logfile.DeletedSuffix)
-	f, err := at.FS.OpenFile(name, logfile.CreateFlags|os.O_TRUNC, 0o600)
+	f, err := at.Scratch(base, spoolSuffix)
 	if err != nil {
 		return nil, err
-	}
-	if err := at.FS.Remove(name); err != nil {
-		return nil, errors.Join(err, f.Close())
 	}
 	if limit == 0 {
 		limit = spoolBytesMax

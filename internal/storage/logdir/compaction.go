@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 
@@ -69,3 +70,6 @@ func (c cleanable) HighWatermark() Offset {
 	hw, _ := watermark(c.h)
 	return max(hw, 0)
 }
+
+// PaceLikeCleaner waits until n more bytes are within the I/O limit of the cleaner.
+func (m *Manager) PaceLikeCleaner(ctx context.Context, n int) error { return m.cleaner.Pace(ctx, n) }

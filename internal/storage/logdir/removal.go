@@ -73,14 +73,30 @@ func (r *removals) bytesIn(d *dataDir) (sum int64) {
 	return sum
 }
 
-// pop takes the first removal, which is due.
-func (r *removals) pop() removal {
+// pop takes the first removal, if it is due.
+func (r *removals) pop() (_ removal, due bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if len(r.queue) == 0 || time.Now().Before(r.queue[0].due) {
+		return removal{}, false
+	}
 	item := r.queue[0]
 	r.queue[0] = removal{}
 	r.queue = r.queue[1:]
-	return item
+	return item, true
+}
+
+// take takes the removals that pick accepts, due or not.
+func (r *removals) take(pick func(removal) bool) (taken []removal) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.queue = slices.DeleteFunc(r.queue, func(item removal) bool {
+		if pick(item) {
+			taken = append(taken, item)
+		}
+		return pick(item)
+	})
+	return taken
 }
 
 func (r *removals) run(ctx context.Context, m *Manager) {
@@ -97,7 +113,10 @@ func (r *removals) run(ctx context.Context, m *Manager) {
 			continue
 		case <-timeout:
 		}
-		item := r.pop() // a head that was added just now is due as well
+		item, ok := r.pop()
+		if !ok {
+			continue
+		}
 		if err := item.do(m); err != nil {
 			m.log.Error("could not remove the directory of a deleted partition; the next start retries",
 				"directory", path.Join(item.dir.path, item.name), "error", err)

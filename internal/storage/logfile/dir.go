@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/record"
 )
 
 // A Dir is a partition's directory. It may be renamed while readers hold its segments.
@@ -67,3 +68,16 @@ func (d *Dir) MoveTo(name string) error {
 
 // SetName points d at a copy of the directory.
 func (d *Dir) SetName(name string) { d.name.Store(&name) }
+
+// Scratch creates a file and unlinks it. If a crash leaves it, the next start removes it.
+func (d *Dir) Scratch(base record.Offset, suffix string) (vfs.File, error) {
+	name := d.Path(Name(base, suffix) + DeletedSuffix)
+	f, err := d.FS.OpenFile(name, CreateFlags|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.FS.Remove(name); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
