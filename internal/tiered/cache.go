@@ -239,7 +239,12 @@ func (c *cache[K, V]) wait(deadline time.Time) bool {
 
 // dropIdle frees the memory of entries that nobody has used for a minute.
 func (c *cache[K, V]) dropIdle() {
+	c.drop(func(_ K, used time.Time) bool { return time.Since(used) > time.Minute })
+}
+
+// drop frees the entries that pick accepts, unless they are in use.
+func (c *cache[K, V]) drop(pick func(key K, used time.Time) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.entries, func(_ K, e *entry[V]) bool { return !e.loading && e.readers == 0 && time.Since(e.used) > time.Minute })
+	maps.DeleteFunc(c.entries, func(key K, e *entry[V]) bool { return !e.loading && e.readers == 0 && pick(key, e.used) })
 }

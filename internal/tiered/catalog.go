@@ -51,12 +51,14 @@ type remotePartition struct {
 	deleted   remotelog.Deletions
 	tieredAt  metadata.Offset     // the highest of all locators
 	published *remotelog.Segments // nil after a change
+	erased    erasedMark
 }
 
 type segment struct {
 	*remotelog.Segment
-	state     int8
-	abandoned bool // its deletion began before it was finished
+	state      int8
+	abandoned  bool           // its deletion began before it was finished
+	recordedAt storage.Offset // in the journal
 }
 
 func newCatalog(j journal, broker int32) *catalog {
@@ -137,9 +139,12 @@ func (c *catalog) replayRecord(offset storage.Offset, key, value []byte) error {
 	if token, ok := bytes.CutPrefix(key, []byte(tokenPrefix)); ok {
 		c.tokens[string(token)] = true
 	}
+	if note, ok := bytes.CutPrefix(key, []byte(erasedPrefix)); ok {
+		c.replayErased(string(note))
+	}
 	switch e, err := decodeEvent(value); {
 	case err == nil:
-		c.apply(e)
+		c.apply(e, offset)
 	case errors.Is(err, errNewerRecord):
 		return err
 	case value != nil: // Kafka's tombstones need no warning
@@ -163,7 +168,7 @@ func (c *catalog) partition(id partitionID) *remotePartition {
 }
 
 // apply ignores a record that does not move its segment forward.
-func (c *catalog) apply(e event) {
+func (c *catalog) apply(e event, at storage.Offset) {
 	p := c.partition(e.partition)
 	if l, ours := locatorOf(&e.segment); ours && l.seen > p.tieredAt {
 		p.tieredAt, p.published = l.seen, nil
@@ -171,10 +176,10 @@ func (c *catalog) apply(e event) {
 	s, known := p.segments[e.segment.ID]
 	switch {
 	case e.kind == segmentRecord && !known:
-		s.Segment = new(e.segment)
+		s.Segment, s.recordedAt = new(e.segment), at
 	case e.kind != updateRecord || !known || e.state <= s.state, s.state == copyFinished && p.spares(e.segment.Locator):
 		return
-	case s.state == copyFinished:
+	case s.state == copyFinished && string(e.segment.Locator) != replacedByCopy:
 		p.deleted = p.deleted.With(s.Segment)
 	}
 	s.abandoned, s.state, p.published = s.state == copyStarted && e.state == deleteStarted, e.state, nil

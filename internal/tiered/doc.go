@@ -5,9 +5,10 @@
 //	I2  a segment is recorded as started before its first object is written, and as deleting before one is removed
 //	I3  a log learns of a segment only after all its objects are verified and it is recorded as finished
 //	I4  a finished segment is deleted only below the log start offset or its epoch, or after its topic was deleted or left tiering;
-//	    metadata that was recovered from a copy older than the upload proves neither
+//	    metadata that was recovered from a copy older than the upload proves neither; I9 is the only exception
 //	I5  every byte that is read is checked against a checksum that is rooted in the segment's record
 //	I6  the caches and the calls in flight are bounded, and no reader waits beyond its deadline
 //	I7  a local segment is given up for its copy only when no sweeper from before the topic was last tiered can delete that copy
 //	I8  only the cluster that owns the store uploads to it, and it deletes there only while one of its running brokers holds the claim
+//	I9  a segment with erased records is deleted only after a copy without them is recorded as finished
 package tiered

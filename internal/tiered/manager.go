@@ -59,11 +59,15 @@ type Manager struct {
 	mu       lock.Mutex
 	catalogs map[topicJournal]*catalog
 	copiers  chan struct{}
+	// eraseFailures has the last error of each partition whose remote segments could not be erased from.
+	eraseFailures map[partitionID]error
 }
 
 // A task is recurring work, of which one run at a time is under way.
 type task struct {
-	running atomic.Bool // the run owns due and backoff
+	running atomic.Bool // the run owns the other fields
+	erasure eraseProgress
+	version string
 	due     time.Time
 	backoff peer.Backoff
 }
@@ -72,7 +76,7 @@ type task struct {
 func NewManager(ctx context.Context, o Options) *Manager {
 	settings := func() config.Layers { return o.Config(o.Image.Load()) }
 	m := &Manager{
-		o: o, catalogs: map[topicJournal]*catalog{}, warnings: rate.Sometimes{Interval: 10 * time.Second},
+		o: o, catalogs: map[topicJournal]*catalog{}, eraseFailures: map[partitionID]error{}, warnings: rate.Sometimes{Interval: 10 * time.Second},
 		interval: time.Duration(min(settings().Of("remote.log.manager.task.interval.ms").Int64(), math.MaxInt32)) * time.Millisecond,
 	}
 	m.owner = &ownership{
@@ -194,58 +198,73 @@ func (m *Manager) Run() {
 func (m *Manager) startTasks(img *metadata.Image) {
 	before := m.tasks
 	m.tasks = map[any]*task{}
-	start := func(key any, id partitionID, run func() error) {
+	// A task is due at once when its version changes.
+	start := func(key any, id partitionID, version string, run func(*task) error) {
 		t := cmp.Or(before[key], &task{})
-		if m.tasks[key] = t; t.running.Load() || time.Now().Before(t.due) {
+		if m.tasks[key] = t; t.running.Load() || time.Now().Before(t.due) && t.version == version {
 			return
 		}
+		t.version = version
 		t.running.Store(true)
 		m.running.Go(func() {
 			defer t.running.Store(false)
-			if t.backoff.Max = m.interval; m.note(id, run()) != nil {
+			if t.backoff.Max = m.interval; m.note(id, run(t)) != nil {
 				t.due = time.Now().Add(t.backoff.Next())
 			} else {
 				t.due, t.backoff = time.Now().Add(m.interval), peer.Backoff{}
 			}
 		})
 	}
-	start(m.tier, partitionID{}, func() error {
+	start(m.tier, partitionID{}, "", func(*task) error {
 		_ = m.checkFailedUploads() // which has reported the error for its partition
 		return nil
 	})
 	for _, p := range m.o.Replicas.Partitions() {
 		id, log := partitionID{p.TopicPartition(), p.TopicID()}, p.Log()
 		if log != nil && log.Err() == nil && log.Tiered() {
-			start(log, id, func() error { return m.maintain(p, id, log) })
+			version := log.Erasure().Fingerprint()
+			if _, epoch := p.Leader(); version != "" { // a new leader continues an erasure without a pause
+				version += fmt.Sprint(" ", epoch)
+			}
+			start(log, id, version, func(t *task) error { return m.maintain(p, id, log, &t.erasure) })
 		} else if t := img.Topic(MetadataTopic); t != nil && t.ID == id.topicID && int(id.Partition) < len(t.Partitions) && p.CheckLeader(-1) == nil {
 			j := topicJournal{&m.o, id.topicID, id.Partition}
-			start(j, id, func() error { return m.sweep(m.catalog(j)) })
+			start(j, id, "", func(*task) error { return m.sweep(m.catalog(j)) })
 		}
 	}
 }
 
-// maintain updates a log's remote segments and, as its leader, uploads until it has caught up.
-func (m *Manager) maintain(p *replica.Partition, id partitionID, log *storage.Log) error {
+// maintain updates a log's remote segments and, as its leader, uploads and erases until it has caught up.
+func (m *Manager) maintain(p *replica.Partition, id partitionID, log *storage.Log, erased *eraseProgress) error {
 	c, err := m.refreshed(m.ctx, id)
 	if err != nil {
 		return err
 	}
 	unfenced := c.fence(m.ctx, m.o.Image.Load(), id) // which does not keep remote segments from being read
-	for uploaded := true; ; {
-		missing := remotelog.Of(log).SetSegments(c.finished(id, reader{m.tier, id}, m.o.Image.Load)) // which does not keep newer segments from being uploaded
-		unconfirmed := m.confirmCopies(c, id, log)                                                   // nor does this
+	publish := func() error { return remotelog.Of(log).SetSegments(c.finished(id, reader{m.tier, id}, m.o.Image.Load)) }
+	var unerased error
+	for more := true; ; {
+		missing := publish()                       // which does not keep newer segments from being uploaded
+		unconfirmed := m.confirmCopies(c, id, log) // nor does this
 		img := m.o.Image.Load()
 		_, epoch := p.Leader()
 		if p.Gone() {
 			return nil
 		}
-		if !uploaded || p.CheckCurrentLeader(epoch) != nil || p.Log() != log || !img.Tiered(id.topicID) {
-			return errors.Join(err, missing, unfenced, unconfirmed)
+		if !more || p.CheckCurrentLeader(epoch) != nil || p.Log() != log || !img.Tiered(id.topicID) {
+			return errors.Join(err, missing, unfenced, unconfirmed, unerased)
 		}
 		slots := m.copierSlots()
 		slots <- struct{}{} // for one segment, so that partitions take turns
-		if uploaded = false; p.CheckLeader(epoch) == nil && m.ctx.Err() == nil {
-			uploaded, err = m.lead(c, leadership{id, log, epoch, p.HighWatermark, img.Offset()})
+		if more = false; p.CheckLeader(epoch) == nil && m.ctx.Err() == nil {
+			l, erasing := leadership{id, log, epoch, p.HighWatermark, img.Offset(), publish}, false
+			if more, err = m.lead(c, l); unerased == nil {
+				erasing, unerased = m.erase(c, l, erased)
+			}
+			more = more || erasing
+			if log.Erasure() != nil {
+				m.noteErasure(id, cmp.Or(unerased, err))
+			}
 		}
 		<-slots
 	}

@@ -66,6 +66,7 @@ type leadership struct {
 	epoch         storage.Epoch
 	highWatermark func() storage.Offset
 	seen          metadata.Offset // see locator
+	publish       func() error    // tells the log of its remote segments
 }
 
 // leftoversMax is how many failed uploads of a partition may wait for their deletion before no more are tried.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"math/rand/v2"
@@ -167,7 +168,7 @@ func (b *broker) addRecords(r *rand.Rand, producer int64, size int) {
 		batch.ProducerID, batch.ProducerEpoch, batch.BaseSequence, batch.Attributes = producer, 0, 0, record.AttrTransactional
 	}
 	for range 1 + r.IntN(3) {
-		batch.Add(record.Record{Timestamp: 10*int64(b.log.EndOffset()) + 1 + r.Int64N(100), Value: bytes.Repeat([]byte{byte(r.Uint32())}, r.IntN(size))})
+		batch.Add(record.Record{Timestamp: 10*int64(b.log.EndOffset()) + 1 + r.Int64N(100), Key: fmt.Append(nil, "key-", (int(b.log.EndOffset())+batch.Len())%5), Value: bytes.Repeat([]byte{byte(r.Uint32())}, r.IntN(size))})
 	}
 	p, err := batch.Batch(nil)
 	must(b, err)

@@ -108,3 +108,11 @@ func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 		Pos: next.Position, After: next.Offset - 1, Err: cmp.Or(fault, io.ErrUnexpectedEOF),
 	}
 }
+
+// Replacement returns the upload of content in the place of a remote segment, whose batches it has without some of their
+// records. It needs no Release.
+func Replacement(log *storage.Log, s *Segment, content *io.SectionReader, aborted []Abort, atEnd storage.RemoteStart) *Upload {
+	u := &Upload{Segment: *s, Content: content, Index: Index{Aborted: aborted}, History: atEnd.Epochs, ProducerSnapshot: atEnd.ProducerSnapshot, log: log}
+	u.Bytes = content.Size()
+	return u
+}

@@ -1,0 +1,106 @@
+package tiered
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/cleaner"
+	"github.com/quire-log/quire/internal/storage/erasure"
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/storagetest"
+)
+
+func (b *broker) setErasure(set *erasure.Set) {
+	b.configure(func(c *storage.Config) { c.Erasure = set })
+	cfg := b.twin.Config()
+	cfg.Erasure = set
+	b.twin.SetConfig(cfg)
+}
+
+// eraseAll does a leader's work until the journal says that the store has no erased record.
+func (b *broker) eraseAll() error {
+	b.publish = b.inform
+	for progress, rounds := new(eraseProgress), 0; rounds < 1000; rounds++ {
+		if left, _ := b.catalog.unerased(b.partitionID, b.log.Erasure()); len(left) == 0 {
+			return nil
+		}
+		if err := b.work(); err != nil {
+			return err
+		}
+		if _, err := b.erase(b.catalog, b.leadership, progress); err != nil {
+			return err
+		}
+	}
+	return errors.New("the erasure does not end")
+}
+
+func (w *world) holds(text string) bool {
+	for _, content := range w.objects {
+		if bytes.Contains(content, []byte(text)) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestEraseCrashesAtEveryStep(t *testing.T) {
+	for seed := range uint64(golden.Scale(1, 5)) {
+		for step, crashed := 0, true; crashed && !t.Failed(); step++ {
+			t.Run(fmt.Sprintf("seed=%d,step=%d", seed, step), func(t *testing.T) {
+				w := newWorld()
+				b := w.newBroker(t)
+				b.fill(seed, 16, 400)
+				must(t, b.work())
+				set := erasure.NewSet(storagetest.EraseRequest(b.log, "key-0"))
+				if b.setErasure(set); !w.holds("key-0") {
+					t.Fatal("the store has nothing to erase")
+				}
+				must(t, cleaner.Erase(b.ctx, b.twin, nil), cleaner.Erase(b.ctx, b.log, nil))
+				w.stepsLeft = step
+				if err := b.eraseAll(); !errors.Is(err, errCrashed) {
+					crashed = false
+					must(t, err)
+				}
+				w.stepsLeft, b.disk = -1, b.disk.AfterCrash(seed+uint64(step))
+				b.epoch++
+				b.start(w)
+				if b.setErasure(set); w.late != nil && step%4 < 2 {
+					w.commit(w.late)
+				}
+				for o := range b.twin.EndOffset() {
+					if got, _, err := readAt(b.log, o, 1); err != nil || bytes.Contains(got, []byte("key-0")) {
+						t.Fatalf("a read at %d gives an erased record, or %v", o, err)
+					}
+				}
+				reads := w.reads
+				if must(t, b.eraseAll()); !crashed && w.reads != reads {
+					t.Errorf("the next leader read the store %d times", w.reads-reads)
+				}
+				must(t, b.catalog.refresh(b.ctx), b.inform())
+				if b.compare(); w.holds("key-0") || !w.holds("key-1") || b.log.StartOffset() != 0 {
+					t.Errorf("the store has the wrong keys, or the log starts at %d", b.log.StartOffset())
+				}
+			})
+		}
+	}
+}
+
+func TestEraseFromSegmentsOfSeveralBlocks(t *testing.T) {
+	w := newWorld()
+	b := w.newBroker(t)
+	for _, l := range []*storage.Log{b.log, b.twin} {
+		cfg := l.Config()
+		cfg.SegmentBytes, cfg.MaxMessageBytes, cfg.IndexBytesMax = 3*blockBytes, 3*blockBytes, 1<<20
+		l.SetConfig(cfg)
+	}
+	b.fill(1, 12, blockBytes*3/4)
+	must(t, b.work())
+	b.setErasure(erasure.NewSet(storagetest.EraseRequest(b.log, "key-0")))
+	must(t, cleaner.Erase(b.ctx, b.twin, nil), cleaner.Erase(b.ctx, b.log, nil), b.eraseAll())
+	if b.compare(); w.holds("key-0") || !w.holds("key-1") {
+		t.Error("the store has the wrong keys")
+	}
+}
