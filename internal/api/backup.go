@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/storage/erasure"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -29,6 +30,7 @@ type Backup struct {
 	*Node
 	Replicas     Replicas
 	Transactions *coordinator.Transactions
+	Erasures     func(*metadata.Image) *erasure.Registry
 }
 
 // API returns the row of the private API.
@@ -103,6 +105,7 @@ func (h *Backup) restore(ctx context.Context, req *wire.Request, img *metadata.I
 	partitions, written, errs := make([]*replica.Partition, len(writes)), make([]replica.Restored, len(writes)), make([]error, len(writes))
 	var work errgroup.Group
 	work.SetLimit(restoresAtOnce)
+	erased := map[[16]byte]*erasure.Set{}
 	for i, w := range writes {
 		if partitions[i], errs[i] = h.closedPartition(img, w); errs[i] != nil {
 			continue
@@ -110,7 +113,13 @@ func (h *Backup) restore(ctx context.Context, req *wire.Request, img *metadata.I
 		if w.Seal && w.Partition == 0 {
 			h.Audit.Backup(req.Session(), fmt.Sprintf("complete the restore of topic %s from %s", partitions[i].TopicPartition().Topic, w.Origin))
 		}
+		set, known := erased[w.TopicID]
+		if !known && w.Size > 0 {
+			set = h.Erasures(img).ForRestore(w.Source.TopicID, w.Source.Time, w.Source.Topic, partitions[i].TopicPartition().Topic)
+			erased[w.TopicID] = set
+		}
 		work.Go(func() error {
+			batches[i], _ = set.Filter(w.Partition).Batches(batches[i]) // while they have the source's leader epochs
 			if w.Seal {
 				written[i], errs[i] = partitions[i].Seal(replica.Offset(w.Start), replica.Offset(w.After))
 			} else {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -221,6 +222,10 @@ func (p *Plan) send(ctx context.Context, writes []write) error {
 			req, batches := peer.BackupRequest{Op: peer.BackupWrite}, [][]byte{}
 			for _, w := range writes {
 				r := peer.RestoreWrite{TopicID: w.topic.id, Partition: w.number, Origin: w.topic.origin.String(), After: w.end, Size: len(w.batches)}
+				if r.Size > 0 {
+					id, _ := kmeta.ParseUUID(w.topic.From.ID) // zero, like that of a source without topic ids
+					r.Source = peer.RestoreSource{TopicID: id, Topic: w.topic.From.Name, Time: p.Backup.Time.UnixMilli()}
+				}
 				if w.seal {
 					if r.Seal, r.Start, r.After = true, w.Start, 0; len(w.Extents) > 0 {
 						r.After = w.End

@@ -47,7 +47,7 @@ func (n *Node) registration(id int32, clusterID string, dirs [][16]byte) kmsg.Br
 	}
 	features := metadata.SupportedFeatures()
 	if n.fileLayers().Clustered() || len(n.endpoints(true)) > 0 { // other nodes can join
-		features = append(features, metadata.PingFeature, metadata.BalancerFeature, metadata.RestoreFeature, metadata.RetentionFeature)
+		features = append(features, metadata.PingFeature, metadata.BalancerFeature, metadata.RestoreFeature, metadata.RetentionFeature, metadata.EraseFeature)
 	}
 	for _, f := range features {
 		r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -94,8 +95,9 @@ func (n *Node) configure(properties map[string]string) {
 // A dynamicConfig is what follows from one state of the broker's dynamic configs.
 type dynamicConfig struct {
 	*settings.Dynamic
-	layers config.Layers
-	log    configDraft // of a topic without overrides
+	layers   config.Layers
+	log      configDraft // of a topic without overrides
+	erasures *erasures
 }
 
 // dynamic returns the settings under img. They are parsed again only when the dynamic configs differ from those of the last call.
@@ -103,7 +105,7 @@ func (n *Node) dynamic(img *metadata.Image) *dynamicConfig {
 	l, d := n.layers(img), n.lastDynamic.Load()
 	if d == nil || !maps.Equal(d.layers.DynamicBroker, l.DynamicBroker) || !maps.Equal(d.layers.DynamicDefault, l.DynamicDefault) {
 		cfg := settings.Parse[settings.Dynamic](l)
-		d = &dynamicConfig{cfg, l, defaultLogConfig(cfg, l)}
+		d = &dynamicConfig{cfg, l, defaultLogConfig(cfg, l), n.parseErasures(l.DynamicDefault, cmp.Or(d, &dynamicConfig{}).erasures)}
 		n.lastDynamic.Store(d)
 	}
 	return d

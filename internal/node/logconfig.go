@@ -130,6 +130,9 @@ func (n *Node) logConfig(img *metadata.Image, topic string) storage.Config {
 		// Broker defaults, retention.disk.percent and overrides that are already stored must not drop coordinator state either.
 		draft.Delete, draft.Compact = false, topic != coordinator.ShareStateTopic && (draft.Compact || draft.Delete)
 	}
+	if t := img.Topic(topic); t != nil {
+		draft.Erasure = cfg.erasures.Of(t.ID)
+	}
 	if _, draft.Restoring = img.Restoring(img.Topic(topic)); draft.Restoring {
 		if draft.Exact() { // so that the restored segments expire in time
 			draft.SegmentMs, draft.SegmentJitterMs = min(draft.SegmentMs, draft.ExactStepMs()), 0

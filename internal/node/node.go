@@ -26,6 +26,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/replica/erase"
 	"github.com/quire-log/quire/internal/replica/logmove"
 	"github.com/quire-log/quire/internal/replica/scrub"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -90,6 +91,7 @@ type Node struct {
 	tiered       *tiered.Manager // nil unless tiered storage is on
 	mover        *logmove.Mover
 	refusedMoves sync.Map // directories to which a move of this rebalance failed
+	eraser       *erase.Eraser
 	scrubber     *scrub.Scrubber
 	groups       *coordinator.Groups
 	shares       *shares
@@ -218,10 +220,11 @@ func (n *Node) startRoles(ctx context.Context) error {
 	n.published.Store(img)
 	n.startCoordinators()
 	n.startMaintenance()
+	n.startEraser()
 	n.admin = n.newAdmin()
 	n.served = n.apiTable()
 	n.consoleAPI = n.newConsoleAPI()
-	n.wire = n.newServer(append(n.served, n.admin.QueryAPI(), n.consoleAPI.RelayAPI(), n.backupAPI()))
+	n.wire = n.newServer(append(n.served, n.admin.QueryAPI(), n.consoleAPI.RelayAPI(), n.backupAPI(), n.eraseAPI()))
 	n.limitConnections(img)
 	n.reloadTLS()
 	n.background.Go(n.runPublisher)
@@ -229,6 +232,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 		n.background.Go(n.keepControllerRegistered)
 	}
 	if n.broker != nil {
+		n.awaitErasures(ctx)
 		if err := n.await(ctx, n.unfence); err != nil {
 			return err
 		}

@@ -90,7 +90,9 @@ func (c *Controller) IncrementalAlterConfigs(ctx context.Context, r *kmsg.Increm
 func (c *Controller) alter(ctx context.Context, changes []configChange, validateOnly bool) {
 	session := acl.FromContext(ctx)
 	for i, ch := range changes {
-		if denied := session.CheckConfigs(acl.AlterConfigs, ch.resource, ch.name); denied != nil {
+		if ch.changesErasure() {
+			changes[i].err = checkMayErase(session, ch.name)
+		} else if denied := session.CheckConfigs(acl.AlterConfigs, ch.resource, ch.name); denied != nil {
 			changes[i].err = denied
 		} else {
 			changes[i].err = checkStateChange(session, &ch)
@@ -174,6 +176,9 @@ func checkOps(ops []configOp) error {
 
 // decideChange checks one resource's change by img, and returns the records of what it changes.
 func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmeta.Record, error) {
+	if ch.changesErasure() {
+		return c.decideErasure(img, ch)
+	}
 	table, err := c.checkResource(img, ch)
 	if err != nil {
 		return nil, err

@@ -24,6 +24,8 @@ func checkStateChange(session acl.Session, ch *configChange) error {
 	for _, op := range ch.ops {
 		switch {
 		case !metadata.IsState(op.key):
+		case strings.HasPrefix(op.key, metadata.ErasePrefix):
+			return refuse(kerr.InvalidRequest, op.key+" belongs to an erase request. Use quire erase to add or remove one.")
 		case ch.name != "" && op.value != nil:
 			return refuse(kerr.InvalidRequest, op.key+" can be set only for the whole cluster.")
 		case !session.Allowed(acl.Alter, acl.Cluster, acl.ClusterName):

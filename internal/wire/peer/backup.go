@@ -35,13 +35,21 @@ type BackupRequest struct {
 
 // A RestoreWrite appends batches to a partition of a closed topic, or seals it. With neither it only asks for the end offset.
 type RestoreWrite struct {
-	TopicID   [16]byte `json:"topic_id"`
-	Partition int32    `json:"partition"`
-	Origin    string   `json:"origin"`          // must be the topic's
-	After     int64    `json:"after,omitempty"` // the log must end there; for a seal, there or later
-	Size      int      `json:"size,omitempty"`  // of its batches
-	Seal      bool     `json:"seal,omitempty"`  // aborts the open transactions, and sets the log start offset
-	Start     int64    `json:"start,omitempty"`
+	TopicID   [16]byte      `json:"topic_id"`
+	Partition int32         `json:"partition"`
+	Origin    string        `json:"origin"`          // must be the topic's
+	After     int64         `json:"after,omitempty"` // the log must end there; for a seal, there or later
+	Size      int           `json:"size,omitempty"`  // of its batches
+	Seal      bool          `json:"seal,omitempty"`  // aborts the open transactions, and sets the log start offset
+	Start     int64         `json:"start,omitempty"`
+	Source    RestoreSource `json:"source,omitzero"` // of its batches
+}
+
+// A RestoreSource is a topic in a backup. It decides which erase requests apply.
+type RestoreSource struct {
+	TopicID [16]byte `json:"topic_id"`
+	Topic   string   `json:"topic"`
+	Time    int64    `json:"time"` // of the backup, in ms
 }
 
 type BackupResponse struct {

@@ -13,6 +13,9 @@ const (
 	LoadKey int16 = 30002 // a broker's load, for the balancer
 )
 
+// EraseKey is the private API of broker listeners that quire erase uses. Package erase has its messages.
+const EraseKey int16 = 30121
+
 // A Private is a request or a response of one of those APIs. It has only version 0.
 type Private struct {
 	APIKey int16

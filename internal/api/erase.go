@@ -1,0 +1,52 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/replica/erase"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// eraseTimeout is below the client's timeout, so that it gets the cause.
+const eraseTimeout = 20 * time.Second
+
+// Erase handles peer.EraseKey, which changes nothing. A request to erase is a change of configs; see controller/erase.go.
+type Erase struct {
+	*Node
+	Eraser *erase.Eraser
+}
+
+// API returns the row of the private API.
+func (h *Erase) API() wire.API {
+	handle := h.handle
+	if h.Authorizer != nil {
+		handle = h.authorized(byHandler("Delete on the topic"), handle)
+	}
+	return wire.API{Key: peer.EraseKey, Handle: handle}
+}
+
+func (h *Erase) handle(ctx context.Context, req *wire.Request) wire.Response {
+	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
+	defer cancel()
+	req.Waits()
+	var q erase.Query
+	var a erase.Answer
+	err := json.Unmarshal(req.Body, &q)
+	if err != nil {
+		a.Code, a.Message = kerr.InvalidRequest.Code, err.Error()
+	} else if a, err = h.Eraser.Answer(ctx, q, func(topic string) bool { return req.Allowed(acl.Delete, acl.Topic, topic) }); err != nil {
+		a.Code, _ = errorCode(err)
+		a.Message = err.Error()
+	}
+	body, err := json.Marshal(a)
+	if err != nil {
+		return wire.Close(err)
+	}
+	return wire.Reply(&peer.Private{APIKey: peer.EraseKey, Body: body})
+}

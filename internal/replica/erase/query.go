@@ -1,0 +1,80 @@
+package erase
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/storage/erasure"
+)
+
+// The operations of a Query.
+const (
+	OpList   = "list"   // lists the requests
+	OpState  = "state"  // Eraser.State, and the topic's requests that it includes
+	OpCount  = "count"  // Eraser.Count
+	OpVerify = "verify" // Eraser.Verify
+)
+
+// A Query is the body of a request of peer.EraseKey, as JSON.
+type Query struct {
+	Op      string   `json:"op"`
+	TopicID [16]byte `json:"topic_id"`
+	Scan    string   `json:"scan,omitempty"` // a name that the client has chosen
+	Salt    string   `json:"salt,omitempty"`
+	Digests []byte   `json:"digests,omitempty"`
+}
+
+// An Answer is the body of its response.
+type Answer struct {
+	Code     int16     `json:"code,omitempty"` // one of Kafka's
+	Message  string    `json:"message,omitempty"`
+	Requests []Summary `json:"requests,omitempty"`
+	Replicas []Replica `json:"replicas,omitempty"`
+	Progress
+}
+
+// A Summary describes a request without its keys.
+type Summary struct {
+	ID           string   `json:"id"`
+	Topic        string   `json:"topic"`
+	TopicID      [16]byte `json:"topic_id"`
+	TopicDeleted bool     `json:"topic_deleted,omitempty"`
+	Time         int64    `json:"time"`
+	Keys         int      `json:"keys"`
+}
+
+// Answer answers a query. allowed says whether the client may erase from a topic.
+func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string) bool) (a Answer, err error) {
+	img, topic := e.o.Image.Load(), ""
+	if t := img.TopicByID(q.TopicID); t != nil {
+		topic = t.Name
+	}
+	for _, r := range e.o.Requests(img).Requests {
+		if r.TopicID == q.TopicID {
+			topic = r.Topic
+		}
+		if q.Op == OpState && r.TopicID == q.TopicID || q.Op == OpList && allowed(r.Topic) {
+			a.Requests = append(a.Requests, Summary{r.ID, r.Topic, r.TopicID, img.TopicByID(r.TopicID) == nil, r.Time, r.Keys()})
+		}
+	}
+	const nameMax = 64
+	switch request := (&erasure.Request{TopicID: q.TopicID, Salt: q.Salt, Digests: q.Digests}); {
+	case q.Op == OpList:
+	case topic == "":
+		err = fmt.Errorf("no topic has the id %s: %w", kmeta.UUID(q.TopicID), kerr.UnknownTopicID)
+	case !allowed(topic):
+		return Answer{}, fmt.Errorf("erasing needs Delete on the topic: %w", kerr.TopicAuthorizationFailed)
+	case q.Op == OpState:
+		a.Replicas = e.State(ctx, q.TopicID)
+	case q.Op == OpCount && len(q.Scan)+len(q.Salt) <= nameMax && request.CheckKeys() == nil:
+		a.Progress, err = e.Count(ctx, q.Scan, request)
+	case q.Op == OpVerify && len(q.Scan) <= nameMax:
+		a.Progress, err = e.Verify(ctx, q.Scan, topic, q.TopicID)
+	default:
+		err = fmt.Errorf("unknown or malformed erase operation %.64q: %w", q.Op, kerr.InvalidRequest)
+	}
+	return a, err
+}

@@ -1,0 +1,254 @@
+package erase
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/cleaner"
+	"github.com/quire-log/quire/internal/storage/erasure"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// The places of a Copy, other than the path of a directory.
+const (
+	PlaceReplica = "replica"
+	PlaceRemote  = "remote store"
+	PlaceLogDirs = "log directories" // only with an error
+)
+
+// A Copy is what a scan found in one place.
+type Copy struct {
+	Partition int32  `json:"partition"` // -1 for PlaceLogDirs
+	Place     string `json:"place"`
+	Leader    bool   `json:"leader,omitempty"` // of a replica: its broker has also scanned the remote segments, if there are any
+	Records   int64  `json:"records"`          // with one of the keys
+	Keys      []byte `json:"keys,omitempty"`   // their distinct digests; only Count gives them
+	Error     string `json:"error,omitempty"`  // why Records may be too low
+}
+
+// Progress is the state of a scan.
+type Progress struct {
+	Bytes  int64  `json:"bytes"`
+	Done   bool   `json:"done"`
+	Copies []Copy `json:"copies,omitempty"`
+}
+
+const (
+	scansMax = 4
+	// scanLifetime is how long a scan goes on after the last question about it.
+	scanLifetime = 30 * time.Second
+	pollWait     = time.Second
+)
+
+type scan struct {
+	bytes  atomic.Int64
+	cancel context.CancelFunc
+	asked  chan struct{}
+	done   chan struct{}
+	copies []Copy // set before done is closed
+}
+
+// poll starts the scan of that name unless it runs, and waits a moment for it. keeps I4
+func (e *Eraser) poll(ctx context.Context, name string, run func(context.Context, *scan) []Copy) (Progress, error) {
+	s, err := e.start(name, run)
+	if err != nil {
+		return Progress{}, err
+	}
+	select {
+	case s.asked <- struct{}{}:
+	default:
+	}
+	select {
+	case <-s.done:
+		e.forget(name, s)
+		return Progress{s.bytes.Load(), true, s.copies}, nil
+	case <-time.After(pollWait):
+	case <-ctx.Done():
+	}
+	return Progress{Bytes: s.bytes.Load()}, nil
+}
+
+func (e *Eraser) start(name string, run func(context.Context, *scan) []Copy) (*scan, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch s := e.scans[name]; {
+	case s != nil:
+		return s, nil
+	case e.ctx.Err() != nil || len(e.scans) >= scansMax:
+		return nil, fmt.Errorf("the broker is stopping, or runs %d scans already: %w", scansMax, kerr.ThrottlingQuotaExceeded)
+	}
+	s := &scan{asked: make(chan struct{}, 1), done: make(chan struct{})}
+	ctx, cancel := context.WithCancel(e.ctx)
+	s.cancel, e.scans[name] = cancel, s
+	e.running.Go(func() {
+		defer close(s.done)
+		s.copies = run(ctx, s)
+	})
+	e.running.Go(func() {
+		defer e.forget(name, s)
+		for {
+			select {
+			case <-s.asked:
+			case <-time.After(scanLifetime):
+				return
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return s, nil
+}
+
+func (e *Eraser) forget(name string, s *scan) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if s.cancel(); e.scans[name] == s {
+		delete(e.scans, name)
+	}
+}
+
+// Count counts the readable records with r's keys in the partitions that this broker leads. Call it until it is done.
+func (e *Eraser) Count(ctx context.Context, name string, r *erasure.Request) (Progress, error) {
+	return e.poll(ctx, "count "+kmeta.UUID(r.TopicID).String()+name, func(ctx context.Context, s *scan) (copies []Copy) {
+		set := erasure.NewSet(r.Unbounded())
+		for _, p := range e.replicas(r.TopicID) {
+			if log := p.Log(); log != nil && p.CheckLeader(-1) == nil {
+				c, seen := Copy{Partition: log.Partition().Partition, Place: PlaceReplica}, map[erasure.Digest]bool{}
+				f, start := set.Filter(c.Partition), log.StartOffset()
+				f.Pace, f.Found = e.pace(ctx, &s.bytes), func(d erasure.Digest, at storage.Offset) {
+					if at < start {
+						return
+					}
+					if c.Records++; !seen[d] {
+						c.Keys, seen[d] = append(c.Keys, d[:]...), true
+					}
+				}
+				err := readAll(ctx, log, f)
+				c.Error = text(cmp.Or(err, f.Fault))
+				copies = append(copies, c)
+			}
+		}
+		return copies
+	})
+}
+
+// readAll passes a log through f as a consumer would read it.
+func readAll(ctx context.Context, log *storage.Log, f *erasure.Filter) error {
+	const readBytes, remoteWait = 8 << 20, 30 * time.Second
+	for next, end := storage.Offset(0), log.EndOffset(); max(next, log.StartOffset()) < end; {
+		next = max(next, log.StartOffset())
+		d, err := log.Read(next, storage.ReadOptions{MaxBytes: readBytes, Limit: end, MinOneBatch: true, RemoteDeadline: time.Now().Add(remoteWait)})
+		if _, expired := errors.AsType[*storage.OutOfRangeError](err); expired && next < log.StartOffset() {
+			continue
+		} else if err != nil || d.Size == 0 {
+			return err
+		}
+		r := d.Regions[0]
+		_, err = f.CountFile(io.NewSectionReader(r.File, r.Pos, r.Len), r.Len)
+		d.Release()
+		if _, cut := errors.AsType[*erasure.CorruptError](err); err != nil && !cut || f.Next <= next { // the next read begins at a corrupt batch
+			return cmp.Or(err, fmt.Errorf("the batch at offset %d is out of order", next))
+		}
+		if next = f.Next; ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// Verify searches this broker's files of a topic for erased records, and the remote segments of the partitions that it leads.
+// Call it until it is done. keeps I3
+func (e *Eraser) Verify(ctx context.Context, name, topic string, topicID kmeta.UUID) (Progress, error) {
+	return e.poll(ctx, "verify "+topicID.String()+name, func(ctx context.Context, s *scan) (copies []Copy) {
+		set := e.o.Requests(e.o.Image.Load()).Of(topicID)
+		check := func(partition int32, place string, count func(*erasure.Filter) (n int64, exists bool, _ error)) {
+			f := set.Filter(partition)
+			f.Pace = e.pace(ctx, &s.bytes)
+			if n, exists, err := count(f); exists {
+				copies = append(copies, Copy{Partition: partition, Place: place, Records: n, Error: text(cmp.Or(err, f.Fault))})
+			}
+		}
+		for _, p := range e.replicas(topicID) {
+			n := p.TopicPartition().Partition
+			check(n, PlaceReplica, func(f *erasure.Filter) (int64, bool, error) {
+				found, err := countReplica(p, f)
+				return found, true, err
+			})
+			leads := p.CheckLeader(-1) == nil
+			if copies[len(copies)-1].Leader = leads; leads && e.o.Remote != nil {
+				check(n, PlaceRemote, func(f *erasure.Filter) (int64, bool, error) { return e.o.Remote.CountErased(ctx, p, set, f) })
+			}
+		}
+		if e.o.Remote != nil {
+			e.o.Remote.DropCached(topicID)
+		}
+		leftovers, err := e.o.Logs.Leftovers(topic)
+		if err != nil {
+			copies = append(copies, Copy{Partition: -1, Place: PlaceLogDirs, Error: err.Error()})
+		}
+		for _, l := range leftovers {
+			check(l.Partition, l.Dir.Name(), func(f *erasure.Filter) (int64, bool, error) {
+				found, err := countFiles(l.Dir, f, logfile.LogSuffix, logfile.LogSuffix+logfile.DeletedSuffix)
+				return found, true, err
+			})
+		}
+		return copies
+	})
+}
+
+func countReplica(p *replica.Partition, f *erasure.Filter) (int64, error) {
+	log := p.Log()
+	if err := p.CheckReplica(-1); err != nil || log == nil {
+		return 0, cmp.Or(err, errors.New("its log is not open"))
+	}
+	pending := log.ErasurePending()
+	n, err := cleaner.CountErased(log, f)
+	deleted, deletedErr := countFiles(log.Files(), f, logfile.LogSuffix+logfile.DeletedSuffix)
+	if n += deleted; n > 0 && !pending {
+		err = errors.Join(err, log.DistrustErasedMark())
+	}
+	return n, cmp.Or(err, deletedErr)
+}
+
+// countFiles counts in the files of a directory that have one of the suffixes. They may be deleted meanwhile.
+func countFiles(dir *logfile.Dir, f *erasure.Filter, suffixes ...string) (total int64, failed error) {
+	count := func(name string) (int64, error) {
+		file, err := dir.FS.OpenFile(dir.Path(name), os.O_RDONLY, 0)
+		if err != nil {
+			return 0, err
+		}
+		defer file.Close()
+		size, err := file.Size()
+		if err != nil {
+			return 0, err
+		}
+		return f.CountFile(file, size)
+	}
+	entries, failed := dir.FS.ReadDir(dir.Name())
+	if errors.Is(failed, fs.ErrNotExist) {
+		return 0, nil
+	}
+	for _, e := range entries {
+		if slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(e.Name(), suffix) }) {
+			n, err := count(e.Name())
+			if total += n; err != nil && !errors.Is(err, fs.ErrNotExist) {
+				failed = cmp.Or(failed, fmt.Errorf("%s: %w", e.Name(), err))
+			}
+		}
+	}
+	return total, failed
+}
