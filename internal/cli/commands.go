@@ -22,6 +22,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/console"
 	"github.com/quire-log/quire/internal/cli/doctor"
 	"github.com/quire-log/quire/internal/cli/dumplog"
+	"github.com/quire-log/quire/internal/cli/erase"
 	"github.com/quire-log/quire/internal/cli/explain"
 	"github.com/quire-log/quire/internal/cli/groups"
 	"github.com/quire-log/quire/internal/cli/metadatashell"
@@ -72,6 +73,7 @@ func commands() []entry {
 		{"acl", "list, add and remove ACLs", acls.ACL},
 		{"cluster", "show the status; rebalance; decommission a broker; maintenance; change voters", operateCluster},
 		{"backup", "back up to S3 or a directory, and restore with the same offsets", backup.Run},
+		{"erase", "remove the records of some keys from every copy of a topic", erase.Run},
 		{"kafka-acls", "list, add and remove ACLs", acls.Run},
 		{"kafka-broker-api-versions", "list the API versions of each broker", cluster.BrokerAPIVersions},
 		{"kafka-client-metrics", "manage client metrics subscriptions", configs.ClientMetrics},

@@ -1,0 +1,312 @@
+package erase
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica/erase"
+	"github.com/quire-log/quire/internal/storage/erasure"
+)
+
+const about = `Examples:
+  quire erase --topic orders --key customer-17
+  quire erase --topic orders --keys-file keys.txt --yes
+  quire erase status
+
+Usage: quire erase --topic TOPIC (--key KEY... | --keys-file FILE) [--tombstone] [--dry-run] [--yes]
+       quire erase status [--topic TOPIC]
+       quire erase forget REQUEST...
+
+Removes every record that has one of the keys, up to the present end of the topic, from all replicas and the remote store.
+All other records keep their offsets. It shows the count and asks. It then scans every copy again, and exits with 0 only if
+none has such a record. It needs Delete on the topic.`
+
+// An invocation is what the commands share.
+type invocation struct {
+	*command.Parser
+	connection *client.Connection
+	timeout    *time.Duration
+}
+
+func newInvocation(env command.Env, name, about string) *invocation {
+	p := command.NewParser(env, name, about)
+	return &invocation{p, client.ConnectionFlags(p.Flags), p.Duration("timeout", time.Hour, "stop waiting for the brokers after this `DURATION`; they go on")}
+}
+
+func (v *invocation) run(work func(*cluster) error) int {
+	return v.connection.Run(v.Parser, func(a *client.Admin) error {
+		c, err := connect(v.Env, a)
+		if err != nil {
+			return err
+		}
+		defer c.pool.Close()
+		return work(c)
+	})
+}
+
+func (v *invocation) deadline() time.Time { return time.Now().Add(*v.timeout) }
+
+var errUnfinished = &command.ExitError{Code: command.ExitFailure}
+
+// An eraseCommand is one run of quire erase.
+type eraseCommand struct {
+	*invocation
+	*cluster
+	keyList
+	topic                  string
+	tombstone, dryRun, yes bool
+	out                    io.Writer // for all but the report
+}
+
+// Run is `quire erase`.
+func Run(env command.Env, args []string) int {
+	if len(args) > 0 && args[0] == "status" {
+		return status(env, args[1:])
+	} else if len(args) > 0 && args[0] == "forget" {
+		return forget(env, args[1:])
+	}
+	e := &eraseCommand{invocation: newInvocation(env, "quire erase", about), keyList: keyList{seen: map[string]bool{}}, out: env.Stdout}
+	e.Flags.StringVar(&e.topic, "topic", "", "the `TOPIC` to erase from")
+	keys := e.Flags.StringArray("key", nil, "erase this `KEY`; repeat it for more")
+	file := e.Flags.String("keys-file", "", "erase the keys in this `FILE`, one on each line; - is standard input")
+	e.Flags.StringVar(&e.format, "key-format", "text", "the `FORMAT` of the keys: text, hex or base64")
+	e.Flags.BoolVar(&e.tombstone, "tombstone", false, "on a compacted topic, then write a tombstone for each key that was found; it holds the key")
+	e.Flags.BoolVar(&e.dryRun, "dry-run", false, "only count the records")
+	yes, asJSON := e.YesFlag(), e.JSONFlag()
+	words, ok, code := e.Parse(args)
+	switch {
+	case !ok:
+		return code
+	case len(words) > 0: // not repeated, since it may be a key
+		return e.UsageError("unexpected word: give the topic with --topic and each key with --key")
+	case e.topic == "":
+		return e.UsageError("expected --topic")
+	case len(*keys) == 0 && *file == "":
+		return e.UsageError("expected --key or --keys-file")
+	case keyFormats[e.format] == nil:
+		return e.UsageError("--key-format: expected text, hex or base64")
+	case *asJSON && e.dryRun:
+		return e.UsageError("--dry-run has no report for --json to print")
+	}
+	for i, text := range *keys {
+		if err := e.add(text, fmt.Sprint("--key number ", i+1)); err != nil {
+			return e.UsageError("%v", err)
+		}
+	}
+	if *file != "" {
+		if err := e.addFile(*file, env.Stdin); err != nil {
+			return e.Fail(err)
+		}
+	}
+	if e.yes = *yes; *asJSON {
+		e.out = env.Stderr
+	}
+	return e.run(func(c *cluster) error {
+		e.cluster = c
+		r, err := e.erase()
+		if r == nil {
+			return err
+		}
+		return cmp.Or(printReports(env, []*report{r}, *asJSON), err, finished(r))
+	})
+}
+
+// erase returns a report if the request was made.
+func (e *eraseCommand) erase() (*report, error) {
+	t, err := e.Topic(e.topic)
+	if err != nil {
+		return nil, err
+	}
+	r := &erasure.Request{ID: strings.ToLower(rand.Text()[:12]), Topic: e.topic, TopicID: t.TopicID, Salt: e.id}
+	for _, k := range e.keys {
+		d := erasure.DigestOf(r.Salt, k.bytes)
+		r.Digests = append(r.Digests, d[:]...)
+	}
+	if err := e.submit(r, true); err != nil {
+		return nil, err
+	}
+	compacted, err := e.compacted()
+	if err != nil {
+		return nil, err
+	}
+	e.sayLost()
+	tombstones, err := e.count(r, len(t.Partitions))
+	if err != nil || e.dryRun {
+		return nil, err
+	}
+	question := fmt.Sprintf("Erase %s from topic %s on %s? This cannot be undone.", command.Count(int64(len(e.keys)), "key"), e.topic, e.Address())
+	if err := command.Confirm(e.env, question, e.yes); err != nil {
+		return nil, err
+	}
+	if compacted && !e.tombstone && len(tombstones) > 0 {
+		const offer = "The topic is compacted. A tombstone tells its consumers to drop their copy, but holds the key until delete.retention.ms has passed."
+		if e.yes {
+			fmt.Fprintln(e.out, offer+" --tombstone would have written one.")
+		} else {
+			e.tombstone = command.Confirm(e.env, offer+" Write tombstones?", false) == nil
+		}
+	}
+	if err := e.submit(r, false); err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(e.out, "Request %s is stored.\n", r.ID)
+	var unwritten error
+	if e.tombstone {
+		unwritten = e.writeTombstones(tombstones)
+	}
+	report, err := e.report([]erase.Summary{{ID: r.ID, Topic: r.Topic, TopicID: r.TopicID, Time: r.Time, Keys: r.Keys()}}, e.deadline())
+	if err != nil {
+		err = fmt.Errorf("%w; the brokers go on: check with quire erase status --topic %s", err, e.topic)
+	}
+	return report, errors.Join(unwritten, err)
+}
+
+// compacted is false if the user may not know, unless --tombstone says so.
+func (e *eraseCommand) compacted() (bool, error) {
+	configs, err := e.Configs(kmsg.ConfigResourceTypeTopic, e.topic)
+	if client.IsDenied(err) {
+		return e.tombstone, nil
+	}
+	compacted := slices.ContainsFunc(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return c.Name == "cleanup.policy" && c.Value != nil && strings.Contains(*c.Value, "compact")
+	})
+	if err == nil && e.tombstone && !compacted {
+		return false, fmt.Errorf("topic %s is not compacted, so a tombstone would only write the key again: leave out --tombstone", e.topic)
+	}
+	return compacted, client.Plain(err)
+}
+
+// submit sets the request's ends, and sends it to the controller.
+func (e *eraseCommand) submit(r *erasure.Request, validateOnly bool) error {
+	for giveUp := time.Now().Add(e.APITimeout); ; time.Sleep(pollPause) {
+		err := cmp.Or(e.refresh(), e.findEnds(r, validateOnly))
+		if err == nil {
+			var configs map[string]string
+			r.Time = time.Now().UnixMilli()
+			if configs, err = r.Configs(metadata.EraseConfigPrefix); err != nil {
+				return err
+			}
+			err = e.change(r.Topic, configs, validateOnly)
+			if _, refused := errors.AsType[refusal](err); !validateOnly && err != nil && (!refused || errors.Is(err, kerr.RequestTimedOut)) {
+				return fmt.Errorf("%w; request %s may have been stored: check with quire erase status", err, r.ID)
+			}
+		}
+		if !errors.Is(err, kerr.FencedLeaderEpoch) || time.Now().After(giveUp) {
+			return err
+		}
+	}
+}
+
+// findEnds asks the leaders where their logs end. A partition without a leader has no record in its current epoch.
+func (e *eraseCommand) findEnds(r *erasure.Request, epochsOnly bool) error {
+	t, err := e.Topic(r.Topic)
+	if err != nil {
+		return err
+	}
+	r.Ends = nil
+	for _, p := range t.Partitions {
+		r.Ends = append(r.Ends, erasure.Position{Epoch: erasure.Epoch(p.LeaderEpoch)})
+	}
+	if epochsOnly {
+		return nil
+	}
+	answers, err := e.askAll(erase.Query{Op: erase.OpState, TopicID: r.TopicID}, nil)
+	if err != nil {
+		return err
+	}
+	known := map[int32]bool{}
+	for _, a := range answers {
+		for _, s := range a.Replicas {
+			if s.End != nil && int(s.Partition) < len(r.Ends) && s.End.Epoch == r.Ends[s.Partition].Epoch {
+				r.Ends[s.Partition], known[s.Partition] = *s.End, true
+			}
+		}
+	}
+	for _, p := range t.Partitions {
+		if !known[p.Partition] && (p.Leader >= 0 || p.LeaderEpoch < 0) {
+			return refusal{fmt.Sprintf("the leader of %s-%d does not tell where its log ends; nothing was erased", r.Topic, p.Partition), kerr.FencedLeaderEpoch}
+		}
+	}
+	return nil
+}
+
+// count prints how many records have the keys, and returns a tombstone for each partition and key among them.
+func (e *eraseCommand) count(r *erasure.Request, partitions int) (tombstones []*kgo.Record, _ error) {
+	answers, err := e.scan(erase.Query{Op: erase.OpCount, TopicID: r.TopicID, Salt: r.Salt, Digests: r.Digests}, e.deadline())
+	if err != nil {
+		return nil, err
+	}
+	byDigest := map[erasure.Digest]int{}
+	for i := range e.keys {
+		byDigest[erasure.Digest(r.Digests[i*erasure.DigestSize:])] = i
+	}
+	records, counted, found := int64(0), map[int32]bool{}, make([]bool, len(e.keys))
+	for id, a := range answers {
+		for _, c := range a.Copies {
+			if counted[c.Partition] {
+				continue
+			}
+			if records, counted[c.Partition] = records+c.Records, true; c.Error != "" {
+				fmt.Fprintf(e.env.Stderr, "Warning: broker %d could not read all of partition %d: %s\n", id, c.Partition, command.Printable(c.Error))
+			}
+			for ; len(c.Keys) >= erasure.DigestSize; c.Keys = c.Keys[erasure.DigestSize:] {
+				if i, known := byDigest[erasure.Digest(c.Keys)]; known {
+					found[i], tombstones = true, append(tombstones, &kgo.Record{Topic: r.Topic, Partition: c.Partition, Key: e.keys[i].bytes})
+				}
+			}
+		}
+	}
+	if records == 0 && e.shape != "" {
+		return nil, fmt.Errorf("no record has any of the keys, and the file %s: give one key on each line, as it is in the records", e.shape)
+	}
+	fmt.Fprintf(e.out, "Topic %s has %s with %s.\n", e.topic, command.Count(records, "record"), map[bool]string{true: "that key", false: "those keys"}[len(e.keys) == 1])
+	if len(counted) < partitions {
+		fmt.Fprintf(e.out, "Not counted, for lack of a leader: %s.\n", command.Count(int64(partitions-len(counted)), "partition"))
+	}
+	var missing []string
+	for i, k := range e.keys {
+		if !found[i] {
+			missing = append(missing, k.origin)
+		}
+	}
+	if n := len(missing); n > 0 && len(e.keys) > 1 {
+		if n > 5 {
+			missing = append(missing[:5], "and more")
+		}
+		fmt.Fprintf(e.out, "No record has %d of the %d keys: %s.\n", n, len(e.keys), strings.Join(missing, ", "))
+	}
+	return tombstones, nil
+}
+
+func (e *eraseCommand) writeTombstones(tombstones []*kgo.Record) error {
+	config, err := e.Properties.ProducerConfig(io.Discard, "quire-erase")
+	if err != nil {
+		return client.Plain(err)
+	}
+	producer, err := config.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		return client.Plain(err)
+	}
+	defer producer.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), e.APITimeout)
+	defer cancel()
+	if err := producer.ProduceSync(ctx, tombstones...).FirstErr(); err != nil {
+		return fmt.Errorf("not all tombstones were written: %w", client.Needs(err, "Write on topic "+e.topic))
+	}
+	fmt.Fprintf(e.out, "Wrote %s.\n", command.Count(int64(len(tombstones)), "tombstone"))
+	return nil
+}

@@ -1,0 +1,148 @@
+package erase
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica/erase"
+)
+
+const statusAbout = `Examples:
+  quire erase status
+  quire erase status --topic orders --json
+
+Usage: quire erase status [--topic TOPIC] [--json]
+
+Lists the erase requests, waits for those that are under way, and scans every copy of their topics again.
+It exits with 0 only if no copy has an erased record.`
+
+func status(env command.Env, args []string) int {
+	v := newInvocation(env, "quire erase status", statusAbout)
+	topic, asJSON := v.Flags.String("topic", "", "check only this `TOPIC`"), v.JSONFlag()
+	if _, ok, code := v.ParseWords(args, 0, 0, ""); !ok {
+		return code
+	}
+	return v.run(func(c *cluster) error {
+		requests, err := c.list()
+		if err != nil {
+			return err
+		}
+		requests = slices.DeleteFunc(requests, func(r erase.Summary) bool { return v.Flags.Changed("topic") && r.Topic != *topic })
+		if len(requests) == 0 && v.Flags.Changed("topic") {
+			return fmt.Errorf("topic %q has no erase request, or you lack Delete on it", *topic)
+		}
+		if !*asJSON {
+			printRequests(env, requests)
+		}
+		reports, err := c.reportAll(requests, v.deadline())
+		return cmp.Or(printReports(env, reports, *asJSON), err, finished(reports...))
+	})
+}
+
+func printRequests(env command.Env, requests []erase.Summary) {
+	if len(requests) == 0 {
+		fmt.Fprintln(env.Stdout, "There is no erase request.")
+		return
+	}
+	var rows [][]string
+	for _, r := range requests {
+		rows = append(rows, []string{r.ID, r.Topic, strconv.Itoa(r.Keys), time.UnixMilli(r.Time).UTC().Format(time.RFC3339)})
+	}
+	command.WriteTable(env.Stdout, []string{"REQUEST", "TOPIC", "KEYS", "MADE"}, rows)
+	fmt.Fprintln(env.Stdout)
+}
+
+// reportAll makes a report for each topic of the requests.
+func (c *cluster) reportAll(requests []erase.Summary, deadline time.Time) ([]*report, error) {
+	reports, byTopic := []*report{}, map[[16]byte][]erase.Summary{}
+	for _, r := range requests {
+		byTopic[r.TopicID] = append(byTopic[r.TopicID], r)
+	}
+	if len(requests) > 0 {
+		c.sayLost()
+	}
+	for _, r := range requests {
+		if own := byTopic[r.TopicID]; own[0] == r {
+			report, err := c.report(own, deadline)
+			if err != nil {
+				return reports, err
+			}
+			reports = append(reports, report)
+		}
+	}
+	return reports, nil
+}
+
+func printReports(env command.Env, reports []*report, asJSON bool) error {
+	if asJSON {
+		return command.WriteJSON(env.Stdout, reports)
+	}
+	for _, r := range reports {
+		r.print(env.Stdout)
+		fmt.Fprintln(env.Stdout)
+	}
+	if len(reports) > 0 {
+		fmt.Fprint(env.Stdout, unreachable)
+	}
+	return nil
+}
+
+// finished keeps I2
+func finished(reports ...*report) error {
+	if slices.ContainsFunc(reports, func(r *report) bool { return !r.Erased }) {
+		return errUnfinished
+	}
+	return nil
+}
+
+const forgetAbout = `Examples:
+  quire erase forget 4mxq7zkd2abc
+
+Usage: quire erase forget REQUEST... [--yes]
+
+Removes finished requests, with the digests of their keys. After that, a restore from an older backup brings their records back.
+quire erase status lists the requests.`
+
+func forget(env command.Env, args []string) int {
+	v := newInvocation(env, "quire erase forget", forgetAbout)
+	yes := v.YesFlag()
+	ids, ok, code := v.ParseWords(args, 1, -1, "the id of a request")
+	if !ok {
+		return code
+	}
+	return v.run(func(c *cluster) error {
+		requests, err := c.list()
+		if err != nil {
+			return err
+		}
+		for _, id := range ids {
+			if !slices.ContainsFunc(requests, func(r erase.Summary) bool { return r.ID == id }) {
+				return fmt.Errorf("there is no erase request %q, or you lack Delete on its topic; see quire erase status", id)
+			}
+		}
+		requests = slices.DeleteFunc(requests, func(r erase.Summary) bool { return !slices.Contains(ids, r.ID) })
+		reports, err := c.reportAll(requests, v.deadline())
+		if err != nil {
+			return err
+		} else if finished(reports...) != nil {
+			return cmp.Or(printReports(env, reports, false), errors.New("a request can be removed only when no copy is left"))
+		}
+		what := command.Count(int64(len(requests)), "erase request")
+		if err := command.Confirm(env, "Remove "+what+"? A restore from an older backup would then bring the records back.", *yes); err != nil {
+			return err
+		}
+		for _, r := range requests {
+			if err := c.change(r.Topic, map[string]string{metadata.ForgetErasePrefix + r.ID: "true"}, false); err != nil {
+				return err
+			}
+		}
+		fmt.Fprintf(env.Stdout, "Removed %s.\n", what)
+		return nil
+	})
+}
