@@ -54,6 +54,9 @@ var simulationMutations = []mutation{
 	{"a vote is stored before it is sent", "cluster/quorum/electionstate.go", "(next.VotedID < 0 || next.VotedID == stored.vote()) && (!leads || stored.LeaderID == q.o.NodeID)", "true || !leads"},
 	{"metadata is flushed before it is acknowledged", "cluster/quorum/drive.go", "q.log.Flush()", "error(nil)"},
 	{"a follower keeps what its leader holds", "storage/hold.go", "case h.DiskFilling:", "case h.DiskFilling || !h.Leads:"},
+	{"a read leaves erased records out", "storage/read.go", "(pending || set != nil && d.Remote())", "(false && pending)"},
+	{"remote segments are erased", "tiered/erase.go", "if err != nil || n == 0 {\n\t\treturn err\n\t}\n\tif err := l.log", "if true || n == 0 {\n\t\treturn err\n\t}\n\tif err := l.log"},
+	{"an erasure unlinks the segments that it replaced", "storage/erased.go", "err = l.dir.Remove(name)", "_ = name"},
 	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
 }
 

@@ -80,6 +80,9 @@ func runSchedule(c *cluster) {
 		c.must(c.upgradeKRaft())
 	}
 	s.movable = []string{"a", cmp.Or(shrinking, "a")}
+	if shrinking != compactedTopic {
+		s.movable = append(s.movable, erasedTopic)
+	}
 	stop, check := c.startWorkload(s.threeBrokers, shrinking)
 	defer stop()
 	time.Sleep(time.Second)

@@ -36,6 +36,9 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 	ctx, cancel := context.WithCancel(c.t.Context())
 	w := &workload{cluster: c, ctx: ctx, logs: map[string][]stored{}}
 	clients := []func() func(){w.transact, w.commitOffsets, w.administer, w.watchElections}
+	if shrinking != compactedTopic {
+		clients = append(clients, w.eraseClients(replicas(), shrinking == tieredTopic)...)
+	}
 	for _, topic := range topics {
 		clients = append(clients, func() func() { return w.write(topic) }, func() func() { return w.read(topic) })
 	}
