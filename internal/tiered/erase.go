@@ -32,6 +32,9 @@ const (
 	replacedByCopy = "quire-replaced"
 )
 
+// errOutdated means that a segment must be filtered again, since the log's erasure has changed.
+var errOutdated = errors.New("the rewritten segment is outdated")
+
 // An erasedMark is a note of the journal.
 type erasedMark struct {
 	fingerprint string
@@ -85,7 +88,7 @@ func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bo
 			settled = false // lead deletes it, or this leader was replaced
 		} else if !progress.clean[s.ID] {
 			err := t.eraseFrom(c, l, s, set)
-			if progress.clean[s.ID] = err == nil; err == nil {
+			if progress.clean[s.ID] = err == nil; err == nil || err == errOutdated {
 				return true, nil
 			}
 			if failed = cmp.Or(failed, err); !objectstore.Damaged(err) { // a damaged segment does not hold up the others
@@ -130,9 +133,9 @@ func (t *tier) eraseFrom(c *catalog, l leadership, s segment, set *erasure.Set) 
 	if err != nil {
 		return err
 	}
-	u := remotelog.Replacement(l.log, s.Segment, io.NewSectionReader(file, 0, size), in.manifest.Aborted, state)
-	if err := t.upload(c, l, u); err != nil {
-		return err
+	u := remotelog.Replacement(l.log, set, s.Segment, io.NewSectionReader(file, 0, size), in.manifest.Aborted, state)
+	if err := t.upload(c, l, u); err != nil || c.state(l.partitionID, u.ID) != copyFinished && u.Outdated() {
+		return cmp.Or(err, l.log.Err(), errOutdated)
 	}
 	if c.state(l.partitionID, u.ID) != copyFinished {
 		return errors.New("another broker has given up the upload of a rewritten segment")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"testing"
 
 	"github.com/quire-log/quire/internal/storage"
@@ -102,5 +103,48 @@ func TestEraseFromSegmentsOfSeveralBlocks(t *testing.T) {
 	must(t, cleaner.Erase(b.ctx, b.twin, nil), cleaner.Erase(b.ctx, b.log, nil), b.eraseAll())
 	if b.compare(); w.holds("key-0") || !w.holds("key-1") {
 		t.Error("the store has the wrong keys")
+	}
+}
+
+// An upload can wait long for the copy quota. The journal does not show it yet, so a scan meanwhile finds the store clean.
+func TestAWaitingUploadBringsNoErasedRecordBack(t *testing.T) {
+	for _, replacement := range []bool{false, true} {
+		t.Run(fmt.Sprint("replacement=", replacement), func(t *testing.T) {
+			w := newWorld()
+			b := w.newBroker(t)
+			b.fill(1, 16, 400)
+			requests := []*erasure.Request{storagetest.EraseRequest(b.log, "key-0")}
+			erase := func() {
+				b.setErasure(erasure.NewSet(requests...))
+				must(t, cleaner.Erase(b.ctx, b.twin, nil), cleaner.Erase(b.ctx, b.log, nil))
+			}
+			if replacement {
+				must(t, b.work())
+				erase()
+			}
+			var before map[string][]byte
+			b.permit = func(deleting bool) error { // an upload calls it when it has chosen its content
+				if !deleting && before == nil {
+					before, requests = maps.Clone(w.objects), append(requests, storagetest.EraseRequest(b.log, "key-1", "key-2"))
+					erase()
+				}
+				return nil
+			}
+			if b.publish = b.inform; replacement {
+				for progress := new(eraseProgress); before == nil; {
+					must(t, storagetest.ErrOf(b.erase(b.catalog, b.leadership, progress)))
+				}
+			}
+			must(t, b.work())
+			for key, content := range w.objects {
+				if before[key] == nil && (bytes.Contains(content, []byte("key-1")) || bytes.Contains(content, []byte("key-2"))) {
+					t.Errorf("%s was written after the erasure, and has its records", key)
+				}
+			}
+			must(t, b.eraseAll(), b.catalog.refresh(b.ctx), b.inform())
+			if b.compare(); w.holds("key-0") || w.holds("key-1") {
+				t.Error("the store has erased keys")
+			}
+		})
 	}
 }

@@ -103,7 +103,7 @@ func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 	return u != nil && uploadErr == nil, errors.Join(uploadErr, err)
 }
 
-// upload copies one segment. After an error, the next call of lead removes what it left. keeps I2, I3
+// upload copies one segment, unless it is outdated. After an error, the next call of lead removes what it left. keeps I2, I3
 func (t *tier) upload(c *catalog, l leadership, u *remotelog.Upload) (err error) {
 	if err := t.permit(false); err != nil {
 		return err
@@ -119,6 +119,10 @@ func (t *tier) upload(c *catalog, l leadership, u *remotelog.Upload) (err error)
 	s.ID, s.Locator = kmeta.RandomUUID(), locator{digestOf(manifest), l.seen}.encode()
 	if err := c.record(t.ctx, event{segmentRecord, l.partitionID, *s, copyStarted}); err != nil {
 		return err
+	}
+	// Only from here on does a scan for erased records know of the upload, which may have waited long.
+	if u.Outdated() {
+		return t.remove(c, l.partitionID, segment{Segment: s, state: copyStarted}, nil)
 	}
 	defer func() {
 		if err != nil {

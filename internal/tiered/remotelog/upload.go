@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/erasure"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -24,9 +25,13 @@ type Upload struct {
 	History          storage.EpochHistory // from the log start offset to End
 	ProducerSnapshot []byte               // at End; empty if the log has none
 
-	log  *storage.Log
-	file storage.SegmentReader
+	log      *storage.Log
+	file     storage.SegmentReader
+	outdated func() bool
 }
+
+// Outdated reports whether Content may have records that were erased since it was chosen.
+func (u *Upload) Outdated() bool { return u.outdated() }
 
 // Release closes the segment's file.
 func (u *Upload) Release() { u.file.Close() }
@@ -48,7 +53,7 @@ func (l *Log) NextUpload(highWatermark func() Offset) (u *Upload, err error) {
 }
 
 func newUpload(log *storage.Log, locked storage.Locked, s *storage.Segment) (_ *Upload, err error) {
-	u := &Upload{Segment: Segment{Base: s.BaseOffset()}, log: log}
+	u := &Upload{Segment: Segment{Base: s.BaseOffset()}, log: log, outdated: s.Gone}
 	u.Bytes, u.End = locked.Extent(s)
 	u.History = log.Epochs().Below(u.End)
 	first := max(u.Base, log.StartOffset())
@@ -109,10 +114,11 @@ func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 	}
 }
 
-// Replacement returns the upload of content in the place of a remote segment, whose batches it has without some of their
-// records. It needs no Release.
-func Replacement(log *storage.Log, s *Segment, content *io.SectionReader, aborted []Abort, atEnd storage.RemoteStart) *Upload {
+// Replacement returns the upload of content in the place of a remote segment, whose batches it has without the records
+// of set. It needs no Release.
+func Replacement(log *storage.Log, set *erasure.Set, s *Segment, content *io.SectionReader, aborted []Abort, atEnd storage.RemoteStart) *Upload {
 	u := &Upload{Segment: *s, Content: content, Index: Index{Aborted: aborted}, History: atEnd.Epochs, ProducerSnapshot: atEnd.ProducerSnapshot, log: log}
 	u.Bytes = content.Size()
+	u.outdated = func() bool { return log.Err() != nil || log.Erasure().Fingerprint() != set.Fingerprint() }
 	return u
 }
