@@ -32,6 +32,10 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 		return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 	}
 	l.mu.Lock()
+	if l.Erasure().Fingerprint() != cfg.Erasure.Fingerprint() { // its scan of the log may be over already; keeps I24
+		l.unlock()
+		return l.AppendAsFollower(batches)
+	}
 	for i := 0; i < len(sets) && err == nil; i++ {
 		err = l.appendSet(sets[i], cfg)
 	}

@@ -7,10 +7,14 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -228,4 +232,35 @@ func BenchmarkErase(b *testing.B) {
 			}
 		})
 	}
+}
+
+// A follower filters before it takes the log's lock, so a whole erasure can lie in between.
+func TestAFollowerThatWaitsForTheLockFiltersAgain(t *testing.T) {
+	if reflect.TypeFor[lock.Mutex]() == reflect.TypeFor[sync.Mutex]() {
+		t.Skip("synctest.Wait needs the mutexes of the build tag invariants")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		leader, follower := newKeyedLog(t, 1), newKeyedLog(t, 1)
+		defer leader.l.Abandon()
+		defer follower.l.Abandon()
+		leader.write(1)
+		batches, err := vfs.ReadFile(leader.mem, leader.l.Files().Path(logfile.Name(0, logfile.LogSuffix)))
+		storagetest.Must(t, err)
+		leader.request(new([]*erasure.Request), "k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7", "k8", "k9", "k10", "k11")
+		appended := make(chan error)
+		storagetest.Must(t, follower.l.WithLock(func(storage.Locked) error {
+			go func() { appended <- storagetest.ErrOf(follower.l.AppendAsFollower(batches)) }()
+			synctest.Wait()
+			follower.l.SetConfig(leader.cfg)
+			return nil
+		}), <-appended)
+		count := func(l *storage.Log) int64 {
+			n, err := CountErased(l, l.Erasure().Filter(l.Partition().Partition))
+			storagetest.Must(t, err)
+			return n
+		}
+		if sent, kept := count(leader.l), count(follower.l); sent == 0 || kept > 0 {
+			t.Errorf("the follower wrote %d of %d erased records", kept, sent)
+		}
+	})
 }
