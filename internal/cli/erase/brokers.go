@@ -32,6 +32,7 @@ type cluster struct {
 	id   string
 	// brokers are all that are registered, by id.
 	brokers []*broker
+	named   map[int32]bool // by sayLost
 }
 
 // A broker that is lost is not asked again, until the next refresh.
@@ -41,6 +42,12 @@ type broker struct {
 	lost    error
 }
 
+const (
+	ofBrokers = 1 // the endpoint type of DescribeCluster
+	// answerWait is a little more than a broker holds a question about a running scan.
+	answerWait = 1500 * time.Millisecond
+)
+
 var errDown = errors.New("it is down")
 
 func connect(env command.Env, a *client.Admin) (*cluster, error) {
@@ -49,7 +56,7 @@ func connect(env command.Env, a *client.Admin) (*cluster, error) {
 		return nil, err
 	}
 	a.AvoidSilentBrokers()
-	c := &cluster{Admin: a, env: env, pool: pool}
+	c := &cluster{Admin: a, env: env, pool: pool, named: map[int32]bool{}}
 	if err := c.refresh(); err != nil {
 		pool.Close()
 		return nil, err
@@ -58,7 +65,6 @@ func connect(env command.Env, a *client.Admin) (*cluster, error) {
 }
 
 func (c *cluster) refresh() error {
-	const ofBrokers = 1
 	resp, err := c.DescribeCluster(ofBrokers, true)
 	if err != nil {
 		return client.Plain(err)
@@ -83,18 +89,20 @@ type refusal struct {
 func (r refusal) Error() string { return r.text }
 func (r refusal) Unwrap() error { return r.code }
 
-func (c *cluster) ask(b *broker, q erase.Query) (a erase.Answer, _ error) {
+func (c *cluster) ask(ctx context.Context, b *broker, q erase.Query) (a erase.Answer, _ error) {
 	body, err := json.Marshal(q)
 	if err != nil {
 		return a, err
 	}
 	var resp kmsg.Response
 	for range 2 { // the first connection may be from before a restart
-		if resp, err = c.pool.Request(context.Background(), b.address, &peer.Private{APIKey: peer.EraseKey, Body: body}); err == nil {
+		if resp, err = c.pool.Request(ctx, b.address, &peer.Private{APIKey: peer.EraseKey, Body: body}); err == nil {
 			break
 		}
 	}
-	if err != nil {
+	if err != nil && ctx.Err() != nil {
+		return a, errDown
+	} else if err != nil {
 		return a, fmt.Errorf("it does not answer, or runs Apache Kafka or an older Quire (%v)", err)
 	}
 	if err := json.Unmarshal(resp.(*peer.Private).Body, &a); err != nil {
@@ -111,10 +119,14 @@ func (c *cluster) askAll(q erase.Query, skip map[int32]erase.Answer) (map[int32]
 	answers, errs := make([]erase.Answer, len(c.brokers)), make([]error, len(c.brokers))
 	asked := slices.DeleteFunc(slices.Clone(c.brokers), func(b *broker) bool { return b.lost != nil || skip[b.id].Done })
 	var wait sync.WaitGroup
+	cancels := map[int32]context.CancelFunc{}
 	for i, b := range asked {
-		wait.Go(func() { answers[i], errs[i] = c.ask(b, q) })
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		cancels[b.id] = cancel
+		wait.Go(func() { answers[i], errs[i] = c.ask(ctx, b, q) })
 	}
-	wait.Wait()
+	c.awaitUnlessFenced(&wait, cancels)
 	byID := map[int32]erase.Answer{}
 	for i, b := range asked {
 		switch _, refused := errors.AsType[refusal](errs[i]); {
@@ -127,6 +139,29 @@ func (c *cluster) askAll(q erase.Query, skip map[int32]erase.Answer) (map[int32]
 		}
 	}
 	return byID, nil
+}
+
+// awaitUnlessFenced waits for requests. It cancels those to brokers that get fenced, since a paused or cut-off broker never answers.
+func (c *cluster) awaitUnlessFenced(requests *sync.WaitGroup, cancels map[int32]context.CancelFunc) {
+	done := make(chan struct{})
+	go func() {
+		requests.Wait()
+		close(done)
+	}()
+	for {
+		select {
+		case <-done:
+			return
+		case <-time.After(answerWait):
+		}
+		if resp, err := c.DescribeCluster(ofBrokers, true); err == nil { // otherwise the requests time out
+			for _, b := range resp.Brokers {
+				if cancel := cancels[b.NodeID]; b.IsFenced && cancel != nil {
+					cancel()
+				}
+			}
+		}
+	}
 }
 
 // scan runs a scan on all brokers, and returns the results of those that finished it.

@@ -144,7 +144,7 @@ func (e *eraseCommand) erase() (*report, error) {
 		return nil, err
 	}
 	e.sayLost()
-	tombstones, err := e.count(r, len(t.Partitions))
+	tombstones, err := e.count(r)
 	if err != nil || e.dryRun {
 		return nil, err
 	}
@@ -244,9 +244,43 @@ func (e *eraseCommand) findEnds(r *erasure.Request, epochsOnly bool) error {
 	return nil
 }
 
+// countByLeaders returns what the leaders have found, and the number of partitions. It asks again after an election.
+func (e *eraseCommand) countByLeaders(r *erasure.Request) (counted map[int32]erase.Copy, partitions int, _ error) {
+	counted = map[int32]erase.Copy{}
+	for giveUp := (time.Time{}); ; time.Sleep(pollPause) {
+		answers, err := e.scan(erase.Query{Op: erase.OpCount, TopicID: r.TopicID, Salt: r.Salt, Digests: r.Digests}, e.deadline())
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, a := range answers {
+			for _, c := range a.Copies {
+				if known, ok := counted[c.Partition]; !ok || known.Error != "" {
+					counted[c.Partition] = c
+				}
+			}
+		}
+		e.sayLost()
+		t, err := e.Topic(r.Topic)
+		if err != nil {
+			return nil, 0, err
+		}
+		if giveUp.IsZero() {
+			giveUp = time.Now().Add(failureGrace)
+		}
+		if time.Now().After(giveUp) || !slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+			_, ok := counted[p.Partition]
+			return !ok && p.Leader >= 0
+		}) {
+			return counted, len(t.Partitions), nil
+		} else if err := e.refresh(); err != nil {
+			return nil, 0, err
+		}
+	}
+}
+
 // count prints how many records have the keys, and returns a tombstone for each partition and key among them.
-func (e *eraseCommand) count(r *erasure.Request, partitions int) (tombstones []*kgo.Record, _ error) {
-	answers, err := e.scan(erase.Query{Op: erase.OpCount, TopicID: r.TopicID, Salt: r.Salt, Digests: r.Digests}, e.deadline())
+func (e *eraseCommand) count(r *erasure.Request) (tombstones []*kgo.Record, _ error) {
+	counted, partitions, err := e.countByLeaders(r)
 	if err != nil {
 		return nil, err
 	}
@@ -254,19 +288,15 @@ func (e *eraseCommand) count(r *erasure.Request, partitions int) (tombstones []*
 	for i := range e.keys {
 		byDigest[erasure.Digest(r.Digests[i*erasure.DigestSize:])] = i
 	}
-	records, counted, found := int64(0), map[int32]bool{}, make([]bool, len(e.keys))
-	for id, a := range answers {
-		for _, c := range a.Copies {
-			if counted[c.Partition] {
-				continue
-			}
-			if records, counted[c.Partition] = records+c.Records, true; c.Error != "" {
-				fmt.Fprintf(e.env.Stderr, "Warning: broker %d could not read all of partition %d: %s\n", id, c.Partition, command.Printable(c.Error))
-			}
-			for ; len(c.Keys) >= erasure.DigestSize; c.Keys = c.Keys[erasure.DigestSize:] {
-				if i, known := byDigest[erasure.Digest(c.Keys)]; known {
-					found[i], tombstones = true, append(tombstones, &kgo.Record{Topic: r.Topic, Partition: c.Partition, Key: e.keys[i].bytes})
-				}
+	records, whole, found := int64(0), len(counted) >= partitions, make([]bool, len(e.keys))
+	for _, c := range counted {
+		if records += c.Records; c.Error != "" {
+			whole = false
+			fmt.Fprintf(e.env.Stderr, "Warning: the leader could not read all of partition %d: %s\n", c.Partition, command.Printable(c.Error))
+		}
+		for ; len(c.Keys) >= erasure.DigestSize; c.Keys = c.Keys[erasure.DigestSize:] {
+			if i, known := byDigest[erasure.Digest(c.Keys)]; known {
+				found[i], tombstones = true, append(tombstones, &kgo.Record{Topic: r.Topic, Partition: c.Partition, Key: e.keys[i].bytes})
 			}
 		}
 	}
@@ -276,6 +306,9 @@ func (e *eraseCommand) count(r *erasure.Request, partitions int) (tombstones []*
 	fmt.Fprintf(e.out, "Topic %s has %s with %s.\n", e.topic, command.Count(records, "record"), map[bool]string{true: "that key", false: "those keys"}[len(e.keys) == 1])
 	if len(counted) < partitions {
 		fmt.Fprintf(e.out, "Not counted, for lack of a leader: %s.\n", command.Count(int64(partitions-len(counted)), "partition"))
+	}
+	if !whole && e.tombstone && !e.dryRun { // after the erasure, nothing tells which partitions had a key
+		return nil, errors.New("tombstones would be missing for what was not counted, so nothing was erased: try again later, or leave out --tombstone")
 	}
 	var missing []string
 	for i, k := range e.keys {
@@ -305,7 +338,7 @@ func (e *eraseCommand) writeTombstones(tombstones []*kgo.Record) error {
 	ctx, cancel := context.WithTimeout(context.Background(), e.APITimeout)
 	defer cancel()
 	if err := producer.ProduceSync(ctx, tombstones...).FirstErr(); err != nil {
-		return fmt.Errorf("not all tombstones were written: %w", client.Needs(err, "Write on topic "+e.topic))
+		return fmt.Errorf("not all tombstones were written, and a second run finds no key: write them with quire produce --tombstone: %w", client.Needs(err, "Write on topic "+e.topic))
 	}
 	fmt.Fprintf(e.out, "Wrote %s.\n", command.Count(int64(len(tombstones)), "tombstone"))
 	return nil

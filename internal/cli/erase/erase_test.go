@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -280,4 +281,29 @@ func TestCommands(t *testing.T) {
 	if out := s.run("status", "", 0, "compacted 1"); strings.Contains(out, id) {
 		t.Fatalf("the request is still listed:\n%s", out)
 	}
+}
+
+func TestALeaderThatHangsIsCountedOnTheNextOne(t *testing.T) {
+	s := newSite(t, 3, quiretest.WithTopic("t", 1, "cleanup.policy=compact"), quiretest.With("broker.session.timeout.ms", "2000"), quiretest.With("broker.heartbeat.interval.ms", "200"))
+	cl := s.connect()
+	storagetest.Must(t, cl.ProduceSync(s.ctx, &kgo.Record{Topic: "t", Key: []byte("alice"), Value: []byte("v")}).FirstErr())
+	topics, err := kadm.NewClient(cl).ListTopics(s.ctx, "t")
+	storagetest.Must(t, err)
+	leader := int(topics["t"].Partitions[0].Leader)
+	address, other := s.Addr(leader), s.Addr(leader%3+1)
+	s.Kill(leader)
+	paused, err := net.Listen("tcp", address) // takes connections, and never answers
+	storagetest.Must(t, err)
+	defer paused.Close()
+	s.run("--topic t --key alice --yes --tombstone --bootstrap-server "+other, "", 1, "it is down", "has 1 record", "Wrote 1 tombstone")
+}
+
+// After the erasure, nothing tells which partitions had the key.
+func TestTombstonesNeedAWholeCount(t *testing.T) {
+	s := newSite(t, 3)
+	created, err := kadm.NewClient(s.connect()).CreateTopic(s.ctx, 3, 1, map[string]*string{"cleanup.policy": new("compact")}, "t")
+	storagetest.Must(t, err, created.Err)
+	s.Stop(3)
+	s.run("--topic t --key alice --yes --tombstone", "", 1, "Not counted", "nothing was erased")
+	s.run("status", "", 0, "no erase request")
 }

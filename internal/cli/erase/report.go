@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -80,10 +81,11 @@ func (c *cluster) await(requests []erase.Summary, deadline time.Time) (map[repli
 	}
 }
 
-// sayLost names the brokers that are down, before any wait.
+// sayLost names the brokers that are down, each once.
 func (c *cluster) sayLost() {
 	for _, b := range c.brokers {
-		if b.lost != nil {
+		if b.lost != nil && !c.named[b.id] {
+			c.named[b.id] = true
 			fmt.Fprintf(c.env.Stderr, "Broker %d cannot be checked: %v. It erases its replicas when it is back, before it serves them.\n", b.id, b.lost)
 		}
 	}
@@ -134,6 +136,8 @@ func (c *cluster) reportOnce(requests []erase.Summary, deadline time.Time) (_ *r
 				if scanned[id], led[id.partition] = true, led[id.partition] || found.Leader; found.Records > 0 {
 					row.Problem = cmp.Or(problems[id], row.Problem)
 				}
+			case found.Records > 0 && problems[id] != "" && strings.HasSuffix(found.Place, "-future"):
+				row.Problem = "the replica is moving to this directory, and erases when it has arrived"
 			case found.Records > 0:
 				row.Problem = "this directory is no longer a replica, and is never changed: delete it"
 			}
