@@ -153,6 +153,9 @@ func (p *Plan) chooseTopics(ctx context.Context) error {
 			}
 			p.warn("--until cuts each partition by its own timestamps. A transaction that was being committed then may be restored in part, " +
 				"and groups resume at their positions in the backup, or at the end.")
+			if strings.Contains(from.Configs["cleanup.policy"], "compact") {
+				p.warn("Topic %s is compacted, so --until leaves out each key whose value of that time had been replaced before the backup.", from.Name)
+			}
 		}
 		p.Topics = append(p.Topics, t)
 	}
@@ -259,7 +262,7 @@ func (p *Plan) inspect(ctx context.Context) error {
 	}
 	if len(taken) > 0 {
 		const shown = 10
-		return fmt.Errorf("a restore never overwrites, and %d of its topics exist: %s. Choose others with --topic, or a new name with --topic OLD=NEW",
+		return fmt.Errorf("a restore never overwrites, and the cluster already has %d of its topics: %s. Choose others with --topic, or a new name with --topic OLD=NEW",
 			len(taken), strings.Join(taken[:min(len(taken), shown)], ", "))
 	}
 	if err := p.checkConfigs(ctx); err != nil || p.options.Topics != nil || p.options.NoSecurity || p.options.KeepClosed {

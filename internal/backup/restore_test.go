@@ -165,6 +165,7 @@ func TestUntil(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s, store := newSite(t, 1), Store{newMemory()}
 		s.createTopic("t", 2)
+		s.createTopic("table", 1, "cleanup.policy=compact")
 		s.fill("t", 0, 5)
 		until, want := time.Now(), s.read("t")
 		time.Sleep(time.Second)
@@ -172,7 +173,10 @@ func TestUntil(t *testing.T) {
 		s.fill("t", 1, 5)
 		s.commit("g", "t", 0, 9)
 		s.backUp(store)
-		s.restore(store, RestoreOptions{Topics: map[string]string{"t": "u"}, Until: until})
+		p := s.restore(store, RestoreOptions{Topics: map[string]string{"t": "u", "table": "v"}, Until: until})
+		if !strings.Contains(strings.Join(p.Warnings, "\n"), "Topic table is compacted") {
+			t.Errorf("the warnings are %q", p.Warnings)
+		}
 		same(t, "the topic", s.read("u"), want)
 		same(t, "the group", s.committed("g", "u"), map[int32]string{0: "5 -1 note"})
 	})

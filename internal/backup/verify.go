@@ -123,7 +123,7 @@ func (s Store) Verify(ctx context.Context, m *Manifest, t Transfer) (problems []
 		}
 		if err != nil {
 			first := pieces[0].of
-			err = fmt.Errorf("%w (it holds %d extents, the first of %s-%d)", err, len(pieces), first.topic, first.partition)
+			err = fmt.Errorf("%w (it has records of %s-%d, perhaps among others)", err, first.topic, first.partition)
 		}
 		for _, p := range pieces {
 			if done += int64(p.Size); err == nil {

@@ -67,6 +67,14 @@ func (u user) prints(line, want string) {
 	}
 }
 
+func TestDescribeATopicThatIsBeingRestored(t *testing.T) {
+	u, _ := newUser(t, quiretest.WithTopic("t", 1))
+	store := "file://" + t.TempDir()
+	u.run("backup create "+store, 0, "is good")
+	u.run("backup restore "+store+" --topic t=u --keep-closed --yes", 0, "stay closed")
+	u.run("topic describe u", 1, "topic u is closed until its restore is complete")
+}
+
 func TestEverydayTopics(t *testing.T) {
 	u, address := newUser(t)
 	u.prints("topic list --json", "[]\n")

@@ -55,7 +55,7 @@ func PlanRecovery(ctx context.Context, o Options, others []string) (*Recovery, e
 		return nil, err
 	}
 	if r.Meta = meta; !formatted {
-		return nil, fmt.Errorf("%s has no meta.properties: correct log.dirs. On a new machine, first run `quire kafka-storage format --no-initial-controllers` with the cluster's id", metadataDir)
+		return nil, fmt.Errorf("%s has no meta.properties: correct log.dirs, or run this on a node that still has its disk. To use --from on a new machine, first run `quire kafka-storage format --no-initial-controllers` with the cluster's id", metadataDir)
 	}
 	n.id, n.clusterID = meta.NodeID, meta.ClusterID
 	for _, dir := range others {

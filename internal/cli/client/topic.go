@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // TopicNames lists the topics that the user may describe, in order.
@@ -71,6 +72,12 @@ func (a *Admin) Configs(typ kmsg.ConfigResourceType, name string) ([]kmsg.Descri
 
 // Offsets returns the first and the next offset of each partition of a topic. Those without a leader are left out.
 func (a *Admin) Offsets(t *kmsg.MetadataResponseTopic) (starts, ends map[TopicPartition]int64, err error) {
+	// The leaders of a closed topic refuse as if they did not lead, which would be retried until the timeout.
+	if configs, err := a.Configs(kmsg.ConfigResourceTypeBroker, ""); err == nil && slices.ContainsFunc(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return c.Name == metadata.RestoreKey(t.TopicID)
+	}) {
+		return nil, nil, fmt.Errorf("topic %s is closed until its restore is complete: run quire backup restore again, or delete the topic", *t.Topic)
+	}
 	var led []TopicPartition
 	for _, p := range t.Partitions {
 		if p.Leader >= 0 {
