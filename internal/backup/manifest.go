@@ -26,7 +26,7 @@ const (
 var (
 	idPattern    = regexp.MustCompile(`^\d{8}T\d{6}Z-[0-9a-f]{8}$`)
 	packPattern  = regexp.MustCompile(`^\d{8}T\d{6}Z-[0-9a-f]{8}/\d{1,10}$`)
-	topicPattern = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+	topicPattern = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 
 	errNewer = errors.New("it was written by a newer release: upgrade quire")
 )
@@ -267,7 +267,7 @@ func (m *Manifest) check() error {
 	}
 	topics := map[string]*Topic{}
 	for _, t := range m.Topics {
-		if !topicPattern.MatchString(t.Name) || topics[t.Name] != nil || t.Replicas < 1 || len(t.Partitions) == 0 {
+		if len(t.Name) > 249 || !topicPattern.MatchString(t.Name) || topics[t.Name] != nil || t.Replicas < 1 || len(t.Partitions) == 0 {
 			return fmt.Errorf("topic %q is invalid or repeated", t.Name)
 		}
 		topics[t.Name] = t
