@@ -15,7 +15,7 @@ var subsystems = [][]string{
 	{"node"},
 	{"webconsole"},
 	{"api", "admin", "backup"},
-	{"share"},
+	{"share", "serde"},
 	{"coordinator", "tiered"},
 	{"cluster"},
 	{"replica"},
