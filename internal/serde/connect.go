@@ -1,0 +1,105 @@
+package serde
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+	"golang.org/x/time/rate"
+
+	"github.com/quire-log/quire/internal/security/tlsconfig"
+)
+
+// The settings of a Registry, after a prefix such as "schema.registry.". Kafka's ssl.* settings may follow it too.
+const (
+	URLKey      = "url"
+	UserInfoKey = "basic.auth.user.info"
+	TokenKey    = "bearer.auth.token"
+)
+
+// NewRegistry reads the settings that begin with prefix. It returns nil if they have no URL, and contacts nobody. The caller closes it.
+func NewRegistry(prefix string, all map[string]string) (*Registry, error) {
+	settings := tlsconfig.Settings{}
+	for key, value := range all {
+		if name, ok := strings.CutPrefix(key, prefix); ok {
+			settings[name] = strings.TrimSpace(value)
+		}
+	}
+	if settings[URLKey] == "" {
+		return nil, nil
+	}
+	var addresses []string
+	for address := range strings.SplitSeq(settings[URLKey], ",") {
+		u, err := url.Parse(strings.TrimSpace(address))
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
+			return nil, fmt.Errorf("%s%s: expected http://HOST:PORT or https://HOST:PORT; a login goes into %[1]s%[3]s", prefix, URLKey, UserInfoKey)
+		}
+		addresses = append(addresses, strings.TrimRight(u.String(), "/"))
+	}
+	secure, err := tlsconfig.Load(settings)
+	if err != nil {
+		return nil, fmt.Errorf("%sssl.*: %w", prefix, err)
+	}
+	transport := &http.Transport{MaxConnsPerHost: 8, IdleConnTimeout: loadTimeout, DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		return (&tls.Dialer{Config: secure.Client(address)}).DialContext(ctx, network, address)
+	}}
+	options := []sr.ClientOpt{sr.URLs(addresses...), sr.UserAgent("quire"), sr.BearerToken(settings[TokenKey]), sr.HTTPClient(&http.Client{
+		Transport:     boundedTransport{transport},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // keeps I3
+	})}
+	if info := settings[UserInfoKey]; info != "" {
+		user, password, ok := strings.Cut(info, ":")
+		if !ok {
+			return nil, fmt.Errorf("%s%s: expected USER:PASSWORD", prefix, UserInfoKey)
+		}
+		options = append(options, sr.BasicAuth(user, password))
+	}
+	const lookupsPerSecond, lookupsAtOnce = 20, 200
+	r := &Registry{transport: transport, entries: map[frame]*entry{}, lookups: rate.NewLimiter(lookupsPerSecond, lookupsAtOnce)}
+	if r.client, err = sr.NewClient(options...); err != nil {
+		return nil, err
+	}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	return r, nil
+}
+
+type boundedTransport struct{ http.RoundTripper }
+
+func (t boundedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := t.RoundTripper.RoundTrip(req)
+	if err == nil {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*schemaBytesMax) // the text is escaped
+	}
+	return resp, err
+}
+
+// explain words an error of the registry's client. what is "schema 7" or the like.
+func explain(err error, what string) error {
+	refusal, refused := errors.AsType[*sr.ResponseError](err)
+	failure, failed := errors.AsType[*url.Error](err)
+	switch {
+	case err == nil:
+		return nil
+	case refused && refusal.StatusCode == http.StatusNotFound:
+		return fmt.Errorf("the schema registry has no %s", what)
+	case refused && (refusal.StatusCode == http.StatusUnauthorized || refusal.StatusCode == http.StatusForbidden):
+		return fmt.Errorf("the schema registry refuses to give %s (HTTP status %d): check its login in the settings", what, refusal.StatusCode)
+	case refused && refusal.StatusCode < http.StatusInternalServerError:
+		return fmt.Errorf("the schema registry answers for %s with HTTP status %d: check its URL", what, refusal.StatusCode)
+	case refused:
+		return fmt.Errorf("%w: HTTP status %d", errUnavailable, refusal.StatusCode)
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("%w in %v", errUnavailable, loadTimeout)
+	case failed:
+		return fmt.Errorf("%w: %v", errUnavailable, failure.Err)
+	case errors.As(err, new(*http.MaxBytesError)):
+		return fmt.Errorf("%s has more than %d MiB", what, schemaBytesMax>>20)
+	}
+	return fmt.Errorf("the response for %s is not that of a schema registry: check its URL", what)
+}

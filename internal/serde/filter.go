@@ -1,0 +1,175 @@
+package serde
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/big"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/tidwall/gjson"
+)
+
+// A Filter tests fields of decoded values. The nil Filter passes everything.
+type Filter struct {
+	conditions []condition
+	ignoreCase bool
+}
+
+type condition struct {
+	path     []string // empty for the whole value
+	operator string
+	text     string
+	quoted   bool
+	number   bool // text is one, and is not quoted
+}
+
+const (
+	filterBytesMax = 2000
+	quotedPattern  = `"(?:[^"\\]|\\.)*"`
+	namePattern    = `(?:` + quotedPattern + `|[^\s"'.=!<>~:]+)`
+)
+
+// conditionPattern also takes a colon, so that a line of the JSON view can be pasted.
+var conditionPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\s*(\.|\.?` + namePattern + `(?:\.` + namePattern + `)*)\s*(==?|!=|<=?|>=?|~|:)\s*(` + quotedPattern + `|'[^']*'|[^\s"'=<>~,][^\s",]*)\s*(?:$|,|(?i:and)\s|&&)`)
+})
+
+var nameOfPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(namePattern) })
+
+// ParseFilter reads conditions such as `status = paid and items.price >= 20`. It returns nil for a blank text.
+func ParseFilter(text string, ignoreCase bool) (*Filter, error) {
+	if len(text) > filterBytesMax {
+		return nil, fmt.Errorf("a filter has at most %d bytes", filterBytesMax)
+	}
+	f := &Filter{ignoreCase: ignoreCase}
+	for strings.TrimSpace(text) != "" {
+		m := conditionPattern().FindStringSubmatch(text)
+		if m == nil {
+			return nil, fmt.Errorf(`cannot read %.60q: expected FIELD, one of = != < <= > >= ~, and a value, such as status = "paid" and total > 20`, strings.TrimSpace(text))
+		}
+		c := condition{operator: m[2]}
+		for _, name := range nameOfPath().FindAllString(m[1], -1) {
+			name, _ = unquote(name)
+			c.path = append(c.path, name)
+		}
+		if c.text, c.quoted = unquote(m[3]); ignoreCase {
+			c.text = strings.ToLower(c.text)
+		}
+		_, c.number = compareNumbers(c.text, c.text)
+		c.number = c.number && !c.quoted
+		f.conditions, text = append(f.conditions, c), text[len(m[0]):]
+	}
+	if len(f.conditions) == 0 {
+		return nil, nil
+	}
+	return f, nil
+}
+
+func unquote(word string) (_ string, quoted bool) {
+	switch word[0] {
+	case '"':
+		return gjson.Parse(word).Str, true
+	case '\'':
+		return word[1 : len(word)-1], true
+	}
+	return word, false
+}
+
+// Passes reports whether a JSON text meets all conditions. Without one, it passes only the nil Filter.
+func (f *Filter) Passes(text []byte) bool {
+	if f == nil || text == nil {
+		return f == nil
+	}
+	root := gjson.ParseBytes(text)
+	return !slices.ContainsFunc(f.conditions, func(c condition) bool {
+		if c.operator == "!=" {
+			c.operator = "="
+			return f.holds(&c, root, c.path, 0)
+		}
+		return !f.holds(&c, root, c.path, 0)
+	})
+}
+
+// holds follows a path. An array stands for each of its items, unless the path gives an index. A field that is absent is null.
+func (f *Filter) holds(c *condition, v gjson.Result, path []string, arrays int) (holds bool) {
+	const arraysMax = 16 // each level reads its text again
+	switch {
+	case v.IsArray() && arrays < arraysMax:
+		index := -1
+		if len(path) > 0 {
+			if n, err := strconv.Atoi(path[0]); err == nil && n >= 0 {
+				index = n
+			}
+		}
+		v.ForEach(func(i, item gjson.Result) bool {
+			if holds = f.holds(c, item, path, arrays+1); !holds && int(i.Num) == index {
+				holds = f.holds(c, item, path[1:], arrays+1)
+			}
+			return !holds
+		})
+		return holds
+	case len(path) == 0:
+		return f.compare(c, v)
+	}
+	var member gjson.Result
+	if v.IsObject() {
+		v.ForEach(func(name, value gjson.Result) bool {
+			if name.Str == path[0] || f.ignoreCase && strings.EqualFold(name.Str, path[0]) {
+				member = value
+			}
+			return !member.Exists()
+		})
+	}
+	return f.holds(c, member, path[1:], arrays)
+}
+
+func (f *Filter) compare(c *condition, v gjson.Result) bool {
+	text := cmp.Or(v.Raw, "null")
+	if v.Type == gjson.String {
+		text = v.Str
+	}
+	if f.ignoreCase {
+		text = strings.ToLower(text)
+	}
+	if c.operator == "~" {
+		return v.Type != gjson.Null && strings.Contains(text, c.text)
+	}
+	order, numeric := 0, false
+	if c.number { // Protobuf's JSON has 64-bit numbers as strings
+		order, numeric = compareNumbers(text, c.text)
+	}
+	if !numeric {
+		order = strings.Compare(text, c.text)
+	}
+	if c.operator[0] != '<' && c.operator[0] != '>' {
+		return order == 0 && (v.Type != gjson.Null || !c.quoted)
+	}
+	if c.operator[0] == '<' {
+		order = -order
+	}
+	return (numeric || v.Type == gjson.String && !c.number) && (order > 0 || order == 0 && len(c.operator) == 2)
+}
+
+// compareNumbers is exact for integers that a float64 would round.
+func compareNumbers(a, b string) (order int, ok bool) {
+	y, err := strconv.ParseFloat(b, 64)
+	if err != nil || math.IsNaN(y) {
+		return 0, false
+	}
+	x, err := strconv.ParseFloat(a, 64)
+	if err != nil || math.IsNaN(x) {
+		return 0, false
+	}
+	if x == y && math.Abs(x) >= 1<<53 && !math.IsInf(x, 0) {
+		exactA, okA := new(big.Int).SetString(a, 10)
+		if exactB, okB := new(big.Int).SetString(b, 10); okA && okB {
+			return exactA.Cmp(exactB), true
+		}
+	}
+	return cmp.Compare(x, y), true
+}
