@@ -8,10 +8,16 @@ import (
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/webconsole"
 	"github.com/quire-log/quire/internal/webconsole/rest"
 	"github.com/quire-log/quire/internal/wire"
 )
+
+// OpenSchemaRegistry checks a broker's console.schema.registry.* settings without contacting the registry. It returns nil if there is none.
+func OpenSchemaRegistry(l config.Layers) (*serde.Registry, error) {
+	return serde.NewRegistry("console.schema.registry.", l.Static)
+}
 
 // newConsoleAPI is needed without a console too, to answer the consoles of other nodes.
 func (n *Node) newConsoleAPI() *rest.API {
@@ -20,7 +26,7 @@ func (n *Node) newConsoleAPI() *rest.API {
 		Server: func() *wire.Server { return n.wire }, Authorizer: n.authorizer,
 		NeedsLogin:          func() bool { return webconsole.NeedsLogin(n.consoleListeners()) },
 		InterBrokerListener: n.fileLayers().InterBrokerListener(),
-		Admin:               n.admin, Logs: n.logs, Replicas: n.replicas, Brokers: n.toBrokers,
+		Admin:               n.admin, Logs: n.logs, Replicas: n.replicas, Brokers: n.toBrokers, Schemas: n.schemas,
 	})
 }
 
@@ -63,10 +69,10 @@ func (n *Node) consoleExposure() webconsole.Exposure {
 	}
 }
 
-// checkConsole refuses a console.listener that is less protected than the Kafka listeners.
-func (n *Node) checkConsole() error {
-	if !n.consoleConfigured() {
-		return nil
+// checkConsole reads the settings of the schema registry, and refuses a console.listener that is less protected than the Kafka listeners.
+func (n *Node) checkConsole() (err error) {
+	if n.schemas, err = OpenSchemaRegistry(n.fileLayers()); err != nil || !n.consoleConfigured() {
+		return err
 	}
 	if err := n.consoleExposure().Check(n.ownConsoleListeners()); err != nil {
 		return fmt.Errorf("console.listener: %w", err)

@@ -33,6 +33,7 @@ import (
 	"github.com/quire-log/quire/internal/security/audit"
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/tiered"
@@ -112,6 +113,7 @@ type Node struct {
 
 	consoleAPI *rest.API
 	console    *webconsole.Server // nil without a console listener
+	schemas    *serde.Registry    // nil without a schema registry
 
 	// newest is the image that replicas are being made to follow. published is the one that clients see.
 	newest    atomic.Pointer[metadata.Image]

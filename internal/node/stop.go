@@ -113,6 +113,7 @@ func (n *Node) stopParts() {
 	n.ready.Store(false)
 	n.fail(nil)
 	n.console.Close()
+	n.schemas.Close()
 	n.admin.Close()
 	if n.controller != nil {
 		n.controller.Close()

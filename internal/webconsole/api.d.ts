@@ -23,8 +23,10 @@ declare namespace Api {
   interface Config { key: string; value: string | null; source: string; doc?: string; synonyms?: Config[] }
   interface Commits extends Gaps { groups: { group: string; partition: number; offset: number }[] }
 
-  interface Search extends Gaps { records: LogRecord[]; cursor: string; scanned: number; remaining: number }
-  interface LogRecord { partition: number; offset: number; timestamp: number; key: Bytes; value: Bytes; keyBytes: number; valueBytes: number; headers: { key: string; value: Bytes }[]; marker?: string; batch: Batch }
+  interface Search extends Gaps { records: LogRecord[]; cursor: string; scanned: number; remaining: number; undecoded?: string }
+  interface LogRecord { partition: number; offset: number; timestamp: number; key: Bytes; value: Bytes; keyBytes: number; valueBytes: number; headers: { key: string; value: Bytes }[]; marker?: string; batch: Batch; decodedKey?: Decoded; decodedValue?: Decoded; transaction?: string; cut?: boolean }
+  /** Absent if the bytes are text, or of no known format. */
+  interface Decoded { format: string; schemaId?: number; json?: string; error?: string }
   interface Batch { baseOffset: number; lastOffset: number; bytes: number; compression: string; leaderEpoch: number; producerId: number; transactional: boolean }
 
   interface Partition { leader: number; logStartOffset: number; lastStableOffset: number; highWatermark: number; logEndOffset: number; segments: Segment[]; replication?: Replicas }

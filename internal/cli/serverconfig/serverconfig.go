@@ -122,6 +122,9 @@ func (p *File) Validate() (r Report) {
 	if _, err := node.OpenRemoteStore(layers); fails(err) {
 		return r
 	}
+	if _, err := node.OpenSchemaRegistry(layers); fails(err) {
+		return r
+	}
 	logins, err := jaasProperties(layers)
 	if fails(err) {
 		return r

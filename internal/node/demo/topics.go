@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/tinylib/msgp/msgp"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -27,6 +28,7 @@ var topics = []topic{
 	// With this dirty ratio, the cleaner waits for the user to run it, or for the lag.
 	{"customers", 1, "cleanup.policy=compact segment.ms=60000 min.cleanable.dirty.ratio=1 max.compaction.lag.ms=7200000 delete.retention.ms=120000", 270, 8 * time.Minute, 0.2, customer},
 	{"sensor-readings", 2, "retention.ms=3600000 retention.bytes=4194304 segment.bytes=1048576", 600, 5 * time.Hour, 0.5, reading},
+	{"shipments", 1, "retention.ms=3600000 segment.ms=360000", 200, 30 * time.Minute, 0.3, shipment},
 	{"thumbnails", 1, "max.message.bytes=16384", 0, 0, 0, nil},
 	{"payments", 2, "retention.ms=3600000 segment.ms=360000", 0, 0, 0, nil},
 }
@@ -57,6 +59,14 @@ func customer(r *rand.Rand, n int) *kgo.Record {
 
 func reading(r *rand.Rand, n int) *kgo.Record {
 	return &kgo.Record{Key: fmt.Appendf(nil, "warehouse-%d", n%8), Value: binary.BigEndian.AppendUint64([]byte{0, 1}, r.Uint64())}
+}
+
+// shipment has a long as its key and MessagePack as its value, which the console decodes without a schema registry.
+func shipment(r *rand.Rand, n int) *kgo.Record {
+	v := msgp.AppendString(msgp.AppendString(msgp.AppendMapHeader(nil, 3), "status"), pick(r, "packed", "shipped", "delivered"))
+	v = msgp.AppendInt(msgp.AppendString(v, "grams"), 50+r.IntN(5000))
+	v = msgp.AppendMapStrStr(msgp.AppendString(v, "to"), map[string]string{"city": pick(r, "Lisbon", "Zürich", "Osaka", "Nairobi")})
+	return &kgo.Record{Key: binary.BigEndian.AppendUint64(nil, uint64(100_000+n)), Value: v}
 }
 
 func payment(r *rand.Rand, n int) *kgo.Record {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
@@ -109,6 +109,65 @@ test('records are sought, filtered and tailed', async () => {
   await follow('Groups');
   await see('nightly-export');
   await audit('topic-groups');
+});
+
+test('values are decoded, filtered by field, exported and sent again', async () => {
+  await open('/topics/shipments');
+  await see('MessagePack', rows('Records').first());
+  await fill('Value fields', 'status = SHIPPED and to.city = osaka');
+  await press('Search');
+  await see('No records found');
+  await page.getByLabel('Ignore case').check();
+  await see('{"status":"shipped"', rows('Records').first());
+  await audit('decoded');
+  await choose('Read values as', 'By schema id');
+  await see('The filter passes over records that are not decoded');
+
+  await api('POST', '/topics', { name: 'exported', partitions: 1 });
+  const framed = Buffer.concat([Buffer.from([0, 0, 0, 0, 7]), Buffer.from(JSON.stringify({ id: 1, markup }).replace(':1', ':9007199254740993'))]);
+  const long = 'x'.repeat(20_000);
+  for (const [key, value] of [['=1+1', ' @SUM(A1)'], ['a"b,c', long], ['', Buffer.from([0, 0, 0, 0, 9, 1, 2, 3, 255])], ['k', framed]]) {
+    await api('POST', '/topics/exported/partitions/0/records', { key: base64(key), value: base64(value) });
+  }
+  await open('/topics/exported?from=oldest');
+  await see('JSON, schema 7');
+  const exported = async (name) => {
+    const [file] = await Promise.all([page.waitForEvent('download'), press(name)]);
+    return readFileSync(await file.path(), 'utf8');
+  };
+  const csv = await exported('Export CSV');
+  for (const cells of [`"'=1+1","' @SUM(A1)"`, `"a""b,c","${long}"`, '"base64:AAAAAAkBAgP/"']) assert.ok(csv.includes(cells), csv.slice(0, 300));
+  const lines = await exported('Export JSON Lines');
+  assert.deepEqual(lines.trimEnd().split('\n').map((line) => JSON.parse(line).valueBase64 ?? JSON.parse(line).value), [' @SUM(A1)', long, 'AAAAAAkBAgP/', framed.toString()]);
+  assert.ok(lines.includes('"decodedValue":{"id":9007199254740993,'));
+
+  await follow('2');
+  await see('because no schema registry is configured', dialog());
+  await audit('undecoded');
+  await press('Close');
+  await follow('3');
+  await see('"id": 9007199254740993', dialog());
+  assert.equal(await page.locator('#injected').count(), 0);
+  await press('Send again');
+  await press('Send');
+  await see('exported-0 at offset 4');
+  assert.equal((await api('GET', '/topics/exported/partitions/0/records/4')).value, base64(framed));
+
+  await open('/topics/exported/produce');
+  await choose('Value format', 'JSON by a schema');
+  await press('Produce');
+  await see('set console.schema.registry.url');
+  await audit('produce-schema');
+});
+
+test('aborted records are marked, and can be hidden', { timeout: 180_000 }, async () => {
+  while (!(await api('GET', '/topics/payments/records?from=oldest')).records.some((r) => r.transaction === 'aborted')) await setTimeout(200);
+  await open('/topics/payments?from=oldest');
+  await rows('Records').getByText('aborted').first().waitFor();
+  await audit('transactions');
+  await page.getByLabel('Committed records only').check();
+  await rows('Records').getByText(/aborted|marker/).first().waitFor({ state: 'detached' });
+  await see('"payment"', rows('Records').first());
 });
 
 test('a partition shows its ruler, a lookup and a retention preview', async () => {

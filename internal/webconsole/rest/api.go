@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -48,6 +49,7 @@ type Node struct {
 	Logs                *logdir.Manager
 	Replicas            admin.Replicas
 	Brokers             coordinator.Brokers
+	Schemas             *serde.Registry // nil without one
 }
 
 // A Request is an authenticated request of a route.
@@ -98,6 +100,7 @@ func routes() []route {
 		{"GET", topic + "/groups", anyBroker, listCommits},
 		{"GET", topic + "/records", anyBroker, searchRecords},
 		{"POST", topic + "/partitioner", anyBroker, partitionKey},
+		{"POST", topic + "/encode", anyBroker, encodeRecord},
 		{"GET", partition, leader, describePartition},
 		{"POST", partition + "/records", leader, produce},
 		{"GET", partition + "/records/{offset}", leader, readRecord},

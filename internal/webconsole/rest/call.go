@@ -104,6 +104,9 @@ func (c *call) choice(name string, options ...string) string {
 	return text
 }
 
+// flag returns a parameter that is true or false, by default false, or sets c.invalid.
+func (c *call) flag(name string) bool { return c.choice(name, "false", "true") == "true" }
+
 // searched returns a test of names against the search parameter.
 func (c *call) searched() func(name string) bool {
 	part := strings.ToLower(strings.TrimSpace(c.query.Get("search")))

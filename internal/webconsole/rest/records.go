@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/record/partitioner"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -28,6 +30,8 @@ const (
 	previewBytes   = 512
 	previewHeaders = 8
 	headersMax     = 10_000
+	// With whole=true, a list has all of the records up to this size.
+	wholeBytesMax = 16 << 10
 )
 
 type header struct {
@@ -46,6 +50,11 @@ type recordView struct {
 	Headers    []header      `json:"headers"`
 	Marker     string        `json:"marker,omitempty"` // commit or abort
 	Batch      batchView     `json:"batch"`
+
+	DecodedKey   *decodedView `json:"decodedKey,omitempty"`
+	DecodedValue *decodedView `json:"decodedValue,omitempty"`
+	Transaction  string       `json:"transaction,omitempty"` // open or aborted
+	Cut          bool         `json:"cut,omitempty"`         // some of its bytes, headers or JSON are left out
 }
 
 type batchView struct {
@@ -79,6 +88,14 @@ func viewRecord(partition int32, e record.Entry, r *record.Record, bytesMax, hea
 			v.Marker = "commit"
 		}
 	}
+	return v
+}
+
+// withDecoded adds the JSON of the key and the value, with at most bytesMax of each.
+func (v recordView) withDecoded(r *record.Record, key, value serde.Decoded, bytesMax int) recordView {
+	v.DecodedKey, v.DecodedValue = viewDecoded(key, bytesMax), viewDecoded(value, bytesMax)
+	v.Cut = max(len(r.Key), len(r.Value), len(key.JSON), len(value.JSON)) > bytesMax || len(r.Headers) > len(v.Headers) ||
+		slices.ContainsFunc(r.Headers, func(h record.Header) bool { return max(len(h.Key), len(h.Value)) > bytesMax })
 	return v
 }
 
@@ -169,12 +186,23 @@ func readRecord(c *call) (any, error) {
 	if err != nil {
 		return nil, badRequest("%.40q is not an offset", c.path("offset"))
 	}
+	d := c.decoding(t.Name)
+	defer d.end()
+	if c.invalid != nil {
+		return nil, c.invalid
+	}
 	var found *recordView
+	var stateErr error
 	_, _, err = c.fetch(t, n, record.Offset(offset), record.Offset(offset+1), func(e record.Entry, r *record.Record) bool {
-		found = new(viewRecord(n, e, r, inflatedBytesMax, headersMax))
+		found = new(viewRecord(n, e, r, inflatedBytesMax, headersMax).withDecoded(r, d.decode(e, r, true), d.decode(e, r, false), inflatedBytesMax))
+		if l, leads := c.ledLog(t, n); leads {
+			found.Transaction, stateErr = transactionOf(l, e)
+		} else {
+			stateErr = unavailable("the leader of %s-%d is changing: try again", t.Name, n)
+		}
 		return false
 	})
-	if found == nil && err == nil {
+	if err = cmp.Or(err, stateErr); found == nil && err == nil {
 		err = notFound("%s-%d has no record at offset %d; compaction may have removed it", t.Name, n, offset)
 	}
 	return found, err

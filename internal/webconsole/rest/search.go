@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -26,14 +27,17 @@ const (
 
 type search struct {
 	*call
-	topic              *metadata.Topic
-	only               int32 // partition; -1: all
-	from               string
-	at                 int64
-	cursor             cursor
-	limit              int
-	key, value, header []byte
-	deadline           time.Time
+	topic                        *metadata.Topic
+	only                         int32 // partition; -1: all
+	from                         string
+	at                           int64
+	cursor                       cursor
+	limit                        int
+	key, value, header           []byte
+	deadline                     time.Time
+	decoding                     *decoding
+	filter                       *serde.Filter
+	ignoreCase, committed, whole bool
 }
 
 // A cursor has the position of each partition, as "0:15,1:7". Going backward, that is the last offset already seen.
@@ -68,6 +72,14 @@ type run struct {
 	Records          []recordView
 	Error            string
 	Pending          bool // the error is that remote storage has not answered yet, so the rest remains to be searched
+	// Undecoded says why the filter could not test a record.
+	Undecoded string
+
+	log ledLog
+	// The last transactional batch, the state of its transaction, and the first failure to find one out.
+	batch    record.Offset
+	state    string
+	stateErr error
 }
 
 type searchResult struct {
@@ -76,6 +88,8 @@ type searchResult struct {
 	Cursor    string       `json:"cursor"`
 	Scanned   int64        `json:"scanned"`
 	Remaining int64        `json:"remaining"`
+	// Undecoded is set if the filter by field passed over a record that it could not decode.
+	Undecoded string `json:"undecoded,omitempty"`
 }
 
 func searchRecords(c *call) (any, error) {
@@ -87,6 +101,14 @@ func searchRecords(c *call) (any, error) {
 		call: c, topic: t, only: int32(c.number("partition", -1, 0, int64(len(t.Partitions)-1))), limit: int(c.number("limit", 50, 1, 500)),
 		from: c.choice("from", "newest", "oldest", "offset", "time", "end"), at: c.number("at", -1, 0, math.MaxInt64),
 		key: []byte(c.query.Get("key")), value: []byte(c.query.Get("value")), header: []byte(c.query.Get("header")), deadline: time.Now().Add(stepTime),
+	}
+	s.decoding, s.ignoreCase, s.committed, s.whole = c.decoding(t.Name), c.flag("ignoreCase"), c.flag("committed"), c.flag("whole")
+	defer s.decoding.end()
+	if s.filter, err = serde.ParseFilter(c.query.Get("where"), s.ignoreCase); err != nil {
+		return nil, badRequest("%v", err)
+	}
+	if s.ignoreCase {
+		s.key, s.value, s.header = bytes.ToLower(s.key), bytes.ToLower(s.value), bytes.ToLower(s.header)
 	}
 	if s.at < 0 && (s.from == "offset" || s.from == "time") {
 		return nil, cmp.Or(c.invalid, badRequest("from=%s needs the parameter at", s.from))
@@ -108,7 +130,7 @@ func (s *search) join(runs []*run, gaps Gaps) (any, error) {
 		if v.Scanned += int64(max(r.Next-r.Begin, r.Begin-r.Next)); r.Error != "" {
 			v.Missing = append(v.Missing, fmt.Sprintf("%s-%d: %s", s.topic.Name, r.Partition, r.Error))
 		}
-		if r.Error == "" || r.Pending {
+		if v.Undecoded = cmp.Or(v.Undecoded, r.Undecoded); r.Error == "" || r.Pending {
 			v.Remaining += int64(max(r.End-r.Next, r.Next-r.End))
 		}
 	}
@@ -126,8 +148,15 @@ func (s *search) step() (runs []*run, _ error) {
 		if s.only >= 0 && n != s.only {
 			continue
 		}
-		r := &run{Partition: n, Begin: -1, Next: -1}
-		if err := s.scan(l, r); err != nil {
+		if s.committed { // as for a consumer that reads committed records, the log ends at the first open transaction
+			l.bounds.HighWatermark = l.bounds.Stable
+		}
+		r := &run{Partition: n, Begin: -1, Next: -1, log: l, batch: -1}
+		err := s.scan(l, r)
+		if r.stateErr != nil { // the next step reads these offsets again
+			err, r.Next, r.Records = r.stateErr, r.Begin, nil
+		}
+		if err != nil {
 			r.Error, r.Pending = err.Error(), errors.Is(err, storage.ErrRemotePending)
 		}
 		if runs = append(runs, r); len(r.Records) > 0 {
@@ -164,7 +193,7 @@ func (s *search) scan(l ledLog, r *run) error {
 	}
 	for read, size := 0, 0; err == nil && s.continues(r, read); read += size {
 		r.Next, size, err = s.fetch(s.topic, r.Partition, r.Next, r.End, func(e record.Entry, x *record.Record) bool {
-			r.Records = s.collect(r.Records, r.Partition, e, x)
+			r.Records = s.collect(r.Records, r, e, x)
 			return len(r.Records) < s.limit
 		})
 	}
@@ -201,7 +230,7 @@ func (s *search) scanBackward(r *run) error {
 func (s *search) window(r *run, from record.Offset) (found []recordView, read int, complete bool, err error) {
 	for size := 0; err == nil && from < r.Next && read < stepBytes; read += size {
 		from, size, err = s.fetch(s.topic, r.Partition, from, r.Next, func(e record.Entry, x *record.Record) bool {
-			found = s.collect(found, r.Partition, e, x)
+			found = s.collect(found, r, e, x)
 			found = found[max(0, len(found)-s.limit-1):]
 			return true
 		})
@@ -210,12 +239,68 @@ func (s *search) window(r *run, from record.Offset) (found []recordView, read in
 }
 
 // collect appends a record if it passes the filters.
-func (s *search) collect(found []recordView, partition int32, e record.Entry, r *record.Record) []recordView {
-	hasHeader := func(h record.Header) bool { return bytes.Contains(append([]byte(h.Key+"="), h.Value...), s.header) }
-	if bytes.Contains(r.Key, s.key) && bytes.Contains(r.Value, s.value) && (len(s.header) == 0 || slices.ContainsFunc(r.Headers, hasHeader)) {
-		return append(found, viewRecord(partition, e, r, previewBytes, previewHeaders))
+func (s *search) collect(found []recordView, in *run, e record.Entry, r *record.Record) []recordView {
+	hasHeader := func(h record.Header) bool { return s.contains(append([]byte(h.Key+"="), h.Value...), s.header) }
+	if len(s.header) > 0 && !slices.ContainsFunc(r.Headers, hasHeader) || s.committed && (isControl(e) || in.transaction(e) != "") {
+		return found
 	}
-	return found
+	key, value := lazyField{s.decoding, e, r, true, nil}, lazyField{s.decoding, e, r, false, nil}
+	if !s.fieldContains(&key, r.Key, s.key) || !s.fieldContains(&value, r.Value, s.value) {
+		return found
+	}
+	if s.filter != nil && !s.filter.Passes(value.get().JSON) {
+		if err := value.get().Err; err != nil && in.Undecoded == "" {
+			in.Undecoded = fmt.Sprintf("offset %d of partition %d: %v", r.Offset, in.Partition, err)
+		}
+		return found
+	}
+	bytesMax, headers, size := previewBytes, previewHeaders, len(r.Key)+len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value) + 32 // in the response
+	}
+	if s.whole && size <= wholeBytesMax {
+		bytesMax, headers = wholeBytesMax, headersMax
+	}
+	v := viewRecord(in.Partition, e, r, bytesMax, headers).withDecoded(r, key.get(), value.get(), bytesMax)
+	v.Transaction = in.transaction(e)
+	return append(found, v)
+}
+
+// A lazyField decodes a key or value when that is first needed.
+type lazyField struct {
+	decoding *decoding
+	entry    record.Entry
+	record   *record.Record
+	isKey    bool
+	decoded  *serde.Decoded
+}
+
+func (f *lazyField) get() serde.Decoded {
+	if f.decoded == nil {
+		f.decoded = new(f.decoding.decode(f.entry, f.record, f.isKey))
+	}
+	return *f.decoded
+}
+
+func (s *search) contains(data, part []byte) bool {
+	if s.ignoreCase {
+		data = bytes.ToLower(data)
+	}
+	return bytes.Contains(data, part)
+}
+
+// fieldContains looks in the bytes and, if those are not text, in the JSON that is shown for them.
+func (s *search) fieldContains(f *lazyField, data, part []byte) bool {
+	return len(part) == 0 || s.contains(data, part) || !serde.IsText(data) && s.contains(f.get().JSON, part)
+}
+
+// transaction is transactionOf, once for each batch.
+func (r *run) transaction(e record.Entry) string {
+	if e.BaseOffset() != r.batch && r.stateErr == nil {
+		r.batch = e.BaseOffset()
+		r.state, r.stateErr = transactionOf(r.log, e)
+	}
+	return r.state
 }
 
 // merge takes up to the limit of records by timestamp, keeping each partition's order. It cuts the others off their runs,

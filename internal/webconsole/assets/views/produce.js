@@ -8,12 +8,19 @@ import { card, html, link, notice } from '../lib/widgets.js';
 /** @typedef {{murmur2: number, crc32: number}} Placement */
 
 const partitionsDrawnMax = 128;
-const formats = [['text', 'Text'], ['hex', 'Hex']];
+const formats = [['text', 'Text'], ['hex', 'Hex'], ['schema', 'JSON by a schema']];
+
+/** @param {string} topic @param {string} text @param {string} format @param {string} subject @param {string} [message] @returns {Promise<string>} base64 */
+async function bytesOf(topic, text, format, subject, message) {
+  if (format !== 'schema') return encode(text, format);
+  return /** @type {{bytes: string}} */ (await request('POST', `${topicPath(topic)}/encode`, { subject: subject.trim(), message: message?.trim(), json: text })).bytes;
+}
 
 /** @param {Api.Topic} topic @param {string} key @param {string} format @returns {import('../lib/api.js').Resource<Placement>} */
 function usePlacement({ name, partitions }, key, format) {
   let body, error;
   try {
+    if (key && format === 'schema') throw new Error('The key’s partition is known once it is encoded.');
     body = key && { key: encode(key, format) };
   } catch (thrown) {
     error = asApiError(thrown);
@@ -47,10 +54,11 @@ export function Produce(topic) {
   const [written, setWritten] = useState(/** @type {{partition: number, offset: number} | null} */ (null));
   const placement = usePlacement(topic, key, keyFormat);
   const { run, busy, failure } = useAction();
-  const submit = withValues(({ value, headers, partition }) => run(async () => {
+  const submit = withValues(({ value, headers, partition, keySubject, valueSubject, message }) => run(async () => {
     setWritten(null);
     const record = {
-      key: key ? encode(key, keyFormat) : null, value: tombstone ? null : encode(value, valueFormat),
+      key: key ? await bytesOf(topic.name, key, keyFormat, keySubject) : null,
+      value: tombstone ? null : await bytesOf(topic.name, value, valueFormat, valueSubject, message),
       headers: pairs(headers).map(([name, text]) => ({ key: name, value: encode(text) })),
     };
     setWritten(await request('POST', `${partitionPath(topic.name, partition || await partitionFor(topic, record.key))}/records`, record));
@@ -58,7 +66,12 @@ export function Produce(topic) {
   return html`<div class="columns">
     ${card('Produce a record', html`<form class="body stack" onSubmit=${submit}>
       <div class="row">${field('Key', { value: key, onInput: withValue(setKey), placeholder: 'null' })}${select('Key format', keyFormat, formats, setKeyFormat)}</div>
+      ${keyFormat === 'schema' && field('Key subject', { name: 'keySubject', required: true, defaultValue: `${topic.name}-key` })}
       <div class="row">${field('Value', { name: 'value', rows: 6, disabled: tombstone }, 'textarea')}${select('Value format', valueFormat, formats, setValueFormat)}</div>
+      ${valueFormat === 'schema' && html`<div class="row">
+        ${field('Value subject', { name: 'valueSubject', required: true, defaultValue: `${topic.name}-value` })}
+        ${field('Protobuf message', { name: 'message', placeholder: 'The first' })}
+      </div>`}
       ${checkbox('Null value: a tombstone, which deletes the key from a compacted topic', tombstone, setTombstone)}
       ${field('Headers, one name=value per line', { name: 'headers', rows: 2 }, 'textarea')}
       ${field('Partition', { name: 'partition', type: 'number', min: 0, max: topic.partitions - 1, placeholder: 'By key' })}

@@ -1,11 +1,12 @@
 import { h } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { useApi } from '../lib/api.js';
+import { request, useApi } from '../lib/api.js';
 import { asText, decode, hex, hexDump, jsonTokens } from '../lib/bytes.js';
-import { count, size, time } from '../lib/format.js';
-import { Modal } from '../lib/forms.js';
-import { partitionPath, setParams } from '../lib/router.js';
-import { badge, button, code, html, link, loaded, muted, stats, table } from '../lib/widgets.js';
+import { download } from '../lib/export.js';
+import { count, sentence, size, time } from '../lib/format.js';
+import { ask, Modal } from '../lib/forms.js';
+import { param, partitionPath, setParams, withParams } from '../lib/router.js';
+import { badge, button, code, html, link, loaded, muted, notice, stats, table } from '../lib/widgets.js';
 
 const shownBytes = 64 << 10;
 const colouredTokensMax = 10_000;
@@ -18,17 +19,27 @@ export function preview(base64, length = 0) {
   return text?.trim() ? code(text) : [badge(text === null ? 'binary' : 'blank', 'warn'), code(hex(bytes))];
 }
 
-/** @param {Uint8Array<ArrayBuffer>} bytes @param {string} name */
-function download(bytes, name) {
-  const href = URL.createObjectURL(new Blob([bytes], { type: 'application/octet-stream' }));
-  Object.assign(document.createElement('a'), { href, download: name }).click();
-  URL.revokeObjectURL(href);
-}
+/** @type {Record<string, string>} */
+export const formatNames = {
+  auto: 'Automatic', raw: 'Bytes', schema: 'By schema id', json: 'JSON', protobuf: 'Protobuf', msgpack: 'MessagePack', int: 'Integer', uint: 'Unsigned integer', float: 'Float',
+};
 
-/** @param {Uint8Array} bytes @param {boolean} cut */
-function renderings(bytes, cut) {
+/** @param {Api.Decoded} decoded */
+const formatBadge = ({ format, schemaId, error }) => badge([
+  error ? 'not decoded' : { avro: 'Avro', 'json-schema': 'JSON Schema', internal: 'Kafka' }[format] ?? formatNames[format], schemaId && `schema ${schemaId}`,
+].filter(Boolean).join(', '), error ? 'warn' : 'info');
+
+/** Is preview, but with the JSON if there is any. @param {Api.Bytes} base64 @param {number} length @param {Api.Decoded} [decoded] */
+export const decodedPreview = (base64, length, decoded) => [decoded && formatBadge(decoded), decoded?.json ? code(decoded.json) : preview(base64, length)];
+
+/** @param {Api.LogRecord} record */
+export const transactionBadge = ({ transaction }) => transaction && badge(transaction === 'open' ? 'open transaction' : 'aborted', transaction === 'open' ? 'warn' : 'bad');
+
+/** @param {Uint8Array} bytes @param {boolean} cut @param {string} [json] what the bytes decode to */
+function renderings(bytes, cut, json) {
   const text = asText(bytes, cut);
-  const tokens = text && !cut ? jsonTokens(text) : null;
+  const whole = json ? json.length <= shownBytes || !cut : text && !cut;
+  const tokens = whole ? jsonTokens(json ?? text ?? '') : json && [{ text: json.slice(0, shownBytes), kind: '' }];
   /** @type {Record<string, () => import('../lib/widgets.js').Content>} */
   const formats = { Text: () => new TextDecoder().decode(bytes), Hex: () => hexDump(bytes) };
   if (!tokens) return { formats, best: text === null ? 'Hex' : 'Text' };
@@ -36,41 +47,48 @@ function renderings(bytes, cut) {
   return { formats, best: 'JSON' };
 }
 
-/** @param {{title: string, base64: Api.Bytes, file: string}} props */
-function Payload({ title, base64, file }) {
+/** @param {{title: string, base64: Api.Bytes, decoded?: Api.Decoded, file: string}} props */
+function Payload({ title, base64, decoded, file }) {
   const bytes = useMemo(() => decode(base64 ?? ''), [base64]);
-  const [cut, setCut] = useState(bytes.length > shownBytes);
-  const { formats, best } = useMemo(() => renderings(cut ? bytes.subarray(0, shownBytes) : bytes, cut), [bytes, cut]);
+  const [cut, setCut] = useState(Math.max(bytes.length, decoded?.json?.length ?? 0) > shownBytes);
+  const { formats, best } = useMemo(() => renderings(cut ? bytes.subarray(0, shownBytes) : bytes, cut, decoded?.json), [bytes, cut, decoded]);
   const [chosen, setChosen] = useState('');
   const format = chosen || best;
   const content = useMemo(formats[format], [formats, format]);
   if (!base64) return html`<h3>${title} ${preview(base64)}</h3>`;
   return html`<section class="payload" aria-label=${title}>
     <div class="actions">
-      <h3>${title} ${muted(size(bytes.length))}</h3>
+      <h3>${title} ${muted(size(bytes.length))} ${decoded && formatBadge(decoded)}</h3>
       ${['Text', 'JSON', 'Hex'].map((name) => html`<button class="quiet" aria-pressed=${name === format} disabled=${!formats[name]} onClick=${() => setChosen(name)}>${name}</button>`)}
-      ${button('Download', () => download(bytes, file), 'quiet')}
+      ${button('Download', () => download([bytes], file), 'quiet')}
     </div>
+    ${decoded?.error && notice(sentence(`Shown as bytes, because ${decoded.error}`), 'warn')}
     <pre tabindex="0" class=${format === 'Hex' ? '' : 'wrap'}>${content}</pre>
-    ${cut && html`<div class="actions">${muted(`The first ${size(shownBytes)} of ${size(bytes.length)}.`)}${button('Show all', () => setCut(false), 'quiet')}</div>`}
+    ${cut && html`<div class="actions">${muted(`The first ${size(shownBytes)} of ${size(format === 'JSON' && decoded?.json ? decoded.json.length : bytes.length)}.`)}${button('Show all', () => setCut(false), 'quiet')}</div>`}
   </section>`;
 }
 
-/** @param {{topic: string, position: string}} props position is partition:offset */
-export function RecordDetail({ topic, position }) {
+/** @param {string} topic @param {string} path of the partition @param {Pick<Api.LogRecord, 'key' | 'value' | 'headers' | 'partition'>} record */
+const sendAgain = (topic, path, { key, value, headers, partition }) => ask('Send again', {
+  title: 'Send this record again', confirm: 'Send', body: html`<p>Appends the same key, value and headers to ${topic}-${partition}, with the present time. Every consumer gets it again.</p>`,
+  submit: async () => setParams({ record: `${partition}:${/** @type {{offset: number}} */ (await request('POST', `${path}/records`, { key, value, headers })).offset}` }),
+});
+
+/** @param {{topic: string, position: string, internal: boolean}} props position is partition:offset */
+export function RecordDetail({ topic, position, internal }) {
   const [partition, offset] = position.split(':').map(Number);
   const path = partitionPath(topic, partition);
   /** @type {import('../lib/api.js').Resource<Api.LogRecord>} */
-  const resource = useApi(`${path}/records/${offset}`, { every: 0 });
+  const resource = useApi(withParams(`${path}/records/${offset}`, { keyFormat: param('keyFormat'), valueFormat: param('valueFormat') }), { every: 0 });
   return h(Modal, { title: `${topic}-${partition} at offset ${offset}`, style: 'drawer', close: () => setParams({ record: '' }) }, loaded(resource, ({ batch, ...r }) => html`<div class="stack">
     ${stats({
     Timestamp: time(r.timestamp), 'Batch offsets': `${count(batch.baseOffset)}–${count(batch.lastOffset)}`, 'Batch size': size(batch.bytes),
     Compression: batch.compression, 'Leader epoch': count(batch.leaderEpoch),
-    'Producer id': [count(batch.producerId), batch.transactional && badge(r.marker ? `${r.marker} marker` : 'transactional', 'info')],
+    'Producer id': [count(batch.producerId), batch.transactional && badge(r.marker ? `${r.marker} marker` : 'transactional', 'info'), transactionBadge({ batch, ...r })],
   }, 'facts')}
-    ${h(Payload, { title: 'Key', base64: r.key, file: `${topic}-${partition}-${offset}.key` })}
-    ${h(Payload, { title: 'Value', base64: r.value, file: `${topic}-${partition}-${offset}.value` })}
+    ${h(Payload, { title: 'Key', base64: r.key, decoded: r.decodedKey, file: `${topic}-${partition}-${offset}.key` })}
+    ${h(Payload, { title: 'Value', base64: r.value, decoded: r.decodedValue, file: `${topic}-${partition}-${offset}.value` })}
     ${r.headers.length > 0 && table('Headers', r.headers, [['Header', (x) => code(x.key)], ['Value', (x) => preview(x.value), 'text']])}
-    <p>${link(`${path}/find?at=${offset}`, 'Find this record on disk')}</p>
+    <div class="actions">${!r.marker && !internal && sendAgain(topic, path, r)}${link(`${path}/find?at=${offset}`, 'Find this record on disk')}</div>
   </div>`));
 }

@@ -2,13 +2,15 @@ import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { asApiError, pause, request } from '../lib/api.js';
 import { count, plural, sentence, size, time } from '../lib/format.js';
-import { field, positionField, positionOf, select, withValues } from '../lib/forms.js';
+import { checkbox, field, positionField, positionOf, select, withValues } from '../lib/forms.js';
 import { here, param, partitionPath, setParams, topicPath, withParams } from '../lib/router.js';
-import { badge, bar, button, gaps, html, link, muted, notice, pageSize, table } from '../lib/widgets.js';
-import { preview, RecordDetail } from './record.js';
+import { badge, bar, button, code, gaps, html, link, muted, notice, pageSize, table } from '../lib/widgets.js';
+import { Export } from './export.js';
+import { decodedPreview, formatNames, RecordDetail, transactionBadge } from './record.js';
 
 const rowsMax = 500;
 const tailPauseMs = 500;
+const searchParams = ['partition', 'from', 'at', 'key', 'value', 'header', 'where', 'ignoreCase', 'committed', 'keyFormat', 'valueFormat'];
 const starts = [['newest', 'Newest'], ['oldest', 'Oldest'], ['offset', 'An offset'], ['time', 'A time'], ['end', 'Live tail']];
 
 /** Runs a search step by step, until it has a page or is stopped. @param {string} path @param {boolean} live */
@@ -18,14 +20,15 @@ function useSearch(path, live) {
   const [error, setError] = useState('');
   /** @param {AbortSignal} signal */
   async function search(signal) {
-    let { cursor, records, scanned } = found;
+    let { cursor, records, scanned, undecoded } = found;
     for (let wanted = pageSize; !signal.aborted && (live || wanted > 0);) {
       try {
         /** @type {Api.Search} */
         const step = await request('GET', withParams(path, { cursor, limit: live ? rowsMax : wanted }), undefined, signal);
         records = live ? [...step.records.toReversed(), ...records].slice(0, rowsMax) : [...records, ...step.records].slice(-rowsMax);
         [cursor, scanned, wanted] = [step.cursor, scanned + step.scanned, step.remaining > 0 ? wanted - step.records.length : 0];
-        setFound({ ...step, records, scanned });
+        undecoded ??= step.undecoded;
+        setFound({ ...step, records, scanned, undecoded });
         setError('');
         if (live || (wanted > 0 && step.scanned === 0)) await pause(step.remaining > 0 ? tailPauseMs / 5 : tailPauseMs);
       } catch (thrown) {
@@ -47,31 +50,35 @@ function useSearch(path, live) {
 
 /** @param {{topic: string, path: string, live: boolean}} props */
 function Results({ topic, path, live }) {
-  const { records, cursor, scanned, remaining, missing, running, setRunning, error } = useSearch(path, live);
+  const { records, cursor, scanned, remaining, missing, undecoded, running, setRunning, error } = useSearch(path, live);
   const unfinished = !running && (live || remaining > 0 || !cursor || Boolean(missing));
   const progress = live ? remaining > 0 && ` · ${count(remaining)} behind` : ` · searched ${count(scanned)} of ${count(scanned + remaining)} offsets`;
-  const toggle = running ? 'Stop' : 'Continue';
   return html`<div class="progress" aria-busy=${running && !cursor}>
       ${live ? badge(running ? 'Live' : 'Paused', running ? 'ok' : '') : bar(scanned, scanned + remaining)}
       <span role=${live ? undefined : 'status'}>${records.length === rowsMax && 'Last '}${plural(records.length, 'record')}${progress}</span>
-      ${(running || unfinished) && button(toggle, () => setRunning(!running))}
+      ${(running || unfinished) && button(running ? 'Stop' : 'Continue', () => setRunning(!running))}
     </div>
     ${error && notice(sentence(error), 'bad')}${gaps(missing)}
+    ${undecoded && notice(sentence(`The filter passes over records that are not decoded, such as ${undecoded}`), 'warn')}
     ${table('Records', records, [
     ['Offset', (r) => link(here({ record: `${r.partition}:${r.offset}` }), count(r.offset)), 'num'],
     ['Partition', (r) => link(partitionPath(topic, r.partition), r.partition), 'num minor'], ['Timestamp', (r) => muted(time(r.timestamp)), 'minor'],
-    ['Key', (r) => !r.marker && preview(r.key, r.keyBytes), 'key'],
-    ['Value', (r) => link(here({ record: `${r.partition}:${r.offset}` }), r.marker ? badge(`${r.marker} marker`, 'info') : preview(r.value, r.valueBytes)), 'value'],
+    ['Key', (r) => !r.marker && (r.decodedKey?.json ? code(r.decodedKey.json) : decodedPreview(r.key, r.keyBytes, r.decodedKey)), 'key'],
+    ['Value', (r) => link(here({ record: `${r.partition}:${r.offset}` }), r.marker ? badge(`${r.marker} marker`, 'info') : [transactionBadge(r), decodedPreview(r.value, r.valueBytes, r.decodedValue)]), 'value'],
     ['Size', (r) => muted(size(r.keyBytes + r.valueBytes)), 'num minor'],
   ], { key: (r) => `${r.partition}:${r.offset}`, none: running ? 'Waiting for records…' : 'No records found.' })}
-    ${!live && remaining > 0 && records.length > 0 && html`<footer>${button('Load more', () => setRunning(true))}</footer>`}`;
+    ${!live && remaining > 0 && records.length > 0 && html`<footer>${button('Load more', () => setRunning(true))}</footer>`}
+    ${!live && records.length > 0 && h(Export, { topic, path })}`;
 }
 
+/** @param {string} label @param {string} name of its parameter */
+const toggle = (label, name) => checkbox(label, param(name) === 'true', (on) => setParams({ [name]: on ? 'true' : '' }));
+
 /** @param {Api.Topic} topic */
-export function Records({ name, partitionList }) {
+export function Records({ name, partitionList, internal }) {
   const [searches, setSearches] = useState(0);
   const from = param('from') || 'newest';
-  const path = withParams(`${topicPath(name)}/records`, Object.fromEntries(['partition', 'from', 'at', 'key', 'value', 'header'].map((p) => [p, param(p)])));
+  const path = withParams(`${topicPath(name)}/records`, Object.fromEntries(searchParams.map((p) => [p, param(p)])));
   const submit = withValues((values) => {
     setParams({ ...values, at: positionOf(from, values) });
     setSearches(searches + 1);
@@ -86,9 +93,15 @@ export function Records({ name, partitionList }) {
       ${field('Key contains', { name: 'key', defaultValue: param('key') })}
       ${field('Value contains', { name: 'value', defaultValue: param('value') })}
       ${field('Header contains', { name: 'header', defaultValue: param('header'), placeholder: 'name=value' })}
+      ${field('Value fields', { name: 'where', defaultValue: param('where'), placeholder: 'status = paid and total > 20' })}
       <button class="primary">Search</button>
     </form>
+    <div class="toolbar options">
+      ${select('Read keys as', param('keyFormat') || 'auto', Object.entries(formatNames), (keyFormat) => setParams({ keyFormat }))}
+      ${select('Read values as', param('valueFormat') || 'auto', Object.entries(formatNames), (valueFormat) => setParams({ valueFormat }))}
+      ${toggle('Ignore case', 'ignoreCase')}${toggle('Committed records only', 'committed')}
+    </div>
     ${h(Results, { key: `${searches}${path}`, topic: name, path, live: from === 'end' })}
-    ${param('record') && h(RecordDetail, { key: param('record'), topic: name, position: param('record') })}
+    ${param('record') && h(RecordDetail, { key: param('record'), topic: name, position: param('record'), internal })}
   </section>`;
 }

@@ -1,0 +1,67 @@
+import { useEffect, useState } from 'preact/hooks';
+import { asApiError, pause, request } from '../lib/api.js';
+import { download, exportFormats } from '../lib/export.js';
+import { plural, sentence } from '../lib/format.js';
+import { param, partitionPath, withParams } from '../lib/router.js';
+import { button, html, notice } from '../lib/widgets.js';
+
+const recordsMax = 100_000;
+const charactersMax = 100 << 20;
+const stalledStepsMax = 20;
+
+/**
+ * Runs a search from its start, and downloads what it finds. Returns a note on the result.
+ * @param {string} topic @param {string} path @param {string} extension @param {AbortSignal} signal @param {(records: number) => void} progress
+ */
+async function exportSearch(topic, path, extension, signal, progress) {
+  const { head, line } = exportFormats[extension];
+  const lines = [];
+  let [cursor, characters, stalled, left, incomplete] = ['', 0, 0, Infinity, ''];
+  // Records that arrive meanwhile are not waited for.
+  while (left > 0 && lines.length < recordsMax && characters < charactersMax) {
+    /** @type {Api.Search} */
+    const step = await request('GET', withParams(path, { cursor, limit: 500, whole: 'true' }), undefined, signal);
+    for (const found of step.records.filter((r) => !r.marker)) {
+      const own = withParams(`${partitionPath(topic, found.partition)}/records/${found.offset}`, { keyFormat: param('keyFormat'), valueFormat: param('valueFormat') });
+      lines.push(line(topic, found.cut ? await request('GET', own, undefined, signal) : found));
+      characters += lines[lines.length - 1].length;
+      if (characters >= charactersMax) break;
+    }
+    stalled = step.scanned > 0 ? 0 : stalled + 1;
+    if (stalled > stalledStepsMax) throw new Error(`Nothing was exported: ${step.missing?.[0] ?? 'the search makes no progress'}`);
+    [cursor, left] = [step.cursor, step.missing ? Infinity : Math.min(step.remaining, left - step.scanned)];
+    incomplete ||= step.undecoded ? ` Records that could not be decoded are not in it, such as ${step.undecoded}.` : '';
+    progress(lines.length);
+    if (step.missing) await pause(500);
+  }
+  download([head, ...lines], `${topic}.${extension}`);
+  const cut = left > 0 || characters >= charactersMax ? ' That is the limit of an export; quire consume --json has none.' : '';
+  return `Exported ${plural(lines.length, 'record')}.${cut}${incomplete}`;
+}
+
+/** @param {{topic: string, path: string}} props path is that of the search */
+export function Export({ topic, path }) {
+  const [extension, setExtension] = useState('');
+  const [note, setNote] = useState({ text: '', tone: 'info' });
+  useEffect(() => {
+    const controller = new AbortController();
+    /** @param {string} text @param {string} tone */
+    const end = (text, tone) => {
+      if (!controller.signal.aborted) setNote({ text, tone });
+      if (!controller.signal.aborted) setExtension('');
+    };
+    if (extension) {
+      exportSearch(topic, path, extension, controller.signal, (n) => setNote({ text: `Exporting: ${plural(n, 'record')} so far.`, tone: 'info' }))
+        .then((text) => end(text, 'ok'), (thrown) => end(sentence(asApiError(thrown).message), 'bad'));
+    }
+    return () => controller.abort();
+  }, [extension]);
+  const cancel = () => {
+    setExtension('');
+    setNote({ text: '', tone: 'info' });
+  };
+  return html`<footer>
+    ${note.text && notice(note.text, note.tone)}
+    ${extension ? button('Cancel the export', cancel) : [button('Export JSON Lines', () => setExtension('jsonl')), button('Export CSV', () => setExtension('csv'))]}
+  </footer>`;
+}

@@ -1,0 +1,93 @@
+package webconsole_test
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/quiretest"
+)
+
+// found lists a search's records as OFFSET, with the state of their transaction.
+func (c console) found(query string) string {
+	c.t.Helper()
+	var result struct {
+		Records []struct {
+			Offset      int
+			Transaction string
+		}
+	}
+	c.get("/topics/t/records?from=oldest&"+query, &result)
+	var words []string
+	for _, r := range result.Records {
+		words = append(words, fmt.Sprint(r.Offset, r.Transaction))
+	}
+	return strings.Join(words, " ")
+}
+
+func TestDecodedRecords(t *testing.T) {
+	registry := srfake.New()
+	defer registry.Close()
+	registry.SeedSchema("t-value", 1, 1, sr.Schema{Schema: `{"type":"record","name":"O","fields":[{"name":"status","type":"string"},{"name":"total","type":"int"}]}`})
+	n, c := start(t, quiretest.WithTopic("t", 1), quiretest.With("console.schema.registry.url", registry.URL()), quiretest.With("transaction.state.log.num.partitions", "1"))
+	client := kafka(t, n.Addr())
+	for _, value := range []string{"\x00\x00\x00\x00\x01\x08paid\x3c", "\x00\x00\x00\x00\x01\x08open\x02", `{"status": "PAID"}`, "\x00\x00\x00\x00\x09\x08paid\x3c", strings.Repeat("x", 600)} {
+		must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte{0xff, 0xff, 0xff, 0xfe}, Value: []byte(value)}).FirstErr())
+	}
+	for query, want := range map[string]string{
+		"where=" + url.QueryEscape(`"status": "paid"`): "0",
+		"where=status=paid&ignoreCase=true":            "0 2",
+		"where=total<30":                               "1",
+		"value=total":                                  "0 1",
+		"value=Paid&ignoreCase=true":                   "0 2 3",
+		"key=-2&value=open":                            "1",
+		"key=-2&keyFormat=uint":                        "",
+	} {
+		if got := c.found(query); got != want {
+			t.Errorf("%s finds %q, want %q", query, got, want)
+		}
+	}
+	const one = "GET /topics/t/partitions/0/records/"
+	c.want(one+"0", 200, `"decodedKey":{"format":"int","json":"-2"},"decodedValue":{"format":"avro","schemaId":1,"json":"{\"status\":\"paid\",\"total\":30}"}`)
+	c.want(one+"3", 200, `"schemaId":9,"error":"the schema registry has no schema 9"`)
+	c.want(one+"0?keyFormat=uint", 200, `"json":"4294967294"`)
+	c.want(one+"0?valueFormat=xml", 400, "expected one of auto")
+	c.want("GET /topics/t/records?where=total>1", 200, `"undecoded":"offset 3 of partition 0: the schema registry has no schema 9"`)
+	c.want("GET /topics/t/records?where=total", 400, "expected FIELD")
+	c.want("GET /topics/t/records?limit=1", 200, `"cut":true`)
+	if _, body := c.send("GET /topics/t/records?limit=1&whole=true"); strings.Contains(body, `"cut"`) {
+		t.Errorf("a small record is cut: %.200s", body)
+	}
+	c.want(`POST /topics/t/encode {"subject":"t-value","json":"{\"status\":\"paid\",\"total\":30}"}`, 200, `"bytes":"AAAAAAEIcGFpZDw="`)
+	c.want(`POST /topics/t/encode {"subject":"t-value","json":"{}"}`, 400, "does not fit schema 1")
+
+	commit(t, client, "billing", "t", 1)
+	c.want("GET /topics/__consumer_offsets/records?key=billing&where=data.offset=0", 200, `"format":"internal"`)
+}
+
+func TestRecordsOfTransactions(t *testing.T) {
+	n, c := start(t, quiretest.WithTopic("t", 1), quiretest.With("transaction.state.log.num.partitions", "1"))
+	client := kafka(t, n.Addr(), kgo.TransactionalID("x"))
+	for i, commits := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit, false} {
+		must.Succeed(t, client.BeginTransaction())
+		must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+		if i < 3 {
+			must.Succeed(t, client.EndTransaction(t.Context(), commits))
+		}
+	}
+	c.want(`POST /topics/t/partitions/0/records {"value":""}`, 200, `"offset":7`)
+	if got, want := c.found(""), "0 1 2aborted 3 4 5 6open 7"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if got, want := c.found("committed=true"), "0 4"; got != want {
+		t.Errorf("the committed records are %s, want %s", got, want)
+	}
+	c.want("GET /topics/t/partitions/0/records/2", 200, `"transaction":"aborted"`)
+	c.want(`POST /topics/t/encode {"subject":"s","json":"1"}`, 400, "set console.schema.registry.url")
+}
