@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"github.com/quire-log/quire/internal/cli"
 	"github.com/quire-log/quire/internal/cli/command"
@@ -419,4 +421,21 @@ COMP_WORDS=(quire group lag --bootstrap-server ` + address + ` a :) COMP_CWORD=6
 	if got, err := exec.CommandContext(ctx, "bash", "-c", script).CombinedOutput(); err != nil || string(got) != `\$\(true\)\*`+"\n" {
 		t.Errorf("bash completes %q (%v)", got, err)
 	}
+}
+
+func TestEverydaySchemas(t *testing.T) {
+	registry := srfake.New(srfake.WithAuth("Basic YW5uOnNlY3JldA=="))
+	defer registry.Close()
+	registry.SeedSchema("orders-value", 1, 1, sr.Schema{Schema: `{"type":"record","name":"O","fields":[{"name":"total","type":"int"}]}`})
+	u, _ := newUser(t, quiretest.WithTopic("orders", 1))
+	login := " --command-config " + clitest.File(t, "client.properties", "schema.registry.url="+registry.URL()+"\nbasic.auth.user.info=ann:secret\n")
+	u.run("produce orders --subject orders-value", 1, "needs --schema-registry")
+	u.run("produce orders --subject orders-value --schema-registry "+registry.URL(), 1, "check its login")
+	u.pipe("{\"total\":5}\n{\"total\":30}\n{\"totl\":1}\n", "produce orders --subject orders-value"+login, 1, "line 3: it does not fit schema 1")
+	u.prints("consume orders", "\x00\x00\x00\x00\x01\n\n\x00\x00\x00\x00\x01<\n")
+	u.prints("consume orders --where total>20"+login, "{\"total\":30}\n")
+	u.run("consume orders --json -n 1"+login, 0, `"value":"\u0000\u0000\u0000\u0000\u0001\n","headers":[],"decodedValue":{"total":5}}`)
+	u.run("consume orders --format auto", 0, "(schema 1) at offset 0 of partition 0 is not decoded: no schema registry is configured")
+	u.run("consume orders --where total", 2, "expected FIELD")
+	u.run("consume orders --format xml", 2, "expected one of")
 }

@@ -25,6 +25,7 @@ const consumeAbout = `Example:
   quire consume orders
   quire consume orders --from 1h --show time,key,value
   quire consume orders --from -10 --follow --json
+  quire consume orders --schema-registry http://localhost:8081 --where 'total > 20'
 
 Usage: quire consume TOPIC
 
@@ -32,6 +33,9 @@ Prints the values of a topic's committed records, up to its present end. A termi
 POSITION is start, end, an offset, -N for the last N offsets of each partition, a time such as 2026-01-31T12:00:00Z, or an
 age such as 1h. With --group it continues at the group's offsets, commits what it printed, and follows; --from then applies
 only to partitions without a committed offset.
+
+On a terminal, or with a schema registry, it prints Avro, Protobuf, MessagePack, numbers and internal topics as JSON. Otherwise
+it prints the bytes as they are, unless --format is given.
 `
 
 // recordFields are the words of --show.
@@ -47,7 +51,8 @@ type reading struct {
 	fields                      []string
 	escape                      bool // values too
 
-	spans map[int32]*span // what is left to read; nil when following
+	decoder decoder
+	spans   map[int32]*span // what is left to read; nil when following
 }
 
 // Consume is `quire consume`.
@@ -64,6 +69,7 @@ func Consume(env command.Env, args []string) int {
 	c.Flags.StringSliceVar(&r.fields, "show", []string{"value"}, "print these `FIELDS` with tabs between: "+strings.Join(recordFields, ","))
 	c.Flags.BoolVar(&r.asJSON, "json", false, "print one JSON object for each record")
 	c.Flags.BoolVar(&r.uncommitted, "uncommitted", false, "include the records of open and aborted transactions")
+	r.decoder.define(c.Flags)
 	words, ok, code := c.ParseWords(args, 1, 1, "a topic")
 	if !ok {
 		return code
@@ -72,6 +78,9 @@ func Consume(env command.Env, args []string) int {
 	var err error
 	if r.from, err = parsePosition(*from); err != nil {
 		return c.UsageError("--from: %v", err)
+	}
+	if err := r.decoder.check(); err != nil {
+		return c.UsageError("%v", err)
 	}
 	r.until = position{kind: fromEnd}
 	if c.Flags.Changed("until") {
@@ -109,6 +118,10 @@ func (r *reading) run(env command.Env, a *client.Admin) error {
 	if err != nil {
 		return err
 	}
+	if err := r.decoder.open(env, a.Properties); err != nil {
+		return err
+	}
+	defer r.decoder.registry.Close()
 	props := maps.Clone(a.Properties)
 	props["allow.auto.create.topics"], props["enable.auto.commit"] = "false", "true"
 	props["auto.offset.reset"], props["isolation.level"] = "earliest", "read_committed"
@@ -188,12 +201,24 @@ func (r *reading) print(ctx context.Context, stdout io.Writer, cl *client.Consum
 			if !r.follow && !r.advance(cl, rec) {
 				continue
 			}
-			if printed = append(printed, rec); rec.Attrs.IsControl() {
+			var key, value []byte
+			passes := !rec.Attrs.IsControl()
+			if passes {
+				key, value, passes = r.decoder.decode(ctx, rec)
+			}
+			if ctx.Err() != nil { // it may have ended the wait for a schema
+				break
+			}
+			if printed = append(printed, rec); !passes {
 				continue
 			}
 			if r.most = max(r.most-1, -1); !r.asJSON {
-				r.write(out, rec)
-			} else if err := encoder.Encode(toJSON(rec)); err != nil {
+				r.write(out, rec, key, value)
+				continue
+			}
+			j := toJSON(rec)
+			j.DecodedKey, j.DecodedValue = key, value
+			if err := encoder.Encode(j); err != nil {
 				return err
 			}
 		}
@@ -234,8 +259,8 @@ func (r *reading) advance(cl *client.Consumer, rec *kgo.Record) bool {
 	return rec.Offset < s.end
 }
 
-// write prints the fields of a record. Flush reports a failed write.
-func (r *reading) write(out *bufio.Writer, rec *kgo.Record) {
+// write prints the fields of a record, with the JSON of its key and value unless that is nil. Flush reports a failed write.
+func (r *reading) write(out *bufio.Writer, rec *kgo.Record, key, value []byte) {
 	for i, field := range r.fields {
 		if i > 0 {
 			out.WriteByte('\t')
@@ -256,15 +281,18 @@ func (r *reading) write(out *bufio.Writer, rec *kgo.Record) {
 			}
 			out.WriteString(command.Printable(strings.Join(pairs, ",")))
 		case "key":
-			r.writeBytes(out, rec.Key)
+			r.writeBytes(out, key, rec.Key)
 		case "value":
-			r.writeBytes(out, rec.Value)
+			r.writeBytes(out, value, rec.Value)
 		}
 	}
 	out.WriteByte('\n')
 }
 
-func (r *reading) writeBytes(out *bufio.Writer, b []byte) {
+func (r *reading) writeBytes(out *bufio.Writer, decoded, b []byte) {
+	if decoded != nil {
+		b = decoded
+	}
 	switch {
 	case b == nil:
 		out.WriteString("null")

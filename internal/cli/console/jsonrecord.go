@@ -23,6 +23,10 @@ type jsonRecord struct {
 	Value       *string      `json:"value"`
 	ValueBase64 []byte       `json:"valueBase64,omitempty"`
 	Headers     []jsonHeader `json:"headers"`
+	// These are ignored when a record is read.
+	Transaction  string          `json:"transaction,omitempty"` // only in an export of the web console
+	DecodedKey   json.RawMessage `json:"decodedKey,omitempty"`
+	DecodedValue json.RawMessage `json:"decodedValue,omitempty"`
 }
 
 type jsonHeader struct {

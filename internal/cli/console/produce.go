@@ -30,6 +30,7 @@ import (
 const produceAbout = `Example:
   echo hello | quire produce greetings
   quire produce orders --key-separator : <orders.txt
+  quire produce orders --subject orders-value --schema-registry http://localhost:8081 <orders.jsonl
   quire consume orders --json | quire produce orders-copy --json
 
 Usage: quire produce TOPIC
@@ -48,6 +49,7 @@ type feed struct {
 	headers                  []kgo.RecordHeader
 	partition                int32 // -1: by key
 	asJSON, whole, tombstone bool
+	encoder                  encoder
 
 	written atomic.Int64
 	ctx     context.Context // ends with the input, the first failure or a signal
@@ -68,12 +70,13 @@ func Produce(env command.Env, args []string) int {
 	c.Flags.BoolVar(&f.whole, "whole", false, "write all input as one record, byte for byte")
 	c.Flags.BoolVar(&f.tombstone, "tombstone", false, "write a null value for --key, or else for the key in each line")
 	codec := c.Flags.StringP("compression", "z", "", "compress with `CODEC`: gzip, snappy, lz4 or zstd")
+	f.encoder.define(c.Flags)
 	words, ok, code := c.ParseWords(args, 1, 1, "a topic")
 	if !ok {
 		return code
 	}
 	f.topic, f.separator = words[0], strings.ReplaceAll(f.separator, `\t`, "\t")
-	for _, exclusive := range [][]string{{"key", "key-separator", "json"}, {"key-separator", "json", "whole", "tombstone"}} {
+	for _, exclusive := range [][]string{{"key", "key-separator", "json"}, {"key-separator", "json", "whole", "tombstone"}, {"json", "subject"}, {"json", "key-subject"}} {
 		if given := slices.DeleteFunc(exclusive, func(name string) bool { return !c.Flags.Changed(name) }); len(given) > 1 {
 			return c.UsageError("give either --%s or --%s", given[0], given[1])
 		}
@@ -85,6 +88,10 @@ func Produce(env command.Env, args []string) int {
 		return c.UsageError("--key-separator is empty")
 	case !slices.Contains([]string{"", "none", "gzip", "snappy", "lz4", "zstd"}, *codec):
 		return c.UsageError("no compression %q", *codec)
+	case c.Flags.Changed("subject") && f.encoder.valueSubject == "", c.Flags.Changed("key-subject") && f.encoder.keySubject == "":
+		return c.UsageError("the subject is empty")
+	case f.encoder.message != "" && f.encoder.valueSubject == "":
+		return c.UsageError("--message needs --subject")
 	case !c.Flags.Changed("partition"):
 		f.partition = -1
 	}
@@ -99,6 +106,9 @@ func Produce(env command.Env, args []string) int {
 		f.headers = append(f.headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
 	return conn.Run(c, func(a *client.Admin) error {
+		if err := f.encoder.open(a.Properties); err != nil {
+			return err
+		}
 		p, err := f.open(a, *codec)
 		if err != nil {
 			return err
@@ -278,6 +288,9 @@ func (f *feed) record(line []byte) (*kgo.Record, error) {
 }
 
 func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
+	if err := f.encoder.encode(r); err != nil {
+		return fmt.Errorf("line %d: %s", line, command.Printable(err.Error()))
+	}
 	f.sending.Lock()
 	defer f.sending.Unlock()
 	if f.ctx.Err() != nil {

@@ -1,0 +1,172 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/serde"
+)
+
+// registryPrefix begins the client properties of a schema registry, as in Confluent's clients.
+const registryPrefix = "schema.registry."
+
+func registryFlag(flags *pflag.FlagSet) *string {
+	return flags.String("schema-registry", "", "the `URL` of a schema registry, instead of the client property schema.registry.url")
+}
+
+// openRegistry returns nil if none is named. The properties' login is only for the registry that they name, or if they name none.
+func openRegistry(props client.Properties, url string) (*serde.Registry, error) {
+	settings, err := props.Resolved()
+	if err != nil {
+		return nil, client.Plain(err)
+	}
+	settings = maps.Clone(settings)
+	for _, key := range []string{serde.UserInfoKey, serde.TokenKey} { // Confluent's clients have these without the prefix
+		settings[registryPrefix+key] = cmp.Or(settings[registryPrefix+key], settings[key])
+	}
+	if own := settings[registryPrefix+serde.URLKey]; url != "" && own != "" && own != url {
+		clear(settings)
+	}
+	settings[registryPrefix+serde.URLKey] = cmp.Or(url, settings[registryPrefix+serde.URLKey])
+	return serde.NewRegistry(registryPrefix, settings)
+}
+
+// A decoder is the decoding and the filter of `quire consume`.
+type decoder struct {
+	keyFormat, valueFormat, where string
+	ignoreCase                    bool
+	url                           *string
+
+	registry *serde.Registry
+	filter   *serde.Filter
+	shows    bool // decoded keys and values are printed
+	stderr   io.Writer
+	warnings int
+}
+
+func (d *decoder) define(flags *pflag.FlagSet) {
+	flags.StringVar(&d.valueFormat, "format", "", "decode values as `FORMAT`: "+strings.Join(serde.Formats, ", "))
+	flags.StringVar(&d.keyFormat, "key-format", "", "decode keys as `FORMAT`")
+	flags.StringVar(&d.where, "where", "", "print only records whose decoded value meets `CONDITIONS`, such as 'status = paid and total > 20'")
+	flags.BoolVarP(&d.ignoreCase, "ignore-case", "i", false, "ignore case in --where")
+	d.url = registryFlag(flags)
+}
+
+// check returns a usage error.
+func (d *decoder) check() (err error) {
+	for _, format := range []string{d.valueFormat, d.keyFormat} {
+		if format != "" && !slices.Contains(serde.Formats, format) {
+			return fmt.Errorf("no format %q: expected one of %s", format, strings.Join(serde.Formats, ", "))
+		}
+	}
+	if d.filter, err = serde.ParseFilter(d.where, d.ignoreCase); err != nil {
+		return fmt.Errorf("--where: %w", err)
+	} else if d.filter != nil && d.valueFormat == string(serde.Raw) {
+		return fmt.Errorf("--where needs decoded values, so it does not go with --format %s", serde.Raw)
+	}
+	return nil
+}
+
+// open decides what is decoded. A pipe gets the bytes as they are, unless a flag or a registry asks for more.
+func (d *decoder) open(env command.Env, props client.Properties) (err error) {
+	d.registry, err = openRegistry(props, *d.url)
+	d.shows, d.stderr = d.registry != nil || command.IsTerminal(env.Stdout), env.Stderr
+	return err
+}
+
+// decode returns the JSON to print for the key and the value, or nil for their bytes. It reports whether the record passes the filter.
+func (d *decoder) decode(ctx context.Context, r *kgo.Record) (key, value []byte, passes bool) {
+	showsValue := d.shows || d.valueFormat != ""
+	if showsValue || d.filter != nil {
+		value = d.field(ctx, r, serde.Field{Data: r.Value, Key: r.Key}, d.valueFormat)
+	}
+	if !d.filter.Passes(value) {
+		return nil, nil, false
+	}
+	if !showsValue {
+		value = nil
+	}
+	if d.shows || d.keyFormat != "" {
+		key = d.field(ctx, r, serde.Field{Data: r.Key, IsKey: true}, d.keyFormat)
+	}
+	return key, value, true
+}
+
+func (d *decoder) field(ctx context.Context, r *kgo.Record, f serde.Field, format string) []byte {
+	const warningsMax = 5
+	f.Topic = r.Topic
+	for _, h := range r.Headers {
+		if h.Key == serde.SchemaHeader(f.IsKey) {
+			f.Header = h.Value
+		}
+	}
+	decoded := d.registry.Decode(ctx, f, serde.Format(cmp.Or(format, string(serde.Auto))))
+	if decoded.Err == nil || ctx.Err() != nil {
+		return decoded.JSON
+	}
+	what := map[bool]string{true: "key", false: "value"}[f.IsKey]
+	if decoded.SchemaID != 0 {
+		what += fmt.Sprintf(" (schema %d)", decoded.SchemaID)
+	}
+	if d.warnings++; d.warnings <= warningsMax {
+		fmt.Fprintf(d.stderr, "Warning: the %s at offset %d of partition %d is not decoded: %s.\n", what, r.Offset, r.Partition, command.Printable(decoded.Err.Error()))
+	} else if d.warnings == warningsMax+1 {
+		fmt.Fprintln(d.stderr, "Warning: more are not decoded.")
+	}
+	return nil
+}
+
+// An encoder is the subjects of `quire produce`.
+type encoder struct {
+	keySubject, valueSubject, message string
+	url                               *string
+	key, value                        *serde.Encoder
+}
+
+func (e *encoder) define(flags *pflag.FlagSet) {
+	flags.StringVar(&e.valueSubject, "subject", "", "read values as JSON, and encode them by the latest schema of `SUBJECT`")
+	flags.StringVar(&e.keySubject, "key-subject", "", "do the same for keys by `SUBJECT`")
+	flags.StringVar(&e.message, "message", "", "the `NAME` of the values' message, if it is not the first of a Protobuf schema")
+	e.url = registryFlag(flags)
+}
+
+func (e *encoder) open(props client.Properties) error {
+	if e.keySubject == "" && e.valueSubject == "" {
+		return nil
+	}
+	registry, err := openRegistry(props, *e.url)
+	if err != nil || registry == nil {
+		return cmp.Or(err, fmt.Errorf("a subject needs --schema-registry, or the client property %s%s", registryPrefix, serde.URLKey))
+	}
+	defer registry.Close()
+	if e.keySubject != "" {
+		e.key, err = registry.Encoder(context.Background(), e.keySubject, "")
+	}
+	if e.valueSubject != "" && err == nil {
+		e.value, err = registry.Encoder(context.Background(), e.valueSubject, e.message)
+	}
+	return err
+}
+
+// encode leaves a null key or value as it is.
+func (e *encoder) encode(r *kgo.Record) (err error) {
+	if e.key != nil && r.Key != nil {
+		if r.Key, err = e.key.Encode(r.Key); err != nil {
+			return fmt.Errorf("the key: %w", err)
+		}
+	}
+	if e.value != nil && r.Value != nil {
+		r.Value, err = e.value.Encode(r.Value)
+	}
+	return err
+}
