@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -150,20 +151,32 @@ func empty(fsys vfs.FS, dir string) error {
 	return nil
 }
 
-// readBootstrap reads the records that a new metadata log begins with from bootstrap.checkpoint; without the file: nil, a new cluster's.
+// readBootstrap reads the records that a new metadata log begins with. Kafka 4.4 puts them in the log's first snapshot
+// (KIP-1170), and earlier releases in bootstrap.checkpoint. Without either it returns nil, for a new cluster's.
 func (n *Node) readBootstrap(dir string) ([]kmeta.Record, error) {
-	data, err := vfs.ReadFile(n.options.FS, path.Join(dir, "bootstrap.checkpoint"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+	for _, name := range []string{path.Join(dir, storage.MetadataPartition.String(), metalog.SnapshotID{}.Name()), path.Join(dir, "bootstrap.checkpoint")} {
+		data, err := vfs.ReadFile(n.options.FS, name)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		s, err := metadata.ReadSnapshot(data)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		for _, r := range s.Records {
+			if f, ok := r.(*kmeta.FeatureLevelRecord); ok {
+				err = errors.Join(err, metadata.CheckFeature(f.Name, f.FeatureLevel))
+			}
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w; the cluster has never started, so format its directories again with --release-version 4.3", name, err)
+		} else if len(s.Records) > 0 {
+			return s.Records, nil
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	s, err := metadata.ReadSnapshot(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path.Join(dir, "bootstrap.checkpoint"), err)
-	}
-	return s.Records, nil
+	return nil, nil
 }
 
 // Format formats a directory as kafka-storage format does by default, with more bootstrap records.
@@ -193,7 +206,7 @@ func WriteVoters(fsys vfs.FS, dir string, voters []kmeta.QuorumVoter) error {
 	if err := fsys.MkdirAll(partition, 0o755); err != nil {
 		return err
 	}
-	if err := vfs.WriteFile(fsys, path.Join(partition, "00000000000000000000-0000000000.checkpoint"), data); err != nil {
+	if err := vfs.WriteFile(fsys, path.Join(partition, metalog.SnapshotID{}.Name()), data); err != nil {
 		return err
 	}
 	// logdir.Format syncs only the directories that it creates.

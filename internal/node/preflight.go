@@ -32,6 +32,11 @@ func (n *Node) preflight(ctx context.Context, metadataDir string) error {
 	if err != nil {
 		return &logdir.DirError{Dir: dir, Err: err}
 	}
+	if contents.Image.MetadataVersion() <= 0 && n.isController() {
+		if _, err := n.readBootstrap(metadataDir); err != nil {
+			return err
+		}
+	}
 	if err := quorum.CheckState(n.options.FS, dir); err != nil || !n.replicatesMetadata() {
 		return err
 	}
