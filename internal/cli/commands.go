@@ -25,6 +25,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/erase"
 	"github.com/quire-log/quire/internal/cli/explain"
 	"github.com/quire-log/quire/internal/cli/groups"
+	"github.com/quire-log/quire/internal/cli/kubernetes"
 	"github.com/quire-log/quire/internal/cli/metadatashell"
 	"github.com/quire-log/quire/internal/cli/migrate"
 	"github.com/quire-log/quire/internal/cli/operate"
@@ -62,6 +63,7 @@ func commands() []entry {
 		{"doctor", "diagnose limits, disks, clock, ports, addresses and message sizes", doctor.Run},
 		{"dev", "run a temporary node or cluster", serve.Dev},
 		{"container", "run a node from KAFKA_* variables in the container image, or check its health", serve.Container},
+		{"kubernetes", "start, stop and scale the pods of the Helm chart", kubernetes.Command(runNamed)},
 		{"completion", "print a completion script for bash, zsh or fish", quireCompletion},
 		{"classic", "read, write, check and import logs of Kafka 0.7", classic.Run},
 		{"topic", "list, create, describe, configure and delete topics", topic},
@@ -133,6 +135,12 @@ func topic(env command.Env, args []string) int {
 	}, args)
 }
 
+// runNamed runs the command that the first argument names, which must be in the table.
+func runNamed(env command.Env, args []string) int {
+	c, _ := lookup(args[0])
+	return c.run(env, args[1:])
+}
+
 const toolPrefix = "kafka-"
 
 // lookup finds a command by its name, which may end in .sh as Kafka's scripts do.
@@ -183,7 +191,7 @@ func Main(argv []string, stdin io.Reader, stdout, stderr io.Writer) int {
 // output that takes nothing; of quire's own commands that answer, one that could not say all has not done its work.
 func runTool(c entry, env command.Env, args []string) int {
 	signal.Ignore(syscall.SIGPIPE)
-	if strings.HasPrefix(c.name, toolPrefix) || c.name == "serve" || c.name == "dev" || c.name == "container" {
+	if strings.HasPrefix(c.name, toolPrefix) || c.name == "serve" || c.name == "dev" || c.name == "container" || c.name == "kubernetes" {
 		return c.run(env, args)
 	}
 	out := &errorRecorder{Writer: env.Stdout}

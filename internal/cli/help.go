@@ -11,7 +11,7 @@ import (
 
 // tasks group Quire's own commands in the help. A command that none names is listed with the last.
 var tasks = []struct{ title, commands string }{
-	{"Run a node", "dev serve init container"},
+	{"Run a node", "dev serve init container kubernetes"},
 	{"Work with topics and records", "topic produce consume group"},
 	{"Connect and control access", "profile user acl"},
 	{"Operate and diagnose", "cluster backup doctor explain config verify migrate"},

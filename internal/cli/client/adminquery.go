@@ -79,7 +79,7 @@ func (t *AdminTarget) Get(path string, query url.Values) (body []byte, status in
 
 // QueryAdmin gets an admin route from the first of bootstrap.servers that answers.
 func (c Properties) QueryAdmin(path string, query url.Values) ([]byte, int, error) {
-	dialer, servers, err := c.peerDialer()
+	dialer, servers, err := c.PeerDialer()
 	if err != nil {
 		return nil, 0, errors.New(command.PlainText(err))
 	}
@@ -102,8 +102,8 @@ func (c Properties) QueryAdmin(path string, query url.Values) ([]byte, int, erro
 	return nil, 0, errors.Join(failures...)
 }
 
-// peerDialer is for requests that a Kafka client library refuses to send.
-func (c Properties) peerDialer() (d *peer.Dialer, servers []string, err error) {
+// PeerDialer is for requests that a Kafka client library refuses to send.
+func (c Properties) PeerDialer() (d *peer.Dialer, servers []string, err error) {
 	if c, err = c.Resolved(); err != nil {
 		return nil, nil, err
 	}

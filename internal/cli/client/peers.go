@@ -9,7 +9,7 @@ import (
 // Peers returns connections for requests that a Kafka client library refuses to send, and the bootstrap servers.
 // The caller closes the pool.
 func (a *Admin) Peers() (*peer.Pool, []string, error) {
-	dialer, servers, err := a.Properties.peerDialer()
+	dialer, servers, err := a.Properties.PeerDialer()
 	if err != nil {
 		return nil, nil, err
 	}

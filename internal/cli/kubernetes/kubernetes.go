@@ -1,0 +1,125 @@
+package kubernetes
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+// Where the chart mounts its volumes.
+const (
+	specFile = "/etc/quire/cluster/cluster.json"
+	tlsDir   = "/etc/quire/tls"
+	usersDir = "/etc/quire/users"
+	runDir   = "/run/quire" // in memory; also QUIRE_PROFILE_DIR
+	dataDir  = "/var/lib/kafka/data"
+)
+
+const (
+	pollEvery = time.Second
+	logEvery  = 10 * time.Second
+)
+
+// A pod is the container in which a command runs.
+type pod struct {
+	spec
+	env    command.Env
+	log    *slog.Logger
+	quire  command.Func // runs the command that its first argument names
+	root   string
+	getenv func(string) string
+}
+
+// Command returns `quire kubernetes`. quire runs any of Quire's commands.
+func Command(quire command.Func) command.Func {
+	sub := func(name, summary string, timeout time.Duration, work func(*pod, context.Context) error) command.Subcommand {
+		return command.Subcommand{Name: name, Summary: summary, Run: func(env command.Env, args []string) int {
+			c := command.NewParser(env, "quire kubernetes "+name, fmt.Sprintf(
+				"Example:\n  quire kubernetes %s\n\nUsage: quire kubernetes %[1]s\n\nThe Helm chart runs this to %s.\n", name, summary))
+			root := c.Flags.String("root", "/", "`DIRECTORY` that holds the pod's volumes")
+			limit := &timeout
+			if timeout > 0 {
+				limit = c.Duration("timeout", timeout, "how long to wait for the cluster")
+			}
+			if _, ok, code := c.ParseWords(args, 0, 0, "no arguments"); !ok {
+				return code
+			}
+			ctx := context.Background()
+			if timeout > 0 {
+				var cancel func()
+				ctx, cancel = context.WithTimeout(ctx, *limit)
+				defer cancel()
+			}
+			p := &pod{env: env, log: slog.New(slog.NewTextHandler(env.Stderr, nil)), quire: quire, root: *root, getenv: os.Getenv}
+			err := p.load()
+			if err == nil {
+				err = work(p, ctx)
+			}
+			if exit, ok := errors.AsType[*command.ExitError](err); ok {
+				return exit.Code
+			} else if err != nil {
+				return c.Fail(err)
+			}
+			return command.ExitOK
+		}}
+	}
+	return func(env command.Env, args []string) int {
+		return command.Dispatch(env, "quire kubernetes", []command.Subcommand{
+			sub("start", "run a pod's node, which joins its cluster if its volume is empty", 0, (*pod).start),
+			sub("pre-stop", "wait until a pod's node can stop safely", 4*time.Minute, (*pod).preStop),
+			sub("before-upgrade", "check new values, and decommission the pods that they remove", 4*time.Minute, (*pod).beforeUpgrade),
+			sub("after-upgrade", "set the users' passwords, and give new brokers partitions", 4*time.Minute, (*pod).afterUpgrade),
+			sub("prepare", "write the properties of a pod's node and of its commands", 0, (*pod).prepare),
+		}, args)
+	}
+}
+
+func (p *pod) path(parts ...string) string { return filepath.Join(p.root, filepath.Join(parts...)) }
+
+func (p *pod) load() error {
+	text, err := os.ReadFile(p.path(specFile))
+	if err != nil {
+		return fmt.Errorf("%w; this command runs in the pods of the Helm chart", err)
+	}
+	if p.spec, err = parseSpec(text); err != nil {
+		return fmt.Errorf("%s: %w", specFile, err)
+	}
+	return nil
+}
+
+// run runs one of Quire's commands of two words against the cluster. The error has the command's own message.
+func (p *pod) run(stdin string, stdout io.Writer, args ...string) error {
+	var stderr bytes.Buffer
+	env := command.Env{Stdin: strings.NewReader(stdin), Stdout: stdout, Stderr: &stderr}
+	if p.quire(env, slices.Insert(args, 2, "--command-config", p.path(profileFile))) != command.ExitOK {
+		return errors.New(strings.TrimSpace(stderr.String()))
+	}
+	return nil
+}
+
+// await repeats a step until it succeeds. If ctx ends first, it returns the step's last error.
+func (p *pod) await(ctx context.Context, what string, step func() error) error {
+	for logAt := time.Now(); ; {
+		err := step()
+		if err == nil {
+			return nil
+		}
+		if !time.Now().Before(logAt) {
+			p.log.Info("waiting until "+what, "cause", err)
+			logAt = time.Now().Add(logEvery)
+		}
+		if command.Pause(ctx, pollEvery); ctx.Err() != nil {
+			return fmt.Errorf("gave up waiting until %s: %w", what, err)
+		}
+	}
+}

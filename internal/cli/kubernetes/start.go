@@ -1,0 +1,95 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+// reloadEvery is how often a renewed certificate is looked for.
+const reloadEvery = 10 * time.Second
+
+// start runs the node until it stops.
+func (p *pod) start(context.Context) error {
+	signals := p.env.Signals() // from now on, so that the node misses none
+	ctx, end := command.UntilInterrupted(p.env)
+	defer end()
+	m, err := p.self()
+	if err == nil {
+		err = p.prepare(ctx)
+	}
+	if err == nil {
+		err = os.RemoveAll(p.path(stoppingFile)) // of the container before this one
+	}
+	if err != nil {
+		return err
+	}
+	l, err := net.Listen("tcp", ":"+probePort)
+	if err != nil {
+		return err
+	}
+	probes := &probes{node: "127.0.0.1:" + adminPort, volume: func() (string, error) { return p.describeVolume(m) }, stopping: p.path(stoppingFile)}
+	defer probes.serve(l, p.log)()
+	lost, err := p.awaitVolume(ctx, m, probes)
+	if ctx.Err() != nil {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	// Neither is waited for: the process ends with the node.
+	go p.settle(ctx, m, probes)
+	go p.followCertificate(ctx)
+	env, args := p.env, []string{"serve", p.path(serverFile)}
+	env.Interrupted = func() <-chan os.Signal { return signals }
+	if lost != "" {
+		args = append(args, "--override", "log.dirs.lost="+lost)
+	}
+	return &command.ExitError{Code: p.quire(env, args)}
+}
+
+// settle gets the node its vote, and lets the pod become ready. It asks for the vote only until it has it, so that a
+// scale-down can take it away. keeps I3
+func (p *pod) settle(ctx context.Context, m member, probes *probes) {
+	voted := !p.votes(m)
+	step := func() error {
+		if _, err := get(ctx, probes.node, "/readyz"); err != nil {
+			return fmt.Errorf("the node is starting: %w", err)
+		}
+		if !voted {
+			if err := p.run("", io.Discard, "cluster", "add-voter", m.String(), "--yes"); err != nil {
+				return err
+			}
+			voted = true
+		}
+		next := m
+		if m.ordinal() > 0 {
+			next--
+		}
+		r, err := p.report(next)
+		if err != nil {
+			return err
+		}
+		if err := inSync(r, m); err != nil || next == m {
+			return err
+		}
+		return p.canStop(r, next)
+	}
+	if p.await(ctx, "the pod is ready", func() error { return probes.hold(step()) }) == nil {
+		p.log.Info("the pod is ready")
+	}
+}
+
+func (p *pod) followCertificate(ctx context.Context) {
+	for p.TLS {
+		if command.Pause(ctx, reloadEvery); ctx.Err() != nil {
+			return
+		}
+		_, err := p.writeKeystore()
+		p.logFailure("the node keeps its certificate", err)
+	}
+}

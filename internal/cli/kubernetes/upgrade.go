@@ -1,0 +1,172 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+// nextVariable has the spec of the coming release. The mounted one is still that of the running release.
+const nextVariable = "QUIRE_NEXT_CLUSTER"
+
+// check makes the checks of a pod's start for the whole cluster, and returns the users.
+func (p *pod) check() (users map[string]string, err error) {
+	principal, err := p.writeKeystore()
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range []member{member(p.Brokers - 1), p.controller(0)} {
+		if _, err := p.properties(m, principal, ""); err != nil {
+			return nil, err
+		}
+	}
+	return p.readUsers()
+}
+
+// beforeUpgrade fails, and so stops Helm, unless the StatefulSets can change safely. keeps I4
+func (p *pod) beforeUpgrade(ctx context.Context) (err error) {
+	next := *p
+	if next.spec, err = parseSpec([]byte(p.getenv(nextVariable))); err != nil {
+		return fmt.Errorf("%s: %w", nextVariable, err)
+	}
+	if err := p.checkChange(next.spec); err != nil {
+		return err
+	}
+	if _, err := next.check(); err != nil {
+		return err
+	}
+	if err := p.writeProperties(profileFile, p.brokerClient()); err != nil {
+		return err
+	}
+	r, err := p.patientReport(ctx)
+	if err != nil && (next.Brokers < p.Brokers || next.Controllers < p.Controllers) {
+		return fmt.Errorf("the cluster must run to be scaled down: %w", err)
+	} else if err != nil {
+		p.logFailure("the upgrade goes on, since it may be the repair", err)
+		return nil
+	}
+	if err := p.resize(ctx, r, next.spec); err != nil {
+		return err
+	}
+	// A rolling update stops its first pod without looking at the others.
+	first := []member{member(min(p.Brokers, next.Brokers) - 1)}
+	if p.Separate {
+		first = append(first, p.controller(min(p.Controllers, next.Controllers)-1))
+	}
+	for _, m := range first {
+		if err := p.await(ctx, p.podName(m)+" can stop", func() error { return p.checkStop(ctx, m) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resize takes the pods that next removes out of the cluster, and readmits those of an earlier scale-down that it has.
+func (p *pod) resize(ctx context.Context, r *admin.ClusterReport, next spec) error {
+	var leaving, returning []string
+	for id := range max(p.Brokers, next.Brokers) {
+		_, registered := broker(r, member(id))
+		if id >= next.Brokers && registered {
+			leaving = append(leaving, member(id).String())
+		} else if id < next.Brokers && (r.Decommissioned[id] != "" || slices.Contains(r.Operations.Decommission, id)) {
+			returning = append(returning, member(id).String())
+		}
+	}
+	if returning != nil {
+		if err := p.run("", p.env.Stdout, "cluster", "decommission", strings.Join(returning, ","), "--cancel", "--detach"); err != nil {
+			return err
+		}
+	}
+	if leaving != nil {
+		if err := p.run("", p.env.Stdout, "cluster", "decommission", strings.Join(leaving, ","), "--yes", "--detach"); err != nil {
+			return err
+		}
+		err := p.await(ctx, "the brokers "+strings.Join(leaving, ", ")+" are decommissioned", func() (err error) {
+			if r, err = p.report(); err != nil {
+				return err
+			}
+			for id := next.Brokers; id < p.Brokers; id++ {
+				if b, registered := broker(r, member(id)); registered {
+					return fmt.Errorf("broker %d still has %s; %s remain to be copied", id, command.Count(int64(b.Now.Replicas), "replica"), command.FormatSize(r.Plan.Bytes))
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("%w. No pod was removed. The work goes on in the cluster: see quire cluster status, and upgrade again", err)
+		}
+	}
+	return p.removeVoters(r, next)
+}
+
+// removeVoters takes the vote from the pods that are no controllers of next.
+func (p *pod) removeVoters(r *admin.ClusterReport, next spec) error {
+	for _, v := range r.Quorum.Voters {
+		if m := member(v.ID); m == next.controller(m.ordinal()) && !next.votes(m) {
+			if err := p.run("", p.env.Stdout, "cluster", "remove-voter", m.String(), "--yes"); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// afterUpgrade also follows the installation.
+func (p *pod) afterUpgrade(ctx context.Context) error {
+	users, err := p.check()
+	if err == nil {
+		err = p.writeProperties(profileFile, p.brokerClient())
+	}
+	if err != nil {
+		return err
+	}
+	return p.await(ctx, "the cluster matches the release", func() error {
+		r, err := p.report()
+		if err != nil {
+			return err
+		}
+		for _, name := range slices.Sorted(maps.Keys(users)) {
+			if err := p.setPassword(name, users[name]); err != nil {
+				return err
+			}
+			delete(users, name)
+		}
+		for id := range p.Brokers {
+			if _, registered := broker(r, member(id)); !registered {
+				return fmt.Errorf("%s has not joined", p.podName(member(id)))
+			}
+		}
+		// A controller that restarted just before its pod was removed has taken its vote again.
+		if err := p.removeVoters(r, p.spec); err != nil || !p.Rebalance || !hasNewBroker(r) {
+			return err
+		}
+		return p.run("", p.env.Stdout, "cluster", "rebalance", "--yes", "--detach")
+	})
+}
+
+func (p *pod) setPassword(name, password string) error {
+	changeErr := p.run(password, io.Discard, "user", "password", "--password-stdin", "--", name)
+	if changeErr != nil {
+		if err := p.run(password, io.Discard, "user", "create", "--password-stdin", "--", name); err != nil {
+			return errors.Join(changeErr, err)
+		}
+	}
+	fmt.Fprintf(p.env.Stdout, "Set the password of user %s.\n", name)
+	return nil
+}
+
+// hasNewBroker reports whether a broker has less than half its share of the replicas.
+func hasNewBroker(r *admin.ClusterReport) bool {
+	total, least := 0, r.Brokers[0].Now.Replicas
+	for _, b := range r.Brokers {
+		total, least = total+b.Now.Replicas, min(least, b.Now.Replicas)
+	}
+	return 2*least*len(r.Brokers) < total
+}
