@@ -68,6 +68,15 @@ dist: ## release archives, deb and rpm packages and checksums; takes TARGETS, VE
 test-packaging: ## the image, the compose file, the StatefulSet and the release files, in namespaces
 	packaging/test/run
 
+.PHONY: check-chart test-chart
+
+check-chart: build ## the Helm chart's lint, its refusal of bad values, and the settings of its pods
+	packaging/helm/test/install helm:kubernetes-helm
+	PATH="$(CURDIR)/bin/tools:$$PATH" python3 -B packaging/helm/test/render.py bin/quire
+
+test-chart: ## the Helm chart on a real API server, with its pods in Docker; takes SCENARIOS
+	GO=$(GO) packaging/helm/test/run $(SCENARIOS)
+
 fuzz: ## each fuzzer for a minute
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
 		$(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $${FUZZTIME:-1m} -fuzzminimizetime 2s $$p || exit 1; done; done

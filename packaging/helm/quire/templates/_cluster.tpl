@@ -1,0 +1,111 @@
+{{- define "quire.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
+{{- define "quire.domain" -}}
+{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "quire.controllers" -}}
+{{ .Values.controllers.replicas | default (ternary 3 1 (or .Values.controllers.separate (ge (int .Values.brokers.replicas) 3))) }}
+{{- end }}
+
+{{/* The StatefulSets by component, as JSON. */}}
+{{- define "quire.sets" -}}
+{{- $name := include "quire.name" . }}
+{{- $sets := dict "broker" (dict "name" $name "replicas" .Values.brokers.replicas "values" .Values.brokers) }}
+{{- if .Values.controllers.separate }}
+{{- $_ := set $sets "controller" (dict "name" (print $name "-controller") "replicas" (int (include "quire.controllers" .)) "values" .Values.controllers) }}
+{{- end }}
+{{- toJson $sets }}
+{{- end }}
+
+{{/* The settings that all nodes share. quire kubernetes adds those of each pod. */}}
+{{- define "quire.settings" -}}
+{{- $factor := min 3 .Values.brokers.replicas }}
+{{- $inSync := max 1 (sub $factor 1) }}
+{{- $s := dict "default.replication.factor" $factor "min.insync.replicas" $inSync "offsets.topic.replication.factor" $factor }}
+{{- range list "transaction.state.log" "share.coordinator.state.topic" }}
+{{- $_ := set $s (print . ".replication.factor") $factor }}
+{{- $_ := set $s (print . ".min.isr") $inSync }}
+{{- end }}
+{{- with .Values.tieredStorage.url }}
+{{- $_ := set $s "remote.log.storage.system.enable" true }}
+{{- $_ := set $s "remote.log.storage.url" . }}
+{{- end }}
+{{- if .Values.console.service }}
+{{- $service := print (include "quire.name" .) "-console" }}
+{{- $qualified := print $service "." .Release.Namespace }}
+{{- $hosts := list $service $qualified (print $qualified ".svc") (print $service "." (include "quire.domain" .)) }}
+{{- $_ := set $s "console.listener" ":8085" }}
+{{- $_ := set $s "console.allowed.hosts" (join "," (concat $hosts .Values.console.allowedHosts)) }}
+{{- $_ := set $s "console.ssl.enable" (not (empty .Values.tls.secret)) }}
+{{- $_ := set $s "console.allow.insecure" .Values.console.allowInsecure }}
+{{- end }}
+{{- range $key, $value := .Values.config }}
+{{- $_ := set $s $key $value }}
+{{- end }}
+{{- toJson $s }}
+{{- end }}
+
+{{/* The cluster as quire kubernetes reads it: the type spec in internal/cli/kubernetes. */}}
+{{- define "quire.cluster" -}}
+{{- include "quire.check" . }}
+{{- $v := .Values }}
+{{- $external := dict }}
+{{- if and $v.external.enabled (eq $v.external.type "NodePort") }}
+{{- $external = dict "host" ($v.external.host | default "{nodeIP}") "port" $v.external.firstNodePort "portSteps" true }}
+{{- else if $v.external.enabled }}
+{{- $external = dict "host" $v.external.host "port" $v.external.port }}
+{{- end }}
+{{- dict "name" (include "quire.name" .) "domain" (include "quire.domain" .)
+      "brokers" $v.brokers.replicas "controllers" (int (include "quire.controllers" .)) "separate" $v.controllers.separate
+      "tls" (not (empty $v.tls.secret)) "users" (not (empty $v.users.secret)) "superUsers" $v.users.superUsers
+      "rackLabel" (ternary $v.racks.label "" $v.racks.enabled) "rebalance" $v.scaling.rebalance
+      "external" $external "settings" (include "quire.settings" . | fromJson) | toPrettyJson }}
+{{- end }}
+
+{{/* The rules that span several values. */}}
+{{- define "quire.check" -}}
+{{- $v := .Values }}
+{{- $name := include "quire.name" . }}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" $name) }}
+{{- fail (printf "the name %s must begin with a letter, and have at most 40 letters, digits and hyphens: set fullnameOverride" $name) }}
+{{- end }}
+{{- if and (not $v.controllers.separate) (gt (int $v.controllers.replicas) (int $v.brokers.replicas)) }}
+{{- fail "controllers.replicas is more than brokers.replicas: lower it, or set controllers.separate" }}
+{{- end }}
+{{- if and $v.users.secret (not $v.tls.secret) }}
+{{- fail "users.secret needs tls.secret, because the nodes log in to each other with their certificate" }}
+{{- end }}
+{{- if $v.external.enabled }}
+{{- if not (or $v.users.secret $v.external.allowInsecure) }}
+{{- fail "external.enabled would open the cluster without a login: set tls.secret and users.secret, or external.allowInsecure" }}
+{{- end }}
+{{- if and (ne $v.external.type "NodePort") (not (contains "{ordinal}" $v.external.host)) }}
+{{- fail "external.host needs {ordinal}, as in kafka-{ordinal}.example.com, because clients connect to each broker" }}
+{{- end }}
+{{- if and $v.tls.secret (not $v.external.host) }}
+{{- fail "external.host is needed with tls.secret: give a name that the certificate has" }}
+{{- end }}
+{{- end }}
+{{- if and $v.console.service (not (or $v.users.secret $v.console.allowInsecure)) }}
+{{- fail "console.service would open the console without a login: set users.secret, or console.allowInsecure" }}
+{{- end }}
+{{- if and (hasPrefix "file:" $v.backup.url) (not (or $v.backup.claim $v.extraVolumeMounts)) }}
+{{- fail "backup.url is a directory: set backup.claim, and use file:///backups" }}
+{{- end }}
+{{- if and (hasPrefix "file:" $v.tieredStorage.url) (not $v.extraVolumeMounts) }}
+{{- fail "tieredStorage.url is a directory: mount one that all pods share, with extraVolumes and extraVolumeMounts" }}
+{{- end }}
+{{- range list "node.id" "broker.id" "process.roles" "listeners" "advertised.listeners" "listener.security.protocol.map" "log.dir" "log.dirs" "log.dirs.lost" "metadata.log.dir" "admin.listener" "controller.quorum.voters" "controller.quorum.bootstrap.servers" "controller.quorum.auto.join.enable" }}
+{{- if hasKey $v.config . }}
+{{- fail (printf "config has %s, which the chart manages: remove it" .) }}
+{{- end }}
+{{- end }}
+{{- range list "default.replication.factor" "offsets.topic.replication.factor" "transaction.state.log.replication.factor" "min.insync.replicas" }}
+{{- if gt (int (get $v.config .)) (int $v.brokers.replicas) }}
+{{- fail (printf "config has %s=%v, which is more than brokers.replicas" . (get $v.config .)) }}
+{{- end }}
+{{- end }}
+{{- end }}

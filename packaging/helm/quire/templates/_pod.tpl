@@ -1,0 +1,91 @@
+{{- define "quire.selector" -}}
+app.kubernetes.io/name: quire
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "quire.labels" -}}
+{{ include "quire.selector" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{/* The start of an object's metadata. Takes the root and a name. */}}
+{{- define "quire.metadata" -}}
+name: {{ index . 1 | quote }}
+namespace: {{ (first .).Release.Namespace | quote }}
+labels:
+  {{- include "quire.labels" (first .) | nindent 2 }}
+{{- end }}
+
+{{/* The metadata of a pod. Takes the root, its component and more annotations. */}}
+{{- define "quire.podMetadata" -}}
+{{- $root := first . -}}
+labels:
+  {{- merge (dict "app.kubernetes.io/component" (index . 1)) (include "quire.labels" $root | fromYaml) $root.Values.podLabels | toYaml | nindent 2 }}
+annotations: {{ merge (index . 2) $root.Values.podAnnotations | toJson }}
+{{- end }}
+
+{{/* What the specs of all pods share. It ends with the volumes, so that more can follow. */}}
+{{- define "quire.pod" -}}
+serviceAccountName: {{ include "quire.name" . | quote }}
+enableServiceLinks: false
+securityContext: {{ toJson .Values.podSecurityContext }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+volumes:
+  - {name: run, emptyDir: {medium: Memory, sizeLimit: 16Mi}}
+  - {name: cluster, configMap: {name: {{ include "quire.name" . | quote }}}}
+  {{- with .Values.tls.secret }}
+  - {name: tls, secret: {secretName: {{ quote . }}}}
+  {{- end }}
+  {{- range .Values.extraVolumes }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end }}
+
+{{/* A Job runs where the brokers may. */}}
+{{- define "quire.jobPod" -}}
+restartPolicy: Never
+automountServiceAccountToken: false
+nodeSelector: {{ toJson .Values.brokers.nodeSelector }}
+tolerations: {{ toJson .Values.brokers.tolerations }}
+{{ include "quire.pod" . }}
+{{- end }}
+
+{{/* What all containers share. Takes the root, more variables and more mounts. */}}
+{{- define "quire.container" -}}
+{{- $v := (first .).Values -}}
+image: {{ printf "%s:%s" $v.image.repository ($v.image.tag | default (first .).Chart.AppVersion) | quote }}
+imagePullPolicy: {{ $v.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- with $v.objectStore.secret }}
+envFrom:
+  - secretRef: {name: {{ quote . }}}
+{{- end }}
+env:
+  - {name: QUIRE_PROFILE_DIR, value: /run/quire}
+  - {name: QUIRE_PROFILE, value: pod}
+  - {name: NODE_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+  {{- range concat (index . 1) $v.extraEnv }}
+  - {{ toJson . }}
+  {{- end }}
+volumeMounts:
+  - {name: run, mountPath: /run/quire}
+  - {name: cluster, mountPath: /etc/quire/cluster, readOnly: true}
+  {{- if $v.tls.secret }}
+  - {name: tls, mountPath: /etc/quire/tls, readOnly: true}
+  {{- end }}
+  {{- range concat (index . 2) $v.extraVolumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,91 @@
+{{- /* Leaves out what does not concern a running pod, so that adding brokers restarts none. */}}
+{{- $checksum := omit (include "quire.cluster" . | fromJson) "brokers" "rebalance" | toJson | sha256sum }}
+{{- $env := list (dict "name" "POD_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "metadata.name")))
+                 (dict "name" "NODE_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "spec.nodeName"))) }}
+{{- range $component, $set := include "quire.sets" . | fromJson }}
+{{- $selector := set (include "quire.selector" $ | fromYaml) "app.kubernetes.io/component" $component | toJson }}
+{{- $broker := eq $component "broker" }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "quire.metadata" (list $ $set.name) | nindent 2 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # the nodes must find each other to become ready
+  selector: {{ $selector }}
+  ports:
+    - {{ ternary "{name: kafka, port: 9092}" "{name: controller, port: 9093}" $broker }}
+    - {name: metrics, port: 9644}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  {{- include "quire.metadata" (list $ $set.name) | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ $selector }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "quire.metadata" (list $ $set.name) | nindent 2 }}
+  annotations: {quire/replicas: {{ quote $set.replicas }}}
+spec:
+  serviceName: {{ quote $set.name }}
+  replicas: {{ $set.replicas }}
+  podManagementPolicy: Parallel # the first pod waits for the others
+  selector:
+    matchLabels: {{ $selector }}
+  template:
+    metadata:
+      {{- include "quire.podMetadata" (list $ $component (dict "quire/checksum" $checksum)) | nindent 6 }}
+    spec:
+      automountServiceAccountToken: {{ and $broker $.Values.racks.enabled }}
+      terminationGracePeriodSeconds: {{ $.Values.terminationGracePeriodSeconds }}
+      nodeSelector: {{ toJson $set.values.nodeSelector }}
+      tolerations: {{ toJson $set.values.tolerations }}
+      affinity: {{ toJson $set.values.affinity }}
+      topologySpreadConstraints:
+        - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: {{ $selector }}}}
+        {{- if and $.Values.racks.enabled (ne $.Values.racks.label "kubernetes.io/hostname") }}
+        - {topologyKey: {{ quote $.Values.racks.label }}, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {{ $selector }}}}
+        {{- end }}
+      {{- include "quire.pod" $ | nindent 6 }}
+      containers:
+        - name: quire
+          command: [quire, kubernetes, start]
+          {{- include "quire.container" (list $ $env (list (dict "name" "data" "mountPath" "/var/lib/kafka/data"))) | nindent 10 }}
+          ports:
+            {{- if $broker }}
+            - {name: kafka, containerPort: 9092}
+            - {name: internal, containerPort: 9094}
+            {{- end }}
+            - {name: controller, containerPort: 9093}
+            - {name: metrics, containerPort: 9644}
+            - {name: probes, containerPort: 9645}
+          livenessProbe:
+            httpGet: {path: /livez, port: 9645}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: 9645}
+            periodSeconds: 2
+            timeoutSeconds: 5
+          lifecycle:
+            preStop:
+              exec:
+                command: [quire, kubernetes, pre-stop, --timeout, {{ sub $.Values.terminationGracePeriodSeconds 60 }}s]
+          resources: {{ toJson $set.values.resources }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $set.values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ $set.values.storage.size }}}
+{{- end }}

@@ -1,0 +1,101 @@
+# docs/how-to/kubernetes.md explains these values. values.schema.json checks them.
+
+image:
+  repository: quire
+  tag: "" # the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # names of Secrets
+
+fullnameOverride: "" # the name of the pods and Services; by default that of the release
+clusterDomain: cluster.local
+
+brokers:
+  replicas: 3
+  storage: {size: 20Gi, className: ""} # cannot change after the installation
+  resources:
+    requests: {cpu: 250m, memory: 1Gi}
+    limits: {memory: 1Gi}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
+controllers:
+  separate: false # false: the first brokers are the controllers, and only replicas applies below
+  replicas: 0 # 0: three, or one if that many brokers do not exist
+  storage: {size: 5Gi, className: ""}
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
+config: {} # settings of server.properties, such as log.retention.hours: 72
+
+racks:
+  enabled: false # adds a ClusterRole that reads nodes
+  label: topology.kubernetes.io/zone
+
+tls:
+  secret: "" # has tls.crt, tls.key and ca.crt
+
+users:
+  secret: "" # has a key for each SCRAM user, with the password as its value; turns ACLs on
+  superUsers: [admin]
+
+external:
+  enabled: false
+  type: LoadBalancer # or NodePort, or ClusterIP behind a gateway
+  host: "" # such as kafka-{ordinal}.example.com; with NodePort, by default the node's address
+  port: 9095
+  firstNodePort: 31090 # each broker adds its ordinal
+  annotations: {} # of each Service; {ordinal} is replaced
+  sourceRanges: []
+  allowInsecure: false # allows it without tls.secret and users.secret
+
+objectStore:
+  secret: "" # has variables such as AWS_ACCESS_KEY_ID, for tiered storage and backups
+
+tieredStorage:
+  url: "" # such as s3://bucket/kafka?region=eu-west-1
+
+backup:
+  url: "" # such as s3://bucket/backups?region=eu-west-1, or file:///backups with claim
+  claim: "" # a PersistentVolumeClaim to mount at /backups
+  schedule: "0 3 * * *"
+  verify: true
+  keepLast: 7
+  keepWithin: 30d
+  resources: {}
+
+console:
+  service: false # false: only kubectl port-forward reaches it
+  allowedHosts: []
+  allowInsecure: false # allows the Service without users.secret
+
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+scaling:
+  rebalance: true # gives new brokers partitions
+  guard: true # refuses kubectl scale, with a ValidatingAdmissionPolicy; Kubernetes 1.30 or later
+  timeoutSeconds: 270 # of each Job around an upgrade; give helm a longer --timeout
+
+terminationGracePeriodSeconds: 300 # a pod waits for all but the last 60 until it can stop safely
+serviceAccount:
+  annotations: {}
+podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

@@ -1,0 +1,84 @@
+"""The quick checks of the chart: helm lint, the refusal of bad values, and each pod's settings. Takes the path of quire."""
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+CHART = Path(__file__).resolve().parents[1] / "quire"
+SECURE = {"tls": {"secret": "tls"}, "users": {"secret": "users"}}
+
+# Values, and some settings of some pods.
+GOOD = [
+    ({}, {"quire-2": ["process.roles=broker,controller", "min.insync.replicas=2"]}),
+    ({"brokers": {"replicas": 1}}, {"quire-0": ["default.replication.factor=1", "min.insync.replicas=1"]}),
+    ({"brokers": {"replicas": 5}, "config": {"log.retention.bytes": 2**40, "auto.create.topics.enable": False}},
+     {"quire-4": ["process.roles=broker", "log.retention.bytes=1099511627776", "auto.create.topics.enable=false"]}),
+    ({"external": {"enabled": True, "type": "NodePort", "allowInsecure": True}, "console": {"service": True, "allowInsecure": True}},
+     {"quire-1": ["console.allow.insecure=true"]}),
+    ({**SECURE, "controllers": {"separate": True, "replicas": 5}, "external": {"enabled": True, "host": "k{ordinal}.example.com"},
+      "console": {"service": True}, "serviceMonitor": {"enabled": True}, "backup": {"url": "s3://bucket/backups"}, "objectStore": {"secret": "s3"},
+      "tieredStorage": {"url": "s3://bucket/tier?region=test&endpoint=http://127.0.0.1:1"}},
+     {"quire-0": ["process.roles=broker", "remote.log.storage.system.enable=true"], "quire-controller-4": ["node.id=1004", "process.roles=controller"]}),
+]
+
+# Values, and what the refusal must name.
+BAD = [
+    ({"replicas": 5}, "replicas"),
+    ({"brokers": {"replicas": 0}}, "replicas"),
+    ({"brokers": {"storage": {"size": "20 GB"}}}, "size"),
+    ({"controllers": {"replicas": 2}}, "replicas"),
+    ({"controllers": {"replicas": 5}}, "more than brokers.replicas"),
+    ({"config": {"log": {"dirs": "/x"}}}, "log"),
+    ({"config": {"log.dirs": "/x"}}, "log.dirs, which the chart manages"),
+    ({"config": {"min.insync.replicas": 4}}, "min.insync.replicas=4"),
+    ({"users": {"secret": "users"}}, "needs tls.secret"),
+    ({"external": {"enabled": True, "host": "k{ordinal}"}}, "without a login"),
+    ({**SECURE, "external": {"enabled": True, "host": "kafka.example.com"}}, "needs {ordinal}"),
+    ({"console": {"service": True}}, "without a login"),
+    ({"backup": {"url": "https://bucket"}}, "url"),
+    ({"backup": {"url": "file:///backups"}}, "backup.claim"),
+    ({"backup": {"schedule": "daily"}}, "schedule"),
+    ({"fullnameOverride": "q" * 41}, "at most 40"),
+]
+
+
+def run(*command, values=None, env=None, fails=False):
+    done = subprocess.run(command, input=json.dumps(values), env=env, capture_output=True, text=True, timeout=60)
+    assert bool(done.returncode) == fails, (command, values, done.stdout, done.stderr)
+    return done.stderr if fails else done.stdout
+
+
+def check_pods(quire, root, values, pods):
+    run("helm", "lint", "--strict", CHART, "--values", "-", values=values)
+    text = run("helm", "template", "quire", CHART, "--values", "-", "--show-only", "templates/cluster.yaml", values=values)
+    (root / "etc/quire/cluster/cluster.json").write_text(json.dumps(json.JSONDecoder().raw_decode(text.split("cluster.json: |")[1].lstrip())[0]))
+    for name, expected in pods.items():
+        env = {**os.environ, "POD_NAME": name, "NODE_IP": "192.0.2.1",
+               "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test", "AWS_EC2_METADATA_DISABLED": "true"}
+        run(quire, "kubernetes", "prepare", "--root", root, env=env)
+        properties = root / "run/quire/node/server.properties"
+        assert "warning" not in (report := run(quire, "config", "check", properties, env=env)), report
+        assert set(expected) <= set(properties.read_text().splitlines()), (expected, properties.read_text())
+
+
+def main():
+    with tempfile.TemporaryDirectory() as directory:
+        root = Path(directory)
+        tls = root / "etc/quire/tls"
+        for made in tls, root / "etc/quire/cluster":
+            made.mkdir(parents=True)
+        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=quire",
+            "-keyout", tls / "tls.key", "-out", tls / "tls.crt",
+            "-addext", "subjectAltName=DNS:*.quire.default.svc.cluster.local,DNS:*.quire-controller.default.svc.cluster.local")
+        (tls / "ca.crt").symlink_to("tls.crt")
+        for values, pods in GOOD:
+            check_pods(sys.argv[1], root, values, pods)
+    for values, cause in BAD:
+        assert cause in (refusal := run("helm", "template", "quire", CHART, "--values", "-", values=values, fails=True)), (values, refusal)
+    print(f"The chart renders {len(GOOD)} sets of values, and refuses {len(BAD)}.")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,407 @@
+"""The chart's promises, each on a release of its own. Arguments select scenarios by name."""
+import json
+import os
+import re
+import sys
+import tempfile
+import time
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from control_plane import GATEWAY, ControlPlane, Failed, eventually, run
+from kubelet import NETWORK, Kubelet
+
+PACKAGING = Path(__file__).resolve().parents[2]
+
+
+class Release:
+    def __init__(self, kubelet, namespace):
+        self.kubelet, self.namespace = kubelet, namespace
+        self.domain = f"{namespace}.svc.cluster.local"
+        self.kubectl("create", "namespace", namespace)
+        self.kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
+
+    def kubectl(self, *args, stdin=""):
+        return run("kubectl", "--namespace", self.namespace, *args, stdin=stdin)
+
+    def helm(self, **values):
+        step(f"helm upgrade {json.dumps(values)[:120]}")
+        run("helm", "upgrade", "--install", "quire", PACKAGING / "helm/quire", "--namespace", self.namespace, "--reuse-values", "--values", "-",
+            stdin=json.dumps(values))
+
+    def refuses(self, why, **values):
+        before = self.uids()
+        fails(lambda: self.helm(**values), "pre-upgrade hooks failed")
+        assert why in (log := self.job("before-upgrade").log()), log
+        assert self.uids() == before
+
+    def pod(self, name):
+        return self.kubelet.pod(self.namespace, f"quire-{name}")
+
+    def job(self, name):
+        return [p for p in self.kubelet.pods.values() if p.namespace == self.namespace and p.name.startswith(f"quire-{name}")][-1]
+
+    def nodes(self):
+        return [p for p in list(self.kubelet.pods.values()) if p.namespace == self.namespace and "subdomain" in p.spec and not p.deleted.is_set()]
+
+    def uids(self):
+        return {p.uid for p in self.nodes()}
+
+    def settle(self, count, gone=()):
+        eventually(lambda: len(nodes := self.nodes()) == count and all(p.ready and p.uid not in gone for p in nodes), f"{count} pods are ready")
+
+    def quire(self, *args, stdin=""):
+        return self.pod(0).exec("quire", *args, stdin=stdin)
+
+    def status(self):
+        return json.loads(self.quire("cluster", "status", "--json"))
+
+    def voters(self):
+        return sorted(v["id"] for v in self.status()["quorum"]["voters"] if v["up"])
+
+    def cluster_ids(self):
+        return {re.search(r"cluster.id=(.*)", (p.volumes["data"] / "meta.properties").read_text())[1] for p in self.nodes()}
+
+    def crash(self, *names):
+        """Kills pods, and keeps them down."""
+        running = [self.pod(name).uid for name in names if f"quire-{name}" not in self.kubelet.held]
+        self.kubelet.held.update(f"quire-{name}" for name in names)
+        if running:
+            run("docker", "kill", *running)
+
+    def lose_volume(self, name):
+        step(f"quire-{name} loses its volume")
+        old = self.pod(name)
+        self.crash(name)
+        self.kubectl("delete", "pvc", f"data-quire-{name}", "--wait=false")
+        self.kubectl("delete", "pod", f"quire-{name}", "--wait=false")
+        eventually(lambda: self.pod(name) is not old, "the pod is replaced")
+        claim = json.loads(self.kubectl("get", "pvc", f"data-quire-{name}", "--ignore-not-found", "-o", "json") or "{}")
+        if not claim or "deletionTimestamp" in claim["metadata"]:  # the pod was made before its claim was gone
+            self.kubectl("delete", "pod", f"quire-{name}")
+        self.kubelet.held.discard(f"quire-{name}")
+        eventually(lambda: self.pod(name).online, "the pod starts")
+        assert self.pod(name).volumes["data"] != old.volumes["data"]
+
+    @contextmanager
+    def load(self):
+        """Writes with acks=all from another pod. Afterwards, no write has failed, and each is there once."""
+        self.quire("topic", "create", "load", "--partitions", "12")
+        self.kubectl("apply", "-f", "-", stdin=json.dumps({
+            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "quire-load"},
+            "spec": {"restartPolicy": "Never", "serviceAccountName": "quire",
+                     "securityContext": self.pod(0).spec["securityContext"], "containers": [{
+                         "name": "load", "image": "quire:local", "securityContext": self.pod(0).spec["containers"][0]["securityContext"],
+                         "command": ["bash", "-c", "printf 'retries=2147483647\\nenable.idempotence=true\\n' >/dev/shm/client && "
+                                     f"exec quire kafka-verifiable-producer --bootstrap-server quire.{self.domain}:9092 "
+                                     "--command-config /dev/shm/client --topic load --acks -1 --throughput 200"]}]}}))
+
+        def events(name):
+            return [json.loads(line) for line in self.pod("load").log().splitlines(True) if f'"{name}"' in line and line.endswith("\n")]
+
+        eventually(lambda: self.pod("load") and events("producer_send_success"), "the load begins")
+        yield
+        count = len(events("producer_send_success"))
+        eventually(lambda: len(events("producer_send_success")) > count + 200, "the load goes on")
+        self.kubectl("delete", "pod", "quire-load")
+        self.written = [e["value"] for e in events("producer_send_success")]
+        assert not (errors := events("producer_send_error")), (len(errors), errors[0])
+        self.check_records()
+
+    def check_records(self):
+        read = self.quire("consume", "load").split()
+        assert not (lost := set(self.written) - set(read)), f"{len(lost)} records are lost"
+        assert len(read) == len(set(read)), "records are duplicated"
+        step(f"all {len(self.written)} acknowledged records are there")
+
+    def uninstall(self):
+        run("helm", "uninstall", "quire", "--namespace", self.namespace)
+        for pod in list(self.kubelet.pods.values()):
+            if pod.namespace == self.namespace:
+                eventually(lambda: not pod.online, f"{pod.name} stops")
+
+
+def step(text):
+    print(time.strftime("  %H:%M:%S"), text, flush=True)
+
+
+def fails(action, why):
+    try:
+        action()
+    except Failed as error:
+        assert why in str(error), error
+    else:
+        raise AssertionError(f"did not fail with: {why}")
+
+
+def scaling(r):
+    """Three to five to three brokers under load, and back to four on a volume that was decommissioned."""
+    r.helm(racks={"enabled": True})
+    r.settle(3)
+    assert r.voters() == [0, 1, 2] and len(r.cluster_ids()) == 1
+    assert [b["rack"] for b in r.status()["brokers"]] == ["zone-0", "zone-1", "zone-2"]
+
+    def balanced(count):
+        s = r.status()
+        return len(s["brokers"]) == count and all(b["now"]["replicas"] for b in s["brokers"]) and not s["operations"]["rebalance"]
+
+    with r.load():
+        first = r.uids()
+        r.helm(brokers={"replicas": 5})
+        r.settle(5)
+        eventually(lambda: balanced(5), "five brokers have replicas")
+        step(f"replicas: {[b['now']['replicas'] for b in r.status()['brokers']]}")
+        fails(lambda: r.kubectl("scale", "statefulset/quire", "--replicas=3"), "Scale Quire with helm upgrade")
+        fails(lambda: r.kubectl("patch", "statefulset/quire", "-p", '{"spec":{"replicas":3}}'), "Scale Quire with helm upgrade")
+        r.quire("topic", "create", "wide", "--replication-factor", "4")
+        r.refuses("wide", brokers={"replicas": 3})
+        r.quire("topic", "delete", "wide", "--yes")
+        r.helm(brokers={"replicas": 3})
+        r.settle(3)
+        assert balanced(3) and r.uids() == first
+        r.refuses("keep three controllers", brokers={"replicas": 2})
+        r.helm(brokers={"replicas": 4})
+        r.settle(4)
+        eventually(lambda: balanced(4), "four brokers have replicas")
+
+
+def rolling(r):
+    """Each of the three things that hold a rolling update back, under load."""
+    r.helm()
+    r.settle(3)
+    with r.load():
+        r.refuses("log.retention.hours", config={"log.retention.hours": "soon"})
+        step("with quire-0 down, Helm refuses, and a restart keeps quire-2 running")
+        r.crash(0)
+        r.refuses("quire-2 cannot stop safely", config={"log.retention.hours": 72}, scaling={"timeoutSeconds": 10})
+        old, middle, last = r.uids(), r.pod(1), r.pod(2)
+        r.kubectl("rollout", "restart", "statefulset/quire")
+        eventually(lambda: last.log().count("quire-2 cannot stop safely") > 1, "quire-2 waits")
+        assert "kubelet: SIGTERM" not in last.log()
+        r.kubelet.held.clear()
+        r.settle(3, gone=old)
+        assert "kubelet: SIGTERM" in middle.log()
+        old = r.uids()
+        r.helm(config={"log.retention.hours": 72, "log.segment.bytes": 536870912})
+        r.settle(3, gone=old)
+        assert "log.segment.bytes=536870912" in r.pod(0).exec("cat", "/run/quire/node/server.properties")
+        old = r.uids()
+        run("helm", "rollback", "quire", "1", "--namespace", r.namespace)
+        r.settle(3, gone=old)
+        assert "log.segment.bytes" not in r.pod(0).exec("cat", "/run/quire/node/server.properties")
+    step("quire-0 fails while quire-2 is replaced, so quire-1 is left alone")
+    old, middle, last = r.uids(), r.pod(1), r.pod(2)
+    r.kubelet.held.add("quire-2")
+    r.kubectl("rollout", "restart", "statefulset/quire")
+    eventually(lambda: r.pod(2) is not last, "quire-2 is replaced")
+    r.crash(0)
+    r.kubelet.held.discard("quire-2")
+    eventually(lambda: "quire-1 cannot stop safely" in r.pod(2).get(9645, "/readyz")[1], "quire-2 waits for quire-0")
+    assert not middle.deleted.is_set()
+    r.kubelet.held.clear()
+    r.settle(3, gone=old)
+    r.check_records()
+
+
+def lost_volume(r):
+    """Pod 0 loses its volume under load, and again while the others are down and do not resolve."""
+    r.helm()
+    r.settle(3)
+    cluster = r.cluster_ids()
+    with r.load():
+        r.lose_volume(0)
+        r.settle(3)
+        assert r.voters() == [0, 1, 2] and r.cluster_ids() == cluster
+    step("the cluster stops, and only quire-0 starts again, on a new volume")
+    r.kubelet.held.add("quire-0")
+    r.kubectl("delete", "pod", "quire-0")  # so that the other two must not wait for each other
+    r.kubectl("scale", "statefulset/quire", "--replicas=0")
+    eventually(lambda: not r.kubectl("get", "pods", "-o", "name"), "the pods stop")
+    stopped = r.pod(0)
+    r.kubectl("delete", "pvc", "data-quire-0")
+    r.kubelet.held = {"quire-1", "quire-2"}
+    r.kubectl("scale", "statefulset/quire", "--replicas=3")
+    eventually(lambda: r.pod(0) is not stopped, "quire-0 starts")
+
+    def waits(why):
+        eventually(lambda: r.pod(0).log().count(why) > 1, f"quire-0 says: {why}")
+        assert os.listdir(r.pod(0).volumes["data"]) == ["lost+found"]
+
+    waits("do not answer, and may have the data of one: quire-1, quire-2")
+    r.kubelet.held.discard("quire-1")
+    waits("these pods have the data of one: quire-1")
+    r.kubelet.held.clear()
+    r.settle(3)
+    assert r.voters() == [0, 1, 2] and r.cluster_ids() == cluster
+    r.check_records()
+    step("all nodes crash, so no replica is known to be complete, and quire-0's partitions need an election")
+    r.quire("kafka-leader-election", "--bootstrap-server", "localhost:9092", "--election-type", "preferred", "--all-topic-partitions")
+    r.crash(0, 1, 2)
+    r.lose_volume(0)
+    r.kubelet.held.clear()
+    eventually(lambda: "has no leader" in r.pod(0).get(9645, "/readyz")[1] or all(p.ready for p in r.nodes()), "the nodes run")
+    r.quire("kafka-leader-election", "--bootstrap-server", "localhost:9092", "--election-type", "unclean", "--all-topic-partitions")
+    r.settle(3)
+    assert r.cluster_ids() == cluster
+    r.check_records()
+
+
+def lost_quorum(r):
+    """Two of three volumes are lost at once. The pods wait, and the guide's recovery brings them back."""
+    r.helm()
+    r.settle(3)
+    cluster = r.cluster_ids()
+    with r.load():
+        pass
+    r.crash(2)
+    r.kubectl("delete", "pod", "quire-2")
+    for name in 0, 2:
+        r.lose_volume(name)
+    eventually(lambda: "these pods have the data of one: quire-1" in r.pod(0).log(), "quire-0 waits")
+    r.pod(1).exec("touch", "/var/lib/kafka/data/hold")
+    r.kubectl("delete", "pod", "quire-1")
+    eventually(lambda: "the node is held" in r.pod(1).log(), "quire-1 is held")
+    r.pod(1).exec("quire", "cluster", "recover", "/run/quire/node/server.properties", "--yes")
+    r.pod(1).exec("rm", "/var/lib/kafka/data/hold")
+    r.settle(3)
+    assert r.voters() == [0, 1, 2] and r.cluster_ids() == cluster
+    r.check_records()
+
+
+def separate(r):
+    """Separate controllers: the first loses its volume, and they go from three to five to three."""
+    r.helm(controllers={"separate": True})
+    r.settle(6)
+    cluster = r.cluster_ids()
+    with r.load():
+        r.lose_volume("controller-0")
+        r.settle(6)
+        assert r.voters() == [1000, 1001, 1002]
+        for count in 5, 3:
+            old = r.uids()
+            r.helm(controllers={"replicas": count})
+            r.settle(3 + count, gone=old)
+            assert sorted(v["id"] for v in r.status()["quorum"]["voters"]) == r.voters() == list(range(1000, 1000 + count))
+        r.refuses("controllers.separate cannot change", controllers={"separate": False})
+    assert len(cluster) == 1 and r.cluster_ids() == cluster
+
+
+def single(r):
+    """One node with a node port grows to three. A slow decommission fails its upgrade, and is cancelled."""
+    r.helm(brokers={"replicas": 1}, external={"enabled": True, "type": "NodePort", "allowInsecure": True})
+    r.settle(1)
+    assert f"EXTERNAL://{GATEWAY}:31090" in r.pod(0).exec("cat", "/run/quire/node/server.properties")
+    assert r.kubectl("get", "service", "quire-0-external", "-o", "jsonpath={.spec.ports[0].nodePort}") == "31090"
+    r.quire("topic", "create", "orders")
+    r.quire("produce", "orders", stdin="first\n")
+    old = r.uids()
+    r.helm(brokers={"replicas": 3})
+    r.settle(3, gone=old)
+    assert r.voters() == [0, 1, 2] and len(r.cluster_ids()) == 1
+    r.quire("topic", "set-replication", "--all", "3", "--yes")
+    assert r.quire("consume", "orders") == "first\n"
+    r.helm(brokers={"replicas": 4})
+    r.settle(4)
+    r.quire("topic", "create", "big", "--partitions", "4")
+    r.quire("kafka-producer-perf-test", "--bootstrap-server", "localhost:9092", "--topic", "big", "--num-records", "20000", "--record-size", "1000", "--throughput", "-1")
+    r.quire("cluster", "config", "balancer.throttle.bytes.per.second=1000")
+    r.refuses("No pod was removed", brokers={"replicas": 3}, scaling={"timeoutSeconds": 10})
+    assert r.status()["operations"]["decommission"] == [3]
+    r.helm(brokers={"replicas": 4})
+    assert not r.status()["operations"]["decommission"] and len(r.status()["brokers"]) == 4
+
+
+def secure(r):
+    """TLS and users from Secrets, external listeners, the console, tiered storage and a scheduled backup."""
+    pki = r.kubelet.home / "pki"
+    pki.mkdir()
+    new_key = ("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
+    run(*new_key, "-keyout", pki / "ca.key", "-out", pki / "ca.crt", "-subj", "/CN=Test CA")
+
+    def issue():
+        run(*new_key, "-keyout", pki / "tls.key", "-out", pki / "tls.crt", "-subj", "/O=Shop, Inc./CN=quire", "-CA", pki / "ca.crt", "-CAkey", pki / "ca.key",
+            "-addext", "basicConstraints=CA:FALSE", "-addext", f"subjectAltName=DNS:*.quire.{r.domain},DNS:quire.{r.domain}")
+
+    def secret(name, *sources):
+        r.kubectl("apply", "-f", "-", stdin=r.kubectl("create", "secret", "generic", name, *sources, "--dry-run=client", "-o", "json"))
+
+    issue()
+    pair = (f"--from-file={pki}/tls.crt", f"--from-file={pki}/tls.key")
+    secret("tls", *pair)
+    secret("users", "--from-literal=admin=first \"secret\"\r\n", "--from-literal=shop=one")
+    for claim in "backups", "tier":
+        r.kubectl("apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": claim},
+                                                        "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}))
+    values = dict(tls={"secret": "tls"}, users={"secret": "users"}, console={"service": True},
+                  external={"enabled": True, "host": f"quire-{{ordinal}}.quire.{r.domain}"},
+                  tieredStorage={"url": "file:///tier"}, config={"remote.log.manager.task.interval.ms": 1000},
+                  extraVolumes=[{"name": "tier", "persistentVolumeClaim": {"claimName": "tier"}}], extraVolumeMounts=[{"name": "tier", "mountPath": "/tier"}])
+    fails(lambda: r.helm(**values), "post-install")
+    for pod in r.job("after-upgrade"), r.pod(0):
+        eventually(lambda: "it needs the key ca.crt" in pod.log(), "the missing file is named")
+    assert os.listdir(r.pod(0).volumes["data"]) == ["lost+found"]
+    r.uninstall()
+    secret("tls", *pair, f"--from-file={pki}/ca.crt")
+    r.helm(**values)
+    r.settle(3)
+
+    def login(user, password, port, *args, stdin=""):
+        r.pod(0).exec("tee", "/run/quire/test.properties", stdin=(
+            "security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location=/etc/quire/tls/ca.crt\nsasl.mechanism=SCRAM-SHA-512\n"
+            f"sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username='{user}' password='{password}';\n"))
+        return r.pod(0).exec("env", "QUIRE_PROFILE=", "quire", *args, "--bootstrap-server", f"quire.{r.domain}:{port}",
+                             "--command-config", "/run/quire/test.properties", stdin=stdin)
+
+    login("admin", 'first "secret"', 9092, "topic", "create", "orders", "--config", "remote.storage.enable=true", "--config", "segment.ms=1000")
+    fails(lambda: login("shop", "one", 9092, "produce", "orders", stdin="denied\n"), "permission denied")
+    r.quire("acl", "add", "shop", "--producer", "--topic", "orders")
+    eventually(lambda: "orders" in login("shop", "one", 9095, "topic", "list"), "the ACL applies")
+    login("shop", "one", 9095, "produce", "orders", stdin="first\n")
+    assert r.pod(0).get(9644, "/metrics")[0] == 200 and r.pod(0).get(9644, "/cluster")[0] in (400, 401, 403)
+    assert "<html" in run("curl", "--silent", "--fail", "--noproxy", "*", "--cacert", pki / "ca.crt", "--connect-to", f"::{r.pod(1).address}:",
+                          "--header", f"Host: quire-console.{r.domain}", f"https://quire.{r.domain}:8085/")
+
+    step("a renewed certificate is served without a restart")
+    issue()
+    for name in "tls.crt", "tls.key":
+        (r.pod(1).volumes["tls"] / name).write_bytes((pki / name).read_bytes())
+    eventually(lambda: (pki / "tls.crt").read_text() in run("openssl", "s_client", "-connect", f"{r.pod(1).address}:9092"), "the new certificate is served")
+
+    secret("users", "--from-literal=admin=second", "--from-literal=shop=two")
+    nodes = r.uids()
+    r.helm(backup={"url": "file:///backups", "claim": "backups", "schedule": "* * * * *"})
+    assert r.uids() == nodes
+    login("shop", "two", 9092, "produce", "orders", stdin="second\n")
+    fails(lambda: login("shop", "one", 9092, "topic", "list"), "password")
+    eventually(lambda: list(r.pod(0).volumes["tier"].rglob("*.log")), "a segment is tiered")
+    eventually(lambda: "1" in r.kubectl("get", "jobs", "-o", "jsonpath={.items[*].status.succeeded}"), "the scheduled backup succeeds")
+    logs = "".join(p.log() for p in list(r.kubelet.pods.values()) if p.name.startswith("quire-backup"))
+    assert all(text in logs for text in ("is good: 1 topic", "is intact: 1 topic", "Removed 0 backups")), logs
+    r.lose_volume(0)
+    r.settle(3)
+    assert r.voters() == [0, 1, 2] and r.quire("consume", "orders") == "first\nsecond\n"
+
+
+def main():
+    scenarios = {f.__name__: f for f in (scaling, rolling, lost_volume, lost_quorum, separate, single, secure)}
+    if unknown := set(sys.argv[1:]) - set(scenarios):
+        sys.exit(f"No scenario {unknown.pop()}. They are: {' '.join(scenarios)}")
+    home = Path(tempfile.mkdtemp(prefix="run.", dir=os.environ["WORK"]))
+    print(f"The logs are in {home}.", flush=True)
+    with ExitStack() as stack:
+        run("docker", "network", "create", "--subnet", "10.77.0.0/16", "--gateway", GATEWAY, NETWORK)
+        kubelet = Kubelet(ControlPlane(home, stack), stack)
+        run("kubectl", "apply", "--dry-run=server", "--validate=strict", "-f", PACKAGING / "kubernetes.yaml")
+        for name in sys.argv[1:] or scenarios:
+            print(f"{name}: {scenarios[name].__doc__}", flush=True)
+            release = Release(kubelet, name.replace("_", "-"))
+            try:
+                scenarios[name](release)
+                release.uninstall()
+            finally:
+                assert not kubelet.errors, "\n".join(kubelet.errors)
+            step("ok")
+
+
+if __name__ == "__main__":
+    main()
