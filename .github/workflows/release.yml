@@ -1,0 +1,69 @@
+# Publishes the archives, the packages, the image and the chart of a tag.
+name: release
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
+permissions: {}
+jobs:
+  release:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: write
+      packages: write
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache: false
+      - uses: azure/setup-helm@v4
+      - uses: docker/setup-qemu-action@v3
+      - uses: docker/setup-buildx-action@v3
+      - name: Name the release
+        run: |
+          {
+            echo "VERSION=${GITHUB_REF_NAME#v}"
+            echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}"
+            echo "CHARTS=oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
+          } >>"$GITHUB_ENV"
+      - name: Build the archives and the packages
+        run: make dist
+      - name: Build the chart
+        run: |
+          make check-chart
+          sed -i "s|^  repository: quire$|  repository: $IMAGE|" packaging/helm/quire/values.yaml
+          helm package packaging/helm/quire --version "$VERSION" --app-version "$VERSION" --destination dist
+          helm template quire "dist/quire-$VERSION.tgz" | grep -F "image: \"$IMAGE:$VERSION\""
+          (cd dist && sha256sum "quire-$VERSION.tgz" >>SHA256SUMS)
+      - name: Log in to the registry
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+      - name: Build and push the image
+        # The archive's binary takes the place of the Dockerfile's build stage, so nothing is compiled under emulation.
+        run: |
+          for arch in amd64 arm64; do
+            name=quire_${VERSION}_linux_$arch
+            tar -C "$RUNNER_TEMP" -xf "dist/$name.tar.gz"
+            docker buildx build --platform "linux/$arch" --build-context "build=$RUNNER_TEMP/$name/bin" \
+              --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --tag "$IMAGE:$VERSION-$arch" --push .
+            docker run --rm --platform "linux/$arch" "$IMAGE:$VERSION-$arch" quire version | grep -F "$VERSION"
+          done
+          docker buildx imagetools create --tag "$IMAGE:$VERSION" "$IMAGE:$VERSION-amd64" "$IMAGE:$VERSION-arm64"
+      - name: Publish the chart and the files
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          helm push "dist/quire-$VERSION.tgz" "$CHARTS"
+          prerelease=false
+          [[ $VERSION != *-* ]] || prerelease=true
+          gh release create "$GITHUB_REF_NAME" dist/* --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes --prerelease="$prerelease"
