@@ -57,7 +57,7 @@ func (p *pod) start(context.Context) error {
 func (p *pod) settle(ctx context.Context, m member, probes *probes) {
 	voted := !p.votes(m)
 	step := func() error {
-		if _, err := get(ctx, probes.node, "/readyz"); err != nil {
+		if _, err := get(ctx, probes.node, "/livez"); err != nil { // a controller on a new volume fails /readyz until it votes
 			return fmt.Errorf("the node is starting: %w", err)
 		}
 		if !voted {

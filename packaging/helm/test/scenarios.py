@@ -71,7 +71,7 @@ class Release:
 
     def lose_volume(self, name):
         step(f"quire-{name} loses its volume")
-        old = self.pod(name)
+        old, former = self.pod(name), {os.fspath(path) for path in (self.kubelet.home / "volumes").iterdir()}
         self.crash(name)
         self.kubectl("delete", "pvc", f"data-quire-{name}", "--wait=false")
         self.kubectl("delete", "pod", f"quire-{name}", "--wait=false")
@@ -81,7 +81,7 @@ class Release:
             self.kubectl("delete", "pod", f"quire-{name}")
         self.kubelet.held.discard(f"quire-{name}")
         eventually(lambda: self.pod(name).online, "the pod starts")
-        assert self.pod(name).volumes["data"] != old.volumes["data"]
+        assert os.fspath(self.pod(name).volumes["data"]) not in former
 
     @contextmanager
     def load(self):
@@ -253,9 +253,8 @@ def lost_quorum(r):
     cluster = r.cluster_ids()
     with r.load():
         pass
-    r.crash(2)
-    r.kubectl("delete", "pod", "quire-2")
-    for name in 0, 2:
+    r.crash(0, 2)
+    for name in 2, 0:
         r.lose_volume(name)
     eventually(lambda: "these pods have the data of one: quire-1" in r.pod(0).log(), "quire-0 waits")
     r.pod(1).exec("touch", "/var/lib/kafka/data/hold")
