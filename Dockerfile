@@ -1,4 +1,4 @@
-# A replacement for apache/kafka; see docs/how-to/containers.md.
+# A replacement for apache/kafka, cp-kafka, confluent-local and bitnami/kafka; see docs/how-to/containers.md.
 ARG BUILD_IMAGE=docker.io/library/golang:1.26-alpine
 ARG BASE_IMAGE=docker.io/library/alpine:3.22
 
@@ -18,10 +18,17 @@ COPY LICENSE /opt/kafka/
 RUN echo 'appuser:x:1000:1000::/home/appuser:/bin/bash' >>/etc/passwd && echo 'appuser:x:1000:' >>/etc/group \
     && quire link /opt/kafka/bin && mv /etc/kafka/docker/tool /opt/kafka/ \
     && for tool in /opt/kafka/bin/kafka-*; do ln -sf ../tool "$tool" || exit; done \
-    && mkdir -p /home/appuser /etc/kafka/secrets /mnt/shared/config \
+    && for tool in /opt/kafka/bin/kafka-*; do case $tool in *.sh) ;; *) for dir in /bin /usr/bin; do ln -sf /opt/kafka/tool "$dir/${tool##*/}" || exit; done;; esac; done \
+    && mkdir -p /home/appuser /etc/kafka/secrets /mnt/shared/config /etc/confluent /opt/bitnami/kafka /opt/bitnami/scripts \
+    && chmod -R 755 /etc/kafka /opt/kafka/tool && chmod 644 /etc/kafka/docker/server.properties \
+    && mv /etc/kafka/docker/confluent/cub /usr/bin/ && ln -s cub /usr/bin/ub \
+    && mv /etc/kafka/docker/confluent /etc/confluent/docker && cp /etc/kafka/docker/bash-config /etc/confluent/docker/ \
+    && ln -s /etc/kafka/docker/bitnami /opt/bitnami/scripts/kafka && ln -s /opt/kafka/bin /opt/bitnami/kafka/ \
+    && ln -s /etc/kafka/docker/bitnami/entrypoint.sh /etc/kafka/docker/bitnami/run.sh / \
     && mkdir -p -m 777 /opt/kafka/config /var/lib/kafka/data /tmp/kraft-combined-logs /tmp/kafka-logs \
-    && chmod -R a+rX /etc/kafka && chmod 755 /etc/kafka/docker/run /opt/kafka/tool \
-    && chown -hR 1000:1000 /home/appuser /etc/kafka /mnt/shared/config /opt/kafka /var/lib/kafka
+       /bitnami /bitnami/kafka /bitnami/kafka/data /opt/bitnami/kafka/config \
+    && chown -hR 1000:1000 /home/appuser /etc/kafka /etc/confluent /mnt/shared/config /opt/kafka /var/lib/kafka /bitnami \
+    && chgrp 0 /etc/kafka && chmod 775 /etc/kafka
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/kafka/bin
 USER 1000:1000
 EXPOSE 9092

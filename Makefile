@@ -60,12 +60,12 @@ test-migration: build ## from Apache Kafka to Quire and back, under load; client
 	clients/migration/install
 	python3 clients/migration/run.py $(MODES)
 
-.PHONY: dist test-packaging
+.PHONY: dist test-packaging test-testcontainers
 
 dist: ## release archives, deb and rpm packages and checksums; takes TARGETS, VERSION and DIST
 	GO=$(GO) packaging/dist
 
-test-packaging: ## the image, the compose file, the StatefulSet and the release files, in namespaces
+test-packaging: ## the image, the compose file and the StatefulSet on a Docker engine, and the release files
 	packaging/test/run
 
 .PHONY: check-chart test-chart
@@ -76,6 +76,9 @@ check-chart: build ## the Helm chart's lint, its refusal of bad values, and the 
 
 test-chart: ## the Helm chart on a real API server, with its pods in Docker; takes SCENARIOS
 	GO=$(GO) packaging/helm/test/run $(SCENARIOS)
+
+test-testcontainers: ## Testcontainers' Kafka modules for Go, Java, Python and Node against the image
+	packaging/test/testcontainers/run
 
 fuzz: ## each fuzzer for a minute
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \

@@ -201,7 +201,7 @@ func wordsOf(name string) []string {
 	case "completion":
 		return []string{"bash", "fish", "zsh"}
 	case "container":
-		return []string{"health", "run"}
+		return []string{"configure", "convert", "health", "kafka-ready", "run"}
 	case "classic":
 		return []string{"append", "dump", "import", "serve", "verify"}
 	}

@@ -47,7 +47,7 @@ func (n *Node) format(ctx context.Context, fsys vfs.FS, dirs []string, nodeID in
 	}
 	for _, dir := range bare {
 		own := logdir.Meta{ClusterID: meta.ClusterID, NodeID: meta.NodeID, DirectoryID: storage.TopicID(ids[dir])}
-		if err := FormatAs(fsys, dir, own); errors.Is(err, fs.ErrExist) {
+		if err := n.formatDir(fsys, dir, own); errors.Is(err, fs.ErrExist) {
 			return meta, fmt.Errorf("%s: formatting: %w, but it is not a directory: a file, or a symbolic link to nothing, is in its place", dir, err)
 		} else if err != nil {
 			return meta, fmt.Errorf("%s: formatting: %w", dir, err)
@@ -55,6 +55,23 @@ func (n *Node) format(ctx context.Context, fsys vfs.FS, dirs []string, nodeID in
 		n.log.Info("formatted a log directory", "dir", dir, "cluster", meta.ClusterID, "node", meta.NodeID)
 	}
 	return meta, nil
+}
+
+// formatDir formats a directory with Options.Bootstrap and Options.Voters.
+func (n *Node) formatDir(fsys vfs.FS, dir string, meta logdir.Meta) error {
+	_, metadataDir, err := n.directories()
+	if err != nil {
+		return err
+	}
+	if voters := n.options.Voters; len(voters) > 0 && dir == metadataDir {
+		if i := slices.IndexFunc(voters, func(v kmeta.QuorumVoter) bool { return v.VoterID == meta.NodeID }); i >= 0 {
+			meta.DirectoryID = storage.TopicID(voters[i].VoterDirectoryID)
+			if err := WriteVoters(fsys, dir, voters); err != nil {
+				return err
+			}
+		}
+	}
+	return FormatAs(fsys, dir, meta, n.options.Bootstrap...)
 }
 
 // planFormat makes the checks of format, and returns the directories to format, also with errNoClusterID. It writes nothing.

@@ -30,13 +30,20 @@ func (n *Node) ID() int32 { return n.id }
 
 // EnsureTopics creates those of TestHooks.Topics that do not exist. In a cluster, call it when all brokers run.
 func (n *Node) EnsureTopics(ctx context.Context) error {
+	return n.CreateMissingTopics(ctx, n.options.Hooks.Topics)
+}
+
+// CreateMissingTopics creates those of the topics that do not exist. Its error wraps a *kerr.Error.
+func (n *Node) CreateMissingTopics(ctx context.Context, topics []kmsg.CreateTopicsRequestTopic) error {
 	r := kmsg.NewPtrCreateTopicsRequest()
-	if r.Version, r.Topics = 7, n.options.Hooks.Topics; len(r.Topics) == 0 {
+	if r.Version, r.Topics = 7, topics; len(r.Topics) == 0 {
 		return nil
 	}
 	for _, t := range n.createTopics(ctx, r).Topics {
 		if e := kerr.TypedErrorForCode(t.ErrorCode); e != nil && e != kerr.TopicAlreadyExists {
-			return fmt.Errorf("creating topic %q: %s: %s", t.Topic, e.Message, *cmp.Or(t.ErrorMessage, &e.Description))
+			refusal := *e
+			refusal.Description = *cmp.Or(t.ErrorMessage, &e.Description)
+			return fmt.Errorf("creating topic %q: %w", t.Topic, &refusal)
 		}
 	}
 	return nil

@@ -2,13 +2,13 @@
 
 import os
 import subprocess
+import sys
 import tempfile
 import time
 from pathlib import Path
 
 REPO = Path(__file__).resolve().parents[2]
 DIST = Path(os.environ["WORK"], "dist")
-TMP = Path(os.environ["TMPDIR"])
 PATIENCE = 180  # seconds
 
 
@@ -39,3 +39,15 @@ def directory(mode=0o755):
     path = Path(tempfile.mkdtemp())
     path.chmod(mode)
     return path
+
+
+def round_trip(address, tool):
+    topic = ["--bootstrap-server", address, "--topic", "round-trip"]
+    tool("kafka-topics.sh", *topic, "--create")
+    tool("kafka-console-producer.sh", *topic, input="a record\n")
+    contains(tool("kafka-console-consumer.sh", *topic, "--from-beginning", "--max-messages", "1", "--timeout-ms", "120000"), "a record\n")
+
+
+def selected(checks):
+    """Returns the names on the command line that are among the checks, or all without any."""
+    return [name for name in checks if name in sys.argv[1:] or not sys.argv[1:]]

@@ -2,6 +2,8 @@ package serve
 
 import (
 	"cmp"
+	"crypto/pbkdf2"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -9,50 +11,108 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/textfile"
+	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/config/compose"
 	"github.com/quire-log/quire/internal/config/container"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/security/auth"
 )
 
 const containerAbout = `Example:
-  quire container health
+  quire container convert docker-compose.yml > compose.quire.yml
 
-Usage: quire container run|health
+Usage: quire container convert [--image NAME] FILE
+       quire container run [--config FILE [--keep-cluster-id]]
+       quire container configure [FILE]
+       quire container health
+       quire container kafka-ready -b HOST:PORT [-c FILE] BROKERS SECONDS
 
-The container image's entry points. "run" starts a node from KAFKA_* variables and CLUSTER_ID, like the apache/kafka image.
-"health" exits with 0 if that node is ready.
+convert prints a compose file with Quire in place of its Kafka brokers, and without ZooKeeper. FILE may be - for standard input.
+The others are what the image's scripts call. run starts a node from the variables of apache/kafka, cp-kafka or bitnami/kafka.
+configure writes its settings to FILE instead, or only checks the variables. health exits with 0 if that node is ready.
+kafka-ready waits until a cluster has that many brokers.
 `
 
-// readyLines are the lines of Kafka's log that Testcontainers and start scripts wait for.
-const readyLines = "Transitioning from RECOVERY to RUNNING.\nKafka Server started (kafka.server.KafkaRaftServer)\n"
+// readyLines are the lines of Kafka's log that Testcontainers and start scripts wait for. The last is that of ZooKeeper mode.
+const readyLines = "Transitioning from RECOVERY to RUNNING.\nKafka Server started (kafka.server.KafkaRaftServer)\n[KafkaServer id=%d] started (kafka.server.KafkaServer)\n"
 
 const healthTimeout = 4 * time.Second
 
 // Container is `quire container`.
 func Container(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire container", containerAbout)
-	switch words, ok, code := c.Parse(args); {
-	case !ok:
+	image := c.Flags.String("image", "quire:local", "convert: the `NAME` of Quire's image")
+	file := c.Flags.StringP("config", "c", "", "run: take the settings from this `FILE` of configure; kafka-ready: client properties")
+	keepID := c.Flags.Bool("keep-cluster-id", false, "run: CLUSTER_ID is only for a volume that is not formatted")
+	servers := c.Flags.StringP("bootstrap-servers", "b", "", "kafka-ready: `HOST:PORT` of one or more brokers")
+	words, ok, code := c.Parse(args)
+	if !ok {
 		return code
-	case slices.Equal(words, []string{"run"}):
-		if err := exportCleanNames(); err != nil {
-			return c.Fail(err)
-		}
-		return runContainer(env, "/", os.Environ())
-	case !slices.Equal(words, []string{"health"}):
-		return c.UsageError("expected run or health")
 	}
-	if err := containerHealth("/", os.Environ()); err != nil {
+	is := func(name string, least, most int) bool {
+		return len(words) > least && len(words) <= most+1 && words[0] == name
+	}
+	var err error
+	switch {
+	case is("run", 0, 0):
+		if err = exportCleanNames(); err == nil {
+			return runContainer(env, "/", os.Environ(), *file, *keepID)
+		}
+	case is("configure", 0, 1):
+		var loaded *container.Config
+		if loaded, err = container.Load("/", os.Environ()); err == nil && len(words) > 1 {
+			err = loaded.SaveAs(words[1])
+		}
+	case is("health", 0, 0):
+		err = containerHealth("/", os.Environ())
+	case is("convert", 1, 1):
+		err = convertCompose(env, words[1], *image)
+	case is("kafka-ready", 2, 2):
+		brokers, brokersErr := strconv.ParseUint(words[1], 10, 16)
+		timeout, timeoutErr := time.ParseDuration(strings.TrimSuffix(words[2], "s") + "s")
+		if brokersErr != nil || timeoutErr != nil {
+			return c.UsageError("kafka-ready takes a number of brokers and a number of seconds")
+		}
+		err = awaitBrokers(env, *servers, *file, int(brokers), timeout)
+	default:
+		return c.UsageError("expected convert FILE, run, configure [FILE], health or kafka-ready BROKERS SECONDS")
+	}
+	if err != nil {
 		return c.Fail(err)
 	}
 	return command.ExitOK
+}
+
+func convertCompose(env command.Env, name, image string) (err error) {
+	var text []byte
+	if name != "-" {
+		text, err = textfile.Read(name)
+	} else if text, err = io.ReadAll(io.LimitReader(env.Stdin, compose.BytesMax+1)); err == nil {
+		text, _, err = textfile.Decode(text)
+	}
+	if err != nil {
+		return err
+	}
+	converted, notes, err := compose.Convert(string(text), image)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	for _, note := range notes {
+		fmt.Fprintln(env.Stderr, note)
+	}
+	_, err = io.WriteString(env.Stdout, converted)
+	return err
 }
 
 // exportCleanNames lets the node find a variable that it reads itself, such as KAFKA_OPTS, despite a byte order mark.
@@ -67,11 +127,30 @@ func exportCleanNames() error {
 	return nil
 }
 
-func runContainer(env command.Env, root string, environ []string) int {
-	c, err := container.Load(root, environ)
+func runContainer(env command.Env, root string, environ []string, settings string, keepID bool) int {
+	c, err := container.LoadWith(root, environ, settings)
+	var options node.Options
+	if err == nil {
+		options, err = formatOptions(c)
+	}
+	if err == nil && c.JAASFile != "" { // a later option of KAFKA_OPTS overrides it
+		err = os.Setenv("KAFKA_OPTS", "-Djava.security.auth.login.config="+c.JAASFile+" "+os.Getenv("KAFKA_OPTS"))
+	}
 	if err != nil {
 		fmt.Fprintln(env.Stderr, "quire:", strings.ReplaceAll(err.Error(), "\n", "\nquire: "))
 		return command.ExitFailure
+	}
+	if keepID {
+		c.KeepStoredID()
+	}
+	pending := filepath.Join(root, pendingFile)
+	if len(c.Topics) > 0 { // before Save, after which the node may be found healthy
+		if err := os.WriteFile(pending, []byte("the node is starting"), 0o644); err != nil {
+			c.Warnings = append(c.Warnings, fmt.Sprintf("the health check does not wait for %s: %v", container.TopicsVariable, err))
+		}
+	}
+	if err := c.SaveClientFiles(); err != nil {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("the node starts without writing properties for clients: %v", err))
 	}
 	level, ok := node.LogLevel(cmp.Or(c.LogLevel, "INFO"))
 	if !ok {
@@ -92,11 +171,13 @@ func runContainer(env command.Env, root string, environ []string) int {
 	for _, w := range slices.Concat(c.Warnings, report.Unmet) {
 		slog.New(slog.NewTextHandler(env.Stderr, nil)).Warn(w) // at any log level: it often explains the error below
 	}
-	if len(report.Errors) == 0 && joinsAsController(report.Resolved, environ) {
-		c.ClusterID = ""
-	} else if len(report.Errors) == 0 && lacksVoters(report.Resolved) {
-		report.Errors = append(report.Errors, errors.New("a new controller needs KAFKA_CONTROLLER_QUORUM_VOTERS, such as 1@localhost:9093; "+
-			"to join a running cluster, set KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS and no CLUSTER_ID; for a new dynamic quorum, format the volume first with kafka-storage.sh"))
+	if len(report.Errors) == 0 {
+		if err := checkNewNode(c, report.Resolved); err != nil {
+			report.Errors = append(report.Errors, err)
+		}
+		if !joinsAsController(c, report.Resolved) {
+			options.ClusterID = c.ClusterID
+		}
 	}
 	for _, err := range report.Errors {
 		fmt.Fprintln(env.Stderr, "quire:", c.Explain(err))
@@ -108,12 +189,12 @@ func runContainer(env command.Env, root string, environ []string) int {
 	for _, key := range c.Ignored {
 		delete(report.Properties, key) // or the node would warn again
 	}
-	return launch{report: report, log: log, container: c}.run(env)
+	return launch{report: report, log: log, container: c, options: options, pending: pending}.run(env)
 }
 
 // containerReady announces a node that serves. If the node did not get the default admin port, the health check must not
 // ask there: containers that share a network would judge each other.
-func (l launch) containerReady(stdout io.Writer, adminAddr string) {
+func (l launch) containerReady(stdout io.Writer, adminAddr string, id int32) {
 	if _, set := l.container.Properties["admin.listener"]; !set && adminAddr == "" {
 		l.container.Properties["admin.listener"] = ""
 		if err := l.container.Save(); err != nil {
@@ -125,26 +206,68 @@ func (l launch) containerReady(stdout io.Writer, adminAddr string) {
 		fmt.Fprintln(stdout, "To reach the web console from outside the container, set KAFKA_CONSOLE_LISTENER=:8085 and publish that port. "+
 			"Without a SASL listener, also set KAFKA_CONSOLE_ALLOW_INSECURE=true.")
 	}
-	fmt.Fprint(stdout, readyLines)
+	fmt.Fprintf(stdout, readyLines, id)
 }
 
 // joinsAsController reports whether a controller takes its cluster id from the others. A broker keeps the default id, as in apache/kafka.
-func joinsAsController(properties map[string]string, environ []string) bool {
+func joinsAsController(c *container.Config, properties map[string]string) bool {
 	l := config.Layers{Static: config.Complete(properties)}
-	return l.HasRole("controller") && l.Joins() && strings.TrimSpace(container.Variables(environ)["CLUSTER_ID"]) == ""
+	return l.HasRole("controller") && l.Joins() && c.GivenID == "" && len(c.Voters) == 0
 }
 
-// lacksVoters reports whether a controller would be formatted without knowing its quorum. It would become a cluster of its own.
-func lacksVoters(properties map[string]string) bool {
+// checkNewNode refuses to format a volume for a node that could not do what the container asks.
+func checkNewNode(c *container.Config, properties map[string]string) error {
 	l := config.Layers{Static: config.Complete(properties)}
-	if !l.HasRole("controller") || len(l.Voters()) > 0 || properties["process.roles"] == "" && !l.Clustered() {
-		return false
+	switch single := properties["process.roles"] == "" && !l.Clustered(); {
+	case !serverconfig.IsNew(l):
+		return nil
+	case c.MustBeFormatted:
+		return errors.New("KAFKA_SKIP_KRAFT_STORAGE_INIT is set, but the volume is not formatted: format it with kafka-storage.sh, or remove the variable")
+	case l.HasRole("controller") && len(l.Voters())+len(c.Voters) == 0 && !single && !joinsAsController(c, properties): // it would become a cluster of its own
+		return errors.New("a new controller needs KAFKA_CONTROLLER_QUORUM_VOTERS, such as 1@localhost:9093; " +
+			"to join a running cluster, set KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS and no CLUSTER_ID; for a new dynamic quorum, set KAFKA_INITIAL_CONTROLLERS")
 	}
-	return serverconfig.IsNew(l)
+	for _, t := range c.Topics {
+		if t.Replicas > 1 && len(l.Voters())+len(l.BootstrapServers()) == 0 {
+			return fmt.Errorf("%s: topic %q cannot have %d replicas on a single node", container.TopicsVariable, t.Name, t.Replicas)
+		}
+	}
+	return nil
+}
+
+// formatOptions returns what the node needs to format a new volume.
+func formatOptions(c *container.Config) (o node.Options, _ error) {
+	for _, v := range c.Voters {
+		directory, err := kmeta.ParseUUID(v.Directory)
+		if err != nil {
+			return o, fmt.Errorf("KAFKA_INITIAL_CONTROLLERS: the directory id of controller %d: %w", v.ID, err)
+		}
+		listener := config.Layers{Static: config.Complete(c.Effective())}.ControllerListener()
+		o.Voters = append(o.Voters, kmeta.QuorumVoter{VoterID: v.ID, VoterDirectoryID: directory,
+			KRaftVersionFeature: kmeta.KRaftVersionRange{MaxSupportedVersion: 1}, Endpoints: []kmeta.VoterEndpoint{{Name: listener, Host: v.Host, Port: v.Port}}})
+	}
+	for _, u := range c.Users {
+		for _, h := range []*auth.ScramHash{auth.ScramSHA256, auth.ScramSHA512} {
+			if h.Name != u.Mechanism {
+				continue
+			}
+			r := &kmeta.UserScramCredentialRecord{Name: u.Name, Mechanism: h.Number, Salt: []byte(rand.Text()), Iterations: client.ScramIterationsMin}
+			salted, err := pbkdf2.Key(h.New, u.Password, r.Salt, int(r.Iterations), h.Size)
+			if err != nil {
+				return o, err
+			}
+			r.StoredKey, r.ServerKey = h.Keys(salted)
+			o.Bootstrap = append(o.Bootstrap, r)
+		}
+	}
+	return o, nil
 }
 
 // containerHealth asks /readyz. Without an admin listener it connects to each listener, which a broker opens once it is ready.
 func containerHealth(root string, environ []string) error {
+	if reason, err := os.ReadFile(filepath.Join(root, pendingFile)); err == nil {
+		return fmt.Errorf("the topics of %s do not exist yet: %s", container.TopicsVariable, reason)
+	}
 	file, saved, err := serverconfig.OfContainer(root, environ)
 	if err != nil {
 		return err
@@ -192,8 +315,8 @@ func localAddress(host, port string) string {
 }
 
 func askReady(address string) error {
-	client := http.Client{Timeout: healthTimeout, Transport: &http.Transport{DisableKeepAlives: true}} // ignores HTTP_PROXY
-	resp, err := client.Get("http://" + address + "/readyz")
+	web := http.Client{Timeout: healthTimeout, Transport: &http.Transport{DisableKeepAlives: true}} // ignores HTTP_PROXY
+	resp, err := web.Get("http://" + address + "/readyz")
 	if err != nil {
 		return err
 	}

@@ -1,15 +1,20 @@
 package serve
 
 import (
+	"fmt"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // stopWhenReady is a standard output that answers the line that Testcontainers waits for with SIGTERM.
@@ -26,7 +31,7 @@ func runUntilReady(root string, variables []string) (code int, log string) {
 	var stderr clitest.LockedBuffer
 	signals := make(stopWhenReady, 1)
 	code = runContainer(command.Env{Stdout: signals, Stderr: &stderr, Interrupted: func() <-chan os.Signal { return signals }}, root,
-		append([]string{"KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0", "KAFKA_ADMIN_LISTENER=", "KAFKA_CONSOLE_LISTENER="}, variables...))
+		append([]string{"KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0", "KAFKA_ADMIN_LISTENER=", "KAFKA_CONSOLE_LISTENER="}, variables...), "", false)
 	return code, stderr.String()
 }
 
@@ -41,6 +46,9 @@ func TestContainerRun(t *testing.T) {
 		{"KAFKA_PROCESS_ROLES=broker,controller KAFKA_CONTROLLER_QUORUM_VOTER=1@localhost:1", 1, "needs KAFKA_CONTROLLER_QUORUM_VOTERS"},
 		{"KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0 KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=" + closedAddress(t) +
 			" KAFKA_INITIAL_BROKER_REGISTRATION_TIMEOUT_MS=50", 1, "could not join a cluster"},
+		{"KAFKA_CREATE_TOPICS=a:1:2", 1, "cannot have 2 replicas"},
+		{"KAFKA_CFG_ZOOKEEPER_CONNECT=zookeeper KAFKA_SKIP_KRAFT_STORAGE_INIT=true", 1, "is not formatted"},
+		{"KAFKA_ZOOKEEPER_CONNECT=zookeeper KAFKA_BROKER_ID=2", 1, "quire container convert FILE"},
 		{"CLUSTER_ID=first", 0, "cluster=first"},
 		{"CLUSTER_ID=second", 1, "Set CLUSTER_ID=first"},
 		{"CLUSTER_ID=first KAFKA_PROCESS_ROLES=broker,controller KAFKA_LOG4J_ROOT_LOGLEVEL=error KAFKA_NODEID=1", 0, "did you mean KAFKA_NODE_ID?"},
@@ -49,6 +57,22 @@ func TestContainerRun(t *testing.T) {
 		if code != step.code || !strings.Contains(log, step.want) || strings.Contains(step.variables, "LOGLEVEL") && strings.Contains(log, "level=INFO") {
 			t.Errorf("%s: exit code %d, want %d and %q in\n%s", step.variables, code, step.code, step.want, log)
 		}
+	}
+}
+
+func TestContainerCreatesTopics(t *testing.T) {
+	root := t.TempDir()
+	must.Succeed(t, os.MkdirAll(filepath.Dir(root+pendingFile), 0o755))
+	// The second start finds a, and the third cannot create c.
+	for _, topics := range []string{"a:2", "a:5,b", "c:1:2"} {
+		code, log := runUntilReady(root, []string{"KAFKA_CREATE_TOPICS=" + topics, "KAFKA_LOG_DIRS=" + root + "/data"})
+		health := fmt.Sprint(containerHealth(root, nil))
+		if code != 0 || strings.Contains(health, "INVALID_REPLICATION_FACTOR") != (topics == "c:1:2") {
+			t.Fatalf("%s: exit code %d, health %s\n%s", topics, code, health, log)
+		}
+	}
+	if got, _ := fs.Glob(os.DirFS(root+"/data"), "?-*"); !slices.Equal(got, []string{"a-0", "a-1", "b-0"}) {
+		t.Errorf("partitions: %v", got)
 	}
 }
 

@@ -76,7 +76,7 @@ func TestContainerExplainsAFailedStart(t *testing.T) {
 func TestContainerSaysHowToPublishTheConsole(t *testing.T) {
 	for variable, want := range map[string]bool{"KAFKA_NODE_ID=1": true, "KAFKA_CONSOLE_LISTENER=:8085": false, "KAFKA_CONSOLE_LISTENER=": false} {
 		var out strings.Builder
-		launchWith(t, variable).containerReady(&out, "127.0.0.1:9644")
+		launchWith(t, variable).containerReady(&out, "127.0.0.1:9644", 1)
 		if strings.Contains(out.String(), "KAFKA_CONSOLE_LISTENER=:8085") != want {
 			t.Errorf("%s: %s", variable, &out)
 		}

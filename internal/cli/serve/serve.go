@@ -12,12 +12,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/spf13/pflag"
 
-	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
@@ -68,27 +68,30 @@ type launch struct {
 	report    serverconfig.Report
 	log       *slog.Logger
 	container *container.Config // nil outside the image
+	options   node.Options      // what the container adds
+	pending   string            // the file that says why the container's topics do not exist yet
 }
 
 // run serves until a signal arrives or the node fails, and returns the exit code.
 func (l launch) run(env command.Env) int {
 	report, log := l.report, l.log
-	options := quire.Options{Properties: report.Properties, Log: log, Console: true}
-	if l.container != nil {
-		options.ClusterID = l.container.ClusterID
-	}
+	options := l.options
+	options.Log, options.Console = log, true
 	signals := env.Signals()
 	starting, cancel := context.WithCancel(context.Background())
 	defer cancel()
 
 	type started struct {
-		node *quire.Node
+		node *node.Node
 		err  error
 	}
 	done := make(chan started, 1)
 	go func() {
-		n, err := quire.Start(starting, options)
-		done <- started{n, err}
+		var s started
+		if options.Properties, s.err = config.ResolveProviders(report.Properties); s.err == nil {
+			s.node, s.err = node.Start(starting, options)
+		}
+		done <- s
 	}()
 	var s started
 	select {
@@ -119,14 +122,21 @@ func (l launch) run(env command.Env) int {
 			fmt.Fprintf(env.Stdout, "The web console is at %s\n", url)
 		}
 		fmt.Fprintln(env.Stdout, "Ctrl-C or SIGTERM shuts it down cleanly. A second signal stops it immediately.")
+		var announcing sync.WaitGroup
 		if l.container != nil {
-			l.containerReady(env.Stdout, s.node.AdminAddr())
+			announcing.Go(func() {
+				if l.createTopics(starting, s.node); starting.Err() == nil {
+					l.containerReady(env.Stdout, s.node.AdminAddr(), s.node.ID())
+				}
+			})
 		}
 		select {
 		case sig := <-signals:
 			log.Info("stopping", "signal", sig.String())
 		case <-s.node.Done(): // stop reports the cause
 		}
+		cancel()
+		announcing.Wait()
 	}
 	return stop(s.node.Close, signals, log)
 }

@@ -149,7 +149,7 @@ func nodeOf(argv []string) (n nodeProcess, ok bool) {
 		return n, false
 	}
 	words := argv[1:]
-	if slices.Equal(words, []string{"container", "run"}) {
+	if len(words) > 1 && words[0] == "container" && words[1] == "run" {
 		words = []string{"serve", container.FinalFile}
 	}
 	if name := strings.TrimSuffix(filepath.Base(argv[0]), ".sh"); name != "kafka-server-start" {

@@ -19,11 +19,12 @@ import (
 
 // Paths in the image.
 const (
-	DefaultFile = "/etc/kafka/docker/server.properties"
-	MountedFile = "/mnt/shared/config/server.properties"
-	FinalFile   = "/opt/kafka/config/server.properties"
-	DataVolume  = "/var/lib/kafka/data"
-	secretsDir  = "/etc/kafka/secrets/"
+	DefaultFile  = "/etc/kafka/docker/server.properties"
+	MountedFile  = "/mnt/shared/config/server.properties"
+	FinalFile    = "/opt/kafka/config/server.properties"
+	DataVolume   = "/var/lib/kafka/data"
+	secretsDir   = "/etc/kafka/secrets/"
+	combinedLogs = "/tmp/kraft-combined-logs"
 )
 
 // defaultClusterID must equal that of apache/kafka, or its volumes would be refused.
@@ -32,16 +33,30 @@ const defaultClusterID = "5L6g3nShT-eMCtK--X86sw"
 // A Config is what a container was given.
 type Config struct {
 	ClusterID  string
+	GivenID    string // "" if ClusterID is a default
 	LogLevel   string // a Log4j level, or ""
 	Properties map[string]string
 	Warnings   []string
 	Ignored    []string // the keys of Properties that Warnings reports as ignored
+	Topics     []Topic
+	JAASFile   string // for KAFKA_OPTS, if that names none
 
-	root    string
-	env     map[string]string
-	sources map[string]string // by key
-	mounts  map[string]bool   // by mount point: whether it is a volume of the user's
-	logDir  string            // if the container sets none
+	// What a new node is formatted with.
+	Users  []User
+	Voters []Voter
+
+	MustBeFormatted bool // the user formats the volume
+
+	root       string
+	image      *image            // the one that the container was written for
+	origins    map[string]string // by variable: its name before translate
+	mistakes   []error           // for checkMistakes
+	idIsForNew bool              // the given id does not bind a formatted volume
+	client     map[string]string // the properties of a client of this node
+	env        map[string]string
+	sources    map[string]string // by key
+	mounts     map[string]bool   // by mount point: whether it is a volume of the user's
+	logDir     string            // if the container sets none
 }
 
 var listenerHost = regexp.MustCompile(`://(\[[^]]*]|[^:]*):`)
@@ -60,50 +75,122 @@ func Variables(environ []string) map[string]string {
 }
 
 // Load reads variables in the form of os.Environ, and the image's files under root.
-func Load(root string, environ []string) (*Config, error) {
-	env, derived := Variables(environ), false
-	c := &Config{
-		ClusterID: cmp.Or(strings.TrimSpace(env["CLUSTER_ID"]), defaultClusterID), LogLevel: strings.TrimSpace(env["KAFKA_LOG4J_ROOT_LOGLEVEL"]),
-		Properties: map[string]string{}, root: root, env: env, sources: map[string]string{},
-	}
-	if strings.ContainsAny(c.ClusterID, `"'`) {
-		c.Warnings = append(c.Warnings, "CLUSTER_ID contains quotes, which become part of the id; docker run --env-file does not remove them")
-	}
-	switch advertised, controller := env["KAFKA_ADVERTISED_LISTENERS"], env["KAFKA_PROCESS_ROLES"] == "controller"; {
-	case controller && advertised == "":
-		delete(env, "KAFKA_ADVERTISED_LISTENERS")
-	case advertised != "" && env["KAFKA_LISTENERS"] == "":
-		env["KAFKA_LISTENERS"] = listenerHost.ReplaceAllString(advertised, "://0.0.0.0:")
-		derived = true
-	}
-	if err := c.resolveSecrets(); err != nil {
-		return nil, err
-	}
-	if err := c.addFile(MountedFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		if errors.Is(err, syscall.EISDIR) {
-			err = fmt.Errorf("%w; Docker mounts a directory when the source file does not exist", err)
-		} else if errors.Is(err, fs.ErrPermission) {
-			err = fmt.Errorf("%w; make it readable for uid %d", err, os.Getuid())
-		}
-		return nil, err
-	}
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		if err := c.addVariable(name); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+func Load(root string, environ []string) (*Config, error) { return LoadWith(root, environ, "") }
+
+// LoadWith is Load, but takes the properties from a file, unless that is "". The file is one that SaveAs wrote, and a script may have edited.
+func LoadWith(root string, environ []string, file string) (*Config, error) {
+	c := &Config{Properties: map[string]string{}, root: root, env: Variables(environ), image: apache, origins: map[string]string{}, sources: map[string]string{}}
+	c.LogLevel = strings.TrimSpace(c.env["KAFKA_LOG4J_ROOT_LOGLEVEL"])
+	for _, i := range images {
+		if err := c.translate(i); err != nil {
+			return nil, err
 		}
 	}
-	if derived && c.sources["listeners"] == "KAFKA_LISTENERS" {
-		c.sources["listeners"] = "KAFKA_ADVERTISED_LISTENERS"
+	var err error
+	if c.Topics, err = parseTopics(c.take(TopicsVariable)); err != nil {
+		c.mistakes = append(c.mistakes, err)
 	}
-	if len(c.Properties) == 0 {
-		if err := c.addFile(DefaultFile); err != nil {
+	if err := c.readSettings(); err != nil {
+		return nil, err
+	}
+	if file != "" {
+		clear(c.Properties)
+		if err := c.addFile(file); err != nil {
 			return nil, err
 		}
 	}
 	if err := c.setLogDir(); err != nil {
 		return nil, err
 	}
-	return c, c.checkGuards()
+	if err := errors.Join(c.checkGuards(file), c.checkZooKeeperData(), c.checkMistakes()); err != nil {
+		return nil, err
+	}
+	c.setClusterID(file != "")
+	return c, nil
+}
+
+func (c *Config) setClusterID(scripted bool) {
+	c.GivenID = strings.TrimSpace(c.env["CLUSTER_ID"])
+	c.ClusterID = cmp.Or(c.GivenID, defaultClusterID)
+	if strings.ContainsAny(c.ClusterID, `"'`) {
+		c.Warnings = append(c.Warnings, c.spelling("CLUSTER_ID")+" contains quotes, which become part of the id; docker run --env-file does not remove them")
+	}
+	stored := c.storedID()
+	if c.idIsForNew || c.GivenID == "" && (scripted || slices.ContainsFunc(images, func(i *image) bool { return i.storedID == stored })) {
+		c.KeepStoredID()
+	}
+}
+
+// KeepStoredID makes the cluster id that of the log directories, if they have one.
+func (c *Config) KeepStoredID() {
+	stored := c.storedID()
+	if c.GivenID != "" && stored != "" && stored != c.GivenID {
+		c.Warnings = append(c.Warnings, c.spelling("CLUSTER_ID")+" is ignored: the volume has another cluster id")
+	}
+	c.ClusterID = cmp.Or(stored, c.ClusterID)
+}
+
+// readSettings fills Properties from the mounted files and the variables.
+func (c *Config) readSettings() error {
+	fromFiles, err := c.addMountedFiles()
+	if err != nil {
+		return err
+	}
+	security, err := c.takeBitnami()
+	if err != nil {
+		return err
+	}
+	c.applyDefaults()
+	switch env := c.env; {
+	case env["KAFKA_PROCESS_ROLES"] == "controller" && env["KAFKA_ADVERTISED_LISTENERS"] == "":
+		delete(env, "KAFKA_ADVERTISED_LISTENERS")
+	case env["KAFKA_ADVERTISED_LISTENERS"] != "" && env["KAFKA_LISTENERS"] == "" && c.image != bitnami:
+		env["KAFKA_LISTENERS"] = listenerHost.ReplaceAllString(env["KAFKA_ADVERTISED_LISTENERS"], "://0.0.0.0:")
+		c.origins["KAFKA_LISTENERS"] = c.spelling("KAFKA_ADVERTISED_LISTENERS")
+	}
+	if err := c.resolveSecrets(); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.env)) {
+		if err := c.addVariable(name); err != nil {
+			return fmt.Errorf("%s: %w", c.spelling(name), err)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(fromFiles)) {
+		if strings.TrimSpace(c.Properties[key]) != strings.TrimSpace(fromFiles[key]) {
+			if err := c.contradiction(c.Source(key), key+" in "+bitnami.settingsFile, config.Protects(key)); err != nil {
+				return err
+			}
+		}
+	}
+	if len(c.Properties) == 0 {
+		if err := c.addFile(DefaultFile); err != nil {
+			return err
+		}
+	}
+	c.leaveZooKeeper()
+	return c.secureAsBitnami(security)
+}
+
+// addMountedFiles returns the properties of Bitnami's file, which nothing may override: that image then ignores the variables.
+func (c *Config) addMountedFiles() (fixed map[string]string, _ error) {
+	for _, i := range slices.Backward(images) {
+		if i.settingsFile == "" {
+			continue
+		}
+		switch err := c.addFile(i.settingsFile); {
+		case errors.Is(err, fs.ErrNotExist):
+		case errors.Is(err, syscall.EISDIR):
+			return nil, fmt.Errorf("%w; Docker mounts a directory when the source file does not exist", err)
+		case errors.Is(err, fs.ErrPermission):
+			return nil, fmt.Errorf("%w; make it readable for uid %d", err, os.Getuid())
+		case err != nil:
+			return nil, err
+		case i == bitnami:
+			c.image, fixed = i, maps.Clone(c.Properties)
+		}
+	}
+	return fixed, nil
 }
 
 func (c *Config) setLogDir() (err error) {
@@ -115,25 +202,40 @@ func (c *Config) setLogDir() (err error) {
 		c.logDir, err = c.chooseLogDir(p["log.dirs"])
 	case p["log.dirs"] != "" || p["log.dir"] != "":
 	case p["process.roles"] == "": // Kafka would not start; behave like the image without variables
-		c.logDir, err = c.chooseLogDir("/tmp/kraft-combined-logs")
+		c.logDir, err = c.chooseLogDir(combinedLogs)
 	default:
 		c.logDir, err = c.chooseLogDir("/tmp/kafka-logs")
 	}
 	return err
 }
 
-func (c *Config) addFile(name string) error {
-	f, err := os.Open(filepath.Join(c.root, name))
+// path returns where a path of the container is. A relative one is below the working directory.
+func (c *Config) path(name string) string {
+	if !filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(c.root, name)
+}
+
+func (c *Config) readProperties(name string) (config.Properties, error) {
+	f, err := os.Open(c.path(name))
 	if err != nil {
-		return err
+		return config.Properties{}, err
 	}
 	defer f.Close()
 	p, err := config.ParseProperties(f)
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		err = fmt.Errorf("%s: %w", name, err)
 	}
-	c.add(name, p)
-	return nil
+	return p, err
+}
+
+func (c *Config) addFile(name string) error {
+	p, err := c.readProperties(name)
+	if err == nil {
+		c.add(name, p)
+	}
+	return err
 }
 
 func (c *Config) add(source string, p config.Properties) {
@@ -160,6 +262,9 @@ func (c *Config) Effective() map[string]string {
 	if p["process.roles"] == "" && p["listeners"] == "" && p["advertised.listeners"] == "" { // like the image without variables
 		p["advertised.listeners"] = "PLAINTEXT://localhost:9092"
 	}
+	if p["zookeeper.connect"] == "" { // a compose file can override a variable, but not remove it
+		delete(p, "zookeeper.connect")
+	}
 	if c.logDir != "" {
 		p["log.dirs"] = c.logDir
 	}
@@ -167,14 +272,19 @@ func (c *Config) Effective() map[string]string {
 	return p
 }
 
-// Save replaces FinalFile with the effective properties. Only the owner may read it, since it can hold passwords.
-func (c *Config) Save() error {
+// Save replaces FinalFile with the effective properties.
+func (c *Config) Save() error { return c.SaveAs(FinalFile) }
+
+// SaveAs is Save for another file.
+func (c *Config) SaveAs(name string) error { return c.save(name, c.Effective()) }
+
+// save replaces a file. Only the owner may read it, since it can hold passwords.
+func (c *Config) save(name string, p map[string]string) error {
 	var text bytes.Buffer
-	p := c.Effective()
 	for _, key := range slices.Sorted(maps.Keys(p)) {
 		text.WriteString(config.FormatProperty(key, p[key]))
 	}
-	name := filepath.Join(c.root, FinalFile)
+	name = c.path(name)
 	f, err := os.CreateTemp(filepath.Dir(name), ".server.properties")
 	if err != nil {
 		return err

@@ -18,29 +18,42 @@ var otherImagesGuards = []struct {
 	remedy string
 }{
 	{regexp.MustCompile(`^KAFKA_(CLIENT_(USERS|PASSWORDS)|(INTER_BROKER|CONTROLLER|BROKER)_(USER|PASSWORD))(_FILE)?$`),
-		"give the users in KAFKA_LISTENER_NAME_<LISTENER>_<MECHANISM>_SASL_JAAS_CONFIG"},
-	{regexp.MustCompile(`^KAFKA_(TLS_(\w+_)?(CLIENT_AUTH|AUTH|TYPE|TRUSTSTORE)|CERTIFICATE_PASSWORD)(_FILE)*$`), "use the KAFKA_SSL_* variables"},
-	{regexp.MustCompile(`^KAFKA_INITIAL_CONTROLLERS(_FILE)?$`), "set KAFKA_CONTROLLER_QUORUM_VOTERS, or format the volume with kafka-storage.sh format --initial-controllers"},
-	{regexp.MustCompile(`^(KAFKA_CFG_)?ZOOKEEPER_CONNECT$`), "Quire has no ZooKeeper, so several brokers need KAFKA_PROCESS_ROLES and KAFKA_CONTROLLER_QUORUM_VOTERS"},
+		"no listener uses SASL; give one the protocol SASL_PLAINTEXT or SASL_SSL in KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, or remove the variable"},
+	{regexp.MustCompile(`^KAFKA_(TLS_(\w+_)?(CLIENT_AUTH|AUTH|TYPE|TRUSTSTORE)|CERTIFICATE_PASSWORD)(_FILE)*$`),
+		"it applies to no listener that uses TLS; give one the protocol SSL or SASL_SSL in KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, or remove the variable"},
+	{regexp.MustCompile(`^KAFKA_INITIAL_CONTROLLERS(_FILE)?$`), "write it as KAFKA_INITIAL_CONTROLLERS"},
+	{regexp.MustCompile(`^ZOOKEEPER_CONNECT$`), "Quire has no ZooKeeper, so several brokers need KAFKA_PROCESS_ROLES and KAFKA_CONTROLLER_QUORUM_VOTERS; then remove it"},
+}
+
+// guardOfOtherImage returns what to do about one of otherImagesGuards that has no effect, or "" for another variable.
+func guardOfOtherImage(name string) string {
+	for _, g := range otherImagesGuards {
+		if g.names.MatchString(name) {
+			return g.remedy
+		}
+	}
+	return ""
 }
 
 // otherImagesFiles are where other images read a server.properties.
 var otherImagesFiles = []string{
-	"/bitnami/kafka/config/server.properties", "/opt/bitnami/kafka/config/server.properties", "/opt/bitnami/kafka/config/kraft/server.properties",
+	"/opt/bitnami/kafka/config/server.properties", "/opt/bitnami/kafka/config/kraft/server.properties",
 	"/kafka/config/server.properties", "/etc/kafka/server.properties", "/etc/kafka/kafka.properties", "/etc/kafka/kraft/server.properties",
 	"/opt/kafka/config/kraft/server.properties",
 }
 
 // checkGuards refuses whatever would protect data or access in another image, and would be ignored here. keeps I4
-func (c *Config) checkGuards() error {
+func (c *Config) checkGuards(read string) error {
 	var all []error
 	for _, name := range slices.Sorted(maps.Keys(c.env)) {
 		if remedy := c.droppedGuard(name); remedy != "" {
-			all = append(all, fmt.Errorf("%q protects data or access, and would be ignored: %s", name, remedy))
+			all = append(all, fmt.Errorf("%q protects data or access, and would be ignored: %s", c.spelling(name), remedy))
 		}
 	}
 	for _, name := range otherImagesFiles {
-		all = append(all, c.CheckUnread(name))
+		if name != read {
+			all = append(all, c.CheckUnread(name))
+		}
 	}
 	return errors.Join(append(all, c.checkTruststore())...)
 }
@@ -52,10 +65,8 @@ func (c *Config) droppedGuard(name string) string {
 		return ""
 	}
 	name = strings.ToUpper(strings.TrimPrefix(strings.TrimSpace(name), "export "))
-	for _, g := range otherImagesGuards {
-		if g.names.MatchString(name) && !strings.EqualFold(value, "none") {
-			return g.remedy + "; then remove it"
-		}
+	if remedy := guardOfOtherImage(name); remedy != "" && !strings.EqualFold(value, "none") {
+		return remedy
 	}
 	for _, spelling := range []string{name, strings.TrimSuffix(name, "_FILE")} {
 		key, _ := propertyOf(strings.NewReplacer(".", "_").Replace(spelling))
@@ -73,15 +84,15 @@ func (c *Config) droppedGuard(name string) string {
 
 // CheckUnread refuses a properties file that the node does not read, if that has a protection which the node would lack.
 func (c *Config) CheckUnread(name string) error {
-	file := Config{root: c.root, Properties: map[string]string{}, sources: map[string]string{}}
-	if err := file.addFile(name); errors.Is(err, fs.ErrNotExist) {
+	file, err := c.readProperties(name)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return err
 	}
 	effective := c.Effective()
-	for _, key := range slices.Sorted(maps.Keys(file.Properties)) {
-		if _, set := effective[key]; config.Protects(key) && (!set || c.sources[key] == DefaultFile || c.sources[key] == "") && effective[key] != file.Properties[key] {
+	for _, key := range slices.Sorted(maps.Keys(file.Values)) {
+		if _, set := effective[key]; config.Protects(key) && (!set || c.sources[key] == DefaultFile || c.sources[key] == "") && effective[key] != file.Values[key] {
 			return fmt.Errorf("%s sets %s, which protects data or access, but the file is not read: mount it at %s", name, key, MountedFile)
 		}
 	}

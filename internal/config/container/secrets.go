@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/textfile"
 )
 
-const passwordBytesMax = 64 << 10
+const (
+	passwordBytesMax = 64 << 10
+	storeBytesMax    = 16 << 20
+)
 
 // A secret is a variable that names a file in secretsDir, and the variable that gets the file's path or content.
 type secret struct{ from, to string }
@@ -36,9 +38,6 @@ func (c *Config) resolveSecrets() error {
 			unless = "KAFKA_SSL_CLIENT_AUTH is required or requested"
 		default:
 			if err := c.resolve(s); err != nil {
-				if path, ok := errors.AsType[*os.PathError](err); ok { // the value may be a password given by mistake. keeps I2
-					err = path.Err
-				}
 				return fmt.Errorf("%s must name a readable file in %s: %w", s.from, secretsDir, err)
 			}
 		}
@@ -49,25 +48,41 @@ func (c *Config) resolveSecrets() error {
 	return nil
 }
 
-func (c *Config) resolve(s secret) error {
+func (c *Config) resolve(s secret) (err error) {
 	name := secretsDir + c.env[s.from]
-	f, err := os.Open(filepath.Join(c.root, name))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
 	if strings.HasSuffix(s.to, "_LOCATION") {
 		c.env[s.to] = name
-		return nil
+		_, err = c.readFile(name, storeBytesMax)
+	} else {
+		c.env[s.to], err = c.readSecret(name)
 	}
-	raw, err := io.ReadAll(io.LimitReader(f, passwordBytesMax+1))
-	if err != nil {
-		return err
-	}
-	if len(raw) > passwordBytesMax {
-		return errors.New("it is too large for a password")
-	}
-	text, _, err := textfile.Decode(raw)
-	c.env[s.to] = strings.TrimRight(string(text), "\r\n")
 	return err
+}
+
+// readFile leaves the name out of its errors: it may be a password given by mistake. keeps I2
+func (c *Config) readFile(name string, bytesMax int64) (raw []byte, err error) {
+	f, err := os.Open(c.path(name))
+	if err == nil {
+		defer f.Close()
+		raw, err = io.ReadAll(io.LimitReader(f, bytesMax+1))
+	}
+	if path, ok := errors.AsType[*os.PathError](err); ok {
+		return nil, path.Err
+	} else if int64(len(raw)) > bytesMax {
+		return nil, fmt.Errorf("it has more than %d bytes", bytesMax)
+	}
+	return raw, err
+}
+
+func (c *Config) readSecret(name string) (string, error) {
+	raw, err := c.readFile(name, passwordBytesMax)
+	if err != nil {
+		return "", err
+	}
+	return asText(raw)
+}
+
+func asText(raw []byte) (string, error) {
+	text, _, err := textfile.Decode(raw)
+	return strings.TrimRight(string(text), "\r\n"), err
 }

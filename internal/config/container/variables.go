@@ -49,6 +49,9 @@ func (c *Config) Explain(err error) string {
 	if name, ok := strings.CutPrefix(invalid.Message, "No security protocol defined for listener "); ok {
 		text += "; add " + name + ":PLAINTEXT to KAFKA_LISTENER_SECURITY_PROTOCOL_MAP, which must give every listener's protocol"
 	}
+	if invalid.Key == "zookeeper.connect" {
+		text += ". quire container convert FILE makes that change in a compose file"
+	}
 	return c.Source(invalid.Key) + ": " + text
 }
 
@@ -58,7 +61,7 @@ var serviceLink = regexp.MustCompile(`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_(TC
 // isForImage reports whether a variable becomes a property that is not meant for the node.
 func isForImage(name, value string) bool {
 	key, _ := propertyOf(name)
-	return !config.Recognized(key) && (name == "KAFKA_JMX_PORT" || serviceLink.MatchString(name+"="+value) ||
+	return !config.Recognized(key) && (ignoredBy(name) != nil || serviceLink.MatchString(name+"="+value) ||
 		slices.ContainsFunc(secrets, func(s secret) bool { return s.from == name }))
 }
 
@@ -77,7 +80,8 @@ func (c *Config) addVariable(name string) error {
 	if err != nil {
 		return err
 	}
-	c.add(name, p)
+	given := c.spelling(name)
+	c.add(given, p)
 	for parsed, line := range p.Lines {
 		if line == 1 {
 			key = parsed // it ends at a space or colon in the name
@@ -85,15 +89,17 @@ func (c *Config) addVariable(name string) error {
 	}
 	switch {
 	case len(p.Values) > 1:
-		c.Warnings = append(c.Warnings, name+" has several lines, and only the first is its value; join them, or end each with a backslash")
-	case name == "KAFKA_JMX_PORT":
-		c.Warnings = append(c.Warnings, name+" is ignored: Quire has no JMX; set KAFKA_ADMIN_LISTENER=:9644 for Prometheus metrics")
+		c.Warnings = append(c.Warnings, given+" has several lines, and only the first is its value; join them, or end each with a backslash")
 	case config.Recognized(key) || isForImage(name, c.env[name]):
+	case key == "zookeeper.connect" && c.env[name] == "":
+	case strings.HasPrefix(key, "zookeeper."):
+		c.Ignored = append(c.Ignored, key)
+		c.Warnings = append(c.Warnings, given+" is ignored: Quire needs no ZooKeeper; quire container convert rewrites a compose file without it")
 	case trimmed != name:
 		c.Ignored, c.Warnings = append(c.Ignored, key), append(c.Warnings, spaced)
 	default:
 		c.Ignored = append(c.Ignored, key)
-		c.Warnings = append(c.Warnings, name+" is ignored: there is no such setting; "+suggest(key))
+		c.Warnings = append(c.Warnings, given+" is ignored: there is no such setting; "+suggest(key))
 	}
 	return nil
 }
@@ -110,7 +116,7 @@ func suggest(key string) string {
 		from, _ := propertyOf(s.from)
 		known = append(known, config.Option{Key: from})
 	}
-	if near := config.Nearest(known, strings.TrimPrefix(key, "cfg.")); near != "" { // Bitnami's image uses KAFKA_CFG_
+	if near := config.Nearest(known, key); near != "" {
 		return "did you mean " + Variable(near) + "?"
 	}
 	return "remove it"

@@ -10,13 +10,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/quire-log/quire/internal/config"
 )
 
-// otherImagesDirs are the default log directories of Confluent's, Bitnami's, Debezium's and wurstmeister's images.
-var otherImagesDirs = []string{DataVolume, "/bitnami/kafka/data", "/kafka/data"}
+// debeziumDir is a default log directory, and perBrokerDirs are where Debezium's and wurstmeister's images keep a broker's data.
+const debeziumDir = "/kafka/data"
 
-// perBrokerDirs are where the last two keep a broker's data.
-var perBrokerDirs = []string{"/kafka/data/*", "/kafka/kafka-logs*"}
+var perBrokerDirs = []string{debeziumDir + "/*", "/kafka/kafka-logs*"}
 
 // anonymousVolume matches the source of a volume that the container engine made for a VOLUME of the image.
 var anonymousVolume = regexp.MustCompile(`/volumes/[0-9a-f]{64}(/_data)?$`)
@@ -51,15 +52,39 @@ func (c *Config) onVolume(dir string) bool {
 
 // holdsData also counts a directory that cannot be read or has lost its meta.properties: the node then says what is wrong.
 func (c *Config) holdsData(dir string) bool {
-	entries, err := os.ReadDir(filepath.Join(c.root, dir))
+	entries, err := os.ReadDir(c.path(dir))
 	return errors.Is(err, fs.ErrPermission) || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		return e.Name() == "meta.properties" || e.Name() == "__cluster_metadata-0"
 	})
 }
 
+// logDirs returns the node's log directories, with that of the metadata log.
+func (c *Config) logDirs() []string {
+	l := config.Layers{Static: config.Complete(c.Effective())}
+	if dir := l.Of("metadata.log.dir").Text; dir != "" {
+		return append(l.LogDirs(), dir)
+	}
+	return l.LogDirs()
+}
+
+// storedID returns the cluster id of the log directories, or "".
+func (c *Config) storedID() string {
+	for _, dir := range c.logDirs() {
+		if id := c.storedMeta(dir)["cluster.id"]; id != "" {
+			return id
+		}
+	}
+	return ""
+}
+
 // volumes returns the log directories of other images that hold data, and then those that are on an empty volume.
 func (c *Config) volumes() (used, empty []string) {
-	dirs := slices.Clone(otherImagesDirs)
+	var dirs []string
+	for _, i := range images {
+		dirs = append(dirs, i.dataDirs...)
+	}
+	dirs = append(dirs, debeziumDir)
+	defaults := len(dirs)
 	for _, pattern := range perBrokerDirs {
 		found, _ := fs.Glob(os.DirFS(c.root), pattern[1:]) // the patterns are valid
 		for _, dir := range found {
@@ -67,11 +92,10 @@ func (c *Config) volumes() (used, empty []string) {
 		}
 	}
 	for i, dir := range dirs {
-		top, _, _ := strings.Cut(dir[1:], "/")
-		_, err := os.Stat(filepath.Join(c.root, top)) // the image has no /bitnami or /kafka of its own
+		inTmp := strings.HasPrefix(dir, "/tmp/") // a volume at /tmp is for the default of apache/kafka
 		if c.holdsData(dir) {
 			used = append(used, dir)
-		} else if i < len(otherImagesDirs) && (c.onVolume(dir) || dir != DataVolume && err == nil) {
+		} else if i < defaults && (c.mounts[dir] || !inTmp && c.onVolume(dir)) {
 			empty = append(empty, dir)
 		}
 	}

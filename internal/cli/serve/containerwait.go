@@ -1,0 +1,124 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/config/container"
+	"github.com/quire-log/quire/internal/node"
+)
+
+// pendingFile fails the health check until the container's topics exist, and holds the reason.
+const pendingFile = container.FinalFile + ".pending"
+
+const (
+	pollInterval   = 250 * time.Millisecond
+	attemptTimeout = 10 * time.Second
+)
+
+// createTopics returns when the container's topics exist, one is refused for good, or ctx ends. It waits for missing brokers.
+func (l launch) createTopics(ctx context.Context, n *node.Node) {
+	var topics []kmsg.CreateTopicsRequestTopic
+	for _, t := range l.container.Topics {
+		topic := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.Replicas}
+		for key, value := range t.Configs {
+			topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+		}
+		topics = append(topics, topic)
+	}
+	layers := config.Layers{Static: config.Complete(l.report.Resolved)}
+	if !layers.HasRole("broker") {
+		topics = nil
+	}
+	for reported := ""; ; {
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+		err := n.CreateMissingTopics(attempt, topics)
+		cancel()
+		if err == nil {
+			if _, err := os.Stat(l.pending); errors.Is(err, fs.ErrNotExist) {
+				return
+			} else if err := os.Remove(l.pending); err != nil {
+				l.log.Warn("the health check will fail", "error", err)
+			}
+			return
+		}
+		refusal, _ := errors.AsType[*kerr.Error](err)
+		lacksBrokers := refusal.Code == kerr.InvalidReplicationFactor.Code && len(layers.Voters())+len(layers.BootstrapServers()) > 0
+		waits := refusal.Retriable || lacksBrokers
+		if ctx.Err() == nil && err.Error() != reported {
+			reported = err.Error()
+			l.log.Warn("a topic of "+container.TopicsVariable+" was not created", "retrying", waits,
+				"error", errors.Join(err, os.WriteFile(l.pending, []byte(reported), 0o644)))
+		}
+		if !waits {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// awaitBrokers is `cub kafka-ready` of Confluent's images.
+func awaitBrokers(env command.Env, servers, file string, brokers int, timeout time.Duration) error {
+	given, err := client.OptionalProperties(file)
+	if err != nil {
+		return client.Plain(err)
+	}
+	properties := client.Properties{}
+	maps.Copy(properties, given)
+	if servers != "" {
+		properties["bootstrap.servers"] = servers
+	} else if properties["bootstrap.servers"] == "" {
+		return errors.New("kafka-ready needs -b HOST:PORT")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	var last error
+	for {
+		found, err := countBrokers(ctx, env, properties)
+		if err == nil && found >= brokers {
+			return nil
+		} else if err == nil {
+			last = fmt.Errorf("the cluster has %d of %d brokers", found, brokers)
+		} else if last == nil || ctx.Err() == nil {
+			last = client.Plain(err)
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("not ready after %s: %w", timeout, last)
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// countBrokers makes a client for each attempt, because a broker's name resolves only once its container runs.
+func countBrokers(ctx context.Context, env command.Env, properties client.Properties) (int, error) {
+	env.Stderr = io.Discard
+	admin, err := client.NewAdmin(env, properties, "kafka-ready")
+	if err != nil {
+		return 0, err
+	}
+	defer admin.Close()
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, admin.Client)
+	if err != nil {
+		return 0, err
+	}
+	return len(resp.Brokers), nil
+}

@@ -1,0 +1,54 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/quire-log/quire/internal/config/container"
+)
+
+var (
+	// dataMount matches a mount that may hold a default log directory.
+	dataMount = regexp.MustCompile(`/var/lib/kafka|/bitnami(/kafka(/data)?)?/?([:",}\]]|$)|/tmp(/k[\w-]+-logs)?/?([:",}\]]|$)|\$`)
+	// mountable are the log directories in which a new volume is writable.
+	mountable = []string{container.DataVolume, "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/tmp/kafka-logs"}
+)
+
+// addVolumes gives a named volume to each broker whose data would go with its container.
+func (d *document) addVolumes(root *yaml.Node, brokers []*service) (notes []string) {
+	declared := find(entries(root), "volumes")
+	if declared.value != nil && !isBlock(declared.value) && len(entries(declared.value)) > 0 {
+		return nil
+	}
+	var names []string
+	for _, s := range brokers {
+		mounts, name := find(s.fields, "volumes"), s.name+"-data"
+		dir := cmp.Or(s.get("LOG_DIRS"), s.get("LOG_DIR"), container.DataVolume)
+		unclear := slices.ContainsFunc([]string{"extends", "env_file", "tmpfs", "volumes_from", "scale", "deploy"}, func(key string) bool { return find(s.fields, key).value != nil })
+		var items []string
+		for _, e := range entries(mounts.value) {
+			items = append(items, oneLine(e.value))
+		}
+		if unclear || slices.ContainsFunc(items, dataMount.MatchString) || !slices.Contains(mountable, dir) || find(entries(declared.value), name).value != nil {
+			continue
+		}
+		if item := quote(name + ":" + dir); isBlock(mounts.value) && !mounts.inherited && mounts.value.Anchor == "" {
+			d.addAfter(lastOf(mounts.value), "- "+item)
+		} else {
+			d.put(s.value, "volumes", "volumes: ["+strings.Join(append(items, fmt.Sprintf("%q", name+":"+dir)), ", ")+"]")
+		}
+		names = append(names, quote(name)+":")
+		notes = append(notes, fmt.Sprintf("%q now keeps its data in the volume %q. docker compose down -v deletes it.", s.name, name))
+	}
+	if isBlock(declared.value) {
+		d.addAfter(lastOf(declared.value), names...)
+	} else if len(names) > 0 {
+		d.put(root, "volumes", strings.Split("volumes:\n  "+strings.Join(names, "\n  "), "\n")...)
+	}
+	return notes
+}
