@@ -228,7 +228,7 @@ func checkNewNode(c *container.Config, properties map[string]string) error {
 			"to join a running cluster, set KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS and no CLUSTER_ID; for a new dynamic quorum, set KAFKA_INITIAL_CONTROLLERS")
 	}
 	for _, t := range c.Topics {
-		if t.Replicas > 1 && len(l.Voters())+len(l.BootstrapServers()) == 0 {
+		if t.Replicas > 1 && !namesQuorum(c, l) {
 			return fmt.Errorf("%s: topic %q cannot have %d replicas on a single node", container.TopicsVariable, t.Name, t.Replicas)
 		}
 	}

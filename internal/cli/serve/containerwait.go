@@ -55,7 +55,7 @@ func (l launch) createTopics(ctx context.Context, n *node.Node) {
 			return
 		}
 		refusal, _ := errors.AsType[*kerr.Error](err)
-		lacksBrokers := refusal.Code == kerr.InvalidReplicationFactor.Code && len(layers.Voters())+len(layers.BootstrapServers()) > 0
+		lacksBrokers := refusal.Code == kerr.InvalidReplicationFactor.Code && namesQuorum(l.container, layers)
 		waits := refusal.Retriable || lacksBrokers
 		if ctx.Err() == nil && err.Error() != reported {
 			reported = err.Error()
@@ -121,4 +121,9 @@ func countBrokers(ctx context.Context, env command.Env, properties client.Proper
 		return 0, err
 	}
 	return len(resp.Brokers), nil
+}
+
+// namesQuorum reports whether other brokers may join the node.
+func namesQuorum(c *container.Config, l config.Layers) bool {
+	return len(c.Voters)+len(l.Voters()) > 0 || l.Of("controller.quorum.bootstrap.servers").Text != ""
 }

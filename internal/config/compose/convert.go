@@ -136,7 +136,7 @@ func parse(text string) (top *yaml.Node, services []*service, meaning map[string
 	}
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
-		return nil, nil, nil, fmt.Errorf("not a compose file: %w", err)
+		return nil, nil, nil, fmt.Errorf("not a compose file: %w%s", err, likelyCause(text))
 	case len(file.Services) == 0:
 		return nil, nil, nil, errors.New("not a compose file: it has no services")
 	case !errors.Is(decoder.Decode(&more), io.EOF) && (len(more.Content) == 0 || more.Content[0].Tag != "!!null"):
@@ -155,6 +155,21 @@ func parse(text string) (top *yaml.Node, services []*service, meaning map[string
 		services = append(services, s)
 	}
 	return root.Content[0], services, file.Services, nil
+}
+
+// likelyCause names a character that pasted text often has, and that the parser's message does not show.
+func likelyCause(text string) string {
+	for i, line := range strings.Split(text, "\n") {
+		switch line = strings.TrimLeft(line, " "); {
+		case strings.HasPrefix(line, "\t"):
+			return fmt.Sprintf("; line %d is indented with a tab: use spaces", i+1)
+		case strings.HasPrefix(line, "```"):
+			return fmt.Sprintf("; line %d is a Markdown fence: remove it", i+1)
+		case strings.Contains(line, "\u00a0"):
+			return fmt.Sprintf("; line %d has a no-break space: use a plain one", i+1)
+		}
+	}
+	return ""
 }
 
 // verify checks the edited text against the plan. keeps I2

@@ -62,7 +62,7 @@ func TestRefusals(t *testing.T) {
 	anchors, sasl := read(t, "anchors.yml"), read(t, "sasl.yml")
 	for text, want := range map[string]string{
 		"":                                    "no services",
-		"services:\n\ta: b":                   "line 2",
+		"services:\n\ta: b":                   "line 2 is indented with a tab",
 		"a: &a [*a]":                          "contains itself",
 		"services:\n  a:\n    image: nginx":   "no service is a broker",
 		"services: {a: {image: cp-kafka}}":    "not written as a block",
