@@ -25,6 +25,7 @@ const (
 	DataVolume   = "/var/lib/kafka/data"
 	secretsDir   = "/etc/kafka/secrets/"
 	combinedLogs = "/tmp/kraft-combined-logs"
+	kafkaLogs    = "/tmp/kafka-logs"
 )
 
 // defaultClusterID must equal that of apache/kafka, or its volumes would be refused.
@@ -102,7 +103,7 @@ func LoadWith(root string, environ []string, file string) (*Config, error) {
 	if err := c.setLogDir(); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(c.checkGuards(file), c.checkZooKeeperData(), c.checkMistakes()); err != nil {
+	if err := errors.Join(c.checkGuards(file), c.checkZooKeeperData(), c.checkEarlierLogDir(), c.checkMistakes()); err != nil {
 		return nil, err
 	}
 	c.setClusterID(file != "")
@@ -204,7 +205,7 @@ func (c *Config) setLogDir() (err error) {
 	case p["process.roles"] == "": // Kafka would not start; behave like the image without variables
 		c.logDir, err = c.chooseLogDir(combinedLogs)
 	default:
-		c.logDir, err = c.chooseLogDir("/tmp/kafka-logs")
+		c.logDir, err = c.chooseLogDir(kafkaLogs)
 	}
 	return err
 }

@@ -45,6 +45,14 @@ func TestOtherImages(t *testing.T) {
 		{"KAFKA_ZOOKEEPER_CONNECT=a", map[string]string{volume: "version=0\nbroker.id=1"}, []string{"error /bitnami/kafka/data holds the data of a broker that used ZooKeeper"}},
 		{"KAFKA_NODE_ID=1", map[string]string{volume: "version=0\nbroker.id=1", "/bitnami/kafka/data/__cluster_metadata-0/a": ""}, []string{"node.id:1"}},
 
+		// Release 44e06a2 ignored Bitnami's settings, and wrote elsewhere.
+		{"KAFKA_CFG_LOG_DIRS=/new", map[string]string{combinedLogs + "/meta.properties": ""}, []string{"error KAFKA_CFG_LOG_DIRS", combinedLogs + " holds"}},
+		{"KAFKA_PROCESS_ROLES=broker", map[string]string{bitnami.settingsFile: "log.dir=/new", "/tmp/kafka-logs/meta.properties": ""}, []string{"error ", "/tmp/kafka-logs holds"}},
+		{"KAFKA_LOG_DIR=/old KAFKA_CFG_LOG_DIRS=/new", map[string]string{"/old/meta.properties": ""}, []string{"error ", "/old holds"}},
+		{"KAFKA_CFG_LOG_DIRS=/new", map[string]string{MountedFile: "log.dirs=/a, /b", "/b/meta.properties": ""}, []string{"error ", "/b holds"}},
+		{"KAFKA_CFG_LOG_DIRS=/new", map[string]string{combinedLogs + "/meta.properties": "", "/new/meta.properties": ""}, []string{"log.dirs:/new"}},
+		{"KAFKA_LOG_DIRS=/new", map[string]string{combinedLogs + "/meta.properties": ""}, []string{"log.dirs:/new"}},
+
 		{sasl + "KAFKA_CLIENT_USERS=a;b KAFKA_CLIENT_PASSWORDS_FILE=/secret", map[string]string{"/secret": "\ufeff1,2\"\r\n"},
 			[]string{plain + ":" + plainModule + ` "user_a"="1" "user_b"="2\"";`, "{SCRAM-SHA-512 a 1}"}},
 		{sasl, nil, []string{"error the listener SASL_PLAINTEXT uses SASL", "set KAFKA_CLIENT_PASSWORDS"}},

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -120,6 +121,24 @@ func (c *Config) chooseLogDir(apache string) (string, error) {
 		return DataVolume, nil
 	}
 	return apache, nil
+}
+
+// checkEarlierLogDir refuses to start empty in a directory that Bitnami's settings name, if the node has data where a release
+// that ignored them put it. keeps I3
+func (c *Config) checkEarlierLogDir() error {
+	source := cmp.Or(c.sources["log.dirs"], c.sources["log.dir"])
+	if !strings.HasPrefix(source, bitnami.prefix) && source != bitnami.settingsFile || slices.ContainsFunc(c.logDirs(), c.holdsData) {
+		return nil
+	}
+	mounted, _ := c.readProperties(MountedFile) // readSettings has reported its errors
+	for _, list := range []string{mounted.Values["log.dirs"], c.Properties["log.dir"], mounted.Values["log.dir"], combinedLogs, kafkaLogs} {
+		for dir := range strings.SplitSeq(list, ",") {
+			if dir = strings.TrimSpace(dir); dir != "" && c.holdsData(dir) {
+				return fmt.Errorf("%s names an empty log directory, but %s holds a node's data: name that directory there, or move the data", source, dir)
+			}
+		}
+	}
+	return nil
 }
 
 // UnusedVolumes returns a warning for each volume that is meant for a node's data, but holds none of logDirs.
