@@ -20,6 +20,7 @@ const flatten = "convert the output of docker compose config instead"
 
 var (
 	kafkaImage     = regexp.MustCompile(`(^|[/-])(cp-(kafka|server|enterprise-kafka)|confluent-local|(bitnami(legacy)?|apache)/kafka(-native)?|quire)([:@}]|$)`)
+	quireImage     = regexp.MustCompile(`(^|[/-])quire([:@}]|$)`)
 	zooKeeperImage = regexp.MustCompile(`(^|[/-])zookeeper([:@}]|$)`)
 )
 
@@ -103,7 +104,8 @@ func Convert(text, image string) (converted string, notes []string, err error) {
 		}
 	}
 	// One that runs Quire already may have data elsewhere.
-	notes = append(notes, d.addVolumes(root, slices.DeleteFunc(slices.Clone(brokers), func(s *service) bool { return s.field("image") == image }))...)
+	runsQuire := func(s *service) bool { return s.field("image") == image || quireImage.MatchString(s.field("image")) }
+	notes = append(notes, d.addVolumes(root, slices.DeleteFunc(slices.Clone(brokers), runsQuire))...)
 	for _, s := range services {
 		if !slices.Contains(brokers, s) && !slices.Contains(zooKeepers, s) && slices.ContainsFunc(s.env, namesZooKeeper) {
 			notes = append(notes, fmt.Sprintf("%q has a variable for ZooKeeper, where it will find no brokers. Give it their addresses.", s.name))

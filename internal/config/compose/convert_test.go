@@ -58,6 +58,16 @@ func TestControllersLogInUnderACLs(t *testing.T) {
 	}
 }
 
+// Compose gives a new container the anonymous volumes of the old one, unless a named volume takes their place.
+func TestNoVolumeHidesData(t *testing.T) {
+	for image, added := range map[string]bool{"confluentinc/cp-kafka:7.9.0": true, "registry.example.com/quire:0": false, "${IMAGE:-quire}": false} {
+		converted, notes, err := Convert("services:\n  a:\n    image: "+image+"\n    environment:\n      KAFKA_PROCESS_ROLES: broker,controller\n", "quire:1")
+		if err != nil || strings.Contains(converted, "a-data") != added || strings.Contains(fmt.Sprint(notes), "starts empty") != added {
+			t.Errorf("%v %q\n%s", err, notes, converted)
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	anchors, sasl := read(t, "anchors.yml"), read(t, "sasl.yml")
 	for text, want := range map[string]string{

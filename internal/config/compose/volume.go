@@ -44,6 +44,9 @@ func (d *document) addVolumes(root *yaml.Node, brokers []*service) (notes []stri
 		}
 		names = append(names, quote(name)+":")
 		notes = append(notes, fmt.Sprintf("%q now keeps its data in the volume %q. docker compose down -v deletes it.", s.name, name))
+		if s.get("ZOOKEEPER_CONNECT") == "" { // Quire could have read its anonymous volume
+			notes = append(notes, fmt.Sprintf("%q starts empty. To keep the data of an existing container of %q, stop it, and copy its log directory to that volume.", name, s.name))
+		}
 	}
 	if isBlock(declared.value) {
 		d.addAfter(lastOf(declared.value), names...)
