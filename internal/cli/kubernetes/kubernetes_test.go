@@ -95,6 +95,15 @@ func TestVoterWaitsForTheThirdVote(t *testing.T) {
 	expect(t, three().canStop(r, 3), "q-3 cannot stop safely: too few, as for t-0")
 }
 
+func TestBrokerWithoutPod(t *testing.T) {
+	r := &admin.ClusterReport{}
+	r.Brokers = []balancer.BrokerReport{{ID: 2}, {ID: 3}, {ID: 4}}
+	r.Brokers[0].Now.Replicas = 1
+	expect(t, three().checkStranded(r), "")
+	r.Brokers[1].Now.Replicas, r.Brokers[2].Now.Replicas = 1, 1
+	expect(t, three().checkStranded(r), "set brokers.replicas to 5")
+}
+
 func newPod(t *testing.T, s spec, name string, files map[string]string) *pod {
 	p := &pod{root: t.TempDir(), env: command.Env{Stderr: io.Discard}, log: slog.New(slog.DiscardHandler), getenv: func(key string) string {
 		return map[string]string{"POD_NAME": name, "NODE_IP": "fd00::1"}[key]

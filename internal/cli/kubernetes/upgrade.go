@@ -143,12 +143,30 @@ func (p *pod) afterUpgrade(ctx context.Context) error {
 				return fmt.Errorf("%s has not joined", p.podName(member(id)))
 			}
 		}
+		if err := p.checkStranded(r); err != nil {
+			return err
+		}
 		// A controller that restarted just before its pod was removed has taken its vote again.
 		if err := p.removeVoters(r, p.spec); err != nil || !p.Rebalance || !hasNewBroker(r) {
 			return err
 		}
 		return p.run("", p.env.Stdout, "cluster", "rebalance", "--yes", "--detach")
 	})
+}
+
+// checkStranded fails if a broker that is down has replicas and no pod, as after an installation on the volumes of a larger release.
+func (s spec) checkStranded(r *admin.ClusterReport) error {
+	needed := s.Brokers
+	for _, b := range r.Brokers {
+		if !b.Up && b.Now.Replicas > 0 && member(b.ID).isBroker() {
+			needed = max(needed, b.ID+1)
+		}
+	}
+	if needed > s.Brokers {
+		return fmt.Errorf("broker %d has replicas but no pod: keep its volume, set brokers.replicas to %d, and upgrade with --no-hooks; "+
+			"if its volume is gone, run quire cluster decommission %[1]d", needed-1, needed)
+	}
+	return nil
 }
 
 func (p *pod) setPassword(name, password string) error {

@@ -281,7 +281,8 @@ def separate(r):
             r.helm(controllers={"replicas": count})
             r.settle(3 + count, gone=old)
             assert sorted(v["id"] for v in r.status()["quorum"]["voters"]) == r.voters() == list(range(1000, 1000 + count))
-        r.refuses("controllers.separate cannot change", controllers={"separate": False})
+        fails(lambda: r.helm(controllers={"separate": False}), "quire-controller would be deleted")
+        fails(lambda: r.helm(fullnameOverride="other"), "would be deleted")
     assert len(cluster) == 1 and r.cluster_ids() == cluster
 
 
@@ -308,6 +309,22 @@ def single(r):
     assert r.status()["operations"]["decommission"] == [3]
     r.helm(brokers={"replicas": 4})
     assert not r.status()["operations"]["decommission"] and len(r.status()["brokers"]) == 4
+
+
+def reinstall(r):
+    """An installation on the volumes of four brokers fails with three, and its advice brings the fourth back."""
+    r.helm(brokers={"replicas": 4})
+    r.settle(4)
+    r.quire("topic", "create", "orders", "--partitions", "4", "--replication-factor", "1")
+    keys = [str(n) for n in range(100)]
+    r.quire("kafka-console-producer", "--bootstrap-server", "localhost:9092", "--topic", "orders", "--property", "parse.key=true",
+            stdin="".join(f"{key}\t{key}\n" for key in keys))
+    r.uninstall()
+    fails(lambda: r.helm(scaling={"timeoutSeconds": 30}), "post-install")
+    assert "set brokers.replicas to 4" in (log := r.job("after-upgrade").log()), log
+    run("helm", "upgrade", "quire", PACKAGING / "helm/quire", "--namespace", r.namespace, "--no-hooks", "--set", "brokers.replicas=4")
+    r.settle(4)
+    assert sorted(r.quire("consume", "orders").split()) == sorted(keys)
 
 
 def secure(r):
@@ -382,7 +399,7 @@ def secure(r):
 
 
 def main():
-    scenarios = {f.__name__: f for f in (scaling, rolling, lost_volume, lost_quorum, separate, single, secure)}
+    scenarios = {f.__name__: f for f in (scaling, rolling, lost_volume, lost_quorum, separate, single, reinstall, secure)}
     if unknown := set(sys.argv[1:]) - set(scenarios):
         sys.exit(f"No scenario {unknown.pop()}. They are: {' '.join(scenarios)}")
     home = Path(tempfile.mkdtemp(prefix="run.", dir=os.environ["WORK"]))

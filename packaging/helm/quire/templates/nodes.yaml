@@ -1,3 +1,14 @@
+{{- /* Refused here, and not by the Job: Helm records a failed upgrade, and would uninstall only what that revision names. */}}
+{{- $names := list }}
+{{- range include "quire.sets" . | fromJson }}
+{{- $names = append $names .name }}
+{{- end }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- $labels := .metadata.labels | default dict }}
+{{- if and (eq (get $labels "app.kubernetes.io/name") "quire") (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (not (has .metadata.name $names)) }}
+{{- fail (printf "the StatefulSet %s would be deleted, so controllers.separate and fullnameOverride cannot change: install a second release, and move the data with quire backup" .metadata.name) }}
+{{- end }}
+{{- end }}
 {{- /* Leaves out what does not concern a running pod, so that adding brokers restarts none. */}}
 {{- $checksum := omit (include "quire.cluster" . | fromJson) "brokers" "rebalance" | toJson | sha256sum }}
 {{- $env := list (dict "name" "POD_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "metadata.name")))
