@@ -44,7 +44,7 @@ func exactRollCause(age, maxTime int64, cfg *Config) string {
 		return ExactKey + " ends a segment whose first batch is dated in the future"
 	}
 	if age > cfg.ExactStepMs() && now-maxTime <= cfg.RetentionMs {
-		return fmt.Sprintf("%s lets a segment span %d ms: %d", ExactKey, cfg.ExactStepMs(), age)
+		return fmt.Sprintf("%s lets a segment span %d ms, and this one would span %d ms", ExactKey, cfg.ExactStepMs(), age)
 	}
 	return ""
 }

@@ -69,6 +69,7 @@ type eraseCommand struct {
 	keyList
 	topic                  string
 	tombstone, dryRun, yes bool
+	found                  int64     // records, by the leaders' count
 	out                    io.Writer // for all but the report
 }
 
@@ -80,7 +81,7 @@ func Run(env command.Env, args []string) int {
 		return forget(env, args[1:])
 	}
 	e := &eraseCommand{invocation: newInvocation(env, "quire erase", about), keyList: keyList{seen: map[string]bool{}}, out: env.Stdout}
-	e.Flags.StringVar(&e.topic, "topic", "", "the `TOPIC` to erase from")
+	topics := e.Flags.StringArray("topic", nil, "the `TOPIC` to erase from")
 	keys := e.Flags.StringArray("key", nil, "erase this `KEY`; repeat it for more")
 	file := e.Flags.String("keys-file", "", "erase the keys in this `FILE`, one on each line; - is standard input")
 	e.Flags.StringVar(&e.format, "key-format", "text", "the `FORMAT` of the keys: text, hex or base64")
@@ -93,8 +94,10 @@ func Run(env command.Env, args []string) int {
 		return code
 	case len(words) > 0: // not repeated, since it may be a key
 		return e.UsageError("unexpected word: give the topic with --topic and each key with --key")
-	case e.topic == "":
+	case len(*topics) == 0 || (*topics)[0] == "":
 		return e.UsageError("expected --topic")
+	case len(*topics) > 1:
+		return e.UsageError("expected one --topic: run the command once for each topic")
 	case len(*keys) == 0 && *file == "":
 		return e.UsageError("expected --key or --keys-file")
 	case keyFormats[e.format] == nil:
@@ -102,6 +105,7 @@ func Run(env command.Env, args []string) int {
 	case *asJSON && e.dryRun:
 		return e.UsageError("--dry-run has no report for --json to print")
 	}
+	e.topic = (*topics)[0]
 	for i, text := range *keys {
 		if err := e.add(text, fmt.Sprint("--key number ", i+1)); err != nil {
 			return e.UsageError("%v", err)
@@ -160,6 +164,11 @@ func (e *eraseCommand) erase() (*report, error) {
 			e.tombstone = command.Confirm(e.env, offer+" Write tombstones?", false) == nil
 		}
 	}
+	if e.tombstone {
+		if err := e.checkWrite(); err != nil {
+			return nil, err
+		}
+	}
 	if err := e.submit(r, false); err != nil {
 		return nil, err
 	}
@@ -171,6 +180,9 @@ func (e *eraseCommand) erase() (*report, error) {
 	report, err := e.report([]erase.Summary{{ID: r.ID, Topic: r.Topic, TopicID: r.TopicID, Time: r.Time, Keys: r.Keys()}}, e.deadline())
 	if err != nil {
 		err = fmt.Errorf("%w; the brokers go on: check with quire erase status --topic %s", err, e.topic)
+	}
+	if report != nil {
+		report.Found = &e.found
 	}
 	return report, errors.Join(unwritten, err)
 }
@@ -288,9 +300,9 @@ func (e *eraseCommand) count(r *erasure.Request) (tombstones []*kgo.Record, _ er
 	for i := range e.keys {
 		byDigest[erasure.Digest(r.Digests[i*erasure.DigestSize:])] = i
 	}
-	records, whole, found := int64(0), len(counted) >= partitions, make([]bool, len(e.keys))
+	whole, found := len(counted) >= partitions, make([]bool, len(e.keys))
 	for _, c := range counted {
-		if records += c.Records; c.Error != "" {
+		if e.found += c.Records; c.Error != "" {
 			whole = false
 			fmt.Fprintf(e.env.Stderr, "Warning: the leader could not read all of partition %d: %s\n", c.Partition, command.Printable(c.Error))
 		}
@@ -300,10 +312,10 @@ func (e *eraseCommand) count(r *erasure.Request) (tombstones []*kgo.Record, _ er
 			}
 		}
 	}
-	if records == 0 && e.shape != "" {
-		return nil, fmt.Errorf("no record has any of the keys, and the file %s: give one key on each line, as it is in the records", e.shape)
+	if err := e.checkShape(found); err != nil {
+		return nil, err
 	}
-	fmt.Fprintf(e.out, "Topic %s has %s with %s.\n", e.topic, command.Count(records, "record"), map[bool]string{true: "that key", false: "those keys"}[len(e.keys) == 1])
+	fmt.Fprintf(e.out, "Topic %s has %s with %s.\n", e.topic, command.Count(e.found, "record"), map[bool]string{true: "that key", false: "those keys"}[len(e.keys) == 1])
 	if len(counted) < partitions {
 		fmt.Fprintf(e.out, "Not counted, for lack of a leader: %s.\n", command.Count(int64(partitions-len(counted)), "partition"))
 	}
@@ -323,6 +335,21 @@ func (e *eraseCommand) count(r *erasure.Request) (tombstones []*kgo.Record, _ er
 		fmt.Fprintf(e.out, "No record has %d of the %d keys: %s.\n", n, len(e.keys), strings.Join(missing, ", "))
 	}
 	return tombstones, nil
+}
+
+// checkWrite fails before the erasure if the tombstones would be refused after it.
+func (e *eraseCommand) checkWrite() error {
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &e.topic}}, IncludeTopicAuthorizedOperations: true}
+	resp, err := client.Call[*kmsg.MetadataResponse](e.Admin, "describeTopics", req)
+	if err != nil {
+		return client.Plain(err)
+	}
+	for _, t := range resp.Topics {
+		if t.ErrorCode == 0 && t.AuthorizedOperations&(1<<kmsg.ACLOperationWrite) == 0 {
+			return fmt.Errorf("tombstones need Write on topic %s, so nothing was erased", e.topic)
+		}
+	}
+	return nil
 }
 
 func (e *eraseCommand) writeTombstones(tombstones []*kgo.Record) error {

@@ -188,7 +188,9 @@ func TestRestoreLeavesErasedRecordsOut(t *testing.T) {
 	restore(older, "t", "[0/1:bob 0/2:end]")
 	s.run("--topic t --key bob --yes", "", 0, "No copy is left") // from the restored topic, which has another id
 	restore(older, "t", "[0/2:end]")
-	s.run("status", "", 0, "was deleted, and no broker has a copy")
+	s.run("status", "", 0, "An earlier topic t was deleted, and no broker has a copy", "do not scan the topic that has the name now")
+	storagetest.Must(t, storagetest.ErrOf(kadm.NewClient(cl).DeleteTopics(s.ctx, "t")))
+	s.run("status", "", 0, "Topic t was deleted, and no broker has a copy")
 }
 
 func TestOnlyDeleteAllowsErasing(t *testing.T) {
@@ -203,7 +205,10 @@ func TestOnlyDeleteAllowsErasing(t *testing.T) {
 	id := regexp.MustCompile(`Request (\w+) is stored`).FindStringSubmatch(s.run("--topic theirs --key alice --yes", "", 0, "No copy is left"))[1]
 	allow("mine", kadm.OpDelete)
 	allow("theirs", kadm.OpRead, kadm.OpWrite, kadm.OpAlterConfigs)
-	s.run("--topic mine --key alice --yes", "", 0, "No copy is left")
+	s.run("--topic mine --key alice --yes --tombstone", "", 1, "tombstones need Write on topic mine, so nothing was erased")
+	s.run("status", "", 0, "no erase request for the topics on which you have Delete")
+	s.run("--topic mine --key alice --yes", "", 0, "No copy is left", "none was found before")
+	s.run("--topic mine --key alice --yes --json", "", 0, `"found": 0`)
 	s.run("--topic theirs --key alice --yes", "", 1, "needs Delete on topic theirs")
 	s.run("status --topic theirs", "", 1, "you lack Delete")
 
@@ -238,6 +243,7 @@ func TestCommands(t *testing.T) {
 	for line, want := range map[string]string{
 		"--key alice":                          "expected --topic",
 		"--topic plain":                        "expected --key",
+		"--topic a --topic plain --key z":      "expected one --topic",
 		"--topic plain --key=":                 "an empty key",
 		"--topic plain alice":                  "unexpected word",
 		"--topic plain --key z --key-format x": "text, hex or base64",
@@ -250,6 +256,7 @@ func TestCommands(t *testing.T) {
 	s.run("--topic __consumer_offsets --key alice", "", 1, "internal topic")
 	s.run("--topic plain --key alice --tombstone", "", 1, "is not compacted")
 	s.run("--topic compacted --keys-file - --yes", "key,name\nalice,A\n", 1, "has columns")
+	s.run("--topic compacted --keys-file - --yes", "alice\n\"Smith, Jo\"\nbob\n", 1, "line 2 is in quotes")
 	s.run("--topic compacted --keys-file - --dry-run", "key\nalice\nbob\n", 0, "has 3 records", "No record has 1 of the 3 keys: line 1")
 	s.run("status", "", 0, "no erase request")
 

@@ -2,6 +2,7 @@ package erase
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
@@ -23,6 +24,7 @@ const keysFileMax = 64 << 20
 type key struct {
 	bytes  []byte
 	origin string
+	quoted bool // it is a line of a file, and in quotes
 }
 
 var keyFormats = map[string]func(string) ([]byte, error){
@@ -52,7 +54,7 @@ func (l *keyList) add(text, origin string) error {
 	case len(l.keys) == erasure.KeysMax:
 		return fmt.Errorf("one request takes at most %d keys: split the file", erasure.KeysMax)
 	}
-	l.keys, l.seen[string(decoded)] = append(l.keys, key{decoded, origin}), true
+	l.keys, l.seen[string(decoded)] = append(l.keys, key{bytes: decoded, origin: origin}), true
 	return nil
 }
 
@@ -91,8 +93,11 @@ func (l *keyList) addLines(raw []byte) error {
 		} else if trimmed != line && l.format == "text" {
 			return fmt.Errorf("line %d begins or ends with white space: remove it, or use --key-format hex if it is part of the key", i+1)
 		}
+		before := len(l.keys)
 		if err := l.add(trimmed, fmt.Sprint("line ", i+1)); err != nil {
 			return err
+		} else if len(l.keys) > before {
+			l.keys[before].quoted = isQuoted(trimmed)
 		}
 		lines = append(lines, line)
 	}
@@ -112,8 +117,30 @@ func shapeOf(lines []string) string {
 			return fmt.Sprintf("has columns that %q separates", separator)
 		}
 	}
-	if all(func(line string) bool { return len(line) > 1 && line[0] == '"' && line[len(line)-1] == '"' }) {
+	if all(isQuoted) {
 		return "has its lines in quotes"
 	}
 	return ""
+}
+
+func isQuoted(line string) bool { return len(line) > 1 && line[0] == '"' && line[len(line)-1] == '"' }
+
+// checkShape refuses a file that looks like a spreadsheet's export, unless the records show that their keys look so too.
+func (l *keyList) checkShape(found []bool) error {
+	const advice = "give one key on each line, as it is in the records"
+	if l.shape != "" && !slices.Contains(found, true) {
+		return fmt.Errorf("no record has any of the keys, and the file %s: %s", l.shape, advice)
+	}
+	suspect := ""
+	for i, k := range l.keys {
+		if k.quoted && found[i] {
+			return nil
+		} else if k.quoted {
+			suspect = cmp.Or(suspect, k.origin)
+		}
+	}
+	if suspect != "" {
+		return fmt.Errorf("%s is in quotes, which spreadsheets add, and no record has such a key: %s", suspect, advice)
+	}
+	return nil
 }

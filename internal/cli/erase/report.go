@@ -19,6 +19,8 @@ import (
 type report struct {
 	Topic    string        `json:"topic"`
 	Deleted  bool          `json:"deleted"`
+	Replaced bool          `json:"replaced"`        // another topic has the name now, and was not scanned
+	Found    *int64        `json:"found,omitempty"` // the records that quire erase counted before it erased
 	Requests []requestInfo `json:"requests"`
 	Copies   []copyInfo    `json:"copies"`
 	Erased   bool          `json:"erased"`
@@ -144,10 +146,15 @@ func (c *cluster) reportOnce(requests []erase.Summary, deadline time.Time) (_ *r
 			r.Copies = append(r.Copies, row)
 		}
 	}
-	if !r.Deleted {
-		if err := c.addUnscanned(r, first.TopicID, scanned, led); err != nil {
-			return nil, false, err
-		}
+	if r.Deleted {
+		var names []string
+		names, err = c.TopicNames()
+		r.Replaced = slices.Contains(names, r.Topic)
+	} else {
+		err = c.addUnscanned(r, first.TopicID, scanned, led)
+	}
+	if err != nil {
+		return nil, false, err
 	}
 	slices.SortStableFunc(r.Copies, func(a, b copyInfo) int {
 		return cmp.Compare(*cmp.Or(a.Partition, new(int32(-1))), *cmp.Or(b.Partition, new(int32(-1))))
@@ -205,6 +212,10 @@ func (r *report) print(out io.Writer) {
 	switch topic := command.Printable(r.Topic); {
 	case !r.Erased:
 		fmt.Fprintf(out, "Not finished: %d of %d places may still have records. The brokers go on by themselves. Check with: quire erase status --topic %s\n", left, len(rows), topic)
+	case r.Replaced:
+		fmt.Fprintf(out, "An earlier topic %s was deleted, and no broker has a copy. These requests do not scan the topic that has the name now: erase again for a report on it.\n", topic)
+	case r.Found != nil && *r.Found == 0:
+		fmt.Fprintf(out, "No copy is left in topic %s, but none was found before either. If you expected records, check the keys and --key-format.\n", topic)
 	case r.Deleted:
 		fmt.Fprintf(out, "Topic %s was deleted, and no broker has a copy. Its requests still apply to restores.\n", topic)
 	default:

@@ -47,7 +47,7 @@ func status(env command.Env, args []string) int {
 
 func printRequests(env command.Env, requests []erase.Summary) {
 	if len(requests) == 0 {
-		fmt.Fprintln(env.Stdout, "There is no erase request.")
+		fmt.Fprintln(env.Stdout, "There is no erase request for the topics on which you have Delete.")
 		return
 	}
 	var rows [][]string
