@@ -109,7 +109,7 @@ func TestCompletions(t *testing.T) {
 		{"topic cr", "create"},
 		{"topic create --ret", "--retention"},
 		{"topic create ", ""},
-		{"consume orders --fo", "--follow"},
+		{"consume orders --fo", "--follow --format"},
 		{"consume orders ", ""},
 		{"consume --from ", ""},
 		{"help prod", "produce"},

@@ -14,7 +14,7 @@ import (
 // internal/node/settings names most keys, and its TestEveryFieldIsRead holds each of them to a use.
 func TestInertIsTrue(t *testing.T) {
 	named := map[string]bool{}
-	key := regexp.MustCompile(`"([a-z0-9]+(?:\.[a-z0-9]+)*)"`)
+	key := regexp.MustCompile(`"([a-z0-9]+(?:\.[a-z0-9]+)*\.?)"`)
 	root := filepath.Join("..", "..")
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -49,6 +49,13 @@ func TestInertIsTrue(t *testing.T) {
 		o := &Topic()[i]
 		for _, b := range o.Broker {
 			named[b] = named[b] || named[o.Key]
+		}
+	}
+	// The console's schema registry reads its settings after a prefix.
+	const registry = "console.schema.registry."
+	for i := range Broker() {
+		if name, ok := strings.CutPrefix(Broker()[i].Key, registry); ok {
+			named[registry+name] = named[registry] && named[name]
 		}
 	}
 	named["match"], named["metrics"] = false, false // everyday words: here they are no keys
