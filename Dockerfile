@@ -6,7 +6,7 @@ FROM ${BUILD_IMAGE} AS build
 WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache \
-    CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o /quire ./cmd/quire
+    sh packaging/build /quire
 
 FROM ${BASE_IMAGE}
 # The start script, and those of Testcontainers, need bash.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
@@ -227,6 +228,6 @@ func (a *Server) partitionFindings(img *metadata.Image) (all []Finding) {
 		f.Text, f.Fix = f.Text+": "+abridge(names), f.Fix+"; see quire explain leader "+names[0]
 		all = append(all, f)
 	}
-	slices.SortFunc(all, func(x, y Finding) int { return cmp.Compare(x.Text, y.Text) })
+	sorting.SortFunc(all, func(x, y Finding) int { return cmp.Compare(x.Text, y.Text) })
 	return all
 }

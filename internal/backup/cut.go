@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -262,7 +263,7 @@ func (c *Cluster) groupOffsets(ctx context.Context, brokers []string, stable boo
 		return err
 	})
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		slices.SortFunc(byName[name], func(a, b GroupOffset) int {
+		sorting.SortFunc(byName[name], func(a, b GroupOffset) int {
 			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 		})
 		all = append(all, Group{name, byName[name]})

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
@@ -91,7 +92,7 @@ func (p *Plan) createTopics(ctx context.Context) error {
 			missing[t.Name] = t
 		}
 	}
-	targets := slices.SortedFunc(maps.Values(missing), func(a, b *Target) int { return cmp.Compare(a.Name, b.Name) })
+	targets := sorting.SortedFunc(maps.Values(missing), func(a, b *Target) int { return cmp.Compare(a.Name, b.Name) })
 	err := creations(targets, func(req *kmsg.CreateTopicsRequest) error {
 		resp, err := askAny[*kmsg.CreateTopicsResponse](ctx, p.cluster, req)
 		if err != nil {

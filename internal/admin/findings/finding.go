@@ -3,7 +3,8 @@ package findings
 import (
 	"cmp"
 	"fmt"
-	"slices"
+
+	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 // A Kind names a rule. It is the label of quire_findings.
@@ -64,7 +65,7 @@ func Merge(all []Finding) (merged []Finding) {
 	order := func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Group, b.Group))
 	}
-	slices.SortStableFunc(all, order)
+	sorting.SortStableFunc(all, order)
 	count := map[Kind]int{}
 	for len(all) > 0 {
 		f, n := all[0], 1

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -179,7 +180,7 @@ func resourceFlags(c *command.Parser) func(kmsg.ACLResourcePatternType) []aclPat
 		if *cluster {
 			found = append(found, clusterPattern)
 		}
-		slices.SortFunc(found, comparePatterns)
+		sorting.SortFunc(found, comparePatterns)
 		return found
 	}
 }
@@ -310,7 +311,7 @@ func comparePatterns(a, b aclPattern) int {
 }
 
 func sortACLs(all []acl) []acl {
-	slices.SortFunc(all, func(a, b acl) int {
+	sorting.SortFunc(all, func(a, b acl) int {
 		return cmp.Or(cmp.Compare(a.principal, b.principal), comparePatterns(a.aclPattern, b.aclPattern),
 			cmp.Compare(a.permission, b.permission), cmp.Compare(a.host, b.host), cmp.Compare(a.operation, b.operation))
 	})

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -81,7 +81,7 @@ func brokerAPIVersions(env command.Env, args []string) error {
 		}
 		return javacompat.Throw("java.lang.RuntimeException", fmt.Sprintf("Request METADATA failed on brokers [%s]", strings.Join(nodes, ", ")))
 	}
-	slices.SortFunc(meta.Brokers, func(a, b kmsg.MetadataResponseBroker) int { return int(a.NodeID) - int(b.NodeID) })
+	sorting.SortFunc(meta.Brokers, func(a, b kmsg.MetadataResponseBroker) int { return int(a.NodeID) - int(b.NodeID) })
 	for _, b := range meta.Brokers {
 		name := fmt.Sprintf("%s (id: %d rack: %s isFenced: false)", net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), b.NodeID, javacompat.OrNull(b.Rack))
 		req := kmsg.NewPtrApiVersionsRequest()
@@ -101,7 +101,7 @@ func brokerAPIVersions(env command.Env, args []string) error {
 
 // usableAPIs says of each API, by number, what the broker serves of it, and which version a client would take.
 func usableAPIs(served []kmsg.ApiVersionsResponseApiKey) []string {
-	slices.SortFunc(served, func(a, b kmsg.ApiVersionsResponseApiKey) int { return int(a.ApiKey) - int(b.ApiKey) })
+	sorting.SortFunc(served, func(a, b kmsg.ApiVersionsResponseApiKey) int { return int(a.ApiKey) - int(b.ApiKey) })
 	var lines []string
 	known := clientAPIs
 	for _, k := range served {

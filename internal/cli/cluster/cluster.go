@@ -3,11 +3,11 @@ package cluster
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -121,7 +121,7 @@ func printEndpoints(env command.Env, resp *kmsg.DescribeClusterResponse, brokers
 		fmt.Fprintf(env.Stdout, "%-15s\n", kind)
 	}
 	line("ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")
-	slices.SortFunc(resp.Brokers, func(a, b kmsg.DescribeClusterResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	sorting.SortFunc(resp.Brokers, func(a, b kmsg.DescribeClusterResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	for _, b := range resp.Brokers {
 		state, kind := "unfenced", "broker"
 		if b.IsFenced {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -158,7 +159,7 @@ func describeFeatures(a *client.Admin, env command.Env, values *argparse.Values)
 	if resp.FinalizedFeaturesEpoch >= 0 {
 		epoch = strconv.FormatInt(resp.FinalizedFeaturesEpoch, 10)
 	}
-	slices.SortFunc(resp.SupportedFeatures, func(a, b kmsg.ApiVersionsResponseSupportedFeature) int { return cmp.Compare(a.Name, b.Name) })
+	sorting.SortFunc(resp.SupportedFeatures, func(a, b kmsg.ApiVersionsResponseSupportedFeature) int { return cmp.Compare(a.Name, b.Name) })
 	for _, f := range resp.SupportedFeatures {
 		level := int16(0)
 		for _, finalized := range resp.FinalizedFeatures {

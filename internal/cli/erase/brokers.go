@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/replica/erase"
@@ -76,7 +77,7 @@ func (c *cluster) refresh() error {
 			added.lost = errDown
 		}
 	}
-	slices.SortFunc(c.brokers, func(a, b *broker) int { return cmp.Compare(a.id, b.id) })
+	sorting.SortFunc(c.brokers, func(a, b *broker) int { return cmp.Compare(a.id, b.id) })
 	return nil
 }
 
@@ -225,7 +226,7 @@ func (c *cluster) list() (all []erase.Summary, _ error) {
 	for _, a := range answers {
 		all = append(all, a.Requests...)
 	}
-	slices.SortFunc(all, func(a, b erase.Summary) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.ID, b.ID)) })
+	sorting.SortFunc(all, func(a, b erase.Summary) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.ID, b.ID)) })
 	return slices.CompactFunc(all, func(a, b erase.Summary) bool { return a.ID == b.ID }), err
 }
 

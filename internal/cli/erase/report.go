@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/replica/erase"
 )
@@ -156,7 +157,7 @@ func (c *cluster) reportOnce(requests []erase.Summary, deadline time.Time) (_ *r
 	if err != nil {
 		return nil, false, err
 	}
-	slices.SortStableFunc(r.Copies, func(a, b copyInfo) int {
+	sorting.SortStableFunc(r.Copies, func(a, b copyInfo) int {
 		return cmp.Compare(*cmp.Or(a.Partition, new(int32(-1))), *cmp.Or(b.Partition, new(int32(-1))))
 	})
 	r.Erased = !slices.ContainsFunc(r.Copies, func(c copyInfo) bool { return !c.clean() })

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -101,7 +102,7 @@ func partitionsOf(assignment kmsg.Assignment) []client.TopicPartition {
 			all = append(all, client.TopicPartition{Topic: t.Topic, Partition: p})
 		}
 	}
-	slices.SortFunc(all, client.ComparePartitions)
+	sorting.SortFunc(all, client.ComparePartitions)
 	return all
 }
 
@@ -140,7 +141,7 @@ func classicGroupOf(a *client.Admin, id string) (*consumerGroup, error) {
 				}
 			}
 		}
-		slices.SortFunc(one.assigned, client.ComparePartitions)
+		sorting.SortFunc(one.assigned, client.ComparePartitions)
 		g.members = append(g.members, one)
 	}
 	return g, nil
@@ -202,7 +203,7 @@ func committedBy(a *client.Admin, group string) ([]committed, error) {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b committed) int { return client.ComparePartitions(a.TopicPartition, b.TopicPartition) })
+	sorting.SortFunc(all, func(a, b committed) int { return client.ComparePartitions(a.TopicPartition, b.TopicPartition) })
 	return all, nil
 }
 
@@ -221,7 +222,7 @@ func (c *groupsCommand) describe() error {
 		}
 		groups = append(groups, g)
 	}
-	slices.SortFunc(groups, func(a, b *consumerGroup) int { return cmp.Compare(a.id, b.id) })
+	sorting.SortFunc(groups, func(a, b *consumerGroup) int { return cmp.Compare(a.id, b.id) })
 	switch verbose := c.set.Has("verbose"); {
 	case c.set.Has("members"):
 		for _, g := range groups {
@@ -288,13 +289,13 @@ func (c *groupsCommand) offsetRows(g *consumerGroup) ([]offsetRow, error) {
 		free = append(free, commit.TopicPartition)
 	}
 	members := slices.Clone(g.members)
-	slices.SortStableFunc(members, func(a, b groupMember) int { return len(b.assigned) - len(a.assigned) })
+	sorting.SortStableFunc(members, func(a, b groupMember) int { return len(b.assigned) - len(a.assigned) })
 	all := slices.Clone(free)
 	for _, m := range members {
 		all = append(all, m.assigned...)
 		free = slices.DeleteFunc(free, func(p client.TopicPartition) bool { return slices.Contains(m.assigned, p) })
 	}
-	slices.SortFunc(all, client.ComparePartitions)
+	sorting.SortFunc(all, client.ComparePartitions)
 	ends, err := c.ListOffsets(slices.Compact(all), client.OffsetSpecs["latest"], false)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
@@ -370,7 +371,7 @@ func orMissing(n *int32) string {
 func (g *consumerGroup) printMembers(w io.Writer, verbose bool) {
 	static, migrating := false, false
 	members := slices.Clone(g.members)
-	slices.SortStableFunc(members, func(a, b groupMember) int { return len(b.assigned) - len(a.assigned) })
+	sorting.SortStableFunc(members, func(a, b groupMember) int { return len(b.assigned) - len(a.assigned) })
 	var rows [][]string
 	for _, m := range members {
 		instance, upgraded, targetEpoch, target := "", missingColumn, missingColumn, missingColumn

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -241,7 +242,7 @@ func (c *shareGroupsCommand) shareOffsets(id string) ([]shareOffset, error) {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b shareOffset) int { return client.ComparePartitions(a.TopicPartition, b.TopicPartition) })
+	sorting.SortFunc(all, func(a, b shareOffset) int { return client.ComparePartitions(a.TopicPartition, b.TopicPartition) })
 	return all, nil
 }
 
@@ -322,7 +323,7 @@ func (c *shareGroupsCommand) printMembers(g *kmsg.ShareGroupDescribeResponseGrou
 				all = append(all, client.TopicPartition{Topic: t.Topic, Partition: p})
 			}
 		}
-		slices.SortFunc(all, client.ComparePartitions)
+		sorting.SortFunc(all, client.ComparePartitions)
 		rows = append(rows, []string{g.GroupID, m.MemberID, m.ClientHost, m.ClientID, strconv.Itoa(len(all)), strconv.Itoa(int(m.MemberEpoch)), assignmentText(all)})
 	}
 	printGroupTable(c.env.Stdout, []groupColumn{

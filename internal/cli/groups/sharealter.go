@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -77,7 +78,7 @@ func (c *shareGroupsCommand) reset() error {
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(rows, client.ComparePartitionOffsets)
+	sorting.SortFunc(rows, client.ComparePartitionOffsets)
 	if c.set.Has("execute") && len(rows) > 0 {
 		if err := c.alter(id, rows); err != nil {
 			return javacompat.ExecutionException(err)

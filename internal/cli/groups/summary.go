@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
@@ -100,7 +101,7 @@ func summarize(c groupsCommand, id string) (*groupSummary, error) {
 		return nil, err
 	}
 	for _, m := range members {
-		slices.SortFunc(m.assigned, client.ComparePartitions)
+		sorting.SortFunc(m.assigned, client.ComparePartitions)
 		one := memberSummary{m.id, m.instance, m.clientID, m.host, map[string][]int32{}, assignmentText(m.assigned)}
 		for _, p := range m.assigned {
 			one.Assigned[p.Topic] = append(one.Assigned[p.Topic], p.Partition)
@@ -110,7 +111,7 @@ func summarize(c groupsCommand, id string) (*groupSummary, error) {
 		}
 		s.Members = append(s.Members, one)
 	}
-	slices.SortFunc(s.Members, func(a, b memberSummary) int { return cmp.Compare(a.ID, b.ID) })
+	sorting.SortFunc(s.Members, func(a, b memberSummary) int { return cmp.Compare(a.ID, b.ID) })
 	partitions := client.SortedPartitions(places)
 	ends, err := c.ListOffsets(partitions, client.OffsetSpecs["latest"], false)
 	if err != nil {

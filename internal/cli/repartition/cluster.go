@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/record"
@@ -94,7 +95,7 @@ func (c *cluster) lookUp(ctx context.Context, name string) (*topic, error) {
 		return nil, cmp.Or[error](err, kerr.LeaderNotAvailable)
 	}
 	t := &topic{name: name, id: said.TopicID, replicas: math.MaxInt16, internal: said.IsInternal}
-	slices.SortFunc(said.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+	sorting.SortFunc(said.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 	for _, p := range said.Partitions {
 		t.leaders, t.replicas = append(t.leaders, p.Leader), min(t.replicas, len(p.Replicas)) // a partition that moves has more
 	}

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
@@ -255,7 +256,7 @@ func (p *plan) readCluster() (all []member, password string, err error) {
 	if len(all) == 0 {
 		return nil, "", fmt.Errorf("%s has no directory %s1 or the like: --add-node needs the directory that --nodes or --hosts wrote", p.dir, nodePrefix)
 	}
-	slices.SortFunc(all, func(a, b member) int { return int(a.id - b.id) })
+	sorting.SortFunc(all, func(a, b member) int { return int(a.id - b.id) })
 	client, err := serverconfig.Read(p.path("client.properties"))
 	if err != nil {
 		return nil, "", err

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -153,9 +154,9 @@ func fromMetadata(resp *kmsg.MetadataResponse) ([]*describedTopic, map[int32]boo
 }
 
 func sortTopics(topics []*describedTopic) {
-	slices.SortFunc(topics, func(a, b *describedTopic) int { return cmp.Compare(a.name, b.name) })
+	sorting.SortFunc(topics, func(a, b *describedTopic) int { return cmp.Compare(a.name, b.name) })
 	for _, topic := range topics {
-		slices.SortFunc(topic.partitions, func(a, b describedPartition) int { return cmp.Compare(a.number, b.number) })
+		sorting.SortFunc(topic.partitions, func(a, b describedPartition) int { return cmp.Compare(a.number, b.number) })
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/security/acl"
 )
@@ -54,7 +55,7 @@ func (c *call) coordinated(want func(id string) bool) (all []groupRow, _ error) 
 func listGroups(c *call) (any, error) {
 	share := func() ([]groupRow, error) { return c.coordinated(c.searched()) }
 	return gather(c, c.img.Topic(coordinator.OffsetsTopic), share, func(all []groupRow, gaps Gaps) (any, error) {
-		slices.SortFunc(all, func(a, b groupRow) int { return cmp.Compare(a.ID, b.ID) })
+		sorting.SortFunc(all, func(a, b groupRow) int { return cmp.Compare(a.ID, b.ID) })
 		list := groupList{gaps, len(all), page(c, all)}
 		return list, c.invalid
 	})
@@ -152,7 +153,7 @@ func listCommits(c *call) (any, error) {
 		}), nil
 	}
 	return gather(c, c.img.Topic(coordinator.OffsetsTopic), share, func(all []admin.Position, gaps Gaps) (any, error) {
-		slices.SortFunc(all, func(a, b admin.Position) int {
+		sorting.SortFunc(all, func(a, b admin.Position) int {
 			return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Partition, b.Partition))
 		})
 		return groupsOf(all, gaps)

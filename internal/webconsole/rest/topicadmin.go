@@ -2,9 +2,10 @@ package rest
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 func createTopic(c *call) (any, error) {
@@ -77,7 +78,7 @@ func describeConfigs(c *call) (any, error) {
 		}
 		all = append(all, v)
 	}
-	slices.SortFunc(all, func(a, b topicConfig) int { return cmp.Compare(a.Key, b.Key) })
+	sorting.SortFunc(all, func(a, b topicConfig) int { return cmp.Compare(a.Key, b.Key) })
 	return map[string]any{"configs": all}, kafkaError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }
 

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"iter"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -126,9 +126,9 @@ func listTopics(c *call) (any, error) {
 		}
 		switch order {
 		case "bytes":
-			slices.SortStableFunc(sizes, func(a, b topicSize) int { return cmp.Compare(b.Bytes, a.Bytes) })
+			sorting.SortStableFunc(sizes, func(a, b topicSize) int { return cmp.Compare(b.Bytes, a.Bytes) })
 		case "offsets":
-			slices.SortStableFunc(sizes, func(a, b topicSize) int { return cmp.Compare(b.Offsets, a.Offsets) })
+			sorting.SortStableFunc(sizes, func(a, b topicSize) int { return cmp.Compare(b.Offsets, a.Offsets) })
 		}
 		list, summarize := topicList{gaps, len(topics), []topicSummary{}}, c.summarizer()
 		for _, s := range page(c, sizes) {
@@ -248,7 +248,7 @@ func listOffsets(c *call) (any, error) {
 		return all, nil
 	}
 	return gather(c, t, share, func(all []partitionOffsets, gaps Gaps) (any, error) {
-		slices.SortFunc(all, func(a, b partitionOffsets) int { return cmp.Compare(a.Partition, b.Partition) })
+		sorting.SortFunc(all, func(a, b partitionOffsets) int { return cmp.Compare(a.Partition, b.Partition) })
 		return offsetList{gaps, all}, nil
 	})
 }
