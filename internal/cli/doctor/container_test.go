@@ -1,10 +1,14 @@
 package doctor
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/quire-log/quire/internal/cli/serverconfig"
+	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/config/container"
 )
 
@@ -20,6 +24,27 @@ func TestInTheImageTheContainersNodeIsChecked(t *testing.T) {
 		}
 		if file, _, err := nodeFile(root, ""); err != nil || file.Values["node.id"] != step.want {
 			t.Errorf("with %s: %v, %v", step.file, file, err)
+		}
+	}
+}
+
+func TestSkippedClusterChecksAreNamed(t *testing.T) {
+	for _, inContainer := range []bool{true, false} {
+		for why, settings := range map[string]map[string]string{
+			"the configuration has errors": {"num.partitions": "x"},
+			"the node is not running":      {},
+			"uses SASL_PLAINTEXT": {"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name": "SASL_PLAINTEXT",
+				"sasl.enabled.mechanisms": "SCRAM-SHA-256", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-256"},
+		} {
+			values := map[string]string{"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0", "admin.listener": "", "console.listener": ""}
+			maps.Copy(values, settings)
+			d, out := newDoctor()
+			d.inContainer = inContainer
+			d.node(&serverconfig.File{Properties: config.Properties{Values: values}}, nil)
+			d.end()
+			if got := out.String(); strings.Contains(got, why) != inContainer || strings.HasSuffix(got, "were not checked\n") != inContainer {
+				t.Errorf("%s, in a container %t:\n%s", why, inContainer, got)
+			}
 		}
 	}
 }

@@ -47,6 +47,7 @@ type doctor struct {
 	checks             []check // for --json
 	partitionsReported bool    // by health, with their causes
 	replicasReported   bool    // of internal topics, by health
+	clusterSkipped     bool
 }
 
 // Run is `quire doctor`.
@@ -163,16 +164,28 @@ func (d *doctor) problem(subject, advice, format string, a ...any) {
 }
 
 func (d *doctor) end() int {
-	switch {
-	case d.problems > 0:
-		fmt.Fprintf(d.env.Stdout, "%s, %s\n", command.Count(d.problems, "problem"), command.Count(d.warnings, "warning"))
-		return command.ExitFailure
-	case d.warnings > 0:
-		fmt.Fprintf(d.env.Stdout, "no problem, %s\n", command.Count(d.warnings, "warning"))
-	default:
-		fmt.Fprintln(d.env.Stdout, "no problem")
+	summary, code := "no problem", command.ExitOK
+	if d.problems > 0 {
+		summary, code = command.Count(d.problems, "problem"), command.ExitFailure
 	}
-	return command.ExitOK
+	if d.problems+d.warnings > 0 {
+		summary += ", " + command.Count(d.warnings, "warning")
+	}
+	if d.clusterSkipped {
+		summary += "; " + clusterNotChecked
+	}
+	fmt.Fprintln(d.env.Stdout, summary)
+	return code
+}
+
+const clusterNotChecked = "the brokers, the cluster and its partitions were not checked"
+
+// skipCluster says why the cluster of a container's node is not checked. With a FILE, nobody expects it to be.
+func (d *doctor) skipCluster(why string) {
+	if d.inContainer {
+		d.clusterSkipped = true
+		d.warn("cluster", "run quire doctor --bootstrap-server HOST:PORT, with --command-config FILE for TLS or a login", "%s: %s", clusterNotChecked, why)
+	}
 }
 
 // node looks at a node by its server.properties. If it runs and brokers reach it without a login, it returns that address.
@@ -185,6 +198,7 @@ func (d *doctor) node(file *serverconfig.File, clients []clientSizes) (address s
 		d.problem("config", "quire config check "+file.Name+" shows the line", "%s: %v", file.Name, err)
 	}
 	if len(r.Errors) > 0 {
+		d.skipCluster("the configuration has errors")
 		return ""
 	}
 	for _, text := range r.Unmet {
@@ -204,13 +218,25 @@ func (d *doctor) node(file *serverconfig.File, clients []clientSizes) (address s
 	}
 	d.remoteStore(layers)
 	advertised, _ := config.Listeners(static, "advertised.listeners") // Validate has parsed it
-	for _, a := range advertised {
-		if running && a.Name == layers.InterBrokerListener() && a.Protocol == "PLAINTEXT" && layers.Of("authorizer.class.name").Text == "" {
-			address = net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port)))
-			if _, err := d.probe(address); err == nil { // otherwise it was reported above
-				return address
-			}
+	name := layers.InterBrokerListener()
+	i := slices.IndexFunc(advertised, func(a config.ListenerAddress) bool { return a.Name == name })
+	switch {
+	case !layers.HasRole("broker"):
+		d.skipCluster("this node is not a broker")
+	case layers.Protocol(name) != "PLAINTEXT":
+		d.skipCluster(fmt.Sprintf("the listener %s uses %s", name, layers.Protocol(name)))
+	case layers.Of("authorizer.class.name").Text != "":
+		d.skipCluster("the node has an authorizer")
+	case !running:
+		d.skipCluster("the node is not running")
+	case i < 0:
+		d.skipCluster(fmt.Sprintf("advertised.listeners has no address for the listener %s", name))
+	default:
+		address = net.JoinHostPort(advertised[i].Host, strconv.Itoa(int(advertised[i].Port)))
+		if _, err := d.probe(address); err == nil { // the error was reported above
+			return address
 		}
+		d.skipCluster(fmt.Sprintf("the advertised address %s does not answer in this container", address))
 	}
 	return ""
 }
