@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -113,6 +114,14 @@ func newPod(t *testing.T, s spec, name string, files map[string]string) *pod {
 		must.Succeed(t, p.write(name, []byte(text)))
 	}
 	return p
+}
+
+func TestPreStopEndsAtItsDeadline(t *testing.T) {
+	s := three()
+	s.TLS = true // without a keystore no broker can be asked, so the check goes on for answerPatience
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+	expect(t, newPod(t, s, "q-0", nil).preStop(ctx), "gave up waiting until q-0 can stop: no broker has answered")
 }
 
 func TestProperties(t *testing.T) {

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/quire-log/quire/internal/cli/command"
@@ -18,8 +19,15 @@ func (p *pod) preStop(ctx context.Context) error {
 	if err := p.write(stoppingFile, nil); err != nil {
 		return err
 	}
+	err = errors.New("no broker has answered")
 	return p.await(ctx, p.podName(m)+" can stop", func() error {
-		err := p.checkStop(ctx, m)
+		checked := make(chan error, 1)
+		go func() { checked <- p.checkStop(ctx, m) }()
+		select {
+		case err = <-checked:
+		case <-ctx.Done(): // the rest of the grace period is for the shutdown; the check ends with the process
+			return err
+		}
 		if err != nil && allStopping(p.ask(ctx, m, "/stopping"), m) {
 			command.Pause(ctx, 3*pollEvery) // for the others to see the same
 			return nil
