@@ -1,9 +1,12 @@
 """The quick checks of the chart: helm lint, the refusal of bad values, and each pod's settings. Takes the path of quire."""
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 CHART = Path(__file__).resolve().parents[1] / "quire"
@@ -36,11 +39,22 @@ BAD = [
     ({"users": {"secret": "users"}}, "needs tls.secret"),
     ({"external": {"enabled": True, "host": "k{ordinal}"}}, "without a login"),
     ({**SECURE, "external": {"enabled": True, "host": "kafka.example.com"}}, "needs {ordinal}"),
+    ({"external": {"enabled": True, "allowInsecure": True, "type": "NodePort", "firstNodePort": 32767}}, "32767 to 32769"),
+    ({"external": {"enabled": True, "allowInsecure": True, "type": "NodePort", "firstNodePort": 65534}}, "65534 to 65536"),
     ({"console": {"service": True}}, "without a login"),
     ({"backup": {"url": "https://bucket"}}, "url"),
     ({"backup": {"url": "file:///backups"}}, "backup.claim"),
     ({"backup": {"schedule": "daily"}}, "schedule"),
     ({"fullnameOverride": "q" * 41}, "at most 40"),
+]
+
+# The claims of an earlier installation, values, and whether a new cluster would start beside their data.
+CLAIMS = [
+    (["quire-1", "quire-2"], {"brokers": {"replicas": 1}}, True),
+    (["quire-controller-0"], {}, True),
+    (["quire-1", "quire-2"], {}, False),
+    (["quire-0", "quire-1", "quire-2", "quire-3"], {}, False),
+    (["quire-two-1", "other-1"], {"brokers": {"replicas": 1}}, False),
 ]
 
 
@@ -63,6 +77,46 @@ def check_pods(quire, root, values, pods):
         assert set(expected) <= set(properties.read_text().splitlines()), (expected, properties.read_text())
 
 
+def check_claims(root):
+    """Renders an installation against an API server that has only claims."""
+    kinds = {"v1": {"PersistentVolumeClaim"}}
+    for version, kind in re.findall(r"^apiVersion: (.+)\nkind: (.+)", run("helm", "template", "quire", CHART), re.M):
+        kinds.setdefault(version, set()).add(kind)
+    answers = {"/version": {"major": "1", "minor": "33", "gitVersion": "v1.33.0"}, "/api": {"versions": ["v1"]}, "/apis": {"groups": []}}
+    for version, names in kinds.items():
+        group, _, number = version.rpartition("/")
+        path = f"/apis/{version}" if group else "/api/v1"
+        if group:
+            answers["/apis"]["groups"].append({"name": group, "versions": [{"groupVersion": version, "version": number}]})
+        answers[path] = {"groupVersion": version, "resources": [{"name": f"{kind.lower()}s", "kind": kind, "namespaced": True} for kind in names]}
+        for kind in names:
+            answers[f"{path}/namespaces/default/{kind.lower()}s"] = {"apiVersion": version, "kind": kind + "List", "items": []}
+
+    class API(BaseHTTPRequestHandler):
+        def do_GET(self):
+            answer = answers.get(self.path.split("?")[0])
+            self.send_response(200 if answer else 404)
+            self.send_header("Content-Type", "application/json")
+            self.end_headers()
+            self.wfile.write(json.dumps(answer or {}).encode())
+
+        def log_message(self, *_):
+            pass
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), API) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        config = root / "kubeconfig"
+        config.touch(0o600)
+        config.write_text(json.dumps({"current-context": "test", "contexts": [{"name": "test", "context": {"cluster": "test"}}],
+                                      "clusters": [{"name": "test", "cluster": {"server": f"http://127.0.0.1:{server.server_port}"}}]}))
+        for claims, values, refused in CLAIMS:
+            answers["/api/v1/namespaces/default/persistentvolumeclaims"]["items"] = [{"metadata": {"name": "data-" + name}} for name in claims]
+            text = run("helm", "template", "quire", CHART, "--values", "-", "--dry-run=server", "--kubeconfig", config, "--namespace", "default",
+                       "--disable-openapi-validation", values=values, fails=refused)
+            assert not refused or "data-" + claims[-1] in text, text
+        server.shutdown()
+
+
 def main():
     with tempfile.TemporaryDirectory() as directory:
         root = Path(directory)
@@ -75,6 +129,7 @@ def main():
         (tls / "ca.crt").symlink_to("tls.crt")
         for values, pods in GOOD:
             check_pods(sys.argv[1], root, values, pods)
+        check_claims(root)
     for values, cause in BAD:
         assert cause in (refusal := run("helm", "template", "quire", CHART, "--values", "-", values=values, fails=True)), (values, refusal)
     print(f"The chart renders {len(GOOD)} sets of values, and refuses {len(BAD)}.")

@@ -85,6 +85,12 @@
 {{- if and (ne $v.external.type "NodePort") (not (contains "{ordinal}" $v.external.host)) }}
 {{- fail "external.host needs {ordinal}, as in kafka-{ordinal}.example.com, because clients connect to each broker" }}
 {{- end }}
+{{- $first := int $v.external.firstNodePort }}
+{{- $last := add $first $v.brokers.replicas -1 }}
+{{- $limit := ternary 32767 65535 (le $first 32767) }}{{/* A higher first port means that the cluster has a range of its own. */}}
+{{- if and (eq $v.external.type "NodePort") (gt $last $limit) }}
+{{- fail (printf "the brokers need the node ports %d to %d, but the range ends at %d: lower external.firstNodePort" $first $last $limit) }}
+{{- end }}
 {{- if and $v.tls.secret (not $v.external.host) }}
 {{- fail "external.host is needed with tls.secret: give a name that the certificate has" }}
 {{- end }}

@@ -9,6 +9,24 @@
 {{- fail (printf "the StatefulSet %s would be deleted, so controllers.separate and fullnameOverride cannot change: install a second release, and move the data with quire backup" .metadata.name) }}
 {{- end }}
 {{- end }}
+{{- /* A pod asks only the release's other pods for data. If none of them gets an earlier claim, they start a second cluster. */}}
+{{- if .Release.IsInstall }}
+{{- $earlier := list }}
+{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+{{- if and (regexMatch (printf "^data-%s(-controller)?-[0-9]+$" (include "quire.name" $)) .metadata.name) (not .metadata.deletionTimestamp) }}
+{{- $earlier = append $earlier .metadata.name }}
+{{- end }}
+{{- end }}
+{{- $reused := false }}
+{{- range $set := include "quire.sets" . | fromJson }}
+{{- range until (int $set.replicas) }}
+{{- $reused = or $reused (has (printf "data-%s-%d" $set.name .) $earlier) }}
+{{- end }}
+{{- end }}
+{{- if and $earlier (not $reused) }}
+{{- fail (printf "no pod would use the claims %s of an earlier installation, so a new cluster would start without their data: install with the earlier brokers.replicas and controllers.separate, or delete the claims" (join ", " $earlier)) }}
+{{- end }}
+{{- end }}
 {{- /* Leaves out what does not concern a running pod, so that adding brokers restarts none. */}}
 {{- $checksum := omit (include "quire.cluster" . | fromJson) "brokers" "rebalance" | toJson | sha256sum }}
 {{- $env := list (dict "name" "POD_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "metadata.name")))
