@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/pbkdf2"
 	"crypto/rand"
@@ -207,6 +208,48 @@ func (l launch) containerReady(stdout io.Writer, adminAddr string, id int32) {
 			"Without a SASL listener, also set KAFKA_CONSOLE_ALLOW_INSECURE=true.")
 	}
 	fmt.Fprintf(stdout, readyLines, id)
+}
+
+// advertisedAddresses lists the addresses that advertised.listeners gives clients, or returns "".
+func advertisedAddresses(properties map[string]string) string {
+	if properties["advertised.listeners"] == "" {
+		return ""
+	}
+	l := config.Layers{Static: config.Complete(properties)}
+	listeners, _ := config.Listeners(l.Static, "advertised.listeners") // the node has started with it
+	listeners = slices.DeleteFunc(listeners, func(a config.ListenerAddress) bool {
+		return a.Name == l.ControllerListener() || a.Host == "" || a.Port == 0
+	})
+	var all []string
+	for _, a := range listeners {
+		address := net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port)))
+		if len(listeners) > 1 {
+			address += " (" + a.Name + ")"
+		}
+		all = append(all, address)
+	}
+	return strings.Join(all, " or ")
+}
+
+// warnOfOtherPasswords names the users whose SCRAM password in the cluster is not that of the container's variables.
+func (l launch) warnOfOtherPasswords(n *node.Node) {
+	warned := map[string]bool{}
+	for _, u := range l.container.Users {
+		for _, h := range []*auth.ScramHash{auth.ScramSHA256, auth.ScramSHA512} {
+			stored := n.Image().ScramCredential(u.Name, h.Number)
+			if h.Name != u.Mechanism || stored == nil || warned[u.Name] {
+				continue
+			}
+			salted, err := pbkdf2.Key(h.New, u.Password, stored.Salt, int(stored.Iterations), h.Size)
+			if err != nil {
+				l.log.Warn("cannot compare a user's password with the stored one", "user", u.Name, "error", err)
+			} else if key, _ := h.Keys(salted); !bytes.Equal(key, stored.StoredKey) {
+				warned[u.Name] = true
+				l.log.Warn("SCRAM accepts the user's stored password, and not the one in the container's variables, which only a new cluster stores; "+
+					"to change it, run quire user password USER --bootstrap-server HOST:PORT --command-config FILE, with a login that works in FILE", "user", u.Name)
+			}
+		}
+	}
 }
 
 // joinsAsController reports whether a controller takes its cluster id from the others. A broker keeps the default id, as in apache/kafka.

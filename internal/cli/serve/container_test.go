@@ -76,6 +76,34 @@ func TestContainerCreatesTopics(t *testing.T) {
 	}
 }
 
+func TestChangedSCRAMPasswordIsReported(t *testing.T) {
+	root := t.TempDir()
+	for _, passwords := range []string{"same,first", "same,hunter2", "same,first"} {
+		code, log := runUntilReady(root, []string{"KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "KAFKA_LOG_DIRS=" + root + "/data",
+			"KAFKA_SASL_ENABLED_MECHANISMS=SCRAM-SHA-256,SCRAM-SHA-512", "KAFKA_CLIENT_USERS=a,b", "KAFKA_CLIENT_PASSWORDS=" + passwords})
+		want := strings.Count(passwords, "hunter2")
+		if code != 0 || strings.Count(log, "quire user password") != want || strings.Count(log, " user=b") != want || strings.Contains(log, "hunter2") {
+			t.Errorf("%s: exit code %d\n%s", passwords, code, log)
+		}
+	}
+}
+
+func TestContainerGreetsWithAdvertisedAddresses(t *testing.T) {
+	for advertised, want := range map[string]string{
+		"":                    "localhost:29092;",
+		"INTERNAL://:29092":   "localhost:29092;",
+		"INTERNAL://kafka1:0": "localhost:29092;",
+		"INTERNAL://kafka1:29092,CONTROLLER://kafka1:9093":   "kafka1:29092;",
+		"INTERNAL://kafka1:29092,EXTERNAL://127.0.0.1:19091": "kafka1:29092 (INTERNAL) or 127.0.0.1:19091 (EXTERNAL);",
+	} {
+		l := launchWith(t, "KAFKA_ADVERTISED_LISTENERS="+advertised, "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER", "KAFKA_LISTENERS=INTERNAL://:29092",
+			"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT")
+		if got := l.greeting("localhost:29092"); !strings.Contains(got, "connect at "+want) {
+			t.Errorf("%s: %s", advertised, got)
+		}
+	}
+}
+
 func TestContainerHealth(t *testing.T) {
 	for _, status := range []int{http.StatusOK, http.StatusServiceUnavailable} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "the reason", status) }))

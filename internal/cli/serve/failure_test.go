@@ -82,3 +82,12 @@ func TestContainerSaysHowToPublishTheConsole(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeThatRanAloneNeedsAnEmptyVolume(t *testing.T) {
+	for voters, want := range map[string]bool{"1@a:1": false, "1@a:1,2@b:1,3@c:1": true} {
+		got := launchWith(t, "KAFKA_CONTROLLER_QUORUM_VOTERS="+voters).failure(&node.OtherClusterError{Stored: "old", Configured: "new"})
+		if strings.Contains(got, "keep CLUSTER_ID, and give it an empty volume") != want || !strings.Contains(got, "CLUSTER_ID=old") {
+			t.Errorf("%s: %s", voters, got)
+		}
+	}
+}

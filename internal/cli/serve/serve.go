@@ -114,7 +114,7 @@ func (l launch) run(env command.Env) int {
 	}
 	if starting.Err() == nil {
 		warnOfFewFiles(log)
-		fmt.Fprintln(env.Stdout, greeting(s.node.Addr(), report.Resolved))
+		fmt.Fprintln(env.Stdout, l.greeting(s.node.Addr()))
 		if admin := s.node.AdminAddr(); admin != "" {
 			fmt.Fprintf(env.Stdout, "Metrics are at http://%s/metrics.\n", admin)
 		}
@@ -124,6 +124,7 @@ func (l launch) run(env command.Env) int {
 		fmt.Fprintln(env.Stdout, "Ctrl-C or SIGTERM shuts it down cleanly. A second signal stops it immediately.")
 		var announcing sync.WaitGroup
 		if l.container != nil {
+			l.warnOfOtherPasswords(s.node)
 			announcing.Go(func() {
 				if l.createTopics(starting, s.node); starting.Err() == nil {
 					l.containerReady(env.Stdout, s.node.AdminAddr(), s.node.ID())
@@ -174,16 +175,20 @@ func (l launch) addressAdvice(err error) string {
 }
 
 func (l launch) volumeAdvice(err error) string {
+	settings := config.Layers{Static: config.Complete(l.report.Resolved)}
 	if other, ok := errors.AsType[*node.OtherClusterError](err); ok {
 		quoted := "'" + other.Stored + "'"
 		if strings.Contains(other.Stored, "'") {
 			quoted = strconv.Quote(other.Stored)
 		} else if !strings.Contains(other.Stored, `"`) {
+			if len(settings.Voters()) > 1 {
+				return fmt.Sprintf("If this node ran alone before, as broker 1 of a compose file may before quire container convert, its data cannot join this quorum: "+
+					"keep CLUSTER_ID, and give it an empty volume. If the data is from this quorum, set CLUSTER_ID=%s on every node.\n", other.Stored)
+			}
 			return fmt.Sprintf("Set CLUSTER_ID=%s to use this data, or mount another volume.\n", other.Stored)
 		}
 		return fmt.Sprintf("The stored id includes the quotes. Set CLUSTER_ID=%s in a shell, or CLUSTER_ID: %[1]s in a compose file, to use this data, or mount another volume.\n", quoted)
 	}
-	settings := config.Layers{Static: config.Complete(l.report.Resolved)}
 	if refused, ok := errors.AsType[*logdir.DirError](err); ok {
 		meta, formatted, _ := logdir.Formatted(vfs.OS(), refused.Dir) // err already says why it is unreadable
 		if id := settings.Of("node.id"); formatted && !id.Null && id.Int64() != int64(meta.NodeID) {
@@ -265,8 +270,12 @@ func serveProperties(env command.Env, args []string) (*serverconfig.File, int) {
 	return file, 0
 }
 
-func greeting(address string, properties map[string]string) string {
+func (l launch) greeting(address string) string {
+	properties := l.report.Resolved
 	if (config.Layers{Static: config.Complete(properties)}).HasRole("broker") {
+		if l.container != nil { // the address that it listens on may be neither published nor advertised
+			address = cmp.Or(advertisedAddresses(properties), address)
+		}
 		return fmt.Sprintf("Kafka clients can connect at %s; its data is in %s.", address, dataDirs(properties))
 	}
 	return fmt.Sprintf("Other nodes can reach this controller at %s; its metadata is in %s. Kafka clients connect to the brokers.",

@@ -47,3 +47,15 @@ func TestSpaceInAName(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingFileIsNamedUnlessItMayBeAPassword(t *testing.T) {
+	for variable, named := range map[string]bool{
+		"KAFKA_CLIENT_PASSWORDS_FILE=/run/secrets/users.txt": true, "KAFKA_SSL_KEYSTORE_FILENAME=broker.jks": true,
+		"KAFKA_CLIENT_PASSWORDS_FILE=hunter2": false, "KAFKA_CLIENT_PASSWORDS_FILE=/hunter2": false, "KAFKA_SSL_KEYSTORE_CREDENTIALS=hunter2": false,
+	} {
+		_, err := Load(tree(t, nil), []string{"KAFKA_ADVERTISED_LISTENERS=SSL://a:1", variable})
+		if _, value, _ := strings.Cut(variable, "="); err == nil || strings.Contains(err.Error(), value) != named {
+			t.Errorf("%s: %v", variable, err)
+		}
+	}
+}

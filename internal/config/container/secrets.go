@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/textfile"
@@ -52,7 +53,9 @@ func (c *Config) resolve(s secret) (err error) {
 	name := secretsDir + c.env[s.from]
 	if strings.HasSuffix(s.to, "_LOCATION") {
 		c.env[s.to] = name
-		_, err = c.readFile(name, storeBytesMax)
+		if _, err = c.readFile(name, storeBytesMax); err != nil {
+			err = fmt.Errorf("%q: %w", c.env[s.from], err)
+		}
 	} else {
 		c.env[s.to], err = c.readSecret(name)
 	}
@@ -73,6 +76,9 @@ func (c *Config) readFile(name string, bytesMax int64) (raw []byte, err error) {
 	}
 	return raw, err
 }
+
+// plainPath matches a value that is safe to show, because it is a path and not a password given by mistake. keeps I2
+var plainPath = regexp.MustCompile(`^\.{0,2}(/[\w.-]+){2,}$`)
 
 func (c *Config) readSecret(name string) (string, error) {
 	raw, err := c.readFile(name, passwordBytesMax)
