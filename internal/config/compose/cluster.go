@@ -84,6 +84,11 @@ func planClusters(brokers []*service) (notes []string, _ error) {
 			names = append(names, strconv.Quote(s.name))
 		}
 		notes = append(notes, fmt.Sprintf("The cluster of %s starts empty, and refuses volumes that were written with ZooKeeper.", strings.Join(names, ", ")))
+		if slices.ContainsFunc(cluster, func(s *service) bool {
+			return strings.HasSuffix(s.set[s.variable("SUPER_USERS")], "User:"+controllerUser)
+		}) {
+			notes = append(notes, fmt.Sprintf("Its controllers log in as the new super user %s. The converted file has its random password, so keep the file private.", controllerUser))
+		}
 	}
 	return notes, nil
 }

@@ -22,6 +22,7 @@ var (
 	kafkaImage     = regexp.MustCompile(`(^|[/-])(cp-(kafka|server|enterprise-kafka)|confluent-local|(bitnami(legacy)?|apache)/kafka(-native)?|quire)([:@}]|$)`)
 	quireImage     = regexp.MustCompile(`(^|[/-])quire([:@}]|$)`)
 	zooKeeperImage = regexp.MustCompile(`(^|[/-])zookeeper([:@}]|$)`)
+	zooKeeperCall  = regexp.MustCompile(`\bzk-ready\b|\s--zookeeper\b|\bkafka-ready\b(\\\n|[^;&|\n])* -z`)
 )
 
 // A service is an entry of services.
@@ -109,6 +110,13 @@ func Convert(text, image string) (converted string, notes []string, err error) {
 	for _, s := range services {
 		if !slices.Contains(brokers, s) && !slices.Contains(zooKeepers, s) && slices.ContainsFunc(s.env, namesZooKeeper) {
 			notes = append(notes, fmt.Sprintf("%q has a variable for ZooKeeper, where it will find no brokers. Give it their addresses.", s.name))
+		}
+		for _, field := range []string{"entrypoint", "command", "healthcheck"} {
+			var value any
+			if n := find(s.fields, field).value; n != nil && !slices.Contains(zooKeepers, s) && n.Decode(&value) == nil && zooKeeperCall.MatchString(fmt.Sprint(value)) {
+				notes = append(notes, fmt.Sprintf("%q asks ZooKeeper in its %s, but the brokers no longer use it. "+
+					"Wait with cub kafka-ready -b HOST:PORT, and give tools --bootstrap-server.", s.name, field))
+			}
 		}
 	}
 	converted = d.String()

@@ -45,8 +45,11 @@ func TestConvert(t *testing.T) {
 
 func TestControllersLogInUnderACLs(t *testing.T) {
 	text := strings.Replace(read(t, "anchors.yml"), "  KAFKA_MIN_", "  KAFKA_AUTHORIZER_CLASS_NAME: kafka.security.authorizer.AclAuthorizer\n  KAFKA_MIN_", 1)
-	converted, _, err := Convert(text, "quire:1")
+	converted, notes, err := Convert(text, "quire:1")
 	must.Succeed(t, err)
+	if strings.Count(fmt.Sprint(notes), "super user "+controllerUser) != 1 {
+		t.Errorf("notes: %q", notes)
+	}
 	_, services, _, err := parse(converted)
 	must.Succeed(t, err)
 	const login = "LISTENER_NAME_CONTROLLER_PLAIN_SASL_JAAS_CONFIG"
@@ -54,6 +57,22 @@ func TestControllersLogInUnderACLs(t *testing.T) {
 		if s.get("SUPER_USERS") != "User:"+controllerUser || !strings.HasSuffix(s.get("LISTENER_SECURITY_PROTOCOL_MAP"), "CONTROLLER:SASL_PLAINTEXT") ||
 			s.get(login) == "" || s.get(login) != services[0].get(login) {
 			t.Errorf("%s in\n%s", s.name, converted)
+		}
+	}
+}
+
+func TestCommandsForZooKeeperAreNoted(t *testing.T) {
+	for field, want := range map[string]bool{
+		"command: cub kafka-ready -z zk:2181 1 20":                  true,
+		"entrypoint: [cub, kafka-ready, '1', '20', -z, zk]":         true,
+		"healthcheck: {test: cub zk-ready zk 5}":                    true,
+		"command: kafka-topics --zookeeper zk --list":               true,
+		"command: cub kafka-ready -b a:9092 1 20 && nc -z db 5432":  false,
+		`command: "cub kafka-ready -b a:9092 1 20\n nc -z db 5432"`: false,
+	} {
+		_, notes, err := Convert("services:\n  a:\n    image: cp-kafka\n  setup:\n    image: tools\n    "+field+"\n", "quire:1")
+		if err != nil || strings.Contains(fmt.Sprint(notes), `"setup" asks ZooKeeper`) != want {
+			t.Errorf("%s: %v %q", field, err, notes)
 		}
 	}
 }
