@@ -49,7 +49,7 @@ func TestMistakes(t *testing.T) {
 	content := must.Get(os.ReadFile(pack))
 	content[len(content)-1]++
 	must.Succeed(t, os.WriteFile(pack, content, 0o600))
-	run("restore URL --topic t=u --yes", 1, "The backup is damaged")
+	run("restore URL --topic t=v --yes", 1, "The backup is damaged") // the interrupted restore's request to create u may be under way
 	must.Succeed(t, os.Truncate(files("/backups/*/manifest")[1], 20))
 	run("verify URL", 1, "add --backup "+first)
 	run("restore URL", 1, "add --backup "+first)
