@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
@@ -58,7 +59,7 @@ func (c *storeCommand) parse(args []string) (ok bool, code int) {
 	}
 	var err error
 	if c.Flags.Changed("throttle") {
-		if c.transfer.BytesPerSecond, err = command.ParseSize(*c.throttle); err != nil || c.transfer.BytesPerSecond == 0 {
+		if c.transfer.BytesPerSecond, err = units.ParseSize(*c.throttle); err != nil || c.transfer.BytesPerSecond == 0 {
 			return false, c.UsageError("--throttle: expected a size above 0, such as 50MiB")
 		}
 	}
@@ -168,12 +169,12 @@ func Create(env command.Env, args []string) int {
 		if err != nil {
 			return err
 		}
-		c.say("Backup %s is good: %s, %s, %s.", b.ID, count(len(b.Topics), "topic"), count(len(b.Groups), "group"), command.FormatSize(b.Bytes()))
+		c.say("Backup %s is good: %s, %s, %s.", b.ID, count(len(b.Topics), "topic"), count(len(b.Groups), "group"), units.FormatSize(b.Bytes()))
 		switch b.Point {
 		case backup.Paused:
-			c.say("Wrote %s. Commits were paused for %.1f ms.", command.FormatSize(b.Written), b.PauseMs)
+			c.say("Wrote %s. Commits were paused for %.1f ms.", units.FormatSize(b.Written), b.PauseMs)
 		default:
-			c.say("Wrote %s. The source was %s.", command.FormatSize(b.Written), b.Point)
+			c.say("Wrote %s. The source was %s.", units.FormatSize(b.Written), b.Point)
 		}
 		c.warn(b.Warnings)
 		return nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
@@ -69,7 +70,7 @@ func Restore(env command.Env, args []string) int {
 	}
 	if *until != "" {
 		var err error
-		if o.Until, err = command.ParseTime(*until); err != nil {
+		if o.Until, err = units.ParseTime(*until); err != nil {
 			return c.UsageError("--until: %v", err)
 		} else if o.Until.UnixMilli() <= 0 {
 			return c.UsageError("--until must be after 1970")
@@ -109,7 +110,7 @@ func (c *storeCommand) showPlan(p *backup.Plan) {
 	c.say("Backup %s holds cluster %s at %s.", p.Backup.ID, p.Backup.ClusterID, formatTime(p.Backup.Time))
 	var rows [][]string
 	for _, t := range p.Topics {
-		rows = append(rows, []string{t.Name, t.From.Name, strconv.Itoa(len(t.From.Partitions)), strconv.Itoa(t.Replicas), command.FormatSize(t.From.Bytes()), string(t.Action)})
+		rows = append(rows, []string{t.Name, t.From.Name, strconv.Itoa(len(t.From.Partitions)), strconv.Itoa(t.Replicas), units.FormatSize(t.From.Bytes()), string(t.Action)})
 	}
 	command.WriteTable(c.Env.Stdout, []string{"TOPIC", "FROM", "PARTITIONS", "REPLICAS", "SIZE", "ACTION"}, rows)
 	c.say("Sets the offsets of %s. Adds %s, %s and %s.", count(len(p.Groups), "group"), count(len(p.ACLs), "ACL"), count(len(p.Quotas), "quota"), count(len(p.Users), "SCRAM credential"))

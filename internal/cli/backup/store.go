@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/command"
 )
 
@@ -52,7 +53,7 @@ func (c *storeCommand) showBackups(all []backup.Summary) {
 	for _, b := range all {
 		row := []string{b.ID, b.State, formatTime(b.Time), "-", "-", "-", "-"}
 		if b.Point != "" {
-			copy(row[3:], []string{string(b.Point), strconv.Itoa(b.Topics), strconv.Itoa(b.Groups), command.FormatSize(b.Bytes)})
+			copy(row[3:], []string{string(b.Point), strconv.Itoa(b.Topics), strconv.Itoa(b.Groups), units.FormatSize(b.Bytes)})
 		}
 		if rows = append(rows, row); b.Problem != "" {
 			problems = append(problems, b.ID+": "+b.Problem)
@@ -76,7 +77,7 @@ func (c *storeCommand) listTopics(ctx context.Context, id string, asJSON bool) e
 	topics, rows := []topic{}, [][]string{}
 	for _, t := range m.Topics {
 		topics = append(topics, topic{t.Name, len(t.Partitions), t.Replicas, t.Bytes()})
-		rows = append(rows, []string{t.Name, strconv.Itoa(len(t.Partitions)), strconv.Itoa(t.Replicas), command.FormatSize(t.Bytes())})
+		rows = append(rows, []string{t.Name, strconv.Itoa(len(t.Partitions)), strconv.Itoa(t.Replicas), units.FormatSize(t.Bytes())})
 	}
 	if c.warn(m.Warnings); asJSON {
 		return command.WriteJSON(c.Env.Stdout, topics)
@@ -115,7 +116,7 @@ func Verify(env command.Env, args []string) int {
 		} else if len(problems) > 0 {
 			return fmt.Errorf("backup %s has %s, and later backups may share them: run quire backup create --full", m.ID, count(len(problems), "damaged object"))
 		}
-		c.say("Backup %s is intact: %s, %s.", m.ID, count(len(m.Topics), "topic"), command.FormatSize(m.Bytes()))
+		c.say("Backup %s is intact: %s, %s.", m.ID, count(len(m.Topics), "topic"), units.FormatSize(m.Bytes()))
 		c.warn(m.Warnings)
 		return nil
 	})
@@ -144,7 +145,7 @@ func Prune(env command.Env, args []string) int {
 	if c.Flags.Changed("keep-last") && *last < 1 {
 		return c.UsageError("--keep-last must be at least 1")
 	} else if *within != "" {
-		if age, err = command.ParseDuration(*within); err != nil {
+		if age, err = units.ParseDuration(*within); err != nil {
 			return c.UsageError("--keep-within: %v", err)
 		}
 	} else if *last == 0 {
@@ -176,7 +177,7 @@ func Prune(env command.Env, args []string) int {
 		}
 		freed, err := c.store.Prune(ctx, expired)
 		if err == nil {
-			c.say("Removed %s, and freed %s.", count(len(expired), "backup"), command.FormatSize(freed))
+			c.say("Removed %s, and freed %s.", count(len(expired), "backup"), units.FormatSize(freed))
 		}
 		return err
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 )
@@ -139,7 +140,7 @@ func firstAnswer(brokers []*kgo.Broker, req kmsg.MetadataRequest, timeout time.D
 				failure = a.err
 			}
 		case <-ctx.Done():
-			return nil, nil, fmt.Errorf("no answer within %s", command.FormatDuration(timeout))
+			return nil, nil, fmt.Errorf("no answer within %s", units.FormatDuration(timeout))
 		}
 	}
 	return nil, nil, failure

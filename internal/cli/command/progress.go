@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"github.com/quire-log/quire/internal/base/units"
 )
 
 const (
@@ -68,7 +70,7 @@ func progressLine(done, total int64, what string, room int) string {
 	text := what
 	if total > 0 { // without bytes to count, 100% would claim that the work is done
 		part := min(1, float64(done)/float64(total))
-		text = fmt.Sprintf("%3.0f%% of %s  %s", 100*part, FormatSize(total), what)
+		text = fmt.Sprintf("%3.0f%% of %s  %s", 100*part, units.FormatSize(total), what)
 		if width := min(progressWidth, room-len("[] ")-utf8.RuneCountInString(text)); width >= progressLeast {
 			text = fmt.Sprintf("[%-*s] %s", width, strings.Repeat("=", int(part*float64(width))), text)
 		}

@@ -25,19 +25,6 @@ func SplitList(text string) []string {
 	return slices.Clip(items)
 }
 
-// FormatSize is a number of bytes for people: 812 B, 1.5 KiB, 20.0 GiB.
-func FormatSize(n int64) string {
-	const unit = 1024
-	if n < unit {
-		return fmt.Sprintf("%d B", n)
-	}
-	value, names := float64(n)/unit, []string{"KiB", "MiB", "GiB", "TiB"}
-	for len(names) > 1 && value >= unit {
-		value, names = value/unit, names[1:]
-	}
-	return fmt.Sprintf("%.1f %s", value, names[0])
-}
-
 func JoinIDs(ids []int32, separator string) string {
 	texts := make([]string, len(ids))
 	for i, id := range ids {

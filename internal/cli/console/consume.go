@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
@@ -233,7 +234,7 @@ func (r *reading) print(ctx context.Context, stdout io.Writer, cl *client.Consum
 			heard = time.Now()
 		case time.Since(heard) > stallMax:
 			return fmt.Errorf("partitions %s gave no records for %s; see quire topic describe %s",
-				command.JoinIDs(slices.Sorted(maps.Keys(r.spans)), ","), command.FormatDuration(stallMax), r.topic)
+				command.JoinIDs(slices.Sorted(maps.Keys(r.spans)), ","), units.FormatDuration(stallMax), r.topic)
 		case time.Since(heard) >= idleAfter:
 			if err := idle(); err != nil {
 				return err

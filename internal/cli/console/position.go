@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 )
 
@@ -30,8 +30,8 @@ const (
 
 func parsePosition(text string) (position, error) {
 	n, notNumber := strconv.ParseInt(text, 10, 64)
-	at, notTime := command.ParseTime(text)
-	age, notAge := command.ParseDuration(text)
+	at, notTime := units.ParseTime(text)
+	age, notAge := units.ParseDuration(text)
 	switch {
 	case text == "start" || text == "earliest":
 		return position{}, nil

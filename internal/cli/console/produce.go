@@ -23,6 +23,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
@@ -317,5 +318,5 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 
 func tooLarge(p *client.Producer, line int) error {
 	return fmt.Errorf("line %d is too large: a record must fit the topic's max.message.bytes, and max.request.size of --command-config, now %s",
-		line, command.FormatSize(p.Config.MaxRequest))
+		line, units.FormatSize(p.Config.MaxRequest))
 }

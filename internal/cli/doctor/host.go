@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
@@ -59,9 +60,9 @@ func (d *doctor) freeSpace(dir string, usable, total, watermark int64) {
 	const advice = "free disk space, or lower retention.bytes or retention.ms"
 	switch limit := min(watermark, total/20); {
 	case usable < max(limit, 1):
-		d.problem("directory", advice, "%s is full: %s free, and produce requests are refused below %s (disk.watermark.bytes)", dir, command.FormatSize(usable), command.FormatSize(limit))
+		d.problem("directory", advice, "%s is full: %s free, and produce requests are refused below %s (disk.watermark.bytes)", dir, units.FormatSize(usable), units.FormatSize(limit))
 	case usable < spaceFew:
-		d.warn("directory", advice, "%s has %s left", dir, command.FormatSize(usable))
+		d.warn("directory", advice, "%s has %s left", dir, units.FormatSize(usable))
 	}
 }
 
@@ -113,7 +114,7 @@ func (d *doctor) directories(l config.Layers) (running bool) {
 			state += ", in use by a running node"
 		}
 		if usage, err := fsys.Usage(existing); err == nil {
-			state += fmt.Sprintf(", %s free of %s", command.FormatSize(usage.Usable), command.FormatSize(usage.Total))
+			state += fmt.Sprintf(", %s free of %s", units.FormatSize(usage.Usable), units.FormatSize(usage.Total))
 			d.freeSpace(dir, usage.Usable, usage.Total, l.Of("disk.watermark.bytes").Int64())
 		}
 		d.ok("directory", "%s: %s", dir, state)

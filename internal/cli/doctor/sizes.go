@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/record"
@@ -125,7 +125,7 @@ func (d *doctor) sizes(b brokerSizes, topics []topicSizes, clients []clientSizes
 		}
 	}
 	if d.problems+d.warnings == before {
-		d.ok("sizes", "messages of up to %s fit every limit", command.FormatSize(b.messageMax))
+		d.ok("sizes", "messages of up to %s fit every limit", units.FormatSize(b.messageMax))
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/sorting"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/replica/erase"
@@ -187,7 +188,7 @@ func (c *cluster) scan(q erase.Query, deadline time.Time) (map[int32]erase.Answe
 		} else if time.Now().After(deadline) {
 			return nil, errors.New("the scan did not end within --timeout")
 		}
-		progress.show("Scanned " + command.FormatSize(read))
+		progress.show("Scanned " + units.FormatSize(read))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/sorting"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -127,7 +128,7 @@ func groupReset(env command.Env, args []string) int {
 func inKafkasWords(flag, value string) (string, error) {
 	switch flag {
 	case "to-datetime":
-		t, err := command.ParseTime(value)
+		t, err := units.ParseTime(value)
 		if err == nil && t.UnixMilli() < 0 { // such timestamps mean "latest" and the like
 			err = fmt.Errorf("%s is before 1970; use --to-earliest", value)
 		}
@@ -136,7 +137,7 @@ func inKafkasWords(flag, value string) (string, error) {
 		if d, err := javacompat.ParseDuration(value); err == nil && d < 0 {
 			return value, nil
 		}
-		d, err := command.ParseDuration(value)
+		d, err := units.ParseDuration(value)
 		if err == nil && time.Now().Add(-d).UnixMilli() < 0 {
 			err = fmt.Errorf("%s ago is before 1970; use --to-earliest", value)
 		}

@@ -2,11 +2,10 @@ package javacompat
 
 import (
 	"fmt"
-	"math"
-	"regexp"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quire-log/quire/internal/base/units"
 	"unicode"
 )
 
@@ -140,38 +139,11 @@ func ParseDateTime(text string) (int64, error) {
 	return 0, Throw(ParseException, fmt.Sprintf("Unparseable date: \"%s\"", text))
 }
 
-var durationPattern = regexp.MustCompile(`(?i)^([-+]?)P(?:([-+]?[0-9]+)D)?(T(?:([-+]?[0-9]+)H)?(?:([-+]?[0-9]+)M)?(?:([-+]?[0-9]+)(?:[.,]([0-9]{0,9}))?S)?)?$`)
-
 // ParseDuration is Duration.parse, for durations that a time.Duration can hold.
 func ParseDuration(text string) (time.Duration, error) {
-	refused := Throw("java.time.format.DateTimeParseException", "Text cannot be parsed to a Duration")
-	m := durationPattern.FindStringSubmatch(text)
-	if m == nil || strings.EqualFold(m[3], "T") || m[2] == "" && m[3] == "" {
-		return 0, refused
+	d, ok := units.ParseISODuration(text)
+	if !ok {
+		return 0, Throw("java.time.format.DateTimeParseException", "Text cannot be parsed to a Duration")
 	}
-	seconds := 0.0
-	for i, unit := range map[int]float64{2: 24 * 3600, 4: 3600, 5: 60, 6: 1} {
-		if m[i] == "" {
-			continue
-		}
-		n, err := strconv.ParseInt(m[i], 10, 64)
-		if err != nil {
-			return 0, refused
-		}
-		seconds += float64(n) * unit
-	}
-	if m[7] != "" {
-		fraction, err := strconv.ParseFloat("0."+m[7], 64)
-		if err != nil {
-			return 0, refused
-		}
-		seconds += math.Copysign(fraction, map[bool]float64{true: -1, false: 1}[strings.HasPrefix(m[6], "-")])
-	}
-	if m[1] == "-" {
-		seconds = -seconds
-	}
-	if math.Abs(seconds) > math.MaxInt64/1e9 {
-		return 0, refused
-	}
-	return time.Duration(seconds * 1e9), nil
+	return d, nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/command"
 )
 
@@ -94,7 +95,7 @@ func (p *pod) resize(ctx context.Context, r *admin.ClusterReport, next spec) err
 			}
 			for id := next.Brokers; id < p.Brokers; id++ {
 				if b, registered := broker(r, member(id)); registered {
-					return fmt.Errorf("broker %d still has %s; %s remain to be copied", id, command.Count(int64(b.Now.Replicas), "replica"), command.FormatSize(r.Plan.Bytes))
+					return fmt.Errorf("broker %d still has %s; %s remain to be copied", id, command.Count(int64(b.Now.Replicas), "replica"), units.FormatSize(r.Plan.Bytes))
 				}
 			}
 			return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 )
@@ -57,7 +58,7 @@ func describeTolerance(t balancer.Tolerance) string {
 func describeRemainder(p balancer.PlanReport) string {
 	switch {
 	case p.Partitions+p.DirectoryMoves > 0:
-		return fmt.Sprintf("%s left to move: %s, %s", command.Count(int64(p.Partitions+p.DirectoryMoves), "partition"), command.FormatSize(p.Bytes), describeTime(p.Seconds))
+		return fmt.Sprintf("%s left to move: %s, %s", command.Count(int64(p.Partitions+p.DirectoryMoves), "partition"), units.FormatSize(p.Bytes), describeTime(p.Seconds))
 	case p.Leaders > 0:
 		return command.Count(int64(p.Leaders), "leader") + " left to change"
 	}
@@ -72,7 +73,7 @@ func describeTime(seconds int64) string {
 	case d > 10*time.Minute:
 		d = d.Round(time.Minute)
 	}
-	return "about " + command.FormatDuration(d)
+	return "about " + units.FormatDuration(d)
 }
 
 func (c *balancerCommand) showPlan(op operation, r *admin.ClusterReport) {
@@ -92,7 +93,7 @@ func (c *balancerCommand) showPlan(op operation, r *admin.ClusterReport) {
 			c.say("  %s", step)
 		}
 	}
-	c.say("This copies %s, and takes %s at %s/s per broker.\n", command.FormatSize(p.Bytes), describeTime(p.Seconds), command.FormatSize(p.Throttle))
+	c.say("This copies %s, and takes %s at %s/s per broker.\n", units.FormatSize(p.Bytes), describeTime(p.Seconds), units.FormatSize(p.Throttle))
 	change := func(now, after string) string {
 		if now == after {
 			return now
@@ -103,7 +104,7 @@ func (c *balancerCommand) showPlan(op operation, r *admin.ClusterReport) {
 	for _, b := range r.Brokers {
 		rows = append(rows, []string{
 			fmt.Sprint(b.ID), rack(b), change(fmt.Sprint(b.Now.Replicas), fmt.Sprint(b.After.Replicas)), change(fmt.Sprint(b.Now.Leaders), fmt.Sprint(b.After.Leaders)),
-			change(command.FormatSize(b.Now.Bytes), command.FormatSize(b.After.Bytes)),
+			change(units.FormatSize(b.Now.Bytes), units.FormatSize(b.After.Bytes)),
 		})
 	}
 	command.WriteTable(c.Env.Stdout, []string{"BROKER", "RACK", "REPLICAS", "LEADERS", "SIZE"}, rows)
@@ -125,7 +126,7 @@ func rack(b balancer.BrokerReport) string {
 func (c *clusterCommand) showMoves(moves []balancer.MoveReport, total int) {
 	var rows [][]string
 	for _, m := range moves[:min(len(moves), movesShown)] {
-		rows = append(rows, []string{m.Partition, command.JoinIDs(m.From, ","), command.JoinIDs(m.To, ","), command.FormatSize(m.Bytes)})
+		rows = append(rows, []string{m.Partition, command.JoinIDs(m.From, ","), command.JoinIDs(m.To, ","), units.FormatSize(m.Bytes)})
 	}
 	command.WriteTable(c.Env.Stdout, []string{"PARTITION", "FROM", "TO", "TO COPY"}, rows)
 	if total > len(rows) {

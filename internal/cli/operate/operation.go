@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/metadata"
@@ -75,7 +76,7 @@ type operation struct {
 func (c *balancerCommand) perform(op operation) int {
 	var throttle []stateChange
 	if c.Flags.Changed("throttle") {
-		rate, err := command.ParseSize(strings.TrimSuffix(*c.throttle, "/s"))
+		rate, err := units.ParseSize(strings.TrimSuffix(*c.throttle, "/s"))
 		if err != nil || rate < 1 {
 			return c.UsageError("--throttle: %q is not a size above 0, such as 100MiB", *c.throttle)
 		}
@@ -256,7 +257,7 @@ func (c *balancerCommand) await(query url.Values, left string, check func(*admin
 			shown = causes
 		}
 		if causes != "" && time.Since(blockedSince) >= *c.timeout {
-			return nil, fmt.Errorf("still blocked after %s. %s:\n%s", command.FormatDuration(*c.timeout), left, describeObstacles(obstacles))
+			return nil, fmt.Errorf("still blocked after %s. %s:\n%s", units.FormatDuration(*c.timeout), left, describeObstacles(obstacles))
 		}
 		bar.Total = max(bar.Total, r.Plan.Bytes)
 		if bar.Done = bar.Total - r.Plan.Bytes; command.IsTerminal(c.Env.Stderr) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cluster/balancer"
@@ -92,10 +93,10 @@ func (c *clusterCommand) showStatus(st status) {
 	for _, b := range st.Brokers {
 		free := "-"
 		if b.Free >= 0 {
-			free = command.FormatSize(b.Free)
+			free = units.FormatSize(b.Free)
 		}
 		rows = append(rows, []string{
-			fmt.Sprint(b.ID), rack(b), state(b, st.ClusterReport), fmt.Sprint(b.Now.Replicas), fmt.Sprint(b.OutOfSync), fmt.Sprint(b.Now.Leaders), command.FormatSize(b.Now.Bytes), free,
+			fmt.Sprint(b.ID), rack(b), state(b, st.ClusterReport), fmt.Sprint(b.Now.Replicas), fmt.Sprint(b.OutOfSync), fmt.Sprint(b.Now.Leaders), units.FormatSize(b.Now.Bytes), free,
 		})
 	}
 	c.say("")
@@ -161,7 +162,7 @@ func (c *clusterCommand) showOperations(r *admin.ClusterReport) {
 		c.say("\nUnder way: %s.", strings.Join(names, "; "))
 	}
 	if !r.Plan.Empty() {
-		c.say("%s, at %s/s per broker.", sentence(describeRemainder(r.Plan)), command.FormatSize(r.Plan.Throttle))
+		c.say("%s, at %s/s per broker.", sentence(describeRemainder(r.Plan)), units.FormatSize(r.Plan.Throttle))
 	}
 	if len(r.Plan.Obstacles) > 0 {
 		c.say("Waiting, because:\n%s", describeObstacles(r.Plan.Obstacles))

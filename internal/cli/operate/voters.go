@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -226,7 +227,7 @@ func (c *clusterCommand) awaitCandidates(ctx context.Context, ids []int32, timeo
 			}
 			if err != nil && !told[id] {
 				told[id] = true
-				fmt.Fprintf(c.Env.Stderr, "Waiting up to %s for controller %d to join and catch up.\n", command.FormatDuration(timeout), id)
+				fmt.Fprintf(c.Env.Stderr, "Waiting up to %s for controller %d to join and catch up.\n", units.FormatDuration(timeout), id)
 			}
 			if obstacle = errors.Join(obstacle, err); v != nil {
 				ready = append(ready, *v)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/sorting"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -240,7 +241,7 @@ func changeVoters(ctx context.Context, a *client.Admin, step func(quorumState) (
 		case seen != nil && q.committed >= seen.end:
 			return nil
 		case time.Now().After(deadline):
-			return fmt.Errorf("the change was not committed within %s: %w\nIt may still take effect; run the command again", command.FormatDuration(voterChangeTimeout), cause)
+			return fmt.Errorf("the change was not committed within %s: %w\nIt may still take effect; run the command again", units.FormatDuration(voterChangeTimeout), cause)
 		case !pause(ctx):
 			return ctx.Err()
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/sorting"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/record"
@@ -66,7 +67,7 @@ func (c *cluster) retry(ctx context.Context, what string, try func(context.Conte
 		case err == nil:
 			return nil
 		case ctx.Err() != nil:
-			return fmt.Errorf("%s did not succeed within %s: %w", what, command.FormatDuration(c.patience), cmp.Or(last, err))
+			return fmt.Errorf("%s did not succeed within %s: %w", what, units.FormatDuration(c.patience), cmp.Or(last, err))
 		case !isTransient(err):
 			return fmt.Errorf("%s: %w", what, err)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/record/partitioner"
 )
 
@@ -190,5 +190,5 @@ func (j *job) checkTombstones() error {
 		return nil
 	}
 	return j.hopeless("the copy is %s behind, which is more than the delete.retention.ms of %s, so compaction may have removed tombstones that it needs; raise that config first",
-		command.FormatDuration(time.Duration(behindMs)*time.Millisecond), j.Source)
+		units.FormatDuration(time.Duration(behindMs)*time.Millisecond), j.Source)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/sorting"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/config"
@@ -256,10 +257,10 @@ func withoutUnit(key, value string) (string, error) {
 	case value == "unlimited" && hasNoLimit(key):
 		return "-1", nil
 	case strings.HasSuffix(key, ".ms"):
-		d, err := command.ParseDuration(value)
+		d, err := units.ParseDuration(value)
 		return strconv.FormatInt(d.Milliseconds(), 10), err
 	case strings.HasSuffix(key, ".bytes"), strings.HasSuffix(key, ".bytes.per.second"):
-		n, err := command.ParseSize(value)
+		n, err := units.ParseSize(value)
 		return strconv.FormatInt(n, 10), err
 	}
 	return value, nil
@@ -273,9 +274,9 @@ func readable(key, value string) string {
 	case n == -1 && hasNoLimit(key) || n == math.MaxInt64:
 		return value + " (unlimited)"
 	case strings.HasSuffix(key, ".ms") && n > 0 && n <= client.MaxMillis:
-		return value + " (" + command.FormatDuration(time.Duration(n)*time.Millisecond) + ")"
+		return value + " (" + units.FormatDuration(time.Duration(n)*time.Millisecond) + ")"
 	case strings.HasSuffix(key, ".bytes") && n > 0:
-		return value + " (" + command.FormatSize(n) + ")"
+		return value + " (" + units.FormatSize(n) + ")"
 	}
 	return value
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
@@ -132,7 +133,7 @@ func (s *summary) write(w io.Writer) {
 			state = "under-replicated"
 		}
 		if p.Bytes != nil {
-			size = command.FormatSize(*p.Bytes)
+			size = units.FormatSize(*p.Bytes)
 		}
 		rows = append(rows, []string{strconv.Itoa(int(p.Partition)), leader, command.JoinIDs(p.Replicas, ","), command.JoinIDs(p.ISR, ","),
 			command.Cell(p.Start), command.Cell(p.End), size, state})

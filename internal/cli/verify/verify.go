@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -53,7 +54,7 @@ func Run(env command.Env, args []string) int {
 	}
 	v.bar.Clear()
 	fmt.Fprintf(env.Stdout, "%s, %s, %s, %s in %s: ", command.Count(v.partitions, "partition"), command.Count(v.segments, "segment"), command.Count(v.batches, "batch"),
-		command.Count(v.records, "record"), command.FormatSize(v.bar.Done))
+		command.Count(v.records, "record"), units.FormatSize(v.bar.Done))
 	if v.damaged > 0 {
 		fmt.Fprintf(env.Stdout, "%s damaged\n", command.Count(v.damaged, "file"))
 		return command.ExitFailure

@@ -1,13 +1,14 @@
-package command
+// Package units reads and writes durations, sizes and times as people do. Commands, pages and messages all use it, so that
+// they write them in one way. The console's lib/format.js follows the same rules.
+package units
 
 import (
 	"fmt"
+	"math"
 	"math/big"
 	"regexp"
 	"strings"
 	"time"
-
-	"github.com/quire-log/quire/internal/cli/javacompat"
 )
 
 const day = 24 * time.Hour
@@ -37,7 +38,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	if rest == "0" {
 		return 0, nil
 	}
-	if d, err := javacompat.ParseDuration(rest); err == nil && d >= 0 {
+	if d, ok := ParseISODuration(rest); ok && d >= 0 {
 		return d, nil
 	}
 	sum := new(big.Int)
@@ -73,6 +74,22 @@ func FormatDuration(d time.Duration) string {
 	return sign + out
 }
 
+// FormatAge writes a measured duration as FormatDuration does, rounded to its two largest units: 1h6m, 2d12h, 5s.
+func FormatAge(d time.Duration) string {
+	for _, step := range [][2]time.Duration{{day, time.Hour}, {time.Hour, time.Minute}, {time.Second, time.Second}} {
+		if d.Abs() >= step[0] {
+			return FormatDuration(d.Round(step[1]))
+		}
+	}
+	return FormatDuration(d)
+}
+
+// Millis converts milliseconds, as settings and timestamps count them. Beyond 292 years it returns the longest duration.
+func Millis(ms int64) time.Duration {
+	const most = math.MaxInt64 / int64(time.Millisecond)
+	return time.Duration(min(max(ms, -most), most)) * time.Millisecond
+}
+
 // ParseSize reads a number of bytes that is not negative: 10GiB, 500MB or 1024. A MB is 1,000,000 bytes.
 func ParseSize(text string) (int64, error) {
 	trimmed := strings.TrimSpace(text)
@@ -91,6 +108,19 @@ func ParseSize(text string) (int64, error) {
 	return n.Int64(), nil
 }
 
+// FormatSize writes a number of bytes: 812 B, 1.5 KiB, 20.0 GiB.
+func FormatSize(n int64) string {
+	const unit = 1024
+	if n < unit {
+		return fmt.Sprintf("%d B", n)
+	}
+	value, names := float64(n)/unit, []string{"KiB", "MiB", "GiB", "TiB"}
+	for len(names) > 1 && value >= unit {
+		value, names = value/unit, names[1:]
+	}
+	return fmt.Sprintf("%.1f %s", value, names[0])
+}
+
 // ParseTime reads an ISO 8601 date, or a date and a time. Without a zone it is in UTC, as in Kafka's tools.
 func ParseTime(text string) (time.Time, error) {
 	iso := strings.Replace(strings.ToUpper(strings.TrimSpace(text)), " ", "T", 1)
@@ -106,27 +136,4 @@ func ParseTime(text string) (time.Time, error) {
 		}
 	}
 	return time.Time{}, fmt.Errorf("%q is not a time: write it like 2026-01-31, 2026-01-31T12:00:00Z or 2026-01-31T13:00+01:00", text)
-}
-
-// Duration defines a flag whose value ParseDuration reads.
-func (c *Parser) Duration(name string, value time.Duration, usage string) *time.Duration {
-	c.Flags.Var((*durationValue)(&value), name, usage)
-	return &value
-}
-
-type durationValue time.Duration
-
-func (d *durationValue) Type() string { return "duration" }
-
-func (d *durationValue) String() string {
-	if *d == 0 {
-		return "0" // the help then shows no default
-	}
-	return FormatDuration(time.Duration(*d))
-}
-
-func (d *durationValue) Set(text string) error {
-	value, err := ParseDuration(text)
-	*d = durationValue(value)
-	return err
 }
