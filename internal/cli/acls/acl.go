@@ -5,17 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
 )
 
 // ACL is `quire acl`.
@@ -75,7 +74,7 @@ func aclList(env command.Env, args []string) int {
 			return err
 		}
 		if len(words) > 0 {
-			all = slices.DeleteFunc(all, func(r acl) bool { return r.principal != principalOf(words[0]) && r.principal != "User:*" })
+			all = slices.DeleteFunc(all, func(r acl) bool { return r.principal != manage.PrincipalOf(words[0]) && r.principal != "User:*" })
 		}
 		return writeACLs(env.Stdout, all, *asJSON)
 	})
@@ -88,12 +87,12 @@ func aclAdd(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	rules, err := f.rules(principalOf(words[0]))
+	rules, err := f.rules(manage.PrincipalOf(words[0]))
 	if err == nil && *f.consumer && !slices.ContainsFunc(rules, func(r acl) bool { return r.typ == kmsg.ACLResourceTypeGroup }) {
 		fmt.Fprintln(env.Stderr, "Without --group, this user can consume only outside a group.")
 	}
 	for _, r := range rules {
-		if r.typ == kmsg.ACLResourceTypeTopic && strings.ContainsAny(r.name, "*,") && (r.name != "*" || *f.prefix) {
+		if manage.MatchesNothing(r.typ, r.name, *f.prefix) {
 			err = fmt.Errorf("no topic can match %q: give the start of the names with --prefix, or repeat --topic", r.name)
 		}
 	}
@@ -116,7 +115,7 @@ func aclRemove(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	principal, named := principalOf(words[0]), f.named()
+	principal, named := manage.PrincipalOf(words[0]), f.named()
 	if *everything == (named != nil) {
 		return c.UsageError("expected either --all or resources")
 	}
@@ -154,13 +153,6 @@ func aclRemove(env command.Env, args []string) int {
 		fmt.Fprintf(env.Stdout, "Removed %s.\n", count)
 		return nil
 	})
-}
-
-func principalOf(user string) string {
-	if strings.Contains(user, ":") {
-		return user
-	}
-	return "User:" + user
 }
 
 // resourceFlags defines the flags that name resources. The function returns these, or nil.
@@ -215,20 +207,16 @@ func (f *ruleFlags) named() []aclPattern {
 // rules are the ACLs that the flags spell.
 func (f *ruleFlags) rules(principal string) ([]acl, error) {
 	role, named := *f.producer || *f.consumer, f.named()
-	_, badHost := netip.ParseAddr(*f.host)
-	switch kind, name, _ := strings.Cut(principal, ":"); {
-	case kind == "" || name == "":
-		return nil, fmt.Errorf("%q is not a principal: write NAME or TYPE:NAME", principal)
-	case kind != "User" && strings.EqualFold(kind, "User"):
-		return nil, fmt.Errorf("%s would match nobody; did you mean User:%s?", principal, name)
+	grant := manage.Grant{Principal: principal, Host: *f.host, Producer: *f.producer, Consumer: *f.consumer, Operations: *f.operations}
+	switch err := grant.Check(); {
+	case err != nil:
+		return nil, err
 	case named == nil:
 		return nil, errors.New("expected a resource: --topic, --group, --transactional-id or --cluster")
 	case role == (len(*f.operations) > 0):
 		return nil, errors.New("expected either --operation, or --producer or --consumer")
 	case role && *f.deny:
 		return nil, errors.New("--deny needs --operation, because denying a role would also deny Describe")
-	case *f.host != "*" && badHost != nil:
-		return nil, fmt.Errorf("--host %q is not an IP address", *f.host)
 	}
 	permission := kmsg.ACLPermissionTypeAllow
 	if *f.deny {
@@ -236,52 +224,17 @@ func (f *ruleFlags) rules(principal string) ([]acl, error) {
 	}
 	var rules []acl
 	for _, p := range named {
-		operations, err := f.operationsOn(p.typ)
+		operations, err := grant.OperationsOn(p.typ)
 		if err != nil {
 			return nil, err
+		} else if operations == nil {
+			return nil, fmt.Errorf("this role has no operation on a %s: leave out --%[1]s, or use --operation", manage.TypeName(p.typ))
 		}
 		for _, o := range operations {
 			rules = append(rules, acl{p, aclEntry{principal, *f.host, o, permission}})
 		}
 	}
 	return sortACLs(rules), nil
-}
-
-func (f *ruleFlags) operationsOn(typ kmsg.ACLResourceType) (operations []kmsg.ACLOperation, err error) {
-	if *f.producer {
-		operations = append(operations, producerOperations[typ]...)
-	}
-	if *f.consumer {
-		operations = append(operations, consumerOperations[typ]...)
-	}
-	valid := append(slices.Clone(aclSupported[typ]), kmsg.ACLOperationAll)
-	for _, word := range *f.operations {
-		o := operationOf(strings.ReplaceAll(word, "-", ""))
-		if !slices.Contains(valid, o) {
-			var names []string
-			for _, o := range valid {
-				names = append(names, operationName(o))
-			}
-			return nil, fmt.Errorf("a %s has no operation %q; it has %s", typeName(typ), word, strings.Join(names, ", "))
-		}
-		operations = append(operations, o)
-	}
-	if operations == nil {
-		return nil, fmt.Errorf("this role has no operation on a %s: leave out --%[1]s, or use --operation", typeName(typ))
-	}
-	return operations, nil
-}
-
-func operationName(o kmsg.ACLOperation) string {
-	if o < 0 || int(o) >= len(javacompat.ACLOperations) {
-		o = kmsg.ACLOperationUnknown
-	}
-	return javacompat.ACLOperations[o]
-}
-
-// typeName is a resource type as its flag spells it.
-func typeName(typ kmsg.ACLResourceType) string {
-	return strings.ReplaceAll(strings.ToLower(typ.String()), "_", "-")
 }
 
 func describeACLs(a *client.Admin, of []aclPattern) ([]acl, error) {
@@ -323,7 +276,7 @@ func writeACLs(w io.Writer, all []acl, asJSON bool) error {
 	objects := []map[string]string{}
 	var rows [][]string
 	for _, r := range all {
-		row := []string{r.principal, strings.ToLower(r.permission.String()), operationName(r.operation), typeName(r.typ), r.name, strings.ToLower(r.pattern.String()), r.host}
+		row := []string{r.principal, strings.ToLower(r.permission.String()), manage.OperationName(r.operation), manage.TypeName(r.typ), r.name, strings.ToLower(r.pattern.String()), r.host}
 		object := map[string]string{}
 		for i, key := range keys {
 			object[key] = row[i]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -41,7 +42,7 @@ func aclsParser() *jopt.Parser {
 		jopt.Option{Name: "add", Help: "Indicates you are trying to add ACLs."},
 		jopt.Option{Name: "remove", Help: "Indicates you are trying to remove ACLs."},
 		jopt.Option{Name: "list", Help: "List ACLs for the specified resource, use --topic <topic> or --group <group> or --cluster to specify a resource."},
-		jopt.Option{Name: "operation", Arg: jopt.RequiredArg, Default: "All", Help: "Operation that is being allowed or denied. Valid operation names are: \n\t" + strings.Join(javacompat.ACLOperations[2:], "\n\t") + "\n"},
+		jopt.Option{Name: "operation", Arg: jopt.RequiredArg, Default: "All", Help: "Operation that is being allowed or denied. Valid operation names are: \n\t" + strings.Join(manage.OperationNames[2:], "\n\t") + "\n"},
 		jopt.Option{Name: "allow-principal", Arg: jopt.RequiredArg, ArgName: "allow-principal", Help: principal + supported + "For example, User:'*' is the wild card indicating all users."},
 		jopt.Option{Name: "deny-principal", Arg: jopt.RequiredArg, ArgName: "deny-principal", Help: principal + "By default anyone not added through --allow-principal is denied access. You only need to use this option as negation to already allowed set. " + supported +
 			"For example if you wanted to allow access to all users in the system but not test-user you can define an ACL that allows access to User:'*' and specify --deny-principal=User:test@EXAMPLE.COM. AND PLEASE REMEMBER DENY RULES TAKES PRECEDENCE OVER ALLOW RULES."},
@@ -274,30 +275,10 @@ func (c *aclsCommand) operations() []kmsg.ACLOperation {
 	}
 	var all []kmsg.ACLOperation
 	for _, word := range words {
-		all = append(all, operationOf(word))
+		all = append(all, manage.OperationOf(word))
 	}
 	return all
 }
-
-// operationOf reads the name of an operation in any case. What there is not is unknown.
-func operationOf(word string) kmsg.ACLOperation {
-	i := slices.IndexFunc(javacompat.ACLOperations, func(o string) bool {
-		return strings.EqualFold(o, strings.ReplaceAll(strings.TrimSpace(word), "_", ""))
-	})
-	return kmsg.ACLOperation(max(i, 0))
-}
-
-// The operations of --producer and --consumer.
-var (
-	producerOperations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
-		kmsg.ACLResourceTypeTopic:           {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate},
-		kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe},
-	}
-	consumerOperations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
-		kmsg.ACLResourceTypeTopic: {kmsg.ACLOperationRead, kmsg.ACLOperationDescribe},
-		kmsg.ACLResourceTypeGroup: {kmsg.ACLOperationRead},
-	}
-)
 
 // rules are what the command line is about.
 func (c *aclsCommand) rules() (*aclRules, error) {
@@ -324,8 +305,8 @@ func (c *aclsCommand) rules() (*aclRules, error) {
 		}
 	}
 	if producer {
-		err = errors.Join(add(kmsg.ACLResourceTypeTopic, producerOperations[kmsg.ACLResourceTypeTopic]...),
-			add(kmsg.ACLResourceTypeTransactionalId, producerOperations[kmsg.ACLResourceTypeTransactionalId]...))
+		err = errors.Join(add(kmsg.ACLResourceTypeTopic, manage.ProducerOperations[kmsg.ACLResourceTypeTopic]...),
+			add(kmsg.ACLResourceTypeTransactionalId, manage.ProducerOperations[kmsg.ACLResourceTypeTransactionalId]...))
 		if c.set.Has("idempotent") {
 			entries, e := c.rulesFor(kmsg.ACLOperationIdempotentWrite)
 			err = errors.Join(err, e)
@@ -333,8 +314,8 @@ func (c *aclsCommand) rules() (*aclRules, error) {
 		}
 	}
 	if consumer {
-		err = errors.Join(err, add(kmsg.ACLResourceTypeTopic, consumerOperations[kmsg.ACLResourceTypeTopic]...),
-			add(kmsg.ACLResourceTypeGroup, consumerOperations[kmsg.ACLResourceTypeGroup]...))
+		err = errors.Join(err, add(kmsg.ACLResourceTypeTopic, manage.ConsumerOperations[kmsg.ACLResourceTypeTopic]...),
+			add(kmsg.ACLResourceTypeGroup, manage.ConsumerOperations[kmsg.ACLResourceTypeGroup]...))
 	}
 	if err != nil {
 		return nil, javacompat.AsException(err)
@@ -342,24 +323,9 @@ func (c *aclsCommand) rules() (*aclRules, error) {
 	return rules, c.checkOperations(rules)
 }
 
-// aclSupported are the operations of each type of resource. All is one of each.
-var aclSupported = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
-	kmsg.ACLResourceTypeTopic: {kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDescribe, kmsg.ACLOperationDelete,
-		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs},
-	kmsg.ACLResourceTypeGroup: {kmsg.ACLOperationRead, kmsg.ACLOperationDescribe, kmsg.ACLOperationDelete, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs},
-	kmsg.ACLResourceTypeCluster: {kmsg.ACLOperationCreate, kmsg.ACLOperationClusterAction, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
-		kmsg.ACLOperationIdempotentWrite, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe},
-	kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationDescribe, kmsg.ACLOperationWrite, twoPhaseCommit},
-	kmsg.ACLResourceTypeDelegationToken: {kmsg.ACLOperationDescribe},
-	kmsg.ACLResourceTypeUser:            {kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens},
-}
-
-// twoPhaseCommit is an operation that came with Kafka 4.
-const twoPhaseCommit kmsg.ACLOperation = 15
-
 func (c *aclsCommand) checkOperations(rules *aclRules) error {
 	for _, p := range rules.patterns {
-		valid := append(slices.Clone(aclSupported[p.typ]), kmsg.ACLOperationAll)
+		valid := append(slices.Clone(manage.Supported[p.typ]), kmsg.ACLOperationAll)
 		for _, e := range rules.entries[p] {
 			if !slices.Contains(valid, e.operation) {
 				names := make([]string, len(valid))

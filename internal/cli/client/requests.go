@@ -124,7 +124,6 @@ func (a *Admin) AlterConfigs(c ConfigChanges) error {
 const (
 	ScramIterationsMin = 4096
 	ScramIterationsMax = 16384
-	ScramSaltSize      = 26
 )
 
 // A TopicError is a topic that was not deleted.

@@ -1,12 +1,7 @@
 package configs
 
 import (
-	"crypto/pbkdf2"
-	"crypto/rand"
-	"crypto/sha256"
-	"crypto/sha512"
 	"fmt"
-	"hash"
 	"maps"
 	"math"
 	"regexp"
@@ -16,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 )
@@ -391,14 +387,6 @@ func (c *configsCommand) describeQuotas() error {
 	return nil
 }
 
-// scramMechanism is the protocol's number of a mechanism, and its hash.
-func scramMechanism(name string) (int8, func() hash.Hash) {
-	if name == scramKeys[0] {
-		return 1, sha256.New
-	}
-	return 2, sha512.New
-}
-
 var credentialPattern = regexp.MustCompile(`^(?:iterations=(-?[0-9]*),)?password=(.*)$`)
 
 // alterCredentials changes a user's SCRAM credentials. The password itself is not sent: only what follows from it.
@@ -408,7 +396,7 @@ func (c *configsCommand) alterCredentials(ch *configChange, set, remove []string
 	for _, mechanism := range remove {
 		d := kmsg.NewAlterUserSCRAMCredentialsRequestDeletion()
 		d.Name = user
-		d.Mechanism, _ = scramMechanism(mechanism)
+		d.Mechanism = manage.ScramHash(mechanism).Number
 		req.Deletions = append(req.Deletions, d)
 	}
 	for _, mechanism := range set {
@@ -426,7 +414,7 @@ func (c *configsCommand) alterCredentials(ch *configChange, set, remove []string
 		if iterations < client.ScramIterationsMin {
 			return javacompat.Throw(javacompat.IllegalArgument, fmt.Sprintf("Iterations %d is less than the minimum %d required for %s", iterations, client.ScramIterationsMin, mechanism))
 		}
-		u, err := scramUpsertion(user, mechanism, m[2], int32(iterations))
+		u, err := manage.Upsertion(user, mechanism, m[2], int32(iterations))
 		if err != nil {
 			return err
 		}
@@ -436,17 +424,6 @@ func (c *configsCommand) alterCredentials(ch *configChange, set, remove []string
 		return executionError(err)
 	}
 	return executionError(sendCredentials(c.Admin, req))
-}
-
-func scramUpsertion(user, mechanism, password string, iterations int32) (u kmsg.AlterUserSCRAMCredentialsRequestUpsertion, err error) {
-	u.Name, u.Iterations, u.Salt = user, iterations, make([]byte, client.ScramSaltSize)
-	rand.Read(u.Salt) // never fails
-	var newHash func() hash.Hash
-	u.Mechanism, newHash = scramMechanism(mechanism)
-	if u.SaltedPassword, err = pbkdf2.Key(newHash, password, u.Salt, int(iterations), newHash().Size()); err != nil {
-		err = fmt.Errorf("salting the password of %s: %w", user, err)
-	}
-	return u, err
 }
 
 func sendCredentials(a *client.Admin, req *kmsg.AlterUserSCRAMCredentialsRequest) error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -95,17 +96,10 @@ func userCreate(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	name, wanted := words[0], credentials{}
-	for _, mechanism := range scramKeys {
-		if *only == "" || strings.EqualFold(*only, mechanism) {
-			wanted[mechanism] = scramIterationsDefault
-		}
-	}
-	if len(wanted) == 0 {
-		return c.UsageError("--mechanism must be %s", strings.Join(scramKeys, " or "))
-	}
-	if bare, ok := strings.CutPrefix(name, "User:"); ok {
-		return c.UsageError("%q is a principal; the user's name is %q", name, bare)
+	name := words[0]
+	wanted, err := manage.NewUser(name, *only)
+	if err != nil {
+		return c.UsageError("%v", err)
 	}
 	return conn.Run(c, func(a *client.Admin) error {
 		users, err := usersOf(a)
@@ -167,11 +161,7 @@ func userDelete(env command.Env, args []string) int {
 		if err := command.Confirm(env, fmt.Sprintf("Clients and brokers will no longer log in as %s. Delete the user from %s?", name, a.Address()), *yes); err != nil {
 			return err
 		}
-		err = has.alter(a, func(mechanism string, req *kmsg.AlterUserSCRAMCredentialsRequest) error {
-			number, _ := scramMechanism(mechanism)
-			req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: name, Mechanism: number}}
-			return nil
-		})
+		err = has.Delete(name, sender(a))
 		if err == nil {
 			fmt.Fprintf(env.Stdout, "Deleted user %s. Its ACLs stay until quire acl remove --all removes them.\n", command.Printable(name))
 		}
@@ -181,10 +171,10 @@ func userDelete(env command.Env, args []string) int {
 
 // passwordFlags defines where a password comes from. The function gets it, and sets a user's credentials.
 // A generated password is all that goes to standard output.
-func passwordFlags(c *command.Parser) func(*client.Admin, string, credentials) error {
+func passwordFlags(c *command.Parser) func(*client.Admin, string, manage.Credentials) error {
 	fromStdin := c.PasswordStdinFlag()
 	generate := c.Flags.Bool("generate", false, "make a random password and print it")
-	return func(a *client.Admin, user string, of credentials) (err error) {
+	return func(a *client.Admin, user string, of manage.Credentials) (err error) {
 		password := rand.Text()
 		switch {
 		case *generate && *fromStdin:
@@ -197,35 +187,11 @@ func passwordFlags(c *command.Parser) func(*client.Admin, string, credentials) e
 		if err != nil {
 			return err
 		}
-		return of.alter(a, func(mechanism string, req *kmsg.AlterUserSCRAMCredentialsRequest) error {
-			u, err := scramUpsertion(user, mechanism, password, of[mechanism])
-			req.Upsertions = append(req.Upsertions, u)
-			return err
-		})
+		return of.SetPassword(user, password, sender(a))
 	}
 }
 
-// credentials are a user's mechanisms, with their iterations.
-type credentials map[string]int32
-
-// alter sends a request for each mechanism, because one request may not name a user twice.
-func (c credentials) alter(a *client.Admin, fill func(string, *kmsg.AlterUserSCRAMCredentialsRequest) error) error {
-	for i, mechanism := range slices.Sorted(maps.Keys(c)) {
-		req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
-		err := fill(mechanism, req)
-		if err == nil {
-			err = client.Needs(sendCredentials(a, req), "Alter on the cluster")
-		}
-		if err != nil && i > 0 {
-			return fmt.Errorf("the credential for %s was not changed, but the other one was: %w", mechanism, err)
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func usersOf(a *client.Admin) (map[string]credentials, error) {
+func usersOf(a *client.Admin) (map[string]manage.Credentials, error) {
 	resp, err := client.Call[*kmsg.DescribeUserSCRAMCredentialsResponse](a, "describeUserScramCredentials", kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
 	if err == nil {
 		err = javacompat.BrokerErrorOrNil(resp.ErrorCode, resp.ErrorMessage)
@@ -233,19 +199,18 @@ func usersOf(a *client.Admin) (map[string]credentials, error) {
 	if err != nil {
 		return nil, client.Needs(err, "Describe on the cluster")
 	}
-	users := map[string]credentials{}
 	for _, r := range resp.Results {
 		if e := javacompat.BrokerError(r.ErrorCode, r.ErrorMessage); e != nil {
 			return nil, e
 		}
-		users[r.User] = credentials{}
-		for _, info := range r.CredentialInfos {
-			if n := int(info.Mechanism); n >= 1 && n <= len(scramKeys) {
-				users[r.User][scramKeys[n-1]] = info.Iterations
-			}
-		}
 	}
-	return users, nil
+	return manage.Users(resp), nil
+}
+
+func sender(a *client.Admin) manage.SendCredentials {
+	return func(req *kmsg.AlterUserSCRAMCredentialsRequest) error {
+		return client.Needs(sendCredentials(a, req), "Alter on the cluster")
+	}
 }
 
 // UserNames lists the SCRAM users in order.
@@ -254,7 +219,7 @@ func UserNames(a *client.Admin) ([]string, error) {
 	return slices.Sorted(maps.Keys(users)), err
 }
 
-func credentialsOf(a *client.Admin, name string) (credentials, error) {
+func credentialsOf(a *client.Admin, name string) (manage.Credentials, error) {
 	users, err := usersOf(a)
 	if err == nil && users[name] == nil {
 		err = fmt.Errorf("no such user %q%s", name, command.DidYouMean(slices.Sorted(maps.Keys(users)), name))

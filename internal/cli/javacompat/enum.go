@@ -5,18 +5,17 @@ import (
 	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// ACLOperations are the protocol's, by number, as the command line has them.
-var ACLOperations = []string{"Unknown", "Any", "All", "Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction", "DescribeConfigs", "AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit"}
+	"github.com/quire-log/quire/internal/admin/manage"
+)
 
 // ACLOperationName is an operation as Java's enum has it: CLUSTER_ACTION.
 func ACLOperationName(o kmsg.ACLOperation) string {
-	if o < 0 || int(o) >= len(ACLOperations) {
+	if o < 0 || int(o) >= len(manage.OperationNames) {
 		return "UNKNOWN"
 	}
 	var name strings.Builder
-	for i, c := range ACLOperations[o] {
+	for i, c := range manage.OperationNames[o] {
 		if i > 0 && unicode.IsUpper(c) {
 			name.WriteByte('_')
 		}

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
@@ -73,7 +74,7 @@ func parseScram(text string) (*kmeta.UserScramCredentialRecord, error) {
 			return nil, jopt.Terse("Failed to decode given salt: %s", salt)
 		}
 	} else {
-		r.Salt = make([]byte, client.ScramSaltSize)
+		r.Salt = make([]byte, manage.SaltSize)
 		rand.Read(r.Salt)
 	}
 	if text, ok := take("iterations"); ok {
