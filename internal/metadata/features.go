@@ -24,8 +24,19 @@ const (
 // The levels of metadata.version that are known here: 3.3-IV3 is the oldest that 4.x can run at.
 const (
 	OldestMetadataVersion int16 = 7
-	LatestMetadataVersion int16 = 30
+	LatestMetadataVersion int16 = 33
+	// DefaultMetadataVersion, 4.3-IV0, is where a new cluster begins, so that Kafka 4.3 can take it over.
+	DefaultMetadataVersion int16 = 30
 )
+
+// The levels of metadata.version that Kafka 4.4 brought.
+const (
+	CIDRLevel                 int16 = 32 // 4.4-IV1: the host of an ACL may be a network
+	UnregisterControllerLevel int16 = 33 // 4.4-IV2: UnregisterControllerRecord
+)
+
+// DeadLettersEnabled reports whether share groups may have dead-letter queues: from share.version 2, at any metadata.version.
+func (i *Image) DeadLettersEnabled() bool { return i.Feature(ShareVersion) >= 2 }
 
 // A Feature is a row of the table of features.
 type Feature struct {
@@ -44,7 +55,7 @@ type FeatureStep struct {
 	Requires int16
 }
 
-// Features are those of Kafka 4.3, in the order in which its tools list them. ApiVersions, registration, the controller and the
+// Features are those of Kafka 4.4, in the order in which its tools list them. ApiVersions, registration, the controller and the
 // tools read these rows.
 var Features = []Feature{
 	{Name: MetadataVersion, Min: OldestMetadataVersion, Max: LatestMetadataVersion},
@@ -52,7 +63,7 @@ var Features = []Feature{
 	{Name: TransactionVersion, Max: 2, Levels: []FeatureStep{{1, 24, 0}, {2, 24, 0}}},
 	{Name: GroupVersion, Max: 1, Levels: []FeatureStep{{1, 22, 0}}},
 	{Name: ELRVersion, Max: 1, Levels: []FeatureStep{{1, 26, 23}}},
-	{Name: ShareVersion, Max: 1, Levels: []FeatureStep{{1, 28, 0}}},
+	{Name: ShareVersion, Max: 2, Levels: []FeatureStep{{1, 28, 0}, {2, 31, 0}}},
 	{Name: StreamsVersion, Max: 1, Levels: []FeatureStep{{1, 29, 0}}},
 }
 
@@ -124,6 +135,7 @@ var MetadataVersions = []Release{
 	{26, "4.1-IV0"}, {27, "4.1-IV1"},
 	{28, "4.2-IV0"}, {29, "4.2-IV1"},
 	{30, "4.3-IV0"},
+	{31, "4.4-IV0"}, {32, "4.4-IV1"}, {33, "4.4-IV2"},
 }
 
 // MetadataVersionName is the name of a level, its digits if it is not known.

@@ -16,6 +16,8 @@ func TestVersionMapping(t *testing.T) {
 		{"4.0", "metadata.version=25 kraft.version=1 transaction.version=2 group.version=1 eligible.leader.replicas.version=0 share.version=0 streams.version=0"},
 		{"4.1", "metadata.version=27 kraft.version=1 transaction.version=2 group.version=1 eligible.leader.replicas.version=1 share.version=0 streams.version=0"},
 		{"4.2.1", "metadata.version=29 kraft.version=1 transaction.version=2 group.version=1 eligible.leader.replicas.version=1 share.version=1 streams.version=1"},
+		{"4.4-IV0", "metadata.version=31 kraft.version=1 transaction.version=2 group.version=1 eligible.leader.replicas.version=1 share.version=2 streams.version=1"},
+		{"4.4", "metadata.version=33 kraft.version=1 transaction.version=2 group.version=1 eligible.leader.replicas.version=1 share.version=2 streams.version=1"},
 		{"4.3-IV0", "metadata.version=30 kraft.version=1 transaction.version=2 group.version=1 eligible.leader.replicas.version=1 share.version=1 streams.version=1"},
 	} {
 		level, err := ParseMetadataVersion(test.release)
@@ -50,8 +52,8 @@ func TestFeatureTable(t *testing.T) {
 	if last := MetadataVersions[len(MetadataVersions)-1].Level; last != LatestMetadataVersion {
 		t.Errorf("the last level is %d", last)
 	}
-	if name := MetadataVersionName(31); name != "31" {
-		t.Errorf("level 31 is %s", name)
+	if name := MetadataVersionName(34); name != "34" {
+		t.Errorf("level 34 is %s", name)
 	}
 	for _, f := range Features {
 		if f.Name != MetadataVersion && (len(f.Levels) != int(f.Max) || f.Min != 0) {

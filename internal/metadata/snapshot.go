@@ -211,7 +211,7 @@ func (r *snapshotReader) control(rec *record.Record, epoch Epoch) error {
 }
 
 // BootstrapRecords are the records of a new 4.3 cluster's bootstrap.checkpoint.
-func BootstrapRecords() []kmeta.Record { return BootstrapRecordsAt(LatestMetadataVersion, nil) }
+func BootstrapRecords() []kmeta.Record { return BootstrapRecordsAt(DefaultMetadataVersion, nil) }
 
 // BootstrapRecordsAt are those of a cluster that begins at a metadata.version: its features, metadata.version first, the others by name,
 // each at its default unless levels says otherwise. A level of 0 is left out, and so is kraft.version, which is no metadata record.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -28,13 +29,24 @@ func TestStartKeepsWhatKafka44Formatted(t *testing.T) {
 	}
 }
 
-func TestStartRefusesLevelsOfKafka44(t *testing.T) {
+func TestStartKeepsLevelsOfKafka44(t *testing.T) {
+	img := mustStart(t, formattedByKafka44(t, "formatted-by-4.4.checkpoint")).Image()
+	if img.MetadataVersion() != 33 || !img.DeadLettersEnabled() {
+		t.Errorf("the cluster has %v, want metadata.version 33 and share.version 2", img.Features())
+	}
+}
+
+func TestStartRefusesLevelsBeyondKafka44(t *testing.T) {
 	o := formattedByKafka44(t, "formatted-by-4.4.checkpoint")
+	newer := metadata.Snapshot{Records: metadata.BootstrapRecordsAt(metadata.LatestMetadataVersion+1, nil)}
+	data, err := newer.AppendTo(nil, 0)
+	must.Succeed(t, err)
+	must.Succeed(t, vfs.WriteFile(o.FS, "d/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint", data))
 	n, err := Start(t.Context(), o)
 	if err == nil {
 		n.Abort()
 	}
-	if files, _ := o.FS.ReadDir("d/__cluster_metadata-0"); err == nil || !strings.Contains(err.Error(), "--release-version 4.3") || len(files) != 1 {
+	if files, _ := o.FS.ReadDir("d/__cluster_metadata-0"); err == nil || !strings.Contains(err.Error(), "--release-version 4.4") || len(files) != 1 {
 		t.Errorf("the start gave %v, and left %d files", err, len(files))
 	}
 }

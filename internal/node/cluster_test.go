@@ -70,8 +70,8 @@ func TestApiVersionsFeatures(t *testing.T) {
 	n := startNode(t)
 	for version, want := range map[int16]string{
 		0: "[] []",
-		3: "[metadata.version 7-30] [eligible.leader.replicas.version 1 group.version 1 metadata.version 30 share.version 1 streams.version 1 transaction.version 2]",
-		4: "[eligible.leader.replicas.version 0-1 group.version 0-1 kraft.version 0-1 metadata.version 7-30 share.version 0-1 streams.version 0-1 transaction.version 0-2] " +
+		3: "[metadata.version 7-33] [eligible.leader.replicas.version 1 group.version 1 metadata.version 30 share.version 1 streams.version 1 transaction.version 2]",
+		4: "[eligible.leader.replicas.version 0-1 group.version 0-1 kraft.version 0-1 metadata.version 7-33 share.version 0-2 streams.version 0-1 transaction.version 0-2] " +
 			"[eligible.leader.replicas.version 1 group.version 1 metadata.version 30 share.version 1 streams.version 1 transaction.version 2]",
 	} {
 		r := kmsg.NewPtrApiVersionsRequest()

@@ -188,7 +188,7 @@ func (n *Node) readBootstrap(dir string) ([]kmeta.Record, error) {
 			}
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w; the cluster has never started, so format its directories again with --release-version 4.3", name, err)
+			return nil, fmt.Errorf("%s: %w; the cluster has never started, so format its directories again with --release-version 4.4", name, err)
 		} else if len(s.Records) > 0 {
 			return s.Records, nil
 		}

@@ -205,7 +205,7 @@ func changeFeatures(a *client.Admin, env command.Env, values *argparse.Values) e
 		if values.Has("metadata") || values.Has("feature") {
 			return jopt.Terse("Can not specify `release-version` with other feature flags.")
 		}
-		level, err := release.Parse(releaseVersion, "4.4-IV0")
+		level, err := release.ParseUnstable(releaseVersion)
 		if err != nil {
 			return err
 		}
@@ -219,7 +219,7 @@ func changeFeatures(a *client.Admin, env command.Env, values *argparse.Values) e
 	}
 	if releaseVersion := values.Text("metadata"); releaseVersion != "" {
 		fmt.Fprintln(env.Stdout, " `metadata` flag is deprecated and may be removed in a future release.")
-		level, err := release.Parse(releaseVersion, "4.4-IV0")
+		level, err := release.ParseUnstable(releaseVersion)
 		if err != nil {
 			return err
 		}

@@ -13,7 +13,18 @@ import (
 
 const RangeHelp = "The minimum is 3.3-IV3; the default is 4.3-IV0"
 
-// Parse reads a release. Kafka's list of what it knows depends on who asks: of a mapping one may ask a release to come.
+// unstable is the level after the latest, which Kafka's tools can name and no node supports.
+const unstable = "4.5-IV0"
+
+// ParseUnstable is Parse for the commands that also take the unstable level.
+func ParseUnstable(name string) (int16, error) {
+	if name == unstable {
+		return metadata.LatestMetadataVersion + 1, nil
+	}
+	return Parse(name, unstable)
+}
+
+// Parse reads a release. Its error lists the known ones, and toCome.
 func Parse(name string, toCome ...string) (int16, error) {
 	level, err := metadata.ParseMetadataVersion(name)
 	if err == nil {
@@ -27,11 +38,11 @@ func Parse(name string, toCome ...string) (int16, error) {
 }
 
 func VersionMapping(env command.Env, values *argparse.Values) error {
-	level, name := metadata.LatestMetadataVersion, metadata.MetadataVersionName(metadata.LatestMetadataVersion)
+	level, name := metadata.DefaultMetadataVersion, metadata.MetadataVersionName(metadata.DefaultMetadataVersion)
 	if values.Has("release-version") {
 		name = values.Text("release-version")
 		var err error
-		if level, err = Parse(name, "4.4-IV0"); err != nil {
+		if level, err = ParseUnstable(name); err != nil {
 			return err
 		}
 	}

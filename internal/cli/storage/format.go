@@ -43,7 +43,7 @@ func formatStorage(env command.Env, values *argparse.Values) error {
 	if err != nil {
 		return err
 	}
-	f := &formatting{storageConfig: c, clusterID: values.Text("cluster-id"), ignore: values.Has("ignore-formatted"), release: metadata.LatestMetadataVersion}
+	f := &formatting{storageConfig: c, clusterID: values.Text("cluster-id"), ignore: values.Has("ignore-formatted"), release: metadata.DefaultMetadataVersion}
 	if values.Has("release-version") {
 		if f.release, err = release.Parse(values.Text("release-version")); err != nil {
 			return err

@@ -62,7 +62,7 @@ func TestStorageFormat(t *testing.T) {
 			t.Errorf("%s: %+v, %v, %v", name, meta, ok, err)
 		}
 		seen[meta.DirectoryID] = true
-		if s := readBootstrap(t, filepath.Join(dir, name, "bootstrap.checkpoint")); s.MetadataVersion() != metadata.LatestMetadataVersion {
+		if s := readBootstrap(t, filepath.Join(dir, name, "bootstrap.checkpoint")); s.MetadataVersion() != metadata.DefaultMetadataVersion {
 			t.Errorf("%s: metadata.version %d", name, s.MetadataVersion())
 		}
 	}

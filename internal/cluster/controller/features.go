@@ -24,7 +24,7 @@ const (
 
 // changedMetadata are the levels of metadata.version that brought new records or fields: below them the log may hold what a node of
 // that level does not know.
-var changedMetadata = []int16{8, 11, 12, 13, 14, 15, 16, 17, 18, 20, 21, 23, 30}
+var changedMetadata = []int16{8, 11, 13, 14, 15, 17, 23, 30, 32, 33}
 
 // UpdateFeatures changes levels of features, all or none of them.
 func (c *Controller) UpdateFeatures(ctx context.Context, r *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
@@ -99,8 +99,8 @@ func (c *Controller) featureObstacle(img *metadata.Image, name string, from, to 
 		return invalid(fmt.Sprintf("Local controller %d does not support this feature.", c.options.NodeID))
 	case to < f.Min || to > f.Max:
 		return invalid(fmt.Sprintf("Local controller %d only supports versions %d-%d", c.options.NodeID, f.Min, f.Max))
-	case unsupportedBy(img, name, to) != "":
-		return invalid(unsupportedBy(img, name, to))
+	case c.unsupportedBy(img, name, to) != "":
+		return invalid(c.unsupportedBy(img, name, to))
 	case to < from && move == featureUpgrade:
 		return invalid("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
 	case to > from && move != featureUpgrade:
@@ -138,16 +138,25 @@ func (c *Controller) upgradeKRaft(ctx context.Context, r *kmsg.UpdateFeaturesReq
 	}))
 }
 
-// unsupportedBy names a registered node that does not support a feature level, or is "".
-func unsupportedBy(img *metadata.Image, name string, level int16) string {
+// unsupportedBy names a node that does not support a feature level, or a voter that has not said what it supports. It is "" if there is none.
+func (c *Controller) unsupportedBy(img *metadata.Image, name string, level int16) string {
 	for b := range img.Brokers() {
 		if why := unsupported(b.Features, name, level); why != "" {
 			return fmt.Sprintf("Broker %d %s", b.ID, why)
 		}
 	}
-	for c := range img.Controllers() {
-		if why := unsupported(c.Features, name, level); why != "" {
-			return fmt.Sprintf("Controller %d %s", c.ID, why)
+	if img.MetadataVersion() < RegistrationLevel {
+		return ""
+	}
+	for other := range img.Controllers() {
+		// This controller's own registration may still be that of the release it ran before.
+		if why := unsupported(other.Features, name, level); why != "" && other.ID != c.options.NodeID {
+			return fmt.Sprintf("Controller %d %s", other.ID, why)
+		}
+	}
+	for _, id := range c.quorum.Status().Load().Voters.IDs() {
+		if id != c.options.NodeID && img.Controller(id) == nil {
+			return fmt.Sprintf("controller %d has not registered, and may not support this feature", id)
 		}
 	}
 	return ""
