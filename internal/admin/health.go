@@ -16,6 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/base/sorting"
+	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
@@ -48,9 +49,25 @@ func (a *Server) health(r *http.Request) []Finding {
 	if !isLocal(r) {
 		all = append(all, a.clusterFindings(r.Context())...)
 	}
-	return append(all, gather(a, r, func(err error) Finding {
+	return oneWithoutLeader(append(all, gather(a, r, func(err error) Finding {
 		return findings.New(true, findings.Broker, err.Error(), fmt.Sprintf("check that it runs, and that node %d reaches its inter-broker listener", a.node.ID))
-	})...)
+	})...))
+}
+
+// oneWithoutLeader keeps one of the findings that every node has while the quorum has no leader. A voter's names the silent voters.
+func oneWithoutLeader(all []Finding) []Finding {
+	var kept Finding
+	all = slices.DeleteFunc(all, func(f Finding) bool {
+		alike := f.Kind == findings.Quorum && strings.Contains(f.Text, quorum.NoLeader+", so ")
+		if alike && (kept.Text == "" || strings.Contains(f.Text, "do not answer")) {
+			kept = f
+		}
+		return alike
+	})
+	if kept.Text == "" {
+		return all
+	}
+	return slices.Insert(all, 0, kept)
 }
 
 func abridge(names []string) string {

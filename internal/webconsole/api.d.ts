@@ -14,6 +14,8 @@ declare namespace Api {
   interface Quorum { leader: number; epoch: number; highWatermark: number; replicas: { id: number; voter: boolean; logEndOffset: number; lastFetch: number }[] }
   interface Finding { kind: string; problem: boolean; text: string; fix?: string; topic?: string; partition?: number; group?: string }
   interface Event { at: number; partition: string; kind: string; cause: string; node?: number }
+  /** partition is the first of those that it happened to. */
+  interface TimelineEvent { at: number; kind: string; partition: string; partitions: number; brokers: number[]; cause: string }
 
   /** bytes is -1, and the configs are absent, if the user may not see them. */
   interface TopicSummary extends Replication { name: string; partitions: number; replicationFactor: number; offsets: number; bytes: number; cleanupPolicy?: string; retentionMs?: number }

@@ -144,6 +144,22 @@ func TestOneConsoleShowsTheCluster(t *testing.T) {
 	must.Succeed(t, cluster.Stop(t.Context(), 3))
 	c.await("GET /cluster", 200, `"state":"fenced"`)
 	c.await("GET /topics/t/records", 200, "t has offline partitions")
+	c.await("GET /timeline", 200, `"kind":"broker-stopped","partition":"","partitions":0,"brokers":[3]`)
+	c.await("GET /timeline", 200, `"partitions":2,"brokers":[],"cause":"broker 3 stopped leading (controlled shutdown)"`)
+}
+
+func TestALostQuorumIsOneFindingThatNamesTheVoters(t *testing.T) {
+	cluster, err := localcluster.Start(t.Context(), localcluster.Options{Nodes: 3, Log: slog.New(slog.DiscardHandler), Properties: func(id int) map[string]string {
+		return map[string]string{"console.listener": map[int]string{1: "127.0.0.1:0"}[id]}
+	}})
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
+	c := console{t: t, url: cluster.Node(1).ConsoleURL()}
+	cluster.Kill(3)
+	c.await("GET /timeline", 200, `"kind":"broker-down","partition":"","partitions":0,"brokers":[3]`)
+	cluster.Kill(2)
+	c.await("GET /findings", 200, "so topics, configs and partition leaders cannot change: the voters [2 3] do not answer")
+	cluster.Kill(1)
 }
 
 func TestFindingsAreTheSameEverywhere(t *testing.T) {

@@ -133,9 +133,13 @@ func (q *Quorum) Problem() error {
 	case s.Leader >= 0:
 		return nil
 	case q.rejoin != nil && listed && q.clusterExists():
-		return fmt.Errorf("the controller quorum has no leader, and this voter does not vote because its metadata log is new or incomplete: start all of the voters %v", q.voters.IDs())
+		return fmt.Errorf("%s, and this voter does not vote because its metadata log is new or incomplete: start all of the voters %v", NoLeader, q.voters.IDs())
 	}
-	err := fmt.Errorf("the controller quorum has no leader: start a majority of the controllers, and check that this node reaches %v", q.seeds())
+	const effect = "so topics, configs and partition leaders cannot change"
+	if silent := q.silentVoters(); len(silent) > 0 {
+		return fmt.Errorf("%s, %s: the voters %v do not answer; start a majority of the controllers, and check that this node reaches %v", NoLeader, effect, silent, q.seeds())
+	}
+	err := fmt.Errorf("%s, %s: start a majority of the controllers, and check that this node reaches %v", NoLeader, effect, q.seeds())
 	if q.problem != nil {
 		err = fmt.Errorf("%w (last try: %w)", err, q.problem)
 	}
@@ -180,4 +184,17 @@ func (q *Quorum) refuseSecondCluster(ctx context.Context) error {
 		})
 	}
 	return asking.Wait()
+}
+
+// NoLeader begins the Problem of every node while the quorum has no leader.
+const NoLeader = "the controller quorum has no leader"
+
+// silentVoters returns the voters that this one has not heard from lately. Without a leader, every voter asks the others for votes.
+func (q *Quorum) silentVoters() (ids []int32) {
+	for _, id := range q.voters.IDs() {
+		if p := q.peers[id]; id != q.o.NodeID && q.votesIn(q.voters) && (p == nil || time.Since(p.heardAt) > q.o.Timers.fetch()) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

@@ -80,6 +80,7 @@ type History struct {
 	replayed         metadata.Offset
 	events           map[partitionID]Events
 	growth           map[metadata.UUID]Growth
+	changes          []Change
 	shrinks, expands int64
 }
 
@@ -127,6 +128,9 @@ func (h *History) Replayed(d *metadata.Delta, at time.Time) {
 		clear(h.growth)
 	}
 	h.replayed = d.After.Offset()
+	for _, id := range d.Brokers {
+		h.brokerChanged(d, id, at)
+	}
 	for _, t := range d.Deleted {
 		delete(h.growth, t.ID)
 		for n := range t.Partitions {
@@ -177,7 +181,9 @@ func (h *History) changed(d *metadata.Delta, t *metadata.Topic, n int32, at time
 		}
 	}
 	if c.before.Leader != c.after.Leader {
-		add(c.after.Leader, Elected, c.whyElected())
+		cause := c.whyElected()
+		add(c.after.Leader, Elected, cause)
+		h.leaderChanged(t, n, cause, at)
 	}
 }
 

@@ -89,6 +89,7 @@ func routes() []route {
 		{"GET", "/cluster", anyBroker, describeCluster},
 		{"GET", "/findings", anyBroker, listFindings},
 		{"GET", "/events", anyBroker, listEvents},
+		{"GET", "/timeline", anyBroker, showTimeline},
 		{"GET", "/topics", anyBroker, listTopics},
 		{"POST", "/topics", anyBroker, createTopic},
 		{"GET", topic, anyBroker, describeTopic},

@@ -77,7 +77,7 @@ func describeCluster(c *call) (any, error) {
 		}
 		var err error
 		if v.Quorum, err = c.quorum(); err != nil {
-			v.Missing = append(v.Missing, "the active controller does not answer: "+err.Error())
+			v.Missing = append(v.Missing, "no active controller answers, so this is the last known state") // a finding has the cause
 		}
 		return v, nil
 	})
@@ -147,7 +147,7 @@ func (c *call) quorum() (*quorum, error) {
 	return q, nil
 }
 
-// listFindings and listEvents cover every topic and group. They need ALTER on the cluster, as on a Kafka listener.
+// listFindings, listEvents and showTimeline cover every topic and group. They need ALTER on the cluster, as on a Kafka listener.
 func listFindings(c *call) (any, error) {
 	if err := c.require(acl.Alter, acl.Cluster, acl.ClusterName); err != nil {
 		return nil, err
@@ -162,4 +162,11 @@ func listEvents(c *call) (any, error) {
 	limit := strconv.FormatInt(c.number("limit", 100, 1, 1000), 10)
 	query := url.Values{"topic": c.query["topic"], "partition": c.query["partition"], "limit": {limit}}
 	return map[string]any{"events": c.node.Admin.StorageEvents(c.ctx, query)}, c.invalid
+}
+
+func showTimeline(c *call) (any, error) {
+	if err := c.require(acl.Alter, acl.Cluster, acl.ClusterName); err != nil {
+		return nil, err
+	}
+	return map[string]any{"events": c.node.Admin.Timeline(c.ctx, int(c.number("limit", 100, 1, 1000)))}, c.invalid
 }

@@ -39,7 +39,7 @@ const bySubject = (findings) => [...Map.groupBy(findings, (f) => f.topic ? `${f.
 
 /** @param {Api.Finding[]} alike */
 function finding([f, ...others]) {
-  const [title, view] = kinds[f.kind] ?? [f.kind];
+  const [title, view] = f.kind === 'quorum' && f.text.includes('has no leader') ? ['The controller quorum has no leader'] : kinds[f.kind] ?? [f.kind];
   const topicView = f.topic && (view === undefined ? `${topicPath(f.topic)}/configs` : partitionPath(f.topic, f.partition ?? 0) + view);
   const path = f.group ? groupPath(f.group) : topicView;
   return html`<li>
@@ -57,18 +57,49 @@ function Findings() {
   resource.data && muted(plural(bySubject(resource.data.findings).length, 'finding')));
 }
 
+/** The name and tone of each kind of event. @type {Record<string, [string, string?]>} */
+const eventKinds = {
+  'broker-up': ['Broker started', 'ok'],
+  'broker-down': ['Broker failed', 'bad'],
+  'broker-stopped': ['Broker stopped', 'warn'],
+  'broker-removed': ['Broker removed'],
+  'leader-changed': ['Leader changed'],
+  'leader-lost': ['No leader', 'bad'],
+  'delete-segment': ['Segment deleted'],
+  'delete-log': ['Replica deleted'],
+  compact: ['Compacted'],
+  erase: ['Key erased'],
+  recover: ['Log recovered', 'warn'],
+  truncate: ['Log truncated', 'warn'],
+  'rebuild-index': ['Index rebuilt'],
+  'future-timestamp': ['Future timestamp', 'warn'],
+  'hold-overridden': ['Unread records deleted', 'bad'],
+  'clean-failed': ['Compaction failed', 'bad'],
+  'log-failed': ['Replica failed', 'bad'],
+  'log-missing': ['Replica missing', 'bad'],
+  'log-online': ['Replica online', 'ok'],
+  'dir-offline': ['Disk failed', 'bad'],
+  'dir-online': ['Disk online', 'ok'],
+  'disk-full': ['Disk full', 'bad'],
+  'disk-freed': ['Disk has space', 'ok'],
+};
+
+/** @param {Api.TimelineEvent} e */
+function eventSubject({ partition, partitions, brokers }) {
+  const [, topic, number] = /^(.+)-(\d+)$/.exec(partition) ?? [];
+  const where = brokers.length > 0 && `${brokers.length > 1 ? 'brokers' : 'broker'} ${brokers.join(', ')}`;
+  if (!topic) return where;
+  const more = partitions > 1 && ` and ${count(partitions - 1)} more`;
+  return [topic === '__cluster_metadata' ? partition : link(partitionPath(topic, number), partition), more, where && muted(` · ${where}`)];
+}
+
 function Events() {
-  /** @type {Resource<{events: Api.Event[]}>} */
-  const resource = useApi('/events?limit=10', { every: 5000 });
-  /** @param {Api.Event} e */
-  const subject = ({ partition }) => {
-    const [, topic, number] = /^(.+)-(\d+)$/.exec(partition) ?? [];
-    return topic && topic !== '__cluster_metadata' ? link(partitionPath(topic, number), partition) : partition;
-  };
+  /** @type {Resource<{events: Api.TimelineEvent[]}>} */
+  const resource = useApi('/timeline?limit=15', { every: 5000 });
   return card('Recent events', loaded(resource, ({ events }) => table('Recent events', events, [
-    ['When', (e) => muted(relative(e.at))], ['Event', (e) => badge(e.kind)], ['Partition', subject],
-    ['Cause', (e) => [e.cause, e.node !== undefined && muted(` · broker ${e.node}`)], 'text'],
-  ], { none: 'No segment has been rolled, deleted or compacted yet.' })));
+    ['When', (e) => muted(relative(e.at))], ['Event', (e) => badge(eventKinds[e.kind]?.[0] ?? e.kind.replaceAll('-', ' '), eventKinds[e.kind]?.[1])],
+    ['Where', eventSubject], ['Cause', (e) => e.cause, 'text'],
+  ], { none: 'Nothing has happened yet.' })));
 }
 
 /** They are -1 without the permission. @param {Api.Broker[]} brokers */
