@@ -59,9 +59,11 @@ func (a *Server) whyMissing(tp storage.TopicPartition, offset, start, end int64)
 			return goneLongAgo, fmt.Sprintf("the log begins at %d; the deletion is older than the retained events", start)
 		}
 		first := moved[len(moved)-1] // the one that took it
-		reason = goneByRetention
-		if first.Cause == storage.CauseDeleteRecords {
+		switch reason = goneByRetention; first.Cause {
+		case storage.CauseDeleteRecords:
 			reason = goneByRequest
+		case storage.CauseLeaderStart: // only the leader of that time knew why
+			reason = goneLongAgo
 		}
 		return reason, fmt.Sprintf("the log begins at %d; at %s its start moved to %d: %s", start, first.At.UTC().Format(time.RFC3339), first.Offset, first.Cause)
 	}

@@ -80,8 +80,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 			p.waiters.wake()
 		}
 		if start := min(Offset(r.LogStartOffset), p.HighWatermark()); start > log.StartOffset() {
-			_, err := log.DeleteRecords(start)
-			return err
+			return log.FollowStart(start)
 		}
 		return nil
 	})

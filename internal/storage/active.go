@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -200,7 +201,14 @@ func (l *Log) rollCause(n int64, maxTime int64, last Offset, cfg *Config) (strin
 			return "", err
 		}
 		if waited > limit-a.jitterMs {
-			return fmt.Sprintf("segment.ms %d minus %d of jitter has elapsed: %d", limit, a.jitterMs, waited), nil
+			setting, less := "segment.ms", ""
+			if limit < cfg.SegmentMs {
+				setting = "max.compaction.lag.ms"
+			}
+			if a.jitterMs > 0 {
+				less = ", less " + units.FormatAge(a.jitterMs) + " of jitter"
+			}
+			return fmt.Sprintf("%s is %s%s, and the segment spans more", setting, units.FormatAge(limit), less), nil
 		}
 		if cfg.Exact() {
 			if cause := exactRollCause(waited, maxTime, cfg); cause != "" {

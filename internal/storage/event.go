@@ -1,10 +1,5 @@
 package storage
 
-import (
-	"fmt"
-	"time"
-)
-
 // An Event is something that happened to a partition's data, with its cause.
 type Event struct {
 	Partition TopicPartition
@@ -20,16 +15,8 @@ type Event struct {
 	Cause  string // the setting and its value, such as "segment.bytes 1048576 would be exceeded"
 }
 
-// CauseDeleteRecords is the Cause of the "log-start" event of Log.DeleteRecords.
-const CauseDeleteRecords = "records below it were deleted by request"
-
-// FormatAge formats a duration for messages, such as "1h30m0s" or "2.5 days".
-func FormatAge(ms int64) string {
-	switch {
-	case ms >= 1000*24*3600*1000:
-		return fmt.Sprintf("%d days", ms/(24*3600*1000))
-	case ms >= 48*3600*1000:
-		return fmt.Sprintf("%.1f days", float64(ms)/(24*3600*1000))
-	}
-	return (time.Duration(ms) * time.Millisecond).Round(time.Second).String()
-}
+// The causes of the "log-start" events of Log.DeleteRecords and Log.FollowStart.
+const (
+	CauseDeleteRecords = "records below it were deleted by request"
+	CauseLeaderStart   = "the leader's log starts there"
+)

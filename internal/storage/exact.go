@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -44,7 +45,7 @@ func exactRollCause(age, maxTime int64, cfg *Config) string {
 		return ExactKey + " ends a segment whose first batch is dated in the future"
 	}
 	if age > cfg.ExactStepMs() && now-maxTime <= cfg.RetentionMs {
-		return fmt.Sprintf("%s lets a segment span %d ms, and this one would span %d ms", ExactKey, cfg.ExactStepMs(), age)
+		return fmt.Sprintf("%s lets a segment span %s, and this one would span %s", ExactKey, units.FormatAge(cfg.ExactStepMs()), units.FormatAge(age))
 	}
 	return ""
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/record"
 )
 
@@ -41,7 +42,7 @@ func (l *Log) noteFutureTimestamp(a AppendInfo, ahead int64, dated bool, cfg *Co
 	l.event("future-timestamp", a.LastOffset, "a producer's clock is ahead: "+
 		"records up to offset %d are dated up to %s after now (batches so far: %d); "+
 		"%s. message.timestamp.after.max.ms=%d refuses what is further ahead",
-		a.LastOffset, FormatAge(ahead), n, effect, cfg.TimestampAfterMaxMs)
+		a.LastOffset, units.FormatAge(ahead), n, effect, cfg.TimestampAfterMaxMs)
 }
 
 // noteRejected counts a batch that was rejected for a timestamp too far ahead.

@@ -1,6 +1,10 @@
 package storage
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/quire-log/quire/internal/base/units"
+)
 
 // A retentionPolicy is one reason to delete segments. It is asked about each segment, oldest first, until it keeps one.
 type retentionPolicy struct {
@@ -84,7 +88,7 @@ func sizePolicy(name string, local bool, limit func(*Config) int64) retentionPol
 				return "", nil
 			}
 			over -= size
-			return fmt.Sprintf("%s %d: the log has %d more", name, limit(v.cfg), over+size), nil
+			return fmt.Sprintf("%s is %s, and the log has %s more", name, units.FormatSize(limit(v.cfg)), units.FormatSize(over+size)), nil
 		}
 	}}
 }
@@ -97,7 +101,7 @@ func agePolicy(name string, local bool, limit func(*Config) int64) retentionPoli
 			if err != nil || ms > v.now || v.now-ms <= limit(v.cfg) {
 				return "", err
 			}
-			return fmt.Sprintf("%s %d: its newest record is %d ms old", name, limit(v.cfg), v.now-ms), nil
+			return fmt.Sprintf("%s is %s, and its newest record is %s old", name, units.FormatAge(limit(v.cfg)), units.FormatAge(v.now-ms)), nil
 		}
 	}}
 }
@@ -193,7 +197,7 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		}
 	}
 	for i, cause := range causes {
-		l.event("delete-segment", segs[i].base, "%s, %d bytes: %s", segs[i].FileName(), segs[i].size.Load(), cause)
+		l.event("delete-segment", segs[i].base, "%s, %s: %s", segs[i].FileName(), units.FormatSize(segs[i].size.Load()), cause)
 	}
 	if !l.active.nameSynced {
 		// The active segment's name must be durable before older ones are removed. Otherwise a crash could lose the end
@@ -244,6 +248,16 @@ func (l *Log) raiseStart(start Offset, cause string) error {
 // DeleteRecords raises the log start offset to offset, never lowers it, and returns the result. DeleteOldSegments later
 // deletes the segments below it.
 func (l *Log) DeleteRecords(offset Offset) (Offset, error) {
+	return l.deleteBelow(offset, CauseDeleteRecords)
+}
+
+// FollowStart is DeleteRecords on a follower, which does not know why its leader's log starts at offset.
+func (l *Log) FollowStart(offset Offset) error {
+	_, err := l.deleteBelow(offset, CauseLeaderStart)
+	return err
+}
+
+func (l *Log) deleteBelow(offset Offset, cause string) (Offset, error) {
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.usable(); err != nil {
@@ -252,7 +266,7 @@ func (l *Log) DeleteRecords(offset Offset) (Offset, error) {
 	if end := l.EndOffset(); offset < 0 || offset > end {
 		return 0, &OutOfRangeError{l.partition, offset, l.StartOffset(), end}
 	}
-	if err := l.raiseStart(offset, CauseDeleteRecords); err != nil {
+	if err := l.raiseStart(offset, cause); err != nil {
 		return 0, err
 	}
 	return l.StartOffset(), nil

@@ -3,7 +3,7 @@ package findings
 import (
 	"fmt"
 
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/base/units"
 )
 
 // BackupAge reports a last good backup that is too old.
@@ -11,6 +11,6 @@ func BackupAge(ageMs, maxMs int64) []Finding {
 	if ageMs <= maxMs {
 		return nil
 	}
-	return []Finding{New(false, Backup, fmt.Sprintf("the last good backup is %s old, and backup.max.age.ms allows %s", storage.FormatAge(ageMs), storage.FormatAge(maxMs)),
+	return []Finding{New(false, Backup, fmt.Sprintf("the last good backup is %s old, and backup.max.age.ms allows %s", units.FormatAge(ageMs), units.FormatAge(maxMs)),
 		"run quire backup create, and check its schedule; if backups were ended on purpose, delete the cluster's config backup.state.last.ms")}
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
@@ -30,7 +30,7 @@ func (d Disk) Check() []Finding {
 		f.Text += "is full, so produce requests are refused"
 	case d.Filling && d.FullIn < fillingWithin:
 		f.Problem, f.Kind = false, DiskFilling
-		f.Text += "will be full in " + storage.FormatAge(d.FullIn.Milliseconds()) + " at the current rate"
+		f.Text += "will be full in " + units.FormatAge(d.FullIn.Milliseconds()) + " at the current rate"
 		switch {
 		case d.Foreign:
 			f.Text, f.Fix = f.Text+"; most of the growth is not Quire's", "find what else writes to this volume, or give the log directory a volume of its own"

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -85,7 +86,7 @@ func retentionOverdue(p *Partition, cfg *storage.Config) (text, fix string, err 
 		return "", "", err
 	}
 	return fmt.Sprintf("records are %s old although retention.ms is %s, because a segment is deleted only when its newest record expires, and segment.ms is %s",
-			storage.FormatAge(p.Now-first), storage.FormatAge(cfg.RetentionMs), storage.FormatAge(cfg.SegmentMs)),
+			units.FormatAge(p.Now-first), units.FormatAge(cfg.RetentionMs), units.FormatAge(cfg.SegmentMs)),
 		"set retention.exact=true, or segment.ms to a fraction of retention.ms", nil
 }
 
@@ -103,7 +104,7 @@ func futureTimestamps(p *Partition, cfg *storage.Config) (text, fix string, err 
 			return "", "", err
 		}
 		if newest-p.Now > minuteMs {
-			return fmt.Sprintf("the segment at offset %d has a record dated %s ahead, and no later segment expires before that record does", s.BaseOffset(), storage.FormatAge(newest-p.Now)),
+			return fmt.Sprintf("the segment at offset %d has a record dated %s ahead, and no later segment expires before that record does", s.BaseOffset(), units.FormatAge(newest-p.Now)),
 				"correct the producer's clock, then lower message.timestamp.after.max.ms or set message.timestamp.type=LogAppendTime", nil
 		}
 	}
@@ -127,7 +128,7 @@ func compactionStalled(p *Partition, cfg *storage.Config) (text, fix string, err
 	if err != nil || first <= 0 || p.Now-first < 24*hourMs {
 		return "", "", err
 	}
-	return fmt.Sprintf("most of the log is in the active segment, which is never compacted and has been open for %s", storage.FormatAge(p.Now-first)),
+	return fmt.Sprintf("most of the log is in the active segment, which is never compacted and has been open for %s", units.FormatAge(p.Now-first)),
 		"lower max.compaction.lag.ms or segment.ms; the next record then closes the segment", nil
 }
 
@@ -136,7 +137,7 @@ func recordsTooLarge(p *Partition, _ *storage.Config) (text, fix string, err err
 	if b == nil || p.Now-b.At > hourMs {
 		return "", "", nil
 	}
-	return fmt.Sprintf("a batch of %d bytes was refused %s ago under %s=%d", b.Bytes, storage.FormatAge(max(p.Now-b.At, 0)), b.Setting, b.Limit),
+	return fmt.Sprintf("a batch of %d bytes was refused %s ago under %s=%d", b.Bytes, units.FormatAge(max(p.Now-b.At, 0)), b.Setting, b.Limit),
 		"raise the topic's " + b.Setting + ", or send smaller or compressed batches", nil
 }
 
@@ -158,7 +159,7 @@ func keysMoved(p *Partition, _ *storage.Config) (text, fix string, err error) {
 		if err := r.ResetEntry(e, 16<<20); err != nil || !r.Next() || r.Record().Key == nil || r.Record().Timestamp > g.At {
 			return "", "", cmp.Or(err, r.Err())
 		}
-		return fmt.Sprintf("the topic has keyed records and grew from %d to %d partitions %s ago, so a key's old and new records may be in different partitions", g.From, g.To, storage.FormatAge(max(p.Now-g.At, 0))),
+		return fmt.Sprintf("the topic has keyed records and grew from %d to %d partitions %s ago, so a key's old and new records may be in different partitions", g.From, g.To, units.FormatAge(max(p.Now-g.At, 0))),
 			"where order per key matters, let consumers finish the older records first, or copy the topic to a new one", nil
 	}
 	return "", "", nil
@@ -171,7 +172,7 @@ func hangingTransaction(p *Partition, _ *storage.Config) (text, fix string, err 
 	tp := p.Log.Partition()
 	for _, producer := range p.Log.Producers() {
 		if idle := p.Now - producer.LastTimestamp; producer.CurrentTxnStart >= 0 && idle > p.TransactionMaxMs {
-			return fmt.Sprintf("a transaction of producer %d has been open for %s, longer than transaction.max.timeout.ms, and holds read_committed consumers at offset %d", producer.ProducerID, storage.FormatAge(idle), producer.CurrentTxnStart),
+			return fmt.Sprintf("a transaction of producer %d has been open for %s, longer than transaction.max.timeout.ms, and holds read_committed consumers at offset %d", producer.ProducerID, units.FormatAge(idle), producer.CurrentTxnStart),
 				fmt.Sprintf("confirm it with kafka-transactions find-hanging, then run kafka-transactions abort --topic %s --partition %d --start-offset %d", tp.Topic, tp.Partition, producer.CurrentTxnStart), nil
 		}
 	}
@@ -204,5 +205,5 @@ func remoteStorageFails(p *Partition, _ *storage.Config) (text, fix string, err 
 	if s == nil || s.Unconfirmed != "" || s.LastFailure == nil || p.Now-s.LastFailure.At > 2*minuteMs { // UnconfirmedCopy reports the second
 		return "", "", nil
 	}
-	return fmt.Sprintf("remote storage failed %s ago, and %d segments wait for their upload: %s", storage.FormatAge(max(p.Now-s.LastFailure.At, 0)), s.LagSegments, s.LastFailure.Error), RemoteStorageFix(s.LastFailure.Damaged), nil
+	return fmt.Sprintf("remote storage failed %s ago, and %d segments wait for their upload: %s", units.FormatAge(max(p.Now-s.LastFailure.At, 0)), s.LagSegments, s.LastFailure.Error), RemoteStorageFix(s.LastFailure.Damaged), nil
 }

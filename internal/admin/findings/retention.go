@@ -3,6 +3,7 @@ package findings
 import (
 	"fmt"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
 )
@@ -52,6 +53,6 @@ func exactOverdue(p *Partition, cfg *storage.Config) (text, fix string, err erro
 		return "", "", err
 	}
 	return fmt.Sprintf("expired records cannot be read, but their bytes stay for another %s, because the segment at offset %d was written without %s or with a longer retention.ms",
-			storage.FormatAge(newest-p.Now+cfg.RetentionMs), oldest.BaseOffset(), storage.ExactKey),
+			units.FormatAge(newest-p.Now+cfg.RetentionMs), oldest.BaseOffset(), storage.ExactKey),
 		"wait for that segment to expire, or delete its remaining records with kafka-delete-records", nil
 }

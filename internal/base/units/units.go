@@ -4,7 +4,6 @@ package units
 
 import (
 	"fmt"
-	"math"
 	"math/big"
 	"regexp"
 	"strings"
@@ -74,20 +73,18 @@ func FormatDuration(d time.Duration) string {
 	return sign + out
 }
 
-// FormatAge writes a measured duration as FormatDuration does, rounded to its two largest units: 1h6m, 2d12h, 5s.
-func FormatAge(d time.Duration) string {
+// FormatAge writes milliseconds as FormatDuration does, rounded to the two largest units: 1h6m, 2d12h, 5s.
+func FormatAge(ms int64) string {
+	if days := ms / day.Milliseconds(); days >= 1000 || days <= -1000 { // a time.Duration ends at 292 years
+		return fmt.Sprintf("%dd", days)
+	}
+	d := time.Duration(ms) * time.Millisecond
 	for _, step := range [][2]time.Duration{{day, time.Hour}, {time.Hour, time.Minute}, {time.Second, time.Second}} {
 		if d.Abs() >= step[0] {
 			return FormatDuration(d.Round(step[1]))
 		}
 	}
 	return FormatDuration(d)
-}
-
-// Millis converts milliseconds, as settings and timestamps count them. Beyond 292 years it returns the longest duration.
-func Millis(ms int64) time.Duration {
-	const most = math.MaxInt64 / int64(time.Millisecond)
-	return time.Duration(min(max(ms, -most), most)) * time.Millisecond
 }
 
 // ParseSize reads a number of bytes that is not negative: 10GiB, 500MB or 1024. A MB is 1,000,000 bytes.

@@ -28,6 +28,16 @@ func TestParseDuration(t *testing.T) {
 	}
 }
 
+func TestFormatAge(t *testing.T) {
+	for ms, want := range map[int64]string{
+		0: "0s", 7: "7ms", 1499: "1s", 59_600: "1m", 150_215: "2m30s", 3_600_000: "1h", 3_970_000: "1h6m", 216_000_000: "2d12h", math.MaxInt64: "106751991167d",
+	} {
+		if got := FormatAge(ms); got != want {
+			t.Errorf("%d: %q, want %q", ms, got, want)
+		}
+	}
+}
+
 func TestParseSize(t *testing.T) {
 	for text, want := range map[string]int64{"0": 0, "1024": 1024, "10GiB": 10 << 30, "500MB": 500e6, "1.5 kib": 1536, "9223372036854775807": math.MaxInt64} {
 		if got, err := ParseSize(text); got != want || err != nil {

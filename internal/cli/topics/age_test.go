@@ -13,12 +13,12 @@ func TestAgeSays(t *testing.T) {
 		configs string
 		says    []string
 	}{
-		{"", []string{"at least 7.0 days", "at most 14.0 days"}},
-		{"retention.ms=3600000 segment.ms=600000", []string{"at least 1h0m0s", "at most 1h10m0s"}},
+		{"", []string{"at least 7d", "at most 14d"}},
+		{"retention.ms=3600000 segment.ms=600000", []string{"at least 1h", "at most 1h10m"}},
 		{"retention.ms=-1", []string{"no age limit"}},
 		{"retention.ms=-1 retention.bytes=1000", []string{"no age limit", "retention.bytes=1000"}},
 		{"cleanup.policy=compact", []string{"no age limit"}},
-		{"cleanup.policy=compact,delete retention.ms=7200000 segment.ms=1 retention.bytes=5", []string{"at most 2h0m0s", "earlier when the log has more than retention.bytes=5"}},
+		{"cleanup.policy=compact,delete retention.ms=7200000 segment.ms=1 retention.bytes=5", []string{"at most 2h", "earlier when the log has more than retention.bytes=5"}},
 	} {
 		var configs []kmsg.CreateTopicsResponseTopicConfig
 		for pair := range strings.FieldsSeq(q.configs) {

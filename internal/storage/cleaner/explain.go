@@ -3,7 +3,7 @@ package cleaner
 import (
 	"fmt"
 
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/base/units"
 )
 
 // A Report says why the cleaner cleans a partition, or does not.
@@ -37,7 +37,7 @@ func (c *Cleaner) Explain(h Partition) (*Report, error) {
 	cfg := h.Log().Config()
 	r := &Report{Partition: tp.String(), Due: p.Due, Says: p.Why, Bound: p.Bound, FirstDirty: p.First, Limit: p.Limit,
 		CleanBytes: p.Clean, DirtyBytes: p.Dirty, DirtyRatio: p.Ratio}
-	r.TombstonesUntil = fmt.Sprintf("delete.retention.ms %d after the first compaction that retains them (%s)", cfg.DeleteRetentionMs, storage.FormatAge(cfg.DeleteRetentionMs))
+	r.TombstonesUntil = fmt.Sprintf("%s after the first compaction that retains them (delete.retention.ms)", units.FormatAge(cfg.DeleteRetentionMs))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r.Running = c.running[tp] != nil

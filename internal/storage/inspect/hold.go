@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -80,7 +81,7 @@ func explainHold(r *RetentionReport, h storage.Hold) {
 		hold.Says += "; this replica keeps them until the leader deletes them"
 	default:
 		if hold.CapAt >= 0 {
-			hold.Says += fmt.Sprintf("; %s=%d is reached in %s", storage.HoldMaxMsKey, h.MaxMs, storage.FormatAge(hold.CapAt-r.Now))
+			hold.Says += fmt.Sprintf("; %s=%d is reached in %s", storage.HoldMaxMsKey, h.MaxMs, units.FormatAge(hold.CapAt-r.Now))
 		}
 		if hold.CapInBytes >= 0 {
 			hold.Says += fmt.Sprintf("; %s=%d is reached after %d more bytes", storage.HoldMaxBytesKey, h.MaxBytes, hold.CapInBytes)

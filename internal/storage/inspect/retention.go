@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -130,7 +131,7 @@ func explainRetention(s retentionState) RetentionReport {
 					over -= g.Bytes
 					deleteBy("retention.bytes", value, "the log would still have that much without it")
 				} else {
-					keep("retention.bytes", value, "it is deleted once the log has %d bytes more", g.Bytes-over)
+					keep("retention.bytes", value, "it is deleted once the log has %s more", units.FormatSize(g.Bytes-over))
 				}
 			}
 			if s.cfg.RetentionMs >= 0 {
@@ -139,14 +140,14 @@ func explainRetention(s retentionState) RetentionReport {
 				switch {
 				case due < s.now:
 					deleteBy("retention.ms", value, "its newest record is %s old",
-						storage.FormatAge(s.now-g.LargestTimestamp))
+						units.FormatAge(s.now-g.LargestTimestamp))
 				case v.Future:
 					keep("retention.ms", value, "its newest record is dated %s ahead of now: it expires %s from now, "+
 						"and no later segment expires before then",
-						storage.FormatAge(g.LargestTimestamp-s.now), storage.FormatAge(due-s.now))
+						units.FormatAge(g.LargestTimestamp-s.now), units.FormatAge(due-s.now))
 				default:
 					keep("retention.ms", value, "its newest record is %s old: it expires in %s",
-						storage.FormatAge(s.now-g.LargestTimestamp), storage.FormatAge(due-s.now))
+						units.FormatAge(s.now-g.LargestTimestamp), units.FormatAge(due-s.now))
 				}
 				v.Earliest = max(floor, due+1)
 				floor = v.Earliest
@@ -228,11 +229,11 @@ func ageBounds(c *storage.Config, checkMs int64) AgeBounds {
 	slack, slackMs := "segment.ms", c.SegmentMs
 	if c.Exact() {
 		slackMs = 2 * c.ExactStepMs()
-		slack = storage.FormatAge(slackMs) + " under " + storage.ExactKey
+		slack = units.FormatAge(slackMs) + " under " + storage.ExactKey
 	}
 	b := AgeBounds{Least: c.RetentionMs, Most: saturatingAdd(saturatingAdd(c.RetentionMs, slackMs), max(checkMs, 0))}
 	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s",
-		storage.FormatAge(b.Least), storage.FormatAge(b.Most))
+		units.FormatAge(b.Least), units.FormatAge(b.Most))
 	if checkMs >= 0 {
 		b.Says += " (retention.ms + " + slack + " + log.retention.check.interval.ms)"
 	} else {

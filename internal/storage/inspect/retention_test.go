@@ -29,14 +29,14 @@ func TestExplainRetention(t *testing.T) {
 		want []string // for each segment: "goes: …" or "kept: …", a part of what it says
 	}{
 		{"by age", func(s *retentionState) { s.cfg.RetentionMs = 10 * testHour },
-			[]string{"goes: is 20h0m0s old", "kept: expires in 5h0m0s", "kept: expires in 10h0m0s"}},
+			[]string{"goes: is 20h old", "kept: expires in 5h", "kept: expires in 10h"}},
 		{"the future holds up what follows", func(s *retentionState) {
 			s.cfg.RetentionMs = testHour
 			s.segments[0].LargestTimestamp = now + 9*testHour
 		},
-			[]string{"kept: dated 9h0m0s ahead", "kept: an earlier segment is still retained", "kept: expires in 1h0m0s"}},
+			[]string{"kept: dated 9h ahead", "kept: an earlier segment is still retained", "kept: expires in 1h"}},
 		{"by size", func(s *retentionState) { s.cfg.RetentionMs, s.cfg.RetentionBytes = -1, 150 },
-			[]string{"goes: would still have that much", "kept: once the log has 50 bytes more", "kept: once the log has 50 bytes more"}},
+			[]string{"goes: would still have that much", "kept: once the log has 50 B more", "kept: once the log has 50 B more"}},
 		{"no limits", func(s *retentionState) { s.cfg.RetentionMs = -1 },
 			[]string{"kept: no limit", "kept: no limit", "kept: no limit"}},
 		{"compact", func(s *retentionState) { s.cfg.Delete, s.cfg.Compact = false, true },
@@ -44,9 +44,9 @@ func TestExplainRetention(t *testing.T) {
 		{"log start", func(s *retentionState) { s.cfg.Delete, s.start = false, 12 },
 			[]string{"goes: below the log start offset 12", "kept: without delete", "kept: without delete"}},
 		{"replicas", func(s *retentionState) { s.cfg.RetentionMs, s.hw = 0, 15 },
-			[]string{"goes: is 20h0m0s old", "kept: the high watermark 15 is below its end 20", "kept: high watermark"}},
+			[]string{"goes: is 20h old", "kept: the high watermark 15 is below its end 20", "kept: high watermark"}},
 		{"all of it", func(s *retentionState) { s.cfg.RetentionMs = 0; s.now++ },
-			[]string{"goes: 20h0m0s", "goes: 5h0m0s", "goes: an empty segment takes its place"}},
+			[]string{"goes: 20h", "goes: 5h", "goes: an empty segment takes its place"}},
 	} {
 		s := retentionState{now: now, cfg: storage.DefaultConfig(), end: 25, hw: 25, checkMs: 300_000,
 			segments: segmentsOf(100, now-20*testHour, now-5*testHour, now)}
@@ -111,7 +111,7 @@ func TestAgeBounds(t *testing.T) {
 	c := storage.DefaultConfig()
 	c.RetentionMs, c.SegmentMs = 600_000, 600_000
 	b := ageBounds(&c, 300_000)
-	if b.Least != 600_000 || b.Most != 1_500_000 || !strings.Contains(b.Says, "at least 10m0s (retention.ms) and is deleted after at most 25m0s") {
+	if b.Least != 600_000 || b.Most != 1_500_000 || !strings.Contains(b.Says, "at least 10m (retention.ms) and is deleted after at most 25m") {
 		t.Errorf("%+v", b)
 	}
 	c.RetentionMs = -1

@@ -3,12 +3,12 @@ package logdir
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/units"
 )
 
 // Comparing the sizes of the logs over time shows which topics are filling a disk.
@@ -119,7 +119,7 @@ func (g *growth) describe(filling float64) string {
 	logs := 0.0
 	var parts []string
 	for _, t := range fastest(rates, growthShown) {
-		parts = append(parts, fmt.Sprintf("%s %s an hour", t.Topic, roundBytes(t.BytesPerSecond*3600)))
+		parts = append(parts, fmt.Sprintf("%s %s an hour", t.Topic, units.FormatSize(int64(t.BytesPerSecond*3600))))
 	}
 	for _, rate := range rates {
 		logs += max(rate, 0)
@@ -129,18 +129,7 @@ func (g *growth) describe(filling float64) string {
 		return "files other than topic logs"
 	case logs < filling/2:
 		return fmt.Sprintf("files outside these topics %s an hour, %s",
-			roundBytes((filling-logs)*3600), strings.Join(parts, ", "))
+			units.FormatSize(int64((filling-logs)*3600)), strings.Join(parts, ", "))
 	}
 	return strings.Join(parts, ", ")
-}
-
-// roundBytes formats a size for messages, such as "1.5 GiB".
-func roundBytes(n float64) string {
-	for _, unit := range []string{"B", "KiB", "MiB", "GiB"} {
-		if math.Abs(n) < 1024 {
-			return fmt.Sprintf("%.3g %s", n, unit)
-		}
-		n /= 1024
-	}
-	return fmt.Sprintf("%.4g TiB", n)
 }

@@ -18,9 +18,9 @@ func TestGrowthSays(t *testing.T) {
 		filling float64
 		want    string
 	}{
-		{g, 2 * mebibyte, "orders 2 MiB an hour"},
-		{g, 4 * mebibyte, "orders 2 MiB an hour"},
-		{g, 12 * mebibyte, "files outside these topics 10 MiB an hour, orders 2 MiB an hour"},
+		{g, 2 * mebibyte, "orders 2.0 MiB an hour"},
+		{g, 4 * mebibyte, "orders 2.0 MiB an hour"},
+		{g, 12 * mebibyte, "files outside these topics 10.0 MiB an hour, orders 2.0 MiB an hour"},
 		{&growth{}, mebibyte, "files other than topic logs"},
 	} {
 		if got := c.g.describe(c.filling); got != c.want {

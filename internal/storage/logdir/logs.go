@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -395,7 +396,7 @@ func (m *Manager) DeleteLog(tp TopicPartition) error {
 	}
 	delay := m.deleteDelay.Load()
 	m.event(tp, "delete-log",
-		"the partition was deleted; its files are removed in %d ms (log.segment.delete.delay.ms)", delay)
+		"the partition was deleted; its files are removed in %s (log.segment.delete.delay.ms)", units.FormatAge(delay))
 	m.remover.add(r, millis(delay))
 	return nil
 }

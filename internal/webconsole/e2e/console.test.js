@@ -281,7 +281,7 @@ test('markup, binary and large values, and a deleted topic are shown as what the
   await consumer.stop();
 
   await open('/topics/odd?record=0:2');
-  await see('The first 64 KiB of 1 MiB');
+  await see('The first 64.0 KiB of 1.0 MiB');
   await press('Hex', page.getByRole('region', { name: 'Value' }));
   await see('00000010 78 78');
   await press('Close');

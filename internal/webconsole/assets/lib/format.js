@@ -9,22 +9,27 @@ export const plural = (n, one, many = `${one}s`) => `${count(n)} ${n === 1 ? one
 /** @template T @param {T[]} items @param {(item: T) => number} value */
 export const sum = (items, value) => items.reduce((total, item) => total + value(item), 0);
 
-/** @param {number} n */
-const short = (n) => n.toLocaleString('en-US', { maximumFractionDigits: n < 100 ? 1 : 0 });
-
-/** @param {number | undefined} bytes */
+/** As units.FormatSize writes it: 812 B, 1.5 KiB. @param {number | undefined} bytes */
 export function size(bytes) {
   if (bytes === undefined || bytes < 0) return unknown;
-  const power = Math.floor(Math.log2(Math.max(bytes, 1)) / 10);
-  return `${short(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'][power]}`;
+  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), 4);
+  return `${(bytes / 1024 ** power).toFixed(power ? 1 : 0)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
 }
 
-/** @param {number | undefined} ms negative: no limit */
+const timeUnits = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
+
+/** As units.FormatAge writes it, and the config fields read it: 1h6m, 2d12h, 5s. @param {number | undefined} ms negative: no limit */
 export function duration(ms) {
   if (ms === undefined) return unknown;
   if (ms < 0 || ms > 1e15) return 'unlimited';
-  const [unit, length] = Object.entries({ d: 86_400_000, h: 3_600_000, min: 60_000, s: 1000 }).find((entry) => ms >= entry[1]) ?? [ms ? 'ms' : 's', 1];
-  return `${short(ms / length)} ${unit}`;
+  const { d, h, m, s } = timeUnits;
+  const step = ms >= 1000 * d ? d : ms >= d ? h : ms >= h ? m : ms >= s ? s : 1;
+  let rest = Math.round(ms / step) * step;
+  return Object.entries(timeUnits).map(([unit, length]) => {
+    const n = Math.floor(rest / length);
+    rest -= n * length;
+    return n ? `${n}${unit}` : '';
+  }).join('') || '0s';
 }
 
 /** @param {number} ms */
