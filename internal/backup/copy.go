@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -22,6 +24,9 @@ const (
 	// emptyFetchesMax in a row end a leader's part in the round.
 	emptyFetchesMax = 20
 )
+
+// packBuffers spare the clearing of fresh memory for each pack, which would cost a seventh of a backup's CPU time.
+var packBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // copyAll copies every partition up to its cut. A transient failure stops only its partition or its leader, and is returned last.
 func (c *creation) copyAll(ctx context.Context, leaders []leader, cutTime time.Time) (disturbed error) {
@@ -62,6 +67,7 @@ func (c *creation) copyAll(ctx context.Context, leaders []leader, cutTime time.T
 			if pending[i] = slices.DeleteFunc(pending[i], func(s *source) bool { return f.failed[s] || settle(s) }); err != nil {
 				pending[i] = nil
 			}
+			takeTurns(pending[i])
 			if offsetsDone += f.offsets; offsetsDone > 0 { // the protocol tells offsets, not bytes
 				c.report(c.copied, before+int64(float64(c.copied-before)*float64(offsets)/float64(offsetsDone)))
 			}
@@ -78,11 +84,21 @@ func (c *creation) copyAll(ctx context.Context, leaders []leader, cutTime time.T
 	return disturbed
 }
 
+// takeTurns moves the first source behind the next few, so that successive packs have different partitions and a restore can write
+// them at once. A compacted partition keeps its turn, since the cleaner must not overtake its copy.
+func takeTurns(sources []*source) {
+	if few := sources[:min(len(sources), writesAtOnce)]; len(few) > 1 && !few[0].topic.compacted {
+		first := few[0]
+		few[copy(few, few[1:])] = first
+	}
+}
+
 // A fetch is one request, whose batches become one pack.
 type fetch struct {
 	*creation
-	parts      [][]byte
-	crc        uint32 // of the last part
+	buffer     *[]byte  // of the response
+	parts      [][]byte // in buffer, in its order
+	crc        uint32   // of the last part
 	size       int32
 	offsets    int64 // by which the partitions advanced
 	progressed bool
@@ -126,7 +142,8 @@ func (f *fetch) run(ctx context.Context, address string, sources []*source) erro
 			version = namesMax
 		}
 	}
-	resp, err := ask[*kmsg.FetchResponse](ctx, f.cluster, address, upTo{req, version})
+	f.buffer = packBuffers.Get().(*[]byte)
+	resp, err := ask[*kmsg.FetchResponse](peer.WithBuffer(ctx, f.buffer), f.cluster, address, upTo{req, version})
 	if err != nil {
 		return err
 	} else if resp.ErrorCode != 0 {
@@ -136,7 +153,7 @@ func (f *fetch) run(ctx context.Context, address string, sources []*source) erro
 		for _, p := range t.Partitions {
 			k := key{t.Topic, t.TopicID, p.Partition}
 			s := asked[k]
-			if delete(asked, k); s == nil {
+			if delete(asked, k); s == nil || f.size > req.MaxBytes/8*7 { // a scrap of another partition would undo takeTurns
 				continue
 			}
 			if p.ErrorCode != 0 {
@@ -232,16 +249,26 @@ func (f *fetch) take(s *source, batches []byte, began time.Time) error {
 // write starts to put the pack. It waits while too many are under way.
 func (f *fetch) write(ctx context.Context) error {
 	if f.size == 0 {
+		packBuffers.Put(f.buffer)
 		return nil
 	}
-	name, store, putCtx, parts, crc := fmt.Sprintf("%s/%d", f.ID, f.packs), f.store, f.putsEnded, f.parts, f.crc
+	name, store, putCtx := fmt.Sprintf("%s/%d", f.ID, f.packs), f.store, f.putsEnded
 	f.Packs = append(f.Packs, Pack{name, int64(f.size)})
 	f.packs, f.copied, f.Written = f.packs+1, f.copied+int64(f.size), f.Written+int64(f.size)
 	f.puts.Go(func() error {
-		if len(parts) > 1 {
-			return objectstore.PutBytes(putCtx, store, packKey(name), slices.Concat(parts...))
+		content, crc := f.parts[0], f.crc
+		if len(f.parts) > 1 {
+			content = (*f.buffer)[:0]
+			for _, part := range f.parts { // each moves towards the buffer's start
+				content = append(content, part...)
+			}
+			crc = objectstore.Checksum(0, content)
 		}
-		return store.Put(putCtx, packKey(name), io.NewSectionReader(bytes.NewReader(parts[0]), 0, int64(len(parts[0]))), crc)
+		err := store.Put(putCtx, packKey(name), io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content))), crc)
+		if err == nil { // a call that was abandoned may still read it
+			packBuffers.Put(f.buffer)
+		}
+		return err
 	})
 	if putCtx.Err() != nil {
 		return cmp.Or(f.puts.Wait(), ctx.Err())

@@ -175,11 +175,11 @@ func (p *Plan) until(ctx context.Context, whole *Topic, ms int64) (*Topic, error
 			pieces[from.Extents[at].Pack] = append(pieces[from.Extents[at].Pack], piece[*Partition]{Extent: &from.Extents[at], of: part})
 		}
 	}
-	for pieces, err := range readPacks(ctx, p.store, p.Backup.Packs, pieces, nil) {
+	for pack, err := range readPacks(ctx, p.store, p.Backup.Packs, pieces, nil) {
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range pieces {
+		for _, c := range pack.pieces {
 			part, kept := c.of, Extent{Pack: c.Pack, Pos: c.Pos, MinTime: c.MinTime, MaxTime: -1}
 			for {
 				e, err := record.FirstEntry(c.batches[kept.Size:])
@@ -195,6 +195,7 @@ func (p *Plan) until(ctx context.Context, whole *Topic, ms int64) (*Topic, error
 				part.End = part.Extents[len(part.Extents)-1].End
 			}
 		}
+		pack.release()
 	}
 	return t, nil
 }

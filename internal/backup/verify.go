@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/quire-log/quire/internal/base/ratelimit"
@@ -49,35 +50,43 @@ type piece[T any] struct {
 	batches []byte
 }
 
-// readPacks yields the pieces of one pack after the other, with their batches, whose checksum is right. pieces has an entry
-// for each pack. A pack that fails is yielded with its error.
-func readPacks[T any](ctx context.Context, s Store, packs []Pack, pieces [][]piece[T], limit *ratelimit.Limiter) iter.Seq2[[]piece[T], error] {
-	return func(yield func([]piece[T], error) bool) {
+// A packRead has the pieces of one pack. Their batches are valid until release.
+type packRead[T any] struct {
+	pieces []piece[T]
+	buffer *[]byte
+	err    chan error
+}
+
+func (r packRead[T]) release() {
+	clear(r.pieces)
+	packBuffers.Put(r.buffer)
+}
+
+// readPacks yields one pack after the other, with batches whose checksum is right. pieces has an entry for each pack. A pack
+// that fails is yielded with its error.
+func readPacks[T any](ctx context.Context, s Store, packs []Pack, pieces [][]piece[T], limit *ratelimit.Limiter) iter.Seq2[packRead[T], error] {
+	return func(yield func(packRead[T], error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		var readers sync.WaitGroup
 		defer readers.Wait()
 		defer cancel()
-		type read struct {
-			pieces []piece[T]
-			err    chan error
-		}
-		var queue []read
+		var queue []packRead[T]
 		for next := 0; ; queue = queue[1:] {
 			for ; next < len(packs) && len(queue) <= readsAhead; next++ {
-				if r, pack := (read{pieces[next], make(chan error, 1)}), packs[next]; len(r.pieces) > 0 {
+				if len(pieces[next]) > 0 {
+					r, pack := packRead[T]{pieces[next], packBuffers.Get().(*[]byte), make(chan error, 1)}, packs[next]
 					queue = append(queue, r)
-					readers.Go(func() { r.err <- readPack(ctx, s, pack, r.pieces, limit) })
+					readers.Go(func() { r.err <- readPack(ctx, s, pack, r.pieces, r.buffer, limit) })
 				}
 			}
-			if len(queue) == 0 || !yield(queue[0].pieces, <-queue[0].err) {
+			if len(queue) == 0 || !yield(queue[0], <-queue[0].err) {
 				return
 			}
-			clear(queue[0].pieces)
 		}
 	}
 }
 
-func readPack[T any](ctx context.Context, s Store, pack Pack, pieces []piece[T], limit *ratelimit.Limiter) error {
+func readPack[T any](ctx context.Context, s Store, pack Pack, pieces []piece[T], buffer *[]byte, limit *ratelimit.Limiter) error {
 	from, to := int32(math.MaxInt32), int32(0)
 	for _, p := range pieces {
 		from, to = min(from, p.Pos), max(to, p.Pos+p.Size)
@@ -85,7 +94,8 @@ func readPack[T any](ctx context.Context, s Store, pack Pack, pieces []piece[T],
 	if err := pace(ctx, limit, int(to-from)); err != nil {
 		return err
 	}
-	content := make([]byte, to-from)
+	*buffer = slices.Grow((*buffer)[:0], int(to-from))
+	content := (*buffer)[:to-from]
 	if err := s.Read(ctx, packKey(pack.Name), int64(from), content); err != nil {
 		return err
 	}
@@ -117,15 +127,15 @@ func (s Store) Verify(ctx context.Context, m *Manifest, t Transfer) (problems []
 		}
 	}
 	done, total := int64(0), m.Bytes()
-	for pieces, err := range readPacks(ctx, s, m.Packs, pieces, t.limiter()) {
+	for pack, err := range readPacks(ctx, s, m.Packs, pieces, t.limiter()) {
 		if err != nil && !objectstore.Damaged(err) {
 			return problems, err
 		}
 		if err != nil {
-			first := pieces[0].of
+			first := pack.pieces[0].of
 			err = fmt.Errorf("%w (it has records of %s-%d, perhaps among others)", err, first.topic, first.partition)
 		}
-		for _, p := range pieces {
+		for _, p := range pack.pieces {
 			if done += int64(p.Size); err == nil {
 				if err = checkBatches(p.batches, p.of.next, record.Offset(p.End)); err != nil {
 					err = damaged("%s: %s-%d: %w", packKey(m.Packs[p.Pack].Name), p.of.topic, p.of.partition, err)
@@ -136,6 +146,7 @@ func (s Store) Verify(ctx context.Context, m *Manifest, t Transfer) (problems []
 		if err != nil {
 			problems = append(problems, err)
 		}
+		pack.release()
 		t.report(done, total)
 	}
 	return problems, nil

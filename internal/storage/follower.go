@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
@@ -38,6 +39,10 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 	}
 	for i := 0; i < len(sets) && err == nil; i++ {
 		err = l.appendSet(sets[i], cfg)
+	}
+	if size := l.active.seg.size.Load(); err == nil && cfg.Restoring { // an fsync ends the restore
+		n := min(size, int64(len(batches)))
+		vfs.StartWriteback(l.active.file, size-n, n)
 	}
 	end := l.EndOffset()
 	l.unlock()

@@ -9,12 +9,18 @@ import (
 	"os"
 	"path"
 	"slices"
+	"sync"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
 // directoryCallsMax bounds the threads that a hung network file system can block.
 const directoryCallsMax = 64
+
+// chunkBytes is how much one system call reads or writes: enough to make few calls, and little enough for the CPU's cache.
+const chunkBytes = 256 << 10
+
+var chunks = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
 
 type directory struct {
 	files vfs.FS
@@ -72,9 +78,11 @@ func (d *directory) Put(ctx context.Context, key string, content *io.SectionRead
 		if err == nil && info.Size() > content.Size() {
 			err = f.Truncate(content.Size())
 		}
+		chunk := chunks.Get().(*[chunkBytes]byte)
+		defer chunks.Put(chunk)
 		const syncBytes = 64 << 20 // so that no single fsync looks like a stall
 		for pos := int64(0); pos < content.Size() && err == nil; pos += syncBytes {
-			if _, err = io.Copy(io.NewOffsetWriter(f, pos), io.NewSectionReader(source{content, ctx, progress}, pos, syncBytes)); err == nil {
+			if _, err = io.CopyBuffer(io.NewOffsetWriter(f, pos), io.NewSectionReader(source{content, ctx, progress}, pos, syncBytes), chunk[:]); err == nil {
 				err = f.Sync()
 			}
 		}
@@ -91,28 +99,41 @@ func (d *directory) Put(ctx context.Context, key string, content *io.SectionRead
 }
 
 func (d *directory) Read(ctx context.Context, key string, pos int64, parts ...[]byte) error {
-	var own []byte // an abandoned call must not write to parts
-	for _, p := range parts {
-		own = slices.Grow(own[:0], len(p))[:len(p)]
-		err := d.run(ctx, "reading", key, func(_ context.Context, name string, progress func()) error {
-			f, err := d.files.OpenFile(name, os.O_RDONLY, 0)
-			if errors.Is(err, fs.ErrNotExist) {
-				return DamagedError{err}
-			} else if err != nil {
-				return err
-			}
-			_, err = io.ReadFull(download{io.NewSectionReader(f, pos, int64(len(own))), progress}, own)
-			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-				err = errShort
-			}
-			return errors.Join(err, f.Close())
-		})
-		if err != nil {
+	var mu sync.Mutex // never held during I/O
+	abandoned := false
+	defer func() {
+		mu.Lock()
+		defer mu.Unlock()
+		abandoned = true
+	}()
+	parts = slices.Clone(parts)
+	return d.run(ctx, "reading", key, func(ctx context.Context, name string, progress func()) (err error) {
+		f, err := d.files.OpenFile(name, os.O_RDONLY, 0)
+		if errors.Is(err, fs.ErrNotExist) {
+			return DamagedError{err}
+		} else if err != nil {
 			return err
 		}
-		pos += int64(copy(p, own))
-	}
-	return nil
+		defer func() { err = errors.Join(err, f.Close()) }()
+		own := chunks.Get().(*[chunkBytes]byte) // an abandoned call must not write to parts
+		defer chunks.Put(own)
+		for _, part := range parts {
+			for chunk := range slices.Chunk(part, chunkBytes) {
+				if n, err := (source{f, ctx, progress}).ReadAt(own[:len(chunk)], pos); n < len(chunk) && errors.Is(err, io.EOF) {
+					return errShort
+				} else if n < len(chunk) {
+					return err
+				}
+				mu.Lock()
+				if !abandoned {
+					copy(chunk, own[:])
+				}
+				mu.Unlock()
+				pos += int64(len(chunk))
+			}
+		}
+		return nil
+	})
 }
 
 func (d *directory) Delete(ctx context.Context, key string) error {

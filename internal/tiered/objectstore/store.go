@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -98,10 +99,14 @@ func PutBytes(ctx context.Context, s Store, key string, p []byte) error {
 	return s.Put(ctx, key, io.NewSectionReader(bytes.NewReader(p), 0, int64(len(p))), Checksum(0, p))
 }
 
+var readBacks = sync.Pool{New: func() any { return new([1 << 20]byte) }}
+
 // verify reads an object back, for a store that does not check what it receives. keeps I1
 func verify(ctx context.Context, s Store, key string, size int64, checksum uint32) error {
 	var crc uint32
-	buf := make([]byte, min(size, 1<<20))
+	pooled := readBacks.Get().(*[1 << 20]byte)
+	defer readBacks.Put(pooled)
+	buf := pooled[:]
 	for pos := int64(0); pos < size; pos += int64(len(buf)) {
 		buf = buf[:min(int64(len(buf)), size-pos)]
 		if err := s.Read(ctx, key, pos, buf); Damaged(err) {

@@ -168,6 +168,16 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request) (resp kmsg.Respon
 
 func (c *Conn) write(req kmsg.Request) error {
 	c.correlation++
+	if p, ok := req.(*Private); ok && len(p.Rest) > 0 { // Rest is large, so it is not copied
+		c.out = c.format.AppendRequest(c.out[:0], &Private{APIKey: p.APIKey, Body: p.Body}, c.correlation)
+		frame, size := net.Buffers{c.out}, len(c.out)-4
+		for _, b := range p.Rest {
+			frame, size = append(frame, b), size+len(b)
+		}
+		binary.BigEndian.PutUint32(c.out, uint32(size))
+		_, err := frame.WriteTo(c.conn)
+		return err
+	}
 	c.out = c.format.AppendRequest(c.out[:0], req, c.correlation)
 	_, err := c.conn.Write(c.out)
 	return err

@@ -44,6 +44,13 @@ type idleConn struct {
 // NewPool returns a pool without connections.
 func NewPool(d *Dialer) *Pool { return &Pool{dialer: d, hosts: map[string]*host{}} }
 
+type bufferKey struct{}
+
+// WithBuffer makes Pool.Request read its response into *buffer, which it grows if it must. The response then refers to it.
+func WithBuffer(ctx context.Context, buffer *[]byte) context.Context {
+	return context.WithValue(ctx, bufferKey{}, buffer)
+}
+
 // Request sends req to address once. The response belongs to the caller.
 func (p *Pool) Request(ctx context.Context, address string, req kmsg.Request) (resp kmsg.Response, err error) {
 	if _, ok := ctx.Deadline(); !ok {
@@ -68,7 +75,13 @@ func (p *Pool) Request(ctx context.Context, address string, req kmsg.Request) (r
 			return nil, err
 		}
 	}
-	resp, err = c.Request(ctx, req)
+	if buffer, ok := ctx.Value(bufferKey{}).(*[]byte); ok {
+		c.in = *buffer
+		resp, err = c.Request(ctx, req)
+		*buffer = c.in
+	} else {
+		resp, err = c.Request(ctx, req)
+	}
 	c.in, c.out = nil, nil
 	return resp, err
 }

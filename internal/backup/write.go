@@ -1,0 +1,241 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// writesAtOnce bounds the packs that a restore is sending.
+const writesAtOnce = 4
+
+// A sink is a partition of the target during one attempt.
+type sink struct {
+	*Partition
+	topic  *Target
+	number int32
+	leader string
+	end    int64 // of its log
+}
+
+type write struct {
+	*sink
+	batches []byte
+	seal    bool
+}
+
+func (p *Plan) sinks(ctx context.Context) (sinks []*sink, _ error) {
+	v, err := p.cluster.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range p.Topics {
+		for n, from := range t.From.Partitions {
+			s := &sink{Partition: from, topic: t, number: int32(n)}
+			if s.leader, _, err = v.leader(t.Name, s.number); err != nil {
+				return nil, err
+			}
+			sinks = append(sinks, s)
+		}
+	}
+	return sinks, nil
+}
+
+// send gives writes to their leaders, and notes where the logs then end.
+func (p *Plan) send(ctx context.Context, writes []write) error {
+	byLeader := map[string][]write{}
+	for _, w := range writes {
+		byLeader[w.leader] = append(byLeader[w.leader], w)
+	}
+	return each(slices.Collect(maps.Keys(byLeader)), func(_ int, address string) error {
+		const writesPerRequest = 250 // each may need an fsync
+		for writes := range slices.Chunk(byLeader[address], writesPerRequest) {
+			req, batches := peer.BackupRequest{Op: peer.BackupWrite}, [][]byte{}
+			for _, w := range writes {
+				r := peer.RestoreWrite{TopicID: w.topic.id, Partition: w.number, Origin: w.topic.origin.String(), After: w.end, Size: len(w.batches)}
+				if r.Size > 0 {
+					id, _ := kmeta.ParseUUID(w.topic.From.ID) // zero, like that of a source without topic ids
+					r.Source = peer.RestoreSource{TopicID: id, Topic: w.topic.From.Name, Time: p.Backup.Time.UnixMilli()}
+				}
+				if w.seal {
+					if r.Seal, r.Start, r.After = true, w.Start, 0; len(w.Extents) > 0 {
+						r.After = w.End
+					}
+				}
+				req.Writes, batches = append(req.Writes, r), append(batches, w.batches)
+			}
+			resp, err := p.cluster.private(ctx, address, req, batches...)
+			if err != nil {
+				return err
+			} else if len(resp.Writes) != len(writes) {
+				return fmt.Errorf("%s answered %d of %d writes", address, len(resp.Writes), len(writes))
+			}
+			for i, r := range resp.Writes {
+				if r.Code != 0 {
+					return refusal(r.Code, &r.Message, "restoring %s-%d on %s", writes[i].topic.Name, writes[i].number, address)
+				}
+				writes[i].end = r.End
+			}
+		}
+		return nil
+	})
+}
+
+// copyRecords asks where each log ends, and appends the rest. keeps I8
+func (p *Plan) copyRecords(ctx context.Context) error {
+	sinks, err := p.sinks(ctx)
+	if err != nil {
+		return err
+	}
+	var writes []write
+	for _, s := range sinks {
+		writes = append(writes, write{sink: s})
+	}
+	if err := p.send(ctx, writes); err != nil {
+		return err
+	}
+	var done, total int64
+	pieces := make([][]piece[*sink], len(p.Backup.Packs))
+	for _, s := range sinks {
+		if s.end > s.End && !s.topic.origin.sealed {
+			return fmt.Errorf("%s-%d ends at offset %d, and the backup at %d: delete the topic, and restore it again", s.topic.Name, s.number, s.end, s.End)
+		}
+		for i := range s.Extents {
+			e := &s.Extents[i]
+			if total += int64(e.Size); e.End <= s.end {
+				done += int64(e.Size)
+			} else {
+				pieces[e.Pack] = append(pieces[e.Pack], piece[*sink]{Extent: e, of: s})
+			}
+		}
+	}
+	return p.writePacks(ctx, pieces, done, total)
+}
+
+// writePacks writes several packs at once, but those of one partition in their order.
+func (p *Plan) writePacks(ctx context.Context, pieces [][]piece[*sink], done, total int64) error {
+	var written atomic.Int64 // bytes
+	defer func() { p.written += written.Load() }()
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(writesAtOnce)
+	latest := map[*sink]chan struct{}{} // closed when the partition's latest pack is written
+	for pack, err := range readPacks(ctx, p.store, p.Backup.Packs, pieces, p.options.limiter()) {
+		if err != nil {
+			return cmp.Or(work.Wait(), err)
+		}
+		var earlier []chan struct{}
+		this, size := make(chan struct{}), int64(0)
+		for _, c := range pack.pieces {
+			if before := latest[c.of]; before != nil && before != this {
+				earlier = append(earlier, before)
+			}
+			latest[c.of], size = this, size+int64(c.Size)
+		}
+		work.Go(func() error {
+			for _, before := range earlier {
+				select {
+				case <-before:
+				case <-ctx.Done():
+					return context.Cause(ctx)
+				}
+			}
+			if err := p.writePack(ctx, pack.pieces); err != nil {
+				return err
+			}
+			pack.release()
+			written.Add(size)
+			close(this)
+			return nil
+		})
+		if ctx.Err() != nil {
+			return cmp.Or(work.Wait(), context.Cause(ctx))
+		}
+		p.options.report(done+written.Load(), total)
+	}
+	err := work.Wait()
+	p.options.report(done+written.Load(), total)
+	return err
+}
+
+func (p *Plan) writePack(ctx context.Context, pieces []piece[*sink]) error {
+	var writes []write
+	for _, c := range pieces {
+		batches, err := prepare(c.batches, record.Offset(max(c.of.end, c.of.Start)))
+		if err != nil {
+			return fmt.Errorf("%s: %w", packKey(p.Backup.Packs[c.Pack].Name), err)
+		}
+		writes = append(writes, write{sink: c.of, batches: batches})
+	}
+	return p.send(ctx, writes)
+}
+
+// prepare drops the batches that end below from, changes the producer ids of the others in place, and converts old formats.
+func prepare(batches []byte, from record.Offset) ([]byte, error) {
+	var converted []byte // all entries so far, once one of them is old
+	var reader record.Reader
+	for rest := batches; len(rest) > 0; {
+		e, err := record.FirstEntry(rest)
+		if err != nil {
+			return nil, err
+		}
+		switch rest = rest[len(e):]; {
+		case e.LastOffset() < from:
+			batches = rest
+		case e.Magic() < 2:
+			if converted == nil {
+				converted = slices.Clone(batches[:len(batches)-len(rest)-len(e)])
+			}
+			if converted, err = appendConverted(converted, e, &reader); err != nil {
+				return nil, fmt.Errorf("the message at offset %d: %w", e.LastOffset(), err)
+			}
+		default:
+			if b := e.Batch(); b.HasProducer() {
+				// The extent's checksum has covered these bytes since the batch's own was checked.
+				if b.ProducerID() > math.MaxInt64-producerShift {
+					return nil, fmt.Errorf("the producer id %d at offset %d is too large to restore", b.ProducerID(), b.BaseOffset())
+				}
+				b.SetProducer(b.ProducerID()+producerShift, b.ProducerEpoch(), b.BaseSequence())
+			}
+			if converted != nil {
+				converted = append(converted, e...)
+			}
+		}
+	}
+	if converted != nil {
+		return converted, nil
+	}
+	return batches, nil
+}
+
+// appendConverted appends a message of format 0 or 1 as a batch. A message has no field for the leader epoch, so a former leader
+// would take it for one of its own epoch, truncate it, and fetch it again without end.
+func appendConverted(dst []byte, e record.Entry, r *record.Reader) ([]byte, error) {
+	if err := r.ResetEntry(e, record.DefaultDecompressMax); err != nil {
+		return nil, err
+	}
+	b := record.NewBuilder()
+	if b.Codec = e.Codec(); e.IsLogAppendTime() {
+		b.Attributes = record.AttrLogAppendTime
+	}
+	for r.Next() {
+		if b.Len() == 0 {
+			b.BaseOffset = r.Record().Offset
+		}
+		b.AddAt(int32(r.Record().Offset-b.BaseOffset), *r.Record())
+	}
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	b.LastOffsetDelta = int32(e.LastOffset() - b.BaseOffset)
+	return b.Batch(dst)
+}
