@@ -114,6 +114,13 @@ groups:
         annotations:
           summary: Added partitions moved keys
           description: *details
+      - alert: QuireDeadLetters
+        expr: quire_findings{kind="dead_letters"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A share group's dead letters are not written
+          description: *details
       - alert: QuireRemoteStorage
         expr: quire_findings{kind="remote_storage"} > 0
         for: 5m

@@ -20,7 +20,8 @@ const positionsCheckedMax = 10_000
 func (a *Server) dataFindings() []Finding {
 	all, ok := a.findings.Get(func() []Finding {
 		img := a.node.Image()
-		return findings.Merge(slices.Concat(a.diskFindings(), a.logFindings(img), a.holdFindings(), a.groupFindings(img)))
+		return findings.Merge(slices.Concat(a.diskFindings(), a.logFindings(img), a.holdFindings(), a.groupFindings(img),
+			findings.DeadLetterWrites(a.node.DeadLetters(), a.node.ID, time.Now())))
 	})
 	if !ok {
 		return []Finding{findings.New(false, findings.Pending, fmt.Sprintf("broker %d is still checking its logs and groups", a.node.ID), "retry shortly")}

@@ -41,7 +41,8 @@ func (a *Server) showHealth(w http.ResponseWriter, r *http.Request) { writeJSON(
 
 func (a *Server) clusterFindings(ctx context.Context) []Finding {
 	img := a.node.Image()
-	return slices.Concat(a.voterFindings(ctx), brokerFindings(img), a.partitionFindings(img), internalTopicFindings(img), a.backupFindings(img))
+	return slices.Concat(a.voterFindings(ctx), brokerFindings(img), a.partitionFindings(img), internalTopicFindings(img), a.backupFindings(img),
+		findings.DeadLetterTopics(img, a.node.Config(img)))
 }
 
 func (a *Server) health(r *http.Request) []Finding {

@@ -27,6 +27,7 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
+	"github.com/quire-log/quire/internal/share/deadletter"
 	"github.com/quire-log/quire/internal/share/sharefetch"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
@@ -47,6 +48,7 @@ type Options struct {
 	Brokers       coordinator.Brokers // nil: no other broker can be reached
 	ShareProgress func(ctx context.Context, only string, limit int) []coordinator.ShareProgress
 	ShareStats    func() sharefetch.Stats
+	DeadLetters   func() []deadletter.Stats
 	Tiered        *tiered.Manager // nil if tiered storage is off
 	StorageEvents *storage.EventRing
 	GroupEvents   *GroupEvents

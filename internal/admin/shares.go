@@ -69,4 +69,15 @@ func (m shareMetrics) Collect(ch chan<- prometheus.Metric) {
 	for kind, name := range []string{"gap", "accept", "release", "reject", "renew"} {
 		ch <- constMetric(acknowledged, counter, float64(s.Acknowledged[kind]), name)
 	}
+	show("quire_share_dead_letters_waiting", gauge, s.Archiving, "Records whose dead letter is not written yet.")
+	letters := prometheus.NewDesc("quire_share_dead_letters_total",
+		"Dead letters by `group` and `outcome`: written, without_copy (written without the key and value that the group asks for) or dropped.", []string{"group", "outcome"}, nil)
+	writes := prometheus.NewDesc("quire_share_dead_letter_writes_total", "Attempts to write a batch of dead letters, by `group` and `result`: ok or failed.", []string{"group", "result"}, nil)
+	for _, g := range m.server.node.DeadLetters() {
+		ch <- constMetric(letters, counter, float64(g.Written), g.Group, "written")
+		ch <- constMetric(letters, counter, float64(g.WithoutCopy.Records), g.Group, "without_copy")
+		ch <- constMetric(letters, counter, float64(g.Dropped.Records), g.Group, "dropped")
+		ch <- constMetric(writes, counter, float64(g.Writes), g.Group, "ok")
+		ch <- constMetric(writes, counter, float64(g.FailedWrites), g.Group, "failed")
+	}
 }

@@ -13,14 +13,16 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// ApiVersions, versions 0-4. v1 added the throttle time; v3 (flexible, but for the response's header) the client's software
-// and the features; v4 may say that a supported range begins at 0. An unknown version is answered by package wire.
+// ApiVersions, versions 0-5. v1 added the throttle time; v3 (flexible, but for the response's header) the client's software
+// and the features; v4 may say that a supported range begins at 0; v5 may name the cluster and the node that the client
+// expects. An unknown version is answered by package wire.
 
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 type apiVersions struct {
 	served []wire.API
 	node   *Node
+	broker bool // as in Kafka, a controller does not compare the expected node
 }
 
 func (h *apiVersions) handle(_ context.Context, req *wire.Request) wire.Response {
@@ -35,6 +37,15 @@ func (h *apiVersions) handle(_ context.Context, req *wire.Request) wire.Response
 			return wire.Reply(resp)
 		}
 		req.Conn.SetClientSoftware(r.ClientSoftwareName, r.ClientSoftwareVersion)
+	}
+	switch {
+	case r.Version < 5:
+	case (r.ClusterID == nil) != (r.NodeID == -1):
+		resp.ErrorCode = kerr.InvalidRequest.Code
+		return wire.Reply(resp)
+	case h.broker && r.ClusterID != nil && (*r.ClusterID != h.node.ClusterID || r.NodeID != h.node.ID):
+		resp.ErrorCode = kerr.RebootstrapRequired.Code
+		return wire.Reply(resp)
 	}
 	for _, a := range h.served {
 		k := kmsg.NewApiVersionsResponseApiKey()

@@ -50,7 +50,7 @@ func (h *Controller) Table() []wire.API {
 		h.enveloped[i].Handle = h.Metadata.authorized(accessOf(kmsg.Key(a.Key), true), a.Handle)
 	}
 	// ApiVersions does not list the private APIs.
-	rows = slices.Concat(withAPIVersions(rows, h.Metadata.Node), []wire.API{
+	rows = slices.Concat(withAPIVersions(rows, h.Metadata.Node, false), []wire.API{
 		{Key: peer.RaftKey, Handle: h.handleRaft}, {Key: peer.PingKey, Handle: h.handlePing}, {Key: peer.LoadKey, Handle: h.handleLoad},
 	})
 	return h.Metadata.guard(rows, true)

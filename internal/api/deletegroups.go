@@ -9,7 +9,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// DeleteGroups, versions 0-2. Package group describes the behaviour.
+// DeleteGroups, versions 0-3. v3 has an error message, which Kafka fills in only for its topology description plug-in.
+// Package group describes the behaviour.
 func (h *Groups) handleDeleteGroups(ctx context.Context, req *wire.Request) wire.Response {
 	var r kmsg.DeleteGroupsRequest
 	if err := req.Decode(&r); err != nil {

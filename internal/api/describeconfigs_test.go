@@ -20,7 +20,7 @@ func TestAnswersOfDescribeConfigsAreBounded(t *testing.T) {
 	in.ResourceType, in.ResourceName = resourceGroup, "g"
 	r.Resources = slices.Repeat([]kmsg.DescribeConfigsRequestResource{in}, 5)
 	var codes []int16
-	for _, out := range n.describeConfigs(acl.Session{}, metadata.Empty(), r, 2*len(config.Group())).Resources {
+	for _, out := range n.describeConfigs(acl.Session{}, metadata.Empty(), r, 2*len(config.DescribeGroup(nil, config.Layers{}))).Resources {
 		codes = append(codes, out.ErrorCode)
 	}
 	if want := []int16{0, 0, 42, 42, 42}; !slices.Equal(codes, want) {

@@ -129,6 +129,12 @@ func errorCode(err error) (code int16, message string) {
 	return codeUnknownServerError, err.Error()
 }
 
+// ErrorCode is the code that a client gets for an error of a lower layer.
+func ErrorCode(err error) int16 {
+	code, _ := errorCode(err)
+	return code
+}
+
 func faultCode(f record.Fault) int16 {
 	switch f {
 	case record.FaultCorrupt:

@@ -19,7 +19,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// streamsGroups handles StreamsGroupHeartbeat and StreamsGroupDescribe, version 0. Package group describes the behaviour.
+// streamsGroups handles StreamsGroupHeartbeat and StreamsGroupDescribe, versions 0-1, and the update of a topology description.
+// Package group describes the behaviour.
 type streamsGroups struct {
 	*Metadata
 	groups     *Groups
@@ -28,7 +29,11 @@ type streamsGroups struct {
 
 func streamsRows(m *Metadata, groups *Groups) []wire.API {
 	h := &streamsGroups{m, groups, slices.Contains(m.Config(m.Image()).Of("group.coordinator.rebalance.protocols").Items(), "streams")}
-	return []wire.API{row(kmsg.StreamsGroupHeartbeat, 0, 0, h.handleHeartbeat), row(kmsg.StreamsGroupDescribe, 0, 0, h.handleDescribe)}
+	return []wire.API{
+		row(kmsg.StreamsGroupHeartbeat, 0, 1, h.handleHeartbeat),
+		row(kmsg.StreamsGroupDescribe, 0, 1, h.handleDescribe),
+		row(kmsg.StreamsGroupTopologyDescriptionUpdate, 0, 0, h.handleDescriptionUpdate),
+	}
 }
 
 func (h *streamsGroups) enabled() bool {
@@ -40,19 +45,25 @@ func (h *streamsGroups) handleHeartbeat(ctx context.Context, req *wire.Request) 
 	if err := req.Decode(&r); err != nil {
 		return wire.Close(err)
 	}
-	if refused := h.checkHeartbeat(req, &r); refused.Code != codeNone {
-		return wire.Reply(streams.Response(refused))
+	resp := h.heartbeat(ctx, req, &r)
+	resp.Version = r.Version
+	return wire.Reply(resp)
+}
+
+func (h *streamsGroups) heartbeat(ctx context.Context, req *wire.Request, r *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
+	if refused := h.checkHeartbeat(req, r); refused.Code != codeNone {
+		return streams.Response(refused)
 	}
-	result, err := h.groups.Coordinator.StreamsGroupHeartbeat(groupClient(req), &r)
+	result, err := h.groups.Coordinator.StreamsGroupHeartbeat(groupClient(req), r)
 	if err != nil {
-		return wire.Reply(streams.Response(group.Refusal{Code: err.Code}))
+		return streams.Response(group.Refusal{Code: err.Code})
 	}
 	for i, s := range result.Response.Status {
 		if s.StatusCode == topology.MissingInternalTopics {
 			result.Response.Status[i].StatusDetail += h.createInternalTopics(ctx, req, result.Create)
 		}
 	}
-	return wire.Reply(result.Response)
+	return result.Response
 }
 
 func (h *streamsGroups) checkHeartbeat(req *wire.Request, r *kmsg.StreamsGroupHeartbeatRequest) group.Refusal {
@@ -122,7 +133,27 @@ func (h *streamsGroups) handleDescribe(_ context.Context, req *wire.Request) wir
 		if r.IncludeAuthorizedOperations && g.ErrorCode == codeNone {
 			g.AuthorizedOperations = req.Session().Operations(acl.Group, name)
 		}
+		if r.IncludeTopologyDescription && g.ErrorCode == codeNone {
+			g.TopologyDescriptionStatus = descriptionNotStored
+		}
 		resp.Groups = append(resp.Groups, g)
+	}
+	return wire.Reply(resp)
+}
+
+// Kafka stores topology descriptions only in a Java plug-in. Quire answers as Kafka does without one, and never asks for them.
+const descriptionNotStored = 1
+
+func (h *streamsGroups) handleDescriptionUpdate(_ context.Context, req *wire.Request) wire.Response {
+	var r kmsg.StreamsGroupTopologyDescriptionUpdateRequest
+	if err := req.Decode(&r); err != nil {
+		return wire.Close(err)
+	}
+	resp := &kmsg.StreamsGroupTopologyDescriptionUpdateResponse{ErrorCode: codeUnsupportedVersion}
+	if h.enabled() && !req.Allowed(acl.Read, acl.Group, r.Group) {
+		resp.ErrorCode = codeGroupAuthorization
+	} else if h.enabled() {
+		resp.ErrorMessage = new("The broker has no streams group topology description plugin configured.")
 	}
 	return wire.Reply(resp)
 }

@@ -21,7 +21,7 @@ type Broker struct {
 	Forward      Forwarder
 }
 
-// Table prepares the handlers and returns the APIs that a broker serves, at the versions of Kafka 4.3. Call it once.
+// Table prepares the handlers and returns the APIs that a broker serves, at the versions of Kafka 4.4. Call it once.
 func (b Broker) Table() []wire.API {
 	rows := slices.Concat(b.Data.rows(), b.Metadata.rows(), b.Groups.rows(), b.Shares.rows(), b.Transactions.rows(), b.Metadata.securityRows())
 	rows = append(rows, streamsRows(b.Metadata, b.Groups)...)
@@ -30,13 +30,13 @@ func (b Broker) Table() []wire.API {
 			rows = append(rows, b.Metadata.adminRow(a, b.Forward))
 		}
 	}
-	return b.Metadata.guard(withAPIVersions(rows, b.Metadata.Node), false)
+	return b.Metadata.guard(withAPIVersions(rows, b.Metadata.Node, true), false)
 }
 
 // withAPIVersions completes a table with the ApiVersions handler that lists it.
-func withAPIVersions(rows []wire.API, node *Node) []wire.API {
-	h := &apiVersions{node: node}
-	h.served = append(rows, row(kmsg.ApiVersions, 0, 4, h.handle))
+func withAPIVersions(rows []wire.API, node *Node, broker bool) []wire.API {
+	h := &apiVersions{node: node, broker: broker}
+	h.served = append(rows, row(kmsg.ApiVersions, 0, 5, h.handle))
 	slices.SortFunc(h.served, func(a, b wire.API) int { return cmp.Compare(a.Key, b.Key) })
 	return h.served
 }
@@ -72,7 +72,7 @@ func (h *Groups) rows() []wire.API {
 		row(kmsg.SyncGroup, 0, 5, h.handleSyncGroup),
 		row(kmsg.DescribeGroups, 0, 6, h.handleDescribeGroups),
 		row(kmsg.ListGroups, 0, 5, h.handleListGroups),
-		row(kmsg.DeleteGroups, 0, 2, h.handleDeleteGroups),
+		row(kmsg.DeleteGroups, 0, 3, h.handleDeleteGroups),
 		row(kmsg.OffsetDelete, 0, 0, h.handleOffsetDelete),
 		row(kmsg.ConsumerGroupHeartbeat, 0, 1, h.handleConsumerGroupHeartbeat),
 		row(kmsg.ConsumerGroupDescribe, 0, 1, h.handleConsumerGroupDescribe),
@@ -86,7 +86,7 @@ func (h *Transactions) rows() []wire.API {
 		row(kmsg.AddOffsetsToTxn, 0, 4, h.handleAddOffsetsToTxn),
 		row(kmsg.EndTxn, 0, 5, h.handleEndTxn),
 		row(kmsg.WriteTxnMarkers, 1, 2, h.handleWriteTxnMarkers),
-		row(kmsg.TxnOffsetCommit, 0, 5, h.handleTxnOffsetCommit),
+		row(kmsg.TxnOffsetCommit, 0, 6, h.handleTxnOffsetCommit),
 		row(kmsg.DescribeTransactions, 0, 0, h.handleDescribeTransactions),
 		row(kmsg.ListTransactions, 0, 2, h.handleListTransactions),
 	}

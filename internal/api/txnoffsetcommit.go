@@ -10,8 +10,9 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// TxnOffsetCommit, versions 0-5: offsets that are a group's once the transaction commits. v2 has leader epochs, v3 is flexible and names
+// TxnOffsetCommit, versions 0-6: offsets that are a group's once the transaction commits. v2 has leader epochs, v3 is flexible and names
 // the member, v4 knows TRANSACTION_ABORTABLE; v5 is transactions v2: the partition of the offsets joins the transaction by it.
+// v6 names topics by id, and knows GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH.
 func (h *Transactions) handleTxnOffsetCommit(ctx context.Context, req *wire.Request) wire.Response {
 	var m kmsg.TxnOffsetCommitRequest
 	if err := req.Decode(&m); err != nil {
@@ -25,10 +26,15 @@ func (h *Transactions) handleTxnOffsetCommit(ctx context.Context, req *wire.Requ
 	}
 	img, denied := h.Image(), m.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	m.Topics = slices.DeleteFunc(m.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) bool {
-		code := codeUnknownTopicOrPartition
-		if !req.Allowed(acl.Read, acl.Topic, t.Topic) {
-			code = codeTopicAuthorization
-		} else if img.Topic(t.Topic) != nil {
+		byID := m.Version >= 6
+		code := topicDenial(req, img, acl.Read, byID, t.Topic, t.TopicID)
+		switch {
+		case code != codeNone:
+		case byID && img.TopicByID(t.TopicID) == nil:
+			code = codeUnknownTopicID
+		case !byID && img.Topic(t.Topic) == nil:
+			code = codeUnknownTopicOrPartition
+		default:
 			return false
 		}
 		denied.Topics = append(denied.Topics, refuseTxnOffsets(&kmsg.TxnOffsetCommitRequest{Topics: []kmsg.TxnOffsetCommitRequestTopic{t}}, code).Topics...)
@@ -50,7 +56,7 @@ func refuseTxnOffsets(m *kmsg.TxnOffsetCommitRequest, code int16) *kmsg.TxnOffse
 	resp := m.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	for _, t := range m.Topics {
 		rt := kmsg.NewTxnOffsetCommitResponseTopic()
-		rt.Topic = t.Topic
+		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		for _, p := range t.Partitions {
 			rp := kmsg.NewTxnOffsetCommitResponseTopicPartition()
 			rp.Partition, rp.ErrorCode = p.Partition, code

@@ -144,6 +144,16 @@ func notEmptyList(key string, items []string) string {
 	return noneTwice(key, items)
 }
 
+func tagKeys(key string, items []string) string {
+	if slices.Contains(items, "") {
+		return "Configuration '" + key + "' values must not be empty."
+	}
+	if noneTwice(key, items) != "" {
+		return key + " must not contain duplicate tag keys."
+	}
+	return ""
+}
+
 func noneTwice(key string, items []string) string {
 	for n, item := range items {
 		if slices.Contains(items[:n], item) {

@@ -35,13 +35,17 @@ func (o *Option) knowsClass(name string) bool {
 
 const assignorPackage = "org.apache.kafka.coordinator.group.assignor."
 
+const deadLetterManager = "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"
+
 // builtIns lists the values that Quire implements, for the options that name plug-ins without being of type Class.
 var builtIns = map[string][]string{
-	"group.consumer.assignors":         {"uniform", "range", assignorPackage + "UniformAssignor", assignorPackage + "RangeAssignor"},
-	"group.share.assignors":            {"simple", assignorPackage + "SimpleAssignor"},
-	"group.share.persister.class.name": {"org.apache.kafka.server.share.persister.DefaultStatePersister"},
-	"replica.selector.class":           {RackAwareSelector},
-	"security.providers":               {},
+	"group.consumer.assignors":           {"uniform", "range", assignorPackage + "UniformAssignor", assignorPackage + "RangeAssignor"},
+	"group.share.assignors":              {"simple", assignorPackage + "SimpleAssignor"},
+	"group.share.persister.class.name":   {"org.apache.kafka.server.share.persister.DefaultStatePersister"},
+	"group.share.dlq.manager.class.name": {deadLetterManager},
+	"group.streams.assignors":            {"sticky", "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor"},
+	"replica.selector.class":             {RackAwareSelector},
+	"security.providers":                 {},
 }
 
 // MissingPlugins returns the classes in a setting that Quire lacks although Option.Validate accepts them.

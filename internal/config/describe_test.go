@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -56,6 +57,17 @@ func measured() Layers {
 	return Layers{Static: Complete(static), DynamicDefault: map[string]string{"min.insync.replicas": "1"}}
 }
 
+// since44 is what Kafka 4.4.0 describes beyond the facts, which are those of 4.3.1.
+var since44 = map[string][]string{
+	"topic": {"errors.deadletterqueue.group.enable", "max.decompressed.message.bytes", "remote.copy.lag.bytes", "remote.copy.lag.ms"},
+	"group": {"errors.deadletterqueue.copy.record.enable", "errors.deadletterqueue.topic.name", "streams.assignor.name", "streams.rack.aware.assignment.tags"},
+	"broker": {
+		"errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix", "group.streams.assignors",
+		"group.streams.rack.aware.assignment.tags", "group.streams.topology.description.plugin.class", "log.remote.copy.lag.bytes", "log.remote.copy.lag.ms",
+		"max.decompressed.message.bytes", "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",
+	},
+}
+
 func TestDescribeAsKafka(t *testing.T) {
 	l := measured()
 	ours := map[string]map[string]Entry{}
@@ -90,7 +102,7 @@ func TestDescribeAsKafka(t *testing.T) {
 	}
 	for entity, entries := range ours {
 		for key := range entries {
-			if !theirs[entity][key] {
+			if !theirs[entity][key] && !slices.Contains(since44[entity], key) {
 				t.Errorf("%s %s is not Kafka's", entity, key)
 			}
 		}

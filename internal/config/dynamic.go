@@ -116,6 +116,9 @@ func checkEffect(now, next Layers) error {
 	if err := checkConnectionsPerIP(nil, next); err != nil {
 		return err
 	}
+	if err := checkCopyLag(topicValues(nil, next), "log."); err != nil {
+		return err
+	}
 	for _, key := range resized {
 		is, will := now.Of(key), next.Of(key)
 		if m := resize(is.Int64(), will.Int64()); m != "" {

@@ -20,5 +20,8 @@ const (
 	noLoginRetries  = "The next login repeats a failed request, at most once a second."
 	noJSSE          = "It selects a part of Java's TLS implementation, and Quire uses Go's."
 	noTelemetry     = "Clients push metrics only to a Java reporter plug-in. Like Kafka without one, Quire does not ask for them."
+	noOffload       = "An assignment is computed within the heartbeat that needs it, as in Kafka 4.4."
+	noWarmup        = "Like Kafka 4.4, Quire assigns no warm-up tasks."
+	onlySticky      = "Kafka's only task assignor, sticky, is built in."
 	onlyStable      = "It is for Kafka's own tests. Quire has only stable versions."
 )

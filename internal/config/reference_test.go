@@ -114,7 +114,7 @@ func TestRowsAreSound(t *testing.T) {
 				twin, ok := Lookup(Broker(), key)
 				if !ok {
 					t.Errorf("%s %s: no broker option %s", name, o.Key, key)
-				} else if twin.Type != o.Type && !(o.Type == Long && twin.Type == Int) {
+				} else if twin.Type != o.Type && !(o.Type == Long && twin.Type == Int) && o.Key != "streams.assignor.name" { // one of a list
 					t.Errorf("%s %s is %s, %s is %s", name, o.Key, o.Type, key, twin.Type)
 				}
 			}

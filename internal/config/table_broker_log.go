@@ -118,6 +118,8 @@ var brokerLog = []Option{
 		Doc: "Size at which a log rolls a new segment, for topics without segment.bytes."},
 	{Key: "log.segment.delete.delay.ms", Type: Long, Default: "60000", Check: atLeast(0), Mode: ClusterWide,
 		Doc: "How long files of a deleted segment or partition stay on disk under their .deleted name."},
+	{Key: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", Check: between(1, 2147483639), Mode: ClusterWide,
+		Doc: "Maximum size of one record of a compressed batch from a producer, after decompression."},
 	{Key: "message.max.bytes", Type: Int, Default: "1048588", Check: atLeast(0), Mode: ClusterWide,
 		Doc: "Maximum size of a record batch, after compression."},
 	{Key: "min.insync.replicas", Type: Int, Default: "1", Check: atLeast(1), Mode: ClusterWide,

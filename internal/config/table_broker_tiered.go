@@ -2,6 +2,10 @@ package config
 
 // brokerTiered: tiered storage.
 var brokerTiered = []Option{
+	{Key: "log.remote.copy.lag.bytes", Type: Long, Default: "-1", Check: atLeast(-1), Mode: ClusterWide,
+		Doc: "Bytes of newer segments from which a closed segment is uploaded, unless log.remote.copy.lag.ms is reached first. 0 means at once, and -1 the local retention size."},
+	{Key: "log.remote.copy.lag.ms", Type: Long, Default: "0", Check: atLeast(-1), Mode: ClusterWide,
+		Doc: "Age of its newest record from which a closed segment is uploaded, unless log.remote.copy.lag.bytes is reached first. 0 means at once, and -1 the local retention time."},
 	{Key: "remote.fetch.max.wait.ms", Type: Int, Default: "500", Check: atLeast(1), Mode: ClusterWide,
 		Doc: "How long a fetch waits for remote storage."},
 	{Key: "remote.list.offsets.request.timeout.ms", Type: Long, Default: "30000", Check: atLeast(1), Mode: ClusterWide,

@@ -34,6 +34,22 @@ func checkTiering(value func(key string) Value, l Layers) error {
 				"because there will be no more logs copied to the remote storage.", key))
 		}
 	}
+	return checkCopyLag(value, "")
+}
+
+// checkCopyLag refuses a copy lag beyond the local retention. prefix is "log." for a broker's keys.
+func checkCopyLag(value func(key string) Value, prefix string) error {
+	for _, unit := range []string{"bytes", "ms"} {
+		lag, local := value("remote.copy.lag."+unit), value("local.retention."+unit).Int64()
+		if local == -2 {
+			local = value("retention." + unit).Int64()
+		}
+		if local >= 0 && lag.Int64() > local {
+			key := prefix + lag.Option.Key
+			return &InvalidError{Key: key, Value: lag.Text,
+				Message: fmt.Sprintf("%sValue must not exceed %slocal.retention.%s (effective value: %d)", head(key, lag.Text), prefix, unit, local)}
+		}
+	}
 	return nil
 }
 

@@ -182,26 +182,8 @@ func ValidateGroup(overrides map[string]string, l Layers) error {
 		if len(o.Broker) == 0 {
 			continue
 		}
-		value := GroupValue(o, overrides, l)
-		protocol, rest, _ := strings.Cut(o.Key, ".")
-		for _, twin := range []struct {
-			infix, words string
-			wrong        func(v, bound int64) bool
-		}{
-			{".min.", "greater", func(v, bound int64) bool { return v < bound }},
-			{".max.", "less", func(v, bound int64) bool { return v > bound }},
-		} {
-			key := "group." + protocol + twin.infix + rest
-			if o.Key == "streams.num.standby.replicas" {
-				key = "group.streams" + twin.infix + "standby.replicas"
-			}
-			b, ok := Lookup(Broker(), key)
-			if !ok {
-				continue
-			}
-			if twin.wrong(value.Int64(), BrokerValue(b, l).Int64()) {
-				return &InvalidError{Key: o.Key, Value: value.Text, Message: fmt.Sprintf("%s must be %s than or equal to %s", o.Key, twin.words, key)}
-			}
+		if rule := outOfBounds(o.Key, GroupValue(o, overrides, l), l); rule != "" {
+			return &InvalidError{Key: o.Key, Value: GroupValue(o, overrides, l).Text, Message: o.Key + " must be " + rule}
 		}
 	}
 	for _, protocol := range []string{"consumer", "share", "streams"} {
@@ -212,7 +194,37 @@ func ValidateGroup(overrides map[string]string, l Layers) error {
 			return &InvalidError{Key: session.Key, Value: s.Text, Message: session.Key + " must be greater than " + heartbeat.Key}
 		}
 	}
+	const assignor, deadLetters = "streams.assignor.name", "errors.deadletterqueue.topic.name"
+	if name, set := overrides[assignor]; set && trim(name) != "sticky" {
+		return &InvalidError{Key: assignor, Value: name, Message: fmt.Sprintf("%s '%s' is not a registered task assignor. Registered assignors are: [sticky].", assignor, trim(name))}
+	}
+	if name := overrides[deadLetters]; strings.HasPrefix(trim(name), "__") {
+		return &InvalidError{Key: deadLetters, Value: name, Message: deadLetters + ": DLQ topic name must not start with '__'"}
+	}
 	return nil
+}
+
+// outOfBounds compares a group's value with the broker's minimum and maximum for it, and returns the rule that it breaks, or "".
+func outOfBounds(key string, v Value, l Layers) string {
+	protocol, rest, _ := strings.Cut(key, ".")
+	limit := func(infix string) (int64, bool) {
+		o, ok := Lookup(Broker(), "group."+protocol+infix+strings.TrimPrefix(rest, "num."))
+		if !ok {
+			return 0, false
+		}
+		return BrokerValue(o, l).Int64(), true
+	}
+	low, hasLow := limit(".min.")
+	high, hasHigh := limit(".max.")
+	switch {
+	case !(hasLow && v.Int64() < low || hasHigh && v.Int64() > high):
+		return ""
+	case !hasHigh:
+		return fmt.Sprint("greater than or equal to ", low)
+	case !hasLow:
+		return fmt.Sprint("less than or equal to ", high)
+	}
+	return fmt.Sprintf("in the range %d to %d inclusive.", low, high)
 }
 
 // matchKeys are what a client-metrics subscription may select clients by.

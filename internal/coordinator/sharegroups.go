@@ -120,6 +120,11 @@ func (g *ShareGroups) initialize(name string) (failed share.Result) {
 	}
 	var done []group.SharePartition
 	requests := shareRequests(name, work.Partitions, share.State{StateEpoch: work.StateEpoch, StartOffset: share.Unset})
+	for i, r := range requests {
+		if work.Known.Of(r.TopicID) != nil { // it was added to a topic that the group reads, so all its records are new
+			requests[i].StartOffset = 0
+		}
+	}
 	for i, r := range g.states.Do(g.ctx, share.Initialize, requests...) {
 		if r.Code == 0 || r.Code == kerr.FencedStateEpoch.Code { // fenced: it has newer state already
 			done = append(done, work.Partitions[i])

@@ -2412,16 +2412,18 @@ func (r *StreamsGroupMetadataKey) appendJSON(dst []byte, version int16) []byte {
 
 // StreamsGroupMetadataValue is the value of type 17 in the log of offsets. The epoch of a streams group.
 type StreamsGroupMetadataValue struct {
-	Epoch                  int32
-	MetadataHash           int64
-	ValidatedTopologyEpoch int32
-	LastAssignmentConfigs  []StreamsConfig
-	UnknownTags            []Tag
+	Epoch                          int32
+	MetadataHash                   int64
+	ValidatedTopologyEpoch         int32
+	LastAssignmentConfigs          []StreamsConfig
+	StoredDescriptionTopologyEpoch int32
+	FailedDescriptionTopologyEpoch int32
+	UnknownTags                    []Tag
 }
 
 // NewStreamsGroupMetadataValue returns one whose fields have their defaults.
 func NewStreamsGroupMetadataValue() *StreamsGroupMetadataValue {
-	return &StreamsGroupMetadataValue{ValidatedTopologyEpoch: -1}
+	return &StreamsGroupMetadataValue{ValidatedTopologyEpoch: -1, StoredDescriptionTopologyEpoch: -1, FailedDescriptionTopologyEpoch: -1}
 }
 
 func (*StreamsGroupMetadataValue) Log() Log                    { return OffsetsLog }
@@ -2440,7 +2442,7 @@ func (r *StreamsGroupMetadataValue) ReadBody(src []byte, version int16) error {
 	return readBody(r, src, version)
 }
 func (r *StreamsGroupMetadataValue) reset() {
-	*r = StreamsGroupMetadataValue{ValidatedTopologyEpoch: -1}
+	*r = StreamsGroupMetadataValue{ValidatedTopologyEpoch: -1, StoredDescriptionTopologyEpoch: -1, FailedDescriptionTopologyEpoch: -1}
 }
 
 func (r *StreamsGroupMetadataValue) append(dst []byte, version int16) []byte {
@@ -2460,6 +2462,16 @@ func (r *StreamsGroupMetadataValue) append(dst []byte, version int16) []byte {
 		}
 		dst = t.close(dst)
 	}
+	if r.StoredDescriptionTopologyEpoch != -1 {
+		dst = t.open(dst, 2)
+		dst = appendInt32(dst, r.StoredDescriptionTopologyEpoch)
+		dst = t.close(dst)
+	}
+	if r.FailedDescriptionTopologyEpoch != -1 {
+		dst = t.open(dst, 3)
+		dst = appendInt32(dst, r.FailedDescriptionTopologyEpoch)
+		dst = t.close(dst)
+	}
 	dst = t.finish(dst)
 	return dst
 }
@@ -2476,6 +2488,10 @@ func (r *StreamsGroupMetadataValue) read(d *decoder, version int16) {
 				e.read(d, version)
 				return e
 			})
+		case t.num == 2:
+			r.StoredDescriptionTopologyEpoch = d.int32()
+		case t.num == 3:
+			r.FailedDescriptionTopologyEpoch = d.int32()
 		default:
 			r.UnknownTags = append(r.UnknownTags, d.tag(t))
 		}
@@ -2495,6 +2511,14 @@ func (r *StreamsGroupMetadataValue) appendJSON(dst []byte, version int16) []byte
 	if len(r.LastAssignmentConfigs) != 0 {
 		dst = jsonKey(dst, "lastAssignmentConfigs")
 		dst = jsonArray(dst, r.LastAssignmentConfigs, func(dst []byte, e StreamsConfig) []byte { return e.appendJSON(dst, version) })
+	}
+	if r.StoredDescriptionTopologyEpoch != -1 {
+		dst = jsonKey(dst, "storedDescriptionTopologyEpoch")
+		dst = jsonInt32(dst, r.StoredDescriptionTopologyEpoch)
+	}
+	if r.FailedDescriptionTopologyEpoch != -1 {
+		dst = jsonKey(dst, "failedDescriptionTopologyEpoch")
+		dst = jsonInt32(dst, r.FailedDescriptionTopologyEpoch)
 	}
 	return append(dst, '}')
 }

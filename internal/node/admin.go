@@ -15,7 +15,7 @@ func (n *Node) newAdmin() *admin.Server {
 	}
 	return admin.New(admin.Options{
 		Image: n.image, Config: n.layers, Logs: n.logs, Replicas: n.replicas, Groups: n.groups,
-		ShareProgress: n.shares.groups.AllProgress, ShareStats: n.shares.fetches.Stats, Tiered: n.tiered,
+		ShareProgress: n.shares.groups.AllProgress, ShareStats: n.shares.fetches.Stats, DeadLetters: n.shares.letters.Stats, Tiered: n.tiered,
 		Brokers: n.toBrokers, StorageEvents: &n.events, GroupEvents: &n.groupEvents,
 		ID: n.id, Quorum: n.quorum, Controller: n.toController, History: n.history, Scrub: n.scrubber.Stats, MinISR: n.minISR,
 		Authorizer: n.authorizer, Quotas: n.quotas, Load: n.load, Balancer: n.balancerSettings,

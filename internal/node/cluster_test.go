@@ -114,7 +114,7 @@ func TestApiVersionsTable(t *testing.T) {
 func TestApiVersionsBytes(t *testing.T) {
 	n := startNode(t)
 	frame, _ := hex.DecodeString("0000000b0012006300000007ffff00")
-	if got := hex.EncodeToString(askRaw(t, n.Addr(), frame)); got != "0023"+"00000001"+"001200000004" {
+	if got := hex.EncodeToString(askRaw(t, n.Addr(), frame)); got != "0023"+"00000001"+"001200000005" {
 		t.Errorf("answer to version 99 = %s", got)
 	}
 	for _, name := range []string{"", "-x", "x-", "a b", "ä"} {

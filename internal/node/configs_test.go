@@ -154,8 +154,8 @@ func TestDescribeConfigsOf(t *testing.T) {
 		message string
 		entries int
 	}{
-		{resourceTopic, "orders", nil, 0, "", 33},
-		{resourceTopic, "orders", []string{}, 0, "", 33},
+		{resourceTopic, "orders", nil, 0, "", 37},
+		{resourceTopic, "orders", []string{}, 0, "", 37},
 		{resourceTopic, "orders", []string{"retention.ms"}, 0, "", 1},
 		{resourceTopic, "orders", []string{"nonsense"}, 0, "", 0},
 		{resourceTopic, "none", nil, 3, "", 0},
@@ -167,7 +167,7 @@ func TestDescribeConfigsOf(t *testing.T) {
 		{resourceBrokerLogger, "1", nil, 0, "", 9},
 		{resourceBrokerLogger, "", nil, 42, "Broker id must not be empty", 0},
 		{resourceBrokerLogger, "2", nil, 42, "Unexpected broker id, expected 1 but received 2", 0},
-		{resourceGroup, "g", nil, 0, "", 17},
+		{resourceGroup, "g", nil, 0, "", 21},
 		{resourceGroup, "", nil, 42, "Group name must not be empty", 0},
 		{resourceClientMetrics, "m", nil, 0, "", 3},
 		{resourceClientMetrics, "", nil, 42, "Client metrics subscription name must not be empty", 0},

@@ -20,6 +20,7 @@ func (n *Node) followCoordinators(img *metadata.Image, d *metadata.Delta) {
 	if n.groups != nil {
 		n.groups.Apply(img, d)
 		n.shares.states.Apply(img, d)
+		n.shares.fetches.Apply(img)
 	}
 	if n.transactions != nil {
 		n.transactions.Apply(img, d)

@@ -50,9 +50,10 @@ func TestDynamicOptionsAct(t *testing.T) {
 	}
 	// A codec's effort is seen where the codec is used.
 	codecs := map[string]string{"compression.gzip.level": "gzip", "compression.lz4.level": "lz4", "compression.zstd.level": "zstd"}
-	// The controller and the packages tiered and admin read these when they decide, and other tests see them act. So it is with
+	// The controller and the packages tiered, admin and deadletter read these when they decide, and other tests see them act. So it is with
 	// the configs that hold the state of operations.
-	elsewhere := map[string]bool{"unclean.leader.election.enable": true, "unsafe.internal.topic.changes.enable": true, "remote.log.storage.adopt": true, "backup.max.age.ms": true}
+	elsewhere := map[string]bool{"unclean.leader.election.enable": true, "unsafe.internal.topic.changes.enable": true, "remote.log.storage.adopt": true, "backup.max.age.ms": true,
+		"errors.deadletterqueue.auto.create.topics.enable": true, "errors.deadletterqueue.topic.name.prefix": true}
 	alter := func(op kmsg.IncrementalAlterConfigOp, key, value string) {
 		t.Helper()
 		r := kmsg.NewPtrIncrementalAlterConfigsRequest()

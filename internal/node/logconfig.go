@@ -18,6 +18,7 @@ type configDraft struct {
 	storage.Config
 	compression                                        string
 	localMs, localBytes, remoteFetchMs, remoteLookupMs int64
+	copyLagMs, copyLagBytes                            int64
 	gzip, lz4, zstd                                    int
 	internalSegments                                   int32 // internal.segment.bytes, 0: not set
 }
@@ -33,6 +34,9 @@ var configSetters = map[string]func(*configDraft, config.Value){
 	"flush.ms":                        func(d *configDraft, v config.Value) { d.FlushMs = v.Int64() },
 	"preallocate":                     func(d *configDraft, v config.Value) { d.Preallocate = v.Bool() },
 	"max.message.bytes":               func(d *configDraft, v config.Value) { d.MaxMessageBytes = int32(v.Int64()) },
+	"max.decompressed.message.bytes":  func(d *configDraft, v config.Value) { d.MaxRecordBytes = int32(v.Int64()) },
+	"remote.copy.lag.ms":              func(d *configDraft, v config.Value) { d.copyLagMs = v.Int64() },
+	"remote.copy.lag.bytes":           func(d *configDraft, v config.Value) { d.copyLagBytes = v.Int64() },
 	"retention.ms":                    func(d *configDraft, v config.Value) { d.RetentionMs = v.Int64() },
 	"retention.bytes":                 func(d *configDraft, v config.Value) { d.RetentionBytes = v.Int64() },
 	"retention.exact":                 func(d *configDraft, v config.Value) { d.RetentionExact = v.Bool() },
@@ -75,6 +79,12 @@ func (d configDraft) finish() storage.Config {
 			return own
 		}
 		c.LocalRetentionMs, c.LocalRetentionBytes, c.RemoteLookupMs = local(d.localMs, c.RetentionMs), local(d.localBytes, c.RetentionBytes), d.remoteLookupMs
+		if c.CopyLagMs = d.copyLagMs; c.CopyLagMs == -1 {
+			c.CopyLagMs = c.LocalRetentionMs
+		}
+		if c.CopyLagBytes = d.copyLagBytes; c.CopyLagBytes == -1 {
+			c.CopyLagBytes = c.LocalRetentionBytes
+		}
 		c.RemoteFetchMs = d.remoteFetchMs
 		c.Compact = false // even if the broker's default policy changes to it
 	}

@@ -305,3 +305,17 @@ func TestGoldenShareGroups(t *testing.T) {
 	m.group = "share-mixed"
 	m.gets("11-11x2 15-19x1") // by the dump of __share_group_state, 11 was released once and 12 to 14 are complete
 }
+
+func TestShareGroupReadsAnAddedPartitionFromItsStart(t *testing.T) {
+	n, _ := shareNode(t)
+	m := joinShare(t, n, "m")
+	next := int32(len(n.image().Topic("t").Partitions))
+	m.expects(&kmsg.CreatePartitionsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: next + 1}}}, nil)
+	must.Eventually(t, "the new partition is assigned", func() bool {
+		a := m.heartbeat(0).Assignment
+		return a != nil && len(a.TopicPartitions[0].Partitions) > int(next)
+	})
+	if got := m.progress(); got[0] != "-1 -1" || got[next] != "0 0" {
+		t.Errorf("start offsets and lags: %q", got)
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/tiered"
+	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 func tieredSettings(t *testing.T, more ...string) []string {
@@ -99,4 +100,26 @@ func TestClientsCannotChangeRemoteLogMetadata(t *testing.T) {
 	c.expects(deletion(kmsg.DeleteTopicsRequestTopic{TopicID: n.image().Topic(tiered.MetadataTopic).ID}), kerr.InvalidRequest)
 	c.expects(deletion(kmsg.DeleteTopicsRequestTopic{Topic: new("t")}), nil)
 	c.expects(byName, nil)
+}
+
+func TestRemoteCopyLag(t *testing.T) {
+	n, c := shareNode(t, tieredSettings(t)...)
+	set := func(configs ...string) string {
+		_, message := alter(n, kmsg.ConfigResourceTypeTopic, "t", false, configs...)
+		return message
+	}
+	if got := set("remote.storage.enable=true", "local.retention.ms=5", "remote.copy.lag.ms=6"); !strings.Contains(got, "must not exceed local.retention.ms (effective value: 5)") {
+		t.Errorf("a lag beyond the local retention: %q", got)
+	}
+	set("remote.storage.enable=true", "retention.ms=-1", "remote.copy.lag.ms=-1", "remote.copy.lag.bytes=1000000")
+	for range 3 {
+		c.put("t", pack(t, nil, strings.Repeat("x", 600_000)))
+	}
+	log := remotelog.Of(n.replicas.Partition("t", 0).Log())
+	must.Eventually(t, "the segment with enough bytes after it is uploaded", func() bool { return log.CopiedEnd() >= 1 })
+	if u, err := log.NextUpload(n.replicas.Partition("t", 0).HighWatermark); u != nil || err != nil || log.CopiedEnd() != 1 || log.Status().LagSegments != 0 {
+		t.Fatalf("the second segment is due: %v, %v, %+v", u, err, log.Status())
+	}
+	set("remote.copy.lag.ms=1")
+	must.Eventually(t, "the segment that is old enough is uploaded", func() bool { return log.CopiedEnd() == 2 })
 }

@@ -20,6 +20,7 @@ type Rules struct {
 	Recompress           bool  // compression.type is not "producer"
 	Level                int
 	MaxBytes             int // max.message.bytes, of the batch as received and after recompression
+	MaxRecordBytes       int // max.decompressed.message.bytes, of a compressed record without its length; 0 means no limit
 	DecompressMax        int // bounds the decompressed payload; 0 means DefaultDecompressMax
 }
 
@@ -168,6 +169,9 @@ func (v *validation) run() error {
 	var s recordSummary
 	for i := range b.Count() {
 		whole, fault, err := v.window.next(&s)
+		if err == nil && fault == "" && s.size > v.rules.MaxRecordBytes && b.Codec() != None {
+			fault = v.checkSize()
+		}
 		if err == nil && fault == "" && !whole {
 			fault, err = v.consumeLong(&s, i)
 		} else if err == nil && fault == "" {
@@ -194,6 +198,14 @@ func (v *validation) run() error {
 		return errRecords
 	}
 	return nil
+}
+
+// checkSize applies MaxRecordBytes to the record at the start of the window.
+func (v *validation) checkSize() (fault string) {
+	if size, _ := binary.Varint(v.window.view); v.rules.MaxRecordBytes > 0 && size > int64(v.rules.MaxRecordBytes) {
+		return fmt.Sprintf("Invalid record size: %d exceeds the configured maximum record size of %d.", size, v.rules.MaxRecordBytes)
+	}
+	return ""
 }
 
 // errRecords means that v.records lists invalid records.

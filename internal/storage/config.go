@@ -18,7 +18,8 @@ type Config struct {
 	FlushMs           int64
 	Preallocate       bool
 	MaxMessageBytes   int32
-	Compact, Delete   bool // cleanup.policy
+	MaxRecordBytes    int32 // max.decompressed.message.bytes
+	Compact, Delete   bool  // cleanup.policy
 	RetentionMs       int64
 	RetentionBytes    int64
 	FileDeleteDelayMs int64
@@ -39,6 +40,7 @@ type Config struct {
 
 	Tiered, RemoteCopyDisabled            bool  // remote.storage.enable, remote.log.copy.disable
 	LocalRetentionMs, LocalRetentionBytes int64 // of a tiered log
+	CopyLagMs, CopyLagBytes               int64 // remote.copy.lag.*: 0 means at once, and -1 that the measure does not apply
 	RemoteLookupMs                        int64 // remote.list.offsets.request.timeout.ms
 	RemoteFetchMs                         int64 // remote.fetch.max.wait.ms
 
@@ -62,6 +64,7 @@ func DefaultConfig() Config {
 		FlushMessages:     math.MaxInt64,
 		FlushMs:           math.MaxInt64,
 		MaxMessageBytes:   1<<20 + record.LogOverhead,
+		MaxRecordBytes:    math.MaxInt32 - 8,
 		Delete:            true,
 		RetentionMs:       7 * 24 * hour,
 		RetentionBytes:    -1,
@@ -87,6 +90,6 @@ func (c *Config) rules(now int64, partition string) record.Rules {
 		Partition: partition, Now: now, LogAppendTime: c.LogAppendTime,
 		TimestampBeforeMaxMs: c.TimestampBeforeMaxMs, TimestampAfterMaxMs: c.TimestampAfterMaxMs,
 		Compacted: c.Compact, Codec: c.Codec, Recompress: c.Recompress, Level: c.CompressionLevel,
-		MaxBytes: int(c.MaxMessageBytes),
+		MaxBytes: int(c.MaxMessageBytes), MaxRecordBytes: int(c.MaxRecordBytes),
 	}
 }

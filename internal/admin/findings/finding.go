@@ -29,6 +29,7 @@ const (
 	RemoteStorage      Kind = "remote_storage"
 	InternalReplicas   Kind = "internal_replicas"
 	Backup             Kind = "backup"
+	DeadLetters        Kind = "dead_letters"
 
 	// Pending stands in for findings that are not computed yet.
 	Pending Kind = "pending"
@@ -38,6 +39,7 @@ const (
 var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, FutureTimestamps,
 	GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, InternalReplicas, Backup,
+	DeadLetters,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

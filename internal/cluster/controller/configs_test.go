@@ -181,7 +181,7 @@ func TestChangesOfGroupsAndClientMetrics(t *testing.T) {
 	}
 	s.want("32/g consumer.session.timeout.ms: 50000", group("g", set("consumer.session.timeout.ms", "50000")))
 	s.want("40 Unknown group config name: frob", group("g", set("frob", "1")))
-	s.want("40 consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms", group("g", set("consumer.session.timeout.ms", "1")))
+	s.want("40 consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive.", group("g", set("consumer.session.timeout.ms", "1")))
 	s.want("42 Default group resources are not allowed.", group("", set("consumer.session.timeout.ms", "50000")))
 	s.want("16/m interval.ms: 10000", metrics("m", set("interval.ms", "10000")))
 	s.want("42 Unknown client metrics configuration: frob", metrics("m", set("frob", "1")))

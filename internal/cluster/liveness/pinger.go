@@ -141,7 +141,7 @@ func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *w
 	}
 	var req kmsg.Request = &peer.Private{APIKey: peer.PingKey, Body: ping{broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports, disk: p.o.Disk.State()}.encode()}
 	if conn.Serves(kmsg.Vote) { // a Java controller does not know pings
-		req = &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire", ClientSoftwareVersion: "1"}
+		req = &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire", ClientSoftwareVersion: "1", NodeID: -1}
 	}
 	sent := time.Now()
 	resp, err := conn.Request(ctx, req)

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -60,6 +61,9 @@ func ConfigOf(l config.Layers) Config {
 			InitialDelay:       ms("group.streams.initial.rebalance.delay.ms"),
 			Standbys:           number("group.streams.num.standby.replicas"),
 			StandbysMax:        number("group.streams.max.standby.replicas"),
+			TaskOffsetInterval: core.Bounded{Default: ms("group.streams.task.offset.interval.ms"), Min: ms("group.streams.min.task.offset.interval.ms"), Max: math.MaxInt32 * time.Millisecond},
+			RecoveryLag:        l.Of("group.streams.acceptable.recovery.lag").Int64(),
+			RackTags:           l.Of("group.streams.rack.aware.assignment.tags").Text,
 		},
 		Offsets: offsets.Config{
 			MaxMetadataBytes: number("offset.metadata.max.bytes"),

@@ -654,6 +654,7 @@ func defaultConfig() Config {
 		Share: share.Config{SessionTimeout: session, HeartbeatInterval: heartbeat, AssignmentInterval: assign, MaxSize: 200},
 		Streams: streams.Config{
 			SessionTimeout: session, HeartbeatInterval: heartbeat, AssignmentInterval: assign, InitialDelay: 3 * time.Second, MaxSize: 1<<31 - 1, StandbysMax: 2,
+			TaskOffsetInterval: core.Bounded{Default: time.Minute, Min: 15 * time.Second, Max: (1<<31 - 1) * time.Millisecond}, RecoveryLag: 10000,
 		},
 		Offsets: offsets.Config{MaxMetadataBytes: 4096, Retention: 7 * 24 * time.Hour, CheckInterval: 10 * time.Minute},
 	}

@@ -22,6 +22,7 @@ func (s *Shard) OffsetCommit(now time.Time, c *offsets.Commit, reply func(*kmsg.
 // TxnOffsetCommit is OffsetCommit within a transaction.
 func (s *Shard) TxnOffsetCommit(now time.Time, req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) Effect {
 	by := core.Committer{MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.Generation, Version: math.MaxInt16, Transactional: true}
+	by.OldCodes = req.Version < 6
 	return s.offsets.TxnCommit(now, req, s.mayCommit(now, req.Group, by), reply)
 }
 
@@ -32,7 +33,7 @@ func (s *Shard) mayCommit(now time.Time, name string, by core.Committer) core.Pe
 		return core.Permission{Code: kerr.InvalidGroupID.Code}
 	case g == nil && by.Epoch < 0:
 		return core.Permission{}
-	case g == nil && by.Version >= 9 && !by.Transactional:
+	case g == nil && by.Version >= 9 && !by.OldCodes:
 		return core.Permission{Code: kerr.GroupIDNotFound.Code}
 	case g == nil:
 		return core.Permission{Code: kerr.IllegalGeneration.Code}

@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 	"github.com/quire-log/quire/internal/coordinator/group/streams"
 	"github.com/quire-log/quire/internal/coordinator/group/streams/topology"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/golden"
 )
@@ -144,4 +146,64 @@ func TestStreamsTasksAreExclusive(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestStreamsStaticMember(t *testing.T) {
+	w := newWorld(t)
+	w.image, w.config.Streams.InitialDelay = imageOf(t, "orders:4", "counts:4"), 0
+	w.restart()
+	static := func(r *kmsg.StreamsGroupHeartbeatRequest) { r.InstanceID = new("i") }
+	a, b := &thread{w: w, id: "a", process: "p"}, &thread{w: w, id: "b", process: "p"}
+	a.epoch = a.send(static).Response.MemberEpoch
+	w.want("a second member", b.send(static).Response.ErrorCode, kerr.UnreleasedInstanceID.Code)
+	left := a.send(static, func(r *kmsg.StreamsGroupHeartbeatRequest) { r.MemberEpoch = core.StaticLeaveEpoch })
+	w.want("the epoch of a member that will return", left.Response.MemberEpoch, core.StaticLeaveEpoch)
+	w.restart()
+	r := b.send(static, func(r *kmsg.StreamsGroupHeartbeatRequest) { r.UserEndpoint.Host = "elsewhere" }).Response
+	w.want("the successor, without a rebalance", fmt.Sprint(r.MemberEpoch, r.ActiveTasks[0].Partitions), fmt.Sprint(a.epoch, " [0 1 2 3]"))
+	w.want("the predecessor", a.send(static).Response.ErrorCode, kerr.FencedInstanceID.Code)
+	w.restart()
+	members := w.s.Streams.Describe("app").Members
+	w.want("members", fmt.Sprint(len(members), members[0].MemberID, *members[0].InstanceID), "1bi")
+	b.epoch = r.MemberEpoch
+	b.send(static, func(r *kmsg.StreamsGroupHeartbeatRequest) { r.MemberEpoch = core.StaticLeaveEpoch })
+	w.pass(time.Minute)
+	w.want("state after the session timeout", w.s.Streams.Describe("app").State, "Empty")
+}
+
+func TestStreamsTagsAndTaskOffsets(t *testing.T) {
+	w := newWorld(t)
+	w.image, w.config.Streams.InitialDelay, w.config.Streams.RackTags = imageOf(t, "orders:4", "counts:4"), 0, "zone,rack"
+	w.restart()
+	a := &thread{w: w, id: "a", process: "p"}
+	w.want("statuses for version 0", len(a.beat().Response.Status), 0)
+	r := a.send(func(r *kmsg.StreamsGroupHeartbeatRequest) {
+		r.Version, r.ClientTags = 1, []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: "a"}}
+		r.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: 1, Offset: 7}, {SubtopologyID: "0", Offset: 5}}
+	}).Response
+	last := r.Status[len(r.Status)-1]
+	w.want("status", last.StatusCode == topology.MissingClientTags && strings.Contains(last.StatusDetail, "[rack]"), true)
+	a.epoch = r.MemberEpoch
+	a.beat()
+	w.want("the first task offset", w.s.Streams.Describe("app").Members[0].TaskOffsets[0].Offset, 5)
+	twice := func(r *kmsg.StreamsGroupHeartbeatRequest) { r.TaskEndOffsets = make([]kmsg.TaskOffset, 2) }
+	w.want("a task twice", a.send(twice).Response.ErrorCode, kerr.InvalidRequest.Code)
+}
+
+// Kafka's plug-in for topology descriptions needs its epochs when the cluster goes back. Other groups must not get the tags.
+func TestStreamsKeepsDescriptionEpochs(t *testing.T) {
+	w := newWorld(t)
+	epochs := func() string {
+		g := core.Find[*streams.Group](w.s.env.Directory, "app")
+		return fmt.Sprint(g.StoredDescriptionTopologyEpoch, g.FailedDescriptionTopologyEpoch)
+	}
+	a, b := &thread{w: w, id: "a", process: "p"}, &thread{w: w, id: "b", process: "q"}
+	a.beat()
+	w.want("of a new group", epochs(), "-1 -1")
+	byKafka := &kmeta.StreamsGroupMetadataValue{Epoch: 9, StoredDescriptionTopologyEpoch: 3, FailedDescriptionTopologyEpoch: 4}
+	w.do(Effect{Records: []Record{core.NewRecord(&kmeta.StreamsGroupMetadataKey{GroupID: "app"}, byKafka, 0)}})
+	b.beat()
+	a.send(leaving)
+	w.restart()
+	w.want("after two rebalances", epochs(), "3 4")
 }

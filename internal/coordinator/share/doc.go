@@ -4,7 +4,7 @@
 //
 //	I1  state changes only in Replay
 //	I2  a share partition's batches are sorted, disjoint, and not below its start offset
-//	I3  writes commute and may be repeated: a start offset only rises, and a complete offset stays complete.
+//	I3  writes commute and may be repeated: a start offset only rises, and an offset whose delivery has ended stays so.
 //	    Only Initialize and Delete go back
 //	I4  after a Read in a leader epoch, reads and writes of earlier epochs are refused
 //	I5  replaying the log from FirstNeeded gives the same state as replaying all of it

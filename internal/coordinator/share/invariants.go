@@ -15,12 +15,12 @@ func checkUpdate(key Key, before, after State) {
 		next = b.LastOffset + 1
 	}
 	invariants.Check(after.StartOffset >= before.StartOffset, "share I3: the start of %s goes back from %d to %d", key, before.StartOffset, after.StartOffset)
-	complete := func(b Batch) bool { return b.DeliveryState == Acknowledged || b.DeliveryState == Archived }
+	ended := func(b Batch) bool { return b.DeliveryState >= Acknowledged }
 	for _, was := range before.Batches {
-		reopened := complete(was) && slices.ContainsFunc(after.Batches, func(is Batch) bool {
-			return !complete(is) && is.FirstOffset <= was.LastOffset && was.FirstOffset <= is.LastOffset
+		reopened := ended(was) && slices.ContainsFunc(after.Batches, func(is Batch) bool {
+			return !ended(is) && is.FirstOffset <= was.LastOffset && was.FirstOffset <= is.LastOffset
 		})
-		invariants.Check(!reopened, "share I3: in %s, offsets of %v are no longer complete", key, was)
+		invariants.Check(!reopened, "share I3: in %s, offsets of %v are available again", key, was)
 	}
 	invariants.Check(after.LeaderEpoch >= before.LeaderEpoch, "share I4: the leader epoch of %s goes back from %d to %d", key, before.LeaderEpoch, after.LeaderEpoch)
 }

@@ -42,6 +42,7 @@ const (
 	Available    int8 = 0
 	Acquired     int8 = 1
 	Acknowledged int8 = 2
+	Archiving    int8 = 3 // never delivered again, but not complete until its dead letter is written
 	Archived     int8 = 4
 )
 
@@ -96,8 +97,8 @@ func (r Result) Reason() string {
 	return fmt.Sprint(kerr.ErrorForCode(r.Code))
 }
 
-// Merge returns the batches of all lists from start on, sorted and disjoint. Where they overlap, a complete state
-// wins, then the higher delivery count, and then the higher state. keeps I2, I3
+// Merge returns the batches of all lists from start on, sorted and disjoint. Where they overlap, a state that ends
+// delivery wins, then the higher delivery count, and then the higher state. keeps I2, I3
 func Merge(start int64, lists ...[]Batch) []Batch {
 	all := slices.DeleteFunc(slices.Concat(lists...), func(b Batch) bool {
 		return b.LastOffset < max(start, b.FirstOffset) || b.LastOffset == math.MaxInt64
@@ -148,7 +149,7 @@ func (s State) Advanced() State {
 	complete := int64(0)
 	for _, b := range s.Batches {
 		switch {
-		case b.DeliveryState < Acknowledged:
+		case b.DeliveryState < Acknowledged || b.DeliveryState == Archiving:
 		case b.FirstOffset == s.StartOffset:
 			s.StartOffset = b.LastOffset + 1
 		default:

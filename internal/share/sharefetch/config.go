@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/share/deadletter"
 	"github.com/quire-log/quire/internal/share/sharepartition"
 )
 
@@ -61,6 +62,7 @@ func (m *Manager) configOf(group string) groupConfig {
 			DeliveryLimit: int16(m.limits.deliveries.of(own("share.delivery.count.limit"))),
 			MaxInFlight:   m.limits.inFlight.of(own("share.partition.max.record.locks")),
 			Renewable:     own("share.renew.acknowledge.enable") != "false",
+			DeadLetters:   deadletter.Enabled(img, group),
 		},
 		readCommitted: own("share.isolation.level") == "read_committed",
 		offsetReset:   own("share.auto.offset.reset"),

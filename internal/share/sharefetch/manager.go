@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/share/deadletter"
 	"github.com/quire-log/quire/internal/share/sharepartition"
 )
 
@@ -30,6 +31,8 @@ type Options struct {
 	// Replica returns nil if the broker has no replica of a partition.
 	Replica func(topic kmeta.UUID, partition int32) *replica.Partition
 	States  States
+	// DeadLetters writes the records that groups with a dead-letter topic give up.
+	DeadLetters *deadletter.Writer
 	// OnDeliveryLimit is told of records that are given up. It must not block.
 	OnDeliveryLimit func(Undelivered)
 	Log             *slog.Logger
@@ -45,6 +48,7 @@ type Undelivered struct {
 // Stats are counts of this broker. Those from Acquired on are of records, since its start.
 type Stats struct {
 	Sessions, Partitions, Locked   int64
+	Archiving                      int64 // records that wait for their dead letter
 	Acquired, Expired, Undelivered int64
 	Acknowledged                   [sharepartition.Renew + 1]int64 // by type
 }
@@ -61,6 +65,8 @@ type Manager struct {
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 	loads  chan struct{} // a semaphore
+
+	resumer resumer
 
 	acquired, expired, undelivered atomic.Int64
 	acknowledged                   [sharepartition.Renew + 1]atomic.Int64
@@ -109,7 +115,7 @@ func (m *Manager) all() []*partition {
 	return slices.Collect(maps.Values(m.partitions))
 }
 
-// use returns a share partition for a session or a load, which must call leave. keeps I4
+// use returns a share partition for a session or background work, which must call leave. keeps I4
 func (m *Manager) use(key share.Key) *partition {
 	m.mu.Lock()
 	p := m.partitions[key]
@@ -144,6 +150,9 @@ func (m *Manager) Stats() Stats {
 		if p.state != nil {
 			locked, _ := p.state.Locks()
 			s.Partitions, s.Locked = s.Partitions+1, s.Locked+locked
+			for _, l := range p.state.DeadLetters() {
+				s.Archiving += l.Len()
+			}
 		}
 		p.mu.Unlock()
 	}

@@ -17,7 +17,7 @@ import (
 type partition struct {
 	m     *Manager
 	key   share.Key
-	users int // sessions and loads; guarded by Manager.mu
+	users int // sessions and background work; guarded by Manager.mu
 
 	// saving is held during a call to the share coordinator. The changes of all who wait for it share the next write.
 	saving longLock
@@ -36,6 +36,8 @@ type partition struct {
 	timer   *time.Timer // expires locks, and saves changes that no request waits for
 	timerAt time.Time   // zero: not set
 	ticking bool        // the timer's save is in progress
+
+	archiving bool // a goroutine writes dead letters
 }
 
 // A loadedState lives for one leader epoch and one state epoch.
@@ -215,6 +217,7 @@ func (p *partition) change(f func(*loadedState) error) error {
 	if _, ok := s.NextOffset(); ok {
 		p.wake()
 	}
+	p.startArchiving()
 	version := s.Version()
 	p.mu.Unlock()
 	return p.save(s, version)
@@ -223,6 +226,7 @@ func (p *partition) change(f func(*loadedState) error) error {
 // release frees a member's records. A failure loses only delivery counts: locks are not stored, and they expire. keeps I5
 func (p *partition) release(member string) {
 	err := p.change(func(s *loadedState) error {
+		s.Config = p.m.configOf(p.key.GroupID).Config
 		s.ReleaseMember(member)
 		return nil
 	})
@@ -258,8 +262,10 @@ func (p *partition) tick() {
 	if s == nil {
 		return
 	}
+	s.Config = p.m.configOf(p.key.GroupID).Config
 	if n := s.Expire(now); n > 0 {
 		p.m.expired.Add(n)
+		p.startArchiving()
 		p.wake()
 	}
 	if locked, expiry := s.Locks(); locked > 0 {

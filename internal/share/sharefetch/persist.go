@@ -76,6 +76,7 @@ func (p *partition) load(r *replica.Partition) {
 	if old := p.state; old == nil || old.leaderEpoch != s.leaderEpoch || old.stateEpoch != s.stateEpoch || old.savedStart > s.savedStart {
 		p.state = s
 	}
+	p.startArchiving()
 }
 
 // read returns the stored state. If that has no start offset yet, it stores one. keeps I1, I2

@@ -85,7 +85,7 @@ func (p *Partition) Acknowledge(now time.Time, member string, acks []Ack) (count
 			return counts, err
 		}
 	}
-	outcome := [...]int8{Gap: share.Archived, Accept: share.Acknowledged, Release: share.Available, Reject: share.Archived}
+	outcome := [...]int8{Gap: share.Archived, Accept: share.Acknowledged, Release: share.Available, Reject: p.givenUp()}
 	for _, a := range acks {
 		for r, kind := range a.spans {
 			runs := p.span(r.First, r.Last)

@@ -79,7 +79,7 @@ func (p *Partition) Acquire(now time.Time, d Demand, log Log) (acquired []Range)
 			}
 		}
 		r.Last, r.DeliveryCount = r.First+most-1, r.DeliveryCount+1
-		p.span(r.First, r.Last)[0] = run{r, share.Acquired, d.Member, now.Add(p.Config.LockDuration)}
+		p.span(r.First, r.Last)[0] = run{Range: r, state: share.Acquired, member: d.Member, deadline: now.Add(p.Config.LockDuration)}
 		if acquired = d.add(acquired, r); suspect {
 			return acquired
 		}

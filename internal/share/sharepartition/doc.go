@@ -8,6 +8,8 @@
 //	I3  an offset becomes complete only by an acknowledgement, by the delivery limit, or because the log has no record to
 //	    deliver there. It then stays complete
 //	I4  every change except an acquisition stays in Unsaved until Saved reports it as written
+//	I5  in a group with a dead-letter topic, a record that is rejected or reaches the delivery limit is archiving: it is not
+//	    delivered again, counts as in flight, and becomes complete only by Archive
 //
 // A change takes effect in memory at once. The caller confirms an acknowledgement only when its Version is saved.
 package sharepartition

@@ -43,6 +43,7 @@ func (l *memoryLog) Take() bool {
 //	skipped     every record that is still in the log is accepted, rejected or reported at the delivery limit
 //	held twice  no record is delivered while a member's lock on it is valid
 //	repeated    no record is delivered after its acceptance was confirmed
+//	lost        with a dead-letter topic, a record whose rejection was confirmed gets a dead letter
 type model struct {
 	*testing.T
 	*rand.Rand
@@ -61,10 +62,12 @@ type model struct {
 	epoch    int32
 	inFlight []func() // writes on their way to the coordinator
 
-	locks               map[int64]modelLock
-	deliveries          []delivery      // what members believe they hold
-	accepted            map[int64]int64 // by this leader, with the version that confirms it
-	finished, confirmed map[int64]bool
+	locks                        map[int64]modelLock
+	deliveries                   []delivery      // what members believe they hold
+	accepted                     map[int64]int64 // by this leader, with the version that confirms it
+	finished, confirmed          map[int64]bool
+	rejected                     map[int64]int64 // like accepted
+	owed, lettered, everAccepted map[int64]bool
 }
 
 type modelLock struct {
@@ -112,6 +115,7 @@ func (m *model) crashLeader() {
 		m.Fatal(stored.Reason())
 	}
 	m.leader, m.locks, m.accepted = New(m.config, stored.StartOffset, stored.Batches), map[int64]modelLock{}, map[int64]int64{}
+	m.rejected = map[int64]int64{}
 	m.leader.OnDeliveryLimit = func(r Range, _ string) {
 		if r.DeliveryCount != m.config.DeliveryLimit {
 			m.Fatalf("%v was given up, and the limit is %d", r, m.config.DeliveryLimit)
@@ -125,6 +129,7 @@ func (m *model) crashLeader() {
 func (m *model) recreateTopic() {
 	m.key.TopicID[0]++
 	m.batches, m.end, m.deliveries, m.finished, m.confirmed = nil, 0, nil, map[int64]bool{}, map[int64]bool{}
+	m.owed, m.lettered, m.everAccepted = map[int64]bool{}, map[int64]bool{}, map[int64]bool{}
 	m.call(share.Initialize, m.key, share.State{})
 	m.crashLeader()
 }
@@ -197,10 +202,11 @@ func (m *model) acknowledge(d delivery, types ...int8) {
 		case Renew:
 			m.locks[o] = modelLock{d.member, m.now.Add(m.config.LockDuration)}
 		case Accept:
-			m.accepted[o] = m.leader.Version()
-			fallthrough
+			m.accepted[o], m.finished[o], m.everAccepted[o] = m.leader.Version(), m.finished[o] || o >= start, true
 		case Reject:
-			m.finished[o] = m.finished[o] || o >= start
+			if o >= start {
+				m.rejected[o], m.finished[o] = m.leader.Version(), true
+			}
 		}
 	}
 }
@@ -218,6 +224,7 @@ func (m *model) wait() {
 
 func (m *model) startWrite() {
 	leader, key, accepted, confirmed, u := m.leader, m.key, m.accepted, m.confirmed, m.leader.Unsaved()
+	rejected, owed := m.rejected, m.owed
 	u.LeaderEpoch = m.epoch
 	m.inFlight = append(m.inFlight, func() {
 		// A deposed leader still confirms what the coordinator takes from it. A discarded state has nobody waiting.
@@ -227,6 +234,9 @@ func (m *model) startWrite() {
 		leader.Saved(u)
 		for o, version := range accepted {
 			confirmed[o] = confirmed[o] || leader.IsSaved(version)
+		}
+		for o, version := range rejected {
+			owed[o] = owed[o] || leader.IsSaved(version)
 		}
 	})
 }
@@ -245,6 +255,21 @@ func (m *model) deliverWrite() {
 	}
 }
 
+// writeLetters writes some of the first dead letters.
+func (m *model) writeLetters() {
+	due := m.leader.DeadLetters()
+	if len(due) == 0 {
+		return
+	}
+	end := due[0].First + m.Int64N(10)
+	for _, l := range due {
+		for o := l.First; o <= l.Last && o < end; o++ {
+			m.lettered[o] = true
+		}
+	}
+	m.leader.Archive(due, end)
+}
+
 func (m *model) drain() {
 	for round := 0; m.leader.start < m.end; round++ {
 		if round > 10_000 {
@@ -252,6 +277,7 @@ func (m *model) drain() {
 		}
 		m.deliveries = nil
 		m.wait()
+		m.writeLetters()
 		m.fetch()
 		for _, d := range m.deliveries {
 			m.acknowledge(d, Accept)
@@ -262,6 +288,9 @@ func (m *model) drain() {
 			if !m.finished[o] {
 				m.Fatalf("skipped: offset %d", o)
 			}
+			if m.config.DeadLetters && m.owed[o] && !m.lettered[o] && !m.everAccepted[o] { // a late write may carry an earlier acceptance
+				m.Fatalf("lost: offset %d", o)
+			}
 		}
 	}
 }
@@ -270,8 +299,8 @@ func TestModel(t *testing.T) {
 	for seed := range golden.Scale[uint64](100, 20_000) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0)}
-			m.config = Config{time.Minute, int16(2 + m.IntN(6)), 10 + m.Int64N(60), true}
-			common := []func(){m.produce, m.fetch, m.fetch, m.acknowledgeAny, m.acknowledgeAny, m.acknowledgeAny, m.startWrite, m.deliverWrite}
+			m.config = Config{time.Minute, int16(2 + m.IntN(6)), 10 + m.Int64N(60), true, seed%2 == 0}
+			common := []func(){m.produce, m.fetch, m.fetch, m.acknowledgeAny, m.acknowledgeAny, m.acknowledgeAny, m.startWrite, m.deliverWrite, m.writeLetters}
 			steps := append(slices.Repeat(common, 4), m.wait, m.clean, m.disconnect, m.prune, m.crashLeader, m.crashCoordinator)
 			m.crashCoordinator()
 			for range 2 {

@@ -15,6 +15,7 @@ type Config struct {
 	DeliveryLimit int16         // share.delivery.count.limit
 	MaxInFlight   int64         // share.partition.max.record.locks
 	Renewable     bool          // share.renew.acknowledge.enable
+	DeadLetters   bool          // the group has a dead-letter topic
 }
 
 // A Range is the offsets from First to Last, both included, with their delivery count.
@@ -32,15 +33,16 @@ type run struct {
 	state    int8
 	member   string    // if acquired
 	deadline time.Time // of the acquisition lock
+	rejected bool      // if archiving: by a member, and not at the delivery limit
 }
 
-func (r *run) complete() bool { return r.state > share.Acquired }
+func (r *run) complete() bool { return r.state == share.Acknowledged || r.state == share.Archived }
 
 // A Partition is the delivery state of a share partition. One goroutine at a time uses it.
 type Partition struct {
 	// Config may be changed between calls.
 	Config Config
-	// OnDeliveryLimit, if set, is told of records that are archived because their last attempt, by member, failed.
+	// OnDeliveryLimit, if set, is told of records that are given up because their last attempt, by member, failed.
 	OnDeliveryLimit func(r Range, member string)
 
 	start, end int64
@@ -59,7 +61,9 @@ func New(c Config, start int64, batches []share.Batch) *Partition {
 	for _, b := range share.Merge(start, batches) {
 		p.extend(b.FirstOffset)
 		r := run{Range: Range{b.FirstOffset, b.LastOffset, b.DeliveryCount}, state: b.DeliveryState}
-		if !r.complete() {
+		if r.state == share.Archiving {
+			r.rejected = r.DeliveryCount < c.DeliveryLimit // the cause is not stored, so this guesses as Kafka does
+		} else if !r.complete() {
 			r.state = share.Available
 		}
 		p.runs, p.end = append(p.runs, r), r.Last+1
@@ -107,7 +111,8 @@ func (p *Partition) compact() {
 		switch n := len(kept) - 1; {
 		case n < 0 && r.complete():
 			p.start = r.Last + 1
-		case n >= 0 && kept[n].state == r.state && kept[n].DeliveryCount == r.DeliveryCount && kept[n].member == r.member && kept[n].deadline.Equal(r.deadline):
+		case n >= 0 && kept[n].state == r.state && kept[n].DeliveryCount == r.DeliveryCount && kept[n].rejected == r.rejected &&
+			kept[n].member == r.member && kept[n].deadline.Equal(r.deadline):
 			kept[n].Last = r.Last
 		default:
 			kept = append(kept, r)
@@ -122,12 +127,13 @@ func (p *Partition) compact() {
 
 // settle gives a run a state that is stored. keeps I4
 func (p *Partition) settle(r *run, state int8) {
+	rejected := state == share.Archiving
 	if state == share.Available && r.DeliveryCount >= p.Config.DeliveryLimit {
-		if state = share.Archived; p.OnDeliveryLimit != nil {
+		if state = p.givenUp(); p.OnDeliveryLimit != nil {
 			p.OnDeliveryLimit(r.Range, r.member)
 		}
 	}
-	*r = run{Range: r.Range, state: state}
+	*r = run{Range: r.Range, state: state, rejected: rejected}
 	p.unsaved = append(p.unsaved, share.Batch{FirstOffset: r.First, LastOffset: r.Last, DeliveryState: state, DeliveryCount: r.DeliveryCount})
 	p.version++
 }

@@ -85,10 +85,20 @@ func (s *shareConsumer) exchange(want int32, kind int8, offsets ...int64) (acqui
 	return acquired, confirmed
 }
 
-func (c *cluster) queueIsDrained() bool {
+// queueProgress returns the group's start offset and its lag, or -1.
+func (c *cluster) queueProgress() (start, lag int64) {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "queue"}}}
 	resp, err := req.RequestWith(c.t.Context(), route{c, c.leader(coordinator.OffsetsTopic)})
-	return err == nil && len(resp.Groups[0].Topics) == 1 && resp.Groups[0].Topics[0].Partitions[0].Lag == 0
+	if err != nil || len(resp.Groups[0].Topics) != 1 {
+		return -1, -1
+	}
+	p := resp.Groups[0].Topics[0].Partitions[0]
+	return p.StartOffset, p.Lag
+}
+
+func (c *cluster) queueIsDrained() bool {
+	_, lag := c.queueProgress()
+	return lag == 0
 }
 
 // Three consumers work while the partition leader, the share coordinator and the group coordinator fail in turn.

@@ -48,6 +48,10 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 	if shrinking == tieredTopic {
 		clients = append(clients, w.retentionClients(c.partition(shrinking).Replicas)...)
 	}
+	if c.random.IntN(2) == 0 { // the other seeds keep the feature levels of a new cluster
+		c.openDeadLetterQueue(replicas(), replicas())
+		clients = append(clients, w.giveUpJobs)
+	}
 	clients = append(clients, func() func() { return w.backUp(shrinking) })
 	checks := make([]func(), len(clients))
 	var running sync.WaitGroup

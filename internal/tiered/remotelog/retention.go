@@ -73,8 +73,11 @@ func (l *Log) Status() *inspect.RemoteStatus {
 		s.Segments, s.Bytes = s.Segments+1, s.Bytes+r.Bytes
 	}
 	if segs := l.local.LogSegments(); !s.CopyDisabled {
-		for _, seg := range segs[storage.SegmentAt(segs, s.CopiedEnd) : len(segs)-1] {
-			s.LagSegments, s.LagBytes = s.LagSegments+1, s.LagBytes+seg.Size()
+		for segs = segs[storage.SegmentAt(segs, s.CopiedEnd):]; len(segs) > 1; segs = segs[1:] {
+			if due, err := l.pastCopyLag(segs); !due && err == nil { // an unreadable segment counts, and its upload reports the error
+				break
+			}
+			s.LagSegments, s.LagBytes = s.LagSegments+1, s.LagBytes+segs[0].Size()
 		}
 	}
 	return s

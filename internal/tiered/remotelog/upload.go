@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"time"
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -36,7 +37,7 @@ func (u *Upload) Outdated() bool { return u.outdated() }
 // Release closes the segment's file.
 func (u *Upload) Release() { u.file.Close() }
 
-// NextUpload returns the first segment that remote storage lacks, if it is closed and below the last stable offset.
+// NextUpload returns the first segment that remote storage lacks, if it is closed, below the last stable offset and past the copy lag.
 // Otherwise it returns nil. keeps I5
 func (l *Log) NextUpload(highWatermark func() Offset) (u *Upload, err error) {
 	err = l.local.WithLock(func(locked storage.Locked) error {
@@ -44,12 +45,32 @@ func (l *Log) NextUpload(highWatermark func() Offset) (u *Upload, err error) {
 			return nil
 		}
 		segs := locked.Segments[storage.SegmentAt(locked.Segments, l.CopiedEnd()):]
-		if len(segs) >= 2 && segs[1].BaseOffset() <= l.local.LastStableOffset(highWatermark()) {
+		if len(segs) < 2 || segs[1].BaseOffset() > l.local.LastStableOffset(highWatermark()) {
+			return nil
+		}
+		var due bool
+		if due, err = l.pastCopyLag(segs); due {
 			u, err = newUpload(l.local, locked, segs[0])
 		}
 		return err
 	})
 	return u, err
+}
+
+// pastCopyLag reports whether remote.copy.lag.ms or remote.copy.lag.bytes lets the first of the log's last segments go.
+func (l *Log) pastCopyLag(segs []*storage.Segment) (bool, error) {
+	c, newer := l.local.Config(), int64(0)
+	if c.CopyLagMs == 0 || c.CopyLagBytes == 0 {
+		return true, nil
+	}
+	for i := 1; i < len(segs) && c.CopyLagBytes > 0; i++ {
+		if newer += segs[i].Size(); newer >= c.CopyLagBytes {
+			return true, nil
+		}
+	}
+	newest, err := segs[0].LargestTimestamp()
+	age := time.Now().UnixMilli() - newest
+	return err == nil && c.CopyLagMs > 0 && (age < 0 || age >= c.CopyLagMs), err
 }
 
 func newUpload(log *storage.Log, locked storage.Locked, s *storage.Segment) (_ *Upload, err error) {

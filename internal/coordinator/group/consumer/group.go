@@ -222,7 +222,7 @@ func (c *Group) MayCommit(_ time.Time, by core.Committer) core.Permission {
 		return core.Permission{Code: kerr.UnknownMemberID.Code}
 	case m.classic == nil && by.Version < 9:
 		return core.Permission{Code: kerr.UnsupportedVersion.Code}
-	case m.classic != nil, by.Transactional:
+	case m.classic != nil, by.OldCodes:
 		stale = kerr.IllegalGeneration.Code
 	}
 	switch {

@@ -133,8 +133,8 @@ func failCommit(resp *kmsg.OffsetCommitResponse, code int16) {
 	}
 }
 
-// TxnCommit keeps what a group has consumed for the case that a transaction commits: versions 0-5, v3 with a member.
-// Whether the transaction is open was asked of its coordinator before. Unlike Kafka's, its offsets carry the topic id, so that
+// TxnCommit keeps what a group has consumed for the case that a transaction commits: versions 0-6, v3 with a member.
+// Whether the transaction is open was asked of its coordinator before. Its offsets carry the topic id, so that
 // they never apply to a recreated topic.
 func (s *Store) TxnCommit(now time.Time, req *kmsg.TxnOffsetCommitRequest, may core.Permission, reply func(*kmsg.TxnOffsetCommitResponse)) core.Effect {
 	resp := &kmsg.TxnOffsetCommitResponse{Version: req.Version, Topics: make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))}

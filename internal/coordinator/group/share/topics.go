@@ -31,6 +31,8 @@ type Work struct {
 	core.Refusal
 	StateEpoch int32
 	Partitions []Partition
+	// Known are the partitions that have state already. Only Uninitialized sets it.
+	Known assignment.Set
 }
 
 func list(p assignment.Set) (out []Partition) {
@@ -110,7 +112,7 @@ func (t topicStates) withInitializing(p assignment.Set) topicStates {
 func (g *Group) writeTopics(t topicStates, work assignment.Set, reply func(Work)) core.Effect {
 	epoch := g.epoch
 	return core.Effect{Records: []core.Record{g.topicsRecord(t)}, Then: func(err error) {
-		reply(Work{core.Refusal{Code: core.CodeOf(err)}, epoch, list(work)})
+		reply(Work{Refusal: core.Refusal{Code: core.CodeOf(err)}, StateEpoch: epoch, Partitions: list(work)})
 	}}
 }
 
@@ -146,7 +148,7 @@ func (s *Groups) Uninitialized(name string) Work {
 	if g == nil {
 		return Work{Refusal: refused}
 	}
-	return Work{StateEpoch: g.epoch, Partitions: s.existing(g.topics.initializing.Without(g.topics.initialized))}
+	return Work{StateEpoch: g.epoch, Partitions: s.existing(g.topics.initializing.Without(g.topics.initialized)), Known: g.topics.initialized}
 }
 
 // BeginAlter starts to set start offsets of an empty share group, which it creates if needed. EndInitialize follows.

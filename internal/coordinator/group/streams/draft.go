@@ -65,7 +65,8 @@ func (d *draft) checkTopology(req *kmsg.StreamsGroupHeartbeatRequest) core.Refus
 // update applies a request to the member's metadata. Null means unchanged.
 func (d *draft) update(now time.Time, client core.Client, req *kmsg.StreamsGroupHeartbeatRequest) {
 	m := &d.member.StreamsGroupMemberMetadataValue
-	before := kmeta.AppendVersioned(nil, m, 0)
+	before, assignedBy := kmeta.AppendVersioned(nil, m, 0), assignorInput(m)
+	m.InstanceID = cmp.Or(req.InstanceID, m.InstanceID)
 	m.ClientID, m.ClientHost, m.RackID, m.ProcessID = client.ID, client.Host, cmp.Or(req.RackID, m.RackID), *cmp.Or(req.ProcessID, &m.ProcessID)
 	if req.RebalanceTimeoutMillis != -1 {
 		m.RebalanceTimeoutMs = req.RebalanceTimeoutMillis
@@ -75,6 +76,8 @@ func (d *draft) update(now time.Time, client core.Client, req *kmsg.StreamsGroup
 	}
 	if e := req.UserEndpoint; e != nil {
 		m.UserEndpoint = &kmeta.StreamsEndpoint{Host: e.Host, Port: e.Port}
+	} else if req.MemberEpoch == 0 {
+		m.UserEndpoint = nil
 	}
 	if req.ClientTags != nil {
 		m.ClientTags = nil
@@ -92,14 +95,42 @@ func (d *draft) update(now time.Time, client core.Client, req *kmsg.StreamsGroup
 	switch {
 	case d.members[d.id] == nil:
 		d.cause, d.events = "a new member joined", append(d.events, core.Event{Kind: core.EventJoined, Member: d.id})
-	case !bytes.Equal(before, kmeta.AppendVersioned(nil, m, 0)):
-		d.cause = "a member's metadata changed"
-	default:
+	case bytes.Equal(before, kmeta.AppendVersioned(nil, m, 0)):
 		return
+	case req.InstanceID == nil || !bytes.Equal(assignedBy, assignorInput(m)): // a static member may return on another host
+		d.cause = "a member's metadata changed"
 	}
 	d.members = maps.Clone(d.members)
 	d.members[d.id] = &d.member
 	d.add(&kmeta.StreamsGroupMemberMetadataKey{GroupID: d.name, MemberID: d.id}, m)
+}
+
+// assignorInput encodes the part of a member's metadata on which an assignment may depend.
+func assignorInput(m *kmeta.StreamsGroupMemberMetadataValue) []byte {
+	return kmeta.AppendVersioned(nil, &kmeta.StreamsGroupMemberMetadataValue{TopologyEpoch: m.TopologyEpoch, RackID: m.RackID, ClientTags: m.ClientTags, ProcessID: m.ProcessID}, 0)
+}
+
+// rackTags returns the client tags that members should have.
+func (d *draft) rackTags() []string {
+	text, own := d.s.Image().Config(metadata.GroupResource, d.name, "streams.rack.aware.assignment.tags")
+	if !own {
+		text = d.s.config.RackTags
+	}
+	var tags []string
+	for tag := range strings.SplitSeq(text, ",") {
+		if tag = strings.TrimSpace(tag); tag != "" {
+			tags = append(tags, tag)
+		}
+	}
+	return tags
+}
+
+func (d *draft) recoveryLag() int64 {
+	text, _ := d.s.Image().Config(metadata.GroupResource, d.name, "streams.acceptable.recovery.lag")
+	if n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64); err == nil {
+		return n
+	}
+	return d.s.config.RecoveryLag
 }
 
 func (d *draft) standbys() int {
@@ -112,8 +143,15 @@ func (d *draft) standbys() int {
 
 // bump raises the group epoch if the target assignment is out of date.
 func (d *draft) bump() {
-	standbys := kmeta.StreamsConfig{Key: "num.standby.replicas", Value: strconv.Itoa(d.standbys())}
-	next := kmeta.StreamsGroupMetadataValue{Epoch: d.Epoch + 1, MetadataHash: d.layoutHash, ValidatedTopologyEpoch: -1, LastAssignmentConfigs: []kmeta.StreamsConfig{standbys}}
+	configs := []kmeta.StreamsConfig{{Key: "num.standby.replicas", Value: strconv.Itoa(d.standbys())}}
+	if tags := d.rackTags(); tags != nil {
+		configs = append(configs, kmeta.StreamsConfig{Key: "rack.aware.assignment.tags", Value: strings.Join(tags, ",")})
+	}
+	isNew := func(c kmeta.StreamsConfig) bool {
+		return !slices.ContainsFunc(d.LastAssignmentConfigs, func(last kmeta.StreamsConfig) bool { return last.Key == c.Key && last.Value == c.Value })
+	}
+	next := d.StreamsGroupMetadataValue // with the epochs that Kafka keeps for its topology description plug-in
+	next.Epoch, next.MetadataHash, next.ValidatedTopologyEpoch, next.LastAssignmentConfigs = d.Epoch+1, d.layoutHash, -1, configs
 	if d.layout.Ready() {
 		next.ValidatedTopologyEpoch = d.topology.Epoch
 	}
@@ -121,8 +159,10 @@ func (d *draft) bump() {
 	case d.cause != "":
 	case next.MetadataHash != d.MetadataHash || next.ValidatedTopologyEpoch != d.ValidatedTopologyEpoch:
 		d.cause = "topics changed"
-	case len(d.LastAssignmentConfigs) != 1 || d.LastAssignmentConfigs[0].Value != standbys.Value:
+	case isNew(configs[0]):
 		d.cause = "the number of standby replicas changed"
+	case len(configs) != len(d.LastAssignmentConfigs) || slices.ContainsFunc(configs, isNew):
+		d.cause = "the rack-aware tags changed"
 	default:
 		return
 	}
@@ -153,14 +193,18 @@ func (d *draft) assign(now time.Time) {
 	}
 	for i, tasks := range d.layout.Assign(members, d.standbys()) {
 		if was, ok := d.target[ids[i]]; !ok || !was.Same(tasks) {
-			d.add(&kmeta.StreamsGroupTargetAssignmentMemberKey{GroupID: d.name, MemberID: ids[i]},
-				&kmeta.StreamsGroupTargetAssignmentMemberValue{ActiveTasks: tasks.Record(false), StandbyTasks: tasks.Record(true)})
+			d.addTarget(ids[i], tasks)
 		}
 		next[ids[i]] = tasks
 	}
 	d.target, d.assignmentEpoch = next, d.Epoch
 	d.add(&kmeta.StreamsGroupTargetAssignmentMetadataKey{GroupID: d.name},
 		&kmeta.StreamsGroupTargetAssignmentMetadataValue{AssignmentEpoch: d.Epoch, AssignmentTimestamp: now.UnixMilli()})
+}
+
+func (d *draft) addTarget(id string, tasks topology.Tasks) {
+	d.add(&kmeta.StreamsGroupTargetAssignmentMemberKey{GroupID: d.name, MemberID: id},
+		&kmeta.StreamsGroupTargetAssignmentMemberValue{ActiveTasks: tasks.Record(false), StandbyTasks: tasks.Record(true)})
 }
 
 // mayOwn reports whether the member may still run any of the tasks.
@@ -202,6 +246,10 @@ func (d *draft) reconcile() {
 	if next.state == m.state && next.epoch == m.epoch && next.assigned.Same(m.assigned) {
 		return
 	}
+	d.setAssignment(next)
+}
+
+func (d *draft) setAssignment(next member) {
 	d.member = next
 	d.add(&kmeta.StreamsGroupCurrentMemberAssignmentKey{GroupID: d.name, MemberID: d.id}, &kmeta.StreamsGroupCurrentMemberAssignmentValue{
 		MemberEpoch: next.epoch, PreviousMemberEpoch: next.previous, State: next.state,

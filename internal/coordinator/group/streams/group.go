@@ -18,7 +18,10 @@ import (
 // Config is the broker's settings for streams groups.
 type Config struct {
 	SessionTimeout, HeartbeatInterval, AssignmentInterval core.Bounded
+	TaskOffsetInterval                                    core.Bounded
 	InitialDelay                                          time.Duration
+	RecoveryLag                                           int64
+	RackTags                                              string // separated by commas
 	MaxSize, Standbys, StandbysMax                        int
 }
 
@@ -66,11 +69,12 @@ type member struct {
 	state               int8
 	assigned, revoking  topology.Tasks
 	session, revocation *core.Timer
+	offsets, endOffsets []kmsg.TaskOffset // as last reported; they are not stored
 }
 
 func (s *Groups) newGroup(name string) *Group {
 	g := &Group{s: s, name: strings.Clone(name), assignmentEpoch: core.NewGroupEpoch, members: map[string]*member{}, target: map[string]topology.Tasks{}}
-	g.Epoch = core.NewGroupEpoch
+	g.Epoch, g.StoredDescriptionTopologyEpoch, g.FailedDescriptionTopologyEpoch = core.NewGroupEpoch, -1, -1
 	return g
 }
 
@@ -240,7 +244,7 @@ func (g *Group) Reads(client core.Client, topic string, partition int32) bool {
 
 func (g *Group) MayCommit(_ time.Time, by core.Committer) core.Permission {
 	stale := kerr.StaleMemberEpoch.Code
-	if by.Transactional {
+	if by.OldCodes {
 		stale = kerr.IllegalGeneration.Code
 	}
 	switch m, epoch := g.members[by.MemberID], by.Epoch; {
@@ -292,7 +296,7 @@ func (s *Groups) Describe(name string) kmsg.StreamsGroupDescribeResponseGroup {
 	if d.Group, d.ErrorCode, d.ErrorMessage = name, refused.Code, refused.Message; g == nil {
 		return d
 	}
-	d.State, d.Epoch, d.AssignmentEpoch = g.state(), g.Epoch, g.assignmentEpoch
+	d.State, d.Epoch, d.AssignmentEpoch, d.AssignorName = g.state(), g.Epoch, g.assignmentEpoch, new("sticky")
 	if g.topology != nil {
 		g.layOut() // an invalid one is shown as it was sent
 		d.Topology = topology.Describe(g.topology, g.layout)
@@ -302,6 +306,7 @@ func (s *Groups) Describe(name string) kmsg.StreamsGroupDescribeResponseGroup {
 		out := kmsg.StreamsGroupDescribeResponseGroupMember{
 			MemberID: id, MemberEpoch: m.epoch, InstanceID: m.InstanceID, RackID: m.RackID, ClientID: m.ClientID, ClientHost: m.ClientHost,
 			TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, Assignment: m.assigned.Describe(), TargetAssignment: g.target[id].Describe(),
+			TaskOffsets: m.offsets, TaskEndOffsets: m.endOffsets,
 		}
 		if e := m.UserEndpoint; e != nil {
 			out.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{Host: e.Host, Port: e.Port}

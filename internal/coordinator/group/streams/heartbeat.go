@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/coordinator/group/classic"
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 	"github.com/quire-log/quire/internal/coordinator/group/streams/topology"
@@ -25,25 +26,29 @@ type Heartbeat struct {
 
 // Response returns a heartbeat response that has only the error.
 func Response(r core.Refusal) *kmsg.StreamsGroupHeartbeatResponse {
-	return &kmsg.StreamsGroupHeartbeatResponse{ErrorCode: r.Code, ErrorMessage: r.Message, Status: []topology.Status{}}
+	return &kmsg.StreamsGroupHeartbeatResponse{ErrorCode: r.Code, ErrorMessage: r.Message, AcceptableRecoveryLag: -1, Status: []topology.Status{}}
 }
 
 // Heartbeat joins, reconciles or leaves a streams group.
 func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.StreamsGroupHeartbeatRequest, reply func(Heartbeat)) core.Effect {
 	d, refused := s.admit(req)
-	if d != nil && req.MemberEpoch != core.LeaveEpoch {
+	if d != nil && req.MemberEpoch >= 0 {
 		refused = d.checkTopology(req)
 	}
 	if refused.Code != 0 {
 		return core.Effect{Then: func(error) { reply(Heartbeat{Response: Response(refused)}) }}
 	}
-	if g := s.live(d.name); req.MemberEpoch == core.LeaveEpoch {
+	if g := s.live(d.name); req.MemberEpoch < 0 {
 		g.noteShutdown(d.id, req.ShutdownApplication)
-		return g.remove(d.id, core.EventLeft, "", func(err error) {
+		left := func(err error) {
 			resp := Response(core.Refusal{Code: core.CodeOf(err)})
-			resp.MemberID, resp.MemberEpoch = d.id, core.LeaveEpoch
+			resp.MemberID, resp.MemberEpoch = d.id, req.MemberEpoch
 			reply(Heartbeat{Response: resp})
-		})
+		}
+		if req.MemberEpoch == core.StaticLeaveEpoch {
+			return d.leaveForNow(left)
+		}
+		return g.remove(d.id, core.EventLeft, "", left)
 	}
 	was := d.member
 	d.update(now, client, req)
@@ -58,8 +63,11 @@ func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.StreamsG
 		}
 		s.Watch(g.name, now)
 		g.delayedUntil = d.delayedUntil
-		if m := g.members[d.id]; m != nil && m.epoch != was.epoch {
-			s.Stop(m.revocation)
+		if m := g.members[d.id]; m != nil {
+			if m.epoch != was.epoch {
+				s.Stop(m.revocation)
+			}
+			m.offsets, m.endOffsets = reported(m.offsets, req.TaskOffsets), reported(m.endOffsets, req.TaskEndOffsets)
 		}
 		g.armTimers(now, d.id)
 		g.noteShutdown(d.id, req.ShutdownApplication)
@@ -76,7 +84,9 @@ func (d *draft) respond(g *Group, req *kmsg.StreamsGroupHeartbeatRequest, was me
 	m := &d.member
 	resp := &kmsg.StreamsGroupHeartbeatResponse{
 		MemberID: d.id, MemberEpoch: m.epoch, EndpointInformationEpoch: g.endpointEpoch, Status: append([]topology.Status{}, d.status...),
-		HeartbeatIntervalMillis: int32(d.s.Duration(d.name, "streams.heartbeat.interval.ms", d.s.config.HeartbeatInterval).Milliseconds()),
+		HeartbeatIntervalMillis:  int32(d.s.Duration(d.name, "streams.heartbeat.interval.ms", d.s.config.HeartbeatInterval).Milliseconds()),
+		TaskOffsetIntervalMillis: int32(d.s.Duration(d.name, "streams.task.offset.interval.ms", d.s.config.TaskOffsetInterval).Milliseconds()),
+		AcceptableRecoveryLag:    d.recoveryLag(),
 	}
 	// A member that has an older epoch, or reports other tasks, may have missed a response.
 	if req.MemberEpoch == 0 || req.MemberEpoch != was.epoch || !m.assigned.Same(was.assigned) || d.owned != nil && !m.assigned.Same(d.owned) {
@@ -97,19 +107,35 @@ func (d *draft) respond(g *Group, req *kmsg.StreamsGroupHeartbeatRequest, was me
 		resp.Status = append(resp.Status, topology.NewStatus(topology.ShutdownApplication,
 			"Streams group member %s encountered a fatal error and requested a shutdown for the entire application.", g.shutdownBy))
 	}
+	missing := slices.DeleteFunc(d.rackTags(), func(key string) bool {
+		return slices.ContainsFunc(m.ClientTags, func(tag kmeta.StreamsConfig) bool { return tag.Key == key })
+	})
+	if len(missing) > 0 && req.Version >= 1 {
+		resp.Status = append(resp.Status, topology.NewStatus(topology.MissingClientTags,
+			"Missing required client tags for rack-aware standby assignment: [%s]. Configure them via 'client.tag.<tagKey>' in your Streams config.", strings.Join(missing, ", ")))
+	}
 	return resp
 }
 
-// requestProblem returns the message of INVALID_REQUEST, or "". What Kafka 4.3 does not support is refused here too.
+// reported returns a sorted copy of a heartbeat's task offsets. Null means unchanged.
+func reported(last, offsets []kmsg.TaskOffset) []kmsg.TaskOffset {
+	if offsets == nil {
+		return last
+	}
+	sorted := make([]kmsg.TaskOffset, len(offsets))
+	for i, o := range offsets {
+		sorted[i] = kmsg.TaskOffset{SubtopologyID: strings.Clone(o.SubtopologyID), Partition: o.Partition, Offset: o.Offset}
+	}
+	sorting.SortStableFunc(sorted, func(a, b kmsg.TaskOffset) int {
+		return cmp.Or(cmp.Compare(a.SubtopologyID, b.SubtopologyID), cmp.Compare(a.Partition, b.Partition))
+	})
+	return sorted
+}
+
+// requestProblem returns the message of INVALID_REQUEST, or "". What Kafka 4.4 does not support is refused here too.
 func requestProblem(r *kmsg.StreamsGroupHeartbeatRequest) string {
 	joins := r.MemberEpoch == 0
 	switch {
-	case r.InstanceID != nil:
-		return "Static membership is not yet supported."
-	case r.TaskOffsets != nil || r.TaskEndOffsets != nil:
-		return "TaskOffsets are not supported yet."
-	case len(r.WarmupTasks) > 0:
-		return "WarmupTasks are not supported yet."
 	case r.Topology != nil && slices.ContainsFunc(r.Topology.Subtopologies, func(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) bool { return len(s.SourceTopicRegex) > 0 }):
 		return "Regular expressions for source topics are not supported yet."
 	case strings.TrimSpace(r.MemberID) == "":
@@ -118,6 +144,8 @@ func requestProblem(r *kmsg.StreamsGroupHeartbeatRequest) string {
 		return "GroupId can't be empty."
 	case len(r.Group) > core.MaxName || len(r.MemberID) > core.MaxName:
 		return fmt.Sprintf("GroupId and MemberId can't be longer than %d bytes.", core.MaxName)
+	case r.InstanceID != nil && strings.TrimSpace(*r.InstanceID) == "":
+		return "InstanceId can't be empty."
 	case r.RackID != nil && strings.TrimSpace(*r.RackID) == "":
 		return "RackId can't be empty."
 	case joins && r.RebalanceTimeoutMillis == -1:
@@ -126,9 +154,11 @@ func requestProblem(r *kmsg.StreamsGroupHeartbeatRequest) string {
 		return "ActiveTasks must be empty when (re-)joining."
 	case joins && len(r.StandbyTasks) > 0:
 		return "StandbyTasks must be empty when (re-)joining."
+	case joins && len(r.WarmupTasks) > 0:
+		return "WarmupTasks must be empty when (re-)joining."
 	case joins && r.Topology == nil:
 		return "Topology must be non-null when (re-)joining."
-	case r.MemberEpoch == core.StaticLeaveEpoch:
+	case r.MemberEpoch == core.StaticLeaveEpoch && r.InstanceID == nil:
 		return "InstanceId can't be null."
 	case r.MemberEpoch < core.StaticLeaveEpoch:
 		return fmt.Sprintf("MemberEpoch is %d, but must be greater than or equal to -2.", r.MemberEpoch)
@@ -136,6 +166,13 @@ func requestProblem(r *kmsg.StreamsGroupHeartbeatRequest) string {
 		return "If one task-type is non-null, all must be non-null."
 	case !joins && r.Topology != nil:
 		return "Topology can only be provided when (re-)joining."
+	}
+	for _, offsets := range [][]kmsg.TaskOffset{reported(nil, r.TaskOffsets), reported(nil, r.TaskEndOffsets)} {
+		for i := 1; i < len(offsets); i++ {
+			if o := offsets[i]; o.SubtopologyID == offsets[i-1].SubtopologyID && o.Partition == offsets[i-1].Partition {
+				return fmt.Sprintf("Task offsets contain a duplicate entry for subtopology %s and partition %d.", o.SubtopologyID, o.Partition)
+			}
+		}
 	}
 	return ""
 }
@@ -161,13 +198,18 @@ func (s *Groups) admit(req *kmsg.StreamsGroupHeartbeatRequest) (*draft, core.Ref
 		}
 	}
 	d.Group = *g
-	switch m := g.members[d.id]; {
+	if req.InstanceID != nil {
+		if refused := d.claimInstance(*req.InstanceID, req.MemberEpoch == 0); refused.Code != 0 {
+			return nil, refused
+		}
+	}
+	switch m := d.members[d.id]; {
 	case m == nil && req.MemberEpoch != 0:
 		return nil, core.Refuse(kerr.UnknownMemberID.Code, "Member %s is not a member of group %s.", d.id, g.name)
 	case m == nil && len(g.members) >= s.config.MaxSize:
 		return nil, core.Refuse(kerr.GroupMaxSizeReached.Code, "The streams group has reached its maximum capacity of %d members.", s.config.MaxSize)
 	case m == nil:
-	case req.MemberEpoch > 0 && req.MemberEpoch != m.epoch && (req.MemberEpoch != m.previous || d.owned == nil || d.owned.Common(m.assigned) < len(d.owned)):
+	case req.MemberEpoch > 0 && req.MemberEpoch != m.epoch && (req.MemberEpoch != m.previous || m.epoch < 0 || d.owned == nil || d.owned.Common(m.assigned) < len(d.owned)):
 		return nil, core.Refuse(kerr.FencedMemberEpoch.Code, "The member epoch is %d, but the group coordinator has %d. The member must abandon all its tasks and rejoin.", req.MemberEpoch, m.epoch)
 	default:
 		d.member = *m
@@ -197,7 +239,7 @@ func (g *Group) armTimers(now time.Time, id string) {
 		m.session, m.revocation = removal("session timeout"), removal("rebalance timeout: tasks were not revoked")
 	}
 	g.s.Arm(m.session, now.Add(g.s.Duration(g.name, "streams.session.timeout.ms", g.s.config.SessionTimeout)))
-	if m.state != tasksUnrevoked {
+	if m.state != tasksUnrevoked || m.epoch == core.StaticLeaveEpoch {
 		g.s.Stop(m.revocation)
 	} else if !m.revocation.Running() {
 		g.s.Arm(m.revocation, now.Add(time.Duration(max(m.RebalanceTimeoutMs, 1))*time.Millisecond))
@@ -208,12 +250,7 @@ func (g *Group) armTimers(now time.Time, id string) {
 func (g *Group) remove(id string, kind core.EventKind, cause string, then func(error)) core.Effect {
 	next := g.StreamsGroupMetadataValue
 	next.Epoch++
-	return core.Effect{Records: []core.Record{
-		core.Tombstone(&kmeta.StreamsGroupCurrentMemberAssignmentKey{GroupID: g.name, MemberID: id}),
-		core.Tombstone(&kmeta.StreamsGroupTargetAssignmentMemberKey{GroupID: g.name, MemberID: id}),
-		core.Tombstone(&kmeta.StreamsGroupMemberMetadataKey{GroupID: g.name, MemberID: id}),
-		core.NewRecord(&kmeta.StreamsGroupMetadataKey{GroupID: g.name}, &next, 0),
-	}, Then: func(err error) {
+	return core.Effect{Records: append(g.memberTombstones(id), core.NewRecord(&kmeta.StreamsGroupMetadataKey{GroupID: g.name}, &next, 0)), Then: func(err error) {
 		if err == nil {
 			g.s.Emit(core.Event{Group: g.name, Kind: kind, Member: id, Generation: next.Epoch, Cause: cause})
 			if len(g.members) == 0 {
@@ -222,4 +259,12 @@ func (g *Group) remove(id string, kind core.EventKind, cause string, then func(e
 		}
 		then(err)
 	}}
+}
+
+func (g *Group) memberTombstones(id string) []core.Record {
+	return []core.Record{
+		core.Tombstone(&kmeta.StreamsGroupCurrentMemberAssignmentKey{GroupID: g.name, MemberID: id}),
+		core.Tombstone(&kmeta.StreamsGroupTargetAssignmentMemberKey{GroupID: g.name, MemberID: id}),
+		core.Tombstone(&kmeta.StreamsGroupMemberMetadataKey{GroupID: g.name, MemberID: id}),
+	}
 }

@@ -171,3 +171,19 @@ func FuzzKeys(f *testing.F) {
 		}
 	})
 }
+
+func TestUnverifiedAudience(t *testing.T) {
+	key := newKey("1")
+	for _, c := range []struct {
+		allow, expected string
+		accepts         bool
+	}{{"true", "", true}, {"false", "", false}, {"true", "a", false}} {
+		s := must.Get(NewServer(map[string]string{
+			keyPrefix + "jwks.endpoint.url": "file:unused", keyPrefix + "allow.unverified.audience": c.allow, keyPrefix + "expected.audience": c.expected,
+		}, nil))
+		s.keys.state.Store(keyState{keys: must.Get(parseKeys(keysOf(key))), stopped: true})
+		if _, _, err := s.validate(sign(key, "aud", "c")); (err == nil) != c.accepts {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

@@ -23,8 +23,10 @@ type Server struct {
 	skew         time.Duration
 	issuer       string
 	audiences    []string
-	scopeClaim   string
-	scopes       []string // required
+	// anyIssuer and anyAudience mean that the expected value is left out on purpose.
+	anyIssuer, anyAudience bool
+	scopeClaim             string
+	scopes                 []string // required
 }
 
 // NewServer reads a listener's sasl.* properties and its JAAS options, which are nil if there is no JAAS configuration.
@@ -51,6 +53,8 @@ func NewServer(properties, jaas map[string]string) (*Server, error) {
 			server.audiences = append(server.audiences, audience)
 		}
 	}
+	server.anyIssuer = strings.EqualFold(s.get("sasl.oauthbearer.allow.unverified.issuer"), "true")
+	server.anyAudience = strings.EqualFold(s.get("sasl.oauthbearer.allow.unverified.audience"), "true") && server.audiences == nil
 	return &server, s.err
 }
 
@@ -60,8 +64,9 @@ func (s *Server) Run(ctx context.Context, log *slog.Logger) {
 		log.Warn("OAUTHBEARER accepts unsigned tokens, so anybody can log in as any user: set sasl.oauthbearer.jwks.endpoint.url")
 		return
 	}
-	if s.issuer == "" || s.audiences == nil {
-		log.Warn("OAUTHBEARER may accept tokens meant for other services: set sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience")
+	if s.issuer == "" && !s.anyIssuer || s.audiences == nil && !s.anyAudience {
+		log.Warn("OAUTHBEARER may accept tokens meant for other services: set sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience. " +
+			"Kafka 4.4 does not start without them, unless sasl.oauthbearer.allow.unverified.issuer and .audience are true")
 	}
 	s.keys.run(ctx, log)
 }
@@ -102,7 +107,7 @@ func (s *Server) validate(token string) (subject string, expires time.Time, err 
 		err = errors.New("the token has no iat claim")
 	case s.issuer != "" && claims.Issuer != s.issuer:
 		err = fmt.Errorf("the token's issuer %q is not %sexpected.issuer", claims.Issuer, keyPrefix)
-	case len(s.audiences)+len(claims.Audience) > 0 && !slices.ContainsFunc(s.audiences, claims.Audience.Contains):
+	case !s.anyAudience && len(s.audiences)+len(claims.Audience) > 0 && !slices.ContainsFunc(s.audiences, claims.Audience.Contains):
 		err = fmt.Errorf("the token's audience %q is not in %sexpected.audience", claims.Audience, keyPrefix)
 	}
 	expires = claims.Expiry.Time()

@@ -29,6 +29,7 @@ const kinds = {
   compaction_stalled: ['A compacted topic does not shrink', '/cleaner'],
   records_too_large: ['Records were refused as too large'],
   keys_moved: ['Added partitions moved keys', ''],
+  dead_letters: ['Dead letters are not written'],
   hanging_transaction: ['A transaction is hanging', ''],
   remote_storage: ['Remote storage fails', '/retention'],
 };

@@ -20,6 +20,7 @@ const (
 	MissingInternalTopics
 	ShutdownApplication
 	AssignmentDelayed
+	MissingClientTags
 )
 
 // A Status tells a member why it has no tasks, or what it must do.

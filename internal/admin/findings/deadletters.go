@@ -1,0 +1,55 @@
+package findings
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/share/deadletter"
+)
+
+const (
+	// lossShown is how long a lost dead letter stays a finding.
+	lossShown = 24 * time.Hour
+	// stallShown is the time from which failing writes are a finding. A failover takes less.
+	stallShown = 30 * time.Second
+)
+
+func deadLetters(problem bool, group, text, fix string) Finding {
+	return Finding{Problem: problem, Kind: DeadLetters, Subject: "group", Group: group, Text: fmt.Sprintf("group %q %s", group, text), Fix: fix}
+}
+
+// DeadLetterTopics reports the groups whose next dead letter would be lost.
+func DeadLetterTopics(img *metadata.Image, settings config.Layers) (all []Finding) {
+	for _, group := range deadletter.Groups(img) {
+		if !img.DeadLettersEnabled() {
+			all = append(all, deadLetters(false, group, "names a dead-letter topic, which gets no records below share.version 2",
+				"finalize it with `kafka-features.sh upgrade --feature share.version=2`, once no node has to go back to an older release"))
+		} else if refusal := deadletter.Check(img, settings, group); refusal != nil {
+			all = append(all, deadLetters(true, group, "cannot write dead letters: "+refusal.Error(), refusal.Fix))
+		}
+	}
+	return Merge(all)
+}
+
+// DeadLetterWrites reports the dead letters that a broker has lost, or cannot write.
+func DeadLetterWrites(groups []deadletter.Stats, broker int32, now time.Time) (all []Finding) {
+	for _, g := range groups {
+		lost := func(l deadletter.Loss, what string) {
+			if l.Records > 0 && now.Sub(l.At) < lossShown {
+				all = append(all, deadLetters(false, g.Group, fmt.Sprintf("had %d dead letters %s on broker %d, the last %s ago for %s: %s",
+					l.Records, what, broker, units.FormatAge(now.Sub(l.At).Milliseconds()), l.Where, l.Cause), l.Fix+"; the broker's log lists all offsets"))
+			}
+		}
+		lost(g.Dropped, "dropped")
+		lost(g.WithoutCopy, "written without the key and value")
+		if d := g.Stall.Lasted(now); d >= stallShown {
+			all = append(all, deadLetters(true, g.Group,
+				fmt.Sprintf("has not been able to write dead letters of %s for %s: %s", g.Stall.Where, units.FormatAge(d.Milliseconds()), g.Stall.Cause),
+				"make the dead-letter topic writable; they are retried, and delivery pauses when share.partition.max.record.locks is reached"))
+		}
+	}
+	return all
+}

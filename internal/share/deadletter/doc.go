@@ -1,0 +1,8 @@
+// Package deadletter writes the records that a share group gives up to the group's dead-letter topic, in the format of
+// Kafka's KIP-1191. It keeps no queue: the share partition remembers which dead letters are due.
+//
+//	I1  Write settles an offset only when all in-sync replicas have its dead letter, or when the topic refuses it for a reason
+//	    that a retry cannot cure
+//	I2  a dead letter that is dropped, or lacks the copy that the group asks for, is logged and counted in Stats
+//	I3  nothing is written to a topic that lacks errors.deadletterqueue.group.enable or the cluster's prefix
+package deadletter

@@ -1,0 +1,106 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/share/sharepartition"
+)
+
+const deadLetterTopic = "dlq.t"
+
+// openDeadLetterQueue creates t, and a share group on it that copies the records that it gives up to deadLetterTopic.
+func (c *cluster) openDeadLetterQueue(source, letters []int32) {
+	resp, err := (&kmsg.UpdateFeaturesRequest{FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: "metadata.version", MaxVersionLevel: 31, UpgradeType: 1}, {Feature: metadata.ShareVersion, MaxVersionLevel: 2, UpgradeType: 1},
+	}}).RequestWith(c.t.Context(), c.anyBroker())
+	c.must(err)
+	c.must(failure(resp.ErrorCode, resp.ErrorMessage))
+	c.must(c.create("t", source))
+	c.must(c.create(deadLetterTopic, letters, "errors.deadletterqueue.group.enable=true"))
+	c.must(c.configure(kmsg.ConfigResourceTypeGroupConfig, "queue", "errors.deadletterqueue.topic.name", deadLetterTopic))
+	c.must(c.configure(kmsg.ConfigResourceTypeGroupConfig, "queue", "errors.deadletterqueue.copy.record.enable", "true"))
+	c.must(c.configure(kmsg.ConfigResourceTypeGroupConfig, "queue", "share.delivery.count.limit", "2"))
+	c.joinQueue()
+}
+
+// withoutLetter returns the first of the jobs that has no dead letter, or nil.
+func (c *cluster) withoutLetter(jobs []stored) *stored {
+	letters := map[string]bool{}
+	for _, l := range c.converged(deadLetterTopic) {
+		letters[l.value] = true
+	}
+	if i := slices.IndexFunc(jobs, func(job stored) bool { return !letters[job.value] }); i >= 0 {
+		return &jobs[i]
+	}
+	return nil
+}
+
+// giveUpJobs writes jobs, and rejects them or releases them until the delivery limit. Each job whose rejection was confirmed,
+// or that the group has left behind, must get a dead letter, although the consumer is gone by then.
+func (w *workload) giveUpJobs() func() {
+	s, rejected := &shareConsumer{c: w.cluster, id: "gives up"}, map[int64]bool{}
+	defer s.disconnect()
+	for turn, held := 0, []int64(nil); w.pause(50); turn++ {
+		if turn%4 < 3 {
+			w.produce(w.leader("t"), "t", plain, fmt.Sprint("job ", turn))
+		}
+		kind := sharepartition.Reject
+		if turn%8 > 5 {
+			kind = sharepartition.Release
+		}
+		next, confirmed := s.exchange(4, kind, held...)
+		for _, o := range held {
+			rejected[o] = rejected[o] || confirmed && kind == sharepartition.Reject
+		}
+		held = next
+	}
+	return func() {
+		var start int64
+		w.await("the share group's start offset is known", func() bool {
+			start, _ = w.queueProgress()
+			return start >= 0
+		})
+		jobs := slices.DeleteFunc(w.converged("t"), func(job stored) bool { return job.offset >= start && !rejected[job.offset] })
+		for began := time.Now(); w.withoutLetter(jobs) != nil; time.Sleep(time.Second) {
+			if time.Since(began) > time.Minute {
+				w.violation("%+v was given up, and has no dead letter", *w.withoutLetter(jobs))
+			}
+		}
+		if len(jobs) == 0 {
+			w.violation("the share group gave up no job")
+		}
+	}
+}
+
+func TestDeadLettersOutliveTheLeaderAndTheConsumer(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launch(4, shareSettings...)
+		c.openDeadLetterQueue([]int32{1, 2, 3}, []int32{4})
+		c.put("a", "b")
+		s := &shareConsumer{c: c, id: "m"}
+		held, _ := s.exchange(2, 0)
+		c.stop(4)
+		if _, confirmed := s.exchange(0, sharepartition.Reject, held...); !confirmed || len(held) != 2 {
+			c.t.Fatalf("the rejection of %v is not confirmed", held)
+		}
+		s.disconnect()
+		time.Sleep(time.Minute)
+		c.shows(1, "/metrics", "quire_share_dead_letters_waiting 2", `quire_findings{kind="dead_letters"} 1`)
+		if _, lag := c.queueProgress(); lag != 2 {
+			c.t.Errorf("the lag is %d while the dead letters wait", lag)
+		}
+		c.kill(1)
+		c.await("another broker leads", func() bool { return c.leader("t") > 1 })
+		c.heal()
+		c.await("the records are archived", c.queueIsDrained)
+		if job := c.withoutLetter(c.converged("t")); job != nil {
+			c.t.Errorf("SAFETY: %+v has no dead letter", *job)
+		}
+	})
+}
