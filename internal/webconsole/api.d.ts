@@ -51,7 +51,7 @@ declare namespace Api {
   interface GroupRow { id: string; type: string; state: string }
   interface Groups extends Gaps { total: number; groups: GroupRow[] }
   interface GroupSummary extends GroupRow { memberCount: number; topics: string[]; lagRecords: number; lagSeconds: number; lagComplete: boolean }
-  interface Group extends Gaps, GroupSummary { coordinator: number; assignor: string; members: Member[]; offsets: Lag[] }
+  interface Group extends Gaps, GroupSummary { coordinator: number; assignor: string; members: Member[]; offsets: Lag[]; deadLetterTopic?: string }
   interface Member { id: string; instanceId: string | null; clientId: string; host: string; assignment: Record<string, number[] | null> }
   interface Lag { topic: string; partition: number; committed: number; logStartOffset: number; lastStableOffset: number; logEndOffset: number; records: number; exact: boolean; seconds: number }
   interface GroupEvent { time: string; kind: string; generation: number; member?: string; client?: string; cause?: string }

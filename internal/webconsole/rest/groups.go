@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/share/deadletter"
 )
 
 const (
@@ -77,6 +78,8 @@ type groupDetail struct {
 	Assignor    string           `json:"assignor"`
 	Members     []member         `json:"members"`
 	Offsets     []admin.GroupLag `json:"offsets"`
+	// DeadLetterTopic is that of a share group, if the caller may see it.
+	DeadLetterTopic string `json:"deadLetterTopic,omitempty"`
 }
 
 func (c *call) detail(row groupRow) *groupDetail {
@@ -94,6 +97,9 @@ func (c *call) detail(row groupRow) *groupDetail {
 		g.LagRecords, g.LagSeconds, g.Topics = g.LagRecords+l.Records, max(g.LagSeconds, l.Seconds), append(g.Topics, l.Topic)
 	}
 	g.Topics = slices.Compact(g.Topics)
+	if topic := deadletter.Topic(c.img, g.ID); g.Type == "share" && deadletter.Enabled(c.img, g.ID) && c.seesTopic(topic) {
+		g.DeadLetterTopic = topic
+	}
 	return g
 }
 

@@ -4,7 +4,7 @@ import { request, useApi } from '../lib/api.js';
 import { Chart, countSteps } from '../lib/chart.js';
 import { count, duration, time } from '../lib/format.js';
 import { ask } from '../lib/forms.js';
-import { groupPath, navigate, partitionPath } from '../lib/router.js';
+import { groupPath, navigate, partitionPath, topicPath } from '../lib/router.js';
 import { badge, bar, card, code, heading, html, link, loaded, muted, pageOf, pager, stats, table, tabs } from '../lib/widgets.js';
 import { stateBadge, totalLag } from './groups.js';
 import { Reset } from './reset.js';
@@ -63,6 +63,7 @@ export function Group({ id, tab }) {
     stats({
       State: stateBadge(g), Type: g.type, Members: count(g.memberCount), 'Lag in records': totalLag(g),
       'Lag in time': duration(g.lagSeconds * 1000), Coordinator: `Broker ${g.coordinator}`,
+      ...(g.deadLetterTopic && { 'Dead letters': link(topicPath(g.deadLetterTopic), g.deadLetterTopic) }),
     }),
     tabs((rest) => groupPath(id, rest), tab, [
       ['', 'Lag', () => h(Lag, g)], ['members', 'Members', () => memberCard(g)], ['history', 'History', () => h(History, g)], ['reset', 'Reset offsets', () => h(Reset, g)],
