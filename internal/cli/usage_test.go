@@ -168,13 +168,13 @@ func TestGroupToolsCommandLines(t *testing.T) {
 		line, want string
 		code       int
 	}{
-		{groups.ShareGroups, "", "This tool helps to list, describe, reset and delete share groups.", 1},
+		{groups.ShareGroups, "", "This tool helps to list, describe, delete and manage the offsets of share groups.", 1},
 		{groups.ShareGroups, "--bootstrap-server x:1 --describe", "Option [describe] takes one of these options: [all-groups], [group]", 1},
-		{groups.ShareGroups, "--bootstrap-server x:1 --delete", "Option [delete] takes the options [group] or [all-groups]", 1},
+		{groups.ShareGroups, "--bootstrap-server x:1 --delete", "Option [delete] takes the options [group] or [all-groups].", 1},
 		{groups.ShareGroups, "--bootstrap-server x:1 --delete-offsets --group g", "Option [delete-offsets] takes the following options: [group], [topic]", 1},
 		{groups.ShareGroups, "--bootstrap-server x:1 --reset-offsets --group g --topic t --to-earliest", "Option [reset-offsets] takes the option: [execute] or [dry-run]", 1},
 		{groups.ShareGroups, "--bootstrap-server x:1 --reset-offsets --group g --topic t --execute --dry-run", "Option [reset-offsets] only accepts one of [execute] and [dry-run]", 1},
-		{groups.ShareGroups, "--bootstrap-server x:1 --reset-offsets --group g --execute", "Option [reset-offsets] takes one of these options: [all-topics], [topic]", 1},
+		{groups.ShareGroups, "--bootstrap-server x:1 --reset-offsets --group g --execute", "Option [reset-offsets] takes one of these options: [all-topics], [from-file], [topic]", 1},
 		{groups.ShareGroups, "--bootstrap-server x:1 --reset-offsets --group g --topic t --to-earliest --to-latest --execute", `Option "[to-earliest]" can't be used with option "[to-latest]"`, 1},
 		{groups.ShareGroups, "--bootstrap-server x:1", "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets.", 1},
 		{groups.ShareGroups, "--bootstrap-server x:1 --list --frob", `Exception in thread "main" joptsimple.UnrecognizedOptionException: frob is not a recognized option`, 1},

@@ -17,7 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const consumerGroupsPurpose = "This tool helps to list all consumer groups, describe a consumer group, delete consumer group info, or reset consumer group offsets."
+const consumerGroupsPurpose = "This tool helps to list, describe, delete and manage the offsets of consumer groups."
 
 const noExecuteWarning = "WARN: No action will be performed as the --execute option is missing. In version 5.0, this command will require either --dry-run or --execute to be specified. " +
 	"You should add the --dry-run option explicitly if you are scripting this command and want to keep the current default behavior without prompting."
@@ -38,52 +38,55 @@ const groupsDescribeExample = "\nExample: --bootstrap-server localhost:9092 --de
 
 // resetOptions are the options of --reset-offsets: where to, and whether it is done. groups is what a tool calls those that it moves;
 // some have no use for all of them.
-func resetOptions(groups string, without ...string) []jopt.Option {
+func resetOptions(without ...string) []jopt.Option {
 	return slices.DeleteFunc([]jopt.Option{
 		{Name: "to-offset", Arg: jopt.RequiredArg, Type: "Long", ArgName: "offset", Help: "Reset offsets to a specific offset."},
 		{Name: "from-file", Arg: jopt.RequiredArg, ArgName: "path to CSV file", Help: "Reset offsets to values defined in CSV file."},
 		{Name: "to-datetime", Arg: jopt.RequiredArg, ArgName: "datetime", Help: "Reset offsets to offset from datetime. Format: 'YYYY-MM-DDThh:mm:ss.sss'"},
-		{Name: "by-duration", Arg: jopt.RequiredArg, ArgName: "duration", Help: "Reset offsets to offset by duration from current timestamp. Format: 'PnDTnHnMnS'"},
+		{Name: "by-duration", Arg: jopt.RequiredArg, ArgName: "duration", Help: "Reset offsets by duration from current timestamp. Format: 'PnDTnHnMnS'"},
 		{Name: "to-earliest", Help: "Reset offsets to earliest offset."},
 		{Name: "to-latest", Help: "Reset offsets to latest offset."},
 		{Name: "to-current", Help: "Reset offsets to current offset."},
 		{Name: "shift-by", Arg: jopt.RequiredArg, Type: "Long", ArgName: "number-of-offsets", Help: "Reset offsets shifting current offset by 'n', where 'n' can be positive or negative."},
-		{Name: "dry-run", Help: "Only show results without executing changes on " + groups + ". Supported operations: reset-offsets."},
-		{Name: "execute", Help: "Execute operation. Supported operations: reset-offsets."},
-		{Name: "export", Help: "Export operation execution to a CSV file. Supported operations: reset-offsets."},
+		{Name: "dry-run", Help: "Output offset reset information without executing the operation. Supported operation: reset-offsets."},
+		{Name: "execute", Help: "Execute the offset reset operation. Supported operation: reset-offsets."},
+		{Name: "export", Help: "Generate offset reset information in CSV format for export to a file. Supported operation: reset-offsets."},
 	}, func(o jopt.Option) bool { return slices.Contains(without, o.Name) })
 }
 
 func consumerGroupsParser() *jopt.Parser {
-	return jopt.New(append(resetOptions("Consumer Groups"),
+	return jopt.New(append(resetOptions(),
 		client.ServerOption("The server(s) to connect to. REQUIRED for all options except for --validate-regex."),
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "consumer group", Help: "The consumer group we wish to act on."},
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic whose consumer group information should be deleted or topic whose should be included in the reset offset process. " +
-			"In `reset-offsets` case, partitions can be specified using this format: `topic1:0,1,2`, where 0,1,2 are the partition to be included in the process. Reset-offsets also supports multiple topic inputs."},
-		jopt.Option{Name: "all-topics", Help: "Consider all topics assigned to a group in the `reset-offsets` process."},
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group id", Help: "The consumer group id."},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic whose offset information should be deleted or reset. In `reset-offsets` case, partitions can be specified using this format: `topic:0,1,2`, where 0,1,2 are the partitions to be included. Reset-offsets also supports multiple topics."},
+		jopt.Option{Name: "all-topics", Help: "Apply to all topics."},
 		jopt.Option{Name: "list", Help: "List all consumer groups."},
 		jopt.Option{Name: "describe", Help: "Describe consumer group and list offset lag (number of messages not yet processed) related to given group."},
 		jopt.Option{Name: "all-groups", Help: "Apply to all consumer groups."},
-		jopt.Option{Name: "delete", Help: "Pass in groups to delete topic partition offsets and ownership information over the entire consumer group. For instance --group g1 --group g2"},
+		jopt.Option{Name: "delete", Help: "Delete topic partition offsets and ownership information for one or more consumer groups."},
 		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout (ms)", Default: "30000", Help: "The timeout that can be set for some use cases. For example, it can be used when describing the group " +
 			"to specify the maximum amount of time in milliseconds to wait before the group stabilizes (when the group is just created, or is going through some changes)."},
 		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file", Help: "Property file containing configs to be passed to Admin Client and Consumer."},
-		jopt.Option{Name: "reset-offsets", Help: "Reset offsets of consumer group. Supports one consumer group at the time, and instances should be inactive\n" +
-			"Has 2 execution options: --dry-run (the default) to plan which offsets to reset, and --execute to update the offsets. Additionally, the --export option is used to export the results to a CSV format.\n" +
+		jopt.Option{Name: "reset-offsets", Help: "Reset offsets of consumer group. Supports one consumer group at a time, and instances should be inactive\n" +
+			"Has 2 execution options: --dry-run (the default) to plan which offsets to reset, and --execute to update the offsets. \n" +
+			"Additionally, the --export option can be used to generate the offsets in CSV format for export to a file.\n" +
 			"You must choose one of the following reset specifications: --to-datetime, --by-duration, --to-earliest, --to-latest, --shift-by, --from-file, --to-current, --to-offset.\n" +
-			"To define the scope use --all-topics or --topic. One scope must be specified unless you use '--from-file'."},
-		jopt.Option{Name: "delete-offsets", Help: "Delete offsets of consumer group. Supports one consumer group at the time, and multiple topics."},
-		jopt.Option{Name: "members", Help: "Describe members of the group. This option may be used with '--describe' and '--bootstrap-server' options only." + groupsDescribeExample + "members"},
-		jopt.Option{Name: "verbose", Help: "Provide additional information, if any, when describing the group. This option may be used with '--offsets'/'--members'/'--state' and '--bootstrap-server' options only." +
-			groupsDescribeExample + "members --verbose"},
-		jopt.Option{Name: "offsets", Help: "Describe the group and list all topic partitions in the group along with their offset lag. " +
-			"This is the default sub-action of and may be used with '--describe' and '--bootstrap-server' options only." + groupsDescribeExample + "offsets"},
-		jopt.Option{Name: "state", Arg: jopt.OptionalArg, Help: "When specified with '--describe', includes the state of the group." + groupsDescribeExample + "state\n" +
-			"When specified with '--list', it displays the state of all groups. It can also be used to list groups with specific states.\n" +
-			"Example: --bootstrap-server localhost:9092 --list --state stable,empty\nThis option may be used with '--describe', '--list' and '--bootstrap-server' options only."},
-		jopt.Option{Name: "type", Arg: jopt.OptionalArg, Help: "When specified with '--list', it displays the types of all the groups. It can also be used to list groups with specific types.\n" +
-			"Example: --bootstrap-server localhost:9092 --list --type classic,consumer\nThis option may be used with the '--list' option only."},
-		jopt.Option{Name: "validate-regex", Arg: jopt.RequiredArg, ArgName: "regex", Help: "Validate that the syntax of the provided regular expression is valid according to the RE2 format."},
+			"To define the scope, use --all-topics or --topic. The scope must be specified unless you use --from-file."},
+		jopt.Option{Name: "delete-offsets", Help: "Delete offsets of consumer group. Supports one consumer group at a time, and multiple topics."},
+		jopt.Option{Name: "members", Help: "Describe members of the group. This option may be used with the --describe option only.\n" +
+			"Example: --bootstrap-server localhost:9092 --describe --group group1 --members"},
+		jopt.Option{Name: "verbose", Help: "Provide additional information, if any, when describing the group. This option may be used with the --describe option only."},
+		jopt.Option{Name: "offsets", Help: "Describe the group and list all topic partitions in the group along with their offset lag. This is the default sub-action of and may be used with the --describe option only.\n" +
+			"Example: --bootstrap-server localhost:9092 --describe --group group1 --offsets"},
+		jopt.Option{Name: "state", Arg: jopt.OptionalArg, Help: "When specified with --describe, it displays the state of the group.\n" +
+			"Example: --bootstrap-server localhost:9092 --describe --group group1 --state\n" +
+			"When specified with --list, it displays the states of the groups. It can also be used to list groups with specific states.\n" +
+			"Example: --bootstrap-server localhost:9092 --list --state stable,empty\n" +
+			"This option may be used with --describe and --list options only."},
+		jopt.Option{Name: "type", Arg: jopt.OptionalArg, Help: "When specified with --list, it displays the types of the groups. It can also be used to list groups with specific types.\n" +
+			"Example: --bootstrap-server localhost:9092 --list --type classic,consumer\n" +
+			"This option may be used with the --list option only."},
+		jopt.Option{Name: "validate-regex", Arg: jopt.RequiredArg, ArgName: "regex", Help: "Validate the syntax of the regular expression according to the RE2 format."},
 	)...)
 }
 
@@ -150,7 +153,7 @@ func parseConsumerGroups(env command.Env, args []string) (*jopt.OptionSet, error
 // groupOptionsAvailable refuses options that the parser knows beside certain actions only.
 func groupOptionsAvailable(set *jopt.OptionSet) error {
 	var stray []string
-	for _, row := range [][]string{{"members", "describe"}, {"offsets", "describe"}, {"state", "describe", "list"}, {"type", "list"}, {"verbose", "describe"}} {
+	for _, row := range [][]string{{"members", "describe"}, {"offsets", "describe"}, {"state", "describe", "list"}, {"topology", "describe"}, {"type", "list"}, {"verbose", "describe"}} {
 		if set.Has(row[0]) && !slices.ContainsFunc(row[1:], set.Has) {
 			stray = append(stray, row[0])
 		}
@@ -166,17 +169,15 @@ func checkGroupViews(set *jopt.OptionSet, scopes string) error {
 	if !set.Has("describe") {
 		return nil
 	}
-	views := 0
-	for _, view := range []string{"members", "offsets", "state"} {
-		if set.Has(view) {
-			views++
-		}
+	views := []string{"members", "offsets", "state"}
+	if set.Parser.Lookup("topology") != nil {
+		views = append(views, "topology")
 	}
 	switch {
 	case !set.Has("group") && !set.Has("all-groups"):
 		return set.Parser.Usage("Option [describe] takes one of these options: %s", scopes)
-	case views > 1:
-		return set.Parser.Usage("Option [describe] takes at most one of these options: [members], [offsets], [state]")
+	case set.CountOf(views...) > 1:
+		return set.Parser.Usage("Option [describe] takes at most one of these options: [%s]", strings.Join(views, "], ["))
 	case len(set.All("state")) > 0:
 		return set.Parser.Usage("Option [describe] does not take a value for [state]")
 	}

@@ -246,7 +246,7 @@ func (c *groupsCommand) resetTo(id string, partitions []client.TopicPartition, c
 		var rows []client.PartitionOffset
 		var rest []client.TopicPartition
 		for _, p := range partitions {
-			if at, ok := has[p]; ok {
+			if at, ok := has[p]; ok && at >= 0 {
 				rows = append(rows, client.PartitionOffset{TopicPartition: p, Offset: at})
 			} else {
 				rest = append(rest, p)

@@ -15,33 +15,34 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const shareGroupsPurpose = "This tool helps to list, describe, reset and delete share groups."
+const shareGroupsPurpose = "This tool helps to list, describe, delete and manage the offsets of share groups."
 
 var shareStates = []string{"Empty", "Stable", "Dead"}
 
 func shareGroupsParser() *jopt.Parser {
-	return jopt.New(append(resetOptions("share groups", "to-offset", "from-file", "by-duration", "to-current", "shift-by", "export"),
+	return jopt.New(append(resetOptions("by-duration", "shift-by"),
 		client.ServerOption("REQUIRED: The server(s) to connect to."),
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "share group", Help: "The share group we wish to act on."},
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic whose offset information should be deleted or included in the reset offset process. When resetting offsets, partitions can be specified using this format: 'topic1:0,1,2', where 0,1,2 are the partitions to be included."},
-		jopt.Option{Name: "all-topics", Help: "Consider all topics assigned to a share group in the 'reset-offsets' process."},
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group id", Help: "The share group id."},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic whose offset information should be deleted or reset. When resetting offsets, partitions can be specified using this format: `topic:0,1,2`, where 0,1,2 are the partitions to be included."},
+		jopt.Option{Name: "all-topics", Help: "Apply to all topics. Supported operation: reset-offsets."},
 		jopt.Option{Name: "list", Help: "List all share groups."},
 		jopt.Option{Name: "describe", Help: "Describe share group, members and offset information."},
 		jopt.Option{Name: "all-groups", Help: "Apply to all share groups."},
 		jopt.Option{Name: "delete", Help: "Delete share group."},
 		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout (ms)", Default: "30000", Help: "The timeout that can be set for some use cases. For example, it can be used when describing the group to specify the maximum amount of time in milliseconds to wait before the group stabilizes."},
 		client.AdminConfigOption("command config property file"),
-		jopt.Option{Name: "reset-offsets", Help: "Reset offsets of share group. Supports one share group at the time, and instances must be inactive.\n" +
-			"Has 2 execution options: --dry-run to plan which offsets to reset, and --execute to reset the offsets.\n" +
-			"You must choose one of the following reset specifications: --to-datetime, --to-earliest, --to-latest.\n" +
-			"To define the scope use --all-topics or --topic.\n" +
-			"Fails if neither '--dry-run' nor '--execute' is specified."},
-		jopt.Option{Name: "delete-offsets", Help: "Delete offsets of share group. Supports one share group at the time, and multiple topics."},
-		jopt.Option{Name: "members", Help: "Describe members of the group. This option may be used with the '--describe' option only."},
-		jopt.Option{Name: "verbose", Help: "Provide additional information, if any, when describing the group. This option may be used with the '--describe' option only."},
-		jopt.Option{Name: "offsets", Help: "Describe the group and list all topic partitions in the group along with their offset information. This is the default sub-action and may be used with the '--describe' option only."},
-		jopt.Option{Name: "state", Arg: jopt.OptionalArg, Help: "When specified with '--describe', includes the state of the group.\n" +
-			"When specified with '--list', it displays the state of all groups. It can also be used to list groups with specific states. Valid values are Empty, Stable and Dead."},
+		jopt.Option{Name: "reset-offsets", Help: "Reset offsets of share group. Supports one share group at a time, and instances must be inactive.\n" +
+			"Has 2 execution options: --dry-run to plan which offsets to reset, and --execute to reset the offsets. \n" +
+			"Additionally, the --export option can be used to generate the offsets in CSV format for export to a file.\n" +
+			"You must choose one of the following reset specifications: --to-datetime, --to-earliest, --to-latest, --from-file, --to-current, --to-offset.\n" +
+			"To define the scope, use --all-topics or --topic. The scope must be specified unless you use --from-file.\n" +
+			"Fails if neither --dry-run nor --execute is specified."},
+		jopt.Option{Name: "delete-offsets", Help: "Delete offsets of share group. Supports one share group at a time, and multiple topics."},
+		jopt.Option{Name: "members", Help: "Describe members of the group. This option may be used with the --describe option only."},
+		jopt.Option{Name: "verbose", Help: "Provide additional information, if any, when describing the group. This option may be used with the --describe option only."},
+		jopt.Option{Name: "offsets", Help: "Describe the group and list all topic partitions in the group along with their offset information. This is the default sub-action and may be used with the --describe option only."},
+		jopt.Option{Name: "state", Arg: jopt.OptionalArg, Help: "When specified with --describe, it displays the state of the group.\n" +
+			"When specified with --list, it displays the state of all groups. It can also be used to list groups with specific states. Valid values are Empty, Stable and Dead."},
 	)...)
 }
 
@@ -88,7 +89,9 @@ func parseShareGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
 	}
 	switch {
 	case set.Has("delete") && !scoped:
-		return nil, usage("Option [delete] takes the options [group] or [all-groups]")
+		return nil, usage("Option [delete] takes the options [group] or [all-groups].")
+	case set.Has("delete") && (set.Has("topic") || set.Has("all-topics")):
+		return nil, usage("Option [delete] does not take the options [topic] or [all-topics].")
 	case set.Has("delete-offsets") && (!set.Has("group") || !set.Has("topic")):
 		return nil, usage("Option [delete-offsets] takes the following options: [group], [topic]")
 	}
@@ -100,10 +103,17 @@ func parseShareGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
 			return nil, usage("Option [reset-offsets] takes the option: [execute] or [dry-run]")
 		case !set.Has("group"):
 			return nil, usage("Option [reset-offsets] takes the following options: [group]")
-		case !set.Has("all-topics") && !set.Has("topic"):
-			return nil, usage("Option [reset-offsets] takes one of these options: [all-topics], [topic]")
+		case set.CountOf("all-topics", "from-file", "topic") == 0:
+			return nil, usage("Option [reset-offsets] takes one of these options: [all-topics], [from-file], [topic]")
 		}
-		if err := set.Alternatives("to-datetime", "to-earliest", "to-latest"); err != nil {
+		if err := set.Alternatives("topic", "all-topics", "from-file"); err != nil {
+			return nil, err
+		}
+		ways := []string{"to-offset", "to-datetime", "to-earliest", "to-latest", "to-current", "from-file"}
+		if set.CountOf(ways...) == 0 {
+			return nil, usage("Option [reset-offsets] takes one of these options: [from-file], [to-current], [to-datetime], [to-earliest], [to-latest], [to-offset]")
+		}
+		if err := set.Alternatives(ways...); err != nil {
 			return nil, err
 		}
 	}

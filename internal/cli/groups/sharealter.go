@@ -27,7 +27,7 @@ func (c *shareGroupsCommand) delete() error {
 		i := slices.IndexFunc(there, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == id })
 		switch {
 		case i < 0:
-			failed[id] = javacompat.Throw(javacompat.IllegalArgument, "Group '"+id+"' is not a share group.")
+			failed[id] = javacompat.Throw(javacompat.KafkaErrors+"GroupIdNotFoundException", "Group '"+id+"' is not a share group.")
 		case there[i].GroupState != "Empty":
 			failed[id] = javacompat.Throw(javacompat.KafkaErrors+"GroupNotEmptyException", "Share group '"+id+"' is not EMPTY.")
 		}
@@ -55,26 +55,17 @@ func (c *shareGroupsCommand) reset() error {
 			return &command.ExitError{Code: 1}
 		}
 	}
-	var partitions []client.TopicPartition
-	if c.set.Has("all-topics") {
+	var starts []committed
+	if c.set.Has("all-topics") || c.set.Has("to-current") {
 		offsets, err := c.shareOffsets(id)
 		if err != nil {
 			return javacompat.ExecutionException(err)
 		}
 		for _, o := range offsets {
-			partitions = append(partitions, o.TopicPartition)
+			starts = append(starts, committed{TopicPartition: o.TopicPartition, offset: o.start})
 		}
-	} else if partitions, err = c.partitionsToReset("topic"); err != nil {
-		return err
 	}
-	when, ok, err := c.timeToReset()
-	if err != nil {
-		return err
-	}
-	if !ok {
-		return c.set.Parser.Usage("Option '[reset-offsets]' requires one of the following scenarios: [[to-datetime], [to-earliest], [to-latest]]")
-	}
-	rows, err := c.walk().at(partitions, when)
+	rows, err := c.resetPlan(id, starts)
 	if err != nil {
 		return err
 	}
@@ -84,7 +75,15 @@ func (c *shareGroupsCommand) reset() error {
 			return javacompat.ExecutionException(err)
 		}
 	}
-	c.printResets([]string{id}, map[string][]client.PartitionOffset{id: rows})
+	ids, moved := []string{id}, map[string][]client.PartitionOffset{id: rows}
+	if len(rows) == 0 {
+		ids = nil
+	}
+	if c.set.Has("export") {
+		c.exportResets(ids, moved)
+	} else {
+		c.printResets(ids, moved)
+	}
 	return nil
 }
 

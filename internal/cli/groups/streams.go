@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,43 +18,39 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const streamsGroupsPurpose = "This tool helps to list, or describe streams groups."
+const streamsGroupsPurpose = "This tool helps to list, describe, delete and manage the offsets of streams groups."
 
 var streamsStates = []string{"Empty", "NotReady", "Stable", "Assigning", "Reconciling", "Dead"}
 
 func streamsGroupsParser() *jopt.Parser {
-	return jopt.New(append(resetOptions("streams group"),
+	return jopt.New(append(resetOptions(),
 		client.ServerOption("REQUIRED: The server(s) to connect to."),
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "streams group", Help: "The streams group we wish to act on."},
-		jopt.Option{Name: "input-topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The input topic whose committed offset should be deleted or reset. In `reset-offsets` case, partitions can be specified using this format: " +
-			"`topic1:0,1,2`, where 0,1,2 are the partition to be included in the process. Multiple input topics can be specified. Supported operations: delete-offsets, reset-offsets."},
-		jopt.Option{Name: "all-input-topics", Help: "Consider all source topics used in the topology of the group. Supported operations: delete-offsets, reset-offsets."},
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group id", Help: "The streams group id."},
+		jopt.Option{Name: "input-topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The input topic whose committed offset should be deleted or reset. In --reset-offsets case, partitions can be specified using this format: `topic:0,1,2`, where 0,1,2 are the partitions to be included. Multiple input topics can be specified. Supported operations: delete-offsets, reset-offsets."},
+		jopt.Option{Name: "all-input-topics", Help: "Consider all input topics used in the topology of the group. Supported operations: delete-offsets, reset-offsets."},
 		jopt.Option{Name: "list", Help: "List all streams groups."},
 		jopt.Option{Name: "describe", Help: "Describe streams group and list offset lag related to given group."},
 		jopt.Option{Name: "all-groups", Help: "Apply to all streams groups."},
-		jopt.Option{Name: "delete", Help: "Pass in groups to delete topic partition offsets and ownership information over the entire streams group. For instance --group g1 --group g2"},
-		jopt.Option{Name: "delete-offsets", Help: "Delete offsets of streams group. Supports one streams group at the time, and multiple topics."},
+		jopt.Option{Name: "delete", Help: "Delete topic partition offsets and ownership information for one or more streams groups."},
+		jopt.Option{Name: "delete-offsets", Help: "Delete offsets of streams group. Supports one streams group at a time, and multiple topics."},
 		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout (ms)", Default: "30000", Help: "The timeout that can be set for some use cases. For example, it can be used when describing the group " +
 			"to specify the maximum amount of time in milliseconds to wait before the group stabilizes."},
 		client.AdminConfigOption("command config property file"),
-		jopt.Option{Name: "state", Arg: jopt.OptionalArg, Help: "When specified with '--list', it displays the state of all groups. It can also be used to list groups with specific states. " +
-			"Valid values are Empty, NotReady, Stable, Assigning, Reconciling, and Dead."},
-		jopt.Option{Name: "members", Help: "Describe members of the group. This option may be used with the '--describe' option only."},
-		jopt.Option{Name: "offsets", Help: "Describe the group and list all topic partitions in the group along with their offset information." +
-			"This is the default sub-action and may be used with the '--describe' option only."},
+		jopt.Option{Name: "state", Arg: jopt.OptionalArg, Help: "When specified with --list, it displays the state of all groups. It can also be used to list groups with specific states. Valid values are Empty, NotReady, Stable, Assigning, Reconciling, and Dead."},
+		jopt.Option{Name: "members", Help: "Describe members of the group. This option may be used with the --describe option only."},
+		jopt.Option{Name: "offsets", Help: "Describe the group and list all topic partitions in the group along with their offset information.This is the default sub-action and may be used with the --describe option only."},
+		jopt.Option{Name: "topology", Help: "Describe the topology of the streams group, as recorded by the broker's topology description plugin. This option may be used with the '--describe' option only."},
 		jopt.Option{Name: "reset-offsets", Help: "Reset offsets of streams group. The instances should be inactive.\n" +
 			"Has 2 execution options: --dry-run to plan which offsets to reset, and --execute to update the offsets.\n" +
 			"If you use --execute, all internal topics linked to the group will also be deleted.\n" +
+			"Additionally, the --export option can be used to generate the offsets in CSV format for export to a file.\n" +
 			"You must choose one of the following reset specifications: --to-datetime, --by-duration, --to-earliest, --to-latest, --shift-by, --from-file, --to-current, --to-offset.\n" +
-			"To define the scope use --all-input-topics or --input-topic. One scope must be specified unless you use '--from-file'.\n" +
-			"Fails if neither '--dry-run' nor '--execute' is specified."},
-		jopt.Option{Name: "delete-internal-topic", Arg: jopt.RequiredArg, Help: "Delete specified internal topic of the streams group. Supported operations: reset-offsets." +
-			"This option is applicable only when --execute is used."},
+			"To define the scope, use --all-input-topics or --input-topic. The scope must be specified unless you use --from-file.\n" +
+			"Fails if neither --dry-run nor --execute is specified."},
+		jopt.Option{Name: "delete-internal-topic", Arg: jopt.RequiredArg, Help: "Delete specified internal topic of the streams group. Supported operation: reset-offsets.This option is applicable only when --execute is used."},
 		jopt.Option{Name: "delete-all-internal-topics", Help: "Delete all internal topics linked to the streams group. Supported operations: reset-offsets, delete. " +
 			"With reset-offsets, this option is applicable only when --execute is used."},
-		jopt.Option{Name: "verbose", Help: "Use with --describe --state  to show group epoch and target assignment epoch.\n" +
-			"Use with --describe --members to show for each member the member epoch, target assignment epoch, current assignment, target assignment, and whether member is still using the classic rebalance protocol.\n" +
-			"Use with --describe --offsets  and --describe  to show leader epochs for each partition."},
+		jopt.Option{Name: "verbose", Help: "Use with --describe --state to show group epoch and target assignment epoch.\nUse with --describe --members to show for each member the member epoch, target assignment epoch, current assignment, target assignment, and whether member is still using the classic rebalance protocol.\nUse with --describe --offsets and --describe to show leader epochs for each partition."},
 	)...)
 }
 
@@ -138,7 +135,7 @@ func checkStreamsGroups(env command.Env, set *jopt.OptionSet, args []string) err
 	if (set.Has("dry-run") || set.Has("execute")) && !set.Has("reset-offsets") {
 		return usage("Only Option [reset-offsets] accepts [execute] or [dry-run]")
 	}
-	for _, row := range [][]string{{"list", "members", "offsets"}, {"group", "all-groups", "list"}, {"input-topic", "list", "describe", "delete"}} {
+	for _, row := range [][]string{{"list", "members", "offsets", "topology"}, {"group", "all-groups", "list"}, {"input-topic", "list", "describe", "delete"}} {
 		if err := set.Conflict(row[0], row[1:]...); err != nil {
 			return err
 		}
@@ -221,7 +218,7 @@ func (c *streamsGroupsCommand) describeStreamsOnce(id string) (*streamsGroup, er
 		return nil, err
 	}
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
-	req.Groups = []string{id}
+	req.Groups, req.IncludeTopologyDescription = []string{id}, c.set.Has("topology")
 	resp, err := client.CallBroker[*kmsg.StreamsGroupDescribeResponse](c.Admin, "describeStreamsGroups", coordinator.id, req)
 	if err != nil {
 		return nil, err
@@ -263,6 +260,9 @@ func (c *streamsGroupsCommand) describe() error {
 	if err != nil {
 		return err
 	}
+	if c.set.Has("topology") {
+		return c.describeTopologies(ids)
+	}
 	return describeEach(&c.groupsCommand, ids, c.describeStreams, c.printState, c.printMembers, c.printOffsets)
 }
 
@@ -275,9 +275,9 @@ func (c *streamsGroupsCommand) printState(g *streamsGroup) error {
 	}
 	verbose := c.set.Has("verbose")
 	printTightTable(c.env.Stdout, []groupColumn{
-		{title: "GROUP", width: minColumn}, {title: "COORDINATOR (ID)", width: 25}, {title: "STATE", width: 25, fixed: true},
+		{title: "GROUP", width: minColumn}, {title: "COORDINATOR (ID)", width: 25}, {title: "ASSIGNOR", width: minColumn}, {title: "STATE", width: 25, fixed: true},
 		{title: "GROUP-EPOCH", width: 15, fixed: true, hidden: !verbose}, {title: "TARGET-ASSIGNMENT-EPOCH", width: 25, fixed: true, hidden: !verbose}, {title: "#MEMBERS"},
-	}, [][]string{{g.Group, fmt.Sprintf("%s:%d (%d)", g.coordinator.host, g.coordinator.port, g.coordinator.id), g.State,
+	}, [][]string{{g.Group, fmt.Sprintf("%s:%d (%d)", g.coordinator.host, g.coordinator.port, g.coordinator.id), *cmp.Or(g.AssignorName, new("")), g.State,
 		strconv.Itoa(int(g.Epoch)), strconv.Itoa(int(g.AssignmentEpoch)), strconv.Itoa(len(g.Members))}})
 	return nil
 }

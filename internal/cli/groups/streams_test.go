@@ -20,6 +20,7 @@ func runningStreamsGroup() kmsg.StreamsGroupDescribeResponseGroup {
 	inner := func(name string) []kmsg.TopicInfo { return []kmsg.TopicInfo{{Topic: name}} }
 	g := kmsg.NewStreamsGroupDescribeResponseGroup()
 	g.Group, g.State, g.Epoch, g.AssignmentEpoch = "app", "Stable", 7, 6
+	g.AssignorName = new("sticky")
 	g.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: 1, Subtopologies: []kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{
 		{SubtopologyID: "0", SourceTopics: []string{"orders"}, StateChangelogTopics: slices.Concat(inner("app-store-changelog"), inner("elsewhere"))},
 		{SubtopologyID: "1", RepartitionSourceTopics: inner("app-by-key-repartition")},
@@ -107,7 +108,7 @@ func streamsOut(t *testing.T, b *clitest.FakeBroker, code int, line string) stri
 func TestStreamsGroupsDescribe(t *testing.T) {
 	b := streamsBroker(t, runningStreamsGroup(), nil, kerr.NotCoordinator.Code) // the first time it asks somebody else
 	for _, c := range []struct{ line, want string }{
-		{"--state --verbose", "GROUP COORDINATOR (ID) STATE GROUP-EPOCH TARGET-ASSIGNMENT-EPOCH #MEMBERS\napp 127.0.0.1:PORT (1) Stable 7 6 1\n"},
+		{"--state --verbose", "GROUP COORDINATOR (ID) ASSIGNOR STATE GROUP-EPOCH TARGET-ASSIGNMENT-EPOCH #MEMBERS\napp 127.0.0.1:PORT (1) sticky Stable 7 6 1\n"},
 		{"--members", "GROUP MEMBER PROCESS CLIENT-ID ASSIGNMENTS\napp member-one process client ACTIVE: 0:[0,9]; 1:[1]; STANDBY: 0:[1];\n"},
 		{"--members --verbose", "GROUP TARGET-ASSIGNMENT-EPOCH TOPOLOGY-EPOCH MEMBER MEMBER-PROTOCOL MEMBER-EPOCH PROCESS CLIENT-ID ASSIGNMENTS\n" +
 			"app 6 1 member-one streams 5 process client ACTIVE: 0:[0,9]; 1:[1]; STANDBY: 0:[1]; TARGET-WARMUP: 1:[0,1];\n"},
@@ -134,7 +135,7 @@ func TestStreamsGroupsOfEmptyGroup(t *testing.T) {
 	b := streamsBroker(t, g, &deleted)
 	for _, c := range []struct{ line, want string }{
 		{"--describe --group app", ""},
-		{"--describe --group app --state", "\nError: Streams group 'app' has no active members.\nGROUP COORDINATOR (ID) STATE #MEMBERS\napp 127.0.0.1:PORT (1) Empty 0\n"},
+		{"--describe --group app --state", "\nError: Streams group 'app' has no active members.\nGROUP COORDINATOR (ID) ASSIGNOR STATE #MEMBERS\napp 127.0.0.1:PORT (1) sticky Empty 0\n"},
 		{"--list --state", "GROUP STATE\napp Empty\n"},
 		{"--reset-offsets --dry-run --all-groups --all-input-topics --shift-by 100", "\nGROUP TOPIC PARTITION NEW-OFFSET\napp orders 0 30\n"},
 		{"--reset-offsets --dry-run --group app --input-topic orders --to-earliest", // it has committed to one of two partitions
@@ -149,5 +150,29 @@ func TestStreamsGroupsOfEmptyGroup(t *testing.T) {
 	slices.Sort(deleted)
 	if got, want := strings.Join(deleted, ", "), "group app, topic app-by-key-repartition, topic app-store-changelog"; got != want {
 		t.Errorf("deleted %s, want %s", got, want)
+	}
+}
+
+func TestTopologyText(t *testing.T) {
+	got := topologyText(&kmsg.StreamsGroupDescribeResponseGroupTopologyDescription{Subtopologies: []kmsg.TopologyDescriptionSubtopology{{
+		SubtopologyID: "0", Nodes: []kmsg.TopologyDescriptionNode{
+			{Name: "in", NodeType: sourceNode, SourceTopics: []string{"b", "a"}, Successors: []string{"count"}},
+			{Name: "count", NodeType: 2, Stores: []string{"s"}, Successors: []string{"out"}},
+			{Name: "out", NodeType: sinkNode},
+		},
+	}}})
+	const want = `Topologies:
+   Sub-topology: 0
+    Source: in (topics: [a, b])
+      --> count
+    Processor: count (stores: [s])
+      --> out
+      <-- in
+    Sink: out (topic: null)
+      <-- count
+
+`
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }

@@ -207,7 +207,7 @@ func (c *streamsGroupsCommand) inputPartitions(id string) ([]client.TopicPartiti
 	case c.set.Has("from-file"):
 		return nil, nil
 	}
-	return nil, c.set.Parser.Usage("One of the reset scopes should be defined: --all-topics, --topic.")
+	return nil, c.set.Parser.Usage("One of the reset scopes should be defined: --all-input-topics, --input-topic.")
 }
 
 // committedInput are the partitions of the source topics that a group has committed to.
