@@ -168,7 +168,8 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request) (resp kmsg.Respon
 
 func (c *Conn) write(req kmsg.Request) error {
 	c.correlation++
-	if p, ok := req.(*Private); ok && len(p.Rest) > 0 { // Rest is large, so it is not copied
+	_, gathers := c.conn.(*net.TCPConn)
+	if p, ok := req.(*Private); ok && gathers && len(p.Rest) > 0 { // Rest is large, so it is not copied
 		c.out = c.format.AppendRequest(c.out[:0], &Private{APIKey: p.APIKey, Body: p.Body}, c.correlation)
 		frame, size := net.Buffers{c.out}, len(c.out)-4
 		for _, b := range p.Rest {

@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -30,7 +32,11 @@ func (p *Private) ResponseKind() kmsg.Response { return &Private{APIKey: p.APIKe
 func (p *Private) RequestKind() kmsg.Request   { return &Private{APIKey: p.APIKey} }
 
 func (p *Private) AppendTo(dst []byte) []byte {
-	dst = append(dst, p.Body...)
+	size := len(p.Body)
+	for _, b := range p.Rest {
+		size += len(b)
+	}
+	dst = append(slices.Grow(dst, size), p.Body...)
 	for _, b := range p.Rest {
 		dst = append(dst, b...)
 	}
