@@ -41,17 +41,29 @@ type StopReport struct {
 
 func (a *Server) showLoad(w http.ResponseWriter, _ *http.Request) { writeJSON(w, a.node.Load()) }
 
-// showCluster reports on the cluster as if the operations in the query had been started. Operations is what really runs.
 func (a *Server) showCluster(w http.ResponseWriter, r *http.Request) {
-	report := ClusterReport{Decommissioned: map[int32]string{}}
+	if report, err := a.clusterReport(r); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	} else {
+		writeJSON(w, report)
+	}
+}
+
+// Cluster returns the result of /cluster. It fails only for a bad query.
+func (a *Server) Cluster(ctx context.Context, query url.Values) (*ClusterReport, error) {
+	return a.clusterReport(routeRequest(ctx, "/cluster", query))
+}
+
+// clusterReport reports on the cluster as if the operations in the query had been started. Operations is what really runs.
+func (a *Server) clusterReport(r *http.Request) (*ClusterReport, error) {
+	report := &ClusterReport{Decommissioned: map[int32]string{}}
 	cluster, img, err := a.observe(r)
 	if err != nil {
 		report.Outdated = "the active controller does not answer: " + err.Error()
 	}
 	running, query := img.Operations(), r.URL.Query()
 	if err := addOperations(cluster, img, query); err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
+		return nil, err
 	}
 	if query.Has("maintenance") {
 		id := cluster.Operations.Maintenance[slices.IndexFunc(cluster.Operations.Maintenance, func(id int32) bool { return fmt.Sprint(id) == query.Get("maintenance") })]
@@ -73,7 +85,7 @@ func (a *Server) showCluster(w http.ResponseWriter, r *http.Request) {
 			report.Unsupported = append(report.Unsupported, v.ID)
 		}
 	}
-	writeJSON(w, report)
+	return report, nil
 }
 
 // observe returns the cluster with all metadata that was committed before the request. After an error it may be older.

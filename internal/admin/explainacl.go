@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,35 +27,44 @@ type ACLReport struct {
 
 // explainACL answers /explain/acl?principal=P&operation=O&resource=TYPE:NAME[&host=IP].
 func (a *Server) explainACL(w http.ResponseWriter, r *http.Request) {
-	kind, user, typed := strings.Cut(r.FormValue("principal"), ":")
+	if report, err := a.ExplainACL(r.URL.Query()); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	} else {
+		writeJSON(w, report)
+	}
+}
+
+// ExplainACL returns the result of /explain/acl. It fails only for a bad query.
+func (a *Server) ExplainACL(query url.Values) (ACLReport, error) {
+	kind, user, typed := strings.Cut(query.Get("principal"), ":")
 	if !typed {
 		kind, user = "User", kind
 	}
-	typeName, name, _ := strings.Cut(r.FormValue("resource"), ":")
+	typeName, name, _ := strings.Cut(query.Get("resource"), ":")
 	resource, badType := kmsg.ParseACLResourceType(typeName)
 	if resource == acl.Cluster {
 		name = acl.ClusterName
 	}
-	op, badOperation := kmsg.ParseACLOperation(r.FormValue("operation"))
-	host, badHost := netip.ParseAddr(cmp.Or(r.FormValue("host"), "127.0.0.1"))
-	refuse := func(parameter, expected string) {
-		http.Error(w, fmt.Sprintf("invalid %s %q: expected %s", parameter, r.FormValue(parameter), expected), http.StatusBadRequest)
+	op, badOperation := kmsg.ParseACLOperation(query.Get("operation"))
+	host, badHost := netip.ParseAddr(cmp.Or(query.Get("host"), "127.0.0.1"))
+	refuse := func(parameter, expected string) error {
+		return fmt.Errorf("invalid %s %q: expected %s", parameter, query.Get(parameter), expected)
 	}
 	switch {
 	case user == "":
-		refuse("principal", "User:NAME")
+		return ACLReport{}, refuse("principal", "User:NAME")
 	case badOperation != nil || op < acl.Read:
-		refuse("operation", "Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite, CreateTokens or DescribeTokens")
+		return ACLReport{}, refuse("operation", "Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite, CreateTokens or DescribeTokens")
 	case badType != nil || resource < acl.Topic || name == "":
-		refuse("resource", "Topic:NAME, Group:NAME, TransactionalId:NAME, DelegationToken:ID, User:PRINCIPAL or Cluster")
+		return ACLReport{}, refuse("resource", "Topic:NAME, Group:NAME, TransactionalId:NAME, DelegationToken:ID, User:PRINCIPAL or Cluster")
 	case badHost != nil:
-		refuse("host", "an IP address")
+		return ACLReport{}, refuse("host", "an IP address")
 	default:
 		s := acl.Session{Authorizer: a.node.Authorizer, Principal: auth.Principal{Type: kind, Name: user}, Host: host.Unmap()}
 		d := s.Decide(op, resource, name)
 		if !d.Allowed && resource == acl.Topic && (op == acl.Create || op == acl.Delete) && s.Has(op, acl.Cluster, acl.ClusterName) {
 			d = s.Decide(op, acl.Cluster, acl.ClusterName) // CreateTopics and DeleteTopics accept either
 		}
-		writeJSON(w, ACLReport{s.Principal.String(), host.String(), op.String(), resource.String(), name, d.Allowed, d.Reason()})
+		return ACLReport{s.Principal.String(), host.String(), op.String(), resource.String(), name, d.Allowed, d.Reason()}, nil
 	}
 }

@@ -54,7 +54,7 @@ func MissingPlugins(key, value string) []string {
 	if !ok {
 		return nil
 	}
-	return slices.DeleteFunc(splitList(value), func(name string) bool { return name == "" || slices.Contains(known, name) })
+	return slices.DeleteFunc(SplitList(value), func(name string) bool { return name == "" || slices.Contains(known, name) })
 }
 
 // ignoredPlugins warns of the classes that a node starts without.

@@ -43,7 +43,7 @@ func checkGuards(static map[string]string, l Layers) error {
 		for _, m := range variable.FindAllStringSubmatch(static[key], -1) {
 			_, hasClass := static["config.providers."+m[1]+".class"]
 			named := hasClass || slices.Contains([]string{"env", "file", "dir", "directory"}, m[1])
-			if named && !slices.Contains(splitList(static["config.providers"]), m[1]) {
+			if named && !slices.Contains(SplitList(static["config.providers"]), m[1]) {
 				return invalid(key, m[0], "config.providers does not list "+m[1]+", so this text itself would be the value")
 			}
 		}

@@ -25,7 +25,7 @@ type provider func(path, key string) (string, error)
 // A variable that its provider cannot resolve is an *InvalidError. Kafka keeps its text, which can then act as a password.
 func ResolveProviders(properties map[string]string) (map[string]string, error) {
 	providers := map[string]provider{}
-	for _, name := range splitList(properties["config.providers"]) {
+	for _, name := range SplitList(properties["config.providers"]) {
 		if name == "" {
 			continue
 		}
@@ -73,7 +73,7 @@ func newProvider(properties map[string]string, prefix string) (provider, error) 
 		return nil, invalid(prefix+".class", class, "the config provider must be "+providerPackage+"EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider")
 	}
 	setting := prefix + ".param.allowed.paths"
-	allowed := splitList(properties[setting])
+	allowed := SplitList(properties[setting])
 	for _, root := range allowed {
 		if !filepath.IsAbs(root) {
 			return nil, invalid(setting, root, "the path is not absolute")

@@ -134,7 +134,7 @@ func Listeners(static map[string]string, key string) ([]ListenerAddress, error) 
 func protocolMap(l Layers) (map[string]string, error) {
 	v := l.Of("listener.security.protocol.map")
 	protocols := map[string]string{}
-	for _, item := range splitList(v.Text) {
+	for _, item := range SplitList(v.Text) {
 		name, protocol, ok := strings.Cut(item, ":")
 		name, protocol = strings.ToUpper(trim(name)), strings.ToUpper(trim(protocol))
 		if !ok || !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {

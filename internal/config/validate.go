@@ -52,7 +52,7 @@ func (o *Option) parse(value string) (string, error) {
 		}
 		text = javaDouble(n)
 	case List:
-		items := splitList(text)
+		items := SplitList(text)
 		if o.Whole != nil {
 			if m := o.Whole(o.Key, items); m != "" {
 				return "", &InvalidError{Key: o.Key, Value: value, Message: m}
@@ -75,8 +75,8 @@ func (o *Option) parse(value string) (string, error) {
 // trim cuts what Java's String.trim cuts: everything up to the blank.
 func trim(s string) string { return strings.TrimFunc(s, func(r rune) bool { return r <= ' ' }) }
 
-// splitList cuts a list as Kafka does: blanks around commas go, empty items stay, the empty text has none.
-func splitList(text string) []string {
+// SplitList cuts a list as Kafka does: blanks around commas go, empty items stay, the empty text has none.
+func SplitList(text string) []string {
 	if text = trim(text); text == "" {
 		return nil
 	}
@@ -249,7 +249,7 @@ func ValidateClientMetrics(values map[string]string) error {
 				return refuse(fmt.Sprintf("Invalid value %s for interval.ms, interval must be between 100 and 3600000 (1 hour)", value))
 			}
 		case "match":
-			for _, item := range splitList(value) {
+			for _, item := range SplitList(value) {
 				name, pattern, ok := strings.Cut(item, "=")
 				name, pattern = trim(name), trim(pattern)
 				if !ok || !slices.Contains(matchKeys, name) {

@@ -234,7 +234,7 @@ func (v Value) Bool() bool {
 // Items of a list; nil for an empty or null one.
 func (v Value) Items() []string {
 	v.must(List)
-	return splitList(v.Text)
+	return SplitList(v.Text)
 }
 
 func (v Value) must(types ...Type) {

@@ -1,10 +1,11 @@
 package command
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/quire-log/quire/internal/base/units"
 )
 
 func Pad(out *strings.Builder, text string, width int) {
@@ -25,25 +26,10 @@ func SplitList(text string) []string {
 	return slices.Clip(items)
 }
 
-func JoinIDs(ids []int32, separator string) string {
-	texts := make([]string, len(ids))
-	for i, id := range ids {
-		texts[i] = fmt.Sprint(id)
-	}
-	return strings.Join(texts, separator)
-}
-
-// Count is a number of things: 1 batch, 2 batches.
-func Count(n int64, thing string) string {
-	switch {
-	case n == 1:
-	case strings.HasSuffix(thing, "ch"):
-		thing += "es"
-	default:
-		thing += "s"
-	}
-	return fmt.Sprintf("%d %s", n, thing)
-}
-
 // TrimFileName is an error about a file without the file's name, which stands before it.
 func TrimFileName(err error, name string) string { return strings.TrimPrefix(err.Error(), name+": ") }
+
+// JoinIDs and Count are those of package units.
+func JoinIDs(ids []int32, separator string) string { return units.JoinIDs(ids, separator) }
+
+func Count(n int64, thing string) string { return units.Count(n, thing) }

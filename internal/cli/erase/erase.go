@@ -3,7 +3,6 @@ package erase
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -11,13 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica/erase"
 	"github.com/quire-log/quire/internal/storage/erasure"
 )
@@ -54,7 +52,10 @@ func (v *invocation) run(work func(*cluster) error) int {
 			return err
 		}
 		defer c.pool.Close()
-		return work(c)
+		if err = work(c); errors.Is(err, erasing.ErrScanTimeout) {
+			err = fmt.Errorf("%w; --timeout allows more", err)
+		}
+		return err
 	})
 }
 
@@ -125,35 +126,31 @@ func Run(env command.Env, args []string) int {
 		if r == nil {
 			return err
 		}
-		return cmp.Or(printReports(env, []*report{r}, *asJSON), err, finished(r))
+		return cmp.Or(printReports(env, []*erasing.Report{r}, *asJSON), err, finished(r))
 	})
 }
 
 // erase returns a report if the request was made.
-func (e *eraseCommand) erase() (*report, error) {
-	t, err := e.Topic(e.topic)
-	if err != nil {
-		return nil, err
-	}
-	r := &erasure.Request{ID: strings.ToLower(rand.Text()[:12]), Topic: e.topic, TopicID: t.TopicID, Salt: e.id}
+func (e *eraseCommand) erase() (*erasing.Report, error) {
+	var keys [][]byte
 	for _, k := range e.keys {
-		d := erasure.DigestOf(r.Salt, k.bytes)
-		r.Digests = append(r.Digests, d[:]...)
+		keys = append(keys, k.bytes)
 	}
-	if err := e.submit(r, true); err != nil {
+	r, err := e.NewRequest(e.topic, keys)
+	if err != nil {
 		return nil, err
 	}
 	compacted, err := e.compacted()
 	if err != nil {
 		return nil, err
 	}
-	e.sayLost()
+	e.SayLost()
 	tombstones, err := e.count(r)
 	if err != nil || e.dryRun {
 		return nil, err
 	}
-	question := fmt.Sprintf("Erase %s from topic %s on %s? This cannot be undone.", command.Count(int64(len(e.keys)), "key"), e.topic, e.Address())
-	if err := command.Confirm(e.env, question, e.yes); err != nil {
+	question := fmt.Sprintf("Erase %s from topic %s on %s? This cannot be undone.", command.Count(int64(len(e.keys)), "key"), e.topic, e.admin.Address())
+	if err := command.Confirm(e.Env, question, e.yes); err != nil {
 		return nil, err
 	}
 	if compacted && !e.tombstone && len(tombstones) > 0 {
@@ -161,7 +158,7 @@ func (e *eraseCommand) erase() (*report, error) {
 		if e.yes {
 			fmt.Fprintln(e.out, offer+" --tombstone would have written one.")
 		} else {
-			e.tombstone = command.Confirm(e.env, offer+" Write tombstones?", false) == nil
+			e.tombstone = command.Confirm(e.Env, offer+" Write tombstones?", false) == nil
 		}
 	}
 	if e.tombstone {
@@ -169,7 +166,7 @@ func (e *eraseCommand) erase() (*report, error) {
 			return nil, err
 		}
 	}
-	if err := e.submit(r, false); err != nil {
+	if err := e.Submit(r, false); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(e.out, "Request %s is stored.\n", r.ID)
@@ -177,7 +174,7 @@ func (e *eraseCommand) erase() (*report, error) {
 	if e.tombstone {
 		unwritten = e.writeTombstones(tombstones)
 	}
-	report, err := e.report([]erase.Summary{{ID: r.ID, Topic: r.Topic, TopicID: r.TopicID, Time: r.Time, Keys: r.Keys()}}, e.deadline())
+	report, err := e.Report([]erase.Summary{{ID: r.ID, Topic: r.Topic, TopicID: r.TopicID, Time: r.Time, Keys: r.Keys()}}, e.deadline())
 	if err != nil {
 		err = fmt.Errorf("%w; the brokers go on: check with quire erase status --topic %s", err, e.topic)
 	}
@@ -189,7 +186,7 @@ func (e *eraseCommand) erase() (*report, error) {
 
 // compacted is false if the user may not know, unless --tombstone says so.
 func (e *eraseCommand) compacted() (bool, error) {
-	configs, err := e.Configs(kmsg.ConfigResourceTypeTopic, e.topic)
+	configs, err := e.admin.Configs(kmsg.ConfigResourceTypeTopic, e.topic)
 	if client.IsDenied(err) {
 		return e.tombstone, nil
 	}
@@ -202,97 +199,9 @@ func (e *eraseCommand) compacted() (bool, error) {
 	return compacted, client.Plain(err)
 }
 
-// submit sets the request's ends, and sends it to the controller.
-func (e *eraseCommand) submit(r *erasure.Request, validateOnly bool) error {
-	for giveUp := time.Now().Add(e.APITimeout); ; time.Sleep(pollPause) {
-		err := cmp.Or(e.refresh(), e.findEnds(r, validateOnly))
-		if err == nil {
-			var configs map[string]string
-			r.Time = time.Now().UnixMilli()
-			if configs, err = r.Configs(metadata.EraseConfigPrefix); err != nil {
-				return err
-			}
-			err = e.change(r.Topic, configs, validateOnly)
-			if _, refused := errors.AsType[refusal](err); !validateOnly && err != nil && (!refused || errors.Is(err, kerr.RequestTimedOut)) {
-				return fmt.Errorf("%w; request %s may have been stored: check with quire erase status", err, r.ID)
-			}
-		}
-		if !errors.Is(err, kerr.FencedLeaderEpoch) || time.Now().After(giveUp) {
-			return err
-		}
-	}
-}
-
-// findEnds asks the leaders where their logs end. A partition without a leader has no record in its current epoch.
-func (e *eraseCommand) findEnds(r *erasure.Request, epochsOnly bool) error {
-	t, err := e.Topic(r.Topic)
-	if err != nil {
-		return err
-	}
-	r.Ends = nil
-	for _, p := range t.Partitions {
-		r.Ends = append(r.Ends, erasure.Position{Epoch: erasure.Epoch(p.LeaderEpoch)})
-	}
-	if epochsOnly {
-		return nil
-	}
-	answers, err := e.askAll(erase.Query{Op: erase.OpState, TopicID: r.TopicID}, nil)
-	if err != nil {
-		return err
-	}
-	known := map[int32]bool{}
-	for _, a := range answers {
-		for _, s := range a.Replicas {
-			if s.End != nil && int(s.Partition) < len(r.Ends) && s.End.Epoch == r.Ends[s.Partition].Epoch {
-				r.Ends[s.Partition], known[s.Partition] = *s.End, true
-			}
-		}
-	}
-	for _, p := range t.Partitions {
-		if !known[p.Partition] && (p.Leader >= 0 || p.LeaderEpoch < 0) {
-			return refusal{fmt.Sprintf("the leader of %s-%d does not tell where its log ends; nothing was erased", r.Topic, p.Partition), kerr.FencedLeaderEpoch}
-		}
-	}
-	return nil
-}
-
-// countByLeaders returns what the leaders have found, and the number of partitions. It asks again after an election.
-func (e *eraseCommand) countByLeaders(r *erasure.Request) (counted map[int32]erase.Copy, partitions int, _ error) {
-	counted = map[int32]erase.Copy{}
-	for giveUp := (time.Time{}); ; time.Sleep(pollPause) {
-		answers, err := e.scan(erase.Query{Op: erase.OpCount, TopicID: r.TopicID, Salt: r.Salt, Digests: r.Digests}, e.deadline())
-		if err != nil {
-			return nil, 0, err
-		}
-		for _, a := range answers {
-			for _, c := range a.Copies {
-				if known, ok := counted[c.Partition]; !ok || known.Error != "" {
-					counted[c.Partition] = c
-				}
-			}
-		}
-		e.sayLost()
-		t, err := e.Topic(r.Topic)
-		if err != nil {
-			return nil, 0, err
-		}
-		if giveUp.IsZero() {
-			giveUp = time.Now().Add(failureGrace)
-		}
-		if time.Now().After(giveUp) || !slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-			_, ok := counted[p.Partition]
-			return !ok && p.Leader >= 0
-		}) {
-			return counted, len(t.Partitions), nil
-		} else if err := e.refresh(); err != nil {
-			return nil, 0, err
-		}
-	}
-}
-
 // count prints how many records have the keys, and returns a tombstone for each partition and key among them.
 func (e *eraseCommand) count(r *erasure.Request) (tombstones []*kgo.Record, _ error) {
-	counted, partitions, err := e.countByLeaders(r)
+	counted, partitions, err := e.Count(r, e.deadline())
 	if err != nil {
 		return nil, err
 	}
@@ -304,7 +213,7 @@ func (e *eraseCommand) count(r *erasure.Request) (tombstones []*kgo.Record, _ er
 	for _, c := range counted {
 		if e.found += c.Records; c.Error != "" {
 			whole = false
-			fmt.Fprintf(e.env.Stderr, "Warning: the leader could not read all of partition %d: %s\n", c.Partition, command.Printable(c.Error))
+			fmt.Fprintf(e.Env.Stderr, "Warning: the leader could not read all of partition %d: %s\n", c.Partition, command.Printable(c.Error))
 		}
 		for ; len(c.Keys) >= erasure.DigestSize; c.Keys = c.Keys[erasure.DigestSize:] {
 			if i, known := byDigest[erasure.Digest(c.Keys)]; known {
@@ -340,7 +249,7 @@ func (e *eraseCommand) count(r *erasure.Request) (tombstones []*kgo.Record, _ er
 // checkWrite fails before the erasure if the tombstones would be refused after it.
 func (e *eraseCommand) checkWrite() error {
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &e.topic}}, IncludeTopicAuthorizedOperations: true}
-	resp, err := client.Call[*kmsg.MetadataResponse](e.Admin, "describeTopics", req)
+	resp, err := client.Call[*kmsg.MetadataResponse](e.admin, "describeTopics", req)
 	if err != nil {
 		return client.Plain(err)
 	}
@@ -353,7 +262,7 @@ func (e *eraseCommand) checkWrite() error {
 }
 
 func (e *eraseCommand) writeTombstones(tombstones []*kgo.Record) error {
-	config, err := e.Properties.ProducerConfig(io.Discard, "quire-erase")
+	config, err := e.admin.Properties.ProducerConfig(io.Discard, "quire-erase")
 	if err != nil {
 		return client.Plain(err)
 	}
@@ -362,7 +271,7 @@ func (e *eraseCommand) writeTombstones(tombstones []*kgo.Record) error {
 		return client.Plain(err)
 	}
 	defer producer.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), e.APITimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), e.admin.APITimeout)
 	defer cancel()
 	if err := producer.ProduceSync(ctx, tombstones...).FirstErr(); err != nil {
 		return fmt.Errorf("not all tombstones were written, and a second run finds no key: write them with quire produce --tombstone: %w", client.Needs(err, "Write on topic "+e.topic))

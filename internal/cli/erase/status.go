@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica/erase"
@@ -29,7 +30,7 @@ func status(env command.Env, args []string) int {
 		return code
 	}
 	return v.run(func(c *cluster) error {
-		requests, err := c.list()
+		requests, err := c.List()
 		if err != nil {
 			return err
 		}
@@ -59,17 +60,17 @@ func printRequests(env command.Env, requests []erase.Summary) {
 }
 
 // reportAll makes a report for each topic of the requests.
-func (c *cluster) reportAll(requests []erase.Summary, deadline time.Time) ([]*report, error) {
-	reports, byTopic := []*report{}, map[[16]byte][]erase.Summary{}
+func (c *cluster) reportAll(requests []erase.Summary, deadline time.Time) ([]*erasing.Report, error) {
+	reports, byTopic := []*erasing.Report{}, map[[16]byte][]erase.Summary{}
 	for _, r := range requests {
 		byTopic[r.TopicID] = append(byTopic[r.TopicID], r)
 	}
 	if len(requests) > 0 {
-		c.sayLost()
+		c.SayLost()
 	}
 	for _, r := range requests {
 		if own := byTopic[r.TopicID]; own[0] == r {
-			report, err := c.report(own, deadline)
+			report, err := c.Report(own, deadline)
 			if err != nil {
 				return reports, err
 			}
@@ -79,12 +80,12 @@ func (c *cluster) reportAll(requests []erase.Summary, deadline time.Time) ([]*re
 	return reports, nil
 }
 
-func printReports(env command.Env, reports []*report, asJSON bool) error {
+func printReports(env command.Env, reports []*erasing.Report, asJSON bool) error {
 	if asJSON {
 		return command.WriteJSON(env.Stdout, reports)
 	}
 	for _, r := range reports {
-		r.print(env.Stdout)
+		printReport(env.Stdout, r)
 		fmt.Fprintln(env.Stdout)
 	}
 	if len(reports) > 0 {
@@ -94,8 +95,8 @@ func printReports(env command.Env, reports []*report, asJSON bool) error {
 }
 
 // finished keeps I2
-func finished(reports ...*report) error {
-	if slices.ContainsFunc(reports, func(r *report) bool { return !r.Erased }) {
+func finished(reports ...*erasing.Report) error {
+	if slices.ContainsFunc(reports, func(r *erasing.Report) bool { return !r.Erased }) {
 		return errUnfinished
 	}
 	return nil
@@ -117,7 +118,7 @@ func forget(env command.Env, args []string) int {
 		return code
 	}
 	return v.run(func(c *cluster) error {
-		requests, err := c.list()
+		requests, err := c.List()
 		if err != nil {
 			return err
 		}
@@ -138,7 +139,7 @@ func forget(env command.Env, args []string) int {
 			return err
 		}
 		for _, r := range requests {
-			if err := c.change(r.Topic, map[string]string{metadata.ForgetErasePrefix + r.ID: "true"}, false); err != nil {
+			if err := c.Change(r.Topic, map[string]string{metadata.ForgetErasePrefix + r.ID: "true"}, false); err != nil {
 				return err
 			}
 		}

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cluster/balancer"
-	"github.com/quire-log/quire/internal/metadata"
 )
 
 const maintenanceAbout = `Example:
@@ -36,7 +36,7 @@ func Maintenance(env command.Env, args []string) int {
 	if len(ids) > 1 {
 		return c.UsageError("expected one node id")
 	}
-	id, query := ids[0], url.Values{"maintenance": {fmt.Sprint(ids[0])}}
+	id, query := ids[0], manage.Maintenance(ids[0]).Query
 	return c.connect(func() error {
 		r, err := c.report(query, startPatience)
 		switch {
@@ -54,14 +54,14 @@ func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.
 	case len(r.Stop.Obstacles) > 0:
 		c.say("Node %d cannot stop now:\n%s", id, describeObstacles(r.Stop.Obstacles))
 	case len(r.Stop.Risks) == 0:
-		c.say("Node %d can stop safely. While it is stopped, the cluster %s.", id, describeTolerance(r.Plan.Survives))
+		c.say("Node %d can stop safely. While it is stopped, the cluster %s.", id, manage.DescribeTolerance(r.Plan.Survives))
 	}
 	if slices.Contains(r.Operations.Maintenance, id) {
 		c.say("It is in maintenance already.")
 		err = c.acceptRisks(r.Stop.Risks)
 	} else {
-		c.say("Plan: hand over %s, and keep leadership away from node %d. No data moves.", command.Count(int64(r.Stop.Leads), "leadership"), id)
-		if err = c.agree(r, r.Stop.Risks, fmt.Sprintf("Put node %d into maintenance?", id)); err == nil && !*c.dryRun {
+		c.say("Plan: %s. No data moves.", manage.DescribeHandover(id, r))
+		if err = c.agree(r, r.Stop.Risks, manage.Maintenance(id).Question); err == nil && !*c.dryRun {
 			err = c.enterMaintenance(id, query)
 		}
 	}
@@ -75,10 +75,7 @@ func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.
 	}
 	left := fmt.Sprintf("Do not stop node %d. It stays in maintenance until quire cluster maintenance %[1]d --end", id)
 	r, err = c.await(query, left, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
-		obstacles := r.Stop.Obstacles
-		if r.Stop.Leads > 0 {
-			obstacles = append(obstacles, balancer.Obstacle{Cause: "leadership has not moved yet", Fix: "check the disks of the other replicas with quire cluster status"})
-		}
+		obstacles := manage.StopObstacles(r)
 		return len(obstacles) == 0 || !slices.Contains(r.Operations.Maintenance, id), fmt.Sprintf("waiting until node %d can stop", id), obstacles
 	})
 	switch {
@@ -103,7 +100,7 @@ func (c *balancerCommand) enterMaintenance(id int32, query url.Values) error {
 			return err
 		}
 	}
-	return c.change(addState(metadata.MaintenanceKey, fmt.Sprint(id)))
+	return c.change(manage.BeginMaintenance(id))
 }
 
 func (c *balancerCommand) endMaintenance(id int32, r *admin.ClusterReport) error {
@@ -116,31 +113,20 @@ func (c *balancerCommand) endMaintenance(id int32, r *admin.ClusterReport) error
 		return nil
 	case !*c.force && !*c.detach:
 		_, err := c.await(nil, fmt.Sprintf("Node %d stays in maintenance until you run this command again", id), func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
-			obstacles := absence(id, r)
+			obstacles := manage.Absence(id, r)
+			for i := range obstacles {
+				obstacles[i].Fix += "; --force ends the maintenance without waiting"
+			}
 			return len(obstacles) == 0, fmt.Sprintf("waiting until node %d is back", id), obstacles
 		})
 		if err != nil {
 			return err
 		}
 	}
-	if err := c.change(removeState(metadata.MaintenanceKey, fmt.Sprint(id))); err != nil {
+	if err := c.change(manage.EndMaintenance(id)); err != nil {
 		return err
 	}
 	c.say("The maintenance of node %d has ended.", id)
 	c.sayTolerance(nil)
-	return nil
-}
-
-// absence says why a node is not back from its maintenance.
-func absence(id int32, r *admin.ClusterReport) []balancer.Obstacle {
-	const anyway = "; --force ends the maintenance without waiting"
-	down := r.Quorum.Votes(id) && !slices.ContainsFunc(r.Quorum.Voters, func(v balancer.Voter) bool { return v.ID == id && v.Up })
-	i := slices.IndexFunc(r.Brokers, func(b balancer.BrokerReport) bool { return b.ID == id })
-	switch {
-	case down || i >= 0 && !r.Brokers[i].Up:
-		return []balancer.Obstacle{{Cause: fmt.Sprintf("node %d is down", id), Fix: "start it" + anyway}}
-	case i >= 0 && r.Brokers[i].OutOfSync > 0:
-		return []balancer.Obstacle{{Cause: fmt.Sprintf("broker %d is not in sync yet", id), Fix: "let it catch up" + anyway}}
-	}
 	return nil
 }

@@ -4,16 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cluster/balancer"
-	"github.com/quire-log/quire/internal/metadata"
 )
 
 // logEvery is how often progress is printed where no bar can be drawn.
@@ -56,53 +54,35 @@ func (c *balancerCommand) connect(work func() error) int {
 	})
 }
 
-// An operation is one kind of work that moves replicas.
-type operation struct {
-	name     string // such as "the rebalance"
-	question string
-	topic    string // the one that it names, if any
-	query    url.Values
-	// running reports whether it is under way. needed reports whether there is work to start, or was when it ended.
-	running, needed func(*admin.ClusterReport) bool
-	// unfinished, if not nil, replaces needed after the end.
-	unfinished    func(*admin.ClusterReport) bool
-	start, cancel func(*admin.ClusterReport) ([]stateChange, error)
-	// steps, if not nil, are what the plan has besides moves.
-	steps      func(*admin.ClusterReport) []string
-	idle, done string
-}
-
 // perform runs an operation, or cancels it.
-func (c *balancerCommand) perform(op operation) int {
-	var throttle []stateChange
+func (c *balancerCommand) perform(op manage.Operation) int {
+	var throttle []manage.StateChange
 	if c.Flags.Changed("throttle") {
-		rate, err := units.ParseSize(strings.TrimSuffix(*c.throttle, "/s"))
-		if err != nil || rate < 1 {
-			return c.UsageError("--throttle: %q is not a size above 0, such as 100MiB", *c.throttle)
+		var err error
+		if throttle, err = op.Throttle(*c.throttle); err != nil {
+			return c.UsageError("--throttle: %v", err)
 		}
-		op.query.Set("throttle", strconv.FormatInt(rate, 10))
-		throttle = append(throttle, setState(metadata.ThrottleKey, op.query.Get("throttle")))
 	}
 	return c.connect(func() error {
-		r, err := c.report(op.query, startPatience)
+		r, err := c.report(op.Query, startPatience)
 		switch {
-		case err != nil && op.topic != "" && strings.Contains(err.Error(), "no topic"):
+		case err != nil && op.Topic != "" && strings.Contains(err.Error(), "no topic"):
 			names, _ := c.session.admin.TopicNames() // only for a better message
-			return fmt.Errorf("%w%s", err, command.DidYouMean(names, op.topic))
+			return fmt.Errorf("%w%s", err, command.DidYouMean(names, op.Topic))
 		case err != nil:
 			return err
 		case *c.cancel:
 			return c.cancelOperation(op, r)
-		case op.running(r):
-			c.say("%s is under way.", sentence(op.name))
+		case op.Running(r):
+			c.say("%s is under way.", sentence(op.Name))
 			if c.showPlan(op, r); *c.dryRun {
 				return nil
 			}
 			if throttle != nil {
 				err = c.change(throttle...)
 			}
-		case !op.needed(r):
-			c.say("%s", op.idle)
+		case !op.Needed(r):
+			c.say("%s", op.Idle)
 			return nil
 		default:
 			err = c.start(op, r, throttle)
@@ -111,34 +91,27 @@ func (c *balancerCommand) perform(op operation) int {
 			return err
 		}
 		if *c.detach {
-			c.say("%s goes on in the cluster. quire cluster status shows its progress.", sentence(op.name))
+			c.say("%s goes on in the cluster. quire cluster status shows its progress.", sentence(op.Name))
 			return nil
 		}
 		return c.follow(op)
 	})
 }
 
-func (c *balancerCommand) start(op operation, r *admin.ClusterReport, throttle []stateChange) error {
-	changes, err := op.start(r)
+func (c *balancerCommand) start(op manage.Operation, r *admin.ClusterReport, throttle []manage.StateChange) error {
+	changes, err := op.Start(r)
 	if err != nil {
 		return err
 	}
-	obstacles, risks := r.Plan.Obstacles, r.Plan.Risks
-	if r.Operations.MovesData() { // what concerns only the other operations does not stop this one
-		others, err := c.report(nil, startPatience)
-		if err != nil {
-			return err
-		}
-		isAmong := func(list []balancer.Obstacle) func(balancer.Obstacle) bool {
-			return func(o balancer.Obstacle) bool { return o.Partitions > 0 && slices.Contains(list, o) }
-		}
-		obstacles, risks = slices.DeleteFunc(slices.Clone(obstacles), isAmong(others.Plan.Obstacles)), slices.DeleteFunc(slices.Clone(risks), isAmong(others.Plan.Risks))
+	obstacles, risks, err := manage.Blockers(r, func() (*admin.ClusterReport, error) { return c.report(nil, startPatience) })
+	if err != nil {
+		return err
 	}
 	if len(obstacles) > 0 {
 		return fmt.Errorf("refused, and nothing was changed:\n%s", describeObstacles(obstacles))
 	}
 	c.showPlan(op, r)
-	if err := c.agree(r, risks, op.question); err != nil || *c.dryRun {
+	if err := c.agree(r, risks, op.Question); err != nil || *c.dryRun {
 		return err
 	}
 	return c.change(append(changes, throttle...)...)
@@ -146,8 +119,8 @@ func (c *balancerCommand) start(op operation, r *admin.ClusterReport, throttle [
 
 // agree fails unless the plan is acceptable and the operator agrees. A dry run does not ask.
 func (c *balancerCommand) agree(r *admin.ClusterReport, risks []balancer.Obstacle, question string) error {
-	if len(r.Unsupported) > 0 {
-		return fmt.Errorf("the voters %s run Kafka or an older release, which would not do this work: upgrade them first", command.JoinIDs(r.Unsupported, ", "))
+	if err := manage.CheckVoters(r); err != nil {
+		return err
 	}
 	if err := c.acceptRisks(risks); err != nil {
 		return err
@@ -170,23 +143,23 @@ func (c *balancerCommand) acceptRisks(risks []balancer.Obstacle) error {
 	return nil
 }
 
-func (c *balancerCommand) follow(op operation) error {
+func (c *balancerCommand) follow(op manage.Operation) error {
 	if c.Env.Terminal {
 		c.say("Ctrl-C does not stop the work. Run the command again to follow it, or with --cancel to stop it.")
 	}
-	r, err := c.await(op.query, "The request stays in the cluster; --cancel withdraws it", func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
-		return !op.running(r), describeRemainder(r.Plan), r.Plan.Obstacles
+	r, err := c.await(op.Query, "The request stays in the cluster; --cancel withdraws it", func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+		return !op.Running(r), manage.DescribeRemainder(r.Plan), r.Plan.Obstacles
 	})
-	if op.unfinished == nil {
-		op.unfinished = op.needed
+	if op.Unfinished == nil {
+		op.Unfinished = op.Needed
 	}
 	switch {
 	case err != nil:
 		return err
-	case op.unfinished(r):
-		return fmt.Errorf("%s was cancelled before it was complete", op.name)
+	case op.Unfinished(r):
+		return fmt.Errorf("%s was cancelled before it was complete", op.Name)
 	}
-	c.say("%s", op.done)
+	c.say("%s", op.Done)
 	c.sayTolerance(nil)
 	return nil
 }
@@ -194,20 +167,25 @@ func (c *balancerCommand) follow(op operation) error {
 // sayTolerance prints what the cluster survives now. The work is done, so it is no failure if that is unknown.
 func (c *balancerCommand) sayTolerance(query url.Values) {
 	if r, err := c.report(query, startPatience); err == nil {
-		c.say("The cluster %s.", describeTolerance(r.Survives))
+		c.say("The cluster %s.", manage.DescribeTolerance(r.Survives))
 	}
 }
 
-func (c *balancerCommand) cancelOperation(op operation, r *admin.ClusterReport) error {
-	changes, err := op.cancel(r)
+func (c *balancerCommand) cancelOperation(op manage.Operation, r *admin.ClusterReport) error {
+	for _, id := range op.Brokers {
+		if r.Decommissioned[id] != "" {
+			c.say("Broker %d has left the cluster. This lets it join again, without replicas or a vote.", id)
+		}
+	}
+	changes, err := op.Cancel(r)
 	switch {
 	case err != nil:
 		return err
 	case len(changes) == 0:
-		c.say("Nothing to cancel: %s is not under way.", op.name)
+		c.say("Nothing to cancel: %s is not under way.", op.Name)
 		return nil
 	case *c.dryRun:
-		c.say("Dry run: %s would be cancelled.", op.name)
+		c.say("Dry run: %s would be cancelled.", op.Name)
 		return nil
 	}
 	if err := c.change(changes...); err != nil {
@@ -219,9 +197,9 @@ func (c *balancerCommand) cancelOperation(op operation, r *admin.ClusterReport) 
 		})
 	}
 	if err == nil {
-		c.say("Cancelled %s. Replicas that have moved stay where they are.", op.name)
+		c.say("Cancelled %s. Replicas that have moved stay where they are.", op.Name)
 	}
-	if r.Automatic && op.query.Has("rebalance") {
+	if r.Automatic && op.Query.Has("rebalance") {
 		c.say("balancer.auto.enable is true, so the controller may start another.")
 	}
 	return err

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
@@ -96,23 +97,9 @@ func (s *session) report(query url.Values, patience time.Duration) (*admin.Clust
 	}
 }
 
-// A stateChange is a change of the balancer's state configs. Repeating it has no further effect.
-type stateChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
-
-func setState(key, value string) stateChange { return stateChange{Name: key, Value: &value} }
-
-func addState(key, items string) stateChange {
-	return stateChange{Name: key, Op: kmsg.IncrementalAlterConfigOpAppend, Value: &items}
-}
-
-func removeState(key, items string) stateChange {
-	return stateChange{Name: key, Op: kmsg.IncrementalAlterConfigOpSubtract, Value: &items}
-}
-
 // change commits changes together.
-func (s *session) change(changes ...stateChange) error {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, Configs: changes}}
+func (s *session) change(changes ...manage.StateChange) error {
+	req := manage.StateRequest(changes...)
 	for deadline := time.Now().Add(contactPatience); ; time.Sleep(pollEvery) {
 		resp, err := client.Call[*kmsg.IncrementalAlterConfigsResponse](s.admin, "incrementalAlterConfigs", req)
 		if err == nil && len(resp.Resources) == 1 {

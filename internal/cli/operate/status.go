@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
@@ -69,7 +70,7 @@ func Status(env command.Env, args []string) int {
 
 func (c *clusterCommand) showStatus(st status) {
 	t := st.Survives
-	c.say("The cluster %s.", describeTolerance(t))
+	c.say("The cluster %s.", manage.DescribeTolerance(t))
 	var voters []string
 	for _, v := range st.Quorum.Voters {
 		switch {
@@ -122,7 +123,7 @@ func survives(n int) string {
 	if n < 0 {
 		return "unavailable"
 	}
-	return failures(n)
+	return manage.Failures(n)
 }
 
 func state(b balancer.BrokerReport, r *admin.ClusterReport) string {
@@ -162,7 +163,7 @@ func (c *clusterCommand) showOperations(r *admin.ClusterReport) {
 		c.say("\nUnder way: %s.", strings.Join(names, "; "))
 	}
 	if !r.Plan.Empty() {
-		c.say("%s, at %s/s per broker.", sentence(describeRemainder(r.Plan)), units.FormatSize(r.Plan.Throttle))
+		c.say("%s, at %s/s per broker.", sentence(manage.DescribeRemainder(r.Plan)), units.FormatSize(r.Plan.Throttle))
 	}
 	if len(r.Plan.Obstacles) > 0 {
 		c.say("Waiting, because:\n%s", describeObstacles(r.Plan.Obstacles))

@@ -5,16 +5,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/sorting"
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/config"
@@ -142,11 +140,11 @@ func change(env command.Env, a *client.Admin, topic string, now []setting, chang
 	var risks []string
 	for _, key := range slices.Sorted(maps.Keys(changes)) {
 		request.Add(kmsg.ConfigResourceTypeTopic, topic, key, changes[key])
-		var old *setting
+		var old *manage.Setting
 		if i := slices.IndexFunc(now, func(s setting) bool { return s.Key == key }); i >= 0 {
-			old = &now[i]
+			old = &manage.Setting{Value: now[i].Value, Own: now[i].Source == ownSource}
 		}
-		if !canDelete(key, old, changes[key]) {
+		if !manage.CanDelete(key, old, changes[key]) {
 			continue
 		}
 		risk, to := key, "the cluster's value"
@@ -163,32 +161,6 @@ func change(env command.Env, a *client.Admin, topic string, now []setting, chang
 		return err
 	}
 	return client.Needs(a.AlterConfigs(request), "AlterConfigs on topic "+topic)
-}
-
-// canDelete reports whether a change can delete records that would have been kept. old is nil if it is not known, and value
-// is nil for a reset.
-func canDelete(key string, old *setting, value *string) bool {
-	switch {
-	case key == "remote.log.delete.on.disable", key == "retention.exact" && (old == nil || old.Value != "true"):
-		return value != nil && strings.EqualFold(*value, "true")
-	case key == "retention.hold.groups":
-		return old != nil && (value == nil || slices.ContainsFunc(command.SplitList(old.Value), func(g string) bool { return !slices.Contains(command.SplitList(*value), g) }))
-	case key == "retention.hold.max.ms", key == "retention.hold.max.bytes":
-		if old == nil || value == nil { // they are described only where they are set
-			return false
-		}
-	case key != "retention.ms" && key != "retention.bytes" && key != "cleanup.policy":
-		return false
-	case old == nil:
-		return true
-	case value == nil:
-		return old.Source == ownSource
-	case key == "cleanup.policy":
-		return slices.ContainsFunc(command.SplitList(*value), func(p string) bool { return !slices.Contains(command.SplitList(old.Value), p) })
-	}
-	was, _ := strconv.ParseInt(old.Value, 10, 64) // both were validated
-	will, _ := strconv.ParseInt(*value, 10, 64)
-	return will >= 0 && (was < 0 || will < was)
 }
 
 func topicOption(key string) (*config.Option, error) {
@@ -230,7 +202,7 @@ func parsePairs(pairs []string, option func(key string) (*config.Option, error))
 		if err != nil {
 			return nil, err
 		}
-		if values[key], err = withoutUnit(key, value); err != nil {
+		if values[key], err = manage.WithoutUnit(key, value); err != nil {
 			return nil, fmt.Errorf("%s: %w", key, err)
 		}
 		if err := o.Validate(values[key]); err != nil {
@@ -245,38 +217,10 @@ func isNumber(text string) bool {
 	return err == nil
 }
 
-// hasNoLimit reports whether -1 means "unlimited" for a key.
-func hasNoLimit(key string) bool {
-	key = strings.TrimPrefix(key, "log.")
-	return key == "retention.ms" || key == "retention.bytes"
-}
-
-func withoutUnit(key, value string) (string, error) {
-	switch {
-	case isNumber(value):
-	case value == "unlimited" && hasNoLimit(key):
-		return "-1", nil
-	case strings.HasSuffix(key, ".ms"):
-		d, err := units.ParseDuration(value)
-		return strconv.FormatInt(d.Milliseconds(), 10), err
-	case strings.HasSuffix(key, ".bytes"), strings.HasSuffix(key, ".bytes.per.second"):
-		n, err := units.ParseSize(value)
-		return strconv.FormatInt(n, 10), err
-	}
-	return value, nil
-}
-
 // readable is a value with its meaning, such as "604800000 (7d)".
 func readable(key, value string) string {
-	n, err := strconv.ParseInt(value, 10, 64)
-	switch {
-	case err != nil:
-	case n == -1 && hasNoLimit(key) || n == math.MaxInt64:
-		return value + " (unlimited)"
-	case strings.HasSuffix(key, ".ms") && n > 0 && n <= client.MaxMillis:
-		return value + " (" + units.FormatDuration(time.Duration(n)*time.Millisecond) + ")"
-	case strings.HasSuffix(key, ".bytes") && n > 0:
-		return value + " (" + units.FormatSize(n) + ")"
+	if meaning := manage.Meaning(key, value); meaning != "" {
+		return value + " (" + meaning + ")"
 	}
 	return value
 }

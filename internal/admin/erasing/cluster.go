@@ -1,0 +1,274 @@
+package erasing
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/sorting"
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/replica/erase"
+)
+
+// A Client reaches a cluster as one user.
+type Client interface {
+	// Describe lists the brokers, including the fenced ones.
+	Describe() (*kmsg.DescribeClusterResponse, error)
+	Topic(name string) (*kmsg.MetadataResponseTopic, error)
+	TopicNames() ([]string, error)
+	AlterConfigs(*kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error)
+	// Ask sends the body of a request of peer.EraseKey to a broker, and returns that of the response.
+	Ask(ctx context.Context, broker kmsg.DescribeClusterResponseBroker, body []byte) ([]byte, error)
+}
+
+// Options of a Cluster.
+type Options struct {
+	Client
+	// Patience is how long Submit tries again while leaders change.
+	Patience time.Duration
+	// Progress gets a line about the work under way, and "" when that has ended. Lost gets each broker that cannot be checked, once.
+	Progress, Lost func(text string)
+	// Pause, unless zero, is when Count and Report return an *Unfinished. Resume is the one that the last call returned.
+	Pause  time.Time
+	Resume *Unfinished
+}
+
+// An Unfinished is a count or a report that has paused. The brokers end its scans by themselves if it is not resumed.
+type Unfinished struct {
+	Progress string                 `json:"progress"`
+	Scan     string                 `json:"scan"`
+	Answers  map[int32]erase.Answer `json:"answers"`
+	Retry    bool                   `json:"retry"` // it is not the first scan
+}
+
+func (u *Unfinished) Error() string { return "paused: " + u.Progress }
+
+// A Cluster is the brokers of one command or request.
+type Cluster struct {
+	Options
+	ctx context.Context
+	id  string
+	// brokers are all that are registered, by id.
+	brokers []*broker
+	named   map[int32]bool // by SayLost
+	retry   bool
+}
+
+// A broker that is lost is not asked again, until the next refresh.
+type broker struct {
+	id          int32
+	description kmsg.DescribeClusterResponseBroker
+	lost        error
+}
+
+const (
+	// answerWait is a little more than a broker holds a question about a running scan.
+	answerWait = 1500 * time.Millisecond
+	pollPause  = 200 * time.Millisecond
+	// failureGrace is how long a replica may fail, or a broker lack the request, before it is no longer waited for.
+	failureGrace = 10 * time.Second
+)
+
+var errDown = errors.New("it is down")
+
+// ErrScanTimeout means that a scan has passed its deadline.
+var ErrScanTimeout = errors.New("the scan did not end in time")
+
+// Connect finds the brokers. Once ctx is done, the methods fail.
+func Connect(ctx context.Context, o Options) (*Cluster, error) {
+	c := &Cluster{Options: o, ctx: ctx, named: map[int32]bool{}, retry: o.Resume != nil && o.Resume.Retry}
+	return c, c.refresh()
+}
+
+func (c *Cluster) refresh() error {
+	resp, err := c.Describe()
+	if err != nil {
+		return err
+	}
+	c.id, c.brokers = resp.ClusterID, nil
+	for _, b := range resp.Brokers {
+		added := &broker{id: b.NodeID, description: b}
+		if c.brokers = append(c.brokers, added); b.IsFenced {
+			added.lost = errDown
+		}
+	}
+	sorting.SortFunc(c.brokers, func(a, b *broker) int { return cmp.Compare(a.id, b.id) })
+	return nil
+}
+
+// SayLost names the brokers that are down, each once.
+func (c *Cluster) SayLost() {
+	for _, b := range c.brokers {
+		if b.lost != nil && !c.named[b.id] {
+			c.named[b.id] = true
+			c.Lost(fmt.Sprintf("Broker %d cannot be checked: %v. It erases its replicas when it is back, before it serves them.", b.id, b.lost))
+		}
+	}
+}
+
+func (c *Cluster) pauses() bool { return !c.Pause.IsZero() && time.Now().After(c.Pause) }
+
+// A Refusal is a broker's error code with its own words.
+type Refusal struct {
+	text string
+	code error
+}
+
+func (r Refusal) Error() string { return r.text }
+func (r Refusal) Unwrap() error { return r.code }
+
+func (c *Cluster) ask(ctx context.Context, b *broker, q erase.Query) (a erase.Answer, _ error) {
+	body, err := json.Marshal(q)
+	if err != nil {
+		return a, err
+	}
+	var answer []byte
+	for range 2 { // the first connection may be from before a restart
+		if answer, err = c.Ask(ctx, b.description, body); err == nil {
+			break
+		}
+	}
+	if err != nil && ctx.Err() != nil {
+		return a, errDown
+	} else if err != nil {
+		return a, fmt.Errorf("it does not answer, or runs Apache Kafka or an older Quire (%v)", err)
+	}
+	if err := json.Unmarshal(answer, &a); err != nil {
+		return a, err
+	}
+	if code := kerr.ErrorForCode(a.Code); code != nil {
+		return a, Refusal{a.Message, code}
+	}
+	return a, nil
+}
+
+// scan runs a scan on all brokers, and returns the results of those that finished it.
+func (c *Cluster) scan(q erase.Query, deadline time.Time) (map[int32]erase.Answer, error) {
+	results := map[int32]erase.Answer{}
+	if q.Scan = rand.Text(); c.Resume != nil && c.Resume.Scan != "" {
+		maps.Copy(results, c.Resume.Answers)
+		q.Scan, c.Resume = c.Resume.Scan, nil
+	}
+	defer c.Progress("")
+	for {
+		answers, err := c.askAll(q, results)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(results, answers)
+		done, read := true, int64(0)
+		for _, b := range c.brokers {
+			if read += results[b.id].Bytes; b.lost == nil && !results[b.id].Done {
+				done = false
+			}
+		}
+		switch progress := "Scanned " + units.FormatSize(read); {
+		case done:
+			return results, nil
+		case time.Now().After(deadline):
+			return nil, ErrScanTimeout
+		case c.pauses():
+			return nil, &Unfinished{progress, q.Scan, results, c.retry}
+		default:
+			c.Progress(progress)
+		}
+	}
+}
+
+// askAll asks the brokers that are not lost, and loses those that fail. A Refusal is returned if retrying cannot help.
+func (c *Cluster) askAll(q erase.Query, skip map[int32]erase.Answer) (map[int32]erase.Answer, error) {
+	answers, errs := make([]erase.Answer, len(c.brokers)), make([]error, len(c.brokers))
+	asked := slices.DeleteFunc(slices.Clone(c.brokers), func(b *broker) bool { return b.lost != nil || skip[b.id].Done })
+	var wait sync.WaitGroup
+	cancels := map[int32]context.CancelFunc{}
+	for i, b := range asked {
+		ctx, cancel := context.WithCancel(c.ctx)
+		defer cancel()
+		cancels[b.id] = cancel
+		wait.Go(func() { answers[i], errs[i] = c.ask(ctx, b, q) })
+	}
+	c.awaitUnlessFenced(&wait, cancels)
+	if err := c.ctx.Err(); err != nil {
+		return nil, err
+	}
+	byID := map[int32]erase.Answer{}
+	for i, b := range asked {
+		switch _, refused := errors.AsType[Refusal](errs[i]); {
+		case errs[i] == nil || errors.Is(errs[i], kerr.UnknownTopicID) && q.Op == erase.OpState: // its metadata is behind
+			byID[b.id] = answers[i]
+		case refused:
+			return nil, fmt.Errorf("broker %d: %w", b.id, errs[i])
+		default:
+			b.lost = errs[i]
+		}
+	}
+	return byID, nil
+}
+
+// awaitUnlessFenced waits for requests. It cancels those to brokers that get fenced, since a paused or cut-off broker never answers.
+func (c *Cluster) awaitUnlessFenced(requests *sync.WaitGroup, cancels map[int32]context.CancelFunc) {
+	done := make(chan struct{})
+	go func() {
+		requests.Wait()
+		close(done)
+	}()
+	for {
+		select {
+		case <-done:
+			return
+		case <-time.After(answerWait):
+		}
+		if resp, err := c.Describe(); err == nil { // otherwise the requests time out
+			for _, b := range resp.Brokers {
+				if cancel := cancels[b.NodeID]; b.IsFenced && cancel != nil {
+					cancel()
+				}
+			}
+		}
+	}
+}
+
+// List returns the requests that any broker knows, oldest first.
+func (c *Cluster) List() (all []erase.Summary, _ error) {
+	answers, err := c.askAll(erase.Query{Op: erase.OpList}, nil)
+	if err == nil && len(answers) == 0 && len(c.brokers) > 0 {
+		err = fmt.Errorf("broker %d: %w", c.brokers[0].id, c.brokers[0].lost)
+	}
+	for _, a := range answers {
+		all = append(all, a.Requests...)
+	}
+	sorting.SortFunc(all, func(a, b erase.Summary) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.ID, b.ID)) })
+	return slices.CompactFunc(all, func(a, b erase.Summary) bool { return a.ID == b.ID }), err
+}
+
+// Change sends the configs that add or remove a request.
+func (c *Cluster) Change(topic string, configs map[string]string, validateOnly bool) error {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
+	for name, value := range configs {
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}, ValidateOnly: validateOnly}
+	resp, err := c.AlterConfigs(req)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Resources {
+		switch code := kerr.ErrorForCode(r.ErrorCode); {
+		case code == kerr.InvalidConfig:
+			return errors.New("the active controller runs Apache Kafka or an older Quire, which cannot erase")
+		case code != nil:
+			return Refusal{*cmp.Or(r.ErrorMessage, new(code.Error())), code}
+		}
+	}
+	return nil
+}

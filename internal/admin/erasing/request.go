@@ -1,0 +1,122 @@
+package erasing
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica/erase"
+	"github.com/quire-log/quire/internal/storage/erasure"
+)
+
+// NewRequest returns a request for keys of a topic, once the controller has said that it would accept it. keeps I1
+func (c *Cluster) NewRequest(topic string, keys [][]byte) (*erasure.Request, error) {
+	t, err := c.Topic(topic)
+	if err != nil {
+		return nil, err
+	}
+	r := &erasure.Request{ID: strings.ToLower(rand.Text()[:12]), Topic: topic, TopicID: t.TopicID, Salt: c.id}
+	for _, key := range keys {
+		d := erasure.DigestOf(r.Salt, key)
+		r.Digests = append(r.Digests, d[:]...)
+	}
+	return r, c.Submit(r, true)
+}
+
+// Submit sets the request's ends, and sends it to the controller. keeps I3
+func (c *Cluster) Submit(r *erasure.Request, validateOnly bool) error {
+	for giveUp := time.Now().Add(c.Patience); ; time.Sleep(pollPause) {
+		err := cmp.Or(c.refresh(), c.findEnds(r, validateOnly))
+		if err == nil {
+			var configs map[string]string
+			r.Time = time.Now().UnixMilli()
+			if configs, err = r.Configs(metadata.EraseConfigPrefix); err != nil {
+				return err
+			}
+			err = c.Change(r.Topic, configs, validateOnly)
+			if _, refused := errors.AsType[Refusal](err); !validateOnly && err != nil && (!refused || errors.Is(err, kerr.RequestTimedOut)) {
+				return fmt.Errorf("%w; request %s may have been stored: check with quire erase status", err, r.ID)
+			}
+		}
+		if !errors.Is(err, kerr.FencedLeaderEpoch) || time.Now().After(giveUp) || c.ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// findEnds asks the leaders where their logs end. A partition without a leader has no record in its current epoch.
+func (c *Cluster) findEnds(r *erasure.Request, epochsOnly bool) error {
+	t, err := c.Topic(r.Topic)
+	if err != nil {
+		return err
+	}
+	r.Ends = nil
+	for _, p := range t.Partitions {
+		r.Ends = append(r.Ends, erasure.Position{Epoch: erasure.Epoch(p.LeaderEpoch)})
+	}
+	if epochsOnly {
+		return nil
+	}
+	answers, err := c.askAll(erase.Query{Op: erase.OpState, TopicID: r.TopicID}, nil)
+	if err != nil {
+		return err
+	}
+	known := map[int32]bool{}
+	for _, a := range answers {
+		for _, s := range a.Replicas {
+			if s.End != nil && int(s.Partition) < len(r.Ends) && s.End.Epoch == r.Ends[s.Partition].Epoch {
+				r.Ends[s.Partition], known[s.Partition] = *s.End, true
+			}
+		}
+	}
+	for _, p := range t.Partitions {
+		if !known[p.Partition] && (p.Leader >= 0 || p.LeaderEpoch < 0) {
+			return Refusal{fmt.Sprintf("the leader of %s-%d does not tell where its log ends; nothing was erased", r.Topic, p.Partition), kerr.FencedLeaderEpoch}
+		}
+	}
+	return nil
+}
+
+// Count returns what the leaders have found, and the number of partitions. It asks again after an election.
+func (c *Cluster) Count(r *erasure.Request, deadline time.Time) (counted map[int32]erase.Copy, partitions int, _ error) {
+	counted = map[int32]erase.Copy{}
+	resumedRetry := c.retry
+	defer func() { c.retry = false }()
+	for giveUp := (time.Time{}); ; time.Sleep(pollPause) {
+		answers, err := c.scan(erase.Query{Op: erase.OpCount, TopicID: r.TopicID, Salt: r.Salt, Digests: r.Digests}, deadline)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, a := range answers {
+			for _, c := range a.Copies {
+				if known, ok := counted[c.Partition]; !ok || known.Error != "" {
+					counted[c.Partition] = c
+				}
+			}
+		}
+		c.SayLost()
+		t, err := c.Topic(r.Topic)
+		if err != nil {
+			return nil, 0, err
+		}
+		if giveUp.IsZero() {
+			giveUp = time.Now().Add(failureGrace)
+		}
+		if c.retry = true; resumedRetry || time.Now().After(giveUp) || !slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+			_, ok := counted[p.Partition]
+			return !ok && p.Leader >= 0
+		}) {
+			return counted, len(t.Partitions), nil
+		} else if err := c.refresh(); err != nil {
+			return nil, 0, err
+		}
+	}
+}

@@ -1,0 +1,27 @@
+package units
+
+import (
+	"fmt"
+	"strings"
+)
+
+// JoinIDs writes node ids.
+func JoinIDs(ids []int32, separator string) string {
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = fmt.Sprint(id)
+	}
+	return strings.Join(texts, separator)
+}
+
+// Count is a number of things: 1 batch, 2 batches.
+func Count(n int64, thing string) string {
+	switch {
+	case n == 1:
+	case strings.HasSuffix(thing, "ch"):
+		thing += "es"
+	default:
+		thing += "s"
+	}
+	return fmt.Sprintf("%d %s", n, thing)
+}
