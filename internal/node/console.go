@@ -27,6 +27,7 @@ func (n *Node) newConsoleAPI() *rest.API {
 		NeedsLogin:          func() bool { return webconsole.NeedsLogin(n.consoleListeners()) },
 		InterBrokerListener: n.fileLayers().InterBrokerListener(),
 		Admin:               n.admin, Logs: n.logs, Replicas: n.replicas, Brokers: n.toBrokers, Schemas: n.schemas,
+		LogConfig: n.logConfigWith,
 	})
 }
 

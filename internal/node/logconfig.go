@@ -124,9 +124,12 @@ func defaultLogConfig(cfg *settings.Dynamic, layers config.Layers) configDraft {
 
 // logConfig returns the settings of a topic's logs under an image.
 func (n *Node) logConfig(img *metadata.Image, topic string) storage.Config {
+	return n.logConfigWith(img, topic, img.Configs(metadata.TopicResource, topic))
+}
+
+func (n *Node) logConfigWith(img *metadata.Image, topic string, overrides map[string]string) storage.Config {
 	cfg := n.dynamic(img)
 	draft := cfg.log
-	overrides := img.Configs(metadata.TopicResource, topic)
 	for key := range overrides {
 		draft.set(key, overrides, cfg.layers)
 	}

@@ -48,8 +48,10 @@ type Hold struct {
 }
 
 // Hold returns the log's hold under its current config.
-func (l *Log) Hold() Hold {
-	cfg := l.config.Load()
+func (l *Log) Hold() Hold { return l.HoldUnder(l.config.Load()) }
+
+// HoldUnder is Hold under a config that need not be the log's own.
+func (l *Log) HoldUnder(cfg *Config) Hold {
 	if !cfg.Holds() {
 		return Hold{}
 	}

@@ -6,8 +6,12 @@ declare namespace Api {
   interface Gaps { missing?: string[] }
   interface Replication { underReplicated: number; offline: number }
   interface Session { node: number; login: boolean; user: string }
+  type Operation = 'Read' | 'Write' | 'Create' | 'Delete' | 'Alter' | 'Describe' | 'ClusterAction' | 'DescribeConfigs' | 'AlterConfigs' | 'IdempotentWrite';
+  /** What the user may do on the topic or group. */
+  interface Allowed { allowed: Operation[] }
+  interface Permissions { cluster: Operation[]; createTopics: boolean; authorizer: boolean }
 
-  interface Cluster extends Gaps, Replication { id: string; topics: number; partitions: number; brokers: Broker[]; quorum: Quorum | null }
+  interface Cluster extends Gaps, Replication { id: string; topics: number; internalTopics: number; partitions: number; brokers: Broker[]; quorum: Quorum | null }
   interface Broker { id: number; state: string; rack: string | null; endpoints: string[]; usage: Usage | null }
   interface Usage { at: number; bytesIn: number; bytesOut: number; connections: number; leaders: number; disks: Disk[] }
   interface Disk { path: string; online: boolean; totalBytes: number; usableBytes: number; logBytes: number }
@@ -17,12 +21,34 @@ declare namespace Api {
   /** partition is the first of those that it happened to. */
   interface TimelineEvent { at: number; kind: string; partition: string; partitions: number; brokers: number[]; cause: string }
 
+  interface Share { replicas: number; leaders: number; bytes: number }
+  interface BrokerShare { id: number; outOfSync: number; now: Share; after: Share }
+  interface Move { partition: string; from: number[]; to: number[]; bytes: number }
+  interface Obstacle { cause: string; fix: string }
+  interface RunningOperation { kind: string; name: string; broker?: number; topic?: string; factor?: number }
+  /** left counts moves and changes of leaders, and bytes is what they have yet to copy. moves are the first that run. */
+  interface Operations extends Gaps { survives: string; automatic: boolean; brokers: BrokerShare[]; operations: RunningOperation[]; remainder: string; left: number; bytes: number; throttle: number; obstacles: Obstacle[]; moves: Move[]; moveCount: number }
+  /** state is ready, running or idle. absence says why a node is not back from its maintenance. */
+  interface Plan { state: string; says: string[]; obstacles: Obstacle[]; risks: Obstacle[]; absence: Obstacle[]; brokers: BrokerShare[]; moves: Move[]; moveCount: number }
+
+  interface User { name: string; mechanisms: string[] }
+  interface ACL { principal: string; permission: string; operation: string; type: string; name: string; pattern: string; host: string }
+  interface Decision { principal: string; host: string; operation: string; resourceType: string; resource: string; allowed: boolean; reason: string }
+  /** The keys of entity are user, client-id and ip. null is the default of that type. */
+  interface Quota { entity: Record<string, string | null>; values: Record<string, number> }
+
   /** bytes is -1, and the configs are absent, if the user may not see them. */
   interface TopicSummary extends Replication { name: string; partitions: number; replicationFactor: number; offsets: number; bytes: number; cleanupPolicy?: string; retentionMs?: number }
   interface Topics extends Gaps { total: number; topics: TopicSummary[] }
-  interface Topic extends Gaps, TopicSummary { id: string; internal: boolean; partitionList: PartitionRow[] }
+  interface Topic extends Gaps, TopicSummary, Allowed { id: string; internal: boolean; wantedReplicationFactor?: number; partitionList: PartitionRow[] }
   interface PartitionRow { partition: number; leader: number; replicas: number[]; isr: number[]; logStartOffset: number; highWatermark: number; bytes: number; remoteBytes?: number }
-  interface Config { key: string; value: string | null; source: string; doc?: string; synonyms?: Config[] }
+  interface Config { key: string; value: string | null; meaning?: string; source: string; doc?: string; synonyms?: Config[] }
+  /** The numbers are what the leaders' next retention check would delete only because of the change. */
+  interface ConfigPreview extends Gaps { configs: Config[]; canDelete: boolean; partitions: number; segments: number; offsets: number; bytes: number }
+  interface Offsets extends Gaps { partitions: { partition: number; earliest: number; latest: number; atTime: number }[] }
+  interface Erasure { id: string; time: number; keys: number }
+  interface KeyCount extends Gaps { records: number; partitions: number[] }
+  interface EraseReport { erased: boolean; copies: { partition: number | null; broker: number; place: string; records: number | null; problem?: string }[] }
   interface Commits extends Gaps { groups: { group: string; partition: number; offset: number }[] }
 
   interface Search extends Gaps { records: LogRecord[]; cursor: string; scanned: number; remaining: number; undecoded?: string }
@@ -31,7 +57,7 @@ declare namespace Api {
   interface Decoded { format: string; schemaId?: number; json?: string; error?: string }
   interface Batch { baseOffset: number; lastOffset: number; bytes: number; compression: string; leaderEpoch: number; producerId: number; transactional: boolean }
 
-  interface Partition { leader: number; logStartOffset: number; lastStableOffset: number; highWatermark: number; logEndOffset: number; segments: Segment[]; replication?: Replicas }
+  interface Partition extends Allowed { leader: number; logStartOffset: number; lastStableOffset: number; highWatermark: number; logEndOffset: number; segments: Segment[]; replication?: Replicas }
   interface Segment { baseOffset: number; endOffset: number; bytes: number; largestTimestamp: number; active: boolean }
   interface Replicas { leaderEpoch: number; minIsr: number; replicas: { broker: number; inSync: boolean; state?: string; logEndOffset: number; lag: number }[]; history: { at: number; broker: number; kind: string; cause?: string }[] }
   interface Lookup { offset: number; removed?: boolean; segment: number; file: string; fileBytes: number; timeIndex?: IndexSearch; offsetIndex: IndexSearch; scanned: ScannedBatch[]; scannedCount: number }
@@ -51,7 +77,7 @@ declare namespace Api {
   interface GroupRow { id: string; type: string; state: string }
   interface Groups extends Gaps { total: number; groups: GroupRow[] }
   interface GroupSummary extends GroupRow { memberCount: number; topics: string[]; lagRecords: number; lagSeconds: number; lagComplete: boolean }
-  interface Group extends Gaps, GroupSummary { coordinator: number; assignor: string; members: Member[]; offsets: Lag[]; deadLetterTopic?: string }
+  interface Group extends Gaps, GroupSummary, Allowed { coordinator: number; assignor: string; members: Member[]; offsets: Lag[]; deadLetterTopic?: string }
   interface Member { id: string; instanceId: string | null; clientId: string; host: string; assignment: Record<string, number[] | null> }
   interface Lag { topic: string; partition: number; committed: number; logStartOffset: number; lastStableOffset: number; logEndOffset: number; records: number; exact: boolean; seconds: number }
   interface GroupEvent { time: string; kind: string; generation: number; member?: string; client?: string; cause?: string }

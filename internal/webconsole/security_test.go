@@ -148,7 +148,7 @@ func TestEveryRouteChecksACLs(t *testing.T) {
 		_, err := kadm.NewClient(client).CreateACLs(t.Context(), b.Allow("User:bob").AllowHosts("127.0.0.1").ResourcePatternType(kadm.ACLPatternLiteral).Operations(op))
 		must.Succeed(t, err)
 	}
-	allowed := map[string]string{"GET /topics": `"topics":[]`, "GET /groups": `"groups":[]`, "GET /group-summaries": `"groups":[]`}
+	allowed := map[string]string{"GET /permissions": `"cluster":[],"createTopics":false`, "GET /topics": `"topics":[]`, "GET /groups": `"groups":[]`, "GET /group-summaries": `"groups":[]`}
 	check := func(name string) {
 		t.Helper()
 		for route, request := range documentedRequests(t, name) {

@@ -67,6 +67,9 @@ func PrincipalOf(user string) string {
 	return "User:" + user
 }
 
+// NoAuthorizer explains the error SECURITY_DISABLED.
+const NoAuthorizer = "this cluster has no authorizer, so it allows everything: set authorizer.class.name, as quire init --secure does"
+
 // A Grant is what one principal is allowed or denied, by role or by operation.
 type Grant struct {
 	Principal, Host    string

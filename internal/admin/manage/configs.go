@@ -40,7 +40,7 @@ func Meaning(key, value string) string {
 	case n == -1 && hasNoLimit(key) || n == math.MaxInt64:
 		return "unlimited"
 	case strings.HasSuffix(key, ".ms") && n > 0 && n <= math.MaxInt64/int64(time.Millisecond):
-		return units.FormatDuration(units.Millis(n))
+		return units.FormatDuration(time.Duration(n) * time.Millisecond)
 	case strings.HasSuffix(key, ".bytes") && n > 0:
 		return units.FormatSize(n)
 	}

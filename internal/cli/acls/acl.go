@@ -254,7 +254,7 @@ func describeACLs(a *client.Admin, of []aclPattern) ([]acl, error) {
 // refusal words the failure of a request that needs an operation on the cluster.
 func refusal(err error, operation string) error {
 	if client.Is(err, kerr.SecurityDisabled) {
-		return errors.New("this cluster has no authorizer, so it allows everything: set authorizer.class.name, as quire init --secure does")
+		return errors.New(manage.NoAuthorizer)
 	}
 	return client.Needs(err, operation+" on the cluster")
 }

@@ -261,7 +261,7 @@ func AgeBoundsOf(c storage.Config, checkMs int64) AgeBounds { return ageBounds(&
 func Retention(l *storage.Log, tiers *Tiers, cfg storage.Config, hw Offset, checkMs int64) RetentionReport {
 	s := retentionState{
 		partition: l.Partition(), now: time.Now().UnixMilli(), cfg: cfg, start: l.StartOffset(), end: l.EndOffset(),
-		hw: hw, checkMs: checkMs, segments: l.Segments(), hold: l.Hold(),
+		hw: hw, checkMs: checkMs, segments: l.Segments(), hold: l.HoldUnder(&cfg),
 	}
 	s.expired, s.searchErr = l.FirstUnexpired(&cfg, hw, s.now)
 	if tiers == nil {

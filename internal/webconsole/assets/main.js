@@ -1,20 +1,25 @@
 import { h, render } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { access, may } from './lib/access.js';
 import { nodeDown, refresh, request, useApi } from './lib/api.js';
 import { field, useAction, withValues } from './lib/forms.js';
-import { useRoute } from './lib/router.js';
+import { navigate, useRoute } from './lib/router.js';
 import { button, empty, heading, html, loaded, notice } from './lib/widgets.js';
+import { Broker, Brokers } from './views/brokers.js';
 import { Group } from './views/group.js';
 import { Groups } from './views/groups.js';
 import { Overview } from './views/overview.js';
 import { Partition } from './views/partition.js';
+import { Security } from './views/security.js';
 import { Topic } from './views/topic.js';
 import { Topics } from './views/topics.js';
 
 const sections = [
-  { slug: '', name: 'Overview', icon: 'M3 12h4l3-8 4 16 3-8h4' },
+  { slug: '', name: 'Overview', offered: () => may('Describe'), icon: 'M3 12h4l3-8 4 16 3-8h4' },
   { slug: 'topics', name: 'Topics', icon: 'M12 3 3 8l9 5 9-5zM3 12.5l9 5 9-5M3 17l9 5 9-5' },
   { slug: 'groups', name: 'Groups', icon: 'M9 11a4 4 0 1 0 0-8 4 4 0 0 0 0 8M2 21a7 6 0 0 1 14 0M17 4a4 4 0 0 1 0 7M19 15a6 6 0 0 1 3 6' },
+  { slug: 'brokers', name: 'Brokers', offered: () => may('Describe'), icon: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01' },
+  { slug: 'security', name: 'Security', offered: () => may('Describe') || may('DescribeConfigs'), icon: 'M12 3 4 6v6c0 5 4 8 8 9 4-1 8-4 8-9V6z' },
 ];
 
 /** The key of a view drops its state when its subject changes. @param {string[]} route */
@@ -23,6 +28,8 @@ function viewOf([section, name, tab = '', partition, partitionTab = '']) {
   if (section === 'topics' && !name) return h(Topics, { key: section });
   if (section === 'topics' && partition) return h(Partition, { key: `${name}/${partition}`, topic: name, partition, tab: partitionTab });
   if (section === 'topics') return h(Topic, { key: name, name, tab });
+  if (section === 'brokers') return name ? h(Broker, { key: `broker ${name}`, id: name, tab }) : h(Brokers, { key: section });
+  if (section === 'security') return h(Security, { key: section, tab: name ?? '' });
   if (section === 'groups' && !name) return h(Groups, { key: section });
   const id = new URLSearchParams(location.search).get('id') ?? name;
   if (section === 'groups') return h(Group, { key: id, id, tab });
@@ -54,7 +61,7 @@ function ThemeButton() {
 const sidebar = (current, session) => html`<header class="sidebar">
   <a class="skip" href="#main">Skip to content</a>
   <a class="brand" href="/"><img src="/assets/icon.svg" alt="" width="28" height="28" />Quire</a>
-  <nav aria-label="Sections">${sections.map(({ slug, name, icon }) => html`
+  <nav aria-label="Sections">${sections.filter(({ offered }) => offered?.() ?? true).map(({ slug, name, icon }) => html`
     <a href="/${slug}" aria-current=${slug === current ? 'page' : undefined}><svg viewBox="0 0 24 24" aria-hidden="true"><path d=${icon} /></svg>${name}</a>`)}
   </nav>
   <div class="account">
@@ -70,6 +77,12 @@ function App() {
   /** @type {import('./lib/api.js').Resource<Api.Session>} */
   const session = useApi('/session', { version: refusals });
   useEffect(() => addEventListener('quire:signed-out', () => setRefusals((n) => n + 1)), []);
+  const signedIn = session.data && (!session.data.login || session.data.user);
+  /** @type {import('./lib/api.js').Resource<Api.Permissions>} */
+  const permissions = useApi(signedIn ? '/permissions' : null, { every: 5000, version: session.data?.user });
+  Object.assign(access, { session: session.data, permissions: permissions.current ? permissions.data : undefined });
+  const startsAtTopics = route.length === 0 && !may('Describe');
+  useLayoutEffect(() => { if (startsAtTopics) navigate('/topics', true); });
   const view = viewOf(route);
   const shown = useRef(view.key);
   useLayoutEffect(() => {
@@ -82,7 +95,7 @@ function App() {
     <main id="main" tabindex="-1">
       ${session.data && session.error?.status === 0 && html`<div class="banner">${notice(`${nodeDown} This page shows its last data and keeps trying.`, 'bad')}</div>`}
       ${!session.data && session.error && heading('Console unavailable', [])}
-      ${loaded(session, ({ login, user }) => login && !user ? h(SignIn, {}) : view)}
+      ${loaded(session, ({ login, user }) => login && !user ? h(SignIn, {}) : loaded({ data: permissions.current && !startsAtTopics ? view : undefined, current: true }, () => view))}
     </main>`;
 }
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { audit, choose, confirm, dialog, fill, follow, page, press, rows, run, see, start } from './harness.js';
+import { apiOf, audit, base64, choose, confirm, dialog, fill, follow, page, press, rows, run, see, start } from './harness.js';
 
 const markup = '<img src=x id=injected></td>"&amp;';
 let cluster;
@@ -12,16 +12,7 @@ let cluster;
 before(async () => { cluster = await start('dev', '--demo', '--brokers', '3'); });
 
 const open = (path) => page.goto(cluster.url + path);
-const base64 = (data) => Buffer.from(data).toString('base64');
-
-/** Retries while another broker has not yet heard of a new topic. */
-async function api(method, path, body, attempts = 300) {
-  const response = await fetch(`${cluster.url}/api/v1${path}`, { method, body: JSON.stringify(body), headers: { 'Content-Type': 'application/json' } });
-  const result = await response.json();
-  if ([404, 503].includes(response.status) && attempts > 0) return setTimeout(100).then(() => api(method, path, body, attempts - 1));
-  assert.ok(response.ok, result.error);
-  return result;
-}
+const api = (...args) => apiOf(cluster.url, ...args);
 
 test('a topic is created, configured, grown, written to and deleted', async () => {
   await open('/topics');
@@ -42,7 +33,8 @@ test('a topic is created, configured, grown, written to and deleted', async () =
   await follow('Configs');
   const row = rows('Configs').filter({ hasText: /^retention\.ms/ });
   await press('Edit', row);
-  await fill('Value', '7200000');
+  await fill('Value', '2h');
+  await see('retention.ms=7200000, which is 2h');
   await confirm('Save');
   await see('this topic', row);
   await audit('configs');
@@ -222,7 +214,7 @@ test('the cleaner leaves gaps', async () => {
 
 test('the overview shows the cluster and what needs attention', async () => {
   await open('/');
-  for (const text of ['3 of 3', 'Data outlives its retention', 'Records were refused as too large', 'A group is falling behind retention', /KiB\/s/]) await see(text);
+  for (const text of ['3 of 3', /and \d internal/, 'Data outlives its retention', 'Records were refused as too large', 'A group is falling behind retention', /KiB\/s/]) await see(text);
   await rows('Recent events').first().waitFor();
   await audit('overview');
   await follow('Data outlives its retention');
@@ -234,6 +226,8 @@ test('groups show lag, members and history, and offsets are reset', async () => 
   await see('page-views', rows('Groups').filter({ hasText: 'consumer' }));
   await see('shop-orders', rows('Groups').filter({ hasText: 'share' }));
   await audit('groups');
+  await press('Lag in records');
+  await see('nightly-export', rows('Groups').first());
   await follow('billing');
   await see('billing-1', rows('Lag by partition'));
   await audit('group');

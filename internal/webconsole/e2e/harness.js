@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { after, afterEach, before } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { chromium } from 'playwright-core';
 
@@ -75,6 +76,17 @@ export async function start(...args) {
     if (url) return { url, stop, address: /127\.0\.0\.1:\d+/.exec(output)[0] };
   }
   throw new Error(`quire ${args.join(' ')} ended:\n${output}${log}`);
+}
+
+export const base64 = (data) => Buffer.from(data).toString('base64');
+
+/** Retries while another broker has not yet heard of a new topic. */
+export async function apiOf(url, method, path, body, attempts = 300) {
+  const response = await fetch(`${url}/api/v1${path}`, { method, body: JSON.stringify(body), headers: { 'Content-Type': 'application/json' } });
+  const result = await response.json();
+  if ([404, 503].includes(response.status) && attempts > 0) return setTimeout(100).then(() => apiOf(url, method, path, body, attempts - 1));
+  assert.ok(response.ok, result.error);
+  return result;
 }
 
 export const see = (text, within = page) => within.getByText(text).first().waitFor();

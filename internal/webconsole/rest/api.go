@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/serde"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -27,6 +28,9 @@ const Prefix = "/api/v1"
 
 // requestTimeout bounds one request, including the brokers that it asks.
 const requestTimeout = 25 * time.Second
+
+// detachedTimeout bounds the rest of a change of several steps, and so how long it can delay the node's stop.
+const detachedTimeout = 10 * time.Second
 
 // A Caller is who a request acts as.
 type Caller struct {
@@ -50,6 +54,8 @@ type Node struct {
 	Replicas            admin.Replicas
 	Brokers             coordinator.Brokers
 	Schemas             *serde.Registry // nil without one
+	// LogConfig returns the settings that a topic's logs would have with these overrides.
+	LogConfig func(img *metadata.Image, topic string, overrides map[string]string) storage.Config
 }
 
 // A Request is an authenticated request of a route.
@@ -90,12 +96,34 @@ func routes() []route {
 		{"GET", "/findings", anyBroker, listFindings},
 		{"GET", "/events", anyBroker, listEvents},
 		{"GET", "/timeline", anyBroker, showTimeline},
+		{"GET", "/permissions", anyBroker, listPermissions},
+		{"GET", "/brokers/{broker}/configs", namedBroker, describeBrokerConfigs},
+		{"GET", "/operations", anyBroker, listOperations},
+		{"GET", "/operations/{kind}", anyBroker, planOperation},
+		{"POST", "/operations/{kind}", anyBroker, startOperation},
+		{"DELETE", "/operations/{kind}", anyBroker, cancelOperation},
+		{"GET", "/users", anyBroker, listUsers},
+		{"POST", "/users", anyBroker, setPassword},
+		{"PATCH", "/users", anyBroker, setPassword},
+		{"DELETE", "/users", anyBroker, deleteUser},
+		{"GET", "/acls", anyBroker, listACLs},
+		{"POST", "/acls", anyBroker, addACLs},
+		{"DELETE", "/acls", anyBroker, deleteACL},
+		{"GET", "/acls/decision", anyBroker, explainACL},
+		{"GET", "/quotas", anyBroker, listQuotas},
+		{"PATCH", "/quotas", anyBroker, alterQuotas},
 		{"GET", "/topics", anyBroker, listTopics},
 		{"POST", "/topics", anyBroker, createTopic},
 		{"GET", topic, anyBroker, describeTopic},
 		{"DELETE", topic, anyBroker, deleteTopic},
 		{"GET", topic + "/configs", anyBroker, describeConfigs},
 		{"PATCH", topic + "/configs", anyBroker, alterConfigs},
+		{"POST", topic + "/configs/preview", anyBroker, previewConfigs},
+		{"POST", topic + "/delete-records", anyBroker, deleteRecords},
+		{"GET", topic + "/erasures", anyBroker, erasureRoute(listErasures)},
+		{"POST", topic + "/erasures", anyBroker, erasureRoute(storeErasure)},
+		{"POST", topic + "/erasures/count", anyBroker, erasureRoute(countKey)},
+		{"POST", topic + "/erasures/report", anyBroker, erasureRoute(reportErasures)},
 		{"POST", topic + "/partitions", anyBroker, addPartitions},
 		{"GET", topic + "/offsets", anyBroker, listOffsets},
 		{"GET", topic + "/groups", anyBroker, listCommits},

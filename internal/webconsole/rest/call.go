@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 )
@@ -31,6 +33,13 @@ type call struct {
 	invalid error // the first bad query parameter
 }
 
+// detach lets a change of several steps finish although its caller goes away. Call the result when it has.
+func (c *call) detach() context.CancelFunc {
+	var cancel context.CancelFunc
+	c.ctx, cancel = context.WithTimeout(context.WithoutCancel(c.ctx), detachedTimeout)
+	return cancel
+}
+
 // done is the response of a change.
 type done struct{}
 
@@ -38,7 +47,33 @@ func (c *call) require(op acl.Operation, resource acl.ResourceType, name string)
 	if c.session.Allowed(op, resource, name) {
 		return nil
 	}
-	return Errorf(http.StatusForbidden, "%s lacks the %s permission on %s %q", c.session.Principal, op, strings.ToLower(resource.String()), name)
+	return Errorf(http.StatusForbidden, "%s lacks the %s permission on %s %q: ask an administrator for it", c.session.Principal, op, strings.ToLower(resource.String()), name)
+}
+
+// requireOnCluster checks each operation.
+func (c *call) requireOnCluster(ops ...acl.Operation) error {
+	for _, op := range ops {
+		if err := c.require(op, acl.Cluster, acl.ClusterName); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// allowed names the operations that the caller may do on a topic, a group or the cluster, so that a page offers no others.
+func (c *call) allowed(resource acl.ResourceType, name string) []string {
+	names, bits := []string{}, c.session.Operations(resource, name)
+	for op, text := range manage.OperationNames {
+		if bits&(1<<op) != 0 {
+			names = append(names, text)
+		}
+	}
+	return names
+}
+
+func listPermissions(c *call) (any, error) {
+	creates := c.session.Has(acl.Create, acl.Cluster, acl.ClusterName) || c.session.HasAny(acl.Create, acl.Topic)
+	return map[string]any{"cluster": c.allowed(acl.Cluster, acl.ClusterName), "createTopics": creates, "authorizer": c.node.Authorizer != nil}, nil
 }
 
 func (c *call) seesCluster() bool          { return c.session.Has(acl.Describe, acl.Cluster, acl.ClusterName) }
@@ -111,6 +146,15 @@ func (c *call) flag(name string) bool { return c.choice(name, "false", "true") =
 func (c *call) searched() func(name string) bool {
 	part := strings.ToLower(strings.TrimSpace(c.query.Get("search")))
 	return func(name string) bool { return strings.Contains(strings.ToLower(name), part) }
+}
+
+// order sorts a list by the comparison that the sort and reverse parameters choose. Equal items keep their order.
+func order[T any](c *call, all []T, compare func(a, b T) int) {
+	if c.flag("reverse") {
+		sorting.SortStableFunc(all, func(a, b T) int { return compare(b, a) })
+	} else {
+		sorting.SortStableFunc(all, compare)
+	}
 }
 
 // page cuts a list by the offset and limit parameters.

@@ -20,6 +20,7 @@ type cluster struct {
 	replication
 	ID         string   `json:"id"`
 	Topics     int      `json:"topics"`
+	Internal   int      `json:"internalTopics"` // of Topics
 	Partitions int      `json:"partitions"`
 	Brokers    []broker `json:"brokers"`
 	Quorum     *quorum  `json:"quorum"`
@@ -73,7 +74,9 @@ func describeCluster(c *call) (any, error) {
 	return gather(c, nil, c.usage, func(usages []usage, gaps Gaps) (any, error) {
 		v := cluster{Gaps: gaps, ID: c.node.ClusterID, Topics: c.img.TopicCount(), Partitions: c.img.PartitionCount(), Brokers: c.brokers(usages)}
 		for t := range c.img.Topics() {
-			v.count(t)
+			if v.count(t); hiddenByDefault(t.Name) {
+				v.Internal++
+			}
 		}
 		var err error
 		if v.Quorum, err = c.quorum(); err != nil {

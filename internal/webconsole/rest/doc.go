@@ -4,6 +4,7 @@
 //	I2  a route either sends Kafka requests as the caller, or checks the caller's ACLs before it reads the broker's state
 //	I3  a caller who may not describe a topic or group does not learn whether it exists
 //	I4  a list includes what the reachable brokers know, and names the others
+//	I5  no work outlives its request: a long task is a state in the metadata, or a scan that the caller resumes
 //
 // Logins, cookies and the checks of a browser's headers are not known here.
 package rest

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
 )
@@ -43,6 +45,9 @@ func Encode(err error) (status int, body []byte) {
 	} else if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, storage.ErrCleaningAborted) || errors.As(err, new(*storage.RemoteError)) {
 		e.status = http.StatusServiceUnavailable
 	}
+	if err == context.DeadlineExceeded {
+		e.Message = "the cluster did not answer in time: see the overview for what is down, and try again"
+	}
 	body, _ = json.Marshal(e) // strings always encode
 	return e.status, body
 }
@@ -59,14 +64,18 @@ func kafkaError(code int16, message *string) error {
 	}
 	switch k {
 	case kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed:
-		e.status = http.StatusForbidden
+		e.status, e.Message = http.StatusForbidden, strings.TrimSuffix(e.Message, ".")+": ask an administrator for the permission"
+	case kerr.SecurityDisabled:
+		e.status, e.Message = http.StatusConflict, manage.NoAuthorizer
+	case kerr.NonEmptyGroup:
+		e.status, e.Message = http.StatusConflict, "the group has members: stop them first"
 	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound, kerr.OffsetOutOfRange:
 		e.status = http.StatusNotFound
-	case kerr.TopicAlreadyExists, kerr.NonEmptyGroup, kerr.UnknownMemberID:
+	case kerr.TopicAlreadyExists, kerr.UnknownMemberID:
 		e.status = http.StatusConflict
 	default:
 		if k.Retriable {
-			e.status = http.StatusServiceUnavailable
+			e.status, e.Message = http.StatusServiceUnavailable, strings.TrimSuffix(e.Message, ".")+": try again"
 		}
 	}
 	return e

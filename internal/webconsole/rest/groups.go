@@ -2,6 +2,7 @@ package rest
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -17,8 +18,10 @@ import (
 
 const (
 	// offsetsMax bounds the committed offsets that one request looks at.
-	offsetsMax     = 100_000
-	summariesMax   = 100
+	offsetsMax   = 100_000
+	summariesMax = 100
+	// measuredMax bounds the groups of a broker whose lag is read to sort a list.
+	measuredMax    = 1000
 	groupsAtOnce   = 8
 	groupEventsMax = 500
 )
@@ -54,12 +57,63 @@ func (c *call) coordinated(want func(id string) bool) (all []groupRow, _ error) 
 }
 
 func listGroups(c *call) (any, error) {
-	share := func() ([]groupRow, error) { return c.coordinated(c.searched()) }
-	return gather(c, c.img.Topic(coordinator.OffsetsTopic), share, func(all []groupRow, gaps Gaps) (any, error) {
-		sorting.SortFunc(all, func(a, b groupRow) int { return cmp.Compare(a.ID, b.ID) })
-		list := groupList{gaps, len(all), page(c, all)}
+	by := c.choice("sort", "id", "state", "type", "memberCount", "lagRecords", "lagSeconds")
+	share := func() ([]groupSummary, error) {
+		rows, err := c.coordinated(c.searched())
+		measures := by == "memberCount" || by == "lagRecords" || by == "lagSeconds"
+		if measures && len(rows) > measuredMax {
+			measures, err = false, fmt.Errorf("broker %d has more than %d groups, so its groups are not sorted: narrow the search", c.node.ID, measuredMax)
+		}
+		all, failed := c.summaries(rows, measures)
+		return all, cmp.Or(err, failed)
+	}
+	return gather(c, c.img.Topic(coordinator.OffsetsTopic), share, func(all []groupSummary, gaps Gaps) (any, error) {
+		sorting.SortFunc(all, func(a, b groupSummary) int { return cmp.Compare(a.ID, b.ID) })
+		order(c, all, func(a, b groupSummary) int { return compareGroups(by, &a, &b) })
+		list := groupList{gaps, len(all), []groupRow{}}
+		for _, g := range page(c, all) {
+			list.Groups = append(list.Groups, g.groupRow)
+		}
 		return list, c.invalid
 	})
+}
+
+// compareGroups puts the largest number first.
+func compareGroups(by string, a, b *groupSummary) int {
+	switch by {
+	case "state":
+		return cmp.Compare(a.State, b.State)
+	case "type":
+		return cmp.Compare(a.Type, b.Type)
+	case "memberCount":
+		return cmp.Compare(b.MemberCount, a.MemberCount)
+	case "lagRecords":
+		return cmp.Compare(b.LagRecords, a.LagRecords)
+	case "lagSeconds":
+		return cmp.Compare(b.LagSeconds, a.LagSeconds)
+	}
+	return cmp.Compare(a.ID, b.ID)
+}
+
+// summaries has the members and the lag only if measures is set, and only of the groups that the caller may describe.
+func (c *call) summaries(rows []groupRow, measures bool) ([]groupSummary, error) {
+	all := make([]groupSummary, len(rows))
+	var working errgroup.Group
+	working.SetLimit(groupsAtOnce)
+	for i, row := range rows {
+		if all[i].groupRow = row; measures && c.session.Has(acl.Describe, acl.Group, row.ID) {
+			working.Go(func() error {
+				if c.ctx.Err() == nil {
+					all[i] = c.detail(row).groupSummary
+				}
+				return c.ctx.Err()
+			})
+		}
+	}
+	if err := working.Wait(); err != nil {
+		return nil, err
+	}
+	return all, nil
 }
 
 type groupSummary struct {
@@ -79,7 +133,8 @@ type groupDetail struct {
 	Members     []member         `json:"members"`
 	Offsets     []admin.GroupLag `json:"offsets"`
 	// DeadLetterTopic is that of a share group, if the caller may see it.
-	DeadLetterTopic string `json:"deadLetterTopic,omitempty"`
+	DeadLetterTopic string   `json:"deadLetterTopic,omitempty"`
+	Allowed         []string `json:"allowed"`
 }
 
 func (c *call) detail(row groupRow) *groupDetail {
@@ -111,7 +166,13 @@ func (c *call) askedGroup() (*groupDetail, error) {
 	return c.detail(rows[0]), nil
 }
 
-func describeGroup(c *call) (any, error) { return c.askedGroup() }
+func describeGroup(c *call) (any, error) {
+	g, err := c.askedGroup()
+	if err == nil {
+		g.Allowed = c.allowed(acl.Group, g.ID)
+	}
+	return g, err
+}
 
 // summarizeGroups is separate from the list, because lag is read from logs and other brokers.
 func summarizeGroups(c *call) (any, error) {
@@ -121,21 +182,8 @@ func summarizeGroups(c *call) (any, error) {
 	}
 	share := func() ([]groupSummary, error) {
 		rows, err := c.coordinated(func(id string) bool { return slices.Contains(ids, id) && c.session.Has(acl.Describe, acl.Group, id) })
-		all := make([]groupSummary, len(rows))
-		var working errgroup.Group
-		working.SetLimit(groupsAtOnce)
-		for i, row := range rows {
-			working.Go(func() error {
-				if c.ctx.Err() == nil {
-					all[i] = c.detail(row).groupSummary
-				}
-				return c.ctx.Err()
-			})
-		}
-		if err := working.Wait(); err != nil {
-			return nil, err
-		}
-		return all, err
+		all, failed := c.summaries(rows, true)
+		return all, cmp.Or(failed, err)
 	}
 	return gather(c, c.img.Topic(coordinator.OffsetsTopic), share, groupsOf)
 }

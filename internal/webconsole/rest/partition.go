@@ -41,6 +41,7 @@ type partitionDetail struct {
 	LogEnd        storage.Offset      `json:"logEndOffset"`
 	Segments      []segment           `json:"segments"`
 	Replication   *admin.LeaderReport `json:"replication,omitempty"`
+	Allowed       []string            `json:"allowed"` // on the topic
 }
 
 func describePartition(c *call) (any, error) {
@@ -49,7 +50,7 @@ func describePartition(c *call) (any, error) {
 		return nil, err
 	}
 	tp, b := l.Partition(), l.bounds
-	v := partitionDetail{Leader: c.node.ID, LogStart: b.Start, LastStable: b.Stable, HighWatermark: b.HighWatermark, LogEnd: b.End}
+	v := partitionDetail{Leader: c.node.ID, LogStart: b.Start, LastStable: b.Stable, HighWatermark: b.HighWatermark, LogEnd: b.End, Allowed: c.allowed(acl.Topic, tp.Topic)}
 	for i, s := range l.Segments() {
 		if i > 0 {
 			v.Segments[i-1].EndOffset = s.BaseOffset

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 
@@ -80,6 +81,19 @@ func (c *call) relayToBroker() (any, error) {
 }
 
 func anyBroker(c *call) (int32, error) { return c.node.ID, nil }
+
+func namedBroker(c *call) (int32, error) {
+	if err := c.requireOnCluster(acl.DescribeConfigs); err != nil {
+		return 0, err
+	}
+	id, err := strconv.ParseInt(c.path("broker"), 10, 32)
+	if b := c.img.Broker(int32(id)); err != nil || b == nil {
+		return 0, notFound("there is no broker %.40q; it may have been decommissioned", c.path("broker"))
+	} else if b.Fenced && b.ID != c.node.ID {
+		return 0, unavailable("broker %d is down: start it to see its configs", id)
+	}
+	return int32(id), nil
+}
 
 func leader(c *call) (int32, error) {
 	t, n, err := c.partition()

@@ -107,11 +107,13 @@ type topicList struct {
 	Topics []topicSummary `json:"topics"`
 }
 
+func hiddenByDefault(topic string) bool { return strings.HasPrefix(topic, "__") }
+
 func listTopics(c *call) (any, error) {
-	matches, internal, order := c.searched(), c.choice("internal", "true", "false") == "true", c.choice("sort", "name", "bytes", "offsets")
+	matches, internal, by := c.searched(), c.choice("internal", "true", "false") == "true", c.choice("sort", "name", "bytes", "offsets", "partitions", "replicationFactor", "retentionMs", "cleanupPolicy", "health")
 	var topics []*metadata.Topic
 	for t := range c.img.Topics() {
-		if matches(t.Name) && (internal || !strings.HasPrefix(t.Name, "__")) && c.seesTopic(t.Name) {
+		if matches(t.Name) && (internal || !hiddenByDefault(t.Name)) && c.seesTopic(t.Name) {
 			topics = append(topics, t)
 		}
 	}
@@ -120,22 +122,46 @@ func listTopics(c *call) (any, error) {
 		for _, s := range shares {
 			sums[s.Name] = topicSize{Offsets: sums[s.Name].Offsets + s.Offsets, Bytes: sums[s.Name].Bytes + s.Bytes}
 		}
-		sizes := make([]topicSize, len(topics))
+		all, summarize := make([]topicSummary, len(topics)), c.summarizer()
 		for i, t := range topics {
-			sizes[i] = topicSize{t.Name, sums[t.Name].Offsets, sums[t.Name].Bytes}
+			all[i] = summarize(topicSize{t.Name, sums[t.Name].Offsets, sums[t.Name].Bytes})
 		}
-		switch order {
-		case "bytes":
-			sorting.SortStableFunc(sizes, func(a, b topicSize) int { return cmp.Compare(b.Bytes, a.Bytes) })
-		case "offsets":
-			sorting.SortStableFunc(sizes, func(a, b topicSize) int { return cmp.Compare(b.Offsets, a.Offsets) })
-		}
-		list, summarize := topicList{gaps, len(topics), []topicSummary{}}, c.summarizer()
-		for _, s := range page(c, sizes) {
-			list.Topics = append(list.Topics, summarize(s))
-		}
+		order(c, all, func(a, b topicSummary) int { return compareTopics(by, &a, &b) })
+		list := topicList{gaps, len(topics), page(c, all)}
 		return list, c.invalid
 	})
+}
+
+// compareTopics puts the largest number, or the worst health, first.
+func compareTopics(by string, a, b *topicSummary) int {
+	switch by {
+	case "bytes":
+		return cmp.Compare(b.Bytes, a.Bytes)
+	case "offsets":
+		return cmp.Compare(b.Offsets, a.Offsets)
+	case "partitions":
+		return cmp.Compare(b.Partitions, a.Partitions)
+	case "replicationFactor":
+		return cmp.Compare(b.ReplicationFactor, a.ReplicationFactor)
+	case "retentionMs":
+		return cmp.Compare(b.retention(), a.retention())
+	case "cleanupPolicy":
+		return cmp.Compare(a.CleanupPolicy, b.CleanupPolicy)
+	case "health":
+		return cmp.Or(cmp.Compare(b.Offline, a.Offline), cmp.Compare(b.UnderReplicated, a.UnderReplicated))
+	}
+	return cmp.Compare(a.Name, b.Name)
+}
+
+// retention is -1 where none applies.
+func (s *topicSummary) retention() int64 {
+	switch {
+	case !strings.Contains(s.CleanupPolicy, "delete"):
+		return -1
+	case *s.RetentionMs < 0:
+		return math.MaxInt64
+	}
+	return *s.RetentionMs
 }
 
 func (c *call) topicSizes(topics []*metadata.Topic) (all []topicSize) {
@@ -172,6 +198,9 @@ type topicDetail struct {
 	ID       string         `json:"id"`
 	Internal bool           `json:"internal"`
 	Rows     []partitionRow `json:"partitionList"`
+	Allowed  []string       `json:"allowed"`
+	// WantedFactor is the replication factor that the topic is being changed to.
+	WantedFactor int `json:"wantedReplicationFactor,omitempty"`
 }
 
 func describeTopic(c *call) (any, error) {
@@ -205,7 +234,7 @@ func describeTopic(c *call) (any, error) {
 				size.Offsets, size.Bytes = size.Offsets+int64(row.HighWatermark-row.LogStart), size.Bytes+row.Bytes
 			}
 		}
-		return topicDetail{gaps, c.summarizer()(size), t.ID.String(), admin.IsInternal(t.Name), rows}, nil
+		return topicDetail{gaps, c.summarizer()(size), t.ID.String(), admin.IsInternal(t.Name), rows, c.allowed(acl.Topic, t.Name), c.img.Operations().Factor(t.Name)}, nil
 	})
 }
 

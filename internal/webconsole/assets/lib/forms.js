@@ -27,6 +27,13 @@ export const select = (label, value, options, set) => html`
     <select value=${value} onChange=${withValue(set)}>${options.map(([option, text]) => html`<option value=${option}>${text}</option>`)}</select>
   </label>`;
 
+/** A select whose value is read when its form is submitted. @param {string} label @param {string} name @param {string[]} options */
+export const choice = (label, name, options) => html`
+  <label class="field"><span>${label}</span><select name=${name}>${options.map((option) => html`<option>${option}</option>`)}</select></label>`;
+
+/** A checkbox whose value is read when its form is submitted. @param {string} label @param {string} name */
+export const tick = (label, name, required = false) => html`<label class="check"><input type="checkbox" name=${name} required=${required} />${label}</label>`;
+
 /** @param {string} label @param {boolean} checked @param {(checked: boolean) => void} set */
 export const checkbox = (label, checked, set) => html`<label class="check"><input type="checkbox" checked=${checked} onChange=${() => set(!checked)} />${label}</label>`;
 
@@ -81,22 +88,44 @@ export function Modal({ title, close, style, children }) {
   </dialog>`;
 }
 
-/** @typedef {{title: string, confirm: string, danger?: boolean, body: Content, submit: (values: Values) => Promise<unknown>}} Question */
+/** @typedef {{confirm: string, danger?: boolean, body: Content, submit: (values: Values) => Promise<unknown>}} Answer */
 
-/** @param {Question & {close: () => void}} props */
-function FormDialog({ title, confirm, danger, body, submit, close }) {
+/** The form of a dialog. While it is blocked, it cannot be confirmed. @param {Answer & {close: () => void, blocked?: boolean}} props */
+export function DialogForm({ confirm, danger, body, submit, close, blocked }) {
   const { run, busy, failure } = useAction();
-  return h(Modal, { title, close }, html`<form class="stack" onSubmit=${withValues((values) => run(() => submit(values).then(close)))}>
+  return html`<form class="stack" onSubmit=${withValues((values) => run(() => submit(values).then(close)))}>
     ${body}${failure}
-    <div class="actions end">${button('Cancel', close)}<button class=${danger ? 'destroy' : 'primary'} aria-disabled=${busy}>${confirm}</button></div>
-  </form>`);
+    <div class="actions end">${button('Cancel', close)}<button class=${danger ? 'destroy' : 'primary'} disabled=${blocked} aria-disabled=${busy}>${confirm}</button></div>
+  </form>`;
 }
 
-/** @param {{label: string, style: string, disabled: boolean, question: Question}} props */
-function DialogButton({ label, style, disabled, question }) {
+/** @param {{label: string, title: string, style: string, disabled: boolean, content: (close: () => void) => Content}} props */
+function DialogButton({ label, title, style, disabled, content }) {
   const [open, setOpen] = useState(false);
-  return html`${button(label, () => setOpen(true), style, disabled)}${open && h(FormDialog, { ...question, close: () => setOpen(false) })}`;
+  const close = () => setOpen(false);
+  return html`${button(label, () => setOpen(true), style, disabled)}${open && h(Modal, { title, close }, content(close))}`;
 }
 
-/** A button that opens a form, and acts only when that is confirmed. @param {string} label @param {Question} question */
-export const ask = (label, question, style = '', disabled = false) => h(DialogButton, { label, style, disabled, question });
+/** A button that opens a dialog. @param {string} label @param {string} title @param {(close: () => void) => Content} content */
+export const opens = (label, title, content, style = '', disabled = false) => h(DialogButton, { key: label, label, title, style, disabled, content });
+
+/** A button that opens a form, and acts only when that is confirmed. @param {string} label @param {Answer & {title: string}} question */
+export const ask = (label, { title, ...answer }, style = '', disabled = false) => opens(label, title, (close) => h(DialogForm, { ...answer, close }), style, disabled);
+
+/** The field "typed", by which the user confirms what cannot be undone. @param {string} what @param {string} name */
+export const typedField = (what, name) => field(`Type the ${what} to confirm`, { name: 'typed', required: true, placeholder: name });
+
+/** @param {Values} values @param {string} name */
+export function checkTyped({ typed }, name) {
+  if (typed.trim() !== name) throw new Error(`That does not match: type ${name}.`);
+}
+
+/** Returns a value once it has stopped changing, so that a preview is not loaded for each key press. @template T @param {T} value */
+export function useSettled(value) {
+  const [settled, setSettled] = useState(value);
+  useLayoutEffect(() => {
+    const timer = setTimeout(setSettled, 200, value);
+    return () => clearTimeout(timer);
+  }, [value]);
+  return settled;
+}

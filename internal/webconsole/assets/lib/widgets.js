@@ -49,25 +49,62 @@ export function heading(title, parents, actions) {
 }
 
 /**
- * Shows links to the tabs and the content of the current one.
- * @param {(rest: string) => string} path @param {string} current @param {[slug: string, name: string, content: () => Content][]} all
+ * Shows links to the tabs that are offered, and the content of the current one. Without a slug, that is the first.
+ * @param {(rest: string) => string} path @param {string} asked @param {[slug: string, name: string, content: () => Content, offered?: boolean][]} every
  */
-export const tabs = (path, current, all) => html`
+export function tabs(path, asked, every) {
+  const all = every.filter(([, , , offered = true]) => offered);
+  const current = asked || all[0]?.[0];
+  return html`
   <nav class="tabs" aria-label="Views">
     ${all.map(([slug, name]) => html`<a href=${path(slug && `/${slug}`)} aria-current=${slug === current ? 'page' : undefined}>${name}</a>`)}
   </nav>
-  ${all.find(([slug]) => slug === current)?.[2]() ?? empty('There is no such view.')}`;
+  ${all.find(([slug]) => slug === current)?.[2]() ?? empty('There is no such view, or you lack the permission for it.')}`;
+}
+
+/**
+ * by makes a column sortable: a row's value, or the API's name of the order if the node sorts. Numbers begin with the largest.
+ * @template T
+ * @typedef {[title: string, cell: (row: T) => Content, style?: string, by?: string | ((row: T) => string | number)]} Column
+ */
+
+/** @template T @param {Column<T>} column */
+const orderOf = ([title, , , by]) => typeof by === 'string' ? by : title.toLowerCase();
+
+/** @template T @param {Column<T>} column */
+function columnHeader(column) {
+  const [title, , style, by] = column;
+  if (!by) return html`<th scope="col" class=${style}>${title}</th>`;
+  const [chosen, reverse] = [param('sort') === orderOf(column), param('reverse') === 'true'];
+  const sort = () => setParams({ sort: orderOf(column), reverse: chosen && !reverse ? 'true' : '', skip: '' });
+  return html`<th scope="col" class=${style} aria-sort=${chosen ? Boolean(style?.includes('num')) === reverse ? 'ascending' : 'descending' : undefined}>${button(title, sort, 'sort')}</th>`;
+}
+
+/** @template T @param {T[]} rows @param {Column<T>[]} columns */
+function sorted(rows, columns) {
+  const [, , style, by] = columns.find((column) => orderOf(column) === param('sort')) ?? [];
+  if (typeof by !== 'function') return rows;
+  const sign = Boolean(style?.includes('num')) === (param('reverse') === 'true') ? 1 : -1;
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  return rows.toSorted((a, b) => {
+    const [x, y] = [by(a), by(b)];
+    return sign * (typeof x === 'number' && typeof y === 'number' ? x - y : compare(String(x), String(y)));
+  });
+}
 
 /**
  * @template T
- * @param {string} label @param {T[]} rows @param {[title: string, cell: (row: T) => Content, style?: string][]} columns
- * @param {{none?: string, key?: (row: T) => string}} [options] key keeps the focus on a row that moves
+ * @param {string} label @param {T[]} rows @param {Column<T>[]} columns
+ * @param {{none?: string, key?: (row: T) => string, paged?: boolean}} [options] key keeps the focus on a row that moves
  */
-export const table = (label, rows, columns, { none = 'None.', key } = {}) => rows.length === 0 ? empty(none) : html`
-  <div class="scroll" tabindex="0" role="group" aria-label=${label}><table aria-label=${label}>
-    <thead><tr>${columns.map(([title, , style]) => html`<th scope="col" class=${style}>${title}</th>`)}</tr></thead>
-    <tbody>${rows.map((row) => html`<tr key=${key?.(row)}>${columns.map(([, cell, style]) => html`<td class=${style}>${cell(row)}</td>`)}</tr>`)}</tbody>
-  </table></div>`;
+export function table(label, rows, columns, { none = 'None.', key, paged } = {}) {
+  if (rows.length === 0) return empty(none);
+  const all = sorted(rows, columns);
+  return html`<div class="scroll" tabindex="0" role="group" aria-label=${label}><table aria-label=${label}>
+    <thead><tr>${columns.map(columnHeader)}</tr></thead>
+    <tbody>${(paged ? pageOf(all) : all).map((row) => html`<tr key=${key?.(row)}>${columns.map(([, cell, style]) => html`<td class=${style}>${cell(row)}</td>`)}</tr>`)}</tbody>
+  </table></div>${paged && pager(rows.length)}`;
+}
 
 export const pageSize = 50;
 export const pageStart = () => Math.max(0, parseInt(param('skip')) || 0);

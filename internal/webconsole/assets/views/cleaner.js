@@ -68,7 +68,7 @@ const partsCard = ({ topic, partition, path, log }, r) => card('Clean and dirty 
     ${legend({ ok: 'Clean', warn: 'Dirty', plain: 'Not cleanable yet' })}
     <p>${sentence(r.says)} ${muted(`Tombstones stay for ${r.tombstones}.`)}</p>
     ${r.error ? notice(`The last pass failed: ${r.error}`, 'bad') : r.lastDid && notice(`Last pass: ${r.lastDid}.`, 'ok')}
-  </div>`, ask('Run the cleaner', {
+  </div>`, log.allowed.includes('AlterConfigs') && ask('Run the cleaner', {
   title: `Compact ${topic}-${partition} now?`, confirm: 'Compact', danger: true, submit: () => request('POST', `${path}/cleaner`),
   body: html`<p>This removes superseded records from the leader’s replica without waiting for the dirty ratio. It cannot be undone.</p>`,
 }, 'primary', r.running || r.dirtyBytes === 0));

@@ -20,22 +20,22 @@ function Lag({ offsets, members, lagRecords, type }) {
   /** @param {Api.Lag} l */
   const owners = (l) => members.filter((m) => Object.hasOwn(m.assignment, l.topic) && m.assignment[l.topic]?.includes(l.partition)).map((m) => m.clientId || m.id).join(', ');
   return [
-    card('Lag by partition', [table('Lag by partition', pageOf(offsets), [
-      ['Partition', (l) => link(partitionPath(l.topic, l.partition), `${l.topic}-${l.partition}`), 'name'], ['Assigned to', (l) => owners(l) || muted('–')],
-      [type === 'share' ? 'Start offset' : 'Committed', (l) => [l.committed >= 0 && l.committed < l.logStartOffset && badge('deleted', 'bad'), count(l.committed)], 'num'],
-      ['Last stable offset', (l) => count(l.lastStableOffset), 'num minor'],
-      ['Lag in records', (l) => [!l.exact && '≤ ', count(l.records), bar(l.records, l.logEndOffset - l.logStartOffset, 'warn')], 'num'],
-      ['Lag in time', (l) => duration(l.seconds * 1000), 'num'],
-    ], { none: 'The group has no committed offsets.' }), pager(offsets.length)]),
+    card('Lag by partition', table('Lag by partition', offsets, [
+      ['Partition', (l) => link(partitionPath(l.topic, l.partition), `${l.topic}-${l.partition}`), 'name', (l) => `${l.topic}-${l.partition}`],
+      ['Lag in records', (l) => [!l.exact && '≤ ', count(l.records), bar(l.records, l.logEndOffset - l.logStartOffset, 'warn')], 'num', (l) => l.records],
+      ['Lag in time', (l) => duration(l.seconds * 1000), 'num', (l) => l.seconds],
+      [type === 'share' ? 'Start offset' : 'Committed', (l) => [l.committed >= 0 && l.committed < l.logStartOffset && badge('deleted', 'bad'), count(l.committed)], 'num', (l) => l.committed],
+      ['Last stable offset', (l) => count(l.lastStableOffset), 'num minor', (l) => l.lastStableOffset], ['Assigned to', (l) => owners(l) || muted('–'), '', owners],
+    ], { none: 'The group has no committed offsets.', paged: true })),
     card('Total lag', h(Chart, { label: 'Total lag in records over time', series: ['Records'], points, steps: countSteps, format: count }), muted('Since this page opened')),
   ];
 }
 
 /** @param {Api.Group} group */
-const memberCard = ({ members, assignor }) => card('Members', [table('Members', pageOf(members), [
-  ['Client', (m) => html`<b>${m.clientId}</b> ${m.instanceId && badge(`static: ${m.instanceId}`)}<small>${m.id}</small>`, 'name'], ['Host', (m) => code(m.host)],
+const memberCard = ({ members, assignor }) => card('Members', table('Members', members, [
+  ['Client', (m) => html`<b>${m.clientId}</b> ${m.instanceId && badge(`static: ${m.instanceId}`)}<small>${m.id}</small>`, 'name', (m) => m.clientId], ['Host', (m) => code(m.host), '', (m) => m.host],
   ['Assignment', (m) => Object.entries(m.assignment).map(([topic, partitions]) => html`<div>${topic} ${partitions?.toSorted((a, b) => a - b).map((p) => badge(p, 'info'))}</div>`), 'name'],
-], { none: 'The group has no members.' }), pager(members.length)], assignor && muted(`Assignor: ${assignor}`));
+], { none: 'The group has no members.', paged: true }), assignor && muted(`Assignor: ${assignor}`));
 
 /** @param {Api.Group} group */
 function History({ id }) {
@@ -58,7 +58,7 @@ const deleteButton = (id) => ask('Delete group', {
 export function Group({ id, tab }) {
   /** @type {Resource<Api.Group>} */
   const resource = useApi(groupPath(id));
-  return html`${heading(id || '(empty id)', [['/groups', 'Groups']], resource.data && deleteButton(id))}
+  return html`${heading(id || '(empty id)', [['/groups', 'Groups']], resource.data?.allowed.includes('Delete') && deleteButton(id))}
     ${loaded(resource, (g) => [
     stats({
       State: stateBadge(g), Type: g.type, Members: count(g.memberCount), 'Lag in records': totalLag(g),
@@ -66,7 +66,7 @@ export function Group({ id, tab }) {
       ...(g.deadLetterTopic && { 'Dead letters': link(topicPath(g.deadLetterTopic), g.deadLetterTopic) }),
     }),
     tabs((rest) => groupPath(id, rest), tab, [
-      ['', 'Lag', () => h(Lag, g)], ['members', 'Members', () => memberCard(g)], ['history', 'History', () => h(History, g)], ['reset', 'Reset offsets', () => h(Reset, g)],
+      ['', 'Lag', () => h(Lag, g)], ['members', 'Members', () => memberCard(g)], ['history', 'History', () => h(History, g)], ['reset', 'Reset offsets', () => h(Reset, g), g.allowed.includes('Read')],
     ]),
   ])}`;
 }

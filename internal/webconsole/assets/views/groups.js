@@ -16,7 +16,7 @@ export const totalLag = (g) => `${g.lagComplete ? '' : '≥ '}${count(g.lagRecor
 
 export function Groups() {
   /** @type {Resource<Api.Groups>} */
-  const list = useApi(withParams('/groups', { search: param('search'), offset: pageStart(), limit: pageSize }));
+  const list = useApi(withParams('/groups', { search: param('search'), sort: param('sort'), reverse: param('reverse'), offset: pageStart(), limit: pageSize }));
   /** @type {Resource<Api.Gaps & {groups: Api.GroupSummary[]}>} */
   const summaries = useApi(list.data?.groups.length ? `/group-summaries?${new URLSearchParams(list.data.groups.map((g) => ['id', g.id]))}` : null);
   /** @param {(summary: Api.GroupSummary) => string} show @returns {(row: Api.GroupRow) => string} */
@@ -25,9 +25,10 @@ export function Groups() {
     <section class="card"><div class="toolbar">${searchField('Search groups')}</div>
       ${!list.error && !list.data?.missing && gaps(summaries.error ? [summaries.error.message] : summaries.data?.missing)}
       ${loaded(list, ({ groups, total }) => [table('Groups', groups, [
-    ['Group', (g) => link(groupPath(g.id), g.id || '(empty id)'), 'name'], ['State', stateBadge], ['Type', (g) => g.type],
+    ['Group', (g) => link(groupPath(g.id), g.id || '(empty id)'), 'name', 'id'], ['Lag in records', summary(totalLag), 'num', 'lagRecords'],
+    ['Lag in time', summary((g) => duration(g.lagSeconds * 1000)), 'num', 'lagSeconds'], ['State', stateBadge, '', 'state'], ['Type', (g) => g.type, '', 'type'],
+    ['Members', summary((g) => count(g.memberCount)), 'num', 'memberCount'],
     ['Topics', summary(({ topics }) => topics.slice(0, topicsShown).join(', ') + (topics.length > topicsShown ? ` and ${topics.length - topicsShown} more` : ''))],
-    ['Members', summary((g) => count(g.memberCount)), 'num'], ['Lag in records', summary(totalLag), 'num'], ['Lag in time', summary((g) => duration(g.lagSeconds * 1000)), 'num'],
   ], { key: (g) => g.id, none: param('search') ? 'No group matches.' : 'No groups yet. One appears when a consumer joins or commits an offset.' }), pager(total)])}
     </section>`;
 }

@@ -1,5 +1,6 @@
 import { h } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
+import { may } from '../lib/access.js';
 import { useApi } from '../lib/api.js';
 import { byteSteps, Chart } from '../lib/chart.js';
 import { count, plural, relative, sentence, size, sum, unknown } from '../lib/format.js';
@@ -122,7 +123,7 @@ function useRates(brokers) {
 }
 
 /** @param {number | undefined} bytes */
-const perSecond = (bytes) => bytes === undefined ? unknown : `${size(bytes)}/s`;
+export const perSecond = (bytes) => bytes === undefined ? unknown : `${size(bytes)}/s`;
 
 /** @param {Api.Disk} d */
 const disk = (d) => html`<div class="disk">
@@ -132,7 +133,7 @@ const disk = (d) => html`<div class="disk">
 
 /** @param {Api.Broker[]} brokers */
 const brokerCard = (brokers) => card('Brokers', table('Brokers', brokers, [
-  ['Broker', (b) => html`<b>${b.id}</b> ${b.rack && muted(b.rack)}`], ['State', (b) => badge(b.state, b.state === 'running' ? 'ok' : 'bad')],
+  ['Broker', (b) => html`<b>${link(`/brokers/${b.id}`, b.id)}</b> ${b.rack && muted(b.rack)}`], ['State', (b) => badge(b.state, b.state === 'running' ? 'ok' : 'bad')],
   ['Listeners', (b) => b.endpoints.map((e) => html`<div>${code(e)}</div>`)],
   ['Leads', (b) => count(b.usage?.leaders), 'num'], ['Connections', (b) => count(b.usage?.connections), 'num'], ['Disks', (b) => b.usage?.disks.map(disk)],
 ]));
@@ -152,22 +153,21 @@ function Dashboard(cluster) {
   return html`
     ${stats({
     'Brokers up': `${cluster.brokers.filter((b) => b.state === 'running').length} of ${cluster.brokers.length}`,
-    Topics: count(cluster.topics), Partitions: count(cluster.partitions), 'Under-replicated': alarm(cluster.underReplicated), Offline: alarm(cluster.offline),
+    Topics: [count(cluster.topics - cluster.internalTopics), cluster.internalTopics > 0 && html` <small>and ${count(cluster.internalTopics)} internal</small>`], Partitions: count(cluster.partitions), 'Under-replicated': alarm(cluster.underReplicated), Offline: alarm(cluster.offline),
     Produced: perSecond(points.at(-1)?.[1]), Fetched: perSecond(points.at(-1)?.[2]),
   })}
     <div class="columns">
-      <${Findings} />
+      ${may('Alter') && h(Findings, {})}
       <div class="stack">
         ${hasCounters(cluster.brokers) && card('Throughput', h(Chart, { label: 'Bytes produced and fetched per second', series: ['Produced', 'Fetched'], points, steps: byteSteps, format: perSecond }), muted('Since this page opened'))}
         ${quorumCard(cluster.quorum)}
       </div>
     </div>
-    ${brokerCard(cluster.brokers)}<${Events} />`;
+    ${brokerCard(cluster.brokers)}${may('Alter') && h(Events, {})}`;
 }
 
 export function Overview() {
   /** @type {Resource<Api.Cluster>} */
   const cluster = useApi('/cluster', { every: 1000 });
-  return html`${heading('Overview', [], cluster.data && muted(['Cluster ', code(cluster.data.id)]))}${loaded(cluster, (data) => h(Dashboard, data))}
-    ${cluster.error?.status === 403 && empty(['You can still open your ', link('/topics', 'topics'), ' and ', link('/groups', 'groups'), '.'])}`;
+  return html`${heading('Overview', [], cluster.data && muted(['Cluster ', code(cluster.data.id)]))}${loaded(cluster, (data) => h(Dashboard, data))}`;
 }

@@ -2,7 +2,7 @@ import { h } from 'preact';
 import { useApi } from '../lib/api.js';
 import { plural, relative, size, sum, time, unknown } from '../lib/format.js';
 import { partitionPath, topicPath, withParams } from '../lib/router.js';
-import { badge, bar, card, code, gaps, heading, html, loaded, muted, pageOf, pager, table, tabs } from '../lib/widgets.js';
+import { badge, bar, card, code, gaps, heading, html, loaded, muted, table, tabs } from '../lib/widgets.js';
 import { Cleaner } from './cleaner.js';
 import { Find } from './find.js';
 import { Retention } from './retention.js';
@@ -20,10 +20,10 @@ function Segments({ topic, partition, log }) {
   return [
     card(`${size(sum(segments, (s) => s.bytes))} in ${plural(segments.length, 'segment')} on broker ${log.leader}`,
       [ruler(log, commits.data?.groups ?? []), gaps(commits.data?.missing)], legend({ ...log.logStartOffset < segments[0].baseOffset && { warn: 'Remote (see Retention)' }, info: 'Closed', ok: 'Active' })),
-    card('Segment files', [table('Segment files', pageOf(segments), [
-      ['File', (s) => [code(`${String(s.baseOffset).padStart(20, '0')}.log `), s.active && badge('active', 'ok')]], ['Offsets', offsetsOf],
-      ['Newest record', (s) => s.bytes > 0 ? time(s.largestTimestamp) : unknown], ['Size', (s) => [size(s.bytes), bar(s.bytes, largest)], 'num'],
-    ]), pager(segments.length)]),
+    card('Segment files', table('Segment files', segments, [
+      ['File', (s) => [code(`${String(s.baseOffset).padStart(20, '0')}.log `), s.active && badge('active', 'ok')], '', (s) => s.baseOffset], ['Offsets', offsetsOf],
+      ['Newest record', (s) => s.bytes > 0 ? time(s.largestTimestamp) : unknown, '', (s) => s.largestTimestamp], ['Size', (s) => [size(s.bytes), bar(s.bytes, largest)], 'num', (s) => s.bytes],
+    ], { paged: true })),
     replication && card('Leader and ISR history', table('Leader and ISR history', replication.history.toReversed(), [
       ['When', (e) => muted(relative(e.at))], ['Change', (e) => e.broker < 0 ? 'No leader' : `Broker ${e.broker} ${e.kind}`], ['Cause', (e) => e.cause, 'text'],
     ], { none: 'No change since the last metadata snapshot.' }), muted(`Leader epoch ${replication.leaderEpoch} · min.insync.replicas ${replication.minIsr}`)),
@@ -39,9 +39,10 @@ export function Partition({ topic, partition, tab }) {
     ${heading(`${topic}-${partition}`, [['/topics', 'Topics'], [`${topicPath(topic)}/partitions`, topic]], html`<a class="button" href=${withParams(topicPath(topic), { partition })}>Browse records</a>`)}
     ${loaded(resource, (log) => {
     const props = { topic, partition, path, log };
+    const seesConfigs = log.allowed.includes('DescribeConfigs');
     return tabs((rest) => path + rest, tab, [
       ['', 'Segments', () => h(Segments, props)], ['find', 'Find', () => h(Find, props)],
-      ['retention', 'Retention', () => h(Retention, props)], ['cleaner', 'Cleaner', () => h(Cleaner, props)],
+      ['retention', 'Retention', () => h(Retention, props), seesConfigs], ['cleaner', 'Cleaner', () => h(Cleaner, props), seesConfigs],
     ]);
   })}`;
 }

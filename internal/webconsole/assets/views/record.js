@@ -74,8 +74,8 @@ const sendAgain = (topic, path, { key, value, headers, partition }) => ask('Send
   submit: async () => setParams({ record: `${partition}:${/** @type {{offset: number}} */ (await request('POST', `${path}/records`, { key, value, headers })).offset}` }),
 });
 
-/** @param {{topic: string, position: string, internal: boolean}} props position is partition:offset */
-export function RecordDetail({ topic, position, internal }) {
+/** @param {{topic: string, position: string, writable: boolean}} props position is partition:offset */
+export function RecordDetail({ topic, position, writable }) {
   const [partition, offset] = position.split(':').map(Number);
   const path = partitionPath(topic, partition);
   /** @type {import('../lib/api.js').Resource<Api.LogRecord>} */
@@ -89,6 +89,6 @@ export function RecordDetail({ topic, position, internal }) {
     ${h(Payload, { title: 'Key', base64: r.key, decoded: r.decodedKey, file: `${topic}-${partition}-${offset}.key` })}
     ${h(Payload, { title: 'Value', base64: r.value, decoded: r.decodedValue, file: `${topic}-${partition}-${offset}.value` })}
     ${r.headers.length > 0 && table('Headers', r.headers, [['Header', (x) => code(x.key)], ['Value', (x) => preview(x.value), 'text']])}
-    <div class="actions">${!r.marker && !internal && sendAgain(topic, path, r)}${link(`${path}/find?at=${offset}`, 'Find this record on disk')}</div>
+    <div class="actions">${!r.marker && writable && sendAgain(topic, path, r)}${link(`${path}/find?at=${offset}`, 'Find this record on disk')}</div>
   </div>`));
 }

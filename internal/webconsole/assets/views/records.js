@@ -75,7 +75,7 @@ function Results({ topic, path, live }) {
 const toggle = (label, name) => checkbox(label, param(name) === 'true', (on) => setParams({ [name]: on ? 'true' : '' }));
 
 /** @param {Api.Topic} topic */
-export function Records({ name, partitionList, internal }) {
+export function Records({ name, partitionList, internal, allowed }) {
   const [searches, setSearches] = useState(0);
   const from = param('from') || 'newest';
   const path = withParams(`${topicPath(name)}/records`, Object.fromEntries(searchParams.map((p) => [p, param(p)])));
@@ -102,6 +102,6 @@ export function Records({ name, partitionList, internal }) {
       ${toggle('Ignore case', 'ignoreCase')}${toggle('Committed records only', 'committed')}
     </div>
     ${h(Results, { key: `${searches}${path}`, topic: name, path, live: from === 'end' })}
-    ${param('record') && h(RecordDetail, { key: param('record'), topic: name, position: param('record'), internal })}
+    ${param('record') && h(RecordDetail, { key: param('record'), topic: name, position: param('record'), writable: !internal && allowed.includes('Write') })}
   </section>`;
 }

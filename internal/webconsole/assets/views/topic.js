@@ -1,10 +1,13 @@
 import { h } from 'preact';
+import { may } from '../lib/access.js';
 import { request, useApi } from '../lib/api.js';
 import { count, plural, size, sum, unknown } from '../lib/format.js';
-import { ask, field } from '../lib/forms.js';
+import { ask, checkTyped, field, typedField } from '../lib/forms.js';
 import { groupPath, navigate, partitionPath, topicPath } from '../lib/router.js';
-import { badge, bar, card, heading, html, link, loaded, muted, notice, pageOf, pager, stats, table, tabs } from '../lib/widgets.js';
+import { badge, bar, card, heading, html, link, loaded, muted, notice, stats, table, tabs } from '../lib/widgets.js';
 import { Configs } from './configs.js';
+import { DeleteData } from './deletedata.js';
+import { mayOperate, replicationButton } from './operations.js';
 import { Produce } from './produce.js';
 import { Records } from './records.js';
 import { health, retentionOf } from './topics.js';
@@ -20,27 +23,28 @@ const growButton = ({ name, partitions }) => ask('Add partitions', {
 });
 
 /** @param {Api.Topic} topic */
-const deleteButton = ({ name, partitions }) => ask('Delete topic', {
+const deleteButton = ({ name, partitions, offsets }) => ask('Delete topic', {
   title: `Delete ${name}?`, confirm: 'Delete', danger: true,
-  body: html`<p>This deletes ${plural(partitions, 'partition')} with all records. It cannot be undone.</p>
-    ${field('Type the topic’s name to confirm', { name: 'typed', required: true })}`,
-  async submit({ typed }) {
-    if (typed.trim() !== name) throw new Error('The name does not match.');
+  body: html`<p>This deletes ${plural(partitions, 'partition')} with all records (${plural(offsets, 'offset')}). It cannot be undone.</p>
+    ${typedField('topic’s name', name)}`,
+  async submit(values) {
+    checkTyped(values, name);
     await request('DELETE', topicPath(name));
     navigate('/topics');
   },
 }, 'danger');
 
 /** @param {Api.Topic} topic */
-function partitionCard({ name, partitionList }) {
+function partitionCard({ name, partitionList, allowed }) {
   const largest = partitionList.reduce((most, p) => Math.max(most, p.bytes), 0);
-  return card('Partitions', [table('Partitions', pageOf(partitionList), [
-    ['Partition', (p) => link(partitionPath(name, p.partition), `${name}-${p.partition}`), 'name'],
-    ['Leader', (p) => p.leader < 0 ? badge('offline', 'bad') : `Broker ${p.leader}`],
-    ['Replicas', (p) => p.replicas.map((id) => p.isr.includes(id) ? badge(id, 'ok') : badge(`${id} out of sync`, 'warn'))],
-    ['Log start', (p) => count(p.logStartOffset), 'num'], ['High watermark', (p) => count(p.highWatermark), 'num'],
-    ['On disk', (p) => [size(p.bytes), bar(p.bytes, largest)], 'num'],
-  ]), pager(partitionList.length)], muted('Open one for its segments, index, retention and cleaner'));
+  const opens = allowed.includes('Read');
+  return card('Partitions', table('Partitions', partitionList, [
+    ['Partition', (p) => opens ? link(partitionPath(name, p.partition), `${name}-${p.partition}`) : `${name}-${p.partition}`, 'name', (p) => p.partition],
+    ['Leader', (p) => p.leader < 0 ? badge('offline', 'bad') : `Broker ${p.leader}`, '', (p) => p.leader],
+    ['Replicas', (p) => p.replicas.map((id) => p.isr.includes(id) ? badge(id, 'ok') : badge(`${id} out of sync`, 'warn')), '', (p) => p.isr.length - p.replicas.length],
+    ['Log start', (p) => count(p.logStartOffset), 'num', (p) => p.logStartOffset], ['High watermark', (p) => count(p.highWatermark), 'num', (p) => p.highWatermark],
+    ['On disk', (p) => [size(p.bytes), bar(p.bytes, largest)], 'num', (p) => p.bytes],
+  ], { paged: true }), opens && muted('Open one for its segments, index, retention and cleaner'));
 }
 
 /** @param {Api.Topic} topic */
@@ -50,24 +54,32 @@ function Consumers({ name, partitionList }) {
   /** @param {{partition: number, offset: number}} commit */
   const behind = ({ partition, offset }, p = partitionList[partition]) => p ? Math.max(0, p.highWatermark - Math.max(offset, p.logStartOffset)) : 0;
   return card('Groups with committed offsets', loaded(commits, ({ groups }) => table('Groups', [...Map.groupBy(groups, (c) => c.group)], [
-    ['Group', ([id]) => link(groupPath(id), id || '(empty id)'), 'name'], ['Partitions', ([, all]) => count(all.length), 'num'],
-    ['Offsets behind', ([, all]) => count(sum(all, behind)), 'num'],
+    ['Group', ([id]) => link(groupPath(id), id || '(empty id)'), 'name', ([id]) => id],
+    ['Offsets behind', ([, all]) => count(sum(all, behind)), 'num', ([, all]) => sum(all, behind)], ['Partitions', ([, all]) => count(all.length), 'num', ([, all]) => all.length],
   ], { none: 'No group has committed an offset on this topic.' })));
 }
+
+/** Nothing that changes records or partitions is offered on an internal topic. @param {Api.Topic} topic @param {Api.Operation} operation */
+const mayChange = ({ internal, allowed }, operation) => !internal && allowed.includes(operation);
+
+/** @param {Api.Topic} topic */
+const actions = (topic) => [mayChange(topic, 'Alter') && growButton(topic), mayOperate() && replicationButton(topic), mayChange(topic, 'Delete') && deleteButton(topic)];
 
 /** @param {{name: string, tab: string}} props */
 export function Topic({ name, tab }) {
   /** @type {Resource<Api.Topic>} */
   const resource = useApi(topicPath(name));
-  return html`${heading(name, [['/topics', 'Topics']], resource.data && !resource.data.internal && [growButton(resource.data), deleteButton(resource.data)])}
+  return html`${heading(name, [['/topics', 'Topics']], resource.data && actions(resource.data))}
     ${loaded(resource, (topic) => [
+    topic.wantedReplicationFactor && notice([`The replication factor is changing to ${topic.wantedReplicationFactor}. `, may('Describe') && link('/brokers', 'Follow or cancel it.')]),
     stats({
       Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Offsets: count(topic.offsets),
       'On disk': size(topic.bytes), Cleanup: topic.cleanupPolicy ?? unknown, Retention: retentionOf(topic),
     }),
     tabs((rest) => topicPath(name) + rest, tab, [
-      ['', 'Records', () => h(Records, { ...topic, key: topic.id })], ['partitions', 'Partitions', () => partitionCard(topic)],
-      ['groups', 'Groups', () => h(Consumers, topic)], ['configs', 'Configs', () => h(Configs, topic)], ['produce', 'Produce', () => h(Produce, topic)],
+      ['', 'Records', () => h(Records, { ...topic, key: topic.id }), topic.allowed.includes('Read')], ['partitions', 'Partitions', () => partitionCard(topic)],
+      ['groups', 'Groups', () => h(Consumers, topic)], ['configs', 'Configs', () => h(Configs, topic), topic.allowed.includes('DescribeConfigs')],
+      ['produce', 'Produce', () => h(Produce, topic), mayChange(topic, 'Write')], ['delete', 'Delete data', () => h(DeleteData, topic), mayChange(topic, 'Delete')],
     ]),
   ])}`;
 }

@@ -1,6 +1,7 @@
+import { access } from '../lib/access.js';
 import { request, useApi } from '../lib/api.js';
 import { count, duration, size, unknown } from '../lib/format.js';
-import { ask, checkbox, field, pairs, searchField, select } from '../lib/forms.js';
+import { ask, checkbox, field, pairs, searchField } from '../lib/forms.js';
 import { navigate, param, setParams, topicPath, withParams } from '../lib/router.js';
 import { badge, heading, html, link, loaded, pager, pageSize, pageStart, table } from '../lib/widgets.js';
 
@@ -20,7 +21,7 @@ const createButton = () => ask('Create topic', {
       ${field('Partitions', { name: 'partitions', type: 'number', min: 1, max: 2 ** 31 - 1, placeholder: 'Broker default' })}
       ${field('Replication factor', { name: 'factor', type: 'number', min: 1, max: 2 ** 15 - 1, placeholder: 'Broker default' })}
     </div>
-    ${field('Configs, one name=value per line', { name: 'configs', rows: 3, placeholder: 'cleanup.policy=compact' }, 'textarea')}`,
+    ${field('Configs, one name=value per line', { name: 'configs', rows: 3, placeholder: 'retention.ms=3d' }, 'textarea')}`,
   async submit({ name, partitions, factor, configs }) {
     await request('POST', '/topics', {
       name: name.trim(), partitions: Number(partitions || -1), replicationFactor: Number(factor || -1), configs: Object.fromEntries(pairs(configs)),
@@ -30,20 +31,20 @@ const createButton = () => ask('Create topic', {
 }, 'primary');
 
 export function Topics() {
+  const creates = access.permissions?.createTopics ?? true;
   const internal = param('internal') === 'true';
   /** @type {import('../lib/api.js').Resource<Api.Topics>} */
-  const list = useApi(withParams('/topics', { search: param('search'), sort: param('sort'), internal: String(internal), offset: pageStart(), limit: pageSize }));
-  return html`${heading('Topics', [], createButton())}
+  const list = useApi(withParams('/topics', { search: param('search'), sort: param('sort'), reverse: param('reverse'), internal: String(internal), offset: pageStart(), limit: pageSize }));
+  return html`${heading('Topics', [], creates && createButton())}
     <section class="card">
       <div class="toolbar">
         ${searchField('Search topics')}
-        ${select('Sort by', param('sort'), [['', 'Name'], ['bytes', 'Size'], ['offsets', 'Offsets']], (sort) => setParams({ sort, skip: '' }))}
         ${checkbox('Show internal topics', internal, (on) => setParams({ internal: on ? 'true' : '', skip: '' }))}
       </div>
       ${loaded(list, ({ topics, total }) => [table('Topics', topics, [
-    ['Name', (t) => link(topicPath(t.name), t.name), 'name'], ['Replicas', health], ['Cleanup', (t) => t.cleanupPolicy ?? unknown],
-    ['Retention', retentionOf, 'num'], ['Partitions', (t) => count(t.partitions), 'num'], ['Replication', (t) => t.replicationFactor, 'num'],
-    ['Offsets', (t) => count(t.offsets), 'num'], ['On disk', (t) => size(t.bytes), 'num'],
-  ], { key: (t) => t.name, none: param('search') ? 'No topic matches.' : 'No topics yet. Create one, or run “quire dev --demo” for sample data.' }), pager(total)])}
+    ['Name', (t) => link(topicPath(t.name), t.name), 'name', 'name'], ['Replicas', health, '', 'health'], ['Cleanup', (t) => t.cleanupPolicy ?? unknown, '', 'cleanupPolicy'],
+    ['Retention', retentionOf, 'num', 'retentionMs'], ['Partitions', (t) => count(t.partitions), 'num', 'partitions'], ['Replication', (t) => t.replicationFactor, 'num', 'replicationFactor'],
+    ['Offsets', (t) => count(t.offsets), 'num', 'offsets'], ['On disk', (t) => size(t.bytes), 'num', 'bytes'],
+  ], { key: (t) => t.name, none: param('search') ? 'No topic matches.' : creates ? 'No topics yet. Create one, or run “quire dev --demo” for sample data.' : 'There is no topic that you may describe.' }), pager(total)])}
     </section>`;
 }

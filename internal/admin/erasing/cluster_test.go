@@ -1,0 +1,87 @@
+package erasing
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/replica/erase"
+	"github.com/quire-log/quire/internal/storage/erasure"
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+// slowBrokers have one partition each. Broker n needs n questions to finish a scan, and forgets it afterwards.
+type slowBrokers struct {
+	Client
+	asked [3]map[string]int
+}
+
+func (*slowBrokers) Describe() (*kmsg.DescribeClusterResponse, error) {
+	return &kmsg.DescribeClusterResponse{Brokers: []kmsg.DescribeClusterResponseBroker{{NodeID: 0}, {NodeID: 1}, {NodeID: 2}}}, nil
+}
+
+func (*slowBrokers) Topic(string) (*kmsg.MetadataResponseTopic, error) {
+	return &kmsg.MetadataResponseTopic{Partitions: []kmsg.MetadataResponseTopicPartition{{Partition: 0}, {Partition: 1}, {Partition: 2}}}, nil
+}
+
+func (s *slowBrokers) Ask(_ context.Context, to kmsg.DescribeClusterResponseBroker, body []byte) ([]byte, error) {
+	var q erase.Query
+	var a erase.Answer
+	if err := json.Unmarshal(body, &q); err != nil {
+		return nil, err
+	}
+	if q.Op == erase.OpState {
+		return json.Marshal(erase.Answer{Requests: []erase.Summary{{ID: "r"}}})
+	}
+	if s.asked[to.NodeID][q.Scan]++; s.asked[to.NodeID][q.Scan] == int(to.NodeID)+1 {
+		a.Done, a.Copies = true, []erase.Copy{{Partition: to.NodeID, Place: erase.PlaceReplica, Leader: true, Records: 7}}
+	}
+	return json.Marshal(a)
+}
+
+// resume calls step as a page does, with a new Cluster each time, and returns the number of calls.
+func resume(t *testing.T, step func(*Cluster) error) (calls int) {
+	brokers := &slowBrokers{asked: [3]map[string]int{{}, {}, {}}}
+	o := Options{Client: brokers, Pause: time.Unix(1, 0), Progress: func(string) {}}
+	for calls = 1; calls < 20; calls++ {
+		c, err := Connect(t.Context(), o)
+		must.Succeed(t, err)
+		err = step(c)
+		paused, ok := errors.AsType[*Unfinished](err)
+		if !ok {
+			must.Succeed(t, err)
+			break
+		}
+		text, err := json.Marshal(paused)
+		must.Succeed(t, err)
+		o.Resume = nil
+		must.Succeed(t, json.Unmarshal(text, &o.Resume))
+	}
+	return calls
+}
+
+func TestAPausedCountGoesOn(t *testing.T) {
+	var counted map[int32]erase.Copy
+	calls := resume(t, func(c *Cluster) (err error) {
+		counted, _, err = c.Count(&erasure.Request{}, time.Now().Add(time.Hour))
+		return err
+	})
+	if calls != 3 || len(counted) != 3 {
+		t.Errorf("%d calls counted %v", calls, counted)
+	}
+}
+
+func TestAPausedReportScansAtMostTwice(t *testing.T) {
+	var r *Report
+	calls := resume(t, func(c *Cluster) (err error) {
+		r, err = c.Report([]erase.Summary{{ID: "r"}}, time.Now().Add(time.Hour))
+		return err
+	})
+	if calls != 5 || r == nil || r.Erased || len(r.Copies) != 3 {
+		t.Errorf("%d calls reported %+v", calls, r)
+	}
+}

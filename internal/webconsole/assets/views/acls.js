@@ -1,0 +1,96 @@
+import { h } from 'preact';
+import { useState } from 'preact/hooks';
+import { access, may } from '../lib/access.js';
+import { request, useApi } from '../lib/api.js';
+import { count, sentence } from '../lib/format.js';
+import { ask, DialogForm, field, opens, searchField, select, tick, withValues } from '../lib/forms.js';
+import { param, setParams, withParams } from '../lib/router.js';
+import { badge, card, code, empty, html, loaded, muted, notice, table } from '../lib/widgets.js';
+
+/** @import { Resource } from '../lib/api.js' */
+
+const aclsMax = 5000;
+
+/** The types of resource that the forms offer, with their operations. @type {Record<string, [name: string, operations: string[]]>} */
+const types = {
+  topic: ['Topic', ['Read', 'Write', 'Create', 'Delete', 'Alter', 'Describe', 'DescribeConfigs', 'AlterConfigs']],
+  group: ['Group', ['Read', 'Delete', 'Describe', 'DescribeConfigs', 'AlterConfigs']],
+  'transactional-id': ['Transactional id', ['Write', 'Describe']],
+  cluster: ['Cluster', ['Describe', 'Alter', 'Create', 'ClusterAction', 'DescribeConfigs', 'AlterConfigs', 'IdempotentWrite']],
+};
+const typeOptions = Object.entries(types).map(([type, [name]]) => [type, name]);
+const roles = [['consumer', 'Allow to consume'], ['producer', 'Allow to produce'], ['allow', 'Allow operations'], ['deny', 'Deny operations']];
+
+/** @param {{close: () => void}} props */
+function AddACLs({ close }) {
+  const [role, setRole] = useState('consumer');
+  const [type, setType] = useState('topic');
+  const named = { consumer: ['topic', 'group'], producer: ['topic', 'transactional-id'] }[role];
+  const operations = [...types[type][1], 'All'];
+  /** @param {string} kind @param {boolean} required */
+  const nameField = (kind, required) => field(`${types[kind][0]}${required ? '' : ' (optional)'}`, { key: kind, name: kind, required, placeholder: 'A name, or * for all' });
+  return h(DialogForm, {
+    close, confirm: 'Add', danger: role === 'deny',
+    body: html`<div class="row">${field('User', { name: 'principal', required: true, placeholder: 'A name, or * for everyone' })}${select('Rule', role, roles, setRole)}</div>
+      <div class="row">${named ? named.map((kind, i) => nameField(kind, i === 0)) : [select('Resource', type, typeOptions, setType), type !== 'cluster' && nameField(type, true)]}</div>
+      ${(named || type !== 'cluster') && tick('The names are prefixes', 'prefix')}
+      ${!named && html`<fieldset key=${type}><legend>Operations</legend>${operations.map((operation) => tick(operation, operation))}</fieldset>`}
+      ${field('From host', { name: 'host', placeholder: 'Any' })}
+      ${role === 'deny' && notice('A denial wins over every permission, and applies to running clients at once. Only super users are exempt.', 'warn')}`,
+    submit: (values) => request('POST', '/acls', {
+      principal: values.principal.trim(), host: values.host.trim(), prefix: Boolean(values.prefix),
+      consumer: role === 'consumer', producer: role === 'producer', deny: role === 'deny', operations: operations.filter((operation) => values[operation]),
+      resources: (named?.filter((kind) => values[kind].trim()) ?? [type]).map((kind) => ({ type: kind, name: values[kind]?.trim() })),
+    }),
+  });
+}
+
+/** @param {Api.ACL} a */
+const resourceOf = (a) => a.type === 'cluster' ? 'the cluster' : [`${a.type} `, code(a.name), a.pattern === 'prefixed' && [' ', badge('prefix', 'info')]];
+
+/** @param {Api.ACL} a */
+const deleteButton = (a) => ask('Delete', {
+  title: 'Delete this ACL?', confirm: 'Delete', danger: true, submit: () => request('DELETE', withParams('/acls', { ...a })),
+  body: html`<p>It ${a.permission === 'deny' ? 'denies' : 'allows'} ${code(a.principal)} the operation ${a.operation} on ${resourceOf(a)} from ${a.host === '*' ? 'any host' : a.host}. The change applies to running clients at once.</p>
+    ${[`User:${access.session?.user}`, 'User:*'].includes(a.principal) && a.permission === 'allow' && notice('It applies to you, so you may lose this permission.', 'warn')}`,
+}, 'quiet');
+
+export function ACLs() {
+  const enabled = access.permissions?.authorizer ?? true;
+  /** @type {Resource<{total: number, acls: Api.ACL[]}>} */
+  const resource = useApi(enabled ? withParams('/acls', { search: param('search'), limit: aclsMax }) : null);
+  if (!enabled) return html`<section class="card">${empty(['This cluster has no authorizer, so it allows everything. Set ', code('authorizer.class.name'), ' to use ACLs.'])}</section>`;
+  /** @type {import('../lib/widgets.js').Column<Api.ACL>[]} */
+  const columns = [
+    ['Principal', (a) => a.principal, 'name', (a) => a.principal],
+    ['Operation', (a) => [badge(a.permission, a.permission === 'deny' ? 'bad' : 'ok'), a.operation], '', (a) => a.permission + a.operation],
+    ['Resource', resourceOf, 'name', (a) => a.type + a.name], ['Host', (a) => a.host === '*' ? muted('any') : code(a.host), '', (a) => a.host],
+  ];
+  if (may('Alter')) columns.push(['Change', deleteButton, 'num']);
+  return html`<section class="card">
+    <div class="toolbar">${searchField('Search ACLs')}${may('Alter') && html`<div class="last">${opens('Add ACLs', 'Add ACLs', (close) => h(AddACLs, { close }), 'primary')}</div>`}</div>
+    ${loaded(resource, ({ acls, total }) => [
+    total > acls.length && notice(`These are the first ${count(acls.length)} of ${count(total)} ACLs. Search to see the others.`, 'warn'),
+    table('ACLs', acls, columns, { key: (a) => JSON.stringify(a), paged: true, none: param('search') ? 'No ACL matches.' : 'No ACLs yet.' }),
+  ])}</section>`;
+}
+
+export function Decision() {
+  const type = Object.hasOwn(types, param('type')) ? param('type') : 'topic';
+  const operations = types[type][1];
+  const operation = operations.includes(param('operation')) ? param('operation') : operations[0];
+  const [principal, name, host] = [param('principal'), param('name'), param('host')];
+  /** @type {Resource<Api.Decision>} */
+  const decision = useApi(principal && (name || type === 'cluster') ? withParams('/acls/decision', { principal, operation, host, resource: `${type}:${name}` }) : null);
+  return card('Check a request', html`<form class="toolbar" onSubmit=${withValues(setParams)}>
+      ${field('User', { name: 'principal', required: true, defaultValue: principal })}
+      ${select('Resource', type, typeOptions, (next) => setParams({ type: next }))}
+      ${type !== 'cluster' && field('Name', { name: 'name', required: true, defaultValue: name })}
+      ${select('Operation', operation, operations.map((o) => [o, o]), (next) => setParams({ operation: next }))}
+      ${field('From host', { name: 'host', defaultValue: host, placeholder: '127.0.0.1' })}
+      <button class="primary">Explain</button>
+    </form>
+    ${(decision.data || decision.error) && loaded(decision, (d) => notice(html`
+      <b>${d.allowed ? 'Allowed' : 'Denied'}:</b> ${d.operation} on ${d.resourceType.toLowerCase()} ${code(d.resource)} for ${code(d.principal)} from ${d.host}. ${sentence(d.reason)}`, d.allowed ? 'ok' : 'warn'))}`,
+  muted('Names the ACL or the setting that decides'));
+}

@@ -1,0 +1,146 @@
+import { h } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { asApiError, request, useApi } from '../lib/api.js';
+import { encode } from '../lib/bytes.js';
+import { count, plural, sentence, sum, time, unknown } from '../lib/format.js';
+import { ask, checkTyped, choice, DialogForm, field, Modal, positionField, positionOf, select, tick, typedField, withValues } from '../lib/forms.js';
+import { topicPath, withParams } from '../lib/router.js';
+import { button, card, code, gaps, html, loaded, muted, notice, table } from '../lib/widgets.js';
+
+/** @import { Resource } from '../lib/api.js' */
+
+const limits = [['time', 'Before a time'], ['offset', 'Before an offset'], ['all', 'All records']];
+
+/** What it shows is what is deleted: records that arrive meanwhile stay. @param {{name: string, partition: string, limit: string, at: number, close: () => void}} props */
+function Cut({ name, partition, limit, at, close }) {
+  /** @type {Resource<Api.Offsets>} */
+  const offsets = useApi(withParams(`${topicPath(name)}/offsets`, { timestamp: limit === 'time' ? at : undefined }), { every: 0 });
+  /** @type {Resource<Api.Commits>} */
+  const commits = useApi(`${topicPath(name)}/groups`, { every: 0 });
+  const cuts = (offsets.data?.partitions ?? []).filter((p) => partition === '' || p.partition === Number(partition))
+    .map((p) => ({ ...p, before: limit === 'offset' ? Math.min(at, p.latest) : p.atTime })).filter((p) => p.before > p.earliest);
+  const befores = new Map(cuts.map((p) => [p.partition, p.before]));
+  const behind = [...new Set(commits.data?.groups.filter((c) => c.offset < (befores.get(c.partition) ?? 0)).map((c) => c.group))];
+  return h(DialogForm, {
+    close, confirm: 'Delete', danger: true, blocked: cuts.length === 0,
+    body: loaded(offsets, () => cuts.length === 0 ? notice('No record is before that position. Choose a later one.') : [
+      html`<p>This deletes ${plural(sum(cuts, (p) => p.before - p.earliest), 'offset')} from ${plural(cuts.length, 'partition')}, on every replica. It cannot be undone.</p>`,
+      html`<div class="card short" tabindex="0">${table('Records to delete', cuts, [
+        ['Partition', (p) => p.partition], ['Deleted', (p) => `${count(p.earliest)}–${count(p.before - 1)}`, 'num'], ['Kept', (p) => count(p.latest - p.before), 'num'],
+      ])}</div>`,
+      behind.length > 0 && notice(`Not all of them were read by ${behind.slice(0, 5).join(', ')}${behind.length > 5 ? ` and ${behind.length - 5} more groups` : ''}.`, 'warn'),
+      typedField('topic’s name', name),
+    ]),
+    async submit(values) {
+      checkTyped(values, name);
+      await request('POST', `${topicPath(name)}/delete-records`, { partitions: cuts.map((p) => ({ partition: p.partition, before: p.before })) });
+    },
+  });
+}
+
+/** @param {Api.Topic} topic */
+function DeleteRecords({ name, partitionList, cleanupPolicy }) {
+  const [partition, setPartition] = useState('');
+  const [limit, setLimit] = useState('time');
+  const [at, setAt] = useState(/** @type {number | null} */ (null));
+  const close = () => setAt(null);
+  if (cleanupPolicy === 'compact') return card('Delete records', html`<p class="body">This topic is only compacted, so its oldest records cannot be deleted. Erase keys, or add delete to its ${code('cleanup.policy')}.</p>`);
+  return card('Delete records', html`<form class="toolbar" onSubmit=${withValues((values) => setAt(Number(positionOf(limit, values))))}>
+      ${select('Partition', partition, [['', 'All'], ...partitionList.map((p) => [`${p.partition}`, `${p.partition}`])], setPartition)}
+      ${select('Delete', limit, limits, setLimit)}${limit !== 'all' && positionField(limit, '')}
+      <button>Preview</button>
+    </form>
+    ${at !== null && h(Modal, { title: `Delete records of ${name}?`, close }, h(Cut, { name, partition, limit, at, close }))}`, muted('The oldest records of a partition'));
+}
+
+/**
+ * Runs a scan of the brokers, in as many requests as it takes. Stopping, or leaving the page, ends it.
+ * @template {object} T
+ */
+function useScan() {
+  const [job, setJob] = useState(/** @type {{path: string, body: object} | null} */ (null));
+  const [state, setState] = useState(/** @type {{progress?: string, result?: T, error?: string}} */ ({}));
+  useEffect(() => {
+    setState(job ? { progress: 'Scanning' } : {});
+    if (!job) return;
+    const controller = new AbortController();
+    (async () => {
+      for (let resume; !controller.signal.aborted;) {
+        /** @type {T & {resume?: {progress: string}}} */
+        const result = await request('POST', job.path, { ...job.body, resume }, controller.signal);
+        if (!(resume = result.resume)) return setState({ result });
+        setState({ progress: resume.progress });
+      }
+    })().catch((thrown) => controller.signal.aborted || setState({ error: asApiError(thrown).message }));
+    return () => controller.abort();
+  }, [job]);
+  const status = [
+    state.progress && html`<div class="progress"><span role="status">${state.progress}…</span>${button('Stop', () => setJob(null))}</div>`,
+    state.error && notice(sentence(state.error), 'bad'),
+  ];
+  return { setJob, result: job ? state.result : undefined, status };
+}
+
+/** @param {Api.EraseReport} report */
+const reportView = ({ erased, copies }) => [
+  erased ? notice(`No copy is left. ${plural(copies.length, 'place')} ${copies.length === 1 ? 'was' : 'were'} scanned.`, 'ok') : [
+    notice('Not finished: these places may still have records. The brokers go on by themselves, so scan again later.', 'warn'),
+    table('Places that are not clean', copies.filter((c) => c.records !== 0 || c.problem), [
+      ['Partition', (c) => c.partition ?? unknown], ['Broker', (c) => count(c.broker)], ['Place', (c) => c.place, 'name'],
+      ['Records left', (c) => count(c.records ?? -1), 'num'], ['Problem', (c) => c.problem ?? 'records are left', 'text'],
+    ]),
+  ],
+];
+
+/** @param {Api.Topic} topic */
+function Erase({ name, cleanupPolicy, allowed }) {
+  const path = `${topicPath(name)}/erasures`;
+  /** @type {Resource<{erasures: Api.Erasure[]}>} */
+  const list = useApi(path);
+  const counting = /** @type {typeof useScan<Api.KeyCount>} */ (useScan)();
+  const report = /** @type {typeof useScan<Api.EraseReport>} */ (useScan)();
+  const [{ key, invalid }, setKey] = useState({ key: '', invalid: '' });
+  const scan = () => report.setJob({ path: `${path}/report`, body: {} });
+  const submit = withValues((values) => {
+    try {
+      const bytes = encode(values.key, values.format.toLowerCase());
+      setKey({ key: bytes, invalid: '' });
+      counting.setJob({ path: `${path}/count`, body: { key: bytes } });
+    } catch (thrown) {
+      setKey({ key: '', invalid: asApiError(thrown).message });
+      counting.setJob(null);
+    }
+  });
+  /** @param {Api.KeyCount} found */
+  const eraseButton = ({ records, partitions, missing }) => ask('Erase', {
+    title: `Erase this key from ${name}?`, confirm: 'Erase', danger: true,
+    body: html`<p>This removes ${missing && 'at least '}${plural(records, 'record')}, and any that get this key until you confirm, from all replicas and the remote store. It cannot be undone or cancelled. The brokers finish it even if you close this page.</p>
+      ${cleanupPolicy?.includes('compact') && allowed.includes('Write') && !missing && records > 0 && html`<div>${tick('Then write a tombstone', 'tombstone')}
+        <small>It tells consumers to drop their copy, but holds the key until delete.retention.ms has passed.</small></div>`}
+      ${typedField('topic’s name', name)}`,
+    async submit(values) {
+      checkTyped(values, name);
+      await request('POST', path, { key, tombstones: values.tombstone ? partitions : [] });
+      counting.setJob(null);
+      scan();
+    },
+  }, 'danger');
+  const found = counting.result;
+  return [
+    card('Erase a key', html`<form class="toolbar" onSubmit=${submit} onInput=${() => counting.setJob(null)}>
+        ${field('Key', { name: 'key', required: true })}${choice('Key format', 'format', ['Text', 'Hex'])}<button>Count its records</button>
+      </form>
+      ${invalid && notice(sentence(invalid), 'bad')}${counting.status}
+      ${found && [gaps(found.missing), html`<div class="progress"><span role="status">
+        <b>${plural(found.records, 'record')}</b> ${found.records === 1 ? 'has' : 'have'} this key.${found.records === 0 && ' If you expected some, check the key and its format.'}</span>${eraseButton(found)}</div>`]}`,
+    muted('Every record with the key; the others keep their offsets')),
+    card('Erase requests', loaded(list, ({ erasures }) => [
+      report.status, report.result && reportView(report.result),
+      table('Erase requests', erasures, [['Request', (e) => code(e.id)], ['Made', (e) => time(e.time)], ['Keys', (e) => count(e.keys), 'num']], { none: 'No key was erased from this topic.', paged: true }),
+      erasures.length > 0 && html`<footer>${muted('An erasure does not reach backups, snapshots of disks, or what consumers have copied.')}</footer>`,
+    ]), Boolean(list.data?.erasures.length) && button('Scan every copy', scan)),
+  ];
+}
+
+/** @param {Api.Topic} topic */
+export const DeleteData = (topic) => [h(DeleteRecords, topic), h(Erase, topic)];

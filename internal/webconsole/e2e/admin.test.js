@@ -1,0 +1,196 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { before, test } from 'node:test';
+import { apiOf, audit, base64, choose, confirm, dialog, fill, follow, page, press, rows, see, start } from './harness.js';
+
+let cluster;
+
+before(async () => { cluster = await start('dev', '--brokers', '4'); });
+
+const open = (path) => page.goto(cluster.url + path);
+const api = (...args) => apiOf(cluster.url, ...args);
+const names = (role, within = page.getByRole('main')) => within.getByRole(role).allInnerTexts();
+
+test('a config shows what it would delete, and records are deleted and erased', async () => {
+  await api('POST', '/topics', { name: 'people', partitions: 2, replicationFactor: 2, configs: { 'cleanup.policy': 'compact,delete' } });
+  for (const key of ['old', 'ann', 'bob', 'ann']) await api('POST', '/topics/people/partitions/0/records', { key: base64(key), value: base64('x') });
+  await open('/topics/people/configs?search=retention.ms');
+  await press('Edit', rows('Configs').filter({ hasText: /^retention\.ms/ }));
+  await fill('Value', '3 days');
+  await see('is not a duration', dialog());
+  assert.ok(await dialog().getByRole('button', { name: 'Save' }).isDisabled());
+  await fill('Value', '7');
+  await see('which is 7ms');
+  await see(/deletes 4 offsets \(1 segment, \d+ B\) from 1 partition/);
+  await audit('config-preview');
+  await press('Cancel');
+
+  await follow('Delete data');
+  await choose('Delete', 'Before an offset');
+  await fill('Offset', '1');
+  await press('Preview');
+  await see('This deletes 1 offset from 1 partition');
+  await audit('delete-records');
+  await fill('Type the topic’s name to confirm', 'people');
+  await confirm('Delete');
+
+  await fill('Key', 'ann');
+  await press('Count its records');
+  await see('2 records have this key');
+  await press('Erase');
+  await page.getByLabel('Then write a tombstone').check();
+  await fill('Type the topic’s name to confirm', 'people');
+  await audit('erase');
+  await confirm('Erase');
+  await see('No copy is left');
+  await audit('erased');
+  const { records } = await api('GET', '/topics/people/records?from=oldest');
+  assert.deepEqual(records.map((r) => [r.offset, atob(r.key), r.value]), [[2, 'bob', base64('x')], [4, 'ann', null]]);
+});
+
+test('a change of replication is planned, followed and cancelled', async () => {
+  await api('POST', '/topics', { name: 'large', partitions: 1, replicationFactor: 2 });
+  for (let i = 0; i < 4; i++) await api('POST', '/topics/large/partitions/0/records', { value: base64('x'.repeat(900_000)) });
+  await open('/topics/large/partitions');
+  await press('Change replication');
+  await fill('Replication factor (now 2)', '3');
+  await fill('Throttle per broker and second', '1KiB');
+  await see('at 1.0 KiB/s per broker');
+  await confirm('Change');
+  await follow('Follow or cancel it.');
+  await see('large-0', rows('Running moves'));
+  await audit('brokers');
+  await press('Cancel');
+  await confirm('Stop the work');
+  await see('of topic large has ended');
+  await rows('Running moves').waitFor({ state: 'detached' });
+  assert.equal((await api('GET', '/topics/large')).replicationFactor, 2);
+});
+
+test('a table is sorted by the keyboard', async () => {
+  await open('/brokers');
+  const header = page.getByRole('columnheader', { name: 'Broker', exact: true });
+  for (const [order, first] of [['ascending', 'Broker 1'], ['descending', 'Broker 4']]) {
+    await header.getByRole('button').press('Enter');
+    await see(first, rows('Brokers').first());
+    assert.equal(await header.getAttribute('aria-sort'), order);
+  }
+});
+
+test('a broker is maintained, the cluster rebalanced, and the broker decommissioned', async () => {
+  await api('POST', '/topics', { name: 'spread', partitions: 8, replicationFactor: 3 });
+  await open('/brokers/4');
+  await press('Start maintenance');
+  await see('keep leadership away from node 4');
+  await confirm('Start');
+  await see('Broker 4 can stop now');
+  await audit('maintenance');
+  await press('End maintenance');
+  await confirm('End');
+  await follow('Configs');
+  await fill('Search configs', 'node.id');
+  await see('server.properties', rows('Configs').first());
+  await audit('broker-configs');
+
+  await press('Decommission');
+  await see('Unregister broker 4');
+  await dialog().getByText(/^\d+ moves$/).click();
+  await audit('decommission');
+  await fill('Type the broker’s id to confirm', '4');
+  await press('Cancel');
+
+  // Deleting the topics that spare one broker leaves the others uneven.
+  for (let i = 0; i < 12; i++) await api('POST', '/topics', { name: `single-${i}`, partitions: 3, replicationFactor: 1 });
+  for (const { name } of (await api('GET', '/topics?search=single')).topics) {
+    if ((await api('GET', `/topics/${name}`)).partitionList.some((p) => p.leader === 2)) await api('DELETE', `/topics/${name}`);
+  }
+  await follow('Brokers');
+  await press('Rebalance');
+  await see(/Move \d+ partitions? between brokers/);
+  await audit('rebalance');
+  await confirm('Start');
+
+  await follow('Broker 4');
+  await press('Decommission');
+  await fill('Type the broker’s id to confirm', '4');
+  await confirm('Decommission');
+  await rows('Brokers').first().waitFor();
+  await rows('Brokers').nth(3).waitFor({ state: 'detached' });
+  await cluster.stop();
+});
+
+test('users, ACLs and quotas are managed, and a consumer is offered only what it may do', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'quire-console-'));
+  t.after(() => cluster.stop().then(() => rmSync(directory, { recursive: true })));
+  cluster = await start('serve', ...[
+    `log.dirs=${directory}`, 'listeners=SASL_PLAINTEXT://127.0.0.1:0', 'admin.listener=', 'console.listener=127.0.0.1:0', 'sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512',
+    'listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_root="secret";',
+    'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users=User:root',
+  ].flatMap((setting) => ['--override', setting]));
+  async function signIn(user, password) {
+    await fill('User', user);
+    await fill('Password', password);
+    await press('Sign in');
+  }
+  await open('/topics');
+  await signIn('root', 'secret');
+  await press('Create topic');
+  await fill('Name', 'orders');
+  await confirm('Create');
+
+  await follow('Security');
+  await press('Create user');
+  for (const [label, text] of [['Name', 'billing'], ['Password', 'one'], ['Password again', 'one']]) await fill(label, text);
+  await confirm('Create');
+  await see('SCRAM-SHA-512', rows('Users'));
+  await audit('users');
+
+  await follow('ACLs');
+  await press('Add ACLs');
+  for (const [label, text] of [['User', 'billing'], ['Topic', 'orders'], ['Group (optional)', 'billing']]) await fill(label, text);
+  await confirm('Add');
+  await press('Add ACLs');
+  await choose('Rule', 'Deny operations');
+  for (const [label, text] of [['User', 'billing'], ['Topic', 'ord']]) await fill(label, text);
+  for (const label of ['The names are prefixes', 'Read']) await page.getByLabel(label, { exact: true }).check();
+  await audit('add-acls');
+  await confirm('Add');
+  await rows('ACLs').nth(3).waitFor();
+  await audit('acls');
+
+  await follow('Why is this denied?');
+  await fill('User', 'billing');
+  await fill('Name', 'orders');
+  await press('Explain');
+  await see(/^Denied: .*ord/i, page.getByRole('status').locator('..'));
+  await audit('why');
+  await follow('ACLs');
+  await press('Delete', rows('ACLs').filter({ hasText: 'deny' }));
+  await confirm('Delete');
+
+  await follow('Quotas');
+  await press('Add quota');
+  await fill('User', 'billing');
+  await fill('Fetch', '10MiB');
+  await audit('add-quota');
+  await confirm('Save');
+  await see('10.0 MiB/s', rows('Quotas'));
+  await audit('quotas');
+  await press('Delete');
+  await confirm('Delete');
+  await see('No quotas');
+
+  await press('Sign out');
+  await see('Use your Kafka user');
+  await open('/');
+  await signIn('billing', 'one');
+  await see('orders', rows('Topics'));
+  assert.equal(await page.getByRole('button', { name: 'Create topic' }).count(), 0);
+  assert.deepEqual(await names('link', page.getByRole('navigation', { name: 'Sections' })), ['Topics', 'Groups']);
+  await follow('orders');
+  await see('No records found');
+  assert.deepEqual(await names('link', page.getByRole('navigation', { name: 'Views' })), ['Records', 'Partitions', 'Groups']);
+  assert.deepEqual(await names('button'), ['Search']);
+});
