@@ -1,22 +1,24 @@
 package webconsole_test
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire"
+	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/testing/must"
-	"github.com/quire-log/quire/quiretest"
 )
 
 // startCluster returns the console of the last node.
-func startCluster(t *testing.T, nodes int, options ...quiretest.Option) (*quiretest.Cluster, console) {
-	cluster := quiretest.StartCluster(t, nodes, append([]quiretest.Option{
-		quiretest.With("console.listener", "127.0.0.1:0"), quiretest.With("offsets.topic.num.partitions", "1"), func(o *quire.Options) { o.Log = nil },
-	}, options...)...)
+func startCluster(t *testing.T, nodes int) (*localcluster.Cluster, console) {
+	cluster, err := localcluster.Start(t.Context(), localcluster.Options{Nodes: nodes, Log: slog.New(slog.DiscardHandler), Properties: func(int) map[string]string {
+		return map[string]string{"console.listener": "127.0.0.1:0", "offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "2"}
+	}})
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, cluster.Close()) })
 	return cluster, console{t: t, url: cluster.Node(nodes).ConsoleURL()}
 }
 
@@ -30,7 +32,7 @@ func fill(t *testing.T, client *kgo.Client, topic string, partition int32, age t
 
 func TestConfigsTakeUnitsAndShowWhatTheyDelete(t *testing.T) {
 	n, c := start(t)
-	c.want(`POST /topics {"name":"t","partitions":2,"configs":{"retention.ms":"30d"}}`, 200, "")
+	c.await(`POST /topics {"name":"t","partitions":2,"configs":{"retention.ms":"30d"}}`, 200, "")
 	client := kafka(t, n.Addr())
 	fill(t, client, "t", 0, 96*time.Hour, "a", "b", "c")
 	fill(t, client, "t", 1, 96*time.Hour, "a")
@@ -58,9 +60,9 @@ func TestConfigsTakeUnitsAndShowWhatTheyDelete(t *testing.T) {
 }
 
 func TestInternalTopicsKeepTheirData(t *testing.T) {
-	cluster, c := startCluster(t, 2, quiretest.With("offsets.topic.replication.factor", "2"))
-	c.want(`POST /topics {"name":"t"}`, 200, "")
-	commit(t, kafka(t, cluster.Addrs()[0]), "g", "t", 1)
+	cluster, c := startCluster(t, 2)
+	c.await(`POST /topics {"name":"t"}`, 200, "")
+	commit(t, kafka(t, cluster.Addr(1)), "g", "t", 1)
 	const topic = "/topics/__consumer_offsets"
 	c.await("GET "+topic, 200, `"internal":true`)
 	c.want("POST "+topic+`/delete-records {"partitions":[{"partition":0,"before":1}]}`, 400, "internal topic")
@@ -74,8 +76,8 @@ func TestInternalTopicsKeepTheirData(t *testing.T) {
 
 func TestDeleteRecordsAndEraseOnEveryBroker(t *testing.T) {
 	cluster, c := startCluster(t, 3)
-	c.want(`POST /topics {"name":"t","partitions":3,"replicationFactor":2,"configs":{"cleanup.policy":"compact"}}`, 200, "")
-	client := kafka(t, cluster.Addrs()[0])
+	c.await(`POST /topics {"name":"t","partitions":3,"replicationFactor":2,"configs":{"cleanup.policy":"compact"}}`, 200, "")
+	client := kafka(t, cluster.Addr(1))
 	for p := range int32(3) {
 		fill(t, client, "t", p, 0, "old", "k", "other", "k")
 	}
@@ -102,7 +104,7 @@ func TestDeleteRecordsAndEraseOnEveryBroker(t *testing.T) {
 func TestOperationsOutliveTheirConsole(t *testing.T) {
 	cluster, c := startCluster(t, 4)
 	other := console{t: t, url: cluster.Node(1).ConsoleURL()}
-	c.want(`POST /topics {"name":"t","partitions":4,"replicationFactor":1}`, 200, "")
+	c.await(`POST /topics {"name":"t","partitions":4,"replicationFactor":1,"configs":{"min.insync.replicas":"1"}}`, 200, "")
 	c.await("GET /operations/replication?topic=t&factor=1", 200, `"state":"idle"`)
 	c.want("GET /operations/replication?topic=t&factor=2&throttle=1MiB", 200, "at 1.0 MiB/s per broker")
 	c.want("GET /operations/replication?topic=t&factor=2&throttle=fast", 400, "such as 100MiB")
@@ -118,7 +120,7 @@ func TestOperationsOutliveTheirConsole(t *testing.T) {
 	c.await("POST /operations/maintenance?broker=4", 200, "")
 	c.await("GET /operations/maintenance?broker=4", 200, `"obstacles":[],"risks":[],"absence":[]`)
 	c.want("GET /brokers/1/configs", 200, `{"key":"node.id","value":"1","source":"STATIC_BROKER_CONFIG"`)
-	cluster.Stop(4)
+	must.Succeed(t, cluster.Stop(t.Context(), 4))
 	other.want("GET /operations", 200, `"name":"the maintenance of node 4"`)
 	other.await("DELETE /operations/maintenance?broker=4", 409, "node 4 is down")
 	other.await("GET /brokers/4/configs", 503, "broker 4 is down")

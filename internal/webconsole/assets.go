@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -43,7 +44,7 @@ func contentType(name string) string {
 // servePage serves an asset, or for the URL of a view the page whose script shows it.
 func servePage(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, "/")
-	if section, _, _ := strings.Cut(name, "/"); section == "" || section == "topics" || section == "groups" {
+	if section, _, _ := strings.Cut(name, "/"); slices.Contains([]string{"", "topics", "groups", "brokers", "security"}, section) {
 		name = "assets/index.html"
 	}
 	content, err := assets.ReadFile(name)

@@ -60,7 +60,7 @@ export function ConfigTable({ path, actions }) {
     ${loaded(resource, ({ configs }) => table('Configs', shown(configs), [
     ['Config', (c) => html`<b>${c.key}</b><small class="minor">${c.doc}</small>`, 'text', (c) => c.key],
     ['Value', (c) => html`${c.value === null && c.source !== 'DEFAULT_CONFIG' ? badge('hidden') : code(c.value)}<small>${c.meaning}</small>`, 'setting'],
-    ['Source', (c) => badge(sources[c.source] ?? c.source, c.source === 'DEFAULT_CONFIG' ? '' : 'info'), '', rank], ...actions ? [actions] : [],
+    ['Source', (c) => badge(sources[c.source] ?? c.source, c.source === 'DEFAULT_CONFIG' ? '' : 'info'), actions ? 'minor' : '', rank], ...actions ? [actions] : [],
   ], { key: (c) => c.key, none: 'No config matches.', paged: true }))}
   </section>`;
 }

@@ -26,7 +26,7 @@ function Cut({ name, partition, limit, at, close }) {
     body: loaded(offsets, () => cuts.length === 0 ? notice('No record is before that position. Choose a later one.') : [
       html`<p>This deletes ${plural(sum(cuts, (p) => p.before - p.earliest), 'offset')} from ${plural(cuts.length, 'partition')}, on every replica. It cannot be undone.</p>`,
       html`<div class="card short" tabindex="0">${table('Records to delete', cuts, [
-        ['Partition', (p) => p.partition], ['Deleted', (p) => `${count(p.earliest)}–${count(p.before - 1)}`, 'num'], ['Kept', (p) => count(p.latest - p.before), 'num'],
+        ['Partition', (p) => p.partition], ['Deleted', (p) => count(p.before - p.earliest), 'num'], ['New start', (p) => count(p.before), 'num'], ['Kept', (p) => count(p.latest - p.before), 'num'],
       ])}</div>`,
       behind.length > 0 && notice(`Not all of them were read by ${behind.slice(0, 5).join(', ')}${behind.length > 5 ? ` and ${behind.length - 5} more groups` : ''}.`, 'warn'),
       typedField('topic’s name', name),

@@ -74,7 +74,7 @@ export function Topic({ name, tab }) {
     topic.wantedReplicationFactor && notice([`The replication factor is changing to ${topic.wantedReplicationFactor}. `, may('Describe') && link('/brokers', 'Follow or cancel it.')]),
     stats({
       Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Offsets: count(topic.offsets),
-      'On disk': size(topic.bytes), Cleanup: topic.cleanupPolicy ?? unknown, Retention: retentionOf(topic),
+      'On disk': size(topic.bytes), Cleanup: topic.cleanupPolicy?.replace(',', ', ') ?? unknown, Retention: retentionOf(topic),
     }),
     tabs((rest) => topicPath(name) + rest, tab, [
       ['', 'Records', () => h(Records, { ...topic, key: topic.id }), topic.allowed.includes('Read')], ['partitions', 'Partitions', () => partitionCard(topic)],
