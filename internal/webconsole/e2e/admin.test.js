@@ -1,13 +1,37 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { before, test } from 'node:test';
+import { after, before, test } from 'node:test';
 import { apiOf, audit, base64, choose, confirm, dialog, fill, follow, page, press, rows, see, start } from './harness.js';
 
+const directory = mkdtempSync(join(tmpdir(), 'quire-console-'));
+const nodes = [];
 let cluster;
 
-before(async () => { cluster = await start('dev', '--brokers', '4'); });
+async function serve(name, settings, ...args) {
+  const all = [`log.dirs=${join(directory, name)}`, 'admin.listener=', 'console.listener=127.0.0.1:0', 'disk.reserve.bytes=0', ...settings];
+  const node = await start('serve', ...args, ...all.flatMap((setting) => ['--override', setting]));
+  nodes.push(node);
+  return node;
+}
+
+// The voters of quire dev cannot be decommissioned, so two brokers join a node.
+before(async () => {
+  const probe = createServer().listen(0, '127.0.0.1');
+  await once(probe, 'listening');
+  const controller = `127.0.0.1:${probe.address().port}`;
+  await once(probe.close(), 'close');
+  cluster = await serve('1', [`listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://${controller}`, `controller.quorum.voters=1@${controller}`]);
+  await Promise.all(['2', '3'].map((id) => serve(id, [`node.id=${id}`, 'process.roles=broker', 'listeners=PLAINTEXT://127.0.0.1:0'], '--join', controller)));
+});
+
+after(async () => {
+  for (const node of nodes.reverse()) await node.stop('SIGKILL');
+  rmSync(directory, { recursive: true });
+});
 
 const open = (path) => page.goto(cluster.url + path);
 const api = (...args) => apiOf(cluster.url, ...args);
@@ -72,7 +96,7 @@ test('a change of replication is planned, followed and cancelled', async () => {
 test('a table is sorted by the keyboard', async () => {
   await open('/brokers');
   const header = page.getByRole('columnheader', { name: 'Broker', exact: true });
-  for (const [order, first] of [['ascending', 'Broker 1'], ['descending', 'Broker 4']]) {
+  for (const [order, first] of [['ascending', 'Broker 1'], ['descending', 'Broker 3']]) {
     await header.getByRole('button').press('Enter');
     await see(first, rows('Brokers').first());
     assert.equal(await header.getAttribute('aria-sort'), order);
@@ -80,12 +104,12 @@ test('a table is sorted by the keyboard', async () => {
 });
 
 test('a broker is maintained, the cluster rebalanced, and the broker decommissioned', async () => {
-  await api('POST', '/topics', { name: 'spread', partitions: 8, replicationFactor: 3 });
-  await open('/brokers/4');
+  await api('POST', '/topics', { name: 'spread', partitions: 6, replicationFactor: 2 });
+  await open('/brokers/3');
   await press('Start maintenance');
-  await see('keep leadership away from node 4');
+  await see('keep leadership away from node 3');
   await confirm('Start');
-  await see('Broker 4 can stop now');
+  await see('Broker 3 can stop now');
   await audit('maintenance');
   await press('End maintenance');
   await confirm('End');
@@ -95,14 +119,13 @@ test('a broker is maintained, the cluster rebalanced, and the broker decommissio
   await audit('broker-configs');
 
   await press('Decommission');
-  await see('Unregister broker 4');
+  await see('Unregister broker 3');
   await dialog().getByText(/^\d+ moves$/).click();
   await audit('decommission');
-  await fill('Type the broker’s id to confirm', '4');
   await press('Cancel');
 
-  // Deleting the topics that spare one broker leaves the others uneven.
-  for (let i = 0; i < 12; i++) await api('POST', '/topics', { name: `single-${i}`, partitions: 3, replicationFactor: 1 });
+  // Deleting the topics of one broker leaves the cluster uneven.
+  for (let i = 0; i < 9; i++) await api('POST', '/topics', { name: `single-${i}`, partitions: 1, replicationFactor: 1 });
   for (const { name } of (await api('GET', '/topics?search=single')).topics) {
     if ((await api('GET', `/topics/${name}`)).partitionList.some((p) => p.leader === 2)) await api('DELETE', `/topics/${name}`);
   }
@@ -112,23 +135,20 @@ test('a broker is maintained, the cluster rebalanced, and the broker decommissio
   await audit('rebalance');
   await confirm('Start');
 
-  await follow('Broker 4');
+  await follow('Broker 3');
   await press('Decommission');
-  await fill('Type the broker’s id to confirm', '4');
+  await fill('Type the broker’s id to confirm', '3');
   await confirm('Decommission');
   await rows('Brokers').first().waitFor();
-  await rows('Brokers').nth(3).waitFor({ state: 'detached' });
-  await cluster.stop();
+  await rows('Brokers').nth(2).waitFor({ state: 'detached' });
 });
 
-test('users, ACLs and quotas are managed, and a consumer is offered only what it may do', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'quire-console-'));
-  t.after(() => cluster.stop().then(() => rmSync(directory, { recursive: true })));
-  cluster = await start('serve', ...[
-    `log.dirs=${directory}`, 'listeners=SASL_PLAINTEXT://127.0.0.1:0', 'admin.listener=', 'console.listener=127.0.0.1:0', 'sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512',
+test('users, ACLs and quotas are managed, and a consumer is offered only what it may do', async () => {
+  cluster = await serve('secure', [
+    'listeners=SASL_PLAINTEXT://127.0.0.1:0', 'sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512',
     'listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_root="secret";',
     'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users=User:root',
-  ].flatMap((setting) => ['--override', setting]));
+  ]);
   async function signIn(user, password) {
     await fill('User', user);
     await fill('Password', password);
