@@ -5,11 +5,12 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { apiOf, audit, base64, choose, confirm, dialog, fill, follow, page, press, rows, see, start } from './harness.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-console-'));
 const nodes = [];
-let cluster;
+let cluster, controller;
 
 async function serve(name, settings, ...args) {
   const all = [`log.dirs=${join(directory, name)}`, 'admin.listener=', 'console.listener=127.0.0.1:0', 'disk.reserve.bytes=0', ...settings];
@@ -18,14 +19,16 @@ async function serve(name, settings, ...args) {
   return node;
 }
 
-// The voters of quire dev cannot be decommissioned, so two brokers join a node.
+const addBroker = (id) => serve(id, [`node.id=${id}`, 'process.roles=broker', 'listeners=PLAINTEXT://127.0.0.1:0'], '--join', controller);
+
+// The voters of quire dev cannot be decommissioned, so brokers join a node.
 before(async () => {
   const probe = createServer().listen(0, '127.0.0.1');
   await once(probe, 'listening');
-  const controller = `127.0.0.1:${probe.address().port}`;
+  controller = `127.0.0.1:${probe.address().port}`;
   await once(probe.close(), 'close');
   cluster = await serve('1', [`listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://${controller}`, `controller.quorum.voters=1@${controller}`]);
-  await Promise.all(['2', '3'].map((id) => serve(id, [`node.id=${id}`, 'process.roles=broker', 'listeners=PLAINTEXT://127.0.0.1:0'], '--join', controller)));
+  await addBroker('2');
 });
 
 after(async () => {
@@ -75,11 +78,11 @@ test('a config shows what it would delete, and records are deleted and erased', 
 });
 
 test('a change of replication is planned, followed and cancelled', async () => {
-  await api('POST', '/topics', { name: 'large', partitions: 1, replicationFactor: 2 });
+  await api('POST', '/topics', { name: 'large', partitions: 1, replicationFactor: 1 });
   for (let i = 0; i < 4; i++) await api('POST', '/topics/large/partitions/0/records', { value: base64('x'.repeat(900_000)) });
   await open('/topics/large/partitions');
   await press('Change replication');
-  await fill('Replication factor (now 2)', '3');
+  await fill('Replication factor (now 1)', '2');
   await fill('Throttle per broker and second', '1KiB');
   await see('at 1.0 KiB/s per broker');
   await confirm('Change');
@@ -90,22 +93,32 @@ test('a change of replication is planned, followed and cancelled', async () => {
   await confirm('Stop the work');
   await see('of topic large has ended');
   await rows('Running moves').waitFor({ state: 'detached' });
-  assert.equal((await api('GET', '/topics/large')).replicationFactor, 2);
+  assert.equal((await api('GET', '/topics/large')).replicationFactor, 1);
+  await api('DELETE', '/topics/large');
 });
 
 test('a table is sorted by the keyboard', async () => {
   await open('/brokers');
   const header = page.getByRole('columnheader', { name: 'Broker', exact: true });
-  for (const [order, first] of [['ascending', 'Broker 1'], ['descending', 'Broker 3']]) {
+  for (const [order, first] of [['ascending', 'Broker 1'], ['descending', 'Broker 2']]) {
     await header.getByRole('button').press('Enter');
     await see(first, rows('Brokers').first());
     assert.equal(await header.getAttribute('aria-sort'), order);
   }
 });
 
-test('a broker is maintained, the cluster rebalanced, and the broker decommissioned', async () => {
+test('a new broker gets replicas by a rebalance, and is maintained and decommissioned', { timeout: 180_000 }, async () => {
   await api('POST', '/topics', { name: 'spread', partitions: 6, replicationFactor: 2 });
-  await open('/brokers/3');
+  await addBroker('3');
+  await open('/brokers');
+  await press('Rebalance');
+  await see(/Move \d+ partitions? between brokers/);
+  await audit('rebalance');
+  await confirm('Start');
+  const rebalanced = ({ brokers, operations }) => brokers[2].now.replicas > 0 && operations.length === 0;
+  while (!rebalanced(await api('GET', '/operations'))) await setTimeout(100);
+
+  await follow('Broker 3');
   await press('Start maintenance');
   await see('keep leadership away from node 3');
   await confirm('Start');
@@ -122,21 +135,6 @@ test('a broker is maintained, the cluster rebalanced, and the broker decommissio
   await see('Unregister broker 3');
   await dialog().getByText(/^\d+ moves$/).click();
   await audit('decommission');
-  await press('Cancel');
-
-  // Deleting the topics of one broker leaves the cluster uneven.
-  for (let i = 0; i < 9; i++) await api('POST', '/topics', { name: `single-${i}`, partitions: 1, replicationFactor: 1 });
-  for (const { name } of (await api('GET', '/topics?search=single')).topics) {
-    if ((await api('GET', `/topics/${name}`)).partitionList.some((p) => p.leader === 2)) await api('DELETE', `/topics/${name}`);
-  }
-  await follow('Brokers');
-  await press('Rebalance');
-  await see(/Move \d+ partitions? between brokers/);
-  await audit('rebalance');
-  await confirm('Start');
-
-  await follow('Broker 3');
-  await press('Decommission');
   await fill('Type the broker’s id to confirm', '3');
   await confirm('Decommission');
   await rows('Brokers').first().waitFor();

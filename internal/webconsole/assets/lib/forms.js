@@ -112,8 +112,8 @@ export const opens = (label, title, content, style = '', disabled = false) => h(
 /** A button that opens a form, and acts only when that is confirmed. @param {string} label @param {Answer & {title: string}} question */
 export const ask = (label, { title, ...answer }, style = '', disabled = false) => opens(label, title, (close) => h(DialogForm, { ...answer, close }), style, disabled);
 
-/** The field "typed", by which the user confirms what cannot be undone. @param {string} what @param {string} name */
-export const typedField = (what, name) => field(`Type the ${what} to confirm`, { name: 'typed', required: true, placeholder: name });
+/** The field "typed", by which the user confirms what cannot be undone. @param {string} what */
+export const typedField = (what) => field(`Type the ${what} to confirm`, { name: 'typed', required: true });
 
 /** @param {Values} values @param {string} name */
 export function checkTyped({ typed }, name) {

@@ -29,7 +29,7 @@ function Cut({ name, partition, limit, at, close }) {
         ['Partition', (p) => p.partition], ['Deleted', (p) => count(p.before - p.earliest), 'num'], ['New start', (p) => count(p.before), 'num'], ['Kept', (p) => count(p.latest - p.before), 'num'],
       ])}</div>`,
       behind.length > 0 && notice(`Not all of them were read by ${behind.slice(0, 5).join(', ')}${behind.length > 5 ? ` and ${behind.length - 5} more groups` : ''}.`, 'warn'),
-      typedField('topic’s name', name),
+      typedField('topic’s name'),
     ]),
     async submit(values) {
       checkTyped(values, name);
@@ -117,7 +117,7 @@ function Erase({ name, cleanupPolicy, allowed }) {
     body: html`<p>This removes ${missing && 'at least '}${plural(records, 'record')}, and any that get this key until you confirm, from all replicas and the remote store. It cannot be undone or cancelled. The brokers finish it even if you close this page.</p>
       ${cleanupPolicy?.includes('compact') && allowed.includes('Write') && !missing && records > 0 && html`<div>${tick('Then write a tombstone', 'tombstone')}
         <small>It tells consumers to drop their copy, but holds the key until delete.retention.ms has passed.</small></div>`}
-      ${typedField('topic’s name', name)}`,
+      ${typedField('topic’s name')}`,
     async submit(values) {
       checkTyped(values, name);
       await request('POST', path, { key, tombstones: values.tombstone ? partitions : [] });

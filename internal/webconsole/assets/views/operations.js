@@ -57,7 +57,7 @@ function Start({ subject, confirm, close, about, least }) {
         ${field('Throttle per broker and second', { value: throttle, placeholder: 'Cluster default, or such as 100MiB', onInput: withValue(setThrottle) })}
       </div>`}
       <div class="stack preview">${loaded(resource, planDetails)}</div>
-      ${removes && typedField('broker’s id', String(broker))}`,
+      ${removes && typedField('broker’s id')}`,
     async submit(values) {
       if (removes) checkTyped(values, String(broker));
       await request('POST', pathOf({ ...asked, force: values.force && 'true' }));

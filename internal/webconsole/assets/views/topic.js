@@ -26,7 +26,7 @@ const growButton = ({ name, partitions }) => ask('Add partitions', {
 const deleteButton = ({ name, partitions, offsets }) => ask('Delete topic', {
   title: `Delete ${name}?`, confirm: 'Delete', danger: true,
   body: html`<p>This deletes ${plural(partitions, 'partition')} with all records (${plural(offsets, 'offset')}). It cannot be undone.</p>
-    ${typedField('topic’s name', name)}`,
+    ${typedField('topic’s name')}`,
   async submit(values) {
     checkTyped(values, name);
     await request('DELETE', topicPath(name));
