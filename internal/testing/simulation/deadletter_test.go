@@ -104,3 +104,25 @@ func TestDeadLettersOutliveTheLeaderAndTheConsumer(t *testing.T) {
 		}
 	})
 }
+
+func TestForbiddenDeadLettersAreReported(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.voters = 1 // several would need super users to elect a leader
+		c.launch(3, append(shareSettings, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")...)
+		c.openDeadLetterQueue([]int32{1, 2, 3}, []int32{2, 3})
+		resp, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
+			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: deadLetterTopic, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal: "User:*", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
+		}}}).RequestWith(c.t.Context(), c.anyBroker())
+		c.must(err)
+		c.must(failure(resp.Results[0].ErrorCode, resp.Results[0].ErrorMessage))
+		c.await("all brokers have the ACL", c.healthy)
+		c.put("a", "b")
+		s := &shareConsumer{c: c, id: "m"}
+		defer s.disconnect()
+		held, _ := s.exchange(2, 0)
+		s.exchange(0, sharepartition.Reject, held...)
+		c.await("the records are archived", c.queueIsDrained)
+		c.shows(1, "/metrics", `quire_share_dead_letters_total{group="queue",outcome="dropped"} 2`, `quire_findings{kind="dead_letters"} 1`)
+	})
+}
