@@ -109,6 +109,7 @@ var accessByKey = map[kmsg.Key]access{
 	kmsg.AlterPartitionAssignments: alterCluster,
 	kmsg.AlterUserSCRAMCredentials: alterCluster,
 	kmsg.UpdateFeatures:            alterCluster,
+	kmsg.UnregisterController:      alterCluster,
 	kmsg.UnregisterBroker:          alterCluster,
 	kmsg.AddRaftVoter:              alterCluster,
 	kmsg.RemoveRaftVoter:           alterCluster,

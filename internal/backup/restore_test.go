@@ -322,6 +322,38 @@ func TestSecurityIsRestored(t *testing.T) {
 	})
 }
 
+func TestNetworksInACLsAreRestored(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		secured := []quiretest.Option{
+			quiretest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), quiretest.With("super.users", "User:ANONYMOUS"),
+		}
+		upgrade := func(s *site) {
+			_, err := askAny[*kmsg.UpdateFeaturesResponse](t.Context(), s.cluster(), &kmsg.UpdateFeaturesRequest{
+				TimeoutMillis: 5000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "metadata.version", MaxVersionLevel: 32, UpgradeType: 1}},
+			})
+			ok(t, err)
+			time.Sleep(time.Second)
+		}
+		s, target, store := newSite(t, 1, secured...), newSite(t, 1, secured...), Store{newMemory()}
+		upgrade(s)
+		_, err := s.admin.CreateACLs(t.Context(), kadm.NewACLs().Deny("User:ann").DenyHosts("10.0.0.0/8").Topics("t").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))
+		ok(t, err)
+		time.Sleep(time.Second)
+		want := s.backUp(store).ACLs
+		same(t, "the number of ACLs", len(want), 1)
+		_, err = NewPlan(t.Context(), target.cluster(), store, RestoreOptions{})
+		fails(t, err, `"10.0.0.0/8", which needs metadata.version 4.4-IV1, and the cluster has 4.3-IV0`)
+		upgrade(target)
+		target.restore(store, RestoreOptions{})
+		time.Sleep(time.Second)
+		same(t, "the restored ACLs", target.backUp(Store{newMemory()}).ACLs, want)
+
+		p := &Plan{ACLs: []ACL{{Host: "10.0.0.0/33"}, {Host: "*"}}}
+		ok(t, p.checkHosts(t.Context()))
+		same(t, "the ACLs and warnings after a malformed host", []int{len(p.ACLs), len(p.Warnings)}, []int{1, 1})
+	})
+}
+
 func TestRightsAreNeeded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSite(t, 1, quiretest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), quiretest.With("allow.everyone.if.no.acl.found", "true"))

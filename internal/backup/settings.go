@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -181,6 +183,9 @@ func (p *Plan) planSecurity(ctx context.Context) error {
 				has[a] = true
 			}
 			p.ACLs = slices.DeleteFunc(slices.Clone(m.ACLs), func(a ACL) bool { return has[a] })
+			if err := p.checkHosts(ctx); err != nil {
+				return err
+			}
 		}
 	}
 	if len(m.Quotas) > 0 {
@@ -200,6 +205,36 @@ func (p *Plan) planSecurity(ctx context.Context) error {
 			return err
 		}
 		p.Users = slices.DeleteFunc(slices.Clone(m.Users), func(u peer.ScramCredential) bool { return have[credential{u.User, u.Mechanism}] })
+	}
+	return nil
+}
+
+// checkHosts finds the ACLs that the target would refuse, before any record is restored. Kafka 4.3 and older releases took any host.
+func (p *Plan) checkHosts(ctx context.Context) error {
+	p.ACLs = slices.DeleteFunc(p.ACLs, func(a ACL) bool {
+		invalid := acl.HostProblem(a.Host) != ""
+		if invalid {
+			p.warn("The ACL of %q on %q is not restored: its host %q is invalid, and matched no client.", a.Principal, a.Resource, a.Host)
+		}
+		return invalid
+	})
+	i := slices.IndexFunc(p.ACLs, func(a ACL) bool { return acl.IsNetwork(a.Host) })
+	if i < 0 {
+		return nil
+	}
+	resp, err := askAny[*kmsg.ApiVersionsResponse](ctx, p.cluster, &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire-restore", ClientSoftwareVersion: "1"})
+	if err == nil {
+		err = refusal(resp.ErrorCode, nil, "reading the feature levels")
+	}
+	if err != nil {
+		return err
+	}
+	for _, f := range resp.FinalizedFeatures {
+		if f.Name == metadata.MetadataVersion && f.MaxVersionLevel < metadata.CIDRLevel {
+			return fmt.Errorf("the backup has an ACL for the network %q, which needs metadata.version %s, and the cluster has %s: "+
+				"run kafka-features upgrade --release-version 4.4 first (--no-security leaves all ACLs out)",
+				p.ACLs[i].Host, metadata.MetadataVersionName(metadata.CIDRLevel), metadata.MetadataVersionName(f.MaxVersionLevel))
+		}
 	}
 	return nil
 }

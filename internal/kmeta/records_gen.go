@@ -59,6 +59,8 @@ func newRecord(number int16) Record {
 		return new(RegisterControllerRecord)
 	case 28:
 		return new(ClearELRRecord)
+	case 29:
+		return new(UnregisterControllerRecord)
 	}
 	return nil
 }
@@ -1912,6 +1914,48 @@ func (r *ClearELRRecord) appendJSON(dst []byte, version int16) []byte {
 	dst = append(dst, '{')
 	dst = jsonKey(dst, "topicName")
 	dst = jsonString(dst, r.TopicName)
+	return append(dst, '}')
+}
+
+// UnregisterControllerRecord is record type 29. A controller's registration is gone.
+type UnregisterControllerRecord struct {
+	ControllerID int32
+	UnknownTags  []Tag
+}
+
+func (*UnregisterControllerRecord) Type() int16                 { return 29 }
+func (*UnregisterControllerRecord) TypeName() string            { return "UNREGISTER_CONTROLLER_RECORD" }
+func (*UnregisterControllerRecord) versions() (low, high int16) { return 0, 0 }
+func (*UnregisterControllerRecord) HighestVersion() int16       { return 0 }
+func (*UnregisterControllerRecord) LowestVersion() int16        { return 0 }
+func (*UnregisterControllerRecord) versionAt(int16) int16       { return 0 }
+
+// AppendBody appends what version can say of r.
+func (r *UnregisterControllerRecord) AppendBody(dst []byte, version int16) []byte {
+	return r.append(dst, version)
+}
+
+// ReadBody makes r what src says.
+func (r *UnregisterControllerRecord) ReadBody(src []byte, version int16) error {
+	return readBody(r, src, version)
+}
+func (r *UnregisterControllerRecord) reset() { *r = UnregisterControllerRecord{} }
+
+func (r *UnregisterControllerRecord) append(dst []byte, version int16) []byte {
+	dst = appendInt32(dst, r.ControllerID)
+	dst = appendTags(dst, r.UnknownTags)
+	return dst
+}
+
+func (r *UnregisterControllerRecord) read(d *decoder, version int16) {
+	r.ControllerID = d.int32()
+	r.UnknownTags = d.unknownTags()
+}
+
+func (r *UnregisterControllerRecord) appendJSON(dst []byte, version int16) []byte {
+	dst = append(dst, '{')
+	dst = jsonKey(dst, "controllerId")
+	dst = jsonInt32(dst, r.ControllerID)
 	return append(dst, '}')
 }
 

@@ -115,7 +115,7 @@ func TestReadValueErrors(t *testing.T) {
 		{"empty", "", "metadata record: byte 0: varint of 1 bytes, 0 left"},
 		{"other frame", "69 0c 00", "metadata record: byte 0: frame version 105, want 1"},
 		{"unused type", "01 06 00 00", "unknown metadata record type 6, version 0"},
-		{"type to come", "01 1d 02 00", "unknown metadata record type 29, version 2"},
+		{"type to come", "01 1e 02 00", "unknown metadata record type 30, version 2"},
 		{"type over 16 bits", "01 8080 04 00 00", "unknown metadata record type 65536, version 0"},
 		{"version to come", "01 02 01 00", "TOPIC_RECORD: unknown version 1, known are 0-0"},
 		{"version before", "01 11 04", "BROKER_REGISTRATION_CHANGE_RECORD: unknown version 4, known are 0-3"},

@@ -78,6 +78,11 @@ func (d *draft) apply(rec kmeta.Record) error {
 		return d.changeRegistration(r)
 	case *kmeta.RegisterControllerRecord:
 		d.registerController(r)
+	case *kmeta.UnregisterControllerRecord:
+		mark(&d.changes.controllers, r.ControllerID)
+		if _, ok := own(d, controllerTree, &d.img.controllers).Delete(r.ControllerID); !ok {
+			return fmt.Errorf("controller %d is not registered", r.ControllerID)
+		}
 	case *kmeta.FeatureLevelRecord:
 		d.setFeature(r)
 	case *kmeta.ConfigRecord:

@@ -138,6 +138,10 @@ var MetadataVersions = []Release{
 	{31, "4.4-IV0"}, {32, "4.4-IV1"}, {33, "4.4-IV2"},
 }
 
+// ChangedMetadata are the levels of metadata.version that brought new records or fields: below them the log may hold what a node of
+// that level does not know.
+var ChangedMetadata = []int16{7, 8, 11, 13, 14, 15, 17, 23, 30, 32, 33}
+
 // MetadataVersionName is the name of a level, its digits if it is not known.
 func MetadataVersionName(level int16) string {
 	if i := int(level - OldestMetadataVersion); i >= 0 && i < len(MetadataVersions) {

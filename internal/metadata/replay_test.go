@@ -317,6 +317,7 @@ func TestReplayErrors(t *testing.T) {
 			"PARTITION_CHANGE_RECORD: t1-0: 1 directories for 2 replicas"},
 		{&kmeta.RemoveTopicRecord{TopicID: id}, "REMOVE_TOPIC_RECORD: no topic with id " + id.String()},
 		{&kmeta.ClearELRRecord{TopicName: "x"}, "CLEAR_ELR_RECORD: no topic x"},
+		{&kmeta.UnregisterControllerRecord{ControllerID: 2}, "UNREGISTER_CONTROLLER_RECORD: controller 2 is not registered"},
 		{&kmeta.UnregisterBrokerRecord{BrokerID: 2}, "UNREGISTER_BROKER_RECORD: broker 2 is not registered"},
 		{&kmeta.FenceBrokerRecord{ID: 1, Epoch: 4}, "FENCE_BROKER_RECORD: broker 1 has epoch 5, not 4"},
 		{&kmeta.BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: 5, Fenced: 2},

@@ -132,10 +132,10 @@ func TestReadSnapshotErrors(t *testing.T) {
 			return append(b, b[data:footer]...)
 		}), "snapshot: byte 249, offset 3: a batch after the snapshot footer"},
 		{"unknown record", edit(func(b []byte) []byte {
-			b[data+68] = 29
+			b[data+68] = 30
 			resum(b[data:footer])
 			return b
-		}), "snapshot: byte 83, offset 1: record at offset 1: unknown metadata record type 29, version 0"},
+		}), "snapshot: byte 83, offset 1: record at offset 1: unknown metadata record type 30, version 0"},
 		{"leader change", edit(func(b []byte) []byte {
 			leader, _ := (&Snapshot{Records: []kmeta.Record{&kmeta.NoOpRecord{}}}).AppendTo(nil, 0)
 			n := record.LogOverhead + int(binary.BigEndian.Uint32(leader[8:]))

@@ -226,17 +226,31 @@ func (n *Node) registerController(ctx context.Context) error {
 	return fmt.Errorf("registering controller %d: %s: %w", n.id, *cmp.Or(resp.ErrorMessage, new("refused")), kerr.ErrorForCode(resp.ErrorCode))
 }
 
-// keepControllerRegistered registers this process once the quorum has a leader and the metadata.version allows it.
+// keepControllerRegistered registers this process once the quorum has a leader and the metadata.version allows it,
+// and again if it is unregistered while it runs.
 func (n *Node) keepControllerRegistered() {
+	registered := false // by this process, which does not compete with a later one of the same id
 	for {
-		img, err := n.published.Await(n.running, func(img *metadata.Image) bool { return img.MetadataVersion() >= controller.RegistrationLevel })
-		if c := img.Controller(n.id); err != nil || c != nil && c.IncarnationID == n.incarnation {
+		_, err := n.published.Await(n.running, func(img *metadata.Image) bool {
+			c := img.Controller(n.id)
+			if registered = registered || c != nil && c.IncarnationID == n.incarnation; !registered {
+				return img.MetadataVersion() >= controller.RegistrationLevel
+			}
+			if c != nil {
+				return false
+			}
+			_, former := img.FormerBroker(n.id)
+			return !former || img.Broker(n.id) != nil
+		})
+		if err != nil {
 			return
 		}
-		if err = n.registerController(n.running); err == nil || !peer.Sleep(n.running, time.Second, nil) {
+		if err = n.registerController(n.running); !peer.Sleep(n.running, time.Second, nil) {
 			return
+		} else if err != nil {
+			n.log.Warn("the controller's registration failed and is retried", "error", err)
 		}
-		n.log.Warn("the controller's registration failed and is retried", "error", err)
+		registered = registered || err == nil
 	}
 }
 

@@ -85,8 +85,10 @@ func (g Grant) Check() error {
 		return fmt.Errorf("%q is not a principal: write NAME or TYPE:NAME", g.Principal)
 	case kind != "User" && strings.EqualFold(kind, "User"):
 		return fmt.Errorf("%s would match nobody; did you mean User:%s?", g.Principal, name)
-	case g.Host != "*" && badHost != nil:
-		return fmt.Errorf("the host %q is not an IP address: give one, or * for all", g.Host)
+	case acl.IsNetwork(g.Host) && acl.HostProblem(g.Host) != "":
+		return fmt.Errorf("the host %q is not a network: write one like 10.0.0.0/8 or 2001:db8::/32", g.Host)
+	case g.Host != "*" && badHost != nil && !acl.IsNetwork(g.Host):
+		return fmt.Errorf("the host %q is not an IP address: give one, a network like 10.0.0.0/8, or * for all", g.Host)
 	}
 	return nil
 }

@@ -193,7 +193,7 @@ func newRuleFlags(c *command.Parser) *ruleFlags {
 		deny:       c.Flags.Bool("deny", false, "deny the operations instead of allowing them"),
 		prefix:     c.Flags.Bool("prefix", false, "the resources are all whose names begin like this"),
 		operations: c.Flags.StringSlice("operation", nil, "`OPERATION`s with commas, such as Read,Describe or All"),
-		host:       c.Flags.String("host", "*", "only for clients at this `IP` address"),
+		host:       c.Flags.String("host", "*", "only for clients at this `IP` address, or in a network like 10.0.0.0/8"),
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
+	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
@@ -251,6 +252,11 @@ func (r *report) checkData(found node.Inspection, l config.Layers) {
 	if topics := found.Image.TieredTopics(); len(topics) > 0 && found.Image.RunsKafka(found.NodeID) {
 		r.block("Quire cannot read the remote segments that a Kafka plug-in wrote for these topics: %s. Copy their records to other topics, or give up "+
 			"the remote ones with remote.storage.enable=false and remote.log.delete.on.disable=true", strings.Join(topics, ", "))
+	}
+	for a := range found.Image.ACLs() {
+		if found.Image.MetadataVersion() < metadata.CIDRLevel && acl.IsNetwork(a.Host) && acl.HostProblem(a.Host) == "" {
+			r.differ("The ACL of %q on %q has the host %q. It matches no client in Kafka 4.3, and that network in Quire, as in Kafka 4.4.", a.Principal, a.ResourceName, a.Host)
+		}
 	}
 	if n := len(found.Strays); n > 0 {
 		r.block("the metadata log does not know %s on disk, such as %s, which a start would rename to -stray and not serve. "+

@@ -45,9 +45,8 @@ func (c *Controller) CreateACLs(ctx context.Context, r *kmsg.CreateACLsRequest) 
 				ID: kmeta.RandomUUID(), ResourceType: int8(in.ResourceType), ResourceName: strings.Clone(in.ResourceName), PatternType: int8(in.ResourcePatternType),
 				Principal: strings.Clone(in.Principal), Host: strings.Clone(in.Host), Operation: int8(in.Operation), PermissionType: int8(in.PermissionType),
 			}
-			if problem := acl.Problem(a); problem != "" {
-				problems[i] = refuse(kerr.InvalidRequest, problem)
-			} else if b := bindingOf(a); !exists[b] {
+			problems[i] = checkACL(d.img, a)
+			if b := bindingOf(a); problems[i] == nil && !exists[b] {
 				exists[b], recs = true, append(recs, a)
 			}
 			if len(recs) > batchRecordsMax {
@@ -63,6 +62,17 @@ func (c *Controller) CreateACLs(ctx context.Context, r *kmsg.CreateACLsRequest) 
 		resp.Results = append(resp.Results, result)
 	}
 	return resp
+}
+
+func checkACL(img *metadata.Image, a *metadata.ACL) error {
+	problem := acl.Problem(a)
+	if problem == "" && acl.IsNetwork(a.Host) && img.MetadataVersion() < metadata.CIDRLevel {
+		return refuse(kerr.UnsupportedVersion, "CIDR-based ACL host patterns require metadata version "+metadata.MetadataVersionName(metadata.CIDRLevel)+" or higher.")
+	}
+	if problem = cmp.Or(problem, acl.HostProblem(a.Host)); problem != "" {
+		return refuse(kerr.InvalidRequest, problem)
+	}
+	return nil
 }
 
 // aclMatchesMax bounds a DeleteAcls response, which repeats an ACL for each filter that matches it.

@@ -10,7 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/quorum"
 )
 
-// An API is a request that the active controller answers, with the versions of Kafka 4.3.
+// An API is a request that the active controller answers, with the versions of Kafka 4.4.
 type API struct {
 	Key      kmsg.Key
 	Min, Max int16
@@ -44,6 +44,7 @@ var APIs = []API{
 	api(0, 0, true, (*Controller).AlterScramCredentials),
 	api(0, 2, true, (*Controller).UpdateFeatures),
 	api(0, 0, true, (*Controller).UnregisterBroker),
+	api(0, 0, true, (*Controller).UnregisterController),
 	api(0, 2, true, (*Controller).describeQuorum),
 	api(0, 1, true, (*Controller).addVoter),
 	api(0, 0, true, (*Controller).removeVoter),

@@ -147,6 +147,9 @@ func (s *balanceStep) finishOperations(c *Controller) {
 			entry.Directories = b.Directories[:min(len(b.Directories), 16)]
 			s.recs = append(s.recs, &kmeta.UnregisterBrokerRecord{BrokerID: id, BrokerEpoch: b.Epoch})
 		}
+		if img.Controller(id) != nil && img.MetadataVersion() >= metadata.UnregisterControllerLevel {
+			s.recs = append(s.recs, &kmeta.UnregisterControllerRecord{ControllerID: id})
+		}
 		if _, known := img.FormerBroker(id); !known {
 			former = append(former, entry)
 		}

@@ -22,10 +22,6 @@ const (
 	featureUnsafeDowngrade = 3
 )
 
-// changedMetadata are the levels of metadata.version that brought new records or fields: below them the log may hold what a node of
-// that level does not know.
-var changedMetadata = []int16{8, 11, 13, 14, 15, 17, 23, 30, 32, 33}
-
 // UpdateFeatures changes levels of features, all or none of them.
 func (c *Controller) UpdateFeatures(ctx context.Context, r *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	resp := r.ResponseKind().(*kmsg.UpdateFeaturesResponse)
@@ -148,13 +144,18 @@ func (c *Controller) unsupportedBy(img *metadata.Image, name string, level int16
 	if img.MetadataVersion() < RegistrationLevel {
 		return ""
 	}
+	voters := c.quorum.Status().Load().Voters.IDs()
 	for other := range img.Controllers() {
-		// This controller's own registration may still be that of the release it ran before.
-		if why := unsupported(other.Features, name, level); why != "" && other.ID != c.options.NodeID {
+		// This controller's own registration may still be that of the release it ran before. That of a decommissioned
+		// node cannot be removed below 4.4-IV2, and would keep the cluster from ever reaching that level.
+		if _, former := img.FormerBroker(other.ID); other.ID == c.options.NodeID || former && !slices.Contains(voters, other.ID) && img.Broker(other.ID) == nil {
+			continue
+		}
+		if why := unsupported(other.Features, name, level); why != "" {
 			return fmt.Sprintf("Controller %d %s", other.ID, why)
 		}
 	}
-	for _, id := range c.quorum.Status().Load().Voters.IDs() {
+	for _, id := range voters {
 		if id != c.options.NodeID && img.Controller(id) == nil {
 			return fmt.Sprintf("controller %d has not registered, and may not support this feature", id)
 		}
@@ -183,7 +184,7 @@ func metadataObstacle(from, to int16, move int8) string {
 	complain := func(why string) string {
 		return fmt.Sprintf("Unsupported metadata.version downgrade from %d to %d. %s", from, to, why)
 	}
-	for _, level := range changedMetadata {
+	for _, level := range metadata.ChangedMetadata {
 		if level <= to || level > from {
 			continue
 		}

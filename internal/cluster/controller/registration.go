@@ -136,6 +136,23 @@ func (c *Controller) RegisterController(ctx context.Context, r *kmsg.ControllerR
 	return resp
 }
 
+// UnregisterController forgets a controller that will not come back. One that runs registers again.
+func (c *Controller) UnregisterController(ctx context.Context, r *kmsg.UnregisterControllerRequest) *kmsg.UnregisterControllerResponse {
+	resp := r.ResponseKind().(*kmsg.UnregisterControllerResponse)
+	resp.ErrorCode, resp.ErrorMessage = answer(c.write(ctx, func(d draft) ([]kmeta.Record, error) {
+		switch {
+		case r.ControllerID == c.options.NodeID:
+			return nil, refuse(kerr.InvalidRequest, "Controller cannot unregister itself while it is active.")
+		case d.img.MetadataVersion() < metadata.UnregisterControllerLevel:
+			return nil, refuse(kerr.UnsupportedVersion, "The current MetadataVersion is too old to support controller unregistration.")
+		case d.img.Controller(r.ControllerID) == nil:
+			return nil, refuse(kerr.ControllerIDNotRegistered, fmt.Sprintf("Controller ID %d is not currently registered.", r.ControllerID))
+		}
+		return []kmeta.Record{&kmeta.UnregisterControllerRecord{ControllerID: r.ControllerID}}, nil
+	}))
+	return resp
+}
+
 // UnregisterBroker forgets a broker that will not come back.
 func (c *Controller) UnregisterBroker(ctx context.Context, r *kmsg.UnregisterBrokerRequest) *kmsg.UnregisterBrokerResponse {
 	resp := r.ResponseKind().(*kmsg.UnregisterBrokerResponse)

@@ -35,7 +35,7 @@ func parsePrincipal(text string) principal {
 
 type rule struct {
 	*metadata.ACL
-	host netip.Addr // invalid for the wildcard, and for a host name, which never matches
+	hosts netip.Prefix // invalid for the wildcard, and for a name or a malformed network, which never match
 }
 
 func newIndex(img *metadata.Image) *index {
@@ -49,8 +49,8 @@ func newIndex(img *metadata.Image) *index {
 		if x.rules[who] == nil {
 			x.rules[who] = map[pattern][]rule{}
 		}
-		host, _ := netip.ParseAddr(a.Host)
-		x.rules[who][p] = append(x.rules[who][p], rule{a, host.Unmap().WithZone("")})
+		hosts, _ := addresses(a.Host)
+		x.rules[who][p] = append(x.rules[who][p], rule{a, hosts})
 	}
 	return x
 }
@@ -83,7 +83,7 @@ func (x *index) find(who principal, host netip.Addr, op Operation, resource Reso
 }
 
 func (r rule) applies(host netip.Addr, op Operation) bool {
-	if r.Host != wildcard && (!r.host.IsValid() || r.host != host.WithZone("")) {
+	if r.Host != wildcard && !r.hosts.Contains(host.WithZone("")) {
 		return false
 	}
 	switch Operation(r.Operation) {

@@ -155,7 +155,7 @@ func (at target) sample(key kmsg.Key, version int16) kmsg.Request {
 		"TransactionalID": at.group, "TransactionalIDs": at.group, "MemberID": "AAAAAAAAAAAAAAAAAAAAAg", "ProtocolType": "consumer", "Protocol": "range",
 		"ResourceType": 2, "ResourcePatternType": 3, "Operation": 3, "PermissionType": 3, "Principal": "User:other", "Host": "*",
 		"Acks": 1, "Records": []byte(batch), "ReplicaID": -1, "MaxBytes": 1 << 20, "PartitionMaxBytes": 1 << 20, "MaxRecords": 1, "BatchSize": 1,
-		"NumPartitions": 1, "ReplicationFactor": 1, "Count": 2, "ValidateOnly": true, "BrokerID": 99, "VoterID": 99, "Replicas": 99,
+		"NumPartitions": 1, "ReplicationFactor": 1, "Count": 2, "ValidateOnly": true, "BrokerID": 99, "ControllerID": 99, "VoterID": 99, "Replicas": 99,
 		"Name": "retention.ms", "TransactionTimeoutMillis": 1000, "ClientSoftwareName": "a", "ClientSoftwareVersion": "1", "Partitions": 0,
 		"IncludeAuthorizedOperations": true, "IncludeClusterAuthorizedOperations": true, "IncludeTopicAuthorizedOperations": true,
 		"ReplicaAssignment": nil, "Assignment": nil, "Configs": nil, "ForgottenTopics": nil, "ForgottenTopicsData": nil, "Components": nil,

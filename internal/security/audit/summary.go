@@ -24,7 +24,7 @@ func recorded(field string, kind reflect.Kind) bool {
 	case "Topic", "TopicNames", "Partition", "Partitions", "NumPartitions", "Count", "Replicas", "Offset", "StartOffset", "Dir",
 		"Group", "GroupID", "Groups", "ResourceType", "ResourceName", "ResourcePatternType", "Name", "Op", "Type", "Key", "Remove",
 		"Principal", "PrincipalName", "Host", "Operation", "PermissionType", "Mechanism", "TokenID",
-		"Feature", "MaxVersionLevel", "BrokerID", "VoterID", "ElectionType", "ValidateOnly":
+		"Feature", "MaxVersionLevel", "BrokerID", "ControllerID", "VoterID", "ElectionType", "ValidateOnly":
 		return true
 	}
 	return field == "Value" && kind == reflect.Float64 // a quota
