@@ -79,7 +79,7 @@ func commands() []entry {
 		{"kafka-acls", "list, add and remove ACLs", acls.Run},
 		{"kafka-broker-api-versions", "list the API versions of each broker", cluster.BrokerAPIVersions},
 		{"kafka-client-metrics", "manage client metrics subscriptions", configs.ClientMetrics},
-		{"kafka-cluster", "show the cluster id and endpoints; unregister a broker", cluster.Run},
+		{"kafka-cluster", "show the cluster id, endpoints and API versions; unregister a node", cluster.Run},
 		{"kafka-configs", "describe and alter configs, quotas and SCRAM credentials", configs.Run},
 		{"kafka-console-consumer", "print the records of a topic", console.Consumer},
 		{"kafka-console-producer", "write lines of standard input to a topic", console.Producer},

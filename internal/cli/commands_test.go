@@ -20,12 +20,12 @@ import (
 func TestVersion(t *testing.T) {
 	var out bytes.Buffer
 	env := command.Env{Stdout: &out, Stderr: &out}
-	if code := quireVersion(env, nil); code != 0 || !strings.HasPrefix(out.String(), "quire ") || !strings.HasSuffix(out.String(), ", Kafka 4.3.1\n") {
+	if code := quireVersion(env, nil); code != 0 || !strings.HasPrefix(out.String(), "quire ") || !strings.HasSuffix(out.String(), ", Kafka 4.4.0\n") {
 		t.Errorf("code %d, printed %q", code, out.String())
 	}
 	out.Reset()
 	var v map[string]any
-	if code := quireVersion(env, []string{"--json"}); code != 0 || json.Unmarshal(out.Bytes(), &v) != nil || v["kafka"] != "4.3.1" || v["version"] == "" {
+	if code := quireVersion(env, []string{"--json"}); code != 0 || json.Unmarshal(out.Bytes(), &v) != nil || v["kafka"] != "4.4.0" || v["version"] == "" {
 		t.Errorf("code %d, printed %q", code, out.String())
 	}
 }

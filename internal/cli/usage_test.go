@@ -87,7 +87,7 @@ func TestHelpTables(t *testing.T) {
 		if diff := cmp.Diff(string(want), stderr); diff != "" {
 			t.Errorf("%s --help (-want +got):\n%s", name, diff)
 		}
-		if code, stdout, stderr := clitest.Run(c.run, "", "--version"); code != 0 || stdout != "4.3.1\n" || stderr != "" {
+		if code, stdout, stderr := clitest.Run(c.run, "", "--version"); code != 0 || stdout != "4.4.0\n" || stderr != "" {
 			t.Errorf("%s --version: code %d, %q, %q", name, code, stdout, stderr)
 		}
 	}
@@ -156,7 +156,7 @@ func TestLookup(t *testing.T) {
 	}
 	var out bytes.Buffer
 	Main([]string{"/usr/bin/kafka-topics.sh", "--version"}, nil, &out, io.Discard)
-	if out.String() != "4.3.1\n" {
+	if out.String() != "4.4.0\n" {
 		t.Errorf("by the name of a link: %q", out.String())
 	}
 }
@@ -194,7 +194,7 @@ func TestGroupToolsCommandLines(t *testing.T) {
 	}
 	for _, tool := range []command.Func{groups.ShareGroups, groups.StreamsApplicationReset, console.ShareConsumer} {
 		var out bytes.Buffer
-		if code := tool(command.Env{Stdout: &out}, []string{"--version"}); code != 0 || out.String() != "4.3.1\n" {
+		if code := tool(command.Env{Stdout: &out}, []string{"--version"}); code != 0 || out.String() != "4.4.0\n" {
 			t.Errorf("--version: code %d, printed %q", code, out.String())
 		}
 	}

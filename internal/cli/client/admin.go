@@ -80,11 +80,11 @@ func (a *Admin) Close() {
 
 // request sends a request to whom it is for.
 func (a *Admin) request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if r, ok := req.(*BrokerRequest); ok {
-		return a.Client.Broker(int(r.Broker)).RetriableRequest(ctx, r.Request)
-	}
 	if a.controllers != nil {
 		return a.controllers.request(ctx, a, req)
+	}
+	if r, ok := req.(*BrokerRequest); ok {
+		return a.Client.Broker(int(r.Broker)).RetriableRequest(ctx, r.Request)
 	}
 	if group, ok := groupRoutedHere(req); ok {
 		return a.requestCoordinator(ctx, group, req)

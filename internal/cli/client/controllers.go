@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -40,37 +41,50 @@ type controllerRoute struct {
 	active *Admin // nil until found
 }
 
-// request sends a request to the active controller; DescribeCluster goes to whom the user named.
+// request sends a request to the active controller; DescribeCluster goes to whom the user named, a BrokerRequest to its node.
 func (r *controllerRoute) request(ctx context.Context, a *Admin, req kmsg.Request) (kmsg.Response, error) {
 	if _, ok := req.(*kmsg.DescribeClusterRequest); ok {
 		return r.describe(ctx, a)
 	}
-	if r.active == nil {
-		resp, err := r.describe(ctx, a)
+	if to, ok := req.(*BrokerRequest); ok {
+		one, err := r.connect(ctx, a, to.Broker)
 		if err != nil {
 			return nil, err
 		}
-		if e := javacompat.BrokerError(resp.ErrorCode, resp.ErrorMessage); e != nil {
-			return nil, e
-		}
-		for _, b := range resp.Brokers {
-			if b.NodeID != resp.ControllerID {
-				continue
-			}
-			props := Properties{}
-			for k, v := range r.props {
-				props[k] = v
-			}
-			props["bootstrap.servers"] = net.JoinHostPort(b.Host, fmt.Sprint(b.Port))
-			if r.active, err = NewAdmin(r.env, props, "adminclient-1"); err != nil {
-				return nil, err
-			}
-		}
-		if r.active == nil {
-			return nil, javacompat.Throw(javacompat.KafkaErrors+"TimeoutException", "Timed out waiting for a node assignment. Call: describeCluster")
+		defer one.Close()
+		return one.anySeed().RetriableRequest(ctx, to.Request)
+	}
+	if r.active == nil {
+		var err error
+		if r.active, err = r.connect(ctx, a, activeController); err != nil {
+			return nil, err
 		}
 	}
 	return r.active.anySeed().RetriableRequest(ctx, req)
+}
+
+const activeController = -1
+
+// connect makes a client of the controller with an id, or of activeController.
+func (r *controllerRoute) connect(ctx context.Context, a *Admin, id int32) (*Admin, error) {
+	resp, err := r.describe(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	if e := javacompat.BrokerError(resp.ErrorCode, resp.ErrorMessage); e != nil {
+		return nil, e
+	}
+	if id == activeController {
+		id = resp.ControllerID
+	}
+	for _, b := range resp.Brokers {
+		if b.NodeID == id {
+			props := maps.Clone(r.props)
+			props["bootstrap.servers"] = net.JoinHostPort(b.Host, fmt.Sprint(b.Port))
+			return NewAdmin(r.env, props, "adminclient-1")
+		}
+	}
+	return nil, javacompat.Throw(javacompat.KafkaErrors+"TimeoutException", "Timed out waiting for a node assignment. Call: describeCluster")
 }
 
 func (r *controllerRoute) describe(ctx context.Context, a *Admin) (*kmsg.DescribeClusterResponse, error) {

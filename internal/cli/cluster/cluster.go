@@ -33,8 +33,11 @@ func Parser() *argparse.Parser {
 			{Name: "cluster-id", Help: "Get information about the ID of a cluster.", Arguments: connection()},
 			{Name: "unregister", Help: "Unregister a broker.", Arguments: connection(
 				&argparse.Argument{Flags: []string{"--id", "-i"}, Type: "Integer", Required: true, Help: "The ID of the broker to unregister."})},
+			{Name: "unregister-controller", Help: "Unregister a controller.", Arguments: connection(
+				&argparse.Argument{Flags: []string{"--id", "-i"}, Type: "Integer", Required: true, Help: "The ID of the controller to unregister."})},
 			{Name: "list-endpoints", Help: "List endpoints", Arguments: connection(
 				&argparse.Argument{Flags: []string{"--include-fenced-brokers"}, Action: argparse.StoreTrue, Help: "Whether to include fenced brokers when listing broker endpoints"})},
+			{Name: "api-versions", Help: "Get information about the api versions of the brokers or controllers.", Arguments: connection()},
 		},
 	}
 }
@@ -77,6 +80,27 @@ func cluster(env command.Env, values *argparse.Values) error {
 	case "unregister":
 		id, _ := values.Number("id")
 		return unregister(admin, env, int32(id))
+	case "unregister-controller":
+		id, _ := values.Number("id")
+		switch e := unregisterController(admin, env, int32(id)); {
+		case e == nil:
+			fmt.Fprintf(env.Stdout, "Controller %d is no longer registered.\n", id)
+		case e.Class == unsupportedVersion:
+			fmt.Fprintln(env.Stdout, "The target cluster does not support the controller unregistration API.")
+		default:
+			return javacompat.ExecutionException(e)
+		}
+		return nil
+	case "api-versions":
+		resp, err := admin.DescribeCluster(client.BrokerEndpoints, false)
+		if err != nil {
+			return javacompat.ExecutionException(err)
+		}
+		sorting.SortFunc(resp.Brokers, byNodeID)
+		for _, b := range resp.Brokers {
+			printAPIVersions(admin, env, "describeFeatures", kmsg.MetadataResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
+		}
+		return nil
 	}
 	fenced := values.Has("include-fenced-brokers")
 	if fenced && admin.UsesControllers() {
@@ -106,6 +130,23 @@ func unregister(a *client.Admin, env command.Env, id int32) error {
 	return nil
 }
 
+const unsupportedVersion = javacompat.KafkaErrors + "UnsupportedVersionException"
+
+func unregisterController(a *client.Admin, env command.Env, id int32) *javacompat.Exception {
+	resp, err := client.Call[*kmsg.UnregisterControllerResponse](a, "unregisterController", &kmsg.UnregisterControllerRequest{ControllerID: id})
+	if err != nil {
+		return javacompat.AsException(err)
+	}
+	e := javacompat.BrokerError(resp.ErrorCode, resp.ErrorMessage)
+	if e != nil {
+		javacompat.LogLine(env.Stderr, "ERROR", fmt.Sprintf("[AdminClient clientId=adminclient-1] Unregister controller request for controller ID %d failed: %s", id, javacompat.OrNull(resp.ErrorMessage)),
+			"org.apache.kafka.clients.admin.KafkaAdminClient", nil)
+	}
+	return e
+}
+
+func byNodeID(a, b kmsg.DescribeClusterResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) }
+
 // printEndpoints prints a table of nodes. Only of brokers is it known whether they are fenced.
 func printEndpoints(env command.Env, resp *kmsg.DescribeClusterResponse, brokers bool) {
 	const rackColumn = 10
@@ -121,7 +162,7 @@ func printEndpoints(env command.Env, resp *kmsg.DescribeClusterResponse, brokers
 		fmt.Fprintf(env.Stdout, "%-15s\n", kind)
 	}
 	line("ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")
-	sorting.SortFunc(resp.Brokers, func(a, b kmsg.DescribeClusterResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	sorting.SortFunc(resp.Brokers, byNodeID)
 	for _, b := range resp.Brokers {
 		state, kind := "unfenced", "broker"
 		if b.IsFenced {

@@ -45,6 +45,7 @@ func MetadataQuorumParser() *argparse.Parser {
 				{Flags: []string{"--controller-id", "-i"}, Type: "Integer", Required: true, Help: "The id of the controller to remove."},
 				{Flags: []string{"--controller-directory-id", "-d"}, Required: true, Help: "The directory ID of the controller to remove."},
 				dryRun,
+				{Flags: []string{"--unregister"}, Action: argparse.StoreTrue, Help: "If set, also unregister the controller after successfully removing it from the voter set."},
 			}},
 		},
 	}
@@ -63,7 +64,7 @@ func metadataQuorum(env command.Env, values *argparse.Values) error {
 	props := client.Properties{}
 	if path := values.Text("command-config"); path != "" {
 		if _, err := os.Stat(path); err != nil {
-			return jopt.Terse("Properties file %s does not exists!", path)
+			return jopt.Terse("Properties file %s does not exist.", path)
 		}
 		var err error
 		if props, err = client.LoadProperties(path); err != nil {
@@ -248,14 +249,29 @@ func removeController(a *client.Admin, env command.Env, values *argparse.Values)
 	if complaint != "" {
 		return jopt.Terse("Failed to parse --controller-directory-id: %s", complaint)
 	}
-	done := "DRY RUN of removing "
-	if !values.Has("dry-run") {
-		done = "Removed "
-		if err := a.RemoveVoter(int32(id), directory); err != nil {
-			return javacompat.ExecutionException(err)
+	if values.Has("dry-run") {
+		fmt.Fprintf(env.Stdout, "DRY RUN of removing KRaft controller %d with directory id %s\n", id, directory)
+		if values.Has("unregister") {
+			fmt.Fprintf(env.Stdout, "DRY RUN of unregistering KRaft controller %d\n", id)
 		}
+		return nil
 	}
-	fmt.Fprintf(env.Stdout, "%s KRaft controller %d with directory id %s\n", done, id, directory)
+	failed := func(what string, e *javacompat.Exception) error {
+		return jopt.Terse("Failed to %s %d: %s. To unregister the controller from the cluster, run `kafka-cluster.sh unregister-controller --id %[2]d`.", what, id, e.Text())
+	}
+	if err := a.RemoveVoter(int32(id), directory); err != nil {
+		if e := javacompat.AsException(err); values.Has("unregister") && (e.Class == unsupportedVersion || e.Class == javacompat.KafkaErrors+"VoterNotFoundException") {
+			return failed("remove KRaft voter", e)
+		}
+		return javacompat.ExecutionException(err)
+	}
+	fmt.Fprintf(env.Stdout, "Removed KRaft controller %d with directory id %s\n", id, directory)
+	if values.Has("unregister") {
+		if e := unregisterController(a, env, int32(id)); e != nil {
+			return failed("unregister controller", e)
+		}
+		fmt.Fprintf(env.Stdout, "Unregistered KRaft controller %d\n", id)
+	}
 	return nil
 }
 

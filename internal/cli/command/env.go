@@ -15,7 +15,7 @@ type ExitError struct{ Code int }
 func (e *ExitError) Error() string { return fmt.Sprintf("exit %d", e.Code) }
 
 // KafkaVersion is the version whose tools these are.
-const KafkaVersion = "4.3.1"
+const KafkaVersion = "4.4.0"
 
 // A Func is a command: it returns its exit code and touches nothing but what it is handed.
 type Func func(env Env, args []string) int
@@ -72,7 +72,7 @@ func Pause(ctx context.Context, d time.Duration) {
 }
 
 // KafkaCommit is the commit that Kafka's release names.
-const KafkaCommit = "26b251a451ce941d"
+const KafkaCommit = "1156b2752aaa28ea"
 
 // UntilInterrupted returns a context that a signal ends. end waits for the watcher and returns the signal, nil without one.
 func UntilInterrupted(env Env) (ctx context.Context, end func() os.Signal) {

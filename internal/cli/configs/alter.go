@@ -69,7 +69,7 @@ func parsePairs(into map[string]string, text string) error {
 	for _, pair := range pairs {
 		parts := splitOutside(pair, '=')
 		if len(parts) != 2 {
-			return javacompat.Throw(javacompat.IllegalArgument, `requirement failed: Invalid entity config: all configs to be added must be in the format "key=val" or  "key=[val1,val2]" to group values which contain commas.`)
+			return javacompat.Throw(javacompat.IllegalArgument, `Invalid entity config: all configs to be added must be in the format "key=val" or  "key=[val1,val2]" to group values which contain commas.`)
 		}
 		into[strings.TrimSpace(parts[0])] = strings.TrimSpace(brackets.Replace(parts[1]))
 	}
@@ -110,7 +110,7 @@ func (c *configsCommand) alter() error {
 			}
 		}
 		if unknown != nil {
-			return javacompat.Throw(javacompat.IllegalArgument, "Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: "+strings.Join(unknown, ","))
+			return javacompat.Throw(javacompat.IllegalArgument, "Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: "+strings.Join(asJavaSet(unknown), ", "))
 		}
 		err = c.alterQuotas(ch)
 	default:
@@ -145,7 +145,7 @@ func (c *configsCommand) checkLoggers(broker string, ch *configChange) error {
 		}
 	}
 	if unknown != nil {
-		return javacompat.Throw(javacompat.KafkaErrors+"InvalidConfigurationException", "Invalid broker logger(s): "+strings.Join(unknown, ","))
+		return javacompat.Throw(javacompat.KafkaErrors+"InvalidConfigurationException", "Invalid broker logger(s): "+strings.Join(asJavaSet(unknown), ", "))
 	}
 	return nil
 }
@@ -179,6 +179,17 @@ func (c *configsCommand) alterResource(typ, name string, ch *configChange) error
 	return nil
 }
 
+// asJavaSet returns names as a HashSet lists them.
+func asJavaSet(names []string) (set []string) {
+	for _, name := range names {
+		if !slices.Contains(set, name) {
+			set = append(set, name)
+		}
+	}
+	javacompat.HashMapOrder(set, javacompat.HashCode, javacompat.HashMapCapacity)
+	return set
+}
+
 // scramIterationsDefault is what a credential has whose iterations are not told.
 const scramIterationsDefault = 4096
 
@@ -202,23 +213,23 @@ func (c *configsCommand) alterQuotasOrCredentials(ch *configChange) error {
 	for _, key := range ch.remove {
 		sort(key, &scramsRemoved, &unknownRemoved)
 	}
-	refuse := func(allowed, verb, typ, collection string, names []string) error {
-		return javacompat.Throw(javacompat.IllegalArgument, fmt.Sprintf("Only %s configs can be %s for '%s' using --bootstrap-server. Unexpected config names: %s(%s)",
-			allowed, verb, typ, collection, strings.Join(names, ", ")))
+	refuse := func(allowed, verb, typ string, names []string) error {
+		return javacompat.Throw(javacompat.IllegalArgument, fmt.Sprintf("Only %s configs can be %s for '%s' using --bootstrap-server. Unexpected config names: %s",
+			allowed, verb, typ, strings.Join(asJavaSet(names), ",")))
 	}
 	if c.types[0] == clientEntity || len(c.types) == 2 {
 		if unknown = append(unknown, scrams...); unknown != nil {
-			return refuse("quota", "added", clientEntity, "Set", unknown)
+			return refuse("quota", "added", clientEntity, unknown)
 		}
 		if unknown = append(unknownRemoved, scramsRemoved...); unknown != nil {
-			return refuse("quota", "deleted", clientEntity, "ArrayBuffer", unknown)
+			return refuse("quota", "deleted", clientEntity, unknown)
 		}
 	} else {
 		switch {
 		case unknown != nil:
-			return refuse("quota and SCRAM credential", "added", userEntity, "Set", unknown)
+			return refuse("quota and SCRAM credential", "added", userEntity, unknown)
 		case unknownRemoved != nil:
-			return refuse("quota and SCRAM credential", "deleted", userEntity, "ArrayBuffer", unknownRemoved)
+			return refuse("quota and SCRAM credential", "deleted", userEntity, unknownRemoved)
 		case scrams == nil && scramsRemoved == nil:
 		case slices.Contains(c.names, ""):
 			return javacompat.Throw(javacompat.IllegalArgument, "The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using --bootstrap-server.")
@@ -230,7 +241,7 @@ func (c *configsCommand) alterQuotasOrCredentials(ch *configChange) error {
 		return c.alterQuotas(ch)
 	}
 	if len(c.names) != 1 {
-		return javacompat.Throw("java.lang.IllegalStateException", fmt.Sprintf("Altering user SCRAM credentials should never occur for more zero or multiple users: List(%s)", strings.Join(c.names, ", ")))
+		return javacompat.Throw("java.lang.IllegalStateException", fmt.Sprintf("Altering user SCRAM credentials should never occur for more zero or multiple users: [%s]", strings.Join(c.names, ", ")))
 	}
 	return c.alterCredentials(ch, scrams, scramsRemoved)
 }

@@ -284,7 +284,7 @@ func (c *configsCommand) check() error {
 func (c *configsCommand) checkTypes() error {
 	var twice []string
 	for i, typ := range c.types {
-		if slices.Contains(c.types[:i], typ) {
+		if slices.Contains(c.types[:i], typ) && !slices.Contains(twice, typ) {
 			twice = append(twice, typ)
 		}
 	}

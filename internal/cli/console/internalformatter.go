@@ -50,7 +50,7 @@ func (f internalFormatter) write(w io.Writer, r *kgo.Record) error {
 		if err != nil {
 			return fail("value", r.Value, err)
 		}
-		text = kmeta.AppendVersionedJSON(text, v, version, false)
+		text = append(text, logfile.NameTransactionStatus(kmeta.AppendVersionedJSON(nil, v, version, false), v)...)
 	}
 	if !slices.Contains(f.keys, int16(r.Key[0])<<8|int16(r.Key[1])) {
 		return nil

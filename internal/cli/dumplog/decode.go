@@ -47,7 +47,7 @@ func decodeCoordinator(log kmeta.Log) decoder {
 		if err != nil {
 			return failed("value", r.Value, err)
 		}
-		text := string(kmeta.AppendDumpJSON(nil, v, version))
+		text := string(logfile.NameTransactionStatus(kmeta.AppendDumpJSON(nil, v, version), v))
 		return &shown, &text, nil
 	}
 }

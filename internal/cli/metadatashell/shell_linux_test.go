@@ -51,7 +51,7 @@ func TestMetadataShellAtTerminal(t *testing.T) {
 	}
 	text := strings.Join(lines, "\n")
 	for _, want := range []string{
-		"[ Kafka Metadata Shell ]\n", "\n4.3.1\n", "/image/topics/byId/  /image/topics/byName/\n", "\n^C\n",
+		"[ Kafka Metadata Shell ]\n", "\n4.4.0\n", "/image/topics/byId/  /image/topics/byName/\n", "\n^C\n",
 		"\nacls          cluster  delegationToken  producerIds  scram\nclientQuotas  configs  features         provenance   topics\n",
 		"    0  cat local/version\n    1  ls /image/\n    2  history\n",
 	} {

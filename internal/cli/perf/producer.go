@@ -56,6 +56,11 @@ func ProducerParser() *argparse.Parser {
 				"If the transactional id is specified via --command-property, --command-config or --transactional-id but --transaction-duration-ms is not specified, the default value will be 3000."},
 			{Flags: []string{"--warmup-records"}, Type: "Long", Default: "0", Metavar: "WARMUP-RECORDS", Help: "The number of records to treat as warmup. These initial records will not be included in steady-state statistics. An additional summary line will be printed describing the steady-state statistics."},
 			{Flags: []string{"--reporting-interval"}, Type: "Long", Default: "5000", Metavar: "INTERVAL-MS", Help: "Interval in milliseconds at which to print progress info."},
+			{Flags: []string{"--record-key-range"}, Type: "Integer", Metavar: "KEY-RANGE", Help: "The range of keys to use when --key-distribution is 'range' or 'random'. Keys will be integers in [0, KEY-RANGE). Required for range and random distributions."},
+			{Flags: []string{"--key-distribution"}, Choices: []string{"none", "range", "random"}, Default: "none", Metavar: "KEY-DISTRIBUTION", Help: "The key distribution to use: 'none' for null keys, 'range' for round-robin keys in [0, KEY-RANGE), " +
+				"or 'random' for random keys in [0, KEY-RANGE). Requires --record-key-range when set to 'range' or 'random'."},
+			{Flags: []string{"--random-seed"}, Type: "Long", Default: "0", Metavar: "RANDOM-SEED", Help: "Seed for the pseudo-random number generator used by --key-distribution random and random payload generation. " +
+				"The default value of 0 ensures deterministic, reproducible benchmark runs. Set to a different value when non-repeating sequences are required."},
 			{Flags: []string{"--record-size"}, Type: "Integer", Metavar: "RECORD-SIZE", Group: payload, Help: "Record size in bytes. Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic."},
 			{Flags: []string{"--payload-file"}, Metavar: "PAYLOAD-FILE", Group: payload, Help: "File to read the record payloads from. This works only for UTF-8 encoded text files. Payloads will be read from this file and a payload will be randomly selected when sending records. " +
 				"Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic."},
@@ -71,6 +76,9 @@ type perfOptions struct {
 	size             int // 0: none
 	monotonic        bool
 	payloads         [][]byte
+	keys             int64 // how many different ones; 0: records have no key
+	randomKeys       bool
+	seed             int64
 	perSecond        float64 // below 0: as fast as can be
 	reporting        time.Duration
 	metrics          bool
@@ -111,6 +119,10 @@ func newPerfOptions(env command.Env, parser *argparse.Parser, v *argparse.Values
 	reporting, _ := v.Number("reporting-interval")
 	o.reporting = time.Duration(min(reporting, client.MaxMillis)) * time.Millisecond
 	duration, timed := v.Number("transaction-duration-ms")
+	keys, ranged := v.Number("record-key-range")
+	keyed := v.Text("key-distribution") != "none"
+	o.keys, o.randomKeys = keys, v.Text("key-distribution") == "random"
+	o.seed, _ = v.Number("random-seed")
 	switch {
 	case o.records <= 0:
 		return nil, parser.Fail("--num-records should be greater than zero.")
@@ -128,6 +140,12 @@ func newPerfOptions(env command.Env, parser *argparse.Parser, v *argparse.Values
 		return nil, parser.Fail("--transaction-duration-ms should be greater than zero.")
 	case reporting <= 0:
 		return nil, parser.Fail("--reporting-interval should be greater than zero.")
+	case ranged && keys <= 0:
+		return nil, parser.Fail("--record-key-range should be greater than zero.")
+	case keyed && !ranged:
+		return nil, parser.Fail("--record-key-range is required when --key-distribution is 'range' or 'random'.")
+	case ranged && !keyed:
+		return nil, parser.Fail("--key-distribution must be 'range' or 'random' when --record-key-range is specified.")
 	}
 	if v.Has("payload-file") {
 		delimiter := v.Text("payload-delimiter")
@@ -241,6 +259,17 @@ func (o *perfOptions) payload(buf []byte, random *splittableRandom, i int64) []b
 	return strconv.AppendInt(buf[:0], i, 10)
 }
 
+// key makes the key of a record. Its random number is drawn after the payload's.
+func (o *perfOptions) key(random *splittableRandom, i int64) []byte {
+	switch {
+	case o.keys == 0:
+		return nil
+	case o.randomKeys:
+		i = int64(random.below(int32(o.keys)))
+	}
+	return strconv.AppendInt(nil, i%o.keys, 10)
+}
+
 // A splittableRandom gives the numbers of Java's class of that name, so that payloads are the same in every run, and Kafka's.
 type splittableRandom struct{ seed uint64 }
 
@@ -279,7 +308,7 @@ func producerPerf(env command.Env, o *perfOptions) error {
 	for _, p := range o.payloads {
 		largest = max(largest, int64(len(p)))
 	}
-	most := client.RecordSizeMax(&kgo.Record{Value: make([]byte, min(largest, c.MaxRequest))})
+	most := client.RecordSizeMax(&kgo.Record{Key: make([]byte, min(o.keys, 10)), Value: make([]byte, min(largest, c.MaxRequest))}) // 10: the digits of a key
 	extra := []kgo.Opt{kgo.ProducerBatchMaxBytes(int32(min(max(c.BatchSize, most, perfBatchLeast), 1<<30)))}
 	if o.transactional != "" {
 		extra = append(extra, kgo.TransactionalID(o.transactional), kgo.TransactionTimeout(client.TransactionTimeout))

@@ -25,6 +25,22 @@ func TestPerfPayloads(t *testing.T) {
 	}
 }
 
+func TestPerfKeys(t *testing.T) {
+	for _, c := range []struct {
+		o    perfOptions
+		want string
+	}{{perfOptions{}, ",,,,"}, {perfOptions{keys: 3}, "0,1,2,0,1"}, {perfOptions{keys: 1000, randomKeys: true, seed: 7}, "696,553,53,521,205"}} {
+		var keys []string
+		random := &splittableRandom{uint64(c.o.seed)}
+		for i := range int64(5) {
+			keys = append(keys, string(c.o.key(random, i)))
+		}
+		if got := strings.Join(keys, ","); got != c.want {
+			t.Errorf("%d keys: %s, want Kafka's %s", c.o.keys, got, c.want)
+		}
+	}
+}
+
 func TestReadPayloads(t *testing.T) {
 	for _, test := range []struct{ content, delimiter, want string }{
 		{"first\nsecond\n", "\n", "first|second"},

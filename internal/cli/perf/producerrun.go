@@ -56,7 +56,7 @@ func (p *perfRun) all(ctx context.Context) error {
 		defer p.closeSender(ctx)
 	}
 	var buf []byte // of values that are the sender's only while it is called
-	random := &splittableRandom{}
+	random := &splittableRandom{uint64(o.seed)}
 	var began time.Time // of the open transaction
 	open := false
 	handed := int64(0)
@@ -86,7 +86,7 @@ func (p *perfRun) all(ctx context.Context) error {
 			p.throttle(ctx, start, i)
 			continue
 		}
-		p.send(ctx, value, sent)
+		p.send(ctx, o.key(random, i), value, sent)
 		if handed < p.producer.Config.BatchSize {
 			if handed += int64(len(value)); handed >= p.producer.Config.BatchSize {
 				p.awaitFirst(ctx) // the first batch is full, and the second begun
@@ -148,8 +148,8 @@ func (p *perfRun) initTransactions(ctx context.Context) error {
 }
 
 // send hands over one record. What fails is told as it would be by Java's callback, and ends nothing.
-func (p *perfRun) send(ctx context.Context, value []byte, sent time.Time) {
-	rec := &kgo.Record{Topic: p.o.topic, Value: value}
+func (p *perfRun) send(ctx context.Context, key, value []byte, sent time.Time) {
+	rec := &kgo.Record{Topic: p.o.topic, Key: key, Value: value}
 	p.mu.Lock()
 	steady := p.steady
 	p.mu.Unlock()

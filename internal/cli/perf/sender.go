@@ -22,7 +22,7 @@ import (
 )
 
 // A perfSender sends records of one topic in batches that it makes itself: franz-go's producer has an object, a promise and a lock
-// for every record, which takes longer than everything else together. It knows no transactions and waits for an acknowledgment
+// for every record, which takes longer than everything else together. It knows no transactions or keys, and waits for an acknowledgment
 // of every batch; for the rest there is franz-go's.
 //
 // The batches of a partition leave in order. When one of them fails, nothing more is sent until all that is on its way has been
@@ -92,7 +92,7 @@ const (
 // newPerfSender returns nil when there is something that it does not know how to do, or a topic that is not there at once.
 func newPerfSender(ctx context.Context, run *perfRun, largest int64) *perfSender {
 	c := run.producer.Config
-	if run.o.transactional != "" || c.Acks == kgo.NoAck() {
+	if run.o.transactional != "" || run.o.keys > 0 || c.Acks == kgo.NoAck() {
 		return nil
 	}
 	if size := client.RecordSizeMax(&kgo.Record{Value: make([]byte, min(largest, c.MaxRequest))}); size > min(c.MaxRequest, c.BufferMemory) {

@@ -71,6 +71,10 @@ func FeatureDependencies(env command.Env, values *argparse.Values) error {
 		if !known {
 			return jopt.Terse("Unknown feature: %s", name)
 		}
+		if name == metadata.MetadataVersion && level == f.Max+1 {
+			fmt.Fprintf(env.Stdout, "%s (%s) has no dependencies.\n", text, unstable)
+			continue
+		}
 		step, ok := f.Step(level)
 		if !ok {
 			if name == metadata.MetadataVersion {

@@ -75,8 +75,8 @@ func TestServerStartCommandLine(t *testing.T) {
 	}{
 		{nil, 1, use, ""},
 		{[]string{"--help"}, 1, "", use + table},
-		{[]string{"--version"}, 0, "4.3.1\n", ""},
-		{[]string{name, "--version"}, 0, "4.3.1\n", ""},
+		{[]string{"--version"}, 0, "4.4.0\n", ""},
+		{[]string{name, "--version"}, 0, "4.4.0\n", ""},
 		{[]string{name, "extra"}, 1, "", "Found non argument parameters: extra\n" + table},
 		{[]string{name, "--override"}, 1, "", "ERROR Exiting Kafka due to fatal exception (kafka.Kafka$)\njoptsimple.OptionMissingRequiredArgumentException: Option override requires an argument\n"},
 		{[]string{name, "--frob"}, 1, "", "ERROR Exiting Kafka due to fatal exception (kafka.Kafka$)\njoptsimple.UnrecognizedOptionException: frob is not a recognized option\n"},

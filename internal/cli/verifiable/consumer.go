@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -31,6 +32,7 @@ func verifiableConsumerParser() *argparse.Parser {
 			{Flags: []string{"--session-timeout"}, Type: "Integer", Metavar: "TIMEOUT-MS", Help: "Set the consumer's session timeout, note that this configuration is not supported when group protocol is consumer"},
 			{Flags: []string{"--verbose"}, Action: argparse.StoreTrue, Default: "false", Help: "Enable to log individual consumed records"},
 			{Flags: []string{"--enable-autocommit"}, Action: argparse.StoreTrue, Default: "false", Help: "Enable offset auto-commit on consumer"},
+			{Flags: []string{"--close-timeout"}, Type: "Integer", Metavar: "CLOSE-TIMEOUT-MS", Default: "30000", Help: "Timeout in milliseconds for closing the consumer (default: 30000)"},
 			{Flags: []string{"--reset-policy"}, Metavar: "RESET-POLICY", Default: "earliest", Help: "Set reset policy (must be either 'earliest', 'latest', or 'none')"},
 			{Flags: []string{"--assignment-strategy"}, Metavar: "ASSIGNMENT-STRATEGY", Default: assignorPackage + "RangeAssignor",
 				Help: "Set assignment strategy (e.g. " + assignorPackage + "RoundRobinAssignor); only used if the group protocol is CLASSIC"},
@@ -47,6 +49,10 @@ func Consumer(env command.Env, args []string) int {
 		c := &verifiableConsumer{eventWriter: eventWriter{env: env}, topic: values.Text("topic"), verbose: values.Has("verbose"), autoCommit: values.Has("enable-autocommit"),
 			started: make(chan struct{})}
 		c.most, _ = values.Number("max-messages")
+		ms, _ := values.Number("close-timeout")
+		if c.closeTimeout = time.Duration(ms) * time.Millisecond; ms < 0 {
+			return 1, javacompat.Throw(javacompat.IllegalArgument, "The timeout cannot be negative.")
+		}
 		if err := c.connect(values, props); err != nil {
 			return 1, err
 		}
@@ -124,14 +130,15 @@ func assignors(classes string) ([]kgo.GroupBalancer, error) {
 // A verifiableConsumer reads a topic as a member of a group. Its callbacks run while it polls, or when it leaves.
 type verifiableConsumer struct {
 	eventWriter
-	cl         *client.Consumer
-	topic      string
-	group      string
-	most       int64 // -1: until a signal
-	count      int64
-	verbose    bool
-	autoCommit bool
-	started    chan struct{} // closed once startup_complete is written: the client joins before that, and may be told its partitions
+	cl           *client.Consumer
+	topic        string
+	group        string
+	most         int64 // -1: until a signal
+	count        int64
+	verbose      bool
+	autoCommit   bool
+	closeTimeout time.Duration
+	started      chan struct{} // closed once startup_complete is written: the client joins before that, and may be told its partitions
 }
 
 // partitions tells of partitions that came or went. Nothing went that nothing had come of.
@@ -165,7 +172,7 @@ func (c *verifiableConsumer) run() (int, error) {
 		c.cl.AllowRebalance()
 	}
 	sig := end()
-	leaving, cancel := context.WithTimeout(context.Background(), client.CloseTimeout)
+	leaving, cancel := context.WithTimeout(context.Background(), c.closeTimeout)
 	if c.autoCommit {
 		_ = c.cl.CommitMarkedOffsets(client.WithoutMetadata(leaving))
 	}

@@ -3,6 +3,7 @@ package verifiable
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,6 +26,9 @@ func verifiableShareParser() *argparse.Parser {
 			{Flags: []string{"--max-messages"}, Metavar: "MAX-MESSAGES", Type: "Integer", Default: "-1", Help: "Consume this many messages. If -1 (the default), the share consumers will consume until the process is killed externally"},
 			{Flags: []string{"--verbose"}, Action: argparse.StoreTrue, Default: "false", Help: "Enable to log individual consumed records"},
 			{Flags: []string{"--acknowledgement-mode"}, Metavar: "ACKNOWLEDGEMENT-MODE", Default: "auto", Help: "Acknowledgement mode for the share consumers (must be either 'auto', 'sync' or 'async')"},
+			{Flags: []string{"--ack-pattern"}, Metavar: "ACK-PATTERN", Help: "Comma-separated cycle of accept|release|reject|renew applied to each consumed record via AcknowledgeType, selected by (record offset % pattern length). " +
+				"RENEW re-delivers the same record, so its next delivery advances to the following pattern entry instead of renewing again (a pattern of only 'renew' is rejected, since it could never resolve). " +
+				"When set, the share consumer uses explicit acknowledgement and requires --acknowledgement-mode to be 'sync' or 'async'. (default: )"},
 			{Flags: []string{"--offset-reset-strategy"}, Metavar: "OFFSET-RESET-STRATEGY", Help: "Share group offset reset strategy (must be either 'earliest' or 'latest') (default: )"},
 			{Flags: []string{"--command-config"}, Metavar: "CONFIG-FILE", Help: clientConfigHelp},
 			verifiableConnection(brokerListHelp),
@@ -46,12 +50,16 @@ func verifiableShare(env command.Env, values *argparse.Values, props client.Prop
 	if !slices.Contains([]string{"auto", "sync", "async"}, mode) {
 		return 1, javacompat.Throw(javacompat.IllegalArgument, "Invalid acknowledgement mode: "+mode)
 	}
+	pattern, err := ackPattern(values.Text("ack-pattern"), mode)
+	if err != nil {
+		return 1, err
+	}
 	config, err := props.ConsumerConfig(env.Stderr, "consumer-"+group+"-1")
 	if err != nil {
 		return 1, err
 	}
 	most, _ := values.Number("max-messages")
-	s := &verifiableShareConsumer{eventWriter: &events, verbose: values.Has("verbose"), most: most, acked: map[string]map[int32][]int64{}}
+	s := &verifiableShareConsumer{eventWriter: &events, verbose: values.Has("verbose"), most: most, pattern: pattern, acked: map[string]map[int32][]ack{}}
 	if s.cl, err = config.NewShareConsumer(group, values.Text("topic"), kgo.ShareAckCallback(s.acknowledged)); err != nil {
 		return 1, javacompat.Throw(javacompat.KafkaException, "Failed to construct Kafka share consumer").CausedBy(err)
 	}
@@ -71,15 +79,51 @@ func verifiableShare(env command.Env, values *argparse.Values, props client.Prop
 		}
 	}
 	sig := end()
+	if sig != nil {
+		events.write("shutdown_requested")
+	}
 	client.LeaveShareGroup(s.cl)
 	if failed != nil {
 		javacompat.LogLine(env.Stderr, "ERROR", "Error during processing, terminating share consumer process: ", "org.apache.kafka.tools.VerifiableShareConsumer", javacompat.AsException(failed))
 	}
 	events.write("shutdown_complete")
+	if sig == nil {
+		events.write("shutdown_requested") // Java's hook at the end of the process
+	}
 	if sig != nil {
 		return command.SignalCode(sig), nil
 	}
 	return 0, nil
+}
+
+// ackNames are Java's names, in the order in which its HashMap lists them.
+var ackNames = func() []string {
+	names := []string{"ACCEPT", "RELEASE", "REJECT", "RENEW"}
+	javacompat.HashMapOrder(names, javacompat.HashCode, javacompat.HashMapCapacity)
+	return names
+}()
+
+var ackStatuses = map[string]kgo.AckStatus{"ACCEPT": kgo.AckAccept, "RELEASE": kgo.AckRelease, "REJECT": kgo.AckReject, "RENEW": kgo.AckRenew}
+
+// ackPattern reads --ack-pattern. Without one it returns nil.
+func ackPattern(text, mode string) (pattern []kgo.AckStatus, _ error) {
+	if text = strings.TrimRight(text, ","); text == "" {
+		return nil, nil
+	}
+	for name := range strings.SplitSeq(strings.ToUpper(text), ",") {
+		status, ok := ackStatuses[strings.TrimSpace(name)]
+		if !ok {
+			return nil, javacompat.Throw(javacompat.IllegalArgument, "No enum constant org.apache.kafka.clients.consumer.AcknowledgeType."+strings.TrimSpace(name))
+		}
+		pattern = append(pattern, status)
+	}
+	switch {
+	case mode == "auto":
+		return nil, verifiableShareParser().Fail("--ack-pattern requires --acknowledgement-mode to be 'sync' or 'async', not 'auto'")
+	case !slices.ContainsFunc(pattern, func(s kgo.AckStatus) bool { return s != kgo.AckRenew }):
+		return nil, verifiableShareParser().Fail("--ack-pattern must contain at least one non-RENEW type; a pattern of only 'renew' would re-deliver every record indefinitely without ever resolving it")
+	}
+	return pattern, nil
 }
 
 // setShareReset sets where a share group begins that has no offsets yet.
@@ -132,37 +176,73 @@ type verifiableShareConsumer struct {
 	verbose bool
 	most    int64
 	count   counter
+	pattern []kgo.AckStatus // nil: every record is accepted
 
-	mu    sync.Mutex                   // guards acked
-	acked map[string]map[int32][]int64 // handed out and not yet told of, by topic and partition
+	mu    sync.Mutex                 // guards acked
+	acked map[string]map[int32][]ack // handed out and not yet told of, by topic and partition
 }
 
+type ack struct {
+	offset int64
+	status kgo.AckStatus
+}
+
+// received acknowledges what a poll brought. Java's consumer delivers a renewed record again, so each round takes the records
+// that the last one renewed, with the next entry of the pattern.
 func (s *verifiableShareConsumer) received(ctx context.Context, fetches kgo.Fetches) {
-	summaries := []object{}
-	s.mu.Lock()
+	var partitions [][]*kgo.Record
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-		if len(p.Records) == 0 {
-			return
+		if len(p.Records) > 0 {
+			partitions = append(partitions, p.Records)
 		}
-		offsets := make([]int64, len(p.Records))
-		for i, r := range p.Records {
+	})
+	for round := int64(0); len(partitions) > 0 && ctx.Err() == nil; round++ {
+		partitions = s.acknowledge(partitions, round)
+		flush, cancel := context.WithTimeout(ctx, client.CloseTimeout)
+		_ = s.cl.FlushAcks(flush) // each failure reaches the callback
+		cancel()
+	}
+}
+
+func (s *verifiableShareConsumer) acknowledge(partitions [][]*kgo.Record, round int64) (renewed [][]*kgo.Record) {
+	status := func(r *kgo.Record) kgo.AckStatus {
+		if s.pattern == nil {
+			return kgo.AckAccept
+		}
+		return s.pattern[(r.Offset+round)%int64(len(s.pattern))]
+	}
+	summaries, count := []object{}, 0
+	s.mu.Lock()
+	for _, records := range partitions {
+		topic, partition := records[0].Topic, records[0].Partition
+		if s.acked[topic] == nil {
+			s.acked[topic] = map[int32][]ack{}
+		}
+		offsets := make([]int64, len(records))
+		for i, r := range records {
 			offsets[i] = r.Offset
+			s.acked[topic][partition] = append(s.acked[topic][partition], ack{r.Offset, status(r)})
 			if s.verbose {
 				s.write("record_data", field{"key", nullable(r.Key)}, field{"value", nullable(r.Value)}, field{"topic", r.Topic}, field{"partition", r.Partition}, field{"offset", r.Offset})
 			}
 		}
-		if s.acked[p.Topic] == nil {
-			s.acked[p.Topic] = map[int32][]int64{}
-		}
-		s.acked[p.Topic][p.Partition] = append(s.acked[p.Topic][p.Partition], offsets...)
-		summaries = append(summaries, object{{"topic", p.Topic}, {"partition", p.Partition}, {"count", len(offsets)}, {"offsets", offsets}})
-	})
+		count += len(records)
+		summaries = append(summaries, object{{"topic", topic}, {"partition", partition}, {"count", len(offsets)}, {"offsets", offsets}})
+	}
 	s.mu.Unlock()
-	s.write("records_consumed", field{"count", fetches.NumRecords()}, field{"partitions", summaries})
-	s.cl.MarkAcks(kgo.AckAccept)
-	flush, cancel := context.WithTimeout(ctx, client.CloseTimeout)
-	defer cancel()
-	_ = s.cl.FlushAcks(flush) // each failure reaches the callback
+	s.write("records_consumed", field{"count", count}, field{"partitions", summaries})
+	for _, records := range partitions {
+		var again []*kgo.Record
+		for _, r := range records {
+			if r.Ack(status(r)); status(r) == kgo.AckRenew {
+				again = append(again, r)
+			}
+		}
+		if again != nil {
+			renewed = append(renewed, again)
+		}
+	}
+	return renewed
 }
 
 // acknowledged is called with what the brokers said of acknowledgements.
@@ -171,9 +251,13 @@ func (s *verifiableShareConsumer) acknowledged(_ *kgo.Client, results kgo.ShareA
 	defer s.mu.Unlock()
 	var n int64
 	var failed error
-	summaries := []object{}
+	summaries, counts := []object{}, map[kgo.AckStatus]int{}
 	for _, r := range results {
-		offsets := s.acked[r.Topic][r.Partition]
+		var offsets []int64
+		for _, a := range s.acked[r.Topic][r.Partition] {
+			offsets = append(offsets, a.offset)
+			counts[a.status]++
+		}
 		if r.Err != nil {
 			failed = r.Err
 		}
@@ -192,6 +276,15 @@ func (s *verifiableShareConsumer) acknowledged(_ *kgo.Client, results kgo.ShareA
 		fields = append(fields, field{"error", javacompat.AsException(failed).Text()})
 	} else {
 		s.count.add(n)
+	}
+	if failed == nil && s.pattern != nil {
+		var byName object
+		for _, name := range ackNames {
+			if n := counts[ackStatuses[name]]; n > 0 {
+				byName = append(byName, field{name, n})
+			}
+		}
+		fields = append(fields, field{"ackTypeCounts", byName})
 	}
 	s.write("offsets_acknowledged", fields...)
 }

@@ -120,7 +120,9 @@ func runVerifiable(env command.Env, args []string, parser *argparse.Parser, old 
 		return argparse.PrintError(env, err, 1)
 	}
 	code, err := run(values, props)
-	if err != nil {
+	if _, usage := err.(*argparse.Error); usage {
+		return argparse.PrintError(env, err, 1)
+	} else if err != nil {
 		return jopt.ExitUncaught(env, err)
 	}
 	return code

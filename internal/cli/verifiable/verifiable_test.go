@@ -34,6 +34,10 @@ func TestVerifiableCommandLines(t *testing.T) {
 		{Consumer, "--bootstrap-server x:1 --topic t --group-id g --group-protocol frob", 1, "Exception in thread \"main\" java.lang.IllegalArgumentException: No enum constant org.apache.kafka.clients.consumer.GroupProtocol.FROB\n"},
 		{Consumer, "--bootstrap-server x:1 --topic t --group-id g --reset-policy middle", 1,
 			"ConfigException: Invalid value middle for configuration auto.offset.reset: Invalid value `middle` for configuration auto.offset.reset. The value must be either 'earliest', 'latest', 'none' or of the format 'by_duration:<PnDTnHnMn.nS.>'.\n"},
+		{Consumer, "--bootstrap-server x:1 --topic t --group-id g --close-timeout -1", 1, "The timeout cannot be negative.\n"},
+		{ShareConsumer, "--bootstrap-server x:1 --topic t --group-id g --ack-pattern accept", 1, "not 'auto'\n"},
+		{ShareConsumer, "--bootstrap-server x:1 --topic t --group-id g --acknowledgement-mode sync --ack-pattern renew,Renew", 1, "resolving it\n"},
+		{ShareConsumer, "--bootstrap-server x:1 --topic t --group-id g --acknowledgement-mode sync --ack-pattern accept,drop", 1, "AcknowledgeType.DROP\n"},
 		{ShareConsumer, "--bootstrap-server x:1 --topic t", 1, "verifiable-share-consumer: error: argument --group-id is required\n"},
 	} {
 		var out, errs bytes.Buffer
