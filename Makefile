@@ -54,11 +54,14 @@ test-oracle: ## the same random operations on Quire's log and on Kafka's; takes 
 test-console: build ## the web console: types, lint, and every view in Chromium with axe
 	.ci/test-console
 
-.PHONY: test-migration
+.PHONY: test-migration compare-kafka
 MODES ?= plain secure
-test-migration: build ## from Apache Kafka to Quire and back, under load; clients/README.md lists the MODES
-	clients/migration/install
-	python3 clients/migration/run.py $(MODES)
+KAFKA_VERSIONS ?= $(or $(KAFKA_VERSION),4.4.0 4.3.1)
+test-migration: build ## from Apache Kafka to Quire and back, under load; takes KAFKA_VERSION, and the MODES of clients/README.md
+	for v in $(KAFKA_VERSIONS); do export KAFKA_VERSION=$$v; clients/migration/install && python3 clients/migration/run.py $(MODES) || exit; done
+
+compare-kafka: ## list the APIs, records, settings and feature levels that differ from Apache Kafka's; takes KAFKA_VERSION
+	libs=$$(clients/migration/jars $(firstword $(KAFKA_VERSIONS))) && $(GO) run ./clients/compare "$$libs"
 
 .PHONY: dist test-packaging test-testcontainers
 

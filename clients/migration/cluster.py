@@ -11,7 +11,8 @@ from node import Failed, Process, cache, free_port, quire, wait
 
 KAFKA, QUIRE = "Kafka", "Quire"
 CLUSTER_ID = "bWlncmF0aW9uLXRlc3QtMQ"
-installed = Path(cache, "migration")
+VERSION = os.environ.get("KAFKA_VERSION") or "4.4.0"
+installed = Path(cache, "migration", VERSION)
 class_archive = installed / "kafka.jsa"
 
 
@@ -107,10 +108,14 @@ def check_kafka_logs(servers):
 
 
 class Cluster:
-    """Three brokers. They are the controllers too, unless `controllers` gives a number of separate ones."""
+    """Three brokers that Kafka formats, with its default feature levels unless `release` is given.
 
-    def __init__(self, work, controllers=0, secure=False, dynamic=False, release="4.3"):
+    They are the controllers too, unless `controllers` gives a number of separate ones.
+    """
+
+    def __init__(self, work, controllers=0, secure=False, dynamic=False, release=None):
         self.work, self.secure = work, secure
+        self.networks = not release and not VERSION.startswith("4.3.")  # in the hosts of ACLs
         self.brokers = [Server(work / str(n), free_port()) for n in (1, 2, 3)]
         self.controllers = [Server(work / str(11 + n), free_port()) for n in range(controllers)]
         self.servers = self.controllers + self.brokers
@@ -142,7 +147,7 @@ class Cluster:
                              "super.users": "User:CN=admin" + (";User:CN=node" if s in voters else "")}
             s.folder.mkdir()
             write_properties(s.properties, settings)
-            run(quire, "kafka-storage", "format", "-t", CLUSTER_ID, "-c", s.properties, "-r", release, *(initial if s in voters else []))
+            run(*java("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", s.properties, *(["-r", release] if release else []), *(initial if s in voters else [])))
         self.admin, self.app = (write_properties(work / f"{name}.properties", {"bootstrap.servers": self.bootstrap, "security.protocol": protocol, **self.identity(name)})
                                 for name in ("admin", "app"))
 
@@ -162,8 +167,15 @@ class Cluster:
 
     def grant(self):
         self.tool("kafka-acls", "--add", "--allow-principal", "User:CN=node", "--operation", "ClusterAction", "--cluster")
-        self.tool("kafka-acls", "--add", "--allow-principal", "User:CN=app", "--operation", "All",
+        self.tool("kafka-acls", "--add", "--allow-principal", "User:CN=app", "--allow-host", "127.0.0.0/8" if self.networks else "*", "--operation", "All",
                   "--topic", "plain", "--topic", "transactional", "--group", "*", "--transactional-id", "*")
+        if self.networks:  # The application is outside the first network, so it sees no internal topic, and inside the second, so it sees no scratch topic.
+            self.tool("kafka-acls", "--add", "--allow-principal", "User:CN=app", "--allow-host", "192.0.2.0/24", "--topic", "*")
+            self.tool("kafka-acls", "--add", "--allow-principal", "User:CN=app", "--topic", "scratch-", "--resource-pattern-type", "prefixed")
+            self.tool("kafka-acls", "--add", "--deny-principal", "User:CN=app", "--deny-host", "127.0.0.0/30", "--topic", "scratch-", "--resource-pattern-type", "prefixed")
+
+    def levels(self):
+        return dict(re.findall(r"Feature: (\S+) .* FinalizedVersionLevel: (\S+)", self.tool("kafka-features", "describe")))
 
     def check_replicas(self):
         partitions = {p.name for b in self.brokers for p in (b.folder / "data").glob("*-[0-2]") if not p.name.startswith(("scratch", "__cluster"))}

@@ -2,7 +2,7 @@
 import re
 import shutil
 
-from cluster import KAFKA, QUIRE, Client, Cluster, check_kafka_logs, run, start, stop
+from cluster import KAFKA, QUIRE, VERSION, Client, Cluster, check_kafka_logs, run, start, stop
 from node import Failed, quire
 
 
@@ -13,7 +13,8 @@ class Scenario:
         if cluster.secure:
             cluster.grant()
         self.load, self.pauses = Client(cluster.work, "Load", cluster.app, cluster.admin), {}
-        self.step("Kafka runs")
+        self.step(f"Kafka {VERSION} runs")
+        self.levels = cluster.levels()
         self.pauses.clear()
 
     def ok(self, what):
@@ -55,6 +56,9 @@ class Scenario:
     def finish(self):
         self.ok(self.load.ask("finish") + " are stored once, at their acknowledged offsets; no committed offset went back")
         self.load.process.kill()
+        if (levels := self.cluster.levels()) != self.levels:
+            raise Failed(f"the feature levels went from {self.levels} to {levels}")
+        self.ok(f"metadata.version is still {levels['metadata.version']}, and share.version {levels['share.version']}")
         self.cluster.check_replicas()
         self.ok("replicas hold the same batches")
         print("     longest pauses: " + ", ".join(f"{kind} {ms / 1000:.1f} s" for kind, ms in self.pauses.items()), flush=True)

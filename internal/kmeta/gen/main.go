@@ -16,11 +16,20 @@ import (
 func main() {
 	schema := flag.String("schema", "records.schema", "file to read")
 	out := flag.String("out", "records_gen.go", "file to write")
+	listing := flag.Bool("list", false, "print the definitions, and write no file")
 	flag.Parse()
 	log.SetFlags(0)
 	src, err := os.ReadFile(*schema)
 	if err != nil {
 		log.Fatal(err)
+	}
+	if *listing {
+		messages, err := parse(string(src))
+		if err != nil {
+			log.Fatalf("%s: %v", *schema, err)
+		}
+		list(os.Stdout, messages)
+		return
 	}
 	code, err := generate(*schema, string(src))
 	if err != nil {
