@@ -25,9 +25,9 @@ func TestAdminUsageErrors(t *testing.T) {
 		{"kafka-configs", "--describe --topic x", "Either --bootstrap-server or --bootstrap-controller must be specified.\n"},
 		{"kafka-configs", boot + "--describe --topic x --broker 1", "Only 'users' and 'clients' entity types may be specified together\n"},
 		{"kafka-configs", boot + "--describe --topic x --entity-name y", "--entity-{type,name,default} should not be used in conjunction with specific entity flags\n"},
-		{"kafka-configs", boot + "--alter --user u --add-config a=1,b=2", "Only quota and SCRAM credential configs can be added for 'users' using --bootstrap-server. " + taken + "Set(a, b)\n"},
-		{"kafka-configs", boot + "--alter --client u --delete-config x,y", "Only quota configs can be deleted for 'clients' using --bootstrap-server. " + taken + "ArrayBuffer(x, y)\n"},
-		{"kafka-configs", boot + "--alter --topic x --add-config retention.ms", "requirement failed: Invalid entity config: "},
+		{"kafka-configs", boot + "--alter --user u --add-config a=1,b=2", "Only quota and SCRAM credential configs can be added for 'users' using --bootstrap-server. " + taken + "a,b\n"},
+		{"kafka-configs", boot + "--alter --client u --delete-config x,y", "Only quota configs can be deleted for 'clients' using --bootstrap-server. " + taken + "x,y\n"},
+		{"kafka-configs", boot + "--alter --topic x --add-config retention.ms", "Invalid entity config: "},
 		{"kafka-configs", boot + "--describe --broker one", "The entity name for brokers must be a valid integer broker id, but it is: one\n"},
 		{"kafka-configs", boot + "--describe --topic x --add-config a=b", "Option \"[describe]\" can't be used with option \"[add-config]\"\nOption "},
 		{"kafka-configs", "--frob", "frob is not a recognized option\n"},
@@ -41,7 +41,7 @@ func TestAdminUsageErrors(t *testing.T) {
 		{"kafka-delete-records", boot, "Missing required argument \"[offset-json-file]\"\nOption "},
 		{"kafka-log-dirs", boot, "Missing required argument \"[describe]\"\nOption "},
 		{"kafka-broker-api-versions", "--frob", "frob is not a recognized option\njoptsimple.UnrecognizedOptionException: frob is not a recognized option\n\n"},
-		{"kafka-cluster", "--version", "usage: kafka-cluster [-h] {cluster-id,unregister,list-endpoints} ...\nkafka-cluster: error: unrecognized arguments: '--version'\n"},
+		{"kafka-cluster", "--version", "usage: kafka-cluster [-h]\n                     {cluster-id,unregister,unregister-controller,list-endpoints,api-versions}\n                     ...\nkafka-cluster: error: unrecognized arguments: '--version'\n"},
 	} {
 		tool, ok := lookup(c.tool)
 		if !ok {

@@ -47,6 +47,10 @@ func TestDumpLogAgainstKafka(t *testing.T) {
 func compareDump(t *testing.T, dir, want string) {
 	t.Helper()
 	line, want, _ := strings.Cut(want, "\n")
+	for number, name := range []string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort"} {
+		// The dumps are from Kafka 4.3.1, which prints the number where 4.4.0 prints the name.
+		want = strings.ReplaceAll(want, fmt.Sprintf(`"transactionStatus":%d,`, number), fmt.Sprintf(`"transactionStatus":%q,`, name))
+	}
 	args := strings.Fields(line)
 	var file string
 	for i, arg := range args {
