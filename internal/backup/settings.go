@@ -232,8 +232,8 @@ func (p *Plan) checkHosts(ctx context.Context) error {
 	for _, f := range resp.FinalizedFeatures {
 		if f.Name == metadata.MetadataVersion && f.MaxVersionLevel < metadata.CIDRLevel {
 			return fmt.Errorf("the backup has an ACL for the network %q, which needs metadata.version %s, and the cluster has %s: "+
-				"run kafka-features upgrade --release-version 4.4 first (--no-security leaves all ACLs out)",
-				p.ACLs[i].Host, metadata.MetadataVersionName(metadata.CIDRLevel), metadata.MetadataVersionName(f.MaxVersionLevel))
+				"run kafka-features upgrade --feature metadata.version=%[4]d first (--no-security leaves all ACLs out)",
+				p.ACLs[i].Host, metadata.MetadataVersionName(metadata.CIDRLevel), metadata.MetadataVersionName(f.MaxVersionLevel), metadata.CIDRLevel)
 		}
 	}
 	return nil
