@@ -61,6 +61,7 @@ var simulationMutations = []mutation{
 	{"a dead letter is on all in-sync replicas", "share/deadletter/produce.go", "Acks: -1,", "Acks: 1,"},
 	{"a new leader keeps the dead letters that are due", "share/sharepartition/partition.go", "r.rejected = r.DeliveryCount < c.DeliveryLimit", "r.state = share.Archived"},
 	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
+	{"an append ends a partition's idle time", "replica/waiter.go", "n.idle.end(true)", ""},
 }
 
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.

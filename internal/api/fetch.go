@@ -52,6 +52,7 @@ type fetchRequest struct {
 	rack                    string
 	anyReplica              bool // a follower may answer
 	received                time.Time
+	metadata                metadata.Offset // of the image when it was received
 	maxWaitMs               int32
 	minBytes, maxBytes      int32
 	committed               bool // isolation level read_committed
@@ -66,6 +67,7 @@ type fetchPart struct {
 	key    partitionKey
 	ask    fetchAsk
 	cached *sessionPartition // nil without a session
+	turn   int64             // its place in the session
 	result fetched
 	// refused: it was not looked for in a log at all. Such partitions come last in an answer.
 	refused  bool
@@ -90,13 +92,16 @@ type fetched struct {
 	metadata      *metadata.Partition // by which the replica refused; it may be newer than the published image
 	redirects     bool                // the consumer should read from the broker readFrom
 	readFrom      int32
+	atEnd         *replica.Partition // not nil: it has no more records for the client
+	changes       uint32             // of atEnd, before it was read
 }
 
 // A fetchState is what a request needs while it is handled, and until it is sent.
 type fetchState struct {
 	head    fetchRequest
 	parts   []fetchPart
-	answers []*fetchPart // those that the answer names, in its order
+	idlers  *fetchSession // not nil: it has idle partitions, which parts lacks
+	answers []*fetchPart  // those that the answer names, in its order
 	body    wire.Body
 	free    func()
 }
@@ -112,7 +117,7 @@ func newFetchState() *fetchState {
 		s.release()
 		clear(s.parts)
 		clear(s.answers)
-		s.parts, s.answers = s.parts[:0], s.answers[:0]
+		s.parts, s.answers, s.idlers = s.parts[:0], s.answers[:0], nil
 		clear(s.head.forgotten)
 		s.head = fetchRequest{forgotten: s.head.forgotten[:0]}
 		s.body.Reset()
@@ -135,6 +140,7 @@ func (h *Data) handleFetch(ctx context.Context, req *wire.Request) wire.Response
 		s.free()
 		return wire.Close(fmt.Errorf("fetch v%d: %w", req.Version, err))
 	}
+	s.head.metadata = h.Image().Offset()
 	session, incremental, code := h.fetchSessions.begin(s)
 	if code != codeNone {
 		s.encodeEmpty(req, code, 0, 0)
@@ -274,7 +280,7 @@ func (f *fetchSessions) begin(s *fetchState) (session *fetchSession, incremental
 	return session, true, codeNone
 }
 
-// update takes a request into the session, and lists all of its partitions in s.
+// update takes a request into the session, and lists its active partitions in s.
 func (session *fetchSession) update(s *fetchState) (size int, code int16) {
 	session.mu.Lock()
 	defer session.mu.Unlock()
@@ -292,11 +298,8 @@ func (session *fetchSession) update(s *fetchState) (size int, code int16) {
 		session.forget(key)
 	}
 	session.epoch = nextSessionEpoch(session.epoch)
-	s.parts = s.parts[:0]
-	for p := session.first; p != nil; p = p.next {
-		s.parts = append(s.parts, fetchPart{key: p.key, ask: p.ask, cached: p})
-	}
-	return len(s.parts), codeNone
+	session.listActive(s)
+	return len(session.partitions), codeNone
 }
 
 // fetch reads, and waits while there is too little to answer with. It returns the image by which it read last, nil if ctx ended.
@@ -309,29 +312,24 @@ func (h *Data) fetch(ctx context.Context, req *wire.Request, s *fetchState) *met
 	}
 	minBytes := int64(min(head.minBytes, maxBytes))
 	img := h.Image()
-	for i := range s.parts {
-		// What metadata does not know is refused, and does not keep the others from waiting.
-		s.parts[i].refused = s.head.known(img, s.parts[i].key) != codeNone
-	}
-	s.authorize(req, img)
+	head.admit(img, s.parts)
 	if enough := h.read(s, img, maxBytes, minBytes); enough || head.maxWaitMs <= 0 {
 		return img
 	}
 	waiter, timer := replica.NewWaiter(), time.NewTimer(time.Duration(head.maxWaitMs)*time.Millisecond)
 	defer waiter.Stop()
 	defer timer.Stop()
-	for i := range s.parts {
-		if p := &s.parts[i]; !p.refused {
-			if rp := h.partition(head, p.key); rp != nil {
-				head.watch(rp, p, waiter)
-			}
-		}
+	h.watch(head, s.parts, waiter)
+	var idleChanged chan struct{}
+	if s.idlers != nil {
+		idleChanged = s.idlers.idle.C
 	}
 	for first := true; ; first = false {
 		// What came between the first look and the watch is seen by the second.
 		img = h.Image()
 		s.release()
-		if enough := h.read(s, img, maxBytes, minBytes); enough {
+		ended := s.idlers != nil && !h.takeChanged(s, img, waiter)
+		if enough := h.read(s, img, maxBytes, minBytes); enough || ended {
 			return img
 		}
 		if first {
@@ -339,6 +337,7 @@ func (h *Data) fetch(ctx context.Context, req *wire.Request, s *fetchState) *met
 		}
 		select {
 		case <-waiter.C:
+		case <-idleChanged:
 		case <-timer.C:
 			if head.fromFollower() { // the high watermark does not wake it
 				s.release()
@@ -347,6 +346,24 @@ func (h *Data) fetch(ctx context.Context, req *wire.Request, s *fetchState) *met
 			return img
 		case <-ctx.Done():
 			return nil
+		}
+	}
+}
+
+// admit refuses what metadata does not know, and what the client may not read. That does not keep the others from waiting.
+func (head *fetchRequest) admit(img *metadata.Image, parts []fetchPart) {
+	for i := range parts {
+		parts[i].refused = head.known(img, parts[i].key) != codeNone
+	}
+	head.authorize(img, parts)
+}
+
+func (h *Data) watch(head *fetchRequest, parts []fetchPart, waiter *replica.Waiter) {
+	for i := range parts {
+		if p := &parts[i]; !p.refused {
+			if rp := h.partition(head, p.key); rp != nil {
+				head.watch(rp, p, waiter)
+			}
 		}
 	}
 }
@@ -395,9 +412,10 @@ func (s *fetchState) settle(f *fetchSessions, session *fetchSession, incremental
 	for i := range s.parts {
 		p := &s.parts[i]
 		p.silent = !p.cached.tell(&p.result) && incremental
-		if incremental && p.result.data.Size > 0 && p.cached.listed {
-			session.unlink(p.cached)
-			session.pushBack(p.cached)
+		if incremental && p.result.data.Size > 0 {
+			session.moveBack(p.cached)
+		} else if p.isCurrent(head) {
+			session.makeIdle(head, p)
 		}
 	}
 	return session.id

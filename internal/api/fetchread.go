@@ -11,7 +11,6 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
-	"github.com/quire-log/quire/internal/wire"
 )
 
 func fetchFailed(code int16) fetched {
@@ -22,7 +21,7 @@ func fetchFailed(code int16) fetched {
 func (h *Data) read(s *fetchState, img *metadata.Image, maxBytes int32, minBytes int64) (enough bool) {
 	head := &s.head
 	left, total := int64(maxBytes), int64(0)
-	asked := false
+	asked := s.idlers != nil
 	for i := range s.parts {
 		p := &s.parts[i]
 		code := head.known(img, p.key)
@@ -65,7 +64,7 @@ func (h *Data) readPartition(head *fetchRequest, img *metadata.Image, part *fetc
 		}
 		return fetchFailed(codeUnknownTopicOrPartition)
 	}
-	ask := &part.ask
+	ask, changes := &part.ask, p.Changes()
 	leader, epoch := p.Leader()
 	if err := head.check(p, replica.Epoch(ask.leaderEpoch)); err != nil {
 		code, _ := errorCode(err)
@@ -122,11 +121,9 @@ func (h *Data) readPartition(head *fetchRequest, img *metadata.Image, part *fetc
 			return r
 		}
 	}
-	if offset == end && int64(offset) >= r.logStart {
-		return r // at the end, as most are most of the time: no need to look
-	}
-	if offset > end && offset <= log.EndOffset() && int64(offset) >= r.logStart {
-		return r // there is something, but not to be seen yet
+	if offset >= end && offset <= log.EndOffset() && int64(offset) >= r.logStart { // what follows may not be seen yet
+		r.atEnd, r.changes = p, changes
+		return r
 	}
 	o := storage.ReadOptions{MaxBytes: limit, Limit: end, MinOneBatch: first}
 	if log.Tiered() && offset < log.FirstBaseOffset() {
@@ -178,20 +175,20 @@ func diverging(log *storage.Log, ask *fetchAsk, r *fetched) (diverged bool, code
 }
 
 // authorize refuses the partitions that the client may not read.
-func (s *fetchState) authorize(req *wire.Request, img *metadata.Image) {
-	follower := s.head.fromFollower()
-	if req.Authorizer == nil || follower && req.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName) || s.head.replica == debuggingReplica && fromBroker(req) {
+func (head *fetchRequest) authorize(img *metadata.Image, parts []fetchPart) {
+	req, follower := head.request, head.fromFollower()
+	if req.Authorizer == nil || follower && req.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName) || head.replica == debuggingReplica && fromBroker(req) {
 		return
 	}
-	for i := range s.parts {
-		p := &s.parts[i]
+	for i := range parts {
+		p := &parts[i]
 		switch {
 		case follower:
 			p.denial = codeTopicAuthorization
-		case i > 0 && p.sameTopic(&s.parts[i-1]):
-			p.denial = s.parts[i-1].denial
+		case i > 0 && p.sameTopic(&parts[i-1]):
+			p.denial = parts[i-1].denial
 		default:
-			p.denial = topicDenial(req, img, acl.Read, s.head.byIDs, p.key.topic, p.key.id)
+			p.denial = topicDenial(req, img, acl.Read, head.byIDs, p.key.topic, p.key.id)
 		}
 		p.refused = p.refused || p.denial != codeNone
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica"
 )
 
 // Epochs of fetch sessions that are not counted ones.
@@ -52,8 +54,13 @@ type fetchSession struct {
 	mu         lock.Mutex
 	epoch      int32 // of the next request
 	partitions map[partitionKey]*sessionPartition
-	// first and last are the ends of the list that says in which order partitions are read. One that gave data goes to the end.
-	first, last *sessionPartition
+	active     []*sessionPartition // includes all that are neither idle nor forgotten
+	idle       *replica.IdleSet
+	turns      int64
+	// When, and by which metadata, all partitions were last read.
+	reviewed   time.Time
+	reviewedIn metadata.Offset
+	dropped    bool
 }
 
 // A partitionKey names a partition within a session: by the topic's name or by its id, as the session's requests do.
@@ -65,10 +72,12 @@ type partitionKey struct {
 
 // A sessionPartition is one partition of a session.
 type sessionPartition struct {
-	key        partitionKey
-	ask        fetchAsk
-	prev, next *sessionPartition
-	listed     bool // it is in the session's list
+	key       partitionKey
+	ask       fetchAsk
+	turn      int64         // partitions are read in this order; one that gave data goes to the end
+	idle      *replica.Idle // nil: it is active
+	listed    bool          // it is in the session's active
+	forgotten bool
 
 	// What the client was told last; -1 makes the next answer tell it again.
 	highWatermark, logStart int64
@@ -104,6 +113,7 @@ func (f *fetchSessions) drop(id int32) {
 	if s := f.byID[id]; s != nil {
 		f.total -= s.size
 		delete(f.byID, id)
+		s.end()
 	}
 }
 
@@ -128,7 +138,7 @@ func (f *fetchSessions) add(byIDs, follower bool, parts []fetchPart) *fetchSessi
 			return nil
 		}
 	}
-	s := &fetchSession{byIDs: byIDs, follower: follower, created: now, used: now, epoch: 1, partitions: make(map[partitionKey]*sessionPartition, len(parts))}
+	s := &fetchSession{byIDs: byIDs, follower: follower, created: now, used: now, epoch: 1, idle: replica.NewIdleSet(), partitions: make(map[partitionKey]*sessionPartition, len(parts))}
 	for s.id == 0 || f.byID[s.id] != nil {
 		s.id = rand.Int32()
 	}
@@ -188,41 +198,25 @@ func (s *fetchSession) put(key partitionKey, ask fetchAsk) *sessionPartition {
 		key.topic = strings.Clone(key.topic) // it was a view of a request
 		p = &sessionPartition{key: key, highWatermark: -1, logStart: -1}
 		s.partitions[key] = p
-		s.pushBack(p)
+		s.moveBack(p)
 	}
 	p.ask = ask
+	s.activate(p)
 	return p
 }
 
 func (s *fetchSession) forget(key partitionKey) {
 	if p := s.partitions[key]; p != nil {
 		delete(s.partitions, key)
-		s.unlink(p)
+		p.forgotten = true
+		s.activate(p) // ends its idle time
 	}
 }
 
-func (s *fetchSession) pushBack(p *sessionPartition) {
-	p.prev, p.next, p.listed = s.last, nil, true
-	if s.last != nil {
-		s.last.next = p
-	} else {
-		s.first = p
-	}
-	s.last = p
-}
-
-func (s *fetchSession) unlink(p *sessionPartition) {
-	if p.prev != nil {
-		p.prev.next = p.next
-	} else {
-		s.first = p.next
-	}
-	if p.next != nil {
-		p.next.prev = p.prev
-	} else {
-		s.last = p.prev
-	}
-	p.prev, p.next, p.listed = nil, nil, false
+// moveBack has p read after all others.
+func (s *fetchSession) moveBack(p *sessionPartition) {
+	s.turns++
+	p.turn = s.turns
 }
 
 // tell notes what the client is told of a partition, and whether an incremental answer has to say it at all.

@@ -2,55 +2,103 @@ package node
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
-// TestSessionsOverTheWire opens a session by names and one by ids, and follows both.
-func TestSessionsOverTheWire(t *testing.T) {
+// A sessionClient keeps what its fetch session has told it about the partitions of topic t.
+type sessionClient struct {
+	*dataClient
+	session, epoch int32
+	offsets        []int64
+	known          map[int32]string
+}
+
+func describeFetched(p kmsg.FetchResponseTopicPartition) string {
+	return fmt.Sprint("code ", p.ErrorCode, ", offsets ", p.LogStartOffset, p.LastStableOffset, p.HighWatermark, ", bytes ", len(p.RecordBatches))
+}
+
+// request names the partitions that have moved.
+func (s *sessionClient) request(moved ...int) *kmsg.FetchRequest {
+	topic := kafkatest.FetchTopic("t", [16]byte{}, s.offsets...)
+	all := topic.Partitions
+	topic.Partitions = nil
+	for _, n := range moved {
+		topic.Partitions = append(topic.Partitions, all[n])
+	}
+	req := kafkatest.Fetch(12, topic)
+	req.SessionID, req.SessionEpoch = s.session, s.epoch
+	return req
+}
+
+func (s *sessionClient) take(resp kmsg.Response) {
+	r := resp.(*kmsg.FetchResponse)
+	if r.ErrorCode != 0 {
+		s.t.Fatalf("the session ended with code %d", r.ErrorCode)
+	}
+	s.session, s.epoch = r.SessionID, s.epoch+1
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			s.known[p.Partition] = describeFetched(p)
+		}
+	}
+}
+
+// Most partitions of the session are idle at each step. keeps api I5
+func TestASessionTellsWhatAFullFetchTells(t *testing.T) {
+	const partitions = 6
 	n := dataNode(t, "")
-	c := dialNode(t, n)
-	id := c.topic("t", 3)
-	for _, v := range []int16{7, 12, 13, 18} {
-		open := kafkatest.Fetch(v, kafkatest.FetchTopic("t", id, 0, 0, 0))
-		open.SessionEpoch = 0
-		r := c.ask(open).(*kmsg.FetchResponse)
-		session := r.SessionID
-		if session == 0 || len(r.Topics[0].Partitions) != 3 {
-			t.Fatalf("v%d: %+v", v, r)
-		}
-		next := func(epoch int32) *kmsg.FetchResponse {
-			req := kafkatest.Fetch(v)
-			req.SessionID, req.SessionEpoch = session, epoch
-			return c.ask(req).(*kmsg.FetchResponse)
-		}
-		said := func(r *kmsg.FetchResponse) (s string) {
-			for _, t := range r.Topics {
-				for _, p := range t.Partitions {
-					s += fmt.Sprintf("%d:%d ", p.Partition, len(p.RecordBatches))
+	other := dialNode(t, n)
+	other.topic("t", partitions)
+	s := &sessionClient{dataClient: dialNode(t, n), offsets: make([]int64, partitions), known: map[int32]string{}}
+	s.take(s.ask(s.request(0, 1, 2, 3, 4, 5)))
+	random := rand.New(rand.NewPCG(1, 2))
+	for step := range 1000 {
+		number := random.IntN(partitions)
+		p := n.replicas.Partition("t", int32(number))
+		put := func() { must.Succeed(t, storagetest.ErrOf(p.Append(pack(t, nil, "v"), 1, storage.AppendOptions{}))) }
+		req := s.request()
+		switch action := random.IntN(10); action {
+		case 0, 1:
+			put()
+		case 2: // as retention does it, without the replica
+			must.Succeed(t, storagetest.ErrOf(p.Log().DeleteRecords(p.HighWatermark())))
+		case 3: // the client forgets the partition, and then asks for it again
+			req.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{Topic: "t", Partitions: []int32{int32(number)}}}
+			s.take(s.ask(req))
+			put()
+			req = s.request(number)
+		case 4: // a record arrives while the request waits
+			req.MaxWaitMillis = 600_000 // longer than the connection's deadline
+			s.send(req)
+			put()
+			s.take(s.receive(req))
+			req = s.request()
+		default:
+			var moved []int
+			for i := range s.offsets {
+				if end := int64(n.replicas.Partition("t", int32(i)).HighWatermark()); end != s.offsets[i] {
+					s.offsets[i], moved = end, append(moved, i)
 				}
 			}
-			return s
+			req = s.request(moved...)
+			for _, i := range moved { // an answer without records leaves them out
+				q := n.replicas.Partition("t", int32(i))
+				s.known[int32(i)] = fmt.Sprint("code 0, offsets ", q.Log().StartOffset(), q.HighWatermark(), q.HighWatermark(), ", bytes 0")
+			}
 		}
-		had := said(r)
-		first := said(next(1))
-		batch := pack(t, nil, "x")
-		c.ask(kafkatest.Produce(9, "t", id, 1, batch))
-		if got := next(2); got.ErrorCode != 0 || said(got) == first || got.SessionID != session {
-			t.Errorf("v%d: after a produce %q, before it %q and %q, error %d", v, said(got), first, had, got.ErrorCode)
-		}
-		if got := next(2).ErrorCode; got != kerr.InvalidFetchSessionEpoch.Code {
-			t.Errorf("v%d: epoch 2 again: error %d", v, got)
-		}
-		if got := next(-1); got.ErrorCode != 0 || got.SessionID != 0 {
-			t.Errorf("v%d: closing: %+v", v, got)
-		}
-		if got := next(3).ErrorCode; got != kerr.FetchSessionIDNotFound.Code {
-			t.Errorf("v%d: after closing: error %d", v, got)
+		s.take(s.ask(req))
+		for _, want := range other.ask(kafkatest.Fetch(12, kafkatest.FetchTopic("t", [16]byte{}, s.offsets...))).(*kmsg.FetchResponse).Topics[0].Partitions {
+			if got := s.known[want.Partition]; got != describeFetched(want) {
+				t.Fatalf("step %d, partition %d: the session says %s, and a full fetch %s", step, want.Partition, got, describeFetched(want))
+			}
 		}
 	}
 }

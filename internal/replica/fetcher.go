@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -55,6 +56,9 @@ type fetcher struct {
 	// The rest belongs to run.
 	conn                    connection
 	items                   map[partitionID]*fetchItem
+	due                     map[partitionID]*fetchItem // those that the next request looks at
+	reviewed                time.Time                  // when a request last looked at all
+	inSession               int                        // counts the items that are
 	forgotten               []partitionID
 	sessionID, sessionEpoch int32
 }
@@ -138,7 +142,7 @@ func (m *Manager) fetcherFor(key fetcherKey) *fetcher {
 		ctx, stop := context.WithCancel(m.ctx)
 		f = &fetcher{
 			m: m, key: key, stop: stop, interrupt: func() {},
-			assigned: map[*Partition]Epoch{}, changes: map[*Partition]bool{}, items: map[partitionID]*fetchItem{},
+			assigned: map[*Partition]Epoch{}, changes: map[*Partition]bool{}, items: map[partitionID]*fetchItem{}, due: map[partitionID]*fetchItem{},
 		}
 		m.fetchers[key] = f
 		m.spawn(func() { f.run(ctx) })
@@ -163,16 +167,26 @@ func (f *fetcher) takeChanges(interrupt context.CancelFunc) {
 	defer f.mu.Unlock()
 	f.interrupt = interrupt
 	for p, added := range f.changes {
-		switch old := f.items[p.key()]; {
-		case added:
-			f.items[p.key()] = &fetchItem{p: p}
-			f.sessionEpoch = 0
-		case old != nil && old.p == p:
-			delete(f.items, p.key())
-			f.forgotten = append(f.forgotten, p.key())
+		key := p.key()
+		if old := f.items[key]; old != nil && (added || old.p == p) {
+			f.leaveSession(old)
+			delete(f.items, key)
+			delete(f.due, key)
+		}
+		if added {
+			f.items[key], f.sessionEpoch = &fetchItem{p: p}, 0
 		}
 	}
-	clear(f.changes)
+	if len(f.changes) > 0 {
+		f.changes = map[*Partition]bool{} // a cleared map would cost its former size in every round
+	}
+}
+
+func (f *fetcher) leaveSession(item *fetchItem) {
+	if item.inSession {
+		f.forgotten, item.inSession = append(f.forgotten, item.p.key()), false
+		f.inSession--
+	}
 }
 
 func (f *fetcher) run(ctx context.Context) {
@@ -204,8 +218,8 @@ func (f *fetcher) disconnect() {
 
 // fetch sends one request and applies the response.
 func (f *fetcher) fetch(ctx context.Context) (err error) {
-	req, partitions := f.request()
-	if partitions == 0 {
+	req := f.request()
+	if f.inSession == 0 {
 		f.sessionEpoch = 0
 		peer.Sleep(ctx, time.Duration(max(req.MaxWaitMillis, 10))*time.Millisecond, nil)
 		return nil
@@ -233,14 +247,16 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 		for i := range t.Partitions {
 			r := &t.Partitions[i]
 			item := f.items[partitionID{t.TopicID, r.Partition}]
-			switch {
-			case item == nil || !item.inSession:
-			case len(f.items) > 1 && len(r.RecordBatches) > 0 && item.p.Log().Config().FlushMessages < math.MaxInt64:
+			if item == nil || !item.inSession {
+				continue
+			}
+			f.due[item.p.key()] = item
+			if len(f.items) > 1 && len(r.RecordBatches) > 0 && item.p.Log().Config().FlushMessages < math.MaxInt64 {
 				flushing.Go(func() error { // so that the fsyncs of several partitions overlap
 					f.apply(ctx, item, r)
 					return nil
 				})
-			default:
+			} else {
 				f.apply(ctx, item, r)
 			}
 		}
@@ -248,16 +264,21 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	return flushing.Wait()
 }
 
-// request names the partitions whose position has changed. It returns the size of the session too.
-func (f *fetcher) request() (req *kmsg.FetchRequest, partitions int) {
+// request names the partitions whose position has changed. It looks at those of the last response and those outside the ISR or the
+// session. It looks at all once in replica.fetch.wait.max.ms, since retention, a repair or a failure also changes a position.
+func (f *fetcher) request() *kmsg.FetchRequest {
 	o, self := &f.m.o.Fetch, f.m.o.NodeID
-	req = kmsg.NewPtrFetchRequest()
+	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.ReplicaState.ID, req.ReplicaState.Epoch = self, self, f.m.o.BrokerEpoch()
 	req.MinBytes, req.MaxBytes = o.MinBytes, o.ResponseMaxBytes
 	req.SessionID, req.SessionEpoch = f.sessionID, f.sessionEpoch
 	full, now, wait := f.sessionEpoch == 0, time.Now(), o.MaxWait
 	topics := map[kmeta.UUID]int{}
-	for key, item := range f.items {
+	items := f.due
+	if f.due = map[partitionID]*fetchItem{}; full || now.Sub(f.reviewed) >= o.MaxWait {
+		items, f.reviewed = f.items, now
+	}
+	for key, item := range items {
 		at, ok := item.p.position(f.key.leader)
 		if item.retryAt.After(now) {
 			ok, wait = false, min(wait, item.retryAt.Sub(now)+time.Millisecond)
@@ -269,13 +290,16 @@ func (f *fetcher) request() (req *kmsg.FetchRequest, partitions int) {
 			ok, wait = false, min(wait, copyFlushPoll)
 		}
 		if !ok || f.m.followerThrottle.holds(item.p, self) || !item.copy.complete && f.m.movesIn.holds(item.p, self) {
-			if item.inSession {
-				f.forgotten, item.inSession = append(f.forgotten, key), false
-			}
+			f.leaveSession(item)
+			f.due[key] = item
 			continue
 		}
-		partitions++
-		if !full && item.inSession && at == item.sent {
+		if !slices.Contains(item.p.Metadata().ISR, self) {
+			f.due[key] = item
+		}
+		if !item.inSession {
+			f.inSession++
+		} else if !full && at == item.sent {
 			continue
 		}
 		item.sent, item.inSession = at, true
@@ -299,7 +323,7 @@ func (f *fetcher) request() (req *kmsg.FetchRequest, partitions int) {
 	}
 	f.forgotten = nil
 	req.MaxWaitMillis = int32(wait.Milliseconds())
-	return req, partitions
+	return req
 }
 
 // apply handles one partition of a response. After an error the partition pauses, and the others go on.

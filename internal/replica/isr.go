@@ -41,6 +41,7 @@ type Follower struct {
 	brokerEpoch int64
 	leaderEnd   Offset // the leader's log end offset at LastFetch
 	joining     bool   // outside the ISR, eligible, and caught up within joinWindow
+	idle        *Idle  // if not nil, the two times are current only after countIdleFetches
 }
 
 // update takes the replicas and the ISR from the metadata.
@@ -86,7 +87,14 @@ func (t *isrTracker) follower(id int32) *Follower {
 func (t *isrTracker) hasSilentMember(since time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.countIdleFetches()
 	return slices.ContainsFunc(t.followers, func(f Follower) bool { return f.InSync && f.LastFetch.Before(since) })
+}
+
+func (t *isrTracker) countIdleFetches() {
+	for i := range t.followers {
+		t.followers[i].countIdleFetches()
+	}
 }
 
 // advanceLocked moves the high watermark. Partition.mu and s.isr.mu are held. keeps I7
@@ -115,6 +123,7 @@ func (p *Partition) Followers() []Follower {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.countIdleFetches()
 	return slices.Clone(t.followers)
 }
 
@@ -147,6 +156,8 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	if f == nil || fetch.BrokerEpoch >= 0 && fetch.BrokerEpoch < f.brokerEpoch {
 		return p.notLeader(s)
 	}
+	f.countIdleFetches()
+	f.idle = nil
 	end := s.log.EndOffset()
 	switch {
 	case fetch.Offset >= end:
@@ -198,9 +209,14 @@ func (p *Partition) checkISR(now time.Time) {
 	var lagging []int32
 	for i := range t.followers {
 		f := &t.followers[i]
+		behind := f.LogEnd != s.log.EndOffset()
+		if !behind && !f.joining {
+			continue
+		}
+		f.countIdleFetches()
 		lag := now.Sub(f.LastCaughtUp)
 		f.joining = f.joining && lag < joinWindow
-		if f.InSync && f.LogEnd != s.log.EndOffset() && lag > p.m.o.LagMax {
+		if f.InSync && behind && lag > p.m.o.LagMax {
 			lagging = append(lagging, f.ID)
 		}
 	}

@@ -161,10 +161,7 @@ func (p *Partition) DeleteRecords(offset Offset) (lowWatermark Offset, err error
 	if offset < 0 || offset > hw {
 		return -1, &storage.OutOfRangeError{Partition: p.tp, Offset: offset, Start: s.log.StartOffset(), End: hw}
 	}
-	low, err := s.log.DeleteRecords(offset)
-	p.waiters.wake()
-	p.followers.wake()
-	return low, err
+	return s.log.DeleteRecords(offset)
 }
 
 // AwaitLogStart waits until the log of every live follower starts at offset or later.

@@ -102,9 +102,13 @@ func (p *Partition) change(f func(*state) error) error {
 		p.checkInvariants(&next)
 	}
 	p.mu.Unlock()
+	p.wakeAll()
+	return err
+}
+
+func (p *Partition) wakeAll() {
 	p.waiters.wake()
 	p.followers.wake()
-	return err
 }
 
 // checkInvariants checks a new state. mu is held, so no append runs.
@@ -234,6 +238,7 @@ func (p *Partition) take(s *state, log *storage.Log) {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
 	s.log, s.err, s.reopen = log, nil, nil
+	log.OnStartMoved(p.wakeAll)
 	p.highWatermark.Store(int64(min(max(hw, log.LocalStartOffset()), log.EndOffset())))
 }
 

@@ -16,15 +16,17 @@ type Waiter struct {
 // A watch is a waiter's place in the list of a partition.
 type watch struct {
 	waiter     *Waiter
+	idle       *Idle // instead of waiter; the first wake takes it off the list
 	list       *waiterList
 	prev, next *watch
 }
 
-// A waiterList are the waiters of one partition. Without any, a wake costs one atomic load.
+// A waiterList are the waiters of one partition. Without any, a wake takes no lock.
 type waiterList struct {
+	wakes atomic.Uint32
 	count atomic.Int32 // raised before a waiter looks, loaded after what it looks at was stored
 
-	// mu guards the list. Nothing is taken under it.
+	// mu guards the list. Only IdleSet.mu is taken under it.
 	mu    lock.Mutex
 	first *watch
 }
@@ -66,6 +68,14 @@ func (l *waiterList) add(n *watch) {
 func (l *waiterList) remove(n *watch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.unlink(n)
+}
+
+// unlink does nothing if n is not in the list. mu is held.
+func (l *waiterList) unlink(n *watch) {
+	if n.prev == nil && l.first != n {
+		return
+	}
 	l.count.Add(-1)
 	if n.prev != nil {
 		n.prev.next = n.next
@@ -80,13 +90,19 @@ func (l *waiterList) remove(n *watch) {
 
 // wake wakes everybody who is in the list.
 func (l *waiterList) wake() {
-	if l.count.Load() == 0 {
+	if l.wakes.Add(1); l.count.Load() == 0 {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for n := l.first; n != nil; n = n.next {
-		signal(n.waiter.C)
+	for next := l.first; next != nil; {
+		n := next
+		if next = n.next; n.idle != nil {
+			l.unlink(n)
+			n.idle.end(true)
+		} else {
+			signal(n.waiter.C)
+		}
 	}
 }
 

@@ -1,0 +1,110 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/sorting"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica"
+)
+
+// An incremental fetch reads only the active partitions of its session. One that had nothing to tell becomes idle, until it
+// changes or a request names it. So a request costs what has happened, however many partitions the session has. keeps I5
+
+// reviewInterval is how often a session reads its idle partitions anyway: a follower's progress can change the preferred read replica.
+const reviewInterval = 30 * time.Second
+
+// isCurrent reports whether the client knows all that a read has found.
+func (p *fetchPart) isCurrent(head *fetchRequest) bool {
+	return p.silent && p.result.atEnd != nil && !(head.fromFollower() && p.hasNews())
+}
+
+// makeIdle is called with mu held.
+func (s *fetchSession) makeIdle(head *fetchRequest, part *fetchPart) {
+	p := part.cached
+	if s.dropped || p.forgotten || p.idle != nil || p.ask != part.ask { // the last three after a request that overtook this one
+		return
+	}
+	p.idle = s.idle.Add(part.result.atEnd, part.result.changes, max(head.replica, -1), p)
+}
+
+// activate is called with mu held.
+func (s *fetchSession) activate(p *sessionPartition) {
+	if p.idle != nil {
+		p.idle.Stop()
+		p.idle = nil
+	}
+	if !p.listed && !p.forgotten {
+		s.active, p.listed = append(s.active, p), true
+	}
+}
+
+// activateChanged returns the partitions that it made active. mu is held.
+func (s *fetchSession) activateChanged() (changed []*sessionPartition) {
+	for _, idle := range s.idle.Ended() {
+		if p := idle.Owner.(*sessionPartition); p.idle == idle {
+			s.activate(p)
+			changed = append(changed, p)
+		}
+	}
+	return changed
+}
+
+// listActive puts the partitions that a request reads into its parts. New metadata may bring other ACLs, so it makes all active. mu is held.
+func (s *fetchSession) listActive(state *fetchState) {
+	head := &state.head
+	s.idle.Heard(head.received)
+	s.activateChanged()
+	if head.metadata != s.reviewedIn || head.received.Sub(s.reviewed) > reviewInterval {
+		s.reviewedIn, s.reviewed = head.metadata, head.received
+		for _, p := range s.partitions {
+			s.activate(p)
+		}
+	}
+	s.active = slices.DeleteFunc(s.active, func(p *sessionPartition) bool {
+		p.listed = p.idle == nil && !p.forgotten
+		return !p.listed
+	})
+	if byTurn := func(a, b *sessionPartition) int { return cmp.Compare(a.turn, b.turn) }; !slices.IsSortedFunc(s.active, byTurn) {
+		sorting.SortFunc(s.active, byTurn)
+	}
+	state.parts = state.parts[:0]
+	for _, p := range s.active {
+		state.parts = append(state.parts, fetchPart{key: p.key, ask: p.ask, cached: p, turn: p.turn})
+	}
+	if len(s.active) < len(s.partitions) {
+		state.idlers = s
+	}
+}
+
+// takeChanged adds to a waiting request the idle partitions that have changed. It returns false if the session has ended.
+func (h *Data) takeChanged(s *fetchState, img *metadata.Image, waiter *replica.Waiter) bool {
+	session, old := s.idlers, len(s.parts)
+	session.mu.Lock()
+	for _, p := range session.activateChanged() {
+		s.parts = append(s.parts, fetchPart{key: p.key, ask: p.ask, cached: p, turn: p.turn})
+	}
+	dropped := session.dropped
+	session.mu.Unlock()
+	if added := s.parts[old:]; len(added) > 0 {
+		s.head.admit(img, added)
+		h.watch(&s.head, added, waiter)
+		if len(s.parts) > 1 {
+			sorting.SortFunc(s.parts, func(a, b fetchPart) int { return cmp.Compare(a.turn, b.turn) })
+		}
+	}
+	return !dropped
+}
+
+// end stops watching partitions, and wakes a request that relies on that.
+func (s *fetchSession) end() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dropped = true
+	for _, p := range s.partitions {
+		s.activate(p)
+	}
+	s.idle.Wake()
+}

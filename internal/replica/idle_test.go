@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+// keeps I12
+func TestRequestsCountForAnIdleFollowerOnlyUntilItsEnd(t *testing.T) {
+	c, id := newCluster(t), kmeta.RandomUUID()
+	c.apply(&kmeta.TopicRecord{Name: "t", TopicID: id},
+		&kmeta.PartitionRecord{TopicID: id, Replicas: []int32{self, 2}, ISR: []int32{self, 2}, Leader: self, Directories: make([]kmeta.UUID, 2)})
+	p, set, now := c.m.Partition("t", 0), NewIdleSet(), time.Now()
+	put := func() {
+		_, err := p.Append(batchOf(t, "v"), 1, storage.AppendOptions{})
+		must.Succeed(t, err)
+	}
+	for name, end := range map[string]func(*Idle){"an append": func(*Idle) { put() }, "the session forgets it": (*Idle).Stop} {
+		now = now.Add(time.Hour)
+		must.Succeed(t, p.RecordFetch(FollowerFetch{BrokerID: 2, BrokerEpoch: -1, Offset: p.Log().EndOffset(), Time: now}))
+		if set.Add(p, p.Changes()-1, 2, nil) != nil {
+			t.Fatal("a partition that changed after the read is idle")
+		}
+		idle := set.Add(p, p.Changes(), 2, nil)
+		set.Heard(now.Add(time.Minute))
+		end(idle)
+		set.Heard(now.Add(2 * time.Minute))
+		if got := p.Followers()[0].LastCaughtUp.Sub(now); got != time.Minute {
+			t.Errorf("%s: the follower was last caught up after %v, want a minute", name, got)
+		}
+	}
+	if ended := set.Ended(); len(ended) != 1 {
+		t.Errorf("%d ends were reported, want that of the append", len(ended))
+	}
+	if put(); set.Add(p, p.Changes(), 2, nil) != nil {
+		t.Error("a follower that lacks records is idle")
+	}
+}
