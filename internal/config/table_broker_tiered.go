@@ -10,6 +10,9 @@ var brokerTiered = []Option{
 		Doc: "How long a fetch waits for remote storage."},
 	{Key: "remote.list.offsets.request.timeout.ms", Type: Long, Default: "30000", Check: atLeast(1), Mode: ClusterWide,
 		Doc: "How long ListOffsets waits for remote storage."},
+	{Key: "remote.log.cache.bytes", Type: Long, Default: "-1", Check: atLeast(-1), Own: true,
+		Doc: "Memory that remote records may take while many consumers replay them; allow 4 MiB for each. It is at least 48 MiB. " +
+			"-1 is a quarter of the memory of the machine or container, and at most 1 GiB."},
 	{Key: "remote.log.index.file.cache.total.size.bytes", Type: Long, Default: "1073741824", Check: atLeast(1), Mode: ClusterWide,
 		Doc:      "Disk space for indexes fetched from remote storage.",
 		NoEffect: "Remote indexes are cached in memory, not on disk."},

@@ -1,6 +1,7 @@
 package tiered
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -14,13 +15,14 @@ const (
 	failureLifetime = time.Second
 	// aheadLifetime is how long an entry that was read ahead, or read in part, is kept for its reader.
 	aheadLifetime = 10 * time.Second
-	// heldMax leaves room for loads when more partitions are read than the cache has blocks.
-	heldMax = 16
 )
 
 // A cache loads values in the background, so that a load outlives a reader that gives up. keeps I6
+//
+// It grows beyond its usual size only while every entry is wanted, or was used within grace and not passed by its reader.
 type cache[K comparable, V any] struct {
-	capacity int64 // of the entries' costs
+	usual, capacity int64 // of the entries' costs
+	grace           time.Duration
 
 	mu      lock.Mutex
 	entries map[K]*entry[V]
@@ -33,6 +35,7 @@ type entry[V any] struct {
 	cost    int64
 	loading bool
 	unread  bool
+	passed  bool // its reader has moved on
 	readers int
 	used    time.Time
 	held    time.Time // when a sequential reader was last at it
@@ -41,30 +44,33 @@ type entry[V any] struct {
 // A loader returns a value. It may reuse the memory of an evicted one, which may be zero.
 type loader[V any] func(evicted V) (V, error)
 
-func newCache[K comparable, V any](capacity int64) *cache[K, V] {
-	return &cache[K, V]{capacity: capacity, entries: map[K]*entry[V]{}, changed: make(chan struct{})}
+func newCache[K comparable, V any](usual, capacity int64, grace time.Duration) *cache[K, V] {
+	return &cache[K, V]{usual: usual, capacity: capacity, grace: grace, entries: map[K]*entry[V]{}, changed: make(chan struct{})}
 }
 
 // pending reports whether the entry is loading, or was read ahead for a reader that may still come.
-func (e *entry[V]) pending() bool {
-	return e.loading || e.unread && e.err == nil && time.Since(e.used) < aheadLifetime
+func (e *entry[V]) pending(now time.Time) bool {
+	return e.loading || e.unread && e.err == nil && now.Sub(e.used) < aheadLifetime
 }
 
 // wanted reports whether the entry is pending or held.
-func (e *entry[V]) wanted() bool { return e.pending() || time.Since(e.held) < aheadLifetime }
+func (e *entry[V]) wanted(now time.Time) bool {
+	return e.pending(now) || now.Sub(e.held) < aheadLifetime
+}
 
-// hold marks the entries that a sequential reader is at. It returns the keys of all marked entries.
-func (c *cache[K, V]) hold(current func(K) bool) (held []K) {
+// hold marks the entries that a sequential reader is at, unless most are marked already. It returns the keys of all marked entries.
+func (c *cache[K, V]) hold(current func(K) bool, most int) (held []K) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	now := time.Now()
 	for key, e := range c.entries {
-		if time.Since(e.held) < aheadLifetime {
+		if now.Sub(e.held) < aheadLifetime && !current(key) {
 			held = append(held, key)
 		}
 	}
 	for key, e := range c.entries {
-		if len(held) < heldMax && current(key) {
-			e.held, held = time.Now(), append(held, key)
+		if len(held) < most && current(key) {
+			e.held, e.passed, held = now, false, append(held, key)
 		}
 	}
 	return held
@@ -76,17 +82,20 @@ func (c *cache[K, V]) release(passed func(K) bool) {
 	defer c.mu.Unlock()
 	for key, e := range c.entries {
 		if passed(key) {
-			e.held = time.Time{}
+			e.held, e.passed = time.Time{}, true
 		}
 	}
 }
 
-// evictsBefore orders entries for eviction.
-func (e *entry[V]) evictsBefore(other *entry[V]) bool {
-	if e.wanted() != other.wanted() {
-		return other.wanted()
+// worth orders entries for eviction: 0 if nobody is likely to need it, 2 if it is wanted.
+func (c *cache[K, V]) worth(e *entry[V], now time.Time) int {
+	switch {
+	case e.wanted(now):
+		return 2
+	case !e.passed && now.Sub(e.used) < c.grace:
+		return 1
 	}
-	return e.used.Before(other.used)
+	return 0
 }
 
 func (c *cache[K, V]) notify() {
@@ -94,24 +103,26 @@ func (c *cache[K, V]) notify() {
 	c.changed = make(chan struct{})
 }
 
-// makeRoom evicts the least recently used entries until cost fits. Read-ahead evicts no wanted entry, and may not
-// grow those beyond five sixths of the cache. mu is held.
+// makeRoom evicts the least recently used entries until cost fits, but none that was held within grace. Read-ahead evicts no
+// wanted entry, and may not grow those beyond five sixths of the cache. mu is held.
 func (c *cache[K, V]) makeRoom(cost int64, ahead bool) (evicted []V, ok bool) {
-	for {
+	for now := time.Now(); ; {
 		var total, wanted int64
+		var victimWorth int
 		var victim *entry[V]
 		var victimKey K
 		for key, e := range c.entries {
-			if total += e.cost; ahead && e.wanted() {
+			worth := c.worth(e, now)
+			if total += e.cost; ahead && e.wanted(now) {
 				wanted += e.cost
-			} else if !e.pending() && e.readers == 0 && (victim == nil || e.evictsBefore(victim)) {
-				victim, victimKey = e, key
+			} else if busy := e.pending(now) || e.readers > 0 || now.Sub(e.held) < c.grace; !busy && (victim == nil || cmp.Or(worth-victimWorth, e.used.Compare(victim.used)) < 0) {
+				victim, victimKey, victimWorth = e, key, worth
 			}
 		}
 		switch {
 		case ahead && wanted+cost > c.capacity*5/6:
 			return evicted, false
-		case total+cost <= c.capacity || victim == nil:
+		case total+cost <= c.usual || victim == nil || total+cost <= c.capacity && victimWorth > 0:
 			return evicted, total+cost <= c.capacity
 		}
 		evicted = append(evicted, victim.value)
@@ -217,7 +228,7 @@ func (c *cache[K, V]) use(deadline time.Time, key K, cost int64, load loader[V],
 	if e.err != nil {
 		return e.err
 	}
-	e.unread, e.used = false, time.Now()
+	e.unread, e.passed, e.used = false, false, time.Now()
 	c.mu.Unlock()
 	defer c.mu.Lock()
 	read(e.value)
@@ -231,10 +242,9 @@ func (c *cache[K, V]) wait(deadline time.Time) bool {
 	defer c.mu.Lock()
 	select {
 	case <-changed:
-		return time.Now().Before(deadline)
-	case <-time.After(time.Until(deadline)):
-		return false
+	case <-time.After(min(time.Until(deadline), time.Second)): // a hold may have ended
 	}
+	return time.Now().Before(deadline)
 }
 
 // dropIdle frees the memory of entries that nobody has used for a minute.

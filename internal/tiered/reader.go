@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	blockCacheBytes    = 24 * blockBytes
-	manifestCacheBytes = 16 << 20 // as JSON, which is twice their size in memory
+	blockCacheBytesMin = 24 * blockBytes
+	manifestCacheBytes = 16 << 20 // as JSON, which is twice their size in memory; it grows to an eighth of the block cache's bound
 	manifestsMax       = 256
 	spanCacheBytes     = 16 << 20
 	spansMax           = 64
-	readAheadBlocks    = 20 // for all partitions, with the blocks that are being read
+	readAheadBlocks    = 32 // for all readers, with the blocks that are being read
 	runBlocks          = 4  // are read ahead by one request
 )
 
@@ -104,7 +104,9 @@ func (r reader) ReadAt(deadline time.Time, s *remotelog.Segment, p []byte, pos i
 	if r.spans.has(key) {
 		return r.spans.use(deadline, key, cost, load, func(span []byte) { copy(p, span) })
 	}
-	r.blocks.release(func(key blockKey) bool { return key.segment == s.ID && key.n < pos/blockBytes })
+	r.blocks.release(func(key blockKey) bool { // not further back, where another consumer may be
+		return key.n < pos/blockBytes && key.n >= (pos-remotelog.ReadMax)/blockBytes && key.segment == s.ID
+	})
 	waits := time.Now().Before(deadline)
 	err := r.copyBlocks(deadline, s, p, pos)
 	if waits && errors.Is(err, storage.ErrRemotePending) {
@@ -129,17 +131,30 @@ func (r reader) copyBlocks(deadline time.Time, s *remotelog.Segment, p []byte, p
 }
 
 // advance keeps the blocks that a sequential read from pos may need again, and returns how many more it may read ahead.
-// The partitions that are being read share those evenly.
+// All sequential readers share those evenly. Each gets at least one, if the cache has room for that.
 func (r reader) advance(s *remotelog.Segment, pos int64) (blocks int) {
-	r.blocks.release(func(key blockKey) bool { return key.partition == r.partition })
+	if pos == 0 { // it has left the previous segment
+		r.blocks.release(func(key blockKey) bool { return key.partition == r.partition && key.segment != s.ID })
+	}
 	current := func(key blockKey) bool {
 		return key.segment == s.ID && key.n >= pos/blockBytes && key.n <= (pos+remotelog.ReadMax)/blockBytes
 	}
-	partitions := map[partitionID]bool{r.partition: true}
-	for _, key := range r.blocks.hold(current) {
-		partitions[key.partition] = true
+	room := int(r.blocks.capacity / blockBytes * 5 / 6)
+	type place struct {
+		segment [16]byte
+		n       int64
 	}
-	return max(readAheadBlocks/len(partitions)-1, 1)
+	held, readers := map[place]bool{}, 0
+	for _, key := range r.blocks.hold(current, room-runBlocks) { // the rest is for reads that do not wait
+		held[place{key.segment, key.n}] = true
+	}
+	for p := range held {
+		if !held[place{p.segment, p.n - 1}] {
+			readers++
+		}
+	}
+	readers = max(readers, 1)
+	return max(min(readAheadBlocks, room)/readers-1, min(room/readers-1, 1))
 }
 
 func (r reader) ReadAhead(segments []*remotelog.Segment, pos int64) {

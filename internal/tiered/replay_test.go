@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,6 +71,50 @@ func TestReplayDownloadsFewBlocksTwice(t *testing.T) {
 	}
 }
 
+// Each consumer has its own fetches. Some share a segment, at different positions.
+func TestManyConsumersDownloadEachBlockOnce(t *testing.T) {
+	const blocksEach, step = 2, 256 << 10
+	for _, c := range []struct {
+		consumers, perSegment int
+		cacheBytes            int64
+		percentMax            int64
+	}{{40, 4, 160 << 20, 120}, {32, 1, blockCacheBytesMin, 500}} {
+		synctest.Test(t, func(t *testing.T) {
+			defer time.Sleep(time.Minute) // for the loads in the background
+			w := newWorld()
+			tier := w.newBroker(t).tier
+			tier.store, tier.blocks.capacity = distantStore{w}, c.cacheBytes
+			m := &manifest{Blocks: slices.Repeat([]uint32{digestOf(make([]byte, blockBytes)).CRC}, 2*blocksEach*c.perSegment)}
+			for n := range c.consumers / c.perSegment {
+				tier.manifests.entries[[16]byte{byte(n)}] = &entry[*manifest]{value: m}
+			}
+			var consumers sync.WaitGroup
+			for n := range c.consumers {
+				r, p := reader{tier: tier}, make([]byte, step)
+				r.partition.Partition = int32(n / c.perSegment)
+				first := int64(n % c.perSegment * 2 * blocksEach * blockBytes)
+				s := &remotelog.Segment{ID: [16]byte{byte(r.partition.Partition)}, Bytes: first + blocksEach*blockBytes}
+				consumers.Go(func() {
+					for pos, served := first, time.Now(); pos < s.Bytes; time.Sleep(10 * time.Millisecond) {
+						if time.Since(served) > 3*time.Second {
+							t.Errorf("%+v: consumer %d is starved", c, n)
+							return
+						}
+						if err := r.ReadAt(time.Now().Add(500*time.Millisecond), s, p, pos); err == nil {
+							r.ReadAhead([]*remotelog.Segment{s}, pos)
+							pos, served = pos+step, time.Now()
+						}
+					}
+				})
+			}
+			consumers.Wait()
+			if percent := 100 * tier.fetchedBytes.Load() / int64(c.consumers*blocksEach*blockBytes); percent > c.percentMax {
+				t.Errorf("%+v: %d%% of the bytes were downloaded", c, percent)
+			}
+		})
+	}
+}
+
 func TestLookupsLeaveReadAheadToSequentialReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		defer time.Sleep(time.Minute) // for the loads in the background
@@ -92,14 +137,14 @@ func TestLookupsLeaveReadAheadToSequentialReaders(t *testing.T) {
 func TestReadAheadEvictsNoHeldEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		defer time.Sleep(time.Minute) // for the loads in the background
-		const capacity = heldMax * 3 / 2
-		c := newCache[int, int](capacity)
+		const heldMax, capacity = 16, 24
+		c := newCache[int, int](capacity, capacity, 0)
 		load := func(int) (int, error) { time.Sleep(time.Second); return 0, nil }
 		use := func(key int) { must(t, c.use(time.Now().Add(time.Minute), key, 1, load, func(int) {})) }
 		for key := range heldMax {
 			use(key)
 		}
-		held := c.hold(func(int) bool { return true })
+		held := c.hold(func(int) bool { return true }, heldMax)
 		for key := heldMax; key < capacity; key++ {
 			go use(key)
 		}

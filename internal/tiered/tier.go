@@ -42,11 +42,13 @@ func newTier(ctx context.Context, store objectstore.Store, settings func() confi
 	limiter := func(key string) *ratelimit.Limiter {
 		return ratelimit.New(func() int64 { return settings().Of(key).Int64() })
 	}
+	capacity := cacheBytes(settings().Of(cacheBytesKey).Int64())
 	return &tier{
 		ctx: ctx, store: store, onFailure: onFailure, permit: permit, confirming: make(chan struct{}, confirmingMax),
 		copyQuota: limiter("remote.log.manager.copy.max.bytes.per.second"), fetchQuota: limiter("remote.log.manager.fetch.max.bytes.per.second"),
-		blocks: newCache[blockKey, []byte](blockCacheBytes), manifests: newCache[[16]byte, *manifest](manifestCacheBytes),
-		spans: newCache[spanKey, []byte](spanCacheBytes),
+		blocks:    newCache[blockKey, []byte](blockCacheBytesMin, capacity, time.Second),
+		manifests: newCache[[16]byte, *manifest](manifestCacheBytes, max(manifestCacheBytes, capacity/8), aheadLifetime),
+		spans:     newCache[spanKey, []byte](spanCacheBytes, spanCacheBytes, 0),
 	}
 }
 

@@ -142,6 +142,7 @@ func (b *broker) start(w *world) {
 	b.Cleanup(b.log.Abandon)
 	b.TopicPartition, b.highWatermark, b.catalog = b.log.Partition(), b.log.EndOffset, newCatalog(w, 1)
 	b.tier = newTier(b.Context(), w, func() config.Layers { return config.Layers{} }, func(partitionID, error) {}, func(bool) error { return nil })
+	b.blocks.capacity = blockCacheBytesMin // whatever memory this machine has
 	must(b, b.catalog.refresh(b.ctx), b.inform())
 }
 
