@@ -231,7 +231,7 @@ func TestSourceThatCannotPause(t *testing.T) {
 		b, err := Create(t.Context(), likeOldKafka(s.cluster()), store, small)
 		ok(t, err)
 		same(t, "the point", b.Point, Idle)
-		same(t, "the groups", b.Groups, []Group{{"g", []GroupOffset{{"t", 0, 1, "note"}}}, {"h", []GroupOffset{{"t", 0, 3, "note"}}}})
+		same(t, "the groups", b.Groups, []Group{{"g", []GroupOffset{{"t", 0, 1, "note"}}, false}, {"h", []GroupOffset{{"t", 0, 3, "note"}}, false}})
 		b, err = Create(t.Context(), likeOldKafka(s.hooked(before("ListGroups", 2, func() { s.fill("t", 0, 1) }))), store, small)
 		ok(t, err)
 		same(t, "the point", b.Point, Live)

@@ -108,7 +108,6 @@ type cut struct {
 	pause  time.Duration
 	ends   [][]int64
 	groups []Group
-	shared bool // there are share groups
 }
 
 // takeCut reads the committed offsets and then the high watermarks, with commits paused if all brokers can. keeps I4
@@ -120,7 +119,7 @@ func (c *Cluster) takeCut(ctx context.Context, v *view, leaders []leader, id str
 	}
 	k := &cut{time: time.Now(), point: Paused}
 	read := func() (err error) {
-		if k.groups, k.shared, err = c.groupOffsets(ctx, brokers, false); err == nil {
+		if k.groups, err = c.groupOffsets(ctx, brokers, false); err == nil {
 			k.ends, err = c.listOffsets(ctx, leaders, latest, 0)
 		}
 		return err
@@ -181,7 +180,7 @@ func (c *Cluster) checkLeaders(ctx context.Context, brokers []string, leaders []
 
 // checkIdle reads the offsets again. If nothing changed and nothing is pending, no transaction was between its markers.
 func (c *Cluster) checkIdle(ctx context.Context, brokers []string, leaders []leader, k *cut) (Point, error) {
-	groups, _, err := c.groupOffsets(ctx, brokers, true)
+	groups, err := c.groupOffsets(ctx, brokers, true)
 	if errors.Is(err, kerr.UnstableOffsetCommit) {
 		return Live, nil
 	} else if err != nil {
@@ -236,10 +235,10 @@ func (c *Cluster) coordinators(ctx context.Context, v *view, strict bool) (strin
 	return seen[0], err
 }
 
-// groupOffsets returns the committed offsets of all groups, in order, and whether some groups are share groups.
-func (c *Cluster) groupOffsets(ctx context.Context, brokers []string, stable bool) (all []Group, shared bool, _ error) {
+// groupOffsets returns the committed offsets of all groups, and the start offsets of share groups, in order.
+func (c *Cluster) groupOffsets(ctx context.Context, brokers []string, stable bool) (all []Group, _ error) {
 	var mu sync.Mutex
-	byName := map[string][]GroupOffset{}
+	byName := map[string]Group{}
 	err := each(brokers, func(_ int, address string) error {
 		req := kmsg.NewPtrListGroupsRequest()
 		req.UnknownTags.Set(peer.AllGroupsTag, []byte{1})
@@ -249,26 +248,36 @@ func (c *Cluster) groupOffsets(ctx context.Context, brokers []string, stable boo
 		} else if listed.ErrorCode != 0 {
 			return refusal(listed.ErrorCode, nil, "listing the groups of %s", address)
 		}
-		var names []string
+		var names, shared []string
 		for _, g := range listed.Groups {
 			if g.ProtocolType != "share" {
 				names = append(names, g.Group)
+			} else {
+				shared = append(shared, g.Group)
 			}
 		}
-		groups, err := c.fetchOffsets(ctx, address, names, stable)
+		committed, err := c.fetchOffsets(ctx, address, names, stable)
+		if err != nil {
+			return err
+		}
+		shares, err := c.fetchStartOffsets(ctx, address, shared)
 		mu.Lock()
 		defer mu.Unlock()
-		shared = shared || len(names) < len(listed.Groups)
-		maps.Copy(byName, groups)
+		for name, offsets := range committed {
+			byName[name] = Group{Name: name, Offsets: offsets}
+		}
+		for _, g := range shares {
+			byName[g.Name] = g
+		}
 		return err
 	})
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		sorting.SortFunc(byName[name], func(a, b GroupOffset) int {
+		sorting.SortFunc(byName[name].Offsets, func(a, b GroupOffset) int {
 			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 		})
-		all = append(all, Group{name, byName[name]})
+		all = append(all, byName[name])
 	}
-	return all, shared, err
+	return all, err
 }
 
 func (c *Cluster) fetchOffsets(ctx context.Context, address string, names []string, stable bool) (map[string][]GroupOffset, error) {

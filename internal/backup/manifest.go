@@ -97,6 +97,7 @@ type Extent struct {
 type Group struct {
 	Name    string        `json:"name"`
 	Offsets []GroupOffset `json:"offsets"`
+	Share   bool          `json:"share,omitempty"` // a share group, with its start offsets
 }
 
 type GroupOffset struct {

@@ -17,7 +17,7 @@ const sampleID = "20260102T030405Z-0123abcd"
 func sampleManifest(pack []byte, offset int64) *Manifest {
 	extent := Extent{Size: int32(len(pack)), CRC: objectstore.Checksum(0, pack), End: offset + 1, MinTime: -1}
 	return &Manifest{
-		Format: 1, ID: sampleID, Point: Paused, Packs: []Pack{{sampleID + "/0", int64(len(pack))}}, Groups: []Group{{"g", []GroupOffset{{"t", 0, offset, ""}}}},
+		Format: 1, ID: sampleID, Point: Paused, Packs: []Pack{{sampleID + "/0", int64(len(pack))}}, Groups: []Group{{"g", []GroupOffset{{"t", 0, offset, ""}}, false}},
 		Topics: []*Topic{{Name: "t", ID: "id", Replicas: 3, Partitions: []*Partition{{Start: offset, End: offset + 1, Extents: []Extent{extent}}, {Start: offset, End: offset}}}},
 	}
 }

@@ -216,7 +216,7 @@ func (p *Plan) chooseGroups() {
 			}
 		}
 		if len(offsets) > 0 {
-			p.Groups = append(p.Groups, Group{g.Name, offsets})
+			p.Groups = append(p.Groups, Group{g.Name, offsets, g.Share})
 		}
 	}
 }

@@ -214,6 +214,12 @@ func (p *Plan) commitOffsets(ctx context.Context) error {
 			return err
 		}
 		for offsets := range slices.Chunk(g.Offsets, itemsPerRequest) {
+			if g.Share {
+				if err := p.cluster.setStartOffsets(ctx, joinHostPort(found.Host, found.Port), g.Name, offsets); err != nil {
+					return err
+				}
+				continue
+			}
 			req := &kmsg.OffsetCommitRequest{Group: g.Name, Generation: -1}
 			for i, o := range offsets {
 				if i == 0 || o.Topic != offsets[i-1].Topic {
@@ -229,7 +235,7 @@ func (p *Plan) commitOffsets(ctx context.Context) error {
 			for _, t := range resp.Topics {
 				for _, r := range t.Partitions {
 					if r.ErrorCode == kerr.UnknownMemberID.Code || r.ErrorCode == kerr.RebalanceInProgress.Code {
-						return fmt.Errorf("group %q has members, so its offsets cannot be set: stop them and run the command again, or add --no-groups", g.Name)
+						return errHasMembers(g.Name)
 					} else if r.ErrorCode != 0 {
 						return refusal(r.ErrorCode, nil, "committing the offset of group %q in %s-%d", g.Name, t.Topic, r.Partition)
 					}
@@ -239,6 +245,10 @@ func (p *Plan) commitOffsets(ctx context.Context) error {
 		p.written++
 	}
 	return nil
+}
+
+func errHasMembers(group string) error {
+	return fmt.Errorf("group %q has members, so its offsets cannot be set: stop them and run the command again, or add --no-groups", group)
 }
 
 // open gives the topics to clients, and returns when every live broker has done so.

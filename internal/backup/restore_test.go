@@ -378,3 +378,20 @@ func TestRightsAreNeeded(t *testing.T) {
 		fails(t, err, "CLUSTER_AUTHORIZATION_FAILED")
 	})
 }
+
+// A share group that had no position would start at the end, and skip its backlog.
+func TestAShareGroupKeepsItsStartOffsets(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		source, target, store := newSite(t, 1), newSite(t, 1), Store{newMemory()}
+		source.createTopic("t", 2)
+		source.fill("t", 1, 5)
+		source.commit("g", "t", 0, 0) // creates the coordinator
+		want, c := []GroupOffset{{Topic: "t", Partition: 1, Offset: 3}}, source.cluster()
+		ok(t, c.retry(t.Context(), nil, func() error { return c.setStartOffsets(t.Context(), source.Addrs()[0], "queue", want) }))
+		source.backUp(store)
+		target.restore(store, RestoreOptions{})
+		got, err := target.cluster().fetchStartOffsets(t.Context(), target.Addrs()[0], []string{"queue"})
+		ok(t, err)
+		same(t, "the share groups", got, []Group{{"queue", want, true}})
+	})
+}

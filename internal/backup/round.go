@@ -254,11 +254,8 @@ func (c *creation) adopt(k *cut) {
 			}
 		}
 		if len(offsets) > 0 {
-			c.Groups = append(c.Groups, Group{g.Name, offsets})
+			c.Groups = append(c.Groups, Group{g.Name, offsets, g.Share})
 		}
-	}
-	if k.shared {
-		c.warn("The positions of share groups are not in the backup.")
 	}
 	if k.point == Live {
 		c.warn("The source cannot pause commits and was not idle, so a transaction may be in the backup in part. For an exact copy, stop its clients and back up again.")

@@ -1,0 +1,68 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A backup has the start offsets of a share group. Records after them that were acknowledged already are delivered again.
+
+func (c *Cluster) fetchStartOffsets(ctx context.Context, address string, names []string) (groups []Group, _ error) {
+	for names := range slices.Chunk(names, itemsPerRequest) {
+		req := &kmsg.DescribeShareGroupOffsetsRequest{}
+		for _, name := range names {
+			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
+		}
+		resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, c, address, req)
+		if err != nil {
+			return nil, err
+		}
+		for _, g := range resp.Groups {
+			group, code := Group{Name: g.GroupID, Share: true}, g.ErrorCode
+			for _, t := range g.Topics {
+				for _, p := range t.Partitions {
+					if p.ErrorCode == kerr.UnknownTopicOrPartition.Code || p.ErrorCode == kerr.UnknownTopicID.Code { // it was deleted
+						continue
+					}
+					if code = cmp.Or(code, p.ErrorCode); p.StartOffset >= 0 {
+						group.Offsets = append(group.Offsets, GroupOffset{Topic: t.Topic, Partition: p.Partition, Offset: p.StartOffset})
+					}
+				}
+			}
+			if code != 0 && code != kerr.GroupIDNotFound.Code {
+				return nil, refusal(code, g.ErrorMessage, "reading the offsets of share group %q", g.GroupID)
+			}
+			groups = append(groups, group)
+		}
+	}
+	return groups, nil
+}
+
+func (c *Cluster) setStartOffsets(ctx context.Context, address, group string, offsets []GroupOffset) error {
+	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
+	for i, o := range offsets {
+		if i == 0 || o.Topic != offsets[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: o.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.Offset})
+	}
+	resp, err := ask[*kmsg.AlterShareGroupOffsetsResponse](ctx, c, address, req)
+	if err != nil {
+		return err
+	}
+	code, message := resp.ErrorCode, resp.ErrorMessage
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			code, message = cmp.Or(code, p.ErrorCode), cmp.Or(message, p.ErrorMessage)
+		}
+	}
+	if code == kerr.NonEmptyGroup.Code {
+		return errHasMembers(group)
+	}
+	return refusal(code, message, "setting the offsets of share group %q", group)
+}
