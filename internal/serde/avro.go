@@ -1,13 +1,13 @@
 package serde
 
 import (
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"math/big"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/avro"
@@ -15,20 +15,23 @@ import (
 
 type avroSchema struct {
 	*avro.Schema
-	cost avroCost
+	root    *avro.SchemaNode
+	cost    avroCost
+	scalars sync.Map // the *avro.Schema of each node without parts that was encoded
 }
 
 // compileAvro takes the references before the schemas that use them.
 func compileAvro(sources []source) (codec, error) {
 	var cache avro.SchemaCache
-	s := &avroSchema{cost: avroCost{named: map[string]avroSize{}, rank: map[string]int{}}}
+	s := &avroSchema{cost: avroCost{named: map[string]avroSize{}, rank: map[string]int{}, types: map[string]*avro.SchemaNode{}}}
 	for _, src := range sources {
 		var err error
 		if s.Schema, err = cache.Parse(src.text); err != nil {
 			return nil, err
 		}
 	}
-	if s.cost.root = s.cost.measure(s.Root()); s.cost.root.weight > outputMax {
+	s.root = s.Root()
+	if s.cost.root = s.cost.measure(s.root); s.cost.root.weight > outputMax {
 		return nil, errors.New("its smallest value is too large to decode")
 	}
 	return s, nil
@@ -39,11 +42,12 @@ func (*avroSchema) format() Format { return Avro }
 // An avroCost bounds what decoding builds. Avro needs no byte for a null or a record, so few bytes can stand for many values. keeps I2
 type avroCost struct {
 	root    avroSize
-	perByte float64             // the most that one byte of input can add, through a union, an array or a map
-	named   map[string]avroSize // by the last part of the name
-	open    []string            // the records that are being measured
-	recurs  []string            // those that contain themselves
-	rank    map[string]int      // of each field name, by its first appearance
+	perByte float64                     // the most that one byte of input can add, through a union, an array or a map
+	named   map[string]avroSize         // by the last part of the name
+	open    []string                    // the records that are being measured
+	recurs  []string                    // those that contain themselves
+	rank    map[string]int              // of each field name, by its first appearance
+	types   map[string]*avro.SchemaNode // by the full name
 }
 
 // An avroSize is the memory of a type's value without the content of its unions, arrays and maps, and the least input that it takes.
@@ -58,6 +62,9 @@ func (c *avroCost) measure(n *avro.SchemaNode) avroSize {
 		} else {
 			c.perByte = max(c.perByte, s.weight*emptyItemsMax)
 		}
+	}
+	if name := typeName(n); name != n.Type {
+		c.types[name] = n
 	}
 	switch n.Type {
 	case "null":
@@ -201,66 +208,4 @@ func (s *avroSchema) appendObject(dst []byte, object map[string]any) []byte {
 		dst = s.appendValue(append(appendString(dst, m.name), ':'), m.value)
 	}
 	return append(dst, '}')
-}
-
-func (s *avroSchema) encode(dst, text []byte, _ string) ([]byte, error) {
-	v, err := parseJSON(text)
-	if err != nil {
-		return nil, err
-	}
-	out, err := s.AppendEncode(dst, withBytes(v))
-	var written any
-	if err == nil {
-		_, err = s.Decode(out[len(dst):], &written)
-	}
-	if name := droppedField(v, written); err == nil && name != "" {
-		return nil, fmt.Errorf("the schema has no field %q there", name)
-	}
-	return out, err
-}
-
-// droppedField names a member of given that written lacks. The library skips those, so a misspelt field would get its default.
-func droppedField(given, written any) string {
-	if items, ok := given.([]any); ok {
-		kept, _ := written.([]any)
-		for i := range min(len(items), len(kept)) {
-			if name := droppedField(items[i], kept[i]); name != "" {
-				return name
-			}
-		}
-	}
-	members, _ := given.(map[string]any)
-	kept, isObject := written.(map[string]any)
-	for name, member := range members {
-		own, found := kept[name]
-		if _, nested := member.(map[string]any); !found && len(members) == 1 && (nested || !isObject) { // a union's branch, by its name
-			own, found = written, true
-		}
-		if !found {
-			return name
-		} else if name = droppedField(member, own); name != "" {
-			return name
-		}
-	}
-	return ""
-}
-
-// withBytes undoes appendBytes.
-func withBytes(v any) any {
-	switch v := v.(type) {
-	case []any:
-		for i := range v {
-			v[i] = withBytes(v[i])
-		}
-	case map[string]any:
-		if text, ok := v["base64"].(string); ok && len(v) == 1 {
-			if b, err := base64.StdEncoding.DecodeString(text); err == nil && !IsText(b) {
-				return b
-			}
-		}
-		for name := range v {
-			v[name] = withBytes(v[name])
-		}
-	}
-	return v
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"golang.org/x/time/rate"
@@ -49,8 +50,13 @@ func NewRegistry(prefix string, all map[string]string) (*Registry, error) {
 	transport := &http.Transport{MaxConnsPerHost: 8, IdleConnTimeout: loadTimeout, DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 		return (&tls.Dialer{Config: secure.Client(address)}).DialContext(ctx, network, address)
 	}}
+	var patience time.Duration
+	if len(addresses) > 1 { // the client tries the next address only when one has failed
+		patience = loadTimeout / 5
+	}
 	options := []sr.ClientOpt{sr.URLs(addresses...), sr.UserAgent("quire"), sr.BearerToken(settings[TokenKey]), sr.HTTPClient(&http.Client{
 		Transport:     boundedTransport{transport},
+		Timeout:       patience,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // keeps I3
 	})}
 	if info := settings[UserInfoKey]; info != "" {
@@ -95,7 +101,7 @@ func explain(err error, what string) error {
 	case refused:
 		return fmt.Errorf("%w: HTTP status %d", errUnavailable, refusal.StatusCode)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%w in %v", errUnavailable, loadTimeout)
+		return fmt.Errorf("%w in time", errUnavailable)
 	case failed:
 		return fmt.Errorf("%w: %v", errUnavailable, failure.Err)
 	case errors.As(err, new(*http.MaxBytesError)):

@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -55,6 +56,17 @@ type Decoded struct {
 	Err      error
 }
 
+// Unavailable reports whether the registry did not answer, so that the same bytes may decode later.
+func (d Decoded) Unavailable() bool { return errors.Is(d.Err, errUnavailable) }
+
+// WhyNoJSON says why a Filter cannot test data, which d is of. It is nil if it can, and for a null.
+func (d Decoded) WhyNoJSON(data []byte) error {
+	if d.JSON != nil || data == nil {
+		return nil
+	}
+	return cmp.Or(d.Err, errNotJSON)
+}
+
 // A Field is the key or the value of a record.
 type Field struct {
 	Topic string
@@ -87,12 +99,12 @@ func (r *Registry) Decode(ctx context.Context, f Field, format Format) Decoded {
 	}
 	// A long that is below 2^56 begins with a zero too, so it may only seem to name a schema.
 	if _, _, err := frameOf(f); err == nil {
-		if d := r.decodeAs(ctx, f, Schema); d.JSON != nil || len(f.Data) != 8 || f.Header != nil || errors.Is(d.Err, errUnavailable) {
+		if d := r.decodeAs(ctx, f, Schema); d.JSON != nil || len(f.Data) != 8 || f.Header != nil || d.Unavailable() {
 			return d
 		}
 	}
 	for _, format := range guess(f.Data) {
-		if d := r.decodeAs(ctx, f, format); d.Err == nil {
+		if d := r.decodeAs(ctx, f, format); d.Err == nil || d.Err == errTooLarge && format == JSON && json.Valid(f.Data) {
 			return d
 		}
 	}

@@ -10,8 +10,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/quire-log/quire/internal/base/units"
 )
 
 // A Filter tests fields of decoded values. The nil Filter passes everything.
@@ -25,7 +28,8 @@ type condition struct {
 	operator string
 	text     string
 	quoted   bool
-	number   bool // text is one, and is not quoted
+	number   bool      // text is one, and is not quoted
+	time     time.Time // of text, if it is one
 }
 
 const (
@@ -62,6 +66,7 @@ func ParseFilter(text string, ignoreCase bool) (*Filter, error) {
 		}
 		_, c.number = compareNumbers(c.text, c.text)
 		c.number = c.number && !c.quoted
+		c.time, _ = units.ParseTime(c.text)
 		f.conditions, text = append(f.conditions, c), text[len(m[0]):]
 	}
 	if len(f.conditions) == 0 {
@@ -106,13 +111,17 @@ func (f *Filter) holds(c *condition, v gjson.Result, path []string, arrays int) 
 				index = n
 			}
 		}
+		absent := index >= 0
 		v.ForEach(func(i, item gjson.Result) bool {
-			if holds = f.holds(c, item, path, arrays+1); !holds && int(i.Num) == index {
-				holds = f.holds(c, item, path[1:], arrays+1)
+			if index < 0 || item.IsObject() && item.Get(path[0]).Exists() { // Protobuf without a schema has numbers as names
+				absent, holds = false, f.holds(c, item, path, arrays+1)
+			}
+			if !holds && int(i.Num) == index {
+				absent, holds = false, f.holds(c, item, path[1:], arrays+1)
 			}
 			return !holds
 		})
-		return holds
+		return holds || absent && f.compare(c, gjson.Result{})
 	case len(path) == 0:
 		return f.compare(c, v)
 	}
@@ -146,6 +155,11 @@ func (f *Filter) compare(c *condition, v gjson.Result) bool {
 	if !numeric {
 		order = strings.Compare(text, c.text)
 	}
+	if order != 0 && !c.time.IsZero() && v.Type == gjson.String { // as text, 05.1Z is before 05Z, and zones do not count
+		if t, err := time.Parse(time.RFC3339, v.Str); err == nil {
+			order = t.Compare(c.time)
+		}
+	}
 	if c.operator[0] != '<' && c.operator[0] != '>' {
 		return order == 0 && (v.Type != gjson.Null || !c.quoted)
 	}
@@ -155,7 +169,7 @@ func (f *Filter) compare(c *condition, v gjson.Result) bool {
 	return (numeric || v.Type == gjson.String && !c.number) && (order > 0 || order == 0 && len(c.operator) == 2)
 }
 
-// compareNumbers is exact for integers that a float64 would round.
+// compareNumbers is exact for integers and decimals that a float64 would round.
 func compareNumbers(a, b string) (order int, ok bool) {
 	y, err := strconv.ParseFloat(b, 64)
 	if err != nil || math.IsNaN(y) {
@@ -165,9 +179,9 @@ func compareNumbers(a, b string) (order int, ok bool) {
 	if err != nil || math.IsNaN(x) {
 		return 0, false
 	}
-	if x == y && math.Abs(x) >= 1<<53 && !math.IsInf(x, 0) {
-		exactA, okA := new(big.Int).SetString(a, 10)
-		if exactB, okB := new(big.Int).SetString(b, 10); okA && okB {
+	if x == y && a != b && len(a) <= filterBytesMax && !strings.ContainsAny(a+b, "eEpP") { // an exponent may be huge
+		exactA, okA := new(big.Rat).SetString(a)
+		if exactB, okB := new(big.Rat).SetString(b); okA && okB {
 			return exactA.Cmp(exactB), true
 		}
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -60,6 +62,10 @@ func compileProtobuf(ctx context.Context, sources []source) (codec, error) {
 			nameFields(file.MessageType)
 			return protocompile.SearchResult{Proto: file}, err
 		}
+		if strings.Contains(text, "map_entry") {
+			file, err := withMapEntries(name, text)
+			return protocompile.SearchResult{Proto: file}, err
+		}
 		return protocompile.SearchResult{Source: strings.NewReader(text)}, nil
 	}
 	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(protocompile.ResolverFunc(resolve)), MaxParallelism: 1}
@@ -70,6 +76,28 @@ func compileProtobuf(ctx context.Context, sources []source) (codec, error) {
 	s := &protobufSchema{file: files[0], types: linker.ResolverFromFile(files[0])}
 	s.measureFile(s.file, map[string]bool{})
 	return s, nil
+}
+
+// withMapEntries parses a text that spells a map out as a message with the option map_entry, as one that was printed from a
+// descriptor does. The compiler accepts that option only in a descriptor.
+func withMapEntries(name, text string) (*descriptorpb.FileDescriptorProto, error) {
+	handler := reporter.NewHandler(nil)
+	tree, err := parser.Parse(name, strings.NewReader(text), handler)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := parser.ResultFromAST(tree, false, handler)
+	if err != nil {
+		return nil, err
+	}
+	for messages := slices.Clone(parsed.FileDescriptorProto().MessageType); len(messages) > 0; messages = append(messages[1:], messages[0].NestedType...) {
+		for _, o := range messages[0].GetOptions().GetUninterpretedOption() {
+			if len(o.Name) == 1 && o.Name[0].GetNamePart() == "map_entry" {
+				messages[0].Options = &descriptorpb.MessageOptions{MapEntry: new(o.GetIdentifierValue() == "true")}
+			}
+		}
+	}
+	return parsed.FileDescriptorProto(), nil
 }
 
 // nameFields adds the JSON names that generated code leaves out of its descriptors, and that the compiler demands.
@@ -152,8 +180,8 @@ func (s *protobufSchema) decode(payload []byte) ([]byte, error) {
 	if err := (proto.UnmarshalOptions{RecursionLimit: nestingMax, Resolver: types, AllowPartial: true}).Unmarshal(payload, m); err != nil {
 		return nil, err
 	}
-	if len(m.GetUnknown()) > 0 {
-		return nil, fmt.Errorf("it has fields that %s lacks", kind.FullName())
+	if lacking := withUnknownFields(m); lacking != "" {
+		return nil, fmt.Errorf("it has fields that %s lacks", lacking)
 	}
 	text, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, AllowPartial: true, Resolver: types}.Marshal(m)
 	if err != nil {
@@ -162,6 +190,29 @@ func (s *protobufSchema) decode(payload []byte) ([]byte, error) {
 	var compact bytes.Buffer // the library varies its white space on purpose
 	err = json.Compact(&compact, text)
 	return compact.Bytes(), err
+}
+
+// withUnknownFields names a message, at any depth, with fields that the JSON would leave out.
+func withUnknownFields(m protoreflect.Message) (name protoreflect.FullName) {
+	if len(m.GetUnknown()) > 0 {
+		return m.Descriptor().FullName()
+	}
+	var visit func(v protoreflect.Value) bool
+	visit = func(v protoreflect.Value) bool {
+		switch v := v.Interface().(type) {
+		case protoreflect.Message:
+			name = withUnknownFields(v)
+		case protoreflect.List:
+			for i := 0; i < v.Len() && name == ""; i++ {
+				visit(v.Get(i))
+			}
+		case protoreflect.Map:
+			v.Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool { return visit(v) })
+		}
+		return name == ""
+	}
+	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool { return f.Message() == nil || visit(v) })
+	return name
 }
 
 func (s *protobufSchema) encode(dst, text []byte, message string) ([]byte, error) {

@@ -9,8 +9,11 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
+	"text/scanner"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"golang.org/x/time/rate"
@@ -30,6 +33,8 @@ const (
 	schemaBytesMax = 2 << 20
 	cacheBytesMax  = 8 << 20
 	cacheSize      = 1000
+	// bracketsMax bounds how deep the text of a schema nests. The parsers need quadratic time and memory for depth.
+	bracketsMax = 256
 )
 
 var (
@@ -184,6 +189,8 @@ func (r *Registry) compile(ctx context.Context, root sr.Schema) (c codec, size i
 	add = func(name string, s sr.Schema) error {
 		if size += len(s.Schema); size > schemaBytesMax || len(seen) > referencesMax {
 			return fmt.Errorf("it has more than %d MiB or %d references", schemaBytesMax>>20, referencesMax)
+		} else if nestsTooDeeply(s.Schema) {
+			return fmt.Errorf("it nests more than %d brackets", bracketsMax)
 		}
 		for _, ref := range s.References {
 			if seen[ref.Name] {
@@ -213,6 +220,23 @@ func (r *Registry) compile(ctx context.Context, root sr.Schema) (c codec, size i
 		c = compileJSONSchema(sources)
 	}
 	return c, size, err
+}
+
+// nestsTooDeeply reads JSON or Protobuf's language. Their strings and comments end where Go's do. keeps I2
+func nestsTooDeeply(text string) bool {
+	var s scanner.Scanner
+	s.Init(strings.NewReader(text))
+	s.Mode, s.Error = scanner.ScanStrings|scanner.ScanChars|scanner.ScanComments|scanner.SkipComments, func(*scanner.Scanner, string) {}
+	depth := 0
+	for token := s.Scan(); token != scanner.EOF && depth <= bracketsMax; token = s.Scan() {
+		switch token {
+		case '{', '[', '<':
+			depth++
+		case '}', ']', '>':
+			depth = max(0, depth-1)
+		}
+	}
+	return depth > bracketsMax
 }
 
 // subject gets one version of a subject; -1 is the latest.
@@ -259,6 +283,9 @@ func (r *Registry) Encoder(ctx context.Context, subject, message string) (*Encod
 
 // Encode returns a key or value for a JSON text, as Confluent's serializers frame it.
 func (e *Encoder) Encode(text []byte) ([]byte, error) {
+	if !utf8.Valid(text) { // a parser would replace those bytes
+		return nil, errors.New("it is not UTF-8: convert it, for example with iconv")
+	}
 	out, err := e.codec.encode(binary.BigEndian.AppendUint32([]byte{0}, uint32(e.ID)), text, e.message)
 	if err != nil {
 		return nil, shorten(fmt.Errorf("it does not fit schema %d: %w", e.ID, err))

@@ -2,6 +2,7 @@ package serde
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -95,6 +96,7 @@ func TestWithoutARegistry(t *testing.T) {
 		{Int, "010203", "int: no int has 3 bytes"},
 		{MsgPack, "9101ff", "msgpack: it is not one MessagePack value"},
 		{MsgPack, strings.Repeat("91", 200_000) + "01", "msgpack: it is not one MessagePack value"},
+		{Auto, strings.Repeat("31", inputMax+1), "json: it is too large to decode"},
 		{Schema, "01", "schema: " + errNoFrame.Error()},
 	} {
 		data, _ := hex.DecodeString(c.hex)
@@ -166,6 +168,60 @@ func TestEncodeAndDecode(t *testing.T) {
 	}
 }
 
+func TestWhatIsEncodedIsWhatWasGiven(t *testing.T) {
+	f := newFake(t)
+	const events = `[{"type":"record","name":"a.Created","fields":[{"name":"id","type":"int"}]},{"type":"record","name":"Paid","namespace":"a","fields":[
+		{"name":"id","type":"int"},{"name":"of","type":["null","Created"],"default":null}]}]`
+	const nested = `{"type":"record","name":"A","fields":[{"name":"next","type":["null","A",{"type":"record","name":"B","fields":[{"name":"next","type":["null","A","B"]}]}]}]}`
+	const times = `{"type":"array","items":["null",{"type":"int","logicalType":"time-millis"},{"type":"long","logicalType":"timestamp-micros"},{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}]}`
+	const spelledOut = `syntax = "proto3"; message M { repeated .M.TagsEntry tags = 1; message TagsEntry { option map_entry = true; string key = 1; string value = 2; } }`
+	chain := func(end string) string { return strings.Repeat(`{"next":`, 40) + end + strings.Repeat("}", 40) }
+	for i, c := range []struct{ schema, text, want string }{ // without want, it is text
+		{`["null","float","long"]`, `9007199254740993`, ""},
+		{`["float","double"]`, `0.123456789`, ""},
+		{`["float","double"]`, `0.12345678901234567890`, "0.12345678901234568"},
+		{`["null","float"]`, `0.123456789`, "0.12345679"},
+		{`"float"`, `1e60`, "too large for a float"},
+		{`{"type":"array","items":["null","double"]}`, `["NaN","-Inf",null]`, ""},
+		{times, `["12h34m56.789s","2020-01-02T03:04:05.000006Z","30313233-3435-3637-3839-616263646566"]`, ""},
+		{`["null",{"type":"bytes","logicalType":"decimal","precision":30,"scale":2}]`, `12345678901234567890.01`, ""},
+		{`{"type":"map","values":"string"}`, `{"base64":"AP8="}`, ""},
+		{`"string"`, "\"Z\xfcrich\"", "not UTF-8"},
+		{events, `{"id":1,"of":{"id":2}}`, ""},
+		{events, `{"Paid":{"id":1}}`, `{"id":1,"of":null}`},
+		{events, `{"di":1}`, `no field "di"`},
+		{nested, chain("null"), ""},
+		{nested, chain("1"), "takes too long"},
+		{`{"type":"array","items":{"type":"record","name":"D","fields":[{"name":"s","type":"string","default":"` + strings.Repeat("x", 100_000) + `"}]}}`, "[" + strings.Repeat("{},", 1000) + "{}]", "takes too long"},
+		{spelledOut, `{"tags":{"a":"b"}}`, ""},
+	} {
+		kind := sr.TypeAvro
+		if c.schema == spelledOut {
+			kind = sr.TypeProtobuf
+		}
+		f.register(fmt.Sprint("s", i), kind, c.schema)
+		var data []byte
+		e, err := f.client.Encoder(t.Context(), fmt.Sprint("s", i), "")
+		if err == nil {
+			data, err = e.Encode([]byte(c.text))
+		}
+		got := f.client.Decode(t.Context(), Field{Data: data}, Schema)
+		if want := cmp.Or(c.want, c.text); err == nil && string(got.JSON) != want || err != nil && (c.want == "" || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%.60s by %.60s: got %.200s, %v", c.text, c.schema, describe(got), err)
+		}
+	}
+}
+
+func TestSecondAddressOfASilentRegistry(t *testing.T) {
+	f := newFake(t)
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer silent.Close()
+	data := append(f.register("s", sr.TypeAvro, `"int"`), 2)
+	if got := describe(open(t, URLKey, silent.URL+","+f.URL()).Decode(t.Context(), Field{Data: data}, Auto)); got != "avro 1" {
+		t.Error(got)
+	}
+}
+
 func TestSchemaIDInAHeader(t *testing.T) {
 	f := newFake(t)
 	header := f.register("s", sr.TypeAvro, `"string"`)
@@ -200,6 +256,8 @@ func TestValuesAndSchemasWithoutEnd(t *testing.T) {
 	f.fails(append(bytes.Clone(tree), nested...), "recursion")
 	f.fails(append(bytes.Clone(tree), packed...), "too large")
 	f.fails(append(bytes.Clone(tree), field(9, nil)...), "fields that T lacks")
+	f.fails(append(bytes.Clone(tree), field(1, field(9, nil))...), "fields that T lacks")
+	f.fails(f.register("deep", sr.TypeProtobuf, `option (a) = `+strings.Repeat(`{b:'}' /* } */ a:`, 1000)+"1"+strings.Repeat("}", 1000)+";"), "nests more than")
 	f.fails(append(bytes.Clone(tree[:frameBytes]), 2, 8), "no message [4]")
 	f.fails(f.register("import", sr.TypeProtobuf, `syntax = "proto3"; import "/etc/passwd";`), "no reference named")
 }
@@ -267,12 +325,14 @@ func TestRegistryFailures(t *testing.T) {
 }
 
 func TestFilter(t *testing.T) {
-	const value = `{"status":"Paid","total":20.5,"id":9007199254740993,"long":"17","a.b":true,"none":null,"at":"2020-01-02T03:04:05Z","items":[{"n":1},{"n":5,"tags":["x y"]}]}`
+	const value = `{"status":"Paid","total":20.5,"id":9007199254740993,"long":"17","a.b":true,"none":null,"sum":12345678901234567.01,"day":"2020-01-02T00:00:00Z","exact":"2020-01-02T03:04:05.006Z","at":"2020-01-02T03:04:05Z","items":[{"n":1},{"n":5,"tags":["x y"]}]}`
 	for text, want := range map[string]bool{
 		`status = Paid`: true, `status = paid`: false, `"status": "Paid",`: true, `status ~ ai`: true, `status != Paid`: false,
 		`total > 20 and total <= 20.50`: true, `total > 3 AND total < 4`: false, `total = "20.5"`: true, `status > 5`: false, `none < 5`: false,
 		`id = 9007199254740992`: false, `id = 9007199254740993`: true, `long > 9`: true, `"a.b" = true`: true,
 		`none = null`: true, `absent.deeper = null`: true, `absent != 1`: true, `none = "null"`: false, `at >= 2020-01-02T03:00:00Z`: true,
+		`exact >= 2020-01-02T03:04:05Z`: true, `exact < 2020-01-02T04:00+01:00`: false, `day = 2020-01-02`: true, `day <= 2020-01-02`: true, `at = 2020-01-02`: false,
+		`sum = 12345678901234567.02`: false, `sum > 12345678901234567`: true, `items.0.n != null`: true, `items.1.n = null`: false, `items.2.n = null`: true,
 		`items.n = 5`: true, `items.0.n = 5`: false, `items.1.n = 5`: true, `items.n != 5`: false, `items.tags = 'x y'`: true, `. ~ tags`: true, ` `: true,
 	} {
 		if f, err := ParseFilter(text, false); err != nil || f.Passes([]byte(value)) != want {
