@@ -438,4 +438,13 @@ func TestEverydaySchemas(t *testing.T) {
 	u.run("consume orders --format auto", 0, "(schema 1) at offset 0 of partition 0 is not decoded: no schema registry is configured")
 	u.run("consume orders --where total", 2, "expected FIELD")
 	u.run("consume orders --format xml", 2, "expected one of")
+
+	// A group keeps the records that its filter could not test.
+	stopped := srfake.New()
+	stopped.Close()
+	u.pipe(`{"total":40}`, "produce orders", 0, "")
+	u.run("consume orders -g g -n 1 --where total>20 --schema-registry "+stopped.URL(), 1, "--where cannot test offset 0 of partition 0, because the schema registry does not answer")
+	u.prints("consume orders -g g -n 1 --where total>20"+login, "{\"total\":30}\n")
+	u.pipe(`{"total":NaN}`, "produce orders", 0, "")
+	u.run("consume orders --where total>20"+login, 0, "offset 3 of partition 0 is not decoded: it is not JSON")
 }

@@ -184,6 +184,9 @@ const idleAfter = 300 * time.Millisecond
 func (r *reading) print(ctx context.Context, stdout io.Writer, cl *client.Consumer, idle func() error) error {
 	out := bufio.NewWriterSize(stdout, 64<<10)
 	encoder := json.NewEncoder(out)
+	if r.escape {
+		encoder = json.NewEncoder(terminalJSON{out})
+	}
 	encoder.SetEscapeHTML(false)
 	for heard := time.Now(); r.most != 0 && ctx.Err() == nil && (r.follow || len(r.spans) > 0); {
 		wait, cancel := context.WithTimeout(ctx, idleAfter)
@@ -195,6 +198,7 @@ func (r *reading) print(ctx context.Context, stdout io.Writer, cl *client.Consum
 			return client.Needs(e, "Read on topic "+r.topic)
 		}
 		var printed []*kgo.Record
+		var untested error
 		for rec := range fetches.RecordsAll() {
 			if r.most == 0 {
 				break
@@ -205,9 +209,9 @@ func (r *reading) print(ctx context.Context, stdout io.Writer, cl *client.Consum
 			var key, value []byte
 			passes := !rec.Attrs.IsControl()
 			if passes {
-				key, value, passes = r.decoder.decode(ctx, rec)
+				key, value, passes, untested = r.decoder.decode(ctx, rec)
 			}
-			if ctx.Err() != nil { // it may have ended the wait for a schema
+			if untested != nil || ctx.Err() != nil { // that may have ended the wait for a schema
 				break
 			}
 			if printed = append(printed, rec); !passes {
@@ -230,6 +234,8 @@ func (r *reading) print(ctx context.Context, stdout io.Writer, cl *client.Consum
 			cl.MarkCommitRecords(printed...)
 		}
 		switch {
+		case untested != nil && ctx.Err() == nil:
+			return untested
 		case r.follow || fetches.NumRecords() > 0:
 			heard = time.Now()
 		case time.Since(heard) > stallMax:

@@ -8,6 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+func TestJSONOnATerminalHasNoControlCharacters(t *testing.T) {
+	var out bytes.Buffer
+	if err := json.NewEncoder(terminalJSON{&out}).Encode("ü\x1b\x7f\u009b\u202e"); err != nil || out.String() != `"ü\u001b\u007f\u009b\u202e"`+"\n" {
+		t.Errorf("got %q, %v", &out, err)
+	}
+}
+
 // A record survives being printed as JSON and read again, and no line breaks the reader.
 func FuzzJSONRecord(f *testing.F) {
 	f.Add([]byte(`{"key":"k","value":null,"headers":[{"key":"h","valueBase64":"/w=="}]}`))

@@ -85,24 +85,25 @@ func (d *decoder) open(env command.Env, props client.Properties) (err error) {
 }
 
 // decode returns the JSON to print for the key and the value, or nil for their bytes. It reports whether the record passes the filter.
-func (d *decoder) decode(ctx context.Context, r *kgo.Record) (key, value []byte, passes bool) {
+// It fails if the filter needs a registry that does not answer, because the record may be one that is looked for.
+func (d *decoder) decode(ctx context.Context, r *kgo.Record) (key, value []byte, passes bool, err error) {
 	showsValue := d.shows || d.valueFormat != ""
 	if showsValue || d.filter != nil {
-		value = d.field(ctx, r, serde.Field{Data: r.Value, Key: r.Key}, d.valueFormat)
+		value, err = d.field(ctx, r, serde.Field{Data: r.Value, Key: r.Key}, d.valueFormat)
 	}
 	if !d.filter.Passes(value) {
-		return nil, nil, false
+		return nil, nil, false, err
 	}
 	if !showsValue {
 		value = nil
 	}
 	if d.shows || d.keyFormat != "" {
-		key = d.field(ctx, r, serde.Field{Data: r.Key, IsKey: true}, d.keyFormat)
+		key, err = d.field(ctx, r, serde.Field{Data: r.Key, IsKey: true}, d.keyFormat)
 	}
-	return key, value, true
+	return key, value, true, err
 }
 
-func (d *decoder) field(ctx context.Context, r *kgo.Record, f serde.Field, format string) []byte {
+func (d *decoder) field(ctx context.Context, r *kgo.Record, f serde.Field, format string) ([]byte, error) {
 	const warningsMax = 5
 	f.Topic = r.Topic
 	for _, h := range r.Headers {
@@ -111,8 +112,13 @@ func (d *decoder) field(ctx context.Context, r *kgo.Record, f serde.Field, forma
 		}
 	}
 	decoded := d.registry.Decode(ctx, f, serde.Format(cmp.Or(format, string(serde.Auto))))
+	if d.filter != nil && !f.IsKey {
+		if decoded.Err = decoded.WhyNoJSON(f.Data); decoded.Unavailable() {
+			return nil, fmt.Errorf("--where cannot test offset %d of partition %d, because %s; try again when it is back", r.Offset, r.Partition, command.Printable(decoded.Err.Error()))
+		}
+	}
 	if decoded.Err == nil || ctx.Err() != nil {
-		return decoded.JSON
+		return decoded.JSON, nil
 	}
 	what := map[bool]string{true: "key", false: "value"}[f.IsKey]
 	if decoded.SchemaID != 0 {
@@ -123,7 +129,7 @@ func (d *decoder) field(ctx context.Context, r *kgo.Record, f serde.Field, forma
 	} else if d.warnings == warningsMax+1 {
 		fmt.Fprintln(d.stderr, "Warning: more are not decoded.")
 	}
-	return nil
+	return nil, nil
 }
 
 // An encoder is the subjects of `quire produce`.
