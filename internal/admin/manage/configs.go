@@ -63,6 +63,8 @@ func CanDelete(key string, old *Setting, value *string) bool {
 	switch {
 	case key == "remote.log.delete.on.disable", key == "retention.exact" && (old == nil || old.Value != "true"):
 		return value != nil && strings.EqualFold(*value, "true")
+	case key == "remote.storage.enable": // remote.log.delete.on.disable may have been set long ago
+		return old != nil && strings.EqualFold(old.Value, "true") && (value == nil || !strings.EqualFold(*value, "true"))
 	case key == "retention.hold.groups":
 		return old != nil && (value == nil || slices.ContainsFunc(items(old.Value), func(g string) bool { return !slices.Contains(items(*value), g) }))
 	case key == "retention.hold.max.ms", key == "retention.hold.max.bytes":
