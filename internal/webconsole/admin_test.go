@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/node/localcluster"
 	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/quiretest"
 )
 
 // startCluster returns the console of the last node.
@@ -179,6 +180,11 @@ func TestUsersACLsAndQuotas(t *testing.T) {
 	eve.want("GET /operations/rebalance", 200, `"idle"`)
 	root.want("DELETE /users?name=eve", 200, "")
 	eve.await("GET /topics", 401, "wrong user")
+}
+
+func TestPermissionsTellThatAFirstACLShutsOthersOut(t *testing.T) {
+	_, c := start(t, secured, quiretest.With("allow.everyone.if.no.acl.found", "true"))
+	c.as("root", "pw").want("GET /permissions", 200, `"openWithoutAcls":true`)
 }
 
 func TestListsAreSorted(t *testing.T) {

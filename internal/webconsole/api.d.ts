@@ -9,7 +9,7 @@ declare namespace Api {
   type Operation = 'Read' | 'Write' | 'Create' | 'Delete' | 'Alter' | 'Describe' | 'ClusterAction' | 'DescribeConfigs' | 'AlterConfigs' | 'IdempotentWrite';
   /** What the user may do on the topic or group. */
   interface Allowed { allowed: Operation[] }
-  interface Permissions { cluster: Operation[]; createTopics: boolean; authorizer: boolean }
+  interface Permissions { cluster: Operation[]; createTopics: boolean; authorizer: boolean; openWithoutAcls: boolean }
 
   interface Cluster extends Gaps, Replication { id: string; topics: number; internalTopics: number; partitions: number; brokers: Broker[]; quorum: Quorum | null }
   interface Broker { id: number; state: string; rack: string | null; endpoints: string[]; usage: Usage | null }

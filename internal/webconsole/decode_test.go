@@ -71,6 +71,38 @@ func TestDecodedRecords(t *testing.T) {
 	c.want("GET /topics/__consumer_offsets/records?key=billing&where=data.offset=0", 200, `"format":"internal"`)
 }
 
+func TestSearchSaysWhatItCouldNotTest(t *testing.T) {
+	_, c := start(t, quiretest.WithTopic("t", 1))
+	c.want(`POST /topics/t/partitions/0/records {"value":null}`, 200, "")
+	c.want(`POST /topics/t/partitions/0/records {"value":"eyJhIjpOYU59"}`, 200, "")
+	c.want("GET /topics/t/records?from=oldest&where=a=1", 200, `"undecoded":"offset 1 of partition 0: it is not JSON"`)
+	c.want(`POST /topics/t/partitions/0/records {"value":"AAAAAAEC"}`, 200, "")
+	c.want("GET /topics/t/records?value=total", 200, `"undecoded":"offset 2 of partition 0: no schema registry`)
+}
+
+// Each record has five bytes, and decodes to 32,000 objects. All of them would take minutes.
+func TestSearchStepEndsWithinABatch(t *testing.T) {
+	registry := srfake.New()
+	defer registry.Close()
+	doubling := `{"type":"record","name":"R0","fields":[]}`
+	for i := 1; i < 15; i++ {
+		doubling = fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"a","type":%s},{"name":"b","type":"R%d"}]}`, i, doubling, i-1)
+	}
+	registry.SeedSchema("t-value", 1, 1, sr.Schema{Schema: doubling})
+	n, c := start(t, quiretest.WithTopic("t", 1), quiretest.With("console.schema.registry.url", registry.URL()))
+	records := make([]*kgo.Record, 50_000)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: "t", Value: []byte{0, 0, 0, 0, 1}}
+	}
+	must.Succeed(t, kafka(t, n.Addr()).ProduceSync(t.Context(), records...).FirstErr())
+	for _, from := range []string{"oldest", "newest"} {
+		var step struct{ Scanned, Remaining int }
+		if c.get("/topics/t/records?where=x=1&limit=500&from="+from, &step); step.Scanned == 0 || step.Remaining == 0 || step.Scanned+step.Remaining != len(records) {
+			t.Errorf("from %s: %+v", from, step)
+		}
+	}
+}
+
 func TestRecordsOfTransactions(t *testing.T) {
 	n, c := start(t, quiretest.WithTopic("t", 1), quiretest.With("transaction.state.log.num.partitions", "1"))
 	client := kafka(t, n.Addr(), kgo.TransactionalID("x"))

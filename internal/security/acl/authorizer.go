@@ -37,6 +37,9 @@ type Authorizer struct {
 	indexing   sync.Mutex
 }
 
+// OpenWithoutACLs reports whether everyone may use a resource until it has an ACL. a may be nil.
+func (a *Authorizer) OpenWithoutACLs() bool { return a != nil && a.options.AllowIfNoACLs }
+
 // New returns an Authorizer that follows o.Image.
 func New(o Options) *Authorizer {
 	a := &Authorizer{options: o, superUsers: map[principal]bool{}}

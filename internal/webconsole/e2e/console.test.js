@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { apiOf, audit, base64, choose, confirm, dialog, fill, follow, page, press, rows, run, see, start } from './harness.js';
+import { apiOf, audit, base64, binary, choose, confirm, dialog, fill, follow, page, press, rows, run, see, start } from './harness.js';
 
 const markup = '<img src=x id=injected></td>"&amp;';
 let cluster;
@@ -150,6 +151,22 @@ test('values are decoded, filtered by field, exported and sent again', async () 
   await press('Produce');
   await see('set console.schema.registry.url');
   await audit('produce-schema');
+});
+
+test('an export has the old records of each partition while new ones arrive', async () => {
+  await api('POST', '/topics', { name: 'growing', partitions: 2 });
+  const produce = (partition, n, timestamp) => execFileSync(binary, ['produce', 'growing', '--json', '-p', partition, '--bootstrap-server', cluster.address], {
+    input: `${JSON.stringify({ value: `of ${partition}`, timestamp })}\n`.repeat(n), stdio: 'pipe',
+  });
+  produce('0', 600, Date.now());
+  await open('/topics/growing?from=oldest');
+  await see('of 0');
+  await page.route(/cursor=.*whole=true/, (route) => {
+    produce('1', 500, Date.now() - 3_600_000);
+    return route.continue();
+  }, { times: 1 });
+  const [file] = await Promise.all([page.waitForEvent('download'), press('Export CSV')]);
+  assert.equal(readFileSync(await file.path(), 'utf8').match(/of 0/g).length, 600);
 });
 
 test('aborted records are marked, and can be hidden', { timeout: 180_000 }, async () => {

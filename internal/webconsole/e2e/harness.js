@@ -9,7 +9,7 @@ import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { chromium } from 'playwright-core';
 
-const binary = fileURLToPath(new URL('../../../bin/quire', import.meta.url));
+export const binary = fileURLToPath(new URL('../../../bin/quire', import.meta.url));
 const axeSource = readFileSync(new URL(import.meta.resolve('axe-core/axe.min.js')), 'utf8');
 const desktop = { width: 1360, height: 860 };
 const phone = { width: 375, height: 740 };

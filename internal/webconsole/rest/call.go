@@ -73,7 +73,10 @@ func (c *call) allowed(resource acl.ResourceType, name string) []string {
 
 func listPermissions(c *call) (any, error) {
 	creates := c.session.Has(acl.Create, acl.Cluster, acl.ClusterName) || c.session.HasAny(acl.Create, acl.Topic)
-	return map[string]any{"cluster": c.allowed(acl.Cluster, acl.ClusterName), "createTopics": creates, "authorizer": c.node.Authorizer != nil}, nil
+	return map[string]any{
+		"cluster": c.allowed(acl.Cluster, acl.ClusterName), "createTopics": creates, "authorizer": c.node.Authorizer != nil,
+		"openWithoutAcls": c.node.Authorizer.OpenWithoutACLs() && c.session.Has(acl.Alter, acl.Cluster, acl.ClusterName),
+	}, nil
 }
 
 func (c *call) seesCluster() bool          { return c.session.Has(acl.Describe, acl.Cluster, acl.ClusterName) }

@@ -23,6 +23,8 @@ import (
 const (
 	stepTime  = time.Second
 	stepBytes = 16 << 20 // of one partition
+	// overtime is how long records are still read after the wait for schemas has ended. One batch can take hours to decode.
+	overtime = stepTime / 4
 )
 
 type search struct {
@@ -88,7 +90,7 @@ type searchResult struct {
 	Cursor    string       `json:"cursor"`
 	Scanned   int64        `json:"scanned"`
 	Remaining int64        `json:"remaining"`
-	// Undecoded is set if the filter by field passed over a record that it could not decode.
+	// Undecoded is set if a filter passed over a record that it could not decode.
 	Undecoded string `json:"undecoded,omitempty"`
 }
 
@@ -191,20 +193,27 @@ func (s *search) scan(l ledLog, r *run) error {
 		r.End = l.bounds.Start
 		return s.scanBackward(r)
 	}
+	inTime := s.allowance()
 	for read, size := 0, 0; err == nil && s.continues(r, read); read += size {
 		r.Next, size, err = s.fetch(s.topic, r.Partition, r.Next, r.End, func(e record.Entry, x *record.Record) bool {
 			r.Records = s.collect(r.Records, r, e, x)
-			return len(r.Records) < s.limit
+			return len(r.Records) < s.limit && inTime()
 		})
 	}
 	return err
+}
+
+// allowance returns a test of whether a scan or a window that begins now may read another record.
+func (s *search) allowance() func() bool {
+	end := time.Now().Add(max(overtime, time.Until(s.deadline)-stepTime+registryWait+overtime))
+	return func() bool { return time.Now().Before(end) }
 }
 
 func (s *search) continues(r *run, read int) bool {
 	return r.Next != r.End && len(r.Records) < s.limit && read < stepBytes && s.ctx.Err() == nil && time.Now().Before(s.deadline)
 }
 
-// scanBackward reads windows of offsets, each forward. They widen while they are small in bytes, and narrow if one is too large.
+// scanBackward reads windows of offsets, each forward. They widen while they are small in bytes, and narrow if one is too large or slow.
 func (s *search) scanBackward(r *run) error {
 	for read, width := 0, record.Offset(s.limit); s.continues(r, read); {
 		from := max(r.End, r.Next-width)
@@ -228,11 +237,13 @@ func (s *search) scanBackward(r *run) error {
 
 // window returns the last matches in [from, r.Next): one more than the limit, which tells merge where to go on.
 func (s *search) window(r *run, from record.Offset) (found []recordView, read int, complete bool, err error) {
-	for size := 0; err == nil && from < r.Next && read < stepBytes; read += size {
+	inTime, goesOn := s.allowance(), true
+	for size := 0; err == nil && from < r.Next && read < stepBytes && goesOn; read += size {
 		from, size, err = s.fetch(s.topic, r.Partition, from, r.Next, func(e record.Entry, x *record.Record) bool {
 			found = s.collect(found, r, e, x)
 			found = found[max(0, len(found)-s.limit-1):]
-			return true
+			goesOn = inTime()
+			return goesOn
 		})
 	}
 	return found, read, from >= r.Next, err
@@ -245,14 +256,19 @@ func (s *search) collect(found []recordView, in *run, e record.Entry, r *record.
 		return found
 	}
 	key, value := lazyField{s.decoding, e, r, true, nil}, lazyField{s.decoding, e, r, false, nil}
-	if !s.fieldContains(&key, r.Key, s.key) || !s.fieldContains(&value, r.Value, s.value) {
-		return found
-	}
-	if s.filter != nil && !s.filter.Passes(value.get().JSON) {
-		if err := value.get().Err; err != nil && in.Undecoded == "" {
-			in.Undecoded = fmt.Sprintf("offset %d of partition %d: %v", r.Offset, in.Partition, err)
+	passOver := func(why error) []recordView {
+		if why != nil && in.Undecoded == "" && !isControl(e) {
+			in.Undecoded = fmt.Sprintf("offset %d of partition %d: %v", r.Offset, in.Partition, why)
 		}
 		return found
+	}
+	if !s.fieldContains(&key, r.Key, s.key) {
+		return passOver(key.failure())
+	} else if !s.fieldContains(&value, r.Value, s.value) {
+		return passOver(value.failure())
+	}
+	if s.filter != nil && !s.filter.Passes(value.get().JSON) {
+		return passOver(value.get().WhyNoJSON(r.Value))
 	}
 	bytesMax, headers, size := previewBytes, previewHeaders, len(r.Key)+len(r.Value)
 	for _, h := range r.Headers {
@@ -280,6 +296,14 @@ func (f *lazyField) get() serde.Decoded {
 		f.decoded = new(f.decoding.decode(f.entry, f.record, f.isKey))
 	}
 	return *f.decoded
+}
+
+// failure is why the field is not decoded, if that was tried.
+func (f *lazyField) failure() error {
+	if f.decoded == nil {
+		return nil
+	}
+	return f.decoded.Err
 }
 
 func (s *search) contains(data, part []byte) bool {

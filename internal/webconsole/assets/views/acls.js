@@ -21,6 +21,9 @@ const types = {
 const typeOptions = Object.entries(types).map(([type, [name]]) => [type, name]);
 const roles = [['consumer', 'Allow to consume'], ['producer', 'Allow to produce'], ['allow', 'Allow operations'], ['deny', 'Deny operations']];
 
+/** @param {string} effect */
+const ifOpen = (effect) => access.permissions?.openWithoutAcls && notice([code('allow.everyone.if.no.acl.found'), ` is true, so ${effect}`], 'warn');
+
 /** @param {{close: () => void}} props */
 function AddACLs({ close }) {
   const [role, setRole] = useState('consumer');
@@ -36,6 +39,7 @@ function AddACLs({ close }) {
       ${(named || type !== 'cluster') && tick('The names are prefixes', 'prefix')}
       ${!named && html`<fieldset key=${type}><legend>Operations</legend>${operations.map((operation) => tick(operation, operation))}</fieldset>`}
       ${field('From host', { name: 'host', placeholder: 'Any' })}
+      ${ifOpen('the first ACL of a resource shuts everyone else out of it, except super users. That includes you and the brokers.')}
       ${role === 'deny' && notice('A denial wins over every permission, and applies to running clients at once. Only super users are exempt.', 'warn')}`,
     submit: (values) => request('POST', '/acls', {
       principal: values.principal.trim(), host: values.host.trim(), prefix: Boolean(values.prefix),
@@ -52,6 +56,7 @@ const resourceOf = (a) => a.type === 'cluster' ? 'the cluster' : [`${a.type} `, 
 const deleteButton = (a) => ask('Delete', {
   title: 'Delete this ACL?', confirm: 'Delete', danger: true, submit: () => request('DELETE', withParams('/acls', { ...a })),
   body: html`<p>It ${a.permission === 'deny' ? 'denies' : 'allows'} ${code(a.principal)} the operation ${a.operation} on ${resourceOf(a)} from ${a.host === '*' ? 'any host' : a.host}. The change applies to running clients at once.</p>
+    ${ifOpen('a resource is open to everyone when its last ACL is deleted.')}
     ${[`User:${access.session?.user}`, 'User:*'].includes(a.principal) && a.permission === 'allow' && notice('It applies to you, so you may lose this permission.', 'warn')}`,
 }, 'quiet');
 

@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { asApiError, pause, request } from '../lib/api.js';
 import { download, exportFormats } from '../lib/export.js';
 import { plural, sentence } from '../lib/format.js';
-import { param, partitionPath, withParams } from '../lib/router.js';
+import { param, partitionPath, topicPath, withParams } from '../lib/router.js';
 import { button, html, notice } from '../lib/widgets.js';
 
 const recordsMax = 100_000;
@@ -16,9 +16,17 @@ const stalledStepsMax = 20;
 async function exportSearch(topic, path, extension, signal, progress) {
   const { head, line } = exportFormats[extension];
   const lines = [];
-  let [cursor, characters, stalled, left, incomplete] = ['', 0, 0, Infinity, ''];
-  // Records that arrive meanwhile are not waited for.
-  while (left > 0 && lines.length < recordsMax && characters < charactersMax) {
+  let [cursor, characters, stalled, left, incomplete] = ['', 0, 0, true, ''];
+  // Records that arrive meanwhile are not waited for. They may come before another partition's old ones, so each has its own end.
+  /** @type {Api.Offsets} */
+  const offsets = await request('GET', `${topicPath(topic)}/offsets`, undefined, signal);
+  const ends = new Map(offsets.partitions.map((p) => [p.partition, p.latest]));
+  /** @param {string} position PARTITION:OFFSET */
+  const unfinished = (position) => {
+    const [partition, offset] = position.split(':').map(Number);
+    return (param('from') || 'newest') === 'newest' || offset < (ends.get(partition) ?? Infinity);
+  };
+  while (left && lines.length < recordsMax && characters < charactersMax) {
     /** @type {Api.Search} */
     const step = await request('GET', withParams(path, { cursor, limit: 500, whole: 'true' }), undefined, signal);
     for (const found of step.records.filter((r) => !r.marker)) {
@@ -29,13 +37,13 @@ async function exportSearch(topic, path, extension, signal, progress) {
     }
     stalled = step.scanned > 0 ? 0 : stalled + 1;
     if (stalled > stalledStepsMax) throw new Error(`Nothing was exported: ${step.missing?.[0] ?? 'the search makes no progress'}`);
-    [cursor, left] = [step.cursor, step.missing ? Infinity : Math.min(step.remaining, left - step.scanned)];
+    [cursor, left] = [step.cursor, Boolean(step.missing) || step.remaining > 0 && step.cursor.split(',').some(unfinished)];
     incomplete ||= step.undecoded ? ` Records that could not be decoded are not in it, such as ${step.undecoded}.` : '';
     progress(lines.length);
     if (step.missing) await pause(500);
   }
   download([head, ...lines], `${topic}.${extension}`);
-  const cut = left > 0 || characters >= charactersMax ? ' That is the limit of an export; quire consume --json has none.' : '';
+  const cut = left || characters >= charactersMax ? ' That is the limit of an export; quire consume --json has none.' : '';
   return `Exported ${plural(lines.length, 'record')}.${cut}${incomplete}`;
 }
 
