@@ -58,6 +58,9 @@ func compileProtobuf(ctx context.Context, sources []source) (codec, error) {
 		if raw, err := base64.StdEncoding.DecodeString(text); err == nil {
 			file := &descriptorpb.FileDescriptorProto{}
 			err := proto.UnmarshalOptions{RecursionLimit: nestingMax}.Unmarshal(raw, file)
+			if namesBytes(len(file.GetPackage()), file.MessageType, file.EnumType) > namesBytesMax {
+				return protocompile.SearchResult{}, errLongNames
+			}
 			file.Name = &name
 			nameFields(file.MessageType)
 			return protocompile.SearchResult{Proto: file}, err

@@ -9,9 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
-	"text/scanner"
 	"time"
 	"unicode/utf8"
 
@@ -33,8 +31,6 @@ const (
 	schemaBytesMax = 2 << 20
 	cacheBytesMax  = 8 << 20
 	cacheSize      = 1000
-	// bracketsMax bounds how deep the text of a schema nests. The parsers need quadratic time and memory for depth.
-	bracketsMax = 256
 )
 
 var (
@@ -189,8 +185,8 @@ func (r *Registry) compile(ctx context.Context, root sr.Schema) (c codec, size i
 	add = func(name string, s sr.Schema) error {
 		if size += len(s.Schema); size > schemaBytesMax || len(seen) > referencesMax {
 			return fmt.Errorf("it has more than %d MiB or %d references", schemaBytesMax>>20, referencesMax)
-		} else if nestsTooDeeply(s.Schema) {
-			return fmt.Errorf("it nests more than %d brackets", bracketsMax)
+		} else if err := checkText(s.Schema); err != nil {
+			return err
 		}
 		for _, ref := range s.References {
 			if seen[ref.Name] {
@@ -220,23 +216,6 @@ func (r *Registry) compile(ctx context.Context, root sr.Schema) (c codec, size i
 		c = compileJSONSchema(sources)
 	}
 	return c, size, err
-}
-
-// nestsTooDeeply reads JSON or Protobuf's language. Their strings and comments end where Go's do. keeps I2
-func nestsTooDeeply(text string) bool {
-	var s scanner.Scanner
-	s.Init(strings.NewReader(text))
-	s.Mode, s.Error = scanner.ScanStrings|scanner.ScanChars|scanner.ScanComments|scanner.SkipComments, func(*scanner.Scanner, string) {}
-	depth := 0
-	for token := s.Scan(); token != scanner.EOF && depth <= bracketsMax; token = s.Scan() {
-		switch token {
-		case '{', '[', '<':
-			depth++
-		case '}', ']', '>':
-			depth = max(0, depth-1)
-		}
-	}
-	return depth > bracketsMax
 }
 
 // subject gets one version of a subject; -1 is the latest.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
@@ -11,6 +12,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
 )
 
 type fake struct {
@@ -259,6 +263,14 @@ func TestValuesAndSchemasWithoutEnd(t *testing.T) {
 	f.fails(append(bytes.Clone(tree), field(1, field(9, nil))...), "fields that T lacks")
 	f.fails(f.register("deep", sr.TypeProtobuf, `option (a) = `+strings.Repeat(`{b:'}' /* } */ a:`, 1000)+"1"+strings.Repeat("}", 1000)+";"), "nests more than")
 	f.fails(append(bytes.Clone(tree[:frameBytes]), 2, 8), "no message [4]")
+	f.fails(f.register("dotted", sr.TypeProtobuf, "option "+strings.Repeat("a.", 20_000)+"a = 1;"), "names are too long")
+	long := &descriptorpb.DescriptorProto{Name: new(strings.Repeat("N", 50_000)), Field: slices.Repeat([]*descriptorpb.FieldDescriptorProto{{}}, 1000)}
+	f.fails(f.register("long", sr.TypeProtobuf, "message "+*long.Name+"{"+strings.Repeat("message A {}", 1000)+"}"), "names are too long")
+	descriptor, err := proto.Marshal(&descriptorpb.FileDescriptorProto{MessageType: []*descriptorpb.DescriptorProto{long}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.fails(f.register("descriptor", sr.TypeProtobuf, base64.StdEncoding.EncodeToString(descriptor)), "names are too long")
 	f.fails(f.register("import", sr.TypeProtobuf, `syntax = "proto3"; import "/etc/passwd";`), "no reference named")
 }
 
