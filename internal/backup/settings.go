@@ -222,7 +222,7 @@ func (p *Plan) checkHosts(ctx context.Context) error {
 	if i < 0 {
 		return nil
 	}
-	resp, err := askAny[*kmsg.ApiVersionsResponse](ctx, p.cluster, &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire-restore", ClientSoftwareVersion: "1"})
+	resp, err := askAny[*kmsg.ApiVersionsResponse](ctx, p.cluster, &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire-restore", ClientSoftwareVersion: "1", NodeID: -1})
 	if err == nil {
 		err = refusal(resp.ErrorCode, nil, "reading the feature levels")
 	}
