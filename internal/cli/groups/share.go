@@ -90,7 +90,7 @@ func parseShareGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
 	switch {
 	case set.Has("delete") && !scoped:
 		return nil, usage("Option [delete] takes the options [group] or [all-groups].")
-	case set.Has("delete") && (set.Has("topic") || set.Has("all-topics")):
+	case set.Has("delete") && set.Has("topic"): // Kafka 4.4 also refuses --all-topics, which a release of ours ignored
 		return nil, usage("Option [delete] does not take the options [topic] or [all-topics].")
 	case set.Has("delete-offsets") && (!set.Has("group") || !set.Has("topic")):
 		return nil, usage("Option [delete-offsets] takes the following options: [group], [topic]")
@@ -106,7 +106,7 @@ func parseShareGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
 		case set.CountOf("all-topics", "from-file", "topic") == 0:
 			return nil, usage("Option [reset-offsets] takes one of these options: [all-topics], [from-file], [topic]")
 		}
-		if err := set.Alternatives("topic", "all-topics", "from-file"); err != nil {
+		if err := set.Conflict("from-file", "topic", "all-topics"); err != nil { // --all-topics overrides --topic, as before Kafka 4.4
 			return nil, err
 		}
 		ways := []string{"to-offset", "to-datetime", "to-earliest", "to-latest", "to-current", "from-file"}
