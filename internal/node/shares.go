@@ -19,7 +19,7 @@ func (n *Node) startShares(o coordinator.Options) {
 	states := coordinator.StartShareStates(o, n.createTopics)
 	letters := deadletter.NewWriter(deadletter.Options{
 		NodeID: n.id, Image: n.image, Config: n.layers, Replica: n.replicas.PartitionByID, Brokers: n.toBrokers, CreateTopics: n.createTopics,
-		Code: api.ErrorCode, Log: o.Log,
+		Authorizes: n.authorizer != nil, Code: api.ErrorCode, Log: o.Log,
 	})
 	n.shares = &shares{states, coordinator.NewShareGroups(n.groups, states), letters, sharefetch.NewManager(sharefetch.Options{
 		Image: n.image, Settings: n.layers(n.image()), Replica: n.replicas.PartitionByID, States: states, DeadLetters: letters, Log: o.Log,

@@ -28,7 +28,7 @@ func (x *write) produce(ctx context.Context, batch record.Batch) error {
 	switch {
 	case leader < 0:
 		return kerr.LeaderNotAvailable
-	case leader == x.options.NodeID:
+	case leader == x.options.NodeID && !x.needsPrincipal():
 		return x.append(ctx, partition, batch)
 	}
 	watcher.Go(func() { // so that a silent broker costs no more than its failover
@@ -53,6 +53,17 @@ func (x *write) produce(ctx context.Context, batch record.Batch) error {
 		}
 	}
 	return fmt.Errorf("broker %d answered for no partition", leader)
+}
+
+// needsPrincipal reports whether a write to this broker must be a request too, so that the ACLs decide the same for every leader.
+// A single broker may have no credentials of its own.
+func (x *write) needsPrincipal() bool {
+	for b := range x.options.Image().Brokers() {
+		if b.ID != x.options.NodeID {
+			return x.options.Authorizes
+		}
+	}
+	return false
 }
 
 // append is produce on this broker, which need not be able to dial itself.

@@ -38,6 +38,8 @@ type Options struct {
 	// Replica returns nil if the broker has no replica of a partition.
 	Replica func(topic kmeta.UUID, partition int32) *replica.Partition
 	Brokers *peer.Brokers
+	// Authorizes means that the broker enforces ACLs.
+	Authorizes bool
 	// CreateTopics returns when this broker's metadata has the result.
 	CreateTopics func(context.Context, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
 	// Code returns Kafka's error code for a failed append.

@@ -2,10 +2,12 @@ package sharefetch
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/coordinator/share"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -58,11 +60,32 @@ func (p *partition) archive() (more bool, err error) {
 		return true, nil // it is saved, or the state is discarded
 	}
 	end, err := p.m.options.DeadLetters.Write(p.m.ctx, p.key.GroupID, r, due)
+	if end == due[0].First {
+		return true, err
+	}
+	current := p.stillWaits(s, due[0].First)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.Archive(due, end)
-	if _, ok := s.NextOffset(); ok && end > due[0].First {
-		p.wake()
+	if current {
+		s.Archive(due, end)
+		if _, ok := s.NextOffset(); ok {
+			p.wake()
+		}
+	} else if p.state == s {
+		p.unload()
 	}
 	return true, err
+}
+
+// stillWaits reports whether the stored state has an offset as archiving. A dead letter can wait for long, and meanwhile its group
+// can be deleted and created again. The state epoch then starts again too, and would not fence a write of s. keeps I4
+func (p *partition) stillWaits(s *loadedState, offset int64) bool {
+	for backoff := (peer.Backoff{Max: archiveBackoffMax}); ; {
+		stored, err := p.call(p.m.ctx, share.Read, share.State{LeaderEpoch: int32(s.leaderEpoch)})
+		if !errors.Is(err, kerr.CoordinatorNotAvailable) || !backoff.Wait(p.m.ctx, nil) {
+			return err == nil && stored.StateEpoch == s.stateEpoch && slices.ContainsFunc(stored.Batches, func(b share.Batch) bool {
+				return b.DeliveryState == share.Archiving && b.FirstOffset <= offset && offset <= b.LastOffset
+			})
+		}
+	}
 }

@@ -5,7 +5,7 @@
 //	I2  its first start offset is saved before any record is delivered
 //	I3  an acknowledgement is confirmed only after the share coordinator has committed it
 //	I4  a share partition is in memory only while a session uses it or it has dead letters to write.
-//	    Each new session checks that its state was not reset
+//	    Each new session, and each write of dead letters, checks that its state was not reset
 //	I5  when a session or its connection ends, the member's records are released
 //	I6  in a group with a dead-letter topic, a record that is given up is saved as archiving before its dead letter is written,
 //	    and as archived only after package deadletter has settled it. A new leader resumes this without waiting for a session.

@@ -73,10 +73,17 @@ func (p *partition) load(r *replica.Partition) {
 		return
 	}
 	p.loadsDone = wanted
-	if old := p.state; old == nil || old.leaderEpoch != s.leaderEpoch || old.stateEpoch != s.stateEpoch || old.savedStart > s.savedStart {
+	if p.state == nil || !p.state.continues(s) {
 		p.state = s
 	}
 	p.startArchiving()
+}
+
+// continues reports whether s is the stored state with later changes. A group that was deleted and created again can have the same
+// epochs and start offset, but has none of the dead letters that kept s in memory.
+func (s *loadedState) continues(stored *loadedState) bool {
+	lostLetters := s.IsSaved(s.Version()) && len(s.DeadLetters()) > 0 && len(stored.DeadLetters()) == 0
+	return s.leaderEpoch == stored.leaderEpoch && s.stateEpoch == stored.stateEpoch && s.savedStart <= stored.savedStart && !lostLetters
 }
 
 // read returns the stored state. If that has no start offset yet, it stores one. keeps I1, I2

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/share/sharepartition"
 )
@@ -105,11 +106,60 @@ func TestDeadLettersOutliveTheLeaderAndTheConsumer(t *testing.T) {
 	})
 }
 
+// A group that is deleted and created again can have the same state epoch, so the share coordinator does not fence its old state.
+func TestWaitingDeadLettersDoNotMoveANewGroup(t *testing.T) {
+	for _, consumes := range []bool{false, true} {
+		t.Run(fmt.Sprint("consumes meanwhile: ", consumes), func(t *testing.T) {
+			simulate(t, 1, func(c *cluster) {
+				c.launch(4, shareSettings...)
+				c.openDeadLetterQueue([]int32{1, 2, 3}, []int32{4})
+				c.put("a", "b")
+				c.stop(4)
+				recreate := func() {
+					c.await("the group is empty and deleted", func() bool {
+						resp, err := (&kmsg.DeleteGroupsRequest{Groups: []string{"queue"}}).RequestWith(c.t.Context(), route{c, c.leader(coordinator.OffsetsTopic)})
+						return err == nil && resp.Groups[0].ErrorCode == 0
+					})
+					resp, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "queue", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+						{Topic: "t", Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1)},
+					}}).RequestWith(c.t.Context(), route{c, c.leader(coordinator.OffsetsTopic)})
+					c.must(err)
+					c.must(failure(resp.ErrorCode, resp.ErrorMessage))
+				}
+				s := &shareConsumer{c: c, id: "m"}
+				defer s.disconnect()
+				getsBoth := func() {
+					if held, _ := s.exchange(2, 0); len(held) != 2 {
+						c.t.Fatalf("SAFETY: a group that starts at 0 gets the offsets %v", held)
+					}
+				}
+				time.Sleep(time.Minute) // the first member expires
+				recreate()
+				getsBoth()
+				s.exchange(0, sharepartition.Reject, 0, 1)
+				s.disconnect()
+				recreate()
+				if !consumes {
+					c.heal()
+					time.Sleep(time.Minute)
+				}
+				getsBoth()
+			})
+		})
+	}
+}
+
 func TestForbiddenDeadLettersAreReported(t *testing.T) {
+	for _, leader := range []int32{1, 2} { // 1 also leads the source
+		t.Run(fmt.Sprint("leader ", leader), func(t *testing.T) { forbidDeadLetters(t, leader) })
+	}
+}
+
+func forbidDeadLetters(t *testing.T, leader int32) {
 	simulate(t, 1, func(c *cluster) {
 		c.voters = 1 // several would need super users to elect a leader
 		c.launch(3, append(shareSettings, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")...)
-		c.openDeadLetterQueue([]int32{1, 2, 3}, []int32{2, 3})
+		c.openDeadLetterQueue([]int32{1, 2, 3}, []int32{leader, 3})
 		resp, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
 			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: deadLetterTopic, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 			Principal: "User:*", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
