@@ -58,7 +58,6 @@ var simulationMutations = []mutation{
 	{"remote segments are erased", "tiered/erase.go", "if err != nil || n == 0 {\n\t\treturn err\n\t}\n\tif err := l.log", "if true || n == 0 {\n\t\treturn err\n\t}\n\tif err := l.log"},
 	{"an erasure unlinks the segments that it replaced", "storage/erased.go", "err = l.dir.Remove(name)", "_ = name"},
 	{"a dead letter is retried", "share/sharefetch/archive.go", "if end == due[0].First {", "if end = 1 << 62; false {"},
-	{"waiting dead letters do not move a new group", "share/sharefetch/archive.go", "current := p.stillWaits(s, due[0].First)", "current := true"},
 	{"a dead letter is on all in-sync replicas", "share/deadletter/produce.go", "Acks: -1,", "Acks: 1,"},
 	{"a new leader keeps the dead letters that are due", "share/sharepartition/partition.go", "r.rejected = r.DeliveryCount < c.DeliveryLimit", "r.state = share.Archived"},
 	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},

@@ -34,8 +34,7 @@ var resetWaysChecked = []string{"to-offset", "to-datetime", "by-duration", "to-e
 // resetWays are the options that say where --reset-offsets moves a group to, sorted.
 var resetWays = []string{"by-duration", "from-file", "shift-by", "to-current", "to-datetime", "to-earliest", "to-latest", "to-offset"}
 
-// resetOptions are the options of --reset-offsets: where to, and whether it is done. groups is what a tool calls those that it moves;
-// some have no use for all of them.
+// resetOptions are the options of --reset-offsets: where to, and whether it is done. Some tools lack some of them.
 func resetOptions(without ...string) []jopt.Option {
 	return slices.DeleteFunc([]jopt.Option{
 		{Name: "to-offset", Arg: jopt.RequiredArg, Type: "Long", ArgName: "offset", Help: "Reset offsets to a specific offset."},
