@@ -37,7 +37,7 @@ func (p *Partition) position(leader int32) (position, bool) {
 
 var errOutdated = errors.New("the leader epoch or the log changed while the fetch was in flight")
 
-// asFollower runs f if the replica is still where it was when it asked. keeps I8
+// asFollower runs f if the replica is still where it was when it asked, and wakes its consumers if they could see a change. keeps I8
 func (p *Partition) asFollower(asked position, f func(*storage.Log) error) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -45,7 +45,12 @@ func (p *Partition) asFollower(asked position, f func(*storage.Log) error) error
 	if s.gone || !s.healthy() || s.leaderEpoch != asked.leaderEpoch || s.log.EndOffset() != asked.end {
 		return errOutdated
 	}
-	return p.writeError(f(s.log))
+	hw := p.HighWatermark()
+	err := f(s.log)
+	if p.HighWatermark() != hw || s.log.EndOffset() < asked.end { // keeps I12
+		p.waiters.wake()
+	}
+	return p.writeError(err)
 }
 
 // applyFetch appends what the leader sent, or truncates where it says that the logs diverge.
@@ -76,9 +81,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 			p.m.followerThrottle.record(p.tp, int64(len(batches)))
 			p.m.movesIn.record(p, p.m.o.NodeID, int64(len(batches)), asked.end, Offset(r.HighWatermark))
 		}
-		if p.raise(min(Offset(r.HighWatermark), log.EndOffset())) {
-			p.waiters.wake()
-		}
+		p.raise(min(Offset(r.HighWatermark), log.EndOffset()))
 		if start := min(Offset(r.LogStartOffset), p.HighWatermark()); start > log.StartOffset() {
 			return log.FollowStart(start)
 		}
@@ -90,9 +93,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 // compare. It may have diverged, so a crash must not bring it back. The producer state stays, unless the next batch spans
 // end: that proves the divergence, and AppendAsFollower then restarts the log.
 func (p *Partition) dropUnverified(end Offset) error {
-	if p.raise(end) {
-		p.waiters.wake()
-	}
+	p.raise(end)
 	return p.m.o.Logs.DeleteRecordsDurably(p.tp, end)
 }
 

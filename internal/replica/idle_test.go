@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -38,5 +40,32 @@ func TestRequestsCountForAnIdleFollowerOnlyUntilItsEnd(t *testing.T) {
 	}
 	if put(); set.Add(p, p.Changes(), 2, nil) != nil {
 		t.Error("a follower that lacks records is idle")
+	}
+}
+
+// A consumer may be idle on a follower. keeps I12
+func TestCuttingAFollowersLogEndsAnIdle(t *testing.T) {
+	const leader = 2
+	c, id, both := newCluster(t), kmeta.RandomUUID(), []int32{leader, self}
+	c.apply(&kmeta.TopicRecord{Name: "t", TopicID: id},
+		&kmeta.PartitionRecord{TopicID: id, Replicas: both, ISR: both, Leader: leader, Directories: make([]kmeta.UUID, 2)})
+	p, set := c.m.Partition("t", 0), NewIdleSet()
+	r, batch := kmsg.NewFetchResponseTopicPartition(), batchOf(t, "v")
+	batch.SetLeaderEpoch(0)
+	r.RecordBatches, r.HighWatermark = batch, 1
+	for _, step := range []struct {
+		name string
+		do   func(position) error
+	}{
+		{"a committed record", func(at position) error { return p.applyFetch(at, &r) }},
+		{"a truncation", func(at position) error { return p.moveIntoRange(at, 0, 0) }},
+		{"a new start", func(at position) error { return p.moveIntoRange(at, 9, 9) }},
+	} {
+		idle := set.Add(p, p.Changes(), -1, nil)
+		at, _ := p.position(leader)
+		if must.Succeed(t, step.do(at)); len(set.Ended()) != 1 {
+			t.Errorf("%s wakes no consumer", step.name)
+		}
+		idle.Stop()
 	}
 }
