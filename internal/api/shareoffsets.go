@@ -78,13 +78,16 @@ func (h *Shares) describeOffsets(ctx context.Context, req *wire.Request, g kmsg.
 	}
 	req.Waits()
 	progress := h.Groups.Summaries(ctx, g.GroupID, asked)
+	if req.Version == 0 { // it has no lag, so it need not wait for the partitions' leaders
+		asked = nil
+	}
 	ends := h.Groups.HighWatermarks(ctx, asked) // second, so that consumers cannot be ahead of them
 	for i, p := range answers {
 		s := progress[i]
 		if p.ErrorCode, p.ErrorMessage = s.Code, s.Message; s.Code != 0 {
 			continue
 		}
-		if p.StartOffset, p.LeaderEpoch = s.StartOffset, s.LeaderEpoch; s.StartOffset == share.Unset || s.Complete == share.Unset {
+		if p.StartOffset, p.LeaderEpoch = s.StartOffset, s.LeaderEpoch; req.Version == 0 || s.StartOffset == share.Unset || s.Complete == share.Unset {
 			continue
 		}
 		if end, ok := ends[asked[i]]; ok {

@@ -119,7 +119,7 @@ func (c *Cluster) takeCut(ctx context.Context, v *view, leaders []leader, id str
 	}
 	k := &cut{time: time.Now(), point: Paused}
 	read := func() (err error) {
-		if k.groups, err = c.groupOffsets(ctx, brokers, false); err == nil {
+		if k.groups, err = c.groupOffsets(ctx, brokers, leaders, false); err == nil {
 			k.ends, err = c.listOffsets(ctx, leaders, latest, 0)
 		}
 		return err
@@ -180,7 +180,7 @@ func (c *Cluster) checkLeaders(ctx context.Context, brokers []string, leaders []
 
 // checkIdle reads the offsets again. If nothing changed and nothing is pending, no transaction was between its markers.
 func (c *Cluster) checkIdle(ctx context.Context, brokers []string, leaders []leader, k *cut) (Point, error) {
-	groups, err := c.groupOffsets(ctx, brokers, true)
+	groups, err := c.groupOffsets(ctx, brokers, leaders, true)
 	if errors.Is(err, kerr.UnstableOffsetCommit) {
 		return Live, nil
 	} else if err != nil {
@@ -235,10 +235,15 @@ func (c *Cluster) coordinators(ctx context.Context, v *view, strict bool) (strin
 	return seen[0], err
 }
 
-// groupOffsets returns the committed offsets of all groups, and the start offsets of share groups, in order.
-func (c *Cluster) groupOffsets(ctx context.Context, brokers []string, stable bool) (all []Group, _ error) {
+// groupOffsets returns the committed offsets of all groups, and the start offsets of share groups in the leaders' topics, in order.
+func (c *Cluster) groupOffsets(ctx context.Context, brokers []string, leaders []leader, stable bool) (all []Group, _ error) {
 	var mu sync.Mutex
-	byName := map[string]Group{}
+	byName, topics := map[string]Group{}, map[string]bool{}
+	for _, l := range leaders {
+		for _, s := range l.sources {
+			topics[s.topic.Name] = true
+		}
+	}
 	err := each(brokers, func(_ int, address string) error {
 		req := kmsg.NewPtrListGroupsRequest()
 		req.UnknownTags.Set(peer.AllGroupsTag, []byte{1})
@@ -260,7 +265,7 @@ func (c *Cluster) groupOffsets(ctx context.Context, brokers []string, stable boo
 		if err != nil {
 			return err
 		}
-		shares, err := c.fetchStartOffsets(ctx, address, shared)
+		shares, err := c.fetchStartOffsets(ctx, address, shared, topics)
 		mu.Lock()
 		defer mu.Unlock()
 		for name, offsets := range committed {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -390,8 +391,36 @@ func TestAShareGroupKeepsItsStartOffsets(t *testing.T) {
 		ok(t, c.retry(t.Context(), nil, func() error { return c.setStartOffsets(t.Context(), source.Addrs()[0], "queue", want) }))
 		source.backUp(store)
 		target.restore(store, RestoreOptions{})
-		got, err := target.cluster().fetchStartOffsets(t.Context(), target.Addrs()[0], []string{"queue"})
+		got, err := target.cluster().fetchStartOffsets(t.Context(), target.Addrs()[0], []string{"queue"}, map[string]bool{"t": true})
 		ok(t, err)
 		same(t, "the share groups", got, []Group{{"queue", want, true}})
+	})
+}
+
+// A share group's lag needs the leader of each of its partitions. A backup does not need the lag.
+func TestAShareGroupsOtherTopicMayBeOffline(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := newSite(t, 3)
+		s.createTopic("t", 1)
+		_, err := s.admin.CreateTopic(t.Context(), 3, 1, nil, "other") // one partition on each node
+		ok(t, err)
+		s.fill("t", 0, 5)
+		s.commit("g", "t", 0, 0) // creates the coordinator
+		offsets, c := []GroupOffset{{Topic: "other"}, {Topic: "other", Partition: 1}, {Topic: "other", Partition: 2}, {Topic: "t", Offset: 3}}, s.cluster()
+		coordinator := s.admin.FindGroupCoordinators(t.Context(), "queue")["queue"]
+		ok(t, c.retry(t.Context(), nil, func() error { return c.setStartOffsets(t.Context(), s.Addr(int(coordinator.NodeID)), "queue", offsets) }))
+		s.Stop(3)
+		// Another broker may look for the lag in any version of the request.
+		withLag := &Cluster{Seeds: c.Seeds, Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+			if r, ok := req.(upTo); ok && r.Key() == kmsg.DescribeShareGroupOffsets.Int16() {
+				req = r.Request
+			}
+			return s.pool.Request(ctx, address, req)
+		})}
+		for _, c := range []*Cluster{c, withLag} {
+			b, err := Create(t.Context(), c, Store{newMemory()}, CreateOptions{Topics: []string{"t"}})
+			ok(t, err)
+			same(t, "the share group", b.Groups[1:], []Group{{"queue", offsets[3:], true}})
+		}
 	})
 }

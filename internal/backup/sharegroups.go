@@ -11,19 +11,23 @@ import (
 
 // A backup has the start offsets of a share group. Records after them that were acknowledged already are delivered again.
 
-func (c *Cluster) fetchStartOffsets(ctx context.Context, address string, names []string) (groups []Group, _ error) {
+func (c *Cluster) fetchStartOffsets(ctx context.Context, address string, names []string, topics map[string]bool) (groups []Group, _ error) {
 	for names := range slices.Chunk(names, itemsPerRequest) {
 		req := &kmsg.DescribeShareGroupOffsetsRequest{}
 		for _, name := range names {
 			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 		}
-		resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, c, address, req)
+		const withoutLag = 0 // commits are paused, and the lag would wait for the leader of each partition
+		resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, c, address, upTo{req, withoutLag})
 		if err != nil {
 			return nil, err
 		}
 		for _, g := range resp.Groups {
 			group, code := Group{Name: g.GroupID, Share: true}, g.ErrorCode
 			for _, t := range g.Topics {
+				if !topics[t.Topic] { // it may be offline
+					continue
+				}
 				for _, p := range t.Partitions {
 					if p.ErrorCode == kerr.UnknownTopicOrPartition.Code || p.ErrorCode == kerr.UnknownTopicID.Code { // it was deleted
 						continue
