@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -42,9 +43,13 @@ func transact(ctx context.Context, c *kgo.Client, id string, n int, commit bool)
 	if err != nil {
 		return err
 	}
+	topics, err := kadm.NewClient(c).ListTopics(ctx, "out")
+	if err != nil {
+		return err
+	}
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = id, id, producer, epoch
-	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "out", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(n + 1), LeaderEpoch: -1}}}}
+	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "out", TopicID: topics["out"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(n + 1), LeaderEpoch: -1}}}}
 	resp, err := req.RequestWith(ctx, c)
 	if err == nil {
 		err = refusal(resp.Topics[0].Partitions[0].ErrorCode, nil, "committing")
