@@ -101,7 +101,8 @@ def check_kafka_logs(servers):
     """Fails if Kafka could not understand a request, a response or a record."""
     fault = re.compile(r"Encountered .*fault|InvalidRequestException|UnsupportedVersionException|SchemaException|CorruptRecordException|"
                        r"BufferUnderflow|AuthorizationException|is not valid for version|"
-                       r"NullPointerException(?!.*ControllerServer.(featuresPublisher|raftManager))")  # a stopping controller throws these on any ApiVersions request
+                       # A stopping controller throws the excepted ones on any request: it has dropped its fields and its error meters.
+                       r"NullPointerException(?!.*(ControllerServer.(featuresPublisher|raftManager)|ErrorMeter.getOrCreateMeter))")
     found = [f"{s.folder.name}: {line}" for s in servers for line in (s.folder / "Kafka.log").read_text(errors="replace").splitlines() if fault.search(line)]
     if found:
         raise Failed("\n".join(found))
