@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 // An Entry is a value as DescribeConfigs shows it.
@@ -129,7 +131,7 @@ func describe(table []Option, overrides map[string]string, value func(*Option) V
 }
 
 func sorted(entries []Entry) []Entry {
-	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
+	sorting.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
 	return entries
 }
 

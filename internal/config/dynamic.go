@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 // CheckDynamic checks the values that a broker (own: by its id; else the cluster default) would have stored, as Kafka's broker does before it
@@ -85,7 +87,7 @@ func javaSetOrder(keys []string) {
 		}
 		return int((h ^ h>>16) & uint32(buckets-1))
 	}
-	slices.SortFunc(keys, func(a, b string) int {
+	sorting.SortFunc(keys, func(a, b string) int {
 		if d := place(a) - place(b); d != 0 {
 			return d
 		}

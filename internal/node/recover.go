@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -98,7 +99,7 @@ func (r *Recovery) compare(dirs []string) error {
 		}
 		r.Copies = append(r.Copies, c)
 	}
-	slices.SortStableFunc(r.Copies, func(a, b MetadataCopy) int { // as in an election
+	sorting.SortStableFunc(r.Copies, func(a, b MetadataCopy) int { // as in an election
 		if a.Epoch != b.Epoch {
 			return int(b.Epoch - a.Epoch)
 		}

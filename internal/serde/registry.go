@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -17,6 +16,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 const (
@@ -152,7 +152,7 @@ func (r *Registry) evict() {
 	if total <= cacheBytesMax && len(r.entries) <= cacheSize {
 		return
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(r.entries), func(a, b frame) int { return r.entries[a].used.Compare(r.entries[b].used) }) {
+	for _, at := range sorting.SortedFunc(maps.Keys(r.entries), func(a, b frame) int { return r.entries[a].used.Compare(r.entries[b].used) }) {
 		if total > cacheBytesMax || len(r.entries) > cacheSize {
 			total -= r.entries[at].bytes
 			delete(r.entries, at)

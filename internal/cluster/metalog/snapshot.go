@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -89,7 +90,7 @@ func (l *Log) listSnapshots() (found []SnapshotID, err error) {
 			}
 		}
 	}
-	slices.SortFunc(found, func(a, b SnapshotID) int { return strings.Compare(a.Name(), b.Name()) })
+	sorting.SortFunc(found, func(a, b SnapshotID) int { return strings.Compare(a.Name(), b.Name()) })
 	return found, nil
 }
 

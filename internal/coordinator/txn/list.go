@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -60,7 +61,7 @@ func (s *Shard) List(now time.Time, f Filter) []Listed {
 		}
 		all = append(all, Listed{t.id, t.producerID, t.state})
 	}
-	slices.SortFunc(all, func(a, b Listed) int { return cmp.Compare(a.TransactionalID, b.TransactionalID) })
+	sorting.SortFunc(all, func(a, b Listed) int { return cmp.Compare(a.TransactionalID, b.TransactionalID) })
 	return all
 }
 

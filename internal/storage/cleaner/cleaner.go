@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/segments"
 )
@@ -249,7 +250,7 @@ func (c *Cleaner) cleanOne(ctx context.Context, round *cleanRound, worker int) (
 			due = append(due, candidate{h, plan, internal})
 		}
 	}
-	slices.SortStableFunc(due, func(a, b candidate) int {
+	sorting.SortStableFunc(due, func(a, b candidate) int {
 		if a.internal != b.internal {
 			if a.internal {
 				return -1

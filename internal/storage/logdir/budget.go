@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"slices"
+
+	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 // When the logs of a directory exceed retention.disk.percent of its volume, their oldest closed segments are deleted,
@@ -80,7 +81,7 @@ func (m *Manager) chooseOldest(held []*managedLog, bytes int64) map[*managedLog]
 			all = append(all, deletionCandidate{h, s.Size(), newest})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b deletionCandidate) int { return cmp.Compare(a.time, b.time) })
+	sorting.SortStableFunc(all, func(a, b deletionCandidate) int { return cmp.Compare(a.time, b.time) })
 	chosen := map[*managedLog]int{}
 	for _, s := range all {
 		if bytes <= 0 {
