@@ -153,6 +153,7 @@ func TestUsersACLsAndQuotas(t *testing.T) {
 	} {
 		root.want(`POST /acls {"principal":"eve",`+body+"}", 400, want)
 	}
+	root.want(`POST /acls {"principal":"eve","host":"10.0.0.0/8","consumer":true,"resources":[{"type":"topic","name":"t"}]}`, 400, "raise the level")
 	root.want(`POST /acls {"principal":"eve","consumer":true,"prefix":true,"resources":[{"type":"topic","name":"ord"},{"type":"group","name":"g"}]}`, 200, "")
 	root.await("GET /acls?search=eve", 200, `"total":3`)
 	root.want(why, 200, `"allowed":true`)

@@ -39,8 +39,8 @@ func DeadLetterWrites(groups []deadletter.Stats, broker int32, now time.Time) (a
 	for _, g := range groups {
 		lost := func(l deadletter.Loss, what string) {
 			if l.Records > 0 && now.Sub(l.At) < lossShown {
-				all = append(all, deadLetters(false, g.Group, fmt.Sprintf("had %d dead letters %s on broker %d, the last %s ago for %s: %s",
-					l.Records, what, broker, units.FormatAge(now.Sub(l.At).Milliseconds()), l.Where, l.Cause), l.Fix+"; the broker's log lists all offsets"))
+				all = append(all, deadLetters(false, g.Group, fmt.Sprintf("had dead letters %s on broker %d (%d in all), the last %s ago for %s: %s",
+					what, broker, l.Records, units.FormatAge(now.Sub(l.At).Milliseconds()), l.Where, l.Cause), l.Fix+"; the broker's log lists all offsets"))
 			}
 		}
 		lost(g.Dropped, "dropped")

@@ -128,6 +128,6 @@ func rewriteWithout(l *storage.Log, rewrite storage.Rewrite, s *storage.Segment,
 	if err := rewrite.Replace([]*storage.Segment{s}, []*storage.CleanedSegment{out}); err != nil {
 		return err
 	}
-	rewrite.Report("erase", s.BaseOffset(), fmt.Sprintf("%d records were erased by request", n))
+	rewrite.Report("erase", s.BaseOffset(), fmt.Sprintf("records erased by request: %d", n))
 	return nil
 }

@@ -56,6 +56,11 @@ test('a config shows what it would delete, and records are deleted and erased', 
 
   await follow('Delete data');
   await choose('Delete', 'Before an offset');
+  await fill('Offset', '999');
+  await press('Preview');
+  await see('Offset 999 is beyond the end');
+  assert.ok(await dialog().getByRole('button', { name: 'Delete' }).isDisabled());
+  await press('Cancel');
   await fill('Offset', '1');
   await press('Preview');
   await see('This deletes 1 offset from 1 partition');
@@ -63,7 +68,12 @@ test('a config shows what it would delete, and records are deleted and erased', 
   await fill('Type the topic’s name to confirm', 'people');
   await confirm('Delete');
 
-  await fill('Key', 'ann');
+  await fill('Key', 'nobody');
+  await press('Count its records');
+  await see('has other bytes than that text');
+  await open('/topics/people?record=0:1');
+  await follow('Erase this key');
+  await page.waitForFunction(() => document.querySelector('input[name=key]')?.value === '61 6e 6e');
   await press('Count its records');
   await see('2 records have this key');
   await press('Erase');

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/sorting"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
@@ -120,6 +122,9 @@ func addACLs(c *call) (any, error) {
 		return nil, err
 	}
 	for _, r := range resp.Results {
+		if r.ErrorCode == kerr.UnsupportedVersion.Code && acl.IsNetwork(body.Host) {
+			return nil, badRequest("a network as the host needs metadata.version %d: give one address, or raise the level with kafka-features upgrade", metadata.CIDRLevel)
+		}
 		err = cmp.Or(err, kafkaError(r.ErrorCode, r.ErrorMessage))
 	}
 	return done{}, err

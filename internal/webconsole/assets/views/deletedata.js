@@ -1,10 +1,10 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { asApiError, request, useApi } from '../lib/api.js';
-import { encode } from '../lib/bytes.js';
+import { decode, encode, hex } from '../lib/bytes.js';
 import { count, plural, sentence, sum, time, unknown } from '../lib/format.js';
 import { ask, checkTyped, choice, DialogForm, field, Modal, positionField, positionOf, select, tick, typedField, withValues } from '../lib/forms.js';
-import { topicPath, withParams } from '../lib/router.js';
+import { param, partitionPath, topicPath, withParams } from '../lib/router.js';
 import { button, card, code, gaps, html, loaded, muted, notice, table } from '../lib/widgets.js';
 
 /** @import { Resource } from '../lib/api.js' */
@@ -19,11 +19,15 @@ function Cut({ name, partition, limit, at, close }) {
   const commits = useApi(`${topicPath(name)}/groups`, { every: 0 });
   const cuts = (offsets.data?.partitions ?? []).filter((p) => partition === '' || p.partition === Number(partition))
     .map((p) => ({ ...p, before: limit === 'offset' ? Math.min(at, p.latest) : p.atTime })).filter((p) => p.before > p.earliest);
+  const passed = limit === 'offset' ? cuts.filter((p) => at > p.latest) : [];
+  const tooHigh = passed.length > 0 && passed.length === cuts.length;
   const befores = new Map(cuts.map((p) => [p.partition, p.before]));
   const behind = [...new Set(commits.data?.groups.filter((c) => c.offset < (befores.get(c.partition) ?? 0)).map((c) => c.group))];
   return h(DialogForm, {
-    close, confirm: 'Delete', danger: true, blocked: cuts.length === 0,
-    body: loaded(offsets, () => cuts.length === 0 ? notice('No record is before that position. Choose a later one.') : [
+    close, confirm: 'Delete', danger: true, blocked: cuts.length === 0 || tooHigh,
+    body: loaded(offsets, () => cuts.length === 0 ? notice('No record is before that position. Choose a later one.')
+    : tooHigh ? notice(`Offset ${count(at)} is beyond the end, which is ${count(cuts.reduce((end, p) => Math.max(end, p.latest), 0))}. Correct it, or choose All records.`, 'bad') : [
+      passed.length > 0 && notice(`That offset is beyond the end of ${plural(passed.length, 'partition')}, where all records are deleted.`, 'warn'),
       html`<p>This deletes ${plural(sum(cuts, (p) => p.before - p.earliest), 'offset')} from ${plural(cuts.length, 'partition')}, on every replica. It cannot be undone.</p>`,
       html`<div class="card short" tabindex="0">${table('Records to delete', cuts, [
         ['Partition', (p) => p.partition], ['Deleted', (p) => count(p.before - p.earliest), 'num'], ['New start', (p) => count(p.before), 'num'], ['Kept', (p) => count(p.latest - p.before), 'num'],
@@ -92,6 +96,8 @@ const reportView = ({ erased, copies }) => [
   ],
 ];
 
+const noRecordHasIt = 'A key that Records shows as a number or as JSON has other bytes than that text. To erase one, open its record and choose Erase this key.';
+
 /** @param {Api.Topic} topic */
 function Erase({ name, cleanupPolicy, allowed }) {
   const path = `${topicPath(name)}/erasures`;
@@ -100,6 +106,10 @@ function Erase({ name, cleanupPolicy, allowed }) {
   const counting = /** @type {typeof useScan<Api.KeyCount>} */ (useScan)();
   const report = /** @type {typeof useScan<Api.EraseReport>} */ (useScan)();
   const [{ key, invalid }, setKey] = useState({ key: '', invalid: '' });
+  const [partition, offset] = param('keyOf').split(':'); // the key itself stays out of the browser's history
+  /** @type {Resource<Api.LogRecord>} */
+  const example = useApi(offset ? `${partitionPath(name, partition)}/records/${Number(offset)}` : null, { every: 0 });
+  const given = example.data?.key ? hex(decode(example.data.key)) : '';
   const scan = () => report.setJob({ path: `${path}/report`, body: {} });
   const submit = withValues((values) => {
     try {
@@ -115,6 +125,7 @@ function Erase({ name, cleanupPolicy, allowed }) {
   const eraseButton = ({ records, partitions, missing }) => ask('Erase', {
     title: `Erase this key from ${name}?`, confirm: 'Erase', danger: true,
     body: html`<p>This removes ${missing && 'at least '}${plural(records, 'record')}, and any that get this key until you confirm, from all replicas and the remote store. It cannot be undone or cancelled. The brokers finish it even if you close this page.</p>
+      ${records === 0 && notice(noRecordHasIt, 'warn')}
       ${cleanupPolicy?.includes('compact') && allowed.includes('Write') && !missing && records > 0 && html`<div>${tick('Then write a tombstone', 'tombstone')}
         <small>It tells consumers to drop their copy, but holds the key until delete.retention.ms has passed.</small></div>`}
       ${typedField('topic’s name')}`,
@@ -127,12 +138,12 @@ function Erase({ name, cleanupPolicy, allowed }) {
   }, 'danger');
   const found = counting.result;
   return [
-    card('Erase a key', html`<form class="toolbar" onSubmit=${submit} onInput=${() => counting.setJob(null)}>
-        ${field('Key', { name: 'key', required: true })}${choice('Key format', 'format', ['Text', 'Hex'])}<button>Count its records</button>
+    card('Erase a key', html`<form key=${given} class="toolbar" onSubmit=${submit} onInput=${() => counting.setJob(null)}>
+        ${field('Key', { name: 'key', required: true, defaultValue: given })}${choice('Key format', 'format', given ? ['Hex', 'Text'] : ['Text', 'Hex'])}<button>Count its records</button>
       </form>
-      ${invalid && notice(sentence(invalid), 'bad')}${counting.status}
+      ${example.error && notice(sentence(example.error.message), 'bad')}${invalid && notice(sentence(invalid), 'bad')}${counting.status}
       ${found && [gaps(found.missing), html`<div class="progress"><span role="status">
-        <b>${plural(found.records, 'record')}</b> ${found.records === 1 ? 'has' : 'have'} this key.${found.records === 0 && ' If you expected some, check the key and its format.'}</span>${eraseButton(found)}</div>`]}`,
+        <b>${plural(found.records, 'record')}</b> ${found.records === 1 ? 'has' : 'have'} this key.${found.records === 0 && ` ${noRecordHasIt}`}</span>${eraseButton(found)}</div>`]}`,
     muted('Every record with the key; the others keep their offsets')),
     card('Erase requests', loaded(list, ({ erasures }) => [
       report.status, report.result && reportView(report.result),

@@ -5,7 +5,7 @@ import { asText, decode, hex, hexDump, jsonTokens } from '../lib/bytes.js';
 import { download } from '../lib/export.js';
 import { count, sentence, size, time } from '../lib/format.js';
 import { ask, Modal } from '../lib/forms.js';
-import { param, partitionPath, setParams, withParams } from '../lib/router.js';
+import { param, partitionPath, setParams, topicPath, withParams } from '../lib/router.js';
 import { badge, button, code, html, link, loaded, muted, notice, stats, table } from '../lib/widgets.js';
 
 const shownBytes = 64 << 10;
@@ -68,14 +68,15 @@ function Payload({ title, base64, decoded, file }) {
   </section>`;
 }
 
-/** @param {string} topic @param {string} path of the partition @param {Pick<Api.LogRecord, 'key' | 'value' | 'headers' | 'partition'>} record */
-const sendAgain = (topic, path, { key, value, headers, partition }) => ask('Send again', {
-  title: 'Send this record again', confirm: 'Send', body: html`<p>Appends the same key, value and headers to ${topic}-${partition}, with the present time. Every consumer gets it again.</p>`,
+/** @param {string} topic @param {string} path of the partition @param {Pick<Api.LogRecord, 'key' | 'value' | 'headers' | 'partition' | 'transaction'>} record */
+const sendAgain = (topic, path, { key, value, headers, partition, transaction }) => ask('Send again', {
+  title: 'Send this record again', confirm: 'Send', body: html`<p>Appends the same key, value and headers to ${topic}-${partition}, with the present time. Every consumer gets it.</p>
+    ${transaction && notice(`Its transaction ${transaction === 'open' ? 'is not committed' : 'was aborted'}, so consumers of committed records have not seen it. They will see the copy.`, 'warn')}`,
   submit: async () => setParams({ record: `${partition}:${/** @type {{offset: number}} */ (await request('POST', `${path}/records`, { key, value, headers })).offset}` }),
 });
 
-/** @param {{topic: string, position: string, writable: boolean}} props position is partition:offset */
-export function RecordDetail({ topic, position, writable }) {
+/** @param {{topic: string, position: string, writable: boolean, erasable: boolean}} props position is partition:offset */
+export function RecordDetail({ topic, position, writable, erasable }) {
   const [partition, offset] = position.split(':').map(Number);
   const path = partitionPath(topic, partition);
   /** @type {import('../lib/api.js').Resource<Api.LogRecord>} */
@@ -89,6 +90,7 @@ export function RecordDetail({ topic, position, writable }) {
     ${h(Payload, { title: 'Key', base64: r.key, decoded: r.decodedKey, file: `${topic}-${partition}-${offset}.key` })}
     ${h(Payload, { title: 'Value', base64: r.value, decoded: r.decodedValue, file: `${topic}-${partition}-${offset}.value` })}
     ${r.headers.length > 0 && table('Headers', r.headers, [['Header', (x) => code(x.key)], ['Value', (x) => preview(x.value), 'text']])}
-    <div class="actions">${!r.marker && writable && sendAgain(topic, path, r)}${link(`${path}/find?at=${offset}`, 'Find this record on disk')}</div>
+    <div class="actions">${!r.marker && writable && sendAgain(topic, path, r)}${link(`${path}/find?at=${offset}`, 'Find this record on disk')}
+      ${!r.marker && erasable && r.key && link(withParams(`${topicPath(topic)}/delete`, { keyOf: position }), 'Erase this key')}</div>
   </div>`));
 }

@@ -102,6 +102,6 @@ export function Records({ name, partitionList, internal, allowed }) {
       ${toggle('Ignore case', 'ignoreCase')}${toggle('Committed records only', 'committed')}
     </div>
     ${h(Results, { key: `${searches}${path}`, topic: name, path, live: from === 'end' })}
-    ${param('record') && h(RecordDetail, { key: param('record'), topic: name, position: param('record'), writable: !internal && allowed.includes('Write') })}
+    ${param('record') && h(RecordDetail, { key: param('record'), topic: name, position: param('record'), writable: !internal && allowed.includes('Write'), erasable: !internal && allowed.includes('Delete') })}
   </section>`;
 }
