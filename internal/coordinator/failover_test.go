@@ -184,9 +184,11 @@ func TestTransactionAcrossFailover(t *testing.T) {
 			c := startCluster(t)
 			producer := c.newClient(kgo.TransactionalID("x"))
 			end := c.begin(producer, "open")
+			meta, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}).RequestWith(c.ctx, producer)
+			c.check(err)
 			resp, err := (&kmsg.TxnOffsetCommitRequest{
 				TransactionalID: "x", Group: "g", ProducerID: end.ProducerID, ProducerEpoch: end.ProducerEpoch, Generation: -1,
-				Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1}}}},
+				Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", TopicID: meta.Topics[0].TopicID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1}}}},
 			}).RequestWith(c.ctx, producer)
 			c.check(err)
 			c.check(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
