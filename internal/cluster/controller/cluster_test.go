@@ -113,7 +113,9 @@ func TestRegistrationCodes(t *testing.T) {
 		kerr.InconsistentClusterID:       func(r *kmsg.BrokerRegistrationRequest) { r.ClusterID = "other" },
 		kerr.DuplicateBrokerRegistration: func(r *kmsg.BrokerRegistrationRequest) { r.BrokerID = 1 },
 		kerr.InvalidRegistration:         func(r *kmsg.BrokerRegistrationRequest) { r.LogDirs = registration(1, -1).LogDirs },
-		kerr.UnsupportedVersion:          func(r *kmsg.BrokerRegistrationRequest) { r.Features[0].MaxSupportedVersion-- },
+		kerr.UnsupportedVersion: func(r *kmsg.BrokerRegistrationRequest) {
+			r.Features[0].MaxSupportedVersion = s.Image().MetadataVersion() - 1
+		},
 	} {
 		r := registration(2, -1)
 		edit(r)
