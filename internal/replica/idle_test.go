@@ -38,6 +38,12 @@ func TestRequestsCountForAnIdleFollowerOnlyUntilItsEnd(t *testing.T) {
 	if ended := set.Ended(); len(ended) != 1 {
 		t.Errorf("%d ends were reported, want that of the append", len(ended))
 	}
+	fetch := FollowerFetch{BrokerID: 2, BrokerEpoch: -1, Offset: p.Log().EndOffset(), Time: now}
+	must.Succeed(t, p.RecordFetch(fetch))
+	set.Add(p, p.Changes(), 2, nil)
+	if must.Succeed(t, p.RecordFetch(fetch)); len(set.Ended()) != 1 {
+		t.Error("after a fetch of another session, the partition is still idle, but its requests do not count")
+	}
 	if put(); set.Add(p, p.Changes(), 2, nil) != nil {
 		t.Error("a follower that lacks records is idle")
 	}

@@ -156,8 +156,10 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	if f == nil || fetch.BrokerEpoch >= 0 && fetch.BrokerEpoch < f.brokerEpoch {
 		return p.notLeader(s)
 	}
-	f.countIdleFetches()
-	f.idle = nil
+	if f.countIdleFetches(); f.idle != nil {
+		f.idle.end(true) // it has ended already, unless this is a late request of an earlier session
+		f.idle = nil
+	}
 	end := s.log.EndOffset()
 	switch {
 	case fetch.Offset >= end:
