@@ -90,3 +90,55 @@ func (c *cluster) consumeAll() (stop func()) {
 		<-ended
 	}
 }
+
+// BenchmarkFailoverOfManyPartitions is from kill -9 of one of three nodes, with 10,000 partitions on each, until all that it led
+// have acknowledged a write.
+func BenchmarkFailoverOfManyPartitions(b *testing.B) {
+	const topics, victim = 10, 0
+	eachCluster(b, func(c *cluster) {
+		var seconds []float64
+		for c.b.Loop() {
+			c.start(0, 1, 2)
+			c.addIdle(0, topics*1000)
+			meta, err := (&kmsg.MetadataRequest{}).RequestWith(c.b.Context(), c.nodes[1])
+			c.must(err)
+			pending := map[[16]byte][]kmsg.ProduceRequestTopicPartition{}
+			for _, t := range meta.Topics {
+				for _, p := range t.Partitions {
+					if p.Leader == victim {
+						pending[t.TopicID] = append(pending[t.TopicID], kmsg.ProduceRequestTopicPartition{Partition: p.Partition, Records: pack(200, 100)})
+					}
+				}
+			}
+			time.Sleep(3 * time.Second)
+			began := time.Now()
+			c.kill(victim)
+			c.await(func(ctx context.Context) bool { return c.writeAll(ctx, victim+1, pending) })
+			seconds = append(seconds, time.Since(began).Seconds())
+			c.kill(0, 1, 2)
+			c.format()
+		}
+		c.reportMedian(seconds, "s")
+	})
+}
+
+// writeAll sends one acks=all request, removes the partitions that it has written from pending, and reports whether none is left.
+func (c *cluster) writeAll(ctx context.Context, id int, pending map[[16]byte][]kmsg.ProduceRequestTopicPartition) bool {
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000}
+	for topic, partitions := range pending {
+		req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{TopicID: topic, Partitions: partitions})
+	}
+	resp, err := req.RequestWith(ctx, c.nodes[id])
+	c.must(err)
+	for _, t := range resp.Topics {
+		written := map[int32]bool{}
+		for _, p := range t.Partitions {
+			written[p.Partition] = p.ErrorCode == 0
+		}
+		pending[t.TopicID] = slices.DeleteFunc(pending[t.TopicID], func(p kmsg.ProduceRequestTopicPartition) bool { return written[p.Partition] })
+		if len(pending[t.TopicID]) == 0 {
+			delete(pending, t.TopicID)
+		}
+	}
+	return len(pending) == 0
+}
