@@ -27,6 +27,7 @@ type Producer struct {
 	sending sync.Mutex
 	known   bool // the topic was found
 	id      [16]byte
+	denied  error // of the request for a producer id
 
 	mu        sync.Mutex
 	stranded  []strandedRecord // in order of failure
@@ -147,7 +148,10 @@ func (p *Producer) check(rec *kgo.Record) error {
 		if err := p.awaitTopic(rec.Topic); err != nil {
 			return err
 		}
-		p.known = true
+		p.known, p.denied = true, p.requestID()
+	}
+	if p.denied != nil {
+		return p.asJava(rec, p.denied)
 	}
 	size := RecordSizeMax(rec)
 	if size > p.Config.MaxRequest {
@@ -157,6 +161,20 @@ func (p *Producer) check(rec *kgo.Record) error {
 	if size > p.Config.BufferMemory {
 		return javacompat.Throw(javacompat.KafkaErrors+"RecordTooLargeException", fmt.Sprintf(
 			"The message is %d bytes when serialized which is larger than the total memory buffer you have configured with the buffer.memory configuration.", size))
+	}
+	return nil
+}
+
+// requestID returns a denial of the producer id. franz-go can overlook a topic's first records when it fails those that it has
+// buffered, and they would wait for their timeout. Other errors are left to its retries.
+func (p *Producer) requestID() error {
+	if p.transactional {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(p.Client.Context(), min(p.Config.MaxBlock, 2*time.Second)) // a denial comes at once
+	defer cancel()
+	if _, _, err := p.Client.ProducerID(ctx); errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return err
 	}
 	return nil
 }
