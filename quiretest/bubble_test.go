@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire"
+	_ "github.com/quire-log/quire/internal/testing/onethread"
 	"github.com/quire-log/quire/quiretest"
 )
 

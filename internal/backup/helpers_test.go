@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	_ "github.com/quire-log/quire/internal/testing/onethread"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"

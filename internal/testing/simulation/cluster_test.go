@@ -27,6 +27,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
+	_ "github.com/quire-log/quire/internal/testing/onethread"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
