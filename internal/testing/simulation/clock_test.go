@@ -2,7 +2,7 @@ package simulation
 
 import (
 	"context"
-	"maps"
+	"fmt"
 	"runtime/pprof"
 	"sync"
 	"time"
@@ -64,7 +64,7 @@ func (s *schedule) quietClockSteps() {
 	epochs := func() map[string]int32 {
 		all := map[string]int32{"quorum": int32(s.node(1).Quorum().Epoch)}
 		for t := range s.image().Topics() {
-			all[t.Name] = partitionEpochs(t)
+			all[fmt.Sprint(t.Name, "/", t.ID)] = partitionEpochs(t)
 		}
 		return all
 	}
@@ -73,8 +73,10 @@ func (s *schedule) quietClockSteps() {
 		s.stepClock(id)
 		time.Sleep(2 * time.Second)
 	}
-	if after := epochs(); !maps.Equal(before, after) {
-		s.t.Fatalf("LIVENESS: steps of wall clocks changed the epochs from %v to %v", before, after)
+	for name, after := range epochs() { // restores create and delete topics meanwhile; a new one begins at 0
+		if after != before[name] {
+			s.t.Fatalf("LIVENESS: steps of wall clocks changed the epochs of %s from %d to %d", name, before[name], after)
+		}
 	}
 	s.expectService(-1)
 }
