@@ -40,7 +40,8 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 	for i := 0; i < len(sets) && err == nil; i++ {
 		err = l.appendSet(sets[i], cfg)
 	}
-	if size := l.active.seg.size.Load(); err == nil && cfg.Restoring { // an fsync ends the restore
+	if err == nil && cfg.Restoring { // an fsync ends the restore
+		size := l.active.seg.size.Load()
 		n := min(size, int64(len(batches)))
 		vfs.StartWriteback(l.active.file, size-n, n)
 	}
