@@ -14,6 +14,6 @@
 //	I10 a replica never continues a compacted log from before its assignment; it empties that log only while
 //	    another replica leads, and while the controller cannot have it in the ISR or ELR
 //	I11 a replica that a reassignment adds has flushed the records that it copied before it joins the ISR
-//	I12 whatever a fetch could see ends an Idle; a session's requests count for an idle follower only until then,
-//	    and only while the session has the partition
+//	I12 a change of a partition's offsets, leader or config ends an Idle; a session's requests count for an idle follower
+//	    only until then, and only while the session has the partition
 package replica
