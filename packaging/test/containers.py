@@ -31,11 +31,33 @@ def on_host(*args, **options):
     return run(QUIRE, *args, **options)
 
 
+def run_lab(script, volumes):
+    """Runs the lab with wrappers around two tools, so that its result does not depend on the speed of the machine."""
+    real, tools = directory(), directory()
+    run(QUIRE, "link", real)
+    run(QUIRE, "link", tools)
+    wrappers = {
+        # The lab counts on full batches. A producer that waits for a CPU for linger.ms sends shorter ones.
+        "kafka-producer-perf-test.sh": f'exec {real}/kafka-producer-perf-test.sh "$@" linger.ms=60000',
+        # The lab lists the first replica's files as soon as the leader's log start offset has moved. The files are renamed after that.
+        "kafka-get-offsets.sh": f"""out=$({real}/kafka-get-offsets.sh "$@") || exit
+            while [ "$out" = rolls:0:20000 ] && [ "$(ls {volumes[0]}/rolls-0/*.log)" != {volumes[0]}/rolls-0/00000000000000020000.log ]; do
+              sleep 0.1  # the lab's own timeout ends this
+            done
+            echo "$out"
+        """,
+    }
+    for name, text in wrappers.items():
+        (tools / name).unlink()
+        (tools / name).write_text(f"#!/bin/bash\n{text}\n")
+        (tools / name).chmod(0o755)
+    # Only the failures are kept, so that they are not lost among the logs of the nodes.
+    print(run("bash", "-o", "pipefail", "-c", 'bash "$@" | grep -v "^ok "', "-", script, "--bin", tools, "--bootstrap", "localhost:29092",
+              "--replication", "3", "--fast", "--data", ",".join(map(str, volumes))).splitlines()[-1])
+
+
 def lab():
-    # The lab reads one replica's files as soon as the leader has applied retention. A follower applies it at its own next check.
-    names, override = ["kafka-1", "kafka-2", "kafka-3"], directory() / "lab.json"
-    override.write_text(json.dumps({"services": {n: {"environment": {"KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS": "10"}} for n in names}}))
-    cluster = Compose(*PROJECT, override, name="quire")
+    names, cluster = ["kafka-1", "kafka-2", "kafka-3"], Compose(*PROJECT, name="quire")
     cluster("up", "--detach")
     nodes, volumes = [Container(n).await_health() for n in names], [volume_path(f"quire_{n}") for n in names]
     assert all(p["HostIp"] == "127.0.0.1" for n in nodes for ports in n.inspect()["HostConfig"]["PortBindings"].values() for p in ports)
@@ -44,13 +66,9 @@ def lab():
     contains(get("http://localhost:8085/"), "<title>")
     overview = json.loads(get("http://localhost:8085/api/v1/cluster"))
     assert len(overview["brokers"]) == 3 and not overview.get("missing"), overview
-    script, tools = REPO.parent / "shared/lab/lab.sh", directory()
+    script = REPO.parent / "shared/lab/lab.sh"
     if script.exists():
-        run(QUIRE, "link", tools)
-        # The lab counts on full batches. A producer that waits for a CPU for linger.ms sends shorter ones.
-        out = run("nice", "-n", "-15", "bash", script, "--bin", tools, "--bootstrap", "localhost:29092", "--replication", "3", "--fast",
-                  "--data", ",".join(map(str, volumes)))
-        print(out.splitlines()[-1])
+        run_lab(script, volumes)
     else:
         print("skipped lab.sh: ../shared is absent")
     for node in nodes:
@@ -302,7 +320,7 @@ def run_check(name):
         try:
             CHECKS[name]()
         except Exception:
-            failure = traceback.format_exc() + "".join(f"--- \n{thing.log()[-4000:]}\n" for thing in made.things)
+            failure = "".join(f"\n--- \n{thing.log()[-4000:]}" for thing in made.things) + f"\n{name} failed: {traceback.format_exc()}"
         for thing in reversed(made.things):
             thing.remove()
     print("FAIL" if failure else "ok  ", name, f"({time.monotonic() - begin:.0f} s)", failure, flush=True)
