@@ -112,7 +112,7 @@ func (c *Controller) pause(d time.Duration) bool {
 func (c *Controller) runSessions() {
 	defer c.options.Liveness.Wait()
 	timeout := c.sessionTimeout()
-	for ticks := 0; c.pause(liveness.Tick); ticks++ {
+	for ticks := 0; c.pause(peer.UntilTick(c.options.NodeID, liveness.Tick)); ticks++ {
 		if ticks%10 == 0 {
 			c.relieveStalled()
 		}

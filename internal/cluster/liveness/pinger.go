@@ -122,7 +122,7 @@ func (p *Pinger) run(ctx context.Context, address string, v *voter) {
 		p.renew()
 		p.mu.Unlock()
 		if broke := connected && conn == nil; !broke {
-			peer.Sleep(ctx, p.o.Timeout.pingInterval(), w.finished)
+			peer.Sleep(ctx, peer.UntilTick(p.o.BrokerID, p.o.Timeout.pingInterval()), w.finished)
 		}
 	}
 	if conn != nil {

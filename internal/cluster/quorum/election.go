@@ -23,7 +23,7 @@ func (q *Quorum) runTicks() {
 			interval = q.o.Timers.election() / electionTicks << min(max(s.Epoch-q.log.EpochBefore(s.End)-1, 0), 3)
 			interval = max(interval, min(lastWrite, slowDiskMax)*2/electionTicks) // the voters store their votes as slowly
 		}
-		if !peer.Sleep(q.ctx, interval, nil) {
+		if !peer.Sleep(q.ctx, peer.UntilTick(q.o.NodeID, interval), nil) {
 			return
 		}
 		q.driveAndLog(func() error {

@@ -25,6 +25,16 @@ func (b *Backoff) Wait(ctx context.Context, wake <-chan struct{}) bool {
 	return Sleep(ctx, b.Next(), wake)
 }
 
+// UntilTick returns the time to a node's next multiple of interval. Periodic work that sleeps this long wakes the process
+// together, which costs less than waking it for each. Nodes are out of step with each other, so that they do not campaign at once.
+func UntilTick(node int32, interval time.Duration) time.Duration {
+	const stagger = 17 * time.Millisecond
+	if interval <= 0 {
+		return 0
+	}
+	return interval - time.Duration(uint64(time.Now().UnixNano()+int64(node)*int64(stagger))%uint64(interval))
+}
+
 // Sleep waits for d, or until wake is ready. It reports whether ctx is still alive.
 func Sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	t := time.NewTimer(d)
