@@ -33,8 +33,9 @@ func (n *Node) followHolds() {
 			continue
 		}
 		// Only a change of configs can add a hold. The pause makes one look at the topics serve many changes.
+		version := img.ConfigsVersion() // the image itself would stay in memory
 		peer.Sleep(n.running, min(interval, time.Second), nil)
-		if _, err := n.published.Await(n.running, func(now *metadata.Image) bool { return now.ConfigsVersion() != img.ConfigsVersion() }); err != nil {
+		if _, err := n.published.Await(n.running, func(now *metadata.Image) bool { return now.ConfigsVersion() != version }); err != nil {
 			return
 		}
 	}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -51,8 +52,9 @@ func (all Events) superseding(old Event) *Event {
 	return nil
 }
 
-// with appends an event. keeps I1
+// with returns a copy with one more event. keeps I1
 func (all Events) with(e Event) Events {
+	all = append(make(Events, 0, min(len(all)+1, eventsMax)), all...)
 	if len(all) == eventsMax {
 		drop := 0
 		for i := range all {
@@ -78,7 +80,8 @@ type History struct {
 
 	mu               lock.Mutex
 	replayed         metadata.Offset
-	events           map[partitionID]Events
+	events           map[partitionID]*Events // immutable
+	extended         map[extension]*Events   // by the last delta
 	growth           map[metadata.UUID]Growth
 	changes          []Change
 	shrinks, expands int64
@@ -86,7 +89,7 @@ type History struct {
 
 // New returns an empty History.
 func New(nodeID int32) *History {
-	return &History{nodeID: nodeID, started: time.Now().Truncate(time.Millisecond), events: map[partitionID]Events{}, growth: map[metadata.UUID]Growth{}}
+	return &History{nodeID: nodeID, started: time.Now().Truncate(time.Millisecond), events: map[partitionID]*Events{}, growth: map[metadata.UUID]Growth{}}
 }
 
 // Of returns the events of a partition of img.
@@ -96,7 +99,7 @@ func (h *History) Of(img *metadata.Image, t *metadata.Topic, partition int32) Ev
 	if img.Offset() > h.replayed { // keeps I2
 		return Events{}
 	}
-	return append(Events{}, h.events[partitionID{t.ID, partition}]...)
+	return append(Events{}, *cmp.Or(h.events[partitionID{t.ID, partition}], &Events{})...)
 }
 
 // A Growth is an increase of a topic's partition count.
@@ -127,7 +130,7 @@ func (h *History) Replayed(d *metadata.Delta, at time.Time) {
 		clear(h.events)
 		clear(h.growth)
 	}
-	h.replayed = d.After.Offset()
+	h.replayed, h.extended = d.After.Offset(), nil
 	for _, id := range d.Brokers {
 		h.brokerChanged(d, id, at)
 	}
@@ -155,7 +158,7 @@ func (h *History) Replayed(d *metadata.Delta, at time.Time) {
 func (h *History) changed(d *metadata.Delta, t *metadata.Topic, n int32, at time.Time) {
 	id, old := partitionID{t.ID, n}, d.Before.TopicByID(t.ID)
 	add := func(broker int32, kind, cause string) {
-		h.events[id] = h.events[id].with(Event{at.UnixMilli(), broker, kind, cause})
+		h.add(id, Event{at.UnixMilli(), broker, kind, cause})
 	}
 	if old == nil || int(n) >= len(old.Partitions) {
 		add(t.Partitions[n].Leader, Elected, "the partition was created")
@@ -187,12 +190,31 @@ func (h *History) changed(d *metadata.Delta, t *metadata.Topic, n int32, at time
 	}
 }
 
+// An extension is a list of events and the event that follows it.
+type extension struct {
+	list *Events
+	next Event
+}
+
+// add appends to a partition's events. A broker's start or failure gives many partitions the same events, so they share one list.
+func (h *History) add(id partitionID, e Event) {
+	old := h.events[id]
+	key := extension{old, e}
+	if h.extended[key] == nil {
+		if h.extended == nil {
+			h.extended = map[extension]*Events{}
+		}
+		h.extended[key] = new(cmp.Or(old, &Events{}).with(e))
+	}
+	h.events[id] = h.extended[key]
+}
+
 // restarted explains a departure after the fact: the controller fences the old process before it registers the new one.
 func (h *History) restarted(img *metadata.Image, broker int32, at time.Time) {
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			if id := (partitionID{t.ID, int32(n)}); slices.Contains(p.Replicas, broker) && !slices.Contains(p.ISR, broker) {
-				h.events[id] = h.events[id].with(Event{at.UnixMilli(), broker, Restarted, UncleanRestart})
+				h.add(id, Event{at.UnixMilli(), broker, Restarted, UncleanRestart})
 			}
 		}
 	}
