@@ -20,6 +20,7 @@ type namedWorkload struct {
 
 // BenchmarkCompare runs Quire and Kafka side by side and prints the tables of docs/performance.md. An iteration is a round on each.
 func BenchmarkCompare(b *testing.B) {
+	java := newJavaClients(b)
 	b.Run("one", func(b *testing.B) {
 		compare(b, 1, []namedWorkload{
 			{"Produce 1 KiB, 100 of 1,000 connections", manyConnections},
@@ -31,6 +32,9 @@ func BenchmarkCompare(b *testing.B) {
 			{"Produce and fsync each record", fsyncEachRecord},
 			{"Fetch 64 KiB", fetchCached(64 << 10)},
 			{"Fetch 1 MiB", fetchCached(1 << 20)},
+			{"Fetch 8 MiB", fetchCached(8 << 20)},
+			{"Java clients, full rate", java.fullRate},
+			{"Java clients, 10,000 records/s", java.fixedRate},
 			{"Commit offsets, 64 groups", commitOffsets},
 			{"Create 1,000 topics", createTopics},
 		})
@@ -40,6 +44,8 @@ func BenchmarkCompare(b *testing.B) {
 			{"Produce 16 KiB batches", produceBatches(pack(16<<10, 1000), 9, 5)},
 			{"Produce by franz-go", produceIdempotent(false)},
 			{"Produce by franz-go over TLS", produceIdempotent(true)},
+			{"Java clients, full rate", java.fullRate},
+			{"Java clients, 10,000 records/s", java.fixedRate},
 			{"Commit offsets, 64 groups", commitOffsets},
 		})
 	})
@@ -78,6 +84,19 @@ func compare(b *testing.B, size int, workloads []namedWorkload) {
 		})
 	}
 	fmt.Printf("\n%s\n", table)
+}
+
+// reportRounds runs round in each iteration. It reports the median of each figure, and logs its spread.
+func reportRounds(b *testing.B, round func() []figure) {
+	var all [][]figure
+	for b.Loop() {
+		all = append(all, round())
+	}
+	for i, f := range all[0] {
+		b.ReportMetric(spreadOf(all, i).median, strings.ReplaceAll(f.unit, " ", "-"))
+		b.Logf("%s %s", f.unit, spreadOf(all, i))
+	}
+	b.ReportMetric(0, "ns/op")
 }
 
 type spread struct{ least, median, most float64 }

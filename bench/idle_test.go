@@ -35,33 +35,32 @@ func BenchmarkBesideIdlePartitions(b *testing.B) {
 			{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecord()}}},
 		}}}}
 		rounds := func(b *testing.B) {
-			var all [][]figure
 			for range 3 { // for the JVM, and for fetch sessions to settle
 				c.drive(write, 1)
 			}
-			for b.Loop() {
+			reportRounds(b, func() []figure {
 				o := c.drive(write, 1)
-				all = append(all, []figure{{"p50-ms", o.latencies[len(o.latencies)/2].Seconds() * 1000}, {"p99-ms", o.p99().value}, {"cpu-µs/record", o.perRequest()[1].value}})
-			}
-			for i, f := range all[0] {
-				b.ReportMetric(spreadOf(all, i).median, f.unit)
-				b.Logf("%s %s", f.unit, spreadOf(all, i))
-			}
-			b.ReportMetric(0, "ns/op")
+				return []figure{{"p50 ms", o.latencies[len(o.latencies)/2].Seconds() * 1000}, o.p99(), {"CPU µs/record", o.perRequest()[1].value}}
+			})
 		}
 		have := 0
+		grow := func(b *testing.B, idle int) {
+			if idle > 5000 && c.port != basePort {
+				b.Skip("Kafka needs a descriptor and two memory maps for each replica, more than usual limits allow")
+			}
+			c.addIdle(have, idle)
+			have = idle
+		}
 		for _, idle := range []int{0, 5000, 20_000} {
 			c.b.Run(fmt.Sprint("idle=", idle), func(b *testing.B) {
-				c.addIdle(have, idle)
-				have = idle
+				grow(b, idle)
 				rounds(b)
-				o := c.measure(func() { time.Sleep(10 * time.Second) })
+				o := c.measure(func() { time.Sleep(30 * time.Second) }) // the longest period of any review
 				b.ReportMetric(o.cpu/o.seconds, "cores")
 				b.ReportMetric(c.residentMiB(), "MiB")
 			})
 			c.b.Run(fmt.Sprint("consumed=", idle), func(b *testing.B) {
-				c.addIdle(have, idle)
-				have = idle
+				grow(b, idle)
 				defer c.consumeAll()()
 				rounds(b)
 			})
@@ -92,20 +91,20 @@ func (c *cluster) consumeAll() (stop func()) {
 }
 
 // BenchmarkFailoverOfManyPartitions is from kill -9 of one of three nodes, with 10,000 partitions on each, until all that it led
-// have acknowledged a write.
+// have acknowledged a write. The nodes take turns.
 func BenchmarkFailoverOfManyPartitions(b *testing.B) {
-	const topics, victim = 10, 0
+	const topics = 10
 	eachCluster(b, func(c *cluster) {
-		var seconds []float64
-		for c.b.Loop() {
-			c.start(0, 1, 2)
-			c.addIdle(0, topics*1000)
-			meta, err := (&kmsg.MetadataRequest{}).RequestWith(c.b.Context(), c.nodes[1])
+		c.start(0, 1, 2)
+		c.addIdle(0, topics*1000)
+		victim := 0
+		reportRounds(c.b, func() []figure {
+			meta, err := (&kmsg.MetadataRequest{}).RequestWith(c.b.Context(), c.nodes[victim])
 			c.must(err)
 			pending := map[[16]byte][]kmsg.ProduceRequestTopicPartition{}
 			for _, t := range meta.Topics {
 				for _, p := range t.Partitions {
-					if p.Leader == victim {
+					if int(p.Leader) == victim {
 						pending[t.TopicID] = append(pending[t.TopicID], kmsg.ProduceRequestTopicPartition{Partition: p.Partition, Records: pack(200, 100)})
 					}
 				}
@@ -113,13 +112,29 @@ func BenchmarkFailoverOfManyPartitions(b *testing.B) {
 			time.Sleep(3 * time.Second)
 			began := time.Now()
 			c.kill(victim)
-			c.await(func(ctx context.Context) bool { return c.writeAll(ctx, victim+1, pending) })
-			seconds = append(seconds, time.Since(began).Seconds())
-			c.kill(0, 1, 2)
-			c.format()
-		}
-		c.reportMedian(seconds, "s")
+			c.await(func(ctx context.Context) bool { return c.writeAll(ctx, (victim+1)%3, pending) })
+			took := time.Since(began)
+			c.start(victim)
+			c.addIdle(0, 0)
+			c.await(c.electPreferred)
+			victim = (victim + 1) % 3
+			return []figure{{"s", took.Seconds()}}
+		})
 	})
+}
+
+// electPreferred reports whether every partition is led by its first replica, and asks for that if not.
+func (c *cluster) electPreferred(ctx context.Context) bool {
+	meta, err := (&kmsg.MetadataRequest{}).RequestWith(ctx, c.nodes[0])
+	c.must(err)
+	if !slices.ContainsFunc(meta.Topics, func(t kmsg.MetadataResponseTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader != p.Replicas[0] })
+	}) {
+		return true
+	}
+	_, err = (&kmsg.ElectLeadersRequest{TimeoutMillis: 60_000}).RequestWith(ctx, c.nodes[0])
+	c.must(err)
+	return false
 }
 
 // writeAll sends one acks=all request, removes the partitions that it has written from pending, and reports whether none is left.

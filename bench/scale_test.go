@@ -5,10 +5,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// BenchmarkScale grows one dimension of a node tenfold. At both sizes it reports resident memory, the CPU of a 1 KiB produce
-// request, and the time from a restart to the first acknowledged write.
+// BenchmarkScale grows one dimension of a node tenfold. An iteration restarts the node, and measures the time to the first
+// acknowledged write and to a list of all logs. It then measures resident memory and the CPU of a 1 KiB produce request.
 func BenchmarkScale(b *testing.B) {
 	const step = 1000
 	for _, dimension := range []struct {
@@ -28,32 +30,45 @@ func BenchmarkScale(b *testing.B) {
 		}},
 	} {
 		b.Run(dimension.name, func(b *testing.B) {
-			c := newCluster(b, "quire", 1)
-			c.start(0)
-			c.create("rolls", 1, 0, "internal.segment.bytes=2000")
-			have := 0
-			for _, size := range []int{dimension.usual, 10 * dimension.usual} {
-				for ; have < size; have += step {
-					dimension.addStep(c, fmt.Sprint("t", have))
+			eachClusterOf(b, 1, func(c *cluster) {
+				c.start(0)
+				c.create("rolls", 1, 0, "internal.segment.bytes=2000")
+				have := 0
+				for _, size := range []int{dimension.usual, 10 * dimension.usual} {
+					c.b.Run(fmt.Sprint(size), func(b *testing.B) {
+						if size > 10_000 && c.port != basePort {
+							b.Skip("Kafka needs a descriptor and two memory maps for each, more than usual limits allow")
+						}
+						for ; have < size; have += step {
+							dimension.addStep(c, fmt.Sprint("t", have))
+						}
+						reportRounds(b, func() (figures []figure) {
+							if dimension.restarts {
+								figures = c.restart("rolls")
+							}
+							o := c.produceRound(oneRecord(), 16, 1)
+							return append(figures, figure{"MiB", c.residentMiB()}, o.perRequest()[1])
+						})
+					})
 				}
-				if dimension.restarts {
-					b.ReportMetric(c.restart("rolls").Seconds(), fmt.Sprint(size, "-start-s"))
-				}
-				o := c.produceRound(oneRecord(), 16, 1)
-				b.ReportMetric(o.cpu*1e6/float64(len(o.latencies)), fmt.Sprint(size, "-cpu-µs/request"))
-				b.ReportMetric(c.residentMiB(), fmt.Sprint(size, "-MiB"))
-			}
-			b.ReportMetric(0, "ns/op")
+			})
 		})
 	}
 }
 
-// restart stops node 0 cleanly, and returns the time from its start to a write to topic.
-func (c *cluster) restart(topic string) time.Duration {
+// restart stops node 0 cleanly, and times its start up to a write to topic, and up to DescribeLogDirs of all partitions.
+func (c *cluster) restart(topic string) []figure {
 	c.must(c.processes[0].Process.Signal(syscall.SIGTERM))
-	c.must(c.processes[0].Wait())
+	if err := c.processes[0].Wait(); c.processes[0].ProcessState.ExitCode() != 128+int(syscall.SIGTERM) { // a JVM ends with that code
+		c.must(err)
+	}
 	began := time.Now()
 	c.start(0)
 	c.write(0, topic, 0)
-	return time.Since(began)
+	served := time.Since(began)
+	conn := c.connect(0)
+	defer conn.Close()
+	_, err := stream{request: &kmsg.DescribeLogDirsRequest{Version: 4}}.repeat(conn, 1, time.Now().Add(time.Minute), 1)
+	c.must(err)
+	return []figure{{"start s", served.Seconds()}, {"all open s", time.Since(began).Seconds()}}
 }

@@ -140,7 +140,7 @@ func fetchCached(size int32) workload {
 		for i := range streams {
 			p := kmsg.NewFetchRequestTopicPartition()
 			p.Partition, p.PartitionMaxBytes = int32(i), size
-			c.must(pipeline(conn, topic, p.Partition, pack(16<<10, 1000), 128))
+			c.must(pipeline(conn, topic, p.Partition, pack(16<<10, 1000), max(128, int(size>>13))))
 			streams[i].request = &kmsg.FetchRequest{Version: 11, ReplicaID: -1, MaxBytes: size, SessionEpoch: -1,
 				Topics: []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}}
 		}

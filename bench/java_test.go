@@ -1,0 +1,90 @@
+package bench
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// javaClients runs testdata/Clients.java with the jars in KAFKA_LIBS, by default those beside KAFKA_BIN.
+type javaClients struct {
+	start func() error
+	in    io.Writer
+	out   *bufio.Scanner
+}
+
+func newJavaClients(b *testing.B) *javaClients {
+	j := &javaClients{}
+	j.start = sync.OnceValue(func() error {
+		libs := cmp.Or(os.Getenv("KAFKA_LIBS"), filepath.Join(os.Getenv("KAFKA_BIN"), "../libs"))
+		java := exec.CommandContext(b.Context(), "java", "-Xmx512M", "-cp", filepath.Join(libs, "*"), "testdata/Clients.java")
+		java.Stderr = os.Stderr
+		out, err := java.StdoutPipe()
+		if err != nil {
+			return err
+		}
+		if j.in, err = java.StdinPipe(); err != nil {
+			return err
+		}
+		j.out = bufio.NewScanner(out)
+		b.Cleanup(func() { _ = java.Wait() }) // it reports the kill at the end of b.Context
+		return java.Start()
+	})
+	return j
+}
+
+// do returns the answer to a command. It skips the lines that the clients log.
+func (j *javaClients) do(c *cluster, command ...any) string {
+	c.must(j.start())
+	_, err := fmt.Fprintln(j.in, command...)
+	c.must(err)
+	for j.out.Scan() {
+		if answer, ok := strings.CutPrefix(j.out.Text(), "= "); ok {
+			return answer
+		}
+	}
+	c.b.Fatal("the Java clients have ended: ", j.out.Err())
+	return ""
+}
+
+// open connects a new producer and consumer to a topic of six partitions.
+func (j *javaClients) open(c *cluster) (end func()) {
+	topic, remove := c.scratchTopic(6)
+	j.do(c, "open", c.nodes[0].addr, topic)
+	return func() {
+		j.do(c, "close")
+		remove()
+	}
+}
+
+// fullRate writes 1 KiB records as fast as the producer can, and then reads them.
+func (j *javaClients) fullRate(c *cluster) (figures []figure) {
+	defer j.open(c)()
+	records := roundBytes / 2 / 1024 / len(c.nodes)
+	c.warmPageCache(roundBytes / 2)
+	for _, step := range []string{"produce", "consume"} {
+		for _, f := range c.measure(func() { j.do(c, step, records) }).perByte(records * 1024) {
+			figures = append(figures, figure{step + " " + f.unit, f.value})
+		}
+	}
+	return figures
+}
+
+// fixedRate writes and reads 10,000 records of 1 KiB a second.
+func (j *javaClients) fixedRate(c *cluster) []figure {
+	const perSecond, records = 10_000, 15_000
+	defer j.open(c)()
+	var p50, p99 float64
+	o := c.measure(func() {
+		_, err := fmt.Sscan(j.do(c, "pace", records, perSecond), &p50, &p99)
+		c.must(err)
+	})
+	return []figure{{"end-to-end p50 ms", p50}, {"end-to-end p99 ms", p99}, {"CPU µs/record", o.cpu * 1e6 / records}}
+}
