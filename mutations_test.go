@@ -62,6 +62,7 @@ var simulationMutations = []mutation{
 	{"a new leader keeps the dead letters that are due", "share/sharepartition/partition.go", "r.rejected = r.DeliveryCount < c.DeliveryLimit", "r.state = share.Archived"},
 	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
 	{"an append ends a partition's idle time", "replica/waiter.go", "n.idle.end(true)", ""},
+	{"a follower's high watermark ends a consumer's idle time", "replica/follower.go", "if p.HighWatermark() != hw ||", "if p.HighWatermark() < hw ||"},
 }
 
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.

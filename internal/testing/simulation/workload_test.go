@@ -35,7 +35,7 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 	c.createCoordinators()
 	ctx, cancel := context.WithCancel(c.t.Context())
 	w := &workload{cluster: c, ctx: ctx, logs: map[string][]stored{}}
-	clients := []func() func(){w.transact, w.commitOffsets, w.administer, w.watchElections}
+	clients := []func() func(){w.transact, w.commitOffsets, w.administer, w.watchElections, w.readInSession}
 	if shrinking != compactedTopic {
 		clients = append(clients, w.eraseClients(replicas(), shrinking == tieredTopic)...)
 	}
