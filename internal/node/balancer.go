@@ -27,6 +27,7 @@ func (n *Node) balancerSettings(img *metadata.Image) balancer.Settings {
 
 // load describes this broker's directories.
 func (n *Node) load() *balancer.Load {
+	n.replicas.OpenDeferred(n.running)
 	img := n.image()
 	load := &balancer.Load{Broker: n.id, Offset: int64(img.Offset()), Moving: len(n.mover.FutureLogs()) > 0, Failed: map[string][]int32{}}
 	self := img.Broker(n.id)

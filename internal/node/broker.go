@@ -74,7 +74,7 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 		NodeID: n.id, Logs: n.logs, ConfigFor: n.logConfig, MinISR: n.minISR, Log: n.loggers.named(loggerReplica),
 		Controller: n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.mayBeReplaced,
 		RemoteStart: n.remoteStart, BalancerRate: func(img *metadata.Image) int64 { return n.balancerSettings(img).Throttle },
-		LagMax: n.cfg.Replica.LagMax,
+		LagMax: n.cfg.Replica.LagMax, OpenThreads: n.cfg.Logs.RecoveryThreads,
 		Fetch: replica.FetchOptions{
 			Fetchers: func(img *metadata.Image) int { return n.dynamic(img).ReplicaFetchers },
 			MaxWait:  n.cfg.Replica.FetchWaitMax, Backoff: n.cfg.Replica.FetchBackoff, Timeout: n.cfg.Replica.SocketTimeout,
@@ -85,6 +85,7 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 	if store != nil {
 		n.tiered = n.newTiered(store)
 	}
+	n.deferLogs(img)
 	err = n.logs.LoadLogs(ctx, func(tp storage.TopicPartition, id storage.TopicID) bool {
 		return n.hosts(n.newest.Load(), tp, id)
 	})
@@ -94,6 +95,26 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 	n.followStorage(img)
 	n.replicas.Load(img)
 	return n.startTiered()
+}
+
+// deferLogsAbove is the number of partitions that a start opens in about a tenth of a second.
+const deferLogsAbove = 1000
+
+// deferLogs lets a cluster's only broker serve before it has opened its logs. No election depends on what they hold. See docs/decisions/0052.
+func (n *Node) deferLogs(img *metadata.Image) {
+	if len(slices.Collect(img.Brokers())) > 1 || img.PartitionCount() <= deferLogsAbove && !n.options.Hooks.KeepLogsDeferred {
+		return
+	}
+	self := img.Broker(n.id)
+	n.logs.Defer(func(tp storage.TopicPartition) (storage.TopicID, bool) {
+		t := img.Topic(tp.Topic)
+		if t == nil || !n.hosts(img, tp, storage.TopicID(t.ID)) {
+			return storage.TopicID{}, false
+		}
+		p := t.Partitions[tp.Partition]
+		dir := p.Directory(n.id) // any other has to be reported before the broker is unfenced
+		return storage.TopicID(t.ID), len(p.Replicas) == 1 && !dir.IsReserved() && self.HasOnline(dir)
+	})
 }
 
 // mayBeReplaced reports whether other brokers may have taken over without this one's knowing. A stalled disk can keep the news from it.

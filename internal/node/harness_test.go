@@ -22,6 +22,7 @@ func local(pairs ...string) map[string]string {
 // mustStart starts a node that the caller stops.
 func mustStart(t testing.TB, o Options) *Node {
 	t.Helper()
+	o.Hooks.KeepLogsDeferred = true
 	n, err := Start(t.Context(), o)
 	must.Succeed(t, err)
 	return n

@@ -23,6 +23,8 @@ type TestHooks struct {
 	Topics []kmsg.CreateTopicsRequestTopic
 	// RemoteFS, if not nil, holds the directory of a file:// remote store.
 	RemoteFS vfs.FS
+	// KeepLogsDeferred makes a start defer logs however few there are, and open none in the background.
+	KeepLogsDeferred bool
 }
 
 // ID is node.id.

@@ -23,7 +23,7 @@ func (n *Node) startMaintenance() {
 		n.background.Go(func() { n.mover.Work(n.running) })
 	}
 	n.scrubber = scrub.New(scrub.Options{
-		NodeID: n.id, Partitions: n.replicas.Partitions, Brokers: n.toBrokers, Events: n.event, Log: n.loggers.named(loggerStorage),
+		NodeID: n.id, Partitions: n.replicas.Partitions, Image: n.image, Brokers: n.toBrokers, Events: n.event, Log: n.loggers.named(loggerStorage),
 		BytesPerSecond: func() int64 { return n.dynamic(n.image()).Logs.ScrubBytesPerSecond }, Interval: n.cfg.Logs.ScrubInterval,
 	})
 	if n.broker != nil {

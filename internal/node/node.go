@@ -198,6 +198,9 @@ func Start(ctx context.Context, o Options) (_ *Node, err error) {
 		return nil, err
 	}
 	n.ready.Store(true)
+	if !o.Hooks.KeepLogsDeferred {
+		n.background.Go(func() { n.replicas.OpenDeferred(n.running) })
+	}
 	context.AfterFunc(n.running, n.stopIfFailed)
 	return n, nil
 }

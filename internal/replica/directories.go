@@ -40,9 +40,12 @@ func (p *Partition) unusable(s *state, now time.Time) bool {
 		return true
 	}
 	// The last in-sync replica stays, so that clients can read and delete records.
+	return p.refusedLately(now) && slices.ContainsFunc(s.meta.ISR, func(id int32) bool { return id != p.nodeID })
+}
+
+func (p *Partition) refusedLately(now time.Time) bool {
 	refused := p.refusedAt.Load()
-	full := refused != nil && now.Sub(*refused) < fullDiskMemory
-	return full && slices.ContainsFunc(s.meta.ISR, func(id int32) bool { return id != p.nodeID })
+	return refused != nil && now.Sub(*refused) < fullDiskMemory
 }
 
 func (m *Manager) runDirectoryReports() {
@@ -111,7 +114,7 @@ func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 	img := m.image.Load()
 	recorded := img.MetadataVersion() >= metadata.DirectoriesLevel
 	now := time.Now()
-	for _, p := range m.Partitions() {
+	for _, p := range m.known() {
 		s := p.state.Load()
 		want := directoryReport{meta: s.meta}
 		switch {

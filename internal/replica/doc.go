@@ -16,4 +16,5 @@
 //	I11 a replica that a reassignment adds has flushed the records that it copied before it joins the ISR
 //	I12 a change of a partition's offsets, leader or config ends an Idle; a session's requests count for an idle follower
 //	    only until then, and only while the session has the partition
+//	I13 only a partition without other replicas is deferred, and no caller of this package gets it before its log was tried
 package replica

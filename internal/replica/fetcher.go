@@ -58,6 +58,7 @@ type fetcher struct {
 	items                   map[partitionID]*fetchItem
 	due                     map[partitionID]*fetchItem // those that the next request looks at
 	reviewed                time.Time                  // when a request last looked at all
+	rareChanges             uint32                     // the Manager's, at that time
 	inSession               int                        // counts the items that are
 	forgotten               []partitionID
 	sessionID, sessionEpoch int32
@@ -265,7 +266,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 }
 
 // request names the partitions whose position has changed. It looks at those of the last response and those outside the ISR or the
-// session. It looks at all once in replica.fetch.wait.max.ms, since retention, a repair or a failure also changes a position.
+// session. Retention or a failure also changes a position, so after one it looks at all within replica.fetch.wait.max.ms.
 func (f *fetcher) request() *kmsg.FetchRequest {
 	o, self := &f.m.o.Fetch, f.m.o.NodeID
 	req := kmsg.NewPtrFetchRequest()
@@ -275,8 +276,9 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	full, now, wait := f.sessionEpoch == 0, time.Now(), o.MaxWait
 	topics := map[kmeta.UUID]int{}
 	items := f.due
-	if f.due = map[partitionID]*fetchItem{}; full || now.Sub(f.reviewed) >= o.MaxWait {
-		items, f.reviewed = f.items, now
+	changes, since := f.m.rareChanges.Load(), now.Sub(f.reviewed)
+	if f.due = map[partitionID]*fetchItem{}; full || since >= o.MaxWait && changes != f.rareChanges || since >= checkAllInterval {
+		items, f.reviewed, f.rareChanges = f.items, now, changes
 	}
 	for key, item := range items {
 		at, ok := item.p.position(f.key.leader)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"io"
 	"testing"
 	"time"
 
@@ -73,5 +74,47 @@ func TestCuttingAFollowersLogEndsAnIdle(t *testing.T) {
 			t.Errorf("%s wakes no consumer", step.name)
 		}
 		idle.Stop()
+	}
+}
+
+// keeps I12
+func TestAFailedLogEndsAnIdle(t *testing.T) {
+	c, set := newCluster(t), NewIdleSet()
+	c.create("t", 1)
+	p := c.m.Partition("t", 0)
+	set.Add(p, p.Changes(), -1, nil)
+	if p.Log().Fail(io.ErrShortWrite); len(set.Ended()) != 1 {
+		t.Error("the failure wakes no consumer")
+	}
+	c.logs.Abort()
+}
+
+func TestASettledPartitionIsCheckedAgainAfterAChange(t *testing.T) {
+	for name, change := range map[string]func(*Partition) error{
+		"an append": func(p *Partition) error {
+			_, err := p.Append(batchOf(t, "v"), 1, storage.AppendOptions{})
+			return err
+		},
+		"a follower that lost records": func(p *Partition) error {
+			return p.RecordFetch(FollowerFetch{BrokerID: 2, BrokerEpoch: -1, Time: time.Now()})
+		},
+	} {
+		c, id := newCluster(t), kmeta.RandomUUID()
+		c.m.o.LagMax = time.Second
+		c.apply(&kmeta.TopicRecord{Name: "t", TopicID: id},
+			&kmeta.PartitionRecord{TopicID: id, Replicas: []int32{self, 2}, ISR: []int32{self, 2}, Leader: self, Directories: []kmeta.UUID{id, id}})
+		p := c.m.Partition("t", 0)
+		_, err := p.Append(batchOf(t, "v"), 1, storage.AppendOptions{})
+		must.Succeed(t, err)
+		now := time.Now()
+		must.Succeed(t, p.RecordFetch(FollowerFetch{BrokerID: 2, BrokerEpoch: -1, Offset: 1, Time: now}))
+		if c.m.checkPartitions(now); p.settled != p.Changes() {
+			t.Fatal("a partition whose follower has all records is not settled")
+		}
+		must.Succeed(t, change(p))
+		c.m.checkPartitions(now.Add(c.m.o.LagMax / 2))
+		if c.m.checkPartitions(now.Add(checkAllInterval - time.Second)); p.state.Load().isr.pending == nil {
+			t.Errorf("after %s, the follower that lags stays in the ISR", name)
+		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 const (
 	// isrCheckInterval is how often leaders look for followers that lag.
 	isrCheckInterval = 500 * time.Millisecond
+	// checkAllInterval is how often leaders and followers also look at the partitions that have announced no change.
+	checkAllInterval = 10 * time.Second
 	// joinWindow is how long the high watermark waits for a follower outside the ISR that has caught up.
 	// Under constant load the follower would otherwise never be at the high watermark when it fetches.
 	joinWindow = time.Second
@@ -167,7 +169,7 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	case fetch.Offset >= f.leaderEnd && f.LastFetch.After(f.LastCaughtUp):
 		f.LastCaughtUp = f.LastFetch
 	}
-	if f.LogStart != fetch.LogStart {
+	if f.LogStart != fetch.LogStart || f.LogEnd > fetch.Offset { // the second unsettles the partition: see checkPartitions
 		defer p.waiters.wake()
 	}
 	f.LogEnd, f.LogStart, f.brokerEpoch = fetch.Offset, fetch.LogStart, fetch.BrokerEpoch
@@ -194,14 +196,15 @@ func (t *isrTracker) mayPropose(now time.Time) bool {
 	return t.pending == nil && !now.Before(t.holdUntil)
 }
 
-// checkISR proposes to remove followers that have not caught up within replica.lag.time.max.ms.
-func (p *Partition) checkISR(now time.Time) {
+// checkISR proposes to remove followers that have not caught up within replica.lag.time.max.ms. It reports whether all
+// followers are in the ISR and at the log end offset.
+func (p *Partition) checkISR(now time.Time) (settled bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	s := p.state.Load()
 	t := s.isr
 	if t == nil || !s.healthy() {
-		return
+		return false
 	}
 	if p.inDoubt(s) {
 		p.waiters.wake()
@@ -209,10 +212,11 @@ func (p *Partition) checkISR(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var lagging []int32
+	settled = t.pending == nil
 	for i := range t.followers {
 		f := &t.followers[i]
 		behind := f.LogEnd != s.log.EndOffset()
-		if !behind && !f.joining {
+		if settled = settled && f.InSync && !behind; !behind && !f.joining {
 			continue
 		}
 		f.countIdleFetches()
@@ -228,6 +232,7 @@ func (p *Partition) checkISR(now time.Time) {
 		p.propose(s, slices.DeleteFunc(slices.Clone(t.members), func(id int32) bool { return slices.Contains(lagging, id) }), -1)
 	}
 	p.advanceLocked(s)
+	return settled
 }
 
 func (m *Manager) runISRChecks() {
@@ -243,17 +248,28 @@ func (m *Manager) runISRChecks() {
 	}
 }
 
-// checkPartitions shrinks ISRs, and notices replicas whose directory has to be reported.
+// checkPartitions shrinks ISRs, and notices replicas whose directory has to be reported. A partition is settled if time alone
+// cannot give it such work. It is then skipped until it changes.
 func (m *Manager) checkPartitions(now time.Time) {
-	for _, p := range m.Partitions() {
+	all := m.o.Isolated() || now.Sub(m.checkedAll) >= checkAllInterval
+	if all {
+		m.checkedAll = now
+	}
+	for _, p := range m.known() {
+		changes := p.Changes()
+		if changes == p.settled && !all {
+			continue
+		}
 		p.retry() // without a leader, no client or fetcher does
 		s := p.state.Load()
-		if s.isr != nil {
-			p.checkISR(now)
-		}
+		settled := (s.isr == nil || p.checkISR(now)) && s.healthy() && !s.recreated && !p.refusedLately(now)
 		dir := s.meta.Directory(p.nodeID)
 		if (dir == metadata.LostDirectory) != p.unusable(s, now) || dir == metadata.UnassignedDirectory || p.mayEraseOthers(s, m.image.Load()) {
 			signal(m.directoriesDue)
+			settled = false
+		}
+		if p.settled = changes; !settled {
+			p.settled--
 		}
 	}
 }

@@ -54,6 +54,7 @@ func (p *Partition) writeError(err error) error {
 	}
 	if full, ok := errors.AsType[*storage.DiskFullError](err); ok && !full.NoDescriptor() {
 		p.refusedAt.Store(new(time.Now()))
+		p.followers.wake() // for checkPartitions
 	}
 	return err
 }

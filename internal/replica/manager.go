@@ -33,10 +33,14 @@ type Manager struct {
 	o       Options
 	network network // nil without Options.Brokers
 
-	// mu guards the two maps. The topics in them are replaced, never changed. Nothing is taken under it, and no disk waits under it.
+	// mu guards the three fields below. The topics in them are replaced, never changed. Nothing is taken under it, and no disk waits under it.
 	mu     lock.RWMutex
 	topics map[string]*topic
 	byID   map[kmeta.UUID]*topic
+	all    []*Partition // of all topics; nil after a change
+
+	anyDeferred atomic.Bool
+	rareChanges atomic.Uint32 // counts Partition.wakeAll
 
 	image atomic.Pointer[metadata.Image] // the last one applied
 
@@ -52,6 +56,7 @@ type Manager struct {
 	fetchers   map[fetcherKey]*fetcher
 
 	isrChanges isrQueue
+	checkedAll time.Time // belongs to checkPartitions
 
 	reporting      chan struct{} // holds a token during ReportDirectories
 	surveyed       time.Time     // when other replicas were last asked for their records; guarded by reporting
@@ -79,7 +84,9 @@ type Options struct {
 	MinISR    func(img *metadata.Image, topic string) int
 	// BalancerRate is the limit of the balancer's moves in bytes per second. Nil is no limit.
 	BalancerRate func(*metadata.Image) int64
-	Log          *slog.Logger
+	// OpenThreads is how many deferred logs are opened at a time.
+	OpenThreads int
+	Log         *slog.Logger
 
 	// Controller reaches the active controller, and Brokers the other brokers. Without them the ISR
 	// does not change and followers do not fetch.
@@ -183,10 +190,13 @@ func (m *Manager) apply(was, img *metadata.Image, changed []*metadata.Topic) {
 				p = newPartition(m, TopicPartition{Topic: t.Name, Partition: int32(i)}, t.ID)
 				if !isNew && len(said.Replicas) > 1 {
 					m.checkComplete(p, said)
+				} else if !isNew && m.o.Logs.Deferred(p.tp) {
+					m.anyDeferred.Store(true)
+					p.state.Store(&state{leader: -1, leaderEpoch: -1, meta: said, deferred: true})
 				}
 			}
 			n.partitions[i] = p
-			if p.agrees(said) {
+			if p.agrees(said) || p.staysDeferred(said, minISR) {
 				continue
 			}
 			touched = append(touched, p)
@@ -200,7 +210,7 @@ func (m *Manager) apply(was, img *metadata.Image, changed []*metadata.Topic) {
 	m.mu.Lock()
 	for _, n := range next {
 		m.topics[n.name] = n
-		m.byID[n.id] = n
+		m.byID[n.id], m.all = n, nil
 	}
 	m.mu.Unlock()
 	m.assignFetchers(touched...)
@@ -319,6 +329,7 @@ func (m *Manager) delete(t *metadata.Topic) {
 	m.mu.Lock()
 	mine := m.byID[t.ID]
 	delete(m.byID, t.ID)
+	m.all = nil
 	if mine != nil && m.topics[t.Name] == mine {
 		delete(m.topics, t.Name)
 	}
@@ -384,6 +395,12 @@ func (m *Manager) configure(img *metadata.Image, d *metadata.Delta) {
 	}
 }
 
+func (m *Manager) topicByName(name string) *topic {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.topics[name]
+}
+
 func (m *Manager) topicByID(id kmeta.UUID) *topic {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -392,14 +409,11 @@ func (m *Manager) topicByID(id kmeta.UUID) *topic {
 
 // Partition finds one, by name or topic id; nil: this node has no replica of it.
 func (m *Manager) Partition(topic string, partition int32) *Partition {
-	m.mu.RLock()
-	t := m.topics[topic]
-	m.mu.RUnlock()
-	return t.partition(partition)
+	return m.topicByName(topic).partition(partition).opened()
 }
 
 func (m *Manager) PartitionByID(id kmeta.UUID, partition int32) *Partition {
-	return m.topicByID(id).partition(partition)
+	return m.topicByID(id).partition(partition).opened()
 }
 
 func (t *topic) partition(n int32) *Partition {
@@ -409,11 +423,16 @@ func (t *topic) partition(n int32) *Partition {
 	return t.partitions[n]
 }
 
-// Partitions are all of this node, in no order.
-func (m *Manager) Partitions() []*Partition {
+// known lists all partitions, also the deferred ones. The caller must not change the slice.
+func (m *Manager) known() []*Partition {
 	m.mu.RLock()
-	defer m.mu.RUnlock()
-	var all []*Partition
+	all := m.all
+	m.mu.RUnlock()
+	if all != nil {
+		return all
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for _, t := range m.topics {
 		for _, p := range t.partitions {
 			if p != nil {
@@ -421,12 +440,13 @@ func (m *Manager) Partitions() []*Partition {
 			}
 		}
 	}
+	m.all = all
 	return all
 }
 
 // HighWatermark is for logdir.ManagerOptions.
 func (m *Manager) HighWatermark(tp TopicPartition) (Offset, bool) {
-	p := m.Partition(tp.Topic, tp.Partition)
+	p := m.topicByName(tp.Topic).partition(tp.Partition)
 	if p == nil || p.Log() == nil {
 		return 0, false
 	}
@@ -437,7 +457,7 @@ func (m *Manager) HighWatermark(tp TopicPartition) (Offset, bool) {
 func (m *Manager) Close() {
 	m.cancel()
 	m.background.Wait()
-	for _, p := range m.Partitions() {
+	for _, p := range m.known() {
 		p.waiters.wake()
 	}
 }

@@ -36,6 +36,7 @@ type Partition struct {
 	followers waiterList // woken by appends
 
 	fetcher  *fetcher            // nil unless it follows; guarded by Manager.fetchersMu
+	settled  uint32              // see checkPartitions, which it belongs to
 	reported directoryReport     // guarded by Manager.reporting
 	warnedIn *metadata.Partition // under which mayEraseOthers was last logged; guarded by Manager.reporting
 }
@@ -49,6 +50,7 @@ type state struct {
 	leaderEpoch Epoch // -1: nothing was said yet
 	minISR      int
 	gone        bool // no longer of this node
+	deferred    bool // see opened
 	// reopen, if not nil, opens the log that could not be opened for want of room or of descriptors; mu is held.
 	reopen func() (*storage.Log, error)
 
@@ -106,7 +108,9 @@ func (p *Partition) change(f func(*state) error) error {
 	return err
 }
 
+// wakeAll is for a change other than an append or a move of the high watermark.
 func (p *Partition) wakeAll() {
+	p.m.rareChanges.Add(1)
 	p.waiters.wake()
 	p.followers.wake()
 }
@@ -238,7 +242,7 @@ func (p *Partition) take(s *state, log *storage.Log) {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
 	s.log, s.err, s.reopen = log, nil, nil
-	log.OnStartMoved(p.wakeAll)
+	log.OnChange(p.wakeAll)
 	p.highWatermark.Store(int64(min(max(hw, log.LocalStartOffset()), log.EndOffset())))
 }
 
@@ -320,7 +324,7 @@ func (p *pace) due() bool {
 func (p *Partition) leave() {
 	p.change(func(s *state) error {
 		p.resign(s)
-		s.gone, s.leader = true, -1
+		s.gone, s.deferred, s.leader = true, false, -1
 		return nil
 	})
 }

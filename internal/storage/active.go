@@ -65,6 +65,44 @@ func (l *Log) becomeActive(a activeSegment) {
 	l.active = a
 }
 
+// closeActive lets go of the file and the indexes of an intact active segment, so that a log without appends needs no
+// descriptor and little memory.
+func (op *loader) closeActive() {
+	op.releaseActive()
+	op.active.indexes = nil
+	op.active.seg.idx.Store(nil)
+	op.active.seg.ring.Store(&noBatches)
+}
+
+// openActive undoes closeActive, if necessary. mu is held.
+func (l *Log) openActive() error {
+	a := &l.active
+	if a.file != nil {
+		return nil
+	}
+	x, err := a.seg.indexes()
+	if err == nil {
+		err = x.Activate()
+	}
+	if err == nil {
+		a.file, err = a.seg.Acquire()
+	}
+	if err != nil {
+		return l.diskError(err)
+	}
+	a.indexes = x
+	a.seg.ring.Store(new(tailRing))
+	return nil
+}
+
+// releaseActive releases the active segment's file, if it is held. mu is held.
+func (l *Log) releaseActive() {
+	if l.active.file != nil {
+		l.active.seg.Release()
+		l.active.file = nil
+	}
+}
+
 // activate makes the last segment the active one, and finds the log end offset. A segment that was not recovered is
 // trusted up to its last index entry. The bytes after that must be whole batches.
 func (op *loader) activate(s *Segment) error {
@@ -95,6 +133,7 @@ func (op *loader) findCleanEnd(s *Segment) error {
 		if fault, err = op.tailFromIndex(s, x); fault != nil {
 			return op.recoverActive(fault.Error())
 		}
+		op.intact = err == nil
 	}
 	if logfile.NeedsRebuild(err) {
 		var scan batchfile.Scanner
@@ -145,6 +184,9 @@ func (op *loader) tailFromIndex(s *Segment, x *index.Set) (fault, err error) {
 // finishActive completes the active segment's indexes, and trims its preallocated files. mu is held.
 func (l *Log) finishActive(sync bool) error {
 	a := &l.active
+	if a.file == nil { // it is as the last clean shutdown left it
+		return nil
+	}
 	largest, _ := a.seg.largestSoFar()
 	a.indexes.AppendTime(largest)
 	if err := a.indexes.Finish(sync); err != nil {
@@ -229,6 +271,9 @@ func (l *Log) rollCause(n int64, maxTime int64, last Offset, cfg *Config) (strin
 
 // roll begins a new segment at base, which is not below the log's end. On an error nothing has changed. mu is held.
 func (l *Log) roll(base Offset, cause string) error {
+	if err := l.openActive(); err != nil {
+		return err
+	}
 	a, cfg := &l.active, l.config.Load()
 	old := a.seg
 	if old.base == base {

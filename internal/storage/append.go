@@ -161,6 +161,9 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, 
 
 // rollIfDue rolls the log if n more bytes, with offsets first to last, must not go into the active segment. mu is held.
 func (l *Log) rollIfDue(first Offset, n, maxTime int64, last Offset, cfg *Config) error {
+	if err := l.openActive(); err != nil {
+		return err
+	}
 	cause, err := l.rollCause(n, maxTime, last, cfg)
 	if err != nil {
 		return l.diskError(err)

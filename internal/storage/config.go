@@ -2,6 +2,7 @@ package storage
 
 import (
 	"math"
+	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/erasure"
@@ -48,6 +49,19 @@ type Config struct {
 
 	Restoring bool         // the topic is closed to clients until a restore is complete
 	Erasure   *erasure.Set // the keys that were erased from the topic
+}
+
+// lastShared is the latest result of shared.
+var lastShared atomic.Pointer[Config]
+
+// shared returns an immutable copy of c. Logs that get the same settings one after another share it.
+func (c Config) shared() *Config {
+	last := lastShared.Load()
+	if last == nil || *last != c {
+		last = new(c)
+		lastShared.Store(last)
+	}
+	return last
 }
 
 // Restoring is Config().Restoring.

@@ -91,10 +91,10 @@ type Log struct {
 	groupOffsets     atomic.Pointer[[]GroupOffset] // see SetGroupOffsets
 	diskFilling      atomic.Bool                   // see SetDiskFilling
 
-	erased     atomic.Pointer[string]     // see erasedMarkName
-	remote     atomic.Pointer[RemoteTier] // see AttachRemote
-	startMoved atomic.Pointer[func()]
-	epochs     *epochCache // changed under mu
+	erased  atomic.Pointer[string]     // see erasedMarkName
+	remote  atomic.Pointer[RemoteTier] // see AttachRemote
+	changed atomic.Pointer[func()]     // see OnChange
+	epochs  *epochCache                // changed under mu
 	// epochsUncheckedTo is the offset up to which CheckEpochs has yet to compare epochs and batches, or -1.
 	epochsUncheckedTo atomic.Int64
 	// mu guards the fields below and every change to the log: appends, rolls, truncations and deletions. It is held
@@ -114,13 +114,13 @@ type Log struct {
 	background segments.Background
 }
 
-// An activeSegment is the append state of the last segment, whose file it holds open.
+// An activeSegment is the append state of the last segment.
 type activeSegment struct {
 	seg          *Segment
-	file         vfs.File
-	indexes      *index.Set
-	sinceIndex   int64 // bytes since the last index entry
-	firstTime    int64 // the first batch's max timestamp, from which segment.ms counts
+	file         vfs.File   // held open; nil in a cleanly closed log until openActive
+	indexes      *index.Set // likewise
+	sinceIndex   int64      // bytes since the last index entry
+	firstTime    int64      // the first batch's max timestamp, from which segment.ms counts
 	hasFirstTime bool
 	opened       int64 // ms; when it was created, or opened
 	jitterMs     int64
@@ -162,7 +162,17 @@ func (l *Log) fail(err error) error {
 	if l.onFailure != nil {
 		l.onFailure()
 	}
+	l.notifyChange()
 	return f
+}
+
+// OnChange sets a function that is called after the log start offset has risen, and when the log fails. The log may be locked.
+func (l *Log) OnChange(f func()) { l.changed.Store(&f) }
+
+func (l *Log) notifyChange() {
+	if f := l.changed.Load(); f != nil {
+		(*f)()
+	}
 }
 
 // diskError classifies the error of a write that left nothing behind, if there is one. A full disk can be retried; any
@@ -188,7 +198,7 @@ func (l *Log) Partition() TopicPartition { return l.partition }
 
 // SetConfig takes effect at once, also on a running compaction.
 func (l *Log) SetConfig(c Config) {
-	old := l.config.Swap(&c)
+	old := l.config.Swap(c.shared())
 	if old.Tiered && !c.Tiered {
 		l.leaveRemote()
 	}
@@ -201,7 +211,7 @@ func (l *Log) SetConfig(c Config) {
 		default:
 		}
 		if l.RecoveryPoint() < l.EndOffset() {
-			l.scheduleFlush(&c)
+			l.scheduleFlush(l.config.Load())
 		}
 	}
 	if l.onCompactionDue != nil && c.Compact && (!old.Compact || c.MinCleanableDirtyRatio < old.MinCleanableDirtyRatio ||
@@ -390,9 +400,7 @@ func (l *Log) closeFiles() {
 	if l.failureUnmarked.Load() {
 		l.markFailure()
 	}
-	if l.active.seg != nil {
-		l.active.seg.Release()
-	}
+	l.releaseActive()
 	for _, s := range l.list() {
 		s.retire()
 	}

@@ -31,7 +31,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.flushSlots = make(chan struct{}, 1)
 	}
 	l.replicated.Store(math.MaxInt64)
-	l.config.Store(&o.Config)
+	l.config.Store(o.Config.shared())
 	l.segments.Store(nil)
 	op := &loader{
 		Log: l, clean: o.Clean && !o.Metadata, logStart: max(o.LogStart, 0), recoveryPoint: o.RecoveryPoint,
@@ -44,6 +44,8 @@ func OpenLog(o LogOptions) (*Log, error) {
 	err := op.run()
 	if err == nil && (o.AfterFailure || op.files.failed || !o.Clean && !o.Metadata && o.Config.flushes()) {
 		err = op.rewriteUnflushed()
+	} else if err == nil && op.intact {
+		op.closeActive()
 	}
 	if err != nil {
 		l.closeFiles()
@@ -54,7 +56,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		return nil, fmt.Errorf("%s: opening %s: %w", o.Partition, o.Dir, err)
 	}
 	if l.RecoveryPoint() < l.EndOffset() {
-		l.scheduleFlush(&o.Config)
+		l.scheduleFlush(l.config.Load())
 	}
 	return l, nil
 }
@@ -78,6 +80,7 @@ type loader struct {
 	newDir   bool
 	end      Offset
 	endKnown bool // end is known, because the last segment was recovered
+	intact   bool // the active segment and its indexes are as a clean shutdown left them
 }
 
 // A listing is the files of a partition's directory.
@@ -366,8 +369,8 @@ func (op *loader) deriveState() error {
 	if len(segs) > 0 && op.end < op.logStart {
 		op.event("recover", op.logStart, "all segments removed: the log ends at %d, and its start was %d",
 			op.end, op.logStart)
-		op.active.seg.Release()
-		op.active = activeSegment{}
+		op.releaseActive()
+		op.active, op.intact = activeSegment{}, false
 		for _, s := range segs {
 			if err := op.removeFiles(s); err != nil {
 				return err

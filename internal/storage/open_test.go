@@ -14,7 +14,9 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // run is one-record batches at the offsets.
@@ -263,4 +265,30 @@ func get(t *testing.T, fsys vfs.FS, name string) string {
 		t.Fatal(err)
 	}
 	return string(b)
+}
+
+// After a clean shutdown, a log holds no file open until it is changed.
+func TestACleanLogOpensItsFilesOnFirstUse(t *testing.T) {
+	o := LogOptions{FS: vfs.NewMem(), Dir: "t-0", Config: DefaultConfig(), Clean: true}
+	o.Config.IndexInterval = 1
+	for run := range Offset(4) {
+		l, err := OpenLog(o)
+		must.Succeed(t, err)
+		if open := l.active.file != nil || l.active.seg.idx.Load() != nil; open != (run == 0) {
+			t.Fatalf("run %d: the active segment is open: %v", run, open)
+		}
+		for i := range 3 * (1 - run%2) { // every other run writes nothing
+			b := record.NewBuilder()
+			b.Add(record.Record{Timestamp: int64(10*run + i), Value: []byte("v")})
+			batch, err := b.Batch(nil)
+			must.Succeed(t, err)
+			_, err = l.Append(batch, AppendOptions{})
+			must.Succeed(t, err)
+		}
+		must.Succeed(t, l.Close())
+		offsets, _, err := l.active.seg.IndexSizes()
+		if want := (run/2 + 1) * 3; err != nil || l.EndOffset() != want || offsets != int64(want/3*2*index.OffsetEntrySize) {
+			t.Fatalf("run %d: the log ends at %d, and its index has %d bytes: %v", run, l.EndOffset(), offsets, err)
+		}
+	}
 }

@@ -68,6 +68,9 @@ func (r Rewrite) Relocate(to Relocation) error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	return l.WithLock(func(h Locked) error {
+		if err := l.openActive(); err != nil {
+			return err
+		}
 		err := cmp.Or(l.epochs.save(l.EndOffset()), l.active.seg.saveTxnIndex(), l.active.indexes.Finish(false))
 		if err != nil {
 			return l.diskError(err)
@@ -103,7 +106,7 @@ func (l *Log) switchDir(to Relocation) error {
 	if err != nil {
 		return l.fail(err)
 	}
-	l.active.seg.Release()
+	l.releaseActive()
 	l.active.seg, l.active.file = active, f
 	l.segments.Store(segs)
 	l.synced = l.EndOffset()

@@ -230,9 +230,6 @@ func (l *Log) discardInOrder(n int) (int, error) {
 	return n, nil
 }
 
-// OnStartMoved sets a function that is called, under the log's lock, after the log start offset has risen.
-func (l *Log) OnStartMoved(f func()) { l.startMoved.Store(&f) }
-
 // raiseStart moves the log start offset up. mu is held.
 func (l *Log) raiseStart(start Offset, cause string) error {
 	if start <= l.StartOffset() {
@@ -243,9 +240,7 @@ func (l *Log) raiseStart(start Offset, cause string) error {
 		l.recoveryPoint.Store(int64(start))
 	}
 	l.event("log-start", start, "%s", cause)
-	if f := l.startMoved.Load(); f != nil {
-		defer (*f)() // the last stable offset may move too
-	}
+	defer l.notifyChange() // the last stable offset may move too
 	l.producers.AdvanceLogStart(start)
 	l.epochs.truncateFromStart(start)
 	return l.diskError(l.epochs.saveUnlessFull(start + 1))

@@ -163,6 +163,9 @@ type tailRing struct {
 	ends, heads [tailSlots]atomic.Uint64
 }
 
+// noBatches is the ring of the active segments that are not open for appends. It never changes.
+var noBatches tailRing
+
 func (r *tailRing) add(first, last, pos, size int64) {
 	n := r.n.Load()
 	r.heads[n%tailSlots].Store(uint64(first)<<32 | uint64(size))

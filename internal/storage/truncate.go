@@ -97,7 +97,7 @@ func (l *Log) cutSegments(offset Offset) error {
 	if err != nil {
 		return err
 	}
-	l.active.seg.Release()
+	l.releaseActive()
 	l.active.seg, l.active.file = s, f
 	size := s.size.Load()
 	b, ok, err := s.locate(f, offset, size)
@@ -202,7 +202,7 @@ func (l *Log) restartAfter(n int, s RemoteStart, cause string) error {
 	l.event("truncate", offset, "emptied, to start at %d: %s", offset, cause)
 	l.truncations.Add(1)
 	gone := l.list()
-	l.active.seg.Release()
+	l.releaseActive()
 	l.active = activeSegment{}
 	err := l.discardTail(gone[n:])
 	if err == nil && n > 0 {

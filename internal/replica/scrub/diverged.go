@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -25,17 +26,26 @@ const recomparePause = 30 * time.Second
 // epoch at the end of a log, so it would never notice a difference further back. keeps I5
 func (s *Scrubber) runComparisons(ctx context.Context) {
 	var due map[*replica.Partition]time.Time // the zero time: it agrees
+	var agreedIn *metadata.Image             // under which no comparison was left to do
 	for peer.Sleep(ctx, tick, nil) {
-		next := map[*replica.Partition]time.Time{}
+		img := s.o.Image()
+		if img == agreedIn {
+			continue
+		}
+		agreedIn = img
+		next := make(map[*replica.Partition]time.Time, len(due))
 		for _, p := range s.o.Partitions() {
 			at, tried := due[p]
-			if (!tried || !at.IsZero() && time.Now().After(at)) && s.followsInSync(p) && s.o.BytesPerSecond() > 0 {
+			if (!tried || !at.IsZero() && time.Now().After(at)) && s.followsInSync(p) && p.CheckReplica(-1) == nil && s.o.BytesPerSecond() > 0 {
 				if at, tried = time.Now().Add(recomparePause), true; s.compare(ctx, p) {
 					at = time.Time{}
 				}
 			}
 			if tried {
 				next[p] = at
+			}
+			if !at.IsZero() || !tried && s.followsInSync(p) {
+				agreedIn = nil
 			}
 		}
 		due = next
@@ -44,7 +54,7 @@ func (s *Scrubber) runComparisons(ctx context.Context) {
 
 func (s *Scrubber) followsInSync(p *replica.Partition) bool {
 	meta := p.Metadata()
-	return meta.Leader >= 0 && meta.Leader != s.o.NodeID && slices.Contains(meta.ISR, s.o.NodeID) && p.CheckReplica(-1) == nil
+	return meta.Leader >= 0 && meta.Leader != s.o.NodeID && slices.Contains(meta.ISR, s.o.NodeID)
 }
 
 // compare reports whether the replica is known to agree with its leader.

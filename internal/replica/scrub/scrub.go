@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/ratelimit"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -27,6 +28,7 @@ const (
 type Options struct {
 	NodeID     int32
 	Partitions func() []*replica.Partition
+	Image      func() *metadata.Image // the one that the partitions follow
 	Brokers    *peer.Brokers
 	// BytesPerSecond limits the scans. At 0 they pause.
 	BytesPerSecond func() int64
@@ -110,9 +112,10 @@ func (s *Scrubber) runSuspects(ctx context.Context) {
 	var known map[*replica.Partition]suspicion
 	for peer.Sleep(ctx, tick, nil) {
 		next := map[*replica.Partition]suspicion{}
+		paused, now := s.o.BytesPerSecond() == 0, time.Now()
 		for _, p := range s.o.Partitions() {
 			log := p.Log()
-			if log == nil || s.o.BytesPerSecond() == 0 {
+			if log == nil || paused {
 				continue
 			}
 			k := known[p]
@@ -121,11 +124,11 @@ func (s *Scrubber) runSuspects(ctx context.Context) {
 			} else if k.stalled++; k.stalled == stallTicks {
 				log.RequestScrub()
 			}
-			if time.Since(k.scanned) >= rescanPause && log.TakeScrubRequest() {
+			if now.Sub(k.scanned) >= rescanPause && log.TakeScrubRequest() {
 				s.scan(ctx, p)
 				k.scanned = time.Now()
 			}
-			if k.behind >= 0 || time.Since(k.scanned) < rescanPause {
+			if k.behind >= 0 || now.Sub(k.scanned) < rescanPause {
 				next[p] = k
 			}
 		}

@@ -281,7 +281,9 @@ func (d *dataDir) adopt(h *managedLog, enter func()) {
 		// The file's entry stays true until the log's own value differs from it.
 		if offset, ok := c.entries[h.tp]; ok {
 			h.saved[kind] = savedOffset{offset, true}
-			delete(c.entries, h.tp)
+			if delete(c.entries, h.tp); len(c.entries) == 0 {
+				c.entries = map[TopicPartition]Offset{} // a map keeps its largest size
+			}
 		}
 	}
 	enter()

@@ -44,7 +44,7 @@ func (m *Manager) sampleGrowth(d *dataDir) {
 	n := len(g.samples)
 	due := n == 0 || now.Sub(g.samples[n-1].at) >= growthInterval
 	g.mu.Unlock()
-	if !due {
+	if !due || m.anyDeferred() { // their bytes would look like growth
 		return
 	}
 	s := topicSizes{now, map[string]int64{}}

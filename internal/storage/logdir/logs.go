@@ -36,6 +36,7 @@ func (m *Manager) LoadLogs(ctx context.Context, keep keepFunc) error {
 			dirs.Go(func() error { return m.loadDir(ctx, d, keep) })
 		}
 	}
+	defer m.Defer(nil)
 	return dirs.Wait()
 }
 
@@ -44,7 +45,8 @@ func (m *Manager) loadDir(ctx context.Context, d *dataDir, keep keepFunc) error 
 	m.log.Info("loading logs", "directory", d.path, "logs", len(d.found.live), "clean", d.clean)
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(max(1, m.o.RecoveryThreads))
-	for _, f := range d.found.live {
+	now := m.deferLogs(d)
+	for _, f := range now {
 		group.Go(func() error {
 			if err := ctx.Err(); err != nil {
 				return err
@@ -61,13 +63,16 @@ func (m *Manager) loadDir(ctx context.Context, d *dataDir, keep keepFunc) error 
 		return nil
 	}
 	m.dropStaleEntries(d)
-	m.log.Info("loaded logs", "directory", d.path, "logs", len(d.found.live), "took", time.Since(begun))
+	m.log.Info("loaded logs", "directory", d.path, "logs", len(now), "deferred", len(d.found.live)-len(now), "took", time.Since(begun))
 	return nil
 }
 
 // dropStaleEntries drops the checkpoint entries of partitions that a fully loaded directory does not have.
 func (m *Manager) dropStaleEntries(d *dataDir) {
 	d.retainOnly(func(tp TopicPartition) bool {
+		if m.deferredIn(tp) == d {
+			return true
+		}
 		_, failed, _ := m.lookup(tp)
 		return failed.dir == d
 	}, func(tp TopicPartition) bool {
@@ -235,6 +240,7 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected 
 	stripe := m.stripe(tp)
 	stripe.Lock()
 	defer stripe.Unlock()
+	m.openDeferred(tp)
 	held, failed, closed := m.lookup(tp)
 	switch {
 	case closed:
@@ -360,6 +366,7 @@ func (m *Manager) DeleteLog(tp TopicPartition) error {
 	stripe := m.stripe(tp)
 	stripe.Lock()
 	defer stripe.Unlock()
+	m.openDeferred(tp)
 	held, failed, closed := m.lookup(tp)
 	name := logfile.FormatDirName(tp, logfile.DirDeleted)
 	var d *dataDir

@@ -85,7 +85,8 @@ type Manager struct {
 	meta          Meta
 	previousEpoch int64
 	known         knownDirs
-	flushSlots    chan struct{} // shared by all logs
+	flushSlots    chan struct{}                                // shared by all logs
+	mayDefer      func(TopicPartition) (storage.TopicID, bool) // see Defer
 
 	// stripes serialise the creation and deletion of each partition.
 	stripes [64]lock.Mutex
@@ -95,6 +96,7 @@ type Manager struct {
 	logs     map[TopicPartition]*managedLog
 	cordoned []*dataDir
 	failed   map[TopicPartition]failedLog // logs that could not be opened
+	deferred map[TopicPartition]deferredLog
 	// storedWatermarks are the high watermarks from the checkpoints of the last run.
 	storedWatermarks map[TopicPartition]Offset
 	metadataLog      *storage.Log

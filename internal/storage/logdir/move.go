@@ -278,7 +278,7 @@ func (m *Manager) recoverMove(d *dataDir, f foundDir) error {
 func (m *Manager) holdFuture(d *dataDir, f foundDir) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.logs[f.tp] == nil && m.failed[f.tp].err == nil {
+	if m.logs[f.tp] == nil && m.failed[f.tp].err == nil && m.deferred[f.tp].dir == nil {
 		err := fmt.Errorf("its move to %s was interrupted: restart with all log directories online", d.path)
 		m.failed[f.tp] = failedLog{dir: d, name: f.name, err: err}
 		d.partitions++

@@ -430,6 +430,7 @@ func (m *Manager) reopenFailed(d *dataDir, f foundDir, keep keepFunc) bool {
 	stripe := m.stripe(f.tp)
 	stripe.Lock()
 	defer stripe.Unlock()
+	m.openDeferred(f.tp)
 	old, failed, closed := m.lookup(f.tp)
 	if closed {
 		return false

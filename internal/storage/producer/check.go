@@ -45,7 +45,7 @@ func refuse(fault Fault, format string, args ...any) Verdict {
 func (ps *State) Check(b record.Batch, rules Rules) (Verdict, error) {
 	p, base := ps.byID[b.ProducerID()], b.BaseOffset()
 	if b.IsControl() {
-		m, ok, err := readMarker(b, &ps.reader)
+		m, ok, err := readMarker(b, ps.markerReader())
 		if !ok {
 			return Verdict{}, err
 		}

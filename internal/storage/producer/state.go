@@ -19,17 +19,17 @@ type State struct {
 	dir            *logfile.Dir
 	byID           map[int64]*entry
 	txns           txnSet
-	end            Offset   // the state is that of the log below end
-	snapshots      []Offset // of the .snapshot files that exist, ascending
-	snapshotOffset Offset   // the state at this offset has a snapshot, or needs none
-	windows        []Offset // of the .window files that exist
-	windowOffset   Offset   // the offset of the .window file that matches this state, or -1
-	reader         record.Reader
+	end            Offset         // the state is that of the log below end
+	snapshots      []Offset       // of the .snapshot files that exist, ascending
+	snapshotOffset Offset         // the state at this offset has a snapshot, or needs none
+	windows        []Offset       // of the .window files that exist
+	windowOffset   Offset         // the offset of the .window file that matches this state, or -1
+	reader         *record.Reader // for markers; see markerReader
 }
 
 // New returns an empty State for a log whose directory has .snapshot and .window files at these offsets, ascending.
 func New(dir *logfile.Dir, snapshots, windows []Offset) *State {
-	return &State{dir: dir, byID: map[int64]*entry{}, snapshots: snapshots, windows: windows, windowOffset: -1}
+	return &State{dir: dir, snapshots: snapshots, windows: windows, windowOffset: -1}
 }
 
 // Apply records a batch that is in the log, without checks. Only a control batch must be whole; the header of any other
@@ -47,7 +47,7 @@ func (ps *State) Apply(b record.Batch, newEpochs bool) (_ index.AbortedTxn, abor
 		}
 		return index.AbortedTxn{}, false
 	}
-	m, ok, _ := readMarker(b, &ps.reader) // a malformed marker that some leader accepted is skipped
+	m, ok, _ := readMarker(b, ps.markerReader()) // a malformed marker that some leader accepted is skipped
 	if !ok {
 		return index.AbortedTxn{}, false
 	}
@@ -63,11 +63,26 @@ func (ps *State) Apply(b record.Batch, newEpochs bool) (_ index.AbortedTxn, abor
 	return a, done.aborted
 }
 
+// markerReader is created on first use, because most logs have no transactions.
+func (ps *State) markerReader() *record.Reader {
+	if ps.reader == nil {
+		ps.reader = new(record.Reader)
+	}
+	return ps.reader
+}
+
+func (ps *State) add(p *entry) {
+	if ps.byID == nil {
+		ps.byID = map[int64]*entry{}
+	}
+	ps.byID[p.id] = p
+}
+
 func (ps *State) entryOf(id int64) *entry {
 	p := ps.byID[id]
 	if p == nil {
 		p = newEntry(id)
-		ps.byID[id] = p
+		ps.add(p)
 	}
 	return p
 }
@@ -140,7 +155,7 @@ func (ps *State) restore(all []*entry, cutoff int64) {
 		if p.expired(cutoff) {
 			continue
 		}
-		ps.byID[p.id] = p
+		ps.add(p)
 		if p.txnStart >= 0 {
 			ps.txns.begin(p.id, p.txnStart)
 		}

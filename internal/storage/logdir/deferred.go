@@ -1,0 +1,113 @@
+package logdir
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// After a clean shutdown, LoadLogs can leave logs unread, so that a start does not take longer with their number. Such a
+// deferred log is opened when it is created, deleted or due for retention. Until then Log, Logs and Dirs leave it out. keeps M6
+
+// A deferredLog is a log that LoadLogs has not opened.
+type deferredLog struct {
+	dir *dataDir
+	id  storage.TopicID // the one that the metadata had at the start
+}
+
+// Defer makes LoadLogs skip the cleanly closed logs for which topicID returns true. Such a log is a stray unless it turns
+// out to have that id.
+func (m *Manager) Defer(topicID func(TopicPartition) (storage.TopicID, bool)) { m.mayDefer = topicID }
+
+// Deferred reports whether the partition has a deferred log.
+func (m *Manager) Deferred(tp TopicPartition) bool { return m.deferredIn(tp) != nil }
+
+func (m *Manager) deferredIn(tp TopicPartition) *dataDir {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.deferred[tp].dir
+}
+
+// deferLogs defers what it may of a directory's logs, and returns the others.
+func (m *Manager) deferLogs(d *dataDir) []foundDir {
+	if m.mayDefer == nil || m.previousEpoch < 0 || !d.clean {
+		return d.found.live
+	}
+	var rest []foundDir
+	deferred := make(map[TopicPartition]deferredLog, len(d.found.live))
+	for _, f := range d.found.live {
+		if id, ok := m.mayDefer(f.tp); ok && f.name == f.tp.String() {
+			deferred[f.tp] = deferredLog{d, id}
+		} else {
+			rest = append(rest, f)
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	d.partitions += len(deferred)
+	maps.Copy(deferred, m.deferred)
+	m.deferred = deferred
+	return rest
+}
+
+// openDeferred opens a partition's log if it is deferred. The caller holds tp's stripe.
+func (m *Manager) openDeferred(tp TopicPartition) {
+	m.mu.RLock()
+	l, closed := m.deferred[tp], m.closed
+	m.mu.RUnlock()
+	if l.dir == nil || closed {
+		return
+	}
+	if err := l.dir.offline(); err != nil { // it comes back with its directory
+		m.mu.Lock()
+		m.failed[tp] = failedLog{dir: l.dir, name: tp.String(), err: err}
+		l.dir.partitions++
+		m.mu.Unlock()
+	} else {
+		m.loadAs(l.dir, foundDir{tp.String(), tp}, func(_ TopicPartition, id storage.TopicID) bool { return id == l.id }, true, false)
+	}
+	m.dropDeferred(tp) // only now, so that the partition's checkpoint entries never look stale
+	if h, failed, _ := m.lookup(tp); h == nil && failed.err == nil {
+		l.dir.forget(tp) // a stray
+	} else if h == nil {
+		if err := l.dir.checkMounted(); err != nil {
+			l.dir.fail(err)
+		}
+	}
+}
+
+func (m *Manager) dropDeferred(tp TopicPartition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if l, ok := m.deferred[tp]; ok {
+		delete(m.deferred, tp)
+		l.dir.partitions--
+	}
+	if len(m.deferred) == 0 {
+		m.deferred = nil // a map keeps its largest size
+	}
+}
+
+// openAllDeferred opens the deferred logs until ctx ends.
+func (m *Manager) openAllDeferred(ctx context.Context) {
+	m.mu.RLock()
+	all := slices.Collect(maps.Keys(m.deferred))
+	m.mu.RUnlock()
+	for _, tp := range all {
+		if ctx.Err() != nil {
+			return
+		}
+		stripe := m.stripe(tp)
+		stripe.Lock()
+		m.openDeferred(tp)
+		stripe.Unlock()
+	}
+}
+
+func (m *Manager) anyDeferred() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return len(m.deferred) > 0
+}
