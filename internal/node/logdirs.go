@@ -90,6 +90,7 @@ func (n *Node) openLogs(ctx context.Context) error {
 		ConfigFor:  func(topic string) storage.Config { return n.logConfig(n.newest.Load(), topic) },
 		Events:     n.event,
 		BackOnline: n.takeBack,
+		Outdated:   n.metadataMayBeOutdated,
 		Log:        n.loggers.named(loggerStorage),
 		HighWatermark: func(tp storage.TopicPartition) (storage.Offset, bool) {
 			if n.replicas == nil { // a start that failed, before there were any

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -123,6 +124,8 @@ type Node struct {
 	newest    atomic.Pointer[metadata.Image]
 	published *watch.Value[*metadata.Image]
 	ready     atomic.Bool // clients are served
+	// leaderlessAt is when watchQuorum last found no leader.
+	leaderlessAt atomic.Pointer[time.Time]
 
 	// running ends when the node stops or fails, and with it the goroutines of background.
 	running    context.Context

@@ -263,12 +263,24 @@ func (n *Node) watchQuorum() {
 			n.fail(s.Err)
 			return
 		}
+		if s.Leader < 0 {
+			n.leaderlessAt.Store(new(time.Now()))
+		}
 		if problem := cmp.Or(n.quorum.Problem(), n.quorum.MissingVote()); problem == nil {
 			seconds = 0
 		} else if seconds++; seconds%repeat == patience {
 			n.log.Warn(problem.Error())
 		}
 	}
+}
+
+// catchUpMax is how long a node may take to learn the high watermark from a leader that it has just found.
+const catchUpMax = 5 * time.Second
+
+// metadataMayBeOutdated reports whether other brokers may know of changes, such as a smaller ISR, that this one does not.
+func (n *Node) metadataMayBeOutdated() bool {
+	s, img, at := n.quorum.Status().Load(), n.newest.Load(), n.leaderlessAt.Load()
+	return n.hasPeers(img) && (s.Leader < 0 || s.Stalled || img.Offset()+1 < s.HighWatermark || at != nil && time.Since(*at) < catchUpMax)
 }
 
 // watchMetadataLog fails a node that can no longer follow the metadata, since it would serve partitions

@@ -45,6 +45,8 @@ type LogOptions struct {
 	Failed func()
 	// CompactionDue is called when SetConfig makes compaction due sooner than it was. May be nil.
 	CompactionDue func()
+	// Outdated reports whether the caller may have missed a reason to call SetReplicatedOffset. May be nil.
+	Outdated func() bool
 	// Events receives rolls, recoveries, truncations and deletions. It must not block. May be nil.
 	Events func(Event)
 }
@@ -60,8 +62,9 @@ type Log struct {
 	name            string // the partition's name in messages
 	metadata        bool
 	events          func(Event)
-	onFailure       func() // see LogOptions
-	onCompactionDue func() // see LogOptions
+	onFailure       func()      // see LogOptions
+	onCompactionDue func()      // see LogOptions
+	outdated        func() bool // see LogOptions
 	placement       atomic.Pointer[LogDir]
 	dir             *logfile.Dir
 	topicID         TopicID
@@ -225,8 +228,13 @@ func (l *Log) SetConfig(c Config) {
 // not stored.
 func (l *Log) SetReplicatedOffset(o Offset) { l.replicated.Store(int64(o)) }
 
-// ReplicatedOffset returns what SetReplicatedOffset set.
-func (l *Log) ReplicatedOffset() Offset { return Offset(l.replicated.Load()) }
+// ReplicatedOffset returns what SetReplicatedOffset set, or 0 while that may be outdated.
+func (l *Log) ReplicatedOffset() Offset {
+	if l.outdated != nil && l.outdated() {
+		return 0
+	}
+	return Offset(l.replicated.Load())
+}
 
 // Err returns why the log has failed, or nil.
 func (l *Log) Err() error {

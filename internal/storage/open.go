@@ -22,7 +22,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	dir := logfile.NewDir(o.FS, path.Clean(o.Dir))
 	l := &Log{
 		partition: o.Partition, name: o.Partition.String(), metadata: o.Metadata, events: o.Events, onFailure: o.Failed,
-		onCompactionDue: o.CompactionDue, rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir),
+		onCompactionDue: o.CompactionDue, outdated: o.Outdated, rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir),
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull})

@@ -167,6 +167,7 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 		FlushSlots:    m.flushSlots,
 		Failed:        func() { m.prober.logFailed(tp) },
 		CompactionDue: m.cleaner.Wake,
+		Outdated:      m.o.Outdated,
 	})
 	if err != nil {
 		return err

@@ -192,6 +192,31 @@ func TestReplicaMovedOffAndBack(t *testing.T) {
 	}
 }
 
+// A follower that gets no metadata does not learn that another replica has left the ISR.
+func TestFollowerWithOutdatedMetadataKeepsTombstones(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("deleted=1")
+		c.converged("t")
+		release := c.net.hold(func(p packet) bool { return p.from == 1 && p.to == B && p.key == kmsg.Fetch })
+		c.kill(C)
+		c.awaitISR(A, A, B)
+		c.put("deleted=")
+		hasTombstone := func() bool {
+			return slices.ContainsFunc(c.logOf(B, "t"), func(r stored) bool { return r.key == "deleted" && r.value == "" })
+		}
+		for range 12 { // less than its session
+			c.put("hot=1")
+			time.Sleep(500 * time.Millisecond)
+		}
+		if !hasTombstone() {
+			c.t.Fatalf("SAFETY: the follower removed a tombstone that another replica lacks: %v", c.logOf(B, "t"))
+		}
+		release()
+		c.heal()
+		c.await("the tombstone has expired", func() bool { c.put("hot=1"); return !hasTombstone() })
+	}, compactQuickly...)
+}
+
 var compactQuickly = []string{"log.cleanup.policy=compact", "log.roll.ms=1000", "log.cleaner.delete.retention.ms=1000",
 	"log.cleaner.min.cleanable.ratio=0.01", "log.cleaner.backoff.ms=1000"}
 
