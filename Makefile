@@ -2,6 +2,8 @@
 GO ?= go
 # `make test RACE=-race` adds the race detector, which needs a C compiler.
 RACE ?=
+# It needs cgo. The programs that tests build do not, and keep the caller's setting.
+go_test_race = CGO_ENABLED=1 $(GO) test $(RACE) -exec 'env CGO_ENABLED=$(CGO_ENABLED)'
 # The seed of the property tests; 0 draws a new one.
 export RAPID_SEED ?= 1
 
@@ -15,7 +17,7 @@ run: ## build, and start a node on ./data
 	@./bin/quire serve
 
 test: check ## the Go tests
-	GORACE=atexit_sleep_ms=50 $(GO) test $(RACE) -tags invariants -vet=off -timeout 30m ./...
+	GORACE=atexit_sleep_ms=50 $(if $(RACE),$(go_test_race),$(GO) test) -tags invariants -vet=off -timeout 30m ./...
 
 test-long: ## the randomized tests with their full seed counts
 	GO=$(GO) .ci/test-long

@@ -29,11 +29,14 @@ def archive():
 
 def other_systems():
     """Windows and macOS are only compiled for. The archive is made by the tar that macOS has."""
-    run("go", "build", "./...", cwd=REPO, env=os.environ | {"GOOS": "windows", "GOARCH": "amd64", "CGO_ENABLED": "0"})
     home = directory()
+    go = home / "quick-go"  # nothing runs this code, so it is not optimized
+    go.write_text("""#!/bin/sh\n[ -z "$GOOS" ] || export GOFLAGS="-trimpath '-gcflags=all=-N -l -dwarf=false'"\nexec go "$@"\n""")
+    go.chmod(0o755)
+    run(go, "build", "./...", cwd=REPO, env=os.environ | {"GOOS": "windows", "GOARCH": "amd64", "CGO_ENABLED": "0"})
     (home / "tar").symlink_to("/usr/bin/bsdtar")
     run(REPO / "packaging/dist", env=os.environ | {
-        "TARGETS": "darwin/arm64", "VERSION": "1.2.3-test", "DIST": str(home), "PATH": f"{home}:{os.environ['PATH']}"})
+        "TARGETS": "darwin/arm64", "VERSION": "1.2.3-test", "DIST": str(home), "GO": str(go), "PATH": f"{home}:{os.environ['PATH']}"})
     contains(run("tar", "-tvf", *home.glob("*.tar.gz")), "root/root", "_darwin_arm64/bin/kafka-topics.sh -> quire")
 
 
