@@ -28,7 +28,7 @@ func (b *Backoff) Wait(ctx context.Context, wake <-chan struct{}) bool {
 // UntilTick returns the time to a node's next multiple of interval. Periodic work that sleeps this long wakes the process
 // together, which costs less than waking it for each. Nodes are out of step with each other, so that they do not campaign at once.
 func UntilTick(node int32, interval time.Duration) time.Duration {
-	const stagger = 17 * time.Millisecond
+	const stagger = 17130 * time.Microsecond // not round, because node ids often are
 	if interval <= 0 {
 		return 0
 	}
