@@ -279,7 +279,7 @@ const catchUpMax = 5 * time.Second
 
 // metadataMayBeOutdated reports whether other brokers may know of changes, such as a smaller ISR, that this one does not.
 func (n *Node) metadataMayBeOutdated() bool {
-	s, img, at := n.quorum.Status().Load(), n.newest.Load(), n.leaderlessAt.Load()
+	s, img, at := n.quorum.Status().Load(), n.image(), n.leaderlessAt.Load()
 	return n.hasPeers(img) && (s.Leader < 0 || s.Stalled || img.Offset()+1 < s.HighWatermark || at != nil && time.Since(*at) < catchUpMax)
 }
 
