@@ -113,6 +113,7 @@ func (a *Server) explain(keys []string, report func(storage.TopicPartition) (any
 				all = append(all, e)
 				continue
 			}
+			a.node.Replicas.Partition(topic, p) // opens a deferred log
 			one, err := report(storage.TopicPartition{Topic: topic, Partition: p})
 			e := explanation{Report: one, Settings: settings, Partition: p, Node: a.node.ID}
 			if failure := failures[t.Partitions[p].Leader]; failure != nil {

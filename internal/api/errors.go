@@ -126,6 +126,9 @@ func errorCode(err error) (code int16, message string) {
 	if k, ok := errors.AsType[*kerr.Error](err); ok {
 		return k.Code, ""
 	}
+	if _, ok := errors.AsType[*fs.PathError](err); ok { // a read does not fail its log
+		return codeKafkaStorageError, ""
+	}
 	return codeUnknownServerError, err.Error()
 }
 

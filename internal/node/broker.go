@@ -114,7 +114,7 @@ func (n *Node) deferLogs(img *metadata.Image) {
 		p := t.Partitions[tp.Partition]
 		dir := p.Directory(n.id) // any other has to be reported before the broker is unfenced
 		return storage.TopicID(t.ID), len(p.Replicas) == 1 && !dir.IsReserved() && self.HasOnline(dir)
-	})
+	}, n.replicas.OpenDeferred)
 }
 
 // mayBeReplaced reports whether other brokers may have taken over without this one's knowing. A stalled disk can keep the news from it.

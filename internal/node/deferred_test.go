@@ -208,3 +208,56 @@ func TestDeferredLogsOfAFailedDirectoryComeBack(t *testing.T) {
 		})
 	}
 }
+
+// restartWithDeferredLog returns a node on which the log of topic t, with one record, is deferred.
+func restartWithDeferredLog(t *testing.T, fs vfs.FS, properties ...string) *Node {
+	o := Options{FS: fs, Properties: local(properties...)}
+	n := mustStart(t, o)
+	c := dialNode(t, n)
+	c.ask(kafkatest.Produce(9, "t", c.topic("t", 1), -1, pack(t, nil, "v")))
+	must.Succeed(t, n.Close(t.Context()))
+	if n = startWith(t, o); !n.logs.Deferred(storage.TopicPartition{Topic: "t"}) {
+		t.Fatal("the log is not deferred")
+	}
+	return n
+}
+
+func TestLogThatRetentionOpenedFollowsItsConfig(t *testing.T) {
+	n := restartWithDeferredLog(t, vfs.NewMem(), "log.retention.ms", "1000000000000000")
+	n.logs.Maintain(t.Context())
+	if code, _ := alter(n, kmsg.ConfigResourceTypeTopic, "t", false, "retention.ms=-1"); code != 0 {
+		t.Fatalf("error code %d", code)
+	}
+	if ms := n.logs.Log(storage.TopicPartition{Topic: "t"}).Config().RetentionMs; ms != -1 {
+		t.Errorf("retention goes on with retention.ms=%d", ms)
+	}
+}
+
+func TestExplainOpensADeferredLog(t *testing.T) {
+	for _, what := range []string{"retention", "compaction"} {
+		n := restartWithDeferredLog(t, vfs.NewMem(), "admin.listener", "127.0.0.1:0")
+		var all []struct{ Report map[string]any }
+		if code := askExplain(t, n, "/explain/"+what+"?topic=t", &all); len(all) != 1 || all[0].Report == nil {
+			t.Errorf("%s: status %d, %v", what, code, all)
+		}
+	}
+}
+
+// After a clean start, even a read at the end of a log opens files. A consumer gives up on UNKNOWN_SERVER_ERROR.
+func TestFetchThatCannotOpenAFileIsRetriable(t *testing.T) {
+	for _, cause := range []error{syscall.EMFILE, syscall.ENOENT, syscall.EIO} {
+		fs := vfs.NewMem()
+		n := restartWithDeferredLog(t, fs)
+		must.Succeed(t, n.replicas.Partition("t", 0).CheckLeader(-1))
+		var broken atomic.Bool
+		fs.FailEvery(cause, func(_, name string) bool { return broken.Load() && strings.Contains(name, "t-0/") })
+		c := dialNode(t, n)
+		for _, want := range []int16{kerr.KafkaStorageError.Code, 0} {
+			broken.Store(want != 0)
+			p := c.ask(kafkatest.Fetch(12, kafkatest.FetchTopic("t", [16]byte{}, 0))).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			if p.ErrorCode != want {
+				t.Errorf("%v: error code %d, want %d", cause, p.ErrorCode, want)
+			}
+		}
+	}
+}

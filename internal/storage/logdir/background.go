@@ -157,7 +157,9 @@ func logStart(h *managedLog) (Offset, bool) {
 
 // applyRetention runs the retention check on every log whose high watermark is known.
 func (m *Manager) applyRetention(ctx context.Context) {
-	m.openAllDeferred(ctx)
+	if m.openAllDeferred != nil {
+		m.openAllDeferred(ctx)
+	}
 	unsaved := map[*dataDir]bool{}
 	for _, h := range m.logsIn(nil, nil) {
 		if ctx.Err() != nil {

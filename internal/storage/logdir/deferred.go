@@ -3,13 +3,12 @@ package logdir
 import (
 	"context"
 	"maps"
-	"slices"
 
 	"github.com/quire-log/quire/internal/storage"
 )
 
 // After a clean shutdown, LoadLogs can leave logs unread, so that a start does not take longer with their number. Such a
-// deferred log is opened when it is created, deleted or due for retention. Until then Log, Logs and Dirs leave it out. keeps M6
+// deferred log is opened when it is created or deleted. Until then Log, Logs and Dirs leave it out. keeps M6
 
 // A deferredLog is a log that LoadLogs has not opened.
 type deferredLog struct {
@@ -18,8 +17,10 @@ type deferredLog struct {
 }
 
 // Defer makes LoadLogs skip the cleanly closed logs for which topicID returns true. Such a log is a stray unless it turns
-// out to have that id.
-func (m *Manager) Defer(topicID func(TopicPartition) (storage.TopicID, bool)) { m.mayDefer = topicID }
+// out to have that id. Retention first calls openAll, which must create them all: only the caller keeps their configs current.
+func (m *Manager) Defer(topicID func(TopicPartition) (storage.TopicID, bool), openAll func(context.Context)) {
+	m.mayDefer, m.openAllDeferred = topicID, openAll
+}
 
 // Deferred reports whether the partition has a deferred log.
 func (m *Manager) Deferred(tp TopicPartition) bool { return m.deferredIn(tp) != nil }
@@ -87,22 +88,6 @@ func (m *Manager) dropDeferred(tp TopicPartition) {
 	}
 	if len(m.deferred) == 0 {
 		m.deferred = nil // a map keeps its largest size
-	}
-}
-
-// openAllDeferred opens the deferred logs until ctx ends.
-func (m *Manager) openAllDeferred(ctx context.Context) {
-	m.mu.RLock()
-	all := slices.Collect(maps.Keys(m.deferred))
-	m.mu.RUnlock()
-	for _, tp := range all {
-		if ctx.Err() != nil {
-			return
-		}
-		stripe := m.stripe(tp)
-		stripe.Lock()
-		m.openDeferred(tp)
-		stripe.Unlock()
 	}
 }
 

@@ -36,7 +36,7 @@ func (m *Manager) LoadLogs(ctx context.Context, keep keepFunc) error {
 			dirs.Go(func() error { return m.loadDir(ctx, d, keep) })
 		}
 	}
-	defer m.Defer(nil)
+	defer func() { m.mayDefer = nil }()
 	return dirs.Wait()
 }
 

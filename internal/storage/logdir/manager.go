@@ -86,8 +86,11 @@ type Manager struct {
 	meta          Meta
 	previousEpoch int64
 	known         knownDirs
-	flushSlots    chan struct{}                                // shared by all logs
-	mayDefer      func(TopicPartition) (storage.TopicID, bool) // see Defer
+	flushSlots    chan struct{} // shared by all logs
+
+	// See Defer.
+	mayDefer        func(TopicPartition) (storage.TopicID, bool)
+	openAllDeferred func(context.Context)
 
 	// stripes serialise the creation and deletion of each partition.
 	stripes [64]lock.Mutex
