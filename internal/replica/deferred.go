@@ -36,13 +36,7 @@ func (p *Partition) opened() *Partition {
 		return p
 	}
 	m := p.m
-	open := func() (*storage.Log, error) {
-		log, err := m.o.Logs.CreateLog(p.tp, storage.TopicID(p.id))
-		if err == nil {
-			log.SetConfig(m.o.ConfigFor(m.image.Load(), p.tp.Topic))
-		}
-		return log, err
-	}
+	open := func() (*storage.Log, error) { return m.o.Logs.CreateLog(p.tp, storage.TopicID(p.id)) }
 	p.change(func(s *state) error {
 		if !s.deferred {
 			return nil

@@ -274,6 +274,7 @@ var errShorter = errors.New("its log lost records, and the controller has not re
 func (p *Partition) open(s *state, open func() (*storage.Log, error)) {
 	log, err := open()
 	if err == nil {
+		log.SetConfig(p.m.o.ConfigFor(p.m.image.Load(), p.tp.Topic)) // it may have changed while the log was opened
 		err = p.takeRole(s, log)
 	}
 	s.err = err
@@ -332,8 +333,8 @@ func (p *Partition) leave() {
 func (p *Partition) configure(c storage.Config, minISR int) {
 	p.change(func(s *state) error {
 		s.minISR = minISR
-		if s.log != nil {
-			s.log.SetConfig(c)
+		if log := p.m.o.Logs.Log(p.tp); log != nil { // s.log, or one that was reopened and will replace it
+			log.SetConfig(c)
 		}
 		return nil
 	})

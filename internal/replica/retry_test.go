@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // A log that found no file descriptor, or no room, is opened when it is next needed, and led in the epoch of then.
@@ -65,5 +66,27 @@ func TestRetriesArePaced(t *testing.T) {
 	}
 	if most := 1 + int(time.Since(begun)/retryPause); tries < 1 || tries > most {
 		t.Errorf("%d tries, want at most %d", tries, most)
+	}
+}
+
+// A log is reopened some time before its partition takes it. Retention must not go by settings from before that time.
+func TestAReopenedLogHasTheLatestConfig(t *testing.T) {
+	c := newCluster(t)
+	c.create("t", 1)
+	p, cfg := c.m.Partition("t", 0), storage.DefaultConfig()
+	old := p.Log()
+	old.Fail(syscall.EIO)
+	must.Eventually(t, "the log is reopened", func() bool {
+		c.logs.Maintain(t.Context())
+		return c.logs.Log(p.tp) != old
+	})
+	cfg.RetentionMs = -1
+	if p.configure(cfg, 1); c.logs.Log(p.tp).Config() != cfg {
+		t.Error("a change misses the log before the partition has taken it")
+	}
+	cfg.RetentionBytes = 1 << 30 // a change while the log was opening
+	c.configs["t"] = cfg
+	if c.m.BringOnline(); p.Log() == old || p.Log().Config() != cfg {
+		t.Errorf("the partition has a log with %+v", p.Log().Config())
 	}
 }
