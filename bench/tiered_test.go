@@ -130,6 +130,9 @@ log.segment.bytes=%d
 	}
 	for unit, values := range results {
 		c.reportMedian(values, unit)
+		if strings.HasSuffix(unit, "MB/s") {
+			c.b.Logf("%s %s", unit, spread{values[0], values[len(values)/2], values[len(values)-1]})
+		}
 	}
 	c.b.ReportMetric(c.peakMiB()-idle, "extra-MiB")
 }
