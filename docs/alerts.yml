@@ -28,7 +28,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: A segment is corrupt
+          summary: A log is corrupt or cannot be opened
           description: *details
       - alert: QuireDiskUnavailable
         expr: quire_findings{kind="disk_unavailable"} > 0

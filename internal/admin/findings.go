@@ -20,7 +20,7 @@ const positionsCheckedMax = 10_000
 func (a *Server) dataFindings() []Finding {
 	all, ok := a.findings.Get(func() []Finding {
 		img := a.node.Image()
-		return findings.Merge(slices.Concat(a.diskFindings(), a.logFindings(img), a.holdFindings(), a.groupFindings(img),
+		return findings.Merge(slices.Concat(a.diskFindings(), a.logFindings(img), a.failedLogFindings(), a.holdFindings(), a.groupFindings(img),
 			findings.DeadLetterWrites(a.node.DeadLetters(), a.node.ID, time.Now())))
 	})
 	if !ok {
@@ -33,6 +33,18 @@ func (a *Server) diskFindings() (all []Finding) {
 	states := a.node.Logs.DiskStates()
 	for i, dir := range a.node.Logs.Dirs() {
 		all = append(all, findings.Disk{DiskState: states[i], Broker: a.node.ID, Offline: dir.Err, Fastest: a.node.Logs.FastestTopics(1)}.Check()...)
+	}
+	return all
+}
+
+// failedLogFindings runs after logFindings, which has tried the deferred logs.
+func (a *Server) failedLogFindings() (all []Finding) {
+	for _, dir := range a.node.Logs.Dirs() {
+		for tp, err := range dir.Failed {
+			if dir.Err == nil { // else the directory has a finding
+				all = append(all, findings.FailedLog(tp, a.node.ID, err))
+			}
+		}
 	}
 	return all
 }

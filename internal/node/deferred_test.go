@@ -13,9 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
@@ -259,5 +261,26 @@ func TestFetchThatCannotOpenAFileIsRetriable(t *testing.T) {
 				t.Errorf("%v: error code %d, want %d", cause, p.ErrorCode, want)
 			}
 		}
+	}
+}
+
+// Neither an emptied log nor one that cannot be opened passes for a healthy partition.
+func TestDamageWhileStoppedIsReported(t *testing.T) {
+	fs := vfs.NewMem()
+	o := Options{FS: fs, Properties: local("log.dirs", "x")}
+	n := mustStart(t, o)
+	c, batch := dialNode(t, n), pack(t, nil, "a", "b")
+	c.ask(kafkatest.Produce(9, "t", c.topic("t", 3), -1, batch, batch, batch))
+	must.Succeed(t, n.Close(t.Context()))
+	must.Succeed(t, vfs.WriteFile(fs, "x/t-1/"+logfile.Name(0, logfile.LogSuffix), nil))
+	must.Succeed(t, vfs.WriteFile(fs, "x/t-2/"+logfile.PartitionMetadata, []byte("garbage")))
+
+	n = startWith(t, o)
+	must.Eventually(t, "the offline partition has a finding", func() bool {
+		return slices.ContainsFunc(n.admin.Findings(t.Context()), func(f admin.Finding) bool { return f.Problem && strings.HasPrefix(f.Text, "t-2 is offline") })
+	})
+	lost := slices.DeleteFunc(n.events.Last(100, nil), func(e storage.TimedEvent) bool { return e.Kind != logdir.EventLogShorter })
+	if len(lost) != 1 || lost[0].Partition.Partition != 1 || !strings.Contains(lost[0].Cause, "offsets 0 to 1,") {
+		t.Errorf("events of lost records: %+v", lost)
 	}
 }

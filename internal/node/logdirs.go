@@ -115,7 +115,7 @@ func (n *Node) event(e storage.Event) {
 	switch e.Kind {
 	case "roll", "scan": // no more than what a log does all day, and at every start after a kill
 		level = slog.LevelDebug
-	case scrub.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed:
+	case scrub.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed, logdir.EventLogShorter:
 		level = slog.LevelError
 	case "future-timestamp", storage.EventHoldOverridden, storage.EventEpochsRebuilt:
 		level = slog.LevelWarn

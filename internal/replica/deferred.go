@@ -69,6 +69,7 @@ func (m *Manager) OpenDeferred(ctx context.Context) {
 		})
 	}
 	if workers.Wait(); ctx.Err() == nil && m.anyDeferred.Swap(false) {
+		m.o.Log.Info("checked all deferred logs", "partitions", len(all))
 		signal(m.directoriesDue)
 	}
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
+// EventLogShorter is the kind of the event that reports a cleanly closed log that has lost records since.
+const EventLogShorter = "log-shorter"
+
 // A keepFunc reports whether the metadata assigns a partition with this topic id to the node. See LoadLogs.
 type keepFunc = func(tp TopicPartition, id storage.TopicID) bool
 
@@ -171,6 +174,10 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 	})
 	if err != nil {
 		return err
+	}
+	if end := l.EndOffset(); clean && end < recovery {
+		m.o.Events(storage.Event{Partition: tp, Kind: EventLogShorter, Offset: end, Cause: fmt.Sprintf("its files lack the offsets %d to %d, "+
+			"which they had at the last shutdown. These are copied from another replica if there is one; otherwise they are lost", end, recovery-1)})
 	}
 	h := &managedLog{tp: tp, log: l, dir: d}
 	h.watermark.Store(-1)

@@ -79,6 +79,7 @@ const eventKinds = {
   'clean-failed': ['Compaction failed', 'bad'],
   'log-failed': ['Replica failed', 'bad'],
   'log-missing': ['Replica missing', 'bad'],
+  'log-shorter': ['Replica lost records', 'bad'],
   'log-online': ['Replica online', 'ok'],
   'dir-offline': ['Disk failed', 'bad'],
   'dir-online': ['Disk online', 'ok'],
