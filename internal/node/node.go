@@ -132,7 +132,7 @@ type Node struct {
 	fail       context.CancelCauseFunc
 	background sync.WaitGroup
 	serving    sync.WaitGroup
-	stopOnce   sync.Once
+	stopping   atomic.Bool
 	stopErr    error
 	stopped    chan struct{}
 }

@@ -19,8 +19,7 @@ const (
 // Close hands leaderships to other brokers, ends the requests, flushes the logs and marks the stop as clean.
 // Requests that still run when ctx ends lose their connection. Of Close and Abort the first counts.
 func (n *Node) Close(ctx context.Context) error {
-	n.stopOnce.Do(func() {
-		defer close(n.stopped)
+	n.stopOnce(func() {
 		n.ready.Store(false)
 		n.console.Close()
 		n.admin.Close()
@@ -36,6 +35,16 @@ func (n *Node) Close(ctx context.Context) error {
 		n.stopErr = errors.Join(n.stopErr, n.logs.Close(epoch))
 	})
 	return n.stopErr
+}
+
+// stopOnce runs the first caller's stop, and makes the others wait for it. A sync.Once would halt a test's simulated clock meanwhile.
+func (n *Node) stopOnce(stop func()) {
+	if n.stopping.Swap(true) {
+		<-n.stopped
+		return
+	}
+	defer close(n.stopped)
+	stop()
 }
 
 func (n *Node) stopBroker(ctx context.Context) error {
@@ -77,8 +86,7 @@ func (n *Node) handOver(ctx context.Context) error {
 func (n *Node) Abort() { n.abort(nil) }
 
 func (n *Node) abort(cause error) {
-	n.stopOnce.Do(func() {
-		defer close(n.stopped)
+	n.stopOnce(func() {
 		n.stopErr = cause
 		n.stopParts()
 		n.logs.Abort()
