@@ -134,7 +134,7 @@ func (c *Cluster) reportOnce(requests []erase.Summary, deadline time.Time) (_ *R
 				}
 			case found.Records > 0 && problems[id] != "" && strings.HasSuffix(found.Place, "-future"):
 				row.Problem = "the replica is moving to this directory, and erases when it has arrived"
-			case found.Records > 0:
+			case found.Records > 0, found.Error != "" && strings.HasSuffix(found.Place, "-stray"): // nothing repairs a stray
 				row.Problem = "this directory is no longer a replica, and is never changed: delete it"
 			}
 			r.Copies = append(r.Copies, row)

@@ -186,13 +186,16 @@ func (e *erasing) read() func() {
 				a, _ = e.ask(e.t.Context(), b.ID, erase.OpVerify)
 				return a.Done
 			})
-			// Only a stray directory may keep records, and the scan must say so.
-			reported := slices.DeleteFunc(a.Copies, func(c erase.Copy) bool { return c.Records == 0 })
+			// Only a stray directory may keep records, and the scan must say so, or that it cannot read all of it: nothing recovers
+			// a stray after a power cut.
+			reported := slices.DeleteFunc(slices.Clone(a.Copies), func(c erase.Copy) bool {
+				return c.Records == 0 && (c.Error == "" || !strings.HasSuffix(c.Place, "-stray"))
+			})
 			if slices.ContainsFunc(reported, func(c erase.Copy) bool { return !strings.HasSuffix(c.Place, "-stray") }) {
 				e.violation("broker %d has finished the erasure, but a scan finds %+v", b.ID, reported)
 			}
 			if found := findErased(e.hosts[b.ID].fs, "data", erased); found != "" && (len(reported) == 0 || !strings.Contains(found, "-stray/")) {
-				e.violation("broker %d has an erased value in %s", b.ID, found)
+				e.violation("broker %d has an erased value in %s, and a scan finds %+v", b.ID, found, a.Copies)
 			}
 		}
 	}
