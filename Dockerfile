@@ -5,8 +5,8 @@ ARG BASE_IMAGE=docker.io/library/alpine:3.22
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /src
 COPY . .
-RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache \
-    sh packaging/build /quire
+RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/go/cache \
+    GOCACHE=/go/cache sh packaging/build /quire
 
 FROM ${BASE_IMAGE}
 # The start script, and those of Testcontainers, need bash.
