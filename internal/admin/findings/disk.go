@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
@@ -48,7 +49,11 @@ func (d Disk) Check() []Finding {
 
 // FailedLog reports a log that cannot be opened. Without other replicas its partition keeps its leader, so nothing else shows that.
 func FailedLog(tp storage.TopicPartition, broker int32, cause error) Finding {
-	return Finding{Problem: true, Kind: Corruption, Subject: "log", Topic: tp.Topic, Partition: &tp.Partition,
+	f := Finding{Problem: true, Kind: Corruption, Subject: "log", Topic: tp.Topic, Partition: &tp.Partition,
 		Text: fmt.Sprintf("%s is offline on broker %d, because its log cannot be opened: %v", tp, broker, cause),
 		Fix:  "stop the broker, run `quire verify` on its log directory, and repair or restore the file"}
+	if vfs.Exhausted(cause) {
+		f.Kind, f.Fix = DiskUnavailable, "free disk space, or raise the limit on open files"
+	}
+	return f
 }
