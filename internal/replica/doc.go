@@ -17,4 +17,5 @@
 //	I12 a change of a partition's offsets, leader or config ends an Idle; a session's requests count for an idle follower
 //	    only until then, and only while the session has the partition
 //	I13 only a partition without other replicas is deferred, and no caller of this package gets it before its log was tried
+//	I14 the ISR check and the fetchers skip a partition only until it wakes its waiters, and for at most checkAllInterval
 package replica

@@ -216,7 +216,8 @@ func (p *Partition) checkISR(now time.Time) (settled bool) {
 	for i := range t.followers {
 		f := &t.followers[i]
 		behind := f.LogEnd != s.log.EndOffset()
-		if settled = settled && f.InSync && !behind; !behind && !f.joining {
+		settled = settled && f.InSync && !behind
+		if !behind && !f.joining {
 			continue
 		}
 		f.countIdleFetches()
@@ -269,7 +270,7 @@ func (m *Manager) checkPartitions(now time.Time) {
 			settled = false
 		}
 		if p.settled = changes; !settled {
-			p.settled--
+			p.settled-- // Changes only rises, so it cannot match
 		}
 	}
 }

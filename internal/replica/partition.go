@@ -36,7 +36,7 @@ type Partition struct {
 	followers waiterList // woken by appends
 
 	fetcher  *fetcher            // nil unless it follows; guarded by Manager.fetchersMu
-	settled  uint32              // see checkPartitions, which it belongs to
+	settled  uint32              // Changes when it was last found settled; belongs to checkPartitions
 	reported directoryReport     // guarded by Manager.reporting
 	warnedIn *metadata.Partition // under which mayEraseOthers was last logged; guarded by Manager.reporting
 }

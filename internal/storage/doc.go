@@ -45,6 +45,8 @@
 //	I24 once Config.Erasure has a request, no read returns a record that it covers, and no such record is written
 //	I25 unless ErasurePending, no file of the log has such a record, also after a crash
 //
+// A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
+//
 // One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's
 // error codes. Package logdir owns the logs of a node, and package cleaner compacts them.
 package storage
