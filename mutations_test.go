@@ -32,6 +32,7 @@ var historyMutations = []mutation{
 	{"an added replica has no directory yet", "cluster/controller/partitionchange.go", "return metadata.UnassignedDirectory", "return defaultDirectory(ch.e.img.Broker(brokerID))"},
 	{"a replica that may be elected is not emptied", "metadata/directories.go", "!slices.Contains(p.ISR, brokerID) && ", ""},
 	{"a stale log reports no directory", "replica/directories.go", "case s.gone, s.stale:", "case s.gone:"},
+	{"a fetch from before a loss joins no ISR", "replica/directories.go", ", p.overstated.Load() > 0:", ":"},
 	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
 	{"a leader notices an epoch that it lacks", "api/fetchread.go", "int32(epoch) < ask.lastEpoch ||", ""},
 	{"a truncation rewinds the producer state", "storage/truncate.go", "ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff())", "0, error(nil)"},

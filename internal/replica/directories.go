@@ -32,7 +32,7 @@ type directoryReport struct {
 // unusable reports whether the replica should be assigned to the LOST directory.
 func (p *Partition) unusable(s *state, now time.Time) bool {
 	switch {
-	case s.shorter:
+	case s.shorter, p.overstated.Load() > 0:
 		return true
 	case len(s.meta.Replicas) == 1:
 		return false

@@ -18,4 +18,6 @@
 //	    only until then, and only while the session has the partition
 //	I13 only a partition without other replicas is deferred, and no caller of this package gets it before its log was tried
 //	I14 the ISR check and the fetchers skip a partition only until it wakes its waiters, and for at most checkAllInterval
+//	I15 a follower whose log lost records while the broker ran stays in the LOST directory until it has reached its former end
+//	    or its leader's, or the leader epoch changes
 package replica

@@ -82,12 +82,11 @@ func (m *Manager) withoutRecordsElsewhere(ctx context.Context, held []directoryC
 
 // endOffsetsOn returns the log end offsets on broker b, as far as it answers.
 func (m *Manager) endOffsetsOn(ctx context.Context, b *metadata.Broker, held []directoryChange) map[TopicPartition]Offset {
-	const latest = -1
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = DebuggingReplica
 	for _, c := range held {
 		if tp := c.partition.tp; slices.Contains(c.meta.Replicas, b.ID) {
-			ask := kmsg.ListOffsetsRequestTopicPartition{Partition: tp.Partition, CurrentLeaderEpoch: int32(c.meta.LeaderEpoch), Timestamp: latest}
+			ask := kmsg.ListOffsetsRequestTopicPartition{Partition: tp.Partition, CurrentLeaderEpoch: int32(c.meta.LeaderEpoch), Timestamp: latestOffset}
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{ask}})
 		}
 	}

@@ -333,13 +333,14 @@ func (f *fetcher) apply(ctx context.Context, item *fetchItem, r *kmsg.FetchRespo
 	err := kerr.ErrorForCode(r.ErrorCode)
 	if err == nil {
 		item.copy.answered, item.copy.highWatermark = r.DivergingEpoch.EndOffset < 0, Offset(r.HighWatermark)
-		err = item.p.applyFetch(item.sent, r)
+		if err = item.p.applyFetch(item.sent, r); err == nil {
+			err = f.endOverstatement(ctx, item, Offset(r.HighWatermark))
+		}
 	} else if errors.Is(err, kerr.OffsetMovedToTieredStorage) {
 		err = f.skipRemote(item)
 	} else if errors.Is(err, kerr.OffsetOutOfRange) {
-		const latest, earliest = -1, -2
-		end, endErr := f.listOffset(ctx, item, latest)
-		start, startErr := f.listOffset(ctx, item, earliest)
+		end, endErr := f.listOffset(ctx, item, latestOffset)
+		start, startErr := f.listOffset(ctx, item, earliestOffset)
 		if err = errors.Join(endErr, startErr); err == nil {
 			err = item.p.moveIntoRange(item.sent, start, end)
 		}
@@ -358,6 +359,9 @@ func (f *fetcher) pause(item *fetchItem, err error) {
 		f.m.o.Log.Warn("cannot replicate a partition", "partition", item.p.tp.String(), "leader", f.key.leader, "offset", item.sent.end, "error", err)
 	}
 }
+
+// Timestamps of ListOffsets.
+const latestOffset, earliestOffset, earliestLocalOffset = -1, -2, -4
 
 func (f *fetcher) listOffset(ctx context.Context, item *fetchItem, timestamp int64) (Offset, error) {
 	req := kmsg.NewPtrListOffsetsRequest()

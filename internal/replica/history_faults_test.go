@@ -25,6 +25,7 @@ func parseSteps(t *testing.T, script string) (steps []step) {
 
 func TestPastFaults(t *testing.T) {
 	const lastReplicaStanding = "produce 1 0, catch up 2 0, stop 2 0, publish 1 0, "
+	const threeBatches = "produce 1 0, produce 1 0, produce 1 0, catch up 2 0, catch up 3 0, catch up 2 0, "
 	two := settings{brokers: 3, replicas: 2, minISR: 1, elr: true, fetchBytes: 1 << 20, reckless: true}
 	three := settings{brokers: 3, replicas: 3, minISR: 2, elr: true, fetchBytes: 100, reckless: true}
 	flushing := two
@@ -61,7 +62,9 @@ func TestPastFaults(t *testing.T) {
 			"settle 3 0, depose 2 2967501493, kill 1 0"},
 		"a report from before a move off and back": {compacted, "produce 1 0, settle 1 0, move off and back 2 0, publish 1 0, fetch 2 0, any hop 2 3, " +
 			"move off and back 2 0, any hop 2 3, any hop 2 3"},
-		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
+		"a fetch from before a loss arrives":                       {three, threeBatches + "outrun fetch 2 0"},
+		"a fetch from before a loss arrives while the log refills": {three, threeBatches + "outrun fetch 2 2"},
+		"logs diverge below the leader's start":                    {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
 			var trace strings.Builder

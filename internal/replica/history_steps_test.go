@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -66,6 +67,7 @@ var stepKinds = []*stepKind{
 		}
 	}},
 	{"outrun isr change", 2, (*cluster).outrunISRChange},
+	{"outrun fetch", 1, (*cluster).outrunFetch},
 	{"lag", 3, (*cluster).lag},
 	{"fence", 2, func(c *cluster, h *host, _ uint32) { c.fence(h) }},
 	{"register", 1, func(c *cluster, h *host, _ uint32) { c.start(h) }},
@@ -267,6 +269,50 @@ func (c *cluster) outrunISRChange(h *host, arg uint32) {
 		if skip := arg>>(3*i)%8 == 0; !skip {
 			part()
 		}
+	}
+}
+
+// outrunFetch delays a fetch of h, whose log then fails and comes back without its active segment's records. The broker keeps
+// running, so the fetch has a valid broker epoch when it arrives.
+func (c *cluster) outrunFetch(h *host, arg uint32) {
+	c.settle()
+	p, leader := h.process, c.leaderNear(h)
+	part := p.partition()
+	if part == nil || leader == nil || leader == p || part.CheckReplica(-1) != nil || h.suspect || c.meta().Leader != leader.id {
+		return
+	}
+	segments := part.Log().Segments()
+	active := segments[len(segments)-1]
+	if active.BaseOffset < h.start || part.Log().RecoveryPoint() > active.BaseOffset || !c.risk(h, true) {
+		return
+	}
+	loop := p.fetchLoop()
+	if c.hop(p, loop); p.loops[loop] == nil {
+		return
+	}
+	late := &call{to: leader, req: p.loops[loop].call.req}
+	c.lose(p, loop)
+	part.Log().Fail(syscall.EIO)
+	f, err := h.disk.OpenFile(fmt.Sprintf("data/t-0/%020d.log", active.BaseOffset), os.O_RDWR, 0)
+	must(err)
+	must(errors.Join(f.Truncate(0), f.Close()))
+	for range 5 {
+		c.finish(p, reporting)
+		p.replicas.StepChecks()
+		c.round(p, reporting)
+		c.publish()
+		time.Sleep(200 * time.Millisecond)
+		p.logs.Maintain(ctx)
+	}
+	for range arg % 3 {
+		c.round(p, p.fetchLoop())
+		c.round(p, reporting)
+		c.publish()
+	}
+	c.deliver(late)
+	c.round(leader, changingISR)
+	if c.afterStep(); !c.mayLose && h.process != nil && slices.Contains(c.meta().ISR, h.id) && c.firstMissing(h) >= 0 {
+		violated("replica I15: broker %d joins the ISR by a fetch from before its log lost offset %d", h.id, c.firstMissing(h))
 	}
 }
 

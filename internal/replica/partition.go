@@ -31,6 +31,7 @@ type Partition struct {
 
 	highWatermark atomic.Int64
 	refusedAt     atomic.Pointer[time.Time] // when an append last found the disk full
+	overstated    atomic.Int64              // if not 0, an end that the log has lost in this leader epoch; stored under mu (I15)
 
 	waiters   waiterList // woken by the high watermark
 	followers waiterList // woken by appends
@@ -152,6 +153,9 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	}
 	newEpoch := s.leaderEpoch != s.meta.LeaderEpoch
 	s.leader, s.leaderEpoch = s.meta.Leader, s.meta.LeaderEpoch
+	if newEpoch {
+		p.overstated.Store(0)
+	}
 	s.stale = (s.stale || newEpoch) && p.mayPredateAssignment(s)
 	if s.leader != p.nodeID || log != s.log {
 		p.resign(s)
@@ -170,6 +174,7 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 			}
 			return s.err
 		}
+		p.noteLoss(s, log)
 		p.take(s, log)
 	}
 	if s.stale {

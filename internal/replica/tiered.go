@@ -56,9 +56,8 @@ func (f *fetcher) skipRemote(item *fetchItem) error {
 }
 
 func (f *fetcher) lookUpRemoteStart(ctx context.Context, item *fetchItem) (storage.RemoteStart, error) {
-	const earliest, earliestLocal = -2, -4
-	logStart, startErr := f.listOffset(ctx, item, earliest)
-	localStart, localErr := f.listOffset(ctx, item, earliestLocal)
+	logStart, startErr := f.listOffset(ctx, item, earliestOffset)
+	localStart, localErr := f.listOffset(ctx, item, earliestLocalOffset)
 	if err := errors.Join(startErr, localErr); err != nil {
 		return storage.RemoteStart{}, err
 	}
