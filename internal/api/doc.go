@@ -6,7 +6,7 @@
 //	I3  only the handlers of Controller, on a controller listener, change cluster metadata; a broker forwards
 //	I4  every API declares its authorization in access.go; a handler authorizes a resource before it looks for it
 //	I5  an incremental fetch gets the answer that a read of all its session's partitions would give, except that an
-//	    idle partition's failed log or new preferred read replica may show only after reviewInterval
+//	    idle partition's new preferred read replica may show only after reviewInterval
 //
 // Listeners, start-up and shutdown are not known here.
 package api

@@ -44,18 +44,23 @@ const (
 	debuggingReplica = -2
 )
 
+// A fetchView is what decides the result of a read, apart from the partition and what is asked of it.
+type fetchView struct {
+	replica     int32
+	brokerEpoch int64 // of a follower; -1: not given
+	rack        string
+	anyReplica  bool            // a follower may answer
+	committed   bool            // isolation level read_committed
+	metadata    metadata.Offset // of the image when the request was received; another may have other ACLs
+}
+
 // A fetchRequest is a request's head; its partitions go to fetchState.parts.
 type fetchRequest struct {
+	fetchView
 	byIDs                   bool // topics are named by their ids
-	replica                 int32
-	brokerEpoch             int64 // of a follower; -1: not given
-	rack                    string
-	anyReplica              bool // a follower may answer
 	received                time.Time
-	metadata                metadata.Offset // of the image when it was received
 	maxWaitMs               int32
 	minBytes, maxBytes      int32
-	committed               bool // isolation level read_committed
 	sessionID, sessionEpoch int32
 	forgotten               []partitionKey
 	request                 *wire.Request

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/sorting"
@@ -52,17 +53,18 @@ func (s *fetchSession) activateChanged() (changed []*sessionPartition) {
 	return changed
 }
 
-// listActive puts the partitions that a request reads into its parts. New metadata may bring other ACLs, so it makes all active. mu is held.
+// listActive puts the partitions that a request reads into its parts. Another view makes all active. mu is held.
 func (s *fetchSession) listActive(state *fetchState) {
 	head := &state.head
-	s.idle.Heard(head.received)
-	s.activateChanged()
-	if head.metadata != s.reviewedIn || head.received.Sub(s.reviewed) > reviewInterval {
-		s.reviewedIn, s.reviewed = head.metadata, head.received
+	if head.fetchView != s.view || head.received.Sub(s.reviewed) > reviewInterval {
+		s.view, s.reviewed = head.fetchView, head.received
+		s.view.rack = strings.Clone(head.rack) // it was a view of the request
 		for _, p := range s.partitions {
 			s.activate(p)
 		}
 	}
+	s.idle.Heard(head.received)
+	s.activateChanged()
 	s.active = slices.DeleteFunc(s.active, func(p *sessionPartition) bool {
 		p.listed = p.idle == nil && !p.forgotten
 		return !p.listed
@@ -84,7 +86,8 @@ func (h *Data) takeChanged(s *fetchState, img *metadata.Image, waiter *replica.W
 	session, old := s.idlers, len(s.parts)
 	session.mu.Lock()
 	for _, p := range session.activateChanged() {
-		s.parts = append(s.parts, fetchPart{key: p.key, ask: p.ask, cached: p, turn: p.turn})
+		// The request counted when it arrived. By now the follower may have left the ISR, or lost its records.
+		s.parts = append(s.parts, fetchPart{key: p.key, ask: p.ask, cached: p, turn: p.turn, recorded: true})
 	}
 	dropped := session.dropped
 	session.mu.Unlock()

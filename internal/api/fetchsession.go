@@ -8,7 +8,6 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 )
 
@@ -57,10 +56,10 @@ type fetchSession struct {
 	active     []*sessionPartition // includes all that are neither idle nor forgotten
 	idle       *replica.IdleSet
 	turns      int64
-	// When, and by which metadata, all partitions were last read.
-	reviewed   time.Time
-	reviewedIn metadata.Offset
-	dropped    bool
+	// When, and in which view, all partitions were last read.
+	reviewed time.Time
+	view     fetchView
+	dropped  bool
 }
 
 // A partitionKey names a partition within a session: by the topic's name or by its id, as the session's requests do.

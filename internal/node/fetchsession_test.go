@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -100,5 +101,25 @@ func TestASessionTellsWhatAFullFetchTells(t *testing.T) {
 				t.Fatalf("step %d, partition %d: the session says %s, and a full fetch %s", step, want.Partition, got, describeFetched(want))
 			}
 		}
+	}
+}
+
+// The isolation level belongs to a request, not to its session. keeps api I5
+func TestASessionFollowsTheIsolationLevel(t *testing.T) {
+	n := dataNode(t, "")
+	s := &sessionClient{dataClient: dialNode(t, n), offsets: []int64{0}, known: map[int32]string{}}
+	s.topic("t", 1)
+	open := pack(t, func(b *record.Builder) {
+		b.Attributes, b.ProducerID, b.ProducerEpoch, b.BaseSequence = record.AttrTransactional, 1, 0, 0
+	}, "v")
+	must.Succeed(t, storagetest.ErrOf(n.replicas.Partition("t", 0).Append(open, 1, storage.AppendOptions{})))
+	for _, moved := range [][]int{{0}, nil, nil} {
+		req := s.request(moved...)
+		req.IsolationLevel = 1
+		s.take(s.ask(req))
+	}
+	s.take(s.ask(s.request()))
+	if got, want := s.known[0], fmt.Sprint("code 0, offsets 0 0 1, bytes ", len(open)); got != want {
+		t.Errorf("read_uncommitted after read_committed: %s, want %s", got, want)
 	}
 }
