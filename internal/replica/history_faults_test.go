@@ -76,6 +76,27 @@ func TestPastFaults(t *testing.T) {
 	}
 }
 
+// The former end of a deposed leader lies beyond its successor's, so it cannot wait to reach that again. keeps I15
+func TestAReplicaThatLostDivergedRecordsReturns(t *testing.T) {
+	eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
+		c := &cluster{settings: settings{brokers: 3, replicas: 3, minISR: 2, elr: true, fetchBytes: 1 << 20}, pool: pool}
+		defer c.close()
+		c.create()
+		for _, s := range parseSteps(t, "produce 1 0, settle 1 0, produce 1 0") {
+			s.kind.run(c, c.hosts[s.broker], s.arg)
+		}
+		c.risk(c.hosts[0], true)
+		c.remount(c.hosts[0])
+		for range 5 {
+			c.settle()
+		}
+		if len(c.meta().ISR) != 3 {
+			t.Errorf("the replica stays out of the ISR: %v", c)
+		}
+		return true
+	})
+}
+
 func TestOnlyALostLogIsReportedAsMissing(t *testing.T) {
 	eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
 		c := &cluster{settings: settings{brokers: 3, replicas: 2, minISR: 1, elr: true, fetchBytes: 1 << 20, reckless: true}, pool: pool}

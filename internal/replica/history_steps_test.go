@@ -292,7 +292,25 @@ func (c *cluster) outrunFetch(h *host, arg uint32) {
 	}
 	late := &call{to: leader, req: p.loops[loop].call.req}
 	c.lose(p, loop)
-	part.Log().Fail(syscall.EIO)
+	c.remount(h)
+	for range arg % 3 {
+		c.round(p, p.fetchLoop())
+		c.round(p, reporting)
+		c.publish()
+	}
+	c.deliver(late)
+	c.round(leader, changingISR)
+	if c.afterStep(); !c.mayLose && h.process != nil && slices.Contains(c.meta().ISR, h.id) && c.firstMissing(h) >= 0 {
+		violated("replica I15: broker %d joins the ISR by a fetch from before its log lost offset %d", h.id, c.firstMissing(h))
+	}
+}
+
+// remount fails the log of a running broker, and brings it back without the records of its active segment.
+func (c *cluster) remount(h *host) {
+	p, log := h.process, h.process.partition().Log()
+	segments := log.Segments()
+	active := segments[len(segments)-1]
+	log.Fail(syscall.EIO)
 	f, err := h.disk.OpenFile(fmt.Sprintf("data/t-0/%020d.log", active.BaseOffset), os.O_RDWR, 0)
 	must(err)
 	must(errors.Join(f.Truncate(0), f.Close()))
@@ -303,16 +321,6 @@ func (c *cluster) outrunFetch(h *host, arg uint32) {
 		c.publish()
 		time.Sleep(200 * time.Millisecond)
 		p.logs.Maintain(ctx)
-	}
-	for range arg % 3 {
-		c.round(p, p.fetchLoop())
-		c.round(p, reporting)
-		c.publish()
-	}
-	c.deliver(late)
-	c.round(leader, changingISR)
-	if c.afterStep(); !c.mayLose && h.process != nil && slices.Contains(c.meta().ISR, h.id) && c.firstMissing(h) >= 0 {
-		violated("replica I15: broker %d joins the ISR by a fetch from before its log lost offset %d", h.id, c.firstMissing(h))
 	}
 }
 
