@@ -158,6 +158,18 @@ func TestEverydayWithABrokerDown(t *testing.T) {
 	u.run("topic describe safe", 0, "under-replicated")
 }
 
+func TestEverydayWithAnOfflineLog(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	must.Succeed(t, quiretest.Start(t, quiretest.OnDisk(dir), quiretest.WithTopic("t", 2)).Close(t.Context()))
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "t-1", "partition.metadata"), []byte("junk"), 0o600))
+	u := user{t, "--bootstrap-server " + quiretest.Start(t, quiretest.OnDisk(dir)).Addr()}
+	u.pipe("a\n", "produce t -p 0", 0, "")
+	u.run("topic describe t", 0, " ok\n1 1 1 1 - - - offline")
+	u.run("consume t", 1, "the log of partition 1 of t is offline")
+	u.prints("consume t -p 0", "a\n")
+}
+
 func TestEverydayRecords(t *testing.T) {
 	u, _ := newUser(t, quiretest.WithTopic("t", 1), quiretest.WithTopic("copy", 1), quiretest.WithTopic("large", 1, "max.message.bytes=3000000"),
 		quiretest.WithTopic("small", 1, "max.message.bytes=2000"), quiretest.WithTopic("table", 1, "cleanup.policy=compact"))

@@ -72,6 +72,7 @@ func (a *Admin) Configs(typ kmsg.ConfigResourceType, name string) ([]kmsg.Descri
 }
 
 // Offsets returns the first and the next offset of each partition of a topic. Those without a leader are left out.
+// If logs are offline, it returns the offsets of the others, and a KAFKA_STORAGE_ERROR that names one.
 func (a *Admin) Offsets(t *kmsg.MetadataResponseTopic) (starts, ends map[TopicPartition]int64, err error) {
 	// The leaders of a closed topic refuse as if they did not lead, which would be retried until the timeout.
 	if configs, err := a.Configs(kmsg.ConfigResourceTypeBroker, ""); err == nil && slices.ContainsFunc(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
@@ -85,8 +86,24 @@ func (a *Admin) Offsets(t *kmsg.MetadataResponseTopic) (starts, ends map[TopicPa
 			led = append(led, TopicPartition{*t.Topic, p.Partition})
 		}
 	}
-	if starts, err = a.ListOffsets(led, OffsetSpecs["earliest"], true); err == nil {
-		ends, err = a.ListOffsets(led, OffsetSpecs["latest"], true)
+	list := func(strict bool) (err error) {
+		if starts, err = a.ListOffsets(led, OffsetSpecs["earliest"], strict); err == nil {
+			ends, err = a.ListOffsets(led, OffsetSpecs["latest"], strict)
+		}
+		return err
 	}
-	return starts, ends, err
+	cause := list(true)
+	if !Is(cause, kerr.KafkaStorageError) {
+		return starts, ends, cause
+	}
+	if err := list(false); err != nil {
+		return nil, nil, err
+	}
+	for _, p := range led {
+		_, hasStart := starts[p]
+		if _, hasEnd := ends[p]; !hasStart || !hasEnd {
+			return starts, ends, plainError{fmt.Errorf("the log of partition %d of %s is offline; quire doctor names the cause", p.Partition, p.Topic), cause}
+		}
+	}
+	return starts, ends, nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/units"
@@ -69,7 +70,7 @@ func summarize(a *client.Admin, name string) (*summary, error) {
 		return nil, err
 	}
 	starts, ends, err := a.Offsets(t)
-	if err != nil {
+	if err != nil && (ends == nil || !client.Is(err, kerr.KafkaStorageError)) {
 		return nil, err
 	}
 	sizes, err := leaderSizes(a, t)
@@ -129,6 +130,8 @@ func (s *summary) write(w io.Writer) {
 		leader, state, size := strconv.Itoa(int(p.Leader)), "ok", "-"
 		if p.Leader < 0 {
 			leader, state = "-", "offline"
+		} else if p.End == nil {
+			state = "offline"
 		} else if len(p.ISR) < len(p.Replicas) {
 			state = "under-replicated"
 		}
