@@ -112,7 +112,7 @@ var ErrDiskWatermark = errors.New("the log directory has less free space than di
 	"produce is refused until space is freed")
 
 // RequestScrub notes that a reader met corruption, so that the log is scrubbed soon.
-func (l *Log) RequestScrub() { l.scrubRequested.Store(true) }
+func (l *Log) RequestScrub() { l.shared.scrubRequested.Store(true) }
 
 // TakeScrubRequest reports whether RequestScrub was called since the last TakeScrubRequest.
-func (l *Log) TakeScrubRequest() bool { return l.scrubRequested.Swap(false) }
+func (l *Log) TakeScrubRequest() bool { return l.shared.scrubRequested.Swap(false) }

@@ -56,8 +56,6 @@ type LogOptions struct {
 // An append writes to the file, then raises the end offset, then raises the active segment's size. A reader that loads
 // the size before the end offset therefore finds only offsets below that end within the size (I5).
 type Log struct {
-	scrubRequested atomic.Bool // see RequestScrub
-
 	partition       TopicPartition
 	name            string // the partition's name in messages
 	metadata        bool

@@ -25,6 +25,8 @@ type segmentContext struct {
 	event  func(kind string, offset Offset, format string, args ...any)
 	// indexMu serialises loading and rebuilding the indexes of closed segments. It may be taken under the log's mu.
 	indexMu lock.Mutex
+
+	scrubRequested atomic.Bool // see RequestScrub
 }
 
 // A Segment is a .log file with its indexes. The file is open while it is in use, and for a while after that (see
@@ -207,7 +209,7 @@ func (s *Segment) viewOf(f vfs.File) *vfs.View {
 		if v != nil && v.File == f {
 			return v
 		}
-		s.view.CompareAndSwap(v, vfs.NewView(f)) // a view of an earlier descriptor has no readers left
+		s.view.CompareAndSwap(v, vfs.NewView(f, &s.scrubRequested)) // a view of an earlier descriptor has no readers left
 	}
 }
 

@@ -124,12 +124,18 @@ func TestCutViewIsNotSent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	v := NewView(createFiles(t, Cached(OS()), t.TempDir(), 1)[0])
+	v := NewView(createFiles(t, Cached(OS()), t.TempDir(), 1)[0], new(atomic.Bool))
 	defer v.Close()
 	if n, err := (Region{v.Cut(0), 0, 1}).WriteTo(conn); n != 1 || err != nil {
 		t.Errorf("new view: %d, %v", n, err)
 	}
 	if n, err := (Region{v, 0, 1}).WriteTo(conn); n != 0 || !errors.Is(err, ErrTruncated) {
 		t.Errorf("cut view: %d, %v", n, err)
+	}
+	if v.damaged.Load() {
+		t.Error("a truncation counts as damage")
+	}
+	if _, err := (Region{v.next, 0, 1 << 10}).WriteTo(conn); err == nil || !v.damaged.Load() {
+		t.Errorf("a file that is too short does not count as damage: %v", err)
 	}
 }

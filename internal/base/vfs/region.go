@@ -30,6 +30,8 @@ func (r Region) WriteTo(w io.Writer) (int64, error) {
 	}
 	if conn, ok := w.(*net.TCPConn); ok {
 		if n, ok, err := r.send(conn); ok {
+			view, _ := r.File.(*View)
+			view.noteDamage(err)
 			return n, err
 		}
 	}

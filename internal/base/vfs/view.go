@@ -1,6 +1,11 @@
 package vfs
 
 import (
+	"errors"
+	"io"
+	"sync/atomic"
+	"syscall"
+
 	"github.com/quire-log/quire/internal/base/lock"
 )
 
@@ -15,17 +20,22 @@ type View struct {
 	mu   *lock.RWMutex
 	next *View // the View that Cut returned, or nil before Cut
 	cut  int64 // the size that was passed to Cut
+
+	damaged *atomic.Bool // see NewView
 }
 
-// NewView returns the first View of f.
-func NewView(f File) *View { return &View{File: f, mu: new(lock.RWMutex)} }
+// NewView returns the first View of f. A read that finds the file unreadable or too short sets damaged.
+// The owner of f may not see the error, since it hands out Regions unread.
+func NewView(f File, damaged *atomic.Bool) *View {
+	return &View{File: f, mu: new(lock.RWMutex), damaged: damaged}
+}
 
 // Cut makes reads beyond size fail with ErrTruncated, in v and all Views before it. It returns the View for later readers.
 // Call it on the newest View, before truncating the file.
 func (v *View) Cut(size int64) *View {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.cut, v.next = size, &View{File: v.File, mu: v.mu}
+	v.cut, v.next = size, &View{File: v.File, mu: v.mu, damaged: v.damaged}
 	return v.next
 }
 
@@ -56,5 +66,16 @@ func (v *View) ReadAt(b []byte, pos int64) (int, error) {
 		return 0, err
 	}
 	defer v.endRead()
-	return v.File.ReadAt(b, pos)
+	n, err := v.File.ReadAt(b, pos)
+	if n < len(b) {
+		v.noteDamage(err)
+	}
+	return n, err
+}
+
+// noteDamage takes the result of a read. On a nil View it does nothing.
+func (v *View) noteDamage(err error) {
+	if v != nil && (errors.Is(err, syscall.EIO) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
+		v.damaged.Store(true)
+	}
 }

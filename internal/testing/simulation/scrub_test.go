@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -81,6 +82,33 @@ func TestScrubSkipsAReplicaWithTheSameDamage(t *testing.T) {
 		c.awaitSegment(B, intact)
 		c.expect(values...)
 	}, "log.scrub.interval.ms=20000")
+}
+
+// A fetch looks up an older batch in the file. It first reads a recent one while it sends the response.
+func TestAFetchGetsABadSectorRepaired(t *testing.T) {
+	for name, restarts := range map[string]bool{"lookup": true, "response": false} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				values, intact := c.putLarge(), c.segment(A)
+				if restarts {
+					c.stop(C, B, A)
+					c.start(A)
+					c.start(B)
+				}
+				time.Sleep(10 * time.Second) // the first pass is over
+				replaced := false
+				c.hosts[A].fs.FailEvery(syscall.EIO, func(op, name string) bool {
+					replaced = replaced || op == "rename" && strings.Contains(name, firstSegment)
+					return !replaced && op == "read" && strings.HasSuffix(name, firstSegment)
+				})
+				if _, err := c.fetch(A, "t", 0, nil); err == nil {
+					t.Error("the fetch read the bad sector")
+				}
+				c.awaitSegment(A, intact)
+				c.expect(values...)
+			})
+		})
+	}
 }
 
 func TestReadersBringTheScrubForward(t *testing.T) {
