@@ -4,6 +4,10 @@ GO ?= go
 RACE ?=
 # It needs cgo. The programs that tests build do not, and keep the caller's setting.
 go_test_race = CGO_ENABLED=1 $(GO) test $(RACE) -exec 'env CGO_ENABLED=$(CGO_ENABLED)'
+# The checks take the flags of the tests, and so share their compiled packages.
+as_tested = $(if $(RACE),CGO_ENABLED=1) GOFLAGS="$$($(GO) env GOFLAGS) $(RACE) -tags=invariants"
+# These packages have files that the tag leaves out.
+untagged = ./internal/base/invariants ./internal/base/lock
 # The seed of the property tests; 0 draws a new one.
 export RAPID_SEED ?= 1
 
@@ -30,9 +34,10 @@ docs: ## regenerate the reference pages
 
 check: ## formatting, vet, staticcheck, layers
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "gofmt -w would change these"; exit 1; }
-	GOGC=300 $(GO) vet ./...
-	GOGC=300 $(GO) tool staticcheck ./...
-	$(GO) test -run TestLayers .
+	GOGC=300 $(as_tested) $(GO) vet ./...
+	tool=$$($(GO) tool -n staticcheck) && GOGC=300 $(as_tested) "$$tool" ./...
+	$(GO) vet $(untagged) && $(GO) tool staticcheck $(untagged)
+	$(as_tested) $(GO) test -vet=off -run TestLayers .
 
 test-clients: build ## clients of other languages, and Apache Kafka's own tools, against this build
 	./clients/run

@@ -31,7 +31,7 @@ def other_systems():
     """Windows and macOS are only compiled for. The archive is made by the tar that macOS has."""
     home = directory()
     go = home / "quick-go"  # nothing runs this code, so it is not optimized
-    go.write_text("""#!/bin/sh\n[ -z "$GOOS" ] || export GOFLAGS="-trimpath '-gcflags=all=-N -l -dwarf=false'"\nexec go "$@"\n""")
+    go.write_text("""#!/bin/sh\n[ -z "$GOOS" ] || export GOFLAGS="$GOFLAGS '-gcflags=all=-N -l -dwarf=false'"\nexec go "$@"\n""")
     go.chmod(0o755)
     run(go, "build", "./...", cwd=REPO, env=os.environ | {"GOOS": "windows", "GOARCH": "amd64", "CGO_ENABLED": "0"})
     (home / "tar").symlink_to("/usr/bin/bsdtar")
