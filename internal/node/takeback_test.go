@@ -168,7 +168,7 @@ func TestALogThatComesBackShorterBeginsAnEpoch(t *testing.T) {
 		}
 		return true
 	})
-	after := n.image().Topic("t").Partitions
+	after := n.newest.Load().Topic("t").Partitions // replicas serve by an image before it is published
 	for i := range after {
 		want := before[i].LeaderEpoch
 		if i == shorter {
