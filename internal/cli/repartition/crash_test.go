@@ -111,6 +111,22 @@ func TestCrashAtEveryStep(t *testing.T) {
 	}
 }
 
+// A commit returns before its marker is written, so the next run can find the target before it can read the journal's entry.
+func TestTargetIsAheadOfTheJournal(t *testing.T) {
+	w, ctx := newWorld(t, startCluster(t, 1).Addrs(), 1, 3), t.Context()
+	w.produce(w.random(10)...)
+	j := w.newJob(options{Partitions: 4}, io.Discard)
+	defer j.close()
+	must.Succeed(t, j.inspect(ctx))
+	j.journal = must.Get(j.create(ctx, journalPrefix+j.Target, journalPartitions, 1, j.journalConfigs()))
+	must.Succeed(t, j.takeOver(ctx, kgo.NoCompression()))
+	must.Succeed(t, j.producer.BeginTransaction())
+	j.produce(ctx, &kgo.Record{Topic: j.journal.name, Partition: statePartition})
+	must.Succeed(t, j.flush(ctx))
+	must.Get(j.create(ctx, j.Target, 4, 1, j.heldConfigs()))
+	w.check(4, w.run("-p 4 --finish --yes", 0, "Copied 10 records"))
+}
+
 func TestLeadersFail(t *testing.T) {
 	c := startCluster(t, 3)
 	w := newWorld(t, c.Addrs(), 1, 3)

@@ -147,6 +147,11 @@ func (j *job) inspect(ctx context.Context) (err error) {
 	if j.state.Source != "" && j.state.TargetID == nil { // a run may have crashed after creating the target; begin decides
 		return nil
 	}
+	if j.state.Source == "" && j.journal != nil { // the same, if the marker of its entry is still on its way
+		if ends, err := j.offsets(ctx, j.journal, highWatermark); err != nil || ends[statePartition] > j.journalRead {
+			return err
+		}
+	}
 	return j.loadTarget(ctx)
 }
 
