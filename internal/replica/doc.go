@@ -19,5 +19,5 @@
 //	I13 only a partition without other replicas is deferred, and no caller of this package gets it before its log was tried
 //	I14 the ISR check and the fetchers skip a partition only until it wakes its waiters, and for at most checkAllInterval
 //	I15 a follower whose log lost records while the broker ran stays in the LOST directory until it has reached its former end
-//	    or its leader's, or the leader epoch changes
+//	    or its leader's, or the leader epoch changes; if it finds itself in the ISR or ELR by then, I6 applies again
 package replica

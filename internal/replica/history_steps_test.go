@@ -68,6 +68,7 @@ var stepKinds = []*stepKind{
 	}},
 	{"outrun isr change", 2, (*cluster).outrunISRChange},
 	{"outrun fetch", 1, (*cluster).outrunFetch},
+	{"join unseen", 1, (*cluster).joinUnseen},
 	{"lag", 3, (*cluster).lag},
 	{"fence", 2, func(c *cluster, h *host, _ uint32) { c.fence(h) }},
 	{"register", 1, func(c *cluster, h *host, _ uint32) { c.start(h) }},
@@ -277,13 +278,7 @@ func (c *cluster) outrunISRChange(h *host, arg uint32) {
 func (c *cluster) outrunFetch(h *host, arg uint32) {
 	c.settle()
 	p, leader := h.process, c.leaderNear(h)
-	part := p.partition()
-	if part == nil || leader == nil || leader == p || part.CheckReplica(-1) != nil || h.suspect || c.meta().Leader != leader.id {
-		return
-	}
-	segments := part.Log().Segments()
-	active := segments[len(segments)-1]
-	if active.BaseOffset < h.start || part.Log().RecoveryPoint() > active.BaseOffset || !c.risk(h, true) {
+	if leader == nil || leader == p || c.meta().Leader != leader.id || !c.mayRemount(h) {
 		return
 	}
 	loop := p.fetchLoop()
@@ -307,6 +302,16 @@ func (c *cluster) outrunFetch(h *host, arg uint32) {
 
 // remount fails the log of a running broker, and brings it back without the records of its active segment.
 func (c *cluster) remount(h *host) {
+	c.remountDuring(h, func(p *process) {
+		c.finish(p, reporting)
+		p.replicas.StepChecks()
+		c.round(p, reporting)
+		c.publish()
+	})
+}
+
+// remountDuring is remount, where the cluster does nothing but meanwhile.
+func (c *cluster) remountDuring(h *host, meanwhile func(*process)) {
 	p, log := h.process, h.process.partition().Log()
 	segments := log.Segments()
 	active := segments[len(segments)-1]
@@ -315,13 +320,42 @@ func (c *cluster) remount(h *host) {
 	must(err)
 	must(errors.Join(f.Truncate(0), f.Close()))
 	for range 5 {
-		c.finish(p, reporting)
-		p.replicas.StepChecks()
-		c.round(p, reporting)
-		c.publish()
+		meanwhile(p)
 		time.Sleep(200 * time.Millisecond)
 		p.logs.Maintain(ctx)
 	}
+}
+
+// joinUnseen has h join the ISR and lose records before it learns that it has joined. It may be elected before it can report the loss.
+func (c *cluster) joinUnseen(h *host, arg uint32) {
+	c.settle()
+	c.fence(h)
+	c.unfence(h)
+	c.publish()
+	p, leader := h.process, c.leaderNear(h)
+	if p == nil || leader == nil || leader == p {
+		return
+	}
+	c.round(p, p.fetchLoop())
+	c.round(leader, changingISR)
+	if c.afterStep(); leader.ended || !c.mayRemount(h) {
+		return
+	}
+	if c.remountDuring(h, func(*process) {}); arg%2 == 0 {
+		c.fence(c.hosts[leader.id-1])
+	}
+	c.publish()
+}
+
+// mayRemount reports whether a power cut of h's volume could take all records of its active segment, and whether that may hit h.
+func (c *cluster) mayRemount(h *host) bool {
+	part := h.process.partition()
+	if part == nil || part.CheckReplica(-1) != nil || h.suspect {
+		return false
+	}
+	segments := part.Log().Segments()
+	base := segments[len(segments)-1].BaseOffset
+	return base >= h.start && part.Log().RecoveryPoint() <= base && c.risk(h, true)
 }
 
 // lag lets replica.lag.time.max.ms pass, in which only h fetches.

@@ -17,6 +17,12 @@ func (p *Partition) noteLoss(s *state, log *storage.Log) {
 	}
 }
 
+// joinedByLostRecords reports whether such a fetch may have made the replica electable: before LOST was recorded, or in a
+// metadata.version that cannot record it. The broker may learn of that only together with its election. keeps I15
+func (p *Partition) joinedByLostRecords(s *state) bool {
+	return p.overstated.Load() > 0 && s.electable(p.nodeID)
+}
+
 // endOverstatement lets a replica report its directory once it has reached its former end, or the end of its leader's log.
 // A leader with a shorter log finds that the former one has diverged. keeps I15
 func (f *fetcher) endOverstatement(ctx context.Context, item *fetchItem, highWatermark Offset) error {

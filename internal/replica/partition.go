@@ -146,9 +146,9 @@ func (p *Partition) lead(log *storage.Log, said *metadata.Partition, minISR int)
 	})
 }
 
-// takeRole makes the replica the leader or a follower, as s.meta says. mu is held. keeps I1, I6
+// takeRole makes the replica the leader or a follower, as s.meta says. mu is held. keeps I1, I6, I15
 func (p *Partition) takeRole(s *state, log *storage.Log) error {
-	if s.lost(log) && !s.shorter {
+	if !s.shorter && (s.lost(log) || p.joinedByLostRecords(s)) {
 		s.shorter, s.shorterIn, s.recreated = true, s.leaderEpoch, true
 	}
 	newEpoch := s.leaderEpoch != s.meta.LeaderEpoch
@@ -166,6 +166,9 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	if s.shorter = s.shorter && p.countsAsComplete(s); s.shorter {
 		s.err = errShorter
 		return errShorter
+	}
+	if s.err == errShorter {
+		s.err = nil
 	}
 	if log != s.log {
 		if s.err = p.m.o.Logs.LowerRecoveryPoint(p.tp); s.err != nil {
