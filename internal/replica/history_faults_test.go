@@ -64,8 +64,9 @@ func TestPastFaults(t *testing.T) {
 			"move off and back 2 0, any hop 2 3, any hop 2 3"},
 		"a fetch from before a loss arrives":                       {three, threeBatches + "outrun fetch 2 0"},
 		"a fetch from before a loss arrives while the log refills": {three, threeBatches + "outrun fetch 2 2"},
-		"a replica joins the ISR unseen, and loses records":        {three, threeBatches + "join unseen 2 1"},
-		"the same, and it is elected":                              {three, threeBatches + "join unseen 2 0"},
+		"a replica joins unseen, loses records, and returns":       {three, threeBatches + "join unseen 2 1"},
+		"a replica joins unseen, loses records, and restarts":      {three, threeBatches + "join unseen 2 1, stop 3 0, stop 2 1, fence 2 0, stop 1 0, start 2 0, publish 1 0"},
+		"a replica joins unseen, loses records, and is elected":    {three, threeBatches + "join unseen 2 0"},
 		"logs diverge below the leader's start":                    {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

@@ -343,8 +343,8 @@ func (c *cluster) joinUnseen(h *host, arg uint32) {
 	}
 	if c.remountDuring(h, func(*process) {}); arg%2 == 0 {
 		c.fence(c.hosts[leader.id-1])
+		c.publish()
 	}
-	c.publish()
 }
 
 // mayRemount reports whether a power cut of h's volume could take all records of its active segment, and whether that may hit h.

@@ -187,8 +187,9 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	}
 	if s.leader >= 0 {
 		s.recreated, s.lostFlushed = false, false
-		if err := log.SetLossMark(false); err != nil { // a mark that stays only makes the next start more careful
-			p.m.o.Log.Warn("cannot remove the mark of a log that lost records", "partition", p.tp.String(), "error", err)
+		// The mark carries I15 over a restart. One that stays too long only makes the next start more careful.
+		if err := log.SetLossMark(p.overstated.Load() > 0); err != nil {
+			p.m.o.Log.Warn("cannot set or remove the mark of a log that lost records", "partition", p.tp.String(), "error", err)
 		}
 	}
 	// A replica outside the ISR may lack any tombstone or marker, even one that it once fetched.
