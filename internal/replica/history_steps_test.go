@@ -452,7 +452,9 @@ func (c *cluster) settle() {
 // heldBack reports whether a replica has reason to stay unelectable, and does.
 func (c *cluster) heldBack(id int32) bool {
 	h := c.hosts[id-1]
-	return (h.suspect || c.forced) && (h.erased || h.end == h.start) && c.meta().Directory(id) != c.Image().Broker(id).Directories[0]
+	part := h.process.partition()
+	knowsLoss := part != nil && part.Log() != nil && part.Log().LossMarked() && c.firstMissing(h) >= 0
+	return (h.suspect || c.forced) && (h.erased || h.end == h.start || knowsLoss) && c.meta().Directory(id) != c.Image().Broker(id).Directories[0]
 }
 
 // healRounds bounds how often each loop may run until the partition is fully replicated. A small fetch takes one batch.
