@@ -6,7 +6,7 @@
 //	I3  a waiter is woken when an offset that it waits for is reached, leadership moves, or the partition goes
 //	I4  locks are taken in this order: Partition.mu, isrTracker.mu, the log's; no network under any of them
 //	I5  an image is published only after Apply of its delta returned, so a leader that this broker names takes a produce
-//	I6  a log that lost records stays offline while the metadata still counts it as complete
+//	I6  a log that lost records stays offline while the metadata still counts it as complete, also after a restart
 //	I7  the high watermark waits for every replica that the controller may have in the ISR, and stands still
 //	    while the ISR is smaller than min.insync.replicas
 //	I8  a follower applies a fetch response only in the leader epoch and at the offset that it asked for

@@ -25,13 +25,23 @@ const (
 
 // markLoss keeps a replica that lost flushed records from being elected, also after a restart. keeps I9
 func (p *Partition) markLoss(log *storage.Log) {
-	if err := log.SetLossMark(true); err != nil {
-		p.m.o.Log.Error("cannot record that a log lost records: after a restart it may be elected", "partition", p.tp.String(), "error", err)
-	}
+	p.storeLossMark(log, true)
 	p.change(func(s *state) error {
 		s.shorter, s.recreated, s.lostFlushed = true, true, true
 		return nil
 	})
+}
+
+// storeLossMark sets or removes the mark by which a start knows that log, which may be nil, lost records.
+func (p *Partition) storeLossMark(log *storage.Log, lost bool) {
+	if log == nil {
+		return
+	}
+	if err := log.SetLossMark(lost); err != nil && lost {
+		p.m.o.Log.Error("cannot record that a log lost records: after a restart it may be elected", "partition", p.tp.String(), "error", err)
+	} else if err != nil {
+		p.m.o.Log.Warn("cannot remove the mark of a log that lost records", "partition", p.tp.String(), "error", err)
+	}
 }
 
 // creationWaits reports whether a missing log must not be recreated, or a shortened one used, before the controller

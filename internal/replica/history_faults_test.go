@@ -67,7 +67,11 @@ func TestPastFaults(t *testing.T) {
 		"a replica joins unseen, loses records, and returns":       {three, threeBatches + "join unseen 2 1"},
 		"a replica joins unseen, loses records, and restarts":      {three, threeBatches + "join unseen 2 1, stop 3 0, stop 2 1, fence 2 0, stop 1 0, start 2 0, publish 1 0"},
 		"a replica joins unseen, loses records, and is elected":    {three, threeBatches + "join unseen 2 0"},
-		"logs diverge below the leader's start":                    {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
+		"the last in-sync replica has a part of what it lost": {withoutELR, "produce 2 1781530957, produce 1 1028855309, join unseen 1 846622907, " +
+			"cut power 1 1063543962, depose 1 393484023"},
+		"an in-sync replica loses a record above its high watermark, and restarts": {three, "lag 3 2188872063, produce 2 3682009456, join unseen 1 1637191515, " +
+			"stop 1 2670325865, stop 3 4220612789"},
+		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
 			var trace strings.Builder

@@ -150,6 +150,7 @@ func (p *Partition) lead(log *storage.Log, said *metadata.Partition, minISR int)
 func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	if !s.shorter && (s.lost(log) || p.joinedByLostRecords(s)) {
 		s.shorter, s.shorterIn, s.recreated = true, s.leaderEpoch, true
+		p.storeLossMark(log, true) // the stored high watermark can lag, and then does not show the loss at a start
 	}
 	newEpoch := s.leaderEpoch != s.meta.LeaderEpoch
 	s.leader, s.leaderEpoch = s.meta.Leader, s.meta.LeaderEpoch
@@ -188,9 +189,7 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	if s.leader >= 0 {
 		s.recreated, s.lostFlushed = false, false
 		// The mark carries I15 over a restart. One that stays too long only makes the next start more careful.
-		if err := log.SetLossMark(p.overstated.Load() > 0); err != nil {
-			p.m.o.Log.Warn("cannot set or remove the mark of a log that lost records", "partition", p.tp.String(), "error", err)
-		}
+		p.storeLossMark(log, p.overstated.Load() > 0)
 	}
 	// A replica outside the ISR may lack any tombstone or marker, even one that it once fetched.
 	if len(s.meta.Replicas) > max(len(s.meta.ISR), 1) {
