@@ -189,7 +189,9 @@ func (c *cluster) cpu() (seconds float64) {
 
 func (c *cluster) reportMedian(values []float64, unit string) {
 	slices.Sort(values)
-	c.b.ReportMetric(values[len(values)/2], unit)
+	s := spread{values[0], values[len(values)/2], values[len(values)-1]}
+	c.b.ReportMetric(s.median, unit)
+	c.b.Logf("%s %s", unit, s)
 	c.b.ReportMetric(0, "ns/op")
 }
 

@@ -33,7 +33,9 @@ admin.listener=%s
 	defer cl.Close()
 	batch, conn := pack(128<<10, 1000), dial(b, c.nodes[0])
 	end := batches * int64(record.Batch(batch).Count())
-	for round := 0; b.Loop(); round++ {
+	round := 0
+	reportRounds(b, func() []figure {
+		round++
 		var topics []string
 		for n := range consumers {
 			topics = append(topics, fmt.Sprint("t", round, "-", n))
@@ -56,11 +58,10 @@ admin.listener=%s
 			replays.Go(func() error { return c.replay(topic, end) })
 		}
 		c.must(replays.Wait())
-		b.ReportMetric(time.Since(began).Seconds(), "slowest-s")
-		b.ReportMetric((c.metric(admin, "quire_remote_fetch_bytes_total")-before)/float64(consumers*batches*len(batch)), "downloaded/served")
-	}
+		slowest, downloaded := time.Since(began), c.metric(admin, "quire_remote_fetch_bytes_total")-before
+		return []figure{{"slowest s", slowest.Seconds()}, {"downloaded/served", downloaded / float64(consumers*batches*len(batch))}}
+	})
 	b.ReportMetric(c.peakMiB(), "peak-MiB")
-	b.ReportMetric(0, "ns/op")
 }
 
 // metric reads a metric without labels.
