@@ -133,9 +133,6 @@ func (r reader) copyBlocks(deadline time.Time, s *remotelog.Segment, p []byte, p
 // advance keeps the blocks that a sequential read from pos may need again, and returns how many more it may read ahead.
 // All sequential readers share those evenly. Each gets at least one, if the cache has room for that.
 func (r reader) advance(s *remotelog.Segment, pos int64) (blocks int) {
-	if pos == 0 { // it has left the previous segment
-		r.blocks.release(func(key blockKey) bool { return key.partition == r.partition && key.segment != s.ID })
-	}
 	current := func(key blockKey) bool {
 		return key.segment == s.ID && key.n >= pos/blockBytes && key.n <= (pos+remotelog.ReadMax)/blockBytes
 	}
@@ -180,6 +177,10 @@ func (r reader) ReadAhead(segments []*remotelog.Segment, pos int64) {
 		}
 		n = 0
 	}
+}
+
+func (r reader) Leave(s *remotelog.Segment, pos int64) {
+	r.blocks.release(func(key blockKey) bool { return key.segment == s.ID && key.n >= pos/blockBytes })
 }
 
 // unreadable adds the affected offsets to an error, if there is one.

@@ -103,3 +103,28 @@ func TestSequentialReadTakesOneRequestPerRun(t *testing.T) {
 		}
 	})
 }
+
+// Blocks that stay held for consumers that have ended leave no room for the next consumers.
+func TestFinishedReplayHoldsNoBlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Hour) // for the loads in the background
+		b := newWorld().newBroker(t)
+		b.configure(func(c *storage.Config) { c.SegmentBytes = 50_000 })
+		cfg := b.twin.Config()
+		cfg.SegmentBytes = 50_000
+		b.twin.SetConfig(cfg)
+		b.fill(1, 80, 4000)
+		must(t, b.work())
+		held := func() int { return len(b.blocks.hold(func(blockKey) bool { return false }, 0)) }
+		most := 0
+		for offset := storage.Offset(0); offset < b.log.LocalStartOffset(); most = max(most, held()) {
+			d, err := b.log.Read(offset, storage.ReadOptions{Limit: b.log.EndOffset(), MaxBytes: 20_000, MinOneBatch: true})
+			must(t, err)
+			offset = d.UpperBound
+			d.Release()
+		}
+		if most != 1 || held() != 0 {
+			t.Errorf("up to %d blocks were held during the replay, and %d after it", most, held())
+		}
+	})
+}

@@ -23,6 +23,8 @@ type Reader interface {
 	ReadAt(deadline time.Time, s *Segment, p []byte, pos int64) error
 	// ReadAhead announces reads from pos in the first segment on.
 	ReadAhead(segments []*Segment, pos int64)
+	// Leave says that the read from pos was the last in s.
+	Leave(s *Segment, pos int64)
 }
 
 // An Index is the offset, time and transaction index of a remote segment.
@@ -171,6 +173,9 @@ func (l *Log) Read(offset Offset, o storage.ReadOptions) (storage.Data, error) {
 			break
 		}
 		d.Size, d.UpperBound = d.Size+int64(len(e)), e.LastOffset()+1
+	}
+	if d.UpperBound >= f.to {
+		v.Reader.Leave(f.Segment, from)
 	}
 	d.Regions = []vfs.Region{{File: vfs.Bytes(content), Len: d.Size}}
 	return d, nil
