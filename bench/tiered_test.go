@@ -59,13 +59,13 @@ func BenchmarkTiered(b *testing.B) {
 
 func (c *cluster) measureTiered(address string) {
 	c.set(fmt.Sprintf(`remote.log.storage.system.enable=true
-remote.log.storage.url=s3://bench?region=us-east-1&endpoint=http://%s
+remote.log.storage.url=s3://bench/%d?region=us-east-1&endpoint=http://%s
 remote.log.manager.task.interval.ms=200
 rlmm.config.remote.log.metadata.topic.num.partitions=1
 log.local.retention.bytes=1
 log.retention.check.interval.ms=200
 log.segment.bytes=%d
-`, address, tieredSegmentBytes))
+`, time.Now().UnixNano(), address, tieredSegmentBytes)) // a store has one owner, so each cluster needs its own prefix
 	c.start(0)
 	c.create("live", 1, 0)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[0].addr))
@@ -130,9 +130,6 @@ log.segment.bytes=%d
 	}
 	for unit, values := range results {
 		c.reportMedian(values, unit)
-		if strings.HasSuffix(unit, "MB/s") {
-			c.b.Logf("%s %s", unit, spread{values[0], values[len(values)/2], values[len(values)-1]})
-		}
 	}
 	c.b.ReportMetric(c.peakMiB()-idle, "extra-MiB")
 }
