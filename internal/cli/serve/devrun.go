@@ -22,7 +22,8 @@ type devRun struct {
 func (r devRun) properties() map[string]string {
 	p := map[string]string{
 		"admin.listener": "127.0.0.1:0", "console.listener": "127.0.0.1:0",
-		"group.initial.rebalance.delay.ms": "0", // nobody tries things out with many members at once
+		// Too short to notice, but enough for kafka-python to load the metadata that it assigns partitions by.
+		"group.initial.rebalance.delay.ms": "150",
 	}
 	if r.demo {
 		p["log.retention.check.interval.ms"] = "10000"
