@@ -25,6 +25,23 @@ func ReadSubscription(src []byte) (s ConsumerSubscription, version int16, err er
 	return s, version, err
 }
 
+// ReadSubscribedTopics reads only the fields of version 0, whatever version the bytes name. Some clients, such as kafka-go, name
+// version 1 and leave out its fields.
+func ReadSubscribedTopics(src []byte) (topics []string, version int16, err error) {
+	var s ConsumerSubscription
+	version, err = readEmbedded("ConsumerProtocolSubscription", src, func(d *decoder, _ int16) { s.read(d, 0) })
+	return s.Topics, version, err
+}
+
+// AssignmentVersion is the version in which a member with this subscription gets its assignment.
+func AssignmentVersion(subscription []byte) int16 {
+	_, version, err := ReadSubscribedTopics(subscription)
+	if err != nil {
+		return 0
+	}
+	return min(version, highestAssignment)
+}
+
 // ReadAssignment reads an assignment. Kafka reads no bytes at all as an assignment of nothing.
 func ReadAssignment(src []byte) (a ConsumerAssignment, version int16, err error) {
 	version, err = readEmbedded("ConsumerProtocolAssignment", src, func(d *decoder, v int16) { a.read(d, min(v, highestAssignment)) })

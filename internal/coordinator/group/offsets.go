@@ -41,7 +41,7 @@ func (s *Shard) mayCommit(now time.Time, name string, by core.Committer) core.Pe
 		return core.Permission{}
 	case g.members() != nil:
 		return g.members().MayCommit(now, by)
-	case by.Epoch < 0 && (anonymous || !by.Transactional):
+	case by.Epoch < 0:
 		return core.Permission{}
 	}
 	return core.Permission{Code: kerr.UnknownMemberID.Code}

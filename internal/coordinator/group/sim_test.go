@@ -136,6 +136,9 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	regex := "pay.*"
 	for i := range 6 {
 		change := []beat{subscribe([]string{"orders", "payments"}[:1+i%2]...)}
+		if i == 2 {
+			change = append(change, instance("static")) // it and a classic member of its group replace each other
+		}
 		if i == 5 {
 			change = append(change, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = &regex })
 		}

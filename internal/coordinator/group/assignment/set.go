@@ -191,6 +191,16 @@ func (p Set) Where(keep func(topic kmeta.UUID, partition int32) bool) Set {
 	return g.Set()
 }
 
+// AtEpoch returns the same partitions, all with one epoch.
+func (p Set) AtEpoch(epoch int32) Set {
+	var g Builder
+	p.Each(func(topic kmeta.UUID, partition, _ int32) bool {
+		g.Add(topic, partition, epoch)
+		return true
+	})
+	return g.Set()
+}
+
 // Without returns the partitions of p that q lacks.
 func (p Set) Without(q Set) Set {
 	return p.Where(func(topic kmeta.UUID, partition int32) bool { return !q.Has(topic, partition) })

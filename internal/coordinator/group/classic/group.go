@@ -117,6 +117,9 @@ func (s *Groups) Load(now time.Time, name string, v *kmeta.GroupMetadataValue) *
 			protocols:        []kmeta.ClassicProtocol{{Name: c.protocol, Metadata: from.Subscription}},
 			assignment:       from.Assignment, synced: true,
 		}
+		if m.rebalanceTimeout <= 0 { // a record of version 0 has none
+			m.rebalanceTimeout = m.sessionTimeout
+		}
 		c.insert(m)
 		c.s.Arm(&m.session, now.Add(m.sessionTimeout))
 	}
@@ -395,9 +398,25 @@ func (c *Group) Empty() bool { return c.state == stateEmpty && len(c.pendingJoin
 // Active reports whether the state is other than Empty. Member ids that were only handed out do not count.
 func (c *Group) Active() bool { return c.state != stateEmpty }
 
-// These have nothing to do: Load starts the timers, the leader follows topics, and a classic group changes without replay.
+// Stable reports whether every member has the assignment of the current generation.
+func (c *Group) Stable() bool { return c.state == stateStable }
 
-func (c *Group) Loaded(time.Time)                   {}
+// Loaded starts a rebalance if group.max.size was lowered below the group's size. Load has started the timers.
+func (c *Group) Loaded(now time.Time) {
+	if len(c.members) > c.s.config.MaxSize {
+		c.Rebalance(now, "the group is larger than group.max.size")
+	}
+}
+
+// RestoreProtocols gives a member all the protocols that it supports. The group's record has only the selected one.
+func (c *Group) RestoreProtocols(id string, protocols []kmeta.ClassicProtocol) {
+	if m := c.byID[id]; m != nil {
+		m.protocols = protocols
+	}
+}
+
+// These have nothing to do: the leader follows topics, and a classic group changes without replay.
+
 func (c *Group) OnImage(time.Time, *metadata.Delta) {}
 func (c *Group) Dump(io.Writer)                     {}
 

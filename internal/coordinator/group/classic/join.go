@@ -55,11 +55,11 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 			if m != nil {
 				c.remove(m, kerr.GroupMaxSizeReached.Code)
 			}
-			return refuse(kerr.GroupMaxSizeReached.Code, req.MemberID)
+			return refuse(kerr.GroupMaxSizeReached.Code, "")
 		}
 	case stateCompleting, stateStable:
 		if m == nil && len(c.members) >= c.s.config.MaxSize {
-			return refuse(kerr.GroupMaxSizeReached.Code, req.MemberID)
+			return refuse(kerr.GroupMaxSizeReached.Code, "")
 		}
 	}
 	if !c.supports(req.ProtocolType, req.Protocols) {

@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,8 +16,8 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// classicMember finds a member by the classic protocol.
-func (c *Group) classicMember(id string, instance *string) (*member, int16) {
+// findMember finds the member of a classic request. Its instance id, if it has one, must be held by that member.
+func (c *Group) findMember(id string, instance *string) (*member, int16) {
 	if instance != nil {
 		switch holder := c.members[c.static[*instance]]; {
 		case holder == nil:
@@ -26,15 +27,27 @@ func (c *Group) classicMember(id string, instance *string) (*member, int16) {
 		}
 	}
 	m := c.members[id]
-	if m == nil || m.classic == nil {
+	if m == nil {
 		return nil, kerr.UnknownMemberID.Code
 	}
 	return m, 0
 }
 
-// mustRejoin is whether a member by the classic protocol has to come for a new generation.
-func (c *Group) mustRejoin(m *member) bool {
-	return m.epoch < c.epoch || m.state == memberUnrevoked || m.state == memberUnreleased && !c.waits(m)
+// classicMember is findMember for a member that uses the classic protocol.
+func (c *Group) classicMember(id string, instance *string) (*member, int16) {
+	m, code := c.findMember(id, instance)
+	if code == 0 && m.classic == nil {
+		return nil, kerr.UnknownMemberID.Code
+	}
+	return m, code
+}
+
+// mustRejoin is whether a member by the classic protocol has to come for a new generation. Its JoinGroup also computes a target
+// that is due, because the group may have no other member whose heartbeat would.
+func (c *Group) mustRejoin(now time.Time, m *member) bool {
+	targetDue := c.epoch > c.assignmentEpoch && c.mayAssign(now)
+	released := m.state == memberUnreleased && !c.waits(m)
+	return m.epoch < c.assignmentEpoch || targetDue || m.state == memberUnrevoked || released
 }
 
 // waits is whether another member still has something of m's target.
@@ -56,7 +69,8 @@ func (c *Group) Heartbeat(now time.Time, req *kmsg.HeartbeatRequest) int16 {
 		return kerr.IllegalGeneration.Code
 	}
 	c.heard(now, m)
-	if c.mustRejoin(m) {
+	if c.mustRejoin(now, m) {
+		c.awaitJoin(now, m)
 		return kerr.RebalanceInProgress.Code
 	}
 	return 0
@@ -75,7 +89,7 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 	default:
 		return c.becomeClassic(now, client, req, reply)
 	}
-	if req.ProtocolType != kmeta.ConsumerProtocolType || len(req.Protocols) == 0 {
+	if !c.acceptsClassic(req) {
 		return refuse(kerr.InconsistentGroupProtocol.Code, req.MemberID)
 	}
 	sub, _, err := kmeta.ReadSubscription(req.Protocols[0].Metadata)
@@ -84,10 +98,8 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 	}
 	id := req.MemberID
 	var old *member
-	d := &draft{
-		c: c, now: now, epoch: c.epoch, hash: c.metadataHash, target: c.target, targetAt: c.assignmentEpoch, regexes: map[string][]string{},
-		reported: true, owned: named(s.Image(), sub.OwnedPartitions, 0),
-	}
+	d := c.newDraft(now)
+	d.reported, d.owned = true, named(s.Image(), sub.OwnedPartitions, 0)
 	switch {
 	case id == "" && req.InstanceID == nil && req.Version >= 4:
 		return refuse(kerr.MemberIDRequired.Code, classic.MemberID(client.ID, s.NewID()))
@@ -118,7 +130,7 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 	d.was = *old
 	next := *old
 	d.m = &next
-	next.id, next.session, next.revocation = strings.Clone(id), nil, nil
+	next.id, next.timers = strings.Clone(id), timers{}
 	next.clientID, next.clientHost = strings.Clone(client.ID), strings.Clone(client.Host)
 	if req.InstanceID != nil {
 		next.instance = strings.Clone(*req.InstanceID)
@@ -140,22 +152,48 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 	d.subscribe()
 	d.bump()
 	d.assign()
-	d.reconcile(nil)
+	d.reconcile()
 	m := d.m
-	resp := classic.ForVersion(&kmsg.JoinGroupResponse{
+	resp := &kmsg.JoinGroupResponse{
 		Generation: m.epoch, ProtocolType: new(kmeta.ConsumerProtocolType), Protocol: new(m.classic.SupportedProtocols[0].Name),
 		MemberID: m.id, Members: []kmsg.JoinGroupResponseMember{},
-	}, req.Version)
-	return core.Effect{Records: d.recs, Then: func(err error) {
+	}
+	version := req.Version
+	answer := func(err error) {
 		if err != nil {
-			resp = classic.ForVersion(&kmsg.JoinGroupResponse{ErrorCode: core.CodeOf(err), Generation: -1, MemberID: m.id}, resp.Version)
-		} else if live := c.members[m.id]; live != nil && c.lives() {
-			c.heard(now, live)
-			c.watchRevocation(now, live)
+			resp = &kmsg.JoinGroupResponse{ErrorCode: core.CodeOf(err), Generation: -1, MemberID: resp.MemberID}
+			if d.replaced != "" || (d.isNew && m.instance != "") {
+				resp.MemberID = "" // the new id does not hold the instance id, so it would be fenced
+			}
+		} else {
 			d.tell()
 		}
-		reply(resp)
+		reply(classic.ForVersion(resp, version))
+	}
+	if req.InstanceID != nil && !d.isNew {
+		if members := d.members(); c.mayDowngrade(members) {
+			resp.Generation, resp.Protocol = c.epoch, new(commonProtocol(members))
+			return c.downgrade(now, members, !d.unchanged(), answer)
+		}
+	}
+	return core.Effect{Records: d.recs, Then: func(err error) {
+		if live := c.members[m.id]; err == nil && live != nil && c.lives() {
+			c.heard(now, live)
+			c.awaitSync(now, live)
+		}
+		answer(err)
 	}}
+}
+
+// acceptsClassic reports whether the migration policy lets a classic member join, and whether it has a protocol in common with the
+// other classic members. Without one, the group could not be downgraded.
+func (c *Group) acceptsClassic(req *kmsg.JoinGroupRequest) bool {
+	migrates := c.s.policy("upgrade") || c.s.policy("downgrade")
+	if !migrates || req.ProtocolType != kmeta.ConsumerProtocolType {
+		return false
+	}
+	members := slices.Collect(maps.Values(c.members))
+	return slices.ContainsFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return allSupport(members, p.Name) })
 }
 
 // becomeClassic turns an empty consumer group into a classic one, whose first member joins.
@@ -191,12 +229,13 @@ func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.
 		resp.ErrorCode = kerr.IllegalGeneration.Code
 	case req.ProtocolType != nil && *req.ProtocolType != kmeta.ConsumerProtocolType, req.Protocol != nil && *req.Protocol != m.classic.SupportedProtocols[0].Name:
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
+	case m.epoch < c.assignmentEpoch && m.state != memberUnrevoked: // a member that must revoke learns here what it keeps
+		c.awaitJoin(now, m)
+		resp.ErrorCode = kerr.RebalanceInProgress.Code
 	default:
 		c.heard(now, m)
-		_, version, err := kmeta.ReadSubscription(m.classic.SupportedProtocols[0].Metadata)
-		if err != nil {
-			version = 0
-		}
+		c.s.Stop(m.sync)
+		version := kmeta.AssignmentVersion(m.classic.SupportedProtocols[0].Metadata)
 		a := kmeta.ConsumerAssignment{AssignedPartitions: byName(c.s.Image(), m.assigned)}
 		resp.ProtocolType, resp.Protocol = new(kmeta.ConsumerProtocolType), new(m.classic.SupportedProtocols[0].Name)
 		resp.MemberAssignment = kmeta.AppendAssignment(nil, &a, version)
@@ -204,6 +243,7 @@ func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.
 	return core.Effect{Then: func(error) { send(resp) }}
 }
 
+// Leave removes members of either protocol: administrators send LeaveGroup for both.
 func (c *Group) Leave(now time.Time, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroupResponse) core.Effect {
 	var going []*member
 	for _, l := range classic.Leavers(req) {
@@ -211,7 +251,7 @@ func (c *Group) Leave(now time.Time, req *kmsg.LeaveGroupRequest, resp *kmsg.Lea
 		if id == "" && l.InstanceID != nil {
 			id = c.static[*l.InstanceID]
 		}
-		m, code := c.classicMember(id, l.InstanceID)
+		m, code := c.findMember(id, l.InstanceID)
 		if code == 0 && !slices.Contains(going, m) {
 			going = append(going, m)
 		}

@@ -38,6 +38,7 @@ func (c *Group) leave(now time.Time, req *kmsg.ConsumerGroupHeartbeatRequest, re
 	if req.MemberEpoch == core.StaticLeaveEpoch {
 		away := *m
 		away.previous, away.epoch, away.state, away.revoking = m.epoch, core.StaticLeaveEpoch, memberStable, assignment.Set{}
+		away.assigned = m.assigned.AtEpoch(0) // its successor starts at epoch 0
 		e.Records = []core.Record{away.currentRecord(c.name)}
 	} else {
 		e = c.remove(now, []*member{m}, core.EventLeft, "")
@@ -50,7 +51,7 @@ func (c *Group) leave(now time.Time, req *kmsg.ConsumerGroupHeartbeatRequest, re
 		if err != nil {
 			resp = &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: core.CodeOf(err)}
 		} else if live := c.members[req.MemberID]; live != nil {
-			c.s.Stop(live.revocation)
+			c.s.Stop(live.rebalance)
 		}
 		reply(resp)
 	}
@@ -82,7 +83,8 @@ func (c *Group) fence(now time.Time, id, cause string) core.Effect {
 // classic one.
 func (c *Group) remove(now time.Time, going []*member, kind core.EventKind, cause string) core.Effect {
 	var recs []core.Record
-	d := &draft{c: c, now: now, gone: map[string]struct{}{}, regexes: map[string][]string{}}
+	d := c.newDraft(now)
+	d.gone = map[string]struct{}{}
 	for _, m := range going {
 		recs = append(recs, removal(c.name, m.id)...)
 		d.gone[m.id] = struct{}{}
@@ -108,8 +110,8 @@ func (c *Group) remove(now time.Time, going []*member, kind core.EventKind, caus
 			c.s.Emit(core.Event{Group: c.name, Kind: core.EventEmpty, Generation: epoch})
 		}
 	}
-	if c.mayDowngrade(d.gone) {
-		return c.downgrade(now, d.gone, told)
+	if left := d.members(); c.mayDowngrade(left) {
+		return c.downgrade(now, left, true, told)
 	}
 	return core.Effect{Records: append(recs, epochRecord(c.name, epoch, d.hashOf(d.members()))), Then: told}
 }

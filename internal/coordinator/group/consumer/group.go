@@ -48,6 +48,7 @@ func (s *Groups) newGroup(name string) *Group {
 	return &Group{
 		s: s, name: name, epoch: core.NewGroupEpoch, members: map[string]*member{}, regexes: map[string][]string{},
 		target: map[string]assignment.Set{}, static: map[string]string{}, owners: map[kmeta.UUID]map[int32]string{}, dirty: true,
+		resolvedAt: map[string]time.Time{},
 	}
 }
 
@@ -69,8 +70,8 @@ type Group struct {
 	static map[string]string
 	owners map[kmeta.UUID]map[int32]string
 
-	dirty     bool      // soft: the image changed since topics were looked at
-	refreshAt time.Time // soft: when regular expressions are resolved anew
+	dirty      bool                 // soft: the image changed since topics were looked at
+	resolvedAt map[string]time.Time // soft: the regular expressions that were resolved since a topic was last created or deleted
 }
 
 // Member states, as the log has them.
@@ -97,53 +98,17 @@ type member struct {
 	revoking          assignment.Set
 	described, placed bool // the log has its metadata, its current assignment
 
-	session, revocation *core.Timer // soft
+	timers // soft
 }
 
 // lives is whether the group still is what its id stands for.
 func (c *Group) lives() bool { return c.s.find(c.name) == c }
 
-// Loaded begins the members' sessions.
-func (c *Group) Loaded(now time.Time) {
-	c.refreshAt = now.Add(c.s.config.RegexRefreshInterval)
-	for _, m := range c.members {
-		c.heard(now, m)
-		c.watchRevocation(now, m)
-	}
-}
-
-// heard is a member's sign of life.
-func (c *Group) heard(now time.Time, m *member) {
-	if m.session == nil {
-		id := m.id
-		m.session = &core.Timer{Fire: func(now time.Time) core.Effect { return c.fence(now, id, "session timeout") }}
-	}
-	timeout := c.s.Duration(c.name, "consumer.session.timeout.ms", c.s.config.SessionTimeout)
-	if m.classic != nil {
-		timeout = time.Duration(m.classic.SessionTimeoutMs) * time.Millisecond
-	}
-	c.s.Arm(m.session, now.Add(timeout))
-}
-
-// watchRevocation bounds how long a member takes to give partitions up.
-func (c *Group) watchRevocation(now time.Time, m *member) {
-	if m.state != memberUnrevoked {
-		c.s.Stop(m.revocation)
-		return
-	}
-	if m.revocation == nil {
-		id := m.id
-		m.revocation = &core.Timer{Fire: func(now time.Time) core.Effect {
-			return c.fence(now, id, "rebalance timeout: partitions were not revoked")
-		}}
-	}
-	if !m.revocation.Running() {
-		c.s.Arm(m.revocation, now.Add(time.Duration(m.rebalanceTimeoutMs)*time.Millisecond))
-	}
-}
-
 func (c *Group) OnImage(_ time.Time, d *metadata.Delta) {
 	c.dirty = c.dirty || len(d.Created)+len(d.Deleted)+len(d.Changed) > 0
+	if len(d.Created)+len(d.Deleted) > 0 {
+		clear(c.resolvedAt)
+	}
 }
 
 func (c *Group) Listing() (groupType, protocolType, state string) {
@@ -188,10 +153,15 @@ func (c *Group) Subscribed(topic string) bool {
 	return false
 }
 
-// Tombstones are the records that end an empty group.
+// Tombstones are the records that end the group and its members.
 func (c *Group) Tombstones(recs []core.Record) []core.Record {
+	for _, id := range slices.Sorted(maps.Keys(c.members)) {
+		recs = append(recs, removal(c.name, id)...)
+	}
 	for _, id := range slices.Sorted(maps.Keys(c.target)) {
-		recs = append(recs, core.Tombstone(&kmeta.ConsumerGroupTargetAssignmentMemberKey{GroupID: c.name, MemberID: id}))
+		if c.members[id] == nil {
+			recs = append(recs, core.Tombstone(&kmeta.ConsumerGroupTargetAssignmentMemberKey{GroupID: c.name, MemberID: id}))
+		}
 	}
 	for _, regex := range slices.Sorted(maps.Keys(c.regexes)) {
 		recs = append(recs, core.Tombstone(&kmeta.ConsumerGroupRegularExpressionKey{GroupID: c.name, RegularExpression: regex}))
@@ -244,6 +214,8 @@ func (c *Group) MayFetch(id string, epoch int32) int16 {
 	switch m := c.members[id]; {
 	case m == nil:
 		return kerr.UnknownMemberID.Code
+	case epoch != m.epoch && m.classic != nil:
+		return kerr.IllegalGeneration.Code
 	case epoch != m.epoch:
 		return kerr.StaleMemberEpoch.Code
 	}

@@ -49,8 +49,10 @@ func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.Consumer
 	case req.MemberEpoch != 0:
 		return refuse(kerr.GroupIDNotFound.Code, "Group %s not found.", req.Group)
 	case old != nil && old.Active():
-		if before, c = s.upgrade(strings.Clone(req.Group), old); c == nil {
-			return refuse(kerr.GroupIDNotFound.Code, "Group %s is not a consumer group.", req.Group)
+		var err error
+		before, c, err = s.upgrade(strings.Clone(req.Group), old)
+		if err != nil {
+			return refuse(kerr.GroupIDNotFound.Code, "Cannot upgrade classic group %s to consumer group because %v.", req.Group, err)
 		}
 	default:
 		c = s.newGroup(strings.Clone(req.Group))
@@ -66,7 +68,7 @@ func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.Consumer
 	d.subscribe()
 	d.bump()
 	d.assign()
-	d.reconcile(req)
+	d.reconcile()
 	m, image := d.m, s.Image()
 	resp := &kmsg.ConsumerGroupHeartbeatResponse{
 		Version: req.Version, MemberID: &m.id, MemberEpoch: m.epoch,
@@ -84,9 +86,9 @@ func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.Consumer
 			s.Watch(g.name, now)
 			if s.Image() == image {
 				g.dirty = false
-			}
-			if !now.Before(g.refreshAt) {
-				g.refreshAt = now.Add(s.config.RegexRefreshInterval)
+				if d.resolved {
+					g.resolvedAt[m.regex] = now
+				}
 			}
 			if len(before) > 0 {
 				s.Emit(core.Event{Group: g.name, Kind: core.EventMigrated, Cause: "to the consumer protocol"})
@@ -94,6 +96,9 @@ func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.Consumer
 			}
 			if live := g.members[m.id]; live != nil {
 				g.heard(now, live)
+				if !m.revoking.Same(d.was.revoking) || d.was.classic != nil { // each revocation has the whole timeout
+					s.Stop(live.rebalance, live.sync)
+				}
 				g.watchRevocation(now, live)
 			}
 		}
@@ -123,7 +128,7 @@ func (s *Groups) checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) (int16,
 		return kerr.InvalidRequest.Code, "RebalanceTimeoutMs must be provided in first request."
 	case req.MemberEpoch == 0 && (req.Topics == nil || len(req.Topics) > 0):
 		return kerr.InvalidRequest.Code, "TopicPartitions must be empty when (re-)joining."
-	case req.MemberEpoch == 0 && req.SubscribedTopicNames == nil && (req.SubscribedTopicRegex == nil || *req.SubscribedTopicRegex == ""):
+	case req.MemberEpoch == 0 && req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil:
 		return kerr.InvalidRequest.Code, "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining."
 	case req.MemberEpoch == core.StaticLeaveEpoch && req.InstanceID == nil:
 		return kerr.InvalidRequest.Code, "InstanceId can't be null."
@@ -133,21 +138,17 @@ func (s *Groups) checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) (int16,
 		return kerr.UnsupportedAssignor.Code, fmt.Sprintf("ServerAssignor %s is not supported. Supported assignors: %s.", *req.ServerAssignor, strings.Join(s.config.Assignors, ", "))
 	}
 	if r := core.Text(req.SubscribedTopicRegex); r != "" {
-		if _, err := compileRegex(r); err != nil {
+		if _, err := regexp.Compile(r); err != nil {
 			return kerr.InvalidRegularExpression.Code, fmt.Sprintf("SubscribedTopicRegex `%s` is not a valid regular expression: %v.", r, err)
 		}
 	}
 	return 0, ""
 }
 
-func compileRegex(r string) (*regexp.Regexp, error) { return regexp.Compile(`\A(?:` + r + `)\z`) }
-
 // admit finds the member that a heartbeat is of, or lets a new one in. Nothing is changed.
 func (c *Group) admit(now time.Time, client core.Client, req *kmsg.ConsumerGroupHeartbeatRequest) (*draft, int16, string) {
-	d := &draft{
-		c: c, now: now, epoch: c.epoch, hash: c.metadataHash, target: c.target, targetAt: c.assignmentEpoch, regexes: map[string][]string{},
-		session: client.Session, reported: req.Topics != nil, owned: requested(req.Topics),
-	}
+	d := c.newDraft(now)
+	d.session, d.reported, d.owned = client.Session, req.Topics != nil, requested(req.Topics)
 	id := req.MemberID
 	m := c.members[id]
 	joins := req.MemberEpoch == 0
@@ -156,17 +157,17 @@ func (c *Group) admit(now time.Time, client core.Client, req *kmsg.ConsumerGroup
 		switch {
 		case holder == nil && !joins:
 			return nil, kerr.UnknownMemberID.Code, fmt.Sprintf("Instance id %s is unknown.", *req.InstanceID)
-		case holder == nil:
-			m = nil
-		case holder.id == id:
-			m = holder
+		case holder == nil, holder.id == id:
 		case !joins:
 			return nil, kerr.FencedInstanceID.Code, fmt.Sprintf("Static member %s with instance id %s was fenced.", id, *req.InstanceID)
-		case holder.epoch != core.StaticLeaveEpoch:
+		case holder.epoch != core.StaticLeaveEpoch && holder.classic == nil: // a static classic member stops without leaving
 			return nil, kerr.UnreleasedInstanceID.Code, fmt.Sprintf("Static member %s with instance id %s cannot join the group because the instance id is owned by another member.", id, *req.InstanceID)
 		default:
 			d.replaced = holder.id
 			m = holder
+			if id == "" { // version 0
+				id = c.s.NewID().String()
+			}
 		}
 	}
 	switch {
@@ -193,7 +194,7 @@ func (c *Group) admit(now time.Time, client core.Client, req *kmsg.ConsumerGroup
 	next := *m
 	d.m = &next
 	next.id = strings.Clone(id)
-	next.session, next.revocation = nil, nil
+	next.timers = timers{}
 	if d.replaced != "" {
 		next.epoch, next.previous = 0, 0
 	} else if joins && !d.isNew && m.epoch == core.StaticLeaveEpoch {

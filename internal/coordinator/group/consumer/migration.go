@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -21,38 +22,45 @@ func (s *Groups) policy(way string) bool {
 	return strings.EqualFold(s.config.MigrationPolicy, "bidirectional") || strings.EqualFold(s.config.MigrationPolicy, way)
 }
 
-// upgrade returns the records that convert a classic group, and the group that they make. The group is nil if it cannot be converted.
-func (s *Groups) upgrade(name string, old *classic.Group) ([]core.Record, *Group) {
+// The reasons why a classic group cannot be upgraded, in Kafka's words.
+var (
+	errUpgradeDisabled = errors.New("online upgrade is disabled")
+	errNotConsumers    = errors.New("the group does not use the consumer embedded protocol")
+	errTooLarge        = errors.New("the group size exceeds the consumer group maximum size")
+	errMalformed       = errors.New("the embedded consumer protocol is malformed")
+	errCustomAssignor  = errors.New("an unsupported custom assignor is in use")
+)
+
+// upgrade returns the records that convert a classic group, and the group that they make.
+func (s *Groups) upgrade(name string, old *classic.Group) ([]core.Record, *Group, error) {
 	v, protocols := old.Snapshot()
-	if !s.policy("upgrade") || v.ProtocolType != kmeta.ConsumerProtocolType || len(v.Members) > s.config.MaxSize || len(v.Members) == 0 {
-		return nil, nil
+	switch {
+	case !s.policy("upgrade"):
+		return nil, nil, errUpgradeDisabled
+	case v.ProtocolType != kmeta.ConsumerProtocolType:
+		return nil, nil, errNotConsumers
+	case len(v.Members) > s.config.MaxSize:
+		return nil, nil, errTooLarge
 	}
-	image := s.Image()
 	recs := []core.Record{classic.Tombstone(name)}
+	var members []*member
 	var targets, currents []core.Record
-	for i, m := range v.Members {
-		subscription := m.Subscription
-		if subscription == nil {
-			subscription = protocols[i][0].Metadata // it joined after the protocol was chosen
-		}
-		sub, _, err := kmeta.ReadSubscription(subscription)
+	for i := range v.Members {
+		m, err := upgradeMember(s.Image(), &v.Members[i], protocols[i], v.Generation)
 		if err != nil {
-			return nil, nil
+			return nil, nil, err
 		}
-		next := &member{
-			id: m.MemberID, instance: core.Text(m.GroupInstanceID), rack: sub.RackID, clientID: m.ClientID, clientHost: m.ClientHost,
-			topics: sortedTopics(sub.Topics), rebalanceTimeoutMs: m.RebalanceTimeout,
-			classic: &kmeta.ClassicMemberMetadata{SessionTimeoutMs: m.SessionTimeout, SupportedProtocols: protocols[i]},
-			epoch:   v.Generation, previous: v.Generation, assigned: assignment.Set{}, revoking: assignment.Set{},
-		}
-		if a, _, err := kmeta.ReadAssignment(m.Assignment); err == nil {
-			next.assigned = named(image, a.AssignedPartitions, v.Generation)
-		}
-		recs = append(recs, next.record(name))
-		targets = append(targets, targetRecord(name, next.id, next.assigned))
-		currents = append(currents, next.currentRecord(name))
+		members = append(members, m)
+		recs = append(recs, m.record(name))
+		targets = append(targets, targetRecord(name, m.id, m.assigned))
+		currents = append(currents, m.currentRecord(name))
 	}
-	recs = append(recs, epochRecord(name, v.Generation, 0))
+	// With the hash of its topics, the classic assignment stays the target, and a static member upgrades without a rebalance.
+	var hash int64
+	if topics := subscribedTopics(s.Image(), members); old.Stable() && fullyAssigned(topics, members) {
+		hash = core.TopicsHash(topics)
+	}
+	recs = append(recs, epochRecord(name, v.Generation, hash))
 	recs = append(append(recs, targets...), core.NewRecord(&kmeta.ConsumerGroupTargetAssignmentMetadataKey{GroupID: name},
 		&kmeta.ConsumerGroupTargetAssignmentMetadataValue{AssignmentEpoch: v.Generation}, 0))
 	recs = append(recs, currents...)
@@ -60,11 +68,62 @@ func (s *Groups) upgrade(name string, old *classic.Group) ([]core.Record, *Group
 	for _, r := range recs {
 		key, value, err := r.Decode()
 		if err != nil {
-			return nil, nil
+			return nil, nil, err
 		}
 		s.replay(key, value, func(string) *Group { return c })
 	}
-	return recs, c
+	return recs, c, nil
+}
+
+// upgradeMember converts a member of a classic group. If its assignment cannot be read, others might be given its partitions.
+func upgradeMember(image *metadata.Image, m *kmeta.ClassicMember, protocols []kmeta.ClassicProtocol, generation int32) (*member, error) {
+	subscription := m.Subscription
+	if subscription == nil {
+		subscription = protocols[0].Metadata // it joined before a protocol was chosen
+	}
+	sub, _, err := kmeta.ReadSubscription(subscription)
+	if err != nil {
+		return nil, errMalformed
+	}
+	var a kmeta.ConsumerAssignment
+	if len(m.Assignment) > 0 {
+		a, _, err = kmeta.ReadAssignment(m.Assignment)
+	}
+	switch {
+	case err != nil:
+		return nil, errMalformed
+	case len(a.UserData) > 0:
+		return nil, errCustomAssignor
+	}
+	return &member{
+		id: m.MemberID, instance: core.Text(m.GroupInstanceID), rack: sub.RackID, clientID: m.ClientID, clientHost: m.ClientHost,
+		topics: sortedTopics(sub.Topics), rebalanceTimeoutMs: m.RebalanceTimeout,
+		classic: &kmeta.ClassicMemberMetadata{SessionTimeoutMs: m.SessionTimeout, SupportedProtocols: protocols},
+		epoch:   generation, previous: generation, assigned: named(image, a.AssignedPartitions, generation), revoking: assignment.Set{},
+	}, nil
+}
+
+// subscribedTopics are the existing topics that members subscribe to by name.
+func subscribedTopics(image *metadata.Image, members []*member) map[string]*metadata.Topic {
+	topics := map[string]*metadata.Topic{}
+	for _, m := range members {
+		for _, name := range m.topics {
+			if t := image.Topic(name); t != nil {
+				topics[name] = t
+			}
+		}
+	}
+	return topics
+}
+
+// fullyAssigned reports whether the members have exactly the partitions of the topics. They do not between the two rounds of a
+// cooperative rebalance, or before their leader notices new partitions.
+func fullyAssigned(topics map[string]*metadata.Topic, members []*member) bool {
+	var assigned []assignment.Set
+	for _, m := range members {
+		assigned = append(assigned, m.assigned)
+	}
+	return assignment.Union(assigned...).Same(assignment.All(slices.Collect(maps.Values(topics))))
 }
 
 func sortedTopics(topics []string) []string {
@@ -95,95 +154,91 @@ func byName(image *metadata.Image, p assignment.Set) (out []kmeta.ConsumerTopicP
 	return out
 }
 
-// mayDowngrade is whether a consumer group turns classic when members go.
-func (c *Group) mayDowngrade(gone map[string]struct{}) bool {
-	left := 0
-	for id, m := range c.members {
-		if _, ok := gone[id]; ok {
-			continue
-		}
-		if m.classic == nil || len(m.classic.SupportedProtocols) == 0 {
-			return false
-		}
-		left++
+// mayDowngrade is whether a consumer group with these members turns classic.
+func (c *Group) mayDowngrade(members []*member) bool {
+	if len(members) == 0 || len(members) > c.s.classic.MaxSize || !c.s.policy("downgrade") {
+		return false
 	}
-	return left > 0 && left <= c.s.classic.MaxSize && c.s.policy("downgrade")
+	allClassic := !slices.ContainsFunc(members, func(m *member) bool { return m.classic == nil })
+	return allClassic && commonProtocol(members) != ""
 }
 
-// downgrade makes a classic group of what is left. Its members have the assignments that they had, and join anew. The group's epoch
+// unchanged reports whether the draft keeps the group's epoch, and every member has its whole target for that epoch.
+func (d *draft) unchanged() bool {
+	reconciling := slices.ContainsFunc(d.members(), func(m *member) bool { return m.state != memberStable || m.epoch != d.epoch })
+	return d.epoch == d.c.epoch && !reconciling
+}
+
+// downgrade makes a classic group of members, with the assignments that they have. With rebalance, they join anew. The group's epoch
 // becomes its generation as it is: members may still commit what they read before they hear that they must join.
-func (c *Group) downgrade(now time.Time, gone map[string]struct{}, told func(error)) core.Effect {
+func (c *Group) downgrade(now time.Time, members []*member, rebalance bool, then func(error)) core.Effect {
 	s, name := c.s, c.name
 	s.DowngradedAt = now
-	image := s.Image()
-	var recs []core.Record
-	v := &kmeta.GroupMetadataValue{ProtocolType: kmeta.ConsumerProtocolType, Generation: c.epoch, CurrentStateTimestamp: now.UnixMilli()}
-	protocol := c.commonProtocol(gone)
-	v.Protocol = &protocol
-	for _, id := range slices.Sorted(maps.Keys(c.members)) {
-		recs = append(recs, removal(name, id)...)
-		m := c.members[id]
-		if _, ok := gone[id]; ok {
-			continue
-		}
-		a := kmeta.ConsumerAssignment{AssignedPartitions: byName(image, m.assigned)}
+	protocol := commonProtocol(members)
+	v := &kmeta.GroupMetadataValue{
+		ProtocolType: kmeta.ConsumerProtocolType, Protocol: &protocol, Leader: &members[0].id,
+		Generation: c.epoch, CurrentStateTimestamp: now.UnixMilli(),
+	}
+	supported := map[string][]kmeta.ClassicProtocol{}
+	for _, m := range members {
+		subscription, _ := m.subscription(protocol)
+		a := kmeta.ConsumerAssignment{AssignedPartitions: byName(s.Image(), m.assigned)}
 		to := kmeta.ClassicMember{
-			MemberID: id, ClientID: m.clientID, ClientHost: m.clientHost, RebalanceTimeout: m.rebalanceTimeoutMs, SessionTimeout: m.classic.SessionTimeoutMs,
-			Assignment: kmeta.AppendAssignment(nil, &a, 1),
+			MemberID: m.id, ClientID: m.clientID, ClientHost: m.clientHost,
+			RebalanceTimeout: m.rebalanceTimeoutMs, SessionTimeout: m.classic.SessionTimeoutMs,
+			Subscription: subscription, Assignment: kmeta.AppendAssignment(nil, &a, kmeta.AssignmentVersion(subscription)),
 		}
 		if m.instance != "" {
 			to.GroupInstanceID = &m.instance
 		}
-		for _, p := range m.classic.SupportedProtocols {
-			if p.Name == protocol {
-				to.Subscription = p.Metadata
-			}
-		}
-		if v.Leader == nil {
-			v.Leader = new(id)
-		}
 		v.Members = append(v.Members, to)
+		supported[m.id] = m.classic.SupportedProtocols
 	}
-	for id := range c.target {
-		if c.members[id] == nil {
-			recs = append(recs, core.Tombstone(&kmeta.ConsumerGroupTargetAssignmentMemberKey{GroupID: name, MemberID: id}))
-		}
-	}
-	for _, regex := range slices.Sorted(maps.Keys(c.regexes)) {
-		recs = append(recs, core.Tombstone(&kmeta.ConsumerGroupRegularExpressionKey{GroupID: name, RegularExpression: regex}))
-	}
-	recs = append(recs,
-		core.Tombstone(&kmeta.ConsumerGroupTargetAssignmentMetadataKey{GroupID: name}),
-		core.Tombstone(&kmeta.ConsumerGroupMetadataKey{GroupID: name}),
-		core.NewRecord(&kmeta.GroupMetadataKey{Group: name}, v, 3))
+	recs := append(c.Tombstones(nil), core.NewRecord(&kmeta.GroupMetadataKey{Group: name}, v, 3))
 	return core.Effect{Records: recs, Then: func(err error) {
-		told(err)
-		if g := core.Find[*classic.Group](s.Directory, name); err == nil && g != nil {
-			s.Watch(name, now)
-			s.Emit(core.Event{Group: name, Kind: core.EventMigrated, Cause: "to the classic protocol"})
+		then(err)
+		g := core.Find[*classic.Group](s.Directory, name)
+		if err != nil || g == nil {
+			return
+		}
+		for id, protocols := range supported {
+			g.RestoreProtocols(id, protocols)
+		}
+		s.Watch(name, now)
+		s.Emit(core.Event{Group: name, Kind: core.EventMigrated, Cause: "to the classic protocol"})
+		if rebalance {
 			g.Rebalance(now, "the group was downgraded to the classic protocol")
 		}
 	}}
 }
 
-// commonProtocol is one that all who are left support, the earliest of the first of them; empty if there is none.
-func (c *Group) commonProtocol(gone map[string]struct{}) string {
-	counts, n := map[string]int{}, 0
-	var first []kmeta.ClassicProtocol
-	for _, id := range slices.Sorted(maps.Keys(c.members)) {
-		m := c.members[id]
-		if _, ok := gone[id]; ok || m.classic == nil {
-			continue
-		}
-		if n++; first == nil {
-			first = m.classic.SupportedProtocols
-		}
-		for _, p := range m.classic.SupportedProtocols {
-			counts[p.Name]++
+// subscription returns a classic member's metadata for a protocol, and whether it supports that protocol.
+func (m *member) subscription(protocol string) ([]byte, bool) {
+	for _, p := range m.classic.SupportedProtocols {
+		if p.Name == protocol {
+			return p.Metadata, true
 		}
 	}
-	for _, p := range first {
-		if counts[p.Name] == n {
+	return nil, false
+}
+
+// allSupport reports whether all classic members among members support a protocol.
+func allSupport(members []*member, protocol string) bool {
+	for _, m := range members {
+		if m.classic == nil {
+			continue
+		}
+		if _, supported := m.subscription(protocol); !supported {
+			return false
+		}
+	}
+	return true
+}
+
+// commonProtocol is the first protocol of the first member that all support, or "". The members use the classic protocol.
+func commonProtocol(members []*member) string {
+	for _, p := range members[0].classic.SupportedProtocols {
+		if allSupport(members, p.Name) {
 			return p.Name
 		}
 	}

@@ -69,6 +69,7 @@ func (s *Groups) replay(key kmeta.Key, value kmeta.Value, group func(name string
 				c.regexes[k.RegularExpression] = v.Topics
 			} else {
 				delete(c.regexes, k.RegularExpression)
+				delete(c.resolvedAt, k.RegularExpression)
 			}
 		}
 	}
@@ -168,7 +169,7 @@ func (c *Group) keepMember(m *member) {
 	if m.described || m.placed {
 		return
 	}
-	c.s.Stop(m.session, m.revocation)
+	c.stopTimers(m)
 	if m.instance != "" && c.static[m.instance] == m.id {
 		delete(c.static, m.instance)
 	}
@@ -177,6 +178,6 @@ func (c *Group) keepMember(m *member) {
 
 func (c *Group) stop() {
 	for _, m := range c.members {
-		c.s.Stop(m.session, m.revocation)
+		c.stopTimers(m)
 	}
 }
