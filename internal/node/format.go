@@ -54,6 +54,9 @@ func (n *Node) format(ctx context.Context, fsys vfs.FS, dirs []string, nodeID in
 		}
 		n.log.Info("formatted a log directory", "dir", dir, "cluster", meta.ClusterID, "node", meta.NodeID)
 	}
+	if joining != nil && len(bare) == len(dirs) {
+		return meta, joining.noteJoined(fsys)
+	}
 	return meta, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -16,10 +17,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -288,4 +291,13 @@ func (j *newcomer) claim(ctx context.Context, dirs [][16]byte) error {
 		return notYet{err}
 	}
 	return err
+}
+
+// noteJoined records in the formatted directories that they belong to a cluster of other voters.
+func (j *newcomer) noteJoined(fsys vfs.FS) error {
+	_, metadataDir, err := j.n.directories()
+	if err != nil {
+		return err
+	}
+	return quorum.NoteJoined(fsys, path.Join(metadataDir, storage.MetadataPartition.String()), j.cluster)
 }

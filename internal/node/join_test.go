@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -139,6 +140,70 @@ func TestJoinRefusals(t *testing.T) {
 		// A controller that does not lead names the one that does.
 		if n := s.start(3, servers, "127.0.0.1:9102,127.0.0.1:9105"); n.id != 8 {
 			s.Errorf("the node took id %d, want 8", n.id)
+		}
+	})
+}
+
+// keeps quorum I10
+func TestJoinedNodeFoundsNoCluster(t *testing.T) {
+	const servers, voters, state = "controller.quorum.bootstrap.servers", "controller.quorum.voters", "data/__cluster_metadata-0/quorum-state"
+	broker := []string{"process.roles", "broker", "listeners", "PLAINTEXT://127.0.0.1:9002"}
+	histories := map[string]func(s site, disk vfs.FS){
+		"it has run": func(s site, disk vfs.FS) {
+			n, err := s.try(2, disk, broker...)
+			must.Succeed(s, err)
+			must.Succeed(s, n.Close(s.Context()))
+		},
+		"its first start failed": func(s site, disk vfs.FS) {
+			disk.(*vfs.Mem).FailNth(1, syscall.EIO, func(_, name string) bool { return strings.HasSuffix(name, ".log") })
+			if _, err := s.try(2, disk, broker...); err == nil {
+				s.Fatal("the start did not fail")
+			}
+		},
+		"it has lost quorum-state": func(s site, disk vfs.FS) {
+			n, err := s.try(2, disk)
+			must.Succeed(s, err)
+			must.Succeed(s, errors.Join(n.Close(s.Context()), disk.Remove(state)))
+		},
+	}
+	mistakes := [][]string{
+		{servers, "", "listeners", "PLAINTEXT://127.0.0.1:9002"},
+		{servers, "127.0.0.1:9102"},
+		{servers, "", "node.id", "2", voters, "2@127.0.0.1:9102"},
+		{servers, "", "node.id", "2", voters, "1@127.0.0.1:9101,2@127.0.0.1:9102,3@127.0.0.1:9103"},
+	}
+	for name, history := range histories {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, func(s site) {
+				first, disk := s.start(1), vfs.NewMem()
+				history(s, disk)
+				for _, settings := range mistakes {
+					if _, err := s.try(2, disk, settings...); err == nil || !strings.Contains(err.Error(), "would start a second cluster") {
+						s.Fatalf("with %v, the start: %v", settings, err)
+					}
+				}
+				n, err := s.try(2, disk, broker...)
+				must.Succeed(s, err)
+				if n.Quorum().Leader != first.id {
+					s.Errorf("node %d leads its quorum", n.Quorum().Leader)
+				}
+			})
+		})
+	}
+}
+
+// The first node's disk returns to the time when it was the only voter.
+func TestOldDiskOfTheFirstVoterFoundsNoCluster(t *testing.T) {
+	onSite(t, func(s site) {
+		disk := vfs.NewMem()
+		first, err := s.try(1, disk)
+		must.Succeed(s, err)
+		must.Succeed(s, first.Close(s.Context()))
+		old := disk.AfterCrash(1)
+		_, err = s.try(1, disk.AfterCrash(1))
+		must.Succeed(s, err)
+		if _, err := s.try(2, old, "node.id", "1"); err == nil || !strings.Contains(err.Error(), "has an active controller at 127.0.0.1:9101") {
+			s.Errorf("the start: %v", err)
 		}
 	})
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -112,7 +111,8 @@ func (n *Node) adviseOnMetadata(err error) error {
 	if err == nil || !n.replicatesMetadata() {
 		return err
 	}
-	return fmt.Errorf("%w. If the other controllers run, move the directory %s away instead: this node then copies it from them", err, storage.MetadataPartition)
+	return fmt.Errorf("%w. If another node is the active controller, it has all committed metadata: move the directory %s away, and this node "+
+		"copies it. Without an active controller, keep the directory, because it may be the newest copy", err, storage.MetadataPartition)
 }
 
 // checkOwnMetadata compares a sole voter's metadata, which is up to date, with its node id and its directories.
@@ -258,7 +258,7 @@ func (n *Node) keepControllerRegistered() {
 func (n *Node) watchQuorum() {
 	const patience, repeat = 3, 30 // seconds
 	for seconds := 0; peer.Sleep(n.running, time.Second, nil); {
-		s, err := n.quorum.Status().Await(n.running, func(s quorum.Status) bool { return !n.quorum.Sole() || errors.Is(s.Err, quorum.ErrSuperseded) })
+		s, err := n.quorum.Status().Await(n.running, func(s quorum.Status) bool { return !n.quorum.Sole() })
 		if err != nil || s.Err != nil {
 			n.fail(s.Err)
 			return

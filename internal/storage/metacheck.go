@@ -75,7 +75,7 @@ func (m MetadataCheck) Run() error {
 		isRollMark := func(e fs.DirEntry) bool { return e.Name() == rollMarkName(bases[i-1], base) }
 		if gap && (m.Clean || m.SomePartition != "" || m.RemotePartitions) && !slices.ContainsFunc(entries, isRollMark) {
 			return fmt.Errorf("offsets %d to %d of the metadata log are missing before %s. Nothing was changed: "+
-				"restore the missing segment, or move the later ones away to continue without them",
+				"restore the missing segment from a backup. Keep the later segments, which hold the newest metadata",
 				expect, base-1, logfile.Name(base, logfile.LogSuffix))
 		}
 		size, next, err := m.checkMetadataSegment(dir, base, i == len(bases)-1)

@@ -83,7 +83,7 @@ func (c *clusterCommand) recover(r *node.Recovery) error {
 Node %d is now the only voter. Next:
   1. In every node's file, name its controller listener in controller.quorum.bootstrap.servers, and remove controller.quorum.voters.
   2. Start it. Brokers that know its address follow it; restart the others.
-  3. On each other former voter, move __cluster_metadata-0 out of the log directory before you start it.
+  3. Start each other former voter. It stops, and says whether its metadata is newer than this copy, and what to do.
   4. Run quire cluster add-voter until there are three voters, and replace or decommission the lost nodes.`, r.NodeID)
 	return nil
 }
@@ -106,7 +106,7 @@ func (c *clusterCommand) showRecovery(r *node.Recovery) {
 	c.say("\nPlan: make node %d the only voter, with the copy in %s: %s, %s.", r.NodeID, best.Dir,
 		command.Count(int64(best.Image.TopicCount()), "topic"), command.Count(int64(len(slices.Collect(best.Image.Brokers()))), "broker"))
 	if len(r.Former) > 0 {
-		c.say("The former voters %s stop if they come back with their metadata logs.", command.JoinIDs(slices.Sorted(maps.Keys(r.Former)), ", "))
+		c.say("The former voters %s stop if they come back with their metadata logs, unless they have elected a leader.", command.JoinIDs(slices.Sorted(maps.Keys(r.Former)), ", "))
 	}
 	c.say(`
 What may be lost: every change of the metadata after %s.

@@ -11,5 +11,7 @@
 //	I6  a voter that may have lost its log helps no candidate that may lack a committed record
 //	I7  no message from a peer can stop this node, except by I9
 //	I8  a node that waits for its disk stops answering as the leader once another voter may have taken over
-//	I9  after a recovery, no former voter affects the new quorum, each stops once it is reached, and no node drops newer metadata unasked
+//	I9  after a recovery, no former voter affects the new quorum, and no node drops newer metadata unasked;
+//	    a node yields to the new quorum only while its own has no leader
+//	I10 the configuration never makes a node a voter of a log that another set of voters wrote
 package quorum

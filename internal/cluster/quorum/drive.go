@@ -3,9 +3,8 @@ package quorum
 import (
 	"errors"
 	"fmt"
-	"io"
-	"log"
 	"math"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +29,7 @@ func (q *Quorum) restartRaft() (err error) {
 		ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks,
 		MaxSizePerMsg: math.MaxUint64, MaxCommittedSizePerReady: math.MaxUint64, // keeps I1
 		MaxInflightMsgs: 8, CheckQuorum: true, PreVote: true, DisableProposalForwarding: true,
-		Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+		Logger: raftLogger{q.o.Logger},
 	})
 	return err
 }
@@ -52,11 +51,10 @@ func (q *Quorum) drive(input func() error) (err error) {
 		case nil:
 		case readError:
 			err = q.diskFailed(p.error)
-		default: // keeps I7
-			if text, ok := p.(string); ok && strings.HasPrefix(text, invariants.Prefix) {
-				panic(p)
-			}
-			err = errors.Join(fmt.Errorf("a message contradicts this node's metadata log: %v", p), q.restartRaft())
+		case contradiction:
+			err = errors.Join(p, q.restartRaft())
+		default:
+			panic(p) // a bug, after which the state cannot be trusted
 		}
 	}()
 	err = q.withKeepAlive(input)
@@ -69,6 +67,30 @@ func (q *Quorum) drive(input func() error) (err error) {
 		q.checkState()
 	}
 	return err
+}
+
+// A contradiction is a failed assertion of raft about a peer's message. It ends the input, and drive starts raft again.
+type contradiction struct{ assertion any }
+
+func (c contradiction) Error() string {
+	return fmt.Sprintf("a message contradicts this node's metadata log: %v", c.assertion)
+}
+
+// stepPeer gives raft a message from another node. Only here can a failed assertion be that node's fault. keeps I7
+func (q *Quorum) stepPeer(m *pb.Message) error {
+	defer func() {
+		switch p := recover().(type) {
+		case nil:
+		case runtime.Error, readError:
+			panic(p)
+		default:
+			if text, ok := p.(string); ok && strings.HasPrefix(text, invariants.Prefix) {
+				panic(p)
+			}
+			panic(contradiction{p})
+		}
+	}()
+	return q.raft.Step(m)
 }
 
 // diskFailed drops what raft has not stored. A full disk is tried again; any other error is final.

@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 
 	"go.etcd.io/raft/v3"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -102,26 +100,14 @@ func (q *Quorum) loadElection() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if last := q.log.EpochBefore(q.log.End()); last > state.LeaderEpoch {
-		state.LeaderEpoch, state.LeaderID, state.VotedID = last, -1, -1
-	}
 	q.election = state
+	if last := q.log.EpochBefore(q.log.End()); last > state.LeaderEpoch {
+		q.election.LeaderEpoch, q.election.LeaderID, q.election.VotedID = last, -1, -1
+	}
 	if !q.o.Controller || len(q.log.Voters().Members) > 0 {
 		return found, nil
 	}
-	stored := slices.Sorted(slices.Values(state.CurrentVoterIDs))
-	if len(q.o.StaticVoters) == 0 && (len(q.o.Bootstrap) == 0 || slices.Equal(stored, []int32{q.o.NodeID})) {
-		q.o.StaticVoters = []kmeta.QuorumVoter{{VoterID: q.o.NodeID, Endpoints: q.o.Endpoints}}
-	}
-	if configured := q.currentVoters().IDs(); len(stored) > 0 && !slices.Equal(stored, configured) {
-		if len(stored) == 1 && len(configured) == 1 {
-			return false, WrongNodeID(q.o.NodeID, stored[0])
-		}
-		return false, fmt.Errorf("%s: the voters of this quorum are %v, but the configuration gives %v. Editing controller.quorum.voters can lose metadata: "+
-			"set it back, run `kafka-features upgrade --feature kraft.version=1`, and change voters with `kafka-metadata-quorum add-controller` or `remove-controller`",
-			path.Join(q.log.Dir(), quorumStateFile), stored, configured)
-	}
-	return found, nil
+	return found, q.settleStaticVoters(state)
 }
 
 // saveElection writes quorum-state if the epoch, the vote or this node's leadership changed. keeps I3
@@ -155,9 +141,4 @@ func (q *Quorum) writeElection(next electionState) error {
 	}
 	q.election = next
 	return nil
-}
-
-// WrongNodeID is the error for a single node whose metadata log was written under another id.
-func WrongNodeID(id, stored int32) error {
-	return fmt.Errorf("this node's id is %d, but the metadata log is of broker %d: set node.id, in the configuration and in meta.properties, to what it was", id, stored)
 }

@@ -20,6 +20,7 @@ import (
 //	sender's last epoch int32, log end int64 | raft message without entries, bytes | record batches
 //
 // In place of batches, the answer to a heartbeat has one byte if the sender's disk is slow. The first release ignores it.
+// After the log end, kindSuperseded has the epoch and the end of the copy that was recovered. Older releases neither send nor read them.
 type message struct {
 	kind      messageKind
 	clusterID string
@@ -29,6 +30,7 @@ type message struct {
 	raft      *pb.Message // for kindRaft
 	batches   []record.Batch
 	slowDisk  bool
+	copied    logPosition // for kindSuperseded; zero if the sender does not say
 }
 
 type messageKind int8
@@ -56,6 +58,9 @@ func (m *message) encode() ([]byte, error) {
 	}
 	b = kbin.AppendString(b, m.address)
 	b = kbin.AppendInt64(kbin.AppendInt32(b, int32(m.position.epoch)), int64(m.position.end))
+	if m.kind == kindSuperseded {
+		b = kbin.AppendInt64(kbin.AppendInt32(b, int32(m.copied.epoch)), int64(m.copied.end))
+	}
 	if m.kind != kindRaft {
 		return b, nil
 	}
@@ -83,6 +88,9 @@ func decodeMessage(data []byte) (*message, error) {
 	var head []byte
 	if m.kind == kindRaft {
 		head = r.Bytes()
+	}
+	if m.kind == kindSuperseded && len(r.Src) > 0 {
+		m.copied = logPosition{Epoch(r.Int32()), Offset(r.Int64())}
 	}
 	if !r.Ok() || m.kind < kindRaft || m.kind > kindSuperseded || m.from.id < 0 || len(head) > raftBytesMax {
 		return nil, errors.New("invalid header")

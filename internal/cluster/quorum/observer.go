@@ -259,7 +259,7 @@ func (o *observer) step(m *pb.Message, s *metalog.Snapshot) error {
 		if m.GetCommit() > 0 && !q.votesIn(q.voters) {
 			q.noteLeaderEnd(o.leader.epoch, Offset(m.GetCommit()))
 		}
-		return q.raft.Step(m)
+		return q.stepPeer(m)
 	})
 }
 
@@ -274,7 +274,7 @@ func (o *observer) fetchSnapshot(id metalog.SnapshotID) error {
 	if id.End <= q.log.Committed() || id.Epoch < 0 || id.Epoch > o.leader.epoch {
 		return fmt.Errorf("snapshot %s of node %d does not continue this node's log", id.Name(), o.leader.id)
 	}
-	if err := q.checkRecovered(s); err != nil {
+	if err := q.checkRecovered(o.leader.address, s); err != nil {
 		return err
 	}
 	return o.step(&pb.Message{Type: pb.MsgSnap.Enum(), Term: new(uint64(o.leader.epoch)), Snapshot: q.raftSnapshot(id)}, s)

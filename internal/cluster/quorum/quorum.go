@@ -81,6 +81,8 @@ type Quorum struct {
 	inbox  chan func()   // inputs from other voters, in the order of their arrival
 	// formerVoters has a message whose sender is to be told of a recovery.
 	formerVoters chan *message
+	// notices has a message that says that this node's quorum was replaced.
+	notices chan *message
 
 	observers observerTable
 	successor atomic.Pointer[successor]
@@ -107,11 +109,13 @@ type Quorum struct {
 	campaign     *time.Timer  // nil: no early election is planned
 	deferring    bool         // this node has given up its current pre-vote for another voter's
 	pushedAt     time.Time    // when the leader last sent a raft message
-	needSnapshot bool
-	fetchedFrom  leaderHint
-	problem      error // why the last search for the leader failed
-	stalled      bool
-	err          error
+	// leaderlessSince is when this node last knew a leader, or else its start.
+	leaderlessSince time.Time
+	needSnapshot    bool
+	fetchedFrom     leaderHint
+	problem         error // why the last search for the leader failed
+	stalled         bool
+	err             error
 }
 
 // Open reads quorum-state and finds the voters. A sole voter's log is replayed when it returns.
@@ -120,7 +124,8 @@ func Open(ctx context.Context, o Options) (*Quorum, error) {
 	q.mu = make(diskLock, 1)
 	q.inbox, q.refusals.Interval = make(chan func(), inboxLength), 10*time.Second
 	q.observers.progress = map[replicaKey]progress{}
-	q.formerVoters = make(chan *message, 1)
+	q.formerVoters, q.notices = make(chan *message, 1), make(chan *message, 1)
+	q.leaderlessSince = time.Now()
 	if err := q.checkSuperseded(); err != nil {
 		return nil, err
 	}
@@ -128,10 +133,11 @@ func Open(ctx context.Context, o Options) (*Quorum, error) {
 	if err != nil {
 		return nil, err
 	}
-	if q.voters = q.currentVoters(); q.sole() {
-		if err := q.refuseSecondCluster(ctx); err != nil {
-			return nil, err
-		}
+	q.voters = q.currentVoters()
+	if err := q.checkOtherLeaders(ctx); err != nil {
+		return nil, err
+	}
+	if q.sole() {
 		// No other node can be elected without this one's vote, so its whole log will be committed.
 		q.log.Commit(q.log.End())
 		if _, err := q.awaitReplay(ctx, q.log.End()); err != nil {
@@ -164,6 +170,7 @@ func (q *Quorum) Start() error {
 		q.background.Go(q.runObserver)
 		q.background.Go(q.publishAddress)
 		q.background.Go(q.runNotices)
+		q.background.Go(q.hearNotices)
 	}
 	return err
 }
@@ -221,6 +228,9 @@ func (q *Quorum) publish() {
 	before := q.status.Load()
 	if s == before {
 		return
+	}
+	if before.Leader >= 0 && s.Leader < 0 {
+		q.leaderlessSince = time.Now()
 	}
 	if q.campaign != nil && (s.Leader >= 0 || s.Epoch != before.Epoch || q.err != nil) {
 		q.campaign.Stop()

@@ -22,24 +22,24 @@ func (q *Quorum) Receive(conn context.Context, body []byte) error {
 	if m == nil {
 		return err
 	}
-	input := func() { q.logRefusal(m, q.deliver(conn, m)) }
 	switch {
 	case m.kind == kindSuperseded:
-		input = func() { q.hearSuperseded(m.position.end) }
+		offer(q.notices, m)
 	case q.fromFormerQuorum(m):
-		select {
-		case q.formerVoters <- m:
-		default:
-		}
-		return nil
+		offer(q.formerVoters, m)
 	default:
 		q.noteAnswer(m)
-	}
-	select {
-	case q.inbox <- input:
-	default:
+		offer(q.inbox, func() { q.logRefusal(m, q.deliver(conn, m)) })
 	}
 	return nil
+}
+
+// offer drops a value if the queue is full. Every message is repeated by its sender.
+func offer[T any](queue chan<- T, value T) {
+	select {
+	case queue <- value:
+	default:
+	}
 }
 
 func (q *Quorum) runInbox() {
@@ -177,7 +177,7 @@ func (q *Quorum) step(p *peerState, m *message) error {
 	if m.position.end >= q.stable {
 		p.caughtUpAt = p.heardAt
 	}
-	return q.raft.Step(r)
+	return q.stepPeer(r)
 }
 
 // disconnected starts an election at once when the leader's connection closes, as it does when its process dies.

@@ -188,3 +188,31 @@ func TestVoterThatLostItsTailStopsVoting(t *testing.T) {
 		t.Error("it does not vote after it has caught up")
 	}
 }
+
+// keeps I7
+func TestOnlyAPeersMessageIsBlamedOnThePeer(t *testing.T) {
+	q := follower(t, vfs.NewMem())
+	commitsTooFar := raftMessage(pb.MsgHeartbeat, 1, 0, 0, 9).raft // raft asserts that its log has the commit
+	commitsTooFar.From, commitsTooFar.To = new(raftID(2)), new(raftID(1))
+	if err := q.drive(func() error { return q.stepPeer(commitsTooFar) }); err == nil || !strings.Contains(err.Error(), "contradicts") {
+		t.Errorf("a message that raft refuses gave %v", err)
+	}
+	for name, bug := range map[string]func() error{
+		"in a tick": func() error { panic("a bug") },
+		"in a step": func() error {
+			node := q.raft
+			defer func() { q.raft = node }()
+			q.raft = nil
+			return q.stepPeer(commitsTooFar)
+		},
+	} {
+		func() {
+			defer func() {
+				if recover() == nil {
+					t.Errorf("a panic %s was swallowed", name)
+				}
+			}()
+			t.Log(q.drive(bug))
+		}()
+	}
+}

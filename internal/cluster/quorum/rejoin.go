@@ -1,18 +1,13 @@
 package quorum
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
-
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A voter without quorum-state or without a log is new, or has lost what it once acknowledged. It cannot
@@ -153,37 +148,6 @@ func (q *Quorum) MissingVote() error {
 			"run `quire cluster add-voter %d`, or set process.roles=broker", v.IDs(), q.o.NodeID)
 	}
 	return nil
-}
-
-// refuseSecondCluster stops a sole voter with an empty log if one of its bootstrap servers already has a cluster of its id.
-func (q *Quorum) refuseSecondCluster(ctx context.Context) error {
-	if q.log.End() > 0 {
-		return nil
-	}
-	pool := peer.NewPool(q.o.Dialer)
-	defer pool.Close()
-	ctx, cancel := context.WithTimeout(ctx, q.o.Dialer.Timeout())
-	defer cancel()
-	var asking errgroup.Group
-	for _, address := range q.o.Bootstrap {
-		asking.Go(func() error {
-			req := kmsg.NewPtrFetchRequest()
-			req.ClusterID = &q.o.ClusterID
-			req.Topics = []kmsg.FetchRequestTopic{{TopicID: metadataTopicID, Partitions: make([]kmsg.FetchRequestTopicPartition, 1)}}
-			resp, err := pool.Request(ctx, address, req)
-			if err != nil {
-				return nil // the other nodes of a new cluster start later
-			}
-			for _, t := range resp.(*kmsg.FetchResponse).Topics {
-				if len(t.Partitions) > 0 && t.Partitions[0].CurrentLeader.LeaderEpoch > 0 {
-					return fmt.Errorf("this node was formatted as the only voter, but cluster %s already runs at %s: empty its directories, "+
-						"and format them with --no-initial-controllers instead of --standalone", q.o.ClusterID, address)
-				}
-			}
-			return nil
-		})
-	}
-	return asking.Wait()
 }
 
 // NoLeader begins the Problem of every node while the quorum has no leader.

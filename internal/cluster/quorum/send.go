@@ -160,12 +160,7 @@ type link struct {
 	failed  atomic.Bool // an attempt to connect has failed
 }
 
-func (l *link) put(body []byte) {
-	select {
-	case l.queue <- body:
-	default:
-	}
-}
+func (l *link) put(body []byte) { offer(l.queue, body) }
 
 func (q *Quorum) startLink(address string) *link {
 	ctx, stop := context.WithCancel(q.ctx)

@@ -2,116 +2,166 @@ package quorum
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// After metalog.Recover, the former voters may come back with their disks, and could elect each other. The new quorum ignores
-// them and tells them so, and each then stops for good (I9).
+// This file is the former quorum's side of a recovery (I9). A node learns of one in three ways:
 //
-// supersededFile marks that across restarts. It is empty, and Kafka ignores it.
-const supersededFile = "quire-superseded"
+//	how                                           the node yields if its quorum has no leader, and
+//	a voter starts, and a seed is the new voter   at once, before the voters that return with it can elect each other
+//	a voter gets a notice                         has had none for Timers.lostAfter
+//	a node downloads the new quorum's snapshot    has had none for Timers.lostAfter
+//
+// A voter yields by stopping. Another node follows the new quorum, or stops if that would drop metadata.
 
-// noticeEvery is how often the leader tells the addresses of the former voters.
-const noticeEvery = time.Second
+// supersededFile keeps a voter that has yielded from starting. It holds the Recovery as JSON, or nothing. Kafka ignores it.
+const supersededFile = "quire-superseded"
 
 // ErrSuperseded means that this node's metadata log belongs to a quorum that was replaced.
 var ErrSuperseded = errors.New("the controller quorum was rebuilt by `quire cluster recover`")
 
-func (q *Quorum) superseded() error {
-	return fmt.Errorf("%w, and this node was a voter of the former one. Move the directory %s out of the log directory, name the new voters in "+
-		"controller.quorum.bootstrap.servers, and start the node again", ErrSuperseded, q.log.Dir())
+// keepMetadata ends every message about a metadata log that may have changes which no other node has.
+const keepMetadata = "Keep this node's metadata log, which may be the newest, and see \"A node stops\" in docs/how-to/recover.md"
+
+// hasMoreThanCopy reports whether this log may have changes that the recovery lacks. That holds if the copy's end is unknown.
+func (q *Quorum) hasMoreThanCopy(r metadata.Recovery) bool {
+	end := q.log.End()
+	return logPosition{r.FromEpoch, r.FromEnd}.before(logPosition{q.log.EpochBefore(end), end})
 }
 
-// checkSuperseded fails if this log has been told before.
+// describeLoss compares this log with the copy that a recovery was made from.
+func (q *Quorum) describeLoss(r metadata.Recovery) string {
+	if !q.hasMoreThanCopy(r) {
+		return fmt.Sprintf("The recovery had all of this node's metadata. To join the new quorum, move %s out of the log directory, "+
+			"name the new voters in controller.quorum.bootstrap.servers, and start the node again", q.log.Dir())
+	}
+	if r.FromEnd == 0 {
+		return keepMetadata
+	}
+	end := q.log.End()
+	return fmt.Sprintf("The recovered copy ends at offset %d of epoch %d, but this node's is newer: offset %d of epoch %d. %s",
+		r.FromEnd, r.FromEpoch, end, q.log.EpochBefore(end), keepMetadata)
+}
+
+func (q *Quorum) superseded(r metadata.Recovery) error {
+	return fmt.Errorf("%w, and this node was a voter of the former one. If that was a rehearsal or a mistake, stop the recovered node, "+
+		"delete the file %s, and start this node again. %s", ErrSuperseded, path.Join(q.log.Dir(), supersededFile), q.describeLoss(r))
+}
+
+// checkSuperseded fails if this voter has yielded before.
 func (q *Quorum) checkSuperseded() error {
-	_, err := q.o.FS.Stat(path.Join(q.log.Dir(), supersededFile))
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	data, err := vfs.ReadFile(q.o.FS, path.Join(q.log.Dir(), supersededFile))
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	case err == nil:
-		return q.superseded()
 	}
-	return err
-}
-
-// hearSuperseded handles the notice that a new quorum starts at an offset.
-func (q *Quorum) hearSuperseded(start Offset) {
-	if q.votesIn(q.status.Load().Voters) && (metadata.Recovery{Start: start}).Precedes(q.log.End()) {
-		q.leave(errors.Join(q.superseded(), vfs.WriteFile(q.o.FS, path.Join(q.log.Dir(), supersededFile), nil)))
+	if err != nil {
+		return err
 	}
+	var r metadata.Recovery
+	if json.Unmarshal(data, &r) != nil {
+		r = metadata.Recovery{} // older releases wrote an empty file
+	}
+	return q.superseded(r)
 }
 
-// fromFormerQuorum reports whether a message is from a voter whose log is from before the last recovery. keeps I9
-func (q *Quorum) fromFormerQuorum(m *message) bool {
-	return !q.status.Load().Voters.has(m.from) && q.log.Image().Recovery().Precedes(m.position.end)
+// markSuperseded records that this voter yields, and returns the error with which it stops.
+func (q *Quorum) markSuperseded(r metadata.Recovery) error {
+	data, err := json.Marshal(r)
+	if err == nil {
+		err = vfs.WriteFile(q.o.FS, path.Join(q.log.Dir(), supersededFile), data)
+	}
+	return errors.Join(q.superseded(r), err)
 }
 
-// runNotices tells the former voters, while this node leads. One that asks is told at once.
-func (q *Quorum) runNotices() {
-	recovered := func(s metalog.State) bool { return s.Image.Recovery().Start > 0 }
-	for q.ctx.Err() == nil {
-		state, err := q.log.State().Await(q.ctx, recovered)
-		if err != nil {
+// formerLeader asks addresses for a leader of a quorum that r replaced.
+func (q *Quorum) formerLeader(ctx context.Context, addresses []string, r metadata.Recovery) *otherLeader {
+	return q.findLeader(ctx, addresses, func(l otherLeader) bool { return l.precedes(r) })
+}
+
+// ownQuorumLost reports whether this running node may yield to r. keeps I9
+func (q *Quorum) ownQuorumLost(r metadata.Recovery) bool {
+	leaderless := func() (bool, []string) {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		return q.status.Load().Leader < 0 && time.Since(q.leaderlessSince) > q.o.Timers.lostAfter(), q.seeds()
+	}
+	lost, seeds := leaderless()
+	if !lost || q.formerLeader(q.ctx, seeds, r) != nil {
+		return false
+	}
+	lost, _ = leaderless() // asking took time
+	return lost && q.ctx.Err() == nil
+}
+
+// checkReplacedBy fails the start of a voter if leader is of a quorum that replaced this node's, and that one has no leader.
+func (q *Quorum) checkReplacedBy(ctx context.Context, leader *otherLeader) error {
+	s, err := q.snapshotOf(ctx, leader)
+	if err != nil {
+		q.o.Logger.Warn("cannot read the snapshot of the active controller yet", "address", leader.address, "error", err)
+		return nil // the observer tries again
+	}
+	r := s.Image().Recovery()
+	if !r.Precedes(q.log.End()) || q.formerLeader(ctx, q.seeds(), r) != nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return q.markSuperseded(r)
+}
+
+// hearNotices handles the notices of a recovered quorum.
+func (q *Quorum) hearNotices() {
+	warnings := rate.Sometimes{Interval: time.Minute}
+	for {
+		var m *message
+		select {
+		case <-q.ctx.Done():
+			return
+		case m = <-q.notices:
+		}
+		r := metadata.Recovery{Start: m.position.end, FromEpoch: m.copied.epoch, FromEnd: m.copied.end}
+		s := q.status.Load()
+		// A sender with this node's id and directory id runs on a copy of this disk, which is evidently not lost.
+		isCopy := m.from == q.self()
+		switch {
+		case !q.votesIn(s.Voters) || !r.Precedes(q.log.End()):
+		case s.Leader >= 0 || isCopy:
+			warnings.Do(func() {
+				q.o.Logger.Warn("ignoring a node that `quire cluster recover` made the only voter of this cluster: stop that node",
+					"node", m.from.id, "address", m.address)
+			})
+		case q.ownQuorumLost(r):
+			q.leave(q.markSuperseded(r))
 			return
 		}
-		r, s := state.Image.Recovery(), q.status.Load()
-		for id, address := range r.Voters {
-			if s.Leader == q.o.NodeID && s.Voters.Address(id) != address {
-				q.notify(id, address, r.Start)
-			}
-		}
-		select {
-		case m := <-q.formerVoters:
-			q.notify(m.from.id, m.address, r.Start)
-			peer.Sleep(q.ctx, pollInterval/5, nil)
-		case <-time.After(noticeEvery):
-		case <-q.ctx.Done():
-		}
 	}
 }
 
-// notify sends one notice in the background. Most fail, since the node is gone.
-func (q *Quorum) notify(id int32, address string, start Offset) {
-	q.background.Go(func() {
-		ctx, cancel := context.WithTimeout(q.ctx, 2*noticeEvery)
-		defer cancel()
-		notice := message{kind: kindSuperseded, clusterID: q.o.ClusterID, from: q.self(), to: replicaKey{id: id}, position: logPosition{end: start}}
-		body, err := notice.encode()
-		var stream *peer.Stream
-		if err == nil {
-			stream, err = q.openStream(ctx, address)
-		}
-		if err == nil {
-			defer stream.Close()
-			err = stream.Send(ctx, &peer.Private{APIKey: peer.RaftKey, Body: body})
-			peer.Sleep(ctx, pollInterval, nil) // a message has no response that says when it has arrived
-		}
-		if err != nil {
-			q.o.Logger.Debug("cannot reach a former voter", "address", address, "error", err)
-		}
-	})
-}
-
-// checkRecovered refuses the first snapshot of a recovered quorum if this log has more than the copy that it was made from.
-// A running broker would take the missing topics as deleted. keeps I9
-func (q *Quorum) checkRecovered(s *metalog.Snapshot) error {
-	r, end := s.Image().Recovery(), q.log.End()
-	own := logPosition{q.log.EpochBefore(end), end}
-	if !r.Precedes(end) || !(logPosition{r.FromEpoch, r.FromEnd}).before(own) {
+// checkRecovered returns nil if this node may install a snapshot of the leader at address. A running broker would take the topics
+// that a recovery lacks as deleted, so it stops instead. keeps I9
+func (q *Quorum) checkRecovered(address string, s *metalog.Snapshot) (err error) {
+	r := s.Image().Recovery()
+	switch {
+	case !r.Precedes(q.log.End()):
+		return nil
+	case !q.ownQuorumLost(r):
+		return fmt.Errorf("%s leads a recovered quorum, which this node follows only when its own has had no leader for %v", address, q.o.Timers.lostAfter())
+	case q.votesIn(q.status.Load().Voters):
+		err = q.markSuperseded(r)
+	case q.hasMoreThanCopy(r):
+		err = fmt.Errorf("%w. %s", ErrSuperseded, q.describeLoss(r))
+	default:
 		return nil
 	}
-	err := fmt.Errorf("%w from a copy of the metadata that ends at offset %d of epoch %d, but this node's is newer: offset %d of epoch %d. To keep the newer changes, "+
-		"stop all nodes and recover again from this copy. To drop them, move the directory %s out of the log directory, and start the node again",
-		ErrSuperseded, r.FromEnd, r.FromEpoch, own.end, own.epoch, q.log.Dir())
 	q.leave(err)
 	return err
 }

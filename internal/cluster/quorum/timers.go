@@ -26,6 +26,9 @@ func (t Timers) fetch() time.Duration {
 }
 func (t Timers) election() time.Duration { return max(cmp.Or(t.Election, t.fetch()), pollInterval) }
 
+// lostAfter is how long a quorum must be without a leader before a recovered one may replace it. It allows for several failed elections.
+func (t Timers) lostAfter() time.Duration { return 4 * (t.fetch() + t.election()) }
+
 // tick is the interval of the leader's heartbeats.
 func (t Timers) tick() time.Duration { return t.fetch() / electionTicks }
 

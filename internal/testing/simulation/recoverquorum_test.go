@@ -74,7 +74,7 @@ func (c *cluster) expectSuperseded(id int32, words ...string) {
 		select {
 		case <-n.Done():
 			err = n.Close(context.Background())
-		case <-time.After(5 * time.Second):
+		case <-time.After(30 * time.Second):
 		}
 	}
 	if !errors.Is(err, quorum.ErrSuperseded) {
@@ -153,7 +153,7 @@ func TestRecoveryOnAVoterAndTheOthersReturn(t *testing.T) {
 
 		c.boot(2, 3) // together they are a majority of the former quorum
 		for _, id := range []int32{2, 3} {
-			c.expectSuperseded(id, "Move the directory")
+			c.expectSuperseded(id, "delete the file")
 		}
 		c.must(c.create("later", []int32{1, 4}))
 		c.stop(4, 1)
@@ -190,8 +190,8 @@ func TestRecoveryOnABroker(t *testing.T) {
 		if log := c.logOf(4, "t"); len(log) != 1 {
 			c.t.Fatalf("SAFETY: t has %v", log)
 		}
-		c.boot(1, 2, 3) // none of them knows the new voter
-		for _, id := range []int32{1, 2, 3} {
+		for _, id := range []int32{1, 2, 3} { // none of them knows the new voter
+			c.boot(id)
 			c.expectSuperseded(id)
 		}
 	})

@@ -1,0 +1,96 @@
+package quorum
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// This file is the new quorum's side of a recovery (I9). The former voters may come back with their disks, and could elect
+// each other. The new quorum ignores their messages, and tells them of the recovery.
+
+// noticeEvery is how often the leader tells the addresses of the former voters.
+const noticeEvery = time.Second
+
+// fromFormerQuorum reports whether a message is from a voter whose log is from before the last recovery. keeps I9
+func (q *Quorum) fromFormerQuorum(m *message) bool {
+	return !q.status.Load().Voters.has(m.from) && q.log.Image().Recovery().Precedes(m.position.end)
+}
+
+// runNotices tells the former voters, while this node leads. It tells them no more once their quorum has had a leader:
+// that quorum was not lost, and voters of older releases obey every notice.
+func (q *Quorum) runNotices() {
+	recovered := func(s metalog.State) bool { return s.Image.Recovery().Start > 0 }
+	reports := rate.Sometimes{Interval: 30 * time.Second}
+	var notLost metadata.Offset // the start of the recovery whose former quorum was seen with a leader
+	for peer.Sleep(q.ctx, noticeEvery, nil) {
+		state, err := q.log.State().Await(q.ctx, recovered)
+		if err != nil {
+			return
+		}
+		r := state.Image.Recovery()
+		former := q.formerAddresses(r)
+		if leader := q.formerLeader(q.ctx, slices.Collect(maps.Values(former)), r); leader != nil {
+			notLost = r.Start
+			reports.Do(func() {
+				q.o.Logger.Error("two quorums run with this cluster's id: the one that `quire cluster recover` replaced has a leader. "+
+					"Stop its voters, or this node if the recovery was a rehearsal", "address", leader.address)
+			})
+		}
+		if notLost == r.Start {
+			continue
+		}
+		for id, address := range former {
+			q.notify(id, address, r)
+		}
+	}
+}
+
+// formerAddresses returns whom to tell of r: the voters that it replaced, and one that has sent a message since the last call.
+func (q *Quorum) formerAddresses(r metadata.Recovery) map[int32]string {
+	s := q.status.Load()
+	former := map[int32]string{}
+	for id, address := range r.Voters {
+		if s.Leader == q.o.NodeID && s.Voters.Address(id) != address {
+			former[id] = address
+		}
+	}
+	select {
+	case m := <-q.formerVoters:
+		former[m.from.id] = m.address
+	default:
+	}
+	return former
+}
+
+// notify sends one notice in the background. Most fail, since the node is gone.
+func (q *Quorum) notify(id int32, address string, r metadata.Recovery) {
+	notice := message{
+		kind: kindSuperseded, clusterID: q.o.ClusterID, from: q.self(), to: replicaKey{id: id}, address: q.ownAddress(),
+		position: logPosition{end: r.Start}, copied: logPosition{r.FromEpoch, r.FromEnd},
+	}
+	q.background.Go(func() {
+		ctx, cancel := context.WithTimeout(q.ctx, 2*noticeEvery)
+		defer cancel()
+		body, err := notice.encode()
+		var stream *peer.Stream
+		if err == nil {
+			stream, err = q.openStream(ctx, address)
+		}
+		if err == nil {
+			defer stream.Close()
+			err = stream.Send(ctx, &peer.Private{APIKey: peer.RaftKey, Body: body})
+			peer.Sleep(ctx, pollInterval, nil) // a message has no response that says when it has arrived
+		}
+		if err != nil {
+			q.o.Logger.Debug("cannot reach a former voter", "address", address, "error", err)
+		}
+	})
+}

@@ -1,0 +1,133 @@
+package simulation
+
+import (
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// copyHost is where a copy of node 1's disk runs.
+const copyHost = 9
+
+// rehearse recovers the quorum on a copy of node 1's disk that reaches no other host, until reconnect is called.
+func (c *cluster) rehearse() (reconnect func()) {
+	p := maps.Clone(c.hosts[1].properties)
+	p["listeners"] = strings.ReplaceAll(p["listeners"], "10.0.0.1:", "10.0.0.9:")
+	c.stop(1)
+	disk := c.hosts[1].fs
+	c.hosts[1].fs = disk.AfterCrash(1)
+	c.heal()
+	c.hosts[copyHost] = &host{properties: p, fs: disk.AfterCrash(1)}
+	c.pointAt(copyHost, copyHost)
+	reconnect = c.net.isolate(copyHost)
+	c.recoverOn(copyHost)
+	return reconnect
+}
+
+// stillRun fails if one of the nodes stops within half a minute.
+func (c *cluster) stillRun(ids ...int32) {
+	c.t.Helper()
+	time.Sleep(30 * time.Second)
+	for _, id := range ids {
+		select {
+		case <-c.node(id).Done():
+			c.t.Fatalf("SAFETY: node %d has stopped: %v", id, c.node(id).Quorum().Err)
+		default:
+		}
+	}
+}
+
+// expectProduction removes the copy, and checks that all nodes start again with what they had.
+func (c *cluster) expectProduction() {
+	c.t.Helper()
+	c.kill(copyHost)
+	delete(c.hosts, copyHost)
+	c.stop(4, 3, 2, 1)
+	c.heal()
+	if log := c.converged("t"); len(log) != 1 || c.image().Recovery().Start != 0 {
+		c.t.Fatalf("SAFETY: t has %v, and the recovery is %+v", log, c.image().Recovery())
+	}
+}
+
+// keeps quorum I9
+func TestRehearsedRecoveryDoesNotStartBesideItsCluster(t *testing.T) {
+	lostMajority(t, func(c *cluster) {
+		c.rehearse()()
+		c.refused(copyHost, "still has a leader")
+		c.stillRun(1, 2, 3, 4)
+		c.expectProduction()
+	})
+}
+
+// keeps quorum I9
+func TestRunningRehearsalStopsNoQuorum(t *testing.T) {
+	for name, meanwhile := range map[string]func(c *cluster, reconnect func()){
+		"all voters run": func(c *cluster, reconnect func()) { reconnect() },
+		"the original is down": func(c *cluster, reconnect func()) {
+			c.kill(1)
+			reconnect()
+			c.stillRun(2, 3, 4)
+		},
+		"the voters restart one by one": func(c *cluster, reconnect func()) {
+			reconnect()
+			for _, id := range []int32{1, 2, 3} {
+				c.kill(id)
+				time.Sleep(3 * time.Second)
+				c.start(id)
+			}
+		},
+		"the voters restart together": func(c *cluster, reconnect func()) {
+			c.kill(1, 2, 3)
+			reconnect()
+			c.boot(1)
+			time.Sleep(12 * time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			lostMajority(t, func(c *cluster) {
+				reconnect := c.rehearse()
+				c.start(copyHost)
+				meanwhile(c, reconnect)
+				c.start(1, 2, 3)
+				c.stillRun(1, 2, 3, 4)
+				c.expectProduction()
+			})
+		})
+	}
+}
+
+// The operator takes a network partition for the loss of the other voters. keeps quorum I9
+func TestMistakenRecoveryStopsNoQuorum(t *testing.T) {
+	lostMajority(t, func(c *cluster) {
+		c.stop(1)
+		reconnect := c.net.isolate(1)
+		c.must(c.create("later", []int32{2, 3, 4}))
+		c.recoverOn(1)
+		c.start(1)
+		reconnect()
+		c.stop(4)
+		c.start(4) // it asks node 1 first
+		c.stillRun(2, 3, 4)
+		if img := c.node(4).Image(); img.Topic("later") == nil || img.Recovery().Start != 0 {
+			c.t.Fatal("SAFETY: the broker follows the recovered voter")
+		}
+	})
+}
+
+func TestVoterThatYieldedKeepsNewerMetadataAndCanReturn(t *testing.T) {
+	lostMajority(t, func(c *cluster) {
+		reconnect := c.rehearse()
+		c.must(c.create("later", []int32{1, 2, 3}))
+		c.await("node 2 has the topic", func() bool { return c.node(2).Image().Topic("later") != nil })
+		c.start(copyHost)
+		c.kill(1, 3)
+		reconnect()
+		c.expectSuperseded(2, "this node's is newer", "Keep this node's metadata log")
+		c.refused(2, "this node's is newer", "delete the file")
+		c.must(c.hosts[2].fs.Remove("data/" + storage.MetadataPartition.String() + "/quire-superseded"))
+		c.expectProduction()
+	})
+}
