@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -19,7 +20,12 @@ func (h *Transactions) handleDescribeTransactions(_ context.Context, req *wire.R
 	}
 	complete := coordinator.IsProducerLookup(&m.UnknownTags)
 	resp := m.ResponseKind().(*kmsg.DescribeTransactionsResponse)
-	for _, id := range m.TransactionalIDs {
+	describe := func(i int) txn.Description { return h.Coordinator.Describe(m.TransactionalIDs[i]) }
+	if complete && fromBroker(req) {
+		found := h.Coordinator.DescribeForLookup(m.TransactionalIDs)
+		describe = func(i int) txn.Description { return found[i] }
+	}
+	for i, id := range m.TransactionalIDs {
 		t := kmsg.NewDescribeTransactionsResponseTransactionState()
 		t.TransactionalID = id
 		if complete && !fromBroker(req) || !complete && !req.Allowed(acl.Describe, acl.TransactionalID, id) {
@@ -31,8 +37,9 @@ func (h *Transactions) handleDescribeTransactions(_ context.Context, req *wire.R
 			resp.TransactionStates = append(resp.TransactionStates, t)
 			continue
 		}
-		d := h.Coordinator.Describe(id)
-		if t.ErrorCode = d.Code; d.Code == codeNone {
+		d := describe(i)
+		t.ErrorCode = d.Code
+		if d.Code == codeNone || d.State == txn.Ongoing { // a lookup gets both for a transaction in an uncommitted shard
 			t.State, t.TimeoutMillis, t.StartTimestamp = d.State.String(), d.TimeoutMs, d.StartMs
 			t.ProducerID, t.ProducerEpoch = d.ProducerID, d.ProducerEpoch
 			for _, p := range d.Partitions {

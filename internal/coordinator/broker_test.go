@@ -21,6 +21,7 @@ type broker struct {
 	log      *slog.Logger
 	replicas *replica.Manager
 	image    atomic.Pointer[metadata.Image]
+	minISR   atomic.Int32 // 0 means 1
 }
 
 func newBroker(t testing.TB, fs vfs.FS, dir string, c storage.Config) *broker {
@@ -39,7 +40,7 @@ func newBroker(t testing.TB, fs vfs.FS, dir string, c storage.Config) *broker {
 	b.replicas = replica.NewManager(replica.Options{
 		NodeID: b.id, Logs: logs,
 		ConfigFor: func(*metadata.Image, string) storage.Config { return c },
-		MinISR:    func(*metadata.Image, string) int { return 1 },
+		MinISR:    func(*metadata.Image, string) int { return max(int(b.minISR.Load()), 1) },
 	})
 	t.Cleanup(func() {
 		b.replicas.Close()

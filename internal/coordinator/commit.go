@@ -27,6 +27,9 @@ func (p position) committed() (bool, error) {
 	if err != nil {
 		return false, appendError(err)
 	}
+	if !ok && p.partition.UnderMinISR() { // a wait would only delay the parts of a request that go to other shards
+		return false, kerr.CoordinatorNotAvailable
+	}
 	return ok, nil
 }
 

@@ -93,9 +93,10 @@ func TestOffsetsWaitForHighWatermark(t *testing.T) {
 
 		g.Apply(b.elect(OffsetsTopic, 1))
 		synctest.Wait()
-		want(t, "read of an uncommitted log", fetch(), kerr.CoordinatorLoadInProgress)
+		want(t, "read of an uncommitted log", fetch(), kerr.CoordinatorNotAvailable)
+		read = blocked(t, fetch)
 		b.replicate(OffsetsTopic)
-		want(t, "read after the load", fetch(), nil)
+		want(t, "read once it is committed", <-read, nil)
 
 		b.elect(OffsetsTopic, 1) // the coordinator has not heard of this epoch
 		want[error](t, "commit in an old epoch", commit(), kerr.NotCoordinator)
@@ -144,6 +145,7 @@ func TestMarkersWaitForHighWatermark(t *testing.T) {
 		commit()
 		want(t, "state with an unreplicated marker", c.Describe("x").State, txn.PrepareCommit)
 		c.Apply(b.elect(TransactionsTopic, 1))
+		time.Sleep(time.Second) // on the simulated clock: a first attempt that meets the end of the load is repeated
 		b.replicate(TransactionsTopic)
 		want(t, "state when the next coordinator finds that marker", c.Describe("x").State, txn.PrepareCommit)
 		b.replicate("t")

@@ -11,6 +11,8 @@
 //	I6  markers are sent after the decision is committed, and a transaction completes after all its markers are committed
 //	I7  a transaction that is open in a partition but unknown to its coordinator is aborted before its producer writes there again
 //	I8  from the return of PauseCommits until the pause ends, no commit is decided here and none lacks a marker
+//	I9  a shard whose records are not committed fails no request to other shards. Listings include its latest state, which is the
+//	    exception to I2. That state can confirm an open transaction, but never causes an abort
 //
 // Connections, request decoding and the controller are not known here.
 package coordinator

@@ -1,15 +1,20 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/replica"
 )
 
 // coverage says what it means that a producer id was not found.
@@ -25,7 +30,11 @@ const (
 // and topics that this broker's principal may not describe.
 var errKafkaCoordinator = errors.New("the coordinator runs Apache Kafka")
 
+// lookupTimeout bounds one round of findProducers, so that a silent broker does not hold back the others' answers for long.
+const lookupTimeout = 5 * time.Second
+
 // findProducers asks all transaction coordinators about producer ids; a partition does not know their transactional ids.
+// A description with an error code is of an ongoing transaction in a shard whose records are not committed.
 func (t *Transactions) findProducers(ctx context.Context, ids []int64) (found map[int64]txn.Description, covered coverage) {
 	topic := t.options.Image().Topic(TransactionsTopic)
 	if topic == nil {
@@ -35,44 +44,98 @@ func (t *Transactions) findProducers(ctx context.Context, ids []int64) (found ma
 	for i, p := range topic.Partitions {
 		epochs[p.Leader] = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(epochs[p.Leader], uint32(i)), uint32(p.LeaderEpoch))
 	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
 	found, covered = map[int64]txn.Description{}, coverageAll
+	var mu lock.Mutex // guards found and covered
+	var asking sync.WaitGroup
 	for leader, tag := range epochs {
-		req := kmsg.NewPtrListTransactionsRequest()
-		req.ProducerIDFilters = ids
-		req.UnknownTags.Set(epochsTag, tag)
-		var described []txn.Description
-		var err error
-		if leader == t.options.NodeID {
-			described, err = t.describeLocal(req)
-		} else {
-			described, err = t.describeRemote(ctx, leader, int32(binary.BigEndian.Uint32(tag)), req)
-		}
-		if err == errKafkaCoordinator {
-			covered = min(covered, coverageQuire)
-		} else if err != nil {
-			t.options.Log.Debug("failed to list transactions", "broker", leader, "error", err)
-			covered = coverageNone
-		}
-		for _, d := range described {
-			if d.Code == 0 {
-				found[d.ProducerID] = d
-			} else {
+		asking.Go(func() {
+			described, err := t.describeAt(ctx, leader, tag, ids)
+			mu.Lock()
+			defer mu.Unlock()
+			if err == errKafkaCoordinator {
+				covered = min(covered, coverageQuire)
+			} else if err != nil {
+				t.options.Log.Debug("failed to list transactions", "broker", leader, "error", err)
 				covered = coverageNone
 			}
-		}
+			for _, d := range described {
+				if d.Code != 0 {
+					covered = coverageNone
+				}
+				if d.Code == 0 || d.State == txn.Ongoing {
+					found[d.ProducerID] = d
+				}
+			}
+		})
 	}
+	asking.Wait()
 	return found, covered
 }
 
-func (t *Transactions) describeLocal(req *kmsg.ListTransactionsRequest) (all []txn.Description, _ error) {
-	listed, err := t.List(txn.Filter{ProducerIDs: req.ProducerIDFilters, LongerThanMs: -1}, &req.UnknownTags)
-	if err != nil {
-		return nil, err
+// describeAt asks one broker about the partitions in tag. With an error, it still returns what the others among them have.
+func (t *Transactions) describeAt(ctx context.Context, leader int32, tag []byte, ids []int64) ([]txn.Description, error) {
+	req := kmsg.NewPtrListTransactionsRequest()
+	req.ProducerIDFilters = ids
+	req.UnknownTags.Set(epochsTag, tag)
+	if leader != t.options.NodeID {
+		return t.describeRemote(ctx, leader, int32(binary.BigEndian.Uint32(tag)), req)
 	}
+	listed, incomplete := t.List(txn.Filter{ProducerIDs: ids, LongerThanMs: -1}, &req.UnknownTags)
+	var names []string
 	for _, l := range listed {
-		all = append(all, t.Describe(l.TransactionalID))
+		names = append(names, l.TransactionalID)
 	}
-	return all, nil
+	return t.DescribeForLookup(names), kerr.ErrorForCode(codeOr(0, incomplete))
+}
+
+// listForLookup lists the partitions in the value of epochsTag. The error is that of the first one whose list is missing or not
+// committed.
+func (t *Transactions) listForLookup(epochs []byte, list func(*txnMachine, time.Time) []txn.Listed) (all []txn.Listed, first *kerr.Error) {
+	var peeks []peek[*txnMachine, []txn.Listed] // all at once, since each waits for its followers
+	for previous := int32(-1); len(epochs) >= 8; epochs = epochs[8:] {
+		partition, epoch := int32(binary.BigEndian.Uint32(epochs)), replica.Epoch(binary.BigEndian.Uint32(epochs[4:]))
+		if partition <= previous {
+			return nil, kerr.InvalidRequest
+		}
+		previous = partition
+		if s, err := t.shards.shard(partition); err != nil || s.epoch < epoch {
+			first = kerr.NotCoordinator
+			continue
+		}
+		peeks = append(peeks, startPeek(t.shards, partition, list))
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), peekWait)
+	defer cancel()
+	for _, p := range peeks {
+		some, committed, err := p.wait(ctx)
+		if !committed {
+			first = cmp.Or(first, err, kerr.CoordinatorNotAvailable)
+		}
+		all = append(all, some...)
+	}
+	return all, first
+}
+
+// DescribeForLookup describes transactional ids for findProducers. If a shard's records are not committed, its ids get
+// COORDINATOR_NOT_AVAILABLE together with their latest state. keeps I9
+func (t *Transactions) DescribeForLookup(ids []string) []txn.Description {
+	peeks := make([]peek[*txnMachine, txn.Description], len(ids))
+	for i, id := range ids {
+		peeks[i] = startPeek(t.shards, t.partitionFor(id), func(m *txnMachine, _ time.Time) txn.Description { return m.Describe(id) })
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), peekWait)
+	defer cancel()
+	all := make([]txn.Description, len(ids))
+	for i, p := range peeks {
+		d, committed, err := p.wait(ctx)
+		if !committed {
+			d.Code = cmp.Or(err, kerr.CoordinatorNotAvailable).Code
+		}
+		all[i] = d
+	}
+	return all
 }
 
 func (t *Transactions) describeRemote(ctx context.Context, leader, partition int32, req *kmsg.ListTransactionsRequest) (all []txn.Description, _ error) {
@@ -83,8 +146,9 @@ func (t *Transactions) describeRemote(ctx context.Context, leader, partition int
 	if listed.ErrorCode == 0 && !IsProducerLookup(&listed.UnknownTags) {
 		return nil, errKafkaCoordinator
 	}
-	if listed.ErrorCode != 0 || len(listed.TransactionStates) == 0 {
-		return nil, kerr.ErrorForCode(listed.ErrorCode)
+	incomplete := kerr.ErrorForCode(listed.ErrorCode)
+	if len(listed.TransactionStates) == 0 || !IsProducerLookup(&listed.UnknownTags) {
+		return nil, incomplete
 	}
 	describe := kmsg.NewPtrDescribeTransactionsRequest()
 	describe.UnknownTags = req.UnknownTags
@@ -103,7 +167,7 @@ func (t *Transactions) describeRemote(ctx context.Context, leader, partition int
 		}
 		all = append(all, d)
 	}
-	return all, nil
+	return all, incomplete
 }
 
 // IsProducerLookup reports whether a ListTransactions or DescribeTransactions request comes from findProducers. It must get a

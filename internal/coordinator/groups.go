@@ -146,7 +146,7 @@ func (g *Groups) deleteGroup(name string) (int16, *kerr.Error) {
 // ListGroups lists the groups that this broker coordinates. See also peer.AllGroupsTag.
 func (g *Groups) ListGroups(r *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, *kerr.Error) {
 	if tagValue(&r.UnknownTags, peer.AllGroupsTag) == nil {
-		return queryAll(g.shards, func(m *groupMachine, now time.Time) []kmsg.ListGroupsResponseGroup { return m.ListGroups(now, r) })
+		return peekAll(g.shards, func(m *groupMachine, now time.Time) []kmsg.ListGroupsResponseGroup { return m.ListGroups(now, r) })
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), PauseMax) // a backup has no use for a later answer
 	defer cancel()
@@ -163,7 +163,7 @@ func (g *Groups) IsAssigned(name string, c group.Client, topic string, partition
 
 // Members counts the members of all groups, including those whose join is pending.
 func (g *Groups) Members() (total int, err *kerr.Error) {
-	counts, err := queryAll(g.shards, func(m *groupMachine, _ time.Time) []int { return []int{m.Members()} })
+	counts, err := peekAll(g.shards, func(m *groupMachine, _ time.Time) []int { return []int{m.Members()} })
 	for _, n := range counts {
 		total += n
 	}

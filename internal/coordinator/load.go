@@ -70,7 +70,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // read makes a new machine and replays the log from its start to its end, which does not move meanwhile: this node leads, and no
-// events are let in.
+// events are let in. It does not wait for the high watermark, which stands still below min.insync.replicas: replies and markers do.
 func (s *shard[M]) read() error {
 	c := s.owner
 	s.replica = c.find(s.partition)
@@ -79,9 +79,6 @@ func (s *shard[M]) read() error {
 	}
 	log := s.replica.Log()
 	s.begin(s.replica)
-	if err := s.position().await(s.ctx); err != nil { // a new leader's high watermark starts below its log end
-		return err
-	}
 	select {
 	case c.loads <- struct{}{}:
 		defer func() { <-c.loads }()

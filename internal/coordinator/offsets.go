@@ -45,11 +45,13 @@ func (g *Groups) OffsetDelete(r *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDeleteRe
 // CommittedOffsets returns the offsets of one group, or of all if only is empty. It stops after the group that takes the number
 // of partitions above limit. Groups that are being loaded are left out.
 func (g *Groups) CommittedOffsets(only string, limit int) (all []kmsg.OffsetFetchResponseGroup) {
+	ctx, cancel := context.WithTimeout(context.Background(), peekWait)
+	defer cancel()
 	for _, s := range g.shards.all() {
 		if only != "" && s.partition != g.partitionFor(only) {
 			continue
 		}
-		some, err := query(g.shards, s.partition, func(m *groupMachine, now time.Time) (some []kmsg.OffsetFetchResponseGroup) {
+		some, _, err := startPeek(g.shards, s.partition, func(m *groupMachine, now time.Time) (some []kmsg.OffsetFetchResponseGroup) {
 			for _, listed := range m.ListGroups(now, &kmsg.ListGroupsRequest{}) {
 				if limit < 0 || only != "" && listed.Group != only {
 					continue
@@ -61,7 +63,7 @@ func (g *Groups) CommittedOffsets(only string, limit int) (all []kmsg.OffsetFetc
 				some = append(some, o)
 			}
 			return some
-		})
+		}).wait(ctx)
 		if err == nil {
 			all = append(all, some...)
 		}

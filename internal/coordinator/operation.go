@@ -121,7 +121,7 @@ func query[M machine, T any](c *shards[M], partition int32, read func(m M, now t
 	})
 }
 
-// queryComplete is queryAll for a caller that must miss nothing. A partition that answers NOT_COORDINATOR may have no other
+// queryComplete is peekAll for a caller that must miss nothing. A partition that answers NOT_COORDINATOR may have no other
 // leader yet, so it is an error, and so is one whose records are not committed before ctx ends.
 func queryComplete[M machine, T any](ctx context.Context, c *shards[M], read func(m M, now time.Time) []T) (all []T, _ *kerr.Error) {
 	var asked []*operation[M, []T] // all at once, since each waits for its followers
@@ -141,22 +141,6 @@ func queryComplete[M machine, T any](ctx context.Context, c *shards[M], read fun
 			return nil, err
 		}
 		all = append(all, some...)
-	}
-	return all, nil
-}
-
-// queryAll concatenates what read returns for each partition that this broker leads.
-func queryAll[M machine, T any](c *shards[M], read func(m M, now time.Time) []T) ([]T, *kerr.Error) {
-	var all []T
-	for _, s := range c.all() {
-		some, err := query(c, s.partition, read)
-		switch err {
-		case nil:
-			all = append(all, some...)
-		case kerr.NotCoordinator: // its new leader lists it
-		default:
-			return nil, err
-		}
 	}
 	return all, nil
 }

@@ -187,6 +187,9 @@ func (r *recovery) settle(s *suspect, d txn.Description) bool {
 			return true
 		}
 	}
+	if d.Code != 0 { // the coordinator's state is not committed. keeps I9
+		return false
+	}
 	// The epoch is raised because the coordinator may give out the old one again. New batches would then be dropped as
 	// duplicates of the aborted ones.
 	epoch := min(s.state.ProducerEpoch, math.MaxInt16-1) + 1

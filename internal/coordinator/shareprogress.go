@@ -37,8 +37,10 @@ func (g *ShareGroups) AllProgress(ctx context.Context, only string, limit int) (
 	if g.groups.options.Image().Topic(ShareStateTopic) == nil {
 		return nil
 	}
+	committing, cancel := context.WithTimeout(ctx, peekWait)
+	defer cancel()
 	for _, s := range g.groups.shards.all() {
-		groups, err := query(g.groups.shards, s.partition, func(m *groupMachine, now time.Time) map[string][]group.SharePartition {
+		groups, _, err := startPeek(g.groups.shards, s.partition, func(m *groupMachine, now time.Time) map[string][]group.SharePartition {
 			groups := map[string][]group.SharePartition{}
 			for _, l := range m.ListGroups(now, &kmsg.ListGroupsRequest{TypesFilter: []string{"share"}}) {
 				if limit >= 0 && (only == "" || l.Group == only) {
@@ -47,7 +49,7 @@ func (g *ShareGroups) AllProgress(ctx context.Context, only string, limit int) (
 				}
 			}
 			return groups
-		})
+		}).wait(committing)
 		if err != nil {
 			continue
 		}

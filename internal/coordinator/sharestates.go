@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -115,17 +116,26 @@ func (c *ShareStates) Do(ctx context.Context, op share.Op, requests ...share.Req
 				byLeader[leader] = append(byLeader[leader], i)
 			}
 		}
+		var sending sync.WaitGroup // all at once, so that a silent broker does not use up the others' time
 		for leader, indexes := range byLeader {
-			some := make([]share.Request, len(indexes))
-			for n, i := range indexes {
-				some[n] = requests[i]
-			}
-			for n, result := range c.send(ctx, deadline, leader, op, some) {
-				if !c.retriable(some[n].Key, result.Code) {
-					results[indexes[n]] = result
+			send := func() {
+				some := make([]share.Request, len(indexes))
+				for n, i := range indexes {
+					some[n] = requests[i]
+				}
+				for n, result := range c.send(ctx, deadline, leader, op, some) {
+					if !c.retriable(some[n].Key, result.Code) {
+						results[indexes[n]] = result
+					}
 				}
 			}
+			if len(byLeader) == 1 {
+				send()
+			} else {
+				sending.Go(send)
+			}
 		}
+		sending.Wait()
 		if !slices.ContainsFunc(results, unanswered) || time.Now().After(deadline) || c.shards.ctx.Err() != nil || !sleep(ctx, backoff(attempt)) {
 			return results
 		}

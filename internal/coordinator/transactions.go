@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"encoding/binary"
 	"slices"
 	"strconv"
 	"strings"
@@ -243,26 +242,11 @@ func (t *Transactions) Describe(id string) txn.Description {
 }
 
 // List lists the transactional ids that this broker coordinates. tags are the request's unknown tagged fields, by which another
-// broker can demand a complete list of certain partitions.
-func (t *Transactions) List(f txn.Filter, tags *kmsg.Tags) (all []txn.Listed, err *kerr.Error) {
+// broker can demand a complete list of certain partitions. With an error, it then still gets what the other partitions have.
+func (t *Transactions) List(f txn.Filter, tags *kmsg.Tags) ([]txn.Listed, *kerr.Error) {
 	list := func(m *txnMachine, now time.Time) []txn.Listed { return m.List(now, f) }
-	epochs := tagValue(tags, epochsTag)
-	if epochs == nil {
-		return queryAll(t.shards, list)
+	if epochs := tagValue(tags, epochsTag); epochs != nil {
+		return t.listForLookup(epochs, list)
 	}
-	for previous := int32(-1); len(epochs) >= 8; epochs = epochs[8:] {
-		partition, epoch := int32(binary.BigEndian.Uint32(epochs)), replica.Epoch(binary.BigEndian.Uint32(epochs[4:]))
-		if partition <= previous {
-			return nil, kerr.InvalidRequest
-		}
-		if s, err := t.shards.shard(partition); err != nil || s.epoch < epoch {
-			return nil, kerr.NotCoordinator
-		}
-		some, err := query(t.shards, partition, list)
-		if err != nil {
-			return nil, err
-		}
-		all, previous = append(all, some...), partition
-	}
-	return all, nil
+	return peekAll(t.shards, list)
 }

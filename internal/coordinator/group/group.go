@@ -138,7 +138,8 @@ func (g *group) clean(now time.Time) Effect {
 	return Effect{Records: recs, Then: func(err error) {
 		switch {
 		case err != nil:
-			return // the next cleanup tries again
+			env.Arm(&g.cleanup, now.Add(g.s.config.Offsets.CheckInterval)) // at once, it would fail again
+			return
 		case orphans > 0:
 			env.Emit(Event{Group: g.name(), Kind: core.EventExpired, Cause: "topics were deleted", Count: expired})
 		case expired > 0:
