@@ -1,7 +1,6 @@
 package erase
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/base64"
 	"encoding/hex"
@@ -11,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/storage/erasure"
@@ -78,15 +76,12 @@ func (l *keyList) addFile(name string, stdin io.Reader) error {
 }
 
 func (l *keyList) addLines(raw []byte) error {
-	text, _, err := textfile.Decode(raw)
+	all, err := textfile.Lines(raw)
 	if err != nil {
-		return err
-	}
-	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
-		return errors.New("the file of keys is not UTF-8 text: save it as UTF-8, or use --key-format hex for binary keys")
+		return fmt.Errorf("%w; for keys that are not plain text, use --key-format hex", err)
 	}
 	var lines []string
-	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
+	for i, line := range all {
 		trimmed := strings.TrimSpace(line)
 		if trimmed == "" {
 			continue
