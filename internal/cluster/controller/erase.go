@@ -14,8 +14,16 @@ import (
 	"github.com/quire-log/quire/internal/storage/erasure"
 )
 
-// erasureBytesMax bounds the stored requests, which every node holds in memory. It is enough for 390,000 keys.
-const erasureBytesMax = 8 << 20
+// These bound the stored requests, which every node holds in memory. Requests count for their topic's name, also after the
+// topic was deleted, because a restore still needs them.
+const (
+	// erasureTopicBytesMax is enough for 390,000 keys.
+	erasureTopicBytesMax = 8 << 20
+	// Beyond erasureSharedBytes in all, a topic may have only erasureReservedBytes. So a few topics cannot block the others.
+	erasureSharedBytes   = 32 << 20
+	erasureReservedBytes = 64 << 10
+	erasureBytesMax      = 64 << 20
+)
 
 // changesErasure reports whether a change adds or removes an erase request instead of changing a topic's configs.
 func (ch *configChange) changesErasure() bool {
@@ -64,18 +72,24 @@ func (c *Controller) decideErasure(img *metadata.Image, ch *configChange) ([]kme
 		}
 		return nil, nil
 	}
-	size := 0
-	for _, configs := range []map[string]string{before, added} {
-		for key, value := range configs {
-			if strings.HasPrefix(key, metadata.ErasePrefix) {
-				size += len(value)
-			}
-		}
-	}
-	if size > erasureBytesMax {
-		return nil, refuse(kerr.PolicyViolation, "The cluster holds too many erase requests. Remove those that no backup needs with quire erase forget.")
+	all, ofTopic := erasure.StoredBytes(metadata.ErasePrefix, before, r.Topic)
+	size, _ := erasure.StoredBytes(metadata.ErasePrefix, added, r.Topic)
+	if err := checkErasureSize(r.Topic, all+size, ofTopic+size); err != nil {
+		return nil, err
 	}
 	return difference(&configChange{resource: metadata.BrokerResource}, nil, added), c.checkErasable(img, r)
+}
+
+// checkErasureSize takes the bytes that all requests, and those of the topic, would have with a new one.
+func checkErasureSize(topic string, all, ofTopic int) error {
+	const advice = " Remove those that no backup needs with quire erase forget; quire erase status lists them, also for deleted topics."
+	switch {
+	case ofTopic > erasureTopicBytesMax:
+		return refuse(kerr.PolicyViolation, "Topic "+topic+" has too many erase requests."+advice)
+	case all > erasureBytesMax, all > erasureSharedBytes && ofTopic > erasureReservedBytes:
+		return refuse(kerr.PolicyViolation, "The cluster holds too many erase requests."+advice)
+	}
+	return nil
 }
 
 func (c *Controller) checkErasable(img *metadata.Image, r *erasure.Request) error {

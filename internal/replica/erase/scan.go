@@ -48,13 +48,16 @@ type Progress struct {
 }
 
 const (
-	scansMax = 4
+	// topicScansMax is less than scansMax, so that the scans of one topic do not keep those of others from starting.
+	topicScansMax = 4
+	scansMax      = 16
 	// scanLifetime is how long a scan goes on after the last question about it.
 	scanLifetime = 30 * time.Second
 	pollWait     = time.Second
 )
 
 type scan struct {
+	topic  kmeta.UUID
 	bytes  atomic.Int64
 	cancel context.CancelFunc
 	asked  chan struct{}
@@ -63,8 +66,8 @@ type scan struct {
 }
 
 // poll starts the scan of that name unless it runs, and waits a moment for it. keeps I4
-func (e *Eraser) poll(ctx context.Context, name string, run func(context.Context, *scan) []Copy) (Progress, error) {
-	s, err := e.start(name, run)
+func (e *Eraser) poll(ctx context.Context, topic kmeta.UUID, name string, run func(context.Context, *scan) []Copy) (Progress, error) {
+	s, err := e.start(topic, name, run)
 	if err != nil {
 		return Progress{}, err
 	}
@@ -82,16 +85,22 @@ func (e *Eraser) poll(ctx context.Context, name string, run func(context.Context
 	return Progress{Bytes: s.bytes.Load()}, nil
 }
 
-func (e *Eraser) start(name string, run func(context.Context, *scan) []Copy) (*scan, error) {
+func (e *Eraser) start(topic kmeta.UUID, name string, run func(context.Context, *scan) []Copy) (*scan, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	ofTopic := 0
+	for _, s := range e.scans {
+		if s.topic == topic {
+			ofTopic++
+		}
+	}
 	switch s := e.scans[name]; {
 	case s != nil:
 		return s, nil
-	case e.ctx.Err() != nil || len(e.scans) >= scansMax:
-		return nil, fmt.Errorf("the broker is stopping, or runs %d scans already: %w", scansMax, kerr.ThrottlingQuotaExceeded)
+	case e.ctx.Err() != nil || len(e.scans) >= scansMax || ofTopic >= topicScansMax:
+		return nil, fmt.Errorf("the broker is stopping, or runs %d scans already: %w", len(e.scans), kerr.ThrottlingQuotaExceeded)
 	}
-	s := &scan{asked: make(chan struct{}, 1), done: make(chan struct{})}
+	s := &scan{topic: topic, asked: make(chan struct{}, 1), done: make(chan struct{})}
 	ctx, cancel := context.WithCancel(e.ctx)
 	s.cancel, e.scans[name] = cancel, s
 	e.running.Go(func() {
@@ -123,7 +132,7 @@ func (e *Eraser) forget(name string, s *scan) {
 
 // Count counts the readable records with r's keys in the partitions that this broker leads. Call it until it is done.
 func (e *Eraser) Count(ctx context.Context, name string, r *erasure.Request) (Progress, error) {
-	return e.poll(ctx, "count "+kmeta.UUID(r.TopicID).String()+name, func(ctx context.Context, s *scan) (copies []Copy) {
+	return e.poll(ctx, r.TopicID, "count "+kmeta.UUID(r.TopicID).String()+name, func(ctx context.Context, s *scan) (copies []Copy) {
 		set := erasure.NewSet(r.Unbounded())
 		for _, p := range e.replicas(r.TopicID) {
 			if log := p.Log(); log != nil && p.CheckLeader(-1) == nil {
@@ -173,7 +182,7 @@ func readAll(ctx context.Context, log *storage.Log, f *erasure.Filter) error {
 // Verify searches this broker's files of a topic for erased records, and the remote segments of the partitions that it leads.
 // Call it until it is done. keeps I3
 func (e *Eraser) Verify(ctx context.Context, name, topic string, topicID kmeta.UUID) (Progress, error) {
-	return e.poll(ctx, "verify "+topicID.String()+name, func(ctx context.Context, s *scan) (copies []Copy) {
+	return e.poll(ctx, topicID, "verify "+topicID.String()+name, func(ctx context.Context, s *scan) (copies []Copy) {
 		set := e.o.Requests(e.o.Image.Load()).Of(topicID)
 		check := func(partition int32, place string, count func(*erasure.Filter) (n int64, exists bool, _ error)) {
 			f := set.Filter(partition)

@@ -81,6 +81,24 @@ func (r Request) Configs(prefix string) (map[string]string, error) {
 	return configs, err
 }
 
+// StoredBytes returns the size of all requests among configs, and of those for a topic name. It does not decode them:
+// Configs puts the topic near the start of the first part.
+func StoredBytes(prefix string, configs map[string]string, topic string) (all, ofTopic int) {
+	start := fmt.Sprintf(`{"version":%d,"topic":%q,`, version, topic)
+	for key, value := range configs {
+		rest, isRequest := strings.CutPrefix(key, prefix)
+		if !isRequest {
+			continue
+		}
+		all += len(value)
+		id, _, _ := strings.Cut(rest, ".")
+		if strings.HasPrefix(configs[prefix+id+".0"], start) {
+			ofTopic += len(value)
+		}
+	}
+	return all, ofTopic
+}
+
 var validID = regexp.MustCompile(`^[0-9a-z-]{1,40}$`)
 
 // Parse returns the requests among configs, oldest first. The error names those that it left out.
