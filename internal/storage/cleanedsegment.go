@@ -67,6 +67,9 @@ func (o *CleanedSegment) Append(b []byte) error {
 	o.builder.Add(o.size, int64(len(b)), e.LastOffset(), e.MaxTimestamp())
 	o.size += int64(len(b))
 	o.next = e.LastOffset() + 1
+	if isEmptyBatch(e) {
+		o.s.emptyBelow.Store(o.size)
+	}
 	if len(o.buf)+len(b) > cap(o.buf) {
 		if err := o.Flush(); err != nil {
 			return err

@@ -40,7 +40,7 @@ func (c *Cursor) Seek(offset Offset) (header record.Entry, size int64, err error
 		return nil, 0, nil
 	}
 	for steps := 0; steps < cursorStepsMax || c.data.Remote(); steps++ {
-		if !c.advance() {
+		if !nextHeader(&c.scan) {
 			break
 		}
 		if c.scan.Last >= offset {
@@ -55,8 +55,8 @@ func (c *Cursor) Seek(offset Offset) (header record.Entry, size int64, err error
 	if c.data, err = c.log.Read(offset, o); err != nil || c.data.Size == 0 {
 		return nil, 0, err
 	}
-	r := c.data.Regions[0]
-	if c.scan = batchfile.ScanHeaders(r.File, r.Pos, r.Pos+r.Len, batchfile.LocateChunk); !c.advance() {
+	c.scan = scanRegion(c.data.Regions[0])
+	if !nextHeader(&c.scan) {
 		return nil, 0, c.scanError(offset)
 	}
 	return c.scan.Header, c.scan.Size, nil
@@ -64,14 +64,6 @@ func (c *Cursor) Seek(offset Offset) (header record.Entry, size int64, err error
 
 // HoldsRemote reports whether Regions refer to a remote read, which is in memory. The cursor then ends with that read.
 func (c *Cursor) HoldsRemote() bool { return c.taken && c.data.Remote() }
-
-// advance reads ahead only among small batches, where one read finds several headers.
-func (c *Cursor) advance() bool {
-	if c.scan.Chunk = record.HeaderSize; c.scan.Size > 0 && c.scan.Size < batchfile.LocateChunk/4 {
-		c.scan.Chunk = batchfile.LocateChunk
-	}
-	return c.scan.Next()
-}
 
 func (c *Cursor) scanError(offset Offset) error {
 	if c.scan.Fault != nil {

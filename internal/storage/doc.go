@@ -44,6 +44,7 @@
 //
 //	I24 once Config.Erasure has a request, no read returns a record that it covers, and no such record is written
 //	I25 unless ErasurePending, no file of the log has such a record, also after a crash
+//	I26 ReadRecords returns every record that Read does, and a batch without records only if no record follows it below the limit
 //
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //

@@ -126,6 +126,9 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 		}
 		b := batchfile.Location{Pos: pos + at, Size: int64(len(e)), First: e.BaseOffset(), Last: e.LastOffset()}
 		l.index(b, e.MaxTimestamp(), cfg)
+		if isEmptyBatch(e) {
+			l.active.seg.emptyBelow.Store(b.Pos + b.Size)
+		}
 		if e.Magic() < 2 || !e.Batch().HasProducer() {
 			return nil
 		}

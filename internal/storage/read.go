@@ -12,7 +12,7 @@ import (
 
 // Data is the result of a read, as regions of .log files. Release it once, after the last use of its regions.
 type Data struct {
-	Regions []vfs.Region // at most one, because a read ends with its segment
+	Regions []vfs.Region // of one segment; only ReadRecords returns several
 	Size    int64        // bytes of all regions
 	// First is the base offset of the first batch, at or below the offset asked for.
 	First Offset

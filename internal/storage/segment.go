@@ -40,6 +40,9 @@ type Segment struct {
 	ring      atomic.Pointer[tailRing] // the latest batches; nil unless the segment is active
 	memo      atomic.Pointer[any]      // see SetMemo
 
+	// emptyBelow is a position from which on every batch has records. Only the batches that this process wrote are known.
+	emptyBelow atomic.Int64
+
 	// view is the .log file as regions read it, so that a truncation can abort them.
 	view atomic.Pointer[vfs.View]
 	// txnsUnsaved means that the .txnindex on disk may differ from txns. The log's mu guards it.
@@ -63,6 +66,7 @@ type Segment struct {
 func newSegment(shared *segmentContext, base Offset, size int64) *Segment {
 	s := &Segment{segmentContext: shared, base: base, largest: index.TimeEntry{Timestamp: -1, Offset: base}}
 	s.size.Store(size)
+	s.emptyBelow.Store(size)
 	return s
 }
 
