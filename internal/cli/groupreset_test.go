@@ -286,7 +286,7 @@ func TestGroupResetAgainstCommits(t *testing.T) {
 						}
 					}
 				}()
-				mustQuire(t, "group", "reset", "--bootstrap-server", n.Addr(), "--group", "g", "--topic", "orders:0", "--to-offset", "3", "--execute")
+				mustQuire(t, "group", "reset", "--bootstrap-server", n.Addr(), "--group", "g", "--topic", "orders:0", "--to-offset", "3", "--execute", "--timeout", "4s")
 				<-done
 				first := slices.IndexFunc(after, func(code int16) bool { return code != 0 })
 				if rest := after[first:]; slices.Contains(rest, 0) {

@@ -1,7 +1,6 @@
 package groups
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -28,6 +27,10 @@ Resets a group's offsets while its consumers run. Without --execute it only prin
 With --execute it removes the members and commits the new offsets. The members rejoin and continue from those offsets;
 their stale commits are rejected. As with any reset, consumers may reread or skip records.
 
+Some clients, such as aiokafka, commit once more after they are removed. So for the classic protocol the command watches
+the offsets until a member has rejoined, for at most half of --timeout. If they change, it resets them again, and fails
+after three attempts.
+
 It works with Quire and Kafka, and with the classic and consumer protocols. It cannot fence consumers that assign
 partitions manually.
 Exit code: 0 success, 1 failure, 2 usage error.
@@ -38,9 +41,6 @@ const newGroup = "new"
 
 // resetMembersMax bounds the members that are shown by name.
 const resetMembersMax = 20
-
-// errStillMembers: the group got members again each time before its offsets could be written.
-var errStillMembers = errors.New("members rejoined before the offsets could be committed, on every attempt; nothing was changed")
 
 // groupReset is `quire group reset`.
 func groupReset(env command.Env, args []string) int {
@@ -197,7 +197,7 @@ func (r *liveReset) run(execute bool, timeout time.Duration) error {
 		fmt.Fprintln(r.env.Stdout, "\nNothing was changed. Add --execute to apply the reset.")
 		return nil
 	}
-	fenced, err := r.move(rows, timeout)
+	fenced, err := r.apply(rows, timeout)
 	if err != nil {
 		return err
 	}
@@ -265,100 +265,4 @@ func (r *liveReset) show(g *consumerGroup, commits []committed, rows []client.Pa
 		}
 		fmt.Fprintln(r.env.Stdout, command.Printable("  "+m.id+"  "+m.clientID+"  "+m.host))
 	}
-}
-
-// move writes offsets when the group has no members, and takes those out that it has. A coordinator takes a commit of nobody's
-// only from a group without members: once it did, all members that there were are unknown to it, so what they still commit is
-// refused, and all that come later fetch the new offsets. If members were faster with joining again than the commit, they are
-// taken out again.
-func (r *liveReset) move(rows []client.PartitionOffset, timeout time.Duration) (fenced int, err error) {
-	out := map[string]struct{}{}
-	for begin, tried := time.Now(), false; !tried || time.Since(begin) < timeout; {
-		g, err := r.group()
-		if err != nil {
-			return 0, err
-		}
-		// A cooperative member that is removed in the middle of a rebalance may rejoin without fetching the offsets.
-		if g.rebalancing() && time.Since(begin) < timeout/2 {
-			time.Sleep(resetRetryAfter)
-			continue
-		}
-		tried = true
-		if err := r.fence(g, out); err != nil {
-			return 0, err
-		}
-		switch err = r.commit(r.id, rows); {
-		case err == nil:
-			if g.rebalancing() {
-				fmt.Fprintln(r.env.Stderr, "Warning: the group was still rebalancing. Restart consumers with a cooperative assignor, which may have kept their positions.")
-			}
-			return len(out), nil
-		case !isKafkaError(err, kerr.UnknownMemberID, kerr.NonEmptyGroup, kerr.RebalanceInProgress, kerr.StaleMemberEpoch, kerr.IllegalGeneration):
-			return 0, err
-		}
-		time.Sleep(resetRetryAfter)
-	}
-	return 0, errStillMembers
-}
-
-// resetRetryAfter is how long a group that rebalances is left alone.
-const resetRetryAfter = 20 * time.Millisecond
-
-// isKafkaError is whether an error is one of those.
-func isKafkaError(err error, codes ...*kerr.Error) bool {
-	e := javacompat.AsException(err)
-	return slices.ContainsFunc(codes, func(k *kerr.Error) bool { return e.Class == javacompat.ErrorClass(k) })
-}
-
-// fence takes members out, and notes them. Those that went by themselves meanwhile are gone all the same.
-func (r *liveReset) fence(g *consumerGroup, out map[string]struct{}) error {
-	leave := kmsg.NewPtrLeaveGroupRequest()
-	leave.Group = r.id
-	for _, m := range g.members {
-		out[m.id] = struct{}{}
-		if m.epoch != nil && (m.upgraded == nil || *m.upgraded) {
-			beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-			beat.Group, beat.MemberID, beat.InstanceID, beat.MemberEpoch, beat.RebalanceTimeoutMillis = r.id, m.id, m.instance, -1, -1
-			resp, err := client.Call[*kmsg.ConsumerGroupHeartbeatResponse](r.Admin, "removeMembersFromConsumerGroup", beat)
-			if err == nil {
-				err = javacompat.BrokerErrorOrNil(resp.ErrorCode, resp.ErrorMessage)
-			}
-			if err != nil && !isKafkaError(err, kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.GroupIDNotFound) {
-				return err
-			}
-			continue
-		}
-		l := kmsg.NewLeaveGroupRequestMember()
-		l.MemberID, l.InstanceID, l.Reason = m.id, m.instance, kmsg.StringPtr("the group's offsets are reset")
-		leave.Members = append(leave.Members, l)
-	}
-	if len(leave.Members) == 0 {
-		return nil
-	}
-	resp, err := client.Call[*kmsg.LeaveGroupResponse](r.Admin, "removeMembersFromConsumerGroup", leave)
-	if err != nil {
-		return err
-	}
-	if err := javacompat.BrokerErrorOrNil(resp.ErrorCode, nil); err != nil {
-		return err
-	}
-	for _, m := range resp.Members {
-		if err := javacompat.BrokerErrorOrNil(m.ErrorCode, nil); err != nil && !isKafkaError(err, kerr.UnknownMemberID, kerr.FencedInstanceID) {
-			return fmt.Errorf("member %s: %w", m.MemberID, err)
-		}
-	}
-	return nil
-}
-
-// rebalancing reports whether a classic group is in a rebalance. Between the two steps of a cooperative one it is
-// Stable, but the revoked partitions have no member.
-func (g *consumerGroup) rebalancing() bool {
-	assigned, owned := map[client.TopicPartition]bool{}, []client.TopicPartition(nil)
-	for _, m := range g.members {
-		owned = append(owned, m.owned...)
-		for _, p := range m.assigned {
-			assigned[p] = true
-		}
-	}
-	return g.state == "PreparingRebalance" || g.state == "CompletingRebalance" || slices.ContainsFunc(owned, func(p client.TopicPartition) bool { return !assigned[p] })
 }

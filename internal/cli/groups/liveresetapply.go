@@ -1,0 +1,198 @@
+package groups
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/javacompat"
+)
+
+// errStillMembers: the group got members again each time before its offsets could be written.
+var errStillMembers = errors.New("members rejoined before the offsets could be committed, on every attempt; nothing was changed")
+
+// resetAttemptsMax bounds how often offsets that were overwritten are reset.
+const resetAttemptsMax = 3
+
+// An overwrittenError reports an offset that changed before the group had members again.
+type overwrittenError struct {
+	want client.PartitionOffset
+	got  int64
+}
+
+func (e *overwrittenError) Error() string {
+	return fmt.Sprintf("the reset did not hold: %s-%d is at offset %d, not %d", e.want.Topic, e.want.Partition, e.got, e.want.Offset)
+}
+
+// apply resets the offsets and checks that they hold. It returns how many members it removed at first.
+func (r *liveReset) apply(rows []client.PartitionOffset, timeout time.Duration) (int, error) {
+	removed, err := r.move(rows, timeout, timeout/2)
+	if err != nil {
+		return 0, err
+	}
+	// Only a classic member has a generation to forget, and so can commit as a non-member.
+	hadClassic := slices.ContainsFunc(removed, groupMember.isClassic)
+	for attempt := 1; hadClassic; attempt++ {
+		err := r.watch(rows, timeout/2)
+		if _, overwritten := errors.AsType[*overwrittenError](err); !overwritten {
+			return len(removed), err
+		}
+		if attempt == resetAttemptsMax {
+			return 0, fmt.Errorf("%w. A consumer commits after it is removed; stop the consumers and reset again", err)
+		}
+		fmt.Fprintln(r.env.Stderr, command.Printable("Warning: "+err.Error()+". Resetting again."))
+		// A member that is rejoining has made its last commit, and has not fetched its offsets yet. So this does not wait.
+		if _, again := r.move(rows, timeout, 0); again != nil {
+			return 0, fmt.Errorf("%w, and the next attempt failed: %w", err, again)
+		}
+	}
+	return len(removed), nil
+}
+
+// watch checks the offsets until the group has a member again, or for at most wait. Until then the coordinator accepts commits
+// from non-members, and aiokafka sends one when it learns that it was removed.
+func (r *liveReset) watch(rows []client.PartitionOffset, wait time.Duration) error {
+	for begin := time.Now(); ; time.Sleep(resetRetryAfter) {
+		g, err := r.group() // first: offsets that are intact after a member was seen stay so
+		var commits []committed
+		if err == nil {
+			commits, err = committedBy(r.Admin, r.id)
+		}
+		if err != nil {
+			return fmt.Errorf("the offsets were reset, but checking that they held failed: %w", err)
+		}
+		if err := checkOffsets(rows, commits); err != nil {
+			return err
+		}
+		if len(g.members) > 0 {
+			return nil
+		}
+		if time.Since(begin) >= wait {
+			fmt.Fprintf(r.env.Stderr, "Warning: no member has rejoined within %v. One that returns later can still commit its old position.\n", wait)
+			return nil
+		}
+	}
+}
+
+// checkOffsets returns an *overwrittenError for the first row that is not committed.
+func checkOffsets(rows []client.PartitionOffset, commits []committed) error {
+	at := map[client.TopicPartition]int64{}
+	for _, c := range commits {
+		at[c.TopicPartition] = c.offset
+	}
+	for _, row := range rows {
+		got, ok := at[row.TopicPartition]
+		if !ok {
+			got = -1
+		}
+		if got != row.Offset {
+			return &overwrittenError{row, got}
+		}
+	}
+	return nil
+}
+
+func (m groupMember) isClassic() bool { return m.epoch == nil || (m.upgraded != nil && !*m.upgraded) }
+
+// move writes offsets when the group has no members, and takes those out that it has. A coordinator takes a commit of nobody's
+// only from a group without members: once it did, all members that there were are unknown to it, so what they still commit is
+// refused, and all that come later fetch the new offsets. If members were faster with joining again than the commit, they are
+// taken out again. It first waits at most settle for a rebalance to end.
+func (r *liveReset) move(rows []client.PartitionOffset, timeout, settle time.Duration) (removed []groupMember, err error) {
+	out := map[string]groupMember{}
+	for begin, tried := time.Now(), false; !tried || time.Since(begin) < timeout; {
+		g, err := r.group()
+		if err != nil {
+			return nil, err
+		}
+		// A cooperative member that is removed in the middle of a rebalance may rejoin without fetching the offsets.
+		if g.rebalancing() && time.Since(begin) < settle {
+			time.Sleep(resetRetryAfter)
+			continue
+		}
+		tried = true
+		if err := r.fence(g, out); err != nil {
+			return nil, err
+		}
+		switch err = r.commit(r.id, rows); {
+		case err == nil:
+			if g.rebalancing() && settle > 0 {
+				fmt.Fprintln(r.env.Stderr, "Warning: the group was still rebalancing. Restart consumers with a cooperative assignor, which may have kept their positions.")
+			}
+			return slices.Collect(maps.Values(out)), nil
+		case !isKafkaError(err, kerr.UnknownMemberID, kerr.NonEmptyGroup, kerr.RebalanceInProgress, kerr.StaleMemberEpoch, kerr.IllegalGeneration):
+			return nil, err
+		}
+		time.Sleep(resetRetryAfter)
+	}
+	return nil, errStillMembers
+}
+
+// resetRetryAfter is how long a group that rebalances is left alone.
+const resetRetryAfter = 20 * time.Millisecond
+
+// isKafkaError is whether an error is one of those.
+func isKafkaError(err error, codes ...*kerr.Error) bool {
+	e := javacompat.AsException(err)
+	return slices.ContainsFunc(codes, func(k *kerr.Error) bool { return e.Class == javacompat.ErrorClass(k) })
+}
+
+// fence takes members out, and notes them. Those that went by themselves meanwhile are gone all the same.
+func (r *liveReset) fence(g *consumerGroup, out map[string]groupMember) error {
+	leave := kmsg.NewPtrLeaveGroupRequest()
+	leave.Group = r.id
+	for _, m := range g.members {
+		out[m.id] = m
+		if !m.isClassic() {
+			beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+			beat.Group, beat.MemberID, beat.InstanceID, beat.MemberEpoch, beat.RebalanceTimeoutMillis = r.id, m.id, m.instance, -1, -1
+			resp, err := client.Call[*kmsg.ConsumerGroupHeartbeatResponse](r.Admin, "removeMembersFromConsumerGroup", beat)
+			if err == nil {
+				err = javacompat.BrokerErrorOrNil(resp.ErrorCode, resp.ErrorMessage)
+			}
+			if err != nil && !isKafkaError(err, kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.GroupIDNotFound) {
+				return err
+			}
+			continue
+		}
+		l := kmsg.NewLeaveGroupRequestMember()
+		l.MemberID, l.InstanceID, l.Reason = m.id, m.instance, kmsg.StringPtr("the group's offsets are reset")
+		leave.Members = append(leave.Members, l)
+	}
+	if len(leave.Members) == 0 {
+		return nil
+	}
+	resp, err := client.Call[*kmsg.LeaveGroupResponse](r.Admin, "removeMembersFromConsumerGroup", leave)
+	if err != nil {
+		return err
+	}
+	if err := javacompat.BrokerErrorOrNil(resp.ErrorCode, nil); err != nil {
+		return err
+	}
+	for _, m := range resp.Members {
+		if err := javacompat.BrokerErrorOrNil(m.ErrorCode, nil); err != nil && !isKafkaError(err, kerr.UnknownMemberID, kerr.FencedInstanceID) {
+			return fmt.Errorf("member %s: %w", m.MemberID, err)
+		}
+	}
+	return nil
+}
+
+// rebalancing reports whether a classic group is in a rebalance. Between the two steps of a cooperative one it is
+// Stable, but the revoked partitions have no member.
+func (g *consumerGroup) rebalancing() bool {
+	assigned, owned := map[client.TopicPartition]bool{}, []client.TopicPartition(nil)
+	for _, m := range g.members {
+		owned = append(owned, m.owned...)
+		for _, p := range m.assigned {
+			assigned[p] = true
+		}
+	}
+	return g.state == "PreparingRebalance" || g.state == "CompletingRebalance" || slices.ContainsFunc(owned, func(p client.TopicPartition) bool { return !assigned[p] })
+}
