@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -147,6 +148,10 @@ func (g *Groups) deleteGroup(name string) (int16, *kerr.Error) {
 func (g *Groups) ListGroups(r *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, *kerr.Error) {
 	if tagValue(&r.UnknownTags, peer.AllGroupsTag) == nil {
 		return peekAll(g.shards, func(m *groupMachine, now time.Time) []kmsg.ListGroupsResponseGroup { return m.ListGroups(now, r) })
+	}
+	leaderless := func(p *metadata.Partition) bool { return p.Leader < 0 }
+	if t := g.options.Image().Topic(OffsetsTopic); t != nil && slices.ContainsFunc(t.Partitions, leaderless) {
+		return nil, kerr.CoordinatorNotAvailable
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), PauseMax) // a backup has no use for a later answer
 	defer cancel()

@@ -2,6 +2,8 @@ package groups
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -29,7 +31,8 @@ const groupListAbout = `Example:
 
 Usage: quire group list
 
-Lists the classic, consumer, share and streams groups that you may describe.
+Lists the classic, consumer, share and streams groups that you may describe. If some groups have no coordinator, it lists
+the others, says so, and exits with 1.
 `
 
 // A listedGroup is a row of `quire group list`.
@@ -52,15 +55,18 @@ func groupList(env command.Env, args []string) int {
 		if err != nil {
 			return err
 		}
+		ctx, cancel := context.WithTimeout(context.Background(), a.APITimeout)
+		defer cancel()
+		missing := client.CheckCoordinators(ctx, a.Client)
 		if *asJSON {
-			return command.WriteJSON(env.Stdout, all)
+			return errors.Join(command.WriteJSON(env.Stdout, all), missing)
 		}
 		var rows [][]string
 		for _, g := range all {
 			rows = append(rows, []string{g.Name, g.Type, g.State})
 		}
 		command.WriteTable(env.Stdout, []string{"GROUP", "TYPE", "STATE"}, rows)
-		return nil
+		return missing
 	})
 }
 

@@ -205,7 +205,7 @@ type span struct {
 type page struct {
 	records []*kgo.Record
 	next    int64 // the offset after the page
-	holes   bool  // it has offsets without a record or marker
+	gap     bool  // it has offsets from which a record was removed
 	memory  int   // that its records keep in use
 }
 
@@ -261,6 +261,7 @@ func (c *cluster) fetch(ctx context.Context, s span, bytes int) (p page, _ error
 }
 
 func decode(s span, said *kmsg.FetchResponseTopicPartition) (p page, _ error) {
+	expected := s.from // the offset at which the next batch begins if none was removed
 	for rest := said.RecordBatches; ; {
 		e, err := record.FirstEntry(rest)
 		if err != nil { // the end; franz-go reports damage
@@ -268,7 +269,8 @@ func decode(s span, said *kmsg.FetchResponseTopicPartition) (p page, _ error) {
 		} else if e.MaxTimestamp() > timestampMax {
 			return p, fmt.Errorf("the batch at offset %d has the timestamp %d, which is after the year 2262 and cannot be copied", e.BaseOffset(), e.MaxTimestamp())
 		}
-		rest = rest[len(e):]
+		p.gap = p.gap || !isWhole(e, expected)
+		expected, rest = int64(e.LastOffset())+1, rest[len(e):]
 	}
 	o := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: s.from, Partition: int32(s.partition), IsolationLevel: kgo.ReadCommitted()}
 	if s.uncommitted {
@@ -285,10 +287,16 @@ func decode(s span, said *kmsg.FetchResponseTopicPartition) (p page, _ error) {
 	} else if next <= s.from {
 		return p, transient{errors.New("the broker returns no records there; a transaction may be open")}
 	}
-	p.next, p.holes = min(next, s.to), next-s.from > int64(len(got.Records))
+	p.next = min(next, s.to)
 	p.records = slices.DeleteFunc(got.Records, func(r *kgo.Record) bool { return r.Attrs.IsControl() || r.Offset >= s.to })
 	p.memory += len(said.RecordBatches)
 	return p, nil
+}
+
+// isWhole reports whether a batch has a record at every offset from from to its last. An old message set does not show that.
+func isWhole(e record.Entry, from int64) bool {
+	offsets := int64(e.LastOffset()-e.BaseOffset()) + 1
+	return e.Magic() == 2 && int64(e.BaseOffset()) <= from && int64(e.Batch().Count()) == offsets
 }
 
 // scan visits the records of a span.

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/quire-log/quire/internal/storage"
 )
 
 // holds are the configs under which a topic takes every record and keeps it as it is. keeps I4
@@ -48,7 +50,27 @@ func (j *job) heldConfigs() map[string]string {
 	configs := j.finalConfigs()
 	maps.DeleteFunc(configs, func(key, _ string) bool { return strings.HasPrefix(key, "retention.") })
 	maps.Copy(configs, j.holds())
+	if spanMs := j.exactSpanMs(); spanMs > 0 {
+		configs["segment.ms"] = strconv.FormatInt(min(spanMs, j.finalNumber("segment.ms")), 10)
+	}
 	return configs
+}
+
+// finalValue is what a config of the target will be after the finish.
+func (j *job) finalValue(key string) string { return cmp.Or(j.Configs[key], j.sourceConfigs[key]) }
+
+// exactSpanMs is how far apart the timestamps in a batch, and the batches in a segment, may be if the target is to have
+// retention.exact, and else 0. That removes bytes by whole segments, each of which spans at most a step. keeps I8
+func (j *job) exactSpanMs() int64 {
+	c := storage.Config{
+		RetentionExact: strings.EqualFold(j.finalValue(storage.ExactKey), "true"),
+		Delete:         strings.Contains(j.finalValue("cleanup.policy"), "delete"),
+		RetentionMs:    j.finalNumber("retention.ms"),
+	}
+	if !c.Exact() {
+		return 0
+	}
+	return c.ExactStepMs() / 2
 }
 
 func (j *job) journalConfigs() map[string]string {
@@ -61,8 +83,12 @@ func (j *job) journalConfigs() map[string]string {
 }
 
 // number returns a config of the source, or no limit if it has none.
-func (j *job) number(key string) int64 {
-	n, err := strconv.ParseInt(j.sourceConfigs[key], 10, 64)
+func (j *job) number(key string) int64 { return parseLimit(j.sourceConfigs[key]) }
+
+func (j *job) finalNumber(key string) int64 { return parseLimit(j.finalValue(key)) }
+
+func parseLimit(value string) int64 {
+	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil {
 		return math.MaxInt64
 	}
@@ -78,6 +104,7 @@ func (j *job) checkHeld(ctx context.Context) error {
 		return j.hopeless("records of topic %s were deleted", j.Target)
 	}
 	configs, _, err := j.configs(ctx, j.Target)
+	j.targetConfigs = configs
 	holds := j.holds()
 	for _, key := range slices.Sorted(maps.Keys(holds)) {
 		if err == nil && configs[key] != holds[key] {
@@ -93,7 +120,7 @@ func (j *job) release(ctx context.Context, configs map[string]string, onlyCheck 
 	for key, value := range configs {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value})
 	}
-	for key := range j.holds() {
+	for _, key := range append(slices.Collect(maps.Keys(j.holds())), "segment.ms") {
 		if _, set := configs[key]; !set {
 			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
 		}
@@ -114,12 +141,16 @@ func (j *job) release(ctx context.Context, configs map[string]string, onlyCheck 
 
 // retentionWarnings say what the target's retention will delete once it has its final configs.
 func (j *job) retentionWarnings() (warnings []string) {
-	value := func(key string) string { return cmp.Or(j.Configs[key], j.sourceConfigs[key]) }
+	value := j.finalValue
 	if !strings.Contains(value("cleanup.policy"), "delete") {
 		return nil
 	}
 	if ms, err := strconv.ParseInt(value("retention.ms"), 10, 64); err == nil && ms >= 0 && j.state.OldestMs > 0 && j.now().UnixMilli()-j.state.OldestMs > ms {
 		warnings = append(warnings, fmt.Sprintf("Some records are older than retention.ms=%d. After the finish, retention deletes them, read or not; --config retention.ms=-1 keeps them.", ms))
+	}
+	if spanMs := j.exactSpanMs(); spanMs > 0 && parseLimit(j.targetConfigs["segment.ms"]) > spanMs {
+		warnings = append(warnings, "The copy was not written for this retention.exact. Expired records cannot be read, but their bytes can stay on disk "+
+			"until retention.ms has passed once more. To keep the bound, start over, and give the first run the same --config.")
 	}
 	largest := slices.Max(append(slices.Collect(maps.Values(j.state.Bytes)), 0))
 	if bytes, err := strconv.ParseInt(value("retention.bytes"), 10, 64); err == nil && bytes >= 0 && largest > bytes {

@@ -3,13 +3,11 @@ package repartition
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/record/partitioner"
 )
 
@@ -17,29 +15,20 @@ const (
 	recordsPerTransaction = 32768
 	bytesPerTransaction   = 8 << 20
 	batchHeaderBytes      = 128 // rounded up
-	// freshEach is how often a run without new records notes that it is up to date.
-	freshEach = time.Minute
 )
 
 // copyRound copies the source up to its present last stable offsets.
 func (j *job) copyRound(ctx context.Context) error {
-	began := j.now()
 	ends, err := j.checkSource(ctx)
 	if err != nil {
 		return err
-	}
-	if j.state.Copied == 0 {
-		j.state.FreshMs = began.UnixMilli()
 	}
 	m, err := j.newMerge(ctx, ends)
 	if err != nil {
 		return err
 	}
-	if len(m.all) == 0 && (!j.compacted() || began.UnixMilli()-j.state.FreshMs < min(freshEach.Milliseconds(), j.number("delete.retention.ms")/2)) {
-		return nil
-	}
-	for more := true; more; {
-		entry := &state{counts: j.state.counts, FreshMs: j.state.FreshMs, Positions: map[int]int64{}}
+	for more := len(m.all) > 0; more; more = m.Len() > 0 {
+		entry := &state{counts: j.state.counts, Positions: map[int]int64{}}
 		records, origins, err := j.collect(ctx, m, entry)
 		if err != nil {
 			return err
@@ -50,8 +39,9 @@ func (j *job) copyRound(ctx context.Context) error {
 				entry.Positions[c.partition] = c.position()
 			}
 		}
-		if more = m.Len() > 0; !more {
-			entry.FreshMs = began.UnixMilli()
+		if m.passedGap {
+			entry.Gaps++
+			m.passedGap = false
 		}
 		var write func(context.Context) error
 		if len(records) > 0 {
@@ -62,7 +52,7 @@ func (j *job) copyRound(ctx context.Context) error {
 		}
 		j.progress(j.state.Copied, left)
 	}
-	return nil
+	return j.checkDeletedKeys(ctx)
 }
 
 // collect takes the records of one transaction, and gives them their partitions. keeps I3
@@ -103,8 +93,16 @@ func (j *job) write(ctx context.Context, records []*kgo.Record, origins []origin
 	// Batches stay within the limits that the target has in the end, unless they have only one record.
 	limit := int(min(fetchBytesMax, j.number("max.message.bytes"), j.number("segment.bytes"))) - batchHeaderBytes
 	buffered := make([]int, j.state.Partitions)
+	spanMs, firstMs := j.exactSpanMs(), int64(0)
 	for _, r := range records {
-		if buffered[r.Partition] > 0 && buffered[r.Partition]+size(r) > limit {
+		full := buffered[r.Partition] > 0 && buffered[r.Partition]+size(r) > limit
+		// A segment cannot end inside a batch. Timestamps that have expired or lie in the future need no batch of their own.
+		age := j.now().Sub(r.Timestamp).Milliseconds()
+		spansTooLong := spanMs > 0 && age >= 0 && age <= j.finalNumber("retention.ms") && r.Timestamp.UnixMilli()-firstMs > spanMs
+		if spansTooLong {
+			firstMs = r.Timestamp.UnixMilli()
+		}
+		if full || spansTooLong {
 			if err := j.flush(ctx); err != nil {
 				return err
 			}
@@ -160,8 +158,11 @@ func (j *job) foreign(partition int) error {
 	return j.hopeless("another producer has written to %s-%d, so its keys may be out of order", j.Target, partition)
 }
 
+var errDeleted = errors.New("were deleted")
+
 func (j *job) lost(partition int, offset int64) error {
-	return j.hopeless("records of %s-%d from offset %d were deleted before they were copied; raise the topic's retention first", j.Source, partition, offset)
+	return j.hopeless("records of %s-%d from offset %d %w before they were copied; raise the topic's retention first",
+		j.Source, partition, offset, errDeleted)
 }
 
 // checkSource returns the source's last stable offsets, if the copy can go on from its positions. keeps I6
@@ -178,17 +179,4 @@ func (j *job) checkSource(ctx context.Context) ([]int64, error) {
 		}
 	}
 	return ends, err
-}
-
-func (j *job) compacted() bool { return strings.Contains(j.sourceConfigs["cleanup.policy"], "compact") }
-
-// checkTombstones is called when offsets are missing in the source. If a tombstone was among them, the copy of its key's old
-// value would live for ever. keeps I6
-func (j *job) checkTombstones() error {
-	behindMs := j.now().UnixMilli() - j.state.FreshMs
-	if !j.compacted() || j.state.Copied == 0 || behindMs <= j.number("delete.retention.ms") {
-		return nil
-	}
-	return j.hopeless("the copy is %s behind, which is more than the delete.retention.ms of %s, so compaction may have removed tombstones that it needs; raise that config first",
-		units.FormatDuration(time.Duration(behindMs)*time.Millisecond), j.Source)
 }

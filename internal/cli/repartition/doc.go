@@ -4,7 +4,9 @@
 //	I2  a run acts on the journal only after it has fenced all earlier runs and read up to its own first entry
 //	I3  a record with a key is copied only from the partition that the partitioner gives it, unless the user accepts a merge by time
 //	I4  until the finish, the target's configs let nothing delete or change a record, and a record of another producer ends the copy
-//	I5  a group's offset in the target is not after any record that the group has not read in the source
-//	I6  records or tombstones that may have left the source before they were copied end the copy
-//	I7  memory is readBytes, one transaction, one fetch and one record for each partition; every wait ends after the job's patience
+//	I5  every group gets an offset in the target, which is not after any record that the group has not read in the source
+//	I6  records that left the source before they were copied end the copy, and so does a copied value whose tombstone left it
+//	I7  memory is readBytes, one transaction, one fetch, one record for each partition and removedPerCheck origins;
+//	    every wait ends after the job's patience
+//	I8  a target that is to have retention.exact is written in segments that keep its bound, or the finish warns
 package repartition

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/client"
 )
 
 // A group has offsets in the source.
@@ -30,22 +30,23 @@ func activeError(name string) error {
 	return fmt.Errorf("group %q has members: stop them, or leave it out with --skip-group", name)
 }
 
-// groups returns those with an offset in the source, in order.
+// groups returns those with an offset in the source, in order. It fails if a coordinator does not answer. keeps I5
 func (j *job) groups(ctx context.Context) (groups []*group, _ error) {
-	var listed kadm.ListedGroups
+	var listed []kmsg.ListGroupsResponseGroup
 	err := j.retry(ctx, "listing the groups", func(ctx context.Context) (err error) {
-		listed, err = j.admin.ListGroups(ctx)
+		listed, err = client.AllGroups(ctx, j.client)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range slices.Sorted(maps.Keys(listed)) {
+	slices.SortFunc(listed, func(a, b kmsg.ListGroupsResponseGroup) int { return cmp.Compare(a.Group, b.Group) })
+	for _, l := range listed {
+		name := l.Group
 		if slices.Contains(j.SkipGroups, name) {
 			continue
 		}
-		l := listed[name]
-		g := &group{name: name, share: l.ProtocolType == "share", active: !slices.Contains([]string{"", "Empty", "Dead"}, l.State)}
+		g := &group{name: name, share: l.ProtocolType == "share", active: !slices.Contains([]string{"", "Empty", "Dead"}, l.GroupState)}
 		if err := j.retry(ctx, fmt.Sprintf("reading the offsets of group %q", name), func(ctx context.Context) error { return j.fetchOffsets(ctx, g) }); err != nil {
 			return nil, err
 		} else if g.read != nil {
@@ -101,34 +102,17 @@ func (j *job) translate(ctx context.Context, groups []*group, ends []int64) erro
 	for _, g := range groups {
 		g.offsets = slices.Clone(ends)
 	}
-	journalEnds, err := j.offsets(ctx, j.journal, stableEnd)
-	if err != nil {
-		return err
-	}
-	var seen int64
-	err = j.scan(ctx, span{topic: j.journal, partition: originPartition, to: journalEnds[originPartition]}, func(r *kgo.Record) error {
-		origins, err := decodeOrigins(r.Value, j.state.SourcePartitions, j.state.Partitions)
-		if err != nil {
-			return j.hopeless("topic %s is damaged at offset %d: %v", j.journal.name, r.Offset, err)
-		}
-		origins = origins[:min(int64(len(origins)), j.state.Copied-seen)] // a dry run may see more than it has read of the state
-		seen += int64(len(origins))
+	return j.eachOrigin(ctx, func(o origin) error {
 		for _, g := range groups {
-			for _, o := range origins {
-				if o.sourceOffset >= g.read[o.source] {
-					g.offsets[o.target] = min(g.offsets[o.target], o.targetOffset)
-					g.unread++
-				} else if o.targetOffset > g.offsets[o.target] {
-					g.again++
-				}
+			if o.sourceOffset >= g.read[o.source] {
+				g.offsets[o.target] = min(g.offsets[o.target], o.targetOffset)
+				g.unread++
+			} else if o.targetOffset > g.offsets[o.target] {
+				g.again++
 			}
 		}
 		return nil
 	})
-	if err == nil && seen != j.state.Copied {
-		err = fmt.Errorf("topic %s has the origins of %d records instead of %d: run the command again", j.journal.name, seen, j.state.Copied)
-	}
-	return err
 }
 
 func (j *job) setOffsets(ctx context.Context, g *group) error {

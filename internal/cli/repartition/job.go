@@ -53,9 +53,11 @@ type job struct {
 	writes                           context.Context // of transactions, which an interrupt does not end
 	now                              func() time.Time
 	recordsPerTransaction, readBytes int
+	removedPerCheck                  int
 
 	source, target, journal  *topic
 	sourceConfigs, sourceOwn map[string]string
+	targetConfigs            map[string]string
 	state                    state
 	journalRead              int64 // the next offset of statePartition
 
@@ -74,6 +76,7 @@ func newJob(o options, connection []kgo.Opt, patience time.Duration) (*job, erro
 	return &job{
 		options: o, cluster: cluster{cl, kadm.NewClient(cl), patience}, connection: connection,
 		writes: context.Background(), now: time.Now, recordsPerTransaction: recordsPerTransaction, readBytes: readBytes,
+		removedPerCheck: removedPerCheck,
 	}, nil
 }
 

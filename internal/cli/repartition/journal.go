@@ -45,8 +45,9 @@ type state struct {
 	Positions map[int]int64 `json:"positions,omitempty"` // in the source, of the first offset that is not copied
 	Ends      map[int]int64 `json:"ends,omitempty"`      // in the target, after the last copied record
 	Bytes     map[int]int64 `json:"bytes,omitempty"`     // in the target, without compression
-	FreshMs   int64         `json:"fresh_ms,omitempty"`  // all that the source had at this time is copied, or nothing was copied before it
 	counts
+	// GapsChecked is what Gaps was when the target was last found to have no deleted key.
+	GapsChecked int64 `json:"gaps_checked,omitempty"`
 
 	Finished bool              `json:"finished,omitempty"` // the groups have their offsets
 	Configs  map[string]string `json:"configs,omitempty"`  // that the target gets then
@@ -58,6 +59,7 @@ type counts struct {
 	Aborted   int64 `json:"aborted,omitempty"`   // records of failed runs that lie before Ends
 	Misplaced int64 `json:"misplaced,omitempty"` // records that were not where the partitioner puts them
 	Backward  int64 `json:"backward,omitempty"`  // records that were older than one copied before
+	Gaps      int64 `json:"gaps,omitempty"`      // transactions that passed offsets of the source without a record
 	OldestMs  int64 `json:"oldest_ms,omitempty"`
 	NewestMs  int64 `json:"newest_ms,omitempty"`
 }
@@ -109,6 +111,33 @@ func decodeOrigins(b []byte, sources, targets int) (origins []origin, _ error) {
 		origins = append(origins, origin{int(n[0]), int(n[2]), lastSource[n[0]], lastTarget[n[2]]})
 	}
 	return origins, nil
+}
+
+// eachOrigin visits the origins of all copied records, in the order of their copying.
+func (j *job) eachOrigin(ctx context.Context, visit func(origin) error) error {
+	ends, err := j.offsets(ctx, j.journal, stableEnd)
+	if err != nil {
+		return err
+	}
+	var seen int64
+	err = j.scan(ctx, span{topic: j.journal, partition: originPartition, to: ends[originPartition]}, func(r *kgo.Record) error {
+		origins, err := decodeOrigins(r.Value, j.state.SourcePartitions, j.state.Partitions)
+		if err != nil {
+			return j.hopeless("topic %s is damaged at offset %d: %v", j.journal.name, r.Offset, err)
+		}
+		origins = origins[:min(int64(len(origins)), j.state.Copied-seen)] // a dry run may see more than it has read of the state
+		seen += int64(len(origins))
+		for _, o := range origins {
+			if err := visit(o); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil && seen != j.state.Copied {
+		err = fmt.Errorf("topic %s has the origins of %d records instead of %d: run the command again", j.journal.name, seen, j.state.Copied)
+	}
+	return err
 }
 
 // readJournal applies the committed entries before an offset, or with -1 all that can be read.

@@ -33,7 +33,8 @@ func (c *cursor) position() int64 {
 type merge struct {
 	*job
 	all, waiting []*cursor
-	share        int // of readBytes, for each cursor
+	share        int  // of readBytes, for each cursor
+	passedGap    bool // a page had offsets without a record
 }
 
 func (m *merge) Len() int      { return len(m.waiting) }
@@ -83,6 +84,21 @@ func (m *merge) take(ctx context.Context) (*kgo.Record, error) {
 	return r, nil
 }
 
+// skipTo drops a cursor's records before an offset, and reports whether it has one there.
+func (m *merge) skipTo(ctx context.Context, c *cursor, offset int64) (bool, error) {
+	for {
+		for len(c.records) > 0 && c.records[0].Offset < offset {
+			c.records = c.records[1:]
+		}
+		if len(c.records) > 0 || c.from >= c.to {
+			return len(c.records) > 0 && c.records[0].Offset == offset, nil
+		}
+		if err := m.fill(ctx, c); err != nil {
+			return false, err
+		}
+	}
+}
+
 // fill gives a cursor records, unless it is at its end.
 func (m *merge) fill(ctx context.Context, c *cursor) error {
 	for len(c.records) == 0 && c.from < c.to {
@@ -92,11 +108,7 @@ func (m *merge) fill(ctx context.Context, c *cursor) error {
 		} else if err != nil {
 			return err
 		}
-		if p.holes {
-			if err := m.checkTombstones(); err != nil {
-				return err
-			}
-		}
+		m.passedGap = m.passedGap || p.gap
 		if c.records, c.from = p.records, p.next; p.memory > m.share {
 			c.shrink(m.share)
 		}

@@ -155,18 +155,6 @@ func TestRefusals(t *testing.T) {
 			}
 			w.check(4, w.run("--finish --yes", 0, ""))
 		},
-		"tombstones may be gone": func(t *testing.T, w *world) {
-			w.run("-p 4", 0, "")
-			late := func() *job {
-				j := w.newJob(options{}, io.Discard)
-				j.now = func() time.Time { return time.Now().Add(25 * time.Hour) }
-				return j
-			}
-			w.open(w.random(10))(kgo.TryAbort) // leaves offsets without records, as compaction does
-			w.setConfig(w.source, "cleanup.policy", "compact")
-			w.fails(late(), "may have removed tombstones")
-			w.run("", 0, "Copied 0 records")
-		},
 	})
 }
 
@@ -325,7 +313,7 @@ func TestPagesAreBounded(t *testing.T) {
 	j := w.newJob(options{}, io.Discard)
 	defer j.close()
 	p := must.Get(j.fetch(t.Context(), span{topic: must.Get(j.topic(t.Context(), w.source)), to: 30}, fetchBytesMax))
-	if len(p.records) != decodedBytesMax/900_000+1 || p.next != int64(len(p.records)) || p.holes {
+	if len(p.records) != decodedBytesMax/900_000+1 || p.next != int64(len(p.records)) || p.gap {
 		t.Fatalf("%d records up to %d", len(p.records), p.next)
 	}
 }

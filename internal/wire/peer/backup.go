@@ -15,7 +15,7 @@ const BackupKey int16 = 30120
 const ScramKeysTag = 30120
 
 // AllGroupsTag is a tagged field of ListGroups, with one byte. The broker then ignores the filters, and fails unless each of its
-// coordinators answers. Without it, as in Kafka, it leaves out those that cannot.
+// coordinators answers and every other one has a broker. Without it, as in Kafka, it leaves out those that cannot.
 const AllGroupsTag = 30120
 
 // The operations of a BackupRequest.
