@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -171,18 +172,29 @@ func (r *Registry) load(ctx context.Context, at frame) (_ codec, size int, err e
 	if err != nil {
 		return nil, 0, explain(err, "schema "+name)
 	}
-	c, size, err := r.compile(ctx, s.Schema)
+	c, size, err := r.compile(ctx, s.Subject, s.Schema)
 	if err != nil {
 		return nil, 0, fmt.Errorf("schema %s cannot be used: %w", name, err)
 	}
 	return c, size, nil
 }
 
-func (r *Registry) compile(ctx context.Context, root sr.Schema) (c codec, size int, err error) {
+// inContextOf qualifies the subject of a reference with the registry context of the subject that refers to it, as in ":.staging:address".
+func inContextOf(parent, subject string) string {
+	name, inContext := strings.CutPrefix(parent, ":.")
+	if !inContext || strings.HasPrefix(subject, ":.") {
+		return subject
+	}
+	name, _, _ = strings.Cut(name, ":")
+	return ":." + name + ":" + subject
+}
+
+// compile loads the references of a schema. subject is that of root, or "" if it is not known.
+func (r *Registry) compile(ctx context.Context, subject string, root sr.Schema) (c codec, size int, err error) {
 	var sources []source
 	seen := map[string]bool{}
-	var add func(name string, s sr.Schema) error
-	add = func(name string, s sr.Schema) error {
+	var add func(name, subject string, s sr.Schema) error
+	add = func(name, subject string, s sr.Schema) error {
 		if size += len(s.Schema); size > schemaBytesMax || len(seen) > referencesMax {
 			return fmt.Errorf("it has more than %d MiB or %d references", schemaBytesMax>>20, referencesMax)
 		} else if err := checkText(s.Schema); err != nil {
@@ -193,9 +205,10 @@ func (r *Registry) compile(ctx context.Context, root sr.Schema) (c codec, size i
 				continue
 			}
 			seen[ref.Name] = true
-			found, err := r.subject(ctx, ref.Subject, ref.Version)
+			referred := inContextOf(subject, ref.Subject)
+			found, err := r.subject(ctx, referred, ref.Version)
 			if err == nil {
-				err = add(ref.Name, found.Schema)
+				err = add(ref.Name, referred, found.Schema)
 			}
 			if err != nil {
 				return err
@@ -204,7 +217,7 @@ func (r *Registry) compile(ctx context.Context, root sr.Schema) (c codec, size i
 		sources = append(sources, source{name, s.Schema})
 		return nil
 	}
-	if err := add("quire-root-schema", root); err != nil {
+	if err := add("quire-root-schema", subject, root); err != nil {
 		return nil, 0, err
 	}
 	switch root.Type {
@@ -250,9 +263,10 @@ func (r *Registry) Encoder(ctx context.Context, subject, message string) (*Encod
 	if err != nil {
 		return nil, shorten(err)
 	}
-	c, err := r.schema(ctx, frame{id: s.ID})
+	// The cache is by id, which names another schema in each context of the registry.
+	c, _, err := r.compile(ctx, subject, s.Schema)
 	if err != nil {
-		return nil, err
+		return nil, shorten(fmt.Errorf("schema %d cannot be used: %w", s.ID, err))
 	}
 	if message != "" && c.format() != Protobuf {
 		return nil, fmt.Errorf("subject %q has no messages to choose from: its format is %s", subject, c.format())

@@ -399,3 +399,37 @@ func BenchmarkAvroFilter(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "records/s")
 }
+
+// Each context of a registry counts its own ids, and has its own subjects.
+func TestEncoderStaysInTheSubjectsContext(t *testing.T) {
+	party := func(first, second string) string {
+		return fmt.Sprintf(`{"type":"record","name":"Parties","fields":[{"name":%q,"type":"string"},{"name":%q,"type":"string"}]}`, first, second)
+	}
+	payment := sr.Schema{
+		Schema:     `{"type":"record","name":"Payment","fields":[{"name":"of","type":"Parties"}]}`,
+		References: []sr.SchemaReference{{Name: "Parties", Subject: "parties", Version: 1}},
+	}
+	answers := map[string]sr.Schema{
+		"/schemas/ids/1":                               {Schema: party("payee", "payer")},
+		"/subjects/parties/versions/1":                 {Schema: party("payee", "payer")},
+		"/subjects/:.staging:parties/versions/1":       {Schema: party("payer", "payee")},
+		"/subjects/:.staging:parties/versions/latest":  {Schema: party("payer", "payee")},
+		"/subjects/:.staging:payments/versions/latest": payment,
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := json.NewEncoder(w).Encode(sr.SubjectSchema{ID: 1, Version: 1, Schema: answers[r.URL.Path]}); err != nil {
+			t.Error(err)
+		}
+	}))
+	defer server.Close()
+	const parties = `{"payer":"ann","payee":"bob"}`
+	for subject, text := range map[string]string{":.staging:parties": parties, ":.staging:payments": `{"of":` + parties + "}"} {
+		e, err := open(t, URLKey, server.URL).Encoder(t.Context(), subject, "")
+		if err != nil {
+			t.Fatal(subject, err)
+		}
+		if got, err := e.Encode([]byte(text)); string(got) != "\x00\x00\x00\x00\x01\x06ann\x06bob" {
+			t.Errorf("%s: %q, %v", subject, got, err)
+		}
+	}
+}
