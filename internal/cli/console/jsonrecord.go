@@ -101,6 +101,10 @@ func fromJSON(line []byte) (*kgo.Record, error) {
 	if err != nil {
 		return nil, fmt.Errorf(`not a record like {"key":"k","value":"v"}: %w; without --json, the line itself is the value`, err)
 	}
+	if j.Transaction == "aborted" || j.Transaction == "open" {
+		return nil, fmt.Errorf(`the record is of an %s transaction, and would now be committed: export with "Committed records only", `+
+			`or remove its "transaction" field`, j.Transaction)
+	}
 	r := &kgo.Record{Key: bytesOf(j.Key, j.KeyBase64), Value: bytesOf(j.Value, j.ValueBase64)}
 	if j.Timestamp != nil && *j.Timestamp >= 0 {
 		r.Timestamp = time.UnixMilli(*j.Timestamp)

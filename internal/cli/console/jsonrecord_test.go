@@ -33,3 +33,11 @@ func FuzzJSONRecord(f *testing.F) {
 		}
 	})
 }
+
+func TestUncommittedRecordOfAnExportIsRefused(t *testing.T) {
+	for _, state := range []string{"aborted", "open"} {
+		if r, err := fromJSON([]byte(`{"value":"v","transaction":"` + state + `"}`)); err == nil {
+			t.Errorf("a record of an %s transaction is produced as %+v", state, r)
+		}
+	}
+}

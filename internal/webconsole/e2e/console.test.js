@@ -153,6 +153,20 @@ test('values are decoded, filtered by field, exported and sent again', async () 
   await audit('produce-schema');
 });
 
+test('an export of the newest records is in the order of their offsets', async () => {
+  await api('POST', '/topics', { name: 'states', partitions: 2 });
+  const states = Array.from({ length: 700 }, (_, n) => `${n}`);
+  for (const partition of ['0', '1']) {
+    execFileSync(binary, ['produce', 'states', '--json', '-p', partition, '--bootstrap-server', cluster.address], {
+      input: states.map((value, n) => `${JSON.stringify({ key: partition, value, timestamp: Date.now() - (n % 7) * 1000 })}\n`).join(''), stdio: 'pipe',
+    });
+  }
+  await open('/topics/states');
+  const [file] = await Promise.all([page.waitForEvent('download'), press('Export JSON Lines')]);
+  const records = readFileSync(await file.path(), 'utf8').trimEnd().split('\n').map((line) => JSON.parse(line));
+  for (const key of ['0', '1']) assert.deepEqual(records.filter((r) => r.key === key).map((r) => r.value), states);
+});
+
 test('an export has the old records of each partition while new ones arrive', async () => {
   await api('POST', '/topics', { name: 'growing', partitions: 2 });
   const produce = (partition, n, timestamp) => execFileSync(binary, ['produce', 'growing', '--json', '-p', partition, '--bootstrap-server', cluster.address], {

@@ -21,10 +21,11 @@ async function exportSearch(topic, path, extension, signal, progress) {
   /** @type {Api.Offsets} */
   const offsets = await request('GET', `${topicPath(topic)}/offsets`, undefined, signal);
   const ends = new Map(offsets.partitions.map((p) => [p.partition, p.latest]));
+  const backward = (param('from') || 'newest') === 'newest';
   /** @param {string} position PARTITION:OFFSET */
   const unfinished = (position) => {
     const [partition, offset] = position.split(':').map(Number);
-    return (param('from') || 'newest') === 'newest' || offset < (ends.get(partition) ?? Infinity);
+    return backward || offset < (ends.get(partition) ?? Infinity);
   };
   while (left && lines.length < recordsMax && characters < charactersMax) {
     /** @type {Api.Search} */
@@ -42,6 +43,7 @@ async function exportSearch(topic, path, extension, signal, progress) {
     progress(lines.length);
     if (step.missing) await pause(500);
   }
+  if (backward) lines.reverse(); // whoever replays the file needs each key's records in the order of their offsets
   download([head, ...lines], `${topic}.${extension}`);
   const cut = left || characters >= charactersMax ? ' That is the limit of an export; quire consume --json has none.' : '';
   return `Exported ${plural(lines.length, 'record')}.${cut}${incomplete}`;
