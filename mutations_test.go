@@ -58,6 +58,7 @@ var simulationMutations = []mutation{
 	{"a read leaves erased records out", "storage/read.go", "(pending || set != nil && d.Remote())", "(false && pending)"},
 	{"remote segments are erased", "tiered/erase.go", "if err != nil || n == 0 {\n\t\treturn err\n\t}\n\tif err := l.log", "if true || n == 0 {\n\t\treturn err\n\t}\n\tif err := l.log"},
 	{"an erasure unlinks the segments that it replaced", "storage/erased.go", "err = l.dir.Remove(name)", "_ = name"},
+	{"a stray is compared with the leader", "replica/stray/evidence.go", "!sameBatch(last, leaders)", "leaders == nil"},
 	{"a dead letter is retried", "share/sharefetch/archive.go", "if end == due[0].First {", "if end = 1 << 62; false {"},
 	{"a dead letter is on all in-sync replicas", "share/deadletter/produce.go", "Acks: -1,", "Acks: 1,"},
 	{"a new leader keeps the dead letters that are due", "share/sharepartition/partition.go", "r.rejected = r.DeliveryCount < c.DeliveryLimit", "r.state = share.Archived"},

@@ -121,6 +121,13 @@ groups:
         annotations:
           summary: A share group's dead letters are not written
           description: *details
+      - alert: QuireStrayDirectories
+        expr: quire_findings{kind="stray_directories"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A broker keeps records outside any replica
+          description: *details
       - alert: QuireRemoteStorage
         expr: quire_findings{kind="remote_storage"} > 0
         for: 5m

@@ -34,7 +34,11 @@ func (a *Server) diskFindings() (all []Finding) {
 	for i, dir := range a.node.Logs.Dirs() {
 		all = append(all, findings.Disk{DiskState: states[i], Broker: a.node.ID, Offline: dir.Err, Fastest: a.node.Logs.FastestTopics(1)}.Check()...)
 	}
-	return all
+	strays, err := a.node.Strays()
+	if err != nil { // an offline directory has its own finding
+		a.node.Log.Debug("failed to search a log directory for stray directories", "error", err)
+	}
+	return append(all, findings.Strays(a.node.ID, strays)...)
 }
 
 // failedLogFindings runs after logFindings, which has tried the deferred logs.

@@ -24,6 +24,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/scrub"
+	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
@@ -59,6 +60,7 @@ type Options struct {
 	Controller    kmsg.Requestor
 	History       *history.History
 	Scrub         func() scrub.Stats
+	Strays        func() ([]stray.Directory, error)
 	Load          func() *balancer.Load
 	Balancer      func(*metadata.Image) balancer.Settings
 	MinISR        func(img *metadata.Image, topic string) int

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/quire-log/quire/internal/replica/stray"
 )
 
 // storageMetrics collects what becomes of data: room, and compaction.
@@ -13,7 +15,7 @@ type storageMetrics struct {
 }
 
 type storageDescs struct {
-	full, fullIn                               *prometheus.Desc
+	full, fullIn, stray                        *prometheus.Desc
 	future, futureRefused, growth              *prometheus.Desc
 	held, capIn, capInBytes                    *prometheus.Desc
 	uncleanable, cleaning, cleanedAge, shrunk  *prometheus.Desc
@@ -26,6 +28,7 @@ func newStorageDescs() (d storageDescs) {
 	}
 	d.full = desc("quire_dir_full", "1 while produce to a log directory is refused because its disk is full.", "dir")
 	d.fullIn = desc("quire_dir_full_in_seconds", "Time until a log directory is full at its recent growth rate; absent if it is not filling.", "dir")
+	d.stray = desc("quire_stray_bytes", "Size of the directories that hold records and are no replica, by `kind`: stray, future or delete.", "kind")
 	d.future = desc("quire_future_batches_total", "Accepted batches whose largest timestamp is more than a second ahead of this node's clock, by topic; absent if there are none.", "topic")
 	d.futureRefused = desc("quire_future_batches_refused_total", "Batches rejected for a timestamp beyond message.timestamp.after.max.ms, by topic; absent if there are none.", "topic")
 	d.growth = desc("quire_topic_growth_bytes_per_second", "Growth rate of a topic over the last few minutes. Only the fastest-growing topics are listed.", "topic")
@@ -63,6 +66,7 @@ func (c storageMetrics) Collect(ch chan<- prometheus.Metric) {
 			gauge(c.fullIn, s.FullIn.Seconds(), s.Path)
 		}
 	}
+	c.collectStrays(ch)
 	c.collectFuture(ch)
 	c.collectHolds(ch)
 	for _, t := range c.server.node.Logs.FastestTopics(topicGrowthMax) {
@@ -117,5 +121,17 @@ func (c storageMetrics) collectFuture(ch chan<- prometheus.Metric) {
 		for topic, n := range counts {
 			ch <- constMetric(desc, prometheus.CounterValue, float64(n), topic)
 		}
+	}
+}
+
+// collectStrays covers the log directories that can be searched. The others have a finding.
+func (c storageMetrics) collectStrays(ch chan<- prometheus.Metric) {
+	all, _ := c.server.node.Strays()
+	bytes := map[string]int64{}
+	for _, d := range all {
+		bytes[d.Kind] += d.Bytes
+	}
+	for _, kind := range stray.Kinds {
+		ch <- constMetric(c.stray, prometheus.GaugeValue, float64(bytes[kind]), kind)
 	}
 }

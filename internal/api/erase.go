@@ -16,7 +16,8 @@ import (
 // eraseTimeout is below the client's timeout, so that it gets the cause.
 const eraseTimeout = 20 * time.Second
 
-// Erase handles peer.EraseKey, which changes nothing. A request to erase is a change of configs; see controller/erase.go.
+// Erase handles peer.EraseKey, which changes nothing but removing stray directories.
+// A request to erase is a change of configs; see controller/erase.go.
 type Erase struct {
 	*Node
 	Eraser *erase.Eraser

@@ -143,6 +143,7 @@ func (n *Node) stopIfDecommissioned() {
 		return ok && (len(former.Directories) == 0 || slices.ContainsFunc(n.usableDirectories(), func(id [16]byte) bool { return slices.Contains(former.Directories, id) }))
 	})
 	if err == nil {
+		n.removeLastRecords()
 		n.log.Info("this node was decommissioned and stops")
 		go func() { // Close waits for this goroutine, and returns its error to the owner too
 			ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)

@@ -41,7 +41,10 @@ func (n *Node) eraseRequests(img *metadata.Image) *erasure.Registry {
 }
 
 func (n *Node) startEraser() {
-	o := erase.Options{Image: n.published, Requests: n.eraseRequests, Replicas: n.replicas, Logs: n.logs, Log: n.loggers.named(loggerStorage)}
+	o := erase.Options{
+		Image: n.published, Requests: n.eraseRequests, Replicas: n.replicas, Logs: n.logs, Strays: n.strays,
+		Log: n.loggers.named(loggerStorage),
+	}
 	if n.tiered != nil {
 		o.Remote = n.tiered
 	}

@@ -30,6 +30,7 @@ import (
 	"github.com/quire-log/quire/internal/replica/erase"
 	"github.com/quire-log/quire/internal/replica/logmove"
 	"github.com/quire-log/quire/internal/replica/scrub"
+	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/audit"
 	"github.com/quire-log/quire/internal/security/quota"
@@ -98,6 +99,8 @@ type Node struct {
 	mover        *logmove.Mover
 	refusedMoves sync.Map // directories to which a move of this rebalance failed
 	eraser       *erase.Eraser
+	strays       *stray.Sweeper
+	deletions    stray.Deletions
 	scrubber     *scrub.Scrubber
 	groups       *coordinator.Groups
 	shares       *shares
@@ -231,6 +234,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 	}
 	n.published.Store(img)
 	n.startCoordinators()
+	n.strays = n.newSweeper()
 	n.startMaintenance()
 	n.startEraser()
 	n.admin = n.newAdmin()
@@ -255,6 +259,9 @@ func (n *Node) startRoles(ctx context.Context) error {
 	}
 	if err := n.listen(n.wire, false); err != nil {
 		return err
+	}
+	if n.broker != nil { // after the listeners, because it may ask this broker
+		n.background.Go(func() { n.strays.Run(n.running) })
 	}
 	return n.listenConsole() // last, so that its default port yields to a listener
 }

@@ -97,7 +97,7 @@ func (n *Node) openMetadataLog() error {
 	}
 	n.history = history.New(n.id)
 	n.metadataLog, err = metalog.Open(metalog.Options{
-		FS: n.options.FS, Log: log, Replayed: n.history.Replayed, Logger: n.loggers.named(loggerController),
+		FS: n.options.FS, Log: log, Replayed: n.replayed, Logger: n.loggers.named(loggerController),
 		SnapshotBytes:    n.cfg.Metadata.SnapshotBytes,
 		SnapshotInterval: n.cfg.Metadata.SnapshotInterval,
 		RetentionBytes:   n.cfg.Metadata.RetentionBytes,

@@ -85,3 +85,40 @@ func TestAPausedReportScansAtMostTwice(t *testing.T) {
 		t.Errorf("%d calls reported %+v", calls, r)
 	}
 }
+
+// verifying is one broker, whose scan of a deleted topic finds the given copy.
+type verifying struct {
+	Client
+	found erase.Copy
+}
+
+func (verifying) TopicNames() ([]string, error) { return nil, nil }
+
+func (verifying) Describe() (*kmsg.DescribeClusterResponse, error) {
+	return &kmsg.DescribeClusterResponse{Brokers: []kmsg.DescribeClusterResponseBroker{{NodeID: 1}}}, nil
+}
+
+func (v verifying) Ask(context.Context, kmsg.DescribeClusterResponseBroker, []byte) ([]byte, error) {
+	if v.found.Place == "" {
+		return nil, errors.New("connection refused")
+	}
+	return json.Marshal(erase.Answer{Requests: []erase.Summary{{ID: "r"}}, Progress: erase.Progress{Done: true, Copies: []erase.Copy{v.found}}})
+}
+
+func TestWhatWasNotSearchedIsNotErased(t *testing.T) {
+	for name, found := range map[string]erase.Copy{
+		"searched":          {Place: "t-0.1-stray", Whole: true},
+		"silent broker":     {},
+		"offline directory": {Partition: -1, Place: erase.PlaceLogDirs, Error: "offline"},
+		"unreadable stray":  {Place: "t-0.1-stray", Whole: true, Error: "input/output error"},
+		"older release":     {Place: "t-0.1-stray"},
+	} {
+		c, err := Connect(t.Context(), Options{Client: verifying{found: found}, Progress: func(string) {}})
+		must.Succeed(t, err)
+		r, err := c.Report([]erase.Summary{{ID: "r", TopicDeleted: true}}, time.Now().Add(time.Hour))
+		must.Succeed(t, err)
+		if r.Erased != (name == "searched") {
+			t.Errorf("%s: the report is %+v", name, r)
+		}
+	}
+}

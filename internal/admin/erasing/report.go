@@ -19,7 +19,7 @@ type Report struct {
 	Topic    string        `json:"topic"`
 	Deleted  bool          `json:"deleted"`
 	Replaced bool          `json:"replaced"`        // another topic has the name now, and was not scanned
-	Found    *int64        `json:"found,omitempty"` // the records that were counted before the erasure
+	Found    *int64        `json:"found,omitempty"` // the records before the erasure, if all partitions were counted
 	Requests []RequestInfo `json:"requests"`
 	Copies   []Copy        `json:"copies"`
 	Erased   bool          `json:"erased"`
@@ -135,7 +135,9 @@ func (c *Cluster) reportOnce(requests []erase.Summary, deadline time.Time) (_ *R
 			case found.Records > 0 && problems[id] != "" && strings.HasSuffix(found.Place, "-future"):
 				row.Problem = "the replica is moving to this directory, and erases when it has arrived"
 			case found.Records > 0, found.Error != "" && strings.HasSuffix(found.Place, "-stray"): // nothing repairs a stray
-				row.Problem = "this directory is no longer a replica, and is never changed: delete it"
+				row.Problem = "this directory is no longer a replica: remove it with quire erase strays"
+			case strings.HasSuffix(found.Place, "-stray") && !found.Whole:
+				row.Records, row.Problem = nil, "its broker runs an older Quire, which searches only a part of it: upgrade the broker"
 			}
 			r.Copies = append(r.Copies, row)
 		}

@@ -30,6 +30,7 @@ const (
 	InternalReplicas   Kind = "internal_replicas"
 	Backup             Kind = "backup"
 	DeadLetters        Kind = "dead_letters"
+	StrayDirectories   Kind = "stray_directories"
 
 	// Pending stands in for findings that are not computed yet.
 	Pending Kind = "pending"
@@ -39,7 +40,7 @@ const (
 var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, FutureTimestamps,
 	GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, InternalReplicas, Backup,
-	DeadLetters,
+	DeadLetters, StrayDirectories,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.

@@ -28,6 +28,7 @@ const about = `Examples:
 Usage: quire erase --topic TOPIC (--key KEY... | --keys-file FILE) [--tombstone] [--dry-run] [--yes]
        quire erase status [--topic TOPIC]
        quire erase forget REQUEST...
+       quire erase strays [--broker ID]... [--topic TOPIC] [--dry-run] [--yes]
 
 Removes every record that has one of the keys, up to the present end of the topic, from all replicas and the remote store.
 All other records keep their offsets. It shows the count and asks. It then scans every copy again, and exits with 0 only if
@@ -71,6 +72,7 @@ type eraseCommand struct {
 	topic                  string
 	tombstone, dryRun, yes bool
 	found                  int64     // records, by the leaders' count
+	countedAll             bool      // found lacks no partition
 	out                    io.Writer // for all but the report
 }
 
@@ -80,6 +82,8 @@ func Run(env command.Env, args []string) int {
 		return status(env, args[1:])
 	} else if len(args) > 0 && args[0] == "forget" {
 		return forget(env, args[1:])
+	} else if len(args) > 0 && args[0] == "strays" {
+		return strays(env, args[1:])
 	}
 	e := &eraseCommand{invocation: newInvocation(env, "quire erase", about), keyList: keyList{seen: map[string]bool{}}, out: env.Stdout}
 	topics := e.Flags.StringArray("topic", nil, "the `TOPIC` to erase from")
@@ -178,7 +182,7 @@ func (e *eraseCommand) erase() (*erasing.Report, error) {
 	if err != nil {
 		err = fmt.Errorf("%w; the brokers go on: check with quire erase status --topic %s", err, e.topic)
 	}
-	if report != nil {
+	if report != nil && e.countedAll {
 		report.Found = &e.found
 	}
 	return report, errors.Join(unwritten, err)
@@ -221,6 +225,7 @@ func (e *eraseCommand) count(r *erasure.Request) (tombstones []*kgo.Record, _ er
 			}
 		}
 	}
+	e.countedAll = whole
 	if err := e.checkShape(found); err != nil {
 		return nil, err
 	}

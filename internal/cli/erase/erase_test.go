@@ -266,11 +266,12 @@ func TestCommands(t *testing.T) {
 		t.Fatalf("the topic has %v", got)
 	}
 
-	// A replica that a broker lost while it was down stays on its disk.
+	// A replica of an earlier topic of the name stays on the disk.
 	segments, err := filepath.Glob(s.dir + "/nodes/*/compacted-1")
 	storagetest.Must(t, err)
 	stray := segments[0] + ".0123456789abcdef0123456789abcdef-stray"
-	storagetest.Must(t, os.CopyFS(stray, os.DirFS(segments[0])))
+	storagetest.Must(t, os.CopyFS(s.dir+"/copy", os.DirFS(segments[0])), os.Remove(s.dir+"/copy/partition.metadata"))
+	storagetest.Must(t, os.Rename(s.dir+"/copy", stray))
 	s.run("--topic compacted --key bob --yes", "", 1, "--tombstone would", "-stray 1 this directory is no longer a replica")
 	id := regexp.MustCompile(`Request (\w+) is stored`).FindStringSubmatch(out)[1]
 	s.run("forget --yes "+id, "", 1, "only when no copy is left")

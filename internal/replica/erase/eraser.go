@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/storage/erasure"
@@ -35,6 +36,7 @@ type Options struct {
 	Requests func(*metadata.Image) *erasure.Registry
 	Replicas *replica.Manager
 	Logs     *logdir.Manager
+	Strays   *stray.Sweeper
 	Remote   Remote // nil without tiered storage
 	Log      *slog.Logger
 }

@@ -2,11 +2,14 @@ package erase
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/storage/erasure"
 )
 
@@ -16,6 +19,7 @@ const (
 	OpState  = "state"  // Eraser.State, and the topic's requests that it includes
 	OpCount  = "count"  // Eraser.Count
 	OpVerify = "verify" // Eraser.Verify
+	OpStrays = "strays" // removes Query.Remove, and lists the directories that are no replica
 )
 
 // A Query is the body of a request of peer.EraseKey, as JSON.
@@ -25,14 +29,16 @@ type Query struct {
 	Scan    string   `json:"scan,omitempty"` // a name that the client has chosen
 	Salt    string   `json:"salt,omitempty"`
 	Digests []byte   `json:"digests,omitempty"`
+	Remove  []string `json:"remove,omitempty"` // paths
 }
 
 // An Answer is the body of its response.
 type Answer struct {
-	Code     int16     `json:"code,omitempty"` // one of Kafka's
-	Message  string    `json:"message,omitempty"`
-	Requests []Summary `json:"requests,omitempty"`
-	Replicas []Replica `json:"replicas,omitempty"`
+	Code     int16             `json:"code,omitempty"` // one of Kafka's
+	Message  string            `json:"message,omitempty"`
+	Requests []Summary         `json:"requests,omitempty"`
+	Replicas []Replica         `json:"replicas,omitempty"`
+	Strays   []stray.Directory `json:"strays,omitempty"` // Message says what was not searched or not removed
 	Progress
 }
 
@@ -48,6 +54,9 @@ type Summary struct {
 
 // Answer answers a query. allowed says whether the client may erase from a topic.
 func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string) bool) (a Answer, err error) {
+	if q.Op == OpStrays {
+		return e.answerStrays(q.Remove, allowed), nil
+	}
 	img, topic := e.o.Image.Load(), ""
 	if t := img.TopicByID(q.TopicID); t != nil {
 		topic = t.Name
@@ -77,4 +86,14 @@ func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string)
 		err = fmt.Errorf("unknown or malformed erase operation %.64q: %w", q.Op, kerr.InvalidRequest)
 	}
 	return a, err
+}
+
+func (e *Eraser) answerStrays(remove []string, allowed func(topic string) bool) Answer {
+	var failed error
+	if len(remove) > 0 {
+		failed = e.o.Strays.Remove(remove, allowed)
+	}
+	all, err := e.o.Strays.List()
+	all = slices.DeleteFunc(all, func(d stray.Directory) bool { return !allowed(d.Topic) })
+	return Answer{Strays: all, Message: text(errors.Join(failed, err))}
 }

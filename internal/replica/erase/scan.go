@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/storage/erasure"
@@ -38,6 +38,8 @@ type Copy struct {
 	Records   int64  `json:"records"`          // with one of the keys
 	Keys      []byte `json:"keys,omitempty"`   // their distinct digests; only Count gives them
 	Error     string `json:"error,omitempty"`  // why Records may be too low
+	// Whole means that a directory was searched beyond the positions of the requests. Older releases do not do that.
+	Whole bool `json:"whole,omitempty"`
 }
 
 // Progress is the state of a scan.
@@ -205,18 +207,40 @@ func (e *Eraser) Verify(ctx context.Context, name, topic string, topicID kmeta.U
 		if e.o.Remote != nil {
 			e.o.Remote.DropCached(topicID)
 		}
-		leftovers, err := e.o.Logs.Leftovers(topic)
-		if err != nil {
-			copies = append(copies, Copy{Partition: -1, Place: PlaceLogDirs, Error: err.Error()})
-		}
-		for _, l := range leftovers {
-			check(l.Partition, l.Dir.Name(), func(f *erasure.Filter) (int64, bool, error) {
-				found, err := countFiles(l.Dir, f, logfile.LogSuffix, logfile.LogSuffix+logfile.DeletedSuffix)
-				return found, true, err
-			})
-		}
-		return copies
+		e.o.Strays.Sweep(ctx)
+		return append(copies, e.verifyOthers(topic, topicID, set, e.pace(ctx, &s.bytes))...)
 	})
+}
+
+// verifyOthers searches the directories of a topic that are no replica.
+func (e *Eraser) verifyOthers(topic string, topicID kmeta.UUID, set *erasure.Set, pace func(int) error) (copies []Copy) {
+	leftovers, err := e.o.Strays.OfTopic(topic, topicID)
+	if err != nil {
+		copies = append(copies, Copy{Partition: -1, Place: PlaceLogDirs, Error: err.Error()})
+	}
+	// The positions of a request say nothing about an earlier topic, or about a log that has diverged.
+	everywhere := set.Unbounded()
+	for _, l := range leftovers {
+		partition := l.Partition.Partition
+		f := everywhere.Filter(partition)
+		if l.InUse {
+			f = set.Filter(partition)
+		}
+		f.Pace = pace
+		n, err := countFiles(l.Dir, f, stray.HasRecords)
+		copies = append(copies, Copy{
+			Partition: partition, Place: l.Dir.Name(), Records: n, Error: text(cmp.Or(err, f.Fault, l.Err)), Whole: !l.InUse,
+		})
+	}
+	for _, dir := range e.o.Logs.Dirs() {
+		for tp, err := range dir.Failed {
+			if tp.Topic == topic && e.o.Replicas.Partition(topic, tp.Partition) == nil {
+				problem := fmt.Sprintf("%s in %s is no replica, and cannot be opened: %v", tp, dir.Path, err)
+				copies = append(copies, Copy{Partition: -1, Place: PlaceLogDirs, Error: problem})
+			}
+		}
+	}
+	return copies
 }
 
 func countReplica(p *replica.Partition, f *erasure.Filter) (int64, error) {
@@ -226,15 +250,16 @@ func countReplica(p *replica.Partition, f *erasure.Filter) (int64, error) {
 	}
 	pending := log.ErasurePending()
 	n, err := cleaner.CountErased(log, f)
-	deleted, deletedErr := countFiles(log.Files(), f, logfile.LogSuffix+logfile.DeletedSuffix)
+	isDeleted := func(name string) bool { return strings.HasSuffix(name, logfile.LogSuffix+logfile.DeletedSuffix) }
+	deleted, deletedErr := countFiles(log.Files(), f, isDeleted)
 	if n += deleted; n > 0 && !pending {
 		err = errors.Join(err, log.DistrustErasedMark())
 	}
 	return n, cmp.Or(err, deletedErr)
 }
 
-// countFiles counts in the files of a directory that have one of the suffixes. They may be deleted meanwhile.
-func countFiles(dir *logfile.Dir, f *erasure.Filter, suffixes ...string) (total int64, failed error) {
+// countFiles counts in the files of a directory that pick accepts. They may be deleted meanwhile.
+func countFiles(dir *logfile.Dir, f *erasure.Filter, pick func(name string) bool) (total int64, failed error) {
 	count := func(name string) (int64, error) {
 		file, err := dir.FS.OpenFile(dir.Path(name), os.O_RDONLY, 0)
 		if err != nil {
@@ -252,7 +277,7 @@ func countFiles(dir *logfile.Dir, f *erasure.Filter, suffixes ...string) (total 
 		return 0, nil
 	}
 	for _, e := range entries {
-		if slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(e.Name(), suffix) }) {
+		if pick(e.Name()) {
 			n, err := count(e.Name())
 			if total += n; err != nil && !errors.Is(err, fs.ErrNotExist) {
 				failed = cmp.Or(failed, fmt.Errorf("%s: %w", e.Name(), err))

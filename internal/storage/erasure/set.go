@@ -57,6 +57,18 @@ func (s *Set) Fingerprint() string {
 	return s.fingerprint
 }
 
+// Unbounded returns a set with the same keys that covers every batch.
+func (s *Set) Unbounded() *Set {
+	if s == nil {
+		return nil
+	}
+	var all []*Request
+	for _, r := range s.requests {
+		all = append(all, r.Unbounded())
+	}
+	return NewSet(all...)
+}
+
 // Covers reports whether any request covers a batch that begins at a position. If none does, none covers a later batch.
 func (s *Set) Covers(partition int32, at Position) bool {
 	if s != nil {

@@ -215,7 +215,7 @@ func (d *dataDir) list() error {
 			d.found.futures = append(d.found.futures, foundDir{name, tp})
 		case kind == logfile.DirStray:
 			d.log.Info("stray partition: it was not in the metadata at an earlier start; "+
-				"delete it if its data is not needed", "directory", path.Join(d.path, name))
+				"it is kept while it may be the only copy: see quire erase strays", "directory", path.Join(d.path, name))
 		default:
 			d.found.live = append(d.found.live, foundDir{name, tp})
 		}

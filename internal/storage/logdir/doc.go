@@ -4,7 +4,8 @@
 //	M1  a directory has a clean shutdown file only while its logs are closed, fsynced and indexed
 //	M2  a stored recovery point is never beyond what its log has fsynced, and never belongs to an earlier log of that name
 //	M3  a log that cannot be opened keeps its files and checkpoint entries, and no other log replaces it
-//	M4  only -delete directories, abandoned copies and temporary files are removed; anything unknown is logged and kept
+//	M4  only -delete directories, abandoned copies and temporary files are removed, and what RemoveLeftover is given;
+//	    anything unknown is logged and kept
 //	M5  an existing partition is not recreated while a directory that may hold it is offline or not configured
 //	M6  a deferred log was closed cleanly, is untouched and keeps its checkpoint entries, until it is opened as a start would
 package logdir

@@ -3,30 +3,43 @@ package logdir
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // A Leftover is a directory that has records of a partition and is not its log: a -delete, -future or -stray directory.
+// Package stray decides when one is removed.
 type Leftover struct {
-	Partition int32
+	Partition TopicPartition // from its name, in which a long topic is shortened
+	TopicID   storage.TopicID
+	Kind      logfile.DirKind
 	Dir       *logfile.Dir
+	Bytes     int64
+	// InUse means that a running move writes to it, or that it stands in for its partition's log; see holdFuture.
+	InUse bool
+	// Err is why it could not be read, so that TopicID may be zero and Bytes too low, or why it could not be removed.
+	Err error
 }
 
-// Leftovers removes the -delete directories of a topic without their delay, and lists what is left. The error names the log
-// directories that could not be searched.
-func (m *Manager) Leftovers(topic string) (all []Leftover, _ error) {
-	// A directory's name may hold only the start of a long topic name.
+// MayBeOf reports whether the directory's name is that of a partition of the topic.
+func (l Leftover) MayBeOf(topic string) bool {
 	const shortenedMin = 200
-	ofTopic := func(name string) (int32, bool) {
-		tp, kind, ok := logfile.ParseDirName(name)
-		return tp.Partition, ok && kind != logfile.DirLive && (tp.Topic == topic || len(tp.Topic) >= shortenedMin && strings.HasPrefix(topic, tp.Topic))
-	}
+	named := l.Partition.Topic
+	return named == topic || (len(named) >= shortenedMin && strings.HasPrefix(topic, named))
+}
+
+// Leftovers lists them by path. The error names the log directories that could not be searched.
+func (m *Manager) Leftovers() (all []Leftover, _ error) {
 	var errs []error
-	for _, r := range m.remover.take(func(r removal) bool { _, ok := ofTopic(r.name); return ok }) {
-		errs = append(errs, r.do(m))
+	missing := m.missingDirs()
+	for _, id := range slices.Sorted(maps.Keys(missing)) {
+		errs = append(errs, fmt.Errorf("the log directory %s (directory.id %s) is missing from log.dirs", missing[id], id))
 	}
 	for _, d := range m.dirs[:len(m.o.Dirs)] {
 		if err := d.offline(); err != nil {
@@ -34,12 +47,77 @@ func (m *Manager) Leftovers(topic string) (all []Leftover, _ error) {
 			continue
 		}
 		entries, err := m.o.FS.ReadDir(d.path)
-		errs = append(errs, err)
+		errs = append(errs, err, d.checkMounted()) // an empty mount point is not an empty directory
 		for _, e := range entries {
-			if partition, ok := ofTopic(e.Name()); ok {
-				all = append(all, Leftover{partition, logfile.NewDir(m.o.FS, path.Join(d.path, e.Name()))})
+			tp, kind, ok := logfile.ParseDirName(e.Name())
+			if !ok || kind == logfile.DirLive || !e.IsDir() {
+				continue
 			}
+			l := Leftover{Partition: tp, Kind: kind, Dir: logfile.NewDir(m.o.FS, path.Join(d.path, e.Name()))}
+			l.InUse = m.inUse(l)
+			l.Err = l.read()
+			if errors.Is(l.Err, fs.ErrNotExist) { // it was removed meanwhile
+				continue
+			}
+			l.Err = errors.Join(l.Err, m.remover.failure(l.Dir.Name()))
+			all = append(all, l)
 		}
 	}
 	return all, errors.Join(errs...)
+}
+
+// read sets Bytes and TopicID.
+func (l *Leftover) read() error {
+	files, err := l.Dir.FS.ReadDir(l.Dir.Name())
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		info, err := l.Dir.FS.Stat(l.Dir.Path(f.Name()))
+		if err == nil {
+			l.Bytes += info.Size()
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	l.TopicID, err = storage.ReadPartitionMetadata(l.Dir.FS, l.Dir.Path(logfile.PartitionMetadata))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+func (m *Manager) inUse(l Leftover) bool {
+	if l.Kind != logfile.DirFuture {
+		return false
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.moves[l.Partition] != nil || m.failed[l.Partition].name == path.Base(l.Dir.Name())
+}
+
+// RemoveLeftover durably removes a directory, without the delay of a deleted log. keeps M4
+func (m *Manager) RemoveLeftover(l Leftover) error {
+	if m.inUse(l) {
+		return fmt.Errorf("%s: %w", l.Dir.Name(), ErrMoveInProgress)
+	}
+	parent, name := path.Split(l.Dir.Name())
+	i := slices.IndexFunc(m.dirs, func(d *dataDir) bool { return path.Clean(d.path) == path.Clean(parent) })
+	if i < 0 {
+		return fmt.Errorf("%q: %w", parent, ErrLogDirNotFound)
+	}
+	r := removal{dir: m.dirs[i], name: name}
+	if l.Kind != logfile.DirDeleted { // a crash must not leave half of it, which may lack the topic id
+		r.name = logfile.FormatDirName(l.Partition, logfile.DirDeleted)
+		if err := m.rename(r.dir, name, r.name); err != nil {
+			return err
+		}
+	}
+	for _, queued := range m.remover.take(func(q removal) bool { return q.dir == r.dir && q.name == r.name }) {
+		r = queued
+	}
+	if err := r.do(m); err != nil {
+		return err
+	}
+	return r.dir.syncNames()
 }

@@ -27,6 +27,8 @@ type removals struct {
 	mu    lock.Mutex    // guards the fields below
 	queue []removal     // by due, the earliest first
 	wake  chan struct{} // closed when the queue gets a new head; nil if run is not waiting
+	// failed has the error of each directory whose last removal failed, by path.
+	failed map[string]error
 }
 
 func (r *removals) add(item removal, delay time.Duration) {
@@ -118,7 +120,7 @@ func (r *removals) run(ctx context.Context, m *Manager) {
 			continue
 		}
 		if err := item.do(m); err != nil {
-			m.log.Error("could not remove the directory of a deleted partition; the next start retries",
+			m.log.Error("could not remove the directory of a deleted partition; it is retried",
 				"directory", path.Join(item.dir.path, item.name), "error", err)
 			if errors.Is(err, syscall.EIO) {
 				item.dir.fail(err)
@@ -131,11 +133,33 @@ func (r removal) do(m *Manager) error {
 	if r.log != nil {
 		r.log.Abandon()
 	}
-	if err := m.o.FS.RemoveAll(path.Join(r.dir.path, r.name)); err != nil {
+	dir := path.Join(r.dir.path, r.name)
+	err := m.o.FS.RemoveAll(dir)
+	m.remover.setFailure(dir, err)
+	if err != nil {
 		return err
 	}
-	m.log.Info("removed the directory of a deleted partition", "directory", path.Join(r.dir.path, r.name))
+	m.log.Info("removed the directory of a deleted partition", "directory", dir)
 	return nil
+}
+
+func (r *removals) setFailure(dir string, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err == nil {
+		delete(r.failed, dir)
+		return
+	}
+	if r.failed == nil {
+		r.failed = map[string]error{}
+	}
+	r.failed[dir] = err
+}
+
+func (r *removals) failure(dir string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failed[dir]
 }
 
 // abandon closes the queued logs, and leaves their directories for the next start to remove. run must have returned.

@@ -17,7 +17,7 @@ const (
 	DirLive    DirKind = ""
 	DirDeleted DirKind = "-delete" // its partition was deleted; it is removed after a delay
 	DirFuture  DirKind = "-future" // an unfinished copy of a partition from another log directory
-	DirStray   DirKind = "-stray"  // not in the metadata; only an operator removes it
+	DirStray   DirKind = "-stray"  // not in the metadata; package stray decides when it is removed
 )
 
 const (

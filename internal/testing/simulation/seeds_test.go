@@ -95,12 +95,15 @@ func runSchedule(c *cluster) {
 		s.quietClockSteps()
 	}
 	s.livenessRound()
+	s.heal()
+	checkStrays := s.plantStrays()
 	for range 2 {
 		s.heal()
 		s.round()
 		s.heal()
 		s.finishOperations()
 	}
+	checkStrays()
 	if c.random.IntN(3) == 0 {
 		s.decommission()
 	}

@@ -1,0 +1,35 @@
+package findings
+
+import (
+	"fmt"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/replica/stray"
+)
+
+// Strays reports the directories that are no replica, and that a broker does not remove by itself.
+func Strays(broker int32, all []stray.Directory) []Finding {
+	var first stray.Directory
+	var count, bytes int64
+	for _, d := range all {
+		if !d.Kept {
+			continue
+		}
+		if count == 0 {
+			first = d
+		}
+		count++
+		bytes += d.Bytes
+	}
+	if count == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("broker %d keeps %s in the stray directory %s", broker, units.FormatSize(bytes), first.Path)
+	if count > 1 {
+		text += fmt.Sprintf(" and %d more", count-1)
+	}
+	return []Finding{{
+		Kind: StrayDirectories, Subject: "directory", Text: text + ": " + first.Reason,
+		Fix: "if the records are not needed, run quire erase strays; it lists the directories, and asks",
+	}}
+}

@@ -1,0 +1,123 @@
+package erase
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/quire-log/quire/internal/admin/erasing"
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/replica/stray"
+)
+
+const straysAbout = `Examples:
+  quire erase strays --dry-run
+  quire erase strays --broker 3 --topic orders
+
+Usage: quire erase strays [--broker ID]... [--topic TOPIC] [--dry-run] [--yes] [--json]
+
+Lists the directories that hold records and are no replica, asks, and removes those that the brokers keep because they may
+be the only copy. It sees the topics on which you have Delete. It exits with 1 if a broker or a log directory was not searched.`
+
+func strays(env command.Env, args []string) int {
+	v := newInvocation(env, "quire erase strays", straysAbout)
+	brokers := v.Flags.Int32Slice("broker", nil, "only on the broker with this `ID`; repeat it for more")
+	topic := v.Flags.String("topic", "", "only those of topics with the name `TOPIC`")
+	dryRun := v.Flags.Bool("dry-run", false, "only list the directories")
+	yes, asJSON := v.YesFlag(), v.JSONFlag()
+	if _, ok, code := v.ParseWords(args, 0, 0, ""); !ok {
+		return code
+	}
+	if *asJSON && !*dryRun {
+		return v.UsageError("--json prints the list, and needs --dry-run")
+	}
+	return v.run(func(c *cluster) error {
+		all, err := c.Strays(*brokers)
+		if err != nil {
+			return err
+		}
+		if v.Flags.Changed("topic") {
+			for i := range all {
+				all[i].Directories = slices.DeleteFunc(all[i].Directories, func(d stray.Directory) bool { return d.Topic != *topic })
+			}
+		}
+		if *asJSON {
+			return errors.Join(command.WriteJSON(env.Stdout, all), unsearched(all))
+		}
+		printStrays(env.Stdout, all)
+		if !*dryRun {
+			err = c.removeStrays(env, all, *yes)
+		}
+		return errors.Join(err, unsearched(all))
+	})
+}
+
+func unsearched(all []erasing.BrokerStrays) error {
+	var errs []error
+	for _, b := range all {
+		if b.Problem != "" {
+			errs = append(errs, fmt.Errorf("broker %d may have more: %s", b.Broker, command.Printable(b.Problem)))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func printStrays(out io.Writer, all []erasing.BrokerStrays) {
+	var rows [][]string
+	for _, b := range all {
+		for _, d := range b.Directories {
+			state := d.Reason
+			if d.Kept {
+				state = "kept: " + d.Reason
+			}
+			rows = append(rows, []string{fmt.Sprint(b.Broker), d.Path, units.FormatSize(d.Bytes), state})
+		}
+	}
+	if len(rows) > 0 {
+		command.WriteTable(out, []string{"BROKER", "DIRECTORY", "SIZE", "STATE"}, rows)
+	} else if unsearched(all) == nil {
+		fmt.Fprintln(out, "No stray directory was found.")
+	}
+}
+
+// removeStrays removes the kept directories among those that were shown, and no other.
+func (c *cluster) removeStrays(env command.Env, all []erasing.BrokerStrays, yes bool) error {
+	paths := map[int32][]string{}
+	var count, bytes int64
+	for _, b := range all {
+		for _, d := range b.Directories {
+			if d.Kept {
+				paths[b.Broker] = append(paths[b.Broker], d.Path)
+				count++
+				bytes += d.Bytes
+			}
+		}
+	}
+	if count == 0 {
+		return nil
+	}
+	what := fmt.Sprintf("%d kept directories with %s", count, units.FormatSize(bytes))
+	if count == 1 {
+		what = "1 kept directory with " + units.FormatSize(bytes)
+	}
+	if err := command.Confirm(env, "Remove "+what+"? The records may have no other copy, and this cannot be undone.", yes); err != nil {
+		return err
+	}
+	var errs []error
+	for _, b := range all {
+		if len(paths[b.Broker]) == 0 {
+			continue
+		}
+		after := c.RemoveStrays(b.Broker, paths[b.Broker])
+		stays := slices.ContainsFunc(after.Directories, func(d stray.Directory) bool { return slices.Contains(paths[b.Broker], d.Path) })
+		if stays || (after.Problem != "" && after.Problem != b.Problem) {
+			errs = append(errs, fmt.Errorf("broker %d has not confirmed the removal: %s", b.Broker, command.Printable(after.Problem)))
+		}
+	}
+	if len(errs) == 0 {
+		fmt.Fprintf(env.Stdout, "Removed %s.\n", what)
+	}
+	return errors.Join(errs...)
+}

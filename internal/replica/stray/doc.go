@@ -1,0 +1,11 @@
+// Package stray has the one rule for the directories that hold a partition's records and are no replica: -stray, -future and
+// -delete. Package logdir makes, lists and removes them.
+//
+//	I1  each of them is listed with its size and the reason why it stays, until it is gone
+//	I2  a broker removes one by itself only on evidence that no record is lost: it has none; the broker has replayed the deletion
+//	    of its topic or replica; or the partition's leader has committed its last batch, or has deleted up to its end.
+//	    That the metadata does not assign it is no evidence, since the metadata may have been rolled back
+//	I3  one that has such evidence is removed within sweepInterval, or after its delay if it is a -delete directory;
+//	    that delay is skipped under retention.exact, for an erasure, and on a broker that is being decommissioned
+//	I4  under retention.exact, a segment of one that stays is removed once all its records have expired
+package stray
