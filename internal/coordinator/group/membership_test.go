@@ -145,3 +145,10 @@ func TestTxnCommitWithAnInstanceIDToAnEmptyGroup(t *testing.T) {
 	j.leave(5)
 	w.want("a group that its members have left", commit(), 0)
 }
+
+// A live reset can commit only once the group is empty.
+func TestInitialDelayEndsWhenTheLastMemberLeaves(t *testing.T) {
+	w := newWorld(t)
+	w.classicConsumer("").enter().leave(5)
+	w.want("a non-member's commit", w.commit("g", "", -1, "orders", 0, 5), 0)
+}

@@ -118,6 +118,7 @@ func TestUpgradeRefusesAssignmentsThatItWouldLose(t *testing.T) {
 
 func TestUpgradeOfARebalancingGroupWithoutMembers(t *testing.T) {
 	w := newWorld(t)
+	w.classicConsumer("").sendJoin() // it has only got its id
 	w.classicConsumer("").enter().leave(5)
 	m := w.consumer("g", "new", subscribe("orders"))
 	w.want("the join", m.beat(), 0)

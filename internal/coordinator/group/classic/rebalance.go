@@ -58,7 +58,8 @@ func (c *Group) allJoined() bool {
 }
 
 func (c *Group) maybeComplete(now time.Time) core.Effect {
-	if c.state == statePreparing && !c.initial && c.allJoined() {
+	awaitsNewcomers := c.initial && len(c.members) > 0
+	if c.state == statePreparing && !awaitsNewcomers && c.allJoined() {
 		return c.complete(now)
 	}
 	return core.Effect{}
