@@ -35,7 +35,7 @@ func Open(url string) (Store, error) {
 	if err != nil {
 		return Store{}, err
 	}
-	return Store{s.(objectstore.Lister)}, nil
+	return Store{objectstore.Retrying(s.(objectstore.Lister))}, nil
 }
 
 // privateFiles keeps the records and secrets of a backup from other users.
