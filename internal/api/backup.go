@@ -31,6 +31,8 @@ type Backup struct {
 	Replicas     Replicas
 	Transactions *coordinator.Transactions
 	Erasures     func(*metadata.Image) *erasure.Registry
+	// RequestBytesMax is socket.request.max.bytes.
+	RequestBytesMax int
 }
 
 // API returns the row of the private API.
@@ -73,6 +75,7 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *peer.Backup
 	img := h.Image()
 	switch {
 	case r.Op == peer.BackupDescribe:
+		resp.RequestBytesMax = h.RequestBytesMax
 		for t := range img.Topics() {
 			topic := peer.BackupTopic{Name: t.Name, ID: t.ID}
 			if origin, closed := img.Restoring(t); closed {
@@ -92,12 +95,34 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *peer.Backup
 		return h.Transactions.PauseCommits(ctx, r.Pause)
 	case r.Op == peer.BackupResume:
 		return h.Transactions.ResumeCommits(r.Pause)
+	case r.Op == peer.BackupRevisions:
+		resp.Revisions, err = h.revisions(r.Logs)
+		return err
 	case r.Op == peer.BackupWrite:
 		resp.Writes = h.restore(ctx, req, img, r.Writes, batches)
 	default:
 		return fmt.Errorf("unknown backup operation %.64q: %w", r.Op, kerr.InvalidRequest)
 	}
 	return nil
+}
+
+func (h *Backup) revisions(logs []peer.BackupLog) (all []peer.LogRevision, _ error) {
+	for _, l := range logs {
+		p := h.Replicas.PartitionByID(l.TopicID, l.Partition)
+		if p == nil {
+			return nil, fmt.Errorf("partition %d of topic %s: %w", l.Partition, metadata.UUID(l.TopicID), kerr.NotLeaderForPartition)
+		}
+		log := p.Log()
+		if err := p.CheckLeader(replica.Epoch(l.LeaderEpoch)); err != nil {
+			return nil, err
+		}
+		if log == nil {
+			return nil, fmt.Errorf("%s: %w", p.TopicPartition(), kerr.NotLeaderForPartition)
+		}
+		r := log.Revision()
+		all = append(all, peer.LogRevision{History: fmt.Sprintf("%s.%d", r.Opened, r.Truncations), Rewrites: r.Rewrites})
+	}
+	return all, nil
 }
 
 // restore appends to all partitions before it waits for the followers of any.

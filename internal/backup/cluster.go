@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,7 +36,8 @@ type Cluster struct {
 	Seeds    []string
 	Patience time.Duration // 0 is a minute
 
-	known []string // the brokers' addresses, as last seen
+	known      []string     // the brokers' addresses, as last seen
+	unanswered atomic.Int64 // counts the requests that got no response
 }
 
 // A transient is a failure that may pass.
@@ -118,6 +120,7 @@ func (r upTo) MaxVersion() int16 { return r.version }
 func ask[R kmsg.Response](ctx context.Context, c *Cluster, address string, req kmsg.Request) (resp R, _ error) {
 	got, err := c.Pool.Request(ctx, address, req)
 	if err != nil {
+		c.unanswered.Add(1)
 		return resp, transient{err}
 	}
 	return got.(R), nil
@@ -181,6 +184,19 @@ func (c *Cluster) view(ctx context.Context) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.newView(resp)
+}
+
+// viewAt returns the metadata that one broker has.
+func (c *Cluster) viewAt(ctx context.Context, address string) (*view, error) {
+	resp, err := ask[*kmsg.MetadataResponse](ctx, c, address, kmsg.NewPtrMetadataRequest())
+	if err != nil {
+		return nil, err
+	}
+	return c.newView(resp)
+}
+
+func (c *Cluster) newView(resp *kmsg.MetadataResponse) (*view, error) {
 	v := &view{brokers: map[int32]string{}, topics: map[string]*kmsg.MetadataResponseTopic{}}
 	if resp.ClusterID != nil {
 		v.clusterID = *resp.ClusterID

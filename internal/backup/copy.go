@@ -29,20 +29,12 @@ const (
 var packBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // copyAll copies every partition up to its cut. A transient failure stops only its partition or its leader, and is returned last.
-func (c *creation) copyAll(ctx context.Context, leaders []leader, cutTime time.Time) (disturbed error) {
+func (c *creation) copyAll(ctx context.Context, leaders []leader) (disturbed error) {
 	var offsets, offsetsDone int64
 	pending, empty := make([][]*source, len(leaders)), make([]int, len(leaders))
-	settle := func(s *source) bool {
-		if s.End < s.cut || s.compare {
-			return false
-		}
-		if s.FreshMs = cutTime.UnixMilli(); s.BaseBytes == 0 {
-			s.BaseBytes = s.bytes()
-		}
-		return true
-	}
+	complete := func(s *source) bool { return s.End >= s.cut && !s.compare }
 	for i, l := range leaders {
-		pending[i] = slices.DeleteFunc(slices.Clone(l.sources), settle)
+		pending[i] = slices.DeleteFunc(slices.Clone(l.sources), complete)
 		for _, s := range pending[i] {
 			offsets += s.cut - s.End
 		}
@@ -64,7 +56,7 @@ func (c *creation) copyAll(ctx context.Context, leaders []leader, cutTime time.T
 				return err
 			}
 			disturbed = cmp.Or(disturbed, err, f.disturbed)
-			if pending[i] = slices.DeleteFunc(pending[i], func(s *source) bool { return f.failed[s] || settle(s) }); err != nil {
+			if pending[i] = slices.DeleteFunc(pending[i], func(s *source) bool { return f.failed[s] || complete(s) }); err != nil {
 				pending[i] = nil
 			}
 			takeTurns(pending[i])
@@ -114,13 +106,7 @@ func (f *fetch) disturb(s *source, stop bool, err error) {
 }
 
 func (f *fetch) run(ctx context.Context, address string, sources []*source) error {
-	const namesMax = 12
-	req, began := kmsg.NewPtrFetchRequest(), time.Now()
-	req.MaxWaitMillis, req.MinBytes, req.SessionEpoch = int32(fetchWait.Milliseconds()), 1, -1
-	req.MaxBytes = int32(cmp.Or(f.packBytes, defaultPackBytes))
-	if f.BytesPerSecond > 0 { // a slow backup takes small steps
-		req.MaxBytes = int32(min(int64(req.MaxBytes), max(f.BytesPerSecond, 64<<10)))
-	}
+	req := newFetch(f.step(int32(cmp.Or(f.packBytes, defaultPackBytes))))
 	type key struct {
 		name      string
 		id        [16]byte
@@ -139,7 +125,7 @@ func (f *fetch) run(ctx context.Context, address string, sources []*source) erro
 		t.Partitions = append(t.Partitions, p)
 		asked[key{name: s.topic.Name, partition: s.number}], asked[key{id: s.topic.id, partition: s.number}] = s, s
 		if s.topic.id == [16]byte{} {
-			version = namesMax
+			version = fetchNamesMax
 		}
 	}
 	f.buffer = packBuffers.Get().(*[]byte)
@@ -159,7 +145,7 @@ func (f *fetch) run(ctx context.Context, address string, sources []*source) erro
 			if p.ErrorCode != 0 {
 				err = refusal(p.ErrorCode, nil, "reading %s at offset %d", s, s.End)
 			} else {
-				err = f.take(s, p.RecordBatches, began)
+				err = f.take(s, p.RecordBatches)
 			}
 			if isTransient(err) {
 				f.disturb(s, true, err)
@@ -180,7 +166,7 @@ func (f *fetch) run(ctx context.Context, address string, sources []*source) erro
 }
 
 // take adds a partition's batches below its cut to the pack.
-func (f *fetch) take(s *source, batches []byte, began time.Time) error {
+func (f *fetch) take(s *source, batches []byte) error {
 	var last record.Entry
 	extent, gap := Extent{Pack: int32(len(f.Packs)), Pos: f.size, End: s.End, MinTime: -1, MaxTime: -1}, false
 	for rest := batches; extent.End < s.cut || s.compare; {
@@ -217,22 +203,9 @@ func (f *fetch) take(s *source, batches []byte, began time.Time) error {
 			extent.MinTime = at
 		}
 	}
-	if len(s.Extents) == 0 {
-		s.FreshMs = began.UnixMilli()
-	}
 	if gap {
 		f.disturb(s, false, transientf("%s was compacted while it was copied", s)) // keeps I6
-		// The margin is for clocks. keeps I7
-		if len(s.Extents) > 0 && time.Since(time.UnixMilli(s.FreshMs)) > s.topic.tombstones/10*9 {
-			if !s.anew {
-				s.reset(s.Start)
-				s.anew = true
-				delete(f.failed, s)
-				return nil
-			}
-			f.warn("Copying a partition of topic %s took longer than its delete.retention.ms, so the backup may hold records that were deleted or aborted meanwhile. "+
-				"Raise that config, and back up with --full.", s.topic.Name)
-		}
+		s.Confirmed = false                                                        // keeps I7
 	}
 	if last == nil {
 		return nil

@@ -43,8 +43,9 @@ type CreateOptions struct {
 // Created is the result of Create.
 type Created struct {
 	*Manifest
-	Parent  string // the backup that it continued, if any
-	Written int64  // bytes, of all objects
+	Parent   string // the backup that it continued, if any
+	Written  int64  // bytes, of all objects
+	Compared int64  // bytes that were read again, because no revision showed that their log was unchanged
 }
 
 // A creation is one run of Create. Its goroutine owns all but puts.
@@ -55,6 +56,8 @@ type creation struct {
 	cluster *Cluster
 	limit   *ratelimit.Limiter
 	quire   bool // all brokers know Quire's requests
+
+	sightings map[*Partition]*sighting
 
 	puts      *errgroup.Group
 	putsEnded context.Context
@@ -76,7 +79,7 @@ func (c *creation) warn(format string, args ...any) {
 
 // Create makes a backup. It copies only what the newest backup, or a newer unfinished one, does not have.
 func Create(ctx context.Context, cluster *Cluster, store Store, o CreateOptions) (*Created, error) {
-	c := &creation{CreateOptions: o, store: store, cluster: cluster, limit: o.limiter()}
+	c := &creation{CreateOptions: o, store: store, cluster: cluster, limit: o.limiter(), sightings: map[*Partition]*sighting{}}
 	var v *view
 	err := cluster.retry(ctx, nil, func() (err error) {
 		if v, err = cluster.view(ctx); err != nil {
@@ -84,7 +87,7 @@ func Create(ctx context.Context, cluster *Cluster, store Store, o CreateOptions)
 		}
 		foreign, err := cluster.foreignBroker(ctx, v)
 		if c.quire = foreign == ""; err == nil {
-			_, err = c.choose(ctx, v) // a mistyped topic leaves no run behind
+			_, err = c.choose(ctx, v, v.addresses()[0]) // a mistyped topic leaves no run behind
 		}
 		return err
 	})
@@ -97,10 +100,14 @@ func Create(ctx context.Context, cluster *Cluster, store Store, o CreateOptions)
 	c.puts, c.putsEnded = newPuts(ctx)
 	c.saved.at = time.Now()
 	rounds := 0
-	err = cluster.retry(ctx, func() int64 { return c.copied }, func() error {
-		before := c.copied
+	progress := func() int64 { return c.copied + c.Compared }
+	err = cluster.retry(ctx, progress, func() error {
+		before, unanswered := progress(), cluster.unanswered.Load()
 		err := c.round(ctx)
-		if c.copied > before && isTransient(err) {
+		if cluster.unanswered.Load() != unanswered { // a broker may have returned with another log in the same leader epoch
+			c.forgetUnrevised()
+		}
+		if progress() > before && isTransient(err) {
 			if rounds++; rounds >= roundsMax {
 				return fmt.Errorf("the cluster changes faster than it is copied, after %d rounds: %v", rounds, err)
 			}

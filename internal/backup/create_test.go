@@ -310,6 +310,7 @@ func TestRemovedTombstoneAndMarkerAreNotMissed(t *testing.T) {
 		produce(t, c, "t", 0, "y=committed")
 		ok(t, c.EndTransaction(t.Context(), kgo.TryCommit))
 		produce(t, s.client, "t", 0, "k")
+		time.Sleep(time.Second) // until the commit marker makes the tombstone visible
 		s.compactUntilGone("k=")
 		s.backUp(store)
 		got := slices.DeleteFunc(values(s.copyOf(store, "", "t")...), func(v string) bool { return strings.HasPrefix(v, "filler") })
@@ -489,7 +490,7 @@ func TestDeposedLeaderDoesNotSetThePoint(t *testing.T) {
 			}
 			return resp, err
 		})
-		_, err = Create(t.Context(), c, store, small)
+		_, err = Create(t.Context(), withoutRevisions(c), store, small) // the deposed leader would have to give one
 		ok(t, err)
 		same(t, "the transaction's records", values(s.copyOf(store, "", "out")...), []string{"a=0", "a=0", "a=0"})
 	})

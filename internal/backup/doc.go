@@ -7,11 +7,14 @@
 //	I3  prune deletes only packs that it listed before the runs, and that no run with a started object names, pins or owns;
 //	    a run pins what it inherits, and then checks that its parent is unchanged
 //	I4  at a paused point, every transaction has all its commit markers below the end offsets or none, and the group offsets
-//	    include exactly the committed transactions; group offsets are read before end offsets
-//	I5  a partition's extents are one history of one topic id: a round checks the last leader epoch, and reads in one epoch
+//	    include exactly the committed transactions; group offsets are read before end offsets; the backup has every
+//	    partition of its topics that a broker knew at the point
+//	I5  a run inherits an extent only if the log of the same topic id has the same revision, or still has the same bytes; a round
+//	    reads one log, in one leader epoch
 //	I6  the last round found every offset that it read, so compaction removed nothing in favour of a record after the point
-//	I7  extents are not continued over a gap after delete.retention.ms, since a tombstone or a marker may have been in it
+//	I7  after copying a gap, which may have held a tombstone or a marker, a run confirms the earlier extents as in I5, or warns
 //	I8  a restore writes only to topics that it created closed, and only at their end; it continues from another backup only
 //	    if that has the same extents; it opens the topics last
 //	I9  restored producer ids are those of the backup plus 2^48, which no cluster allocates
+//	I10 a restored batch has no delete horizon, so its tombstones stay for delete.retention.ms after the target's first cleaning
 package backup

@@ -176,17 +176,32 @@ func (s *site) newClient(options ...kgo.Opt) *kgo.Client {
 
 func (s *site) cluster() *Cluster { return &Cluster{Pool: s.pool, Seeds: s.Addrs()} }
 
-// hooked names a request by its API, or by its operation if it is private.
+// requestName names a request by its API, or by its operation if it is private.
+func requestName(req kmsg.Request) string {
+	p, private := req.(*peer.Private)
+	if !private {
+		return kmsg.NameForKey(req.Key())
+	}
+	var r peer.BackupRequest
+	if _, err := r.Decode(p.AppendTo(nil)); err != nil {
+		panic(err)
+	}
+	return r.Op
+}
+
+// withoutRevisions answers as the brokers of release 415038c do.
+func withoutRevisions(c *Cluster) *Cluster {
+	return &Cluster{Seeds: c.Seeds, Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+		if requestName(req) == peer.BackupRevisions {
+			return &peer.Private{Body: fmt.Appendf(nil, `{"code":%d}`, kerr.InvalidRequest.Code)}, nil
+		}
+		return c.Pool.Request(ctx, address, req)
+	})}
+}
+
 func (s *site) hooked(h hook) *Cluster {
 	return &Cluster{Seeds: s.Addrs(), Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (resp kmsg.Response, err error) {
-		what := kmsg.NameForKey(req.Key())
-		if p, private := req.(*peer.Private); private {
-			var r peer.BackupRequest
-			_, err := r.Decode(p.AppendTo(nil))
-			ok(s.t, err)
-			what = r.Op
-		}
-		err = h(what, func() error { resp, err = s.pool.Request(ctx, address, req); return err })
+		err = h(requestName(req), func() error { resp, err = s.pool.Request(ctx, address, req); return err })
 		return resp, err
 	})}
 }

@@ -74,12 +74,14 @@ type Topic struct {
 
 // A Partition holds the offsets from Start to End.
 type Partition struct {
-	Start     int64    `json:"start"`
-	End       int64    `json:"end"`
-	LastEpoch int32    `json:"last_epoch"` // of the last batch
-	LastCRC   uint32   `json:"last_crc"`
-	FreshMs   int64    `json:"fresh_ms"`             // no record after End was written, and none before it read, earlier
-	BaseBytes int64    `json:"base_bytes,omitempty"` // its size when it was last copied from the start
+	Start     int64  `json:"start"`
+	End       int64  `json:"end"`
+	LastEpoch int32  `json:"last_epoch"` // of the last batch
+	LastCRC   uint32 `json:"last_crc"`
+	// Revision is that of the log before the extents were read or compared. It is empty if the broker gave none.
+	Revision string `json:"revision,omitempty"`
+	// Confirmed is false from copying a gap in the offsets until the log has shown that it still has all the extents.
+	Confirmed bool     `json:"confirmed,omitempty"`
 	Extents   []Extent `json:"extents,omitempty"`
 }
 

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"io"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,7 +38,9 @@ func TestFormat(t *testing.T) {
 	ok(t, err)
 	lines, err := io.ReadAll(z)
 	ok(t, err)
-	same(t, "the lines", string(lines), sampleLines)
+	same(t, "the lines", string(lines), strings.ReplaceAll(sampleLines, `,"fresh_ms":0`, "")) // which is no longer written
+	_, err = parseLines(strings.NewReader(sampleLines))
+	ok(t, err)
 	for n := range content {
 		if _, err := parseManifest(content[:n]); err == nil {
 			t.Fatalf("its first %d bytes are taken for a manifest", n)

@@ -55,6 +55,7 @@ type Plan struct {
 	options   RestoreOptions
 	store     Store
 	cluster   *Cluster
+	limit     requestLimit
 	written   int64 // counts steps, as a sign of progress
 	committed int   // of Groups
 }
@@ -230,6 +231,10 @@ func (p *Plan) inspect(ctx context.Context) error {
 	if foreign, err := p.cluster.foreignBroker(ctx, v); err != nil || foreign != "" {
 		return cmp.Or(err, fmt.Errorf("broker %s runs Apache Kafka or an older Quire: a restore needs this release on every node", foreign))
 	}
+	p.limit, err = p.cluster.requestLimit(ctx, v)
+	if err != nil {
+		return err
+	}
 	existing, err := p.cluster.describe(ctx, v.addresses()[0])
 	if err != nil {
 		return err
@@ -301,27 +306,37 @@ func (p *Plan) continues(ctx context.Context, t *Target, was origin, earlier map
 	return true, nil
 }
 
-// creations yields requests that create topics closed, each within the controller's limits.
-func creations(targets []*Target, yield func(*kmsg.CreateTopicsRequest) error) error {
+// creations yields requests that create topics closed, each within the limits of the controller and of a request's size.
+func (p *Plan) creations(targets []*Target, yield func(*kmsg.CreateTopicsRequest) error) error {
 	const partitionsPerRequest = 2000
 	for len(targets) > 0 {
 		req := &kmsg.CreateTopicsRequest{TimeoutMillis: 20000}
-		for n := 0; len(targets) > 0 && (n == 0 || n+len(targets[0].From.Partitions) <= partitionsPerRequest); targets = targets[1:] {
-			t := targets[0]
-			topic := kmsg.CreateTopicsRequestTopic{
-				Topic: t.Name, NumPartitions: int32(len(t.From.Partitions)), ReplicationFactor: int16(t.Replicas),
-				Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: metadata.RestoreConfig, Value: new(t.origin.String())}},
+		partitions, room := 0, p.limit.bytes-requestOverhead
+		for ; len(targets) > 0; targets = targets[1:] {
+			topic := targets[0].creation()
+			partitions += int(topic.NumPartitions)
+			room -= len((&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}}).AppendTo(nil))
+			if len(req.Topics) > 0 && (partitions > partitionsPerRequest || room < 0) {
+				break
 			}
-			for _, key := range slices.Sorted(maps.Keys(t.configs)) {
-				topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(t.configs[key])})
-			}
-			req.Topics, n = append(req.Topics, topic), n+len(t.From.Partitions)
+			req.Topics = append(req.Topics, topic)
 		}
 		if err := yield(req); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (t *Target) creation() kmsg.CreateTopicsRequestTopic {
+	topic := kmsg.CreateTopicsRequestTopic{
+		Topic: t.Name, NumPartitions: int32(len(t.From.Partitions)), ReplicationFactor: int16(t.Replicas),
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: metadata.RestoreConfig, Value: new(t.origin.String())}},
+	}
+	for _, key := range slices.Sorted(maps.Keys(t.configs)) {
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(t.configs[key])})
+	}
+	return topic
 }
 
 // checkConfigs lets the controller validate the topics, and warns of what their retention will delete.
@@ -335,7 +350,7 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 		}
 		byName[trial.Name], trials = t, append(trials, trial)
 	}
-	return creations(trials, func(req *kmsg.CreateTopicsRequest) error {
+	return p.creations(trials, func(req *kmsg.CreateTopicsRequest) error {
 		req.ValidateOnly = true
 		resp, err := askAny[*kmsg.CreateTopicsResponse](ctx, p.cluster, req)
 		if err != nil {

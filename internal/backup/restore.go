@@ -90,7 +90,7 @@ func (p *Plan) createTopics(ctx context.Context) error {
 		}
 	}
 	targets := sorting.SortedFunc(maps.Values(missing), func(a, b *Target) int { return cmp.Compare(a.Name, b.Name) })
-	err := creations(targets, func(req *kmsg.CreateTopicsRequest) error {
+	err := p.creations(targets, func(req *kmsg.CreateTopicsRequest) error {
 		resp, err := askAny[*kmsg.CreateTopicsResponse](ctx, p.cluster, req)
 		if err != nil {
 			return err

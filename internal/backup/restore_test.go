@@ -424,3 +424,44 @@ func TestAShareGroupsOtherTopicMayBeOffline(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoreFitsTheRequestLimit(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1), Store{newMemory()}
+		s.createTopic("t", 300)
+		for i := range 40 {
+			produce(t, s.client, "t", int32(i%3), "k="+strings.Repeat("v", 5000))
+		}
+		_, err := Create(t.Context(), s.cluster(), store, CreateOptions{})
+		ok(t, err)
+		target := newSite(t, 1, quiretest.With("socket.request.max.bytes", "20000"))
+		target.restore(store, RestoreOptions{})
+		same(t, "the topic", target.read("t"), s.read("t"))
+
+		produce(t, s.client, "t", 0, "k="+strings.Repeat("v", 30000))
+		s.backUp(store)
+		_, err = restore(t.Context(), target.cluster(), store, RestoreOptions{Topics: map[string]string{"t": "u"}})
+		fails(t, err, "socket.request.max.bytes=20000")
+	})
+}
+
+// Release 415038c joined a value of one backup with a tombstone that had got its delete horizon before the next.
+func TestRestoredTombstoneOutlivesItsValue(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		now, b := time.Now().UnixMilli(), record.NewBuilder()
+		b.Add(record.Record{Timestamp: now - 5, Key: []byte("k"), Value: []byte("v")})
+		pack, err := b.Batch(nil)
+		ok(t, err)
+		b.BaseOffset, b.Attributes, b.DeleteHorizon, b.Codec = 1, record.AttrDeleteHorizon, now-1, record.Gzip
+		b.Add(record.Record{Timestamp: now - 3, Key: []byte("k")})
+		pack, err = b.Batch(pack)
+		ok(t, err)
+		m := sampleManifest(pack, 1)
+		m.Topics[0].Partitions[0].Start = 0
+		m.Topics[0].Configs = map[string]string{"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0"}
+		s := newSite(t, 1)
+		s.restore(Store{storeOf(t, m, pack)}, RestoreOptions{})
+		s.compactUntilGone("k=v")
+		same(t, "the first record", s.read("t")[0].Records[0], fmt.Sprintf("1 %d k=", now-3))
+	})
+}

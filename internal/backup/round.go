@@ -15,10 +15,7 @@ import (
 )
 
 // A backup is made in rounds. Each takes a cut and copies up to it. Whatever disturbs a round, such as a new leader, retention
-// or compaction, only means that another follows, which keeps what was copied if it is still the log's history.
-
-// compactedSlack is how far a compacted partition's backup may grow beyond twice its last full copy before it is copied anew.
-const compactedSlack = 64 << 20
+// or compaction, only means that another follows, which keeps what was copied if the log still has it.
 
 // isInternal reports whether a topic holds the state of brokers, which belongs to one cluster.
 func isInternal(name string) bool {
@@ -28,8 +25,8 @@ func isInternal(name string) bool {
 // reset forgets what was copied.
 func (p *Partition) reset(start int64) { *p = Partition{Start: start, End: start, LastEpoch: -1} }
 
-// choose returns the names of the topics to copy, in order.
-func (c *creation) choose(ctx context.Context, v *view) ([]string, error) {
+// choose returns the names of the topics to copy, in order. It asks the broker at address for those that v does not show.
+func (c *creation) choose(ctx context.Context, v *view, address string) ([]string, error) {
 	names := slices.Compact(slices.Sorted(slices.Values(c.CreateOptions.Topics)))
 	all := len(names) == 0
 	if all {
@@ -45,7 +42,7 @@ func (c *creation) choose(ctx context.Context, v *view) ([]string, error) {
 	if !c.quire {
 		return names, nil
 	}
-	described, err := c.cluster.describe(ctx, v.addresses()[0])
+	described, err := c.cluster.describe(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +73,7 @@ func (c *creation) checkVisible(ctx context.Context, name string) error {
 
 // sources makes the manifest's topics those of the cluster, and returns their partitions by leader.
 func (c *creation) sources(ctx context.Context, v *view) ([]leader, error) {
-	names, err := c.choose(ctx, v)
+	names, err := c.choose(ctx, v, v.addresses()[0])
 	if err != nil {
 		return nil, err
 	}
@@ -129,6 +126,9 @@ func (c *creation) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := each(leaders, func(_ int, l leader) error { return c.noteRevisions(ctx, l) }); err != nil {
+		return err
+	}
 	// Before the cut, so that nothing is left out that a group had yet to read then.
 	starts, err := c.cluster.listOffsets(ctx, leaders, earliest, 0)
 	if err != nil {
@@ -139,9 +139,6 @@ func (c *creation) round(ctx context.Context) error {
 			s.trim(starts[i][n])
 		}
 	}
-	if err := each(leaders, func(_ int, l leader) error { return c.cluster.dropDiverged(ctx, l) }); err != nil {
-		return err
-	}
 	if len(c.CreateOptions.Topics) == 0 {
 		if err := c.cluster.readSecurity(ctx, c.Manifest, v, c.quire, c.warn); err != nil {
 			return err
@@ -151,18 +148,16 @@ func (c *creation) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for i, l := range leaders {
-		for n, s := range l.sources {
-			if s.cut = k.ends[i][n]; s.cut < s.End {
-				s.reset(starts[i][n])
-			}
-			if s.cut < s.Start {
-				return transientf("%s ends at offset %d, before its start", s, s.cut)
-			}
-			s.anew = len(s.Extents) == 0
-		}
+	if err := c.checkChoice(ctx, v); err != nil {
+		return err
 	}
-	if err := c.copyAll(ctx, leaders, k.time); err != nil {
+	if err := c.confirmAll(ctx, leaders, k); err != nil {
+		return err
+	}
+	if err := c.copyAll(ctx, leaders); err != nil {
+		return err
+	}
+	if err := each(leaders, func(_ int, l leader) error { return c.checkHistories(ctx, l) }); err != nil {
 		return err
 	}
 	if err := c.checkUnchanged(ctx, v); err != nil {
@@ -172,54 +167,44 @@ func (c *creation) round(ctx context.Context) error {
 	return nil
 }
 
-// trim follows retention, and lets go of a copy that compaction has made much larger than its log.
+// trim follows retention.
 func (s *source) trim(start int64) {
-	if start >= s.End || start < s.Start || s.topic.compacted && s.BaseBytes > 0 && s.bytes() > 2*s.BaseBytes+compactedSlack {
+	if start >= s.End || start < s.Start {
 		s.reset(start)
 	}
 	s.Start = start
 	s.Extents = slices.DeleteFunc(s.Extents, func(e Extent) bool { return e.End <= start })
-	// Without a topic id or a leader epoch, only the batch itself shows that the log is still the same.
-	s.compare = len(s.Extents) > 0 && (s.topic.id == [16]byte{} || s.LastEpoch < 0 || s.epoch < 0)
 }
 
-// dropDiverged forgets the copies whose last batch is no longer in the leader's log. keeps I5
-func (c *Cluster) dropDiverged(ctx context.Context, l leader) error {
-	req, asked := kmsg.NewPtrOffsetForLeaderEpochRequest(), map[partitionKey]*source{}
-	req.ReplicaID = -1
-	for _, s := range l.sources {
-		if len(s.Extents) == 0 || s.LastEpoch < 0 || s.epoch < 0 {
-			continue
+// checkChoice fails unless every broker, after the cut, knows no other topics and partitions to copy than the round has chosen.
+// A transaction before the cut may have written to such a partition, and then at least its coordinator knows it.
+//
+// No broker may know a later leader either. One that was deposed without knowing it gives an old high watermark, but the
+// coordinator that sent markers to its successor knows better. keeps I4
+func (c *creation) checkChoice(ctx context.Context, before *view) error {
+	for _, address := range before.addresses() { // in turn, since each response may be large
+		now, err := c.cluster.viewAt(ctx, address)
+		if err != nil {
+			return err
 		}
-		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != s.topic.Name {
-			req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: s.topic.Name})
+		names, err := c.choose(ctx, now, address)
+		if err != nil {
+			return transient{err} // the next round's own choice decides whether it is final
 		}
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: s.number, CurrentLeaderEpoch: s.epoch, LeaderEpoch: s.LastEpoch})
-		asked[partitionKey{s.topic.Name, s.number}] = s
-	}
-	if len(asked) == 0 {
-		return nil
-	}
-	resp, err := ask[*kmsg.OffsetForLeaderEpochResponse](ctx, c, l.address, req)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode != 0 {
-				return refusal(p.ErrorCode, nil, "reading the leader epochs of %s-%d", t.Topic, p.Partition)
+		if !slices.EqualFunc(names, c.Manifest.Topics, func(name string, t *Topic) bool { return name == t.Name }) {
+			return transientf("a topic was created or deleted while the offsets were read")
+		}
+		for _, name := range names {
+			was, is := before.topics[name], now.topics[name]
+			if is.TopicID != was.TopicID || len(is.Partitions) != len(was.Partitions) {
+				return transientf("topic %s was recreated or got partitions while the offsets were read", name)
 			}
-			key := partitionKey{t.Topic, p.Partition}
-			if s := asked[key]; s != nil && (p.LeaderEpoch != s.LastEpoch || p.EndOffset < s.End) {
-				s.reset(s.Start)
-				s.compare = false
+			for n, p := range was.Partitions {
+				if p.LeaderEpoch >= 0 && is.Partitions[n].LeaderEpoch > p.LeaderEpoch {
+					return transientf("the leader of %s-%d changed while the offsets were read", name, n)
+				}
 			}
-			delete(asked, key)
 		}
-	}
-	if len(asked) > 0 {
-		return transientf("%s did not give the leader epochs of all partitions", l.address)
 	}
 	return nil
 }

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,9 +23,8 @@ var inheritedConfigs = []string{"cleanup.policy", "retention.ms", "retention.byt
 // A sourceTopic is a topic of the cluster during one round.
 type sourceTopic struct {
 	*Topic
-	id         [16]byte
-	compacted  bool
-	tombstones time.Duration // delete.retention.ms
+	id        [16]byte
+	compacted bool
 }
 
 func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopic) error {
@@ -39,6 +36,9 @@ func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopi
 		resp, err := askAny[*kmsg.DescribeConfigsResponse](ctx, c, req)
 		if err != nil {
 			return err
+		}
+		if len(resp.Resources) != len(names) {
+			return transientf("a broker gave the configs of %d of %d topics", len(resp.Resources), len(names))
 		}
 		for _, r := range resp.Resources {
 			t := topics[r.ResourceName]
@@ -55,12 +55,8 @@ func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopi
 				if v.Source == kmsg.ConfigSourceDynamicTopicConfig || v.Source != kmsg.ConfigSourceDefaultConfig && slices.Contains(inheritedConfigs, v.Name) {
 					t.Configs[v.Name] = *v.Value
 				}
-				switch v.Name {
-				case "cleanup.policy":
+				if v.Name == "cleanup.policy" {
 					t.compacted = strings.Contains(*v.Value, "compact")
-				case "delete.retention.ms":
-					ms, _ := strconv.ParseInt(*v.Value, 10, 64) // 0 is the careful value
-					t.tombstones = time.Duration(min(ms, 1<<40)) * time.Millisecond
 				}
 			}
 		}

@@ -30,6 +30,14 @@ func (t Transfer) limiter() *ratelimit.Limiter {
 	return ratelimit.New(func() int64 { return t.BytesPerSecond })
 }
 
+// step returns the size of a fetch. A slow transfer takes small steps.
+func (t Transfer) step(bytesMax int32) int32 {
+	if t.BytesPerSecond <= 0 {
+		return bytesMax
+	}
+	return int32(min(int64(bytesMax), max(t.BytesPerSecond, 64<<10)))
+}
+
 func pace(ctx context.Context, l *ratelimit.Limiter, n int) error {
 	if l == nil {
 		return nil
@@ -106,6 +114,13 @@ func readPack[T any](ctx context.Context, s Store, pack Pack, pieces []piece[T],
 		}
 	}
 	return nil
+}
+
+// extent reads one extent of a pack, and checks its checksum.
+func (s Store) extent(ctx context.Context, pack Pack, e Extent, limit *ratelimit.Limiter) ([]byte, error) {
+	pieces := []piece[struct{}]{{Extent: &e}}
+	err := readPack(ctx, s, pack, pieces, new([]byte), limit)
+	return pieces[0].batches, err
 }
 
 // Verify reads all of a backup, and checks every checksum and the order of the offsets. It returns what is damaged, at most one

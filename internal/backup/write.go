@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"sync/atomic"
 
@@ -58,37 +57,49 @@ func (p *Plan) send(ctx context.Context, writes []write) error {
 		byLeader[w.leader] = append(byLeader[w.leader], w)
 	}
 	return each(slices.Collect(maps.Keys(byLeader)), func(_ int, address string) error {
-		const writesPerRequest = 250 // each may need an fsync
-		for writes := range slices.Chunk(byLeader[address], writesPerRequest) {
-			req, batches := peer.BackupRequest{Op: peer.BackupWrite}, [][]byte{}
-			for _, w := range writes {
-				r := peer.RestoreWrite{TopicID: w.topic.id, Partition: w.number, Origin: w.topic.origin.String(), After: w.end, Size: len(w.batches)}
-				if r.Size > 0 {
-					id, _ := kmeta.ParseUUID(w.topic.From.ID) // zero, like that of a source without topic ids
-					r.Source = peer.RestoreSource{TopicID: id, Topic: w.topic.From.Name, Time: p.Backup.Time.UnixMilli()}
-				}
-				if w.seal {
-					if r.Seal, r.Start, r.After = true, w.Start, 0; len(w.Extents) > 0 {
-						r.After = w.End
-					}
-				}
-				req.Writes, batches = append(req.Writes, r), append(batches, w.batches)
-			}
-			resp, err := p.cluster.private(ctx, address, req, batches...)
+		for rest := byLeader[address]; len(rest) > 0; {
+			request, left, err := p.limit.fit(rest)
 			if err != nil {
 				return err
-			} else if len(resp.Writes) != len(writes) {
-				return fmt.Errorf("%s answered %d of %d writes", address, len(resp.Writes), len(writes))
 			}
-			for i, r := range resp.Writes {
-				if r.Code != 0 {
-					return refusal(r.Code, &r.Message, "restoring %s-%d on %s", writes[i].topic.Name, writes[i].number, address)
-				}
-				writes[i].end = r.End
+			if err := p.sendRequest(ctx, address, request); err != nil {
+				return err
 			}
+			rest = left
 		}
 		return nil
 	})
+}
+
+func (p *Plan) sendRequest(ctx context.Context, address string, writes []write) error {
+	req, batches := peer.BackupRequest{Op: peer.BackupWrite}, [][]byte{}
+	for _, w := range writes {
+		r := peer.RestoreWrite{TopicID: w.topic.id, Partition: w.number, Origin: w.topic.origin.String(), After: w.end, Size: len(w.batches)}
+		if r.Size > 0 {
+			id, _ := kmeta.ParseUUID(w.topic.From.ID) // zero, like that of a source without topic ids
+			r.Source = peer.RestoreSource{TopicID: id, Topic: w.topic.From.Name, Time: p.Backup.Time.UnixMilli()}
+		}
+		if w.seal {
+			r.Seal, r.Start, r.After = true, w.Start, 0
+			if len(w.Extents) > 0 {
+				r.After = w.End
+			}
+		}
+		req.Writes, batches = append(req.Writes, r), append(batches, w.batches)
+	}
+	resp, err := p.cluster.private(ctx, address, req, batches...)
+	if err != nil {
+		return err
+	} else if len(resp.Writes) != len(writes) {
+		return fmt.Errorf("%s answered %d of %d writes", address, len(resp.Writes), len(writes))
+	}
+	for i, r := range resp.Writes {
+		if r.Code != 0 {
+			return refusal(r.Code, &r.Message, "restoring %s-%d on %s", writes[i].topic.Name, writes[i].number, address)
+		}
+		writes[i].end = r.End
+	}
+	return nil
 }
 
 // copyRecords asks where each log ends, and appends the rest. keeps I8
@@ -177,65 +188,4 @@ func (p *Plan) writePack(ctx context.Context, pieces []piece[*sink]) error {
 		writes = append(writes, write{sink: c.of, batches: batches})
 	}
 	return p.send(ctx, writes)
-}
-
-// prepare drops the batches that end below from, changes the producer ids of the others in place, and converts old formats.
-func prepare(batches []byte, from record.Offset) ([]byte, error) {
-	var converted []byte // all entries so far, once one of them is old
-	var reader record.Reader
-	for rest := batches; len(rest) > 0; {
-		e, err := record.FirstEntry(rest)
-		if err != nil {
-			return nil, err
-		}
-		switch rest = rest[len(e):]; {
-		case e.LastOffset() < from:
-			batches = rest
-		case e.Magic() < 2:
-			if converted == nil {
-				converted = slices.Clone(batches[:len(batches)-len(rest)-len(e)])
-			}
-			if converted, err = appendConverted(converted, e, &reader); err != nil {
-				return nil, fmt.Errorf("the message at offset %d: %w", e.LastOffset(), err)
-			}
-		default:
-			if b := e.Batch(); b.HasProducer() {
-				// The extent's checksum has covered these bytes since the batch's own was checked.
-				if b.ProducerID() > math.MaxInt64-producerShift {
-					return nil, fmt.Errorf("the producer id %d at offset %d is too large to restore", b.ProducerID(), b.BaseOffset())
-				}
-				b.SetProducer(b.ProducerID()+producerShift, b.ProducerEpoch(), b.BaseSequence())
-			}
-			if converted != nil {
-				converted = append(converted, e...)
-			}
-		}
-	}
-	if converted != nil {
-		return converted, nil
-	}
-	return batches, nil
-}
-
-// appendConverted appends a message of format 0 or 1 as a batch. A message has no field for the leader epoch, so a former leader
-// would take it for one of its own epoch, truncate it, and fetch it again without end.
-func appendConverted(dst []byte, e record.Entry, r *record.Reader) ([]byte, error) {
-	if err := r.ResetEntry(e, record.DefaultDecompressMax); err != nil {
-		return nil, err
-	}
-	b := record.NewBuilder()
-	if b.Codec = e.Codec(); e.IsLogAppendTime() {
-		b.Attributes = record.AttrLogAppendTime
-	}
-	for r.Next() {
-		if b.Len() == 0 {
-			b.BaseOffset = r.Record().Offset
-		}
-		b.AddAt(int32(r.Record().Offset-b.BaseOffset), *r.Record())
-	}
-	if err := r.Err(); err != nil {
-		return nil, err
-	}
-	b.LastOffsetDelta = int32(e.LastOffset() - b.BaseOffset)
-	return b.Batch(dst)
 }

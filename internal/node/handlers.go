@@ -42,7 +42,11 @@ func (n *Node) apiTable() []wire.API {
 
 // backupAPI serves quire backup.
 func (n *Node) backupAPI() wire.API {
-	return (&api.Backup{Node: n.apiNode(n.image), Replicas: n.replicas, Transactions: n.transactions, Erasures: n.eraseRequests}).API()
+	h := &api.Backup{
+		Node: n.apiNode(n.image), Replicas: n.replicas, Transactions: n.transactions, Erasures: n.eraseRequests,
+		RequestBytesMax: int(n.cfg.Network.RequestBytesMax),
+	}
+	return h.API()
 }
 
 // advertised returns this node's address for a connection: the advertised one, or else the one that the client dialled.

@@ -46,6 +46,10 @@
 //	I25 unless ErasurePending, no file of the log has such a record, also after a crash
 //	I26 ReadRecords returns every record that Read does, and a batch without records only if no record follows it below the limit
 //
+// # Backups
+//
+//	I26 while Revision stays the same, every batch at or above the log start offset stays the same
+//
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //
 // One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's

@@ -176,6 +176,9 @@ func Create(env command.Env, args []string) int {
 		default:
 			c.say("Wrote %s. The source was %s.", units.FormatSize(b.Written), b.Point)
 		}
+		if b.Compared > 0 {
+			c.say("Read %s again, to check that the logs still have what earlier backups copied.", units.FormatSize(b.Compared))
+		}
 		c.warn(b.Warnings)
 		return nil
 	})

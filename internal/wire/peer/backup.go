@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 )
 
 // BackupKey is the private API of broker listeners that backups and restores use. ApiVersions does not list it. The request is
@@ -20,17 +21,40 @@ const AllGroupsTag = 30120
 
 // The operations of a BackupRequest.
 const (
-	BackupDescribe = "describe" // lists the topics
-	BackupUsers    = "users"    // lists the SCRAM credentials
-	BackupPause    = "pause"    // holds back commits of transactions, and waits for those that are decided
-	BackupResume   = "resume"   // ends a pause, and fails if it had expired
-	BackupWrite    = "write"    // changes partitions of closed topics
+	BackupDescribe  = "describe"  // lists the topics
+	BackupUsers     = "users"     // lists the SCRAM credentials
+	BackupPause     = "pause"     // holds back commits of transactions, and waits for those that are decided
+	BackupResume    = "resume"    // ends a pause, and fails if it had expired
+	BackupRevisions = "revisions" // returns the revisions of logs that the broker leads; older releases answer INVALID_REQUEST
+	BackupWrite     = "write"     // changes partitions of closed topics
 )
 
 type BackupRequest struct {
 	Op     string         `json:"op"`
 	Pause  string         `json:"pause,omitempty"` // names the pause
 	Writes []RestoreWrite `json:"writes,omitempty"`
+	Logs   []BackupLog    `json:"logs,omitempty"`
+}
+
+// A BackupLog names a partition in one leader epoch.
+type BackupLog struct {
+	TopicID     [16]byte `json:"topic_id"`
+	Partition   int32    `json:"partition"`
+	LeaderEpoch int32    `json:"leader_epoch"`
+}
+
+// A LogRevision stays the same while a log only grows at its end and loses records at its start.
+type LogRevision struct {
+	History  string `json:"history"`  // never repeats after the log was reopened or truncated
+	Rewrites uint64 `json:"rewrites"` // rises with compaction, erasure and repair
+}
+
+// String returns "" for the zero value.
+func (r LogRevision) String() string {
+	if r.History == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s.%d", r.History, r.Rewrites)
 }
 
 // A RestoreWrite appends batches to a partition of a closed topic, or seals it. With neither it only asks for the end offset.
@@ -57,6 +81,10 @@ type BackupResponse struct {
 	Topics []BackupTopic     `json:"topics,omitempty"`
 	Users  []ScramCredential `json:"users,omitempty"`
 	Writes []BackupResult    `json:"writes,omitempty"`
+	// Revisions has one for each of the request's logs.
+	Revisions []LogRevision `json:"revisions,omitempty"`
+	// RequestBytesMax is the broker's socket.request.max.bytes, in the answer to BackupDescribe. Older releases leave it out.
+	RequestBytesMax int `json:"request_bytes_max,omitempty"`
 }
 
 // A BackupResult has one of Kafka's error codes.

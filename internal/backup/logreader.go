@@ -1,0 +1,102 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/ratelimit"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// fetchNamesMax is the last version of Fetch that names topics.
+const fetchNamesMax = 12
+
+// A logReader reads one partition of the cluster batch by batch, for a comparison.
+type logReader struct {
+	cluster    *Cluster
+	source     *source
+	offset     int64 // after the last batch that next returned
+	end        int64 // at most the high watermark
+	fetchBytes int32
+	limit      *ratelimit.Limiter
+	buffer     []byte
+	fetched    []byte // in buffer
+}
+
+func (c *Cluster) readLog(s *source, from, to int64, t Transfer, limit *ratelimit.Limiter) *logReader {
+	const bytesPerFetch = 1 << 20
+	return &logReader{cluster: c, source: s, offset: from, end: to, fetchBytes: t.step(bytesPerFetch), limit: limit}
+}
+
+// next returns the next batch, which is valid until the next call, or nil at the end. After a gap it may lie beyond the end.
+func (r *logReader) next(ctx context.Context) (record.Entry, error) {
+	for fetches := 0; r.offset < r.end; {
+		e, err := record.FirstEntry(r.fetched)
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			if fetches++; fetches > emptyFetchesMax {
+				return nil, transientf("%s sends nothing for %s at offset %d", r.source.leader, r.source, r.offset)
+			}
+			if err := r.fetch(ctx); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if err == nil {
+			err = e.Check()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s has a corrupt batch at offset %d, on %s: %w", r.source, r.offset, r.source.leader, err)
+		}
+		r.fetched = r.fetched[len(e):]
+		if end := int64(e.LastOffset()) + 1; end > r.offset {
+			r.offset = end
+			return e, nil
+		}
+	}
+	return nil, nil
+}
+
+func (r *logReader) fetch(ctx context.Context) error {
+	s := r.source
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = s.number, s.epoch, r.offset, r.fetchBytes
+	req := newFetch(r.fetchBytes)
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic.Name, TopicID: s.topic.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	version := req.MaxVersion()
+	if s.topic.id == [16]byte{} {
+		version = fetchNamesMax
+	}
+	r.fetched = nil
+	resp, err := ask[*kmsg.FetchResponse](peer.WithBuffer(ctx, &r.buffer), r.cluster, s.leader, upTo{req, version})
+	if err != nil {
+		return err
+	}
+	if resp.ErrorCode != 0 {
+		return refusal(resp.ErrorCode, nil, "fetching from %s", s.leader)
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				return refusal(p.ErrorCode, nil, "reading %s at offset %d", s, r.offset)
+			}
+			r.fetched = p.RecordBatches
+		}
+	}
+	if err := sleep(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond); err != nil {
+		return err
+	}
+	return pace(ctx, r.limit, len(r.fetched))
+}
+
+// newFetch returns a request without a session and without partitions.
+func newFetch(bytesMax int32) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = int32(fetchWait.Milliseconds()), 1, bytesMax, -1
+	return req
+}
