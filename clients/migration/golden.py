@@ -1,15 +1,16 @@
-"""Each data directory that Kafka left in ../shared/golden opens in Quire, takes writes, and opens in Kafka again."""
+"""Each data directory in testdata/kafka opens in Quire, takes writes, and opens in Kafka again."""
 import collections
 import json
 import os
 import re
 import shutil
+import subprocess
 from pathlib import Path
 
 from cluster import KAFKA, QUIRE, Client, Server, check_kafka_logs, run, start, stop, write_properties
 from node import Failed, free_port, here, quire
 
-GOLDEN = Path(here).parent.parent / "shared" / "golden"
+GOLDEN = Path(here).parent / "testdata" / "kafka"
 # Record counts that are not those of contents.txt.
 RECORDS = {
     ("old-formats", "v1-compacted-0"): 18,  # contents.txt was written after compaction
@@ -34,7 +35,8 @@ def unpack(archive, folder):
 
 def round_trip(client, name, servers):
     bootstrap = f"127.0.0.1:{servers[0].port}"
-    lines = map(json.loads, (GOLDEN / name / "contents.txt").read_text().splitlines())
+    contents = subprocess.check_output(["tar", "--zstd", "-xOf", GOLDEN / "reports" / f"{name}.tar.zst", "./contents.txt"], text=True)
+    lines = map(json.loads, contents.splitlines())
     want = {(p["partition"], RECORDS.get((name, p["partition"]), p["records"]) + 1)
             for p in lines if not p.get("partition", "__").startswith("__")} | {("migration-0", 1)}
     for s in servers:
@@ -56,11 +58,9 @@ def round_trip(client, name, servers):
 
 
 def all_directories(checks, work):
-    if not GOLDEN.is_dir():
-        return print("skip golden: ../shared/golden is absent")
     work.mkdir()
     client = Client(work, "Contents")
-    for archive in sorted(GOLDEN.glob(os.environ.get("GOLDEN", "*") + ".tar.zst")):
+    for archive in sorted((GOLDEN / "directories").glob(os.environ.get("GOLDEN", "*") + ".tar.zst")):
         name = archive.name.removesuffix(".tar.zst")
         servers = unpack(archive, work / name)
         with checks.check("golden: " + name):

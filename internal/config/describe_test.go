@@ -3,11 +3,11 @@ package config
 import (
 	"bufio"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // fact is a row of facts/describe-configs.tsv: what Kafka 4.3.1 said of one entry.
@@ -18,11 +18,7 @@ type fact struct {
 
 func facts(t *testing.T) []fact {
 	t.Helper()
-	f, err := os.Open(filepath.Join("..", "..", "..", "shared", "facts", "describe-configs.tsv"))
-	if err != nil {
-		t.Skip("the shared folder with Kafka's own answers is not here")
-	}
-	defer f.Close()
+	f := golden.DescribeConfigs(t)
 	var all []fact
 	lines := bufio.NewScanner(f)
 	lines.Scan()

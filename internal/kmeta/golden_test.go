@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -134,7 +133,7 @@ func dumped(line string) (record string, ok bool) {
 func dumpedRecords(t *testing.T, name, file string) (out []string) {
 	t.Helper()
 	dump := strings.ReplaceAll(path.Dir(file), "/", "_") + ".txt"
-	f, err := os.Open(filepath.Join(golden.Shared(t, "golden", name, "dump"), dump))
+	f, err := os.Open(golden.Report(t, name, "dump", dump))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,7 +210,7 @@ func TestGoldenCoordinators(t *testing.T) {
 func dumpedEntries(t *testing.T, name, file string) (out []string) {
 	t.Helper()
 	dump := strings.ReplaceAll(path.Dir(file), "/", "_") + ".txt"
-	text, err := os.ReadFile(filepath.Join(golden.Shared(t, "golden", name, "dump"), dump))
+	text, err := os.ReadFile(golden.Report(t, name, "dump", dump))
 	if err != nil {
 		t.Fatal(err)
 	}

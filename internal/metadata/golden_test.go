@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -212,7 +211,7 @@ func TestGoldenAdmin(t *testing.T) {
 	for _, name := range golden.Names(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			admin, err := os.ReadFile(filepath.Join(golden.Shared(t, "golden", name), "admin.txt"))
+			admin, err := os.ReadFile(golden.Report(t, name, "admin.txt"))
 			if os.IsNotExist(err) {
 				t.Skip("no admin.txt")
 			} else if err != nil {
@@ -296,7 +295,7 @@ func TestGoldenUsers(t *testing.T) {
 				t.Errorf("access control entry %v is not found", a.ID)
 			}
 		}
-		admin, err := os.ReadFile(filepath.Join(golden.Shared(t, "golden", "metadata-rich"), "admin.txt"))
+		admin, err := os.ReadFile(golden.Report(t, "metadata-rich", "admin.txt"))
 		if err != nil {
 			t.Fatal(err)
 		}

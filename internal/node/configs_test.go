@@ -8,8 +8,6 @@ import (
 	"log/slog"
 	"maps"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -19,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // startForConfigs starts a node in memory, and a topic "orders" on it.
@@ -102,11 +101,7 @@ func alter(n *Node, kind kmsg.ConfigResourceType, name string, validateOnly bool
 
 // A fresh node describes itself as Kafka 4.3.1 does, but for what hangs on addresses, directories and what its file said.
 func TestFreshNodeDescribesItselfAsKafka(t *testing.T) {
-	f, err := os.Open(filepath.Join("..", "..", "..", "shared", "facts", "describe-configs.tsv"))
-	if err != nil {
-		t.Skip("the shared folder with Kafka's own answers is not here")
-	}
-	defer f.Close()
+	f := golden.DescribeConfigs(t)
 	n := startForConfigs(t,
 		"process.roles", "broker,controller", "node.id", "1", "controller.quorum.voters", "1@127.0.0.1:9093",
 		"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:9093", "advertised.listeners", "PLAINTEXT://127.0.0.1:9092",

@@ -62,7 +62,7 @@ func TestStartOnGoldens(t *testing.T) {
 			continue // a quorum of three; and what recovery makes of the damaged ones is told elsewhere
 		}
 		t.Run(name, func(t *testing.T) {
-			contents, err := os.ReadFile(golden.Shared(t, "golden", name, "contents.txt"))
+			contents, err := os.ReadFile(golden.Report(t, name, "contents.txt"))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -18,7 +18,7 @@ import (
 // said is what a tool of Kafka's printed for a command, as lines of fields.
 func said(t *testing.T, command string) (lines [][]string) {
 	t.Helper()
-	f, err := os.Open(golden.Shared(t, "golden", "groups", "admin.txt"))
+	f, err := os.Open(golden.Report(t, "groups", "admin.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -265,7 +265,7 @@ func stateOf(t testing.TB, n *Node, id string) string {
 func TestGoldenTransactions(t *testing.T) {
 	for version, name := range []string{"transactions-v0", "transactions-v1", "transactions-v2"} {
 		t.Run(name, func(t *testing.T) {
-			contents, err := os.ReadFile(golden.Shared(t, "golden", name, "contents.txt"))
+			contents, err := os.ReadFile(golden.Report(t, name, "contents.txt"))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"io"
 	"math"
-	"os"
-	"path/filepath"
 	"testing"
 )
 
@@ -30,11 +28,12 @@ func seeds(f *testing.F) (all [][]byte) {
 			all = append(all, wrap(f, oldMessage{magic: 1, offset: 1}, c, oldMessage{magic: 1}, oldMessage{magic: 1, offset: 1}))
 		}
 	}
-	logs, _ := filepath.Glob(filepath.Join("..", "..", "..", "shared", "cli", "fixtures", "*", "*.log"))
-	for _, log := range logs {
-		if b, err := os.ReadFile(log); err == nil && len(b) < 10_000 {
-			all = append(all, b)
-		}
+	for _, name := range []string{"old-formats", "iv-4.2-IV1"} {
+		eachFile(f, name, func(_ string, content []byte) {
+			if len(content) < 10_000 {
+				all = append(all, content)
+			}
+		})
 	}
 	return all
 }

@@ -1,58 +1,24 @@
 package record
 
 import (
-	"archive/tar"
 	"bytes"
 	"fmt"
-	"io"
+	"maps"
 	"os"
-	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/klauspost/compress/zstd"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
-// shared is the folder of data directories and transcripts that Kafka made, beside the repository; without it the test is skipped.
-func shared(t testing.TB, parts ...string) string {
-	t.Helper()
-	dir := filepath.Join(append([]string{"..", "..", "..", "shared"}, parts...)...)
-	if _, err := os.Stat(dir); err != nil {
-		t.Skipf("no %s beside the repository", filepath.Join(append([]string{"shared"}, parts...)...))
-	}
-	return dir
-}
-
 // eachFile hands over the files in a golden's archive whose names end in .log or .checkpoint.
-func eachFile(t *testing.T, archive string, use func(name string, content []byte)) {
+func eachFile(t testing.TB, name string, use func(name string, content []byte)) {
 	t.Helper()
-	f, err := os.Open(archive)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	z, err := zstd.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer z.Close()
-	for r := tar.NewReader(z); ; {
-		h, err := r.Next()
-		if err == io.EOF {
-			return
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if ext := path.Ext(h.Name); h.Typeflag != tar.TypeReg || ext != ".log" && ext != ".checkpoint" {
-			continue
-		}
-		content, err := io.ReadAll(io.LimitReader(r, 64<<20))
-		if err != nil {
-			t.Fatal(err)
-		}
-		use(h.Name, content)
+	files := golden.Files(t, name, "*/*.checkpoint", "*/*/*.checkpoint", "*/*/*/*.checkpoint", "*/*/*.log", "*/*/*/*.log")
+	for _, file := range slices.Sorted(maps.Keys(files)) {
+		use(file, files[file])
 	}
 }
 
@@ -147,14 +113,9 @@ func dumpRecord(e Entry, r *Record) string {
 
 // Every batch and record of every log that Kafka wrote reads as Kafka's own tool reads it.
 func TestGoldens(t *testing.T) {
-	archives, err := filepath.Glob(filepath.Join(shared(t, "golden"), "*.tar.zst"))
-	if err != nil || len(archives) == 0 {
-		t.Fatalf("no goldens: %v", err)
-	}
-	for _, archive := range archives {
-		golden := strings.TrimSuffix(archive, ".tar.zst")
-		t.Run(filepath.Base(golden), func(t *testing.T) {
-			sections := dumpSections(t, golden)
+	for _, archive := range golden.Names(t) {
+		t.Run(archive, func(t *testing.T) {
+			sections := dumpSections(t, golden.Report(t, archive))
 			batches, records := 0, 0
 			eachFile(t, archive, func(name string, content []byte) {
 				s := sections[name]
@@ -219,17 +180,13 @@ func TestGoldens(t *testing.T) {
 	}
 }
 
-// The old formats that the command-line fixtures hold.
-func TestOldFixtures(t *testing.T) {
-	logs, err := filepath.Glob(filepath.Join(shared(t, "cli", "fixtures"), "old-*", "*.log"))
-	if err != nil || len(logs) == 0 {
-		t.Fatalf("no fixtures: %v", err)
+// Message formats 0 and 1 read with rising offsets.
+func TestOldFormats(t *testing.T) {
+	logs := golden.Files(t, "old-formats", "data/v[01]*/*.log")
+	if len(logs) == 0 {
+		t.Fatal("no logs")
 	}
-	for _, log := range logs {
-		content, err := os.ReadFile(log)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for log, content := range logs {
 		var r Reader
 		last := Offset(-1)
 		for len(content) > 0 {
@@ -261,12 +218,8 @@ func TestOldFixtures(t *testing.T) {
 // A batch that Kafka wrote, taken apart and built again with what its reader tells, is the same to the byte where it is
 // not compressed, and reads the same where it is.
 func TestGoldensBuiltAgain(t *testing.T) {
-	archives, err := filepath.Glob(filepath.Join(shared(t, "golden"), "*.tar.zst"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	same, compressed := 0, 0
-	for _, archive := range archives {
+	for _, archive := range golden.Names(t) {
 		eachFile(t, archive, func(name string, content []byte) {
 			var r Reader
 			for len(content) > 0 {

@@ -43,11 +43,11 @@ type goldenPartition struct {
 // goldenContents reads the lines of contents.txt that describe partitions.
 func goldenContents(t testing.TB, name string) map[string]goldenPartition {
 	t.Helper()
-	content, err := os.ReadFile(golden.Shared(t, "golden", name, "contents.txt"))
+	content, err := os.ReadFile(golden.Report(t, name, "contents.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff, err := os.ReadFile(filepath.Join(golden.Shared(t, "golden", name), "after-restart.diff")); err == nil {
+	if diff, err := os.ReadFile(golden.Report(t, name, "after-restart.diff")); err == nil {
 		for line := range bytes.Lines(diff) { // what a restart changes is what is seen here
 			if after, ok := bytes.CutPrefix(line, []byte("< ")); ok {
 				content = append(content, after...)

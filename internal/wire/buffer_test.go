@@ -5,24 +5,9 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"time"
 )
 
-// TestClaimsCostNothing has many connections claim 50 MB and send ten bytes. keeps I2
-func TestClaimsCostNothing(t *testing.T) {
-	s, address, _ := serve(t, echoAPIs, Limits{})
-	for range 50 {
-		nc := dial(t, address)
-		nc.Write(append(binary.BigEndian.AppendUint32(nil, 50_000_000), make([]byte, 10)...))
-	}
-	waitFor(t, "connections with a buffer", func() bool { return s.Connections() == 50 })
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := range s.conns {
-		c.nc.SetReadDeadline(time.Now()) // ends the goroutine's use of the fields
-	}
-}
-
+// keeps I2
 func TestGrowthIsBounded(t *testing.T) {
 	server := NewServer(echoAPIs, Limits{}, nil)
 	near, far := net.Pipe()

@@ -24,7 +24,7 @@ func TestDumpLogAgainstKafka(t *testing.T) {
 	for _, name := range golden.Names(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			dumps, err := filepath.Glob(filepath.Join(golden.Shared(t, "golden", name), "dump", "*.txt"))
+			dumps, err := filepath.Glob(filepath.Join(golden.Report(t, name), "dump", "*.txt"))
 			if err != nil || len(dumps) == 0 {
 				t.Fatalf("no dumps: %v", err)
 			}

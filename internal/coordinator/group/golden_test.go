@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,7 +29,7 @@ func TestGoldenGroups(t *testing.T) {
 		replayFile(t, w.s, files[file])
 	}
 	w.s.Loaded(w.now)
-	admin, err := os.ReadFile(filepath.Join(golden.Shared(t, "golden", "groups"), "admin.txt"))
+	admin, err := os.ReadFile(golden.Report(t, "groups", "admin.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ var beginLine = regexp.MustCompile(`(?m)^\[(\S+ \S+?),(\d+)\] INFO Cleaner 0: Be
 
 // cleanedAt is when Kafka cleaned a partition last: what the delete horizons that it wrote tell or, to the moment, its log.
 func cleanedAt(t *testing.T, name, partition string, after string, retention int64) int64 {
-	log, err := os.ReadFile(golden.Shared(t, "golden", name, "cleaner-log.txt"))
+	log, err := os.ReadFile(golden.Report(t, name, "cleaner-log.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestGoldenCompacted(t *testing.T) {
 			if err != nil && !os.IsNotExist(err) {
 				t.Fatal(err)
 			}
-			is, err := checkpoint.ReadOffsets(vfs.OS(), golden.Shared(t, "golden", after, "cleaner-offset-checkpoint"))
+			is, err := checkpoint.ReadOffsets(vfs.OS(), golden.Report(t, after, "cleaner-offset-checkpoint"))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,5 +1,4 @@
-// Package golden opens the data directories that Kafka wrote, for tests. They lie outside of the repository, in the folder
-// shared beside it; a test that needs them is skipped where that folder is not.
+// Package golden opens the data directories that Kafka wrote, and its reports on them. testdata/kafka/README.md describes both.
 package golden
 
 import (
@@ -10,39 +9,64 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
 )
 
-// Shared is the path of the shared folder, or of something in it. The test is skipped if it is not there.
-func Shared(t testing.TB, elem ...string) string {
+// Root returns the path of a file in the repository.
+func Root(t testing.TB, elem ...string) string {
 	t.Helper()
 	dir, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+		if _, err := os.Stat(filepath.Join(dir, "testdata", "kafka")); err == nil {
 			break
 		}
 		if up := filepath.Dir(dir); up != dir {
 			dir = up
 			continue
 		}
-		t.Fatal("no go.mod above the test")
+		t.Fatal("no testdata/kafka above the test")
 	}
-	p := filepath.Join(append([]string{filepath.Dir(dir), "shared"}, elem...)...)
-	if _, err := os.Stat(p); err != nil {
-		t.Skipf("needs what is not here: %v", err)
+	return filepath.Join(append([]string{dir}, elem...)...)
+}
+
+// Report unpacks one of Kafka's reports on a golden, or a folder of them, and returns its path. It may not exist.
+func Report(t testing.TB, name string, elem ...string) string {
+	t.Helper()
+	wanted := path.Join(elem...)
+	dir := unpack(t, Root(t, "testdata", "kafka", "reports", name+".tar.zst"), func(file string) bool {
+		return wanted == "" || file == wanted || strings.HasPrefix(file, wanted+"/")
+	})
+	return filepath.Join(dir, wanted)
+}
+
+// DescribeConfigs returns the table of what Kafka answers about each config, with a header row and tabs between the columns.
+func DescribeConfigs(t testing.TB) io.Reader {
+	t.Helper()
+	compressed, err := os.ReadFile(Root(t, "testdata", "kafka", "describe-configs.tsv.zst"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	return p
+	table, err := zstd.DecodeTo(nil, compressed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bytes.NewReader(table)
+}
+
+func archive(t testing.TB, name string) string {
+	return Root(t, "testdata", "kafka", "directories", name+".tar.zst")
 }
 
 // Names are the goldens there are.
 func Names(t testing.TB) (names []string) {
 	t.Helper()
-	archives, err := filepath.Glob(filepath.Join(Shared(t, "golden"), "*.tar.zst"))
+	archives, err := filepath.Glob(archive(t, "*"))
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("no goldens: %v", err)
 	}
@@ -57,7 +81,7 @@ func Names(t testing.TB) (names []string) {
 func Files(t testing.TB, name string, patterns ...string) map[string][]byte {
 	t.Helper()
 	files := map[string][]byte{}
-	walk(t, name, func(h *tar.Header, r io.Reader) error {
+	walk(t, archive(t, name), func(h *tar.Header, r io.Reader) error {
 		for _, p := range patterns {
 			if ok, err := path.Match(p, path.Clean(h.Name)); err != nil {
 				return err
@@ -75,8 +99,16 @@ func Files(t testing.TB, name string, patterns ...string) map[string][]byte {
 // Unpack puts a golden into a folder of the test's own and returns its path. Holes of a file stay holes.
 func Unpack(t testing.TB, name string) string {
 	t.Helper()
+	return unpack(t, archive(t, name), func(string) bool { return true })
+}
+
+func unpack(t testing.TB, archive string, wanted func(file string) bool) string {
+	t.Helper()
 	dir := t.TempDir()
-	walk(t, name, func(h *tar.Header, r io.Reader) error {
+	walk(t, archive, func(h *tar.Header, r io.Reader) error {
+		if !wanted(path.Clean(h.Name)) {
+			return nil
+		}
 		if !filepath.IsLocal(h.Name) {
 			return errors.New("outside of the folder: " + h.Name)
 		}
@@ -121,10 +153,10 @@ func copyHoles(f *os.File, r io.Reader) error {
 	}
 }
 
-// walk calls f for each file of a golden's archive.
-func walk(t testing.TB, name string, f func(*tar.Header, io.Reader) error) {
+// walk calls f for each file of an archive.
+func walk(t testing.TB, archive string, f func(*tar.Header, io.Reader) error) {
 	t.Helper()
-	in, err := os.Open(filepath.Join(Shared(t, "golden"), name+".tar.zst"))
+	in, err := os.Open(archive)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +175,7 @@ func walk(t testing.TB, name string, f func(*tar.Header, io.Reader) error) {
 			err = f(h, r)
 		}
 		if err != nil {
-			t.Fatalf("golden %s: %v", name, err)
+			t.Fatalf("%s: %v", archive, err)
 		}
 	}
 }

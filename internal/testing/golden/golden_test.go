@@ -13,7 +13,7 @@ import (
 // files.txt has sha256, size and name of every file.
 func TestUnpack(t *testing.T) {
 	dir := Unpack(t, "plain-killed")
-	list, err := os.Open(Shared(t, "golden", "plain-killed", "files.txt"))
+	list, err := os.Open(Report(t, "plain-killed", "files.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}

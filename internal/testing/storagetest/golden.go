@@ -31,7 +31,7 @@ var (
 // GoldenConfigs reads the settings of topics from admin.txt.
 func GoldenConfigs(t testing.TB, name string) func(topic string) storage.Config {
 	t.Helper()
-	b, err := os.ReadFile(golden.Shared(t, "golden", name, "admin.txt"))
+	b, err := os.ReadFile(golden.Report(t, name, "admin.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func GoldenConfigs(t testing.TB, name string) func(topic string) storage.Config 
 // GoldenFiles reads a files.txt: the sum of each file by its path.
 func GoldenFiles(t testing.TB, elem ...string) map[string]string {
 	t.Helper()
-	b, err := os.ReadFile(golden.Shared(t, append([]string{"golden"}, elem...)...))
+	b, err := os.ReadFile(golden.Report(t, elem[0], elem[1:]...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +171,7 @@ func WantSums(t *testing.T, root, dir string, want map[string]string, ignore fun
 func GoldenCleanerConfigs(t testing.TB, name string) func(topic string) storage.Config {
 	t.Helper()
 	plain := GoldenConfigs(t, name)
-	b, err := os.ReadFile(golden.Shared(t, "golden", name, "admin.txt"))
+	b, err := os.ReadFile(golden.Report(t, name, "admin.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
