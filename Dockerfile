@@ -13,7 +13,7 @@ FROM ${BASE_IMAGE}
 RUN test -x /bin/bash || apk add --no-cache bash
 COPY --from=build /quire /usr/bin/quire
 COPY packaging/image/ /etc/kafka/docker/
-COPY LICENSE /opt/kafka/
+COPY LICENSE THIRD_PARTY_NOTICES.txt /opt/kafka/
 # A new volume takes the mode of its mount point, so these directories are open to any uid.
 RUN echo 'appuser:x:1000:1000::/home/appuser:/bin/bash' >>/etc/passwd && echo 'appuser:x:1000:' >>/etc/group \
     && quire link /opt/kafka/bin && mv /etc/kafka/docker/tool /opt/kafka/ \

@@ -8,6 +8,9 @@ go_test_race = CGO_ENABLED=1 $(GO) test $(RACE) -exec 'env CGO_ENABLED=$(CGO_ENA
 as_tested = $(if $(RACE),CGO_ENABLED=1) GOFLAGS="$$($(GO) env GOFLAGS) $(RACE) -tags=invariants"
 # These packages have files that the tag leaves out.
 untagged = ./internal/base/invariants ./internal/base/lock
+# These packages run a node's goroutines.
+concurrent = ./internal/node/... ./internal/replica/... ./internal/storage ./internal/storage/logdir ./internal/coordinator ./internal/tiered \
+	./internal/wire/... ./internal/testing/simulation ./quiretest
 # The seed of the property tests; 0 draws a new one.
 export RAPID_SEED ?= 1
 
@@ -22,12 +25,25 @@ run: ## build, and start a node on ./data
 
 test: check ## the Go tests
 	GORACE=atexit_sleep_ms=50 $(if $(RACE),$(go_test_race),$(GO) test) -tags invariants -vet=off -timeout 30m ./...
+	cd clients && GORACE=atexit_sleep_ms=50 $(if $(RACE),$(go_test_race),$(GO) test) -tags invariants -vet=off -timeout 30m ./...
+
+# The locks of the tag "invariants" order readers for the detector, which hides a write under a read lock.
+.PHONY: test-race
+test-race: ## the race detector on the locks of a release
+	GORACE=atexit_sleep_ms=50 $(go_test_race) -race -vet=off -timeout 30m $(concurrent)
 
 test-long: ## the randomized tests with their full seed counts
 	GO=$(GO) .ci/test-long
 
-lint: ## shell, Python and JavaScript files
+lint: ## shell, Python and JavaScript files, the workflows, and whether the notices are current
 	.ci/lint
+
+.PHONY: notices vulncheck
+notices: ## regenerate THIRD_PARTY_NOTICES.txt
+	text=$$(GO=$(GO) packaging/notices) && printf '%s\n' "$$text" >THIRD_PARTY_NOTICES.txt
+
+vulncheck: ## look for known vulnerabilities in the code that the binary calls; needs the internet, or VULNDB
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(if $(VULNDB),-db $(VULNDB)) ./...
 
 docs: ## regenerate the reference pages
 	$(GO) test ./internal/api ./internal/config ./cmd/quire -run ReferencePage -update
@@ -35,7 +51,8 @@ docs: ## regenerate the reference pages
 check: ## formatting, vet, staticcheck, layers
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "gofmt -w would change these"; exit 1; }
 	GOGC=300 $(as_tested) $(GO) vet ./...
-	tool=$$($(GO) tool -n staticcheck) && GOGC=300 $(as_tested) "$$tool" ./...
+	cd clients && GOGC=300 $(as_tested) $(GO) vet ./...
+	tool=$$($(GO) tool -n staticcheck) && for module in . clients; do (cd $$module && GOGC=300 $(as_tested) "$$tool" ./...) || exit; done
 	$(GO) vet $(untagged) && $(GO) tool staticcheck $(untagged)
 	$(as_tested) $(GO) test -vet=off -run TestLayers .
 
@@ -68,7 +85,7 @@ test-migration: build ## from Apache Kafka to Quire and back, under load; takes 
 	for v in $(KAFKA_VERSIONS); do export KAFKA_VERSION=$$v; clients/migration/install && python3 clients/migration/run.py $(MODES) || exit; done
 
 compare-kafka: ## list the APIs, records, settings and feature levels that differ from Apache Kafka's; takes KAFKA_VERSION
-	libs=$$(clients/migration/jars $(firstword $(KAFKA_VERSIONS))) && $(GO) run ./clients/compare "$$libs"
+	libs=$$(clients/migration/jars $(firstword $(KAFKA_VERSIONS))) && $(GO) -C clients build -o ../bin/compare ./compare && bin/compare "$$libs"
 
 .PHONY: dist test-packaging test-testcontainers
 
@@ -102,3 +119,7 @@ bench: ## the benchmarks beside the code
 bench-kafka: ## the tables of docs/performance.md; KAFKA_BIN is the bin directory of Apache Kafka
 	@test -x "$(KAFKA_BIN)/kafka-server-start.sh" || { echo "No kafka-server-start.sh in '$(KAFKA_BIN)'. Set KAFKA_BIN to the bin directory of Apache Kafka 4.3.1."; exit 1; }
 	KAFKA_BIN="$$(cd "$(KAFKA_BIN)" && pwd)" $(GO) test ./bench -run '^$$' -bench 'Compare|BesideIdle|FailoverOfMany|ManyReplays|Scale|Tiered' -benchtime 5x -timeout 3h
+
+.PHONY: testdata
+testdata: ## write testdata/kafka again with Apache Kafka; takes NAMES and KAFKA_VERSION
+	testdata/kafka/generate/run $(NAMES)

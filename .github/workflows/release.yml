@@ -33,12 +33,14 @@ jobs:
             echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}"
             echo "CHARTS=oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
           } >>"$GITHUB_ENV"
+      - name: Test
+        run: make test
       - name: Build the archives and the packages
         run: make dist
       - name: Build the chart
         run: |
           make check-chart
-          sed -i "s|^  repository: quire$|  repository: $IMAGE|" packaging/helm/quire/values.yaml
+          sed -i -e "s|^  repository: quire$|  repository: $IMAGE|" -e 's|^  tag: local .*|  tag: ""|' packaging/helm/quire/values.yaml
           helm package packaging/helm/quire --version "$VERSION" --app-version "$VERSION" --destination dist
           helm template quire "dist/quire-$VERSION.tgz" | grep -F "image: \"$IMAGE:$VERSION\""
           (cd dist && sha256sum "quire-$VERSION.tgz" >>SHA256SUMS)

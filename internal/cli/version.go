@@ -18,7 +18,10 @@ Usage: quire version [--json]
 Prints the Quire version and the Kafka version it matches.
 `
 
-// releaseVersion is set by the linker in make dist.
+// Version is that of this source tree. make dist reads it from here, and the chart and the changelog repeat it.
+const Version = "0.4.0"
+
+// releaseVersion replaces it if the linker sets it, as for a release candidate.
 var releaseVersion string
 
 // quireVersion is `quire version`.
@@ -40,9 +43,8 @@ func quireVersion(env command.Env, args []string) int {
 		Modified bool   `json:"modified,omitempty"` // built from more than the revision
 		Go       string `json:"go"`
 		Platform string `json:"platform"`
-	}{Version: "(devel)", Kafka: command.KafkaVersion, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	}{Version: cmp.Or(releaseVersion, "v"+Version), Kafka: command.KafkaVersion, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if info, ok := debug.ReadBuildInfo(); ok {
-		build.Version = cmp.Or(releaseVersion, info.Main.Version, build.Version)
 		for _, s := range info.Settings {
 			switch s.Key {
 			case "vcs.revision":

@@ -24,6 +24,7 @@ def archive():
     home = directory()
     run("tar", "-xf", *DIST.glob("*.tar.gz"), "--strip-components=1", cwd=home)
     contains(run("chroot", home, "/bin/quire", "version"), "quire v1.2.3-test,")  # it needs no library
+    contains((home / "THIRD_PARTY_NOTICES.txt").read_text(), "go.etcd.io/raft")
     serves(home / "bin", [home / "bin/quire", "serve"])
 
 
@@ -48,6 +49,7 @@ def packages():
         ([*rpm, "--upgrade", "--replacepkgs", *DIST.glob("*.rpm")], [*rpm, "--erase", "quire"]),
     ]:
         run(*install)
+        contains(Path("/usr/share/doc/quire/THIRD_PARTY_NOTICES.txt").read_text(), "go.etcd.io/raft")
         settings.write_text(settings.read_text() + "group.initial.rebalance.delay.ms=0\n")
         run(*install)
         contains(settings.read_text(), "rebalance")

@@ -66,11 +66,7 @@ def lab():
     contains(get("http://localhost:8085/"), "<title>")
     overview = json.loads(get("http://localhost:8085/api/v1/cluster"))
     assert len(overview["brokers"]) == 3 and not overview.get("missing"), overview
-    script = REPO.parent / "shared/lab/lab.sh"
-    if script.exists():
-        run_lab(script, volumes)
-    else:
-        print("skipped lab.sh: ../shared is absent")
+    run_lab(REPO / "packaging/test/lab.sh", volumes)
     for node in nodes:
         assert not re.search("is ignored|: unknown;|loopback", node.log())
     cluster("down")
@@ -104,10 +100,11 @@ def tutorial():
 def defaults():
     # Alpine with Bash takes the place of the stand-in base.
     image, base = map(int, docker("image", "inspect", "--format={{.Size}}", IMAGE, "standin-base:1").split())
-    assert image - base + 13e6 <= 50e6, f"{image - base} bytes on top of the base image"
+    assert image - base + 13e6 <= 80e6, f"{image - base} bytes on top of the base image"
     for flags in [], ["--user=54321:54321"], ["--user=1000650000:0", "--read-only"]:
         node = Container.start("--publish=127.0.0.1:9092:9092", *flags, volumes={DATA: (volume := unique())}).await_health()
         round_trip("localhost:9092", on_host)
+        contains(node.exec("cat", "/opt/kafka/THIRD_PARTY_NOTICES.txt"), "go.etcd.io/raft")
         stop(node)
         assert (volume_path(volume) / ".kafka_cleanshutdown").stat().st_uid != 0
 

@@ -2,7 +2,6 @@ apiVersion: v2
 name: quire
 description: The Kafka log in one Go binary
 type: application
-# A release replaces both versions with its tag.
-version: 0.0.0
-appVersion: local
+version: 0.4.0
+appVersion: 0.4.0
 kubeVersion: ">=1.28.0-0"

@@ -2,7 +2,7 @@
 
 image:
   repository: quire
-  tag: "" # the chart's appVersion
+  tag: local # as `docker build -t quire:local .` makes it; "" is the chart's appVersion
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets
 

@@ -1,0 +1,37 @@
+# Runs the make targets of .ci/run for each push, one job for each group.
+name: test
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: true
+jobs:
+  test:
+    name: ${{ matrix.targets }}
+    runs-on: ubuntu-24.04
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged # the packaging tests create namespaces
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        targets:
+          - test RACE=-race
+          - test-race
+          - test-clients test-oracle
+          - test-long test-clocks
+          - test-console lint check-chart
+          - test-packaging
+          - vulncheck
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/make
+        with:
+          targets: ${{ matrix.targets }}
