@@ -41,11 +41,7 @@ func TestClientsReadThroughAnErasedLog(t *testing.T) {
 			for batch := range strings.FieldsSeq(shape) {
 				write(batch)
 			}
-			var out strings.Builder
-			args := []string{"--bootstrap-server", node.Addr(), "--topic", topic, "--key", "x", "--yes"}
-			if erase.Run(command.Env{Stdout: &out, Stderr: &out}, args) != 0 {
-				t.Fatal(out.String())
-			}
+			eraseKeyX(t, node.Addr(), topic)
 			want := strings.NewReplacer("x", "", " ", "").Replace(shape)
 			var conns []*kafkago.Conn
 			for _, maxBytes := range []int{1, 1 << 20} {
@@ -69,6 +65,14 @@ func TestClientsReadThroughAnErasedLog(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func eraseKeyX(t *testing.T, addr, topic string) {
+	var out strings.Builder
+	args := []string{"--bootstrap-server", addr, "--topic", topic, "--key", "x", "--yes"}
+	if erase.Run(command.Env{Stdout: &out, Stderr: &out}, args) != 0 {
+		t.Fatal(out.String())
 	}
 }
 

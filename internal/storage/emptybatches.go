@@ -49,11 +49,14 @@ func ReadRecords(l *Log, offset Offset, o ReadOptions) (Records, error) {
 			return Records{}, err
 		}
 		if !spent {
-			dropped, err := dropEmptyBatches(&d)
-			if err != nil {
-				d.Release()
+			r := Records{Data: d, Skipped: from > offset}
+			if r.Skipped || d.Remote() || wasErased(l) {
+				err = r.dropEmptyBatches()
 			}
-			return Records{Data: d, Skipped: dropped || from > offset}, err
+			if err != nil {
+				r.Release()
+			}
+			return r, err
 		}
 		d.Release()
 		run, more, err := findEmptyRun(l, from, o)
@@ -73,6 +76,26 @@ func ReadRecords(l *Log, offset Offset, o ReadOptions) (Records, error) {
 
 func isEmptyBatch(header record.Entry) bool {
 	return header.Magic() == 2 && header.Batch().Count() == 0
+}
+
+// wasErased reports whether keys were erased from a log, or from one that it has copied. Other logs have an empty batch only
+// now and then, as in Kafka, so their reads are not searched beyond the first batch.
+func wasErased(l *Log) bool { return l.Erasure() != nil || l.erased.Load() != nil }
+
+// markEmptyBatches makes wasErased true for good, before a follower or a restore writes an empty batch. The request may have
+// been forgotten, or be of another cluster. mu is held.
+func markEmptyBatches(l *Log) error {
+	if l.erased.Load() != nil {
+		return nil
+	}
+	if err := l.dir.Write(erasedMarkName, nil, true); err != nil {
+		return err
+	}
+	if err := l.dir.Sync(); err != nil {
+		return err
+	}
+	l.erased.Store(new(""))
+	return nil
 }
 
 // mayHaveEmptyBatches is false for what this process has written after a segment's last empty batch.
@@ -181,11 +204,11 @@ func (run *emptyRun) extend(r vfs.Region) (ends bool, _ error) {
 }
 
 // dropEmptyBatches cuts them out of a read, which then has several regions.
-func dropEmptyBatches(d *Data) (dropped bool, _ error) {
-	if !mayHaveEmptyBatches(d) {
-		return false, nil
+func (r *Records) dropEmptyBatches() error {
+	if !mayHaveEmptyBatches(&r.Data) {
+		return nil
 	}
-	all := d.Regions[0]
+	all := r.Regions[0]
 	scan := scanRegion(all)
 	defer scan.Close()
 	var kept []vfs.Region
@@ -203,11 +226,11 @@ func dropEmptyBatches(d *Data) (dropped bool, _ error) {
 		}
 	}
 	if scan.Err != nil || from == all.Pos {
-		return false, scan.Err
+		return scan.Err
 	}
 	keepUpTo(all.Pos + all.Len)
-	d.Regions, d.Size = kept, size
-	return true, nil
+	r.Regions, r.Size, r.Skipped = kept, size, true
+	return nil
 }
 
 // Aborted is Log.AbortedIn. If batches were skipped, each transaction is said to begin at its first batch in the result.

@@ -15,6 +15,7 @@ import (
 )
 
 // erasedMarkName holds the fingerprint of the erasure.Set whose records the log's files do not have.
+// It is empty if the log has only copied empty batches from another; see markEmptyBatches.
 const erasedMarkName = ".quire-erased"
 
 // filteredReadMax bounds a read that has to be filtered in memory. A larger batch is read whole.
@@ -74,7 +75,10 @@ func (r Rewrite) FinishErasure(set *erasure.Set) error {
 		return err
 	}
 	return l.WithLock(func(Locked) error {
-		if err := l.dir.Write(erasedMarkName, []byte(set.Fingerprint()+"\n"), false); err != nil { // a lost mark costs one scan
+		if err := l.dir.Write(erasedMarkName, []byte(set.Fingerprint()+"\n"), true); err != nil {
+			return err
+		}
+		if err := l.dir.Sync(); err != nil { // ReadRecords needs the mark once the request is forgotten
 			return err
 		}
 		l.erased.Store(new(set.Fingerprint()))

@@ -59,6 +59,7 @@ type batchSet struct {
 	first, last, firstLast Offset // firstLast is the last offset of the first batch
 	maxTime                int64
 	legacy                 bool // the first is of magic 0 or 1, whose first offset is not known
+	hasEmpty               bool // one has no records
 }
 
 // splitSets checks the checksums and offsets of a leader's batches, and groups the whole ones.
@@ -87,6 +88,7 @@ func (l *Log) splitSets(batches []byte, cfg *Config) (sets []batchSet, _ error) 
 		}
 		set := &sets[len(sets)-1]
 		set.bytes, set.last, set.maxTime = set.bytes[:len(set.bytes)+len(e)], last, max(set.maxTime, e.MaxTimestamp())
+		set.hasEmpty = set.hasEmpty || isEmptyBatch(e)
 		pos += len(e)
 	}
 	return sets, nil
@@ -115,6 +117,11 @@ func (l *Log) appendSet(set batchSet, cfg *Config) error {
 	}
 	if err := l.rollIfDue(rollAt, int64(len(batches)), set.maxTime, set.last, cfg); err != nil {
 		return err
+	}
+	if set.hasEmpty {
+		if err := markEmptyBatches(l); err != nil {
+			return l.diskError(err)
+		}
 	}
 	pos := l.active.seg.size.Load()
 	if err := l.write(batches, pos); err != nil {

@@ -56,12 +56,14 @@ func TestReadRecordsSkipsWhatWasErased(t *testing.T) {
 		check(l, "before the rewrite")
 		storagetest.Must(t, Erase(t.Context(), l, nil))
 		check(l, "after the rewrite")
-		follower := storagetest.Open(t, storagetest.NewMem(t), cfg)
+		followerFiles := storagetest.NewMem(t)
+		follower := storagetest.Open(t, followerFiles, cfg)
 		for _, s := range l.LogSegments() {
 			storagetest.EachEntry(t, s, func(e record.Entry) error { return storagetest.ErrOf(follower.AppendAsFollower(e)) })
 		}
 		check(follower, "on a follower that does not know the request")
-		storagetest.Must(t, l.Close())
+		storagetest.Must(t, l.Close(), follower.Close())
+		check(storagetest.Open(t, followerFiles, cfg), "after a restart of the follower")
 		check(storagetest.Open(t, files, cfg), "after a restart")
 	}
 }
