@@ -36,6 +36,8 @@ type CreateOptions struct {
 	Transfer
 	Topics []string // nil: all, and the ACLs, quotas and users
 	Full   bool     // reuse nothing of earlier backups
+	// AcceptLoss says that topics were removed on purpose, so that this backup takes the place of those that have them.
+	AcceptLoss bool
 
 	packBytes, packsPerProgress int // for tests; 0 is the default
 }
@@ -123,7 +125,15 @@ func Create(ctx context.Context, cluster *Cluster, store Store, o CreateOptions)
 	if err := c.finish(ctx); err != nil {
 		return nil, err
 	}
-	if c.quire {
+	loss, err := store.LossOf(ctx, c.ID)
+	if err != nil {
+		c.warn("The backup is good, but it was not compared with the earlier ones: %v", err)
+	}
+	if loss != nil {
+		c.warn("In this backup %s. Prune keeps that backup. If the cluster has lost its data, restore with --backup %s. "+
+			"If the topics were removed on purpose, back up once with --accept-loss.", loss, loss.Backup)
+	}
+	if c.quire && loss == nil { // after a loss the age rises, until it is a finding
 		at := strconv.FormatInt(c.Time.UnixMilli(), 10)
 		if err := cluster.retry(ctx, nil, func() error { return cluster.setState(ctx, map[string]*string{metadata.LastBackupKey: &at}) }); err != nil {
 			c.warn("The backup is good, but the cluster's metric of its age is not updated: %v", err)
@@ -180,6 +190,7 @@ func (c *creation) begin(ctx context.Context, clusterID string) error {
 	var random [4]byte
 	rand.Read(random[:])
 	c.Manifest = &Manifest{Format: FormatVersion, ID: fmt.Sprintf("%s-%x", at.Format(idTime), random), ClusterID: clusterID, Packs: m.Packs, Topics: m.Topics}
+	c.LossAccepted = c.AcceptLoss
 	start := started{Format: FormatVersion}
 	for _, p := range m.Packs {
 		start.Pins = append(start.Pins, p.Name)

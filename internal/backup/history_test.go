@@ -102,6 +102,9 @@ func (h *randomHistory) backUp() {
 	ok(h.t, err)
 	if fmt.Sprint(h.read("t")) == fmt.Sprint(want) {
 		h.backups = append(h.backups, backedUp{b.ID, want})
+		for _, c := range h.compare(h.store, b.ID) {
+			same(h.t, "whether the comparison finds a fault: "+c.Detail, c.Verdict == Different || c.Verdict == Unknown, false)
+		}
 	}
 }
 

@@ -55,6 +55,17 @@ type Manifest struct {
 	ACLs      []ACL                  `json:"acls,omitempty"`
 	Quotas    []Quota                `json:"quotas,omitempty"`
 	Users     []peer.ScramCredential `json:"users,omitempty"`
+	Resources []Resource             `json:"resources,omitempty"`
+	// LossAccepted means that the topics which this backup lacks were removed on purpose.
+	LossAccepted bool `json:"loss_accepted,omitempty"`
+}
+
+// A Resource has the dynamic configs of a group, of a client metrics subscription, of a broker, or without a name of all brokers.
+type Resource struct {
+	Type    int8              `json:"type"` // the number of Kafka's protocol
+	Name    string            `json:"name"`
+	Configs map[string]string `json:"configs,omitempty"`
+	Omitted []string          `json:"omitted,omitempty"` // keys whose values are not in the backup
 }
 
 // A Pack is an object that holds extents.

@@ -23,14 +23,15 @@ import (
 
 type RestoreOptions struct {
 	Transfer
-	Backup     string            // its id; "" is the newest
-	Topics     map[string]string // the new name of each topic to restore; nil: all, and the ACLs, quotas and users
-	Until      time.Time         // unless zero, each partition ends before its first batch with a later timestamp
-	Replicas   int               // 0: as in the backup, or as many as there are brokers
-	Configs    map[string]string // replace those of the topics
-	NoGroups   bool
-	NoSecurity bool
-	KeepClosed bool // copy the records only, so that a newer backup can continue them
+	Backup          string            // its id; "" is the newest
+	Topics          map[string]string // the new name of each topic to restore; nil: all, and the ACLs, quotas and users
+	Until           time.Time         // unless zero, each partition ends before its first batch with a later timestamp
+	Replicas        int               // 0: as in the backup, or as many as there are brokers
+	Configs         map[string]string // replace those of the topics
+	NoGroups        bool
+	NoSecurity      bool
+	NoBrokerConfigs bool
+	KeepClosed      bool // copy the records only, so that a newer backup can continue them
 }
 
 // An Action is what a restore does with a topic.
@@ -44,13 +45,15 @@ const (
 
 // A Plan is a restore that has changed nothing yet.
 type Plan struct {
-	Backup   *Manifest
-	Topics   []*Target
-	Groups   []Group // with the new names of topics
-	ACLs     []ACL
-	Quotas   []Quota
-	Users    []peer.ScramCredential
-	Warnings []string
+	Backup    *Manifest
+	Topics    []*Target
+	Groups    []Group // with the new names of topics
+	ACLs      []ACL
+	Quotas    []Quota
+	Users     []peer.ScramCredential
+	Resources []Resource // with the configs that the cluster lacks
+	Warnings  []string
+	Refused   []string // after Run: a sentence for each config that the cluster did not take
 
 	options   RestoreOptions
 	store     Store
@@ -103,6 +106,9 @@ func NewPlan(ctx context.Context, cluster *Cluster, store Store, o RestoreOption
 		return nil, err
 	}
 	p := &Plan{Backup: m, Warnings: slices.Clone(m.Warnings), options: o, store: store, cluster: cluster}
+	if err := p.checkLoss(ctx); err != nil {
+		return nil, err
+	}
 	if err := p.chooseTopics(ctx); err != nil {
 		return nil, err
 	}
@@ -267,11 +273,13 @@ func (p *Plan) inspect(ctx context.Context) error {
 		}
 	}
 	if len(taken) > 0 {
-		const shown = 10
 		return fmt.Errorf("a restore never overwrites, and the cluster already has %d of its topics: %s. Choose others with --topic, or a new name with --topic OLD=NEW",
-			len(taken), strings.Join(taken[:min(len(taken), shown)], ", "))
+			len(taken), Some(taken))
 	}
-	if err := p.checkConfigs(ctx); err != nil || p.options.Topics != nil || p.options.NoSecurity || p.options.KeepClosed {
+	if err := p.checkConfigs(ctx); err != nil {
+		return err
+	}
+	if err := p.planResources(ctx, v); err != nil || p.options.Topics != nil || p.options.NoSecurity || p.options.KeepClosed {
 		return err
 	}
 	return p.planSecurity(ctx)
@@ -339,7 +347,7 @@ func (t *Target) creation() kmsg.CreateTopicsRequestTopic {
 	return topic
 }
 
-// checkConfigs lets the controller validate the topics, and warns of what their retention will delete.
+// checkConfigs lets the controller validate the topics, overrides its stricter defaults, and warns of what their retention will delete.
 func (p *Plan) checkConfigs(ctx context.Context) error {
 	byName := map[string]*Target{}
 	var trials []*Target
@@ -356,6 +364,9 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if len(resp.Topics) != len(req.Topics) {
+			return transientf("the controller has validated %d of %d topics", len(resp.Topics), len(req.Topics))
+		}
 		for _, r := range resp.Topics {
 			t := byName[r.Topic]
 			if t == nil {
@@ -371,12 +382,14 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 			case err != nil:
 				return err
 			}
-			values := maps.Clone(t.configs)
+			values := map[string]string{}
 			for _, c := range r.Configs {
 				if c.Value != nil {
 					values[c.Name] = *c.Value
 				}
 			}
+			t.overrideDefaults(values)
+			maps.Copy(values, t.configs)
 			p.checkRetention(t, values)
 		}
 		return nil

@@ -26,13 +26,21 @@ type started struct {
 }
 
 // Expired returns the backups that a policy lets go. It keeps the newest last good ones, at least one, and all that are newer
-// than those or not older than within.
+// than those or not older than within. While the newest good backup has a loss, it also keeps the last ones before that. keeps I11
 func Expired(all []Summary, last int, within time.Duration, now time.Time) (expired []Summary) {
-	good := 0
+	good, beforeLoss := 0, ""
 	for _, b := range slices.Backward(all) {
-		switch age := now.Sub(b.Time); {
-		case b.State == Unfinished && age > abandonedAfter,
-			(b.State == Good || b.State == Damaged) && good >= max(last, 1) && (within == 0 || age > within):
+		if b.State == Good && good == 0 && b.Loss != nil {
+			beforeLoss = b.Loss.Backup
+		}
+		if b.ID == beforeLoss {
+			good = 0
+		}
+		age := now.Sub(b.Time)
+		abandoned := b.State == Unfinished && age > abandonedAfter
+		outdated := (b.State == Good || b.State == Damaged) && good >= max(last, 1) && (within == 0 || age > within)
+		switch {
+		case abandoned || outdated:
 			expired = append(expired, b)
 		case b.State == Good:
 			good++

@@ -25,7 +25,7 @@ func (p *Plan) Run(ctx context.Context) error {
 	steps := []func(context.Context) error{p.deleteStale, p.createTopics, p.claim, p.updateConfigs, p.copyRecords}
 	if !p.options.KeepClosed {
 		// Groups go first: if they have members, the topics can still be continued from a newer backup.
-		steps = append(steps, p.commitOffsets, p.seal, p.restoreSecurity, p.open)
+		steps = append(steps, p.commitOffsets, p.seal, p.restoreResources, p.restoreSecurity, p.open)
 	}
 	for _, step := range steps {
 		if err := p.cluster.retry(ctx, func() int64 { return p.written }, func() error { return step(ctx) }); err != nil {

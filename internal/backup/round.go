@@ -144,6 +144,9 @@ func (c *creation) round(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := c.readResources(ctx, v); err != nil {
+		return err
+	}
 	k, err := c.cluster.takeCut(ctx, v, leaders, c.ID, c.quire)
 	if err != nil {
 		return err
@@ -241,6 +244,9 @@ func (c *creation) adopt(k *cut) {
 		if len(offsets) > 0 {
 			c.Groups = append(c.Groups, Group{g.Name, offsets, g.Share})
 		}
+	}
+	if k.coordinatorsHidden {
+		c.warn("The client may not describe %s, so the backup lacks the groups of any coordinator that was down.", kmeta.OffsetsLog)
 	}
 	if k.point == Live {
 		c.warn("The source cannot pause commits and was not idle, so a transaction may be in the backup in part. For an exact copy, stop its clients and back up again.")

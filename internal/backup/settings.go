@@ -16,10 +16,6 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// inheritedConfigs decide which records a topic keeps and takes. A backup holds them also if the source's brokers set them for
-// all topics, because the defaults of the target could delete what was restored.
-var inheritedConfigs = []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "max.message.bytes", "message.timestamp.type"}
-
 // A sourceTopic is a topic of the cluster during one round.
 type sourceTopic struct {
 	*Topic
@@ -52,7 +48,8 @@ func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopi
 				if v.Value == nil {
 					continue
 				}
-				if v.Source == kmsg.ConfigSourceDynamicTopicConfig || v.Source != kmsg.ConfigSourceDefaultConfig && slices.Contains(inheritedConfigs, v.Name) {
+				inherited := v.Source != kmsg.ConfigSourceDefaultConfig && inheritedConfigs[v.Name] != nil
+				if v.Source == kmsg.ConfigSourceDynamicTopicConfig || inherited {
 					t.Configs[v.Name] = *v.Value
 				}
 				if v.Name == "cleanup.policy" {

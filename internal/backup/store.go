@@ -183,6 +183,7 @@ type Summary struct {
 	Topics  int       `json:"topics"`
 	Groups  int       `json:"groups"`
 	Bytes   int64     `json:"bytes"`
+	Loss    *Loss     `json:"loss,omitempty"`
 }
 
 // Backups lists the backups, oldest first.
@@ -204,7 +205,7 @@ func (s Store) Backups(ctx context.Context) ([]Summary, error) {
 	for name, o := range packs {
 		note(packOwner(name), o)
 	}
-	all := []Summary{}
+	all, losses := []Summary{}, lossFinder{}
 	for _, r := range runs {
 		for _, o := range r.objects {
 			note(r.id, o)
@@ -223,6 +224,8 @@ func (s Store) Backups(ctx context.Context) ([]Summary, error) {
 				b.State, b.Problem = Damaged, err.Error()
 			case err != nil:
 				return nil, err
+			default:
+				b.Loss = losses.next(m)
 			}
 		}
 		if r.has(startedName) {

@@ -49,7 +49,7 @@
 //
 // # Backups
 //
-//	I26 while Revision stays the same, every batch at or above the log start offset stays the same
+//	I27 while Revision stays the same, every batch at or above the log start offset stays the same
 //
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //

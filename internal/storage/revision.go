@@ -3,7 +3,7 @@ package storage
 import "crypto/rand"
 
 // A Revision tells a reader whether the batches that it read earlier are still in the log. It is not stored, so a log that
-// returns from a snapshot of its disk cannot repeat one. keeps I26
+// returns from a snapshot of its disk cannot repeat one. keeps I27
 type Revision struct {
 	Opened      string // random; new each time that the log is opened
 	Truncations uint64

@@ -70,7 +70,7 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	l.shared.indexMu.Lock()
 	defer l.shared.indexMu.Unlock()
 	l.segments.Store(list)
-	l.rewrites.Add(1) // keeps I26
+	l.rewrites.Add(1) // keeps I27
 	names, err := l.renameReplaced(inputs, outputs)
 	if err == nil {
 		err = l.dir.FS.SyncDir(dir)

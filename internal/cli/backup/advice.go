@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/backup"
@@ -30,14 +29,6 @@ func without(names, others []string) []string {
 	})
 }
 
-func some(names []string) string {
-	const shown = 10
-	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
-	}
-	return strings.Join(names, ", ")
-}
-
 // checkChoice refuses a backup of fewer topics than the newest one has. Restore and prune would take it for that one's successor.
 func (c *storeCommand) checkChoice(ctx context.Context, a *client.Admin, topics []string) error {
 	m, err := c.store.Load(ctx, "")
@@ -53,7 +44,7 @@ func (c *storeCommand) checkChoice(ctx context.Context, a *client.Admin, topics 
 	left := without(topicNames(m), topics)
 	if left = without(left, without(left, existing)); len(left) > 0 {
 		return fmt.Errorf("the newest backup in this store also has %s, and prune would remove it in favour of one that has not. "+
-			"Give this choice of topics a URL of its own, or add --full to stop backing up the others", some(left))
+			"Give this choice of topics a URL of its own, or add --full to stop backing up the others", backup.Some(left))
 	}
 	return nil
 }
@@ -81,6 +72,10 @@ func (c *storeCommand) suggestOlder(ctx context.Context, err error, id string, t
 	return err
 }
 
+// localStateWarning is for every restore, since a backup does not show which applications keep state.
+const localStateWarning = "Before you start an application that keeps local state, delete that state on every instance: for Kafka Streams, " +
+	"its state.dir. The state is ahead of the restored topics, so records would be counted twice, even with exactly-once."
+
 // planWarnings are the plan's warnings, and those about its options.
 func planWarnings(p *backup.Plan, until time.Time) (warnings []string) {
 	for _, w := range p.Warnings {
@@ -104,21 +99,25 @@ func planWarnings(p *backup.Plan, until time.Time) (warnings []string) {
 			groups = append(groups, g.Name)
 		}
 	}
+	if len(p.Topics) > 0 {
+		warnings = append(warnings, localStateWarning)
+	}
 	if len(emptied) > 0 {
-		warnings = append(warnings, fmt.Sprintf("--until %s leaves no record in %s. An older --backup may reach further back.", formatTime(until), some(emptied)))
+		warnings = append(warnings, fmt.Sprintf("--until %s leaves no record in %s. An older --backup may reach further back.", formatTime(until), backup.Some(emptied)))
 	}
 	if until.After(p.Backup.Time) {
 		warnings = append(warnings, fmt.Sprintf("The backup ends at %s, before --until %s.", formatTime(p.Backup.Time), formatTime(until)))
 	}
 	if len(groups) > 0 {
-		warnings = append(warnings, fmt.Sprintf("These groups get offsets in a renamed topic, which count towards their lag: %s. For a copy to look at, add --no-groups.", some(groups)))
+		warnings = append(warnings, fmt.Sprintf("These groups get offsets in a renamed topic, which count towards their lag: %s. For a copy to look at, add --no-groups.", backup.Some(groups)))
 	}
 	return warnings
 }
 
 // lostTopics returns the topics that a good backup has before a prune, and none afterwards.
 func (c *storeCommand) lostTopics(ctx context.Context, all, expired []backup.Summary) ([]string, error) {
-	kept := map[string]bool{}
+	type identity struct{ name, id string } // a source without topic ids gives all the same
+	kept := map[identity]bool{}
 	for _, b := range all {
 		if b.State != backup.Good {
 			continue
@@ -131,9 +130,15 @@ func (c *storeCommand) lostTopics(ctx context.Context, all, expired []backup.Sum
 		}
 		stays := !slices.Contains(expired, b)
 		for _, t := range m.Topics {
-			kept[t.Name] = kept[t.Name] || stays
+			topic := identity{t.Name, t.ID}
+			kept[topic] = kept[topic] || stays
 		}
 	}
-	maps.DeleteFunc(kept, func(_ string, stays bool) bool { return stays })
-	return slices.Sorted(maps.Keys(kept)), nil
+	lost := map[string]bool{}
+	for topic, stays := range kept {
+		if !stays {
+			lost[topic.name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(lost)), nil
 }

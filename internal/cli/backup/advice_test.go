@@ -54,3 +54,19 @@ func TestMistakes(t *testing.T) {
 	run("verify URL", 1, "add --backup "+first)
 	run("restore URL", 1, "add --backup "+first)
 }
+
+func TestLostTopics(t *testing.T) {
+	_, run := start(t)
+	cl := must.Get(kgo.NewClient(kgo.SeedBrokers(os.Getenv("QUIRE_BOOTSTRAP_SERVER"))))
+	defer cl.Close()
+	must.Get(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).First())
+	run("create URL", 0, "is good")
+	must.Get(kadm.NewClient(cl).DeleteTopic(t.Context(), "t"))
+	run("verify URL --against-cluster", 1, "nothing was compared")
+	run("create URL", 0, "are gone or began again (t)")
+	run("list URL --json", 0, `"loss"`)
+	run("restore URL --yes", 1, "To restore that data, add --backup")
+	run("prune URL --keep-last 1 --yes", 0, "Removed 0 backups")
+	run("create URL --accept-loss", 0, "is good")
+	run("prune URL --keep-last 1 --yes", 0, "Removed 2 backups")
+}

@@ -135,11 +135,11 @@ const createAbout = `Examples:
   quire backup create s3://backups/production
   quire backup create file:///mnt/backups/orders --topic orders,payments --throttle 50MiB
 
-Usage: quire backup create URL [--topic TOPIC]... [--throttle SIZE] [--full]
+Usage: quire backup create URL [--topic TOPIC]... [--throttle SIZE] [--full] [--accept-loss]
 
-Copies the records, topic configs and group offsets of one point in time. Without --topic it also copies the ACLs, quotas
-and SCRAM users, so the store holds secrets. It copies only what the last backup lacks, and continues one that was
-interrupted. The cluster may run Apache Kafka.`
+Copies the records, the configs of topics and groups, and the group offsets of one point in time. Without --topic it also
+copies the cluster-wide broker configs, ACLs, quotas and SCRAM users, so the store holds secrets. It copies only what the
+last backup lacks, and continues one that was interrupted. The cluster may run Apache Kafka.`
 
 // Create is `quire backup create`.
 func Create(env command.Env, args []string) int {
@@ -147,6 +147,7 @@ func Create(env command.Env, args []string) int {
 	connection := client.ConnectionFlags(c.Flags)
 	topics := c.Flags.StringSlice("topic", nil, "copy only this `TOPIC`; repeat it or use commas")
 	full := c.Flags.Bool("full", false, "copy everything again, and share no data with earlier backups")
+	accept := c.Flags.Bool("accept-loss", false, "most topics were deleted on purpose: let prune remove the backups that have them")
 	c.throttleFlag()
 	if ok, code := c.parse(args); !ok {
 		return code
@@ -163,7 +164,7 @@ func Create(env command.Env, args []string) int {
 		}
 		var b *backup.Created
 		err := c.interruptible("The backup is unfinished, and the earlier ones are unchanged. Run the command again.", func(ctx context.Context) (err error) {
-			b, err = backup.Create(ctx, cluster, c.store, backup.CreateOptions{Transfer: c.transfer, Topics: *topics, Full: *full})
+			b, err = backup.Create(ctx, cluster, c.store, backup.CreateOptions{Transfer: c.transfer, Topics: *topics, Full: *full, AcceptLoss: *accept})
 			return err
 		})
 		if err != nil {

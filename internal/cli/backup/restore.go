@@ -23,9 +23,9 @@ const restoreAbout = `Examples:
 
 Usage: quire backup restore URL [--backup ID] [--topic OLD[=NEW]]... [--until TIME] [--keep-closed] [--dry-run] [--yes]
 
-Creates the topics of a backup with the same offsets, and sets the positions of its groups. Without --topic it also adds
-the ACLs, quotas and SCRAM users that the cluster lacks. It shows its plan, and asks. The topics are closed to clients
-until all is complete; after a failure, run the command again.`
+Creates the topics of a backup with the same offsets, and sets the positions and configs of its groups. Without --topic it
+also adds the cluster-wide broker configs, ACLs, quotas and SCRAM users that the cluster lacks. It shows its plan, and asks.
+The topics are closed to clients until all is complete; after a failure, run the command again.`
 
 // Restore is `quire backup restore`.
 func Restore(env command.Env, args []string) int {
@@ -38,7 +38,8 @@ func Restore(env command.Env, args []string) int {
 	dryRun := c.Flags.Bool("dry-run", false, "show the plan, and change nothing")
 	c.Flags.IntVar(&o.Replicas, "replication-factor", 0, "replicas of each partition, instead of as many as in the backup")
 	c.Flags.BoolVar(&o.KeepClosed, "keep-closed", false, "copy the records and leave the topics closed, to continue from a newer backup")
-	c.Flags.BoolVar(&o.NoGroups, "no-groups", false, "leave the offsets of groups as they are")
+	c.Flags.BoolVar(&o.NoGroups, "no-groups", false, "leave the offsets and configs of groups as they are")
+	c.Flags.BoolVar(&o.NoBrokerConfigs, "no-broker-configs", false, "leave the configs of brokers and client metrics as they are")
 	c.Flags.BoolVar(&o.NoSecurity, "no-security", false, "leave the ACLs, quotas and SCRAM users as they are")
 	c.throttleFlag()
 	if ok, code := c.parse(args); !ok {
@@ -97,6 +98,7 @@ func Restore(env command.Env, args []string) int {
 		} else if err != nil {
 			return fmt.Errorf("%w\nThe restore is not complete. Run the command again to continue it", err)
 		}
+		c.warn(p.Refused)
 		if o.KeepClosed {
 			c.say("Copied %s. They stay closed until a restore without --keep-closed.", count(len(p.Topics), "topic"))
 		} else {
@@ -113,5 +115,12 @@ func (c *storeCommand) showPlan(p *backup.Plan) {
 		rows = append(rows, []string{t.Name, t.From.Name, strconv.Itoa(len(t.From.Partitions)), strconv.Itoa(t.Replicas), units.FormatSize(t.From.Bytes()), string(t.Action)})
 	}
 	command.WriteTable(c.Env.Stdout, []string{"TOPIC", "FROM", "PARTITIONS", "REPLICAS", "SIZE", "ACTION"}, rows)
+	for _, r := range p.Resources {
+		var configs []string
+		for _, key := range slices.Sorted(maps.Keys(r.Configs)) {
+			configs = append(configs, key+"="+r.Configs[key])
+		}
+		c.say("Sets for %s: %s", r, strings.Join(configs, ", "))
+	}
 	c.say("Sets the offsets of %s. Adds %s, %s and %s.", count(len(p.Groups), "group"), count(len(p.ACLs), "ACL"), count(len(p.Quotas), "quota"), count(len(p.Users), "SCRAM credential"))
 }

@@ -3,15 +3,17 @@ package backup
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
 
-// The commands of this file need no cluster.
+// The commands of this file work on the store. Only verify --against-cluster needs a cluster.
 
 const listAbout = `Example:
   quire backup list s3://backups/production
@@ -58,6 +60,9 @@ func (c *storeCommand) showBackups(all []backup.Summary) {
 		if rows = append(rows, row); b.Problem != "" {
 			problems = append(problems, b.ID+": "+b.Problem)
 		}
+		if b.Loss != nil {
+			problems = append(problems, b.ID+": "+b.Loss.String())
+		}
 	}
 	command.WriteTable(c.Env.Stdout, []string{"BACKUP", "STATE", "TIME", "POINT", "TOPICS", "GROUPS", "SIZE"}, rows)
 	c.warn(problems)
@@ -86,40 +91,74 @@ func (c *storeCommand) listTopics(ctx context.Context, id string, asJSON bool) e
 	return nil
 }
 
-const verifyAbout = `Example:
+const verifyAbout = `Examples:
   quire backup verify s3://backups/production
+  quire backup verify s3://backups/production --against-cluster
 
-Usage: quire backup verify URL [--backup ID] [--throttle SIZE]
+Usage: quire backup verify URL [--backup ID] [--against-cluster] [--throttle SIZE]
 
-Reads all of the newest backup, and checks every checksum and the order of the offsets. It exits with 1 on any damage.`
+Reads all of the newest backup, and checks every checksum and the order of the offsets. It exits with 1 on any damage.
+With --against-cluster it also compares each record with the live logs, and names what it could not compare. It then also
+exits with 1 if a record differs, or a partition cannot be read.`
 
 // Verify is `quire backup verify`.
 func Verify(env command.Env, args []string) int {
 	c := newStoreCommand(env, "verify", verifyAbout)
+	connection := client.ConnectionFlags(c.Flags)
 	id := c.backupFlag("the `ID` of the backup, instead of the newest")
+	against := c.Flags.Bool("against-cluster", false, "also compare the records with those of the cluster")
 	c.throttleFlag()
 	if ok, code := c.parse(args); !ok {
 		return code
 	}
 	defer c.store.Close()
-	return c.run(func(ctx context.Context) error {
-		m, err := c.store.Load(ctx, *id)
-		if err != nil {
-			return c.suggestOlder(ctx, err, *id, nil)
+	if !*against {
+		for _, name := range []string{"bootstrap-server", "command-config", "profile"} {
+			if c.Flags.Changed(name) {
+				return c.UsageError("--%s needs --against-cluster", name)
+			}
 		}
-		problems, err := c.store.Verify(ctx, m, c.transfer)
-		for _, p := range problems {
-			c.say("%v", p)
-		}
+		return c.run(func(ctx context.Context) error {
+			_, err := c.verify(ctx, *id)
+			return err
+		})
+	}
+	return c.runOn(connection, func(ctx context.Context, cluster *backup.Cluster, _ *client.Admin) error {
+		m, err := c.verify(ctx, *id)
 		if err != nil {
 			return err
-		} else if len(problems) > 0 {
-			return fmt.Errorf("backup %s has %s, and later backups may share them: run quire backup create --full", m.ID, count(len(problems), "damaged object"))
 		}
-		c.say("Backup %s is intact: %s, %s.", m.ID, count(len(m.Topics), "topic"), units.FormatSize(m.Bytes()))
-		c.warn(m.Warnings)
-		return nil
+		return c.compare(ctx, cluster, m)
 	})
+}
+
+// verify returns a backup if it is intact.
+func (c *storeCommand) verify(ctx context.Context, id string) (*backup.Manifest, error) {
+	m, err := c.store.Load(ctx, id)
+	if err != nil {
+		return nil, c.suggestOlder(ctx, err, id, nil)
+	}
+	problems, err := c.store.Verify(ctx, m, c.transfer)
+	for _, p := range problems {
+		c.say("%v", p)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(problems) > 0 {
+		return nil, fmt.Errorf("backup %s has %s, and later backups may share them: run quire backup create --full",
+			m.ID, count(len(problems), "damaged object"))
+	}
+	c.say("Backup %s is intact: %s, %s.", m.ID, count(len(m.Topics), "topic"), units.FormatSize(m.Bytes()))
+	c.warn(m.Warnings)
+	loss, err := c.store.LossOf(ctx, m.ID)
+	if err != nil {
+		c.warn([]string{fmt.Sprintf("The backup was not compared with the earlier ones: %v", err)})
+	}
+	if loss != nil {
+		c.warn([]string{fmt.Sprintf("In this backup %s.", loss)})
+	}
+	return m, nil
 }
 
 const pruneAbout = `Example:
@@ -128,7 +167,7 @@ const pruneAbout = `Example:
 Usage: quire backup prune URL [--keep-last N] [--keep-within DURATION] [--dry-run] [--yes]
 
 Removes the backups that neither flag keeps, and unfinished ones that have written nothing for a day. It always keeps the
-newest good backup, and is safe while a backup runs.`
+newest good backup, and the last one before most topics were lost. It is safe while a backup runs.`
 
 // Prune is `quire backup prune`.
 func Prune(env command.Env, args []string) int {
@@ -163,8 +202,12 @@ func Prune(env command.Env, args []string) int {
 				return err
 			}
 			if c.showBackups(expired); len(lost) > 0 {
-				c.warn([]string{"No good backup that is kept has these topics: " + some(lost) + "."})
+				c.warn([]string{"No good backup that is kept has these topics: " + backup.Some(lost) + "."})
 			}
+		}
+		if loss := newestLoss(all); loss != nil {
+			c.warn([]string{fmt.Sprintf("Backup %s is kept: in the newest backup, %s. If that is intended, run quire backup create --accept-loss.",
+				loss.Backup, loss)})
 		}
 		if *dryRun {
 			c.say("Would remove %s, and keep %d.", count(len(expired), "backup"), len(all)-len(expired))
@@ -181,4 +224,14 @@ func Prune(env command.Env, args []string) int {
 		}
 		return err
 	})
+}
+
+// newestLoss returns the loss of the newest good backup, or nil.
+func newestLoss(all []backup.Summary) *backup.Loss {
+	for _, b := range slices.Backward(all) {
+		if b.State == backup.Good {
+			return b.Loss
+		}
+	}
+	return nil
 }

@@ -1,0 +1,101 @@
+package backup
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func (s *site) compare(store Store, id string) []Comparison {
+	s.t.Helper()
+	m, err := store.Load(s.t.Context(), id)
+	ok(s.t, err)
+	all, err := store.Compare(s.t.Context(), s.cluster(), m, Transfer{})
+	ok(s.t, err)
+	return all
+}
+
+func (s *site) verdicts(store Store) (all []Verdict) {
+	s.t.Helper()
+	for _, c := range s.compare(store, "") {
+		all = append(all, c.Verdict)
+	}
+	return all
+}
+
+func TestCompareWithLaterStatesOfTheCluster(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store, at := newDisk(t), Store{newMemory()}, time.Now()
+		s.createTopic("t", 1)
+		s.replay(at, "first")
+		rollBack := s.snapshot()
+		s.replay(at, "lost", "last")
+		s.backUp(store)
+		s.replay(at, "later")
+		same(t, "after an append", s.compare(store, ""), []Comparison{{Topic: "t", Verdict: Equal, Records: 3}})
+		target := newSite(t, 1)
+		target.restore(store, RestoreOptions{})
+		same(t, "with its restore", target.verdicts(store), []Verdict{Equal})
+		s.trim("t", 0, 1)
+		same(t, "after retention", s.compare(store, ""), []Comparison{{"t", 0, Removed, "the log has deleted offsets 0 to 0", 2}})
+		rollBack()
+		same(t, "with a shorter log", s.verdicts(store), []Verdict{Different})
+		s.replay(at, "kept", "last")
+		same(t, "with other records", s.compare(store, "")[0].Detail, "the log has another record at offset 1")
+		s.deleteTopic("t")
+		s.createTopic("t", 1)
+		s.replay(at, "first", "lost", "last")
+		same(t, "with a recreated topic", s.verdicts(store), []Verdict{Removed})
+	})
+}
+
+func TestCompareFindsAKeyThatWouldReturn(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := compactingSite(t), Store{newMemory()}
+		produce(t, s.client, "t", 0, "k=deleted", "other=1")
+		c := s.newClient(kgo.TransactionalID("a"))
+		ok(t, c.BeginTransaction())
+		produce(t, c, "t", 0, "x=aborted")
+		s.abort(c)
+		first := s.backUp(store)
+		produce(t, s.client, "t", 0, "k")
+		s.compactUntilGone("k=deleted")
+		same(t, "while the log has the tombstone", s.verdicts(store), []Verdict{Removed})
+		s.compactUntilGone("k=")
+		same(t, "when a gap may have held it", s.verdicts(store), []Verdict{Removed})
+
+		// As release 415038c did, join the first backup with what the log has after it.
+		full, err := Create(t.Context(), s.cluster(), store, CreateOptions{Full: true, packBytes: 1})
+		ok(t, err)
+		same(t, "a backup of the compacted log", s.verdicts(store), []Verdict{Equal})
+		old, joined := first.Topics[0].Partitions[0], full.Topics[0].Partitions[0]
+		joined.Extents = slices.DeleteFunc(joined.Extents, func(e Extent) bool { return e.End <= old.End })
+		for i := range joined.Extents {
+			joined.Extents[i].Pack += int32(len(first.Packs))
+		}
+		joined.Extents, full.Packs = slices.Concat(old.Extents, joined.Extents), slices.Concat(first.Packs, full.Packs)
+		all, err := store.Compare(t.Context(), s.cluster(), full.Manifest, Transfer{})
+		ok(t, err)
+		same(t, "the joined backup", all[0].Detail,
+			"a restore would bring back values that the log has deleted, aborted or erased, such as that at offset 0")
+	})
+}
+
+func TestCompareDoesNotCallAnOfflinePartitionEqual(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 3), Store{newMemory()}
+		topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
+		for n := range int32(3) {
+			topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: n, Replicas: []int32{n + 1}})
+		}
+		_, err := (&kmsg.CreateTopicsRequest{TimeoutMillis: 10000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}).RequestWith(t.Context(), s.client)
+		ok(t, err)
+		time.Sleep(time.Second)
+		s.backUp(store)
+		s.Stop(2)
+		same(t, "the verdicts", s.verdicts(store), []Verdict{Equal, Unknown, Equal})
+	})
+}

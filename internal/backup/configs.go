@@ -1,0 +1,249 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// The dynamic configs of everything but topics: the default of all brokers, groups, and client metrics subscriptions.
+
+const (
+	brokerResource  = int8(metadata.BrokerResource)
+	groupResource   = int8(metadata.GroupResource)
+	metricsResource = int8(metadata.ClientMetricsResource)
+)
+
+// dynamicSource is the source that DescribeConfigs gives for a resource's own configs.
+func dynamicSource(kind int8, name string) kmsg.ConfigSource {
+	switch {
+	case kind == groupResource:
+		return kmsg.ConfigSourceGroupConfig
+	case kind == metricsResource:
+		return kmsg.ConfigSourceClientMetricsConfig
+	case name == "":
+		return kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	}
+	return kmsg.ConfigSourceDynamicBrokerConfig
+}
+
+func (r Resource) String() string {
+	switch {
+	case r.Type == groupResource:
+		return fmt.Sprintf("group %q", r.Name)
+	case r.Type == metricsResource:
+		return fmt.Sprintf("client metrics subscription %q", r.Name)
+	case r.Name == "":
+		return "all brokers"
+	}
+	return "broker " + r.Name
+}
+
+// describeResources returns the resources that have dynamic configs, without Quire's own state. It names the secrets and the
+// configs of single brokers in Omitted.
+func (c *Cluster) describeResources(ctx context.Context, address string, resources []Resource) (all []Resource, _ error) {
+	for resources := range slices.Chunk(resources, 100) {
+		req := &kmsg.DescribeConfigsRequest{}
+		for _, r := range resources {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceType(r.Type), ResourceName: r.Name})
+		}
+		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, c, address, req)
+		if err != nil {
+			return nil, err
+		}
+		if len(resp.Resources) != len(resources) {
+			return nil, transientf("%s gave the configs of %d of %d resources", address, len(resp.Resources), len(resources))
+		}
+		for _, said := range resp.Resources {
+			r := Resource{Type: int8(said.ResourceType), Name: said.ResourceName, Configs: map[string]string{}}
+			if err := refusal(said.ErrorCode, said.ErrorMessage, "reading the configs of %s, which needs DescribeConfigs", r); err != nil {
+				return nil, err
+			}
+			oneBroker := r.Type == brokerResource && r.Name != ""
+			for _, v := range said.Configs {
+				switch {
+				case v.Source != dynamicSource(r.Type, r.Name) || metadata.IsState(v.Name):
+				case oneBroker || v.IsSensitive || v.Value == nil:
+					r.Omitted = append(r.Omitted, v.Name)
+				default:
+					r.Configs[v.Name] = *v.Value
+				}
+			}
+			if len(r.Configs)+len(r.Omitted) > 0 {
+				all = append(all, r)
+			}
+		}
+	}
+	return all, nil
+}
+
+// listResources returns the resources of one type that have configs. Before Kafka 4.1 they cannot be listed.
+func (c *Cluster) listResources(ctx context.Context, address string, kind int8) (all []Resource, _ error) {
+	versions, err := ask[*kmsg.ApiVersionsResponse](ctx, c, address, upTo{kmsg.NewPtrApiVersionsRequest(), 0})
+	if err != nil {
+		return nil, err
+	}
+	req := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{kind}}
+	if !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == req.Key() && k.MaxVersion >= 1 }) {
+		return nil, nil
+	}
+	resp, err := ask[*kmsg.ListConfigResourcesResponse](ctx, c, address, req)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.ConfigResources {
+		all = append(all, Resource{Type: kind, Name: r.Name})
+	}
+	return all, refusal(resp.ErrorCode, nil, "listing them, which needs DescribeConfigs on the cluster")
+}
+
+// readResources sets the manifest's resources. What the client may not read is left out with a warning.
+func (c *creation) readResources(ctx context.Context, v *view) error {
+	c.Resources = nil
+	first := v.addresses()[0]
+	add := func(what, address string, resources []Resource, err error) error {
+		if err == nil {
+			resources, err = c.cluster.describeResources(ctx, address, resources)
+		}
+		if err == nil {
+			c.Resources = append(c.Resources, resources...)
+		} else if !isTransient(err) {
+			c.warn("The configs of %s are not in the backup: %v.", what, err)
+			return nil
+		}
+		return err
+	}
+	groups, err := c.cluster.listResources(ctx, first, groupResource)
+	if err := add("groups", first, groups, err); err != nil || len(c.CreateOptions.Topics) > 0 {
+		return err
+	}
+	subscriptions, err := c.cluster.listResources(ctx, first, metricsResource)
+	errs := []error{add("client metrics", first, subscriptions, err), add("brokers", first, []Resource{{Type: brokerResource}}, nil)}
+	for _, id := range slices.Sorted(maps.Keys(v.brokers)) {
+		errs = append(errs, add("single brokers", v.brokers[id], []Resource{{Type: brokerResource, Name: strconv.Itoa(int(id))}}, nil))
+	}
+	return errors.Join(errs...)
+}
+
+// whyNotRestored returns the reason to leave out a config of all brokers, or "".
+func whyNotRestored(key string, otherTopics bool) string {
+	option, known := config.Lookup(config.Broker(), key)
+	ofOneCluster := []string{"remote.log.storage.adopt", "unsafe.internal.topic.changes.enable", "config.providers", "metric.reporters"}
+	topicDefault := slices.ContainsFunc(config.Topic(), func(o config.Option) bool { return slices.Contains(o.Broker, key) })
+	switch {
+	case !known || option.Mode != config.ClusterWide || metadata.IsState(key):
+		return "Quire cannot set it for all brokers"
+	case slices.Contains(ofOneCluster, key) || strings.HasSuffix(key, ".throttled.rate"):
+		return "it belongs to the source's installation or to one operation"
+	case otherTopics && (topicDefault || key == "retention.disk.percent"):
+		return "it would change the topics that the cluster already has"
+	}
+	return ""
+}
+
+// planResources chooses the configs of the backup that the target lacks. What it has stays as it is.
+func (p *Plan) planResources(ctx context.Context, v *view) error {
+	p.Resources = nil
+	all, ours, groups := p.options.Topics == nil, map[string]bool{}, map[string]bool{}
+	for _, t := range p.Topics {
+		ours[t.Name] = true
+	}
+	for _, g := range p.Groups {
+		groups[g.Name] = true
+	}
+	otherTopics := slices.ContainsFunc(slices.Collect(maps.Keys(v.topics)), func(name string) bool { return !ours[name] && !isInternal(name) })
+	for _, r := range p.Backup.Resources {
+		wanted := all && !p.options.NoBrokerConfigs
+		if r.Type == groupResource {
+			wanted = !p.options.NoGroups && (all || groups[r.Name])
+		}
+		if !wanted || p.options.KeepClosed {
+			continue
+		}
+		if len(r.Omitted) > 0 {
+			p.warn("Set these configs of %s yourself, since a backup has no secrets and nothing of single brokers: %s.", r, Some(r.Omitted))
+		}
+		if len(r.Configs) == 0 {
+			continue
+		}
+		have, err := p.cluster.describeResources(ctx, v.addresses()[0], []Resource{r})
+		if isTransient(err) {
+			return err
+		}
+		if err != nil {
+			p.warn("The configs of %s are not restored: %v.", r, err)
+			continue
+		}
+		lacking := maps.Clone(r.Configs)
+		for _, key := range slices.Sorted(maps.Keys(r.Configs)) {
+			reason := ""
+			if r.Type == brokerResource {
+				reason = whyNotRestored(key, otherTopics)
+			}
+			for _, h := range have {
+				if value, set := h.Configs[key]; set && value == r.Configs[key] {
+					delete(lacking, key)
+				} else if set {
+					reason = "the cluster has the value " + value
+				}
+			}
+			if _, lacks := lacking[key]; lacks && reason != "" {
+				p.warn("The config %s=%s of %s is not restored: %s.", key, r.Configs[key], r, reason)
+				delete(lacking, key)
+			}
+		}
+		if len(lacking) > 0 {
+			p.Resources = append(p.Resources, Resource{Type: r.Type, Name: r.Name, Configs: lacking})
+		}
+	}
+	return nil
+}
+
+// restoreResources sets the planned configs. The target may have other bounds for them, and that must not keep the records closed.
+func (p *Plan) restoreResources(ctx context.Context) error {
+	p.Refused = nil
+	for _, r := range p.Resources {
+		keys := slices.Sorted(maps.Keys(r.Configs))
+		err := p.cluster.setConfigs(ctx, r, keys...) // together, since some are valid only with each other
+		if err == nil {
+			continue
+		}
+		for _, key := range keys {
+			if !isTransient(err) {
+				err = p.cluster.setConfigs(ctx, r, key)
+			}
+			if isTransient(err) {
+				return err
+			}
+			if err != nil {
+				p.Refused = append(p.Refused, fmt.Sprintf("The config %s=%s is not restored: %v.", key, r.Configs[key], err))
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) setConfigs(ctx context.Context, r Resource, keys ...string) error {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceType(r.Type), ResourceName: r.Name}
+	for _, key := range keys {
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: new(r.Configs[key])})
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
+	resp, err := askAny[*kmsg.IncrementalAlterConfigsResponse](ctx, c, req)
+	if err != nil {
+		return err
+	}
+	if len(resp.Resources) != 1 {
+		return transientf("a broker gave no result for the configs of %s", r)
+	}
+	return refusal(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage, "setting the configs of %s", r)
+}

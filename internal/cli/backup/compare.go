@@ -1,0 +1,47 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/cli/command"
+)
+
+// compare is the second half of `quire backup verify --against-cluster`.
+func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *backup.Manifest) error {
+	results, err := c.store.Compare(ctx, cluster, m, c.transfer)
+	if err != nil {
+		return err
+	}
+	counts, records := map[backup.Verdict]int{}, int64(0)
+	for _, r := range results {
+		counts[r.Verdict]++
+		records += r.Records
+		switch r.Verdict {
+		case backup.Different:
+			c.say("%s-%d differs: %s.", r.Topic, r.Partition, r.Detail)
+		case backup.Removed:
+			c.say("%s-%d is not fully compared: %s.", r.Topic, r.Partition, r.Detail)
+		case backup.Unknown:
+			c.say("%s-%d is not compared: %s.", r.Topic, r.Partition, r.Detail)
+		}
+	}
+	total := count(len(results), "partition")
+	switch {
+	case counts[backup.Different] > 0:
+		return fmt.Errorf("the backup differs from the cluster in %d of %s. If the cluster is right, run quire backup create --full",
+			counts[backup.Different], total)
+	case counts[backup.Unknown] > 0:
+		return fmt.Errorf("%d of %s could not be compared", counts[backup.Unknown], total)
+	case counts[backup.Removed] > 0 && records == 0:
+		return errors.New("the cluster has none of the backup's records, so nothing was compared")
+	case counts[backup.Removed] > 0:
+		c.say("Found no difference in %s. The cluster no longer has all records of %d of %s, and those were not compared.",
+			command.Count(records, "record"), counts[backup.Removed], total)
+	default:
+		c.say("The backup equals the cluster up to its point: %s in %s.", command.Count(records, "record"), total)
+	}
+	return nil
+}
