@@ -65,8 +65,11 @@ func (t releasedTest) checkCluster(dir string) {
 			t.Errorf("archive-%d has %q, want %q", partition, got, want)
 		}
 	}
+	if root := filepath.Dir(dir); t.count(root, "backup") > 0 {
+		t.checkOperations(root, c.Addr(1))
+	}
 
-	// The store has no owner yet, and the cluster goes on using it.
+	// The cluster goes on using the store, which has no owner yet in the oldest archives.
 	before := t.count(dir, "store/*/*.log")
 	t.must(client.ProduceSync(t.ctx, &kgo.Record{Topic: "archive", Timestamp: time.Now().Add(30 * time.Minute)}).FirstErr())
 	t.await(func() bool { return t.count(dir, "store/*/*.log") > before })
@@ -108,6 +111,7 @@ func (t releasedTest) writeCluster(dir string) {
 		t.produce(c, "archive", partition, "a=1 b=2 c=3 end=1")
 	}
 	t.await(func() bool { return t.count(dir, "store/*/*.log") == 9 && t.count(dir, "?/archive-?/*.log") == 9 }) // only the active segments are local
+	t.writeOperations(filepath.Dir(dir), addrs[0])
 	t.must(nodes[2].Process.Kill(), nodes[0].Process.Signal(syscall.SIGTERM), nodes[1].Process.Signal(syscall.SIGTERM), nodes[0].Wait(), nodes[1].Wait())
 	if nodes[2].Wait() == nil {
 		t.Fatal("node 3 was not killed")
