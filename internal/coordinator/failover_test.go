@@ -1,6 +1,7 @@
 package coordinator_test
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -222,6 +223,21 @@ func TestTransactionOfKafkaCoordinatorSurvivesLeaderChange(t *testing.T) {
 	c.check(producer.ProduceSync(c.ctx, kgo.StringRecord("more"), &kgo.Record{Partition: 1, Value: []byte("more")}).FirstErr())
 	c.check(producer.EndTransaction(c.ctx, kgo.TryCommit))
 	c.wantCommitted("open", "more")
+}
+
+// A new leader lets a transaction go on whose coordinator, on another broker, cannot commit.
+func TestTransactionGoesOnWhileItsCoordinatorCannotCommit(t *testing.T) {
+	c := startCluster(t)
+	producer := c.newClient(kgo.TransactionalID("x"))
+	c.begin(producer, "open")
+	c.sendUnreplicated(txnBroker, coordinator.TransactionsTopic, &kmsg.InitProducerIDRequest{
+		TransactionalID: new("y"), TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1,
+	})
+	c.moveLeader("t", groupBroker)
+	ctx, cancel := context.WithTimeout(c.ctx, 20*time.Second) // before the followers leave the ISR
+	defer cancel()
+	c.check(producer.ProduceSync(ctx, kgo.StringRecord("more")).FirstErr())
+	c.check(ctx.Err())
 }
 
 // A member keeps its generation when its coordinator fails.

@@ -75,7 +75,7 @@ func (r *liveReset) watch(rows []client.PartitionOffset, wait time.Duration) err
 			return nil
 		}
 		if time.Since(begin) >= wait {
-			fmt.Fprintf(r.env.Stderr, "Warning: no member has rejoined within %v. One that returns later can still commit its old position.\n", wait)
+			fmt.Fprintf(r.env.Stderr, "Warning: no member has rejoined within %v. A late one may still commit its old position.\n", wait)
 			return nil
 		}
 	}
@@ -124,10 +124,12 @@ func (r *liveReset) move(rows []client.PartitionOffset, timeout, settle time.Dur
 		switch err = r.commit(r.id, rows); {
 		case err == nil:
 			if g.rebalancing() && settle > 0 {
-				fmt.Fprintln(r.env.Stderr, "Warning: the group was still rebalancing. Restart consumers with a cooperative assignor, which may have kept their positions.")
+				fmt.Fprintln(r.env.Stderr, "Warning: the group was still rebalancing. "+
+					"Restart consumers with a cooperative assignor, which may have kept their positions.")
 			}
 			return slices.Collect(maps.Values(out)), nil
-		case !isKafkaError(err, kerr.UnknownMemberID, kerr.NonEmptyGroup, kerr.RebalanceInProgress, kerr.StaleMemberEpoch, kerr.IllegalGeneration):
+		case !isKafkaError(err, kerr.UnknownMemberID, kerr.NonEmptyGroup, kerr.RebalanceInProgress,
+			kerr.StaleMemberEpoch, kerr.IllegalGeneration):
 			return nil, err
 		}
 		time.Sleep(resetRetryAfter)
@@ -177,7 +179,8 @@ func (r *liveReset) fence(g *consumerGroup, out map[string]groupMember) error {
 		return err
 	}
 	for _, m := range resp.Members {
-		if err := javacompat.BrokerErrorOrNil(m.ErrorCode, nil); err != nil && !isKafkaError(err, kerr.UnknownMemberID, kerr.FencedInstanceID) {
+		err := javacompat.BrokerErrorOrNil(m.ErrorCode, nil)
+		if err != nil && !isKafkaError(err, kerr.UnknownMemberID, kerr.FencedInstanceID) {
 			return fmt.Errorf("member %s: %w", m.MemberID, err)
 		}
 	}
@@ -194,5 +197,6 @@ func (g *consumerGroup) rebalancing() bool {
 			assigned[p] = true
 		}
 	}
-	return g.state == "PreparingRebalance" || g.state == "CompletingRebalance" || slices.ContainsFunc(owned, func(p client.TopicPartition) bool { return !assigned[p] })
+	betweenSteps := slices.ContainsFunc(owned, func(p client.TopicPartition) bool { return !assigned[p] })
+	return g.state == "PreparingRebalance" || g.state == "CompletingRebalance" || betweenSteps
 }
