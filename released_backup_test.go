@@ -60,7 +60,8 @@ func (t releasedTest) checkOperations(root, addr string) {
 	t.checkPeople(addr)
 	configs, err := kadm.NewClient(t.client(addr)).DescribeBrokerConfigs(t.ctx)
 	t.must(err)
-	if !slices.ContainsFunc(configs[0].Configs, func(c kadm.Config) bool { return c.Key == metadata.MaintenanceKey && c.MaybeValue() == "3" }) {
+	inMaintenance := func(c kadm.Config) bool { return c.Key == metadata.MaintenanceKey && c.MaybeValue() == "3" }
+	if !slices.ContainsFunc(configs[0].Configs, inMaintenance) {
 		t.Error("node 3 is no longer in maintenance")
 	}
 	t.command("", "cluster", "maintenance", "3", "--end", "--bootstrap-server", addr)
@@ -103,6 +104,7 @@ func (t releasedTest) restore(url string) string {
 	n, err := quire.Start(t.ctx, quire.Options{Properties: releasedProperties(t.TempDir(), "127.0.0.1:0")})
 	t.must(err)
 	t.Cleanup(func() { t.must(n.Close(context.Background())) })
-	t.command("Restored 5 topics and 1 group", "backup", "restore", url, "--config", "remote.storage.enable=false", "--yes", "--bootstrap-server", n.Addr())
+	t.command("Restored 5 topics and 1 group",
+		"backup", "restore", url, "--config", "remote.storage.enable=false", "--yes", "--bootstrap-server", n.Addr())
 	return n.Addr()
 }

@@ -89,9 +89,11 @@ func TestCompareDoesNotCallAnOfflinePartitionEqual(t *testing.T) {
 		s, store := newSite(t, 3), Store{newMemory()}
 		topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
 		for n := range int32(3) {
-			topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: n, Replicas: []int32{n + 1}})
+			one := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: n, Replicas: []int32{n + 1}}
+			topic.ReplicaAssignment = append(topic.ReplicaAssignment, one)
 		}
-		_, err := (&kmsg.CreateTopicsRequest{TimeoutMillis: 10000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}).RequestWith(t.Context(), s.client)
+		req := &kmsg.CreateTopicsRequest{TimeoutMillis: 10000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+		_, err := req.RequestWith(t.Context(), s.client)
 		ok(t, err)
 		time.Sleep(time.Second)
 		s.backUp(store)

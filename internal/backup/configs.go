@@ -54,7 +54,8 @@ func (c *Cluster) describeResources(ctx context.Context, address string, resourc
 	for resources := range slices.Chunk(resources, 100) {
 		req := &kmsg.DescribeConfigsRequest{}
 		for _, r := range resources {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceType(r.Type), ResourceName: r.Name})
+			one := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceType(r.Type), ResourceName: r.Name}
+			req.Resources = append(req.Resources, one)
 		}
 		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, c, address, req)
 		if err != nil {
@@ -93,8 +94,9 @@ func (c *Cluster) listResources(ctx context.Context, address string, kind int8) 
 		return nil, err
 	}
 	req := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{kind}}
-	if !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == req.Key() && k.MaxVersion >= 1 }) {
-		return nil, nil
+	listsAllTypes := func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == req.Key() && k.MaxVersion >= 1 }
+	if !slices.ContainsFunc(versions.ApiKeys, listsAllTypes) {
+		return nil, refusal(versions.ErrorCode, nil, "listing the APIs")
 	}
 	resp, err := ask[*kmsg.ListConfigResourcesResponse](ctx, c, address, req)
 	if err != nil {
@@ -160,7 +162,10 @@ func (p *Plan) planResources(ctx context.Context, v *view) error {
 	for _, g := range p.Groups {
 		groups[g.Name] = true
 	}
-	otherTopics := slices.ContainsFunc(slices.Collect(maps.Keys(v.topics)), func(name string) bool { return !ours[name] && !isInternal(name) })
+	otherTopics := false
+	for name := range v.topics {
+		otherTopics = otherTopics || (!ours[name] && !isInternal(name))
+	}
 	for _, r := range p.Backup.Resources {
 		wanted := all && !p.options.NoBrokerConfigs
 		if r.Type == groupResource {

@@ -50,7 +50,8 @@ func TestConfigsOfGroupsAndBrokersAreRestored(t *testing.T) {
 		p := target.restore(store, RestoreOptions{})
 		same(t, "the group", target.configs(groupResource, "g"), group)
 		same(t, "the subscription", target.configs(metricsResource, "m"), map[string]string{"interval.ms": "1234"})
-		same(t, "the brokers", target.configs(brokerResource, ""), map[string]string{"log.retention.ms": "999999999", "log.cleaner.threads": "2"})
+		same(t, "the brokers", target.configs(brokerResource, ""),
+			map[string]string{"log.retention.ms": "999999999", "log.cleaner.threads": "2"})
 		fails(t, errors.New(fmt.Sprint(p.Warnings)), "listener.name.plaintext.ssl.key.password")
 
 		used := newSite(t, 1, quiretest.With("group.consumer.max.session.timeout.ms", "50000"))
@@ -81,7 +82,7 @@ func TestDefaultsOfTheTargetDeleteNothing(t *testing.T) {
 					time.Sleep(5 * time.Minute)
 					target.fill("t", 0, 1)
 				}
-				same(t, "the restored records", target.read("t")[0].Records[:5], s.read("t")[0].Records)
+				same(t, "the restored records", target.read("t")[0].below(5), s.read("t")[0])
 				described, err := target.admin.DescribeTopicConfigs(t.Context(), "t")
 				ok(t, err)
 				own := 0

@@ -28,7 +28,8 @@ type disk struct {
 
 func newDisk(t *testing.T, options ...quiretest.Option) disk {
 	dir := t.TempDir()
-	return disk{newSite(t, 1, append(options, quiretest.OnDisk(dir), quiretest.With("log.index.size.max.bytes", "1200"))...), filepath.Join(dir, "1")}
+	options = append(options, quiretest.OnDisk(dir), quiretest.With("log.index.size.max.bytes", "1200"))
+	return disk{newSite(t, 1, options...), filepath.Join(dir, "1")}
 }
 
 // snapshot copies the disk of the stopped node, and returns the function that rolls back to it.
@@ -119,7 +120,7 @@ func TestTombstonePurgedEarlyIsNotMissed(t *testing.T) {
 					b, err := Create(t.Context(), kind(c), store, small)
 					ok(t, err)
 					same(t, "whether the key is back", slices.Contains(values(s.copyOf(store, "", "t")...), "k=deleted"), false)
-					same(t, "the warnings", slices.ContainsFunc(b.Warnings, func(w string) bool { return strings.Contains(w, "compacted") }), false)
+					same(t, "the warnings", strings.Contains(fmt.Sprint(b.Warnings), "compacted"), false)
 				})
 			})
 		}
@@ -214,8 +215,10 @@ func TestTransactionStaysWholeWhenTopicsChangeBeforeThePause(t *testing.T) {
 func TestErasedRemoteRecordLeavesTheNextBackup(t *testing.T) {
 	remote := t.TempDir()
 	bubble(t, func(t *testing.T) {
-		s := newDisk(t, quiretest.With("remote.log.storage.system.enable", "true"), quiretest.With("remote.log.storage.url", "file://"+remote),
-			quiretest.With("rlmm.config.remote.log.metadata.topic.num.partitions", "1"), quiretest.With("log.retention.check.interval.ms", "10000"))
+		s := newDisk(t, quiretest.With("remote.log.storage.system.enable", "true"),
+			quiretest.With("remote.log.storage.url", "file://"+remote),
+			quiretest.With("rlmm.config.remote.log.metadata.topic.num.partitions", "1"),
+			quiretest.With("log.retention.check.interval.ms", "10000"))
 		store := Store{newMemory()}
 		s.createTopic("t", 1, "remote.storage.enable=true", "segment.ms=1000", "local.retention.bytes=1")
 		produce(t, s.client, "t", 0, "secret=1")

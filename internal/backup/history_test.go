@@ -86,7 +86,8 @@ func (s *site) eraseKey(id, key string) {
 	digest := erasure.DigestOf(v.clusterID, []byte(key))
 	r := erasure.Request{ID: id, Topic: "t", TopicID: v.topics["t"].TopicID, Salt: v.clusterID, Digests: digest[:]}
 	for n, p := range logs {
-		r.Ends = append(r.Ends, erasure.Position{Epoch: erasure.Epoch(v.topics["t"].Partitions[n].LeaderEpoch), Offset: erasure.Offset(p.End)})
+		epoch := erasure.Epoch(v.topics["t"].Partitions[n].LeaderEpoch)
+		r.Ends = append(r.Ends, erasure.Position{Epoch: epoch, Offset: erasure.Offset(p.End)})
 	}
 	configs, err := r.Configs(metadata.EraseConfigPrefix)
 	ok(s.t, err)

@@ -73,8 +73,9 @@ func (c *storeCommand) suggestOlder(ctx context.Context, err error, id string, t
 }
 
 // localStateWarning is for every restore, since a backup does not show which applications keep state.
-const localStateWarning = "Before you start an application that keeps local state, delete that state on every instance: for Kafka Streams, " +
-	"its state.dir. The state is ahead of the restored topics, so records would be counted twice, even with exactly-once."
+const localStateWarning = "Before you start an application that keeps local state, delete that state on every instance: " +
+	"for Kafka Streams, its state.dir. The state is ahead of the restored topics, so records would be counted twice, " +
+	"even with exactly-once."
 
 // planWarnings are the plan's warnings, and those about its options.
 func planWarnings(p *backup.Plan, until time.Time) (warnings []string) {
@@ -103,13 +104,15 @@ func planWarnings(p *backup.Plan, until time.Time) (warnings []string) {
 		warnings = append(warnings, localStateWarning)
 	}
 	if len(emptied) > 0 {
-		warnings = append(warnings, fmt.Sprintf("--until %s leaves no record in %s. An older --backup may reach further back.", formatTime(until), backup.Some(emptied)))
+		warnings = append(warnings, fmt.Sprintf("--until %s leaves no record in %s. An older --backup may reach further back.",
+			formatTime(until), backup.Some(emptied)))
 	}
 	if until.After(p.Backup.Time) {
 		warnings = append(warnings, fmt.Sprintf("The backup ends at %s, before --until %s.", formatTime(p.Backup.Time), formatTime(until)))
 	}
 	if len(groups) > 0 {
-		warnings = append(warnings, fmt.Sprintf("These groups get offsets in a renamed topic, which count towards their lag: %s. For a copy to look at, add --no-groups.", backup.Some(groups)))
+		warnings = append(warnings, fmt.Sprintf("These groups get offsets in a renamed topic, which count towards their lag: %s. "+
+			"For a copy to look at, add --no-groups.", backup.Some(groups)))
 	}
 	return warnings
 }

@@ -164,7 +164,8 @@ func Create(env command.Env, args []string) int {
 		}
 		var b *backup.Created
 		err := c.interruptible("The backup is unfinished, and the earlier ones are unchanged. Run the command again.", func(ctx context.Context) (err error) {
-			b, err = backup.Create(ctx, cluster, c.store, backup.CreateOptions{Transfer: c.transfer, Topics: *topics, Full: *full, AcceptLoss: *accept})
+			o := backup.CreateOptions{Transfer: c.transfer, Topics: *topics, Full: *full, AcceptLoss: *accept}
+			b, err = backup.Create(ctx, cluster, c.store, o)
 			return err
 		})
 		if err != nil {

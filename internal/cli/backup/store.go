@@ -206,8 +206,8 @@ func Prune(env command.Env, args []string) int {
 			}
 		}
 		if loss := newestLoss(all); loss != nil {
-			c.warn([]string{fmt.Sprintf("Backup %s is kept: in the newest backup, %s. If that is intended, run quire backup create --accept-loss.",
-				loss.Backup, loss)})
+			c.warn([]string{fmt.Sprintf("Backup %s is kept: in the newest backup, %s. "+
+				"If that is intended, run quire backup create --accept-loss.", loss.Backup, loss)})
 		}
 		if *dryRun {
 			c.say("Would remove %s, and keep %d.", count(len(expired), "backup"), len(all)-len(expired))
