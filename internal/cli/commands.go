@@ -54,7 +54,7 @@ func commands() []entry {
 		{"help", "list the commands", help},
 		{"link", "create links named quire, kafka-topics.sh, ... in a directory", link},
 		{"version", "print the Quire version and the Kafka version it matches", quireVersion},
-		{"init", "write certificates, a user and properties for a secured node or cluster", setup.Init},
+		{"init", "write the files of a cluster, or of a secured node", setup.Init},
 		{"serve", "run a node", serve.Run},
 		{"explain", "explain retention, compaction, leaders and topic configs; list storage events", explain.Run},
 		{"verify", "check a log directory for corruption", verify.Run},

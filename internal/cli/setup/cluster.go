@@ -28,7 +28,22 @@ const (
 	nodePrefix         = "node-"
 )
 
-const memberProperties = `process.roles=broker,controller
+const plainMemberProperties = `process.roles=broker,controller
+node.id={id}
+log.dirs={dir}/data
+default.replication.factor=3
+min.insync.replicas=2
+
+listeners=PLAINTEXT://{bind-clients},CONTROLLER://{bind-controller}
+advertised.listeners=PLAINTEXT://{clients},CONTROLLER://{controller}
+controller.listener.names=CONTROLLER
+controller.quorum.bootstrap.servers={controllers}
+
+admin.listener={admin}
+console.listener={console}
+`
+
+const secureMemberProperties = `process.roles=broker,controller
 node.id={id}
 log.dirs={dir}/data
 default.replication.factor=3
@@ -69,6 +84,7 @@ type member struct {
 	host                         string
 	port, adminPort, consolePort int
 	controller                   string // its address; "" for a node that is only a broker
+	secure                       bool   // of a node that was read from its file
 }
 
 func (m member) name() string { return nodePrefix + strconv.Itoa(int(m.id)) }
@@ -130,11 +146,24 @@ func (p plan) members() (all []member, _ error) {
 	return all, nil
 }
 
-// memberFiles adds the directory of one node to files.
+func clientAddresses(all []member) string {
+	var servers []string
+	for _, m := range all {
+		servers = append(servers, address(m.host, m.port))
+	}
+	return strings.Join(servers, ",")
+}
+
+// memberFiles adds the directory of one node to files. ca is nil without --secure.
 func (p plan) memberFiles(files map[string]string, ca *certgen.Identity, m member, all []member, password string) error {
-	server, err := issue(ca, m.host)
-	if err != nil {
-		return err
+	template := plainMemberProperties
+	if p.secure {
+		server, err := issue(ca, m.host)
+		if err != nil {
+			return err
+		}
+		files[m.name()+"/ca.pem"], files[m.name()+"/server.pem"] = ca.CertPEM, server
+		template = secureMemberProperties
 	}
 	var controllers []string
 	for _, o := range all {
@@ -143,13 +172,12 @@ func (p plan) memberFiles(files map[string]string, ca *certgen.Identity, m membe
 		}
 	}
 	bind := bindHost(m.host)
-	files[m.name()+"/ca.pem"], files[m.name()+"/server.pem"] = ca.CertPEM, server
 	files[m.name()+"/server.properties"] = strings.NewReplacer(
 		"{id}", fmt.Sprint(m.id), "{dir}", escape(p.path(m.name())), "{user}", p.user, "{password}", escape(password), "{controllers}", strings.Join(controllers, ","),
 		"{bind-clients}", address(bind, m.port), "{bind-controller}", address(bind, m.port+1), "{bind-brokers}", address(bind, m.port+2),
 		"{clients}", address(m.host, m.port), "{controller}", m.controller, "{brokers}", address(m.host, m.port+2),
 		"{admin}", address("127.0.0.1", m.adminPort), "{console}", address("127.0.0.1", m.consolePort),
-	).Replace(memberProperties)
+	).Replace(template)
 	return nil
 }
 
@@ -158,25 +186,30 @@ func (p plan) writeCluster(all []member) error {
 	if err := p.claim(); err != nil {
 		return err
 	}
-	password := rand.Text()
-	ca, err := newAuthority()
-	if err != nil {
-		return err
+	files := map[string]string{"client.properties": "bootstrap.servers=" + clientAddresses(all) + "\n"}
+	var ca *certgen.Identity
+	var password string
+	var users []kmeta.Record
+	if p.secure {
+		password = rand.Text()
+		user, err := p.credential(password)
+		if err != nil {
+			return err
+		}
+		if ca, err = newAuthority(); err != nil {
+			return err
+		}
+		files, users = p.sharedFiles(ca, clientAddresses(all), password), []kmeta.Record{user}
 	}
-	user, err := p.credential(password)
-	if err != nil {
-		return err
-	}
-	var dirs, servers []string
+	var dirs []string
 	var voters []kmeta.QuorumVoter
 	for _, m := range all {
-		dirs, servers = append(dirs, m.name()), append(servers, address(m.host, m.port))
+		dirs = append(dirs, m.name())
 		voters = append(voters, kmeta.QuorumVoter{
 			VoterID: m.id, VoterDirectoryID: kmeta.RandomUUID(), KRaftVersionFeature: kmeta.KRaftVersionRange{MaxSupportedVersion: 1},
 			Endpoints: []kmeta.VoterEndpoint{{Name: "CONTROLLER", Host: m.host, Port: uint16(m.port + 1)}},
 		})
 	}
-	files := p.sharedFiles(ca, strings.Join(servers, ","), password)
 	for _, m := range all {
 		if err := p.memberFiles(files, ca, m, all, password); err != nil {
 			return err
@@ -190,7 +223,7 @@ func (p plan) writeCluster(all []member) error {
 				return err
 			}
 			meta := logdir.Meta{ClusterID: clusterID, NodeID: m.id, DirectoryID: storage.TopicID(voters[i].VoterDirectoryID)}
-			if err := node.FormatAs(vfs.OS(), dir, meta, user); err != nil {
+			if err := node.FormatAs(vfs.OS(), dir, meta, users...); err != nil {
 				return err
 			}
 		}
@@ -218,20 +251,30 @@ func (p plan) addNode(given func(flag string) bool) (member, error) {
 	if err := m.check(all); err != nil {
 		return m, err
 	}
-	cert, certErr := os.ReadFile(p.path("ca.pem"))
-	key, keyErr := os.ReadFile(p.path("ca-key.pem"))
-	if err := errors.Join(certErr, keyErr); err != nil {
-		return m, fmt.Errorf("%w: the new node's certificate needs ca.pem and ca-key.pem, so put them back", err)
-	}
-	ca, err := certgen.LoadAuthority(cert, key)
-	if err != nil {
-		return m, fmt.Errorf("ca.pem and ca-key.pem in %s: %w", p.dir, err)
+	var ca *certgen.Identity
+	if p.secure {
+		if ca, err = p.loadAuthority(); err != nil {
+			return m, err
+		}
 	}
 	files := map[string]string{}
 	if err := p.memberFiles(files, ca, m, append(all, m), password); err != nil {
 		return m, err
 	}
 	return m, p.create([]string{m.name()}, files, func() error { return nil })
+}
+
+func (p plan) loadAuthority() (*certgen.Identity, error) {
+	cert, certErr := os.ReadFile(p.path("ca.pem"))
+	key, keyErr := os.ReadFile(p.path("ca-key.pem"))
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return nil, fmt.Errorf("%w: the new node's certificate needs ca.pem and ca-key.pem, so put them back", err)
+	}
+	ca, err := certgen.LoadAuthority(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("ca.pem and ca-key.pem in %s: %w", p.dir, err)
+	}
+	return ca, nil
 }
 
 // readCluster returns the nodes in p.dir by id, and the super user's password. It sets p.user.
@@ -257,6 +300,14 @@ func (p *plan) readCluster() (all []member, password string, err error) {
 		return nil, "", fmt.Errorf("%s has no directory %s1 or the like: --add-node needs the directory that --nodes or --hosts wrote", p.dir, nodePrefix)
 	}
 	sorting.SortFunc(all, func(a, b member) int { return int(a.id - b.id) })
+	switch {
+	case all[0].secure && !p.secure:
+		return nil, "", fmt.Errorf("the cluster in %s is secured: add --secure", p.dir)
+	case !all[0].secure && p.secure:
+		return nil, "", fmt.Errorf("the cluster in %s is not secured: leave out --secure", p.dir)
+	case !p.secure:
+		return all, "", nil
+	}
 	client, err := serverconfig.Read(p.path("client.properties"))
 	if err != nil {
 		return nil, "", err
@@ -278,7 +329,7 @@ func readMember(name string) (m member, err error) {
 	}
 	for _, l := range listeners {
 		switch l.Name {
-		case "CLIENTS":
+		case "CLIENTS", "PLAINTEXT":
 			m.host, m.port = l.Host, int(l.Port)
 		case "CONTROLLER":
 			m.controller = address(l.Host, int(l.Port))
@@ -290,6 +341,7 @@ func readMember(name string) (m member, err error) {
 	if m.host == "" {
 		return m, fmt.Errorf("%s: advertised.listeners names no host for CLIENTS or CONTROLLER", name)
 	}
+	m.secure = strings.Contains(file.Values["listener.security.protocol.map"], "SSL")
 	port := func(key string, otherwise int) int {
 		text := file.Values[key]
 		if n, err := strconv.Atoi(strings.TrimSpace(text[strings.LastIndexByte(text, ':')+1:])); err == nil {

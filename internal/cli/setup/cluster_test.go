@@ -60,3 +60,31 @@ func TestInitCluster(t *testing.T) {
 		t.Error("a refused node was written")
 	}
 }
+
+// The guide to a cluster starts the nodes.
+func TestInitClusterWithoutSecurity(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "cluster")
+	for _, step := range []struct {
+		line string
+		code int
+		want string
+	}{
+		{"", 2, "run quire serve"},
+		{"--nodes 3 --user ann", 2, "--user needs --secure"},
+		{"--hosts a,b,c", 0, "anyone who reaches these hosts"},
+		{"--add-node c --secure", 1, "is not secured"},
+		{"--add-node c", 0, "Wrote node 4"},
+	} {
+		code, stdout, stderr := clitest.Run(Init, "", append(strings.Fields(step.line), dir)...)
+		if code != step.code || !strings.Contains(stdout+stderr, step.want) {
+			t.Fatalf("%s: code %d, want %d and %q:\n%s%s", step.line, code, step.code, step.want, stdout, stderr)
+		}
+	}
+	file := must.Get(serverconfig.Read(filepath.Join(dir, "node-4", "server.properties")))
+	if r := file.Validate(); len(r.Errors) > 0 || file.Values["advertised.listeners"] != "PLAINTEXT://c:9095,CONTROLLER://c:9096" {
+		t.Errorf("node 4: %v, %v", r.Errors, file.Values)
+	}
+	if keys := must.Get(filepath.Glob(filepath.Join(dir, "*", "*.pem"))); len(keys) > 0 {
+		t.Errorf("it wrote %v", keys)
+	}
+}

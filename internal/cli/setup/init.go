@@ -20,15 +20,17 @@ import (
 )
 
 const about = `Example:
+  quire init ./cluster --nodes 3
   quire init --secure ./secure
   quire init --secure /srv/quire --host kafka.example.com
   quire init --secure /srv/quire --hosts kafka1,kafka2,kafka3
   quire init --secure /srv/quire --add-node kafka4
 
-Usage: quire init --secure DIR [--host NAME | --nodes N | --hosts NAME,... | --add-node NAME] [--port N] [--user NAME]
+Usage: quire init DIR [--secure] [--host NAME | --nodes N | --hosts NAME,... | --add-node NAME] [--port N] [--user NAME]
 
-Writes a working node with TLS, SCRAM logins and ACLs into a new or empty directory: a certificate authority, a server
-certificate, a super user, server.properties, and properties for Java and librdkafka clients.
+Writes the files of a cluster or a node into a new or empty directory, ready for quire serve.
+--secure turns on TLS, SCRAM logins and ACLs. It adds a certificate authority, a server certificate, a super user, and
+properties for Java and librdkafka clients. A single node needs files only with --secure.
 --nodes and --hosts write a cluster, with a directory for each node. A node takes three ports from --port on, and further
 nodes on its host take the following ones. --add-node writes one more node into the directory of such a cluster.
 `
@@ -39,7 +41,7 @@ const defaultAdminPort, defaultConsolePort = 9644, 8085
 func Init(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire init", about)
 	var p plan
-	secure := c.Flags.Bool("secure", false, "use TLS, logins and ACLs (required)")
+	c.Flags.BoolVar(&p.secure, "secure", false, "use TLS, logins and ACLs")
 	c.Flags.StringSliceVar(&p.hosts, "host", []string{"localhost"}, "`NAME` or address by which clients reach the node; repeat it to add names to the certificate")
 	nodes := c.Flags.Int("nodes", 0, "write a cluster of `N` nodes on localhost")
 	hosts := c.Flags.StringSlice("hosts", nil, "write a cluster with one node for each of these `NAMES`")
@@ -55,8 +57,10 @@ func Init(env command.Env, args []string) int {
 	switch size := *nodes + len(*hosts); {
 	case !ok:
 		return code
-	case !*secure:
-		return c.UsageError("--secure is required; a node without security needs no files: run quire serve")
+	case !p.secure && !cluster && !given("add-node"):
+		return c.UsageError("expected --nodes, --hosts or --secure; a single node without security needs no files: run quire serve")
+	case !p.secure && given("user"):
+		return c.UsageError("--user needs --secure")
 	case len(words) != 1 || words[0] == "":
 		return c.UsageError("expected one directory")
 	case len(modes) > 1:
@@ -110,9 +114,17 @@ func (p plan) initCluster(c *command.Parser) int {
 	if err := p.writeCluster(all); err != nil {
 		return c.Fail(err)
 	}
-	fmt.Fprintf(c.Env.Stdout, "Wrote a secured cluster of %d nodes to %s. Start them in any order:\n\n", len(all), p.dir)
+	kind := "cluster"
+	if p.secure {
+		kind = "secured cluster"
+	}
+	fmt.Fprintf(c.Env.Stdout, "Wrote a %s of %d nodes to %s. Start them in any order:\n\n", kind, len(all), p.dir)
 	for _, m := range all {
 		fmt.Fprintln(c.Env.Stdout, p.startLine(m))
+	}
+	if !p.secure {
+		p.sayHowToConnect(c, all)
+		return command.ExitOK
 	}
 	fmt.Fprintf(c.Env.Stdout, `
 Connect as %s:
@@ -124,6 +136,20 @@ The password is in client.properties. It also opens the web console, at https://
 Give clients ca.pem. Keep ca-key.pem off the nodes: you need it to add a node, and to renew each server.pem within %d days.
 `, p.user, shellQuote(p.path("client.properties")), all[0].consolePort, serverDays)
 	return command.ExitOK
+}
+
+// sayHowToConnect ends the output for a cluster without security.
+func (p plan) sayHowToConnect(c *command.Parser, all []member) {
+	fmt.Fprintf(c.Env.Stdout, `
+Then check it:
+
+  quire cluster status --wait --brokers %d --command-config %s
+
+Clients connect to %s. On the first node, the web console is at http://localhost:%d, and metrics are at http://localhost:%d/metrics.
+`, len(all), shellQuote(p.path("client.properties")), clientAddresses(all), all[0].consolePort, all[0].adminPort)
+	if !config.IsLoopback(all[0].host) {
+		fmt.Fprintln(c.Env.Stderr, "Warning: without --secure, anyone who reaches these hosts can read and change everything.")
+	}
 }
 
 func (p plan) initMember(c *command.Parser) int {
@@ -152,6 +178,7 @@ type plan struct {
 	dir, user                    string
 	hosts                        []string
 	port, adminPort, consolePort int
+	secure                       bool
 }
 
 func (p plan) path(name string) string { return filepath.Join(p.dir, name) }
