@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
@@ -18,12 +19,13 @@ import (
 
 const statusAbout = `Example:
   quire cluster status --bootstrap-server localhost:9092
+  quire cluster status --wait --brokers 3
 
-Usage: quire cluster status [--json]
+Usage: quire cluster status [--json] [--wait [--brokers N] [--timeout DURATION]]
 
 Shows the brokers and their load, the controller quorum, running operations, findings, and how many failures the cluster
-can survive now.
-Exit code: 0, or 1 if the cluster or its active controller does not answer, 2 usage error.
+can survive now. --wait first waits until every node is up and every replica is in sync.
+Exit code: 0, or 1 if the cluster or its active controller does not answer or --wait times out, 2 usage error.
 `
 
 // A status is what `quire cluster status --json` prints.
@@ -39,12 +41,25 @@ func Status(env command.Env, args []string) int {
 	p := command.NewParser(env, "quire cluster status", statusAbout)
 	c := &clusterCommand{Parser: p, connection: client.ConnectionFlags(p.Flags)}
 	asJSON := p.Flags.Bool("json", false, "print JSON")
+	wait := p.Flags.Bool("wait", false, "wait until the cluster answers, with every node up and every replica in sync")
+	brokers := p.Flags.Int("brokers", 0, "with --wait: wait for `N` brokers that are up and in sync, whether or not others are down")
+	timeout := p.Duration("timeout", 5*time.Minute, "with --wait: give up after this `DURATION`")
 	words, ok, code := p.Parse(args)
 	if !ok {
 		return code
 	}
 	if len(words) > 0 {
 		return p.UsageError("unexpected argument %q", words[0])
+	}
+	switch {
+	case !*wait && (p.Flags.Changed("brokers") || p.Flags.Changed("timeout")):
+		return p.UsageError("--brokers and --timeout need --wait")
+	case *brokers < 0:
+		return p.UsageError("--brokers is negative")
+	case *wait:
+		if err := c.awaitSettled(*brokers, *timeout); err != nil {
+			return p.Fail(err)
+		}
 	}
 	return c.run(func(context.Context) error {
 		s, err := newSession(c.admin, c.connection)

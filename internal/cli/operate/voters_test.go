@@ -172,3 +172,20 @@ func TestCommandsAvoidABrokerThatHangs(t *testing.T) {
 		c.expect(AddVoter, "1", 0, "Nothing to do")
 	}
 }
+
+func TestStatusWaits(t *testing.T) {
+	c := growFromOne(t, 2, nil)
+	c.expect(Status, "--brokers 3", 2, "need --wait")
+	c.expect(Status, "--wait --brokers 3 --timeout 0s", 1, "2 of 3 brokers are up")
+	joined := make(chan error)
+	addr := c.nodes[2].Addr()
+	go func() { joined <- c.try(3) }()
+	code, stdout, stderr := clitest.Run(Status, "", "--wait", "--brokers", "3", "--bootstrap-server", addr)
+	must.Succeed(t, <-joined)
+	if code != 0 || strings.Count(stdout, " up ") != 3 {
+		t.Errorf("code %d:\n%s%s", code, stdout, stderr)
+	}
+	must.Succeed(t, c.nodes[3].Close(t.Context()))
+	c.expect(Status, "--wait --timeout 1s", 1, "broker 3 is down")
+	c.expect(Status, "--wait --brokers 2", 0, "down")
+}
