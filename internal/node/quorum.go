@@ -45,7 +45,7 @@ func (n *Node) joinQuorum(ctx context.Context) (err error) {
 		Logger: n.loggers.named(loggerController), Dialer: &n.controllerDialer,
 		Controller: n.isController(), Listener: settings.ControllerListener(), HasPartitions: n.logs.HasPartitions(),
 	}
-	o.Timers = quorum.Timers{Fetch: n.cfg.Quorum.FetchTimeout, Election: n.cfg.Quorum.ElectionTimeout}
+	o.Timers = n.quorumTimers()
 	o.HostGuessed = slices.ContainsFunc(n.listeners, func(l *listener) bool { return l.name == o.Listener && l.advertisedHost == "" })
 	o.Disk = func() (slow, stalled bool) {
 		state := n.metadataDisk.State()

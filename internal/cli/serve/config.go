@@ -6,11 +6,13 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/node"
 )
 
 const configAbout = `Example:
@@ -93,6 +95,7 @@ func printCheck(env command.Env, p *serverconfig.File) bool {
 // printSettings prints settings with their sources.
 func printSettings(env command.Env, p *serverconfig.File, all bool) {
 	full := config.Complete(p.Values)
+	timeouts := node.Timeouts(p.Values)
 	const column = 60
 	for _, e := range config.DescribeBroker(config.Layers{Static: full}) {
 		_, given := p.Values[e.Key]
@@ -105,6 +108,12 @@ func printSettings(env command.Env, p *serverconfig.File, all bool) {
 			text = ""
 			if e.Sensitive && given {
 				text = "[hidden]"
+			}
+		}
+		if used, ok := timeouts[e.Key]; ok {
+			text = strconv.FormatInt(used.Milliseconds(), 10)
+			if !given {
+				source = "Quire's default"
 			}
 		}
 		if o, ok := config.BrokerOption(e.Key); ok && o.Inert() {

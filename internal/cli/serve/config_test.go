@@ -90,3 +90,18 @@ func TestConfigLabels(t *testing.T) {
 		t.Errorf("check: code %d, printed %q", code, out)
 	}
 }
+
+func TestEffectiveTimeoutsAreThoseOfTheNode(t *testing.T) {
+	for file, want := range map[string][3]string{
+		"": {"700", "700", "5000"},
+		"controller.quorum.fetch.timeout.ms=2100\ncontroller.quorum.request.timeout.ms=6000\n": {"2100", "2100", "15000"},
+		"controller.quorum.election.timeout.ms=1\nsocket.connection.setup.timeout.ms=30\n":     {"700", "100", "30"},
+	} {
+		_, stdout, _ := clitest.Run(Config, "", "show", "--effective", clitest.File(t, "server.properties", file))
+		for i, key := range []string{"controller.quorum.fetch", "controller.quorum.election", "socket.connection.setup"} {
+			if line := "\n" + key + ".timeout.ms=" + want[i] + " "; !strings.Contains(stdout, line) {
+				t.Errorf("for %q, the output lacks %q", file, line)
+			}
+		}
+	}
+}

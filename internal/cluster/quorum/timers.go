@@ -26,6 +26,9 @@ func (t Timers) fetch() time.Duration {
 }
 func (t Timers) election() time.Duration { return max(cmp.Or(t.Election, t.fetch()), pollInterval) }
 
+// InEffect returns the timers with their defaults and minimums applied.
+func (t Timers) InEffect() Timers { return Timers{Fetch: t.fetch(), Election: t.election()} }
+
 // lostAfter is how long a quorum must be without a leader before a recovered one may replace it. It allows for several failed elections.
 func (t Timers) lostAfter() time.Duration { return 4 * (t.fetch() + t.election()) }
 

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -65,7 +64,7 @@ type Conn struct {
 
 // Connect dials address, negotiates versions and logs in.
 func (d *Dialer) Connect(ctx context.Context, address string) (*Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(max(d.ConnectTimeout, 0), d.Timeout()*5/2))
+	ctx, cancel := context.WithTimeout(ctx, d.SetupTimeout())
 	defer cancel()
 	dial := d.Dial
 	if dial == nil {

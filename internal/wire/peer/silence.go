@@ -24,6 +24,11 @@ const (
 // Timeout is Silence, or its default.
 func (d *Dialer) Timeout() time.Duration { return cmp.Or(max(d.Silence, 0), defaultSilence) }
 
+// SetupTimeout is ConnectTimeout, or its default.
+func (d *Dialer) SetupTimeout() time.Duration {
+	return cmp.Or(max(d.ConnectTimeout, 0), d.Timeout()*5/2)
+}
+
 // netDialer makes the kernel end a connection whose packets get no acknowledgement. That covers requests that
 // the other node may take any time to answer.
 func (d *Dialer) netDialer() *net.Dialer {
