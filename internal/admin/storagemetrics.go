@@ -28,7 +28,8 @@ func newStorageDescs() (d storageDescs) {
 	}
 	d.full = desc("quire_dir_full", "1 while produce to a log directory is refused because its disk is full.", "dir")
 	d.fullIn = desc("quire_dir_full_in_seconds", "Time until a log directory is full at its recent growth rate; absent if it is not filling.", "dir")
-	d.stray = desc("quire_stray_bytes", "Size of the directories that hold records and are no replica, by `kind`: stray, future or delete.", "kind")
+	d.stray = desc("quire_stray_bytes",
+		"Size of the directories that hold records and are no replica, by `kind`: stray, future or delete.", "kind")
 	d.future = desc("quire_future_batches_total", "Accepted batches whose largest timestamp is more than a second ahead of this node's clock, by topic; absent if there are none.", "topic")
 	d.futureRefused = desc("quire_future_batches_refused_total", "Batches rejected for a timestamp beyond message.timestamp.after.max.ms, by topic; absent if there are none.", "topic")
 	d.growth = desc("quire_topic_growth_bytes_per_second", "Growth rate of a topic over the last few minutes. Only the fastest-growing topics are listed.", "topic")

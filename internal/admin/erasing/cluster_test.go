@@ -102,7 +102,8 @@ func (v verifying) Ask(context.Context, kmsg.DescribeClusterResponseBroker, []by
 	if v.found.Place == "" {
 		return nil, errors.New("connection refused")
 	}
-	return json.Marshal(erase.Answer{Requests: []erase.Summary{{ID: "r"}}, Progress: erase.Progress{Done: true, Copies: []erase.Copy{v.found}}})
+	done := erase.Progress{Done: true, Copies: []erase.Copy{v.found}}
+	return json.Marshal(erase.Answer{Requests: []erase.Summary{{ID: "r"}}, Progress: done})
 }
 
 func TestWhatWasNotSearchedIsNotErased(t *testing.T) {

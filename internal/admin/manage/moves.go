@@ -72,7 +72,8 @@ func Decommission(ids []int32) Operation {
 					steps = append(steps, fmt.Sprintf("Remove node %d from the voters.", id))
 				}
 				steps = append(steps, fmt.Sprintf("Unregister broker %d. If it runs, it stops.", id))
-				steps = append(steps, fmt.Sprintf("Afterwards, wipe the log directories of broker %d if it is down or keeps stray directories.", id))
+				steps = append(steps,
+					fmt.Sprintf("Afterwards, wipe the log directories of broker %d if it is down or keeps stray directories.", id))
 			}
 			return steps
 		},

@@ -26,7 +26,8 @@ func (s *Sweeper) whyKept(ctx context.Context, img *metadata.Image, l logdir.Lef
 	}
 	t := img.TopicByID(metadata.UUID(l.TopicID))
 	if t == nil || int(l.Partition.Partition) >= len(t.Partitions) {
-		return errors.New("the metadata does not know its partition, which was deleted while this broker was away, or lost with newer metadata")
+		return errors.New("the metadata does not know its partition, " +
+			"which was deleted while this broker was away, or lost with newer metadata")
 	}
 	p := t.Partitions[l.Partition.Partition]
 	if p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
@@ -51,7 +52,8 @@ func (s *Sweeper) compareWithLeader(ctx context.Context, t *metadata.Topic, part
 	}
 	leaders, err := record.FirstEntry(got.RecordBatches)
 	if err != nil || got.HighWatermark <= int64(last.LastOffset()) || !sameBatch(last, leaders) {
-		return fmt.Errorf("its last batch, at offset %d, is not among the committed ones of the leader, broker %d", last.LastOffset(), p.Leader)
+		return fmt.Errorf("its last batch, at offset %d, is not among the committed ones of the leader, broker %d",
+			last.LastOffset(), p.Leader)
 	}
 	return nil
 }

@@ -44,7 +44,8 @@ func TestReadRecordsSkipsWhatWasErased(t *testing.T) {
 				want := kept[first:]
 				switch {
 				case r.Exhausted != (len(want) == 0), !r.Exhausted && (empty > 0 || len(got) == 0), empty > 1:
-					t.Fatalf("seed %d, %s: a read at %d has %v and %d empty batches, and the log has %v", seed, when, offset, got, empty, want)
+					t.Fatalf("seed %d, %s: a read at %d has %v and %d empty batches, and the log has %v",
+						seed, when, offset, got, empty, want)
 				case len(got) > len(want) || !slices.Equal(got, want[:len(got)]):
 					t.Fatalf("seed %d, %s: a read at %d has %v, and the log has %v", seed, when, offset, got, want)
 				}
