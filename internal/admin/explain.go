@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -231,7 +230,7 @@ func (a *Server) storageEvents(r *http.Request) []StorageEvent {
 	all = append(all, gather(a, r, func(err error) StorageEvent {
 		return StorageEvent{At: time.Now().UnixMilli(), Kind: eventUnreachable, Offset: -1, Cause: err.Error()}
 	})...)
-	sorting.SortStableFunc(all, func(x, y StorageEvent) int { return cmp.Compare(y.At, x.At) })
+	slices.SortStableFunc(all, func(x, y StorageEvent) int { return cmp.Compare(y.At, x.At) })
 	return all[:min(len(all), limit)]
 }
 

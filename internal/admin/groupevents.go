@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/coordinator/group"
 )
 
@@ -88,7 +87,7 @@ func (a *Server) groupEvents(r *http.Request) []GroupEvent {
 		return GroupEvent{Time: time.Now(), Group: name, Kind: eventUnreachable, Cause: err.Error()}
 	}); len(remote) > 0 {
 		list = append(list, remote...)
-		sorting.SortStableFunc(list, func(x, y GroupEvent) int { return x.Time.Compare(y.Time) })
+		slices.SortStableFunc(list, func(x, y GroupEvent) int { return x.Time.Compare(y.Time) })
 	}
 	if name != "" {
 		list = a.groupOfClients(name, list)

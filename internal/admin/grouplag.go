@@ -9,7 +9,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
@@ -90,7 +89,7 @@ func (a *Server) GroupLags(limit int, only string) (lags []GroupLag, complete bo
 }
 
 func sortLags(lags []GroupLag) {
-	sorting.SortFunc(lags, func(x, y GroupLag) int {
+	slices.SortFunc(lags, func(x, y GroupLag) int {
 		return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 }

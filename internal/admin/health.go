@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/findings"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
@@ -246,6 +245,6 @@ func (a *Server) partitionFindings(img *metadata.Image) (all []Finding) {
 		f.Text, f.Fix = f.Text+": "+abridge(names), f.Fix+"; see quire explain leader "+names[0]
 		all = append(all, f)
 	}
-	sorting.SortFunc(all, func(x, y Finding) int { return cmp.Compare(x.Text, y.Text) })
+	slices.SortFunc(all, func(x, y Finding) int { return cmp.Compare(x.Text, y.Text) })
 	return all
 }

@@ -3,11 +3,11 @@ package admin
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/security/quota"
 )
 
@@ -24,7 +24,7 @@ func (m quotaMetrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	seconds := desc("quire_throttle_seconds_total", "Throttle time imposed on a client, by quota.", "quota", "user", "client_id", "ip")
 	times := m.quotas.Throttled(time.Now())
-	subjects := sorting.SortedFunc(maps.Keys(times), func(x, y quota.Subject) int { return cmp.Compare(times[y], times[x]) })
+	subjects := slices.SortedFunc(maps.Keys(times), func(x, y quota.Subject) int { return cmp.Compare(times[y], times[x]) })
 	for _, s := range subjects[:min(len(subjects), throttledSeriesMax)] {
 		ch <- constMetric(seconds, prometheus.CounterValue, times[s].Seconds(), string(s.Kind), s.User, s.ID, s.IP)
 	}

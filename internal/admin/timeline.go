@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-
-	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 // A TimelineEvent is something that happened in the cluster, once for all the brokers and partitions that it happened to.
@@ -28,7 +26,7 @@ func (a *Server) Timeline(ctx context.Context, limit int) []TimelineEvent {
 		}
 		all = append(all, e)
 	}
-	sorting.SortStableFunc(all, func(x, y TimelineEvent) int { return cmp.Compare(y.At, x.At) })
+	slices.SortStableFunc(all, func(x, y TimelineEvent) int { return cmp.Compare(y.At, x.At) })
 	return all[:min(len(all), limit)]
 }
 

@@ -3,12 +3,12 @@ package api
 import (
 	"context"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -73,7 +73,7 @@ func (h *apiVersions) handle(_ context.Context, req *wire.Request) wire.Response
 		f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, level, level
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
 	}
-	sorting.SortFunc(resp.FinalizedFeatures, func(a, b kmsg.ApiVersionsResponseFinalizedFeature) int {
+	slices.SortFunc(resp.FinalizedFeatures, func(a, b kmsg.ApiVersionsResponseFinalizedFeature) int {
 		return strings.Compare(a.Name, b.Name)
 	})
 	resp.FinalizedFeaturesEpoch = int64(img.Offset())

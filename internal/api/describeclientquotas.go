@@ -3,11 +3,11 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -107,7 +107,7 @@ func (h *Metadata) handleDescribeClientQuotas(_ context.Context, req *wire.Reque
 			value.Key, value.Value = key, v
 			entry.Values = append(entry.Values, value)
 		}
-		sorting.SortFunc(entry.Values, func(a, b kmsg.DescribeClientQuotasResponseEntryValue) int { return strings.Compare(a.Key, b.Key) })
+		slices.SortFunc(entry.Values, func(a, b kmsg.DescribeClientQuotasResponseEntryValue) int { return strings.Compare(a.Key, b.Key) })
 		resp.Entries = append(resp.Entries, entry)
 	}
 	return wire.Reply(resp)

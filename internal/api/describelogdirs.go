@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
@@ -83,7 +82,7 @@ func (h *Data) describeLogs(dir string, wanted map[string][]int32) []kmsg.Descri
 			add(path.Dir(log.Dir()), row{p.TopicPartition(), log.Size(), max(0, int64(p.HighWatermark()-log.EndOffset())), false})
 		}
 	}
-	sorting.SortFunc(rows, func(a, b row) int {
+	slices.SortFunc(rows, func(a, b row) int {
 		return cmp.Or(cmp.Compare(a.tp.Topic, b.tp.Topic), cmp.Compare(a.tp.Partition, b.tp.Partition))
 	})
 	var topics []kmsg.DescribeLogDirsResponseDirTopic

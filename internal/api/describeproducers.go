@@ -3,10 +3,10 @@ package api
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
@@ -43,7 +43,7 @@ func (h *Data) handleDescribeProducers(_ context.Context, req *wire.Request) wir
 
 func activeProducers(log *storage.Log) []kmsg.DescribeProducersResponseTopicPartitionActiveProducer {
 	producers := log.Producers()
-	sorting.SortFunc(producers, func(a, b storage.ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
+	slices.SortFunc(producers, func(a, b storage.ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	all := make([]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, 0, len(producers))
 	for _, p := range producers {
 		a := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 )
@@ -70,7 +69,7 @@ func (s *fetchSession) listActive(state *fetchState) {
 		return !p.listed
 	})
 	if byTurn := func(a, b *sessionPartition) int { return cmp.Compare(a.turn, b.turn) }; !slices.IsSortedFunc(s.active, byTurn) {
-		sorting.SortFunc(s.active, byTurn)
+		slices.SortFunc(s.active, byTurn)
 	}
 	state.parts = state.parts[:0]
 	for _, p := range s.active {
@@ -95,7 +94,7 @@ func (h *Data) takeChanged(s *fetchState, img *metadata.Image, waiter *replica.W
 		s.head.admit(img, added)
 		h.watch(&s.head, added, waiter)
 		if len(s.parts) > 1 {
-			sorting.SortFunc(s.parts, func(a, b fetchPart) int { return cmp.Compare(a.turn, b.turn) })
+			slices.SortFunc(s.parts, func(a, b fetchPart) int { return cmp.Compare(a.turn, b.turn) })
 		}
 	}
 	return !dropped

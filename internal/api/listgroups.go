@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -26,6 +25,6 @@ func (h *Groups) handleListGroups(_ context.Context, req *wire.Request) wire.Res
 	if !req.Has(acl.Describe, acl.Cluster, acl.ClusterName) {
 		resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !req.Has(acl.Describe, acl.Group, g.Group) })
 	}
-	sorting.SortFunc(resp.Groups, func(a, b kmsg.ListGroupsResponseGroup) int { return cmp.Compare(a.Group, b.Group) })
+	slices.SortFunc(resp.Groups, func(a, b kmsg.ListGroupsResponseGroup) int { return cmp.Compare(a.Group, b.Group) })
 	return wire.Reply(resp)
 }

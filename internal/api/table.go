@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/wire"
@@ -38,7 +37,7 @@ func (b Broker) Table() []wire.API {
 func withAPIVersions(rows []wire.API, node *Node, broker bool) []wire.API {
 	h := &apiVersions{node: node, broker: broker}
 	h.served = append(rows, row(kmsg.ApiVersions, 0, 5, h.handle))
-	sorting.SortFunc(h.served, func(a, b wire.API) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(h.served, func(a, b wire.API) int { return cmp.Compare(a.Key, b.Key) })
 	return h.served
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -89,7 +88,7 @@ func (p *Plan) createTopics(ctx context.Context) error {
 			missing[t.Name] = t
 		}
 	}
-	targets := sorting.SortedFunc(maps.Values(missing), func(a, b *Target) int { return cmp.Compare(a.Name, b.Name) })
+	targets := slices.SortedFunc(maps.Values(missing), func(a, b *Target) int { return cmp.Compare(a.Name, b.Name) })
 	err := p.creations(targets, func(req *kmsg.CreateTopicsRequest) error {
 		resp, err := askAny[*kmsg.CreateTopicsResponse](ctx, p.cluster, req)
 		if err != nil {

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
@@ -86,7 +85,7 @@ func (s Store) runs(ctx context.Context, listings int) ([]*run, error) {
 			byID[id].objects[name] = o
 		}
 	}
-	return sorting.SortedFunc(maps.Values(byID), func(a, b *run) int { return cmp.Compare(a.id, b.id) }), nil
+	return slices.SortedFunc(maps.Values(byID), func(a, b *run) int { return cmp.Compare(a.id, b.id) }), nil
 }
 
 // packs lists the packs by name.

@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 // An Entry is a value as DescribeConfigs shows it.
@@ -131,7 +129,7 @@ func describe(table []Option, overrides map[string]string, value func(*Option) V
 }
 
 func sorted(entries []Entry) []Entry {
-	sorting.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
 	return entries
 }
 

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 // CheckDynamic checks the values that a broker (own: by its id; else the cluster default) would have stored, as Kafka's broker does before it
@@ -87,7 +85,7 @@ func javaSetOrder(keys []string) {
 		}
 		return int((h ^ h>>16) & uint32(buckets-1))
 	}
-	sorting.SortFunc(keys, func(a, b string) int {
+	slices.SortFunc(keys, func(a, b string) int {
 		if d := place(a) - place(b); d != 0 {
 			return d
 		}

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 // Names of features.
@@ -80,7 +78,7 @@ func FeatureByName(name string) (Feature, bool) {
 }
 
 func featuresByName() []Feature {
-	return sorting.SortedFunc(slices.Values(Features), func(a, b Feature) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.SortedFunc(slices.Values(Features), func(a, b Feature) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // Default is the level that a new cluster has at a metadata.version. That of kraft.version holds for a dynamic quorum: a static one has 0.

@@ -3,10 +3,10 @@ package node
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/lock"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -115,7 +115,7 @@ func (l *loggers) Describe() []config.Entry {
 	for name, v := range l.levels {
 		entries = append(entries, config.Entry{Key: name, Text: levelName(v.Level()), Source: config.DynamicBrokerLogger})
 	}
-	sorting.SortFunc(entries, func(a, b config.Entry) int {
+	slices.SortFunc(entries, func(a, b config.Entry) int {
 		if a.Key < b.Key {
 			return -1
 		}

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -99,7 +98,7 @@ func (r *Recovery) compare(dirs []string) error {
 		}
 		r.Copies = append(r.Copies, c)
 	}
-	sorting.SortStableFunc(r.Copies, func(a, b MetadataCopy) int { // as in an election
+	slices.SortStableFunc(r.Copies, func(a, b MetadataCopy) int { // as in an election
 		if a.Epoch != b.Epoch {
 			return int(b.Epoch - a.Epoch)
 		}

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -106,7 +106,7 @@ func (p *Partition) Seal(start, end Offset) (Restored, error) {
 			add(record.AppendGap(nil, time.Now().UnixMilli()))
 		}
 		producers := log.Producers()
-		sorting.SortFunc(producers, func(a, b storage.ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
+		slices.SortFunc(producers, func(a, b storage.ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 		for _, s := range producers {
 			if s.CurrentTxnStart >= 0 {
 				add(record.AppendEndTxnMarker(nil, s.ProducerID, s.ProducerEpoch, false, max(s.CoordinatorEpoch, 0), time.Now().UnixMilli()))

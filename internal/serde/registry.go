@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,7 +18,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/base/lock"
-	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 const (
@@ -153,7 +153,7 @@ func (r *Registry) evict() {
 	if total <= cacheBytesMax && len(r.entries) <= cacheSize {
 		return
 	}
-	for _, at := range sorting.SortedFunc(maps.Keys(r.entries), func(a, b frame) int { return r.entries[a].used.Compare(r.entries[b].used) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(r.entries), func(a, b frame) int { return r.entries[a].used.Compare(r.entries[b].used) }) {
 		if total > cacheBytesMax || len(r.entries) > cacheSize {
 			total -= r.entries[at].bytes
 			delete(r.entries, at)

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/replica/erase"
 )
@@ -102,7 +101,7 @@ func (c *Cluster) refresh() error {
 			added.lost = errDown
 		}
 	}
-	sorting.SortFunc(c.brokers, func(a, b *broker) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(c.brokers, func(a, b *broker) int { return cmp.Compare(a.id, b.id) })
 	return nil
 }
 
@@ -247,7 +246,7 @@ func (c *Cluster) List() (all []erase.Summary, _ error) {
 	for _, a := range answers {
 		all = append(all, a.Requests...)
 	}
-	sorting.SortFunc(all, func(a, b erase.Summary) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(all, func(a, b erase.Summary) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.ID, b.ID)) })
 	return slices.CompactFunc(all, func(a, b erase.Summary) bool { return a.ID == b.ID }), err
 }
 

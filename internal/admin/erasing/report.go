@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/replica/erase"
 )
@@ -152,7 +151,7 @@ func (c *Cluster) reportOnce(requests []erase.Summary, deadline time.Time) (_ *R
 	if err != nil {
 		return nil, false, err
 	}
-	sorting.SortStableFunc(r.Copies, func(a, b Copy) int {
+	slices.SortStableFunc(r.Copies, func(a, b Copy) int {
 		return cmp.Compare(*cmp.Or(a.Partition, new(int32(-1))), *cmp.Or(b.Partition, new(int32(-1))))
 	})
 	r.Erased = !slices.ContainsFunc(r.Copies, func(c Copy) bool { return !c.Clean() })

@@ -3,8 +3,7 @@ package findings
 import (
 	"cmp"
 	"fmt"
-
-	"github.com/quire-log/quire/internal/base/sorting"
+	"slices"
 )
 
 // A Kind names a rule. It is the label of quire_findings.
@@ -68,7 +67,7 @@ func Merge(all []Finding) (merged []Finding) {
 	order := func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Group, b.Group))
 	}
-	sorting.SortStableFunc(all, order)
+	slices.SortStableFunc(all, order)
 	count := map[Kind]int{}
 	for len(all) > 0 {
 		f, n := all[0], 1

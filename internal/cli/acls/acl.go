@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
@@ -172,7 +171,7 @@ func resourceFlags(c *command.Parser) func(kmsg.ACLResourcePatternType) []aclPat
 		if *cluster {
 			found = append(found, clusterPattern)
 		}
-		sorting.SortFunc(found, comparePatterns)
+		slices.SortFunc(found, comparePatterns)
 		return found
 	}
 }
@@ -264,7 +263,7 @@ func comparePatterns(a, b aclPattern) int {
 }
 
 func sortACLs(all []acl) []acl {
-	sorting.SortFunc(all, func(a, b acl) int {
+	slices.SortFunc(all, func(a, b acl) int {
 		return cmp.Or(cmp.Compare(a.principal, b.principal), comparePatterns(a.aclPattern, b.aclPattern),
 			cmp.Compare(a.permission, b.permission), cmp.Compare(a.host, b.host), cmp.Compare(a.operation, b.operation))
 	})

@@ -2,9 +2,9 @@ package client
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 )
 
@@ -31,7 +31,7 @@ func SortedPartitions[V any](of map[TopicPartition]V) []TopicPartition {
 	for p := range of {
 		all = append(all, p)
 	}
-	sorting.SortFunc(all, ComparePartitions)
+	slices.SortFunc(all, ComparePartitions)
 	return all
 }
 

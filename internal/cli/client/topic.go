@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/metadata"
@@ -48,7 +47,7 @@ func (a *Admin) Topic(name string) (*kmsg.MetadataResponseTopic, error) {
 		return nil, Needs(e, "Describe on topic "+name)
 	}
 	t.Topic = &name
-	sorting.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 	return t, nil
 }
 
@@ -67,7 +66,7 @@ func (a *Admin) Configs(typ kmsg.ConfigResourceType, name string) ([]kmsg.Descri
 		}
 		all = append(all, r.Configs...)
 	}
-	sorting.SortFunc(all, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
 	return all, nil
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -90,7 +89,7 @@ func brokerAPIVersions(env command.Env, args []string) error {
 		}
 		return javacompat.Throw("java.lang.RuntimeException", fmt.Sprintf("Request METADATA failed on brokers [%s]", strings.Join(nodes, ", ")))
 	}
-	sorting.SortFunc(meta.Brokers, func(a, b kmsg.MetadataResponseBroker) int { return int(a.NodeID) - int(b.NodeID) })
+	slices.SortFunc(meta.Brokers, func(a, b kmsg.MetadataResponseBroker) int { return int(a.NodeID) - int(b.NodeID) })
 	for _, b := range meta.Brokers {
 		printAPIVersions(admin, env, "apiVersions", b)
 	}
@@ -114,7 +113,7 @@ func printAPIVersions(admin *client.Admin, env command.Env, call string, b kmsg.
 
 // usableAPIs says of each API, by number, what the broker serves of it, and which version a client would take.
 func usableAPIs(served []kmsg.ApiVersionsResponseApiKey) []string {
-	sorting.SortFunc(served, func(a, b kmsg.ApiVersionsResponseApiKey) int { return int(a.ApiKey) - int(b.ApiKey) })
+	slices.SortFunc(served, func(a, b kmsg.ApiVersionsResponseApiKey) int { return int(a.ApiKey) - int(b.ApiKey) })
 	var lines []string
 	known := clientAPIs
 	for _, k := range served {

@@ -3,11 +3,11 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -96,7 +96,7 @@ func cluster(env command.Env, values *argparse.Values) error {
 		if err != nil {
 			return javacompat.ExecutionException(err)
 		}
-		sorting.SortFunc(resp.Brokers, byNodeID)
+		slices.SortFunc(resp.Brokers, byNodeID)
 		for _, b := range resp.Brokers {
 			printAPIVersions(admin, env, "describeFeatures", kmsg.MetadataResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
 		}
@@ -162,7 +162,7 @@ func printEndpoints(env command.Env, resp *kmsg.DescribeClusterResponse, brokers
 		fmt.Fprintf(env.Stdout, "%-15s\n", kind)
 	}
 	line("ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")
-	sorting.SortFunc(resp.Brokers, byNodeID)
+	slices.SortFunc(resp.Brokers, byNodeID)
 	for _, b := range resp.Brokers {
 		state, kind := "unfenced", "broker"
 		if b.IsFenced {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -159,7 +158,7 @@ func describeFeatures(a *client.Admin, env command.Env, values *argparse.Values)
 	if resp.FinalizedFeaturesEpoch >= 0 {
 		epoch = strconv.FormatInt(resp.FinalizedFeaturesEpoch, 10)
 	}
-	sorting.SortFunc(resp.SupportedFeatures, func(a, b kmsg.ApiVersionsResponseSupportedFeature) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(resp.SupportedFeatures, func(a, b kmsg.ApiVersionsResponseSupportedFeature) int { return cmp.Compare(a.Name, b.Name) })
 	for _, f := range resp.SupportedFeatures {
 		level := int16(0)
 		for _, finalized := range resp.FinalizedFeatures {

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -102,7 +101,7 @@ func partitionsOf(assignment kmsg.Assignment) []client.TopicPartition {
 			all = append(all, client.TopicPartition{Topic: t.Topic, Partition: p})
 		}
 	}
-	sorting.SortFunc(all, client.ComparePartitions)
+	slices.SortFunc(all, client.ComparePartitions)
 	return all
 }
 
@@ -141,7 +140,7 @@ func classicGroupOf(a *client.Admin, id string) (*consumerGroup, error) {
 				}
 			}
 		}
-		sorting.SortFunc(one.assigned, client.ComparePartitions)
+		slices.SortFunc(one.assigned, client.ComparePartitions)
 		g.members = append(g.members, one)
 	}
 	return g, nil
@@ -203,7 +202,7 @@ func committedBy(a *client.Admin, group string) ([]committed, error) {
 			}
 		}
 	}
-	sorting.SortFunc(all, func(a, b committed) int { return client.ComparePartitions(a.TopicPartition, b.TopicPartition) })
+	slices.SortFunc(all, func(a, b committed) int { return client.ComparePartitions(a.TopicPartition, b.TopicPartition) })
 	return all, nil
 }
 
@@ -222,7 +221,7 @@ func (c *groupsCommand) describe() error {
 		}
 		groups = append(groups, g)
 	}
-	sorting.SortFunc(groups, func(a, b *consumerGroup) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(groups, func(a, b *consumerGroup) int { return cmp.Compare(a.id, b.id) })
 	switch verbose := c.set.Has("verbose"); {
 	case c.set.Has("members"):
 		for _, g := range groups {
@@ -289,13 +288,13 @@ func (c *groupsCommand) offsetRows(g *consumerGroup) ([]offsetRow, error) {
 		free = append(free, commit.TopicPartition)
 	}
 	members := slices.Clone(g.members)
-	sorting.SortStableFunc(members, func(a, b groupMember) int { return len(b.assigned) - len(a.assigned) })
+	slices.SortStableFunc(members, func(a, b groupMember) int { return len(b.assigned) - len(a.assigned) })
 	all := slices.Clone(free)
 	for _, m := range members {
 		all = append(all, m.assigned...)
 		free = slices.DeleteFunc(free, func(p client.TopicPartition) bool { return slices.Contains(m.assigned, p) })
 	}
-	sorting.SortFunc(all, client.ComparePartitions)
+	slices.SortFunc(all, client.ComparePartitions)
 	ends, err := c.ListOffsets(slices.Compact(all), client.OffsetSpecs["latest"], false)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
@@ -371,7 +370,7 @@ func orMissing(n *int32) string {
 func (g *consumerGroup) printMembers(w io.Writer, verbose bool) {
 	static, migrating := false, false
 	members := slices.Clone(g.members)
-	sorting.SortStableFunc(members, func(a, b groupMember) int { return len(b.assigned) - len(a.assigned) })
+	slices.SortStableFunc(members, func(a, b groupMember) int { return len(b.assigned) - len(a.assigned) })
 	var rows [][]string
 	for _, m := range members {
 		instance, upgraded, targetEpoch, target := "", missingColumn, missingColumn, missingColumn

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 )
@@ -483,7 +482,7 @@ func (c *groupsCommand) forgetOffsets(id string, partitions []client.TopicPartit
 		printGroupError(c.env, "Encountered some unknown error: "+errorName(code))
 	}
 	var rows [][]string
-	for _, p := range sorting.SortedFunc(maps.Keys(result), client.ComparePartitions) {
+	for _, p := range slices.SortedFunc(maps.Keys(result), client.ComparePartitions) {
 		partition, status := strconv.Itoa(int(p.Partition)), "Successful"
 		if p.Partition == noPartition {
 			partition = missingColumn

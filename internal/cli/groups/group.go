@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
@@ -76,7 +76,7 @@ func listedGroups(a *client.Admin) ([]listedGroup, error) {
 	for _, g := range groups {
 		all = append(all, listedGroup{g.Group, strings.ToLower(g.GroupType), g.ProtocolType, g.GroupState})
 	}
-	sorting.SortFunc(all, func(a, b listedGroup) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b listedGroup) int { return cmp.Compare(a.Name, b.Name) })
 	return all, err
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
@@ -188,7 +187,7 @@ func (r *liveReset) run(execute bool, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	sorting.SortFunc(rows, client.ComparePartitionOffsets)
+	slices.SortFunc(rows, client.ComparePartitionOffsets)
 	if len(rows) == 0 {
 		return fmt.Errorf("group %s has no partition to reset", r.id)
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -252,7 +251,7 @@ func (c *shareGroupsCommand) shareOffsets(id string) ([]shareOffset, error) {
 			}
 		}
 	}
-	sorting.SortFunc(all, func(a, b shareOffset) int { return client.ComparePartitions(a.TopicPartition, b.TopicPartition) })
+	slices.SortFunc(all, func(a, b shareOffset) int { return client.ComparePartitions(a.TopicPartition, b.TopicPartition) })
 	return all, nil
 }
 
@@ -333,7 +332,7 @@ func (c *shareGroupsCommand) printMembers(g *kmsg.ShareGroupDescribeResponseGrou
 				all = append(all, client.TopicPartition{Topic: t.Topic, Partition: p})
 			}
 		}
-		sorting.SortFunc(all, client.ComparePartitions)
+		slices.SortFunc(all, client.ComparePartitions)
 		rows = append(rows, []string{g.GroupID, m.MemberID, m.ClientHost, m.ClientID, strconv.Itoa(len(all)), strconv.Itoa(int(m.MemberEpoch)), assignmentText(all)})
 	}
 	printGroupTable(c.env.Stdout, []groupColumn{

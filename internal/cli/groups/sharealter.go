@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -69,7 +68,7 @@ func (c *shareGroupsCommand) reset() error {
 	if err != nil {
 		return err
 	}
-	sorting.SortFunc(rows, client.ComparePartitionOffsets)
+	slices.SortFunc(rows, client.ComparePartitionOffsets)
 	if c.set.Has("execute") && len(rows) > 0 {
 		if err := c.alter(id, rows); err != nil {
 			return javacompat.ExecutionException(err)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
@@ -285,7 +284,7 @@ func (c *streamsResetCommand) partitionsIn(topics []string) ([]client.TopicParti
 			all = append(all, client.TopicPartition{Topic: *t.Topic, Partition: p.Partition})
 		}
 	}
-	sorting.SortFunc(all, client.ComparePartitions)
+	slices.SortFunc(all, client.ComparePartitions)
 	return all, nil
 }
 

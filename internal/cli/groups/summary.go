@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
@@ -101,7 +100,7 @@ func summarize(c groupsCommand, id string) (*groupSummary, error) {
 		return nil, err
 	}
 	for _, m := range members {
-		sorting.SortFunc(m.assigned, client.ComparePartitions)
+		slices.SortFunc(m.assigned, client.ComparePartitions)
 		one := memberSummary{m.id, m.instance, m.clientID, m.host, map[string][]int32{}, assignmentText(m.assigned)}
 		for _, p := range m.assigned {
 			one.Assigned[p.Topic] = append(one.Assigned[p.Topic], p.Partition)
@@ -111,7 +110,7 @@ func summarize(c groupsCommand, id string) (*groupSummary, error) {
 		}
 		s.Members = append(s.Members, one)
 	}
-	sorting.SortFunc(s.Members, func(a, b memberSummary) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(s.Members, func(a, b memberSummary) int { return cmp.Compare(a.ID, b.ID) })
 	partitions := client.SortedPartitions(places)
 	ends, err := c.ListOffsets(partitions, client.OffsetSpecs["latest"], false)
 	if err != nil {

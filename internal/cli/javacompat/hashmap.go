@@ -2,9 +2,8 @@ package javacompat
 
 import (
 	"fmt"
+	"slices"
 	"unicode/utf16"
-
-	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 // Where Kafka's tools print what a hash map of Java's holds, in its order, so do ours: texts that scripts compare should
@@ -33,7 +32,7 @@ func HashMapOrder[E any](entries []E, hash func(E) uint32, capacity int) {
 		h := hash(e)
 		return int((h ^ h>>16) & uint32(buckets-1))
 	}
-	sorting.SortStableFunc(entries, func(a, b E) int { return place(a) - place(b) })
+	slices.SortStableFunc(entries, func(a, b E) int { return place(a) - place(b) })
 }
 
 // HashMapCapacity is what HashMap() is made for.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -169,14 +168,14 @@ func brokerText(b *metadata.Broker) string {
 
 // sortedUUIDs are ids in the order of Java's, whose two halves are numbers with a sign.
 func sortedUUIDs(ids []kmeta.UUID) []kmeta.UUID {
-	return sorting.SortedFunc(slices.Values(ids), func(a, b kmeta.UUID) int {
+	return slices.SortedFunc(slices.Values(ids), func(a, b kmeta.UUID) int {
 		a[0], b[0], a[8], b[8] = a[0]^0x80, b[0]^0x80, a[8]^0x80, b[8]^0x80
 		return bytes.Compare(a[:], b[:])
 	})
 }
 
 func endpointsText(endpoints []metadata.Endpoint) string {
-	sorted := sorting.SortedFunc(slices.Values(endpoints), func(a, b metadata.Endpoint) int { return strings.Compare(a.Listener, b.Listener) })
+	sorted := slices.SortedFunc(slices.Values(endpoints), func(a, b metadata.Endpoint) int { return strings.Compare(a.Listener, b.Listener) })
 	parts := make([]string, len(sorted))
 	for i, e := range sorted {
 		parts[i] = fmt.Sprintf("Endpoint(listenerName='%s', securityProtocol=%s, host='%s', port=%d)", e.Listener, securityProtocolName(e.Protocol), e.Host, e.Port)
@@ -192,7 +191,7 @@ func securityProtocolName(protocol int16) string {
 }
 
 func featureRangesText(features []metadata.FeatureRange) string {
-	sorted := sorting.SortedFunc(slices.Values(features), func(a, b metadata.FeatureRange) int { return strings.Compare(a.Name, b.Name) })
+	sorted := slices.SortedFunc(slices.Values(features), func(a, b metadata.FeatureRange) int { return strings.Compare(a.Name, b.Name) })
 	parts := make([]string, len(sorted))
 	for i, f := range sorted {
 		parts[i] = fmt.Sprintf("%s: %d-%d", f.Name, f.Min, f.Max)

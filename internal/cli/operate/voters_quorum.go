@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
@@ -93,7 +92,7 @@ func newQuorumState(d *client.Quorum, since int64) quorumState {
 		for _, r := range replicas {
 			all = append(all, quorumMember{r.ReplicaID, r.ReplicaDirectoryID, r.LastFetchTimestamp >= since, r.LastCaughtUpTimestamp >= recently, q.end - max(r.LogEndOffset, 0)})
 		}
-		sorting.SortStableFunc(all, func(a, b quorumMember) int { return int(a.id) - int(b.id) })
+		slices.SortStableFunc(all, func(a, b quorumMember) int { return int(a.id) - int(b.id) })
 		return all
 	}
 	q.voters, q.observers = members(d.CurrentVoters, since), members(d.Observers, recently)
@@ -125,7 +124,7 @@ func (q quorumState) voter(id int32) (quorumMember, bool) {
 // with returns the quorum with a voter added, or put in place of the one with its id.
 func (q quorumState) with(v quorumMember) quorumState {
 	q.voters = append(q.without(v.id).voters, v)
-	sorting.SortFunc(q.voters, func(a, b quorumMember) int { return int(a.id) - int(b.id) })
+	slices.SortFunc(q.voters, func(a, b quorumMember) int { return int(a.id) - int(b.id) })
 	return q
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -352,7 +351,7 @@ func isRetriable(err error) bool {
 func (s *perfSender) recover(ctx context.Context, pending, failed []*pendingBatch) []*pendingBatch {
 	command.Pause(ctx, max(s.config.RetryBackoff, time.Millisecond))
 	all := append(failed, pending...)
-	sorting.SortFunc(all, func(a, b *pendingBatch) int { return cmp.Compare(a.number, b.number) })
+	slices.SortFunc(all, func(a, b *pendingBatch) int { return cmp.Compare(a.number, b.number) })
 	all = slices.DeleteFunc(all, func(p *pendingBatch) bool {
 		if time.Since(p.began) < s.config.DeliveryTimeout {
 			return false

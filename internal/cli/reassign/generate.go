@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -137,7 +136,7 @@ func (r *reassignment) usableBrokers(ids []int32) ([]usableBroker, error) {
 	if aware && rackless > 0 && rackless < len(usable) {
 		return nil, javacompat.Throw(adminOperation, "Not all brokers have rack information. Add --disable-rack-aware in command line to make replica assignment without rack information.")
 	}
-	sorting.SortFunc(usable, func(a, b usableBroker) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(usable, func(a, b usableBroker) int { return cmp.Compare(a.id, b.id) })
 	return usable, nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -31,7 +30,7 @@ func sortedReplicas[V any](of map[partitionReplica]V) []partitionReplica {
 	for r := range of {
 		all = append(all, r)
 	}
-	sorting.SortFunc(all, func(a, b partitionReplica) int {
+	slices.SortFunc(all, func(a, b partitionReplica) int {
 		return cmp.Or(cmp.Compare(a.broker, b.broker), client.ComparePartitions(a.TopicPartition, b.TopicPartition))
 	})
 	return all

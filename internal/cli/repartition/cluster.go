@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
@@ -96,7 +95,7 @@ func (c *cluster) lookUp(ctx context.Context, name string) (*topic, error) {
 		return nil, cmp.Or[error](err, kerr.LeaderNotAvailable)
 	}
 	t := &topic{name: name, id: said.TopicID, replicas: math.MaxInt16, internal: said.IsInternal}
-	sorting.SortFunc(said.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+	slices.SortFunc(said.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 	for _, p := range said.Partitions {
 		t.leaders, t.replicas = append(t.leaders, p.Leader), min(t.replicas, len(p.Replicas)) // a partition that moves has more
 	}

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/config"
@@ -299,7 +298,7 @@ func (p *plan) readCluster() (all []member, password string, err error) {
 	if len(all) == 0 {
 		return nil, "", fmt.Errorf("%s has no directory %s1 or the like: --add-node needs the directory that --nodes or --hosts wrote", p.dir, nodePrefix)
 	}
-	sorting.SortFunc(all, func(a, b member) int { return int(a.id - b.id) })
+	slices.SortFunc(all, func(a, b member) int { return int(a.id - b.id) })
 	switch {
 	case all[0].secure && !p.secure:
 		return nil, "", fmt.Errorf("the cluster in %s is secured: add --secure", p.dir)

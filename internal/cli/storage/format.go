@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -200,7 +199,7 @@ func (f *formatting) parseVoters(text string) ([]kmeta.QuorumVoter, error) {
 		}
 		voters = append(voters, f.voter(int32(id), host, uint16(port), dir))
 	}
-	sorting.SortFunc(voters, func(a, b kmeta.QuorumVoter) int { return int(a.VoterID) - int(b.VoterID) })
+	slices.SortFunc(voters, func(a, b kmeta.QuorumVoter) int { return int(a.VoterID) - int(b.VoterID) })
 	for i := 1; i < len(voters); i++ {
 		if voters[i].VoterID == voters[i-1].VoterID {
 			return nil, javacompat.Throw(javacompat.IllegalArgument, fmt.Sprintf("Node id %d was specified more than once.", voters[i].VoterID))
@@ -274,8 +273,8 @@ func (f *formatting) run(env command.Env) error {
 		done = append(done, dir)
 	}
 	last := func(a, b string) int { return boolCompare(a == f.metadataDir, b == f.metadataDir) }
-	sorting.SortStableFunc(bare, last)
-	sorting.SortStableFunc(done, last)
+	slices.SortStableFunc(bare, last)
+	slices.SortStableFunc(done, last)
 	switch {
 	case len(done) > 0 && !f.ignore:
 		return jopt.Terse("Log directory %s is already formatted. Use --ignore-formatted to ignore this directory and format the others.", done[0])

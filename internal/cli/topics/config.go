@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/config"
@@ -82,7 +81,7 @@ func Config(env command.Env, args []string) int {
 					settings = append(slices.DeleteFunc(settings, func(s setting) bool { return s.Key == key }), setting{key, *value, ownSource})
 				}
 			}
-			sorting.SortFunc(settings, func(a, b setting) int { return cmp.Compare(a.Key, b.Key) })
+			slices.SortFunc(settings, func(a, b setting) int { return cmp.Compare(a.Key, b.Key) })
 		}
 		if err != nil {
 			return err

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
@@ -150,7 +149,7 @@ func requestDeletion(a *client.Admin, env command.Env, wanted []client.Partition
 		}
 	}
 	fmt.Fprintln(env.Stdout, "Records delete operation completed:")
-	sorting.SortFunc(wanted, client.ComparePartitionOffsets)
+	slices.SortFunc(wanted, client.ComparePartitionOffsets)
 	for _, w := range wanted {
 		fmt.Fprintf(env.Stdout, "partition: %s\t%s\n", w.TopicPartition, result[w.TopicPartition])
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -154,9 +153,9 @@ func fromMetadata(resp *kmsg.MetadataResponse) ([]*describedTopic, map[int32]boo
 }
 
 func sortTopics(topics []*describedTopic) {
-	sorting.SortFunc(topics, func(a, b *describedTopic) int { return cmp.Compare(a.name, b.name) })
+	slices.SortFunc(topics, func(a, b *describedTopic) int { return cmp.Compare(a.name, b.name) })
 	for _, topic := range topics {
-		sorting.SortFunc(topic.partitions, func(a, b describedPartition) int { return cmp.Compare(a.number, b.number) })
+		slices.SortFunc(topic.partitions, func(a, b describedPartition) int { return cmp.Compare(a.number, b.number) })
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -273,7 +272,7 @@ func printOffsets(a *client.Admin, env command.Env, q *offsetsQuery) error {
 			}
 		}
 	}
-	sorting.SortFunc(lines, func(a, b line) int { return cmp.Compare(a.key, b.key) })
+	slices.SortFunc(lines, func(a, b line) int { return cmp.Compare(a.key, b.key) })
 	for _, l := range lines {
 		if l.err != nil {
 			fmt.Fprintf(env.Stderr, "Skip getting offsets for topic-partition %s due to error: %s\n", l.key, l.err)

@@ -2,9 +2,9 @@ package topics
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 )
@@ -43,7 +43,7 @@ func List(env command.Env, args []string) int {
 				all = append(all, listed{*t.Topic, len(t.Partitions), len(t.Partitions[0].Replicas), t.IsInternal})
 			}
 		}
-		sorting.SortFunc(all, func(a, b listed) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortFunc(all, func(a, b listed) int { return cmp.Compare(a.Name, b.Name) })
 		if *asJSON {
 			return command.WriteJSON(env.Stdout, all)
 		}

@@ -3,12 +3,12 @@ package verifiable
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -150,7 +150,7 @@ func (c *verifiableConsumer) partitions(name string, all map[string][]int32) {
 			list = append(list, object{{"topic", topic}, {"partition", p}})
 		}
 	}
-	sorting.SortFunc(list, func(a, b object) int { return int(a[1].value.(int32) - b[1].value.(int32)) })
+	slices.SortFunc(list, func(a, b object) int { return int(a[1].value.(int32) - b[1].value.(int32)) })
 	c.write(name, field{"partitions", list})
 }
 
@@ -231,7 +231,7 @@ func (c *verifiableConsumer) commit(offsets map[string]map[int32]kgo.EpochOffset
 			list = append(list, object{{"topic", topic}, {"partition", p}, {"offset", at.Offset}})
 		}
 	}
-	sorting.SortFunc(list, func(a, b object) int { return int(a[1].value.(int32) - b[1].value.(int32)) })
+	slices.SortFunc(list, func(a, b object) int { return int(a[1].value.(int32) - b[1].value.(int32)) })
 	failed := client.CommitOffsets(c.cl.Client, offsets)
 	fields := []field{{"offsets", list}, {"success", failed == nil}}
 	if failed != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
@@ -154,7 +153,7 @@ func (c *replicaCheck) track(meta *kmsg.MetadataResponse) (added []*replicaPart)
 			c.parts = append(c.parts, part)
 		}
 	}
-	sorting.SortFunc(c.parts, func(a, b *replicaPart) int {
+	slices.SortFunc(c.parts, func(a, b *replicaPart) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return added
@@ -311,7 +310,7 @@ func (c *replicaCheck) compare(p *replicaPart, held []replicaBytes) bool {
 	if len(replicas) < len(p.replicas) || len(replicas) == 0 {
 		return true
 	}
-	sorting.SortFunc(replicas, func(a, b replicaBytes) int { return int(a.broker - b.broker) })
+	slices.SortFunc(replicas, func(a, b replicaBytes) int { return int(a.broker - b.broker) })
 	for i := 0; ; i++ {
 		for _, r := range replicas {
 			if i >= len(r.entries) || int64(r.entries[i].LastOffset()) >= r.high {

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -90,7 +89,7 @@ func (l *Log) listSnapshots() (found []SnapshotID, err error) {
 			}
 		}
 	}
-	sorting.SortFunc(found, func(a, b SnapshotID) int { return strings.Compare(a.Name(), b.Name()) })
+	slices.SortFunc(found, func(a, b SnapshotID) int { return strings.Compare(a.Name(), b.Name()) })
 	return found, nil
 }
 

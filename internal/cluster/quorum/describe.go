@@ -3,13 +3,13 @@ package quorum
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
-	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 const (
@@ -123,6 +123,6 @@ func (q *Quorum) describe(resp *kmsg.DescribeQuorumResponse, r *kmsg.DescribeQuo
 			r.Observers = append(r.Observers, p.describe(key))
 		}
 	}
-	sorting.SortFunc(r.Observers, func(a, b replicaState) int { return cmp.Compare(a.ReplicaID, b.ReplicaID) })
+	slices.SortFunc(r.Observers, func(a, b replicaState) int { return cmp.Compare(a.ReplicaID, b.ReplicaID) })
 	return nil
 }

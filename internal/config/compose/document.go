@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 // A document is the text of a YAML file, and edits to it. The parser only says where things are. keeps I1
@@ -200,7 +198,7 @@ func (d *document) String() string {
 		if !d.deleted[i] {
 			out = append(out, line)
 		}
-		sorting.SortStableFunc(d.added[i], func(a, b addition) int { return b.column - a.column }) // inner blocks end first
+		slices.SortStableFunc(d.added[i], func(a, b addition) int { return b.column - a.column }) // inner blocks end first
 		for _, a := range d.added[i] {
 			out = append(out, a.line)
 		}

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/invariants"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -72,7 +72,7 @@ func (s *Shard) having(match func(*transaction) bool) []*transaction {
 			all = append(all, t)
 		}
 	}
-	sorting.SortFunc(all, func(a, b *transaction) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(all, func(a, b *transaction) int { return cmp.Compare(a.id, b.id) })
 	return all
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -61,7 +60,7 @@ func (s *Shard) List(now time.Time, f Filter) []Listed {
 		}
 		all = append(all, Listed{t.id, t.producerID, t.state})
 	}
-	sorting.SortFunc(all, func(a, b Listed) int { return cmp.Compare(a.TransactionalID, b.TransactionalID) })
+	slices.SortFunc(all, func(a, b Listed) int { return cmp.Compare(a.TransactionalID, b.TransactionalID) })
 	return all
 }
 

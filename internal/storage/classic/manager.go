@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/segments"
 )
@@ -139,7 +139,7 @@ func ListPartitions(fsys vfs.FS, dir string) ([]PartitionDir, error) {
 			dirs = append(dirs, PartitionDir{tp, path.Join(dir, d.Name())})
 		}
 	}
-	sorting.SortStableFunc(dirs, func(a, b PartitionDir) int {
+	slices.SortStableFunc(dirs, func(a, b PartitionDir) int {
 		return cmp.Or(
 			cmp.Compare(a.Partition.Topic, b.Partition.Topic),
 			cmp.Compare(a.Partition.Partition, b.Partition.Partition),

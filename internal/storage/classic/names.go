@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
@@ -98,7 +98,7 @@ func listFiles(fsys vfs.FS, dir string) ([]fileInfo, error) {
 		}
 		files = append(files, fileInfo{d.Name(), base, size})
 	}
-	sorting.SortFunc(files, func(a, b fileInfo) int {
+	slices.SortFunc(files, func(a, b fileInfo) int {
 		return cmp.Or(cmp.Compare(a.base, b.base), strings.Compare(a.name, b.name))
 	})
 	for i := 1; i < len(files); i++ {

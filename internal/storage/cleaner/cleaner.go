@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/segments"
 )
@@ -250,7 +249,7 @@ func (c *Cleaner) cleanOne(ctx context.Context, round *cleanRound, worker int) (
 			due = append(due, candidate{h, plan, internal})
 		}
 	}
-	sorting.SortStableFunc(due, func(a, b candidate) int {
+	slices.SortStableFunc(due, func(a, b candidate) int {
 		if a.internal != b.internal {
 			if a.internal {
 				return -1

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/quire-log/quire/internal/base/sorting"
 )
 
 const (
@@ -122,7 +120,7 @@ func Parse(prefix string, configs map[string]string) (requests []*Request, _ err
 			requests = append(requests, r)
 		}
 	}
-	sorting.SortFunc(requests, func(a, b *Request) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(requests, func(a, b *Request) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.ID, b.ID)) })
 	return requests, errors.Join(errs...)
 }
 

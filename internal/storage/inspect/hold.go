@@ -3,8 +3,8 @@ package inspect
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -72,7 +72,7 @@ func explainHold(r *RetentionReport, h storage.Hold) {
 		}
 		g.Says = fmt.Sprintf("group %q holds %d bytes: it %s", g.Group, g.HeldBytes, position)
 	}
-	sorting.SortStableFunc(hold.Groups, func(a, b GroupHold) int { return cmp.Compare(b.HeldBytes, a.HeldBytes) })
+	slices.SortStableFunc(hold.Groups, func(a, b GroupHold) int { return cmp.Compare(b.HeldBytes, a.HeldBytes) })
 	hold.Says = fmt.Sprintf("%d bytes are held beyond retention", hold.HeldBytes)
 	switch {
 	case h.DiskFilling:

@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
-
-	"github.com/quire-log/quire/internal/base/sorting"
+	"slices"
 )
 
 // When the logs of a directory exceed retention.disk.percent of its volume, their oldest closed segments are deleted,
@@ -81,7 +80,7 @@ func (m *Manager) chooseOldest(held []*managedLog, bytes int64) map[*managedLog]
 			all = append(all, deletionCandidate{h, s.Size(), newest})
 		}
 	}
-	sorting.SortStableFunc(all, func(a, b deletionCandidate) int { return cmp.Compare(a.time, b.time) })
+	slices.SortStableFunc(all, func(a, b deletionCandidate) int { return cmp.Compare(a.time, b.time) })
 	chosen := map[*managedLog]int{}
 	for _, s := range all {
 		if bytes <= 0 {

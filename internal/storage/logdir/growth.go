@@ -3,11 +3,11 @@ package logdir
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/base/units"
 )
 
@@ -82,7 +82,7 @@ func fastest(rates map[string]float64, n int) []TopicGrowth {
 			all = append(all, TopicGrowth{topic, rate})
 		}
 	}
-	sorting.SortFunc(all, func(a, b TopicGrowth) int {
+	slices.SortFunc(all, func(a, b TopicGrowth) int {
 		return cmp.Or(cmp.Compare(b.BytesPerSecond, a.BytesPerSecond), cmp.Compare(a.Topic, b.Topic))
 	})
 	return all[:min(n, len(all))]

@@ -2,13 +2,13 @@ package rest
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 )
@@ -48,7 +48,7 @@ func listACLs(c *call) (any, error) {
 			}
 		}
 	}
-	sorting.SortFunc(all, func(a, b aclRow) int {
+	slices.SortFunc(all, func(a, b aclRow) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Operation, b.Operation),
 			cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Host, b.Host))
 	})

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 )
@@ -154,9 +153,9 @@ func (c *call) searched() func(name string) bool {
 // order sorts a list by the comparison that the sort and reverse parameters choose. Equal items keep their order.
 func order[T any](c *call, all []T, compare func(a, b T) int) {
 	if c.flag("reverse") {
-		sorting.SortStableFunc(all, func(a, b T) int { return compare(b, a) })
+		slices.SortStableFunc(all, func(a, b T) int { return compare(b, a) })
 	} else {
-		sorting.SortStableFunc(all, compare)
+		slices.SortStableFunc(all, compare)
 	}
 }
 

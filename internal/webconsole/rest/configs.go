@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -60,7 +59,7 @@ func (c *call) configs(resource kmsg.ConfigResourceType, name string, table []co
 			all = append(all, v)
 		}
 	}
-	sorting.SortFunc(all, func(a, b configEntry) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(all, func(a, b configEntry) int { return cmp.Compare(a.Key, b.Key) })
 	return map[string]any{"configs": all}, kafkaError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 }
 

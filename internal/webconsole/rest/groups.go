@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/share/deadletter"
@@ -68,7 +67,7 @@ func listGroups(c *call) (any, error) {
 		return all, cmp.Or(err, failed)
 	}
 	return gather(c, c.img.Topic(coordinator.OffsetsTopic), share, func(all []groupSummary, gaps Gaps) (any, error) {
-		sorting.SortFunc(all, func(a, b groupSummary) int { return cmp.Compare(a.ID, b.ID) })
+		slices.SortFunc(all, func(a, b groupSummary) int { return cmp.Compare(a.ID, b.ID) })
 		order(c, all, func(a, b groupSummary) int { return compareGroups(by, &a, &b) })
 		list := groupList{gaps, len(all), []groupRow{}}
 		for _, g := range page(c, all) {
@@ -207,7 +206,7 @@ func listCommits(c *call) (any, error) {
 		}), nil
 	}
 	return gather(c, c.img.Topic(coordinator.OffsetsTopic), share, func(all []admin.Position, gaps Gaps) (any, error) {
-		sorting.SortFunc(all, func(a, b admin.Position) int {
+		slices.SortFunc(all, func(a, b admin.Position) int {
 			return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Partition, b.Partition))
 		})
 		return groupsOf(all, gaps)

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"iter"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -277,7 +277,7 @@ func listOffsets(c *call) (any, error) {
 		return all, nil
 	}
 	return gather(c, t, share, func(all []partitionOffsets, gaps Gaps) (any, error) {
-		sorting.SortFunc(all, func(a, b partitionOffsets) int { return cmp.Compare(a.Partition, b.Partition) })
+		slices.SortFunc(all, func(a, b partitionOffsets) int { return cmp.Compare(a.Partition, b.Partition) })
 		return offsetList{gaps, all}, nil
 	})
 }

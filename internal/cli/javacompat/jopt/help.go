@@ -6,7 +6,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 )
@@ -27,7 +26,7 @@ func (p *Parser) table() string {
 	}
 	rows = append(rows, [2]string{head, "Description"}, [2]string{strings.Repeat("-", len(head)), strings.Repeat("-", len("Description"))})
 	sorted := slices.Clone(p.Options)
-	sorting.SortFunc(sorted, func(a, b Option) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(sorted, func(a, b Option) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range sorted {
 		rows = append(rows, [2]string{sorted[i].leader(), sorted[i].description()})
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/coordinator/group/classic"
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 	"github.com/quire-log/quire/internal/coordinator/group/streams/topology"
@@ -126,7 +125,7 @@ func reported(last, offsets []kmsg.TaskOffset) []kmsg.TaskOffset {
 	for i, o := range offsets {
 		sorted[i] = kmsg.TaskOffset{SubtopologyID: strings.Clone(o.SubtopologyID), Partition: o.Partition, Offset: o.Offset}
 	}
-	sorting.SortStableFunc(sorted, func(a, b kmsg.TaskOffset) int {
+	slices.SortStableFunc(sorted, func(a, b kmsg.TaskOffset) int {
 		return cmp.Or(cmp.Compare(a.SubtopologyID, b.SubtopologyID), cmp.Compare(a.Partition, b.Partition))
 	})
 	return sorted

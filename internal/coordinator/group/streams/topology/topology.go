@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/sorting"
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
@@ -39,7 +38,7 @@ func TopologyOf(in *kmsg.StreamsGroupHeartbeatRequestTopology) *Topology {
 }
 
 func sorted(t *Topology) []kmeta.Subtopology {
-	return sorting.SortedFunc(slices.Values(t.Subtopologies), func(a, b kmeta.Subtopology) int { return cmp.Compare(a.SubtopologyID, b.SubtopologyID) })
+	return slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b kmeta.Subtopology) int { return cmp.Compare(a.SubtopologyID, b.SubtopologyID) })
 }
 
 // Equal compares topologies, whatever the order of their subtopologies.
@@ -94,7 +93,7 @@ func Describe(t *Topology, l *Layout) *kmsg.StreamsGroupDescribeResponseGroupTop
 				}),
 			}
 		})
-		sorting.SortFunc(out, func(a, b kmsg.TopicInfo) int { return cmp.Compare(a.Topic, b.Topic) })
+		slices.SortFunc(out, func(a, b kmsg.TopicInfo) int { return cmp.Compare(a.Topic, b.Topic) })
 		return out
 	}
 	d := &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: t.Epoch, Subtopologies: []kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{}}
