@@ -54,20 +54,20 @@ check: ## formatting, vet, staticcheck, layers
 	cd clients && GOGC=300 $(as_tested) $(GO) vet ./...
 	tool=$$($(GO) tool -n staticcheck) && for module in . clients; do (cd $$module && GOGC=300 $(as_tested) "$$tool" ./...) || exit; done
 	$(GO) vet $(untagged) && $(GO) tool staticcheck $(untagged)
-	$(as_tested) $(GO) test -vet=off -run TestLayers .
+	$(as_tested) $(GO) test -vet=off ./internal/testing/layers
 
 test-clients: build ## clients of other languages, and Apache Kafka's own tools, against this build
 	./clients/run
 
 .PHONY: test-mutations
 test-mutations: ## check that the random tests notice the removal of each listed rule
-	$(GO) test -count=1 -timeout 0 -v . -run TestMutations -mutations
+	$(GO) test -count=1 -timeout 0 -v ./internal/testing/overlay -run TestMutations -mutations
 
 .PHONY: test-clocks
 FIRST ?= 0
 SEEDS ?= 20
 test-clocks: ## the cluster simulation with steps of each node's wall clock; takes FIRST and SEEDS
-	$(GO) test -count=1 -timeout 0 . -run TestClockSteps -clock-first $(FIRST) -clock-seeds $(SEEDS)
+	$(GO) test -count=1 -timeout 0 ./internal/testing/overlay -run TestClockSteps -clock-first $(FIRST) -clock-seeds $(SEEDS)
 
 .PHONY: test-oracle
 SEQUENCES ?= 300

@@ -43,7 +43,9 @@ func TestGroupResetAgainstANonMemberCommit(t *testing.T) {
 				code, _, stderr = quire1(t, "group", "reset", "g", "--bootstrap-server", n.Addr(),
 					"--topic", "orders", "--to-offset", "3", "--execute", "--timeout", timeout)
 			}()
-			awaitReset := func() { must.Eventually(t, "the offset is reset", func() bool { return sumCommitted(t, adm, "g") == 3 }) }
+			awaitReset := func() {
+				must.Eventually(t, "the offset is reset", func() bool { return sumCommitted(t, adm, "g") == 3 })
+			}
 			for range c.overwrites {
 				awaitReset()
 				if code := (rawMember{generation: -1}).commit(t, cl, id, 17); code != 0 {

@@ -1,4 +1,4 @@
-package quire_test
+package overlay
 
 import (
 	"bytes"
@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 var (
@@ -34,30 +37,30 @@ func Now() Time {
 
 // steppedClocks returns the overlay of package time with which the simulation can step each node's wall clock.
 func steppedClocks(t *testing.T) (original string, replacement []byte) {
-	must := releasedTest{T: t}.must
 	root, err := exec.Command("go", "env", "GOROOT").Output()
-	must(err)
+	must.Succeed(t, err)
 	original = filepath.Join(strings.TrimSpace(string(root)), "src", "time", "time.go")
 	source, err := os.ReadFile(original)
-	must(err)
+	must.Succeed(t, err)
 	replacement = bytes.Replace(source, []byte("\nfunc Now() Time {"), []byte("\nfunc systemNow() Time {"), 1)
 	return original, append(replacement, steppedNow...)
 }
 
 // goTestWith runs go test with some files replaced.
 func goTestWith(t *testing.T, files map[string][]byte, args ...string) ([]byte, error) {
-	must := releasedTest{T: t}.must
 	paths := map[string]string{}
 	for original, content := range files {
 		paths[original] = filepath.Join(t.TempDir(), "replaced.go")
-		must(os.WriteFile(paths[original], content, 0o600))
+		must.Succeed(t, os.WriteFile(paths[original], content, 0o600))
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": paths})
-	must(err)
+	must.Succeed(t, err)
 	overlayFile := filepath.Join(t.TempDir(), "overlay.json")
-	must(os.WriteFile(overlayFile, overlay, 0o600))
+	must.Succeed(t, os.WriteFile(overlayFile, overlay, 0o600))
 	args = append([]string{"test", "-vet=off", "-tags", "invariants", "-overlay", overlayFile}, args...)
-	return exec.Command("go", args...).CombinedOutput()
+	cmd := exec.Command("go", args...)
+	cmd.Dir = golden.Root(t)
+	return cmd.CombinedOutput()
 }
 
 func TestClockSteps(t *testing.T) {

@@ -1,4 +1,4 @@
-package quire_test
+package released
 
 import (
 	"archive/zip"
@@ -23,11 +23,12 @@ import (
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/classic"
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // testdata/released has one archive for each release, with data directories that its binary wrote. To add one:
 //
-//	go test -run TestReleasedData . -released-binary /path/to/quire-VERSION
+//	go test ./internal/testing/released -released-binary /path/to/quire-VERSION
 var releasedBinary = flag.String("released-binary", "", "write testdata/released/NAME.zip with this binary")
 
 // releasedProperties keep the directories small and let nothing in them expire.
@@ -102,7 +103,7 @@ func TestReleasedData(t *testing.T) {
 	if *releasedBinary != "" {
 		newReleasedTest(t).writeArchive()
 	}
-	archives, err := filepath.Glob("testdata/released/*.zip")
+	archives, err := filepath.Glob(golden.Root(t, "testdata", "released", "*.zip"))
 	if len(archives) == 0 {
 		t.Fatal("no archives", err)
 	}
@@ -193,7 +194,7 @@ func (t releasedTest) writeArchive() {
 	var b bytes.Buffer
 	z := zip.NewWriter(&b)
 	t.must(z.AddFS(os.DirFS(root)), z.Close())
-	t.must(os.WriteFile("testdata/released/"+filepath.Base(*releasedBinary)+".zip", b.Bytes(), 0o644))
+	t.must(os.WriteFile(golden.Root(t, "testdata", "released", filepath.Base(*releasedBinary)+".zip"), b.Bytes(), 0o644))
 }
 
 func (t releasedTest) writeNode(dir string, stop os.Signal) {

@@ -1,4 +1,4 @@
-package quire_test
+package layers
 
 import (
 	"os"
@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/golden"
 )
 
 // subsystems lists the folders of internal/ from the top down. A subsystem imports only from lower rows,
@@ -35,7 +37,7 @@ func rowOf(subsystem string) int {
 
 func TestLayers(t *testing.T) {
 	const internal = "github.com/quire-log/quire/internal/"
-	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./...").Output()
+	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "github.com/quire-log/quire/...").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +74,7 @@ func TestLayers(t *testing.T) {
 
 // The diagram that opens ARCHITECTURE.md has the rows of subsystems, in their order.
 func TestLayersInArchitecture(t *testing.T) {
-	page, err := os.ReadFile("ARCHITECTURE.md")
+	page, err := os.ReadFile(golden.Root(t, "ARCHITECTURE.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,14 +1,16 @@
-package quire_test
+package overlay
 
 import (
 	"bytes"
 	"flag"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 var runMutations = flag.Bool("mutations", false, "check that the random tests fail when a rule is compiled out")
@@ -98,11 +100,9 @@ var (
 )
 
 func (m mutation) try(t *testing.T, testArgs ...string) {
-	must := releasedTest{T: t}.must
-	original, err := filepath.Abs(filepath.Join("internal", m.file))
-	must(err)
+	original := golden.Root(t, "internal", m.file)
 	source, err := os.ReadFile(original)
-	must(err)
+	must.Succeed(t, err)
 	if n := bytes.Count(source, []byte(m.with)); n != 1 {
 		t.Fatalf("%s has %q %d times", m.file, m.with, n)
 	}
@@ -120,6 +120,6 @@ func (m mutation) try(t *testing.T, testArgs ...string) {
 		t.Fatalf("no seed reports a violation:\n%.2000s", out)
 	}
 	last, err := strconv.Atoi(string(seeds[len(seeds)-1][1]))
-	must(err)
+	must.Succeed(t, err)
 	t.Logf("after %d seeds: %s", last+1, violation)
 }

@@ -1,4 +1,4 @@
-package quire_test
+package released
 
 import (
 	"context"
