@@ -78,6 +78,10 @@ test-oracle: ## the same random operations on Quire's log and on Kafka's; takes 
 test-console: build ## the web console: types, lint, and every view in Chromium with axe
 	.ci/test-console
 
+.PHONY: pictures
+pictures: build ## take the manual's pictures of the web console again
+	.ci/test-console pictures
+
 .PHONY: test-migration compare-kafka
 MODES ?= plain secure
 KAFKA_VERSIONS ?= $(or $(KAFKA_VERSION),4.4.0 4.3.1)

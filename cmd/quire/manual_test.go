@@ -35,7 +35,7 @@ func TestManual(t *testing.T) {
 	}
 	pages := sourceFiles(t, ".md")
 	for name, page := range pages {
-		isGuide := slices.Contains([]string{"docs/tutorials", "docs/how-to"}, path.Dir(name))
+		isGuide := slices.Contains([]string{"docs/tutorials", "docs/how-to"}, path.Dir(name)) || name == "README.md"
 		if !isGuide || strings.Contains(page, "<!-- run by make test-packaging -->") {
 			continue
 		}
@@ -58,7 +58,13 @@ func TestManual(t *testing.T) {
 }
 
 // A step is a shell command and the output that the page shows for it.
-type step struct{ command, want string }
+type step struct {
+	command, want string
+	repeat        bool // until the output is right; only for what stands in for a person who watches a terminal
+}
+
+// failsComment ends a command that must exit with 1.
+const failsComment = "# fails"
 
 var (
 	notRunBlock = regexp.MustCompile("<!-- not run: .+ -->\n```sh\n")
@@ -75,7 +81,7 @@ func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps
 		case "console", "setup":
 			outputs := stepStart.Split(body, -1)[1:]
 			for i, command := range stepStart.FindAllStringSubmatch(body, -1) {
-				steps = append(steps, adapt(step{command[1], outputs[i]})...)
+				steps = append(steps, adapt(step{command: command[1], want: outputs[i], repeat: strings.Contains(command[1], "# repeat")})...)
 			}
 		case "properties":
 			if first := strings.Fields(body); first[0] == "#" {
@@ -99,17 +105,41 @@ func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps
 	return steps
 }
 
+// serviceCommand matches what an operator types on the machine of one node of the example cluster.
+var serviceCommand = regexp.MustCompile(`^sudo systemctl (stop|start|restart) quire +# on node (\d)$`)
+
+// serviceSteps stand in for systemd.
+func serviceSteps(verb, id string) (steps []step) {
+	if verb != "start" {
+		steps = append(steps, step{command: fmt.Sprintf(`kill "$(cat node-%s.pid)" && wait "$(cat node-%[1]s.pid)"`, id)})
+	}
+	if verb != "stop" {
+		steps = append(steps, step{command: fmt.Sprintf("quire serve cluster/node-%s/server.properties >>node-%[1]s.log 2>&1 & echo $! >node-%[1]s.pid", id)})
+	}
+	return steps
+}
+
 // adapt spells out the default ports of a command, so that they can be replaced. It also moves a node that the page
 // leaves running in its own terminal to the background, after it has stopped the previous such node.
 func adapt(s step) []step {
 	hasPrefix := func(prefix string) bool { return strings.HasPrefix(s.command, prefix) }
-	switch {
-	case hasPrefix("quire init ") && strings.Contains(s.command, "--nodes"): // nine ports in a row
-		s.command += " --port 19091 --admin-port 19641 --console-port 18081"
-	case hasPrefix("quire init ") && strings.Contains(s.command, "--add-node"):
-		s.command += " --port 19191"
+	has := func(text string) bool { return strings.Contains(s.command, text) }
+	switch service := serviceCommand.FindStringSubmatch(s.command); {
+	case service != nil:
+		return serviceSteps(service[1], service[2])
+	case hasPrefix("for n in 1 2 3; do quire serve "): // QUIRE_PREVIOUS is replaced when a node restarts
+		s.command = strings.NewReplacer("do quire", `do "${QUIRE_PREVIOUS:-quire}"`, "& done", "& echo $! >node-$n.pid; done").Replace(s.command)
+	case hasPrefix("quire init ") && has("--nodes") && has("--secure"): // nine ports in a row
+		s.command += " --port 19091 --admin-port 9644 --console-port 8085"
+	case hasPrefix("quire init ") && has("--nodes"):
+		s.command += " --port 9092 --admin-port 9644 --console-port 8085"
+	case hasPrefix("quire init ") && has("--add-node"):
+		s.command += " --port 9101"
 	case hasPrefix("quire init "):
 		s.command += " --port 9092 --admin-port 9644"
+	case hasPrefix("quire serve --join") && has("&"):
+		s.command = strings.Replace(s.command, "serve", "serve --override admin.listener= --override console.listener=", 1)
+	case has(failsComment):
 	case s.command == "quire serve":
 		s.command += " --override listeners=PLAINTEXT://127.0.0.1:9092"
 		fallthrough
@@ -118,7 +148,7 @@ func adapt(s step) []step {
 		return []step{
 			{command: `if [ -n "$serving" ]; then kill $serving && wait $serving && rm serve.out; fi`},
 			{command: s.command + " & serving=$!"},
-			{"cat serve.out # repeat until the node is ready", s.want},
+			{command: "cat serve.out", want: s.want, repeat: true},
 		}
 	}
 	return []step{s}
@@ -131,6 +161,7 @@ type shell struct {
 	input  io.Writer
 	output *os.File
 	lines  *bufio.Reader
+	id     string // what <ID> last matched in an output
 }
 
 func startShell(t *testing.T, program string) *shell {
@@ -167,26 +198,33 @@ func startShell(t *testing.T, program string) *shell {
 			t.Logf("%s", logs)
 		}
 	})
-	sh := &shell{t, ports, input, output, bufio.NewReader(output)}
+	sh := &shell{t: t, ports: ports, input: input, output: output, lines: bufio.NewReader(output)}
 	// The trap ends the nodes if the test process dies, which closes the shell's input.
-	sh.check(step{fmt.Sprintf("trap 'kill -KILL -$$' EXIT; '%s' link bin && ln -sf '%[1]s' bin/quire", program), "..."})
+	sh.check(step{command: fmt.Sprintf("trap 'kill -KILL -$$' EXIT; '%s' link bin && ln -sf '%[1]s' bin/quire", program), want: "..."})
 	return sh
 }
 
 // check runs a step. It must succeed and print what the page shows, in which "..." matches anything.
-// A command with the comment "# repeat" is run until it does.
+// <ID> matches one word, which takes its place in later commands.
 func (sh *shell) check(s step) {
-	command, want := sh.ports.Replace(s.command), sh.ports.Replace(s.want)
+	command, want := strings.ReplaceAll(sh.ports.Replace(s.command), "<ID>", sh.id), sh.ports.Replace(s.want)
 	oneLine := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	pattern := regexp.MustCompile(` ?(\\\.){3} ?`).ReplaceAllString(regexp.QuoteMeta(oneLine(want)), ".*")
-	matches := regexp.MustCompile("^" + pattern + "$").MatchString
+	output := regexp.MustCompile("^" + strings.Replace(pattern, "<ID>", `(\S+)`, 1) + "$")
+	wantStatus := "0"
+	if strings.HasSuffix(command, failsComment) {
+		wantStatus = "1"
+	}
 	deadline := time.Now().Add(stepTimeout)
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
 		out, status := sh.run(command)
-		if status == "0" && matches(oneLine(out)) {
+		if match := output.FindStringSubmatch(oneLine(out)); status == wantStatus && match != nil {
+			if len(match) > 1 {
+				sh.id = match[1]
+			}
 			return
 		}
-		if !strings.Contains(command, "# repeat") || time.Now().After(deadline) {
+		if !s.repeat || time.Now().After(deadline) {
 			sh.t.Fatalf("$ %s\nexited with %s and printed\n%s\nwant\n%s", command, status, out, want)
 		}
 		time.Sleep(pause)
@@ -239,8 +277,10 @@ func freePorts(t *testing.T) *strings.Replacer {
 		t.Fatal("there are no ten free ports in a row")
 		return ""
 	}
-	client, admin := next(), next()
-	return strings.NewReplacer(
-		":909", ":"+client, "port 909", "port "+client, ":964", ":"+admin, "port 964", "port "+admin,
-		"1909", next(), "1919", next(), "1929", next(), "1964", next(), "1808", next())
+	pairs := []string{"1909", next()}
+	for _, prefix := range []string{"909", "910", "964", "808"} {
+		free := next()
+		pairs = append(pairs, ":"+prefix, ":"+free, "port "+prefix, "port "+free)
+	}
+	return strings.NewReplacer(pairs...)
 }

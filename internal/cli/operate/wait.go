@@ -1,9 +1,13 @@
 package operate
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/units"
@@ -50,7 +54,30 @@ func (c *clusterCommand) reportOnce() (*admin.ClusterReport, error) {
 	if err != nil {
 		return nil, client.Plain(err)
 	}
-	return s.report(nil, 0)
+	r, err := s.report(nil, 0)
+	if err != nil {
+		return nil, err
+	}
+	return r, pingBrokers(a, r)
+}
+
+// pingBrokers fails unless each broker that counts as up answers. One is up just before it listens, and just after it was killed.
+func pingBrokers(a *client.Admin, r *admin.ClusterReport) error {
+	ctx, cancel := context.WithTimeout(context.Background(), startPatience)
+	defer cancel()
+	var pings errgroup.Group
+	for _, b := range r.Brokers {
+		if !b.Up {
+			continue
+		}
+		pings.Go(func() error {
+			if _, err := a.Client.Broker(int(b.ID)).Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}); err != nil {
+				return fmt.Errorf("broker %d does not answer: %w", b.ID, err)
+			}
+			return nil
+		})
+	}
+	return pings.Wait()
 }
 
 // unsettled says what `status --wait` still waits for. With brokers > 0, that many must be up, and other nodes may be down.

@@ -8,7 +8,7 @@ import (
 // Whatever decodes is encoded to bytes that decode alike.
 func FuzzMessages(f *testing.F) {
 	f.Add(ping{broker: 1, reports: []report{{2, refused}}, disk: DiskSlow}.encode())
-	f.Add(ping{broker: 1}.encode()[:20]) // as 44e06a2 sends it
+	f.Add(ping{broker: 1}.encode()[:20]) // as 0.2.0 sends it
 	f.Add(pong{fenced: true, suspects: []int32{3}}.encode())
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if p, err := decodePing(body); err == nil {

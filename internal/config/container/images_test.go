@@ -45,7 +45,7 @@ func TestOtherImages(t *testing.T) {
 		{"KAFKA_ZOOKEEPER_CONNECT=a", map[string]string{volume: "version=0\nbroker.id=1"}, []string{"error /bitnami/kafka/data holds the data of a broker that used ZooKeeper"}},
 		{"KAFKA_NODE_ID=1", map[string]string{volume: "version=0\nbroker.id=1", "/bitnami/kafka/data/__cluster_metadata-0/a": ""}, []string{"node.id:1"}},
 
-		// Release 44e06a2 ignored Bitnami's settings, and wrote elsewhere.
+		// Version 0.2.0 ignored Bitnami's settings, and wrote elsewhere.
 		{"KAFKA_CFG_LOG_DIRS=/new", map[string]string{combinedLogs + "/meta.properties": ""}, []string{"error KAFKA_CFG_LOG_DIRS", combinedLogs + " holds"}},
 		{"KAFKA_PROCESS_ROLES=broker", map[string]string{bitnami.settingsFile: "log.dir=/new", "/tmp/kafka-logs/meta.properties": ""}, []string{"error ", "/tmp/kafka-logs holds"}},
 		{"KAFKA_LOG_DIR=/old KAFKA_CFG_LOG_DIRS=/new", map[string]string{"/old/meta.properties": ""}, []string{"error ", "/old holds"}},

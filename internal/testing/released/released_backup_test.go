@@ -17,7 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// Since 415038c an archive also has what the commands leave: an erase request and a node in maintenance in its cluster, and beside
+// Since 0.3.0 an archive also has what the commands leave: an erase request and a node in maintenance in its cluster, and beside
 // that the directories backup and profiles.
 
 const releasedPeople = "0:a=1 2:b=3"

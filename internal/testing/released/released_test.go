@@ -117,7 +117,7 @@ func TestReleasedData(t *testing.T) {
 			t.Fatal(err)
 		}
 		for dir, check := range map[string]func(releasedTest, string){"stopped": releasedTest.checkNode, "killed": releasedTest.checkNode, "classic_0": releasedTest.checkClassic, "cluster": releasedTest.checkCluster} {
-			if dir == "cluster" && strings.Contains(name, "0fb0aed") { // which had no clusters
+			if dir == "cluster" && strings.Contains(name, "0.1.0") { // which had no clusters
 				continue
 			}
 			t.Run(filepath.Base(name)+"/"+dir, func(t *testing.T) { check(newReleasedTest(t), filepath.Join(root, dir)) })
