@@ -12,7 +12,7 @@ import (
 )
 
 // EndTxn, versions 0-5: v2 knows PRODUCER_FENCED, v3 is flexible, v4 knows TRANSACTION_ABORTABLE; v5 is transactions v2, whose answer
-// has the producer id and epoch of the next transaction. The answer comes once the outcome is decided; markers follow it.
+// has the next transaction's producer id and epoch. The answer comes once the outcome is decided; markers follow it.
 func (h *Transactions) handleEndTxn(ctx context.Context, req *wire.Request) wire.Response {
 	var m kmsg.EndTxnRequest
 	if err := req.Decode(&m); err != nil {

@@ -110,7 +110,7 @@ func (h *Shares) topic(req *wire.Request, op acl.Operation, name string) (*metad
 	return &metadata.Topic{}, kerr.UnknownTopicOrPartition
 }
 
-// AlterShareGroupOffsets, version 0. The group must be empty, and is created if it does not exist.
+// AlterShareGroupOffsets, version 0. The group must be empty; a missing one is created.
 func (h *Shares) handleAlterOffsets(ctx context.Context, req *wire.Request) wire.Response {
 	var r kmsg.AlterShareGroupOffsetsRequest
 	if err := req.Decode(&r); err != nil {

@@ -26,7 +26,7 @@ type shardLog struct {
 	maxBatch int    // max.message.bytes
 
 	base int64 // the offset that the next batch gets
-	next int64 // the offset of the next record to be replayed
+	next int64 // the offset at which replay continues
 	// stale: the machine's state is not that of the log, and cannot become so again.
 	stale bool
 	// careful: an append has failed, and none succeeded since. Events do not share one then, so that a full disk does not make

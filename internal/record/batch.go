@@ -68,7 +68,7 @@ func (b Batch) HasProducer() bool      { return b.ProducerID() >= 0 }
 func (b Batch) SetBaseOffset(o Offset) { binary.BigEndian.PutUint64(b[0:], uint64(o)) }  // outside the checksum
 func (b Batch) SetLeaderEpoch(e Epoch) { binary.BigEndian.PutUint32(b[12:], uint32(e)) } // outside the checksum
 
-// LastSequence returns the sequence number of the last record, or -1 if there is none. Sequence numbers wrap from
+// LastSequence returns the last record's sequence number, or -1 if there is none. Sequence numbers wrap from
 // 2147483647 to 0.
 func (b Batch) LastSequence() int32 {
 	base := b.BaseSequence()

@@ -56,7 +56,7 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 // A batchSet is consecutive batches that fit one segment, or one larger batch.
 type batchSet struct {
 	bytes                  []byte
-	first, last, firstLast Offset // firstLast is the last offset of the first batch
+	first, last, firstLast Offset // firstLast is the first batch's last offset
 	maxTime                int64
 	legacy                 bool // the first is of magic 0 or 1, whose first offset is not known
 	hasEmpty               bool // one has no records

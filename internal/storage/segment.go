@@ -54,7 +54,7 @@ type Segment struct {
 	mu   lock.Mutex
 	txns []index.AbortedTxn // what .txnindex holds; loaded by OpenLog
 
-	// largest is the largest timestamp and the last offset of the batch that has it, or (-1, base) if there is none. It
+	// largest is the largest timestamp and its batch's last offset, or (-1, base) if there is none. It
 	// is valid only if largestKnown is set.
 	largest      index.TimeEntry
 	largestKnown bool

@@ -85,7 +85,7 @@ func (s *Segment) rebuildIndexes(f vfs.File, cause error) (*index.Set, batchfile
 	return x, scan, nil
 }
 
-// largestTime returns the largest timestamp and the last offset of the batch that has it, or (-1, base) if there is
+// largestTime returns the largest timestamp and its batch's last offset, or (-1, base) if there is
 // none.
 func (s *Segment) largestTime() (index.TimeEntry, error) {
 	if e, known := s.largestSoFar(); known {

@@ -26,7 +26,7 @@ type BrokerReport struct {
 	ID   int32  `json:"id"`
 	Rack string `json:"rack"`
 	Up   bool   `json:"up"`
-	// OutOfSync counts its replicas that are not in the ISR.
+	// OutOfSync counts its replicas outside the ISR.
 	OutOfSync int `json:"out_of_sync"`
 	// Free is the free disk space in bytes, or -1 if the broker did not say.
 	Free  int64 `json:"free"`

@@ -20,7 +20,7 @@ import (
 //
 //	0                   8        12
 //	+-------------------+---------+   time   the largest timestamp up to delta, in ms
-//	|       time        |  delta  |   delta  the last offset of the batch that has it, minus the segment's base offset
+//	|       time        |  delta  |   delta  its batch's last offset, minus the segment's base offset
 //	+-------------------+---------+
 //
 // In both indexes, both fields increase strictly. An active segment's file is sparse and as long as segment.index.bytes

@@ -219,7 +219,7 @@ func (l *Log) setSegments(locked storage.Locked, segs *Segments) error {
 		return nil
 	}
 	l.segments.Store(segs)
-	// The checkpoint of the log start offset may be old. keeps I4
+	// The checkpointed log start offset may be old. keeps I4
 	deleted, local := segs.Deleted.End(l.local.Epochs()), l.local.FirstBaseOffset()
 	if history := l.local.Epochs(); len(history) > 0 {
 		deleted = max(deleted, history[0].StartOffset)
