@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"os"
 	"strings"
 	"testing"
 
@@ -13,42 +12,6 @@ import (
 	"github.com/quire-log/quire/internal/cli/perf"
 	"github.com/quire-log/quire/internal/cli/storage"
 )
-
-// transactionsParser has options above its commands, and a list of commands with a title.
-func transactionsParser() *argparse.Parser {
-	return &argparse.Parser{Prog: "kafka-transactions.sh", CommandsTitle: "commands", CommandsMetavar: "COMMAND",
-		Arguments: []*argparse.Argument{{Flags: []string{"--bootstrap-server"}, Metavar: "host:port", Required: true}},
-		Commands: []*argparse.Parser{{Name: "list", Arguments: []*argparse.Argument{
-			{Flags: []string{"--duration-filter"}, Type: "Long", Help: "Duration (in millis) to filter by: if < 0, all transactions will be returned; otherwise, only transactions running longer than this duration will be returned"},
-			{Flags: []string{"--transactional-id-pattern"}, Help: "Transactional id regular expression pattern to filter by"},
-		}}}}
-}
-
-func TestArgHelp(t *testing.T) {
-	for _, c := range []struct {
-		file   string
-		parser *argparse.Parser
-		args   string
-	}{
-		{"perf-test-help.txt", perf.ProducerParser(), "--help"},
-		{"storage-help.txt", storage.Parser(), "-h"},
-		{"storage-format-help.txt", storage.Parser(), "format --help"},
-		{"transactions-list-help.txt", transactionsParser(), "list --help"},
-	} {
-		want, err := os.ReadFile("testdata/" + c.file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = c.parser.Parse(strings.Fields(c.args))
-		var out, complaint bytes.Buffer
-		if code := argparse.PrintError(command.Env{Stdout: &out, Stderr: &complaint}, err, 7); code != 7 || complaint.Len() > 0 {
-			t.Errorf("%s: code %d, complaint %q", c.file, code, complaint.String())
-		}
-		if diff := cmp.Diff(string(want), out.String()); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", c.file, diff)
-		}
-	}
-}
 
 // The complaints were seen from Kafka's tools; the usage before them is left out here.
 func TestArgErrors(t *testing.T) {

@@ -255,6 +255,9 @@ func helpOf(c entry, args ...string) string {
 // optionsIn reads the options in what a command prints.
 func optionsIn(c entry, args ...string) (options []string) {
 	for line := range strings.Lines(helpOf(c, args...)) {
+		if strings.HasPrefix(line, strings.Repeat(" ", command.HelpColumn)) {
+			continue // a description, which may mention options
+		}
 		for word := range strings.FieldsSeq(line) {
 			word = strings.TrimRight(strings.TrimLeft(word, "[("), "],:).")
 			if strings.HasPrefix(word, "--") && len(word) > 2 && !strings.ContainsAny(word, "'`\"=<|") && !strings.HasSuffix(word, "-") {

@@ -31,7 +31,6 @@ var scriptMasks = []struct {
 	{regexp.MustCompile(`\b1[789]\d{11}\b`), "<MS>"},
 	{regexp.MustCompile(`^(\d+\t)\d+\.[\dE-]+`), "$1<N>"},
 	{regexp.MustCompile(`^\d{4}, \d{4}, .*`), "<ROW>"},
-	{regexp.MustCompile(`perf-consumer-\d+`), "perf-consumer-<N>"},
 	{regexp.MustCompile(`(LeaderEpoch|HighWatermark|Epoch): +\d+`), "$1: <N>"},
 	{regexp.MustCompile(`\d+\.\d{4,}`), "<N>"},
 	{regexp.MustCompile(`^quire \S+, Kafka`), "quire <VERSION>, Kafka"},

@@ -3,13 +3,9 @@ package cli
 import (
 	"bytes"
 	"io"
-	"os"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
-	"github.com/quire-log/quire/internal/cli/cluster"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/console"
 	"github.com/quire-log/quire/internal/cli/groups"
@@ -41,7 +37,7 @@ func TestAdminUsageErrors(t *testing.T) {
 		{"kafka-delete-records", boot, "Missing required argument \"[offset-json-file]\"\nOption "},
 		{"kafka-log-dirs", boot, "Missing required argument \"[describe]\"\nOption "},
 		{"kafka-broker-api-versions", "--frob", "frob is not a recognized option\njoptsimple.UnrecognizedOptionException: frob is not a recognized option\n\n"},
-		{"kafka-cluster", "--version", "usage: kafka-cluster [-h]\n                     {cluster-id,unregister,unregister-controller,list-endpoints,api-versions}\n                     ...\nkafka-cluster: error: unrecognized arguments: '--version'\n"},
+		{"kafka-cluster", "--version", "usage: kafka-cluster [-h]\n       {cluster-id,unregister,unregister-controller,list-endpoints,api-versions}\n       ...\nkafka-cluster: error: unrecognized arguments: '--version'\n"},
 	} {
 		tool, ok := lookup(c.tool)
 		if !ok {
@@ -54,38 +50,13 @@ func TestAdminUsageErrors(t *testing.T) {
 	}
 }
 
-func TestClusterHelp(t *testing.T) {
-	for file, args := range map[string][]string{"cluster-help": {"--help"}, "cluster-list-endpoints-help": {"list-endpoints", "--help"}} {
-		want, err := os.ReadFile("testdata/" + file + ".txt")
-		if err != nil {
-			t.Fatal(err)
-		}
-		code, stdout, _ := clitest.Run(cluster.Run, "", args...)
-		if diff := cmp.Diff(string(want), stdout); diff != "" || code != 1 {
-			t.Errorf("%s: code %d (-want +got):\n%s", args, code, diff)
-		}
-	}
-}
-
-// The tables are those that Kafka 4.3.1 prints.
-func TestHelpTables(t *testing.T) {
-	for _, name := range []string{"kafka-topics", "kafka-get-offsets", "kafka-console-producer", "kafka-console-consumer", "kafka-configs", "kafka-consumer-groups", "kafka-groups",
-		"kafka-delete-records", "kafka-log-dirs", "kafka-broker-api-versions"} {
-		want, err := os.ReadFile("testdata/" + name + "-help.txt")
-		if err != nil {
-			t.Fatal(err)
-		}
+// The text of help is recorded in testdata/script/help.txtar.
+func TestToolVersions(t *testing.T) {
+	for _, name := range []string{"kafka-topics", "kafka-get-offsets", "kafka-console-producer", "kafka-console-consumer", "kafka-configs",
+		"kafka-consumer-groups", "kafka-groups", "kafka-delete-records", "kafka-log-dirs", "kafka-broker-api-versions"} {
 		c, ok := lookup(name)
 		if !ok {
-			t.Errorf("%s is not in the table of tools", name)
-			continue
-		}
-		code, stdout, stderr := clitest.Run(c.run, "", "--help")
-		if code != 1 || stdout != "" {
-			t.Errorf("%s --help: code %d, standard output %q", name, code, stdout)
-		}
-		if diff := cmp.Diff(string(want), stderr); diff != "" {
-			t.Errorf("%s --help (-want +got):\n%s", name, diff)
+			t.Fatalf("%s is not in the table of tools", name)
 		}
 		if code, stdout, stderr := clitest.Run(c.run, "", "--version"); code != 0 || stdout != "4.4.0\n" || stderr != "" {
 			t.Errorf("%s --version: code %d, %q, %q", name, code, stdout, stderr)

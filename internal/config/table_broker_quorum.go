@@ -11,7 +11,7 @@ var brokerQuorum = []Option{
 	{Key: "controller.state.recovery", Type: String, NoDefault: true, Mode: ClusterWide, Own: true,
 		Doc: "The last recovery of the quorum. quire cluster recover sets it. Delete it only when the former voters' disks are destroyed."},
 	{Key: "controller.performance.always.log.threshold.ms", Type: Long, Default: "2000", Check: atLeast(0), Internal: true, NoEffect: noEventQueue,
-		Doc: "Controller events that take longer than this are logged."},
+		Doc: "Controller events slower than this are logged."},
 	{Key: "controller.performance.sample.period.ms", Type: Long, Default: "60000", Check: atLeast(100), Internal: true, NoEffect: noEventQueue,
 		Doc: "Interval between the controller's event performance reports."},
 	{Key: "controller.quorum.append.linger.ms", Type: Int, Default: "25", Check: atLeast(0), NoEffect: noLinger,

@@ -17,42 +17,53 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const aclsPurpose = "This tool helps to manage acls on kafka."
+var aclsPurpose = jopt.Purpose{
+	Help:        "Add, remove and list ACLs.",
+	NoArguments: "This tool helps to manage acls on kafka.",
+}
 
 func aclsParser() *jopt.Parser {
-	const address = "A list of host/port pairs to use for establishing the connection to the Kafka cluster. This list should be in the form host1:port1,host2:port2,... This config is required for acl management using admin client API."
-	const principal = "principal is in principalType:name format. "
-	const supported = "Note that principalType must be supported by the Authorizer being used. "
-	host := func(verb, other string) string {
-		return "Host from which principals listed in --" + verb + "-principal will " + other
-	}
 	return jopt.New(
-		client.ServerOption(address),
-		jopt.Option{Name: "bootstrap-controller", Arg: jopt.RequiredArg, ArgName: "controller to connect to", Help: address},
-		jopt.Option{Name: "command-config", Arg: jopt.OptionalArg, ArgName: "command-config", Help: "A property file containing configs to be passed to Admin Client."},
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "topic to which ACLs should be added or removed. A value of '*' indicates ACL should apply to all topics."},
-		jopt.Option{Name: "cluster", Help: "Add/Remove cluster ACLs."},
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group", Help: "Consumer Group to which the ACLs should be added or removed. A value of '*' indicates the ACLs should apply to all groups."},
-		jopt.Option{Name: "transactional-id", Arg: jopt.RequiredArg, ArgName: "transactional-id", Help: "The transactionalId to which ACLs should be added or removed. A value of '*' indicates the ACLs should apply to all transactionalIds."},
-		jopt.Option{Name: "idempotent", Help: "Enable idempotence for the producer. This should be used in combination with the --producer option. Note that idempotence is enabled automatically if the producer is authorized to a particular transactional-id."},
-		jopt.Option{Name: "delegation-token", Arg: jopt.RequiredArg, ArgName: "delegation-token", Help: "Delegation token to which ACLs should be added or removed. A value of '*' indicates ACL should apply to all tokens."},
-		jopt.Option{Name: "resource-pattern-type", Arg: jopt.RequiredArg, Type: "ANY|MATCH|LITERAL|PREFIXED", Default: "LITERAL", Help: "The type of the resource pattern or pattern filter. When adding acls, this should be a specific pattern type, e.g. 'literal' or 'prefixed'. " +
-			"When listing or removing acls, a specific pattern type can be used to list or remove acls from specific resource patterns, or use the filter values of 'any' or 'match', where 'any' will match any pattern type, but will match the resource name exactly, " +
-			"where as 'match' will perform pattern matching to list or remove all acls that affect the supplied resource(s). WARNING: 'match', when used in combination with the '--remove' switch, should be used with care."},
-		jopt.Option{Name: "add", Help: "Indicates you are trying to add ACLs."},
-		jopt.Option{Name: "remove", Help: "Indicates you are trying to remove ACLs."},
-		jopt.Option{Name: "list", Help: "List ACLs for the specified resource, use --topic <topic> or --group <group> or --cluster to specify a resource."},
-		jopt.Option{Name: "operation", Arg: jopt.RequiredArg, Default: "All", Help: "Operation that is being allowed or denied. Valid operation names are: \n\t" + strings.Join(manage.OperationNames[2:], "\n\t") + "\n"},
-		jopt.Option{Name: "allow-principal", Arg: jopt.RequiredArg, ArgName: "allow-principal", Help: principal + supported + "For example, User:'*' is the wild card indicating all users."},
-		jopt.Option{Name: "deny-principal", Arg: jopt.RequiredArg, ArgName: "deny-principal", Help: principal + "By default anyone not added through --allow-principal is denied access. You only need to use this option as negation to already allowed set. " + supported +
-			"For example if you wanted to allow access to all users in the system but not test-user you can define an ACL that allows access to User:'*' and specify --deny-principal=User:test@EXAMPLE.COM. AND PLEASE REMEMBER DENY RULES TAKES PRECEDENCE OVER ALLOW RULES."},
-		jopt.Option{Name: "principal", Arg: jopt.OptionalArg, ArgName: "principal", Help: "List ACLs for the specified principal. " + principal + supported + "Multiple --principal option can be passed."},
-		jopt.Option{Name: "allow-host", Arg: jopt.RequiredArg, ArgName: "allow-host", Help: host("allow", "have access. If you have specified --allow-principal then the default for this option will be set to '*' which allows access from all hosts.")},
-		jopt.Option{Name: "deny-host", Arg: jopt.RequiredArg, ArgName: "deny-host", Help: host("deny", "be denied access. If you have specified --deny-principal then the default for this option will be set to '*' which denies access from all hosts.")},
-		jopt.Option{Name: "producer", Help: "Convenience option to add/remove ACLs for producer role. This will generate ACLs that allows WRITE,DESCRIBE and CREATE on topic."},
-		jopt.Option{Name: "consumer", Help: "Convenience option to add/remove ACLs for consumer role. This will generate ACLs that allows READ,DESCRIBE on topic and READ on group."},
-		jopt.Option{Name: "force", Help: "Assume Yes to all queries and do not prompt."},
-		jopt.Option{Name: "user-principal", Arg: jopt.RequiredArg, ArgName: "user-principal", Help: "Specifies a user principal as a resource in relation with the operation. For instance one could grant CreateTokens or DescribeTokens permission on a given user principal."},
+		client.ServerOption(""),
+		jopt.Option{Name: "bootstrap-controller", Arg: jopt.RequiredArg, ArgName: "host:port",
+			Help: client.ControllerHelp},
+		jopt.Option{Name: "command-config", Arg: jopt.OptionalArg, ArgName: "file", Help: client.ConfigHelp},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic",
+			Help: "A topic that the ACLs are for; '*' is every topic. Repeatable."},
+		jopt.Option{Name: "cluster", Help: "The ACLs are for the cluster itself."},
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group",
+			Help: "A group that the ACLs are for; '*' is every group. Repeatable."},
+		jopt.Option{Name: "transactional-id", Arg: jopt.RequiredArg, ArgName: "transactional-id",
+			Help: "A transactional id that the ACLs are for; '*' is every id. Repeatable."},
+		jopt.Option{Name: "idempotent", Help: "With --producer: include IdempotentWrite on the cluster."},
+		jopt.Option{Name: "delegation-token", Arg: jopt.RequiredArg, ArgName: "delegation-token",
+			Help: "A token id that the ACLs are for; '*' is every token. Repeatable."},
+		jopt.Option{Name: "resource-pattern-type", Arg: jopt.RequiredArg, Type: "ANY|MATCH|LITERAL|PREFIXED", Default: "LITERAL",
+			Help: "How resource names are read: LITERAL is the exact name, PREFIXED every name that starts with it. --list and " +
+				"--remove also take ANY (ACLs of either type with this name) and MATCH (every ACL that applies to this name, " +
+				"wildcards and prefixes included, so --remove can affect other resources)."},
+		jopt.Option{Name: "add", Help: "Create ACLs."},
+		jopt.Option{Name: "remove", Help: "Delete ACLs, after asking. Without a principal, delete all ACLs of the resources."},
+		jopt.Option{Name: "list", Help: "Show the ACLs of the named resources, or all ACLs."},
+		jopt.Option{Name: "operation", Arg: jopt.RequiredArg, Default: "All",
+			Help: "What to allow or deny. Repeatable. One of: " + strings.Join(manage.OperationNames[2:], ", ") + "."},
+		jopt.Option{Name: "allow-principal", Arg: jopt.RequiredArg, ArgName: "allow-principal",
+			Help: "Who is allowed, such as User:alice; 'User:*' is everyone. Repeatable."},
+		jopt.Option{Name: "deny-principal", Arg: jopt.RequiredArg, ArgName: "deny-principal",
+			Help: "Who is denied, such as User:bob. A denial wins over any ACL that allows. Repeatable."},
+		jopt.Option{Name: "principal", Arg: jopt.OptionalArg, ArgName: "principal",
+			Help: "With --list: show only the ACLs of this principal, such as User:alice. Repeatable."},
+		jopt.Option{Name: "allow-host", Arg: jopt.RequiredArg, ArgName: "allow-host",
+			Help: "Limit --allow-principal to this client address. Repeatable. By default, any address."},
+		jopt.Option{Name: "deny-host", Arg: jopt.RequiredArg, ArgName: "deny-host",
+			Help: "Limit --deny-principal to this client address. Repeatable. By default, any address."},
+		jopt.Option{Name: "producer",
+			Help: "Shorthand for what a producer needs: Write, Describe and Create on --topic, and Write and Describe on " +
+				"--transactional-id."},
+		jopt.Option{Name: "consumer", Help: "Shorthand for what a consumer needs: Read on --group, and Read and Describe on --topic."},
+		jopt.Option{Name: "force", Help: "Remove without asking."},
+		jopt.Option{Name: "user-principal", Arg: jopt.RequiredArg, ArgName: "user-principal",
+			Help: "A user that the ACLs are for, with the operations CreateTokens and DescribeTokens. Repeatable."},
 	)
 }
 

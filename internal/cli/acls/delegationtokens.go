@@ -14,23 +14,32 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const delegationTokensPurpose = "This tool helps to create, renew, expire, or describe delegation tokens."
+var delegationTokensPurpose = jopt.Purpose{
+	Help:        "Issue and manage delegation tokens.",
+	NoArguments: "This tool helps to create, renew, expire, or describe delegation tokens.",
+}
 
 func delegationTokensParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, Help: "REQUIRED: server(s) to use for bootstrapping."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, Help: "REQUIRED: A property file containing configs to be passed to Admin Client. Token management operations are allowed in secure mode only. This config file is used to pass security related configs."},
-		jopt.Option{Name: "create", Help: "Create a new delegation token. Use --renewer-principal option to pass renewer principals."},
-		jopt.Option{Name: "renew", Help: "Renew delegation token. Use --renew-time-period option to set renew time period."},
-		jopt.Option{Name: "expire", Help: "Expire delegation token. Use --expiry-time-period option to expire the token."},
-		jopt.Option{Name: "describe", Help: "Describe delegation tokens for the given principals. Use --owner-principal to pass owner/renewer principals. " +
-			"If --owner-principal option is not supplied, all the user-owned tokens and tokens where the user has Describe permissions will be returned."},
-		jopt.Option{Name: "owner-principal", Arg: jopt.OptionalArg, Help: "owner is a Kafka principal. They should be in principalType:name format."},
-		jopt.Option{Name: "renewer-principal", Arg: jopt.OptionalArg, Help: "renewer is a Kafka principal. They should be in principalType:name format."},
-		jopt.Option{Name: "max-life-time-period", Arg: jopt.OptionalArg, Type: "Long", Help: "Max life period for the token in milliseconds. If the value is -1, then token max life time will default to the server side config value of (delegation.token.max.lifetime.ms)."},
-		jopt.Option{Name: "renew-time-period", Arg: jopt.OptionalArg, Type: "Long", Help: "Renew time period in milliseconds. If the value is -1, then the renew time period will default to the server side config value of (delegation.token.expiry.time.ms)."},
-		jopt.Option{Name: "expiry-time-period", Arg: jopt.OptionalArg, Type: "Long", Help: "Expiry time period in milliseconds. If the value is -1, then the token will get invalidated immediately."},
-		jopt.Option{Name: "hmac", Arg: jopt.OptionalArg, Help: "HMAC of the delegation token"},
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, Help: client.ServerHelp + " Required."},
+		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg,
+			Help: client.ConfigHelp + " Required: tokens need an authenticated connection."},
+		jopt.Option{Name: "create", Help: "Issue a token. Needs --max-life-time-period."},
+		jopt.Option{Name: "renew", Help: "Extend a token. Needs --hmac and --renew-time-period."},
+		jopt.Option{Name: "expire", Help: "Change when a token expires. Needs --hmac and --expiry-time-period."},
+		jopt.Option{Name: "describe", Help: "Show the tokens that you may see, or those of --owner-principal."},
+		jopt.Option{Name: "owner-principal", Arg: jopt.OptionalArg,
+			Help: "The owner, such as User:alice: of the new token (by default you), or of the tokens to describe."},
+		jopt.Option{Name: "renewer-principal", Arg: jopt.OptionalArg,
+			Help: "With --create: who else may renew the token, such as User:bob. Repeatable."},
+		jopt.Option{Name: "max-life-time-period", Arg: jopt.OptionalArg, Type: "Long",
+			Help: "Milliseconds after which no renewal keeps the token valid; -1 takes the broker's " +
+				"delegation.token.max.lifetime.ms."},
+		jopt.Option{Name: "renew-time-period", Arg: jopt.OptionalArg, Type: "Long",
+			Help: "Milliseconds from now that the token stays valid; -1 takes the broker's delegation.token.expiry.time.ms."},
+		jopt.Option{Name: "expiry-time-period", Arg: jopt.OptionalArg, Type: "Long",
+			Help: "Milliseconds from now until the token expires; -1 ends it at once."},
+		jopt.Option{Name: "hmac", Arg: jopt.OptionalArg, Help: "The token's HMAC in base64, as --create prints it."},
 	)
 }
 

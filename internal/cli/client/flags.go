@@ -8,14 +8,21 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-// ServerOption is --bootstrap-server as most of Kafka's tools declare it. Their help texts differ.
-func ServerOption(help string) jopt.Option {
-	return jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Help: help}
+// The help of the options with which Kafka's tools connect.
+const (
+	ServerHelp     = "Brokers to contact first, as host:port separated by commas."
+	ControllerHelp = "Controllers to contact instead of brokers, as host:port separated by commas."
+	ConfigHelp     = "A properties file of client settings, such as those for TLS and SASL."
+)
+
+// ServerOption is --bootstrap-server. The note, which may be empty, ends its help.
+func ServerOption(note string) jopt.Option {
+	return jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port", Help: ServerHelp + " " + note}
 }
 
-// AdminConfigOption is --command-config of a tool with an admin client. The tools describe its argument differently.
-func AdminConfigOption(argName string) jopt.Option {
-	return jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: argName, Help: "Property file containing configs to be passed to Admin Client."}
+// AdminConfigOption is --command-config of a tool with an admin client.
+func AdminConfigOption() jopt.Option {
+	return jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file", Help: ConfigHelp}
 }
 
 // CheckServers refuses a list of addresses of which one has no port.

@@ -16,12 +16,16 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const apiVersionsPurpose = "This tool helps to retrieve broker version information."
+var apiVersionsPurpose = jopt.Purpose{
+	Help:        "Show the request versions that each broker serves.",
+	NoArguments: "This tool helps to retrieve broker version information.",
+}
 
 func apiVersionsParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server(s) to use for bootstrapping", Help: "REQUIRED: The server to connect to."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file", Help: "A property file containing configs to be passed to Admin Client."},
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port",
+			Help: client.ServerHelp + " Required."},
+		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file", Help: client.ConfigHelp},
 	)
 }
 

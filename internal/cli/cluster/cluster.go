@@ -19,25 +19,26 @@ func Parser() *argparse.Parser {
 	connection := func(more ...*argparse.Argument) []*argparse.Argument {
 		where := &argparse.Group{Exclusive: true, Required: true}
 		all := []*argparse.Argument{
-			{Flags: []string{"--bootstrap-server", "-b"}, Group: where, Help: "A list of host/port pairs to use for establishing the connection to the Kafka cluster."},
-			{Flags: []string{"--bootstrap-controller", "-C"}, Group: where, Help: "A list of host/port pairs to use for establishing the connection to the KRaft controllers."},
-			{Flags: []string{"--config"}, Help: "(DEPRECATED) A property file containing configurations for the Admin client. This option will be removed in a future version. Use --command-config instead."},
-			{Flags: []string{"--command-config", "-c"}, Help: "Config properties file for the Admin client."},
+			{Flags: []string{"--bootstrap-server", "-b"}, Group: where, Help: client.ServerHelp},
+			{Flags: []string{"--bootstrap-controller", "-C"}, Group: where, Help: client.ControllerHelp},
+			{Flags: []string{"--config"}, Help: "Deprecated name of --command-config."},
+			{Flags: []string{"--command-config", "-c"}, Help: client.ConfigHelp},
 		}
 		return append(all, more...)
 	}
 	return &argparse.Parser{
 		Prog:        "kafka-cluster",
-		Description: "The Kafka cluster tool.",
+		Description: "Show a cluster's id and nodes, or unregister a node.",
 		Commands: []*argparse.Parser{
-			{Name: "cluster-id", Help: "Get information about the ID of a cluster.", Arguments: connection()},
-			{Name: "unregister", Help: "Unregister a broker.", Arguments: connection(
-				&argparse.Argument{Flags: []string{"--id", "-i"}, Type: "Integer", Required: true, Help: "The ID of the broker to unregister."})},
-			{Name: "unregister-controller", Help: "Unregister a controller.", Arguments: connection(
-				&argparse.Argument{Flags: []string{"--id", "-i"}, Type: "Integer", Required: true, Help: "The ID of the controller to unregister."})},
-			{Name: "list-endpoints", Help: "List endpoints", Arguments: connection(
-				&argparse.Argument{Flags: []string{"--include-fenced-brokers"}, Action: argparse.StoreTrue, Help: "Whether to include fenced brokers when listing broker endpoints"})},
-			{Name: "api-versions", Help: "Get information about the api versions of the brokers or controllers.", Arguments: connection()},
+			{Name: "cluster-id", Help: "Print the cluster id.", Arguments: connection()},
+			{Name: "unregister", Help: "Remove a broker's registration.", Arguments: connection(
+				&argparse.Argument{Flags: []string{"--id", "-i"}, Type: "Integer", Required: true, Help: "The broker's node id."})},
+			{Name: "unregister-controller", Help: "Remove a controller's registration.", Arguments: connection(
+				&argparse.Argument{Flags: []string{"--id", "-i"}, Type: "Integer", Required: true, Help: "The controller's node id."})},
+			{Name: "list-endpoints", Help: "Show the address and rack of each node.", Arguments: connection(
+				&argparse.Argument{Flags: []string{"--include-fenced-brokers"}, Action: argparse.StoreTrue,
+					Help: "Show fenced brokers too. Needs --bootstrap-server."})},
+			{Name: "api-versions", Help: "Show the request versions that each node serves.", Arguments: connection()},
 		},
 	}
 }

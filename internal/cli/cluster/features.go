@@ -19,40 +19,44 @@ import (
 )
 
 func FeaturesParser() *argparse.Parser {
+	const dryRunHelp = "Check the change without making it."
 	where := &argparse.Group{Exclusive: true}
-	change := func(verb, example, dryRun string, more ...*argparse.Argument) []*argparse.Argument {
+	change := func(verb, example string, more ...*argparse.Argument) []*argparse.Argument {
 		all := []*argparse.Argument{
-			{Flags: []string{"--metadata"}, Help: "DEPRECATED -- The level to which we should " + verb + " the metadata. For example, " + example + "."},
-			{Flags: []string{"--release-version"}, Help: "The release version to " + strings.Replace(verb, "upgrade", "update", 1) + " all features to. For example, 3.9-IV0 will set metadata.version=21 and kraft.version=1. " +
-				"Use the version-mapping command to learn which features will be set for any given version."},
-			{Flags: []string{"--feature"}, Action: argparse.Append, Help: "A feature " + verb + " we should perform, in feature=level format. For example: `metadata.version=5`."},
+			{Flags: []string{"--metadata"}, Help: "Deprecated: set only metadata.version, to a release such as " + example + "."},
+			{Flags: []string{"--release-version"},
+				Help: "Set every feature to its level in this release, such as 4.0-IV3. The command version-mapping shows the " +
+					"levels."},
+			{Flags: []string{"--feature"}, Action: argparse.Append,
+				Help: "A feature to " + verb + " and its new level, such as group.version=1. Repeatable."},
 		}
-		return append(append(all, more...), &argparse.Argument{Flags: []string{"--dry-run"}, Action: argparse.StoreTrue, Help: dryRun})
+		return append(append(all, more...), &argparse.Argument{Flags: []string{"--dry-run"}, Action: argparse.StoreTrue,
+			Help: dryRunHelp})
 	}
 	return &argparse.Parser{
 		Prog:        "kafka-features",
-		Description: "This tool manages feature flags in Kafka.",
+		Description: "Show and change the feature levels of a cluster.",
 		Arguments: []*argparse.Argument{
-			{Flags: []string{"--bootstrap-server"}, Group: where, Help: "A comma-separated list of host:port pairs to use for establishing the connection to the Kafka cluster."},
-			{Flags: []string{"--bootstrap-controller"}, Group: where, Help: "A comma-separated list of host:port pairs to use for establishing the connection to the KRaft quorum."},
-			{Flags: []string{"--command-config"}, Help: "Property file containing configs to be passed to Admin Client."},
+			{Flags: []string{"--bootstrap-server"}, Group: where, Help: client.ServerHelp},
+			{Flags: []string{"--bootstrap-controller"}, Group: where, Help: client.ControllerHelp},
+			{Flags: []string{"--command-config"}, Help: client.ConfigHelp},
 		},
 		Commands: []*argparse.Parser{
-			{Name: "describe", Help: "Describes the current active feature flags.", Arguments: []*argparse.Argument{
-				{Flags: []string{"--node-id"}, Type: "Integer", Help: "The node id to which the requests should be sent. If not specified, the requests will be sent to an arbitrary controller/broker."}}},
-			{Name: "upgrade", Help: "Upgrade one or more feature flags.", Arguments: change("upgrade", "3.3-IV3", "Validate this upgrade, but do not perform it.")},
-			{Name: "downgrade", Help: "Downgrade one or more feature flags.", Arguments: change("downgrade", "3.3-IV0", "Validate this downgrade, but do not perform it.",
-				&argparse.Argument{Flags: []string{"--unsafe"}, Action: argparse.StoreTrue, Help: "Perform this downgrade even if it may irreversibly destroy metadata."})},
-			{Name: "disable", Help: "Disable one or more feature flags. This is the same as downgrading the version to zero.", Arguments: []*argparse.Argument{
-				{Flags: []string{"--feature"}, Action: argparse.Append, Help: "A feature flag to disable."},
-				{Flags: []string{"--unsafe"}, Action: argparse.StoreTrue, Help: "Disable this feature flag even if it may irreversibly destroy metadata."},
-				{Flags: []string{"--dry-run"}, Action: argparse.StoreTrue, Help: "Perform a dry-run of this disable operation."}}},
-			{Name: "version-mapping", Help: "Look up the corresponding features for a given metadata version. Using the command with no --release-version  argument " +
-				"will return the mapping for the latest stable metadata version", Arguments: []*argparse.Argument{
-				{Flags: []string{"--release-version"}, Help: "The release version to use for the corresponding feature mapping. " + release.RangeHelp}}},
-			{Name: "feature-dependencies", Help: "Look up dependencies for a given feature version. If the feature is not known or the version not yet defined, an error is thrown. " +
-				"Multiple features can be specified.", Arguments: []*argparse.Argument{
-				{Flags: []string{"--feature"}, Action: argparse.Append, Required: true, Help: "The feature and version to look up dependencies for, in feature=version format. For example: `metadata.version=5`."}}},
+			{Name: "describe", Help: "Show each feature's supported and current levels.", Arguments: []*argparse.Argument{
+				{Flags: []string{"--node-id"}, Type: "Integer", Help: "Ask this node. By default, any node."}}},
+			{Name: "upgrade", Help: "Raise feature levels.", Arguments: change("upgrade", "3.3-IV3")},
+			{Name: "downgrade", Help: "Lower feature levels.", Arguments: change("downgrade", "3.3-IV0",
+				&argparse.Argument{Flags: []string{"--unsafe"}, Action: argparse.StoreTrue,
+					Help: "Ask for the downgrade even if metadata would be lost."})},
+			{Name: "disable", Help: "Lower features to level 0.", Arguments: []*argparse.Argument{
+				{Flags: []string{"--feature"}, Action: argparse.Append, Help: "The name of a feature. Repeatable."},
+				{Flags: []string{"--unsafe"}, Action: argparse.StoreTrue, Help: "Ask for the change even if metadata would be lost."},
+				{Flags: []string{"--dry-run"}, Action: argparse.StoreTrue, Help: dryRunHelp}}},
+			{Name: "version-mapping", Help: "Show the feature levels that belong to a release.", Arguments: []*argparse.Argument{
+				{Flags: []string{"--release-version"}, Help: release.VersionHelp}}},
+			{Name: "feature-dependencies", Help: "Show which other features a feature level needs.", Arguments: []*argparse.Argument{
+				{Flags: []string{"--feature"}, Action: argparse.Append, Required: true,
+					Help: "A feature and its level, such as group.version=1. Repeatable."}}},
 		},
 	}
 }

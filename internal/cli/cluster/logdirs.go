@@ -15,15 +15,21 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const logDirsPurpose = "This tool helps to query log directory usage on the specified brokers."
+var logDirsPurpose = jopt.Purpose{
+	Help:        "Print the size of each replica in the brokers' log directories, as JSON.",
+	NoArguments: "This tool helps to query log directory usage on the specified brokers.",
+}
 
 func logDirsParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "The server(s) to use for bootstrapping", Help: "REQUIRED: the server(s) to use for bootstrapping"},
-		client.AdminConfigOption("Admin client property file"),
-		jopt.Option{Name: "describe", Help: "Describe the specified log directories on the specified brokers."},
-		jopt.Option{Name: "topic-list", Arg: jopt.RequiredArg, ArgName: "Topic list", Help: "The list of topics to be queried in the form \"topic1,topic2,topic3\". All topics will be queried if no topic list is specified (default: )"},
-		jopt.Option{Name: "broker-list", Arg: jopt.RequiredArg, ArgName: "Broker list", Help: "The list of brokers to be queried in the form \"0,1,2\". All brokers in the cluster will be queried if no broker list is specified (default: )"},
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port",
+			Help: client.ServerHelp + " Required."},
+		client.AdminConfigOption(),
+		jopt.Option{Name: "describe", Help: "Print the report. Required."},
+		jopt.Option{Name: "topic-list", Arg: jopt.RequiredArg, ArgName: "topics",
+			Help: "Report only these topics, separated by commas. By default, all."},
+		jopt.Option{Name: "broker-list", Arg: jopt.RequiredArg, ArgName: "ids",
+			Help: "Ask only these broker ids, separated by commas. By default, all."},
 	)
 }
 

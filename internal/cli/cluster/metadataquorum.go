@@ -25,27 +25,32 @@ import (
 func MetadataQuorumParser() *argparse.Parser {
 	where := &argparse.Group{Exclusive: true, Required: true}
 	status, replication := &argparse.Group{Title: "Status"}, &argparse.Group{Title: "Replication"}
-	dryRun := &argparse.Argument{Flags: []string{"--dry-run"}, Action: argparse.StoreTrue, Help: "True if we should print what would be done, but not do it."}
+	dryRun := &argparse.Argument{Flags: []string{"--dry-run"}, Action: argparse.StoreTrue, Help: "Print the change without making it."}
 	return &argparse.Parser{
 		Prog:        "kafka-metadata-quorum",
-		Description: "This tool describes kraft metadata quorum status.",
+		Description: "Show the controller quorum, or change its voters.",
 		Arguments: []*argparse.Argument{
-			{Flags: []string{"--bootstrap-server"}, Group: where, Help: "A comma-separated list of host:port pairs to use for establishing the connection to the Kafka cluster."},
-			{Flags: []string{"--bootstrap-controller"}, Group: where, Help: "A comma-separated list of host:port pairs to use for establishing the connection to the Kafka controllers."},
-			{Flags: []string{"--command-config"}, Help: "Property file containing configs to be passed to Admin Client. For add-controller, the file is used to specify the controller properties as well."},
+			{Flags: []string{"--bootstrap-server"}, Group: where, Help: client.ServerHelp},
+			{Flags: []string{"--bootstrap-controller"}, Group: where, Help: client.ControllerHelp},
+			{Flags: []string{"--command-config"},
+				Help: client.ConfigHelp + " For add-controller, give the new controller's server.properties."},
 		},
 		Commands: []*argparse.Parser{
-			{Name: "describe", Help: "Describe the metadata quorum info", Arguments: []*argparse.Argument{
-				{Flags: []string{"--status"}, Action: argparse.StoreTrue, Group: status, Help: "A short summary of the quorum status and the other provides detailed information about the status of replication."},
-				{Flags: []string{"--replication"}, Action: argparse.StoreTrue, Group: replication, Help: "Detailed information about the status of replication"},
-				{Flags: []string{"--human-readable"}, Action: argparse.StoreTrue, Group: replication, Help: "Human-readable output"},
+			{Name: "describe", Help: "Show the state of the quorum.", Arguments: []*argparse.Argument{
+				{Flags: []string{"--status"}, Action: argparse.StoreTrue, Group: status,
+					Help: "Show the leader, high watermark, largest lag, voters and observers."},
+				{Flags: []string{"--replication"}, Action: argparse.StoreTrue, Group: replication,
+					Help: "Show each node's log end offset, lag and last fetch."},
+				{Flags: []string{"--human-readable"}, Action: argparse.StoreTrue, Group: replication,
+					Help: "With --replication: show ages instead of timestamps."},
 			}},
-			{Name: "add-controller", Help: "Add a controller to the KRaft controller cluster", Arguments: []*argparse.Argument{dryRun}},
-			{Name: "remove-controller", Help: "Remove a controller from the KRaft controller cluster", Arguments: []*argparse.Argument{
-				{Flags: []string{"--controller-id", "-i"}, Type: "Integer", Required: true, Help: "The id of the controller to remove."},
-				{Flags: []string{"--controller-directory-id", "-d"}, Required: true, Help: "The directory ID of the controller to remove."},
+			{Name: "add-controller", Help: "Make the controller of --command-config a voter.", Arguments: []*argparse.Argument{dryRun}},
+			{Name: "remove-controller", Help: "Take a controller out of the voters.", Arguments: []*argparse.Argument{
+				{Flags: []string{"--controller-id", "-i"}, Type: "Integer", Required: true, Help: "The controller's node id."},
+				{Flags: []string{"--controller-directory-id", "-d"}, Required: true,
+					Help: "Its directory id, as describe --status shows it."},
 				dryRun,
-				{Flags: []string{"--unregister"}, Action: argparse.StoreTrue, Help: "If set, also unregister the controller after successfully removing it from the voter set."},
+				{Flags: []string{"--unregister"}, Action: argparse.StoreTrue, Help: "Then remove its registration too."},
 			}},
 		},
 	}

@@ -17,25 +17,31 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-const clientMetricsPurpose = "This tool helps to manipulate and describe client metrics configurations."
+var clientMetricsPurpose = jopt.Purpose{
+	Help:        "Manage the subscriptions that tell clients which metrics to report.",
+	NoArguments: "This tool helps to manipulate and describe client metrics configurations.",
+}
 
 // clientMetricsKeys are the options that are values of a resource, and their keys.
 var clientMetricsKeys = []struct{ option, key string }{{"interval", "interval.ms"}, {"metrics", "metrics"}, {"match", "match"}}
 
 func clientMetricsParser() *jopt.Parser {
 	return jopt.New(
-		client.ServerOption("REQUIRED: The Kafka server to connect to."),
-		client.AdminConfigOption("command config property file"),
-		jopt.Option{Name: "alter", Help: "Alter the configuration for the client metrics resource."},
-		jopt.Option{Name: "delete", Help: "Delete the configuration for the client metrics resource."},
-		jopt.Option{Name: "describe", Help: "List configurations for the client metrics resource."},
-		jopt.Option{Name: "list", Help: "List the client metrics resources."},
-		jopt.Option{Name: "name", Arg: jopt.RequiredArg, ArgName: "name", Help: "Name of client metrics configuration resource."},
-		jopt.Option{Name: "generate-name", Help: "Generate a UUID to use as the name."},
-		jopt.Option{Name: "interval", Arg: jopt.RequiredArg, ArgName: "push interval", Help: "The metrics push interval in milliseconds.\nLeave empty to reset the interval."},
-		jopt.Option{Name: "match", Arg: jopt.RequiredArg, ArgName: "k1=v1,k2=v2", Help: "Matching selector 'k1=v1,k2=v2'. The following is a list of valid selector names: \n" +
-			"\tclient_id\n\tclient_instance_id\n\tclient_software_name\n\tclient_software_version\n\tclient_source_address\n\tclient_source_port\n"},
-		jopt.Option{Name: "metrics", Arg: jopt.RequiredArg, ArgName: "m1,m2", Help: "Telemetry metric name prefixes 'm1,m2'."},
+		client.ServerOption("Required."),
+		client.AdminConfigOption(),
+		jopt.Option{Name: "alter", Help: "Create or change a subscription."},
+		jopt.Option{Name: "delete", Help: "Remove all settings of the subscription --name."},
+		jopt.Option{Name: "describe", Help: "Show the settings of --name, or of all subscriptions."},
+		jopt.Option{Name: "list", Help: "Print the names of the subscriptions."},
+		jopt.Option{Name: "name", Arg: jopt.RequiredArg, ArgName: "name", Help: "The subscription to act on."},
+		jopt.Option{Name: "generate-name", Help: "With --alter: create a subscription with a random name."},
+		jopt.Option{Name: "interval", Arg: jopt.RequiredArg, ArgName: "ms",
+			Help: "Milliseconds between a client's reports. An empty value restores the default."},
+		jopt.Option{Name: "match", Arg: jopt.RequiredArg, ArgName: "k1=v1,k2=v2",
+			Help: "Which clients report, as selector=regex pairs. Selectors: client_id, client_instance_id, " +
+				"client_software_name, client_software_version, client_source_address, client_source_port."},
+		jopt.Option{Name: "metrics", Arg: jopt.RequiredArg, ArgName: "m1,m2",
+			Help: "Which metrics clients report, as prefixes of their names."},
 	)
 }
 

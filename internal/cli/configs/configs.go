@@ -13,7 +13,11 @@ import (
 	"github.com/quire-log/quire/internal/config"
 )
 
-const configsPurpose = "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, client-metrics or group"
+var configsPurpose = jopt.Purpose{
+	Help: "Show and change settings, quotas and SCRAM credentials while the cluster runs.",
+	NoArguments: "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, " +
+		"client-metrics or group",
+}
 
 // The types of entities, as the command line names them.
 const (
@@ -91,39 +95,38 @@ func keysOf(typ string) []string {
 func configsParser() *jopt.Parser {
 	var keys strings.Builder
 	for _, typ := range []string{topicEntity, brokerEntity, userEntity, clientEntity, ipEntity, metricsEntity, groupEntity} {
-		fmt.Fprintf(&keys, "For entity-type '%s': \n", typ)
-		for _, key := range keysOf(typ) {
-			keys.WriteString("\t" + key + "\n")
-		}
+		fmt.Fprintf(&keys, "\n\n%s: %s", typ, strings.Join(keysOf(typ), ", "))
 	}
 	return jopt.New(
-		client.ServerOption("The Kafka servers to connect to."),
-		jopt.Option{Name: "bootstrap-controller", Arg: jopt.RequiredArg, ArgName: "controller to connect to", Help: "The Kafka controllers to connect to."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file", Help: "Property file containing configs to be passed to Admin Client. " +
-			"This is used only with --bootstrap-server option for describing and altering broker configs."},
-		jopt.Option{Name: "alter", Help: "Alter the configuration for the entity."},
-		jopt.Option{Name: "describe", Help: "List configs for the given entity."},
-		jopt.Option{Name: "all", Help: "List all configs for the given entity, including static configs if available."},
-		jopt.Option{Name: "entity-type", Arg: jopt.RequiredArg, Help: "Type of entity (topics/clients/users/brokers/broker-loggers/ips/client-metrics/groups)"},
-		jopt.Option{Name: "entity-name", Arg: jopt.RequiredArg, Help: "Name of entity (topic name/client id/user principal name/broker id/ip/client metrics/group id)"},
-		jopt.Option{Name: "entity-default", Help: "Default entity name for clients/users/brokers/ips (applies to corresponding entity type)"},
-		jopt.Option{Name: "add-config", Arg: jopt.RequiredArg, Help: "Key Value pairs of configs to add. Square brackets can be used to group values which contain commas: 'k1=v1,k2=[v1,v2,v2],k3=v3'. " +
-			"The following is a list of valid configurations: " + keys.String() +
-			"Entity types 'users' and 'clients' may be specified together to update config for clients of a specific user."},
-		jopt.Option{Name: "add-config-file", Arg: jopt.RequiredArg, Help: "Path to a properties file with configs to add. See add-config for a list of valid configurations."},
-		jopt.Option{Name: "delete-config", Arg: jopt.RequiredArg, Help: "config keys to remove 'k1,k2'"},
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, Help: "The topic's name."},
-		jopt.Option{Name: "client", Arg: jopt.RequiredArg, Help: "The client's ID."},
-		jopt.Option{Name: "client-defaults", Help: "The config defaults for all clients."},
-		jopt.Option{Name: "user", Arg: jopt.RequiredArg, Help: "The user's principal name."},
-		jopt.Option{Name: "user-defaults", Help: "The config defaults for all users."},
-		jopt.Option{Name: "broker", Arg: jopt.RequiredArg, Help: "The broker's ID."},
-		jopt.Option{Name: "broker-defaults", Help: "The config defaults for all brokers."},
-		jopt.Option{Name: "broker-logger", Arg: jopt.RequiredArg, Help: "The broker's ID for its logger config."},
-		jopt.Option{Name: "ip", Arg: jopt.RequiredArg, Help: "The IP address."},
-		jopt.Option{Name: "ip-defaults", Help: "The config defaults for all IPs."},
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, Help: "The group's ID."},
-		jopt.Option{Name: "client-metrics", Arg: jopt.RequiredArg, Help: "The client metrics config resource name."},
+		client.ServerOption(""),
+		jopt.Option{Name: "bootstrap-controller", Arg: jopt.RequiredArg, ArgName: "host:port",
+			Help: client.ControllerHelp},
+		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file", Help: client.ConfigHelp},
+		jopt.Option{Name: "alter", Help: "Change settings, with --add-config, --add-config-file or --delete-config."},
+		jopt.Option{Name: "describe", Help: "Show the settings that were set on the entity."},
+		jopt.Option{Name: "all", Help: "With --describe: show inherited and default values too."},
+		jopt.Option{Name: "entity-type", Arg: jopt.RequiredArg,
+			Help: "One of topics, brokers, broker-loggers, users, clients, ips, groups, client-metrics. Give both users and " +
+				"clients to mean one user's client."},
+		jopt.Option{Name: "entity-name", Arg: jopt.RequiredArg,
+			Help: "Which entity of the matching --entity-type: its name, id or address."},
+		jopt.Option{Name: "entity-default", Help: "In place of --entity-name: the defaults of all brokers, users, clients or ips."},
+		jopt.Option{Name: "add-config", Arg: jopt.RequiredArg,
+			Help: "Settings to set, as a=1,b=2. Put a value with commas in brackets: c=[x,y]. Keys by entity type:" + keys.String()},
+		jopt.Option{Name: "add-config-file", Arg: jopt.RequiredArg, Help: "Like --add-config, with the settings in a properties file."},
+		jopt.Option{Name: "delete-config", Arg: jopt.RequiredArg, Help: "Keys to reset to their defaults, separated by commas."},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, Help: "Act on this topic."},
+		jopt.Option{Name: "client", Arg: jopt.RequiredArg, Help: "Act on this client id."},
+		jopt.Option{Name: "client-defaults", Help: "Act on the defaults of client ids."},
+		jopt.Option{Name: "user", Arg: jopt.RequiredArg, Help: "Act on this user."},
+		jopt.Option{Name: "user-defaults", Help: "Act on the defaults of users."},
+		jopt.Option{Name: "broker", Arg: jopt.RequiredArg, Help: "Act on the broker with this id."},
+		jopt.Option{Name: "broker-defaults", Help: "Act on the defaults of brokers."},
+		jopt.Option{Name: "broker-logger", Arg: jopt.RequiredArg, Help: "Act on the log levels of the broker with this id."},
+		jopt.Option{Name: "ip", Arg: jopt.RequiredArg, Help: "Act on this client address."},
+		jopt.Option{Name: "ip-defaults", Help: "Act on the defaults of client addresses."},
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, Help: "Act on this group."},
+		jopt.Option{Name: "client-metrics", Arg: jopt.RequiredArg, Help: "Act on this client metrics subscription."},
 	)
 }
 

@@ -15,45 +15,63 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const (
-	consumerPurpose   = "This tool helps to read data from Kafka topics and outputs it to standard output."
-	formatterDefaults = "Default properties include: \n" +
-		" print.timestamp=true|false\n print.key=true|false\n print.offset=true|false\n print.epoch=true|false\n print.partition=true|false\n print.headers=true|false\n print.value=true|false\n" +
-		" key.separator=<key.separator>\n line.separator=<line.separator>\n headers.separator=<headers.separator>\n null.literal=<null.literal>\n" +
-		" key.deserializer=<key.deserializer>\n value.deserializer=<value.deserializer>\n header.deserializer=<header.deserializer>\n" +
-		"\nUsers can also pass in customized properties for their formatter; more specifically, users can pass in properties keyed with 'key.deserializer.', 'value.deserializer.' and 'headers.deserializer.' prefixes to configure their deserializers."
-)
+const formatterPropertyHelp = "One formatter setting as key=value. Repeatable.\n" +
+	"Fields, true or false: print.timestamp, print.partition, print.offset, print.epoch, print.headers, " +
+	"print.key, and print.value, which alone is on by default.\n" +
+	"Text: key.separator, line.separator, headers.separator, null.literal.\n" +
+	"Decoding: key.deserializer, value.deserializer, headers.deserializer."
+
+var consumerPurpose = jopt.Purpose{
+	Help:        "Print the records of topics.",
+	NoArguments: "This tool helps to read data from Kafka topics and outputs it to standard output.",
+}
 
 // consumerOptions are those that the consumer and the share consumer have in common.
 func consumerOptions() []jopt.Option {
 	return []jopt.Option{
-		{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to consume from."},
-		{Name: "consumer-property", Arg: jopt.RequiredArg, ArgName: "consumer_prop", Help: "(DEPRECATED) Consumer config properties in the form key=value. This option will be removed in a future version. Use --command-property instead."},
-		{Name: "command-property", Arg: jopt.RequiredArg, ArgName: "consumer_prop", Help: "Consumer config properties in the form key=value."},
-		{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Consumer config properties file. Note that [command-property] takes precedence over this config."},
-		{Name: "formatter-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Config properties file to initialize the message formatter. Note that [formatter-property] takes precedence over this config."},
-		{Name: "max-messages", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "num_messages", Help: "The maximum number of messages to consume before exiting. If not set, consumption is continual."},
-		client.ServerOption("REQUIRED: The server(s) to connect to."),
-		{Name: "key-deserializer", Arg: jopt.RequiredArg, ArgName: "deserializer for keys", Help: "The name of the class to use for deserializing keys."},
-		{Name: "value-deserializer", Arg: jopt.RequiredArg, ArgName: "deserializer for values", Help: "The name of the class to use for deserializing values."},
+		{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to read."},
+		{Name: "consumer-property", Arg: jopt.RequiredArg, ArgName: "key=value", Help: "Deprecated name of --command-property."},
+		{Name: "command-property", Arg: jopt.RequiredArg, ArgName: "key=value",
+			Help: "One client setting as key=value; it overrides --command-config. Repeatable."},
+		{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file", Help: client.ConfigHelp},
+		{Name: "formatter-config", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "A properties file of formatter settings; --formatter-property overrides it."},
+		{Name: "max-messages", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "num_messages",
+			Help: "Exit after this many records. By default, run until interrupted."},
+		client.ServerOption("Required."),
+		{Name: "key-deserializer", Arg: jopt.RequiredArg, ArgName: "class",
+			Help: "How to decode keys: one of Kafka's own deserializers, such as " +
+				"org.apache.kafka.common.serialization.LongDeserializer. By default, print the bytes."},
+		{Name: "value-deserializer", Arg: jopt.RequiredArg, ArgName: "class",
+			Help: "Like --key-deserializer, for values."},
 	}
 }
 
 func consoleConsumerParser() *jopt.Parser {
 	return jopt.New(append(consumerOptions(),
-		jopt.Option{Name: "include", Arg: jopt.RequiredArg, ArgName: "Java regex (String)", Help: "Regular expression specifying list of topics to include for consumption."},
-		jopt.Option{Name: "partition", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "partition", Help: "The partition to consume from. Consumption starts from the end of the partition unless '--offset' is specified."},
-		jopt.Option{Name: "offset", Arg: jopt.RequiredArg, ArgName: "consume offset", Default: "latest", Help: "The offset to consume from (a non-negative number), or 'earliest' which means from beginning, or 'latest' which means from end"},
-		jopt.Option{Name: "consumer.config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "(DEPRECATED) Consumer config properties file. Note that [command-property] takes precedence over this config. This option will be removed in a future version. Use --command-config instead."},
-		jopt.Option{Name: "formatter", Arg: jopt.RequiredArg, ArgName: "class", Default: formatterPackage + "DefaultMessageFormatter", Help: "The name of a class to use for formatting kafka messages for display."},
-		jopt.Option{Name: "property", Arg: jopt.RequiredArg, ArgName: "prop", Help: "(DEPRECATED) The properties to initialize the message formatter. " + formatterDefaults + " \nThis option will be removed in a future version. Use --formatter-property instead."},
-		jopt.Option{Name: "formatter-property", Arg: jopt.RequiredArg, ArgName: "prop", Help: "The properties to initialize the message formatter. " + formatterDefaults},
-		jopt.Option{Name: "from-beginning", Help: "If the consumer does not already have an established offset to consume from, start with the earliest message present in the log rather than the latest message."},
-		jopt.Option{Name: "timeout-ms", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout_ms", Help: "If specified, exit if no message is available for consumption for the specified interval."},
-		jopt.Option{Name: "skip-message-on-error", Help: "If there is an error when processing a message, skip it instead of halt."},
-		jopt.Option{Name: "enable-systest-events", Help: "Log lifecycle events of the consumer in addition to logging consumed messages. (This is specific for system tests.)"},
-		jopt.Option{Name: "isolation-level", Arg: jopt.RequiredArg, Default: "read_uncommitted", Help: "Set to read_committed in order to filter out transactional messages which are not committed. Set to read_uncommitted to read all messages."},
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "consumer group id", Help: "The consumer group id of the consumer."},
+		jopt.Option{Name: "include", Arg: jopt.RequiredArg, ArgName: "regex",
+			Help: "Read every topic whose whole name matches this regular expression."},
+		jopt.Option{Name: "partition", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "partition",
+			Help: "Read only this partition of --topic, without a group."},
+		jopt.Option{Name: "offset", Arg: jopt.RequiredArg, ArgName: "offset", Default: "latest",
+			Help: "With --partition: where to start, as a number, earliest or latest."},
+		jopt.Option{Name: "consumer.config", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "Deprecated name of --command-config."},
+		jopt.Option{Name: "formatter", Arg: jopt.RequiredArg, ArgName: "class", Default: formatterPackage + "DefaultMessageFormatter",
+			Help: "How to print records: DefaultMessageFormatter, LoggingMessageFormatter, NoOpMessageFormatter or one of " +
+				"Kafka's formatters for internal topics, by full class name. Custom Java classes cannot be loaded."},
+		jopt.Option{Name: "property", Arg: jopt.RequiredArg, ArgName: "key=value", Help: "Deprecated name of --formatter-property."},
+		jopt.Option{Name: "formatter-property", Arg: jopt.RequiredArg, ArgName: "key=value", Help: formatterPropertyHelp},
+		jopt.Option{Name: "from-beginning",
+			Help: "Start at the oldest record where the group has no committed offset. By default, read only new records."},
+		jopt.Option{Name: "timeout-ms", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout_ms",
+			Help: "Exit after this many milliseconds without a record. By default, wait without limit."},
+		jopt.Option{Name: "skip-message-on-error", Help: "Log a record that cannot be formatted and go on, instead of exiting."},
+		jopt.Option{Name: "enable-systest-events", Help: "Print shutdown_complete on exit, for test harnesses."},
+		jopt.Option{Name: "isolation-level", Arg: jopt.RequiredArg, Default: "read_uncommitted",
+			Help: "read_committed hides records of open and aborted transactions; read_uncommitted shows them."},
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group",
+			Help: "Read as a member of this group, from its committed offsets."},
 	)...)
 }
 

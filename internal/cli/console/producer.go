@@ -17,51 +17,64 @@ import (
 )
 
 const (
-	producerPurpose = "This tool helps to read data from standard input and publish it to Kafka."
-	errorLogger     = "org.apache.kafka.clients.producer.internals.ErrorLoggingCallback"
-	readerDefaults  = "\nDefault properties include:" +
-		"\n parse.key=false\n parse.headers=false\n ignore.error=false\n key.separator=\\t\n headers.delimiter=\\t\n headers.separator=,\n headers.key.separator=:" +
-		"\n null.marker=   When set, any fields (key, value and headers) equal to this will be replaced by null" +
-		"\nDefault parsing pattern when:" +
-		"\n parse.headers=true and parse.key=true:\n  \"h1:v1,h2:v2...\\tkey\\tvalue\"" +
-		"\n parse.key=true:\n  \"key\\tvalue\"" +
-		"\n parse.headers=true:\n  \"h1:v1,h2:v2...\\tvalue\""
-	readerPropertyHelp = "A mechanism to pass user-defined properties in the form key=value to the message reader. This allows custom configuration for a user-defined message reader."
+	errorLogger        = "org.apache.kafka.clients.producer.internals.ErrorLoggingCallback"
+	readerPropertyHelp = "How to split a line, as key=value. Repeatable. A line has headers, key and value, in this order.\n" +
+		"parse.key=true: there is a key, which ends at key.separator (a tab).\n" +
+		"parse.headers=true: there are headers, such as a:1,b:2, which end at headers.delimiter (a tab). " +
+		"headers.separator and headers.key.separator replace the comma and the colon.\n" +
+		"null.marker: the text that stands for null.\n" +
+		"ignore.error=true: accept lines that lack a separator."
 )
+
+var producerPurpose = jopt.Purpose{
+	Help:        "Write each line of standard input to a topic as one record.",
+	NoArguments: "This tool helps to read data from standard input and publish it to Kafka.",
+}
 
 func consoleProducerParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "REQUIRED: The topic name to produce messages to."},
-		client.ServerOption("REQUIRED: The server(s) to connect to. The broker list string in the form HOST1:PORT1,HOST2:PORT2."),
-		jopt.Option{Name: "sync", Help: "If set message send requests to the brokers are synchronously, one at a time as they arrive."},
-		jopt.Option{Name: "compression-codec", Arg: jopt.OptionalArg, ArgName: "compression-codec", Help: "The compression codec: either 'none', 'gzip', 'snappy', 'lz4', or 'zstd'. If specified without value, then it defaults to 'gzip'"},
-		jopt.Option{Name: "batch-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "16384", Help: "The buffer size in bytes allocated for a partition. When records are received which are smaller than this size " +
-			"the producer will attempt to optimistically group them together until this size is reached. This is the option to control batch.size in producer configs. " +
-			"Please note that this option will be replaced if max-partition-memory-bytes is also set."},
-		jopt.Option{Name: "message-send-max-retries", Arg: jopt.RequiredArg, Type: "Integer", Default: "3", Help: "Brokers can fail receiving the message for multiple reasons, and being unavailable transiently is just one of them. " +
-			"This property specifies the number of retries before the producer give up and drop this message. This is the option to control `retries` in producer configs."},
-		jopt.Option{Name: "retry-backoff-ms", Arg: jopt.RequiredArg, Type: "Long", Default: "100", Help: "Before each retry, the producer refreshes the metadata of relevant topics. " +
-			"Since leader election takes a bit of time, this property specifies the amount of time that the producer waits before refreshing the metadata. This is the option to control `retry.backoff.ms` in producer configs."},
-		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout_ms", Default: "1000", Help: "If set and the producer is running in asynchronous mode, this gives the maximum amount of time a message will queue awaiting sufficient batch size. " +
-			"The value is given in ms. This is the option to control `linger.ms` in producer configs."},
-		jopt.Option{Name: "request-required-acks", Arg: jopt.RequiredArg, ArgName: "request required acks", Default: "-1", Help: "The required `acks` of the producer requests"},
-		jopt.Option{Name: "request-timeout-ms", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "request timeout ms", Default: "1500", Help: "The ack timeout of the producer requests. Value must be non-negative and non-zero."},
-		jopt.Option{Name: "metadata-expiry-ms", Arg: jopt.RequiredArg, Type: "Long", ArgName: "metadata expiration interval", Default: "300000", Help: "The period of time in milliseconds after which we force a refresh of metadata even if we haven't seen any leadership changes. " +
-			"This is the option to control `metadata.max.age.ms` in producer configs."},
-		jopt.Option{Name: "max-block-ms", Arg: jopt.RequiredArg, Type: "Long", ArgName: "max block on send", Default: "60000", Help: "The max time that the producer will block for during a send request."},
-		jopt.Option{Name: "max-memory-bytes", Arg: jopt.RequiredArg, Type: "Long", ArgName: "total memory in bytes", Default: "33554432", Help: "The total memory used by the producer to buffer records waiting to be sent to the server. " +
-			"This is the option to control `buffer.memory` in producer configs."},
-		jopt.Option{Name: "max-partition-memory-bytes", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "memory in bytes per partition", Default: "16384", Help: "(Deprecated) The buffer size in bytes allocated for a partition. When records are received which are smaller than this size " +
-			"the producer will attempt to optimistically group them together until this size is reached. This is the option to control batch.size in producer configs. This option will be removed in Apache Kafka 5.0. Use --batch-size instead."},
-		jopt.Option{Name: "line-reader", Arg: jopt.RequiredArg, ArgName: "reader_class", Default: lineReaderClass, Help: "The class name of the class to use for reading lines from standard in. By default each line is read as a separate message."},
-		jopt.Option{Name: "socket-buffer-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "102400", Help: "The size of the tcp RECV size. This is the option to control `send.buffer.bytes` in producer configs."},
-		jopt.Option{Name: "property", Arg: jopt.RequiredArg, ArgName: "prop", Help: "(DEPRECATED) " + readerPropertyHelp + readerDefaults + "\n This option will be removed in a future version. Use --reader-property instead."},
-		jopt.Option{Name: "reader-property", Arg: jopt.RequiredArg, ArgName: "prop", Help: readerPropertyHelp + readerDefaults},
-		jopt.Option{Name: "reader-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Config properties file for the message reader. Note that [reader-property] takes precedence over this config."},
-		jopt.Option{Name: "producer-property", Arg: jopt.RequiredArg, ArgName: "producer_prop", Help: "(DEPRECATED) Producer config properties in the form key=value. This option will be removed in a future version. Use --command-property instead."},
-		jopt.Option{Name: "command-property", Arg: jopt.RequiredArg, ArgName: "producer_prop", Help: "Producer config properties in the form key=value."},
-		jopt.Option{Name: "producer.config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "(DEPRECATED) Producer config properties file. Note that [command-property] takes precedence over this config. This option will be removed in a future version. Use --command-config instead."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "Producer config properties file. Note that [command-property] takes precedence over this config."},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to write to. Required."},
+		client.ServerOption("Required."),
+		jopt.Option{Name: "sync",
+			Help: "Wait for each record's acknowledgement before sending the next, and exit on the first failure."},
+		jopt.Option{Name: "compression-codec", Arg: jopt.OptionalArg, ArgName: "compression-codec",
+			Help: "none, gzip, snappy, lz4 or zstd. The option alone means gzip; without it, nothing is compressed."},
+		jopt.Option{Name: "batch-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "16384",
+			Help: "Bytes to collect for a partition in one batch (batch.size)."},
+		jopt.Option{Name: "message-send-max-retries", Arg: jopt.RequiredArg, Type: "Integer", Default: "3",
+			Help: "How often to retry a failed send (retries)."},
+		jopt.Option{Name: "retry-backoff-ms", Arg: jopt.RequiredArg, Type: "Long", Default: "100",
+			Help: "Milliseconds to wait before a retry (retry.backoff.ms)."},
+		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout_ms", Default: "1000",
+			Help: "Milliseconds that a batch waits for more records (linger.ms)."},
+		jopt.Option{Name: "request-required-acks", Arg: jopt.RequiredArg, ArgName: "acks", Default: "-1",
+			Help: "Who must have a record before it counts as written: 0 nobody, 1 the leader, -1 or all the in-sync replicas " +
+				"(acks)."},
+		jopt.Option{Name: "request-timeout-ms", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "ms", Default: "1500",
+			Help: "Milliseconds that a broker has to answer (request.timeout.ms)."},
+		jopt.Option{Name: "metadata-expiry-ms", Arg: jopt.RequiredArg, Type: "Long", ArgName: "ms", Default: "300000",
+			Help: "Milliseconds between metadata refreshes (metadata.max.age.ms)."},
+		jopt.Option{Name: "max-block-ms", Arg: jopt.RequiredArg, Type: "Long", ArgName: "ms", Default: "60000",
+			Help: "Milliseconds that a send may wait for metadata or buffer space (max.block.ms)."},
+		jopt.Option{Name: "max-memory-bytes", Arg: jopt.RequiredArg, Type: "Long", ArgName: "bytes", Default: "33554432",
+			Help: "Bytes of unsent records to hold at most (buffer.memory)."},
+		jopt.Option{Name: "max-partition-memory-bytes", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes", Default: "16384",
+			Help: "Deprecated name of --batch-size, which it overrides."},
+		jopt.Option{Name: "line-reader", Arg: jopt.RequiredArg, ArgName: "reader_class", Default: lineReaderClass,
+			Help: "Only the default is supported: one record for each line."},
+		jopt.Option{Name: "socket-buffer-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size",
+			Help: "Bytes of the socket's send buffer (send.buffer.bytes). By default, the operating system chooses."},
+		jopt.Option{Name: "property", Arg: jopt.RequiredArg, ArgName: "key=value", Help: "Deprecated name of --reader-property."},
+		jopt.Option{Name: "reader-property", Arg: jopt.RequiredArg, ArgName: "key=value", Help: readerPropertyHelp},
+		jopt.Option{Name: "reader-config", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "A properties file of reader settings; --reader-property overrides it."},
+		jopt.Option{Name: "producer-property", Arg: jopt.RequiredArg, ArgName: "key=value",
+			Help: "Deprecated name of --command-property."},
+		jopt.Option{Name: "command-property", Arg: jopt.RequiredArg, ArgName: "key=value",
+			Help: "One client setting as key=value; it overrides --command-config. Repeatable."},
+		jopt.Option{Name: "producer.config", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "Deprecated name of --command-config."},
+		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file", Help: client.ConfigHelp},
 	)
 }
 

@@ -15,25 +15,35 @@ import (
 )
 
 const (
-	shareConsumerPurpose = "This tool helps to read data from Kafka topics using share groups and outputs it to standard output."
-	shareConsumerLogger  = formatterPackage + "ConsoleShareConsumer"
+	shareConsumerLogger = formatterPackage + "ConsoleShareConsumer"
 	// shareGroupDefault is the group of those who name none.
 	shareGroupDefault = "console-share-consumer"
 )
 
+var shareConsumerPurpose = jopt.Purpose{
+	Help:        "Print the records of a topic as a member of a share group.",
+	NoArguments: "This tool helps to read data from Kafka topics using share groups and outputs it to standard output.",
+}
+
 func consoleShareParser() *jopt.Parser {
-	defaults := strings.Replace(formatterDefaults, " print.offset=true|false\n", " print.offset=true|false\n print.delivery=true|false\n", 1)
 	return jopt.New(append(consumerOptions(),
-		jopt.Option{Name: "consumer-config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "(DEPRECATED) Consumer config properties file. Note that [command-property] takes precedence over this config. This option will be removed in a future version. Use --command-config instead."},
-		jopt.Option{Name: "formatter", Arg: jopt.RequiredArg, ArgName: "class", Default: formatterPackage + "DefaultMessageFormatter", Help: "The name of a class to use for formatting Kafka messages for display."},
-		jopt.Option{Name: "property", Arg: jopt.RequiredArg, ArgName: "prop", Help: "(DEPRECATED) The properties to initialize the message formatter. " + defaults + " \nThis option will be removed in a future version. Use --formatter-property instead."},
-		jopt.Option{Name: "formatter-property", Arg: jopt.RequiredArg, ArgName: "prop", Help: "The properties to initialize the message formatter. " + defaults},
-		jopt.Option{Name: "timeout-ms", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "timeout_ms", Help: "If specified, exit if no message is available for consumption for the specified interval."},
-		jopt.Option{Name: "reject", Help: "If specified, messages are rejected as they are consumed."},
-		jopt.Option{Name: "release", Help: "If specified, messages are released as they are consumed."},
-		jopt.Option{Name: "reject-message-on-error", Help: "If there is an error when processing a message, reject it instead of halting."},
-		jopt.Option{Name: "enable-systest-events", Help: "Log lifecycle events of the share consumer in addition to logging consumed messages. (This is specific for system tests.)"},
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "share group id", Help: "The share group id of the consumer."},
+		jopt.Option{Name: "consumer-config", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "Deprecated name of --command-config."},
+		jopt.Option{Name: "formatter", Arg: jopt.RequiredArg, ArgName: "class", Default: formatterPackage + "DefaultMessageFormatter",
+			Help: "How to print records: DefaultMessageFormatter, LoggingMessageFormatter, NoOpMessageFormatter or one of " +
+				"Kafka's formatters for internal topics, by full class name. Custom Java classes cannot be loaded."},
+		jopt.Option{Name: "property", Arg: jopt.RequiredArg, ArgName: "key=value", Help: "Deprecated name of --formatter-property."},
+		jopt.Option{Name: "formatter-property", Arg: jopt.RequiredArg, ArgName: "key=value",
+			Help: formatterPropertyHelp + "\nprint.delivery=true adds the delivery count."},
+		jopt.Option{Name: "timeout-ms", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "timeout_ms",
+			Help: "Exit after this many milliseconds without a record. By default, wait without limit."},
+		jopt.Option{Name: "reject",
+			Help: "Reject each record after printing it, so that it is not delivered again. By default, accept it."},
+		jopt.Option{Name: "release", Help: "Release each record after printing it, so that it can be delivered again."},
+		jopt.Option{Name: "reject-message-on-error", Help: "Reject a record that cannot be formatted and go on, instead of exiting."},
+		jopt.Option{Name: "enable-systest-events", Help: "Print shutdown_complete on exit, for test harnesses."},
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group",
+			Help: "The share group to join. By default, " + shareGroupDefault + "."},
 	)...)
 }
 

@@ -16,30 +16,37 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-const (
-	dumpLogPurpose = "This tool helps to parse a log file and dump its contents to the console, useful for debugging a seemingly corrupt log segment."
-	stringDecoder  = "org.apache.kafka.tools.api.StringDecoder"
-	decoderHelp    = "This class should implement org.apache.kafka.tools.api.Decoder trait. Custom jar should be available in kafka/libs directory."
-)
+const stringDecoder = "org.apache.kafka.tools.api.StringDecoder"
+
+var dumpLogPurpose = jopt.Purpose{
+	Help: "Print and check log segments, indexes and snapshots. Needs no broker.",
+	NoArguments: "This tool helps to parse a log file and dump its contents to the console, useful for debugging a seemingly " +
+		"corrupt log segment.",
+}
 
 func dumpLogParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "print-data-log", Help: "If set, printing the messages content when dumping data logs. Automatically set if any decoder option is specified."},
-		jopt.Option{Name: "verify-index-only", Help: "If set, just verify the index log without printing its content."},
-		jopt.Option{Name: "index-sanity-check", Help: "If set, just checks the index sanity without printing its content. This is the same check that is executed on broker startup to determine if an index needs rebuilding or not."},
-		jopt.Option{Name: "files", Arg: jopt.RequiredArg, ArgName: "file1, file2, ...", Help: "REQUIRED: The comma separated list of data and index log files to be dumped."},
-		jopt.Option{Name: "max-message-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "5242880", Help: "Size of largest message."},
-		jopt.Option{Name: "max-bytes", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "2147483647", Help: "Limit the amount of total batches read in bytes avoiding reading the whole .log file(s)."},
-		jopt.Option{Name: "deep-iteration", Help: "If set, uses deep instead of shallow iteration. Automatically set if print-data-log is enabled."},
-		jopt.Option{Name: "value-decoder-class", Arg: jopt.OptionalArg, Default: stringDecoder, Help: "If set, used to deserialize the messages. " + decoderHelp},
-		jopt.Option{Name: "key-decoder-class", Arg: jopt.OptionalArg, Default: stringDecoder, Help: "If set, used to deserialize the keys. " + decoderHelp},
-		jopt.Option{Name: "offsets-decoder", Help: "If set, log data will be parsed as offset data from the __consumer_offsets topic."},
-		jopt.Option{Name: "transaction-log-decoder", Help: "If set, log data will be parsed as transaction metadata from the __transaction_state topic."},
-		jopt.Option{Name: "cluster-metadata-decoder", Help: "If set, log data will be parsed as cluster metadata records."},
-		jopt.Option{Name: "remote-log-metadata-decoder", Help: "If set, log data will be parsed as TopicBasedRemoteLogMetadataManager (RLMM) metadata records." +
-			" Instead, the value-decoder-class option can be used if a custom RLMM implementation is configured."},
-		jopt.Option{Name: "share-group-state-decoder", Help: "If set, log data will be parsed as share group state data from the __share_group_state topic."},
-		jopt.Option{Name: "skip-record-metadata", Help: "Skip metadata when printing records. This flag also skips control records."},
+		jopt.Option{Name: "print-data-log", Help: "Print each record with its key and value. Every decoder option implies this."},
+		jopt.Option{Name: "verify-index-only", Help: "Check an index against its log, without printing the entries."},
+		jopt.Option{Name: "index-sanity-check", Help: "Check only that an index is well formed, without printing the entries."},
+		jopt.Option{Name: "files", Arg: jopt.RequiredArg, ArgName: "files",
+			Help: "Files to print, separated by commas: .log, .index, .timeindex, .txnindex, .snapshot or .checkpoint. " +
+				"Required."},
+		jopt.Option{Name: "max-message-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "5242880",
+			Help: "Bytes of the log to read at each position when checking an offset index."},
+		jopt.Option{Name: "max-bytes", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "2147483647",
+			Help: "Read at most this many bytes of each log file."},
+		jopt.Option{Name: "deep-iteration", Help: "Print a line for each record, as well as for each batch."},
+		jopt.Option{Name: "value-decoder-class", Arg: jopt.OptionalArg, Default: stringDecoder,
+			Help: "How to print values: StringDecoder, IntegerDecoder, LongDecoder or DefaultDecoder (the raw bytes)."},
+		jopt.Option{Name: "key-decoder-class", Arg: jopt.OptionalArg, Default: stringDecoder,
+			Help: "Like --value-decoder-class, for keys."},
+		jopt.Option{Name: "offsets-decoder", Help: "Decode the records of __consumer_offsets."},
+		jopt.Option{Name: "transaction-log-decoder", Help: "Decode the records of __transaction_state."},
+		jopt.Option{Name: "cluster-metadata-decoder", Help: "Decode the records of the metadata log and its snapshots."},
+		jopt.Option{Name: "remote-log-metadata-decoder", Help: "Decode the records of __remote_log_metadata."},
+		jopt.Option{Name: "share-group-state-decoder", Help: "Decode the records of __share_group_state."},
+		jopt.Option{Name: "skip-record-metadata", Help: "Leave out each record's offset, timestamp, sizes and header keys."},
 	)
 }
 

@@ -17,10 +17,15 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const consumerGroupsPurpose = "This tool helps to list, describe, delete and manage the offsets of consumer groups."
+var consumerGroupsPurpose = jopt.Purpose{
+	Help:        "Inspect and delete consumer groups, and move their offsets.",
+	NoArguments: "This tool helps to list, describe, delete and manage the offsets of consumer groups.",
+}
 
 const noExecuteWarning = "WARN: No action will be performed as the --execute option is missing. In version 5.0, this command will require either --dry-run or --execute to be specified. " +
 	"You should add the --dry-run option explicitly if you are scripting this command and want to keep the current default behavior without prompting."
+
+const groupTimeoutHelp = "Milliseconds to wait for each answer from the cluster, retries included."
 
 // missingColumn stands for a value that there is not.
 const missingColumn = "-"
@@ -37,53 +42,54 @@ var resetWays = []string{"by-duration", "from-file", "shift-by", "to-current", "
 // resetOptions are the options of --reset-offsets: where to, and whether it is done. Some tools lack some of them.
 func resetOptions(without ...string) []jopt.Option {
 	return slices.DeleteFunc([]jopt.Option{
-		{Name: "to-offset", Arg: jopt.RequiredArg, Type: "Long", ArgName: "offset", Help: "Reset offsets to a specific offset."},
-		{Name: "from-file", Arg: jopt.RequiredArg, ArgName: "path to CSV file", Help: "Reset offsets to values defined in CSV file."},
-		{Name: "to-datetime", Arg: jopt.RequiredArg, ArgName: "datetime", Help: "Reset offsets to offset from datetime. Format: 'YYYY-MM-DDThh:mm:ss.sss'"},
-		{Name: "by-duration", Arg: jopt.RequiredArg, ArgName: "duration", Help: "Reset offsets by duration from current timestamp. Format: 'PnDTnHnMnS'"},
-		{Name: "to-earliest", Help: "Reset offsets to earliest offset."},
-		{Name: "to-latest", Help: "Reset offsets to latest offset."},
-		{Name: "to-current", Help: "Reset offsets to current offset."},
-		{Name: "shift-by", Arg: jopt.RequiredArg, Type: "Long", ArgName: "number-of-offsets", Help: "Reset offsets shifting current offset by 'n', where 'n' can be positive or negative."},
-		{Name: "dry-run", Help: "Output offset reset information without executing the operation. Supported operation: reset-offsets."},
-		{Name: "execute", Help: "Execute the offset reset operation. Supported operation: reset-offsets."},
-		{Name: "export", Help: "Generate offset reset information in CSV format for export to a file. Supported operation: reset-offsets."},
+		{Name: "to-offset", Arg: jopt.RequiredArg, Type: "Long", ArgName: "offset",
+			Help: "Move to this offset, or to the nearest one that the partition has."},
+		{Name: "from-file", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "Move to the offsets in this CSV file, as --export writes it."},
+		{Name: "to-datetime", Arg: jopt.RequiredArg, ArgName: "datetime",
+			Help: "Move to the first record at or after this time, such as 2026-01-31T08:00:00.000."},
+		{Name: "by-duration", Arg: jopt.RequiredArg, ArgName: "duration",
+			Help: "Move to the first record no older than this ISO 8601 duration, such as PT1H30M."},
+		{Name: "to-earliest", Help: "Move to the start of each partition."},
+		{Name: "to-latest", Help: "Move to the end of each partition."},
+		{Name: "to-current", Help: "Keep the group's current offsets; useful with --export."},
+		{Name: "shift-by", Arg: jopt.RequiredArg, Type: "Long", ArgName: "count",
+			Help: "Move forward by this many offsets; a negative number moves back."},
+		{Name: "dry-run", Help: "With --reset-offsets: print the new offsets without committing them."},
+		{Name: "execute", Help: "With --reset-offsets: commit the new offsets."},
+		{Name: "export", Help: "With --reset-offsets: print the new offsets as CSV, for --from-file."},
 	}, func(o jopt.Option) bool { return slices.Contains(without, o.Name) })
 }
 
 func consumerGroupsParser() *jopt.Parser {
 	return jopt.New(append(resetOptions(),
-		client.ServerOption("The server(s) to connect to. REQUIRED for all options except for --validate-regex."),
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group id", Help: "The consumer group id."},
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic whose offset information should be deleted or reset. In `reset-offsets` case, partitions can be specified using this format: `topic:0,1,2`, where 0,1,2 are the partitions to be included. Reset-offsets also supports multiple topics."},
-		jopt.Option{Name: "all-topics", Help: "Apply to all topics."},
-		jopt.Option{Name: "list", Help: "List all consumer groups."},
-		jopt.Option{Name: "describe", Help: "Describe consumer group and list offset lag (number of messages not yet processed) related to given group."},
-		jopt.Option{Name: "all-groups", Help: "Apply to all consumer groups."},
-		jopt.Option{Name: "delete", Help: "Delete topic partition offsets and ownership information for one or more consumer groups."},
-		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout (ms)", Default: "30000", Help: "The timeout that can be set for some use cases. For example, it can be used when describing the group " +
-			"to specify the maximum amount of time in milliseconds to wait before the group stabilizes (when the group is just created, or is going through some changes)."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file", Help: "Property file containing configs to be passed to Admin Client and Consumer."},
-		jopt.Option{Name: "reset-offsets", Help: "Reset offsets of consumer group. Supports one consumer group at a time, and instances should be inactive\n" +
-			"Has 2 execution options: --dry-run (the default) to plan which offsets to reset, and --execute to update the offsets. \n" +
-			"Additionally, the --export option can be used to generate the offsets in CSV format for export to a file.\n" +
-			"You must choose one of the following reset specifications: --to-datetime, --by-duration, --to-earliest, --to-latest, --shift-by, --from-file, --to-current, --to-offset.\n" +
-			"To define the scope, use --all-topics or --topic. The scope must be specified unless you use --from-file."},
-		jopt.Option{Name: "delete-offsets", Help: "Delete offsets of consumer group. Supports one consumer group at a time, and multiple topics."},
-		jopt.Option{Name: "members", Help: "Describe members of the group. This option may be used with the --describe option only.\n" +
-			"Example: --bootstrap-server localhost:9092 --describe --group group1 --members"},
-		jopt.Option{Name: "verbose", Help: "Provide additional information, if any, when describing the group. This option may be used with the --describe option only."},
-		jopt.Option{Name: "offsets", Help: "Describe the group and list all topic partitions in the group along with their offset lag. This is the default sub-action of and may be used with the --describe option only.\n" +
-			"Example: --bootstrap-server localhost:9092 --describe --group group1 --offsets"},
-		jopt.Option{Name: "state", Arg: jopt.OptionalArg, Help: "When specified with --describe, it displays the state of the group.\n" +
-			"Example: --bootstrap-server localhost:9092 --describe --group group1 --state\n" +
-			"When specified with --list, it displays the states of the groups. It can also be used to list groups with specific states.\n" +
-			"Example: --bootstrap-server localhost:9092 --list --state stable,empty\n" +
-			"This option may be used with --describe and --list options only."},
-		jopt.Option{Name: "type", Arg: jopt.OptionalArg, Help: "When specified with --list, it displays the types of the groups. It can also be used to list groups with specific types.\n" +
-			"Example: --bootstrap-server localhost:9092 --list --type classic,consumer\n" +
-			"This option may be used with the --list option only."},
-		jopt.Option{Name: "validate-regex", Arg: jopt.RequiredArg, ArgName: "regex", Help: "Validate the syntax of the regular expression according to the RE2 format."},
+		client.ServerOption("Required, except with --validate-regex."),
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group id", Help: "The group to act on. Repeatable."},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic",
+			Help: "A topic for --reset-offsets or --delete-offsets; orders:0,1 names only some partitions. Repeatable."},
+		jopt.Option{Name: "all-topics", Help: "With --reset-offsets: every topic for which the group has offsets."},
+		jopt.Option{Name: "list", Help: "Print the names of the consumer groups."},
+		jopt.Option{Name: "describe", Help: "Show a group's offsets and lag, or its --members or --state."},
+		jopt.Option{Name: "all-groups", Help: "Act on every group of this type."},
+		jopt.Option{Name: "delete", Help: "Delete groups that have no members, with their offsets."},
+		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "ms", Default: "30000",
+			Help: groupTimeoutHelp},
+		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file", Help: client.ConfigHelp},
+		jopt.Option{Name: "reset-offsets",
+			Help: "Move the offsets of a group that has no members. Say where with a --to-* option, --by-duration or " +
+				"--shift-by, and for what with --topic or --all-topics; or use --from-file. Nothing changes without " +
+				"--execute."},
+		jopt.Option{Name: "delete-offsets", Help: "Delete the offsets of one --group for --topic."},
+		jopt.Option{Name: "members", Help: "With --describe: show the members and what is assigned to them."},
+		jopt.Option{Name: "verbose", Help: "With --describe: add columns, such as epochs and assignments."},
+		jopt.Option{Name: "offsets", Help: "With --describe: show offsets and lag by partition. This is the default view."},
+		jopt.Option{Name: "state", Arg: jopt.OptionalArg,
+			Help: "With --describe: show the group's state and coordinator. With --list: add each group's state; a value such " +
+				"as stable,empty lists only those."},
+		jopt.Option{Name: "type", Arg: jopt.OptionalArg,
+			Help: "With --list: add each group's type; the value classic or consumer lists only those."},
+		jopt.Option{Name: "validate-regex", Arg: jopt.RequiredArg, ArgName: "regex",
+			Help: "Check whether brokers would accept this subscription pattern (RE2 syntax). Needs no broker."},
 	)...)
 }
 
@@ -122,7 +128,7 @@ func printGroupError(env command.Env, message string) {
 }
 
 // parseGroupTool is ParseCommand with the check that Kafka's parser makes before it answers --version.
-func parseGroupTool(env command.Env, args []string, parser *jopt.Parser, purpose string) (*jopt.OptionSet, error) {
+func parseGroupTool(env command.Env, args []string, parser *jopt.Parser, purpose jopt.Purpose) (*jopt.OptionSet, error) {
 	set, err := parser.Parse(args)
 	if err != nil {
 		return nil, err

@@ -14,19 +14,23 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const groupsPurpose = "This tool helps to list groups of all types."
+var groupsPurpose = jopt.Purpose{
+	Help: "List the groups of a cluster, whatever their type.",
+}
 
 func groupsParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Required: true, Help: "REQUIRED: The Kafka server to connect to."},
-		client.AdminConfigOption("command config property file"),
-		jopt.Option{Name: "list", Help: "List the groups."},
-		jopt.Option{Name: "group-type", Arg: jopt.RequiredArg, ArgName: "type", Help: "Filter the groups based on group type. Valid types are: 'classic', 'consumer', 'share' and 'streams'."},
-		jopt.Option{Name: "protocol", Arg: jopt.RequiredArg, ArgName: "protocol", Help: "Filter the groups based on protocol type."},
-		jopt.Option{Name: "consumer", Help: "Filter the groups to show all kinds of consumer groups, including classic and simple consumer groups. " +
-			"This matches group type 'consumer', and group type 'classic' where the protocol type is 'consumer' or empty."},
-		jopt.Option{Name: "share", Help: "Filter the groups to show share groups."},
-		jopt.Option{Name: "streams", Help: "Filter the groups to show streams groups."},
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port", Required: true,
+			Help: client.ServerHelp},
+		client.AdminConfigOption(),
+		jopt.Option{Name: "list", Help: "Print each group with its type and protocol. Required."},
+		jopt.Option{Name: "group-type", Arg: jopt.RequiredArg, ArgName: "type",
+			Help: "List only this type: classic, consumer, share or streams."},
+		jopt.Option{Name: "protocol", Arg: jopt.RequiredArg, ArgName: "protocol",
+			Help: "List only groups with this protocol type, such as connect."},
+		jopt.Option{Name: "consumer", Help: "List only groups of consumers, on either group protocol."},
+		jopt.Option{Name: "share", Help: "List only share groups."},
+		jopt.Option{Name: "streams", Help: "List only streams groups."},
 	)
 }
 

@@ -14,34 +14,38 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const shareGroupsPurpose = "This tool helps to list, describe, delete and manage the offsets of share groups."
+var shareGroupsPurpose = jopt.Purpose{
+	Help:        "Inspect and delete share groups, and move their offsets.",
+	NoArguments: "This tool helps to list, describe, delete and manage the offsets of share groups.",
+}
 
 var shareStates = []string{"Empty", "Stable", "Dead"}
 
 func shareGroupsParser() *jopt.Parser {
 	return jopt.New(append(resetOptions("by-duration", "shift-by"),
-		client.ServerOption("REQUIRED: The server(s) to connect to."),
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group id", Help: "The share group id."},
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic whose offset information should be deleted or reset. When resetting offsets, partitions can be specified using this format: `topic:0,1,2`, where 0,1,2 are the partitions to be included."},
-		jopt.Option{Name: "all-topics", Help: "Apply to all topics. Supported operation: reset-offsets."},
-		jopt.Option{Name: "list", Help: "List all share groups."},
-		jopt.Option{Name: "describe", Help: "Describe share group, members and offset information."},
-		jopt.Option{Name: "all-groups", Help: "Apply to all share groups."},
-		jopt.Option{Name: "delete", Help: "Delete share group."},
-		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout (ms)", Default: "30000", Help: "The timeout that can be set for some use cases. For example, it can be used when describing the group to specify the maximum amount of time in milliseconds to wait before the group stabilizes."},
-		client.AdminConfigOption("command config property file"),
-		jopt.Option{Name: "reset-offsets", Help: "Reset offsets of share group. Supports one share group at a time, and instances must be inactive.\n" +
-			"Has 2 execution options: --dry-run to plan which offsets to reset, and --execute to reset the offsets. \n" +
-			"Additionally, the --export option can be used to generate the offsets in CSV format for export to a file.\n" +
-			"You must choose one of the following reset specifications: --to-datetime, --to-earliest, --to-latest, --from-file, --to-current, --to-offset.\n" +
-			"To define the scope, use --all-topics or --topic. The scope must be specified unless you use --from-file.\n" +
-			"Fails if neither --dry-run nor --execute is specified."},
-		jopt.Option{Name: "delete-offsets", Help: "Delete offsets of share group. Supports one share group at a time, and multiple topics."},
-		jopt.Option{Name: "members", Help: "Describe members of the group. This option may be used with the --describe option only."},
-		jopt.Option{Name: "verbose", Help: "Provide additional information, if any, when describing the group. This option may be used with the --describe option only."},
-		jopt.Option{Name: "offsets", Help: "Describe the group and list all topic partitions in the group along with their offset information. This is the default sub-action and may be used with the --describe option only."},
-		jopt.Option{Name: "state", Arg: jopt.OptionalArg, Help: "When specified with --describe, it displays the state of the group.\n" +
-			"When specified with --list, it displays the state of all groups. It can also be used to list groups with specific states. Valid values are Empty, Stable and Dead."},
+		client.ServerOption("Required."),
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group id", Help: "The share group to act on."},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic",
+			Help: "A topic for --reset-offsets or --delete-offsets. For a reset, orders:0,1 names only some partitions. " +
+				"Repeatable."},
+		jopt.Option{Name: "all-topics", Help: "With --reset-offsets: every topic for which the group has offsets."},
+		jopt.Option{Name: "list", Help: "Print the names of the share groups."},
+		jopt.Option{Name: "describe", Help: "Show a group's start offsets and lag, or its --members or --state."},
+		jopt.Option{Name: "all-groups", Help: "Act on every group of this type."},
+		jopt.Option{Name: "delete", Help: "Delete groups that have no members."},
+		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "ms", Default: "30000",
+			Help: groupTimeoutHelp},
+		client.AdminConfigOption(),
+		jopt.Option{Name: "reset-offsets",
+			Help: "Move the start offsets of one group that has no members. Say where with a --to-* option, and for what with " +
+				"--topic or --all-topics; or use --from-file. Needs --dry-run or --execute."},
+		jopt.Option{Name: "delete-offsets", Help: "Delete the offsets of one --group for --topic."},
+		jopt.Option{Name: "members", Help: "With --describe: show the members and what is assigned to them."},
+		jopt.Option{Name: "verbose", Help: "With --describe: add the epochs."},
+		jopt.Option{Name: "offsets", Help: "With --describe: show offsets and lag by partition. This is the default view."},
+		jopt.Option{Name: "state", Arg: jopt.OptionalArg,
+			Help: "With --describe: show the group's state and coordinator. With --list: add each group's state; a value " +
+				"(Empty, Stable, Dead) lists only those."},
 	)...)
 }
 

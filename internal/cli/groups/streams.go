@@ -18,39 +18,44 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const streamsGroupsPurpose = "This tool helps to list, describe, delete and manage the offsets of streams groups."
+var streamsGroupsPurpose = jopt.Purpose{
+	Help:        "Inspect and delete streams groups, and move their offsets.",
+	NoArguments: "This tool helps to list, describe, delete and manage the offsets of streams groups.",
+}
 
 var streamsStates = []string{"Empty", "NotReady", "Stable", "Assigning", "Reconciling", "Dead"}
 
 func streamsGroupsParser() *jopt.Parser {
 	return jopt.New(append(resetOptions(),
-		client.ServerOption("REQUIRED: The server(s) to connect to."),
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group id", Help: "The streams group id."},
-		jopt.Option{Name: "input-topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The input topic whose committed offset should be deleted or reset. In --reset-offsets case, partitions can be specified using this format: `topic:0,1,2`, where 0,1,2 are the partitions to be included. Multiple input topics can be specified. Supported operations: delete-offsets, reset-offsets."},
-		jopt.Option{Name: "all-input-topics", Help: "Consider all input topics used in the topology of the group. Supported operations: delete-offsets, reset-offsets."},
-		jopt.Option{Name: "list", Help: "List all streams groups."},
-		jopt.Option{Name: "describe", Help: "Describe streams group and list offset lag related to given group."},
-		jopt.Option{Name: "all-groups", Help: "Apply to all streams groups."},
-		jopt.Option{Name: "delete", Help: "Delete topic partition offsets and ownership information for one or more streams groups."},
-		jopt.Option{Name: "delete-offsets", Help: "Delete offsets of streams group. Supports one streams group at a time, and multiple topics."},
-		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout (ms)", Default: "30000", Help: "The timeout that can be set for some use cases. For example, it can be used when describing the group " +
-			"to specify the maximum amount of time in milliseconds to wait before the group stabilizes."},
-		client.AdminConfigOption("command config property file"),
-		jopt.Option{Name: "state", Arg: jopt.OptionalArg, Help: "When specified with --list, it displays the state of all groups. It can also be used to list groups with specific states. Valid values are Empty, NotReady, Stable, Assigning, Reconciling, and Dead."},
-		jopt.Option{Name: "members", Help: "Describe members of the group. This option may be used with the --describe option only."},
-		jopt.Option{Name: "offsets", Help: "Describe the group and list all topic partitions in the group along with their offset information.This is the default sub-action and may be used with the --describe option only."},
-		jopt.Option{Name: "topology", Help: "Describe the topology of the streams group, as recorded by the broker's topology description plugin. This option may be used with the '--describe' option only."},
-		jopt.Option{Name: "reset-offsets", Help: "Reset offsets of streams group. The instances should be inactive.\n" +
-			"Has 2 execution options: --dry-run to plan which offsets to reset, and --execute to update the offsets.\n" +
-			"If you use --execute, all internal topics linked to the group will also be deleted.\n" +
-			"Additionally, the --export option can be used to generate the offsets in CSV format for export to a file.\n" +
-			"You must choose one of the following reset specifications: --to-datetime, --by-duration, --to-earliest, --to-latest, --shift-by, --from-file, --to-current, --to-offset.\n" +
-			"To define the scope, use --all-input-topics or --input-topic. The scope must be specified unless you use --from-file.\n" +
-			"Fails if neither --dry-run nor --execute is specified."},
-		jopt.Option{Name: "delete-internal-topic", Arg: jopt.RequiredArg, Help: "Delete specified internal topic of the streams group. Supported operation: reset-offsets.This option is applicable only when --execute is used."},
-		jopt.Option{Name: "delete-all-internal-topics", Help: "Delete all internal topics linked to the streams group. Supported operations: reset-offsets, delete. " +
-			"With reset-offsets, this option is applicable only when --execute is used."},
-		jopt.Option{Name: "verbose", Help: "Use with --describe --state to show group epoch and target assignment epoch.\nUse with --describe --members to show for each member the member epoch, target assignment epoch, current assignment, target assignment, and whether member is still using the classic rebalance protocol.\nUse with --describe --offsets and --describe to show leader epochs for each partition."},
+		client.ServerOption("Required."),
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group id",
+			Help: "The streams group to act on: the application's id."},
+		jopt.Option{Name: "input-topic", Arg: jopt.RequiredArg, ArgName: "topic",
+			Help: "A topic for --reset-offsets or --delete-offsets; orders:0,1 names only some partitions. Repeatable."},
+		jopt.Option{Name: "all-input-topics", Help: "In place of --input-topic: every topic that the application reads."},
+		jopt.Option{Name: "list", Help: "Print the names of the streams groups."},
+		jopt.Option{Name: "describe", Help: "Show a group's lag, or its --members, --state or --topology."},
+		jopt.Option{Name: "all-groups", Help: "Act on every group of this type."},
+		jopt.Option{Name: "delete", Help: "Delete groups that have no members, with their offsets."},
+		jopt.Option{Name: "delete-offsets", Help: "Delete the offsets of one --group for its input topics."},
+		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "ms", Default: "30000",
+			Help: groupTimeoutHelp},
+		client.AdminConfigOption(),
+		jopt.Option{Name: "state", Arg: jopt.OptionalArg,
+			Help: "With --describe: show the group's state and coordinator. With --list: add each group's state; a value " +
+				"(Empty, NotReady, Stable, Assigning, Reconciling, Dead) lists only those."},
+		jopt.Option{Name: "members", Help: "With --describe: show the members and what is assigned to them."},
+		jopt.Option{Name: "offsets", Help: "With --describe: show offsets and lag by partition. This is the default view."},
+		jopt.Option{Name: "topology", Help: "With --describe: show the topology, if the broker has a description of it."},
+		jopt.Option{Name: "reset-offsets",
+			Help: "Move the offsets of a group that has no members. Say where with a --to-* option, --by-duration or " +
+				"--shift-by, and for what with --input-topic or --all-input-topics; or use --from-file. Needs --dry-run or " +
+				"--execute."},
+		jopt.Option{Name: "delete-internal-topic", Arg: jopt.RequiredArg,
+			Help: "With --reset-offsets --execute: also delete this internal topic. Repeatable."},
+		jopt.Option{Name: "delete-all-internal-topics",
+			Help: "With --delete, or with --reset-offsets --execute: also delete the application's internal topics."},
+		jopt.Option{Name: "verbose", Help: "With --describe: add epochs, and the target assignments or committed offsets."},
 	)...)
 }
 

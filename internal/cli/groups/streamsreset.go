@@ -18,38 +18,40 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const streamsResetPurpose = `This tool helps to quickly reset an application in order to reprocess its data from scratch.
-* This tool resets offsets of input topics to the earliest available offset (by default), or to a specific defined position* This tool deletes the internal topics that were created by Kafka Streams (topics starting with "<application.id>-").
-The tool finds these internal topics automatically. If the topics flagged automatically for deletion by the dry-run are unsuitable, you can specify a subset with the "--internal-topics" option.
-* This tool will not delete output topics (if you want to delete them, you need to do it yourself with the bin/kafka-topics.sh command).
-* This tool will not clean up the local state on the stream application instances (the persisted stores used to cache aggregation results).
-You need to call KafkaStreams#cleanUp() in your application or manually delete them from the directory specified by "state.dir" configuration (${java.io.tmpdir}/kafka-streams/<application.id> by default).
-* When long session timeout has been configured, active members could take longer to get expired on the broker thus blocking the reset job to complete. Use the "--force" option could remove those left-over members immediately. Make sure to stop all stream applications when this option is specified to avoid unexpected disruptions.
-
-*** Important! You will get wrong output if you don't clean up the local stores after running the reset tool!
-
-*** Warning! This tool makes irreversible changes to your application. It is strongly recommended that you run this once with "--dry-run" to preview your changes before making them.
-
-`
+var streamsResetPurpose = jopt.Purpose{
+	Help: "Make a stopped Kafka Streams application start over: move its input offsets and delete its internal topics. " +
+		"This cannot be undone, so try --dry-run first.\n\nOutput topics and local state stay. Before restarting, " +
+		"delete the application's directory under state.dir on every instance, or its results will be wrong.",
+}
 
 func streamsResetParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "application-id", Arg: jopt.RequiredArg, ArgName: "id", Required: true, Help: "REQUIRED: The Kafka Streams application ID (application.id)."},
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server to connect to", Default: "localhost:9092", Help: "The server(s) to connect to. The broker list string in the form HOST1:PORT1,HOST2:PORT2."},
-		jopt.Option{Name: "input-topics", Arg: jopt.RequiredArg, ArgName: "list", Help: "Comma-separated list of user input topics. For these topics, the tool by default will reset the offset to the earliest available offset. Reset to other offset position by appending other reset offset option, ex: --input-topics foo --shift-by 5"},
-		jopt.Option{Name: "intermediate-topics", Arg: jopt.RequiredArg, ArgName: "list", Help: "[deprecated] Comma-separated list of intermediate user topics (topics that are input and output topics). For these topics, the tool will skip to the end."},
-		jopt.Option{Name: "internal-topics", Arg: jopt.RequiredArg, ArgName: "list", Help: "Comma-separated list of internal topics to delete. Must be a subset of the internal topics marked for deletion by the default behaviour (do a dry-run without this option to view these topics)."},
-		jopt.Option{Name: "to-offset", Arg: jopt.RequiredArg, Type: "Long", Help: "Reset offsets to a specific offset."},
-		jopt.Option{Name: "to-datetime", Arg: jopt.RequiredArg, Help: "Reset offsets to offset from datetime. Format: 'YYYY-MM-DDThh:mm:ss.sss'"},
-		jopt.Option{Name: "by-duration", Arg: jopt.RequiredArg, Help: "Reset offsets to offset by duration from current timestamp. Format: 'PnDTnHnMnS'"},
-		jopt.Option{Name: "to-earliest", Help: "Reset offsets to earliest offset."},
-		jopt.Option{Name: "to-latest", Help: "Reset offsets to latest offset."},
-		jopt.Option{Name: "from-file", Arg: jopt.RequiredArg, Help: "Reset offsets to values defined in CSV file."},
-		jopt.Option{Name: "shift-by", Arg: jopt.RequiredArg, Type: "Long", ArgName: "number-of-offsets", Help: "Reset offsets shifting current offset by 'n', where 'n' can be positive or negative"},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file name", Help: "Config properties file to be passed to admin clients and embedded consumer."},
-		jopt.Option{Name: "config-file", Arg: jopt.RequiredArg, ArgName: "file name", Help: "(DEPRECATED) Property file containing configs to be passed to admin clients and embedded consumer. This option will be removed in a future version. Use --command-config instead."},
-		jopt.Option{Name: "force", Help: "Force the removal of members of the consumer group (intended to remove stopped members if a long session timeout was used). Make sure to shut down all stream applications when this option is specified to avoid unexpected rebalances."},
-		jopt.Option{Name: "dry-run", Help: "Display the actions that would be performed without executing the reset commands."},
+		jopt.Option{Name: "application-id", Arg: jopt.RequiredArg, ArgName: "id", Required: true,
+			Help: "The application.id of the application to reset."},
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port", Default: "localhost:9092",
+			Help: client.ServerHelp},
+		jopt.Option{Name: "input-topics", Arg: jopt.RequiredArg, ArgName: "list",
+			Help: "Topics to read again, separated by commas. They move to their start, unless another option says where."},
+		jopt.Option{Name: "intermediate-topics", Arg: jopt.RequiredArg, ArgName: "list",
+			Help: "Deprecated. Topics that the application both writes and reads, separated by commas. They move to their end."},
+		jopt.Option{Name: "internal-topics", Arg: jopt.RequiredArg, ArgName: "list",
+			Help: "Delete only these internal topics, separated by commas. By default, all that --dry-run lists."},
+		jopt.Option{Name: "to-offset", Arg: jopt.RequiredArg, Type: "Long",
+			Help: "Move to this offset, or to the nearest one that the partition has."},
+		jopt.Option{Name: "to-datetime", Arg: jopt.RequiredArg,
+			Help: "Move to the first record at or after this time, such as 2026-01-31T08:00:00.000."},
+		jopt.Option{Name: "by-duration", Arg: jopt.RequiredArg,
+			Help: "Move to the first record no older than this ISO 8601 duration, such as PT1H30M."},
+		jopt.Option{Name: "to-earliest", Help: "Move to the start of each partition."},
+		jopt.Option{Name: "to-latest", Help: "Move to the end of each partition."},
+		jopt.Option{Name: "from-file", Arg: jopt.RequiredArg,
+			Help: "Move to the offsets in this file, which has lines of topic,partition,offset."},
+		jopt.Option{Name: "shift-by", Arg: jopt.RequiredArg, Type: "Long", ArgName: "count",
+			Help: "Move forward by this many offsets; a negative number moves back."},
+		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file", Help: client.ConfigHelp},
+		jopt.Option{Name: "config-file", Arg: jopt.RequiredArg, ArgName: "file", Help: "Deprecated name of --command-config."},
+		jopt.Option{Name: "force", Help: "Remove the group's remaining members instead of refusing. Stop every instance first."},
+		jopt.Option{Name: "dry-run", Help: "Print the plan without moving offsets or deleting topics. --force still removes members."},
 	)
 }
 

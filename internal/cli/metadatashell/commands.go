@@ -37,25 +37,26 @@ func shellCommands() []shellCommand {
 		return []*argparse.Argument{{Flags: []string{name}, Many: many, Help: help}}
 	}
 	return []shellCommand{
-		{name: "cat", description: "Show the contents of metadata files.", run: (*shell).cat,
-			arguments: paths("targets", "+", "The metadata files to display.")},
-		{name: "cd", description: "Set the current working directory.", run: (*shell).cd, promptOnly: true,
-			arguments: paths("target", "?", "The directory to change to.")},
-		{name: "exit", description: "Exit the metadata shell.", promptOnly: true,
+		{name: "cat", description: "Print files.", run: (*shell).cat,
+			arguments: paths("targets", "+", "Files to print; wildcards work.")},
+		{name: "cd", description: "Change the directory.", run: (*shell).cd, promptOnly: true,
+			arguments: paths("target", "?", "Where to go. By default, the root.")},
+		{name: "exit", description: "Leave the shell.", promptOnly: true,
 			run: func(sh *shell, _ *argparse.Values) { sh.ended = true }},
-		{name: "find", description: "Search for nodes in the directory hierarchy.", run: (*shell).find,
-			arguments: paths("paths", "*", "The paths to start at.")},
-		{name: "help", description: "Display this help message.", run: (*shell).help, promptOnly: true},
-		{name: "history", description: "Print command history.", run: (*shell).showHistory, promptOnly: true,
-			arguments: []*argparse.Argument{{Flags: []string{"numEntriesToShow"}, Many: "?", Type: "Integer", Help: "The number of entries to show."}}},
-		{name: "ls", description: "List metadata nodes.", run: (*shell).ls,
-			arguments: paths("targets", "*", "The metadata node paths to list.")},
-		{name: "man", description: "Show the help text for a specific command.", run: (*shell).man, promptOnly: true,
-			arguments: paths("cmd", "", "The command to get help text for.")},
-		{name: "pwd", description: "Print the current working directory.", promptOnly: true,
+		{name: "find", description: "Print every path below a directory.", run: (*shell).find,
+			arguments: paths("paths", "*", "Where to search. By default, here.")},
+		{name: "help", description: "List the commands.", run: (*shell).help, promptOnly: true},
+		{name: "history", description: "Show earlier commands.", run: (*shell).showHistory, promptOnly: true,
+			arguments: []*argparse.Argument{{Flags: []string{"numEntriesToShow"}, Many: "?", Type: "Integer",
+				Help: "How many of the latest to show. By default, all."}}},
+		{name: "ls", description: "List directories.", run: (*shell).ls,
+			arguments: paths("targets", "*", "What to list. By default, this directory.")},
+		{name: "man", description: "Explain one command.", run: (*shell).man, promptOnly: true,
+			arguments: paths("cmd", "", "The command's name.")},
+		{name: "pwd", description: "Print the directory that you are in.", promptOnly: true,
 			run: func(sh *shell, _ *argparse.Values) { fmt.Fprintln(sh.out, sh.workingDirectory()) }},
-		{name: "tree", description: "Show the contents of metadata nodes in a tree structure.", run: (*shell).tree,
-			arguments: paths("targets", "+", "The metadata nodes to display.")},
+		{name: "tree", description: "Print everything below a path, with contents.", run: (*shell).tree,
+			arguments: paths("targets", "+", "Paths to print; wildcards work.")},
 	}
 }
 
@@ -203,7 +204,7 @@ func (sh *shell) findBelow(path string, node shellNode) {
 }
 
 func (sh *shell) help(*argparse.Values) {
-	fmt.Fprint(sh.out, "Welcome to the Apache Kafka metadata shell.\n\n", shellParser(true).FullHelp())
+	fmt.Fprint(sh.out, "Browse the metadata like a file system.\n\n", shellParser(true).FullHelp())
 }
 
 func (sh *shell) man(v *argparse.Values) {

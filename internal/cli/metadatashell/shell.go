@@ -33,10 +33,10 @@ import (
 func metadataShellParser() *argparse.Parser {
 	return &argparse.Parser{
 		Prog:        "kafka-metadata-shell",
-		Description: "The Apache Kafka metadata shell",
+		Description: "Browse a cluster's metadata as a tree of files. Needs no broker.",
 		Arguments: []*argparse.Argument{
-			{Flags: []string{"--snapshot", "-s"}, Required: true, Help: "The metadata snapshot file to read."},
-			{Flags: []string{"command"}, Many: "*", Help: "The command to run."},
+			{Flags: []string{"--snapshot", "-s"}, Required: true, Help: "A snapshot or segment of the metadata log."},
+			{Flags: []string{"command"}, Many: "*", Help: "Run this command, such as ls /, and exit. Without one, show a prompt."},
 		},
 	}
 }

@@ -29,6 +29,8 @@ import (
 //
 //	walk.out, history.out  kafka-metadata-shell.sh --snapshot kafka.checkpoint <walk.in (history.in)
 //	tree.out               kafka-metadata-shell.sh --snapshot kafka.checkpoint tree /
+//
+// The text of help and man in walk.out is our own.
 const shellSnapshot = "testdata/kafka.checkpoint"
 
 // runShell runs kafka-metadata-shell. What it logs comes without the time.

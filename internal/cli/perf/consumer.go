@@ -3,7 +3,6 @@ package perf
 import (
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"regexp"
 	"strconv"
 	"strings"
@@ -17,16 +16,23 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const consumerPerfPurpose = "This tool is used to verify the consumer performance."
+var consumerPerfPurpose = jopt.Purpose{
+	Help:        "Read records and report the throughput.",
+	NoArguments: "This tool is used to verify the consumer performance.",
+}
 
 func consumerPerfParser() *jopt.Parser {
-	return jopt.New(append(readPerfOptions("Consumer", "Kafka consumer"),
-		client.ServerOption("REQUIRED: The server(s) to connect to."),
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to consume from."},
-		jopt.Option{Name: "include", Arg: jopt.RequiredArg, ArgName: "Java regex (String)", Help: "Regular expression specifying list of topics to include for consumption."},
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "gid", Default: fmt.Sprintf("perf-consumer-%d", rand.IntN(100000)), Help: "The group id to consume on."},
-		jopt.Option{Name: "fetch-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "1048576", Help: "The maximum amount of data to fetch from a single partition per request."},
-		jopt.Option{Name: "from-latest", Help: "If the consumer does not already have an established offset to consume from, start with the latest record present in the log rather than the earliest record."},
+	return jopt.New(append(readPerfOptions(),
+		client.ServerOption("Required."),
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to read."},
+		jopt.Option{Name: "include", Arg: jopt.RequiredArg, ArgName: "regex",
+			Help: "Read every topic whose whole name matches this regular expression."},
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "gid",
+			Help: "Join this group and read from its offsets. By default, read all partitions without a group."},
+		jopt.Option{Name: "fetch-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "1048576",
+			Help: "Bytes to fetch from one partition at a time (max.partition.fetch.bytes)."},
+		jopt.Option{Name: "from-latest",
+			Help: "Read only new records where there is no committed offset. By default, start at the oldest."},
 	)...)
 }
 

@@ -19,23 +19,35 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const e2eLatencyPurpose = "This tool measures end-to-end latency in Kafka by sending messages and timing their reception."
+var e2eLatencyPurpose = jopt.Purpose{
+	Help:        "Send one record at a time and report how long each takes to reach a consumer.",
+	NoArguments: "This tool measures end-to-end latency in Kafka by sending messages and timing their reception.",
+}
 
 // e2eTimeout is how long a record may take to come back.
 const e2eTimeout = 60 * time.Second
 
 func e2eLatencyParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "bootstrap-server", Help: "REQUIRED: The Kafka broker list string in the form HOST1:PORT1,HOST2:PORT2."},
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic-name", Help: "REQUIRED: The topic to use for the test."},
-		jopt.Option{Name: "num-records", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "count", Help: "REQUIRED: The number of messages to send."},
-		jopt.Option{Name: "producer-acks", Arg: jopt.RequiredArg, ArgName: "producer-acks", Help: "REQUIRED: Producer acknowledgements. Must be '1' or 'all'."},
-		jopt.Option{Name: "record-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes", Help: "REQUIRED: The size of each message payload in bytes."},
-		jopt.Option{Name: "record-key-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes", Default: "0", Help: "Optional: The size of the message key in bytes. If not set, messages are sent without a key."},
-		jopt.Option{Name: "record-header-key-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes", Default: "0", Help: "Optional: The size of the message header key in bytes. Used together with record-header-size."},
-		jopt.Option{Name: "record-header-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes", Default: "0", Help: "Optional: The size of message header value in bytes. Use -1 for null header value."},
-		jopt.Option{Name: "num-headers", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "count", Default: "0", Help: "Optional: The number of headers to include in each message."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "config-file", Help: "Optional: A property file for Kafka producer/consumer/admin client configuration."},
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port",
+			Help: client.ServerHelp + " Required."},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic-name",
+			Help: "The topic to use; a missing one is created with one partition and one replica. Required."},
+		jopt.Option{Name: "num-records", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "count",
+			Help: "How many round trips to time. Required."},
+		jopt.Option{Name: "producer-acks", Arg: jopt.RequiredArg, ArgName: "producer-acks",
+			Help: "1 waits for the leader, all for the in-sync replicas. Required."},
+		jopt.Option{Name: "record-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes",
+			Help: "Bytes in each value. Required."},
+		jopt.Option{Name: "record-key-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes", Default: "0",
+			Help: "Bytes in each key; 0 sends no key."},
+		jopt.Option{Name: "record-header-key-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes", Default: "0",
+			Help: "Bytes in each header's key."},
+		jopt.Option{Name: "record-header-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes", Default: "0",
+			Help: "Bytes in each header's value; -1 sends null."},
+		jopt.Option{Name: "num-headers", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "count", Default: "0",
+			Help: "Headers on each record."},
+		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file", Help: client.ConfigHelp},
 	)
 }
 

@@ -31,40 +31,50 @@ const (
 )
 
 func ProducerParser() *argparse.Parser {
-	payload := &argparse.Group{Exclusive: true, Required: true, Description: "Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic."}
+	payload := &argparse.Group{Exclusive: true, Required: true, Title: "Values", Description: "Choose exactly one."}
 	return &argparse.Parser{
 		Prog:         "kafka-producer-perf-test",
 		ShowDefaults: true,
-		Description: "This tool is used to verify the producer performance. To enable transactions, you can specify a transactional id or set a transaction " +
-			"duration using --transaction-duration-ms. There are three ways to specify the transactional id: set transactional.id=<id> via --command-property, " +
-			"set transactional.id=<id> in the config file via --command-config, or use --transactional-id <id>.",
+		Description: "Write records and report throughput and latency. A transactional id, or --transaction-duration-ms, makes the " +
+			"run transactional.",
 		Arguments: []*argparse.Argument{
-			{Flags: []string{"--bootstrap-server"}, Metavar: "BOOTSTRAP-SERVER", Help: "The server(s) to connect to. This config takes precedence over bootstrap.servers specified via --command-property or --command-config."},
-			{Flags: []string{"--topic"}, Required: true, Metavar: "TOPIC", Help: "Produce records to this topic."},
-			{Flags: []string{"--num-records"}, Required: true, Type: "Long", Metavar: "NUM-RECORDS", Help: "Number of records to produce."},
-			{Flags: []string{"--payload-delimiter"}, Metavar: "PAYLOAD-DELIMITER", Default: "\\n", Help: "Provides the delimiter to be used when --payload-file is provided. Defaults to new line. Note that this parameter will be ignored if --payload-file is not provided."},
-			{Flags: []string{"--throughput"}, Required: true, Type: "Double", Metavar: "THROUGHPUT", Help: "Throttle maximum record throughput to *approximately* THROUGHPUT records/sec. Set this to -1 to disable throttling."},
-			{Flags: []string{"--producer-props"}, Many: "+", Metavar: "PROP-NAME=PROP-VALUE", Help: "(DEPRECATED) Kafka producer related configuration properties like client.id. These configs take precedence over those passed via --command-config or --producer.config. " +
-				"This option will be removed in a future version. Use --command-property instead. Example: --command-property linger.ms=10 batch.size=32768"},
-			{Flags: []string{"--command-property"}, Many: "+", Action: argparse.Append, Metavar: "PROP-NAME=PROP-VALUE", Help: "Kafka producer related configuration properties like client.id. These configs take precedence over those passed via --command-config or --producer.config. Example: --command-property linger.ms=10 batch.size=32768"},
-			{Flags: []string{"--producer.config"}, Metavar: "CONFIG-FILE", Help: "(DEPRECATED) Producer config properties file. This option will be removed in a future version. Use --command-config instead."},
-			{Flags: []string{"--command-config"}, Metavar: "CONFIG-FILE", Help: "Producer config properties file."},
-			{Flags: []string{"--print-metrics"}, Action: argparse.StoreTrue, Help: "Print out metrics at the end of the test."},
-			{Flags: []string{"--transactional-id"}, Metavar: "TRANSACTIONAL-ID", Help: "The transactional id to use. This config takes precedence over the transactional.id specified via --command-property or --command-config. " +
-				"Note that if the transactional id is not specified while --transaction-duration-ms is provided, the default value for the transactional id will be performance-producer- followed by a random uuid."},
-			{Flags: []string{"--transaction-duration-ms"}, Type: "Long", Metavar: "TRANSACTION-DURATION", Help: "The maximum duration of each transaction. The commitTransaction will be called after this time has elapsed. The value should be greater than 0. " +
-				"If the transactional id is specified via --command-property, --command-config or --transactional-id but --transaction-duration-ms is not specified, the default value will be 3000."},
-			{Flags: []string{"--warmup-records"}, Type: "Long", Default: "0", Metavar: "WARMUP-RECORDS", Help: "The number of records to treat as warmup. These initial records will not be included in steady-state statistics. An additional summary line will be printed describing the steady-state statistics."},
-			{Flags: []string{"--reporting-interval"}, Type: "Long", Default: "5000", Metavar: "INTERVAL-MS", Help: "Interval in milliseconds at which to print progress info."},
-			{Flags: []string{"--record-key-range"}, Type: "Integer", Metavar: "KEY-RANGE", Help: "The range of keys to use when --key-distribution is 'range' or 'random'. Keys will be integers in [0, KEY-RANGE). Required for range and random distributions."},
-			{Flags: []string{"--key-distribution"}, Choices: []string{"none", "range", "random"}, Default: "none", Metavar: "KEY-DISTRIBUTION", Help: "The key distribution to use: 'none' for null keys, 'range' for round-robin keys in [0, KEY-RANGE), " +
-				"or 'random' for random keys in [0, KEY-RANGE). Requires --record-key-range when set to 'range' or 'random'."},
-			{Flags: []string{"--random-seed"}, Type: "Long", Default: "0", Metavar: "RANDOM-SEED", Help: "Seed for the pseudo-random number generator used by --key-distribution random and random payload generation. " +
-				"The default value of 0 ensures deterministic, reproducible benchmark runs. Set to a different value when non-repeating sequences are required."},
-			{Flags: []string{"--record-size"}, Type: "Integer", Metavar: "RECORD-SIZE", Group: payload, Help: "Record size in bytes. Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic."},
-			{Flags: []string{"--payload-file"}, Metavar: "PAYLOAD-FILE", Group: payload, Help: "File to read the record payloads from. This works only for UTF-8 encoded text files. Payloads will be read from this file and a payload will be randomly selected when sending records. " +
-				"Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic."},
-			{Flags: []string{"--payload-monotonic"}, Action: argparse.StoreTrue, Group: payload, Help: "Payload is a monotonically increasing integer. Note that you must provide exactly one of --record-size, --payload-file or --payload-monotonic."},
+			{Flags: []string{"--bootstrap-server"}, Metavar: "BOOTSTRAP-SERVER",
+				Help: client.ServerHelp + " Overrides bootstrap.servers."},
+			{Flags: []string{"--topic"}, Required: true, Metavar: "TOPIC", Help: "The topic to write to."},
+			{Flags: []string{"--num-records"}, Required: true, Type: "Long", Metavar: "NUM-RECORDS",
+				Help: "How many records to write."},
+			{Flags: []string{"--payload-delimiter"}, Metavar: "PAYLOAD-DELIMITER", Default: "\\n",
+				Help: "The regular expression that separates values in --payload-file."},
+			{Flags: []string{"--throughput"}, Required: true, Type: "Double", Metavar: "THROUGHPUT",
+				Help: "Records per second to aim for; -1 is as fast as possible."},
+			{Flags: []string{"--producer-props"}, Many: "+", Metavar: "PROP-NAME=PROP-VALUE",
+				Help: "Deprecated name of --command-property."},
+			{Flags: []string{"--command-property"}, Many: "+", Action: argparse.Append, Metavar: "PROP-NAME=PROP-VALUE",
+				Help: "Client settings, such as acks=1 linger.ms=5; they override --command-config."},
+			{Flags: []string{"--producer.config"}, Metavar: "CONFIG-FILE", Help: "Deprecated name of --command-config."},
+			{Flags: []string{"--command-config"}, Metavar: "CONFIG-FILE", Help: client.ConfigHelp},
+			{Flags: []string{"--print-metrics"}, Action: argparse.StoreTrue, Help: "Print the client's metrics after the run."},
+			{Flags: []string{"--transactional-id"}, Metavar: "TRANSACTIONAL-ID",
+				Help: "Write in transactions with this id. Overrides transactional.id."},
+			{Flags: []string{"--transaction-duration-ms"}, Type: "Long", Metavar: "TRANSACTION-DURATION",
+				Help: "Commit after this many milliseconds; 3000 if only an id is given. Without an id, a random one is used."},
+			{Flags: []string{"--warmup-records"}, Type: "Long", Default: "0", Metavar: "WARMUP-RECORDS",
+				Help: "Also print a summary that leaves out this many first records."},
+			{Flags: []string{"--reporting-interval"}, Type: "Long", Default: "5000", Metavar: "INTERVAL-MS",
+				Help: "Milliseconds between progress lines."},
+			{Flags: []string{"--record-key-range"}, Type: "Integer", Metavar: "KEY-RANGE",
+				Help: "How many different keys to use, numbered from 0. Needs --key-distribution."},
+			{Flags: []string{"--key-distribution"}, Choices: []string{"none", "range", "random"}, Default: "none",
+				Metavar: "KEY-DISTRIBUTION",
+				Help:    "none sends no keys; range takes the keys of --record-key-range in turn, random at random."},
+			{Flags: []string{"--random-seed"}, Type: "Long", Default: "0", Metavar: "RANDOM-SEED",
+				Help: "Runs with the same seed send the same values and keys."},
+			{Flags: []string{"--record-size"}, Type: "Integer", Metavar: "RECORD-SIZE", Group: payload,
+				Help: "Send values of this many random letters, one byte each."},
+			{Flags: []string{"--payload-file"}, Metavar: "PAYLOAD-FILE", Group: payload,
+				Help: "Send values picked at random from this text file."},
+			{Flags: []string{"--payload-monotonic"}, Action: argparse.StoreTrue, Group: payload,
+				Help: "Send the numbers 0, 1, 2 and so on."},
 		},
 	}
 }

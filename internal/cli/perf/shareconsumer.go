@@ -15,16 +15,22 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const sharePerfPurpose = "This tool is used to verify the share consumer performance."
+var sharePerfPurpose = jopt.Purpose{
+	Help:        "Read records in a share group and report the throughput.",
+	NoArguments: "This tool is used to verify the share consumer performance.",
+}
 
 func sharePerfParser() *jopt.Parser {
-	return jopt.New(append(readPerfOptions("Share consumer", "Kafka share consumer"),
-		client.ServerOption("REQUIRED. The server(s) to connect to."),
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "REQUIRED: The topic to consume from."},
-		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "gid", Default: "perf-share-consumer", Help: "The group id to consume on."},
-		jopt.Option{Name: "fetch-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "1048576", Help: "The amount of data to fetch in a single request."},
-		jopt.Option{Name: "threads", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "count", Default: "1", Help: "The number of share consumers to use for sharing the load."},
-		jopt.Option{Name: "show-consumer-stats", Help: "If set, stats are reported for each share consumer depending on the no. of threads."},
+	return jopt.New(append(readPerfOptions(),
+		client.ServerOption("Required."),
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to read. Required."},
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "gid", Default: "perf-share-consumer",
+			Help: "The share group to join."},
+		jopt.Option{Name: "fetch-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "size", Default: "1048576",
+			Help: "Bytes to ask for in one fetch (fetch.max.bytes)."},
+		jopt.Option{Name: "threads", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "count", Default: "1",
+			Help: "How many members read at the same time."},
+		jopt.Option{Name: "show-consumer-stats", Help: "Also print a result for each member."},
 	)...)
 }
 

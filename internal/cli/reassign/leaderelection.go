@@ -14,24 +14,31 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const leaderElectionPurpose = "This tool attempts to elect a new leader for a set of topic partitions. The type of elections supported are preferred replicas and unclean replicas."
+var leaderElectionPurpose = jopt.Purpose{
+	Help: "Elect partition leaders. Choose the partitions with one of --topic, --path-to-json-file and " +
+		"--all-topic-partitions.",
+	NoArguments: "This tool attempts to elect a new leader for a set of topic partitions. The type of elections supported are " +
+		"preferred replicas and unclean replicas.",
+}
 
 // electionTypes are the protocol's, by number.
 var electionTypes = []string{"PREFERRED", "UNCLEAN"}
 
 func leaderElectionParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port", Help: "A hostname and port for the broker to connect to, in the form host:port. Multiple comma separated URLs can be given. REQUIRED."},
-		jopt.Option{Name: "admin.config", Arg: jopt.RequiredArg, ArgName: "config file", Help: "(DEPRECATED) Configuration properties files to pass to the admin client. This option will be removed in a future version. Use --command-config instead."},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "Config file", Help: "Config properties file to pass to the admin client."},
-		jopt.Option{Name: "path-to-json-file", Arg: jopt.RequiredArg, ArgName: "Path to JSON file", Help: "The JSON file with the list  of partition for which leader elections should be performed. This is an example format. \n" +
-			"{\"partitions\":\n\t[{\"topic\": \"foo\", \"partition\": 1},\n\t {\"topic\": \"foobar\", \"partition\": 2}]\n}\nNot allowed if --all-topic-partitions or --topic flags are specified."},
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic name", Help: "Name of topic for which to perform an election. Not allowed if --path-to-json-file or --all-topic-partitions is specified."},
-		jopt.Option{Name: "partition", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "partition id", Help: "Partition id for which to perform an election. REQUIRED if --topic is specified."},
-		jopt.Option{Name: "all-topic-partitions", Help: "Perform election on all of the eligible topic partitions based on the type of election (see the --election-type flag). Not allowed if --topic or --path-to-json-file is specified."},
-		jopt.Option{Name: "election-type", Arg: jopt.RequiredArg, Type: "[" + strings.Join(electionTypes, ",") + "]", ArgName: "election type", Help: "Type of election to attempt. Possible values are \"preferred\" for preferred leader election or \"unclean\" for unclean leader election. " +
-			"If preferred election is selection, the election is only performed if the current leader is not the preferred leader for the topic partition. " +
-			"If unclean election is selected, the election is only performed if there are no leader for the topic partition. REQUIRED."},
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port", Help: client.ServerHelp + " Required."},
+		jopt.Option{Name: "admin.config", Arg: jopt.RequiredArg, ArgName: "file", Help: "Deprecated name of --command-config."},
+		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file", Help: client.ConfigHelp},
+		jopt.Option{Name: "path-to-json-file", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "Elect for the partitions in this file:\n" + `{"partitions": [{"topic": "orders", "partition": 0}]}`},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic",
+			Help: "Elect for one partition of this topic. Needs --partition."},
+		jopt.Option{Name: "partition", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "partition",
+			Help: "The partition of --topic."},
+		jopt.Option{Name: "all-topic-partitions", Help: "Elect for every partition that needs it."},
+		jopt.Option{Name: "election-type", Arg: jopt.RequiredArg, Type: "[" + strings.Join(electionTypes, ",") + "]", ArgName: "type",
+			Help: "preferred moves leadership back to the first replica. unclean gives a partition without a leader to a " +
+				"replica that may be out of sync, which can lose records. Required."},
 	)
 }
 

@@ -20,35 +20,44 @@ const (
 	adminOperation     = "org.apache.kafka.tools.AdminOperationException"
 )
 
-const reassignPurpose = "This tool helps to move topic partitions between replicas."
-
-const reassignThrottleHelp = " This option can be included with --execute when a reassignment is started, and it can be altered by resubmitting the current reassignment along with the --additional flag. " +
-	"The throttle rate should be at least 1 KB/s."
+var reassignPurpose = jopt.Purpose{
+	Help:        "Move replicas between brokers or log directories.",
+	NoArguments: "This tool helps to move topic partitions between replicas.",
+}
 
 func reassignParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "verify", Help: "Verify if the reassignment completed as specified by the --reassignment-json-file option. If there is a throttle engaged for the replicas specified, and the rebalance has completed, the throttle will be removed"},
-		jopt.Option{Name: "generate", Help: "Generate a candidate partition reassignment configuration. Note that this only generates a candidate assignment, it does not execute it."},
-		jopt.Option{Name: "execute", Help: "Kick off the reassignment as specified by the --reassignment-json-file option."},
-		jopt.Option{Name: "cancel", Help: "Cancel an active reassignment."},
-		jopt.Option{Name: "list", Help: "List all active partition reassignments."},
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.OptionalArg, ArgName: "Server(s) to use for bootstrapping", Help: "the server(s) to use for bootstrapping."},
-		jopt.Option{Name: "bootstrap-controller", Arg: jopt.OptionalArg, ArgName: "bootstrap controller to connect to", Help: "The controller to use for reassignment. By default, the tool will get the quorum controller. This option supports the actions --cancel and --list."},
-		client.AdminConfigOption("Admin client property file"),
-		jopt.Option{Name: "reassignment-json-file", Arg: jopt.RequiredArg, ArgName: "manual assignment json file path", Help: "The JSON file with the partition reassignment configurationThe format to use is - \n" +
-			"{\"partitions\":\n\t[{\"topic\": \"foo\",\n\t  \"partition\": 1,\n\t  \"replicas\": [1,2,3],\n\t  \"log_dirs\": [\"dir1\",\"dir2\",\"dir3\"] }],\n\"version\":1\n}\n" +
-			"Note that \"log_dirs\" is optional. When it is specified, its length must equal the length of the replicas list. The value in this list can be either \"any\" or the absolution path of the log directory on the broker. " +
-			"If absolute log directory path is specified, the replica will be moved to the specified log directory on the broker."},
-		jopt.Option{Name: "topics-to-move-json-file", Arg: jopt.RequiredArg, ArgName: "topics to reassign json file path", Help: "Generate a reassignment configuration to move the partitions of the specified topics to the list of brokers specified by the --broker-list option. The format to use is - \n" +
-			"{\"topics\":\n\t[{\"topic\": \"foo\"},{\"topic\": \"foo1\"}],\n\"version\":1\n}"},
-		jopt.Option{Name: "broker-list", Arg: jopt.RequiredArg, ArgName: "brokerlist", Help: "The list of brokers to which the partitions need to be reassigned in the form \"0,1,2\". This is required if --topics-to-move-json-file is used to generate reassignment configuration"},
-		jopt.Option{Name: "disable-rack-aware", Help: "Disable rack aware replica assignment"},
-		jopt.Option{Name: "throttle", Arg: jopt.RequiredArg, Type: "Long", ArgName: "throttle", Default: "-1", Help: "The movement of partitions between brokers will be throttled to this value (bytes/sec)." + reassignThrottleHelp},
-		jopt.Option{Name: "replica-alter-log-dirs-throttle", Arg: jopt.RequiredArg, Type: "Long", ArgName: "replicaAlterLogDirsThrottle", Default: "-1", Help: "The movement of replicas between log directories on the same broker will be throttled to this value (bytes/sec)." + reassignThrottleHelp},
-		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout", Default: "10000", Help: "The maximum time in ms to wait for log directory replica assignment to begin."},
-		jopt.Option{Name: "additional", Help: "Execute this reassignment in addition to any other ongoing ones. This option can also be used to change the throttle of an ongoing reassignment."},
-		jopt.Option{Name: "preserve-throttles", Help: "Do not modify broker or topic throttles."},
-		jopt.Option{Name: "disallow-replication-factor-change", Help: "Denies the ability to change a partition's replication factor as part of this reassignment through adding validation against it."},
+		jopt.Option{Name: "verify",
+			Help: "Show how far the plan in --reassignment-json-file is. Once no move is left, remove the throttles."},
+		jopt.Option{Name: "generate",
+			Help: "Print a plan that puts the topics of --topics-to-move-json-file on --broker-list. Nothing moves."},
+		jopt.Option{Name: "execute", Help: "Start the plan in --reassignment-json-file, and print a plan that undoes it."},
+		jopt.Option{Name: "cancel", Help: "Stop the unfinished moves of --reassignment-json-file, and remove the throttles."},
+		jopt.Option{Name: "list", Help: "Show the moves in progress."},
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.OptionalArg, ArgName: "host:port",
+			Help: client.ServerHelp},
+		jopt.Option{Name: "bootstrap-controller", Arg: jopt.OptionalArg, ArgName: "host:port",
+			Help: client.ControllerHelp + " Only for --list and --cancel."},
+		client.AdminConfigOption(),
+		jopt.Option{Name: "reassignment-json-file", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "The plan:\n" + `{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2]}]}` +
+				"\nA partition may add log_dirs, with an absolute path or \"any\" for each replica."},
+		jopt.Option{Name: "topics-to-move-json-file", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "The topics for --generate:\n" + `{"version": 1, "topics": [{"topic": "orders"}]}`},
+		jopt.Option{Name: "broker-list", Arg: jopt.RequiredArg, ArgName: "ids",
+			Help: "With --generate: the broker ids to place replicas on, separated by commas."},
+		jopt.Option{Name: "disable-rack-aware", Help: "With --generate: ignore the brokers' racks."},
+		jopt.Option{Name: "throttle", Arg: jopt.RequiredArg, Type: "Long", ArgName: "throttle", Default: "-1",
+			Help: "With --execute: bytes per second for copying between brokers; -1 sets no limit. To change it, run the plan " +
+				"again with --additional."},
+		jopt.Option{Name: "replica-alter-log-dirs-throttle", Arg: jopt.RequiredArg, Type: "Long", ArgName: "throttle", Default: "-1",
+			Help: "Like --throttle, for copying between one broker's log directories."},
+		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timeout", Default: "10000",
+			Help: "Milliseconds to keep trying to start moves between log directories."},
+		jopt.Option{Name: "additional", Help: "With --execute: start even though other moves are in progress."},
+		jopt.Option{Name: "preserve-throttles", Help: "With --verify or --cancel: leave the throttles in place."},
+		jopt.Option{Name: "disallow-replication-factor-change",
+			Help: "With --execute: refuse moves that change a partition's number of replicas."},
 	)
 }
 

@@ -11,7 +11,8 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-const RangeHelp = "The minimum is 3.3-IV3; the default is 4.3-IV0"
+// VersionHelp explains --release-version.
+const VersionHelp = "Take the feature levels of this release, 3.3-IV3 or later. By default, 4.3-IV0."
 
 // unstable is the level after the latest, which Kafka's tools can name and no node supports.
 const unstable = "4.5-IV0"

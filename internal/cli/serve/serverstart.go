@@ -24,8 +24,8 @@ func ServerStart(env command.Env, args []string) int {
 		return startDaemon(env, args[1:])
 	}
 	parser := &jopt.Parser{Options: []jopt.Option{ // Kafka's own has no --help
-		{Name: "override", Arg: jopt.RequiredArg, Help: "Optional property that should override values set in server.properties file (e.g. Key=value)"},
-		{Name: "version", Help: "Print version information and exit."},
+		{Name: "override", Arg: jopt.RequiredArg, Help: "A setting as key=value that replaces the one in the file. Repeatable."},
+		{Name: "version", Help: "Print the Kafka version that Quire matches."},
 	}}
 	fatal := func(err error) int {
 		javacompat.LogLine(env.Stderr, "ERROR", "Exiting Kafka due to fatal exception", "kafka.Kafka$", javacompat.AsException(err))

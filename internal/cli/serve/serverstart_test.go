@@ -64,9 +64,12 @@ func TestNodeAsked(t *testing.T) {
 
 func TestServerStartCommandLine(t *testing.T) {
 	name := clitest.File(t, "server.properties", "node.id=7\n")
-	table := "Option               Description                                         \n------               -----------                                         \n" +
-		"--override <String>  Optional property that should override values set in\n                       server.properties file (e.g. Key=value)           \n" +
-		"--version            Print version information and exit.                 \n"
+	const table = `Option                        Description
+------                        -----------
+--override <String>           A setting as key=value that replaces the one in
+                              the file. Repeatable.
+--version                     Print the Kafka version that Quire matches.
+`
 	const use = "USAGE: kafka-server-start.sh [-daemon] server.properties [--override property=value]*\n"
 	for _, c := range []struct {
 		args           []string

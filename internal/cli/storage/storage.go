@@ -23,39 +23,43 @@ import (
 )
 
 func Parser() *argparse.Parser {
-	configFile := &argparse.Argument{Flags: []string{"--config", "-c"}, Required: true, Help: "The Kafka configuration file to use."}
+	configFile := &argparse.Argument{Flags: []string{"--config", "-c"}, Required: true, Help: "The node's server.properties."}
 	quorum := &argparse.Group{Exclusive: true}
 	return &argparse.Parser{
 		Prog:        "kafka-storage",
-		Description: "The Kafka storage tool.",
+		Description: "Prepare and inspect a node's log directories. Needs no broker.",
 		Commands: []*argparse.Parser{
-			{Name: "info", Help: "Get information about the Kafka log directories on this node.", Arguments: []*argparse.Argument{configFile}},
-			{Name: "format", Help: "Format the Kafka log directories on this node.", Arguments: []*argparse.Argument{
+			{Name: "info", Help: "Show whether the log directories are formatted, and for which cluster.",
+				Arguments: []*argparse.Argument{configFile}},
+			{Name: "format", Help: "Prepare the log directories for the node's first start.", Arguments: []*argparse.Argument{
 				configFile,
-				{Flags: []string{"--cluster-id", "-t"}, Required: true, Help: "The cluster ID to use."},
-				{Flags: []string{"--add-scram", "-S"}, Action: argparse.Append, Help: "A SCRAM_CREDENTIAL to add to the __cluster_metadata log e.g.\n" +
-					"'SCRAM-SHA-256=[name=alice,password=alice-secret]'\n'SCRAM-SHA-512=[name=alice,iterations=8192,salt=\"N3E=\",saltedpassword=\"YCE=\"]'"},
-				{Flags: []string{"--ignore-formatted", "-g"}, Action: argparse.StoreTrue, Help: "When this option is passed, the format command will skip over already formatted directories rather than failing."},
-				{Flags: []string{"--release-version", "-r"}, Help: "The release version to use for the initial feature settings. " + release.RangeHelp},
-				{Flags: []string{"--feature", "-f"}, Action: argparse.Append, Help: "The setting to use for a specific feature, in feature=level format. For example: `kraft.version=1`."},
-				{Flags: []string{"--standalone", "-s"}, Action: argparse.StoreTrue, Group: quorum, Help: "Used to initialize a controller as a single-node dynamic quorum. When setting this flag, " +
-					"the controller.quorum.voters config must not be set, and controller.quorum.bootstrap.servers is set instead."},
-				{Flags: []string{"--no-initial-controllers", "-N"}, Action: argparse.StoreTrue, Group: quorum, Help: "Used to initialize a server without specifying a dynamic quorum. When setting this flag, " +
-					"the controller.quorum.voters config should not be set, and controller.quorum.bootstrap.servers is set instead."},
-				{Flags: []string{"--initial-controllers", "-I"}, Group: quorum, Help: "Used to initialize a server with the specified dynamic quorum. The argument is a comma-separated list of id@hostname:port:directory. " +
-					"The same values must be used to format all nodes. For example:\n" +
-					"0@example.com:8082:JEXY6aqzQY-32P5TStzaFg,1@example.com:8083:MvDxzVmcRsaTz33bUuRU6A,2@example.com:8084:07R5amHmR32VDA6jHkGbTA\n. " +
-					"When setting this flag, the controller.quorum.voters config must not be set, and controller.quorum.bootstrap.servers is set instead."},
+				{Flags: []string{"--cluster-id", "-t"}, Required: true, Help: "The same id on every node; random-uuid makes one."},
+				{Flags: []string{"--add-scram", "-S"}, Action: argparse.Append,
+					Help: "A SCRAM user that exists from the start. Repeatable. For " +
+						"example:\n'SCRAM-SHA-512=[name=admin,password=secret]'\nAlso takes iterations, and salt with saltedpassword " +
+						"(both base64) in place of password."},
+				{Flags: []string{"--ignore-formatted", "-g"}, Action: argparse.StoreTrue,
+					Help: "Leave formatted directories as they are, instead of failing."},
+				{Flags: []string{"--release-version", "-r"}, Help: release.VersionHelp},
+				{Flags: []string{"--feature", "-f"}, Action: argparse.Append,
+					Help: "Start one feature at another level than the release's, such as group.version=0. Repeatable."},
+				{Flags: []string{"--standalone", "-s"}, Action: argparse.StoreTrue, Group: quorum,
+					Help: "Make this controller the only voter of a new dynamic quorum. A dynamic quorum uses " +
+						"controller.quorum.bootstrap.servers, not controller.quorum.voters."},
+				{Flags: []string{"--no-initial-controllers", "-N"}, Action: argparse.StoreTrue, Group: quorum,
+					Help: "Format a node that will join an existing dynamic quorum."},
+				{Flags: []string{"--initial-controllers", "-I"}, Group: quorum,
+					Help: "The voters of a new dynamic quorum, as ID@HOST:PORT:DIRECTORY-ID separated by commas. Give every voter the " +
+						"same list."},
 			}},
-			{Name: "version-mapping", Help: "Look up the corresponding features for a given metadata version. Using the command with no --release-version  argument " +
-				"will return the mapping for the latest stable metadata version", Arguments: []*argparse.Argument{
-				{Flags: []string{"--release-version", "-r"}, Help: "The release version to use for the corresponding feature mapping. " + release.RangeHelp},
+			{Name: "version-mapping", Help: "Show the feature levels that belong to a release.", Arguments: []*argparse.Argument{
+				{Flags: []string{"--release-version", "-r"}, Help: release.VersionHelp},
 			}},
-			{Name: "feature-dependencies", Help: "Look up dependencies for a given feature version. If the feature is not known or the version not yet defined, an error is thrown. " +
-				"Multiple features can be specified.", Arguments: []*argparse.Argument{
-				{Flags: []string{"--feature", "-f"}, Action: argparse.Append, Required: true, Help: "The features and their versions to look up dependencies for, in feature=version format. For example: `metadata.version=5`."},
+			{Name: "feature-dependencies", Help: "Show which other features a feature level needs.", Arguments: []*argparse.Argument{
+				{Flags: []string{"--feature", "-f"}, Action: argparse.Append, Required: true,
+					Help: "A feature and its level, such as group.version=1. Repeatable."},
 			}},
-			{Name: "random-uuid", Help: "Print a random UUID."},
+			{Name: "random-uuid", Help: "Print a new id for a cluster or a directory."},
 		},
 	}
 }

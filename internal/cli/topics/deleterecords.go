@@ -16,14 +16,20 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
 )
 
-const deleteRecordsPurpose = "This tool helps to delete records of the given partitions down to the specified offset."
+var deleteRecordsPurpose = jopt.Purpose{
+	Help:        "Delete the records of partitions below given offsets.",
+	NoArguments: "This tool helps to delete records of the given partitions down to the specified offset.",
+}
 
 func deleteRecordsParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "server(s) to use for bootstrapping", Help: "REQUIRED: The server to connect to."},
-		jopt.Option{Name: "offset-json-file", Arg: jopt.RequiredArg, ArgName: "Offset json file path", Help: "REQUIRED: The JSON file with offset per partition. The format to use is:\n" +
-			"{\"partitions\":\n  [{\"topic\": \"foo\", \"partition\": 1, \"offset\": 1}],\n \"version\":1\n}"},
-		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "command config property file path", Help: "A property file containing configs to be passed to Admin Client."},
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port",
+			Help: client.ServerHelp + " Required."},
+		jopt.Option{Name: "offset-json-file", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "Where each partition is to start; offset -1 is its high watermark. Required.\n" +
+				`{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 100}]}`},
+		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: client.ConfigHelp},
 	)
 }
 

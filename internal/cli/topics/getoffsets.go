@@ -19,26 +19,34 @@ import (
 )
 
 const (
-	getOffsetsPurpose = "An interactive shell for getting topic-partition offsets."
-	// topicPartitionPattern is Java's, and shown in the help: a topic, then : and a partition or a range.
+	// topicPartitionPattern is one item of --topic-partitions: a topic, then : and a partition or a range.
 	topicPartitionPattern = "([^:,]*)(?::(?:([0-9]*)|(?:([0-9]*)-([0-9]*))))?"
 	timesOfOffsets        = "-1 or latest / -2 or earliest / -3 or max-timestamp / -4 or earliest-local / -5 or latest-tiered / -6 or earliest-pending-upload"
 )
 
+var getOffsetsPurpose = jopt.Purpose{
+	Help:        "Print an offset of each partition, as topic:partition:offset.",
+	NoArguments: "An interactive shell for getting topic-partition offsets.",
+}
+
 func getOffsetsParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "HOST1:PORT1,...,HOST3:PORT3", Help: "REQUIRED. The server(s) to connect to in the form HOST1:PORT1,HOST2:PORT2."},
-		jopt.Option{Name: "topic-partitions", Arg: jopt.RequiredArg, ArgName: "topic1:1,topic2:0-3,topic3,topic4:5-,topic5:-3",
-			Help: "Comma separated list of topic-partition patterns to get the offsets for, with the format of '" + topicPartitionPattern + "'." +
-				" The first group is an optional regex for the topic name, if omitted, it matches any topic name." +
-				" The section after ':' describes a 'partition' pattern, which can be: a number, a range in the format of 'NUMBER-NUMBER' (lower inclusive, upper exclusive), " +
-				"an inclusive lower bound in the format of 'NUMBER-', an exclusive upper bound in the format of '-NUMBER' or may be omitted to accept all partitions."},
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to get the offsets for. It also accepts a regular expression. If not present, all authorized topics are queried. Cannot be used if --topic-partitions is present."},
-		jopt.Option{Name: "partitions", Arg: jopt.RequiredArg, ArgName: "partition ids", Help: "Comma separated list of partition ids to get the offsets for. If not present, all partitions of the authorized topics are queried. Cannot be used if --topic-partitions is present."},
-		jopt.Option{Name: "time", Arg: jopt.RequiredArg, ArgName: "<timestamp> / " + timesOfOffsets, Default: "latest",
-			Help: "timestamp of the offsets before that. [Note: No offset is returned, if the timestamp greater than recently committed record timestamp is given.]"},
-		client.AdminConfigOption("config file"),
-		jopt.Option{Name: "exclude-internal-topics", Help: "By default, internal topics are included. If specified, internal topics are excluded."},
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port",
+			Help: client.ServerHelp + " Required."},
+		jopt.Option{Name: "topic-partitions", Arg: jopt.RequiredArg, ArgName: "list",
+			Help: "In place of --topic and --partitions: TOPIC:PARTITIONS items, separated by commas. TOPIC is a regular " +
+				"expression. PARTITIONS is a number or a range without its end: 0-3 and -3 mean 0, 1 and 2, and 5- means from " +
+				"5 on. An omitted part means all."},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic",
+			Help: "Only topics that match this regular expression. By default, all."},
+		jopt.Option{Name: "partitions", Arg: jopt.RequiredArg, ArgName: "ids",
+			Help: "Only these partition numbers, separated by commas. By default, all."},
+		jopt.Option{Name: "time", Arg: jopt.RequiredArg, ArgName: "time", Default: "latest",
+			Help: "Which offset: latest (-1), earliest (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5), " +
+				"earliest-pending-upload (-6), or the first at or after a time in milliseconds since 1970. A partition " +
+				"without such an offset is left out."},
+		client.AdminConfigOption(),
+		jopt.Option{Name: "exclude-internal-topics", Help: "Leave out internal topics."},
 	)
 }
 
@@ -75,7 +83,7 @@ type offsetsQuery struct {
 func getOffsets(env command.Env, args []string) error {
 	parser := getOffsetsParser()
 	if len(args) == 0 {
-		return parser.Usage("%s", getOffsetsPurpose)
+		return parser.Usage("%s", getOffsetsPurpose.NoArguments)
 	}
 	set, err := parser.Parse(args)
 	if err != nil {

@@ -14,48 +14,54 @@ import (
 
 const topicsLogger = "org.apache.kafka.tools.TopicCommand"
 
-// The words of kafka-topics that stand in more than one place.
-const (
-	topicsPurpose   = "This tool helps to create, delete, describe, or change a topic."
-	useKafkaConfigs = " (To alter topic configurations, the kafka-configs tool can be used.)"
-)
+const useKafkaConfigs = " (To alter topic configurations, the kafka-configs tool can be used.)"
+
+var topicsPurpose = jopt.Purpose{
+	Help:        "List, inspect, create, grow and delete topics.",
+	NoArguments: "Create, delete, describe, or change a topic.",
+}
 
 // topicsParser is the command line of kafka-topics.
 func topicsParser() *jopt.Parser {
-	var keys strings.Builder
+	var keys []string
 	for _, o := range config.Topic() {
 		if !o.Internal && !o.Own {
-			keys.WriteString("\t" + o.Key + "\n")
+			keys = append(keys, o.Key)
 		}
 	}
 	return jopt.New(
-		client.ServerOption("REQUIRED: The Kafka server to connect to."),
-		client.AdminConfigOption("command config property file"),
-		jopt.Option{Name: "list", Help: "List all available topics."},
-		jopt.Option{Name: "create", Help: "Create a new topic."},
-		jopt.Option{Name: "delete", Help: "Delete a topic."},
-		jopt.Option{Name: "alter", Help: "Alter the number of partitions and replica assignment." + useKafkaConfigs},
-		jopt.Option{Name: "describe", Help: "List details for the given topics."},
-		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic", Help: "The topic to create, alter, describe or delete. It also accepts a regular expression, except for --create option."},
-		jopt.Option{Name: "topic-id", Arg: jopt.RequiredArg, ArgName: "topic-id", Help: "The topic-id to describe."},
-		jopt.Option{Name: "config", Arg: jopt.RequiredArg, ArgName: "name=value", Help: "A topic configuration override for the topic being created. The following is a list of valid configurations: \n" +
-			keys.String() + "See the Kafka documentation for full details on the topic configs. It is supported only in combination with --create." + useKafkaConfigs},
-		jopt.Option{Name: "delete-config", Arg: jopt.RequiredArg, ArgName: "name", Help: "This option is no longer supported and has been deprecated since 4.0"},
-		jopt.Option{Name: "partitions", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "# of partitions", Help: "The number of partitions for the topic being created or altered. If not supplied with --create, the topic uses the cluster default. " +
-			"(WARNING: If partitions are increased for a topic that has a key, the partition logic or ordering of the messages will be affected)."},
-		jopt.Option{Name: "replication-factor", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "replication factor", Help: "The replication factor for each partition in the topic being created. If not supplied, the topic uses the cluster default."},
-		jopt.Option{Name: "replica-assignment", Arg: jopt.RequiredArg, ArgName: "broker_id_for_part1_replica1 : broker_id_for_part1_replica2 , broker_id_for_part2_replica1 : broker_id_for_part2_replica2 , ...",
-			Help: "A list of manual partition-to-broker assignments for the topic being created or altered."},
-		jopt.Option{Name: "under-replicated-partitions", Help: "If set when describing topics, only show under-replicated partitions."},
-		jopt.Option{Name: "unavailable-partitions", Help: "If set when describing topics, only show partitions whose leader is not available."},
-		jopt.Option{Name: "under-min-isr-partitions", Help: "If set when describing topics, only show partitions whose isr count is less than the configured minimum."},
-		jopt.Option{Name: "at-min-isr-partitions", Help: "If set when describing topics, only show partitions whose isr count is equal to the configured minimum."},
-		jopt.Option{Name: "topics-with-overrides", Help: "If set when describing topics, only show topics that have overridden configs."},
-		jopt.Option{Name: "if-exists", Help: "If set when altering or deleting or describing topics, the action will only execute if the topic exists."},
-		jopt.Option{Name: "if-not-exists", Help: "If set when creating topics, the create request will not fail if the topic already exists, but the request will still be sent."},
-		jopt.Option{Name: "exclude-internal", Help: "Exclude internal topics when listing or describing topics. By default, the internal topics are included."},
-		jopt.Option{Name: "partition-size-limit-per-response", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "maximum number of partitions per response",
-			Help: "The maximum partition size to be included in one DescribeTopicPartitions response."},
+		client.ServerOption("Required."),
+		client.AdminConfigOption(),
+		jopt.Option{Name: "list", Help: "Print the names of the topics."},
+		jopt.Option{Name: "create", Help: "Create the topic --topic."},
+		jopt.Option{Name: "delete", Help: "Delete the topics that match --topic, with their records."},
+		jopt.Option{Name: "alter", Help: "Add partitions to the topics that match --topic. To change settings, use kafka-configs."},
+		jopt.Option{Name: "describe", Help: "Show each topic's settings, and the leader and replicas of its partitions."},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic",
+			Help: "A name for --create; for the other actions, a regular expression."},
+		jopt.Option{Name: "topic-id", Arg: jopt.RequiredArg, ArgName: "topic-id", Help: "With --describe: find the topic by its id."},
+		jopt.Option{Name: "config", Arg: jopt.RequiredArg, ArgName: "name=value",
+			Help: "With --create: a setting of the topic. Repeatable. Keys: " + strings.Join(keys, ", ") + "."},
+		jopt.Option{Name: "delete-config", Arg: jopt.RequiredArg, ArgName: "name", Help: "Ignored, with a warning. Use kafka-configs."},
+		jopt.Option{Name: "partitions", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "count",
+			Help: "With --create: the number of partitions, by default the broker's num.partitions. With --alter: the new " +
+				"total; keys then map to other partitions than before."},
+		jopt.Option{Name: "replication-factor", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "count",
+			Help: "With --create: copies of each partition. By default, the broker's default.replication.factor."},
+		jopt.Option{Name: "replica-assignment", Arg: jopt.RequiredArg, ArgName: "list",
+			Help: "The brokers of each partition, preferred leader first: 1:2,2:3 puts partition 0 on brokers 1 and 2, and " +
+				"partition 1 on 2 and 3."},
+		jopt.Option{Name: "under-replicated-partitions", Help: "With --describe: only partitions with a replica out of sync."},
+		jopt.Option{Name: "unavailable-partitions", Help: "With --describe: only partitions without a live leader."},
+		jopt.Option{Name: "under-min-isr-partitions",
+			Help: "With --describe: only partitions with fewer in-sync replicas than min.insync.replicas."},
+		jopt.Option{Name: "at-min-isr-partitions", Help: "With --describe: only partitions with exactly min.insync.replicas in sync."},
+		jopt.Option{Name: "topics-with-overrides", Help: "With --describe: only topics with settings that are not the defaults."},
+		jopt.Option{Name: "if-exists", Help: "With --alter, --delete or --describe: a missing topic is no error."},
+		jopt.Option{Name: "if-not-exists", Help: "With --create: an existing topic is no error."},
+		jopt.Option{Name: "exclude-internal", Help: "With --list or --describe: leave out internal topics."},
+		jopt.Option{Name: "partition-size-limit-per-response", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "count",
+			Help: "With --describe: how many partitions to ask for in one request."},
 	)
 }
 
@@ -90,9 +96,6 @@ func parseTopics(env command.Env, args []string) (*jopt.OptionSet, error) {
 	set, err := parser.Parse(args)
 	if err != nil {
 		return nil, err
-	}
-	if len(args) == 0 {
-		return nil, parser.Usage("Create, delete, describe, or change a topic.")
 	}
 	if err := set.HelpOrVersion(env, args, topicsPurpose); err != nil {
 		return nil, err

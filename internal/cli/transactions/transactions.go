@@ -17,40 +17,48 @@ import (
 )
 
 func Parser() *argparse.Parser {
-	topic := &argparse.Argument{Flags: []string{"--topic"}, Required: true, Help: "topic name"}
-	partition := &argparse.Argument{Flags: []string{"--partition"}, Required: true, Type: "Integer", Help: "partition number"}
-	newer := &argparse.Group{Title: "Brokers on versions 3.0 and above", Description: "For newer brokers, only the start offset of the transaction to be aborted is required"}
-	older := &argparse.Group{Title: "Brokers on versions older than 3.0", Description: "For older brokers, you must provide all of these arguments"}
+	topic := &argparse.Argument{Flags: []string{"--topic"}, Required: true, Help: "The partition's topic."}
+	partition := &argparse.Argument{Flags: []string{"--partition"}, Required: true, Type: "Integer", Help: "The partition's number."}
+	newer := &argparse.Group{Title: "By offset", Description: "The tool looks up the producer."}
+	older := &argparse.Group{Title: "By producer", Description: "For brokers before Kafka 3.0. Give all three."}
 	return &argparse.Parser{
 		Prog:        "kafka-transactions.sh",
-		Description: "This tool is used to analyze the transactional state of producers in the cluster. It can be used to detect and recover from hanging transactions.",
+		Description: "Inspect transactions, and find and abort those that hang.",
 		Version:     command.KafkaVersion + " (Commit:" + command.KafkaCommit + ")",
 		Arguments: []*argparse.Argument{
-			{Flags: []string{"-v", "--version"}, Action: argparse.ShowVersion, Help: "show the version of this Kafka distribution and exit"},
-			{Flags: []string{"--command-config"}, Metavar: "FILE", Help: "property file containing configs to be passed to admin client"},
-			{Flags: []string{"--bootstrap-server"}, Metavar: "host:port", Required: true, Help: "hostname and port for the broker to connect to, in the form `host:port`  (multiple comma-separated entries can be given)"},
+			{Flags: []string{"-v", "--version"}, Action: argparse.ShowVersion, Help: "Print the Kafka version that Quire matches."},
+			{Flags: []string{"--command-config"}, Metavar: "FILE", Help: client.ConfigHelp},
+			{Flags: []string{"--bootstrap-server"}, Metavar: "host:port", Required: true, Help: client.ServerHelp},
 		},
-		CommandsTitle: "commands", CommandsMetavar: "COMMAND",
+		CommandsMetavar: "COMMAND",
 		Commands: []*argparse.Parser{
-			{Name: "list", Help: "list transactions", Arguments: []*argparse.Argument{
-				{Flags: []string{"--duration-filter"}, Type: "Long", Help: "Duration (in millis) to filter by: if < 0, all transactions will be returned; otherwise, only transactions running longer than this duration will be returned"},
-				{Flags: []string{"--transactional-id-pattern"}, Help: "Transactional id regular expression pattern to filter by"}}},
-			{Name: "describe", Help: "describe the state of an active transactional-id", Description: "Describe the state of an active transactional-id.", Arguments: []*argparse.Argument{
-				{Flags: []string{"--transactional-id"}, Required: true, Help: "transactional id"}}},
-			{Name: "describe-producers", Help: "describe the states of active producers for a topic partition", Arguments: []*argparse.Argument{
-				{Flags: []string{"--broker-id"}, Type: "Integer", Help: "optional broker id to describe the producer state on a specific replica"}, topic, partition}},
-			{Name: "abort", Help: "abort a hanging transaction (requires administrative privileges)", Arguments: []*argparse.Argument{topic, partition,
-				{Flags: []string{"--start-offset"}, Type: "Long", Group: newer, Help: "start offset of the transaction to abort"},
-				{Flags: []string{"--producer-id"}, Type: "Long", Group: older, Help: "producer id"},
-				{Flags: []string{"--producer-epoch"}, Type: "Integer", Group: older, Help: "producer epoch"},
-				{Flags: []string{"--coordinator-epoch"}, Type: "Integer", Group: older, Help: "coordinator epoch"}}},
-			{Name: "find-hanging", Help: "find hanging transactions", Arguments: []*argparse.Argument{
-				{Flags: []string{"--broker-id"}, Type: "Integer", Help: "broker id to search for hanging transactions"},
-				{Flags: []string{"--max-transaction-timeout"}, Type: "Integer", Default: "15", Help: "maximum transaction timeout in minutes to limit the scope of the search (15 minutes by default)"},
-				{Flags: []string{"--topic"}, Help: "topic name to limit search to (required if --partition is specified)"},
-				{Flags: []string{"--partition"}, Type: "Integer", Help: "partition number"}}},
-			{Name: "forceTerminateTransaction", Help: "Force abort an ongoing transaction on transactionalId (requires administrative privileges)", Description: "Force abort an ongoing transaction on transactionalId", Arguments: []*argparse.Argument{
-				{Flags: []string{"--transactionalId"}, Required: true, Help: "transactional id"}}},
+			{Name: "list", Help: "Show each transactional id with its coordinator and state.", Arguments: []*argparse.Argument{
+				{Flags: []string{"--duration-filter"}, Type: "Long",
+					Help: "Only transactions open for more than this many milliseconds. By default, all."},
+				{Flags: []string{"--transactional-id-pattern"}, Help: "Only ids that match this regular expression."}}},
+			{Name: "describe", Help: "Show one transactional id's producer, state and partitions.",
+				Description: "Ask the coordinator about one transactional id.", Arguments: []*argparse.Argument{
+					{Flags: []string{"--transactional-id"}, Required: true, Help: "The id to show."}}},
+			{Name: "describe-producers", Help: "Show the producers that a partition knows, and their open transactions.",
+				Arguments: []*argparse.Argument{
+					{Flags: []string{"--broker-id"}, Type: "Integer", Help: "Ask this replica. By default, the leader."}, topic, partition}},
+			{Name: "abort", Help: "Write an abort marker to one partition, without the coordinator.",
+				Arguments: []*argparse.Argument{topic, partition,
+					{Flags: []string{"--start-offset"}, Type: "Long", Group: newer,
+						Help: "Where the transaction begins, as find-hanging shows it."},
+					{Flags: []string{"--producer-id"}, Type: "Long", Group: older, Help: "The ProducerId that describe-producers shows."},
+					{Flags: []string{"--producer-epoch"}, Type: "Integer", Group: older, Help: "Its ProducerEpoch."},
+					{Flags: []string{"--coordinator-epoch"}, Type: "Integer", Group: older, Help: "Its LatestCoordinatorEpoch."}}},
+			{Name: "find-hanging", Help: "Show transactions that are open in a partition but not at their coordinator.",
+				Arguments: []*argparse.Argument{
+					{Flags: []string{"--broker-id"}, Type: "Integer", Help: "Search the partitions on this broker. Give this or --topic."},
+					{Flags: []string{"--max-transaction-timeout"}, Type: "Integer", Default: "15",
+						Help: "Look only at producers that have not written for this many minutes. By default, 15."},
+					{Flags: []string{"--topic"}, Help: "Search this topic."},
+					{Flags: []string{"--partition"}, Type: "Integer", Help: "Search only this partition of --topic."}}},
+			{Name: "forceTerminateTransaction", Help: "Fence a transactional id's producer, which aborts its open transaction.",
+				Description: "Take over a transactional id, as a new producer would.", Arguments: []*argparse.Argument{
+					{Flags: []string{"--transactionalId"}, Required: true, Help: "The id to fence."}}},
 		},
 	}
 }

@@ -20,20 +20,30 @@ import (
 )
 
 const (
-	replicaVerificationPurpose = "Validate that all replicas for a set of topics have the same data."
-	replicaVerificationLogger  = "org.apache.kafka.tools.ReplicaVerificationTool"
+	replicaVerificationLogger = "org.apache.kafka.tools.ReplicaVerificationTool"
 	// debuggingReplica is the replica id of who may read from followers and is none.
 	debuggingReplica = -2
 )
 
+var replicaVerificationPurpose = jopt.Purpose{
+	Help:        "Keep comparing the replicas of partitions, and report where they differ.",
+	NoArguments: "Validate that all replicas for a set of topics have the same data.",
+}
+
 func replicaVerificationParser() *jopt.Parser {
 	return jopt.New(
-		jopt.Option{Name: "broker-list", Arg: jopt.RequiredArg, ArgName: "hostname:port,...,hostname:port", Help: "REQUIRED: The list of hostname and port of the server to connect to."},
-		jopt.Option{Name: "fetch-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes", Default: "1048576", Help: "The fetch size of each request."},
-		jopt.Option{Name: "max-wait-ms", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "ms", Default: "1000", Help: "The max amount of time each fetch request waits."},
-		jopt.Option{Name: "topics-include", Arg: jopt.RequiredArg, ArgName: "Java regex (String)", Default: ".*", Help: "List of topics to verify replica consistency."},
-		jopt.Option{Name: "time", Arg: jopt.RequiredArg, Type: "Long", ArgName: "timestamp/-1(latest)/-2(earliest)", Default: "-1", Help: "Timestamp for getting the initial offsets."},
-		jopt.Option{Name: "report-interval-ms", Arg: jopt.RequiredArg, Type: "Long", ArgName: "ms", Default: "30000", Help: "The reporting interval."},
+		jopt.Option{Name: "broker-list", Arg: jopt.RequiredArg, ArgName: "host:port",
+			Help: client.ServerHelp + " Required."},
+		jopt.Option{Name: "fetch-size", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "bytes", Default: "1048576",
+			Help: "Bytes to fetch from one partition at a time."},
+		jopt.Option{Name: "max-wait-ms", Arg: jopt.RequiredArg, Type: "Integer", ArgName: "ms", Default: "1000",
+			Help: "Milliseconds that a fetch waits for new records."},
+		jopt.Option{Name: "topics-include", Arg: jopt.RequiredArg, ArgName: "regex", Default: ".*",
+			Help: "Compare the topics that match this regular expression."},
+		jopt.Option{Name: "time", Arg: jopt.RequiredArg, Type: "Long", ArgName: "time", Default: "-1",
+			Help: "Where to start: a time in milliseconds since 1970, -1 for the end or -2 for the start."},
+		jopt.Option{Name: "report-interval-ms", Arg: jopt.RequiredArg, Type: "Long", ArgName: "ms", Default: "30000",
+			Help: "Milliseconds between reports of the largest lag."},
 	)
 }
 
@@ -67,7 +77,7 @@ type replicaPart struct {
 func replicaVerification(env command.Env, args []string) error {
 	parser := replicaVerificationParser()
 	if len(args) == 0 {
-		return parser.Usage("%s", replicaVerificationPurpose)
+		return parser.Usage("%s", replicaVerificationPurpose.NoArguments)
 	}
 	set, err := parser.ParseCommand(env, args, replicaVerificationPurpose)
 	if err != nil {

@@ -18,20 +18,23 @@ import (
 func verifiableShareParser() *argparse.Parser {
 	return &argparse.Parser{
 		Prog:         "verifiable-share-consumer",
-		Description:  "This tool creates a share group and consumes messages from a specific topic and emits share consumer events (e.g. share consumer startup, received messages, and offsets acknowledged) as JSON objects to STDOUT.",
+		Description:  "Read a topic in a share group and print each poll and acknowledgement as a line of JSON, for tests.",
 		ShowDefaults: true,
 		Arguments: []*argparse.Argument{
-			{Flags: []string{"--topic"}, Metavar: "TOPIC", Required: true, Help: "Consumes messages from this topic."},
-			{Flags: []string{"--group-id"}, Metavar: "GROUP-ID", Required: true, Help: "The group id of the share group"},
-			{Flags: []string{"--max-messages"}, Metavar: "MAX-MESSAGES", Type: "Integer", Default: "-1", Help: "Consume this many messages. If -1 (the default), the share consumers will consume until the process is killed externally"},
-			{Flags: []string{"--verbose"}, Action: argparse.StoreTrue, Default: "false", Help: "Enable to log individual consumed records"},
-			{Flags: []string{"--acknowledgement-mode"}, Metavar: "ACKNOWLEDGEMENT-MODE", Default: "auto", Help: "Acknowledgement mode for the share consumers (must be either 'auto', 'sync' or 'async')"},
-			{Flags: []string{"--ack-pattern"}, Metavar: "ACK-PATTERN", Help: "Comma-separated cycle of accept|release|reject|renew applied to each consumed record via AcknowledgeType, selected by (record offset % pattern length). " +
-				"RENEW re-delivers the same record, so its next delivery advances to the following pattern entry instead of renewing again (a pattern of only 'renew' is rejected, since it could never resolve). " +
-				"When set, the share consumer uses explicit acknowledgement and requires --acknowledgement-mode to be 'sync' or 'async'. (default: )"},
-			{Flags: []string{"--offset-reset-strategy"}, Metavar: "OFFSET-RESET-STRATEGY", Help: "Share group offset reset strategy (must be either 'earliest' or 'latest') (default: )"},
-			{Flags: []string{"--command-config"}, Metavar: "CONFIG-FILE", Help: clientConfigHelp},
-			verifiableConnection(brokerListHelp),
+			{Flags: []string{"--topic"}, Metavar: "TOPIC", Required: true, Help: "The topic to read."},
+			{Flags: []string{"--group-id"}, Metavar: "GROUP-ID", Required: true, Help: "The share group to join."},
+			{Flags: []string{"--max-messages"}, Metavar: "MAX-MESSAGES", Type: "Integer", Default: "-1",
+				Help: "Exit after this many acknowledged records; -1 runs until interrupted."},
+			{Flags: []string{"--verbose"}, Action: argparse.StoreTrue, Default: "false", Help: "Print an event for each record too."},
+			{Flags: []string{"--acknowledgement-mode"}, Metavar: "ACKNOWLEDGEMENT-MODE", Default: "auto",
+				Help: "auto, sync or async. In every mode, acknowledgements are sent after each poll."},
+			{Flags: []string{"--ack-pattern"}, Metavar: "ACK-PATTERN",
+				Help: "Answers to give in turn by offset, such as accept,release,reject,renew. A renewed record then gets the next " +
+					"answer. Needs the mode sync or async. By default, accept all."},
+			{Flags: []string{"--offset-reset-strategy"}, Metavar: "OFFSET-RESET-STRATEGY",
+				Help: "First set the group's share.auto.offset.reset to this: earliest or latest."},
+			{Flags: []string{"--command-config"}, Metavar: "CONFIG-FILE", Help: client.ConfigHelp},
+			verifiableConnection(),
 		},
 	}
 }

@@ -73,16 +73,11 @@ func nullable(b []byte) any {
 	return javacompat.DecodeUTF8(b)
 }
 
-// verifiableConnection is the group of arguments that all of them end with.
-func verifiableConnection(help string) *argparse.Argument {
-	return &argparse.Argument{Flags: []string{"--bootstrap-server"}, Required: true, Metavar: "HOST1:PORT1[,HOST2:PORT2[...]]", Help: help,
-		Group: &argparse.Group{Title: "Connection Group", Description: "Group of arguments for connection to brokers"}}
+// verifiableConnection is the argument that all of them end with.
+func verifiableConnection() *argparse.Argument {
+	return &argparse.Argument{Flags: []string{"--bootstrap-server"}, Required: true, Metavar: "HOST1:PORT1[,HOST2:PORT2[...]]",
+		Help: client.ServerHelp}
 }
-
-const (
-	brokerListHelp   = "The server(s) to connect to. Comma-separated list of Kafka brokers in the form HOST1:PORT1,HOST2:PORT2,..."
-	clientConfigHelp = "Config properties file (config options shared with command line parameters will be overridden)."
-)
 
 // verifiableConfig reads the file of properties that the new option or the old one names.
 func verifiableConfig(env command.Env, parser *argparse.Parser, v *argparse.Values, old string) (client.Properties, error) {

@@ -19,13 +19,13 @@ import (
 //   - commands with options of their own, and groups of options that exclude each other
 //   - an error is the usage, then "PROG: error: ..." wrapped at 75 columns and justified
 //
-// A tool states its arguments as an Parser and reads what was given from an Values:
+// A tool states its arguments as a Parser and reads what was given from Values:
 //
-//	p := &argParser{prog: "kafka-storage", commands: []*argParser{{name: "info", arguments: []*argument{
-//		{flags: []string{"--config", "-c"}, required: true, help: "The Kafka configuration file to use."}}}}}
-//	values, err := p.parse(args)
+//	p := &Parser{Prog: "kafka-storage", Commands: []*Parser{{Name: "info", Arguments: []*Argument{
+//		{Flags: []string{"--config", "-c"}, Required: true, Help: "The node's server.properties."}}}}}
+//	values, err := p.Parse(args)
 //	if err != nil {
-//		return printArgError(env, err, 0) // 0: what the tool exits with after -h
+//		return PrintError(env, err, 0) // 0: what the tool exits with after -h
 //	}
 
 // argAction says what an argument does when it is met.
@@ -50,24 +50,21 @@ type Argument struct {
 	Type     string   // what the value must parse as: Integer, Long, Double, Float; "" takes all
 	Choices  []string // what the value must be one of
 	Required bool
-	Default  string // the value when the option is absent; help shows it if the parser's showDefaults is set
+	Default  string // the value when the option is absent; help shows it if the parser's ShowDefaults is set
 	Group    *Group // nil: none
 }
 
-// Group is a group of options. A group with a title or a description, and one that is not exclusive, has a part of its own in help.
+// Group is a group of options. One with a title has a section of its own in help.
 type Group struct {
 	Title, Description string
 	Exclusive          bool // at most one of its options may be given
 	Required           bool // one of them must be given
 }
 
-func (g *Group) ownHelp() bool { return !g.Exclusive || g.Title != "" || g.Description != "" }
-
 // Parser is a tool's command line, or that of one of its commands.
 type Parser struct {
 	Prog         string
 	Description  string
-	epilog       string
 	Version      string
 	ShowDefaults bool
 	NoHelp       bool        // there is no -h; commands have their own
@@ -78,13 +75,12 @@ type Parser struct {
 	Name string // the word that selects it
 	Help string // what its parent's help says of it
 
-	// How the list of commands is shown; by default as {a,b} among the positional arguments.
-	CommandsTitle, commandsDescription, CommandsMetavar string
+	CommandsMetavar string // how the usage shows the commands; by default as {a,b}
 
 	parent *Parser
 }
 
-var helpArgument = &Argument{Flags: []string{"-h", "--help"}, Help: "show this help message and exit", Action: showHelp}
+var helpArgument = &Argument{Flags: []string{"-h", "--help"}, Help: "Show this help.", Action: showHelp}
 
 // Values is a parsed command line. Arguments are known by their long flag without hyphens.
 type Values struct {
@@ -151,7 +147,7 @@ func PrintError(env command.Env, err error, helpCode int) int {
 		fmt.Fprint(env.Stdout, e.Shown)
 		return helpCode
 	default:
-		fmt.Fprint(env.Stderr, e.parser.usage(), argWrap(e.parser.root().Prog+": error: "+e.Message+"\n", 0, ""))
+		fmt.Fprint(env.Stderr, e.parser.usage(), wrapError(e.parser.root().Prog+": error: "+e.Message+"\n"))
 		if len(e.alike) > 0 {
 			fmt.Fprint(env.Stderr, "\nDid you mean:\n\t", strings.Join(e.alike, "\n\t"), "\n")
 		}

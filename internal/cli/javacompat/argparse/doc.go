@@ -1,4 +1,4 @@
 // Package argparse parses command lines as argparse4j does.
 //
-//	I1  help and error messages match Kafka's byte for byte
+//	I1  option names and error messages match Kafka's; the wording and layout of help are our own
 package argparse

@@ -1,4 +1,4 @@
 // Package jopt parses command lines as jopt-simple does, and ends a tool as Kafka's main methods do.
 //
-//	I1  help tables and error messages match Kafka's byte for byte
+//	I1  option names and error messages match Kafka's; the wording and layout of help are our own
 package jopt

@@ -48,8 +48,8 @@ type Option struct {
 
 // The two options that every tool has.
 var (
-	helpOption    = Option{Name: "help", Help: "Print usage information.", forHelp: true}
-	versionOption = Option{Name: "version", Help: "Display Kafka version.", forHelp: true}
+	helpOption    = Option{Name: "help", Help: "Show this help.", forHelp: true}
+	versionOption = Option{Name: "version", Help: "Print the Kafka version that Quire matches.", forHelp: true}
 )
 
 // An Error is a complaint about the command line; class is that of the Java exception, which some tools print.
@@ -245,7 +245,7 @@ func (p *Parser) Usage(format string, a ...any) error {
 }
 
 // ParseCommand is Parse and then HelpOrVersion.
-func (p *Parser) ParseCommand(env command.Env, args []string, purpose string) (*OptionSet, error) {
+func (p *Parser) ParseCommand(env command.Env, args []string, purpose Purpose) (*OptionSet, error) {
 	set, err := p.Parse(args)
 	if err != nil {
 		return nil, err
@@ -254,7 +254,7 @@ func (p *Parser) ParseCommand(env command.Env, args []string, purpose string) (*
 }
 
 // ParseCommandOrUsage is ParseCommand for the tools that print their options after a parse error.
-func (p *Parser) ParseCommandOrUsage(env command.Env, args []string, purpose string) (*OptionSet, error) {
+func (p *Parser) ParseCommandOrUsage(env command.Env, args []string, purpose Purpose) (*OptionSet, error) {
 	set, err := p.ParseCommand(env, args, purpose)
 	if _, unparsed := errors.AsType[*Error](err); unparsed {
 		return nil, p.Usage("%s", err)
@@ -262,10 +262,20 @@ func (p *Parser) ParseCommandOrUsage(env command.Env, args []string, purpose str
 	return set, err
 }
 
+// Purpose is what a tool prints above its options.
+type Purpose struct {
+	Help string // after --help
+	// NoArguments is the error for an empty command line. Like the other errors it is Kafka's text; if empty, Help is printed.
+	NoArguments string
+}
+
 // HelpOrVersion answers --help, --version and an empty command line, which wants help too.
-func (s *OptionSet) HelpOrVersion(env command.Env, args []string, purpose string) error {
+func (s *OptionSet) HelpOrVersion(env command.Env, args []string, purpose Purpose) error {
+	if len(args) == 0 && purpose.NoArguments != "" {
+		return s.Parser.Usage("%s", purpose.NoArguments)
+	}
 	if len(args) == 0 || s.Has("help") {
-		return s.Parser.Usage("%s", purpose)
+		return s.Parser.Usage("%s", command.HelpParagraph(purpose.Help))
 	}
 	if s.Has("version") {
 		fmt.Fprintln(env.Stdout, command.KafkaVersion)
@@ -329,7 +339,7 @@ func (s *OptionSet) OneOf(names ...string) error {
 	return s.Parser.Usage("Exactly one of the following arguments is required: %s", strings.Join(names, ", "))
 }
 
-// printUsage prints what a UsageError says. It returns the exit code.
+// Print prints what a UsageError says. It returns the exit code.
 func (e *UsageError) Print(env command.Env) int {
 	fmt.Fprintln(env.Stderr, e.Message)
 	fmt.Fprint(env.Stderr, e.Parser.table())

@@ -1,7 +1,6 @@
 package jopt
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -10,23 +9,17 @@ import (
 	"github.com/quire-log/quire/internal/cli/javacompat"
 )
 
-// A required option is starred, which widens the head; both columns are as narrow as they can be. This one is kafka-groups'.
-func TestTableOfRequired(t *testing.T) {
-	p := New(
-		Option{Name: "bootstrap-server", Arg: RequiredArg, ArgName: "server to connect to", Required: true, Help: "REQUIRED: The Kafka server to connect to."},
-		Option{Name: "command-config", Arg: RequiredArg, ArgName: "command config property file", Help: "Property file containing configs to be passed to Admin Client."},
-		Option{Name: "list", Help: "List the groups."},
-		Option{Name: "group-type", Arg: RequiredArg, ArgName: "type", Help: "Filter the groups based on group type. Valid types are: 'classic', 'consumer', 'share' and 'streams'."},
-		Option{Name: "protocol", Arg: RequiredArg, ArgName: "protocol", Help: "Filter the groups based on protocol type."},
-		Option{Name: "consumer", Help: "Filter the groups to show all kinds of consumer groups, including classic and simple consumer groups. This matches group type 'consumer', and group type 'classic' where the protocol type is 'consumer' or empty."},
-		Option{Name: "share", Help: "Filter the groups to show share groups."},
-		Option{Name: "streams", Help: "Filter the groups to show streams groups."},
-	)
-	want, err := os.ReadFile("../../testdata/kafka-groups-help.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), "This tool helps to list groups of all types.\n"+p.table()); diff != "" {
+func TestTable(t *testing.T) {
+	p := &Parser{Options: []Option{
+		{Name: "wait", Arg: OptionalArg, Type: "Long", ArgName: "ms", Default: "5", Help: "How long."},
+		{Name: "topic", Arg: RequiredArg, Required: true, Help: "Which one."},
+	}}
+	const want = `Option (* = required)         Description
+---------------------         -----------
+* --topic <String>            Which one.
+--wait [Long: ms]             How long. (default: 5)
+`
+	if diff := cmp.Diff(want, p.table()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
