@@ -44,8 +44,8 @@
 //
 //	I24 once Config.Erasure has a request, no read returns a record that it covers, and no such record is written
 //	I25 unless ErasurePending, no file of the log has such a record, also after a crash
-//	I26 ReadRecords returns every record that Read does; from an erased log or a copy of one, it returns an empty batch only
-//	    if no record follows it below the limit
+//	I26 ReadRecords returns every record that Read does; from an erased log, a copy of one, or with NoEmptyBatch, it returns an
+//	    empty batch only if no record follows it below the limit
 //
 // # Backups
 //

@@ -50,7 +50,7 @@ func ReadRecords(l *Log, offset Offset, o ReadOptions) (Records, error) {
 		}
 		if !spent {
 			r := Records{Data: d, Skipped: from > offset}
-			if r.Skipped || d.Remote() || wasErased(l) {
+			if o.NoEmptyBatch || r.Skipped || d.Remote() || wasErased(l) {
 				err = r.dropEmptyBatches()
 			}
 			if err != nil {

@@ -50,6 +50,8 @@ type ReadOptions struct {
 	MinOneBatch bool
 	// RemoteDeadline is when a read below the local segments fails with ErrRemotePending. Zero means in half a second.
 	RemoteDeadline time.Time
+	// NoEmptyBatch makes ReadRecords search for empty batches also in a log that is not known to have been erased.
+	NoEmptyBatch bool
 }
 
 // listRetries bounds how often a read restarts because its segment was deleted or replaced.

@@ -32,10 +32,11 @@ func TestReadRecordsSkipsWhatWasErased(t *testing.T) {
 			batch, err := b.Batch(nil)
 			storagetest.Must(t, err, storagetest.ErrOf(l.Append(batch, storage.AppendOptions{})))
 		}
+		everyLog := false
 		check := func(l *storage.Log, when string) {
 			for range 60 {
 				offset := Offset(rng.Int64N(int64(l.EndOffset())))
-				o := storage.ReadOptions{MaxBytes: 1 + rng.Int64N(500), Limit: l.EndOffset(), MinOneBatch: true}
+				o := storage.ReadOptions{MaxBytes: 1 + rng.Int64N(500), Limit: l.EndOffset(), MinOneBatch: true, NoEmptyBatch: everyLog}
 				r, err := storage.ReadRecords(l, offset, o)
 				storagetest.Must(t, err)
 				got, empty := offsetsIn(t, r.Data, offset)
@@ -65,7 +66,11 @@ func TestReadRecordsSkipsWhatWasErased(t *testing.T) {
 		check(follower, "on a follower that does not know the request")
 		storagetest.Must(t, l.Close(), follower.Close())
 		check(storagetest.Open(t, followerFiles, cfg), "after a restart of the follower")
-		check(storagetest.Open(t, files, cfg), "after a restart")
+		l = storagetest.Open(t, files, cfg)
+		check(l, "after a restart")
+		storagetest.Must(t, l.Files().Remove(".quire-erased"), l.Close())
+		everyLog = true
+		check(storagetest.Open(t, files, cfg), "in a copy that an older release made")
 	}
 }
 
