@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -258,7 +259,9 @@ func (n *Node) keepControllerRegistered() {
 func (n *Node) watchQuorum() {
 	const patience, repeat = 3, 30 // seconds
 	for seconds := 0; peer.Sleep(n.running, time.Second, nil); {
-		s, err := n.quorum.Status().Await(n.running, func(s quorum.Status) bool { return !n.quorum.Sole() })
+		s, err := n.quorum.Status().Await(n.running, func(s quorum.Status) bool {
+			return !n.quorum.Sole() || errors.Is(s.Err, quorum.ErrSecondCluster)
+		})
 		if err != nil || s.Err != nil {
 			n.fail(s.Err)
 			return

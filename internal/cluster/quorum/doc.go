@@ -9,9 +9,10 @@
 //	I4  a voters record counts from its append on; the leader changes one voter at a time, and never removes itself
 //	I5  a voter is a node id and, from kraft.version 1 on, a directory id
 //	I6  a voter that may have lost its log helps no candidate that may lack a committed record
-//	I7  no message from a peer can stop this node, except by I9
+//	I7  no message from a peer can stop this node, except by I9 and I11
 //	I8  a node that waits for its disk stops answering as the leader once another voter may have taken over
 //	I9  after a recovery, no former voter affects the new quorum, and no node drops newer metadata unasked;
 //	    a node yields to the new quorum only while its own has no leader
 //	I10 the configuration never makes a node a voter of a log that another set of voters wrote
+//	I11 a node that has been the only voter since its start follows no leader: it stops, because its disk is an old copy
 package quorum

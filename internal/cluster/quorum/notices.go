@@ -2,12 +2,17 @@ package quorum
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io/fs"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
 	"golang.org/x/time/rate"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -24,8 +29,8 @@ func (q *Quorum) fromFormerQuorum(m *message) bool {
 	return !q.status.Load().Voters.has(m.from) && q.log.Image().Recovery().Precedes(m.position.end)
 }
 
-// runNotices tells the former voters, while this node leads. It tells them no more once their quorum has had a leader:
-// that quorum was not lost, and voters of older releases obey every notice.
+// runNotices tells the former voters, while this node leads. It tells them no more once their quorum has had a leader,
+// also after a restart: that quorum was not lost, and voters of older releases obey every notice.
 func (q *Quorum) runNotices() {
 	recovered := func(s metalog.State) bool { return s.Image.Recovery().Start > 0 }
 	reports := rate.Sometimes{Interval: 30 * time.Second}
@@ -38,19 +43,39 @@ func (q *Quorum) runNotices() {
 		r := state.Image.Recovery()
 		former := q.formerAddresses(r)
 		if leader := q.formerLeader(q.ctx, slices.Collect(maps.Values(former)), r); leader != nil {
+			if notLost != r.Start {
+				q.markNotLost(r)
+			}
 			notLost = r.Start
 			reports.Do(func() {
 				q.o.Logger.Error("two quorums run with this cluster's id: the one that `quire cluster recover` replaced has a leader. "+
 					"Stop its voters, or this node if the recovery was a rehearsal", "address", leader.address)
 			})
 		}
-		if notLost == r.Start {
+		if notLost == r.Start || len(former) == 0 || q.markedNotLost(r) {
 			continue
 		}
 		for id, address := range former {
 			q.notify(id, address, r)
 		}
 	}
+}
+
+// notLostFile is the path of an empty file that means that the quorum which r replaced was seen with a leader. Kafka ignores it.
+func (q *Quorum) notLostFile(r metadata.Recovery) string {
+	return path.Join(q.log.Dir(), fmt.Sprint("quire-not-lost-", r.Start))
+}
+
+func (q *Quorum) markNotLost(r metadata.Recovery) {
+	if err := vfs.WriteFile(q.o.FS, q.notLostFile(r), nil); err != nil {
+		q.o.Logger.Error("cannot record that the former quorum runs, so a restart of this node may stop its voters", "error", err)
+	}
+}
+
+// markedNotLost also holds if that is unknown, since a notice can stop a voter.
+func (q *Quorum) markedNotLost(r metadata.Recovery) bool {
+	_, err := q.o.FS.Stat(q.notLostFile(r))
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // formerAddresses returns whom to tell of r: the voters that it replaced, and one that has sent a message since the last call.

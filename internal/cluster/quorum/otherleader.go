@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -126,10 +127,17 @@ func (q *Quorum) checkOtherLeaders(ctx context.Context) error {
 		}
 	}
 	if q.sole() {
-		return fmt.Errorf("%s names this node as the only voter, but cluster %s has an active controller at %s, so this node would start a second one. "+
-			"Its disk may be an old copy. %s", q.log.Dir(), q.o.ClusterID, leader.address, keepMetadata)
+		return q.secondCluster(leader.address)
 	}
 	return nil
+}
+
+// ErrSecondCluster means that this node is the only voter of its log, while another node leads a quorum with its cluster id.
+var ErrSecondCluster = errors.New("this node would start a second cluster")
+
+func (q *Quorum) secondCluster(leader string) error {
+	return fmt.Errorf("%w: %s names it as the only voter, but cluster %s has an active controller at %s. Its disk may be an old copy. %s",
+		ErrSecondCluster, q.log.Dir(), q.o.ClusterID, leader, keepMetadata)
 }
 
 // refuseSecondCluster stops a sole voter with an empty log if one of its bootstrap servers already has a cluster of its id.

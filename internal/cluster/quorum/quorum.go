@@ -84,6 +84,9 @@ type Quorum struct {
 	// notices has a message that says that this node's quorum was replaced.
 	notices chan *message
 
+	// startedSole means that this node was the only voter at its start, and has committed its log by itself.
+	startedSole bool
+
 	observers observerTable
 	successor atomic.Pointer[successor]
 	answers   atomic.Uint64 // counts the voters' answers to heartbeats
@@ -137,6 +140,7 @@ func Open(ctx context.Context, o Options) (*Quorum, error) {
 	if err := q.checkOtherLeaders(ctx); err != nil {
 		return nil, err
 	}
+	q.startedSole = q.sole()
 	if q.sole() {
 		// No other node can be elected without this one's vote, so its whole log will be committed.
 		q.log.Commit(q.log.End())

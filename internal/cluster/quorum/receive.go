@@ -155,6 +155,10 @@ func (q *Quorum) step(p *peerState, m *message) error {
 		if epoch < q.election.LeaderEpoch {
 			break
 		}
+		if q.startedSole && q.sole() { // following would mix what it has committed alone with the leader's log. keeps I11
+			q.err = q.secondCluster(m.address)
+			return q.err
+		}
 		q.pushedAt = time.Now()
 		if r.GetType() == pb.MsgHeartbeat && Offset(r.GetCommit()) > q.stable {
 			if q.rejoin == nil {

@@ -1,11 +1,14 @@
 package simulation
 
 import (
+	"context"
+	"fmt"
 	"maps"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -17,14 +20,20 @@ func (c *cluster) rehearse() (reconnect func()) {
 	p := maps.Clone(c.hosts[1].properties)
 	p["listeners"] = strings.ReplaceAll(p["listeners"], "10.0.0.1:", "10.0.0.9:")
 	c.stop(1)
-	disk := c.hosts[1].fs
-	c.hosts[1].fs = disk.AfterCrash(1)
+	disk := c.copyDisk(1)
 	c.heal()
-	c.hosts[copyHost] = &host{properties: p, fs: disk.AfterCrash(1)}
+	c.hosts[copyHost] = &host{properties: p, fs: disk}
 	c.pointAt(copyHost, copyHost)
 	reconnect = c.net.isolate(copyHost)
 	c.recoverOn(copyHost)
 	return reconnect
+}
+
+// copyDisk returns a copy of a stopped node's disk.
+func (c *cluster) copyDisk(id int32) *vfs.Mem {
+	disk := c.hosts[id].fs
+	c.hosts[id].fs = disk.AfterCrash(1)
+	return disk.AfterCrash(1)
 }
 
 // stillRun fails if one of the nodes stops within half a minute.
@@ -129,5 +138,59 @@ func TestVoterThatYieldedKeepsNewerMetadataAndCanReturn(t *testing.T) {
 		c.refused(2, "this node's is newer", "delete the file")
 		c.must(c.hosts[2].fs.Remove("data/" + storage.MetadataPartition.String() + "/quire-superseded"))
 		c.expectProduction()
+	})
+}
+
+// The copy remembers that its cluster is alive, so it does not stop a voter that later waits for the others. keeps quorum I9
+func TestRestartedRehearsalStopsNoVoter(t *testing.T) {
+	lostMajority(t, func(c *cluster) {
+		reconnect := c.rehearse()
+		c.start(copyHost)
+		reconnect()
+		c.stillRun(1, 2, 3, 4)
+		c.kill(1, 3, copyHost)
+		c.start(copyHost)
+		c.stillRun(2, 4)
+		c.expectProduction()
+	})
+}
+
+// Its disk is from the time when it was the only voter, and its configuration names no other node. keeps quorum I11
+func TestRolledBackFirstVoterStopsWhenItHearsTheLeader(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.voters = 1
+		c.add(1)
+		for _, id := range []int32{2, 3} {
+			c.voters = id
+			c.add(id)
+			c.pointAt(id, 1, 2, 3)
+		}
+		c.voters = 1
+		c.hosts[1].properties["controller.quorum.bootstrap.servers"] = address(1, controllerPort)
+		c.start(1)
+		c.must(c.upgradeKRaft())
+		delete(c.hosts[1].properties, "controller.quorum.voters")
+		c.stop(1)
+		alone := c.copyDisk(1)
+		c.start(1)
+		c.start(2, 3)
+		c.regainVotes(2, 3)
+		c.heal()
+		c.stop(1)
+		c.hosts[1].fs = alone
+		reconnect := c.net.isolate(1)
+		c.start(1)
+		reconnect()
+		select {
+		case <-c.node(1).Done():
+			c.contains(fmt.Sprint(c.node(1).Close(context.Background())), "second cluster", "Keep this node's metadata log")
+		case <-time.After(time.Minute):
+			c.t.Fatal("SAFETY: node 1 goes on with metadata that it committed alone")
+		}
+		c.stillRun(2, 3)
+		c.kill(1)
+		c.dropMetadata(1)
+		c.pointAt(1, 1, 2, 3)
+		c.heal()
 	})
 }
