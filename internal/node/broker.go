@@ -74,7 +74,7 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 		NodeID: n.id, Logs: n.logs, ConfigFor: n.logConfig, MinISR: n.minISR, Log: n.loggers.named(loggerReplica),
 		Controller: n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.mayBeReplaced,
 		RemoteStart: n.remoteStart, BalancerRate: func(img *metadata.Image) int64 { return n.balancerSettings(img).Throttle },
-		LagMax: n.cfg.Replica.LagMax, OpenThreads: n.cfg.Logs.RecoveryThreads,
+		LagMax: n.cfg.Replica.LagMax, OpenThreads: n.cfg.Logs.RecoveryThreads, Deleted: n.deletions.HasReplica,
 		Fetch: replica.FetchOptions{
 			Fetchers: func(img *metadata.Image) int { return n.dynamic(img).ReplicaFetchers },
 			MaxWait:  n.cfg.Replica.FetchWaitMax, Backoff: n.cfg.Replica.FetchBackoff, Timeout: n.cfg.Replica.SocketTimeout,

@@ -14,7 +14,7 @@ const lastSweepMax = time.Minute
 // replayed takes the change of each committed batch of the metadata log.
 func (n *Node) replayed(d *metadata.Delta, at time.Time) {
 	n.history.Replayed(d, at)
-	n.deletions.Replayed(d)
+	n.deletions.Replayed(n.id, d)
 }
 
 func (n *Node) newSweeper() *stray.Sweeper {

@@ -254,7 +254,7 @@ func (op *loader) checkTopicID() error {
 		return nil
 	}
 	op.created = true
-	return writePartitionMetadata(op.dir.FS, name, op.topicID)
+	return WritePartitionMetadata(op.dir.FS, name, op.topicID)
 }
 
 // loadSegments creates the Segments, and recovers those that need it.

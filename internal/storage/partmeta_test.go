@@ -17,7 +17,7 @@ func TestPartitionMetadata(t *testing.T) {
 	if _, err := ReadPartitionMetadata(m, "partition.metadata"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("missing: %v", err)
 	}
-	if err := writePartitionMetadata(m, "partition.metadata", id); err != nil {
+	if err := WritePartitionMetadata(m, "partition.metadata", id); err != nil {
 		t.Fatal(err)
 	}
 	b, err := vfs.ReadFile(m, "partition.metadata")

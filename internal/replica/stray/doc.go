@@ -3,8 +3,9 @@
 //
 //	I1  each of them is listed with its size and the reason why it stays, until it is gone
 //	I2  a broker removes one by itself only on evidence that no record is lost: it has none; the broker has replayed the deletion
-//	    of its topic or replica; or the partition's leader has committed its last batch, or has deleted up to its end.
-//	    That the metadata does not assign it is no evidence, since the metadata may have been rolled back
+//	    of its topic, or of its replica while it ran; the partition's leader has committed its last batch; or the leader has deleted
+//	    up to its end, and the broker has replayed the deletion of its replica or its records are older than retention.ms.
+//	    That the metadata does not assign it is no evidence, also to a running broker, since the metadata may have been rolled back
 //	I3  one that has such evidence is removed within sweepInterval, or after its delay if it is a -delete directory;
 //	    that delay is skipped under retention.exact, for an erasure, and on a broker that is being decommissioned
 //	I4  under retention.exact, a segment of one that stays is removed once all its records have expired

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
@@ -33,10 +35,31 @@ func (s *Sweeper) whyKept(ctx context.Context, img *metadata.Image, l logdir.Lef
 	if p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
 		return errors.New("not all replicas of its partition are in sync")
 	}
-	return s.compareWithLeader(ctx, t, l.Partition.Partition, last)
+	err = s.compareWithLeader(ctx, t, l.Partition.Partition, last)
+	if !errors.Is(err, errBelowLogStart) {
+		return err
+	}
+	epoch := metadata.Epoch(-1) // old message formats have none
+	if last.Magic() >= 2 {
+		epoch = last.Batch().LeaderEpoch()
+	}
+	if s.o.Deletions.HasReplica(t.ID, l.Partition.Partition, epoch) || expired(s.o.ConfigFor(img, t.Name), segments) {
+		return nil
+	}
+	return err
 }
 
-// compareWithLeader returns nil if the leader has committed a batch, or has deleted all records up to it.
+// errBelowLogStart alone is no evidence, because a partition reuses offsets after a rollback of the metadata.
+var errBelowLogStart = errors.New("the leader has deleted its offsets, but may have had other records at them")
+
+// expired reports whether retention.ms has passed for all records of the segments.
+func expired(c storage.Config, segments []segment) bool {
+	oldestKept := time.Now().UnixMilli() - c.RetentionMs
+	young := func(s segment) bool { return s.last != nil && s.newest >= oldestKept }
+	return c.Delete && c.RetentionMs >= 0 && !slices.ContainsFunc(segments, young)
+}
+
+// compareWithLeader returns nil if the leader has committed a batch, and errBelowLogStart if it has deleted all records up to it.
 func (s *Sweeper) compareWithLeader(ctx context.Context, t *metadata.Topic, partition int32, last record.Entry) error {
 	p := t.Partitions[partition]
 	got, err := s.fetch(ctx, t, partition, int64(last.LastOffset()))
@@ -44,7 +67,7 @@ func (s *Sweeper) compareWithLeader(ctx context.Context, t *metadata.Topic, part
 		var start int64
 		start, err = s.logStart(ctx, t, partition)
 		if err == nil && start > int64(last.LastOffset()) {
-			return nil
+			return errBelowLogStart
 		}
 	}
 	if err != nil {

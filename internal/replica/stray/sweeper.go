@@ -110,7 +110,7 @@ func (s *Sweeper) sweep(ctx context.Context, l logdir.Leftover) error {
 		return s.remove(l, "its replica was deleted")
 	case l.Err != nil:
 		return l.Err
-	case s.o.Deletions.has(topic):
+	case s.o.Deletions.hasTopic(topic):
 		return s.remove(l, "its topic was deleted")
 	}
 	segments, err := s.unexpiredSegments(ctx, img, l)

@@ -370,13 +370,19 @@ func (m *Manager) createIn(d *dataDir, tp TopicPartition, id storage.TopicID) er
 
 // DeleteLog renames a partition's directory and drops its checkpoint entries, also if its log has failed. The files are
 // removed after log.segment.delete.delay.ms. An unknown partition is an fs.ErrNotExist.
-func (m *Manager) DeleteLog(tp TopicPartition) error {
+func (m *Manager) DeleteLog(tp TopicPartition) error { return m.release(tp, logfile.DirDeleted) }
+
+// SetAside is DeleteLog for a log that may be the only copy. Its directory is renamed to -stray, and kept.
+func (m *Manager) SetAside(tp TopicPartition) error { return m.release(tp, logfile.DirStray) }
+
+// release gives up a log, and renames its directory to kind.
+func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 	stripe := m.stripe(tp)
 	stripe.Lock()
 	defer stripe.Unlock()
 	m.openDeferred(tp)
 	held, failed, closed := m.lookup(tp)
-	name := logfile.FormatDirName(tp, logfile.DirDeleted)
+	name := logfile.FormatDirName(tp, kind)
 	var d *dataDir
 	switch {
 	case closed:
@@ -405,6 +411,15 @@ func (m *Manager) DeleteLog(tp TopicPartition) error {
 	m.mu.Unlock()
 	m.cleaner.Abort(tp, "the partition was deleted")
 	d.forget(tp)
+	if kind == logfile.DirStray {
+		const cause = "a snapshot of the metadata no longer has it on this node"
+		m.log.Warn("stray partition: its directory is renamed and kept", "directory", path.Join(d.path, name), "cause", cause)
+		m.event(tp, "stray", cause)
+		if held != nil {
+			held.log.Abandon()
+		}
+		return nil
+	}
 	r := removal{dir: d, name: name, tp: tp}
 	if held != nil {
 		r.log, r.bytes = held.log, held.log.Size()

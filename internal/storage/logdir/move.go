@@ -23,8 +23,8 @@ import (
 //	4  the old directory is renamed to -delete
 //	5  the -future directory is renamed to TOPIC-N
 //
-// A start after a crash deletes a marked -future directory if the partition still has its log, and otherwise does step 5.
-// An unmarked one is Kafka's, and is left alone.
+// A start after a crash deletes a marked -future directory if the partition still has its log. Otherwise it does step 5,
+// or renames a partial copy to -stray. An unmarked one is Kafka's, and is left to package stray.
 const (
 	copyingMark = ".quire-copying"
 	copiedMark  = ".quire-copied"
@@ -151,6 +151,11 @@ func (v *move) createFuture() error {
 	if _, err := logfile.Touch(v.to.fs, v.future.Path(copyingMark)); err != nil {
 		return err
 	}
+	if id := v.h.log.TopicID(); id != (storage.TopicID{}) { // package stray needs it if the move is interrupted
+		if err := storage.WritePartitionMetadata(v.to.fs, v.future.Path(logfile.PartitionMetadata), id); err != nil {
+			return err
+		}
+	}
 	return cmp.Or(v.future.Sync(), v.to.syncNames())
 }
 
@@ -257,6 +262,9 @@ func (m *Manager) recoverMove(d *dataDir, f foundDir) error {
 		return slices.ContainsFunc(o.found.live, func(l foundDir) bool { return l.tp == f.tp })
 	})
 	switch {
+	case has(copyingMark) && !live:
+		m.log.Warn("keeping an interrupted log move as a stray, because its source was not found", "directory", dir)
+		return m.rename(d, f.name, logfile.FormatDirName(f.tp, logfile.DirStray))
 	case has(copyingMark), has(copiedMark) && live:
 		name := logfile.FormatDirName(f.tp, logfile.DirDeleted)
 		d.found.deleted = append(d.found.deleted, name)

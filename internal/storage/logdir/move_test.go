@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
@@ -116,5 +117,25 @@ func TestMoveLogCrash(t *testing.T) {
 			}
 			m.Abort()
 		}
+	}
+}
+
+// The source of a move may be lost with the crash, so that the partial copy is the only one.
+func TestInterruptedMoveWithoutItsSourceIsKept(t *testing.T) {
+	w, m, l := movable(t)
+	disk := w.fs
+	stop := errors.New("crashed")
+	err := m.MoveLog(t.Context(), moved, "/b", func(context.Context, int) error {
+		w.fs = disk.AfterCrash(1)
+		return stop
+	})
+	if !errors.Is(err, stop) {
+		t.Fatal(err)
+	}
+	m.Abort()
+	storagetest.Must(t, w.fs.RemoveAll("/a/t-0"))
+	left, err := w.start().Leftovers()
+	if err != nil || len(left) != 1 || left[0].Kind != logfile.DirStray || left[0].TopicID != l.TopicID() {
+		t.Errorf("the directories that are no replica: %+v, %v", left, err)
 	}
 }

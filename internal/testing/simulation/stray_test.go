@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -164,7 +165,8 @@ func TestStrayThatMayBeTheOnlyCopyWaitsForAnOperator(t *testing.T) {
 func TestExactRetentionCoversStrays(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		c.must(c.create("exact", []int32{A, B, C}, "retention.exact=true", "retention.ms=60000"))
-		dir := c.plantStray(A, "exact", c.otherBatch(0, 0, time.Now().Add(-time.Hour)), c.otherBatch(1, 0, time.Now()))
+		// A timestamp in the future counts from the last write.
+		dir := c.plantStray(A, "exact", c.otherBatch(0, 0, time.Now().Add(-time.Hour)), c.otherBatch(1, 0, time.Now().Add(time.Hour)))
 		time.Sleep(severalSweeps)
 		entries, err := c.hosts[A].fs.ReadDir(dir)
 		c.must(err)
@@ -188,4 +190,117 @@ func TestDecommissionedBrokerKeepsNoReplica(t *testing.T) {
 			c.t.Errorf("the broker has %v, want only %s", c.leftovers(C), only)
 		}
 	})
+}
+
+// After a rollback of the metadata, the leader's log start offset may pass offsets that it gave to other records.
+func TestLogStartOffsetAloneRemovesNoStray(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("a", "b")
+		epoch := c.firstBatch("t").LeaderEpoch()
+		c.deleteRecords("t", 2)
+		only := c.plantStray(A, "t", c.otherBatch(0, epoch, time.Now()))
+		c.plantStray(A, "t", c.otherBatch(0, epoch, time.Now().Add(-30*24*time.Hour))) // retention.ms has passed
+		time.Sleep(severalSweeps)
+		if got := c.leftovers(A); !slices.Equal(got, []string{only}) {
+			c.t.Fatalf("SAFETY: stray I2: the broker has %v, want %s", got, only)
+		}
+	})
+}
+
+func TestRecordsThatWereDeletedAfterAMoveLeaveNoStray(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("a", "b")
+		c.stop(C)
+		c.must(c.reassign("t", A, B))
+		c.awaitISR(A, A, B)
+		c.deleteRecords("t", 2)
+		later := c.plantStray(C, "t", c.otherBatch(0, c.partition("t").LeaderEpoch+1, time.Now())) // of a history that was lost
+		c.start(C)
+		time.Sleep(severalSweeps)
+		if got := c.leftovers(C); !slices.Equal(got, []string{later}) {
+			c.t.Fatalf("the broker has %v, want %s", got, later)
+		}
+	})
+}
+
+func (c *cluster) deleteRecords(topic string, before int64) {
+	req := &kmsg.DeleteRecordsRequest{TimeoutMillis: 5000, Topics: []kmsg.DeleteRecordsRequestTopic{
+		{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}},
+	}}
+	resp, err := req.RequestWith(c.t.Context(), route{c, c.leader(topic)})
+	c.must(err)
+	c.must(failure(resp.Topics[0].Partitions[0].ErrorCode, nil))
+}
+
+// keeps erase I3
+func TestEraseScanReportsWhatItCannotSearch(t *testing.T) {
+	for want, prepare := range map[string]func(c *cluster){
+		"is no replica, and cannot be opened": func(c *cluster) {
+			c.must(c.hosts[C].fs.MkdirAll("data/t-7", 0o755))
+			c.must(vfs.WriteFile(c.hosts[C].fs, "data/t-7/"+logfile.PartitionMetadata, []byte("garbage")))
+		},
+		"is missing from log.dirs": func(c *cluster) {
+			c.hosts[C].properties["log.dirs"] = "data"
+		},
+		"is offline": func(c *cluster) {
+			c.hosts[C].fs.FailEvery(syscall.EIO, func(_, name string) bool { return strings.Contains(name, "second") })
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				c.put("a")
+				c.stop(C)
+				prepare(c)
+				c.start(C)
+				var a erase.Answer
+				body, err := json.Marshal(erase.Query{Op: erase.OpVerify, TopicID: c.topicID("t")})
+				c.must(err)
+				c.await("the scan ends", func() bool {
+					resp, err := route{c, C}.Request(c.t.Context(), &peer.Private{APIKey: peer.EraseKey, Body: body})
+					return err == nil && json.Unmarshal(resp.(*peer.Private).Body, &a) == nil && a.Done
+				})
+				reported := func(found erase.Copy) bool {
+					return found.Place == erase.PlaceLogDirs && strings.Contains(found.Error, want)
+				}
+				if !slices.ContainsFunc(a.Copies, reported) {
+					c.t.Fatalf("SAFETY: the scan found %+v", a.Copies)
+				}
+			}, "log.dirs=data,second")
+		})
+	}
+}
+
+// The controller's disk is rolled back, and a running broker gets a snapshot that lacks its newest replicas.
+func TestSnapshotOfOlderMetadataDeletesNoReplica(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.create("moved", []int32{A}))
+		c.stop(1)
+		older := c.copyDisk(1)
+		c.heal()
+		c.must(c.reassign("moved", C))
+		c.must(c.create("later", []int32{C}))
+		for _, topic := range []string{"moved", "later"} {
+			c.await(topic+" takes a write", func() bool { return errorOf(c.produce(C, topic, plain, "the only copy")) == nil })
+		}
+		c.stop(A, B, 1)
+		reconnect := c.net.isolate(C)
+		c.hosts[1].fs = older
+		c.dropMetadata(A)
+		c.dropMetadata(B)
+		c.start(1, A, B)
+		for i := range 60 {
+			c.await("the metadata changes", func() bool {
+				return c.configureVia(route{c, A}, kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", fmt.Sprint(1_000_000_000+i)) == nil
+			})
+		}
+		c.stop(1)
+		c.start(1)
+		time.Sleep(2 * time.Minute)
+		reconnect()
+		c.await("the broker has the snapshot", func() bool { return c.node(C).Image().Topic("later") == nil })
+		time.Sleep(2 * time.Minute)
+		if got := c.leftovers(C); len(got) != 2 {
+			c.t.Fatalf("SAFETY: stray I2: the broker has %v, want the two logs that the metadata lost", got)
+		}
+	}, "metadata.max.retention.bytes=1", "metadata.log.max.record.bytes.between.snapshots=500")
 }
