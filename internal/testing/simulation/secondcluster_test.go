@@ -133,6 +133,7 @@ func TestVoterThatYieldedKeepsNewerMetadataAndCanReturn(t *testing.T) {
 		c.await("node 2 has the topic", func() bool { return c.node(2).Image().Topic("later") != nil })
 		c.start(copyHost)
 		c.kill(1, 3)
+		c.await("node 2 knows no leader", func() bool { return c.node(2).Quorum().Leader < 0 })
 		reconnect()
 		c.expectSuperseded(2, "this node's is newer", "Keep this node's metadata log")
 		c.refused(2, "this node's is newer", "delete the file")
