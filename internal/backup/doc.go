@@ -17,6 +17,6 @@
 //	    if that has the same extents; it opens the topics last
 //	I9  restored producer ids are those of the backup plus 2^48, which no cluster allocates
 //	I10 a restored batch has no delete horizon, so its tombstones stay for delete.retention.ms after the target's first cleaning
-//	I11 while the newest backup lacks most topics of an earlier one, and nobody has accepted that, prune keeps the earlier one
+//	I11 while the newest backup has a Loss against an earlier one, and nobody has accepted that, prune keeps the earlier one
 //	I12 no default of the target makes a restored topic delete or refuse more than it did at the source
 package backup

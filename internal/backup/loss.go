@@ -10,7 +10,7 @@ import (
 // A cluster that has lost its disks can return with the same id, and its scheduled backups go on. Those must not take the place
 // of the last backup with its records. A loss is found from the manifests, so also in the backups of older releases. keeps I11
 
-// A Loss says that a backup lacks most topics of an earlier one.
+// A Loss says that a backup lacks topics of an earlier one, and that this does not look like a planned deletion.
 type Loss struct {
 	Backup string   `json:"backup"` // the last one before the loss
 	Topics []string `json:"topics"`
@@ -19,7 +19,7 @@ type Loss struct {
 }
 
 func (l *Loss) String() string {
-	return fmt.Sprintf("most topics of backup %s are gone or began again (%s)", l.Backup, Some(l.Topics))
+	return fmt.Sprintf("topics of backup %s are gone or began again (%s)", l.Backup, Some(l.Topics))
 }
 
 // Some shortens a list of names.
@@ -39,18 +39,29 @@ func (t *Topic) offsets() (n float64) {
 	return n
 }
 
-// succeeds reports whether t is the earlier topic and has not lost most of its logs, or is a full replacement such as its restore.
+// succeeds reports whether t is the earlier topic and no partition has lost most of its log, or is a full replacement such as
+// its restore.
 func (t *Topic) succeeds(earlier *Topic) bool {
-	if t.ID == earlier.ID {
-		return t.offsets() >= earlier.offsets()/2
+	if t.ID != earlier.ID {
+		return t.offsets() >= earlier.offsets()
 	}
-	return t.offsets() >= earlier.offsets()
+	for n, was := range earlier.Partitions {
+		var end int64
+		if n < len(t.Partitions) {
+			end = t.Partitions[n].End
+		}
+		if end < was.End-end {
+			return false
+		}
+	}
+	return true
 }
 
 // A lossFinder is given the good backups, oldest first.
 type lossFinder struct{ whole *Manifest }
 
-// next returns nil unless m lacks more than half of the topics that had records in the last backup without a loss.
+// next compares m with the last backup without a loss. Topics are deleted on purpose all the time, so lost topics are a loss only
+// if they are more than half of those that had records, if no topic has kept its id, or if one of them has: no command shortens a log.
 func (f *lossFinder) next(m *Manifest) *Loss {
 	if f.whole == nil || m.LossAccepted {
 		f.whole = m
@@ -64,18 +75,21 @@ func (f *lossFinder) next(m *Manifest) *Loss {
 	for _, t := range m.Topics {
 		byName[t.Name] = t
 	}
-	loss := &Loss{Backup: f.whole.ID}
+	keptID := func(earlier *Topic) bool { return byName[earlier.Name] != nil && byName[earlier.Name].ID == earlier.ID }
+	loss, shortened := &Loss{Backup: f.whole.ID}, false
 	for _, earlier := range counted {
 		now := byName[earlier.Name]
 		if now != nil && now.succeeds(earlier) {
 			continue
 		}
 		loss.Topics = append(loss.Topics, earlier.Name)
+		shortened = shortened || keptID(earlier)
 		if now == nil || now.Bytes() == 0 {
 			loss.empty = append(loss.empty, earlier.Name)
 		}
 	}
-	if 2*len(loss.Topics) > len(counted) {
+	emptied := len(loss.Topics) > 0 && !slices.ContainsFunc(f.whole.Topics, keptID)
+	if 2*len(loss.Topics) > len(counted) || emptied || shortened {
 		return loss
 	}
 	f.whole = m

@@ -54,3 +54,32 @@ func TestLossDoesNotHideTheLastRealBackup(t *testing.T) {
 		})
 	}
 }
+
+func TestLossOfAFewTopicsThatNobodyDeleted(t *testing.T) {
+	topic := func(name, id string, ends ...int64) *Topic {
+		t := &Topic{Name: name, ID: id}
+		for _, end := range ends {
+			t.Partitions = append(t.Partitions, &Partition{End: end})
+		}
+		return t
+	}
+	orders, beats := topic("orders", "1", 100, 100, 100), topic("beats", "2", 1)
+	for name, c := range map[string]struct {
+		now  []*Topic
+		lost []string
+	}{
+		"an emptied cluster in which a small topic has caught up": {[]*Topic{topic("beats", "3", 2)}, []string{"orders"}},
+		"an emptied disk": {[]*Topic{topic("orders", "1", 120, 0, 120), beats}, []string{"orders"}},
+		"a lost tail":     {[]*Topic{topic("orders", "1", 100, 90, 100), beats}, nil},
+		"a deleted topic": {[]*Topic{beats}, nil},
+		"a restore":       {[]*Topic{topic("orders", "3", 100, 100, 100), topic("beats", "4", 1)}, nil},
+	} {
+		var f lossFinder
+		f.next(&Manifest{Topics: []*Topic{orders, beats}})
+		var lost []string
+		if loss := f.next(&Manifest{Topics: c.now}); loss != nil {
+			lost = loss.Topics
+		}
+		t.Run(name, func(t *testing.T) { same(t, "the lost topics", lost, c.lost) })
+	}
+}

@@ -147,7 +147,7 @@ func Create(env command.Env, args []string) int {
 	connection := client.ConnectionFlags(c.Flags)
 	topics := c.Flags.StringSlice("topic", nil, "copy only this `TOPIC`; repeat it or use commas")
 	full := c.Flags.Bool("full", false, "copy everything again, and share no data with earlier backups")
-	accept := c.Flags.Bool("accept-loss", false, "most topics were deleted on purpose: let prune remove the backups that have them")
+	accept := c.Flags.Bool("accept-loss", false, "the lost topics are not needed: let prune remove the backups that have them")
 	c.throttleFlag()
 	if ok, code := c.parse(args); !ok {
 		return code

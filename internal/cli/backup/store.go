@@ -167,7 +167,7 @@ const pruneAbout = `Example:
 Usage: quire backup prune URL [--keep-last N] [--keep-within DURATION] [--dry-run] [--yes]
 
 Removes the backups that neither flag keeps, and unfinished ones that have written nothing for a day. It always keeps the
-newest good backup, and the last one before most topics were lost. It is safe while a backup runs.`
+newest good backup, and the last one before the cluster lost data. It is safe while a backup runs.`
 
 // Prune is `quire backup prune`.
 func Prune(env command.Env, args []string) int {
