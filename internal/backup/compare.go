@@ -20,12 +20,13 @@ const (
 	Removed   Verdict = "removed"   // what the log still has is equal, but it has removed records or the topic since
 	Different Verdict = "different" // a restore would not give what the log has
 	Unknown   Verdict = "unknown"   // the cluster did not answer
+	Absent    Verdict = "absent"    // only the cluster has the partition or topic
 )
 
-// A Comparison is the verdict on one partition.
+// A Comparison is the verdict on one partition, or on a topic that is Absent.
 type Comparison struct {
 	Topic     string
-	Partition int32
+	Partition int32 // -1 for a whole topic
 	Verdict   Verdict
 	Detail    string // unless Equal
 	Records   int64  // found equal, transaction markers included
@@ -39,7 +40,7 @@ func (s Store) Compare(ctx context.Context, cluster *Cluster, m *Manifest, t Tra
 	}
 	done, failed := int64(0), false
 	for _, topic := range m.Topics {
-		for n, p := range topic.Partitions {
+		for n := range max(len(topic.Partitions), c.livePartitions(topic)) {
 			var result Comparison
 			unanswered := cluster.unanswered.Load()
 			try := func() (err error) {
@@ -66,8 +67,16 @@ func (s Store) Compare(ctx context.Context, cluster *Cluster, m *Manifest, t Tra
 				c.silent[address] = true
 			}
 			result.Topic, result.Partition = topic.Name, int32(n)
-			all, done = append(all, result), done+p.bytes()
+			all = append(all, result)
+			if n < len(topic.Partitions) {
+				done += topic.Partitions[n].bytes()
+			}
 			t.report(done, m.Bytes())
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.view.topics)) {
+		if m.topic(name) == nil && !isInternal(name) && !c.view.topics[name].IsInternal {
+			all = append(all, Comparison{Topic: name, Partition: -1, Verdict: Absent})
 		}
 	}
 	return all, nil
@@ -95,19 +104,32 @@ func verdict(v Verdict, format string, args ...any) Comparison {
 	return Comparison{Verdict: v, Detail: fmt.Sprintf(format, args...)}
 }
 
+// recreated reports whether the cluster is the backup's source, and its topic with the name of t is another one.
+func (c *comparer) recreated(t *Topic) bool {
+	return c.view.clusterID == c.backup.ClusterID && kmeta.UUID(c.view.topics[t.Name].TopicID).String() != t.ID
+}
+
+// livePartitions returns how many partitions a topic of the backup has in the cluster.
+func (c *comparer) livePartitions(t *Topic) int {
+	if c.view.topics[t.Name] == nil || c.recreated(t) {
+		return 0
+	}
+	return len(c.view.topics[t.Name].Partitions)
+}
+
 func (c *comparer) partition(ctx context.Context, t *Topic, number int32) (Comparison, error) {
-	said, p := c.view.topics[t.Name], t.Partitions[number]
+	said := c.view.topics[t.Name]
 	switch {
 	case said == nil:
 		return verdict(Removed, "the cluster has no such topic, or the client lacks Describe on it"), nil
-	case c.view.clusterID == c.backup.ClusterID && kmeta.UUID(said.TopicID).String() != t.ID:
+	case c.recreated(t):
 		return verdict(Removed, "the topic was deleted, and the one with its name has another id"), nil
 	case said.ErrorCode != 0:
 		return Comparison{}, refusal(said.ErrorCode, nil, "describing topic %s", t.Name)
 	case int(number) >= len(said.Partitions):
 		return verdict(Different, "the topic has no such partition"), nil
 	}
-	s := &source{Partition: p, topic: &sourceTopic{Topic: t, id: said.TopicID}, number: number}
+	s := &source{topic: &sourceTopic{Topic: t, id: said.TopicID}, number: number}
 	var err error
 	s.leader, s.epoch, err = c.view.leader(t.Name, number)
 	if err != nil {
@@ -124,6 +146,10 @@ func (c *comparer) partition(ctx context.Context, t *Topic, number int32) (Compa
 	if err != nil {
 		return Comparison{}, err
 	}
+	if int(number) >= len(t.Partitions) {
+		return c.absentPartition(ctx, s, start, end)
+	}
+	p := t.Partitions[number]
 	switch {
 	case end < p.End:
 		return verdict(Different, "the log ends at offset %d, and the backup at %d", end, p.End), nil
@@ -144,6 +170,24 @@ func (c *comparer) partition(ctx context.Context, t *Topic, number int32) (Compa
 		result.Detail += fmt.Sprintf("the log has deleted offsets %d to %d", p.Start, min(start, p.End)-1)
 	}
 	return result, err
+}
+
+// absentPartition judges a partition that only the cluster has. A transaction marker has a broker's timestamp, unlike a record,
+// so one from before the backup's point shows that the partition existed then.
+func (c *comparer) absentPartition(ctx context.Context, s *source, start, end int64) (Comparison, error) {
+	log := c.cluster.readLog(s, start, end, c.transfer, c.limit)
+	for {
+		e, err := log.next(ctx)
+		if err != nil {
+			return Comparison{}, err
+		}
+		if e == nil || e.MaxTimestamp() > c.backup.Time.UnixMilli() {
+			return verdict(Absent, "the backup has no such partition"), nil
+		}
+		if e.Magic() == 2 && e.Batch().IsControl() {
+			return verdict(Different, "the backup lacks this partition, in which a transaction ended before the backup's point"), nil
+		}
+	}
 }
 
 // batchesOf returns a function that returns the next batch of a partition in the backup, or nil at its end.

@@ -101,3 +101,33 @@ func TestCompareDoesNotCallAnOfflinePartitionEqual(t *testing.T) {
 		same(t, "the verdicts", s.verdicts(store), []Verdict{Equal, Unknown, Equal})
 	})
 }
+
+func TestCompareNamesWhatTheBackupLacks(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := newSite(t, 1), Store{newMemory()}
+		s.createTopic("t", 2)
+		commit := func(id string, partitions ...int32) {
+			c := s.newClient(kgo.TransactionalID(id))
+			ok(t, c.BeginTransaction())
+			for _, partition := range partitions {
+				produce(t, c, "t", partition, "k=v")
+			}
+			ok(t, c.EndTransaction(t.Context(), kgo.TryCommit))
+			time.Sleep(time.Second)
+		}
+		commit("a", 0, 1)
+		b := s.backUp(store)
+		_, err := s.admin.CreatePartitions(t.Context(), 1, "t")
+		ok(t, err)
+		s.createTopic("later", 2)
+		commit("b", 0, 2)
+		same(t, "with a later partition and topic", s.verdicts(store), []Verdict{Equal, Equal, Absent, Absent})
+
+		// Release 415038c left out a partition that was added just before the point.
+		b.Topics[0].Partitions = b.Topics[0].Partitions[:1]
+		all, err := store.Compare(t.Context(), s.cluster(), b.Manifest, Transfer{})
+		ok(t, err)
+		same(t, "the verdicts", len(all), 4)
+		same(t, "the partition with half of a transaction", all[1].Verdict, Different)
+	})
+}

@@ -61,6 +61,7 @@ func TestLostTopics(t *testing.T) {
 	defer cl.Close()
 	must.Get(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).First())
 	run("create URL", 0, "is good")
+	run("verify URL --against-cluster", 0, "equals the cluster")
 	must.Get(kadm.NewClient(cl).DeleteTopic(t.Context(), "t"))
 	run("verify URL --against-cluster", 1, "nothing was compared")
 	run("create URL", 0, "are gone or began again (t)")

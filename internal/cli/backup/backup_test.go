@@ -61,7 +61,7 @@ func TestCommands(t *testing.T) {
 	run("prune URL --keep-last 1 --dry-run", 0, "Would remove 1 backup")
 	run("prune URL --keep-last 1 --yes", 0, "Removed 1 backup")
 	run("verify URL", 0, "is intact")
-	run("verify URL --against-cluster", 0, "equals the cluster")
+	run("verify URL --against-cluster", 0, "are not compared: u.")
 	run("verify URL --bootstrap-server localhost:1", command.ExitUsage, "needs --against-cluster")
 	run("restore URL --topic t=v --dry-run", 0, "for Kafka Streams, its state.dir")
 	manifests, err := filepath.Glob(dir + "/backups/*/manifest")

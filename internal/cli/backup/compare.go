@@ -16,7 +16,12 @@ func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *
 		return err
 	}
 	counts, records := map[backup.Verdict]int{}, int64(0)
+	var absentTopics []string
 	for _, r := range results {
+		if r.Partition < 0 {
+			absentTopics = append(absentTopics, r.Topic)
+			continue
+		}
 		counts[r.Verdict]++
 		records += r.Records
 		switch r.Verdict {
@@ -24,11 +29,15 @@ func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *
 			c.say("%s-%d differs: %s.", r.Topic, r.Partition, r.Detail)
 		case backup.Removed:
 			c.say("%s-%d is not fully compared: %s.", r.Topic, r.Partition, r.Detail)
-		case backup.Unknown:
+		case backup.Unknown, backup.Absent:
 			c.say("%s-%d is not compared: %s.", r.Topic, r.Partition, r.Detail)
 		}
 	}
-	total := count(len(results), "partition")
+	if len(absentTopics) > 0 {
+		c.say("These topics are not in the backup, and are not compared: %s.", backup.Some(absentTopics))
+	}
+	total := count(len(results)-len(absentTopics), "partition")
+	absent := counts[backup.Absent] > 0 || len(absentTopics) > 0
 	switch {
 	case counts[backup.Different] > 0:
 		return fmt.Errorf("the backup differs from the cluster in %d of %s. If the cluster is right, run quire backup create --full",
@@ -37,9 +46,13 @@ func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *
 		return fmt.Errorf("%d of %s could not be compared", counts[backup.Unknown], total)
 	case counts[backup.Removed] > 0 && records == 0:
 		return errors.New("the cluster has none of the backup's records, so nothing was compared")
+	case len(absentTopics) > 0 && len(m.Topics) == 0:
+		return errors.New("the backup has none of the cluster's topics, so nothing was compared")
 	case counts[backup.Removed] > 0:
 		c.say("Found no difference in %s. The cluster no longer has all records of %d of %s, and those were not compared.",
 			command.Count(records, "record"), counts[backup.Removed], total)
+	case absent:
+		c.say("Found no difference in %s. What only the cluster has was not compared.", command.Count(records, "record"))
 	default:
 		c.say("The backup equals the cluster up to its point: %s in %s.", command.Count(records, "record"), total)
 	}
