@@ -139,11 +139,13 @@ func (c *creation) readResources(ctx context.Context, v *view) error {
 // whyNotRestored returns the reason to leave out a config of all brokers, or "".
 func whyNotRestored(key string, otherTopics bool) string {
 	option, known := config.Lookup(config.Broker(), key)
-	ofOneCluster := []string{"remote.log.storage.adopt", "unsafe.internal.topic.changes.enable", "config.providers", "metric.reporters"}
+	ofOneCluster := []string{"remote.log.storage.adopt", "unsafe.internal.topic.changes.enable", "config.providers"}
 	topicDefault := slices.ContainsFunc(config.Topic(), func(o config.Option) bool { return slices.Contains(o.Broker, key) })
 	switch {
 	case !known || option.Mode != config.ClusterWide || metadata.IsState(key):
 		return "Quire cannot set it for all brokers"
+	case option.Inert():
+		return "it has no effect in Quire"
 	case slices.Contains(ofOneCluster, key) || strings.HasSuffix(key, ".throttled.rate"):
 		return "it belongs to the source's installation or to one operation"
 	case otherTopics && (topicDefault || key == "retention.disk.percent"):
