@@ -89,6 +89,9 @@ func (a *Server) groupEvents(r *http.Request) []GroupEvent {
 		list = append(list, remote...)
 		slices.SortStableFunc(list, func(x, y GroupEvent) int { return x.Time.Compare(y.Time) })
 	}
+	if !isLocal(r) && a.lacksCoordinator() {
+		list = append(list, GroupEvent{Time: time.Now(), Group: name, Kind: eventUnreachable, Cause: noCoordinator})
+	}
 	if name != "" {
 		list = a.groupOfClients(name, list)
 	}

@@ -172,12 +172,20 @@ func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 			missing = append(missing, got.err.Error())
 		}
 	}
-	if t := a.node.Image().Topic(coordinator.OffsetsTopic); t != nil && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader < 0 }) {
-		complete, missing = false, append(missing, "some groups have no coordinator: a partition of "+coordinator.OffsetsTopic+" is offline")
+	if a.lacksCoordinator() {
+		complete, missing = false, append(missing, noCoordinator)
 	}
 	lags = slices.DeleteFunc(lags, func(l GroupLag) bool { return hiddenLag(r, l) })
 	sortLags(lags)
 	writeJSON(w, response{complete && len(lags) <= lagsShownMax, lags[:min(len(lags), lagsShownMax)], missing})
+}
+
+const noCoordinator = "some groups have no coordinator: a partition of " + coordinator.OffsetsTopic + " is offline"
+
+// lacksCoordinator reports whether there may be groups for which no broker answers.
+func (a *Server) lacksCoordinator() bool {
+	t := a.node.Image().Topic(coordinator.OffsetsTopic)
+	return t != nil && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader < 0 })
 }
 
 // groupSeriesMax bounds the partitions that the metrics show one by one for groups: each has three series.

@@ -150,6 +150,9 @@ func (e *eraseCommand) erase() (*erasing.Report, error) {
 	}
 	e.SayLost()
 	tombstones, err := e.count(r)
+	if err == nil && e.dryRun && !e.countedAll {
+		err = errors.New("the count is incomplete, so the topic may have more such records")
+	}
 	if err != nil || e.dryRun {
 		return nil, err
 	}

@@ -313,5 +313,6 @@ func TestTombstonesNeedAWholeCount(t *testing.T) {
 	storagetest.Must(t, err, created.Err)
 	s.Stop(3)
 	s.run("--topic t --key alice --yes --tombstone", "", 1, "Not counted", "nothing was erased")
+	s.run("--topic t --key alice --dry-run", "", 1, "Not counted", "the count is incomplete")
 	s.run("status", "", 0, "no erase request")
 }
