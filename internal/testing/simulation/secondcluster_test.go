@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -34,6 +35,36 @@ func (c *cluster) copyDisk(id int32) *vfs.Mem {
 	disk := c.hosts[id].fs
 	c.hosts[id].fs = disk.AfterCrash(1)
 	return disk.AfterCrash(1)
+}
+
+// roundBesideARehearsal runs a round of faults while a recovered copy of node 1 reaches the cluster. A node that yields to it
+// does not start again, which fails the next heal. The copy is not among the hosts, which the workload reads. keeps quorum I9
+func (s *schedule) roundBesideARehearsal() {
+	s.log.Info("SIMULATION: rehearse a recovery")
+	original := s.hosts[1]
+	s.stop(1)
+	disk := original.fs
+	original.fs = disk.AfterCrash(1)
+	s.heal()
+
+	p := maps.Clone(original.properties)
+	delete(p, "controller.quorum.voters")
+	p["process.roles"], p["listeners"] = "controller", "CONTROLLER://"+address(copyHost, controllerPort)
+	p["controller.quorum.bootstrap.servers"], p["remote.log.storage.system.enable"] = address(copyHost, controllerPort), "false"
+	o := node.Options{FS: disk.AfterCrash(1), Properties: p, Log: s.log.With("node", "copy"), Listen: s.net.listen, Dial: s.net.dialer(copyHost)}
+	reconnect := s.net.isolate(copyHost)
+	plan, err := node.PlanRecovery(s.t.Context(), o, nil)
+	s.must(err)
+	s.must(plan.Apply())
+	rehearsal, err := node.Start(s.t.Context(), o)
+	s.must(err)
+	defer rehearsal.Abort()
+	reconnect()
+	time.Sleep(10 * time.Second)
+	s.heal()
+	s.round()
+	s.heal()
+	s.finishOperations()
 }
 
 // stillRun fails if one of the nodes stops within half a minute.

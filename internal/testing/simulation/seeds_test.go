@@ -104,6 +104,9 @@ func runSchedule(c *cluster) {
 		s.finishOperations()
 	}
 	checkStrays()
+	if c.random.IntN(6) == 0 {
+		s.roundBesideARehearsal()
+	}
 	if c.random.IntN(3) == 0 {
 		s.decommission()
 	}
