@@ -460,3 +460,18 @@ func TestEverydaySchemas(t *testing.T) {
 	u.pipe(`{"total":NaN}`, "produce orders", 0, "")
 	u.run("consume orders --where total>20"+login, 0, "offset 3 of partition 0 is not decoded: it is not JSON")
 }
+
+func TestProfileNamesASchemaRegistry(t *testing.T) {
+	t.Setenv("QUIRE_PROFILE_DIR", filepath.Join(t.TempDir(), "profiles"))
+	registry := srfake.New()
+	defer registry.Close()
+	registry.SeedSchema("orders-value", 1, 1, sr.Schema{Schema: `{"type":"record","name":"O","fields":[{"name":"total","type":"int"}]}`})
+	save := "profile save shop --bootstrap-server " + quiretest.Start(t, quiretest.WithTopic("orders", 1)).Addr()
+	other := clitest.File(t, "client.properties", "schema.registry.url=http://127.0.0.1:1\nbasic.auth.user.info=ann:secret\n")
+	u := user{T: t}
+	u.run(save+" --schema-registry registry:8081", 1, "expected http://HOST:PORT")
+	u.run(save+" --command-config "+other+" --schema-registry "+registry.URL(), 1, "names another registry")
+	u.run(save+" --schema-registry "+registry.URL(), 0, "Saved profile shop")
+	u.pipe(`{"total":5}`, "produce orders --subject orders-value --profile shop", 0, "Wrote 1 record")
+	u.prints("consume orders --profile shop", "{\"total\":5}\n")
+}

@@ -27,7 +27,7 @@ const explainUsage = `Example:
   quire explain leader orders-1
   quire explain acl User:alice Read Topic:orders
 
-Usage: quire explain retention TOPIC[-PARTITION]
+Usage: quire explain retention TOPIC[-PARTITION] [--wait [--timeout DURATION]]
        quire explain compaction TOPIC[-PARTITION]
        quire explain leader TOPIC[-PARTITION]
        quire explain config TOPIC KEY
@@ -48,6 +48,8 @@ func Run(env command.Env, args []string) int {
 	target := client.AdminTargetFlags(flags)
 	asJSON := flags.Bool("json", false, "print the JSON response")
 	host := flags.String("host", "127.0.0.1", "the client's `IP` address, for acl")
+	wait := flags.Bool("wait", false, "for retention: first wait until the leaders have deleted what is due or held")
+	timeout := command.DurationFlag(flags, "timeout", 10*time.Minute, "with --wait: give up after this `DURATION`")
 	usage := func(w io.Writer) { fmt.Fprint(w, explainUsage, flags.FlagUsages()) }
 	err := command.SuggestFlag(flags, flags.Parse(args))
 	if errors.Is(err, pflag.ErrHelp) {
@@ -61,6 +63,10 @@ func Run(env command.Env, args []string) int {
 	show := showReports
 	switch {
 	case err != nil:
+	case *wait && (len(words) == 0 || words[0] != "retention"):
+		err = errors.New("--wait is only for retention")
+	case !*wait && flags.Changed("timeout"):
+		err = errors.New("--timeout needs --wait")
 	case len(words) == 2 && (words[0] == "retention" || words[0] == "compaction"):
 		path = "/explain/" + words[0]
 	case len(words) == 2 && words[0] == "leader":
@@ -107,6 +113,10 @@ func Run(env command.Env, args []string) int {
 	} else {
 		body, status, err = ask()
 	}
+	var late error
+	if err == nil && status == http.StatusOK && *wait {
+		body, status, late, err = awaitRetention(ask, *timeout)
+	}
 	if err == nil && status != http.StatusOK {
 		err = errors.New(strings.TrimSpace(string(body)) + likeKey(string(body), query.Get("key")))
 	}
@@ -116,7 +126,7 @@ func Run(env command.Env, args []string) int {
 		err = show(env.Stdout, body)
 	}
 	if err == nil {
-		err = client.Incomplete(body)
+		err = cmp.Or(late, client.Incomplete(body))
 	}
 	if err != nil {
 		fmt.Fprintln(env.Stderr, "quire explain:", command.PrintableExcept(command.PlainText(err), "\n"))

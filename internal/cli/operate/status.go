@@ -24,7 +24,7 @@ const statusAbout = `Example:
 Usage: quire cluster status [--json] [--wait [--brokers N] [--timeout DURATION]]
 
 Shows the brokers and their load, the controller quorum, running operations, findings, and how many failures the cluster
-can survive now. --wait first waits until every node is up and every replica is in sync.
+can survive now. --wait first waits until every node is up, every replica is in sync, and none moves between log directories.
 Exit code: 0, or 1 if the cluster or its active controller does not answer or --wait times out, 2 usage error.
 `
 

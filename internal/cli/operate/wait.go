@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
@@ -58,7 +59,36 @@ func (c *clusterCommand) reportOnce() (*admin.ClusterReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r, pingBrokers(a, r)
+	if err := pingBrokers(a, r); err != nil {
+		return nil, err
+	}
+	return r, checkDirectoryMoves(a, r)
+}
+
+// checkDirectoryMoves fails while a broker copies a replica to another of its log directories. The report does not show that.
+func checkDirectoryMoves(a *client.Admin, r *admin.ClusterReport) error {
+	for _, b := range r.Brokers {
+		if !b.Up {
+			continue
+		}
+		resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](a, "describeLogDirs", b.ID, kmsg.NewPtrDescribeLogDirsRequest())
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			return fmt.Errorf("broker %d does not list its log directories: %w", b.ID, client.Plain(err))
+		}
+		for _, dir := range resp.Dirs {
+			for _, topic := range dir.Topics {
+				for _, p := range topic.Partitions {
+					if p.IsFuture {
+						return fmt.Errorf("broker %d is moving %s-%d to %s", b.ID, topic.Topic, p.Partition, dir.Dir)
+					}
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // pingBrokers fails unless each broker that counts as up answers. One is up just before it listens, and just after it was killed.

@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/serde"
 )
 
 const saveAbout = `Example:
@@ -42,6 +43,7 @@ func save(env command.Env, args []string) int {
 	ca := c.Flags.String("ca", "", "connect with TLS, and trust the certificates in this PEM `FILE`")
 	user := c.Flags.String("user", "", "log in as `NAME`, and ask for the password")
 	mechanism := c.Flags.String("mechanism", "", "the `MECHANISM` of --user: SCRAM-SHA-512 (the default), SCRAM-SHA-256 or PLAIN")
+	registry := c.Flags.String("schema-registry", "", "the `URL` of a schema registry, for quire consume and quire produce")
 	fromStdin, yes := c.PasswordStdinFlag(), c.YesFlag()
 	current := c.Flags.Bool("use", false, "also make it the profile in use")
 	words, ok, code := c.ParseWords(args, 1, 1, "a name")
@@ -75,6 +77,11 @@ func save(env command.Env, args []string) int {
 			delete(props, "ssl.truststore.password")
 			delete(props, "ssl.truststore.certificates")
 		}
+		if *registry != "" {
+			if err := setRegistry(props, *registry); err != nil {
+				return err
+			}
+		}
 		if _, err := os.Stat(path); err == nil {
 			if err := command.Confirm(env, "Replace profile "+name+"?", *yes); err != nil {
 				return err
@@ -106,6 +113,20 @@ func save(env command.Env, args []string) int {
 		fmt.Fprintf(env.Stdout, "Saved profile %s. Choose it with --profile %[1]s, or with quire profile use %[1]s.\n", name)
 		return nil
 	})
+}
+
+// setRegistry names the schema registry. It refuses to replace another one, whose login would then go to this one.
+func setRegistry(props client.Properties, url string) error {
+	const prefix = "schema.registry."
+	const key = prefix + serde.URLKey
+	if _, err := serde.NewRegistry(prefix, map[string]string{key: url}); err != nil {
+		return fmt.Errorf("--schema-registry: %w", err)
+	}
+	if props[key] != "" && props[key] != url {
+		return fmt.Errorf("--command-config names another registry: remove --schema-registry, or change %s in the file", key)
+	}
+	props[key] = url
+	return nil
 }
 
 var jaasEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
