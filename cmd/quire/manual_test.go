@@ -69,7 +69,7 @@ const failsComment = "# fails"
 var (
 	notRunBlock = regexp.MustCompile("<!-- not run: .+ -->\n```sh\n")
 	// testedBlock matches a block's kind and body, or those of a comment that prepares for the blocks after it.
-	testedBlock = regexp.MustCompile("(?s)(?:```|<!-- )(console|properties|setup|after|needs)(\\s.*?)(?:```|-->)")
+	testedBlock = regexp.MustCompile("(?s)(?:```|<!-- )(console|properties|after|needs)(\\s.*?)(?:```|-->)")
 	// stepStart matches a command with its continuation lines.
 	stepStart = regexp.MustCompile(`(?m)^\$ ((?:.*[\\|]\n)*.*)\n`)
 )
@@ -78,10 +78,10 @@ var (
 func parseSteps(t *testing.T, pages map[string]string, name, text string) (steps []step) {
 	for _, block := range testedBlock.FindAllStringSubmatch(text, -1) {
 		switch kind, body := block[1], block[2]; kind {
-		case "console", "setup":
+		case "console":
 			outputs := stepStart.Split(body, -1)[1:]
 			for i, command := range stepStart.FindAllStringSubmatch(body, -1) {
-				steps = append(steps, adapt(step{command: command[1], want: outputs[i], repeat: strings.Contains(command[1], "# repeat")})...)
+				steps = append(steps, adapt(step{command: command[1], want: outputs[i]})...)
 			}
 		case "properties":
 			if first := strings.Fields(body); first[0] == "#" {
@@ -119,6 +119,9 @@ func serviceSteps(verb, id string) (steps []step) {
 	return steps
 }
 
+// stopServing stands in for Ctrl-C in the terminal of a node, if one runs.
+var stopServing = step{command: `if [ -n "$serving" ]; then kill $serving && wait $serving && rm serve.out && serving=; fi`}
+
 // adapt spells out the default ports of a command, so that they can be replaced. It also moves a node that the page
 // leaves running in its own terminal to the background, after it has stopped the previous such node.
 func adapt(s step) []step {
@@ -127,6 +130,8 @@ func adapt(s step) []step {
 	switch service := serviceCommand.FindStringSubmatch(s.command); {
 	case service != nil:
 		return serviceSteps(service[1], service[2])
+	case hasPrefix("rm -r data ") && has("# with the node stopped"):
+		return []step{stopServing, s}
 	case hasPrefix("for n in 1 2 3; do quire serve "): // QUIRE_PREVIOUS is replaced when a node restarts
 		s.command = strings.NewReplacer("do quire", `do "${QUIRE_PREVIOUS:-quire}"`, "& done", "& echo $! >node-$n.pid; done").Replace(s.command)
 	case hasPrefix("quire init ") && has("--nodes") && has("--secure"): // nine ports in a row
@@ -140,13 +145,13 @@ func adapt(s step) []step {
 	case hasPrefix("quire serve --join") && has("&"):
 		s.command = strings.Replace(s.command, "serve", "serve --override admin.listener= --override console.listener=", 1)
 	case has(failsComment):
-	case s.command == "quire serve":
+	case s.command == "quire serve" || hasPrefix("quire serve --override "):
 		s.command += " --override listeners=PLAINTEXT://127.0.0.1:9092"
 		fallthrough
 	case hasPrefix("quire serve") && !strings.Contains(s.command, "&"):
 		s.command += " --override admin.listener=127.0.0.1:9644 --override console.listener= >serve.out 2>>serve.log"
 		return []step{
-			{command: `if [ -n "$serving" ]; then kill $serving && wait $serving && rm serve.out; fi`},
+			stopServing,
 			{command: s.command + " & serving=$!"},
 			{command: "cat serve.out", want: s.want, repeat: true},
 		}
