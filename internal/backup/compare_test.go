@@ -65,6 +65,7 @@ func TestCompareFindsAKeyThatWouldReturn(t *testing.T) {
 		s.compactUntilGone("k=deleted")
 		same(t, "while the log has the tombstone", s.verdicts(store), []Verdict{Removed})
 		s.compactUntilGone("k=")
+		time.Sleep(time.Minute) // simulated; the cleaner finishes with the last record
 		same(t, "when a gap may have held it", s.verdicts(store), []Verdict{Removed})
 
 		// As release 415038c did, join the first backup with what the log has after it.
