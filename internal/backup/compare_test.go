@@ -68,7 +68,7 @@ func TestCompareFindsAKeyThatWouldReturn(t *testing.T) {
 		time.Sleep(time.Minute) // simulated; the cleaner finishes with the last record
 		same(t, "when a gap may have held it", s.verdicts(store), []Verdict{Removed})
 
-		// As release 415038c did, join the first backup with what the log has after it.
+		// As release 0.3.0 did, join the first backup with what the log has after it.
 		full, err := Create(t.Context(), s.cluster(), store, CreateOptions{Full: true, packBytes: 1})
 		ok(t, err)
 		same(t, "a backup of the compacted log", s.verdicts(store), []Verdict{Equal})
@@ -124,7 +124,7 @@ func TestCompareNamesWhatTheBackupLacks(t *testing.T) {
 		commit("b", 0, 2)
 		same(t, "with a later partition and topic", s.verdicts(store), []Verdict{Equal, Equal, Absent, Absent})
 
-		// Release 415038c left out a partition that was added just before the point.
+		// Release 0.3.0 left out a partition that was added just before the point.
 		b.Topics[0].Partitions = b.Topics[0].Partitions[:1]
 		all, err := store.Compare(t.Context(), s.cluster(), b.Manifest, Transfer{})
 		ok(t, err)

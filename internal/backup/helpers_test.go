@@ -189,7 +189,7 @@ func requestName(req kmsg.Request) string {
 	return r.Op
 }
 
-// withoutRevisions answers as the brokers of release 415038c do.
+// withoutRevisions answers as the brokers of release 0.3.0 do.
 func withoutRevisions(c *Cluster) *Cluster {
 	return &Cluster{Seeds: c.Seeds, Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
 		if requestName(req) == peer.BackupRevisions {

@@ -445,7 +445,7 @@ func TestRestoreFitsTheRequestLimit(t *testing.T) {
 	})
 }
 
-// Release 415038c joined a value of one backup with a tombstone that had got its delete horizon before the next.
+// Release 0.3.0 joined a value of one backup with a tombstone that had got its delete horizon before the next.
 func TestRestoredTombstoneOutlivesItsValue(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		now, b := time.Now().UnixMilli(), record.NewBuilder()
