@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
@@ -151,11 +152,8 @@ func quorumFindings(q *kmsg.DescribeQuorumResponseTopicPartition) (all []Finding
 		now = max(now, v.LastFetchTimestamp)
 	}
 	for _, v := range q.CurrentVoters {
-		replaced := slices.ContainsFunc(q.Observers, func(o kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
-			return o.ReplicaID == v.ReplicaID && o.ReplicaDirectoryID != v.ReplicaDirectoryID && o.LastFetchTimestamp > v.LastFetchTimestamp
-		})
 		switch {
-		case replaced:
+		case balancer.Replaced(q, v):
 			all = append(all, findings.New(true, findings.Quorum, fmt.Sprintf("voter %d runs with a new metadata directory, so it is an observer and cannot vote", v.ReplicaID),
 				fmt.Sprintf("run quire cluster add-voter %d", v.ReplicaID)))
 		case now-v.LastFetchTimestamp > voterPatience.Milliseconds():

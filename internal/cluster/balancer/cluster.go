@@ -176,10 +176,18 @@ func QuorumOf(img *metadata.Image, r *kmsg.DescribeQuorumResponseTopicPartition,
 		recent := func(at int64) bool { return now-at <= voterSilenceMax.Milliseconds() }
 		b := img.Broker(v.ReplicaID)
 		up := recent(v.LastFetchTimestamp) && (v.LogEndOffset >= r.HighWatermark || recent(v.LastCaughtUpTimestamp)) && (b == nil || !b.Fenced)
+		up = up && !Replaced(r, v)
 		q.Voters = append(q.Voters, Voter{v.ReplicaID, up || v.ReplicaID == r.LeaderID, v.ReplicaDirectoryID})
 	}
 	slices.SortFunc(q.Voters, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
 	return q
+}
+
+// Replaced reports whether a voter's node now runs with another metadata directory, and so as an observer.
+func Replaced(r *kmsg.DescribeQuorumResponseTopicPartition, voter kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
+	return slices.ContainsFunc(r.Observers, func(o kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
+		return o.ReplicaID == voter.ReplicaID && o.ReplicaDirectoryID != voter.ReplicaDirectoryID && o.LastFetchTimestamp > voter.LastFetchTimestamp
+	})
 }
 
 // Votes reports whether a node is a voter.
