@@ -5,16 +5,13 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
-	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
 // A GroupLag is how far a group is behind on one partition: what is committed, in one moment for all groups of a coordinator, and where
@@ -109,49 +106,19 @@ func lagOf(log *storage.Log, b storage.Bounds, l GroupLag, budget *int64) GroupL
 	} else {
 		l.Exact = false
 	}
-	if l.Records > 0 {
-		l.Seconds = recordAge(log, at, end, time.Now()).Seconds()
+	if l.Records == 0 {
+		return l
 	}
-	return l
-}
-
-// ageBatchMax bounds the batch that is looked into for the age of a record. Of the records of a larger one it is the oldest's.
-const ageBatchMax = 1 << 20
-
-// recordAge is the age of the first record from an offset on: by the header of its batch, or by the record itself if the batch begins
-// before the offset. A remote record counts as the newest of its segment, so that a scrape never waits for remote storage.
-func recordAge(log *storage.Log, at, end storage.Offset, now time.Time) time.Duration {
-	if ms, ok := remotelog.Of(log).MaxTimestampAt(at); ok {
-		return max(now.Sub(time.UnixMilli(ms)), 0)
-	}
-	d, err := log.Read(at, storage.ReadOptions{MaxBytes: record.HeaderSize, Limit: end, MinOneBatch: true})
+	ms, exists, err := nextTimestamp(log, at, end)
 	if err != nil {
-		return 0
+		l.Exact = false
+		return l
 	}
-	defer d.Release()
-	var header [record.HeaderSize]byte
-	if d.Size < record.HeaderSize {
-		return 0
+	if !exists {
+		l.Records, l.Exact = 0, true
 	}
-	r := d.Regions[0]
-	if _, err := r.File.ReadAt(header[:], r.Pos); err != nil || header[16] != 2 {
-		return 0
-	}
-	b := record.Batch(header[:])
-	ms := firstTimestamp(b)
-	if size := int64(b.Length()) + record.LogOverhead; b.BaseOffset() < at && !b.IsLogAppendTime() && size <= min(ageBatchMax, r.Len) {
-		whole := make([]byte, size)
-		var reader record.Reader
-		if _, err := r.File.ReadAt(whole, r.Pos); err == nil && reader.ResetEntry(record.Entry(whole), ageBatchMax) == nil {
-			for reader.Next() {
-				if x := reader.Record(); x.Offset >= at {
-					ms = x.Timestamp
-					break
-				}
-			}
-		}
-	}
-	return max(now.Sub(time.UnixMilli(ms)), 0)
+	l.Seconds = ageSeconds(ms)
+	return l
 }
 
 // lagsShownMax bounds the partitions of one answer of /groups/lag.
@@ -237,12 +204,4 @@ func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
 		whole = 1
 	}
 	gauge(m.complete, whole)
-}
-
-// firstTimestamp is the time of a batch's first record, as far as its header tells.
-func firstTimestamp(b record.Batch) int64 {
-	if b.IsLogAppendTime() || b.HasDeleteHorizon() {
-		return b.MaxTimestamp()
-	}
-	return b.BaseTimestamp()
 }

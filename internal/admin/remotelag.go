@@ -99,30 +99,48 @@ func (a *Server) listOffsets(ctx context.Context, leader int32, lags []GroupLag,
 	return offsets, nil
 }
 
-// fetchAges sets Seconds from the first unread batch of each partition, until lagBytesMax are read. It takes a request for
+// fetchAges sets Seconds from the first unread record of each partition, until lagBytesMax are read. It takes a request for
 // each, because only the first partition of a fetch is sure to return a batch.
 func (a *Server) fetchAges(ctx context.Context, img *metadata.Image, leader int32, lags []GroupLag) error {
 	budget := lagBytesMax
 	for i := range lags {
 		l := &lags[i]
-		if l.Records == 0 || budget <= 0 {
-			continue
-		}
-		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = l.Partition, max(l.Committed, l.LogStart), record.HeaderSize
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: l.Topic, TopicID: img.Topic(l.Topic).ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-		resp, err := a.node.Brokers.Request(ctx, leader, req)
-		if err != nil {
-			return err
-		}
-		for _, t := range resp.(*kmsg.FetchResponse).Topics {
-			for _, p := range t.Partitions {
-				budget -= len(p.RecordBatches)
-				if b, err := record.FirstBatch(p.RecordBatches); err == nil {
-					l.Seconds = max(time.Since(time.UnixMilli(firstTimestamp(b))), 0).Seconds()
-				}
+		at := storage.Offset(max(l.Committed, l.LogStart))
+		for l.Records > 0 && budget > 0 { // an older leader does not skip empty batches
+			batches, err := a.fetchBatch(ctx, leader, img.Topic(l.Topic), l.Partition, at)
+			if err != nil {
+				return err
+			}
+			budget -= len(batches)
+			b, err := record.FirstBatch(batches)
+			if err != nil { // the age stays unknown
+				break
+			}
+			if ms, exists := timestampIn(b, at); exists {
+				l.Seconds = ageSeconds(ms)
+				break
+			}
+			at = b.LastOffset() + 1
+			if int64(at) >= l.LastStable {
+				l.Records, l.Exact = 0, true
 			}
 		}
 	}
 	return nil
+}
+
+// fetchBatch returns the batch at an offset, or nothing if the leader has an error for the partition.
+func (a *Server) fetchBatch(ctx context.Context, leader int32, topic *metadata.Topic, partition int32, at storage.Offset) ([]byte, error) {
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, int64(at), record.HeaderSize
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	resp, err := a.node.Brokers.Request(ctx, leader, req)
+	if err != nil {
+		return nil, err
+	}
+	topics := resp.(*kmsg.FetchResponse).Topics
+	if len(topics) == 0 || len(topics[0].Partitions) == 0 {
+		return nil, nil
+	}
+	return topics[0].Partitions[0].RecordBatches, nil
 }

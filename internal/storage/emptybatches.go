@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"errors"
+	"io"
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -76,6 +78,40 @@ func ReadRecords(l *Log, offset Offset, o ReadOptions) (Records, error) {
 
 func isEmptyBatch(header record.Entry) bool {
 	return header.Magic() == 2 && header.Batch().Count() == 0
+}
+
+// eachBatchWithRecords visits the headers of the batches that are not empty and begin at or before a position,
+// until visit returns false.
+func (s *Segment) eachBatchWithRecords(lastPos int64, visit func(header record.Entry) bool) error {
+	f, err := s.Acquire()
+	if err != nil {
+		return err
+	}
+	defer s.Release()
+	scan := batchfile.ScanHeaders(f, 0, s.Size(), batchfile.LocateChunk)
+	defer scan.Close()
+	for nextHeader(&scan) && scan.Pos <= lastPos {
+		if !isEmptyBatch(scan.Header) && !visit(scan.Header) {
+			break
+		}
+	}
+	if errors.Is(scan.Err, io.ErrUnexpectedEOF) {
+		return ErrSegmentGone // truncated
+	}
+	return scan.Err // a read or a scrub reports corruption
+}
+
+// OldestTimestamp is FirstBatchTimestamp without the empty batches, which keep the timestamp of the records that they had.
+// It is 0 if the first skipReadBytes of the segment have no record.
+func (s *Segment) OldestTimestamp() (ms int64, err error) {
+	if s.Size() == 0 {
+		return 0, nil
+	}
+	err = s.eachBatchWithRecords(skipReadBytes, func(header record.Entry) bool {
+		ms = max(header.MaxTimestamp(), 0)
+		return false
+	})
+	return ms, err
 }
 
 // wasErased reports whether keys were erased from a log, or from one that it has copied. Other logs have an empty batch only

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/record"
@@ -86,8 +87,40 @@ func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 		if e.Magic() == 0 {
 			return NoOffset, nil
 		}
+		if isEmptyBatch(e) && wasErased(l) { // after a compaction, Kafka finds nothing
+			return l.newestRemainingRecord(segs)
+		}
 		return l.firstRecord(e, newest, b.Pos, 0, e.MaxTimestamp())
 	})
+}
+
+// newestRemainingRecord is OffsetOfMaxTimestamp for a log whose time indexes point to an erased record.
+// It scans the headers of each segment that may have a later record than the segments after it.
+func (l *Log) newestRemainingRecord(segs []*Segment) (TimestampOffset, error) {
+	var newest *Segment
+	largest := int64(0)
+	for _, s := range slices.Backward(segs) {
+		indexed, err := s.largestTime()
+		if err != nil {
+			return NoOffset, err
+		}
+		if indexed.Timestamp < largest {
+			continue
+		}
+		err = s.eachBatchWithRecords(s.Size(), func(header record.Entry) bool {
+			if header.MaxTimestamp() >= largest {
+				newest, largest = s, header.MaxTimestamp()
+			}
+			return true
+		})
+		if err != nil {
+			return NoOffset, err
+		}
+	}
+	if newest == nil {
+		return NoOffset, nil
+	}
+	return l.timeInSegment(newest, largest, newest.base)
 }
 
 // lookup runs a search by time through WithSegments.

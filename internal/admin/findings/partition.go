@@ -77,7 +77,7 @@ func retentionOverdue(p *Partition, cfg *storage.Config) (text, fix string, err 
 		return "", "", nil
 	}
 	oldest := p.Log.LogSegments()[0]
-	first, err := oldest.FirstBatchTimestamp()
+	first, err := oldest.OldestTimestamp()
 	if err != nil || first <= 0 || (p.Now-first)/2-p.RetentionCheckMs <= cfg.RetentionMs {
 		return "", "", err
 	}

@@ -44,7 +44,7 @@ func exactOverdue(p *Partition, cfg *storage.Config) (text, fix string, err erro
 	if oldest.BaseOffset() >= p.Bounds.Start {
 		return "", "", nil
 	}
-	first, err := oldest.FirstBatchTimestamp()
+	first, err := oldest.OldestTimestamp()
 	if err != nil {
 		return "", "", err
 	}

@@ -144,12 +144,12 @@ func trace(l *storage.Log, offset, found, limit Offset, ms *int64) (*LookupTrace
 	return t, cmp.Or(scan.Err, scan.Fault)
 }
 
-// FirstTimestampFrom returns the timestamp of the first batch of the first local segment at or after base, or 0.
+// FirstTimestampFrom returns the timestamp of the first batch with records in the local segments at or after base, or 0.
 func FirstTimestampFrom(l *storage.Log, base Offset) (int64, error) {
 	segs := l.LogSegments()
 	for _, s := range segs[sort.Search(len(segs), func(i int) bool { return segs[i].BaseOffset() >= base }):] {
-		if s.Size() > 0 {
-			return s.FirstBatchTimestamp()
+		if ms, err := s.OldestTimestamp(); err != nil || ms > 0 {
+			return ms, err
 		}
 	}
 	return 0, nil
