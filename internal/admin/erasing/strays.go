@@ -1,9 +1,13 @@
 package erasing
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -19,34 +23,50 @@ type BrokerStrays struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// Strays lists those of the given brokers, or of all if there is none.
-func (c *Cluster) Strays(ids []int32) ([]BrokerStrays, error) {
+// Strays lists those of the given brokers, or of all if there is none. It waits for the answers up to timeout.
+func (c *Cluster) Strays(ids []int32, timeout time.Duration) ([]BrokerStrays, error) {
 	for _, id := range ids {
 		if c.broker(id) == nil {
 			return nil, fmt.Errorf("the cluster has no broker %d", id)
 		}
 	}
-	all := []BrokerStrays{}
+	nothing := map[int32][]string{}
 	for _, b := range c.brokers {
 		if len(ids) == 0 || slices.Contains(ids, b.id) {
-			all = append(all, c.RemoveStrays(b.id, nil))
+			nothing[b.id] = nil
 		}
 	}
-	return all, nil
+	return c.RemoveStrays(nothing, timeout), nil
 }
 
-// RemoveStrays removes directories of a broker that Strays has listed, and returns what the broker has afterwards.
-func (c *Cluster) RemoveStrays(id int32, paths []string) BrokerStrays {
-	result := BrokerStrays{Broker: id, Directories: []stray.Directory{}}
-	b := c.broker(id)
+// RemoveStrays removes directories that Strays has listed, by broker, and returns what those brokers have afterwards.
+func (c *Cluster) RemoveStrays(paths map[int32][]string, timeout time.Duration) []BrokerStrays {
+	timeout = max(timeout, answerWait)
+	all := make([]BrokerStrays, len(paths))
+	var wait sync.WaitGroup
+	cancels := map[int32]context.CancelFunc{}
+	for i, id := range slices.Sorted(maps.Keys(paths)) {
+		ctx, cancel := context.WithTimeoutCause(c.ctx, timeout, fmt.Errorf("it did not answer within %v", timeout))
+		defer cancel()
+		cancels[id] = cancel
+		wait.Go(func() { all[i] = c.askStrays(ctx, c.broker(id), paths[id]) })
+	}
+	c.awaitUnlessFenced(&wait, cancels)
+	return all
+}
+
+func (c *Cluster) askStrays(ctx context.Context, b *broker, remove []string) BrokerStrays {
+	result := BrokerStrays{Broker: b.id, Directories: []stray.Directory{}}
 	if b.lost != nil {
 		result.Problem = b.lost.Error()
 		return result
 	}
-	a, err := c.ask(c.ctx, b, erase.Query{Op: erase.OpStrays, Remove: paths})
+	a, err := c.ask(ctx, b, erase.Query{Op: erase.OpStrays, Remove: remove})
 	switch {
 	case errors.Is(err, kerr.UnknownTopicID): // its answer to an operation that it does not know
 		result.Problem = "it runs an older Quire"
+	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+		result.Problem = context.Cause(ctx).Error()
 	case err != nil:
 		result.Problem = err.Error()
 	default:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/base/units"
@@ -34,7 +35,7 @@ func strays(env command.Env, args []string) int {
 		return v.UsageError("--json prints the list, and needs --dry-run")
 	}
 	return v.run(func(c *cluster) error {
-		all, err := c.Strays(*brokers)
+		all, err := c.Strays(*brokers, *v.timeout)
 		if err != nil {
 			return err
 		}
@@ -48,7 +49,7 @@ func strays(env command.Env, args []string) int {
 		}
 		printStrays(env.Stdout, all)
 		if !*dryRun {
-			err = c.removeStrays(env, all, *yes)
+			err = c.removeStrays(env, all, *yes, *v.timeout)
 		}
 		return errors.Join(err, unsearched(all))
 	})
@@ -64,26 +65,46 @@ func unsearched(all []erasing.BrokerStrays) error {
 	return errors.Join(errs...)
 }
 
+// printStrays gives the directories of deleted replicas one line for each broker, because a rebalance leaves many.
 func printStrays(out io.Writer, all []erasing.BrokerStrays) {
 	var rows [][]string
+	var summaries []string
 	for _, b := range all {
+		var deleted, deletedBytes int64
 		for _, d := range b.Directories {
+			if d.Kind == "delete" && !d.Kept {
+				deleted++
+				deletedBytes += d.Bytes
+				continue
+			}
 			state := d.Reason
 			if d.Kept {
 				state = "kept: " + d.Reason
 			}
 			rows = append(rows, []string{fmt.Sprint(b.Broker), d.Path, units.FormatSize(d.Bytes), state})
 		}
+		if deleted > 0 {
+			const format = "Broker %d removes the directories of %s, with %s, by itself after log.segment.delete.delay.ms."
+			summaries = append(summaries, fmt.Sprintf(format, b.Broker, units.Count(deleted, "deleted replica"), units.FormatSize(deletedBytes)))
+		}
 	}
 	if len(rows) > 0 {
 		command.WriteTable(out, []string{"BROKER", "DIRECTORY", "SIZE", "STATE"}, rows)
-	} else if unsearched(all) == nil {
+	}
+	for _, line := range summaries {
+		fmt.Fprintln(out, line)
+	}
+	if !anyListed(all) && unsearched(all) == nil {
 		fmt.Fprintln(out, "No stray directory was found.")
 	}
 }
 
+func anyListed(all []erasing.BrokerStrays) bool {
+	return slices.ContainsFunc(all, func(b erasing.BrokerStrays) bool { return len(b.Directories) > 0 })
+}
+
 // removeStrays removes the kept directories among those that were shown, and no other.
-func (c *cluster) removeStrays(env command.Env, all []erasing.BrokerStrays, yes bool) error {
+func (c *cluster) removeStrays(env command.Env, all []erasing.BrokerStrays, yes bool, timeout time.Duration) error {
 	paths := map[int32][]string{}
 	var count, bytes int64
 	for _, b := range all {
@@ -96,6 +117,9 @@ func (c *cluster) removeStrays(env command.Env, all []erasing.BrokerStrays, yes 
 		}
 	}
 	if count == 0 {
+		if anyListed(all) {
+			fmt.Fprintln(env.Stdout, "Removed nothing: none of these directories waits for an operator.")
+		}
 		return nil
 	}
 	what := fmt.Sprintf("%d kept directories with %s", count, units.FormatSize(bytes))
@@ -106,11 +130,8 @@ func (c *cluster) removeStrays(env command.Env, all []erasing.BrokerStrays, yes 
 		return err
 	}
 	var errs []error
-	for _, b := range all {
-		if len(paths[b.Broker]) == 0 {
-			continue
-		}
-		after := c.RemoveStrays(b.Broker, paths[b.Broker])
+	for _, after := range c.RemoveStrays(paths, timeout) {
+		b := all[slices.IndexFunc(all, func(b erasing.BrokerStrays) bool { return b.Broker == after.Broker })]
 		stays := slices.ContainsFunc(after.Directories, func(d stray.Directory) bool { return slices.Contains(paths[b.Broker], d.Path) })
 		if stays || (after.Problem != "" && after.Problem != b.Problem) {
 			errs = append(errs, fmt.Errorf("broker %d has not confirmed the removal: %s", b.Broker, command.Printable(after.Problem)))

@@ -20,7 +20,7 @@ type Leftover struct {
 	TopicID   storage.TopicID
 	Kind      logfile.DirKind
 	Dir       *logfile.Dir
-	Bytes     int64
+	Bytes     int64 // of its segments, like the size of a log; index files may be sparse
 	// InUse means that a running move writes to it, or that it stands in for its partition's log; see holdFuture.
 	InUse bool
 	// Err is why it could not be read, so that TopicID may be zero and Bytes too low, or why it could not be removed.
@@ -73,6 +73,9 @@ func (l *Leftover) read() error {
 		return err
 	}
 	for _, f := range files {
+		if !strings.Contains(f.Name(), logfile.LogSuffix) {
+			continue
+		}
 		info, err := l.Dir.FS.Stat(l.Dir.Path(f.Name()))
 		if err == nil {
 			l.Bytes += info.Size()
