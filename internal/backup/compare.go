@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/quire-log/quire/internal/base/ratelimit"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -16,7 +17,7 @@ import (
 type Verdict string
 
 const (
-	Equal     Verdict = "equal"     // the log has every record of the backup, and no other below its end
+	Equal     Verdict = "equal"     // the log has every record of the backup or its replacement, and no other below its end
 	Removed   Verdict = "removed"   // what the log still has is equal, but it has removed records or the topic since
 	Different Verdict = "different" // a restore would not give what the log has
 	Unknown   Verdict = "unknown"   // the cluster did not answer
@@ -30,6 +31,7 @@ type Comparison struct {
 	Verdict   Verdict
 	Detail    string // unless Equal
 	Records   int64  // found equal, transaction markers included
+	Replaced  int64  // records of a compacted topic that the log has dropped for a later one of their key
 }
 
 // Compare compares the records of a backup with the logs of its source, or of a cluster that it was restored into.
@@ -158,7 +160,8 @@ func (c *comparer) partition(ctx context.Context, t *Topic, number int32) (Compa
 	}
 	backup := &recordReader{from: start, batches: c.batchesOf(p, start)}
 	log := c.cluster.readLog(s, start, end, c.transfer, c.limit)
-	result, err := compareRecords(ctx, backup, &recordReader{from: start, batches: log.next}, p.End, func() (_ int64, err error) {
+	compacted := strings.Contains(t.Configs["cleanup.policy"], "compact")
+	result, err := compareRecords(ctx, backup, &recordReader{from: start, batches: log.next}, p.End, compacted, func() (_ int64, err error) {
 		log.end, err = c.cluster.listOffset(ctx, s, latest)
 		return log.end, err
 	})
@@ -255,9 +258,12 @@ func sameRecord(a, b *record.Record) bool {
 
 // compareRecords compares the records below backupEnd. To explain those that only the backup has, it reads on to the
 // log's end at that time, which extend returns.
-func compareRecords(ctx context.Context, backup, log *recordReader, backupEnd int64, extend func() (int64, error)) (Comparison, error) {
+func compareRecords(
+	ctx context.Context, backup, log *recordReader, backupEnd int64, compacted bool, extend func() (int64, error),
+) (Comparison, error) {
 	result, removed := Comparison{Verdict: Equal}, int64(0)
 	only := leftovers{offsets: map[string]record.Offset{}, open: map[int64][]leftover{}}
+	replaced := newReplacements()
 	live, err := log.next(ctx)
 	for err == nil {
 		var saved *record.Record
@@ -272,12 +278,16 @@ func compareRecords(ctx context.Context, backup, log *recordReader, backupEnd in
 		only.see(backup, saved, inLog)
 		if !inLog {
 			removed++
+			if compacted {
+				replaced.onlyInBackup(backup, saved)
+			}
 			continue
 		}
 		if !sameRecord(saved, live) || backup.control != log.control || (backup.producer < 0) != (log.producer < 0) {
 			return verdict(Different, "the log has another record at offset %d", live.Offset), nil
 		}
 		result.Records++
+		replaced.inLog(log, live)
 		live, err = log.next(ctx)
 	}
 	if err != nil {
@@ -300,6 +310,7 @@ func compareRecords(ctx context.Context, backup, log *recordReader, backupEnd in
 		if !log.control {
 			delete(only.offsets, string(live.Key))
 		}
+		replaced.inLog(log, live)
 		next++
 		live, err = log.next(ctx)
 		if err != nil {
@@ -310,8 +321,16 @@ func compareRecords(ctx context.Context, backup, log *recordReader, backupEnd in
 		return verdict(Different, "a restore would bring back values that the log has deleted, aborted or erased, such as that at offset %d",
 			slices.Min(slices.Collect(maps.Values(only.offsets)))), nil
 	}
-	if removed > 0 {
-		result.Verdict, result.Detail = Removed, fmt.Sprintf("compaction or erasure has removed %d of its records from the log", removed)
+	for live != nil && replaced.undecided() {
+		replaced.inLog(log, live)
+		live, err = log.next(ctx)
+		if err != nil {
+			return Comparison{}, err
+		}
+	}
+	result.Replaced = replaced.count
+	if unexplained := removed - replaced.count; unexplained > 0 {
+		result.Verdict, result.Detail = Removed, fmt.Sprintf("compaction or erasure has removed %d of its records from the log", unexplained)
 	}
 	return result, nil
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/record"
 )
 
 func (s *site) compare(store Store, id string) []Comparison {
@@ -40,7 +42,7 @@ func TestCompareWithLaterStatesOfTheCluster(t *testing.T) {
 		target.restore(store, RestoreOptions{})
 		same(t, "with its restore", target.verdicts(store), []Verdict{Equal})
 		s.trim("t", 0, 1)
-		same(t, "after retention", s.compare(store, ""), []Comparison{{"t", 0, Removed, "the log has deleted offsets 0 to 0", 2}})
+		same(t, "after retention", s.compare(store, ""), []Comparison{{"t", 0, Removed, "the log has deleted offsets 0 to 0", 2, 0}})
 		rollBack()
 		same(t, "with a shorter log", s.verdicts(store), []Verdict{Different})
 		s.replay(at, "kept", "last")
@@ -83,6 +85,38 @@ func TestCompareFindsAKeyThatWouldReturn(t *testing.T) {
 		same(t, "the joined backup", all[0].Detail,
 			"a restore would bring back values that the log has deleted, aborted or erased, such as that at offset 0")
 	})
+}
+
+func TestCompareDoesNotDoubtWhatCompactionReplaced(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s, store := compactingSite(t), Store{newMemory()}
+		produce(t, s.client, "t", 0, "a=1", "a=2", "a=3", "b=1", "c=1")
+		s.backUp(store)
+		s.compactUntilGone("a=2")
+		same(t, "replaced within the backup", s.verdicts(store), []Verdict{Equal})
+		produce(t, s.client, "t", 0, "b=2")
+		c := s.newClient(kgo.TransactionalID("a"))
+		ok(t, c.BeginTransaction())
+		produce(t, c, "t", 0, "c=2")
+		ok(t, c.EndTransaction(t.Context(), kgo.TryCommit))
+		s.compactUntilGone("c=1")
+		same(t, "replaced after the backup", s.compare(store, ""), []Comparison{{Topic: "t", Verdict: Equal, Records: 1, Replaced: 4}})
+	})
+}
+
+func TestOnlyACommittedLaterRecordReplacesOne(t *testing.T) {
+	plain, transactional, marker := &recordReader{producer: -1}, &recordReader{producer: 7}, &recordReader{producer: 7, control: true}
+	r, p := &record.Record{Key: []byte("k")}, newReplacements()
+	p.inLog(plain, r)
+	p.onlyInBackup(plain, r)
+	p.inLog(plain, &record.Record{Key: []byte("other")})
+	p.inLog(transactional, r)
+	same(t, "while the transaction is open", p.count, int64(0))
+	p.inLog(marker, &record.Record{Key: []byte{0, 0, 0, 0}})
+	same(t, "after its abort", p.count, int64(0))
+	p.inLog(plain, r)
+	same(t, "after a later record", p.count, int64(1))
+	same(t, "whether the log must be read on", p.undecided(), false)
 }
 
 func TestCompareDoesNotCallAnOfflinePartitionEqual(t *testing.T) {

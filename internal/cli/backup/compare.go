@@ -16,6 +16,7 @@ func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *
 		return err
 	}
 	counts, records := map[backup.Verdict]int{}, int64(0)
+	var replaced int64
 	var absentTopics []string
 	for _, r := range results {
 		if r.Partition < 0 {
@@ -24,6 +25,7 @@ func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *
 		}
 		counts[r.Verdict]++
 		records += r.Records
+		replaced += r.Replaced
 		switch r.Verdict {
 		case backup.Different:
 			c.say("%s-%d differs: %s.", r.Topic, r.Partition, r.Detail)
@@ -36,6 +38,9 @@ func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *
 	if len(absentTopics) > 0 {
 		c.say("These topics are not in the backup, and are not compared: %s.", backup.Some(absentTopics))
 	}
+	if replaced > 0 {
+		c.say("Compaction has replaced %s of the backup by later ones with the same key.", command.Count(replaced, "record"))
+	}
 	total := count(len(results)-len(absentTopics), "partition")
 	absent := counts[backup.Absent] > 0 || len(absentTopics) > 0
 	switch {
@@ -44,7 +49,7 @@ func (c *storeCommand) compare(ctx context.Context, cluster *backup.Cluster, m *
 			counts[backup.Different], total)
 	case counts[backup.Unknown] > 0:
 		return fmt.Errorf("%d of %s could not be compared", counts[backup.Unknown], total)
-	case counts[backup.Removed] > 0 && records == 0:
+	case records == 0 && (counts[backup.Removed] > 0 || replaced > 0):
 		return errors.New("the cluster has none of the backup's records, so nothing was compared")
 	case len(absentTopics) > 0 && len(m.Topics) == 0:
 		return errors.New("the backup has none of the cluster's topics, so nothing was compared")
