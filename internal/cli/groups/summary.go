@@ -47,6 +47,14 @@ type memberSummary struct {
 	text     string             // of Assigned
 }
 
+// instanceID is "" for a dynamic member.
+func (m memberSummary) instanceID() string {
+	if m.Instance == nil {
+		return ""
+	}
+	return *m.Instance
+}
+
 func groupDescribe(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire group describe", groupDescribeAbout)
 	conn := client.ConnectionFlags(c.Flags)
@@ -204,8 +212,17 @@ func (s *groupSummary) write(w io.Writer) {
 	for _, p := range s.Partitions {
 		partitions = append(partitions, []string{p.Topic, strconv.Itoa(int(p.Partition)), command.Cell(p.Committed), command.Cell(p.End), command.Cell(p.Lag)})
 	}
+	header := []string{"MEMBER", "CLIENT-ID", "HOST", "PARTITIONS"}
+	anyStatic := slices.ContainsFunc(s.Members, func(m memberSummary) bool { return m.instanceID() != "" })
+	if anyStatic {
+		header = slices.Insert(header, 1, "INSTANCE-ID")
+	}
 	for _, m := range s.Members {
-		members = append(members, []string{m.ID, m.Client, m.Host, m.text})
+		row := []string{m.ID, m.Client, m.Host, m.text}
+		if anyStatic {
+			row = slices.Insert(row, 1, cmp.Or(m.instanceID(), "-"))
+		}
+		members = append(members, row)
 	}
 	if partitions != nil {
 		fmt.Fprintln(w)
@@ -213,6 +230,6 @@ func (s *groupSummary) write(w io.Writer) {
 	}
 	if members != nil {
 		fmt.Fprintln(w)
-		command.WriteTable(w, []string{"MEMBER", "CLIENT-ID", "HOST", "PARTITIONS"}, members)
+		command.WriteTable(w, header, members)
 	}
 }
