@@ -135,6 +135,7 @@ func TestConsumerRecords(t *testing.T) {
 {"type":7,"data":{"groupId":"g","memberId":"a"}} <DELETE>
 {"type":5,"data":{"groupId":"g","memberId":"a"}} <DELETE>
 {"type":3,"data":{"groupId":"g"}} {"version":0,"data":{"epoch":3}}
+{"type":6,"data":{"groupId":"g"}} {"version":0,"data":{"assignmentEpoch":3}}
 `
 	if got := w.lines(n); got != want {
 		t.Errorf("log:\n%s\nwant\n%s", got, want)

@@ -420,7 +420,7 @@ func (c *Group) RestoreProtocols(id string, protocols []kmeta.ClassicProtocol) {
 func (c *Group) OnImage(time.Time, *metadata.Delta) {}
 func (c *Group) Dump(io.Writer)                     {}
 
-// Describe fills in the group for DescribeGroups. Only a stable group shows its members' subscriptions and assignments.
+// Describe fills in the group for DescribeGroups. Only a stable group shows its protocol and its members' subscriptions.
 func (c *Group) Describe(d *kmsg.DescribeGroupsResponseGroup) {
 	d.State, d.ProtocolType = c.state.String(), c.protocolType
 	stable := c.state == stateStable
@@ -430,11 +430,10 @@ func (c *Group) Describe(d *kmsg.DescribeGroupsResponseGroup) {
 	for _, m := range c.members {
 		out := kmsg.DescribeGroupsResponseGroupMember{
 			MemberID: m.id, InstanceID: m.instancePtr(), ClientID: m.clientID, ClientHost: m.clientHost,
-			ProtocolMetadata: []byte{}, MemberAssignment: []byte{},
+			ProtocolMetadata: []byte{}, MemberAssignment: append([]byte{}, m.assignment...),
 		}
 		if stable {
 			out.ProtocolMetadata = append(out.ProtocolMetadata, m.metadata(c.protocol)...)
-			out.MemberAssignment = append(out.MemberAssignment, m.assignment...)
 		}
 		d.Members = append(d.Members, out)
 	}

@@ -112,11 +112,11 @@ func (c *Group) complete(now time.Time) core.Effect {
 	c.findTopics()
 	for _, m := range c.members {
 		m.synced = false
+		c.heartbeat(now, m) // also of a static member that has not joined
 		if m.join == nil {
 			continue
 		}
 		m.isNew = false
-		c.heartbeat(now, m)
 		c.answerJoin(m, c.joinAnswer(m))
 	}
 	c.s.Arm(&c.syncs, now.Add(c.rebalanceTimeout()))
@@ -235,10 +235,13 @@ func (c *Group) sessionTimeUp(now time.Time, m *member) core.Effect {
 	return c.rebalanceOrComplete(now, "a member timed out")
 }
 
-// joinNeverCame forgets an id that was handed out.
+// joinNeverCame forgets an id that was handed out. If all others have joined, that also ends the initial delay, as in Kafka.
 func (c *Group) joinNeverCame(now time.Time, id string) core.Effect {
 	delete(c.pendingJoins, id)
-	return c.maybeComplete(now)
+	if c.state == statePreparing && c.allJoined() {
+		return c.complete(now)
+	}
+	return core.Effect{}
 }
 
 // Heartbeat renews a member's session and returns the error code.

@@ -113,5 +113,10 @@ func (c *Group) remove(now time.Time, going []*member, kind core.EventKind, caus
 	if left := d.members(); c.mayDowngrade(left) {
 		return c.downgrade(now, left, true, told)
 	}
-	return core.Effect{Records: append(recs, epochRecord(c.name, epoch, d.hashOf(d.members()))), Then: told}
+	recs = append(recs, epochRecord(c.name, epoch, d.hashOf(d.members())))
+	if len(d.members()) == 0 { // the empty target is up to date, and the next member does not wait for the assignment interval
+		recs = append(recs, core.NewRecord(&kmeta.ConsumerGroupTargetAssignmentMetadataKey{GroupID: c.name},
+			&kmeta.ConsumerGroupTargetAssignmentMetadataValue{AssignmentEpoch: epoch}, 0))
+	}
+	return core.Effect{Records: recs, Then: told}
 }

@@ -244,7 +244,9 @@ func (s *Groups) Describe(name string) kmsg.ConsumerGroupDescribeResponseGroup {
 		m := c.members[id]
 		out := kmsg.ConsumerGroupDescribeResponseGroupMember{
 			MemberID: m.id, RackID: m.rack, MemberEpoch: m.epoch, ClientID: m.clientID, ClientHost: m.clientHost,
-			SubscribedTopics: append([]string{}, m.topics...), Assignment: m.assigned.Describe(image), TargetAssignment: c.target[id].Describe(image), MemberType: 1,
+			SubscribedTopics: append([]string{}, m.topics...), MemberType: 1,
+			Assignment:       assignment.Union(m.assigned, m.revoking).Describe(image), // it owns a partition until it has revoked it
+			TargetAssignment: c.target[id].Describe(image),
 		}
 		if m.instance != "" {
 			out.InstanceID = new(m.instance)
