@@ -71,9 +71,11 @@ test-clocks: ## the cluster simulation with steps of each node's wall clock; tak
 
 .PHONY: test-oracle
 SEQUENCES ?= 300
-test-oracle: ## the same random operations on Quire's log and on Kafka's; takes SEQUENCES
+test-oracle: ## the same random operations on Quire's log and group coordinator and on Kafka's; takes SEQUENCES
 	clients/install
 	QUIRE_KAFKA_LIBS=$(CURDIR)/clients/.cache/java/libs $(GO) test -tags invariants -count=1 -timeout 60m ./internal/storage -run KafkaOracle -oracle-sequences $(SEQUENCES)
+	libs=$$(clients/migration/jars 4.4.0) && QUIRE_KAFKA_BROKER_LIBS=$$libs \
+		$(GO) test -tags invariants -count=1 -timeout 60m ./internal/coordinator/group -run KafkaOracle -oracle-sequences $(SEQUENCES)
 
 test-console: build ## the web console: types, lint, and every view in Chromium with axe
 	.ci/test-console

@@ -1,0 +1,227 @@
+package group
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/coordinator/group/assignment"
+	"github.com/quire-log/quire/internal/coordinator/group/core"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// This file has the differences from Kafka that the oracle allows. Each is a line in docs/reference/differences-from-kafka.md.
+// Mostly, a client does not send the request that would show one. Where a timer or a downgrade shows one, the sequence ends.
+
+// allow counts an exception if it applies, and returns whether it does.
+func (o *oracleRun) allow(name string, applies bool) bool {
+	if applies {
+		o.exceptions[name]++
+	}
+	return applies
+}
+
+func (c *oracleClient) consumerJoinDiffers() bool {
+	upgradeDiffers := c.o.upgradeInFirstRebalance() || c.o.upgradeSoonAfterDowngrade() || c.staticUpgradeWithoutFullAssignment()
+	return upgradeDiffers || c.staticRejoinWithOwnID()
+}
+
+// firstRebalanceMembers are the members of a classic group that has no protocol yet.
+func (o *oracleRun) firstRebalanceMembers() []kmeta.ClassicMember {
+	if v := o.classicGroup(); v.Protocol == nil {
+		return v.Members
+	}
+	return nil
+}
+
+func (o *oracleRun) upgradeInFirstRebalance() bool {
+	return o.allow("an upgrade during the first rebalance", len(o.firstRebalanceMembers()) > 0)
+}
+
+func (o *oracleRun) lastLeaveInFirstRebalance() bool {
+	return o.allow("the last member leaves during the first rebalance", len(o.firstRebalanceMembers()) == 1)
+}
+
+func (c *oracleClient) staticRejoinWithOwnID() bool {
+	m := c.o.consumerMember(c.id)
+	return c.o.allow("a static member rejoins with its own id", c.instance != nil && m != nil && m.MemberEpoch != core.StaticLeaveEpoch)
+}
+
+func (c *oracleClient) heartbeatWhileAssignmentIsDue() bool {
+	g, m := c.o.consumerGroup(), c.o.consumerMember(c.id)
+	current := m != nil && m.MemberEpoch == g.AssignmentEpoch && m.MemberEpoch == c.epoch
+	return c.o.allow("a classic member's heartbeat while an assignment is due", current && g.Epoch > g.AssignmentEpoch)
+}
+
+// classicSessionsAfterLoad notes when the sessions end that a reload starts for the classic members of a consumer group.
+func (o *oracleRun) classicSessionsAfterLoad() {
+	o.loadedSessions = map[string]time.Time{}
+	for _, m := range o.consumerGroup().Members {
+		if m.MemberType == 0 {
+			o.loadedSessions[m.MemberID] = o.now.Add(oracleSessionMs * time.Millisecond)
+		}
+	}
+}
+
+// classicSessionEndsAfterLoad reports whether such a session may have ended in this step.
+func (o *oracleRun) classicSessionEndsAfterLoad() bool {
+	return o.allow("a classic member of a consumer group is silent after a load", slices.ContainsFunc(o.events, func(e Event) bool {
+		end, loaded := o.loadedSessions[e.Member]
+		endsNow := loaded && !end.After(o.now) && !end.Before(o.start.Add(o.step.at))
+		return e.Kind == core.EventTimedOut && endsNow
+	}))
+}
+
+func (o *oracleRun) consumerMember(id string) *kmsg.ConsumerGroupDescribeResponseGroupMember {
+	for _, m := range o.consumerGroup().Members {
+		if m.MemberID == id {
+			return &m
+		}
+	}
+	return nil
+}
+
+// staticJoinBeforeSync reports whether the client would replace a member of a stable group that has not sent its SyncGroup.
+func (c *oracleClient) staticJoinBeforeSync() bool {
+	o := c.o
+	replaces := c.id == "" && c.replacedClassicMember() != nil && o.classicGroupIsStable()
+	return o.allow("a static member is replaced before its SyncGroup", replaces && o.synced[*c.instance] != o.classicGroup().Generation)
+}
+
+func (o *oracleRun) expiryWithOnlyPendingMembers() bool {
+	g := o.s.groups[oracleGroup]
+	onlyPending := g != nil && g.classic != nil && !g.classic.Active() && !g.classic.Empty()
+	return o.allow("retention is checked while a first member fetches its id", onlyPending)
+}
+
+// syncOfRemovedMember reports whether a response ends a SyncGroup that was waiting when its member was removed.
+func (o *oracleRun) syncOfRemovedMember(resp kmsg.Response, waited bool) bool {
+	r, isSync := resp.(*kmsg.SyncGroupResponse)
+	return o.allow("a member is removed while its SyncGroup waits", isSync && waited && r.ErrorCode == kerr.UnknownMemberID.Code)
+}
+
+// downgradeBeforeTarget reports whether this step downgraded a group in which a remaining member did not have its target,
+// or if a static member's JoinGroup did so while a rebalance was due. before is the group at the start of the step.
+func (o *oracleRun) downgradeBeforeTarget(before kmsg.ConsumerGroupDescribeResponseGroup) bool {
+	after := o.classicGroup().Members
+	if len(before.Members) == 0 || len(after) == 0 {
+		return false
+	}
+	targets := map[string]partitions{}
+	for _, m := range before.Members {
+		targets[m.MemberID] = describedAssignment(m.TargetAssignment)
+	}
+	return o.allow("a downgrade before the members have their targets", slices.ContainsFunc(after, func(m kmeta.ClassicMember) bool {
+		target, remains := targets[m.MemberID]
+		if !remains {
+			return !o.classicGroupIsStable() || before.Epoch > before.AssignmentEpoch
+		}
+		return !maps.EqualFunc(target, o.classicAssignment(m.Assignment), slices.Equal)
+	}))
+}
+
+func (c *oracleClient) joinEmptyConsumerGroupWithID() bool {
+	return c.o.allow("a JoinGroup with a member id to an empty consumer group", c.id != "" && c.o.consumerGroup().State == "Empty")
+}
+
+// staticUpgradeWithoutFullAssignment reports whether the client would replace a member of a classic group that is rebalancing,
+// or whose members do not have exactly the partitions of their topics. Any other upgrade computes a new assignment in Kafka too.
+func (c *oracleClient) staticUpgradeWithoutFullAssignment() bool {
+	o := c.o
+	if c.replacedClassicMember() == nil {
+		return false
+	}
+	assigned, subscribed := partitions{}, partitions{}
+	for _, m := range o.classicGroup().Members {
+		for topic, numbers := range o.classicAssignment(m.Assignment) {
+			if o.image.Topic(topic) != nil {
+				assigned.add(topic, numbers...)
+			}
+		}
+		for _, topic := range o.subscription(m.Subscription) {
+			if t := o.image.Topic(topic); t != nil {
+				subscribed[topic] = assignment.All([]*metadata.Topic{t})[0].Numbers()
+			}
+		}
+	}
+	full := o.classicGroupIsStable() && maps.EqualFunc(assigned, subscribed, slices.Equal)
+	return o.allow("a static member upgrades a group without a full assignment", !full)
+}
+
+// replacedClassicMember is the member of a classic group that has the client's instance id, or nil.
+func (c *oracleClient) replacedClassicMember() *kmeta.ClassicMember {
+	for _, m := range c.o.classicGroup().Members {
+		if c.instance != nil && core.SameText(m.GroupInstanceID, c.instance) {
+			return &m
+		}
+	}
+	return nil
+}
+
+func (o *oracleRun) classicGroupIsStable() bool {
+	return o.s.DescribeGroup(o.now, oracleGroup, 6).State == "Stable"
+}
+
+// staticJoinWithOtherTopics reports whether the client would replace a member of a stable classic group and change its topics.
+func (c *oracleClient) staticJoinWithOtherTopics() bool {
+	m := c.replacedClassicMember()
+	replaces := c.id == "" && m != nil && c.o.classicGroupIsStable()
+	return c.o.allow("a static member is replaced with other topics", replaces && !slices.Equal(c.o.subscription(m.Subscription), c.topics))
+}
+
+// dropGroupWithoutOffsets has Kafka check retention if Quire has dropped a group that had only offsets.
+func (o *oracleRun) dropGroupWithoutOffsets(hadOnlyOffsets bool) {
+	if o.allow("a group that never had members loses its last offset", hadOnlyOffsets && o.s.groups[oracleGroup] == nil) {
+		o.tellKafka("expire")
+	}
+}
+
+// patternAsNames returns the heartbeat for Kafka, which resolves patterns at other times. It names the topics that the client's pattern
+// matches now, and the pattern itself so that a new pattern is a new subscription.
+func (c *oracleClient) patternAsNames(req kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatRequest {
+	pattern := core.Text(req.SubscribedTopicRegex)
+	if m := c.o.consumerMember(c.id); m != nil && req.SubscribedTopicRegex == nil {
+		pattern = core.Text(m.SubscribedTopicRegex)
+	}
+	req.SubscribedTopicRegex = nil
+	if c.o.allow("Kafka gets a pattern as topic names", pattern != "") {
+		missing := func(topic string) bool { return c.o.image.Topic(topic) == nil }
+		req.SubscribedTopicNames = append(slices.DeleteFunc(strings.Split(pattern, "|"), missing), pattern)
+	}
+	return &req
+}
+
+// noteStaticLeave remembers whether the client has partitions to revoke as it leaves for a while.
+func (c *oracleClient) noteStaticLeave() {
+	const unrevoked = 1
+	if c.o.consumerMember(c.id) == nil {
+		return
+	}
+	v := c.o.last(&kmeta.ConsumerGroupCurrentMemberAssignmentKey{GroupID: oracleGroup, MemberID: c.id})
+	if v.(*kmeta.ConsumerGroupCurrentMemberAssignmentValue).State == unrevoked {
+		c.o.leftRevoking[c.id] = true
+	}
+}
+
+func (o *oracleRun) loadAfterStaticLeaveWhileRevoking() bool {
+	away := func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+		return m.MemberEpoch == core.StaticLeaveEpoch && o.leftRevoking[m.MemberID]
+	}
+	return o.allow("a load after a static member left while it was revoking", slices.ContainsFunc(o.consumerGroup().Members, away))
+}
+
+// syncRenewsSession reports whether a SyncGroup would find its group stable. The client then also sends a heartbeat, for Kafka.
+func (o *oracleRun) syncRenewsSession() bool {
+	return o.allow("a SyncGroup to a stable group renews the session", o.classicGroupIsStable())
+}
+
+// upgradeSoonAfterDowngrade reports whether a rebalance timer from before the downgrade may still run in Kafka.
+func (o *oracleRun) upgradeSoonAfterDowngrade() bool {
+	recent := o.now.Sub(o.s.consumers.DowngradedAt) < (oracleRebalanceMs+100)*time.Millisecond
+	return o.allow("an upgrade within the rebalance timeout of a downgrade", recent && o.consumerGroup().State == "")
+}
