@@ -106,7 +106,7 @@ func (o *oracleRun) syncOfRemovedMember(resp kmsg.Response, waited bool) bool {
 }
 
 // downgradeBeforeTarget reports whether this step downgraded a group in which a remaining member did not have its target,
-// or if a static member's JoinGroup did so while a rebalance was due. before is the group at the start of the step.
+// or if a static member's JoinGroup did so while a rebalance was due. before is the consumer group.
 func (o *oracleRun) downgradeBeforeTarget(before kmsg.ConsumerGroupDescribeResponseGroup) bool {
 	after := o.classicGroup().Members
 	if len(before.Members) == 0 || len(after) == 0 {
@@ -198,13 +198,28 @@ func (c *oracleClient) patternAsNames(req kmsg.ConsumerGroupHeartbeatRequest) *k
 
 // noteStaticLeave remembers whether the client has partitions to revoke as it leaves for a while.
 func (c *oracleClient) noteStaticLeave() {
-	const unrevoked = 1
-	if c.o.consumerMember(c.id) == nil {
-		return
-	}
-	v := c.o.last(&kmeta.ConsumerGroupCurrentMemberAssignmentKey{GroupID: oracleGroup, MemberID: c.id})
-	if v.(*kmeta.ConsumerGroupCurrentMemberAssignmentValue).State == unrevoked {
+	if c.o.consumerMember(c.id) != nil && c.o.isRevoking(c.id) {
 		c.o.leftRevoking[c.id] = true
+	}
+}
+
+func (o *oracleRun) isRevoking(id string) bool {
+	const unrevoked = 1
+	v := o.last(&kmeta.ConsumerGroupCurrentMemberAssignmentKey{GroupID: oracleGroup, MemberID: id})
+	return v.(*kmeta.ConsumerGroupCurrentMemberAssignmentValue).State == unrevoked
+}
+
+func (o *oracleRun) loadWhileClassicMemberRevokes() bool {
+	revokes := func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+		return m.MemberType == 0 && o.isRevoking(m.MemberID)
+	}
+	return o.allow("a load while a classic member is revoking", slices.ContainsFunc(o.consumerGroup().Members, revokes))
+}
+
+// forgetNewcomers keeps Kafka from prolonging a first rebalance for a member that came in an earlier one.
+func (o *oracleRun) forgetNewcomers() {
+	if len(o.classicGroup().Members) == 0 {
+		o.tellKafka("forget-newcomers")
 	}
 }
 

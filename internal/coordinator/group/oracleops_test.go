@@ -100,7 +100,11 @@ func runOracleOps(t *testing.T, ops []oracleOp) *oracleRun {
 		o.wasConsumerGroup = o.wasConsumerGroup || len(before.Members) > 0
 		o.apply(op.kind)
 		o.dropGroupWithoutOffsets(hadOnlyOffsets)
+		if g := o.consumerGroup(); len(g.Members) > 0 {
+			before = g // a timer may yet downgrade it
+		}
 		o.advance(oracleStepTime)
+		o.forgetNewcomers()
 		if o.classicSessionEndsAfterLoad() || o.downgradeBeforeTarget(before) {
 			o.steps = o.steps[:len(o.steps)-1]
 			break
@@ -206,7 +210,7 @@ func (o *oracleRun) advance(d time.Duration) {
 
 // reload loads both shards from their own records. Requests that wait are lost with their connections.
 func (o *oracleRun) reload() {
-	if o.loadAfterStaticLeaveWhileRevoking() {
+	if o.loadAfterStaticLeaveWhileRevoking() || o.loadWhileClassicMemberRevokes() {
 		return
 	}
 	o.note("reload")

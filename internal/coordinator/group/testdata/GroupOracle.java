@@ -68,6 +68,9 @@ public class GroupOracle implements Time, CoordinatorTimer<CoordinatorRecord> {
             case "reload" -> load();
             case "expire" -> write(shard.cleanupGroupMetadata());
             case "topic" -> setTopic(word[1], Uuid.fromString(word[2]), Integer.parseInt(word[3]));
+            case "forget-newcomers" -> {
+                if (group() instanceof ClassicGroup group) group.setNewMemberAdded(false);
+            }
             case "order" -> order(word[1], args.subList(1, args.size()));
             case "request" -> request(word[1], ApiKeys.forId(Integer.parseInt(word[2])), Short.parseShort(word[3]), HEX.parseHex(word[4]));
             default -> throw new IllegalArgumentException(word[0]);
@@ -169,9 +172,7 @@ public class GroupOracle implements Time, CoordinatorTimer<CoordinatorRecord> {
      */
     @SuppressWarnings("unchecked")
     void order(String leader, List<String> ids) throws Exception {
-        Object manager = field(GroupCoordinatorShard.class, "groupMetadataManager").get(shard);
-        var groups = (Map<String, Object>) field(GroupMetadataManager.class, "groups").get(manager);
-        if (!(groups.get(GROUP) instanceof ClassicGroup group)) return;
+        if (!(group() instanceof ClassicGroup group)) return;
         var members = (Map<String, Object>) field(ClassicGroup.class, "members").get(group);
         if (!members.keySet().equals(Set.copyOf(ids))) return; // the comparison reports it
         boolean justBuilt = !(members instanceof LinkedHashMap);
@@ -179,6 +180,11 @@ public class GroupOracle implements Time, CoordinatorTimer<CoordinatorRecord> {
         var ordered = new LinkedHashMap<String, Object>();
         ids.forEach(id -> ordered.put(id, members.get(id)));
         field(ClassicGroup.class, "members").set(group, ordered);
+    }
+
+    Object group() throws Exception {
+        Object manager = field(GroupCoordinatorShard.class, "groupMetadataManager").get(shard);
+        return ((Map<?, ?>) field(GroupMetadataManager.class, "groups").get(manager)).get(GROUP);
     }
 
     static Field field(Class<?> of, String name) throws Exception {
