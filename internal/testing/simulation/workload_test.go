@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
+	gocmp "github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
@@ -45,6 +49,7 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 	if shrinking != "" {
 		clients = append(clients, w.shrinkingClients(shrinking, replicas())...)
 	}
+	clients = append(clients, w.ledgerClients(shrinking, replicas())...)
 	if shrinking == tieredTopic {
 		clients = append(clients, w.retentionClients(c.partition(shrinking).Replicas)...)
 	}
@@ -85,7 +90,7 @@ func (w *workload) write(topic string) func() {
 	for ; err != nil && w.pause(100); p, err = w.initProducer(w.leader(topic), nil) {
 	}
 	for leader := w.leader(topic); w.pause(100); {
-		if offset, err := w.produce(leader, topic, p, fmt.Sprint(p.sequence)); err != nil {
+		if offset, err := w.produceChecked(leader, topic, p, fmt.Sprint(p.sequence)); err != nil {
 			leader = w.leader(topic)
 		} else {
 			offsets = append(offsets, offset)
@@ -224,12 +229,36 @@ func (w *workload) administer() func() {
 			file, err := (&metadata.Snapshot{Records: img.Records()}).AppendTo(nil, 0)
 			w.must(err)
 			files[string(file)] = true
+			w.checkSnapshot(img, file)
 		}
 		if len(files) != 1 || len(acknowledged) == 0 {
 			w.violation("the nodes have %d different images after %d changes", len(files), len(acknowledged))
 		}
 	}
 }
+
+// checkSnapshot compares an image with what a node would load from its snapshot, field by field. Comparing two snapshots would
+// not show what both lack.
+func (w *workload) checkSnapshot(img *metadata.Image, file []byte) {
+	loaded, err := metalog.ParseSnapshot(metalog.SnapshotID{End: img.Offset() + 1, Epoch: img.Epoch()}, file)
+	w.must(err)
+	if diff := gocmp.Diff(img, loaded.Image(), everyField, treesByContent, withoutTieredSince, cmpopts.EquateEmpty()); diff != "" {
+		w.violation("a snapshot differs from the image that the log gives:\n%s", diff)
+	}
+}
+
+var (
+	everyField = gocmp.Exporter(func(reflect.Type) bool { return true })
+	// withoutTieredSince ignores an offset for which a snapshot has no record. A node takes that of the snapshot, which is later.
+	withoutTieredSince = gocmp.FilterPath(func(p gocmp.Path) bool { return p.Last().String() == ".tieredSince" }, gocmp.Ignore())
+	// treesByContent leaves out the shape of a B-tree, which depends on the order of its changes.
+	treesByContent = gocmp.FilterPath(
+		func(p gocmp.Path) bool { _, isTree := p.Last().Type().MethodByName("KeyValues"); return isTree },
+		gocmp.Transformer("content", func(tree any) []any {
+			keysAndValues := reflect.ValueOf(tree).MethodByName("KeyValues").Call(nil)
+			return []any{keysAndValues[0].Interface(), keysAndValues[1].Interface()}
+		}))
+)
 
 func (w *workload) watchElections() func() {
 	leaders := map[quorum.Epoch][]int32{}
