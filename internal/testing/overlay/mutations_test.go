@@ -2,6 +2,8 @@ package overlay
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"flag"
 	"os"
 	"regexp"
@@ -67,6 +69,11 @@ var simulationMutations = []mutation{
 	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
 	{"an append ends a partition's idle time", "replica/waiter.go", "n.idle.end(true)", ""},
 	{"a follower's high watermark ends a consumer's idle time", "replica/follower.go", "if p.HighWatermark() != hw ||", "if p.HighWatermark() < hw ||"},
+	{"a retried batch waits for the ISR too", "api/produce.go", "if w.acks == -1 {\n\t\tr.await", "if w.acks == -1 && !a.Duplicate {\n\t\tr.await"},
+	{"a follower hides open transactions", "api/fetchread.go", "case head.committed:", "case head.committed && leader == h.ID:"},
+	{"a late EndTxn does not end the next transaction", "coordinator/txn/end.go", "(t.state == Ongoing || t.state == Empty) && !current", "t.state == Empty && !current"},
+	{"a remote segment lists aborts that end after it", "tiered/remotelog/upload.go", "u.Index.Aborted = append(", "if t.LastOffset >= u.End {\ncontinue\n}\nu.Index.Aborted = append("},
+	{"a snapshot has the next producer id", "metadata/records.go", "if i.nextProducerID > 0 {", "if false {"},
 }
 
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.
@@ -114,12 +121,24 @@ func (m mutation) try(t *testing.T, testArgs ...string) {
 		timeFile, stepped := steppedClocks(t)
 		files[timeFile] = stepped
 	}
-	out, _ := goTestWith(t, files, append(testArgs, "-timeout", "1h")...) // it is meant to fail
+	out, ended := goTestWith(t, files, append(testArgs, "-timeout", "1h")...) // it is meant to fail
 	violation, seeds := violationLine.Find(out), seedLine.FindAllSubmatch(out, -1)
 	if violation == nil || seeds == nil {
-		t.Fatalf("no seed reports a violation:\n%.2000s", out)
+		t.Fatalf("no seed reports a violation; the run ended with %v:\n%s", cmp.Or(ended, errors.New("success")), whyItEnded(out))
 	}
 	last, err := strconv.Atoi(string(seeds[len(seeds)-1][1]))
 	must.Succeed(t, err)
 	t.Logf("after %d seeds: %s", last+1, violation)
+}
+
+var failureLine = regexp.MustCompile(`(?m)^\s*(panic:|fatal error:|--- FAIL|# )`)
+
+// whyItEnded returns a test run's output from its last seed before the first failure, or its end if nothing failed.
+func whyItEnded(out []byte) []byte {
+	const shown = 4000
+	start := max(0, len(out)-shown)
+	if failure := failureLine.FindIndex(out); failure != nil {
+		start = max(0, bytes.LastIndex(out[:failure[0]], []byte("=== RUN")), failure[0]-shown/2)
+	}
+	return out[start:min(len(out), start+shown)]
 }
