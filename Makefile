@@ -63,6 +63,10 @@ test-clients: build ## clients of other languages, and Apache Kafka's own tools,
 test-mutations: ## check that the random tests notice the removal of each listed rule
 	$(GO) test -count=1 -timeout 0 -v ./internal/testing/overlay -run TestMutations -mutations
 
+.PHONY: coverage-random
+coverage-random: ## what 100 simulation seeds and 5,000 histories reach, and the largest functions that they never call
+	GO=$(GO) python3 internal/testing/coverage.py
+
 .PHONY: test-clocks
 FIRST ?= 0
 SEEDS ?= 20
