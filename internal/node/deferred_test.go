@@ -15,6 +15,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
@@ -191,6 +192,9 @@ func TestDeferredLogsOfAFailedDirectoryComeBack(t *testing.T) {
 	for _, l := range n.logs.Dirs()[1].Logs {
 		onY = append(onY, l.Partition().Partition)
 	}
+	must.Eventually(t, "the controller knows each log's directory, without which it is not deferred", func() bool {
+		return !slices.ContainsFunc(n.image().Topic("t").Partitions, func(p *metadata.Partition) bool { return p.Directory(n.id).IsReserved() })
+	})
 	must.Succeed(t, n.Close(t.Context()))
 
 	n = startWith(t, o)
