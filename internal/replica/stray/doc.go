@@ -6,7 +6,7 @@
 //	    of its topic, or of its replica while it ran; the partition's leader has committed its last batch; or the leader has deleted
 //	    up to its end, and the broker has replayed the deletion of its replica or its records are older than retention.ms.
 //	    That the metadata does not assign it is no evidence, also to a running broker, since the metadata may have been rolled back
-//	I3  one that has such evidence is removed within sweepInterval, or after its delay if it is a -delete directory;
-//	    that delay is skipped under retention.exact, for an erasure, and on a broker that is being decommissioned
+//	I3  one that has such evidence is removed by the next sweep, which starts within pauseMax, or after its delay if it is a -delete
+//	    directory; that delay is skipped under retention.exact, for an erasure, and on a broker that is being decommissioned
 //	I4  under retention.exact, a segment of one that stays is removed once all its records have expired
 package stray
