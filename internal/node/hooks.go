@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/memnet"
-	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -21,8 +21,8 @@ type TestHooks struct {
 	Interceptors []func(n *Node, next wire.Handler) wire.Handler
 	// Topics are for EnsureTopics.
 	Topics []kmsg.CreateTopicsRequestTopic
-	// RemoteFS, if not nil, holds the directory of a file:// remote store.
-	RemoteFS vfs.FS
+	// OpenRemoteStore, if not nil, opens the store of remote.log.storage.url.
+	OpenRemoteStore func(address string) (objectstore.Store, error)
 	// KeepLogsDeferred makes a start defer logs however few there are, and open none in the background.
 	KeepLogsDeferred bool
 }

@@ -24,8 +24,8 @@ func (n *Node) openRemoteStore(img *metadata.Image) (objectstore.Store, error) {
 		return nil, fmt.Errorf("these topics have remote.storage.enable=true: %s. They need remote.log.storage.system.enable=true and remote.log.storage.url; "+
 			"Quire cannot read segments that a Kafka plug-in wrote", strings.Join(topics, ", "))
 	}
-	if files := n.options.Hooks.RemoteFS; files != nil && enabled {
-		return objectstore.Open(address, files)
+	if open := n.options.Hooks.OpenRemoteStore; open != nil && enabled {
+		return open(address)
 	}
 	return OpenRemoteStore(n.layers(img))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
-// Every topic of a simulation has one partition. Clients send single requests, so that each retry is the test's choice.
+// These functions use partition 0 of a topic. They send single requests, so that each retry is the test's choice.
 
 const requestTimeout = 4 * time.Second
 
@@ -34,9 +34,11 @@ func (r route) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 	return r.c.hosts[r.broker].clients.Load().Request(ctx, address(r.broker, brokerPort), req)
 }
 
-func (c *cluster) partition(topic string) *metadata.Partition {
+func (c *cluster) partition(topic string) *metadata.Partition { return c.partitionAt(topic, 0) }
+
+func (c *cluster) partitionAt(topic string, index int32) *metadata.Partition {
 	if t := c.image().Topic(topic); t != nil {
-		return t.Partitions[0]
+		return t.Partitions[index]
 	}
 	return &metadata.Partition{Leader: -1}
 }
@@ -70,9 +72,18 @@ func failure(code int16, message *string) error {
 
 // create makes a topic on the given replicas, or on any three. Settings are KEY=VALUE.
 func (c *cluster) create(topic string, replicas []int32, settings ...string) error {
+	if replicas == nil {
+		return c.createPartitions(topic, nil, settings...)
+	}
+	return c.createPartitions(topic, [][]int32{replicas}, settings...)
+}
+
+// createPartitions makes a topic with a partition for each list of replicas, or else with one.
+func (c *cluster) createPartitions(topic string, assignment [][]int32, settings ...string) error {
 	t := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: 1, ReplicationFactor: 3}
-	if replicas != nil {
-		t.NumPartitions, t.ReplicationFactor, t.ReplicaAssignment = -1, -1, []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
+	for i, replicas := range assignment {
+		t.NumPartitions, t.ReplicationFactor = -1, -1
+		t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
 	}
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")

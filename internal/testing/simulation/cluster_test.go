@@ -44,6 +44,7 @@ type cluster struct {
 	log     *slog.Logger
 	dialer  *peer.Dialer // of clients
 	remote  *vfs.Mem     // the remote store of all brokers
+	outage  atomic.Pointer[storeOutage]
 }
 
 type host struct {
@@ -72,6 +73,7 @@ func simulate(t *testing.T, seed uint64, test func(*cluster)) {
 	})
 	defer watchdog.Stop()
 	cryptotest.SetGlobalRandom(t, seed) // ids, and raft's election timeouts
+	useFakeCredentials(t)
 	skipped := false
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -161,7 +163,7 @@ func (c *cluster) boot(ids ...int32) {
 		h.clients.Store(peer.NewPool(c.dialer))
 		h.started, h.cancel = make(chan error, 1), cancel
 		o := node.Options{Properties: h.properties, FS: slowDisk{h.fs, &h.latency}, Log: c.log.With("node", id), Listen: c.net.listen, Dial: c.net.dialer(id)}
-		o.Hooks.RemoteFS = c.remote
+		o.Hooks.OpenRemoteStore = c.openRemoteStore
 		go func(started chan error) {
 			c.useClockOf(h)
 			n, err := node.Start(ctx, o)
@@ -356,23 +358,33 @@ func (c *cluster) replica(id int32, topic string) *replica.Partition {
 }
 
 // logOf reads the whole local log of a replica.
-func (c *cluster) logOf(id int32, topic string) (all []stored) {
+func (c *cluster) logOf(id int32, topic string) []stored {
 	c.t.Helper()
 	log := c.replica(id, topic).Log()
-	for offset := log.LocalStartOffset(); offset < log.EndOffset(); {
+	all, err := readLog(log, log.LocalStartOffset())
+	c.must(err)
+	return all
+}
+
+// readLog reads from an offset to the end of the log.
+func readLog(log *storage.Log, offset storage.Offset) (all []stored, _ error) {
+	for offset < log.EndOffset() {
 		data, err := log.Read(offset, storage.ReadOptions{MaxBytes: 1 << 20, Limit: log.EndOffset(), MinOneBatch: true})
-		c.must(err)
+		if err != nil {
+			return nil, err
+		}
 		var buf bytes.Buffer
 		for _, r := range data.Regions {
-			_, err := r.WriteTo(&buf)
-			c.must(err)
+			err = errors.Join(err, errorOf(r.WriteTo(&buf)))
 		}
 		data.Release()
-		records, next, err := decode(buf.Bytes())
-		c.must(err)
+		records, next, corrupt := decode(buf.Bytes())
+		if err = errors.Join(err, corrupt); err != nil {
+			return nil, err
+		}
 		all, offset = append(all, records...), max(storage.Offset(next), offset+1)
 	}
-	return all
+	return all, nil
 }
 
 // converged waits until all replicas of a topic have committed their whole logs, checks that these are equal, and returns one.

@@ -206,6 +206,9 @@ func findErased(files *vfs.Mem, dir string, offsets []int64) (found string) {
 	entries, _ := files.ReadDir(dir)
 	for _, entry := range entries {
 		name := dir + "/" + entry.Name()
+		if entry.Name() == storage.MetadataPartition.String() {
+			continue // it has no records of clients, and large sparse indexes
+		}
 		if entry.IsDir() {
 			name = findErased(files, name, offsets)
 		} else if content, _ := vfs.ReadFile(files, name); !bytes.Contains(content, []byte("<secret ")) ||

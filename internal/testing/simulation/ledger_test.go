@@ -36,7 +36,8 @@ type ledger struct {
 // ledgerClients creates the topic, which is compacted or tiered like the seed's shrinking topic.
 func (w *workload) ledgerClients(shrinking string, replicas []int32) []func() func() {
 	settings := map[string][]string{
-		compactedTopic: {"cleanup.policy=compact", "delete.retention.ms=3000", "min.cleanable.dirty.ratio=0.01"},
+		// The small segments make the cleaner work in several groups.
+		compactedTopic: {"cleanup.policy=compact", "delete.retention.ms=3000", "min.cleanable.dirty.ratio=0.01", "internal.segment.bytes=400"},
 		tieredTopic:    {"remote.storage.enable=true", "local.retention.ms=1000"},
 	}
 	w.must(w.create(ledgerTopic, replicas, append(settings[shrinking], "segment.ms=1000")...))
@@ -77,14 +78,14 @@ func (l *ledger) write() func() {
 		case 0, 2:
 			lastCommit = p
 			l.decide(name, commitAsked)
-			if err = l.endTransaction(l.coordinator(), &p, true); err == nil {
+			if err = l.endTransactionChecked(&p, true, ledgerTopic); err == nil {
 				l.decide(name, commitAcknowledged)
 			}
 		case 1:
 			if late := lastCommit; late.transaction != nil {
 				_ = l.endTransaction(l.coordinator(), &late, true) // whatever it answers, readers must not see this transaction
 			}
-			err = l.endTransaction(l.coordinator(), &p, false)
+			err = l.endTransactionChecked(&p, false, ledgerTopic)
 		case 3:
 			zombie := p
 			if p, err = l.initProducer(l.coordinator(), new(ledgerTopic)); err == nil {
@@ -123,7 +124,29 @@ func (l *ledger) read() func() {
 			again = 0
 		}
 	}
-	return l.checkWhole
+	return func() {
+		l.checkWhole()
+		l.checkWholeReplicas()
+	}
+}
+
+// checkWholeReplicas compares what each replica has derived from its log with a scan that includes the remote segments.
+func (l *ledger) checkWholeReplicas() {
+	l.await("each replica of the ledger can be read", func() bool {
+		for id, own := range l.openLogs(ledgerTopic, 0) {
+			if own.log == nil {
+				return false
+			}
+			records, err := readLog(own.log, own.log.StartOffset())
+			if err != nil || l.checkAborts(id, own.log, records) != nil {
+				return false
+			}
+			if !own.log.Config().Compact { // decode omits the empty batches that keep a producer's state
+				l.checkProducers(id, own.log, records)
+			}
+		}
+		return true
+	})
 }
 
 // checkWhole reads all of the topic: each transaction is there whole or not at all, and whole if its commit was acknowledged.

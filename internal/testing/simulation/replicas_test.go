@@ -15,6 +15,11 @@ func (s *schedule) checkReplicas() {
 		// A leader learns of a smaller ISR before any image shows it.
 		current = current && (s.node(id) == nil || s.node(id).Quorum().End <= img.Offset()+1)
 	}
+	for _, id := range s.brokers {
+		if s.node(id) != nil && s.replica(id, ledgerTopic) != nil && s.replica(id, ledgerTopic).Log() != nil {
+			s.must(s.checkAborts(id, s.replica(id, ledgerTopic).Log(), s.logOf(id, ledgerTopic)))
+		}
+	}
 	for _, topic := range topics {
 		logs := map[int32][]stored{}
 		for _, id := range s.brokers {
@@ -46,13 +51,40 @@ func (s *schedule) checkReplica(id int32, topic string) []stored {
 			s.t.Fatalf("SAFETY: %s: broker %d has %+v below its high watermark, but %+v was committed", topic, id, r, known[i])
 		}
 	}
-	s.checkProducers(id, topic, log)
+	s.checkProducers(id, p.Log(), log)
+	s.must(s.checkAborts(id, p.Log(), log))
 	return log
 }
 
+// checkAborts compares a replica's abort indexes with the markers in a scan of its log. The error is that of reading an index.
+func (c *cluster) checkAborts(id int32, log *storage.Log, records []stored) error {
+	nextMarker := map[int64]stored{}
+	for _, r := range slices.Backward(records) {
+		if r.marker {
+			nextMarker[r.producer] = r
+		}
+		if r.marker || !r.transactional {
+			continue
+		}
+		marker, ended := nextMarker[r.producer]
+		if ended && marker.producerEpoch > r.producerEpoch+1 { // each transaction has its own epoch, and its marker the next
+			c.t.Fatalf("SAFETY: %s: broker %d has %+v without its marker; the next is %+v", log.Partition(), id, r, marker)
+		}
+		listed, err := log.AbortedTransactions(storage.Offset(r.offset), storage.Offset(r.offset+1))
+		if err != nil {
+			return err
+		}
+		aborted := slices.ContainsFunc(listed, func(t storage.AbortedTransaction) bool { return t.ProducerID == r.producer })
+		if aborted != (marker.value == "ABORT") {
+			c.t.Fatalf("SAFETY: %s: broker %d lists the aborts %v at %+v, whose marker is %q", log.Partition(), id, listed, r, marker.value)
+		}
+	}
+	return nil
+}
+
 // checkProducers compares a replica's producer state and last stable offset with a replay of its log.
-func (s *schedule) checkProducers(id int32, topic string, records []stored) {
-	log := s.replica(id, topic).Log()
+func (c *cluster) checkProducers(id int32, log *storage.Log, records []stored) {
+	topic := log.Partition()
 	last, open := map[int64]stored{}, map[int64]int64{}
 	for _, r := range records {
 		if r.marker {
@@ -68,17 +100,17 @@ func (s *schedule) checkProducers(id int32, topic string, records []stored) {
 	delete(last, plain.id)
 	for producer, r := range last {
 		if got, ok := log.Producer(producer); !ok || got.ProducerEpoch != r.producerEpoch || got.LastSequence != r.sequence {
-			s.t.Fatalf("SAFETY: %s: broker %d has the producer state %+v after %+v", topic, id, got, r)
+			c.t.Fatalf("SAFETY: %s: broker %d has the producer state %+v after %+v", topic, id, got, r)
 		}
 	}
 	if n := len(log.Producers()); n != len(last) {
-		s.t.Fatalf("SAFETY: %s: broker %d knows %d producers, but its log has %d", topic, id, n, len(last))
+		c.t.Fatalf("SAFETY: %s: broker %d knows %d producers, but its log has %d", topic, id, n, len(last))
 	}
 	stable := log.EndOffset()
 	for _, first := range open {
 		stable = min(stable, storage.Offset(first))
 	}
 	if got := log.LastStableOffset(log.EndOffset()); got != stable {
-		s.t.Fatalf("SAFETY: %s: broker %d has last stable offset %d, and %d by its log", topic, id, got, stable)
+		c.t.Fatalf("SAFETY: %s: broker %d has last stable offset %d, and %d by its log", topic, id, got, stable)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"sync"
@@ -26,8 +27,9 @@ var topics = []string{"a", "b", "c"}
 // check of that against the final logs.
 type workload struct {
 	*cluster
-	ctx  context.Context
-	logs map[string][]stored // final
+	ctx     context.Context
+	logs    map[string][]stored // final
+	running sync.WaitGroup
 }
 
 // startWorkload returns the function that stops the clients, and the one that then checks their histories.
@@ -50,8 +52,10 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 		clients = append(clients, w.shrinkingClients(shrinking, replicas())...)
 	}
 	clients = append(clients, w.ledgerClients(shrinking, replicas())...)
+	clients = append(clients, w.pipelineClient(replicas))
 	if shrinking == tieredTopic {
 		clients = append(clients, w.retentionClients(c.partition(shrinking).Replicas)...)
+		clients = append(clients, w.storeOutages())
 	}
 	if c.random.IntN(2) == 0 { // the other seeds keep the feature levels of a new cluster
 		c.openDeadLetterQueue(replicas(), replicas())
@@ -59,13 +63,12 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 	}
 	clients = append(clients, func() func() { return w.backUp(shrinking) })
 	checks := make([]func(), len(clients))
-	var running sync.WaitGroup
 	for i, client := range clients {
-		running.Go(func() { checks[i] = client() })
+		w.running.Go(func() { checks[i] = client() })
 	}
 	return func() {
 			cancel()
-			running.Wait()
+			w.running.Wait()
 		}, func() {
 			for _, topic := range append([]string{coordinator.OffsetsTopic, coordinator.TransactionsTopic}, topics...) {
 				w.logs[topic] = c.converged(topic)
@@ -77,6 +80,9 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 }
 
 func (w *workload) pause(ms time.Duration) bool { return peer.Sleep(w.ctx, ms*time.Millisecond, nil) }
+
+// newRandom returns a source for one client. Only the test's own goroutine may call it.
+func (w *workload) newRandom() *rand.Rand { return rand.New(rand.NewPCG(w.random.Uint64(), 0)) }
 
 func (w *workload) violation(format string, args ...any) {
 	w.t.Helper()
@@ -144,7 +150,7 @@ func (w *workload) transact() func() {
 		}
 		outcome := "ABORT"
 		if commit := len(outcomes)%4 != 3; err == nil {
-			if err = w.endTransaction(w.leader(coordinator.TransactionsTopic), &p, commit); commit && err == nil {
+			if err = w.endTransactionChecked(&p, commit, topics...); commit && err == nil {
 				outcome = "COMMIT"
 			} else if commit {
 				outcome = ""
@@ -250,13 +256,20 @@ func (w *workload) checkSnapshot(img *metadata.Image, file []byte) {
 var (
 	everyField = gocmp.Exporter(func(reflect.Type) bool { return true })
 	// withoutTieredSince ignores an offset for which a snapshot has no record. A node takes that of the snapshot, which is later.
-	withoutTieredSince = gocmp.FilterPath(func(p gocmp.Path) bool { return p.Last().String() == ".tieredSince" }, gocmp.Ignore())
+	withoutTieredSince = gocmp.FilterPath(func(p gocmp.Path) bool {
+		field, isField := p.Last().(gocmp.StructField)
+		return isField && field.Name() == "tieredSince"
+	}, gocmp.Ignore())
 	// treesByContent leaves out the shape of a B-tree, which depends on the order of its changes.
 	treesByContent = gocmp.FilterPath(
 		func(p gocmp.Path) bool { _, isTree := p.Last().Type().MethodByName("KeyValues"); return isTree },
-		gocmp.Transformer("content", func(tree any) []any {
+		gocmp.Transformer("content", func(tree any) map[any]any {
 			keysAndValues := reflect.ValueOf(tree).MethodByName("KeyValues").Call(nil)
-			return []any{keysAndValues[0].Interface(), keysAndValues[1].Interface()}
+			content := map[any]any{} // slices take several times as long to compare
+			for i := range keysAndValues[0].Len() {
+				content[keysAndValues[0].Index(i).Interface()] = keysAndValues[1].Index(i).Interface()
+			}
+			return content
 		}))
 )
 

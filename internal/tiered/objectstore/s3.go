@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -82,6 +83,16 @@ func openBucket(u *url.URL) (Store, error) {
 	// The SDK derives an AWS host from the region, and by default takes the dual-stack one, which misses a VPC endpoint.
 	b.client.SetS3EnableDualstack(explicit == "" || strings.Contains(endpoint.Host, ".dualstack."))
 	return b, nil
+}
+
+// OpenInMemory is Open for an s3:// URL whose requests all go to server, and never to the network. It is for simulations.
+func OpenInMemory(address string, server http.RoundTripper) (Store, error) {
+	s, err := Open(address, nil)
+	if b, ok := s.(*bucket); ok {
+		b.transport.RegisterProtocol("http", server)
+		b.transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
+	}
+	return s, err
 }
 
 // An encryption asks the server to encrypt an object. The SDK's own types lack aws:kms:dsse.
