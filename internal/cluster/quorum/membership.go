@@ -39,7 +39,13 @@ func votersBatch(members []kmeta.QuorumVoter, before ...kmeta.ControlRecord) ([]
 
 // writeVoters decides on voters that are committed, so that changes follow each other. keeps I4
 func (q *Quorum) writeVoters(ctx context.Context, decide func(*VoterSet) ([]record.Batch, error)) error {
-	return q.Write(ctx, q.status.Load().Epoch, func(metalog.State) ([]record.Batch, error) { return decide(q.status.Load().Voters) })
+	return q.Write(ctx, q.status.Load().Epoch, func(metalog.State) ([]record.Batch, error) {
+		v := q.status.Load().Voters
+		if v.KRaftVersion == 0 { // checkChange saw an upgrade that has been truncated since
+			return nil, refuse(kerr.UnsupportedVersion, "Cluster doesn't support changing voters because the kraft.version feature is 0")
+		}
+		return decide(v)
+	})
 }
 
 func (q *Quorum) checkChange(clusterID *string, key replicaKey, verb, request string) error {

@@ -34,14 +34,16 @@ func (q *Quorum) settleStaticVoters(state electionState) error {
 	if len(configured) == 0 {
 		return nil // it observes
 	}
-	// An observer that found its cluster by bootstrap servers stores a leader, but no voters.
-	if followed := state.vote(); followed >= 0 && followed != q.o.NodeID {
+	// An observer that found its cluster by bootstrap servers stores a leader, but no voters. So does a voter
+	// from its append of the upgrade to kraft.version 1 on, even if a later leader truncates that batch.
+	upgradeTruncated := state.DynamicVoters && q.log.End() > 0
+	if followed := state.vote(); followed >= 0 && followed != q.o.NodeID && !upgradeTruncated {
 		return fmt.Errorf("%s: %w", q.log.Dir(), errNotAVoter)
 	}
 	return q.compareWithLog(configured)
 }
 
-// compareWithLog stands in for a quorum-state that is missing.
+// compareWithLog stands in for a quorum-state that is missing, or names no voters.
 func (q *Quorum) compareWithLog(configured []int32) error {
 	logged, err := q.lastElectedVoters()
 	switch {
