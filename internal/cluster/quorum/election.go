@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -72,6 +73,23 @@ func (q *Quorum) planCampaign(absent int32) {
 func (q *Quorum) outranks(m *message) bool {
 	own, theirs := q.position(), logPosition{Epoch(m.raft.GetLogTerm()), Offset(m.raft.GetIndex())}
 	return Epoch(m.raft.GetTerm()) > q.election.LeaderEpoch && q.voters.has(m.from) && (own.before(theirs) || own == theirs && m.from.id < q.o.NodeID)
+}
+
+// strandsSender reports whether m is the pre-vote request of a removed voter that has reached a later epoch than this leader's.
+// That node follows no leader of an earlier epoch, and raft ignores it, so it would never get metadata again. mu is held.
+func (q *Quorum) strandsSender(m *message) bool {
+	// A pre-vote is for the epoch after the sender's.
+	laterEpoch := m.raft.GetType() == pb.MsgPreVote && Epoch(m.raft.GetTerm())-1 > q.election.LeaderEpoch
+	removed := !q.voters.has(m.from) && m.position.before(q.position())
+	return laterEpoch && removed && q.leads()
+}
+
+// enterEpoch makes this node a follower without a leader in a later epoch. mu is held.
+func (q *Quorum) enterEpoch(epoch Epoch) error {
+	if err := q.writeElection(electionState{LeaderEpoch: epoch, LeaderID: -1, VotedID: -1}); err != nil {
+		return q.diskFailed(err)
+	}
+	return q.restartRaft()
 }
 
 // transferLeadership asks the live voter with the longest log to take over. It reports whether there is one. mu is held.

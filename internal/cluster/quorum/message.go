@@ -20,7 +20,9 @@ import (
 //	sender's last epoch int32, log end int64 | raft message without entries, bytes | record batches
 //
 // In place of batches, the answer to a heartbeat has one byte if the sender's disk is slow. The first release ignores it.
-// After the log end, kindSuperseded has the epoch and the end of the copy that was recovered. Older releases neither send nor read them.
+// In place of batches, a request for a vote or a pre-vote has the ids of the sender's voters, int32 each.
+// After the log end, kindSuperseded has the epoch and the end of the copy that was recovered.
+// Older releases neither send nor read these two.
 type message struct {
 	kind      messageKind
 	clusterID string
@@ -30,6 +32,7 @@ type message struct {
 	raft      *pb.Message // for kindRaft
 	batches   []record.Batch
 	slowDisk  bool
+	voters    []int32     // of a candidate; nil if it does not say
 	copied    logPosition // for kindSuperseded; zero if the sender does not say
 }
 
@@ -72,6 +75,9 @@ func (m *message) encode() ([]byte, error) {
 	for _, batch := range m.batches {
 		b = append(b, batch...)
 	}
+	for _, id := range m.voters {
+		b = kbin.AppendInt32(b, id)
+	}
 	if m.slowDisk && r.GetType() == pb.MsgHeartbeatResp {
 		b = append(b, 1)
 	}
@@ -113,7 +119,11 @@ func decodeMessage(data []byte) (*message, error) {
 	case pb.MsgHeartbeat, pb.MsgHeartbeatResp:
 		m.slowDisk = len(r.Src) > 0
 		m.raft.Context = nil // only ReadIndex uses it
-	case pb.MsgAppResp, pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgTimeoutNow:
+	case pb.MsgVote, pb.MsgPreVote:
+		for len(r.Src) >= 4 {
+			m.voters = append(m.voters, r.Int32())
+		}
+	case pb.MsgAppResp, pb.MsgVoteResp, pb.MsgPreVoteResp, pb.MsgTimeoutNow:
 	default:
 		return nil, fmt.Errorf("unexpected type %v", m.raft.GetType())
 	}

@@ -127,7 +127,10 @@ func (q *Quorum) step(p *peerState, m *message) error {
 	epoch := Epoch(r.GetTerm())
 	switch r.GetType() {
 	case pb.MsgVote, pb.MsgPreVote:
-		if !q.maySupport(logPosition{Epoch(r.GetLogTerm()), Offset(r.GetIndex())}) {
+		if q.strandsSender(m) {
+			return q.enterEpoch(epoch - 1)
+		}
+		if !q.maySupport(logPosition{Epoch(r.GetLogTerm()), Offset(r.GetIndex())}, m.voters) {
 			return nil
 		}
 		if r.GetType() == pb.MsgPreVote && q.outranks(m) {

@@ -179,12 +179,12 @@ func TestVoterThatLostItsTailStopsVoting(t *testing.T) {
 	beat.position.end = 9
 	follower(t, fsys).mustReceive(t, beat)
 	q := openVoter(t, fsys.AfterCrash(1))
-	if q.maySupport(logPosition{1, 6}) {
+	if q.maySupport(logPosition{1, 6}, nil) {
 		t.Error("it supports a candidate without the records that it lost")
 	}
 	rest := raftMessage(pb.MsgApp, 1, 6, 1, 9, batchAt(t, 6, 1, 3))
 	rest.position.end = 9
-	if q.mustReceive(t, rest); !q.maySupport(logPosition{1, 9}) {
+	if q.mustReceive(t, rest); !q.maySupport(logPosition{1, 9}, nil) {
 		t.Error("it does not vote after it has caught up")
 	}
 }

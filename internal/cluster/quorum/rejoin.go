@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -15,6 +16,8 @@ import (
 //
 //   - it has heard from every other voter, and none has a longer log than the candidate;
 //   - no voter that it has heard from within liveWithin has any log, so the cluster is new.
+//
+// Its own log may name no voters, or former ones. So the voters that the candidate names count too.
 //
 // rejoinFile marks that state across restarts. It is empty, and Kafka ignores it.
 const rejoinFile = "quire-catching-up"
@@ -90,15 +93,16 @@ func (q *Quorum) clusterExists() bool {
 	return q.stable > 0 || q.o.HasPartitions
 }
 
-// maySupport reports whether this node may vote for a candidate with that log, or be that candidate. keeps I6
-func (q *Quorum) maySupport(candidate logPosition) bool {
+// maySupport reports whether this node may vote for a candidate with that log and those voters, or be that candidate. keeps I6
+func (q *Quorum) maySupport(candidate logPosition, candidateVoters []int32) bool {
 	if q.rejoin == nil {
 		return true
 	}
 	if candidate.end == 0 && q.clusterExists() {
 		return false
 	}
-	for _, id := range q.voters.IDs() {
+	voters := slices.Concat(q.voters.IDs(), candidateVoters)
+	for _, id := range voters {
 		switch p := q.peers[id]; {
 		case id == q.o.NodeID:
 		case p == nil || p.heardAt.Before(q.rejoin.since):
@@ -107,7 +111,7 @@ func (q *Quorum) maySupport(candidate logPosition) bool {
 			return false
 		}
 	}
-	return true
+	return len(voters) > 0
 }
 
 // Problem says what is wrong with this node's part in the quorum and what to do, or is nil.

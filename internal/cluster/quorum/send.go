@@ -107,9 +107,10 @@ func (q *Quorum) sendRaft(r *pb.Message) {
 		return
 	case pb.MsgVote, pb.MsgPreVote:
 		q.deferring = false
-		if !q.maySupport(q.position()) {
-			return
+		if voters := q.voters.IDs(); q.maySupport(q.position(), voters) {
+			q.send(to, &message{raft: r, voters: voters})
 		}
+		return
 	case pb.MsgAppResp, pb.MsgHeartbeatResp:
 		if q.fetched {
 			return // it answers a Fetch response, which the leader did not send as a raft message
