@@ -12,6 +12,7 @@ AREAS = ["coordinator", "cluster", "replica", "share", "tiered"]
 RUNS = [
     ["./internal/testing/simulation", "-run", "Seeds", "-seeds", "100"],
     ["./internal/replica", "-run", "TestHistories$", "-seeds", "5000"],
+    ["./internal/cluster/quorum", "-run", "TestHistories$", "-seeds", "2000"],
 ]
 LISTED = 5
 

@@ -49,6 +49,18 @@ var historyMutations = []mutation{
 	{"an outdated ISR change is refused", "cluster/controller/alterpartition.go", "case ask.PartitionEpoch < p.PartitionEpoch:", "case false:"},
 }
 
+// quorumMutations must be noticed by the quorum histories.
+var quorumMutations = []mutation{
+	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
+	{"raft forgets a removed voter", "cluster/quorum/drive.go", "change(pb.ConfChangeRemoveNode, before, after)", ""},
+	{"a restarted voter knows its vote", "cluster/quorum/raftstorage.go", "raftID(q.election.vote())", "raftID(-1)"},
+	{"a voter without its log elects no stale candidate", "cluster/quorum/rejoin.go", "if q.rejoin == nil {", "if true {"},
+	{"a truncation undoes a voters record", "cluster/metalog/log.go", "return v.Since > l.end", "return false"},
+	{"a snapshot names the voters at its end", "cluster/metalog/snapshot.go", "l.votersAt(s.End)", "l.votersAt(l.end)"},
+	{"a snapshot ends outside a transaction", "cluster/metalog/snapshot.go", " || s.InTransaction", ""},
+	{"an append is flushed", "cluster/metalog/log.go", "error { return l.o.Log.Flush() }", "error { return nil }"},
+}
+
 // simulationMutations must be noticed by the random seeds of the cluster simulation.
 var simulationMutations = []mutation{
 	{"a dead raft connection is replaced", "wire/peer/stream.go", "func() { s.probe(kind) }", "func() {}"},
@@ -66,7 +78,6 @@ var simulationMutations = []mutation{
 	{"a dead letter is retried", "share/sharefetch/archive.go", "if end == due[0].First {", "if end = 1 << 62; false {"},
 	{"a dead letter is on all in-sync replicas", "share/deadletter/produce.go", "Acks: -1,", "Acks: 1,"},
 	{"a new leader keeps the dead letters that are due", "share/sharepartition/partition.go", "r.rejected = r.DeliveryCount < c.DeliveryLimit", "r.state = share.Archived"},
-	{"voters count from their append", "cluster/quorum/write.go", "q.changeVoters()", "q.log.Commit(q.log.End())"},
 	{"an append ends a partition's idle time", "replica/waiter.go", "n.idle.end(true)", ""},
 	{"a follower's high watermark ends a consumer's idle time", "replica/follower.go", "if p.HighWatermark() != hw ||", "if p.HighWatermark() < hw ||"},
 	{"a retried batch waits for the ISR too", "api/produce.go", "if w.acks == -1 {\n\t\tr.await", "if w.acks == -1 && !a.Duplicate {\n\t\tr.await"},
@@ -87,6 +98,11 @@ func TestMutations(t *testing.T) {
 	for _, m := range historyMutations {
 		t.Run(m.rule, func(t *testing.T) {
 			m.try(t, "./internal/replica", "-run", "TestHistories$", "-seeds", "50000", "-noshrink")
+		})
+	}
+	for _, m := range quorumMutations {
+		t.Run(m.rule, func(t *testing.T) {
+			m.try(t, "./internal/cluster/quorum", "-run", "TestHistories$", "-seeds", "5000", "-noshrink")
 		})
 	}
 	for _, m := range simulationMutations {
