@@ -64,8 +64,12 @@ const restoredSuffix = ".restored"
 
 // restore copies all topics of a backup beside the originals.
 func (b backups) restore(ctx context.Context, m *backup.Manifest, keepClosed bool) error {
-	o := backup.RestoreOptions{Backup: m.ID, Topics: map[string]string{}, Replicas: 3, NoGroups: true, KeepClosed: keepClosed, Configs: b.configs}
-	for _, t := range m.Topics {
+	return b.restoreTopics(ctx, m.Topics, backup.RestoreOptions{Backup: m.ID, NoGroups: true, KeepClosed: keepClosed})
+}
+
+func (b backups) restoreTopics(ctx context.Context, topics []*backup.Topic, o backup.RestoreOptions) error {
+	o.Topics, o.Replicas, o.Configs = map[string]string{}, 3, b.configs
+	for _, t := range topics {
 		o.Topics[t.Name] = t.Name + restoredSuffix
 	}
 	return b.command(func(c *backup.Cluster) error {
@@ -78,21 +82,30 @@ func (b backups) restore(ctx context.Context, m *backup.Manifest, keepClosed boo
 }
 
 // backUp makes incremental backups, and continues a restore from each. The restore is completed after the faults.
-func (w *workload) backUp(shrinking string) func() {
+func (w *workload) backUp(shrinking string, a *application) func() {
 	const group = "backup"
 	b, names := w.newBackups(), slices.Clone(topics)
 	if shrinking != "" {
 		names = append(names, shrinking)
 	}
-	var good []*backup.Manifest
+	var good []*backup.Manifest // without the topics of the application
+	var ofApplication []*backup.Manifest
+	create := func(ctx context.Context) (*backup.Manifest, error) {
+		m, err := b.create(ctx, slices.Concat(names, a.topicNames())...)
+		if err != nil {
+			return nil, err
+		}
+		good, ofApplication = append(good, withTopics(m, names)), append(ofApplication, withTopics(m, a.topicNames()))
+		return good[len(good)-1], nil
+	}
 	for committed := false; w.pause(1500); {
 		committed = committed || w.commit(w.leader(coordinator.OffsetsTopic), group, topics[0], 0) == nil
-		m, err := b.create(w.ctx, names...)
+		m, err := create(w.ctx)
 		if err == nil {
 			if committed && m.Point == backup.Paused && !slices.ContainsFunc(m.Groups, func(g backup.Group) bool { return g.Name == group }) {
 				w.t.Errorf("SAFETY: backup %s lacks a group", m.ID)
 			}
-			good, err = append(good, m), b.restore(w.ctx, m, true)
+			err = b.restore(w.ctx, m, true)
 		}
 		w.log.Info("SIMULATION: backup and restore", "good", len(good), "error", err)
 	}
@@ -114,10 +127,9 @@ func (w *workload) backUp(shrinking string) func() {
 			}
 		}
 		if len(good) == 0 {
-			m, err := b.create(w.t.Context(), names...)
-			w.must(err)
-			good = append(good, m)
+			w.must(errorOf(create(w.t.Context())))
 		}
+		a.checkBackups(b, ofApplication)
 		w.t.Logf("%d backups", len(good))
 		m := good[len(good)-1]
 		if err := b.restore(w.t.Context(), m, false); err != nil {
@@ -139,6 +151,13 @@ func (w *workload) backUp(shrinking string) func() {
 			}
 		}
 	}
+}
+
+// withTopics returns a copy of a manifest that has only some of its topics.
+func withTopics(m *backup.Manifest, names []string) *backup.Manifest {
+	part := *m
+	part.Topics = slices.DeleteFunc(slices.Clone(m.Topics), func(t *backup.Topic) bool { return !slices.Contains(names, t.Name) })
+	return &part
 }
 
 // checkRestoredWithGaps allows a gap only for a record that a later one below end replaces.

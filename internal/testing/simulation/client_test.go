@@ -165,6 +165,7 @@ type producer struct {
 	sequence    int32
 	transaction *string
 	acks        int16
+	partition   int32
 }
 
 var (
@@ -198,7 +199,7 @@ func (c *cluster) produce(broker int32, topic string, p producer, text string) (
 		return -1, err
 	}
 	resp, err := (&kmsg.ProduceRequest{Acks: p.acks, TransactionID: p.transaction, TimeoutMillis: 3500, Topics: []kmsg.ProduceRequestTopic{
-		{TopicID: c.topicID(topic), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
+		{TopicID: c.topicID(topic), Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.partition, Records: batch}}},
 	}}).RequestWith(c.t.Context(), route{c, broker})
 	if err != nil {
 		return -1, err

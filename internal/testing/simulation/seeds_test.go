@@ -58,7 +58,7 @@ func runSchedule(c *cluster) {
 		fmt.Sprint("metadata.log.max.record.bytes.between.snapshots=", 500<<c.random.IntN(6)),
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000", "balancer.dead.broker.ms=2000"}
 	shrinking := []string{"", compactedTopic, tieredTopic}[c.random.IntN(3)]
-	settings = slices.Concat(settings, shrinkingSettings[shrinking], shareSettings, c.storeSettings(), []string{scrubOften})
+	settings = slices.Concat(settings, shrinkingSettings[shrinking], shareSettings, groupSettings, c.storeSettings(), []string{scrubOften})
 	if s.flushes {
 		settings = append(settings, "log.flush.interval.messages=1")
 	}

@@ -61,7 +61,7 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 		c.openDeadLetterQueue(replicas(), replicas())
 		clients = append(clients, w.giveUpJobs)
 	}
-	clients = append(clients, func() func() { return w.backUp(shrinking) })
+	clients = append(clients, w.applicationClients(shrinking)...)
 	checks := make([]func(), len(clients))
 	for i, client := range clients {
 		w.running.Go(func() { checks[i] = client() })
