@@ -235,8 +235,12 @@ func (c *cluster) fetch(broker int32, topic string, offset int64, edit func(*kms
 }
 
 func (c *cluster) latest(broker int32, topic string) (int64, error) {
+	return c.offsetAt(broker, topic, -1)
+}
+
+func (c *cluster) offsetAt(broker int32, topic string, timestamp int64) (int64, error) {
 	resp, err := (&kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
-		{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}},
+		{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: timestamp}}},
 	}}).RequestWith(c.t.Context(), route{c, broker})
 	if err != nil {
 		return -1, err

@@ -21,7 +21,7 @@ import (
 )
 
 // The remote store is the directory /store of cluster.remote. Brokers reach it as a directory or through a fakeS3.
-const bucketURL = "s3://store?endpoint=http://s3.invalid&path-style=true&region=test"
+const bucketURL = "s3://store?endpoint=http://s3.invalid&path-style=true&region=test&sse=AES256"
 
 // storeSettings makes half of the seeds use S3.
 func (c *cluster) storeSettings() []string {

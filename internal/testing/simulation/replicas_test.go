@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"iter"
 	"slices"
 	"testing/synctest"
 
@@ -56,18 +57,27 @@ func (s *schedule) checkReplica(id int32, topic string) []stored {
 	return log
 }
 
+// withMarkers yields each data record of a log, from the last, with its producer's next marker or the zero value.
+func withMarkers(records []stored) iter.Seq2[stored, stored] {
+	return func(yield func(r, marker stored) bool) {
+		next := map[int64]stored{}
+		for _, r := range slices.Backward(records) {
+			if r.marker {
+				next[r.producer] = r
+			} else if !yield(r, next[r.producer]) {
+				return
+			}
+		}
+	}
+}
+
 // checkAborts compares a replica's abort indexes with the markers in a scan of its log. The error is that of reading an index.
 func (c *cluster) checkAborts(id int32, log *storage.Log, records []stored) error {
-	nextMarker := map[int64]stored{}
-	for _, r := range slices.Backward(records) {
-		if r.marker {
-			nextMarker[r.producer] = r
-		}
-		if r.marker || !r.transactional {
+	for r, marker := range withMarkers(records) {
+		if !r.transactional {
 			continue
 		}
-		marker, ended := nextMarker[r.producer]
-		if ended && marker.producerEpoch > r.producerEpoch+1 { // each transaction has its own epoch, and its marker the next
+		if marker.producerEpoch > r.producerEpoch+1 { // each transaction has its own epoch, and its marker the next
 			c.t.Fatalf("SAFETY: %s: broker %d has %+v without its marker; the next is %+v", log.Partition(), id, r, marker)
 		}
 		listed, err := log.AbortedTransactions(storage.Offset(r.offset), storage.Offset(r.offset+1))

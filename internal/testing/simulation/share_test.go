@@ -17,7 +17,9 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-var shareSettings = []string{"share.coordinator.state.topic.num.partitions=1", "share.coordinator.snapshot.update.records.per.snapshot=3"}
+var shareSettings = []string{"share.coordinator.state.topic.num.partitions=1", "share.coordinator.snapshot.update.records.per.snapshot=3",
+	"share.coordinator.state.topic.prune.interval.ms=5000", "share.coordinator.cold.partition.snapshot.interval.ms=5000",
+	"group.share.min.record.lock.duration.ms=1000", "group.share.max.delivery.count.limit=25"}
 
 // A shareConsumer reads topic t in the share group "queue", with a session on a connection of its own.
 type shareConsumer struct {
@@ -87,13 +89,8 @@ func (s *shareConsumer) exchange(want int32, kind int8, offsets ...int64) (acqui
 
 // queueProgress returns the group's start offset and its lag, or -1.
 func (c *cluster) queueProgress() (start, lag int64) {
-	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "queue"}}}
-	resp, err := req.RequestWith(c.t.Context(), route{c, c.leader(coordinator.OffsetsTopic)})
-	if err != nil || len(resp.Groups[0].Topics) != 1 {
-		return -1, -1
-	}
-	p := resp.Groups[0].Topics[0].Partitions[0]
-	return p.StartOffset, p.Lag
+	start, lag, _ = c.shareProgress("queue", "t")
+	return start, lag
 }
 
 func (c *cluster) queueIsDrained() bool {

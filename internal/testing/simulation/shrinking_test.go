@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,6 +33,7 @@ type shrinkingTopic struct {
 	*workload
 	name         string
 	acknowledged atomic.Int64 // one more record may be in flight
+	firstSent    sync.Map     // when the producer first sent each offset, in ms
 }
 
 // Of each cycle of offsets, the first is deleted by the last, the second stays, and the others overwrite each other.
@@ -78,6 +80,7 @@ func (t *shrinkingTopic) write() func() {
 	for ; err != nil && t.pause(100); p, err = t.initProducer(t.leader(t.name), nil) {
 	}
 	for leader := t.leader(t.name); t.pause(200); {
+		t.firstSent.LoadOrStore(int64(p.sequence), time.Now().UnixMilli())
 		offset, err := t.produce(leader, t.name, p, textAt(int64(p.sequence)))
 		if err != nil {
 			leader = t.leader(t.name)
@@ -103,6 +106,9 @@ func (t *shrinkingTopic) read() func() {
 		if next = t.readFrom(replicas[turn%len(replicas)], next); next >= t.acknowledged.Load() {
 			next = 0
 		}
+		if t.name == tieredTopic && turn%4 == 0 {
+			t.checkLookup(int64(turn) % (t.acknowledged.Load() + 1))
+		}
 	}
 	return func() {
 		next, end := int64(0), t.acknowledged.Load()
@@ -115,6 +121,16 @@ func (t *shrinkingTopic) read() func() {
 		})
 		for _, id := range t.partition(t.name).Replicas {
 			t.checkLocal(id, end)
+		}
+	}
+}
+
+// checkLookup asks for the first record from the time at which an offset was first sent. It may find none that is committed.
+func (t *shrinkingTopic) checkLookup(offset int64) {
+	if sent, ok := t.firstSent.Load(offset); ok {
+		got, err := t.offsetAt(t.leader(t.name), t.name, sent.(int64))
+		if err == nil && got != offset && got != -1 {
+			t.t.Errorf("SAFETY: %s: the time of offset %d leads to offset %d", t.name, offset, got)
 		}
 	}
 }

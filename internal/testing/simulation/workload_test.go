@@ -52,7 +52,8 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 		clients = append(clients, w.shrinkingClients(shrinking, replicas())...)
 	}
 	clients = append(clients, w.ledgerClients(shrinking, replicas())...)
-	clients = append(clients, w.pipelineClient(replicas))
+	clients = append(clients, w.pipelineClient(replicas), w.shareOperatorClient())
+	clients = append(clients, w.crewClients()...)
 	if shrinking == tieredTopic {
 		clients = append(clients, w.retentionClients(c.partition(shrinking).Replicas)...)
 		clients = append(clients, w.storeOutages())
