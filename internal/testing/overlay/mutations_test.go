@@ -61,6 +61,14 @@ var quorumMutations = []mutation{
 	{"an append is flushed", "cluster/metalog/log.go", "error { return l.o.Log.Flush() }", "error { return nil }"},
 }
 
+// cleanerMutations must be noticed by the cleaner histories.
+var cleanerMutations = []mutation{
+	{"the cleaner follows a transaction across groups", "storage/cleaner/round.go", "c.rewrite(g, txns, end,", "c.rewrite(g, newTxnTracker(), end,"},
+	{"an abort marker stays while its records do", "storage/cleaner/txns.go", "a.hasData = true", ""},
+	{"an aborted record supersedes nothing", "storage/cleaner/round.go", "v.skip = txns.data(b)", "txns.data(b)"},
+	{"a marker stays until its delete horizon", "storage/cleaner/pass.go", "v.orphanMarker && p.expired(b)", "v.orphanMarker"},
+}
+
 // simulationMutations must be noticed by the random seeds of the cluster simulation.
 var simulationMutations = []mutation{
 	{"a dead raft connection is replaced", "wire/peer/stream.go", "func() { s.probe(kind) }", "func() {}"},
@@ -84,6 +92,8 @@ var simulationMutations = []mutation{
 	{"a follower hides open transactions", "api/fetchread.go", "case head.committed:", "case head.committed && leader == h.ID:"},
 	{"a late EndTxn does not end the next transaction", "coordinator/txn/end.go", "(t.state == Ongoing || t.state == Empty) && !current", "t.state == Empty && !current"},
 	{"a remote segment lists aborts that end after it", "tiered/remotelog/upload.go", "u.Index.Aborted = append(", "if t.LastOffset >= u.End {\ncontinue\n}\nu.Index.Aborted = append("},
+	{"a marker is on the ISR before its transaction completes", "coordinator/markers.go", "errs[i] = end.await(ctx)", "_ = end"},
+	{"a share acknowledgement waits for its write", "share/sharefetch/partition.go", "return p.save(s, version)", "go p.save(s, version)\nreturn nil"},
 	{"a snapshot has the next producer id", "metadata/records.go", "if i.nextProducerID > 0 {", "if false {"},
 }
 
@@ -105,6 +115,11 @@ func TestMutations(t *testing.T) {
 			m.try(t, "./internal/cluster/quorum", "-run", "TestHistories$", "-seeds", "5000", "-noshrink")
 		})
 	}
+	for _, m := range cleanerMutations {
+		t.Run(m.rule, func(t *testing.T) {
+			m.try(t, "./internal/storage/cleaner", "-run", "TestHistories$", "-seeds", "2000", "-failfast", "-v")
+		})
+	}
 	for _, m := range simulationMutations {
 		t.Run(m.rule, func(t *testing.T) {
 			m.try(t, "./internal/testing/simulation", "-run", "Seeds", "-seeds", "300", "-failfast", "-v")
@@ -119,7 +134,7 @@ func TestMutations(t *testing.T) {
 
 var (
 	violationLine = regexp.MustCompile(`(SAFETY|LIVENESS): .{0,100}`)
-	seedLine      = regexp.MustCompile(`(?:=== RUN   TestSeeds/|history_test.go:\d+: seed )(\d+)`)
+	seedLine      = regexp.MustCompile(`(?:=== RUN   Test(?:Seeds|Histories)/|history_test.go:\d+: seed )(\d+)`)
 )
 
 func (m mutation) try(t *testing.T, testArgs ...string) {
