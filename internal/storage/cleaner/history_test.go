@@ -175,8 +175,8 @@ func (h *history) restart() {
 	if h.random.IntN(2) == 0 {
 		dir := storagetest.Options(h.mem, h.cfg).Dir
 		for _, name := range storagetest.FileNames(h.mem, dir) {
-			derived := strings.HasSuffix(name, "index") || strings.HasSuffix(name, logfile.SnapshotSuffix) || strings.HasSuffix(name, logfile.WindowSuffix)
-			if derived {
+			producerState := strings.HasSuffix(name, logfile.SnapshotSuffix) || strings.HasSuffix(name, logfile.WindowSuffix)
+			if producerState || strings.HasSuffix(name, "index") {
 				must.Succeed(h.t, h.mem.Remove(dir+"/"+name))
 			}
 		}

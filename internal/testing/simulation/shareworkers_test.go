@@ -45,6 +45,10 @@ type exchange struct {
 	lock           time.Duration
 }
 
+func (e exchange) String() string {
+	return fmt.Sprintf("the request of member %s at %s in leader epoch %d", e.member, e.sent.UTC().Format("15:04:05.000"), e.epoch)
+}
+
 type worker struct {
 	shareMember
 	random *rand.Rand
@@ -184,7 +188,8 @@ func (c *crew) noteDelivery(r shareRecord, e exchange) {
 func (c *crew) isLastDelivery(r heldRecord) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !slices.ContainsFunc(c.deliveries[r.shareRecord], func(e exchange) bool { return e != r.acquired && !e.received.Before(r.acquired.sent) })
+	mayFollow := func(e exchange) bool { return e != r.acquired && !e.received.Before(r.acquired.sent) }
+	return !slices.ContainsFunc(c.deliveries[r.shareRecord], mayFollow)
 }
 
 // checkExclusive is called when a member's session is known to have lasted until a time. Locks end with their leader epoch.
