@@ -40,11 +40,12 @@ func (c *cluster) startOperation(h *host, name string, call func(context.Context
 	return op
 }
 
-// startWrite sets one of a few configs to a new value, with one batch or with a transaction of two.
+// startWrite sets one of a few configs to a new value, with one batch or with a transaction of two. Some transactions stay open.
 func (c *cluster) startWrite(h *host, arg uint32) *operation {
 	c.writes++
 	value := fmt.Sprint("v", c.writes)
 	config := &kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: fmt.Sprint("k", c.writes%5), Value: &value}
+	inTransaction, unfinished := (arg>>4)%8 >= 5, (arg>>4)%8 == 7
 	decide := func(s metalog.State) ([]record.Batch, error) {
 		var records []kmeta.Record
 		if s.InTransaction {
@@ -56,16 +57,21 @@ func (c *cluster) startWrite(h *host, arg uint32) *operation {
 		for range arg % 3 {
 			records = append(records, &kmeta.NoOpRecord{})
 		}
-		if (arg>>4)%4 > 0 {
+		if !inTransaction {
 			return []record.Batch{batchOf(append(records, config)...)}, nil
 		}
 		first := batchOf(append(records, &kmeta.BeginTransactionRecord{}, config)...)
+		if unfinished {
+			return []record.Batch{first}, nil
+		}
 		return []record.Batch{first, batchOf(&kmeta.EndTransactionRecord{})}, nil
 	}
 	op := c.startOperation(h, "write "+value, func(ctx context.Context, q *Quorum) error {
 		return q.Write(ctx, q.status.Load().Epoch, decide)
 	})
-	op.value = value
+	if !unfinished {
+		op.value = value
+	}
 	c.settle()
 	return op
 }
@@ -89,11 +95,25 @@ func (c *cluster) changeVoter(leader *host, arg uint32) {
 		c.startOperation(leader, "upgrade kraft.version", upgrade)
 	case isVoter:
 		req := &kmsg.RemoveRaftVoterRequest{VoterID: h.id, VoterDirectoryID: listed.VoterDirectoryID}
-		c.startOperation(leader, fmt.Sprint("remove voter ", h.id), func(ctx context.Context, q *Quorum) error { return q.RemoveVoter(ctx, req) })
+		c.startOperation(leader, fmt.Sprint("remove voter ", h.id), func(ctx context.Context, q *Quorum) error {
+			return q.RemoveVoter(ctx, req)
+		})
 	default:
 		req := &kmsg.AddRaftVoterRequest{VoterID: h.id, VoterDirectoryID: h.directory}
 		req.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: listenerName, Host: h.endpoints()[0].Host, Port: controllerPort}}
 		c.startOperation(leader, fmt.Sprint("add voter ", h.id), func(ctx context.Context, q *Quorum) error { return q.AddVoter(ctx, req) })
+	}
+}
+
+// updateVoter writes a voter's endpoints again, as after a move.
+func (c *cluster) updateVoter(leader *host, arg uint32) {
+	h := c.anyHost(arg)
+	req := &kmsg.UpdateRaftVoterRequest{VoterID: h.id, VoterDirectoryID: h.directory}
+	req.Listeners = []kmsg.UpdateRaftVoterRequestListener{{Name: listenerName, Host: h.endpoints()[0].Host, Port: controllerPort}}
+	if h != leader {
+		c.startOperation(leader, fmt.Sprint("update voter ", h.id), func(ctx context.Context, q *Quorum) error {
+			return q.UpdateVoter(ctx, req)
+		})
 	}
 }
 

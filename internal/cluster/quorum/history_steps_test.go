@@ -41,6 +41,7 @@ var stepKinds = []*stepKind{
 
 	{"write", 12, onLeader(func(c *cluster, h *host, arg uint32) { c.startWrite(h, arg) })},
 	{"change voter", 5, onLeader((*cluster).changeVoter)},
+	{"update voter", 1, onLeader((*cluster).updateVoter)},
 	{"resign", 2, onLeader((*cluster).resign)},
 	{"snapshot", 3, (*cluster).snapshot},
 	{"snapshot leader", 4, onLeader((*cluster).snapshot)},
