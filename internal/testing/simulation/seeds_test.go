@@ -59,6 +59,7 @@ func runSchedule(c *cluster) {
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000", "balancer.dead.broker.ms=2000"}
 	shrinking := []string{"", compactedTopic, tieredTopic}[c.random.IntN(3)]
 	settings = slices.Concat(settings, shrinkingSettings[shrinking], shareSettings, groupSettings, c.storeSettings(), []string{scrubOften})
+	settings = append(settings, administratorSettings...)
 	if s.flushes {
 		settings = append(settings, "log.flush.interval.messages=1")
 	}
@@ -124,6 +125,7 @@ func runSchedule(c *cluster) {
 	stop()
 	check()
 	s.checkReplicas()
+	s.checkVoters()
 	if c.random.IntN(4) == 0 {
 		s.idleStall()
 	}
@@ -159,6 +161,7 @@ func (s *schedule) round() {
 		s.fault()
 		time.Sleep(time.Duration(s.random.Int64N(int64(5*time.Second) >> s.random.IntN(7))))
 		s.checkReplicas()
+		s.checkVoters()
 	}
 	for _, release := range s.releases {
 		release()

@@ -63,6 +63,7 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 		clients = append(clients, w.giveUpJobs)
 	}
 	clients = append(clients, w.applicationClients(shrinking)...)
+	clients = append(clients, w.administratorClient())
 	checks := make([]func(), len(clients))
 	for i, client := range clients {
 		w.running.Go(func() { checks[i] = client() })
