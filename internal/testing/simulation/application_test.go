@@ -39,7 +39,7 @@ var groupSettings = []string{
 	"group.streams.session.timeout.ms=6000", "group.streams.min.session.timeout.ms=6000",
 	"group.streams.heartbeat.interval.ms=500", "group.streams.min.heartbeat.interval.ms=500",
 	"group.initial.rebalance.delay.ms=500", "group.streams.initial.rebalance.delay.ms=500",
-	"group.streams.num.standby.replicas=1", "offsets.retention.check.interval.ms=5000",
+	"group.streams.num.standby.replicas=1", "offsets.retention.check.interval.ms=5000", "offsets.load.buffer.size=4096",
 }
 
 type topicPartition struct {

@@ -15,14 +15,13 @@ func (a *application) topicNames() []string {
 	return slices.AppendSeq([]string{outputTopic}, maps.Keys(byTopic(a.inputPartitions())))
 }
 
-// checkBackups checks that each backup's group offsets agree with its output, and restores one of them with its groups.
-// Only a backup that was not live keeps transactions whole.
+// checkBackups checks that each backup's group offsets agree with its output, and restores the last with its groups.
 func (a *application) checkBackups(b backups, all []*backup.Manifest) {
-	if a.transactional {
-		all = slices.DeleteFunc(all, func(m *backup.Manifest) bool { return m.Point == backup.Live })
-	}
 	final := a.outputLogs(outputTopic)
 	for _, m := range all {
+		if m.Point != backup.Paused {
+			a.violation("backup %s has the point %q, although every broker can pause commits", m.ID, m.Point)
+		}
 		logs := make([][]stored, outputPartitions)
 		output := withTopics(m, []string{outputTopic}).Topics[0]
 		for i, log := range final {
@@ -35,9 +34,7 @@ func (a *application) checkBackups(b backups, all []*backup.Manifest) {
 			}
 		}
 	}
-	if len(all) > 0 {
-		a.checkRestore(b, all[a.random.IntN(len(all))])
-	}
+	a.checkRestore(b, all[len(all)-1])
 }
 
 func applicationOffsets(m *backup.Manifest) map[topicPartition]int64 {

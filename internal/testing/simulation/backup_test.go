@@ -2,9 +2,12 @@ package simulation
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"net"
 	"slices"
 	"testing"
 	"time"
@@ -35,9 +38,27 @@ func (c *cluster) newBackups() backups {
 	return backups{c, backup.Store{Lister: store.(objectstore.Lister)}, map[string]string{"cleanup.policy": "delete", "remote.storage.enable": "false"}}
 }
 
+// A slowReader is a connection that asks late for offsets, so that clients get on between the reads that make a backup's point.
+type slowReader struct{ net.Conn }
+
+func (c slowReader) Write(request []byte) (int, error) {
+	if key := kmsg.Key(binary.BigEndian.Uint16(request[4:])); key == kmsg.ListOffsets || key == kmsg.OffsetFetch {
+		time.Sleep(rand.N(250 * time.Millisecond))
+	}
+	return c.Conn.Write(request)
+}
+
+func (b backups) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := b.dialer.Dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return slowReader{conn}, nil
+}
+
 // command gives each run connections of its own.
 func (b backups) command(run func(*backup.Cluster) error) error {
-	pool := peer.NewPool(&peer.Dialer{Dial: b.dialer.Dial, Silence: 2 * requestTimeout})
+	pool := peer.NewPool(&peer.Dialer{Dial: b.dial, Silence: 2 * requestTimeout})
 	defer pool.Close()
 	c := &backup.Cluster{Pool: pool, Patience: 20 * time.Second}
 	for broker := range b.image().Brokers() {
@@ -58,6 +79,16 @@ func (b backups) create(ctx context.Context, topics ...string) (m *backup.Manife
 		return err
 	})
 	return m, err
+}
+
+// prune keeps the newest backups, whose packs may be those of any earlier one.
+func (b backups) prune(ctx context.Context) error {
+	const kept = 2
+	all, err := b.store.Backups(ctx)
+	if err != nil {
+		return err
+	}
+	return errorOf(b.store.Prune(ctx, backup.Expired(all, kept, 0, time.Now())))
 }
 
 const restoredSuffix = ".restored"
@@ -81,7 +112,7 @@ func (b backups) restoreTopics(ctx context.Context, topics []*backup.Topic, o ba
 	})
 }
 
-// backUp makes incremental backups, and continues a restore from each. The restore is completed after the faults.
+// backUp makes and prunes incremental backups, and continues a restore from each. The restore is completed after the faults.
 func (w *workload) backUp(shrinking string, a *application) func() {
 	const group = "backup"
 	b, names := w.newBackups(), slices.Clone(topics)
@@ -105,7 +136,7 @@ func (w *workload) backUp(shrinking string, a *application) func() {
 			if committed && m.Point == backup.Paused && !slices.ContainsFunc(m.Groups, func(g backup.Group) bool { return g.Name == group }) {
 				w.t.Errorf("SAFETY: backup %s lacks a group", m.ID)
 			}
-			err = b.restore(w.ctx, m, true)
+			err = errors.Join(b.restore(w.ctx, m, true), b.prune(w.ctx))
 		}
 		w.log.Info("SIMULATION: backup and restore", "good", len(good), "error", err)
 	}

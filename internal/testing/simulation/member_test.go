@@ -221,8 +221,24 @@ func (m *member) transact(s span, as identity, out topicPartition, between func(
 		time.Sleep(upTo(m.random, 2*time.Second)) // the offset is pending meanwhile
 		between()
 	}
-	commit := err == nil && !m.misbehaves(8)
-	return m.endTransaction(m.transactions().broker, m.producer, commit)
+	if err != nil || m.misbehaves(8) {
+		return m.endTransaction(m.transactions().broker, m.producer, false)
+	}
+	repeatedBefore := m.oneIn(4) && m.wouldRepeat(s) // no fault if the transaction has timed out
+	if err := m.endTransaction(m.transactions().broker, m.producer, true); err != nil {
+		return err
+	}
+	if repeatedBefore || (m.oneIn(4) && m.wouldRepeat(s)) {
+		m.t.Errorf("SAFETY: a stable offset lies before the end of %v, whose transaction committed; it was open: %t", s, repeatedBefore)
+	}
+	return nil
+}
+
+// wouldRepeat reports whether a new owner of the partition would be told to read a span again.
+func (m *member) wouldRepeat(s span) bool {
+	offsets, _ := m.stableOffsets(identity{epoch: -1}, []topicPartition{s.topicPartition})
+	offset, stable := offsets[s.topicPartition]
+	return stable && offset < s.to
 }
 
 // commitSpan checks that the group refuses a member whose partition another has got since.
