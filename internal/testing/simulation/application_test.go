@@ -1,17 +1,11 @@
 package simulation
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/coordinator"
 )
@@ -42,21 +36,28 @@ var groupSettings = []string{
 	"group.streams.num.standby.replicas=1", "offsets.retention.check.interval.ms=5000", "offsets.load.buffer.size=4096",
 }
 
-type topicPartition struct {
-	topic     string
-	partition int32
+// A protocolMix is what the members of one seed choose from. With both classic and consumer, the group is upgraded and downgraded.
+type protocolMix struct {
+	name      string
+	inputs    []string
+	protocols []func(*member) groupProtocol
 }
 
-func (tp topicPartition) compare(other topicPartition) int {
-	return cmp.Or(cmp.Compare(tp.topic, other.topic), cmp.Compare(tp.partition, other.partition))
+var bothInputs = []string{firstInput, lateInput}
+
+var protocolMixes = []protocolMix{
+	{"classic", bothInputs, []func(*member) groupProtocol{newClassicProtocol}},
+	{"consumer", bothInputs, []func(*member) groupProtocol{newConsumerProtocol}},
+	{"classic and consumer", bothInputs, []func(*member) groupProtocol{newClassicProtocol, newConsumerProtocol}},
+	{"mostly classic", bothInputs, []func(*member) groupProtocol{newClassicProtocol, newClassicProtocol, newConsumerProtocol}},
+	{"streams", []string{firstInput}, []func(*member) groupProtocol{newStreamsProtocol}}, // a topology waits for all its topics
 }
 
 // An application consumes, transforms and produces. Its members come and go in one group, and write a span to the output
 // topic for each run of input records that they have read.
 type application struct {
 	*workload
-	protocols     []func(*member) groupProtocol // a member uses one of them; with several, the group is upgraded and downgraded
-	inputTopics   []string
+	mix           protocolMix
 	transactional bool // if not, a member commits offsets after its output is acknowledged
 	owners        ownership
 	finished      atomic.Bool
@@ -70,23 +71,11 @@ type application struct {
 type coordinatorEpoch struct{ broker, epoch int32 }
 
 func (w *workload) newApplication() *application {
-	mixes := [][]func(*member) groupProtocol{
-		{newClassicProtocol},
-		{newConsumerProtocol},
-		{newClassicProtocol, newConsumerProtocol},
-		{newClassicProtocol, newClassicProtocol, newConsumerProtocol},
-		{newStreamsProtocol},
-	}
-	mix := w.random.IntN(len(mixes))
 	a := &application{
-		workload: w, protocols: mixes[mix], transactional: w.random.IntN(3) > 0,
+		workload: w, mix: protocolMixes[w.random.IntN(len(protocolMixes))], transactional: w.random.IntN(3) > 0,
 		owners: newOwnership(w.t), inputIDs: map[string][16]byte{}, coordinators: map[string]coordinatorEpoch{},
 	}
-	a.inputTopics = []string{firstInput, lateInput}
-	if streams := mix == len(mixes)-1; streams {
-		a.inputTopics = []string{firstInput} // a topology waits for all its source topics
-	}
-	w.log.Info("SIMULATION: application", "protocol mix", mix, "transactional", a.transactional)
+	w.t.Logf("the application uses %s; transactional: %t", a.mix.name, a.transactional)
 	w.must(a.createPartitioned(firstInput, firstInputPartitions))
 	w.must(a.createPartitioned(outputTopic, outputPartitions))
 	w.await("the application has input partitions", func() bool { return len(a.inputPartitions()) > 0 })
@@ -134,7 +123,7 @@ func (a *application) transactions() route { return a.coordinatorOf(coordinator.
 func (a *application) inputPartitions() []topicPartition {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if now := a.partitionsOf(a.inputTopics...); len(now) > len(a.inputs) {
+	if now := a.partitionsOf(a.mix.inputs...); len(now) > len(a.inputs) {
 		a.inputs = now
 		for _, in := range now {
 			a.inputIDs[in.topic] = a.topicID(in.topic)
@@ -234,155 +223,4 @@ func (a *application) unfinishedWork() error {
 		}
 	}
 	return nil
-}
-
-// A span is the output for the input records from one offset up to another.
-type span struct {
-	topicPartition
-	from, to int64
-}
-
-const spanFormat = "%s %d %d %d"
-
-func (s span) String() string { return fmt.Sprintf(spanFormat, s.topic, s.partition, s.from, s.to) }
-
-// outputLogs reads the partitions of an output topic, when their transactions have ended.
-func (a *application) outputLogs(topic string) [][]stored {
-	logs := make([][]stored, outputPartitions)
-	for i, out := range a.partitionsOf(topic) {
-		a.await("a consumer has read all of "+topic, func() bool {
-			var next int64
-			for logs[i] = nil; ; {
-				r, err := a.fetchFrom(out, next)
-				if err != nil || r.LastStableOffset != r.HighWatermark {
-					return false
-				}
-				if next == r.HighWatermark {
-					return true
-				}
-				records, end, err := decode(r.RecordBatches)
-				a.must(err)
-				logs[i], next = append(logs[i], records...), end
-			}
-		})
-	}
-	return logs
-}
-
-// processed returns up to which offset each input partition has committed output. It checks that no input below that is
-// skipped, and with transactions that none is repeated.
-func (a *application) processed(what string, logs [][]stored) map[topicPartition]int64 {
-	var spans []span
-	for _, log := range logs {
-		var values []string
-		for _, r := range log {
-			values = append(values, r.value)
-		}
-		if a.transactional {
-			values = committedValues(log)
-		}
-		for _, value := range values {
-			var s span
-			a.must(errorOf(fmt.Sscanf(value, spanFormat, &s.topic, &s.partition, &s.from, &s.to)))
-			spans = append(spans, s)
-		}
-	}
-	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-	ends := map[topicPartition]int64{}
-	for _, s := range spans {
-		end := ends[s.topicPartition]
-		if s.from > end || (a.transactional && s.from < end) {
-			a.violation("%s: the output for %v up to offset %d is followed by that for %d to %d", what, s.topicPartition, end, s.from, s.to)
-		}
-		ends[s.topicPartition] = max(end, s.to)
-	}
-	return ends
-}
-
-// checkResumes checks that an application which starts at an offset skips no input, and with transactions repeats none.
-func (a *application) checkResumes(what string, in topicPartition, offset, processed int64) {
-	if offset > processed || (a.transactional && offset < processed) {
-		a.violation("%s: the group resumes %v at offset %d, but the output covers it up to %d", what, in, offset, processed)
-	}
-}
-
-// awaitOffsets returns the group's offsets when none of them is pending.
-func (a *application) awaitOffsets(partitions []topicPartition) (offsets map[topicPartition]int64) {
-	a.await("the offsets of the application are stable", func() bool {
-		offsets, _ = a.stableOffsets(identity{epoch: -1}, partitions)
-		return len(offsets) == len(partitions)
-	})
-	return offsets
-}
-
-func (a *application) checkOutput() {
-	logs := a.outputLogs(outputTopic)
-	a.t.Logf("the application wrote %d records and markers", len(slices.Concat(logs...)))
-	processed := a.processed("at the end", logs)
-	for in, offset := range a.awaitOffsets(a.inputPartitions()) {
-		a.checkResumes("at the end", in, offset, processed[in])
-	}
-}
-
-func (c *cluster) createPartitioned(topic string, partitions int32) error {
-	req := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: partitions, ReplicationFactor: 3}}}
-	resp, err := req.RequestWith(c.t.Context(), c.anyBroker())
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-}
-
-func (c *cluster) addPartitions(topic string, total int32) error {
-	req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: total}}}
-	resp, err := req.RequestWith(c.t.Context(), c.anyBroker())
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-}
-
-func (c *cluster) partitionsOf(topics ...string) (all []topicPartition) {
-	img := c.image()
-	for _, name := range topics {
-		if t := img.Topic(name); t != nil {
-			for i := range t.Partitions {
-				all = append(all, topicPartition{name, int32(i)})
-			}
-		}
-	}
-	return all
-}
-
-func (c *cluster) leaderOf(tp topicPartition) int32 {
-	if t := c.image().Topic(tp.topic); t != nil && int(tp.partition) < len(t.Partitions) {
-		return t.Partitions[tp.partition].Leader
-	}
-	return -1
-}
-
-func (c *cluster) produceTo(tp topicPartition, p producer, text string) error {
-	p.partition = tp.partition
-	return errorOf(c.produce(c.leaderOf(tp), tp.topic, p, text))
-}
-
-func (c *cluster) fetchFrom(tp topicPartition, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
-	return c.fetch(c.leaderOf(tp), tp.topic, offset, func(req *kmsg.FetchRequest) { req.Topics[0].Partitions[0].Partition = tp.partition })
-}
-
-// An oldClient sends requests in no later version than its own.
-type oldClient struct {
-	route
-	version int16
-}
-
-type oldRequest struct {
-	kmsg.Request
-	version int16
-}
-
-func (r oldRequest) MaxVersion() int16 { return r.version }
-
-func (c oldClient) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return c.route.Request(ctx, oldRequest{req, c.version})
 }

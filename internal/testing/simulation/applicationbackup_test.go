@@ -28,7 +28,7 @@ func (a *application) checkBackups(b backups, all []*backup.Manifest) {
 			logs[i] = slices.DeleteFunc(slices.Clone(log), func(s stored) bool { return s.offset >= output.Partitions[i].End })
 		}
 		processed, offsets := a.processed("backup "+m.ID, logs), applicationOffsets(m)
-		for _, t := range withTopics(m, a.inputTopics).Topics {
+		for _, t := range withTopics(m, a.mix.inputs).Topics {
 			for _, in := range a.partitionsOf(t.Name) {
 				a.checkResumes("backup "+m.ID, in, offsets[in], processed[in])
 			}
@@ -60,7 +60,7 @@ func (a *application) checkRestore(b backups, m *backup.Manifest) {
 	}
 	what := "restored from " + m.ID
 	processed := a.processed(what, a.outputLogs(outputTopic+restoredSuffix))
-	for _, t := range withTopics(m, a.inputTopics).Topics {
+	for _, t := range withTopics(m, a.mix.inputs).Topics {
 		for in, offset := range a.awaitOffsets(a.partitionsOf(t.Name + restoredSuffix)) {
 			a.checkResumes(what, in, offset, processed[topicPartition{t.Name, in.partition}])
 		}

@@ -32,7 +32,7 @@ func (c *classicProtocol) join() error {
 	}
 	c.disown()
 	c.synced = false
-	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{firstInput, lateInput}, UserData: []byte{byte(c.knownInputs)}}
+	subscription := kmsg.ConsumerMemberMetadata{Topics: bothInputs, UserData: []byte{byte(c.knownInputs)}}
 	timeout := int32(sessionTimeout.Milliseconds())
 	resp, err := (&kmsg.JoinGroupRequest{
 		Group: applicationGroup, MemberID: c.id, InstanceID: c.instance, SessionTimeoutMillis: timeout, RebalanceTimeoutMillis: timeout,
@@ -128,19 +128,4 @@ func (c *classicProtocol) leave() {
 	if c.id != "" { // without an id, it would remove whoever has the instance id
 		_, _ = req.RequestWith(c.t.Context(), c.groups()) // if it fails, the session ends
 	}
-}
-
-func appendPartitions(all []topicPartition, topic string, partitions []int32) []topicPartition {
-	for _, partition := range partitions {
-		all = append(all, topicPartition{topic, partition})
-	}
-	return all
-}
-
-func byTopic(all []topicPartition) map[string][]int32 {
-	partitions := map[string][]int32{}
-	for _, tp := range all {
-		partitions[tp.topic] = append(partitions[tp.topic], tp.partition)
-	}
-	return partitions
 }

@@ -68,9 +68,9 @@ func (c *consumerProtocol) subscribe() {
 	case c.oneIn(2):
 		c.topics, c.pattern = []string{}, inputPattern
 	case c.slot > 0 && c.oneIn(2):
-		c.topics, c.pattern = []string{[]string{firstInput, lateInput}[c.random.IntN(2)]}, ""
+		c.topics, c.pattern = []string{bothInputs[c.random.IntN(2)]}, ""
 	default:
-		c.topics, c.pattern = []string{firstInput, lateInput}, ""
+		c.topics, c.pattern = bothInputs, ""
 	}
 }
 

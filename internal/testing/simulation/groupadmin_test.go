@@ -1,8 +1,7 @@
 package simulation
 
 import (
-	"cmp"
-	"errors"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -36,13 +35,13 @@ func (a *application) operate(random *rand.Rand) func() {
 
 // commitAndRemove gives a new group an offset. If it returns nil, that is deleted or will expire.
 func (a *application) commitAndRemove(group string, random *rand.Rand) error {
-	if random.IntN(3) == 0 {
+	if random.IntN(3) == 0 && !*clockSteps { // a step of the clock would put the expiry off
 		const lastWithRetention = 4
 		resp, err := (&kmsg.OffsetCommitRequest{Group: group, Generation: -1, RetentionTimeMillis: 1000, Topics: []kmsg.OffsetCommitRequestTopic{
 			{Topic: topics[0], Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}},
 		}}).RequestWith(a.t.Context(), oldClient{a.groups(), lastWithRetention})
-		if err != nil || *clockSteps { // a step of the clock puts the expiry off
-			return cmp.Or(err, errors.ErrUnsupported)
+		if err != nil {
+			return err
 		}
 		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	}
@@ -185,4 +184,21 @@ func (a *application) checkOpenTransaction(txn producer, out topicPartition) {
 			a.t.Errorf("SAFETY: the open transaction of %s is listed as %+v", *txn.transaction, l)
 		}
 	}
+}
+
+// An oldClient sends requests in no later version than its own.
+type oldClient struct {
+	route
+	version int16
+}
+
+type oldRequest struct {
+	kmsg.Request
+	version int16
+}
+
+func (r oldRequest) MaxVersion() int16 { return r.version }
+
+func (c oldClient) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return c.route.Request(ctx, oldRequest{req, c.version})
 }

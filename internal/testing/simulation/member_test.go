@@ -126,7 +126,7 @@ func (m *member) handle(err error) {
 func (m *member) reset() {
 	m.joins++
 	m.id, m.epoch, m.fenced = fmt.Sprintf("%s-%d", m.name, m.joins), 0, false
-	m.protocol = m.protocols[m.random.IntN(len(m.protocols))](m)
+	m.protocol = m.mix.protocols[m.random.IntN(len(m.mix.protocols))](m)
 }
 
 func (m *member) revoking() bool { return !within(m.owned, m.assigned) }

@@ -1,8 +1,6 @@
 package simulation
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -39,7 +37,7 @@ func (s *streamsProtocol) send(reportOwned bool) (epoch int32, assigned []topicP
 		req.Topology = applicationTopology
 	}
 	if s.full() {
-		req.RebalanceTimeoutMillis, req.ProcessID = int32(sessionTimeout/time.Millisecond), &s.name
+		req.RebalanceTimeoutMillis, req.ProcessID = int32(sessionTimeout.Milliseconds()), &s.name
 		req.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: s.name, Port: 80}
 	}
 	if reportOwned || s.standbysMoved {
