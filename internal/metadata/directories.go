@@ -25,8 +25,12 @@ const ReportEpochTag = 10000
 
 // NewlyAssigned reports whether the broker has yet to report a directory for its replica, and no clean election can choose it.
 func (p *Partition) NewlyAssigned(brokerID int32) bool {
-	return p.Directory(brokerID) == UnassignedDirectory &&
-		!slices.Contains(p.ISR, brokerID) && !slices.Contains(p.ELR, brokerID) && !slices.Contains(p.LastKnownELR, brokerID)
+	return p.Directory(brokerID) == UnassignedDirectory && !p.KnownComplete(brokerID) && !slices.Contains(p.LastKnownELR, brokerID)
+}
+
+// KnownComplete reports whether a broker's replica is in the ISR or the ELR.
+func (p *Partition) KnownComplete(brokerID int32) bool {
+	return slices.Contains(p.ISR, brokerID) || slices.Contains(p.ELR, brokerID)
 }
 
 // Active reports whether a broker may lead and join an ISR. b may be nil.

@@ -32,7 +32,7 @@ type directoryReport struct {
 // unusable reports whether the replica should be assigned to the LOST directory.
 func (p *Partition) unusable(s *state, now time.Time) bool {
 	switch {
-	case s.shorter, p.overstated.Load() > 0:
+	case s.duties.directory == reportLost:
 		return true
 	case len(s.meta.Replicas) == 1:
 		return false
@@ -111,16 +111,17 @@ func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 	for _, d := range m.o.Logs.Dirs() {
 		ids[path.Clean(d.Path)] = kmeta.UUID(d.ID)
 	}
-	img := m.image.Load()
-	recorded := img.MetadataVersion() >= metadata.DirectoriesLevel
+	recorded := m.image.Load().MetadataVersion() >= metadata.DirectoriesLevel
 	now := time.Now()
 	for _, p := range m.known() {
 		s := p.state.Load()
 		want := directoryReport{meta: s.meta}
 		switch {
-		case s.gone, s.stale: // keeps I10
+		case s.gone, s.duties.directory == reportNothing: // keeps I10
 		case p.unusable(s, now):
-			if recorded || s.electable(p.nodeID) && (len(s.meta.ISR) > 1 || s.err == errShorter) {
+			// Without directories in the metadata, the report only takes the replica out of the ISR, or begins a new leader epoch.
+			hasEffect := s.meta.KnownComplete(p.nodeID) && (len(s.meta.ISR) > 1 || s.duties.offline)
+			if recorded || hasEffect {
 				want.directory = metadata.LostDirectory
 			}
 		case recorded && s.healthy():
@@ -128,7 +129,7 @@ func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 		}
 		switch {
 		case want.directory == (kmeta.UUID{}) || want.directory == s.meta.Directory(p.nodeID) || want == p.reported:
-		case want.directory != metadata.LostDirectory && p.mayEraseOthers(s, img):
+		case want.directory != metadata.LostDirectory && s.duties.directory == reportRealAfterSurvey:
 			held = append(held, directoryChange{p, want})
 		default:
 			changes = append(changes, directoryChange{p, want})

@@ -334,7 +334,7 @@ func (f *fetcher) apply(ctx context.Context, item *fetchItem, r *kmsg.FetchRespo
 	if err == nil {
 		item.copy.answered, item.copy.highWatermark = r.DivergingEpoch.EndOffset < 0, Offset(r.HighWatermark)
 		if err = item.p.applyFetch(item.sent, r); err == nil {
-			err = f.endOverstatement(ctx, item, Offset(r.HighWatermark))
+			err = f.checkRefilled(ctx, item, Offset(r.HighWatermark))
 		}
 	} else if errors.Is(err, kerr.OffsetMovedToTieredStorage) {
 		err = f.skipRemote(item)

@@ -263,13 +263,15 @@ func (m *Manager) checkPartitions(now time.Time) {
 		}
 		p.retry() // without a leader, no client or fetcher does
 		s := p.state.Load()
-		settled := (s.isr == nil || p.checkISR(now)) && s.healthy() && !s.recreated && !p.refusedLately(now)
+		settled := (s.isr == nil || p.checkISR(now)) && s.healthy() && s.completeness == complete && !p.refusedLately(now)
 		dir := s.meta.Directory(p.nodeID)
-		if (dir == metadata.LostDirectory) != p.unusable(s, now) || dir == metadata.UnassignedDirectory || p.mayEraseOthers(s, m.image.Load()) {
+		misreported := (dir == metadata.LostDirectory) != p.unusable(s, now) || dir == metadata.UnassignedDirectory
+		if misreported || s.duties.directory == reportRealAfterSurvey {
 			signal(m.directoriesDue)
 			settled = false
 		}
-		if p.settled = changes; !settled {
+		p.settled = changes
+		if !settled {
 			p.settled-- // Changes only rises, so it cannot match
 		}
 	}

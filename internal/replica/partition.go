@@ -1,9 +1,7 @@
 package replica
 
 import (
-	"errors"
 	"math"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -31,7 +29,6 @@ type Partition struct {
 
 	highWatermark atomic.Int64
 	refusedAt     atomic.Pointer[time.Time] // when an append last found the disk full
-	overstated    atomic.Int64              // if not 0, an end that the log has lost in this leader epoch; stored under mu (I15)
 
 	waiters   waiterList // woken by the high watermark
 	followers waiterList // woken by appends
@@ -39,7 +36,7 @@ type Partition struct {
 	fetcher  *fetcher            // nil unless it follows; guarded by Manager.fetchersMu
 	settled  uint32              // Changes when it was last found settled; belongs to checkPartitions
 	reported directoryReport     // guarded by Manager.reporting
-	warnedIn *metadata.Partition // under which mayEraseOthers was last logged; guarded by Manager.reporting
+	warnedIn *metadata.Partition // under which a survey was last logged; guarded by Manager.reporting
 }
 
 // A state is immutable.
@@ -63,20 +60,15 @@ type state struct {
 	ledFrom   Epoch
 	committed Offset
 
-	// shorter means that the log lost records in epoch shorterIn (I6).
-	shorter   bool
-	shorterIn Epoch
-	// recreated means that the log, if empty, may be the replacement of a lost one (I9). It ends once there is a leader.
-	recreated bool
-	// lostFlushed makes recreated hold for a log with records too: at the start it lacked committed ones that were on disk.
-	lostFlushed bool
-	// stale means that the log may be left from an earlier assignment, and has not been emptied yet (I10).
-	stale bool
+	completeness completeness
+	duties       duties // follow from completeness and meta
+	usedIn       Epoch  // the last leader epoch in which the replica was healthy
+	formerEnd    Offset // the end that an overstated log had
 }
 
 func newPartition(m *Manager, tp TopicPartition, id kmeta.UUID) *Partition {
 	p := &Partition{m: m, nodeID: m.o.NodeID, tp: tp, id: id}
-	p.state.Store(&state{leader: -1, leaderEpoch: -1, meta: unassigned})
+	p.state.Store(&state{leader: -1, leaderEpoch: -1, usedIn: -1, meta: unassigned})
 	return p
 }
 
@@ -127,7 +119,7 @@ func (p *Partition) checkInvariants(s *state) {
 		latest := s.log.LatestEpoch()
 		invariants.Check(s.leader == p.nodeID && latest == s.leaderEpoch,
 			"replica I1: %s is led here, with leader %d in epoch %d and epoch %d in its log", p.tp, s.leader, s.leaderEpoch, latest)
-		invariants.Check(!s.shorter, "replica I6: %s is led with a log that lost records", p.tp)
+		invariants.Check(s.completeness == complete, "replica I6: %s is led with a log that lost records", p.tp)
 	}
 }
 
@@ -148,48 +140,31 @@ func (p *Partition) lead(log *storage.Log, said *metadata.Partition, minISR int)
 
 // takeRole makes the replica the leader or a follower, as s.meta says. mu is held. keeps I1, I6, I15
 func (p *Partition) takeRole(s *state, log *storage.Log) error {
-	if !s.shorter && (s.lost(log) || p.joinedByLostRecords(s)) {
-		s.shorter, s.shorterIn, s.recreated = true, s.leaderEpoch, true
-		p.storeLossMark(log, true) // the stored high watermark can lag, and then does not show the loss at a start
-	}
-	newEpoch := s.leaderEpoch != s.meta.LeaderEpoch
+	p.review(s, log)
+	epochChanged := s.leaderEpoch != s.meta.LeaderEpoch
 	s.leader, s.leaderEpoch = s.meta.Leader, s.meta.LeaderEpoch
-	if newEpoch {
-		p.overstated.Store(0)
-	}
-	s.stale = (s.stale || newEpoch) && p.mayPredateAssignment(s)
 	if s.leader != p.nodeID || log != s.log {
 		p.resign(s)
 	}
-	if log == nil {
+	if s.duties.marked {
+		p.storeLossMark(log, true) // before takeLog rewrites the checkpoints that show the loss
+	}
+	if log == nil || s.duties.offline {
 		return nil
 	}
-	if s.shorter = s.shorter && p.countsAsComplete(s); s.shorter {
-		s.err = errShorter
-		return errShorter
-	}
-	if s.err == errShorter {
-		s.err = nil
-	}
 	if log != s.log {
-		if s.err = p.m.o.Logs.LowerRecoveryPoint(p.tp); s.err != nil {
-			if storage.IsTemporary(s.err) {
-				s.reopen = func() (*storage.Log, error) { return log, nil }
-			}
-			return s.err
-		}
-		p.noteLoss(s, log)
-		p.take(s, log)
-	}
-	if s.stale {
-		if s.err = p.emptyStale(s, log); s.err != nil {
+		if s.err = p.takeLog(s, log); s.err != nil {
 			return s.err
 		}
 	}
-	if s.leader >= 0 {
-		s.recreated, s.lostFlushed = false, false
-		// The mark carries I15 over a restart. One that stays too long only makes the next start more careful.
-		p.storeLossMark(log, p.overstated.Load() > 0)
+	if s.completeness == leftOver {
+		if s.err = p.emptyLeftOver(s, log); s.err != nil {
+			return s.err
+		}
+	}
+	p.storeLossMark(log, s.duties.marked)
+	if s.healthy() {
+		s.usedIn = s.leaderEpoch
 	}
 	// A replica outside the ISR may lack any tombstone or marker, even one that it once fetched.
 	if len(s.meta.Replicas) > max(len(s.meta.ISR), 1) {
@@ -200,7 +175,13 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	if s.leader != p.nodeID {
 		return nil
 	}
-	if !s.leading || newEpoch {
+	return p.takeLeadership(s, epochChanged)
+}
+
+// takeLeadership begins or continues to lead with s.log. mu is held. keeps I1
+func (p *Partition) takeLeadership(s *state, epochChanged bool) error {
+	log := s.log
+	if !s.leading || epochChanged {
 		if err := log.AssignEpoch(s.leaderEpoch); err != nil {
 			p.resign(s)
 			s.err = err
@@ -230,28 +211,22 @@ func (p *Partition) resign(s *state) {
 	}
 }
 
-// countsAsComplete reports whether the metadata still relies on a log that lost records. The last
-// candidate for leadership only has to wait for a new epoch, by which readers detect the loss.
-func (p *Partition) countsAsComplete(s *state) bool {
-	if !s.electable(p.nodeID) {
-		return false
+// takeLog makes a log the one to serve from, with a high watermark that lies within it.
+func (p *Partition) takeLog(s *state, log *storage.Log) error {
+	if err := p.m.o.Logs.LowerRecoveryPoint(p.tp); err != nil {
+		if storage.IsTemporary(err) {
+			s.reopen = func() (*storage.Log, error) { return log, nil }
+		}
+		return err
 	}
-	return len(s.meta.ISR)+len(s.meta.ELR) > 1 || s.leader == p.nodeID && s.leaderEpoch <= s.shorterIn
-}
-
-func (s *state) electable(id int32) bool {
-	return slices.Contains(s.meta.ISR, id) || slices.Contains(s.meta.ELR, id)
-}
-
-// take makes a log the one to serve from, with a high watermark that lies within it.
-func (p *Partition) take(s *state, log *storage.Log) {
 	hw := p.HighWatermark()
 	if s.log == nil {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
-	s.log, s.err, s.reopen = log, nil, nil
+	s.log, s.reopen = log, nil
 	log.OnChange(p.wakeAll)
 	p.highWatermark.Store(int64(min(max(hw, log.LocalStartOffset()), log.EndOffset())))
+	return nil
 }
 
 // retake has a partition whose log failed, or could not be opened, serve from the one that open gives. keeps I1
@@ -269,14 +244,9 @@ func (p *Partition) retake(open func() (*storage.Log, error)) {
 }
 
 // healthy tells whether there is a log, and nothing is known to be wrong with it.
-func (s *state) healthy() bool { return s.log != nil && s.log.Err() == nil && s.err == nil }
-
-// lost tells whether log, which takes the place of the one before, has less than that had given out.
-func (s *state) lost(log *storage.Log) bool {
-	return log != nil && s.log != nil && log != s.log && log.EndOffset() < s.log.EndOffset()
+func (s *state) healthy() bool {
+	return s.log != nil && s.log.Err() == nil && s.err == nil && !s.duties.offline
 }
-
-var errShorter = errors.New("its log lost records, and the controller has not recorded that yet")
 
 // open has the partition serve from the log that open gives, or be offline. mu is held.
 func (p *Partition) open(s *state, open func() (*storage.Log, error)) {
@@ -371,6 +341,8 @@ func (p *Partition) CheckReplica(epoch Epoch) error {
 
 func (p *Partition) checkReplica(s *state, epoch Epoch) error {
 	switch {
+	case s.duties.offline:
+		return &OfflineError{p.tp, errLossUnrecorded}
 	case s.err != nil:
 		return &OfflineError{p.tp, s.err}
 	case s.log != nil && s.log.Err() != nil:

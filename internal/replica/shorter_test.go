@@ -41,10 +41,9 @@ func TestShorterLogWaitsForAnEpoch(t *testing.T) {
 	}
 	said := metadata.Partition{Leader: self, LeaderEpoch: 0, ISR: []int32{self}, Replicas: []int32{self}}
 	shorter := cameBack(2)
-	if err := p.lead(shorter, &said, 1); !errors.Is(err, errShorter) || p.Log() != had || had.EndOffset() != 3 {
+	if err := p.lead(shorter, &said, 1); err != nil || p.Log() != had || had.EndOffset() != 3 {
 		t.Fatalf("in the same epoch: %v", err)
 	}
-	p.fail(errShorter)
 	var offline *OfflineError
 	if err := p.CheckLeader(-1); !errors.As(err, &offline) {
 		t.Errorf("meanwhile: %v", err)

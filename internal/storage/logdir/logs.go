@@ -182,8 +182,8 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 	h := &managedLog{tp: tp, log: l, dir: d}
 	h.watermark.Store(-1)
 	m.mu.Lock()
+	h.loss = m.lossOf(l)
 	if hw, ok := m.storedWatermarks[tp]; ok {
-		h.belowWatermark = hw > l.EndOffset()
 		m.storedWatermarks[tp] = min(max(hw, l.LocalStartOffset()), l.EndOffset())
 		h.watermark.Store(int64(m.storedWatermarks[tp]))
 	}
@@ -236,14 +236,6 @@ func (m *Manager) CreateFirstLog(tp TopicPartition, id storage.TopicID) (*storag
 	return m.create(tp, id, false, false)
 }
 
-// WasCheckpointed reports whether the high watermark checkpoints of the last run name the partition.
-func (m *Manager) WasCheckpointed(tp TopicPartition) bool {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	_, ok := m.storedWatermarks[tp]
-	return ok
-}
-
 func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected bool) (*storage.Log, error) {
 	stripe := m.stripe(tp)
 	stripe.Lock()
@@ -272,6 +264,7 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected 
 			return nil, &DirsMissingError{tp, missing}
 		}
 	}
+	loss := m.Loss(tp)
 	var tried []*dataDir
 	var errs []error
 	for {
@@ -285,6 +278,9 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected 
 		d.creating--
 		m.mu.Unlock()
 		if err == nil {
+			if !isNew {
+				m.setLoss(tp, loss)
+			}
 			if expected {
 				m.reportRecreated(d, tp)
 			}

@@ -124,7 +124,7 @@ const timedFlushesMax = 64
 
 // A managedLog is an open log with its checkpoint state.
 type managedLog struct {
-	belowWatermark bool // it ended below its stored high watermark when it was opened
+	loss Loss // as found when it was opened
 
 	tp  TopicPartition
 	log *storage.Log
@@ -394,13 +394,6 @@ func (m *Manager) logsIn(d *dataDir, held []*managedLog) []*managedLog {
 		}
 	}
 	return held
-}
-
-// ReachesHighWatermark reports whether the partition has an open log that reached its stored high watermark when it was
-// opened.
-func (m *Manager) ReachesHighWatermark(tp TopicPartition) bool {
-	h := m.managed(tp)
-	return h != nil && !h.belowWatermark
 }
 
 // HasPartitions reports whether the directories held any partition at the start. Call it before LoadLogs.

@@ -195,7 +195,7 @@ func (m *Manager) finishMove(v *move) error {
 		}
 		return err
 	}
-	h := &managedLog{tp: tp, log: old.log, dir: v.to}
+	h := &managedLog{tp: tp, log: old.log, dir: v.to, loss: old.loss}
 	h.watermark.Store(old.watermark.Load())
 	v.to.adopt(h, func() {
 		m.mu.Lock()

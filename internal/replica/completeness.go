@@ -1,0 +1,147 @@
+package replica
+
+// completeness answers one question: may this replica lack records that the cluster believes it has?
+//
+// The controller learns of an unclean shutdown from the broker's registration. Of every other loss it learns only when the broker
+// assigns the replica to the LOST directory. Until then it could elect the replica, and the others would truncate to its log.
+//
+// The table is next. A dot keeps the state. The last five events are the replica's place in the metadata, and one of them ends
+// every sequence of events.
+//
+//	                  complete     overstated   lost             awaitingLeader   leftOver
+//	foundLoss         lost         .            .                lost             .
+//	foundLossInUse    overstated   .            overstated       overstated       .
+//	refilled          .            complete     .                .                .
+//	newEpoch          .            lost         .                .                .
+//	assignedAnew      leftOver     leftOver     leftOver         leftOver         .
+//	assignmentKept    .            .            .                .                complete
+//	emptied           .            .            .                .                complete
+//	counted           .            .            .                complete         .
+//	candidate         .            .            .                .                .
+//	setAside          .            .            awaitingLeader   .                .
+//	following         .            .            complete         complete         .
+//	soleLeader        .            .            complete         complete         .
+//
+// A restart begins in complete. The loss mark is a file beside the log, and makes the start raise foundLoss again. A left-over log
+// needs no mark, because the metadata raises assignedAnew again.
+type completeness uint8
+
+const (
+	// complete means that the replica has all that the cluster can believe it has. It may still be behind its leader.
+	complete completeness = iota
+	// overstated means that the log lost records in the current leader epoch. A fetch or a log report that names the former end
+	// may still be on its way, and would put the replica into the ISR (I15).
+	overstated
+	// lost means that the log lost records, and that the controller could still elect it (I6).
+	lost
+	// awaitingLeader means that the log lost records, that the controller knows it, and that the partition has no leader (I9).
+	awaitingLeader
+	// leftOver means that the log is compacted and may be from an earlier assignment, so it may lack tombstones (I10).
+	leftOver
+)
+
+// An event is something that changes a replica's completeness.
+type event uint8
+
+const (
+	foundLoss      event = iota // a log was opened that lacks records which it had
+	foundLossInUse              // the same, and the former log was in use in the current leader epoch
+	refilled                    // a follower has reached its former end, or its leader's
+	newEpoch                    // the leader epoch has changed
+	assignedAnew                // in a new leader epoch, the metadata awaits the first directory report of a compacted replica
+	assignmentKept              // the metadata awaits no such report
+	emptied                     // the left-over log is empty
+
+	counted    // it leads, or is in the ISR or ELR together with others
+	candidate  // there is no leader, and its directory is online, so it can be elected
+	setAside   // there is no leader, and its directory is not online, or the metadata cannot record that
+	following  // another replica leads, and this one is in neither the ISR nor the ELR
+	soleLeader // it leads, and the metadata cannot record a loss, or has no other replica to elect
+)
+
+// next returns the state after an event.
+func (c completeness) next(e event) completeness {
+	if e == assignedAnew {
+		return leftOver
+	}
+	switch c {
+	case complete:
+		switch e {
+		case foundLoss:
+			return lost
+		case foundLossInUse:
+			return overstated
+		}
+	case overstated:
+		switch e {
+		case refilled:
+			return complete
+		case newEpoch: // leaders and the controller refuse the messages of an earlier epoch
+			return lost
+		}
+	case lost:
+		switch e {
+		case foundLossInUse:
+			return overstated
+		case setAside:
+			return awaitingLeader
+		case following, soleLeader:
+			return complete
+		}
+	case awaitingLeader:
+		switch e {
+		case foundLoss:
+			return lost
+		case foundLossInUse:
+			return overstated
+		case counted, following, soleLeader: // it is counted only if it was elected
+			return complete
+		}
+	case leftOver:
+		if e == assignmentKept || e == emptied {
+			return complete
+		}
+	}
+	return c
+}
+
+// duties are what a replica must do about its completeness.
+type duties struct {
+	marked    bool // keep the loss mark
+	offline   bool // neither lead nor follow
+	directory directoryDuty
+}
+
+// A directoryDuty says which directory the broker reports for a replica.
+type directoryDuty uint8
+
+const (
+	reportReal directoryDuty = iota
+	reportLost
+	reportRealAfterSurvey // only if no other replica has more
+	reportNothing
+)
+
+// duties returns those of a state at a place in the metadata, which is one of the last five events.
+func (c completeness) duties(place event) duties {
+	switch c {
+	case overstated:
+		switch place {
+		case counted, soleLeader:
+			return duties{marked: true, offline: true, directory: reportLost}
+		case following:
+			return duties{marked: true, directory: reportLost}
+		}
+		return duties{marked: true} // an election begins a new epoch, in which it is lost and counted
+	case lost:
+		return duties{marked: true, offline: true, directory: reportLost}
+	case awaitingLeader:
+		if place == setAside {
+			return duties{marked: true, directory: reportRealAfterSurvey}
+		}
+		return duties{marked: true}
+	case leftOver:
+		return duties{directory: reportNothing}
+	}
+	return duties{}
+}

@@ -1,0 +1,67 @@
+package logdir
+
+import "github.com/quire-log/quire/internal/storage"
+
+// A Loss is what a partition's files lacked when its log was opened.
+type Loss struct {
+	Kind LossKind
+	// HighWatermark is the one that was stored for the partition at that time, or -1. It can lag.
+	HighWatermark Offset
+}
+
+// A LossKind says how much is known to be lost.
+type LossKind uint8
+
+const (
+	// NoLoss means that the files show none. After an unclean shutdown they may still lack their last records.
+	NoLoss LossKind = iota
+	// LostUnflushed means that the log ends below its high watermark, and that an unclean shutdown explains it.
+	LostUnflushed
+	// LostFlushed means that the log lacks records that were on disk, or that it has the loss mark.
+	LostFlushed
+	// LostLog means that the partition has no open log, or that its log had to be created although the partition is not new.
+	LostLog
+)
+
+// Loss returns what the partition has lost.
+func (m *Manager) Loss(tp TopicPartition) Loss {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if h := m.logs[tp]; h != nil {
+		return h.loss
+	}
+	return Loss{LostLog, m.storedWatermark(tp)}
+}
+
+// storedWatermark returns -1 if there is none. mu is held.
+func (m *Manager) storedWatermark(tp TopicPartition) Offset {
+	if hw, ok := m.storedWatermarks[tp]; ok {
+		return hw
+	}
+	return -1
+}
+
+// lossOf examines a log that was just opened. mu is held.
+func (m *Manager) lossOf(l *storage.Log) Loss {
+	loss := Loss{NoLoss, m.storedWatermark(l.Partition())}
+	lacksCommitted := l.EndOffset() < loss.HighWatermark
+	stoppedCleanly := m.previousEpoch >= 0
+	switch {
+	case l.LossMarked():
+		loss.Kind = LostFlushed
+	case stoppedCleanly && (lacksCommitted || l.LostFlushed()):
+		loss.Kind = LostFlushed
+	case lacksCommitted && l.LostFlushed(): // a crash during a truncation also leaves a log below its recovery point
+		loss.Kind = LostFlushed
+	case lacksCommitted:
+		loss.Kind = LostUnflushed
+	}
+	return loss
+}
+
+// setLoss replaces the loss of an open log. The caller holds tp's stripe.
+func (m *Manager) setLoss(tp TopicPartition, loss Loss) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.logs[tp].loss = loss
+}
