@@ -199,8 +199,13 @@ func (i *Image) Balancing() bool {
 	return moves || i.Operations().MovesData()
 }
 
-// Balances reports whether a node has registered BalancerFeature, in either role. A controller that has not registered may have it.
-func (i *Image) Balances(id int32) bool {
+// Balances reports whether a node takes part in balancing.
+func (i *Image) Balances(id int32) bool { return i.NodeHas(id, BalancerFeature) }
+
+// NodeHas reports whether a node has registered a feature, in either role. A controller that has not registered may have it.
+func (i *Image) NodeHas(id int32, f FeatureRange) bool {
 	b, c := i.Broker(id), i.Controller(id)
-	return b == nil && c == nil || b != nil && slices.Contains(b.Features, BalancerFeature) || c != nil && slices.Contains(c.Features, BalancerFeature)
+	asBroker := b != nil && slices.Contains(b.Features, f)
+	asController := c != nil && slices.Contains(c.Features, f)
+	return asBroker || asController || (b == nil && c == nil)
 }

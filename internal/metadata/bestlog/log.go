@@ -1,0 +1,134 @@
+package bestlog
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+type (
+	Offset = metadata.Offset
+	Epoch  = metadata.Epoch
+)
+
+// A Log describes one replica's log.
+type Log struct {
+	Start Offset `json:"logStartOffset"`
+	End   Offset `json:"logEndOffset"`
+	// HighWatermark is the one that the replica last knew. After a crash it can be some seconds old.
+	HighWatermark Offset `json:"highWatermark"`
+	// Epochs are the leader epochs from the last committed batch to the last batch.
+	Epochs []EpochStart `json:"epochs"`
+	// Lost means that the replica knows of a loss that no unclean shutdown explains.
+	Lost bool `json:"lostRecords,omitempty"`
+}
+
+// An EpochStart is the first offset of a leader epoch.
+type EpochStart struct {
+	Epoch Epoch  `json:"epoch"`
+	Start Offset `json:"startOffset"`
+}
+
+// epochsMax bounds Log.Epochs. Leaving some out can only make a log pass the check of the committed records.
+const epochsMax = 16
+
+// Describe returns the Log of a replica with that leader epoch cache.
+func Describe(start, highWatermark, end Offset, cache []EpochStart) Log {
+	l := Log{Start: start, End: end, HighWatermark: highWatermark}
+	for _, e := range cache {
+		switch {
+		case start == end, e.Start >= end: // it has no batch of that epoch
+		case e.Start < highWatermark || e.Start <= start:
+			l.Epochs = []EpochStart{e}
+		default:
+			l.Epochs = append(l.Epochs, e)
+		}
+	}
+	if extra := len(l.Epochs) - epochsMax; extra > 0 {
+		l.Epochs = slices.Delete(l.Epochs, 1, 1+extra)
+	}
+	return l
+}
+
+// LastEpoch is the leader epoch of the last batch, or -1.
+func (l *Log) LastEpoch() Epoch {
+	if len(l.Epochs) == 0 {
+		return -1
+	}
+	return l.Epochs[len(l.Epochs)-1].Epoch
+}
+
+// endOf returns the offset at which the batches up to a leader epoch end.
+func (l *Log) endOf(epoch Epoch) Offset {
+	for _, e := range l.Epochs {
+		if e.Epoch > epoch {
+			return e.Start
+		}
+	}
+	return l.End
+}
+
+// A position is the end of a batch, with the leader epoch that wrote it.
+type position struct {
+	epoch Epoch
+	end   Offset
+}
+
+func (p position) compare(other position) int {
+	return cmp.Or(cmp.Compare(p.epoch, other.epoch), cmp.Compare(p.end, other.end))
+}
+
+func (l *Log) last() position { return position{l.LastEpoch(), l.End} }
+
+// committed returns the last position that the replica knows to be committed.
+func (l *Log) committed() position {
+	switch {
+	case l.HighWatermark <= l.Start:
+		return position{-1, 0}
+	case len(l.Epochs) == 0 || l.Epochs[0].Start >= l.HighWatermark: // the old message formats have no epoch
+		return position{-1, l.HighWatermark}
+	}
+	return position{l.Epochs[0].Epoch, l.HighWatermark}
+}
+
+// best returns the logs that no other beats. Several are then equal. keeps I1
+//
+// The highest epoch of the last batch wins, and then the highest log end offset. Length alone would choose the uncommitted tail of a
+// deposed leader. But a leader can also commit records of an earlier epoch, and write none of its own. A deposed leader's tail then has
+// a higher epoch than they have. So a log takes part only if it reaches the last position that any replica knows to be committed.
+func best(logs []*Log) (winners []*Log) {
+	committed := position{-1, 0}
+	for _, l := range logs {
+		if p := l.committed(); p.compare(committed) > 0 {
+			committed = p
+		}
+	}
+	for _, l := range logs {
+		switch {
+		case l.endOf(committed.epoch) < committed.end:
+		case len(winners) == 0 || l.last().compare(winners[0].last()) > 0:
+			winners = []*Log{l}
+		case l.last() == winners[0].last():
+			winners = append(winners, l)
+		}
+	}
+	return winners
+}
+
+// truncatedBy returns the offset to which l is cut when it follows leader. It is l.End if nothing is cut. The offset may be too high
+// where the logs diverge below the high watermarks of both.
+func (l *Log) truncatedBy(leader *Log) Offset {
+	cut := min(l.End, leader.End)
+	for _, e := range slices.Backward(l.Epochs) {
+		shared := slices.ContainsFunc(leader.Epochs, func(other EpochStart) bool { return other.Epoch == e.Epoch })
+		beforeLeaders := len(leader.Epochs) > 0 && e.Epoch < leader.Epochs[0].Epoch
+		if shared || beforeLeaders {
+			cut = min(cut, leader.endOf(e.Epoch))
+			break
+		}
+		cut = min(cut, e.Start)
+	}
+	deleted := min(leader.Start, l.End) // not by the election
+	return max(cut, l.Start, deleted)
+}
