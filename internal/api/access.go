@@ -131,6 +131,7 @@ var accessByKey = map[kmsg.Key]access{
 	kmsg.Key(peer.RaftKey):      betweenNodes,
 	kmsg.Key(peer.PingKey):      betweenNodes,
 	kmsg.Key(peer.LoadKey):      betweenNodes,
+	kmsg.Key(peer.ElectionKey):  betweenNodes,
 }
 
 // accessOf returns the declaration of an API on a broker listener or a controller listener.

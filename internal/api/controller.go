@@ -52,6 +52,7 @@ func (h *Controller) Table() []wire.API {
 	// ApiVersions does not list the private APIs.
 	rows = slices.Concat(withAPIVersions(rows, h.Metadata.Node, false), []wire.API{
 		{Key: peer.RaftKey, Handle: h.handleRaft}, {Key: peer.PingKey, Handle: h.handlePing}, {Key: peer.LoadKey, Handle: h.handleLoad},
+		{Key: peer.ElectionKey, Handle: h.handleElection},
 	})
 	return h.Metadata.guard(rows, true)
 }
@@ -77,4 +78,12 @@ func (h *Controller) handleLoad(_ context.Context, req *wire.Request) wire.Respo
 		return wire.Close(err)
 	}
 	return wire.Reply(&peer.Private{APIKey: peer.LoadKey, Body: body})
+}
+
+func (h *Controller) handleElection(ctx context.Context, req *wire.Request) wire.Response {
+	body, err := h.Controller.HandleElection(ctx, req.Body)
+	if err != nil {
+		return wire.Close(err)
+	}
+	return wire.Reply(&peer.Private{APIKey: peer.ElectionKey, Body: body})
 }

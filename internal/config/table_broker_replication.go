@@ -1,5 +1,7 @@
 package config
 
+import "math"
+
 // brokerReplication: replication between brokers.
 var brokerReplication = []Option{
 	{Key: "auto.leader.rebalance.enable", Type: Boolean, Default: "true",
@@ -54,4 +56,6 @@ var brokerReplication = []Option{
 		Doc: "Purge interval of the share fetch purgatory, in requests."},
 	{Key: "unclean.leader.election.interval.ms", Type: Long, Default: "300000", Check: atLeast(1), Internal: true,
 		Doc: "Interval between checks for leaderless partitions that allow an unclean election."},
+	{Key: "unclean.recovery.timeout.ms", Type: Long, Default: "300000", Check: between(0, math.MaxInt32), Mode: ClusterWide, Own: true,
+		Doc: "Where no replica is known to be complete, how long an election waits for one that may have a better log than the last leader."},
 }

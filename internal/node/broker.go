@@ -47,7 +47,8 @@ func (n *Node) registration(id int32, clusterID string, dirs [][16]byte) kmsg.Br
 	}
 	features := metadata.SupportedFeatures()
 	if n.fileLayers().Clustered() || len(n.endpoints(true)) > 0 { // other nodes can join
-		features = append(features, metadata.PingFeature, metadata.BalancerFeature, metadata.RestoreFeature, metadata.RetentionFeature, metadata.EraseFeature)
+		features = append(features, metadata.PingFeature, metadata.BalancerFeature, metadata.RestoreFeature,
+			metadata.RetentionFeature, metadata.EraseFeature, metadata.ElectionFeature)
 	}
 	for _, f := range features {
 		r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
@@ -73,6 +74,7 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.id, Logs: n.logs, ConfigFor: n.logConfig, MinISR: n.minISR, Log: n.loggers.named(loggerReplica),
 		Controller: n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.mayBeReplaced,
+		ReportLogs: n.toController.ReportLogs, Events: n.event,
 		RemoteStart: n.remoteStart, BalancerRate: func(img *metadata.Image) int64 { return n.balancerSettings(img).Throttle },
 		LagMax: n.cfg.Replica.LagMax, OpenThreads: n.cfg.Logs.RecoveryThreads, Deleted: n.deletions.HasReplica,
 		Fetch: replica.FetchOptions{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/node/settings"
+	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/logmove"
 	"github.com/quire-log/quire/internal/replica/scrub"
 	"github.com/quire-log/quire/internal/storage"
@@ -115,7 +116,8 @@ func (n *Node) event(e storage.Event) {
 	switch e.Kind {
 	case "roll", "scan": // no more than what a log does all day, and at every start after a kill
 		level = slog.LevelDebug
-	case scrub.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed, logdir.EventLogShorter:
+	case scrub.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed, logdir.EventLogShorter,
+		replica.EventElectionDropped:
 		level = slog.LevelError
 	case "future-timestamp", storage.EventHoldOverridden, storage.EventEpochsRebuilt:
 		level = slog.LevelWarn

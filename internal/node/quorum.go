@@ -215,7 +215,7 @@ func (n *Node) registerController(ctx context.Context) error {
 	}
 	features := metadata.SupportedFeatures()
 	if n.fileLayers().Clustered() {
-		features = append(features, metadata.BalancerFeature)
+		features = append(features, metadata.BalancerFeature, metadata.ElectionFeature)
 	}
 	for _, f := range features {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})

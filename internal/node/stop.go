@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -23,18 +24,23 @@ func (n *Node) Close(ctx context.Context) error {
 		n.ready.Store(false)
 		n.console.Close()
 		n.admin.Close()
-		epoch := int64(-1)
 		if n.broker != nil {
-			epoch, n.stopErr = n.broker.Epoch(), n.stopBroker(ctx)
+			n.stopErr = n.stopBroker(ctx)
 		}
 		n.quorum.Resign(ctx)
 		n.stopParts()
-		if n.transactions != nil && n.transactions.RecoveryUnfinished() {
-			epoch = -1 // the next start checks for hanging transactions again
-		}
-		n.stopErr = errors.Join(n.stopErr, n.logs.Close(epoch))
+		n.stopErr = errors.Join(n.stopErr, n.closeLogs())
 	})
 	return n.stopErr
+}
+
+// closeLogs flushes the logs, and marks the stop as clean, so that the controller keeps this broker's replicas in the ELR.
+func (n *Node) closeLogs() error {
+	recoveryUnfinished := n.transactions != nil && n.transactions.RecoveryUnfinished()
+	if n.broker == nil || recoveryUnfinished { // the next start checks for hanging transactions again
+		return n.logs.Close(-1)
+	}
+	return n.logs.Close(n.broker.Epoch())
 }
 
 // stopOnce runs the first caller's stop, and makes the others wait for it. A sync.Once would halt a test's simulated clock meanwhile.
@@ -97,7 +103,15 @@ func (n *Node) abort(cause error) {
 func (n *Node) Done() <-chan struct{} { return n.stopped }
 
 func (n *Node) stopIfFailed() {
-	if cause := context.Cause(n.running); cause != context.Canceled {
+	switch cause := context.Cause(n.running); {
+	case cause == context.Canceled:
+	case errors.Is(cause, quorum.ErrSuperseded): // nothing is wrong with its logs, which may be the only complete ones
+		n.log.Error("stopping, because the controller quorum was replaced", "error", cause)
+		n.stopOnce(func() {
+			n.stopParts()
+			n.stopErr = errors.Join(cause, n.closeLogs())
+		})
+	default:
 		n.log.Error("stopping after a fatal error", "error", cause)
 		n.abort(cause)
 	}

@@ -107,10 +107,7 @@ func (m *Manager) ReportDirectories(ctx context.Context) error {
 
 // directoryChanges returns what is to be reported, and what may be only if no other replica has records.
 func (m *Manager) directoryChanges() (changes, held []directoryChange) {
-	ids := map[string]kmeta.UUID{}
-	for _, d := range m.o.Logs.Dirs() {
-		ids[path.Clean(d.Path)] = kmeta.UUID(d.ID)
-	}
+	ids := m.directoryIDs()
 	recorded := m.image.Load().MetadataVersion() >= metadata.DirectoriesLevel
 	now := time.Now()
 	for _, p := range m.known() {
@@ -136,6 +133,15 @@ func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 		}
 	}
 	return changes, held
+}
+
+// directoryIDs returns the ids of the log directories by path.
+func (m *Manager) directoryIDs() map[string]kmeta.UUID {
+	ids := map[string]kmeta.UUID{}
+	for _, d := range m.o.Logs.Dirs() {
+		ids[path.Clean(d.Path)] = kmeta.UUID(d.ID)
+	}
+	return ids
 }
 
 func (m *Manager) assignDirectories(ctx context.Context, changes []directoryChange) error {

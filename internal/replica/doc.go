@@ -10,7 +10,8 @@
 //	I7  the high watermark waits for every replica that the controller may have in the ISR, and stands still
 //	    while the ISR is smaller than min.insync.replicas
 //	I8  a follower applies a fetch response only in the leader epoch and at the offset that it asked for
-//	I9  a replica that lost its log, or flushed records of it, is not elected while another replica may have more
+//	I9  a replica that lost its log, or flushed records of it, is not elected while another replica may have more,
+//	    unless the controller has compared the logs
 //	I10 a replica never continues a compacted log from before its assignment; it empties that log only while
 //	    another replica leads, and while the controller cannot have it in the ISR or ELR
 //	I11 a replica that a reassignment adds has flushed the records that it copied before it joins the ISR
@@ -20,4 +21,5 @@
 //	I14 the ISR check and the fetchers skip a partition only until it wakes its waiters, and for at most checkAllInterval
 //	I15 a follower whose log lost records while the broker ran stays in the LOST directory until it has reached its former end
 //	    or its leader's, or the leader epoch changes; if it finds itself in the ISR or ELR by then, I6 applies again
+//	I16 a log is described to the controller only in a leader epoch without a leader, so that nothing is appended to it afterwards
 package replica

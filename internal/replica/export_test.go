@@ -44,3 +44,5 @@ func (f *Fetcher) Step() {
 		f.disconnect()
 	}
 }
+
+func (m *Manager) StepLogReports() { m.reportLogs() }

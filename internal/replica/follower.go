@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -122,8 +123,8 @@ func (p *Partition) truncate(log *storage.Log, offset Offset) error {
 		return errors.New("the leader reports a diverging log, but nothing is left to truncate")
 	}
 	if hw := p.HighWatermark(); offset < hw {
-		p.m.o.Log.Warn("truncating committed records: the leader does not have them, which follows an unclean election",
-			"partition", p.tp.String(), "offset", offset, "high.watermark", hw)
+		p.noteDropped(offset, log.EndOffset(), fmt.Sprintf("this replica is truncating committed records, at least up to offset %d, "+
+			"because its leader was elected without them", hw-1))
 		p.highWatermark.Store(int64(offset))
 	}
 	err := p.m.o.Logs.Truncate(p.tp, offset)

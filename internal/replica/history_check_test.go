@@ -21,6 +21,7 @@ type model struct {
 	checks    int
 	mayLose   bool // the faults have exceeded what min.insync.replicas covers
 	forced    bool // an operator has asked for an unclean election
+	promise
 }
 
 type hostModel struct {
@@ -31,6 +32,7 @@ type hostModel struct {
 	restarted        bool // it has registered since it was erased
 	unseen           bool // it changed in the step that the power cut ended, so its log is known only after the next start
 	movedOff         bool // the controller has taken its replica away, and it still has records from before
+	emptiesLeftOver  bool // a compacted replica was once added to it, so it may empty its log
 	cutAhead         bool // the power goes during one of its next disk operations
 
 	log           *storage.Log // batches is of this log, and these offsets
@@ -106,9 +108,11 @@ func (c *cluster) noteMetadata(before *metadata.Image) {
 		c.mayLose = true // as in Kafka, a reassignment may end with fewer complete replicas than min.insync.replicas
 	}
 	for _, h := range c.hosts {
+		h.emptiesLeftOver = h.emptiesLeftOver || (c.compacted && now.NewlyAssigned(h.id))
 		switch assigned := slices.Contains(now.Replicas, h.id); {
 		case !assigned && slices.Contains(was.Replicas, h.id):
 			h.movedOff = c.compacted && len(h.batches) > 0
+			c.forgetMovedAway(h)
 		case h.movedOff && slices.Contains(now.ISR, h.id):
 			if h.movedOff = false; now.LeaderEpoch == was.LeaderEpoch && len(h.batches) > 0 {
 				violated("replica I10: broker %d joins the ISR with a compacted log of an earlier assignment", h.id)
@@ -120,14 +124,17 @@ func (c *cluster) noteMetadata(before *metadata.Image) {
 			h.erased = h.erased && (slices.Contains(was.ISR, h.id) && now.Leader != h.id || !slices.Contains(now.ISR, h.id) || !h.restarted)
 		}
 	}()
-	if now.Leader < 0 || now.LeaderEpoch == was.LeaderEpoch {
+	if now.LeaderEpoch == was.LeaderEpoch {
+		return
+	}
+	if c.noteElection(was, now); now.Leader < 0 {
 		return
 	}
 	leader := c.hosts[now.Leader-1]
 	if b := c.Image().Broker(leader.id); !b.Active() {
 		violated("broker %d is elected although it is fenced", leader.id)
 	}
-	if !leader.erased || leader.process == nil || was.Leader >= 0 || c.forced {
+	if !leader.erased || leader.process == nil || was.Leader >= 0 || c.forced || c.Image().ComparesLogs(now.Replicas) {
 		return
 	}
 	for _, h := range c.hosts {
@@ -194,6 +201,7 @@ func (c *cluster) firstMissing(h *host) storage.Offset {
 }
 
 func (c *cluster) commit(broker int32, b batch) {
+	c.notePromise(b)
 	for offset := max(b.first, c.deletedTo); offset <= b.last && !c.mayLose; offset++ {
 		for len(c.committed) <= int(offset) {
 			c.committed = append(c.committed, batch{})
@@ -219,7 +227,11 @@ func (c *cluster) observe(h *host) {
 	log, hw := part.Log(), part.HighWatermark()
 	h.unseen = false
 	if n := len(h.batches); log != h.log || log.StartOffset() != h.start || log.EndOffset() != h.end || n > 0 && h.batches[n-1].epoch != log.EpochAt(h.end-1) {
-		h.log, h.start, h.end, h.batches = log, log.StartOffset(), log.EndOffset(), readBatches(log, h.batches[:0])
+		before, sameLog := h.batches, log == h.log
+		h.log, h.start, h.end, h.batches = log, log.StartOffset(), log.EndOffset(), readBatches(log, nil)
+		if sameLog && !h.emptiesLeftOver {
+			c.checkTruncation(h, before)
+		}
 		c.checkWritten(h)
 		checkProducers(h, log)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -64,6 +65,7 @@ const (
 	fetchingToo
 	changingISR
 	reporting
+	describing
 	loopCount
 )
 
@@ -123,6 +125,7 @@ func (c *cluster) failOver() {
 
 func (c *cluster) create() {
 	c.replayer = metadata.NewReplayer(metadata.Empty())
+	c.promised, c.answers = map[batch]bool{}, map[int32]answer{}
 	first := slices.DeleteFunc(metadata.BootstrapRecords(), func(r kmeta.Record) bool {
 		f, ok := r.(*kmeta.FeatureLevelRecord)
 		return ok && f.Name == metadata.ELRVersion && !c.elr
@@ -197,6 +200,7 @@ func (c *cluster) start(h *host) {
 	h.process = p
 	p.replicas = replica.NewStepped(replica.Options{
 		NodeID: h.id, Logs: p.logs, Log: discard, Controller: connection{pool: c.pool}, LagMax: lagMax,
+		ReportLogs:  c.sendLogReport,
 		BrokerEpoch: func() int64 { return p.brokerEpoch },
 		ConfigFor:   func(*metadata.Image, string) storage.Config { return cfg },
 		MinISR:      func(*metadata.Image, string) int { return c.minISR },
@@ -210,7 +214,11 @@ func (c *cluster) start(h *host) {
 		Version: 4, BrokerID: h.id, ClusterID: clusterID, IncarnationID: c.newID(),
 		LogDirs: [][16]byte{p.logs.Meta().DirectoryID}, PreviousBrokerEpoch: p.logs.PreviousBrokerEpoch(),
 	}
-	for _, f := range metadata.SupportedFeatures() {
+	features := metadata.SupportedFeatures()
+	if c.processCompares() {
+		features = append(features, metadata.ElectionFeature)
+	}
+	for _, f := range features {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
 	resp := c.controller.RegisterBroker(ctx, req)
@@ -316,6 +324,8 @@ func (c *cluster) begin(p *process, loop int) {
 		p.loops[loop] = c.pool.start(p.replicas.StepISRChanges)
 	case reporting:
 		p.loops[loop] = c.pool.start(p.replicas.StepReports)
+	case describing:
+		p.loops[loop] = c.pool.start(p.replicas.StepLogReports)
 	default:
 		if part := p.partition(); part != nil && part.Fetcher() != nil {
 			p.fetchers[loop] = part.Fetcher()
@@ -341,6 +351,10 @@ func (p *process) fetchLoop() int {
 func (c *cluster) deliver(m *call) {
 	if m.delivered = true; m.to != nil {
 		m.resp, m.err = c.pool.serve(m.to, m.req)
+		return
+	}
+	if report, ok := m.req.(*peer.Private); ok {
+		c.deliverLogReport(report.Body)
 		return
 	}
 	m.req.SetVersion(m.req.MaxVersion())

@@ -74,9 +74,11 @@ func TestPastFaults(t *testing.T) {
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
-			var trace strings.Builder
-			if violation := (history{c.settings, parseSteps(t, c.script)}).run(pool, &trace); violation != "" {
-				t.Errorf("%s:\n%s%s", name, &trace, violation)
+			for _, c.comparison = range []comparisonMode{allCompare, noneCompare} {
+				var trace strings.Builder
+				if violation := (history{c.settings, parseSteps(t, c.script)}).run(pool, &trace); violation != "" {
+					t.Errorf("%s, %+v:\n%s%s", name, c.settings, &trace, violation)
+				}
 			}
 			return true
 		})

@@ -73,11 +73,20 @@ var stepKinds = []*stepKind{
 	{"fence", 2, func(c *cluster, h *host, _ uint32) { c.fence(h) }},
 	{"register", 1, func(c *cluster, h *host, _ uint32) { c.start(h) }},
 	{"elect preferred", 2, func(c *cluster, _ *host, _ uint32) { c.elect(0) }},
-	{"elect unclean", 1, func(c *cluster, _ *host, _ uint32) {
-		if c.reckless && c.meta().Leader < 0 {
+	{"elect unclean", 1, func(c *cluster, _ *host, arg uint32) {
+		switch {
+		case !c.reckless || c.meta().Leader >= 0:
+		case arg%4 == 0:
 			c.electUnclean()
+		default:
+			c.electBestLive()
 		}
 	}},
+	{"describe logs", 3, func(c *cluster, _ *host, _ uint32) { c.describeLogs() }},
+	{"describe hop", 2, running(func(c *cluster, p *process, _ uint32) { c.hop(p, describing) })},
+	{"wait out", 1, (*cluster).waitOut},
+	{"replace controller", 1, func(c *cluster, _ *host, _ uint32) { c.failOver() }},
+	{"cut all power", 2, (*cluster).cutAllPower},
 	{"reassign", 1, (*cluster).reassign},
 	{"move off and back", 1, (*cluster).moveOffAndBack},
 	{"operate", 2, (*cluster).operate},
@@ -387,7 +396,7 @@ func (c *cluster) elect(kind int8) {
 }
 
 func (c *cluster) electUnclean() {
-	c.mayLose, c.forced = true, true
+	c.mayLose, c.forced, c.waived = true, true, true
 	c.elect(1)
 }
 
@@ -431,7 +440,7 @@ func (c *cluster) settle() {
 	for _, h := range c.hosts {
 		c.unfence(h)
 	}
-	for _, loop := range []int{reporting, fetching, changingISR} {
+	for _, loop := range []int{reporting, describing, fetching, changingISR} {
 		c.publish()
 		for _, h := range c.hosts {
 			switch p := h.process; {
@@ -492,7 +501,8 @@ func (c *cluster) heal(trace *strings.Builder) {
 				written = len(c.waiting) > before
 			}
 		}
-		if m.Leader < 0 && round > 8 && slices.ContainsFunc(slices.Concat(m.ISR, m.ELR, m.LastKnownELR), c.heldBack) {
+		needsOperator := m.Leader < 0 && round > 8 && !c.Image().ComparesLogs(m.Replicas)
+		if needsOperator && slices.ContainsFunc(slices.Concat(m.ISR, m.ELR, m.LastKnownELR), c.heldBack) {
 			c.electUnclean() // the operator has to decide (I9)
 		}
 		if round > 2 {

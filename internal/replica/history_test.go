@@ -36,7 +36,9 @@ type settings struct {
 	smallSegments             bool
 	compacted                 bool // the cleaner does not run
 	fetchBytes                int32
-	// reckless allows more faults than replication can survive. Records may then be lost, but replicas must converge.
+	comparison                comparisonMode
+	// reckless allows more faults than replication can survive. Records may then be lost, but not one that a replica still has,
+	// and replicas must converge.
 	reckless bool
 }
 
@@ -53,7 +55,8 @@ func generate(seed uint64) history {
 	r := rand.New(rand.NewPCG(seed, 1))
 	h := history{settings: settings{
 		brokers: 3, replicas: 3, minISR: 2, elr: r.IntN(5) > 0, flushes: r.IntN(4) == 0, smallSegments: r.IntN(3) == 0,
-		fetchBytes: []int32{100, 1 << 20, 1 << 20}[r.IntN(3)], reckless: r.IntN(4) == 0, compacted: seed%3 == 0,
+		fetchBytes: []int32{100, 1 << 20, 1 << 20}[r.IntN(3)], reckless: r.IntN(5) < 2, compacted: seed%3 == 0,
+		comparison: []comparisonMode{allCompare, allCompare, allCompare, allCompare, noneCompare, someCompare}[r.IntN(6)],
 	}}
 	switch r.IntN(8) {
 	case 0:

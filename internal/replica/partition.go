@@ -64,6 +64,8 @@ type state struct {
 	duties       duties // follow from completeness and meta
 	usedIn       Epoch  // the last leader epoch in which the replica was healthy
 	formerEnd    Offset // the end that an overstated log had
+	// committedTo is the high watermark that was stored when log was opened, until the partition has a leader.
+	committedTo Offset
 }
 
 func newPartition(m *Manager, tp TopicPartition, id kmeta.UUID) *Partition {
@@ -166,6 +168,12 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	if s.healthy() {
 		s.usedIn = s.leaderEpoch
 	}
+	if end := log.EndOffset(); s.leader == p.nodeID && end < s.committedTo && len(s.meta.Replicas) > 1 {
+		p.noteDropped(end, s.committedTo, "they were committed, and this replica was elected although it has lost them")
+	}
+	if s.leader >= 0 {
+		s.committedTo = 0
+	}
 	// A replica outside the ISR may lack any tombstone or marker, even one that it once fetched.
 	if len(s.meta.Replicas) > max(len(s.meta.ISR), 1) {
 		log.SetReplicatedOffset(0)
@@ -224,6 +232,7 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
 	s.log, s.reopen = log, nil
+	s.committedTo = max(s.committedTo, p.m.o.Logs.Loss(p.tp).HighWatermark)
 	log.OnChange(p.wakeAll)
 	p.highWatermark.Store(int64(min(max(hw, log.LocalStartOffset()), log.EndOffset())))
 	return nil

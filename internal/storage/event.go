@@ -3,7 +3,7 @@ package storage
 // An Event is something that happened to a partition's data, with its cause.
 type Event struct {
 	Partition TopicPartition
-	// Kind is one of these, or a kind that package scrub or logmove defines:
+	// Kind is one of these, or a kind that package replica, scrub or logmove defines:
 	//
 	//	from a log        roll, scan (a segment was read in full), recover (something was repaired), truncate,
 	//	                  delete-segment, rebuild-index, epochs-rebuilt, log-start, compact, future-timestamp,

@@ -29,6 +29,7 @@ func (c *Controller) activate(epoch metadata.Epoch) error {
 	})
 	if err == nil {
 		c.sessions.reset()
+		c.ballots.reset()
 		c.fencedAt.Store(int64(c.Image().Offset()))
 		c.epoch.Store(int32(epoch))
 	}

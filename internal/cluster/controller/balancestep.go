@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
 )
 
 // formerBrokersMax bounds the decommissioned brokers that the cluster remembers.
@@ -54,7 +55,7 @@ func (s *balanceStep) current(p *balancer.Partition) *partitionChange {
 }
 
 func (s *balanceStep) add(ch *partitionChange) {
-	ch.unclean = false
+	ch.policy = bestlog.Careful
 	if rec := ch.record(); rec != nil {
 		s.recs, s.changed[ch.before] = append(s.recs, rec), true
 	}

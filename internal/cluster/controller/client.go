@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
@@ -12,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -68,7 +71,50 @@ func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
 	case s.LeaderAddress == "" || !c.quorum.Log().Image().Balances(s.Leader):
 		return nil, errors.New("no active controller runs the balancer")
 	}
-	resp, err := c.sendTo(ctx, s, &peer.Private{APIKey: peer.LoadKey, Body: body})
+	return c.sendPrivate(ctx, s, peer.LoadKey, body)
+}
+
+// ErrNoComparison means that the active controller is Kafka's, or of a release that does not compare logs.
+var ErrNoComparison = errors.New("the active controller does not compare logs: it runs Kafka or an earlier release of Quire")
+
+// ReportLogs tries once to give a broker's report to the active controller.
+func (c *Client) ReportLogs(ctx context.Context, report *bestlog.Report) error {
+	_, err := c.askElections(ctx, bestlog.Request{Report: report})
+	return err
+}
+
+// Elections tries once to ask the active controller for the elections that are open.
+func (c *Client) Elections(ctx context.Context, query bestlog.Query) (*bestlog.Response, error) {
+	return c.askElections(ctx, bestlog.Request{Query: &query})
+}
+
+func (c *Client) askElections(ctx context.Context, req bestlog.Request) (*bestlog.Response, error) {
+	body, err := json.Marshal(req)
+	if err != nil {
+		return nil, err
+	}
+	switch s := c.quorum.Status().Load(); {
+	case c.local != nil && s.Leader == c.local.options.NodeID:
+		body, err = c.local.HandleElection(ctx, body)
+	case s.LeaderAddress == "":
+		err = errors.New("no controller is active")
+	case !c.quorum.Log().Image().NodeHas(s.Leader, metadata.ElectionFeature):
+		err = ErrNoComparison
+	default:
+		body, err = c.sendPrivate(ctx, s, peer.ElectionKey, body)
+	}
+	if err != nil {
+		return nil, err
+	}
+	resp := &bestlog.Response{}
+	if err := json.Unmarshal(body, resp); err != nil {
+		return nil, fmt.Errorf("the controller's answer about elections: %w", err)
+	}
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+func (c *Client) sendPrivate(ctx context.Context, s quorum.Status, key int16, body []byte) ([]byte, error) {
+	resp, err := c.sendTo(ctx, s, &peer.Private{APIKey: key, Body: body})
 	if err != nil {
 		return nil, err
 	}

@@ -45,6 +45,7 @@ type Controller struct {
 	operations chan *operation
 	sessions   sessions
 	balancing  balancing
+	ballots    ballots
 
 	ctx        context.Context
 	cancel     context.CancelFunc

@@ -5,9 +5,10 @@
 //	I1  every topic, config and producer id block is a metadata record before it is anything else
 //	I2  one operation is one batch, or one metadata transaction, so it is committed whole or not at all
 //	I3  a request is answered only after its records, and all that it read, are committed
-//	I4  a decision reads one image, and no disk or network
+//	I4  a decision reads one image and the brokers' reports, and no disk or network
 //	I5  records are written at the version that Kafka 4.3.1 would choose at the finalized metadata.version
-//	I6  ISR and ELR hold only replicas with every committed record; only an unclean election looks beyond them
+//	I6  ISR and ELR hold only replicas with every committed record; only I9 and an unclean election look beyond them
 //	I7  the balancer's work is in the metadata, and a step changes only partitions and operations that are still as it planned them
 //	I8  the balancer elects only cleanly, drops no replica that min.insync.replicas needs, and unregisters only an empty broker without a vote
+//	I9  where no replica is known to be complete, the best log leads; an answer counts only in its broker epoch and leader epoch
 package controller

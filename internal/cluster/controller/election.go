@@ -113,6 +113,10 @@ func restoreISRs(img *metadata.Image) (recs []kmeta.Record) {
 			if len(p.ISR) == 0 && len(candidates) > 0 {
 				r := kmeta.NewPartitionChangeRecord()
 				r.TopicID, r.PartitionID, r.ISR = t.ID, int32(n), candidates
+				r.LeaderRecoveryState = recovered
+				if len(p.ELR) == 0 {
+					r.LeaderRecoveryState = recovering
+				}
 				recs = append(recs, r)
 			}
 		}

@@ -3,12 +3,17 @@ package controller
 import (
 	"context"
 	"fmt"
+	"math"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Kinds of an election that a client asks for.
@@ -17,7 +22,7 @@ const (
 	electUnclean   = 1
 )
 
-// ElectLeaders has partitions led by the first of their replicas, or by any that lives. Of all partitions (null topics) those that need no
+// ElectLeaders has partitions led by the first of their replicas, or by the best live log. Of all partitions (null topics) those that need no
 // election are not named in the answer.
 func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	resp := r.ResponseKind().(*kmsg.ElectLeadersResponse)
@@ -29,6 +34,11 @@ func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersReque
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
+	policy := bestlog.Careful
+	if kind == electUnclean {
+		policy = uncleanPolicy(r)
+		c.awaitAnswers(ctx)
+	}
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		e := c.election(d.img)
 		var recs []kmeta.Record
@@ -37,7 +47,7 @@ func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersReque
 				out := kmsg.NewElectLeadersResponseTopic()
 				out.Topic = t.Name
 				for n := range t.Partitions {
-					rec, err := e.asked(t, int32(n), kind)
+					rec, err := e.asked(t, int32(n), policy)
 					if err != nil && err.code == kerr.ElectionNotNeeded.Code {
 						continue
 					}
@@ -66,7 +76,7 @@ func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersReque
 					recs = appendElection(recs, &out, n, nil, refuse(kerr.UnknownTopicOrPartition, "No such topic as "+in.Topic))
 					continue
 				}
-				rec, err := e.asked(t, n, kind)
+				rec, err := e.asked(t, n, policy)
 				recs = appendElection(recs, &out, n, rec, err)
 			}
 			resp.Topics = append(resp.Topics, out)
@@ -87,6 +97,28 @@ func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersReque
 	return resp
 }
 
+func uncleanPolicy(r *kmsg.ElectLeadersRequest) bestlog.Policy {
+	policy := bestlog.Unclean
+	r.UnknownTags.Each(func(tag uint32, _ []byte) {
+		if tag == bestlog.ForceTag {
+			policy = bestlog.Forced
+		}
+	})
+	return policy
+}
+
+// awaitAnswers gives the running brokers time to describe their logs, as a new controller has no answers yet.
+func (c *Controller) awaitAnswers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, bestlog.AnswerWait)
+	defer cancel()
+	due := func(v bestlog.Election) bool { return !v.AnswersOverdue && v.AnswersDue() }
+	for c.active() && slices.ContainsFunc(c.openElections(&bestlog.Query{Limit: math.MaxInt}).Elections, due) {
+		if !peer.Sleep(ctx, 100*time.Millisecond, nil) {
+			return
+		}
+	}
+}
+
 func appendElection(recs []kmeta.Record, out *kmsg.ElectLeadersResponseTopic, n int32, rec *kmeta.PartitionChangeRecord, err *refusal) []kmeta.Record {
 	p := kmsg.NewElectLeadersResponseTopicPartition()
 	p.Partition = n
@@ -99,19 +131,20 @@ func appendElection(recs []kmeta.Record, out *kmsg.ElectLeadersResponseTopic, n 
 	return recs
 }
 
-// asked decides an election that a client asked for.
-func (e *election) asked(t *metadata.Topic, n int32, kind int8) (*kmeta.PartitionChangeRecord, *refusal) {
+// asked decides an election that a client asked for. With the policy Careful, it is that of the preferred replica.
+func (e *election) asked(t *metadata.Topic, n int32, policy bestlog.Policy) (*kmeta.PartitionChangeRecord, *refusal) {
 	if n < 0 || int(n) >= len(t.Partitions) {
 		return nil, refuse(kerr.UnknownTopicOrPartition, fmt.Sprintf("No such partition as %s-%d", t.Name, n))
 	}
 	p := t.Partitions[n]
-	if kind == electPreferred && p.Leader == p.Replicas[0] || kind == electUnclean && p.Leader >= 0 {
+	preferred := policy == bestlog.Careful
+	if (preferred && p.Leader == p.Replicas[0]) || (!preferred && p.Leader >= 0) {
 		return nil, refuse(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
 	ch := e.change(t, n)
-	ch.preferred, ch.unclean = kind == electPreferred, kind == electUnclean
+	ch.preferred, ch.policy, ch.asked = preferred, policy, true
 	switch rec := ch.record(); {
-	case kind == electPreferred && (rec == nil || rec.Leader != p.Replicas[0]):
+	case preferred && (rec == nil || rec.Leader != p.Replicas[0]):
 		return nil, refuse(kerr.PreferredLeaderNotAvailable, "The preferred leader was not available.")
 	case rec == nil || rec.Leader < 0:
 		return nil, refuse(kerr.EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
@@ -59,7 +60,7 @@ func (c *Controller) endMaintenance(img *metadata.Image, recs []kmeta.Record) []
 			})
 			e.avoided = excluding(e.avoided, ended)
 			return e.changes(func(p *metadata.Partition) bool { return p.Leader >= 0 && slices.Contains(ended, p.Replicas[0]) },
-				func(ch *partitionChange) { ch.preferred, ch.unclean = true, false })
+				func(ch *partitionChange) { ch.preferred, ch.policy = true, bestlog.Careful })
 		}
 	}
 	return nil

@@ -5,9 +5,11 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
 )
 
-// Values of a partition's leader recovery state (KIP-704).
+// Values of a partition's leader recovery state (KIP-704). Without an ELR, the last member of the ISR stays in it even if it loses
+// records. In a partition without a leader, recovering says so.
 const (
 	recovered  = 0
 	recovering = 1
@@ -28,22 +30,31 @@ type partitionChange struct {
 	preferred                       bool                 // the first replica leads if it can
 	balanced                        bool                 // the balancer starts its reassignment
 	handOver                        bool                 // the leader stays only if no other replica can lead
-	unclean                         bool                 // any replica may lead if no complete one can
+	policy                          bestlog.Policy       // who may lead if no complete replica can
+	asked                           bool                 // an operator asks for the election, and has waited for the brokers' answers
 }
 
 // change returns a target that equals the partition's state.
 func (e *election) change(t *metadata.Topic, n int32) *partitionChange {
 	e.rules(t)
 	p := t.Partitions[n]
-	return &partitionChange{
-		e: e, topic: t, number: n, before: p, minISR: e.minISR, unclean: e.unclean,
+	ch := &partitionChange{
+		e: e, topic: t, number: n, before: p, minISR: e.minISR,
 		replicas: p.Replicas, isr: p.ISR, adding: p.Adding, removing: p.Removing, recoveryState: p.LeaderRecoveryState,
 	}
+	if e.unclean {
+		ch.policy = bestlog.Unclean
+	}
+	if p.Leader < 0 && len(p.ISR) == 1 && p.LeaderRecoveryState == recovering {
+		ch.incomplete = p.ISR
+	}
+	return ch
 }
 
 func (ch *partitionChange) remove(brokerID int32, lostRecords bool) {
-	if ch.isr = excluding(ch.isr, []int32{brokerID}); lostRecords {
-		ch.incomplete = []int32{brokerID}
+	ch.isr = excluding(ch.isr, []int32{brokerID})
+	if lostRecords {
+		ch.incomplete = append([]int32{brokerID}, ch.incomplete...)
 	}
 }
 
@@ -71,13 +82,18 @@ func (ch *partitionChange) record() *kmeta.PartitionChangeRecord {
 		}
 	case !clean:
 		ch.isr, elr, ch.recoveryState = []int32{leader}, nil, recovering
-	case len(ch.isr) == 0:
+	case !slices.Contains(ch.isr, leader):
 		// The others stay eligible only while the high watermark stands still.
 		ch.isr = []int32{leader}
 		elr = ch.eligible()
 	}
 	if leader >= 0 {
 		lastKnown = nil
+	} else if len(ch.isr) == 1 && len(ch.replicas) > 1 {
+		ch.recoveryState = recovered
+		if slices.Contains(ch.incomplete, ch.isr[0]) {
+			ch.recoveryState = recovering
+		}
 	}
 
 	r, changed := ch.emptyRecord(), false
@@ -163,13 +179,30 @@ func (ch *partitionChange) online(brokerID int32) bool {
 	return b != nil && slices.Contains(ch.replicas, brokerID) && b.HasOnline(ch.directory(brokerID))
 }
 
-// elect keeps the leader if it can. Otherwise it takes the first replica of the ISR, or of the ELR if the
-// ISR is empty; then the last known leader if both are empty; then any replica, if that is allowed.
-func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
-	complete := ch.isr
-	if len(complete) == 0 {
-		complete = elr
+// complete returns the replicas that a clean election can choose: the ISR, or the ELR if the ISR has none.
+func (ch *partitionChange) complete(elr []int32) []int32 {
+	if isr := excluding(ch.isr, ch.incomplete); len(isr) > 0 {
+		return isr
 	}
+	return elr
+}
+
+// lastLeader returns the replica that Kafka elects when none is known to be complete, or -1.
+func (ch *partitionChange) lastLeader() int32 {
+	switch p := ch.before; {
+	case p.Leader >= 0:
+		return p.Leader
+	case len(p.ISR) == 1:
+		return p.ISR[0]
+	case ch.e.elr && len(p.LastKnownELR) == 1:
+		return p.LastKnownELR[0]
+	}
+	return -1
+}
+
+// elect keeps the leader if it can. Otherwise it takes the first complete replica, or else one that may lack records.
+func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
+	complete := ch.complete(elr)
 	candidates := append([]int32{ch.before.Leader}, ch.replicas...)
 	if ch.preferred && !slices.Contains(ch.e.avoided, candidates[1]) {
 		candidates[0], candidates[1] = candidates[1], candidates[0]
@@ -185,13 +218,36 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 			return id, true
 		}
 	}
-	if last := ch.before.LastKnownELR; ch.e.elr && len(complete) == 0 && len(last) == 1 && ch.online(last[0]) {
-		return last[0], false
+	if ch.e.img.ComparesLogs(ch.replicas) {
+		return ch.electBestLog(), false
 	}
-	if i := slices.IndexFunc(ch.replicas, ch.online); ch.unclean && i >= 0 {
-		return ch.replicas[i], false
+	if last := ch.lastLeader(); len(complete) == 0 && ch.online(last) {
+		return last, false
 	}
-	return -1, true
+	return ch.electFirstOnline(), false
+}
+
+// electBestLog returns the winner of the comparison of logs, or -1. keeps I9
+func (ch *partitionChange) electBestLog() int32 {
+	v := ch.comparison()
+	v.AnswersOverdue = v.AnswersOverdue || ch.asked
+	if leader := v.Winner(ch.policy); leader >= 0 {
+		ch.useAnsweredDirectory(leader)
+		return leader
+	}
+	// An unclean election needs no answers where it has no choice, and goes without those that do not come.
+	if v.Running() == 1 || v.AnswersOverdue {
+		return ch.electFirstOnline()
+	}
+	return -1
+}
+
+// electFirstOnline is Kafka's unclean election. It returns -1 if the policy forbids it.
+func (ch *partitionChange) electFirstOnline() int32 {
+	if i := slices.IndexFunc(ch.replicas, ch.online); i >= 0 && ch.policy != bestlog.Careful {
+		return ch.replicas[i]
+	}
+	return -1
 }
 
 func containsAll(ids, wanted []int32) bool {

@@ -51,6 +51,7 @@ func (c *Controller) RegisterBroker(ctx context.Context, r *kmsg.BrokerRegistrat
 			c.sessions.touch(r.BrokerID, -1)
 			old := d.img.Broker(r.BrokerID)
 			if old == nil || old.IncarnationID != r.IncarnationID { // keeps I6
+				c.ballots.forgetBroker(r.BrokerID)
 				clean := old != nil && r.Version >= 3 && r.PreviousBrokerEpoch == old.Epoch
 				return append(c.election(d.img).leave(r.BrokerID, !clean), reg), nil
 			}

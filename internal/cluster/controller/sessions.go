@@ -115,6 +115,7 @@ func (c *Controller) runSessions() {
 	for ticks := 0; c.pause(peer.UntilTick(c.options.NodeID, liveness.Tick)); ticks++ {
 		if ticks%10 == 0 {
 			c.relieveStalled()
+			c.ballots.forgetDecided(c.Image())
 		}
 		c.options.Liveness.Tick(c.ctx)
 		c.sessions.tick()

@@ -11,6 +11,8 @@ const (
 	RaftKey int16 = 30000 // a raft message between voters; it has no response
 	PingKey int16 = 30001 // a broker's liveness signal
 	LoadKey int16 = 30002 // a broker's load, for the balancer
+	// ElectionKey is a broker's description of its logs, or a query of the open elections. Package bestlog has the messages.
+	ElectionKey int16 = 30003
 )
 
 // EraseKey is the private API of broker listeners that quire erase uses. Package erase has its messages.

@@ -52,7 +52,7 @@ func expectedWait(req kmsg.Request) (wait time.Duration, known bool) {
 		kmsg.BrokerHeartbeat, kmsg.BrokerRegistration, kmsg.ControllerRegistration,
 		kmsg.AlterPartition, kmsg.AssignReplicasToDirs, kmsg.AllocateProducerIDs, kmsg.AddPartitionsToTxn,
 		kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState, kmsg.DeleteShareGroupState,
-		kmsg.ReadShareGroupStateSummary, kmsg.Key(PingKey), kmsg.Key(LoadKey):
+		kmsg.ReadShareGroupStateSummary, kmsg.Key(PingKey), kmsg.Key(LoadKey), kmsg.Key(ElectionKey):
 		return 0, true
 	}
 	return 0, false

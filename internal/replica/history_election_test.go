@@ -1,0 +1,225 @@
+package replica_test
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// The promise of the election: if a replica that returns still has an acknowledged record, the partition keeps it. It holds through
+// any number of faults, also in a reckless history. So the check is that no replica ever truncates such a record.
+
+const electionWait = 5 * time.Minute
+
+// A promise is the model's part for elections.
+type promise struct {
+	// promised has each batch that was committed. It is false for one that the promise does not cover.
+	promised map[batch]bool
+	// waived means that an operator or the end of the wait has elected without a replica that might have had more.
+	waived          bool
+	leaderlessSince time.Time
+	answers         map[int32]answer // as they arrived at the controller
+}
+
+type answer struct {
+	brokerEpoch int64
+	leaderEpoch metadata.Epoch
+}
+
+// A comparisonMode says which processes describe their logs. Without all of them the controller elects as Kafka's does.
+type comparisonMode uint8
+
+const (
+	allCompare comparisonMode = iota
+	noneCompare
+	someCompare // as during an upgrade
+)
+
+func (c *cluster) processCompares() bool {
+	return c.comparison == allCompare || (c.comparison == someCompare && c.counter%4 > 0)
+}
+
+func (c *cluster) sendLogReport(_ context.Context, report *bestlog.Report) error {
+	body, err := json.Marshal(bestlog.Request{Report: report})
+	must(err)
+	_, err = c.pool.send(nil, &peer.Private{APIKey: peer.ElectionKey, Body: body})
+	return err
+}
+
+func (c *cluster) deliverLogReport(body []byte) {
+	var req bestlog.Request
+	must(json.Unmarshal(body, &req))
+	r := req.Report
+	if a := r.Answers[0]; a.Log != nil && c.isCurrent(r.Broker, answer{r.BrokerEpoch, a.LeaderEpoch}, c.meta()) {
+		c.answers[r.Broker] = answer{r.BrokerEpoch, a.LeaderEpoch}
+	}
+	_, err := c.controller.HandleElection(ctx, body)
+	must(err)
+}
+
+func (c *cluster) isCurrent(broker int32, a answer, meta *metadata.Partition) bool {
+	b := c.Image().Broker(broker)
+	return b != nil && a == answer{b.Epoch, meta.LeaderEpoch}
+}
+
+// describeLogs has each running broker learn the metadata and describe its log.
+func (c *cluster) describeLogs() {
+	c.publish()
+	for _, h := range c.hosts {
+		if p := h.process; p != nil {
+			c.finish(p, describing)
+			c.round(p, describing)
+		}
+	}
+}
+
+// cutAllPower takes a different tail from each log. The brokers named by arg return, in an order that it chooses too.
+func (c *cluster) cutAllPower(first *host, arg uint32) {
+	if !c.reckless && !c.flushes {
+		return
+	}
+	for i, h := range c.hosts {
+		if h.process != nil && c.risk(h, !c.flushes) {
+			c.cutPower(h, arg+uint32(i))
+		}
+	}
+	for i := range c.hosts {
+		if h := c.hosts[(int(first.id)+i)%len(c.hosts)]; arg>>(3*i)%8 > 0 {
+			c.start(h)
+			c.unfence(h)
+			c.afterStep()
+		}
+	}
+}
+
+// waitOut lets the time pass for which an election waits for a replica.
+func (c *cluster) waitOut(*host, uint32) {
+	if c.meta().Leader < 0 {
+		c.describeLogs()
+		c.afterStep()
+		time.Sleep(electionWait)
+		c.describeLogs()
+	}
+}
+
+// electBestLive is an operator's election after all brokers have answered. It must keep what any live replica has.
+func (c *cluster) electBestLive() {
+	c.describeLogs()
+	if c.afterStep(); c.meta().Leader >= 0 {
+		return
+	}
+	meta, waived := c.meta(), c.waived
+	live := slices.DeleteFunc(slices.Clone(meta.Replicas), func(id int32) bool {
+		return !c.Image().Broker(id).Active() || !c.hosts[id-1].serves()
+	})
+	c.electUnclean()
+	if leader := c.meta().Leader; slices.Contains(live, leader) && !waived && c.comparison == allCompare {
+		for _, id := range live {
+			c.checkKeeps(c.hosts[leader-1], c.hosts[id-1], "an unclean election")
+		}
+	}
+}
+
+func (h *host) serves() bool {
+	part := h.process.partition()
+	return part != nil && part.CheckReplica(-1) == nil
+}
+
+// notePromise is called for each committed batch. The exception of docs/design/durability.md is a batch that was committed after a
+// deposed leader had written others at its offsets.
+func (c *cluster) notePromise(b batch) {
+	if _, known := c.promised[b]; known {
+		return
+	}
+	c.promised[b] = true
+	for _, rival := range c.written {
+		if rival.epoch > b.epoch && rival.first <= b.last {
+			c.promised[b] = false
+		}
+	}
+}
+
+func (c *cluster) isPromised(b batch) bool { return c.promised[b] && b.last >= c.deletedTo }
+
+// checkKeeps checks that a leader has each batch of another replica that is promised, or that is below its high watermark.
+func (c *cluster) checkKeeps(leader, other *host, election string) {
+	if !leader.serves() || !other.serves() {
+		return
+	}
+	kept, part := readBatches(leader.process.partition().Log(), nil), other.process.partition()
+	for _, b := range readBatches(part.Log(), nil) {
+		knownCommitted := b.last >= c.deletedTo && b.last < part.HighWatermark()
+		if (c.isPromised(b) || knownCommitted) && !slices.Contains(kept, b) {
+			violated("bestlog I1: %s chose broker %d, which lacks the committed offset %d of broker %d", election, leader.id, b.first, other.id)
+		}
+	}
+}
+
+// checkTruncation compares the batches of a log with those that it had at the last check.
+func (c *cluster) checkTruncation(h *host, before []batch) {
+	if c.waived || c.comparison != allCompare {
+		return
+	}
+	for _, b := range before {
+		if c.isPromised(b) && !slices.Contains(h.batches, b) {
+			violated("controller I9: broker %d has truncated the acknowledged offset %d", h.id, b.first)
+		}
+	}
+}
+
+// noteElection looks at a decision of the controller that changed the leader epoch.
+func (c *cluster) noteElection(was, now *metadata.Partition) {
+	if now.Leader < 0 {
+		c.leaderlessSince = time.Now()
+		return
+	}
+	if was.Leader >= 0 || c.waived || c.comparison != allCompare {
+		return
+	}
+	leader := c.hosts[now.Leader-1]
+	clean := slices.Contains(was.ELR, leader.id) || (slices.Contains(was.ISR, leader.id) && now.LeaderRecoveryState == 0)
+	if clean || len(now.Replicas) == 1 {
+		return
+	}
+	waitEnded := time.Since(c.leaderlessSince) >= electionWait
+	for _, id := range now.Replicas {
+		answered := c.isCurrent(id, c.answers[id], was)
+		switch {
+		case answered && (c.Image().Broker(id).Active() || !waitEnded):
+			c.checkKeeps(leader, c.hosts[id-1], "the comparison")
+		case answered: // it has gone away since
+			c.waived = true
+		case !waitEnded:
+			violated("bestlog I2: broker %d is elected before broker %d has answered", leader.id, id)
+		default:
+			c.checkKafkaWouldElect(was)
+			c.waived = true
+		}
+	}
+}
+
+// checkKafkaWouldElect checks an election that goes without a replica. The last leader must have answered, and not have lost its log.
+func (c *cluster) checkKafkaWouldElect(was *metadata.Partition) {
+	last := slices.Concat(was.ISR, was.LastKnownELR)
+	if len(was.ELR) > 0 || len(last) != 1 || !c.isCurrent(last[0], c.answers[last[0]], was) {
+		violated("bestlog I2: a leader is elected without the replica that Kafka would wait for")
+	}
+	if h := c.hosts[last[0]-1]; h.erased && h.serves() && h.process.partition().Log().LossMarked() {
+		violated("bestlog I2: a leader is elected although the last one has lost flushed records, and a replica is away")
+	}
+}
+
+// forgetMovedAway ends the promise for the batches of a replica that a reassignment drops, where a fault may have left no other copy.
+func (c *cluster) forgetMovedAway(h *host) {
+	if !c.mayLose {
+		return
+	}
+	for _, b := range h.batches {
+		c.promised[b] = false
+	}
+}

@@ -1,0 +1,91 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// While a partition has no leader, each broker describes its log to the controller, which may have to elect the best one.
+
+const (
+	// logReportInterval is the pause before a report is repeated. The controller does not store it, and may be replaced.
+	logReportInterval = time.Second
+	logReportTimeout  = 10 * time.Second
+)
+
+// EventElectionDropped is the kind of the event that names committed records which an election removed.
+const EventElectionDropped = "election-dropped"
+
+func (m *Manager) runLogReports() {
+	var repeat <-chan time.Time
+	for {
+		select {
+		case <-m.ctx.Done():
+			return
+		case <-m.logsDue:
+		case <-repeat:
+		}
+		repeat = nil
+		if m.reportLogs() {
+			repeat = time.After(logReportInterval)
+		}
+	}
+}
+
+// reportLogs describes the logs of the partitions without a leader, and reports whether there are any.
+func (m *Manager) reportLogs() bool {
+	var answers []bestlog.Answer
+	directories := m.directoryIDs()
+	for _, p := range m.known() {
+		if p.state.Load().awaitsElection() {
+			if a, ok := p.describeLog(directories); ok {
+				answers = append(answers, a)
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(m.ctx, logReportTimeout)
+	defer cancel()
+	for chunk := range slices.Chunk(answers, partitionsPerRequest) {
+		if err := m.o.ReportLogs(ctx, &bestlog.Report{Broker: m.o.NodeID, BrokerEpoch: m.o.BrokerEpoch(), Answers: chunk}); err != nil {
+			m.o.Log.Debug("cannot describe the logs of partitions without a leader to the controller", "error", err)
+			break
+		}
+	}
+	return len(answers) > 0
+}
+
+func (s *state) awaitsElection() bool { return !s.gone && s.leader < 0 && len(s.meta.Replicas) > 1 }
+
+// describeLog is false if the partition has a leader by now. keeps I16
+func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answer, bool) {
+	p.mu.RLock() // so that no new leader epoch begins meanwhile
+	defer p.mu.RUnlock()
+	s := p.state.Load()
+	a := bestlog.Answer{TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch}
+	if !s.awaitsElection() || !s.healthy() {
+		return a, s.awaitsElection()
+	}
+	var epochs []bestlog.EpochStart
+	for _, e := range s.log.Epochs() {
+		epochs = append(epochs, bestlog.EpochStart{Epoch: e.Epoch, Start: e.StartOffset})
+	}
+	start := s.log.StartOffset()
+	log := bestlog.Describe(start, max(p.HighWatermark(), start), s.log.EndOffset(), epochs)
+	log.Lost = s.duties.marked
+	a.Log, a.Directory = &log, directories[path.Dir(s.log.Dir())]
+	return a, true
+}
+
+// noteDropped records that an election removed the offsets from from up to end.
+func (p *Partition) noteDropped(from, end Offset, cause string) {
+	p.m.o.Events(storage.Event{
+		Partition: p.tp, Kind: EventElectionDropped, Offset: from, Cause: fmt.Sprintf("the offsets %d to %d are gone: %s", from, end-1, cause),
+	})
+}
