@@ -34,7 +34,7 @@ func missingPermission(s acl.Session, r *http.Request) string {
 		if op, resource, name = acl.Describe, acl.Group, r.FormValue("group"); name == "" {
 			return "" // they leave out what the client may not describe
 		}
-	case "/explain/acl", "/controllers", "/cluster": // with that right, DescribeLogDirs names all topics too
+	case "/explain/acl", "/controllers", "/cluster", "/elections": // with that right, DescribeLogDirs names all topics too
 		op = acl.Describe
 	}
 	if s.Allowed(op, resource, name) {

@@ -68,7 +68,7 @@ func (a *Server) explainRoutes(mux *http.ServeMux) {
 		}
 		return r, err
 	}))
-	mux.HandleFunc("GET /explain/leader", a.explain(leaderKeys, a.explainLeader))
+	mux.HandleFunc("GET /explain/leader", a.showLeaders)
 	mux.HandleFunc("GET /explain/config", a.explainConfig)
 	mux.HandleFunc("GET /explain/acl", a.explainACL)
 	mux.HandleFunc("GET /events", a.showEvents)

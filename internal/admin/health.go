@@ -213,7 +213,7 @@ var replicaFixes = map[string]string{
 	history.Disk:    "the log of broker %d names the error: add the directory again if it was removed from log.dirs, otherwise free or replace the disk",
 	stateBehind:     "check the disk, network and replication throttle of broker %d",
 	stateAdding:     "wait for broker %d, or raise the reassignment's throttle",
-	stateIneligible: "start the other replicas; kafka-leader-election --election-type unclean can elect broker %d, but may lose records",
+	stateIneligible: "start the other replicas; quire cluster elect can elect broker %d or a better one, but may lose records",
 }
 
 // partitionFindings has one finding for each condition and broker that causes it.

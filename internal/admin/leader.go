@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
 	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -21,6 +22,9 @@ type LeaderReport struct {
 	MinISR      int             `json:"minIsr"`
 	Replicas    []ReplicaReport `json:"replicas"`
 	History     history.Events  `json:"history"`
+	// OpenElection is set while there is no leader and the logs are compared, unless OpenElectionUnknown says why not.
+	OpenElection        *bestlog.Status `json:"openElection,omitempty"`
+	OpenElectionUnknown string          `json:"openElectionUnknown,omitempty"`
 }
 
 // A ReplicaReport describes one replica. Only the leader knows its progress.
@@ -33,15 +37,6 @@ type ReplicaReport struct {
 	LogEnd    storage.Offset `json:"logEndOffset"`    // -1: unknown
 	Lag       int64          `json:"lag"`
 	LastFetch int64          `json:"lastFetch,omitempty"` // ms
-}
-
-func (a *Server) explainLeader(tp storage.TopicPartition) (any, error) {
-	img := a.node.Image()
-	t := img.Topic(tp.Topic)
-	if t == nil || int(tp.Partition) >= len(t.Partitions) {
-		return nil, errNoLog
-	}
-	return a.LeaderReport(img, t, tp), nil
 }
 
 // LeaderReport describes the replicas of a partition of t.

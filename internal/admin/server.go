@@ -21,6 +21,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
 	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/scrub"
@@ -58,6 +59,7 @@ type Options struct {
 	Quotas        *quota.Manager
 	Quorum        *quorum.Quorum
 	Controller    kmsg.Requestor
+	Elections     func(context.Context, bestlog.Query) (*bestlog.Response, error)
 	History       *history.History
 	Scrub         func() scrub.Stats
 	Strays        func() ([]stray.Directory, error)
@@ -132,6 +134,7 @@ func (a *Server) routes() http.Handler {
 	mux.HandleFunc("GET /controllers", a.showControllers)
 	mux.HandleFunc("GET /health", a.showHealth)
 	mux.HandleFunc("GET /cluster", a.showCluster)
+	mux.HandleFunc("GET /elections", a.showElections)
 	mux.HandleFunc("GET /cluster/load", a.showLoad)
 	root := http.NewServeMux()
 	// Requests that wait for other brokers must not use up the slots for those brokers' own requests, or for scrapes.

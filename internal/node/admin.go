@@ -19,6 +19,7 @@ func (n *Node) newAdmin() *admin.Server {
 		Brokers: n.toBrokers, StorageEvents: &n.events, GroupEvents: &n.groupEvents,
 		ID: n.id, Quorum: n.quorum, Controller: n.toController, History: n.history, Scrub: n.scrubber.Stats, MinISR: n.minISR,
 		Authorizer: n.authorizer, Quotas: n.quotas, Load: n.load, Strays: n.strays.List, Balancer: n.balancerSettings,
+		Elections:   n.toController.Elections,
 		Connections: func() int { return n.wire.Connections() }, Ready: n.readiness, TLS: n.tls, Access: n.adminAccess, Log: n.log,
 	})
 }

@@ -60,6 +60,7 @@ declare namespace Api {
   interface Partition extends Allowed { leader: number; logStartOffset: number; lastStableOffset: number; highWatermark: number; logEndOffset: number; segments: Segment[]; replication?: Replicas }
   interface Segment { baseOffset: number; endOffset: number; bytes: number; largestTimestamp: number; active: boolean }
   interface Replicas { leaderEpoch: number; minIsr: number; replicas: { broker: number; inSync: boolean; state?: string; logEndOffset: number; lag: number }[]; history: { at: number; broker: number; kind: string; cause?: string }[] }
+  interface Elections { elections: { partition: number; best: number; explanation: string[] }[]; total: number; unknown?: string }
   interface Lookup { offset: number; removed?: boolean; segment: number; file: string; fileBytes: number; timeIndex?: IndexSearch; offsetIndex: IndexSearch; scanned: ScannedBatch[]; scannedCount: number }
   interface IndexSearch { target: number; entries: number; probes: { key: number; value: number; above: boolean }[]; result: number }
   interface ScannedBatch { position: number; bytes: number; baseOffset: number; lastOffset: number; maxTimestamp: number }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/metadata/history"
@@ -32,6 +33,11 @@ func showLeaders(w io.Writer, body []byte) error {
 		}
 		for _, one := range r.Replicas {
 			fmt.Fprintf(w, "  broker %d: %s\n", one.Broker, replicaText(one))
+		}
+		if r.OpenElection != nil {
+			fmt.Fprintf(w, "  election:\n    %s\n", strings.Join(r.OpenElection.Explanation, "\n    "))
+		} else if r.OpenElectionUnknown != "" {
+			fmt.Fprintf(w, "  the replicas' logs are unknown: %s\n", r.OpenElectionUnknown)
 		}
 		if len(r.History) > 1 {
 			fmt.Fprintln(w, "  history:")

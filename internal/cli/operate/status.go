@@ -23,8 +23,9 @@ const statusAbout = `Example:
 
 Usage: quire cluster status [--json] [--wait [--brokers N] [--timeout DURATION]]
 
-Shows the brokers and their load, the controller quorum, running operations, findings, and how many failures the cluster
-can survive now. --wait first waits until every node is up, every replica is in sync, and none moves between log directories.
+Shows the brokers and their load, the controller quorum, running operations, partitions without a leader, findings, and how
+many failures the cluster can survive now. --wait first waits until every node is up, every replica is in sync, and none
+moves between log directories.
 Exit code: 0, or 1 if the cluster or its active controller does not answer or --wait times out, 2 usage error.
 `
 
@@ -34,6 +35,8 @@ type status struct {
 	Findings []admin.Finding `json:"findings"`
 	// FindingsError says why Findings is missing.
 	FindingsError string `json:"findings_error,omitempty"`
+	// Elections is nil if the broker runs an earlier release.
+	Elections *admin.ElectionsReport `json:"elections,omitempty"`
 }
 
 // Status is `quire cluster status`.
@@ -74,6 +77,7 @@ func Status(env command.Env, args []string) int {
 		if err := s.get("/health", nil, &st.Findings); err != nil {
 			st.FindingsError = err.Error()
 		}
+		st.Elections = s.elections()
 		if !*asJSON {
 			c.showStatus(st)
 		} else if err := command.WriteJSON(env.Stdout, st); err != nil {
@@ -118,6 +122,7 @@ func (c *clusterCommand) showStatus(st status) {
 	c.say("")
 	command.WriteTable(c.Env.Stdout, []string{"BROKER", "RACK", "STATE", "REPLICAS", "BEHIND", "LEADERS", "SIZE", "FREE"}, rows)
 	c.showOperations(st.ClusterReport)
+	c.showElections(st.Elections)
 
 	switch {
 	case st.FindingsError != "":

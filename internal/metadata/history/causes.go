@@ -58,10 +58,23 @@ func (c change) whyLeft(broker int32) string {
 	return Lag
 }
 
+// comparedLogs reports whether the replicas' brokers and all controllers take part in the comparison of logs.
+func (c change) comparedLogs() bool {
+	img := c.delta.After
+	for controller := range img.Controllers() {
+		if !img.NodeHas(controller.ID, metadata.ElectionFeature) {
+			return false
+		}
+	}
+	return img.ComparesLogs(c.after.Replicas) && slices.Collect(img.Controllers()) != nil
+}
+
 func (c change) whyElected() string {
 	old, leader := c.before.Leader, c.after.Leader
 	switch {
-	case leader >= 0 && !slices.Contains(c.before.ISR, leader) && !slices.Contains(c.before.ELR, leader):
+	case leader >= 0 && !c.before.KnownComplete(leader) && c.comparedLogs():
+		return "it had the best live log, and no live replica was known to have all committed records"
+	case leader >= 0 && !c.before.KnownComplete(leader):
 		return "unclean election: no replica was known to have all committed records"
 	case old < 0:
 		return "it was the first eligible replica to return"

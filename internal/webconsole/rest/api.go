@@ -124,6 +124,7 @@ func routes() []route {
 		{"POST", topic + "/erasures", anyBroker, erasureRoute(storeErasure)},
 		{"POST", topic + "/erasures/count", anyBroker, erasureRoute(countKey)},
 		{"POST", topic + "/erasures/report", anyBroker, erasureRoute(reportErasures)},
+		{"GET", topic + "/elections", anyBroker, listElections},
 		{"POST", topic + "/partitions", anyBroker, addPartitions},
 		{"GET", topic + "/offsets", anyBroker, listOffsets},
 		{"GET", topic + "/groups", anyBroker, listCommits},

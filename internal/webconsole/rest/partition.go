@@ -2,8 +2,10 @@ package rest
 
 import (
 	"math"
+	"slices"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
@@ -61,6 +63,28 @@ func describePartition(c *call) (any, error) {
 		v.Replication = new(c.node.Admin.LeaderReport(c.img, c.img.Topic(tp.Topic), tp))
 	}
 	return v, nil
+}
+
+// electionsListed bounds the partitions of one response.
+const electionsListed = 20
+
+// listElections describes a topic's partitions without a leader, or the one that the query names.
+func listElections(c *call) (any, error) {
+	t, err := c.topic(acl.DescribeConfigs)
+	if err != nil {
+		return nil, err
+	}
+	partition := c.number("partition", -1, 0, math.MaxInt32)
+	if c.invalid != nil {
+		return nil, c.invalid
+	}
+	if partition < 0 {
+		return c.node.Admin.Elections(c.ctx, t.Name, electionsListed), nil
+	}
+	report := c.node.Admin.Elections(c.ctx, t.Name, math.MaxInt)
+	report.Elections = slices.DeleteFunc(report.Elections, func(e bestlog.Status) bool { return int64(e.Partition) != partition })
+	report.Total = len(report.Elections)
+	return report, nil
 }
 
 func traceLookup(c *call) (any, error) {

@@ -4,6 +4,7 @@ import { plural, relative, size, sum, time, unknown } from '../lib/format.js';
 import { partitionPath, topicPath, withParams } from '../lib/router.js';
 import { badge, bar, card, code, gaps, heading, html, loaded, muted, table, tabs } from '../lib/widgets.js';
 import { Cleaner } from './cleaner.js';
+import { Elections } from './elections.js';
 import { Find } from './find.js';
 import { Retention } from './retention.js';
 import { legend, offsetsOf, ruler } from './ruler.js';
@@ -37,6 +38,7 @@ export function Partition({ topic, partition, tab }) {
   const resource = useApi(path, { every: 1000 });
   return html`
     ${heading(`${topic}-${partition}`, [['/topics', 'Topics'], [`${topicPath(topic)}/partitions`, topic]], html`<a class="button" href=${withParams(topicPath(topic), { partition })}>Browse records</a>`)}
+    ${resource.error && h(Elections, { topic, partition })}
     ${loaded(resource, (log) => {
     const props = { topic, partition, path, log };
     const seesConfigs = log.allowed.includes('DescribeConfigs');

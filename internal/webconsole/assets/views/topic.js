@@ -7,6 +7,7 @@ import { groupPath, navigate, partitionPath, topicPath } from '../lib/router.js'
 import { badge, bar, card, heading, html, link, loaded, muted, notice, stats, table, tabs } from '../lib/widgets.js';
 import { Configs } from './configs.js';
 import { DeleteData } from './deletedata.js';
+import { Elections } from './elections.js';
 import { mayOperate, replicationButton } from './operations.js';
 import { Produce } from './produce.js';
 import { Records } from './records.js';
@@ -76,6 +77,7 @@ export function Topic({ name, tab }) {
       Partitions: count(topic.partitions), Replication: [topic.replicationFactor, health(topic)], Offsets: count(topic.offsets),
       'On disk': size(topic.bytes), Cleanup: topic.cleanupPolicy?.replace(',', ', ') ?? unknown, Retention: retentionOf(topic),
     }),
+    topic.partitionList.some((p) => p.leader < 0) && topic.allowed.includes('DescribeConfigs') && h(Elections, { topic: name }),
     tabs((rest) => topicPath(name) + rest, tab, [
       ['', 'Records', () => h(Records, { ...topic, key: topic.id }), topic.allowed.includes('Read')], ['partitions', 'Partitions', () => partitionCard(topic)],
       ['groups', 'Groups', () => h(Consumers, topic)], ['configs', 'Configs', () => h(Configs, topic), topic.allowed.includes('DescribeConfigs')],
