@@ -99,16 +99,7 @@ func BenchmarkFailoverOfManyPartitions(b *testing.B) {
 		c.addIdle(0, topics*1000)
 		victim := 0
 		reportRounds(c.b, func() []figure {
-			meta, err := (&kmsg.MetadataRequest{}).RequestWith(c.b.Context(), c.nodes[victim])
-			c.must(err)
-			pending := map[[16]byte][]kmsg.ProduceRequestTopicPartition{}
-			for _, t := range meta.Topics {
-				for _, p := range t.Partitions {
-					if int(p.Leader) == victim {
-						pending[t.TopicID] = append(pending[t.TopicID], kmsg.ProduceRequestTopicPartition{Partition: p.Partition, Records: pack(200, 100)})
-					}
-				}
-			}
+			pending := c.batchesFor(victim)
 			time.Sleep(3 * time.Second)
 			began := time.Now()
 			c.kill(victim)
@@ -121,6 +112,21 @@ func BenchmarkFailoverOfManyPartitions(b *testing.B) {
 			return []figure{{"s", took.Seconds()}}
 		})
 	})
+}
+
+// batchesFor returns a batch for each partition that a node leads, by topic.
+func (c *cluster) batchesFor(id int) map[[16]byte][]kmsg.ProduceRequestTopicPartition {
+	meta, err := (&kmsg.MetadataRequest{}).RequestWith(c.b.Context(), c.nodes[id])
+	c.must(err)
+	pending := map[[16]byte][]kmsg.ProduceRequestTopicPartition{}
+	for _, t := range meta.Topics {
+		for _, p := range t.Partitions {
+			if int(p.Leader) == id {
+				pending[t.TopicID] = append(pending[t.TopicID], kmsg.ProduceRequestTopicPartition{Partition: p.Partition, Records: pack(200, 100)})
+			}
+		}
+	}
+	return pending
 }
 
 // electPreferred reports whether every partition is led by its first replica, and asks for that if not.

@@ -48,8 +48,6 @@ func TestLastLeaderWithNewDiskErasesNoReplica(t *testing.T) {
 				c.start(A, B, C)
 				c.stop(A)
 				c.start(A)
-				time.Sleep(2 * time.Second)
-				c.electUnclean()
 				c.expect("x", "y")
 			})
 		})
@@ -64,7 +62,6 @@ func TestPartitionWithOnlyNewDisksCanGetALeader(t *testing.T) {
 			c.wipe(id)
 			c.start(id)
 		}
-		c.electUnclean()
 		c.expect()
 	})
 }
@@ -121,7 +118,6 @@ func TestLastLeaderWithOneDiskReplacedErasesNoReplica(t *testing.T) {
 		c.must(fsys.RemoveAll(dir))
 		c.must(node.Format(fsys, dir, clusterID, A))
 		c.start(A)
-		c.electUnclean()
 		c.expect("x")
 	}, "log.dirs=disk1,disk2", "metadata.log.dir=disk2")
 }
@@ -154,8 +150,6 @@ func TestLastLeaderThatLostFlushedRecordsErasesNoReplica(t *testing.T) {
 				lose(c)
 				c.start(A)
 				c.start(B, C)
-				time.Sleep(3 * time.Second)
-				c.electUnclean()
 				c.expect("w", "x", "y", "z")
 			})
 		})

@@ -129,6 +129,9 @@ func runSchedule(c *cluster) {
 	if c.random.IntN(4) == 0 {
 		s.idleStall()
 	}
+	if c.random.IntN(3) == 0 {
+		s.blackout()
+	}
 	c.t.Logf("history %08x", crc32.ChecksumIEEE(fmt.Append(nil, s.committedRecords)))
 }
 

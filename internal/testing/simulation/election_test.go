@@ -1,0 +1,140 @@
+package simulation
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/metadata/bestlog"
+)
+
+// crashWithShortLastLeader writes x and y, and crashes all brokers. A is the last leader, and loses y.
+func (c *cluster) crashWithShortLastLeader() {
+	c.put("x", "y")
+	time.Sleep(6 * time.Second) // the high watermarks are checkpointed
+	c.kill(B, C)
+	c.awaitISR(A, A)
+	c.kill(A)
+	c.damage(A, "t-0", ".log", cutInHalf)
+	c.awaitLeaderless()
+}
+
+func (c *cluster) awaitLeaderless() {
+	c.await("t has no leader", func() bool { return c.leader("t") < 0 })
+}
+
+func (c *cluster) staysLeaderless(d time.Duration) {
+	c.t.Helper()
+	if time.Sleep(d); c.leader("t") >= 0 {
+		c.t.Fatalf("SAFETY: broker %d is elected while another may have more", c.leader("t"))
+	}
+}
+
+func TestBestLogLeadsAfterACrashOfAll(t *testing.T) {
+	for _, elr := range []bool{true, false} {
+		t.Run(fmt.Sprint("ELR=", elr), func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				if !elr {
+					c.disableELR()
+				}
+				c.crashWithShortLastLeader()
+				c.start(A, C)
+				c.staysLeaderless(3 * time.Second)
+				c.shows(C, "/explain/leader?topic=t", "Broker 2: live; last epoch 0, log end offset 1", "waits for broker 3", "make broker 4 the leader")
+				c.start(B)
+				c.expect("x", "y")
+				c.shows(B, "/explain/leader?topic=t", "it had the best live log")
+			})
+		})
+	}
+}
+
+func TestElectionWaitsForASetTime(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.setDefault(bestlog.TimeoutKey, 60_000))
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
+		c.crashWithShortLastLeader()
+		c.start(B)
+		c.staysLeaderless(2 * time.Minute) // Kafka would wait for A too
+		c.shows(B, "/elections", "without a time limit")
+		c.start(A)
+		c.staysLeaderless(55 * time.Second)
+		c.shows(B, "/elections", "waits for broker 4, for another")
+		time.Sleep(7 * time.Second)
+		if leader := c.leader("t"); leader != B {
+			c.t.Fatalf("broker %d leads after the wait", leader)
+		}
+		c.expect("x", "y")
+	})
+}
+
+func TestNewControllerStartsTheElectionOver(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.crashWithShortLastLeader()
+		c.start(A, B)
+		c.kill(1)
+		c.start(1, C)
+		c.expect("x", "y")
+	})
+}
+
+func TestUncleanElectionTakesTheBestLiveLog(t *testing.T) {
+	for name, elect := range map[string]func(*cluster){
+		"by an operator": func(c *cluster) { c.awaitLeaderless(); c.electUnclean() },
+		"by the setting": func(*cluster) {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
+				c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", fmt.Sprint(name == "by the setting")))
+				c.put("x")
+				defer c.starve(A, B)()
+				c.put("y")
+				defer c.starve(A, C)()
+				c.put("z")
+				c.awaitISR(A, A)
+				time.Sleep(6 * time.Second)
+				c.kill(A)
+				elect(c)
+				c.awaitISR(C, B, C)
+				c.expect("x", "y")
+				c.shows(A, "/events?kind=election-dropped", "the offsets 2 to 2 are gone")
+			})
+		})
+	}
+}
+
+func TestLossOnAllReplicasIsAnEvent(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.crashWithShortLastLeader()
+		c.damage(B, "t-0", ".log", cutInHalf)
+		c.damage(C, "t-0", ".log", cutInHalf)
+		c.expect("x")
+		c.shows(A, "/events?kind=election-dropped", "the offsets 1 to 1 are gone")
+	})
+}
+
+func TestVoterThatYieldsStaysEligible(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.voters = 5
+		c.launch(5)
+		c.heal()
+		c.must(c.create("t", []int32{1, 2, 3}))
+		c.put("x")
+		c.stop(1)
+		c.awaitISR(2, 2, 3)
+		c.put("y")
+		c.kill(3, 4, 5)
+		time.Sleep(10 * time.Second)
+		c.recoverOn(1, c.copyMetadata(2, 1))
+		c.pointAt(1, 1)
+		c.start(1)
+		c.expectSuperseded(2)
+		c.dropMetadata(2)
+		c.pointAt(2, 1)
+		c.start(2)
+		c.awaitISR(2, 1, 2)
+	})
+}
