@@ -74,7 +74,8 @@ var quorumMutations = []mutation{
 
 // cleanerMutations must be noticed by the cleaner histories.
 var cleanerMutations = []mutation{
-	{"the cleaner follows a transaction across groups", "storage/cleaner/round.go", "c.rewrite(g, txns, end,", "c.rewrite(g, newTxnTracker(), end,"},
+	{"the cleaner follows a transaction across groups", "storage/cleaner/round.go",
+		"c.rewrite(g, txns, end,", "c.rewrite(g, newTxnTracker(), end,"},
 	{"an abort marker stays while its records do", "storage/cleaner/txns.go", "a.hasData = true", ""},
 	{"an aborted record supersedes nothing", "storage/cleaner/round.go", "v.skip = txns.data(b)", "txns.data(b)"},
 	{"a marker stays until its delete horizon", "storage/cleaner/pass.go", "v.orphanMarker && p.expired(b)", "v.orphanMarker"},
@@ -104,7 +105,8 @@ var simulationMutations = []mutation{
 	{"a late EndTxn does not end the next transaction", "coordinator/txn/end.go", "(t.state == Ongoing || t.state == Empty) && !current", "t.state == Empty && !current"},
 	{"a remote segment lists aborts that end after it", "tiered/remotelog/upload.go", "u.Index.Aborted = append(", "if t.LastOffset >= u.End {\ncontinue\n}\nu.Index.Aborted = append("},
 	{"a marker is on the ISR before its transaction completes", "coordinator/markers.go", "errs[i] = end.await(ctx)", "_ = end"},
-	{"a share acknowledgement waits for its write", "share/sharefetch/partition.go", "return p.save(s, version)", "go p.save(s, version)\nreturn nil"},
+	{"a share acknowledgement waits for its write", "share/sharefetch/partition.go",
+		"return p.save(s, version)", "go p.save(s, version)\nreturn nil"},
 	{"a snapshot has the next producer id", "metadata/records.go", "if i.nextProducerID > 0 {", "if false {"},
 	{"a heartbeat without owned partitions revokes none", "coordinator/group/consumer/draft.go",
 		"if !d.reported || d.owned.Touches(m.revoking) {", "if d.owned.Touches(m.revoking) {"},

@@ -83,7 +83,8 @@ func (c *cluster) createPartitions(topic string, assignment [][]int32, settings 
 	t := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: 1, ReplicationFactor: 3}
 	for i, replicas := range assignment {
 		t.NumPartitions, t.ReplicationFactor = -1, -1
-		t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
+		partition := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas}
+		t.ReplicaAssignment = append(t.ReplicaAssignment, partition)
 	}
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")

@@ -37,8 +37,9 @@ type ledger struct {
 func (w *workload) ledgerClients(shrinking string, replicas []int32) []func() func() {
 	settings := map[string][]string{
 		// The small segments make the cleaner work in several groups.
-		compactedTopic: {"cleanup.policy=compact", "delete.retention.ms=3000", "min.cleanable.dirty.ratio=0.01", "internal.segment.bytes=400"},
-		tieredTopic:    {"remote.storage.enable=true", "local.retention.ms=1000", "remote.copy.lag.ms=500"},
+		compactedTopic: {"cleanup.policy=compact", "delete.retention.ms=3000", "min.cleanable.dirty.ratio=0.01",
+			"internal.segment.bytes=400"},
+		tieredTopic: {"remote.storage.enable=true", "local.retention.ms=1000", "remote.copy.lag.ms=500"},
 	}
 	w.must(w.create(ledgerTopic, replicas, append(settings[shrinking], "segment.ms=1000")...))
 	l := &ledger{workload: w, fates: map[string]fate{}}

@@ -124,7 +124,8 @@ func (m *shareMember) fetch(want int32, acks []shareAck) (shareAnswer, error) {
 		id := m.topicID(topic)
 		req.Topics = append(req.Topics, kmsg.ShareFetchRequestTopic{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}})
 		if !slices.Contains(m.assigned, topic) {
-			req.ForgottenTopicsData = append(req.ForgottenTopicsData, kmsg.ShareFetchRequestForgottenTopicsData{TopicID: id, Partitions: []int32{0}})
+			forgotten := kmsg.ShareFetchRequestForgottenTopicsData{TopicID: id, Partitions: []int32{0}}
+			req.ForgottenTopicsData = append(req.ForgottenTopicsData, forgotten)
 		}
 	}
 	ctx, cancel := context.WithTimeout(m.c.t.Context(), requestTimeout)
