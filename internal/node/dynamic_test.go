@@ -53,7 +53,8 @@ func TestDynamicOptionsAct(t *testing.T) {
 	// The controller and the packages tiered, admin and deadletter read these when they decide, and other tests see them act. So it is with
 	// the configs that hold the state of operations.
 	elsewhere := map[string]bool{"unclean.leader.election.enable": true, "unsafe.internal.topic.changes.enable": true, "remote.log.storage.adopt": true, "backup.max.age.ms": true,
-		"errors.deadletterqueue.auto.create.topics.enable": true, "errors.deadletterqueue.topic.name.prefix": true}
+		"errors.deadletterqueue.auto.create.topics.enable": true, "errors.deadletterqueue.topic.name.prefix": true,
+		"unclean.recovery.timeout.ms": true}
 	alter := func(op kmsg.IncrementalAlterConfigOp, key, value string) {
 		t.Helper()
 		r := kmsg.NewPtrIncrementalAlterConfigsRequest()
