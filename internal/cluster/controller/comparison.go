@@ -33,8 +33,9 @@ type partitionID struct {
 type ballot struct {
 	leaderEpoch metadata.Epoch
 	answers     map[int32]ballotAnswer // by broker
-	opened      time.Time
-	waitingFrom time.Time // zero unless the wait has a limit
+	// runningSince has the brokers that ran at the last answer, and since when each has been seen to.
+	runningSince map[int32]time.Time
+	waitingFrom  time.Time // zero unless the wait has a limit
 }
 
 type ballotAnswer struct {
@@ -69,6 +70,7 @@ func (all *ballots) forgetBroker(id int32) {
 	defer all.mu.Unlock()
 	for _, b := range all.open {
 		delete(b.answers, id)
+		delete(b.runningSince, id)
 	}
 }
 
@@ -135,16 +137,36 @@ func (ch *partitionChange) noteAnswer(broker int32, a ballotAnswer) {
 		if all.open == nil {
 			all.open = map[partitionID]*ballot{}
 		}
-		b = &ballot{leaderEpoch: a.LeaderEpoch, answers: map[int32]ballotAnswer{}, opened: time.Now()}
+		b = &ballot{leaderEpoch: a.LeaderEpoch, answers: map[int32]ballotAnswer{}, runningSince: map[int32]time.Time{}}
 		all.open[ch.id()] = b
 	}
 	lastLeaderRestarted := broker == ch.lastLeader() && b.answers[broker].brokerEpoch != a.brokerEpoch
 	b.answers[broker] = a
-	if limited := ch.describe(b).WaitHasLimit(); !limited {
+	v := ch.describe(b)
+	b.noteRunning(v.Replicas)
+	if !v.WaitHasLimit() {
 		b.waitingFrom = time.Time{}
 	} else if b.waitingFrom.IsZero() || lastLeaderRestarted {
 		b.waitingFrom = time.Now()
 	}
+}
+
+func (b *ballot) noteRunning(replicas []bestlog.Replica) {
+	for _, r := range replicas {
+		if _, known := b.runningSince[r.Broker]; !r.Runs() {
+			delete(b.runningSince, r.Broker)
+		} else if !known {
+			b.runningSince[r.Broker] = time.Now()
+		}
+	}
+}
+
+// answersOverdue reports whether each running broker has had bestlog.AnswerWait since it was first seen in this election.
+func (b *ballot) answersOverdue(replicas []bestlog.Replica) bool {
+	return !slices.ContainsFunc(replicas, func(r bestlog.Replica) bool {
+		since, known := b.runningSince[r.Broker]
+		return r.Runs() && (!known || time.Since(since) < bestlog.AnswerWait)
+	})
 }
 
 // comparison returns the election by logs of the target state.
@@ -165,12 +187,12 @@ func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
 		if broker := ch.e.img.Broker(id); answered && broker != nil && broker.Epoch == a.brokerEpoch { // keeps I9
 			r.Answered = true
 			if broker.HasOnline(a.Directory) {
-				r.Log = a.Log
+				r.Log, r.Directory = a.Log, a.Directory
 			}
 		}
 		v.Replicas = append(v.Replicas, r)
 	}
-	v.AnswersOverdue = !b.opened.IsZero() && time.Since(b.opened) >= bestlog.AnswerWait
+	v.AnswersOverdue = b.answersOverdue(v.Replicas)
 	if !b.waitingFrom.IsZero() && v.WaitHasLimit() {
 		v.WaitLeftMs = max(ch.e.waitLimit()-time.Since(b.waitingFrom), 0).Milliseconds()
 	}
@@ -179,17 +201,14 @@ func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
 
 // useAnsweredDirectory assigns a replica to the directory that its answer names, unless the present one is online.
 // A replica that lost records does not ask for that itself, because an older controller would elect it without a comparison.
-func (ch *partitionChange) useAnsweredDirectory(broker int32) {
-	if ch.online(broker) {
+func (ch *partitionChange) useAnsweredDirectory(r bestlog.Replica) {
+	if ch.online(r.Broker) {
 		return
 	}
-	all := &ch.e.c.ballots
-	all.mu.Lock()
-	defer all.mu.Unlock()
 	if ch.moved == nil {
 		ch.moved = map[int32]kmeta.UUID{}
 	}
-	ch.moved[broker] = all.current(ch.id(), ch.before).answers[broker].Directory
+	ch.moved[r.Broker] = r.Directory
 }
 
 func (e *election) brokerState(id int32) bestlog.BrokerState {

@@ -232,7 +232,7 @@ func (ch *partitionChange) electBestLog() int32 {
 	v := ch.comparison()
 	v.AnswersOverdue = v.AnswersOverdue || ch.asked
 	if leader := v.Winner(ch.policy); leader >= 0 {
-		ch.useAnsweredDirectory(leader)
+		ch.useAnsweredDirectory(v.Replica(leader))
 		return leader
 	}
 	// An unclean election needs no answers where it has no choice, and goes without those that do not come.

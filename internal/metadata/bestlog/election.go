@@ -3,6 +3,8 @@ package bestlog
 import (
 	"slices"
 	"time"
+
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // An Election is what the controller knows of a partition without a leader.
@@ -16,11 +18,11 @@ type Election struct {
 	// WaitLeftMs is how much longer the election waits for replicas that have not answered. It is -1 while there is no limit,
 	// because the last leader has not answered or another replica is known to be complete.
 	WaitLeftMs int64 `json:"waitLeftMs"`
-	// AnswersOverdue means that the running brokers have had AnswerWait to answer.
+	// AnswersOverdue means that each running broker has had AnswerWait to answer.
 	AnswersOverdue bool `json:"-"`
 }
 
-// AnswerWait is how long an unclean election waits for the answers of running brokers.
+// AnswerWait is how long an unclean election waits for the answer of a running broker.
 const AnswerWait = 5 * time.Second
 
 // A Replica is one candidate.
@@ -33,6 +35,8 @@ type Replica struct {
 	Answered bool `json:"answered"`
 	// Log is nil unless the broker has described it.
 	Log *Log `json:"log,omitempty"`
+	// Directory holds Log.
+	Directory metadata.UUID `json:"-"`
 }
 
 // A BrokerState says whether a replica's broker can lead, or may do so later.
@@ -46,7 +50,9 @@ const (
 )
 
 func (r Replica) canLead() bool { return r.State == Live && r.Log != nil }
-func (r Replica) runs() bool    { return r.State == Live || r.State == Starting }
+
+// Runs reports whether its broker is live or starting.
+func (r Replica) Runs() bool { return r.State == Live || r.State == Starting }
 
 // A Policy says how much an election may put at risk.
 type Policy uint8
@@ -80,7 +86,7 @@ func (e *Election) Winner(policy Policy) int32 {
 func (e *Election) AnswersDue() bool {
 	return slices.ContainsFunc(e.Awaited(), func(r Replica) bool {
 		logOffline := r.Answered && r.Log == nil
-		return r.runs() && !logOffline
+		return r.Runs() && !logOffline
 	})
 }
 
@@ -142,7 +148,7 @@ func (e *Election) WaitHasLimit() bool {
 // Running counts the replicas whose brokers are live or starting.
 func (e *Election) Running() (n int) {
 	for _, r := range e.Replicas {
-		if r.runs() {
+		if r.Runs() {
 			n++
 		}
 	}

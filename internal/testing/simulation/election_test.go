@@ -106,6 +106,33 @@ func TestUncleanElectionTakesTheBestLiveLog(t *testing.T) {
 	}
 }
 
+// The election has been open for long when two brokers return. The one with the best log is unfenced later.
+func TestUncleanElectionWaitsForABrokerThatIsStarting(t *testing.T) {
+	const stale, best = B, C
+	scenario(t, func(c *cluster) {
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true"))
+		c.put("x")
+		c.kill(stale)
+		c.awaitISR(A, A, best)
+		c.put("y")
+		c.kill(best)
+		c.awaitISR(A, A)
+		c.stop(A)
+		c.damage(A, "t-0", ".log", func([]byte) []byte { return nil })
+		c.start(A)
+		c.staysLeaderless(2 * bestlog.AnswerWait)
+		release := c.net.hold(func(p packet) bool { return p.key == kmsg.BrokerHeartbeat && p.from == best })
+		c.boot(best)
+		time.Sleep(500 * time.Millisecond)
+		c.start(stale)
+		c.staysLeaderless(time.Second)
+		release()
+		c.must(<-c.hosts[best].started)
+		c.expect("x", "y")
+	})
+}
+
 func TestLossOnAllReplicasIsAnEvent(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		c.crashWithShortLastLeader()
