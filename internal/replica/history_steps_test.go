@@ -68,6 +68,9 @@ var stepKinds = []*stepKind{
 	}},
 	{"outrun isr change", 2, (*cluster).outrunISRChange},
 	{"outrun fetch", 1, (*cluster).outrunFetch},
+	{"outrun by restart", 1, (*cluster).outrunByRestart},
+	{"collapse", 1, (*cluster).collapse},
+	{"diverge", 1, (*cluster).diverge},
 	{"join unseen", 1, (*cluster).joinUnseen},
 	{"lag", 3, (*cluster).lag},
 	{"fence", 2, func(c *cluster, h *host, _ uint32) { c.fence(h) }},
@@ -94,16 +97,8 @@ var stepKinds = []*stepKind{
 	{"delete records", 1, (*cluster).deleteRecords},
 	{"maintain", 2, running(func(_ *cluster, p *process, _ uint32) { time.Sleep(200 * time.Millisecond); p.logs.Maintain(ctx) })},
 	{"stop", 1, (*cluster).stop},
-	{"kill", 1, func(c *cluster, h *host, _ uint32) {
-		if h.process != nil && c.risk(h, false) {
-			c.end(h, false)
-		}
-	}},
-	{"cut power", 2, func(c *cluster, h *host, arg uint32) {
-		if h.process != nil && c.risk(h, !c.flushes) {
-			c.cutPower(h, arg)
-		}
-	}},
+	{"kill", 1, (*cluster).kill},
+	{"cut power", 2, (*cluster).losePower},
 	{"cut power soon", 1, func(c *cluster, h *host, arg uint32) {
 		if h.process != nil && c.risk(h, !c.flushes) {
 			h.disk.CrashAfter(1 + int(arg%8))
@@ -113,23 +108,39 @@ var stepKinds = []*stepKind{
 	{"toggle io errors", 1, func(c *cluster, h *host, _ uint32) {
 		h.failing = h.process != nil && !h.failing && c.risk(h, !c.flushes)
 	}},
-	{"replace disk", 1, func(c *cluster, h *host, _ uint32) {
-		if c.risk(h, true) {
-			c.end(h, false)
-			c.format(h)
-			h.cutAhead = false
-			h.erase(nil, 0)
-		}
-	}},
-	{"remove log", 1, func(c *cluster, h *host, arg uint32) {
-		if !h.cutAhead && c.risk(h, true) {
-			c.end(h, arg%2 == 0)
-			must(h.disk.RemoveAll("data/t-0"))
-			must(h.disk.SyncDir("data"))
-			h.erase(nil, 0)
-		}
-	}},
+	{"replace disk", 1, (*cluster).replaceDisk},
+	{"remove log", 1, (*cluster).removeLog},
 	{"cut log", 1, (*cluster).cutLog},
+}
+
+func (c *cluster) kill(h *host, _ uint32) {
+	if h.process != nil && c.risk(h, false) {
+		c.end(h, false)
+	}
+}
+
+func (c *cluster) losePower(h *host, arg uint32) {
+	if h.process != nil && c.risk(h, !c.flushes) {
+		c.cutPower(h, arg)
+	}
+}
+
+func (c *cluster) replaceDisk(h *host, _ uint32) {
+	if c.risk(h, true) {
+		c.end(h, false)
+		c.format(h)
+		h.cutAhead = false
+		h.erase(nil, 0)
+	}
+}
+
+func (c *cluster) removeLog(h *host, arg uint32) {
+	if !h.cutAhead && c.risk(h, true) {
+		c.end(h, arg%2 == 0)
+		must(h.disk.RemoveAll("data/t-0"))
+		must(h.disk.SyncDir("data"))
+		h.erase(nil, 0)
+	}
 }
 
 // cutLog stops a broker cleanly and damages its last batch, which is committed. The broker may then be restarted once.

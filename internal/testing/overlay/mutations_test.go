@@ -15,7 +15,10 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-var runMutations = flag.Bool("mutations", false, "check that the random tests fail when a rule is compiled out")
+var (
+	runMutations  = flag.Bool("mutations", false, "check that the random tests fail when a rule is compiled out")
+	mutationSeeds = flag.String("mutation-seeds", "", "give up on a rule after this many seeds, instead of each test's own limit")
+)
 
 // A mutation removes one rule from a file under internal/.
 type mutation struct{ rule, file, with, without string }
@@ -54,6 +57,7 @@ var historyMutations = []mutation{
 	{"the last ISR member can be incomplete", "cluster/controller/partitionchange.go", "ch.incomplete = p.ISR", ""},
 	{"an unclean restart leaves the ELR", "cluster/controller/registration.go", "leave(r.BrokerID, !clean)", "leave(r.BrokerID, !clean && false)"},
 	{"a refused ISR change cannot succeed later", "replica/alterpartition.go", "p.propose(s, t.members, c.adding)", "t.pending = nil"},
+	{"an ISR expansion names the broker epoch", "replica/alterpartition.go", "member.BrokerEpoch = t.follower(id).brokerEpoch", ""},
 	{"a move waits until min.insync.replicas can spare the old replica", "cluster/controller/partitionchange.go", "if ch.needs(ch.removing) &&", "if false &&"},
 	{"a move is not reverted while its new replica is needed", "cluster/controller/balancestep.go", "return !needed &&", "return (true || needed) &&"},
 	{"only an empty broker is unregistered", "cluster/controller/balancestep.go", " || !s.cluster.Empty(id) || hasReplicas(img, id)", ""},
@@ -172,6 +176,9 @@ func (m mutation) try(t *testing.T, testArgs ...string) {
 	if slices.Contains(testArgs, "-clock-steps") {
 		timeFile, stepped := steppedClocks(t)
 		files[timeFile] = stepped
+	}
+	if *mutationSeeds != "" {
+		testArgs = append(testArgs, "-seeds", *mutationSeeds) // the last value counts
 	}
 	out, ended := goTestWith(t, files, append(testArgs, "-timeout", "1h")...) // it is meant to fail
 	violation, seeds := violationLine.Find(out), seedLine.FindAllSubmatch(out, -1)
