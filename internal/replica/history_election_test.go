@@ -178,12 +178,15 @@ func (c *cluster) noteElection(was, now *metadata.Partition) {
 		c.leaderlessSince = time.Now()
 		return
 	}
-	if was.Leader >= 0 || c.waived || c.comparison != allCompare {
-		return
-	}
 	leader := c.hosts[now.Leader-1]
 	clean := slices.Contains(was.ELR, leader.id) || (slices.Contains(was.ISR, leader.id) && now.LeaderRecoveryState == 0)
-	if clean || len(now.Replicas) == 1 {
+	if was.Leader >= 0 || clean || len(now.Replicas) == 1 {
+		return
+	}
+	if c.Image().ComparesLogs(now.Replicas) && c.lacksUnpromised(leader) {
+		c.mayLose = true
+	}
+	if c.waived || c.comparison != allCompare {
 		return
 	}
 	waitEnded := time.Since(c.leaderlessSince) >= electionWait
@@ -201,6 +204,16 @@ func (c *cluster) noteElection(was, now *metadata.Partition) {
 			c.waived = true
 		}
 	}
+}
+
+// lacksUnpromised reports whether the first committed batch that h lacks falls under the exception of notePromise.
+func (c *cluster) lacksUnpromised(h *host) bool {
+	missing := c.firstMissing(h)
+	if missing < 0 {
+		return false
+	}
+	promised, known := c.promised[c.committed[missing]]
+	return known && !promised
 }
 
 // checkKafkaWouldElect checks an election that goes without a replica. The last leader must have answered, and not have lost its log.

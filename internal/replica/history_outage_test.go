@@ -141,3 +141,49 @@ func (c *cluster) replicate() {
 		}
 	}
 }
+
+// loseLastLeader leaves the leader alone in the ISR, and then takes it away too. It returns before the others do.
+func (c *cluster) loseLastLeader(other *host, arg uint32) {
+	r := rand.New(rand.NewPCG(uint64(arg), 6))
+	c.settle()
+	leader := c.writeAsLeader(2, r)
+	if leader == nil {
+		return
+	}
+	c.replicate()
+	for _, h := range c.hosts {
+		if h != leader {
+			c.fence(h)
+		}
+	}
+	c.publish()
+	c.afterStep()
+	if other != leader && r.IntN(2) == 0 {
+		c.moveOffAndBack(other, 0)
+	}
+	c.takeDown(leader, r)
+	c.fence(leader)
+	if r.IntN(2) == 0 {
+		c.cutPowerDuringStart(leader, r)
+	}
+	c.publish()
+	if other.process != nil {
+		c.round(other.process, reporting)
+	}
+	c.afterStep()
+	c.start(leader)
+	c.unfence(leader)
+	c.afterStep()
+	c.settle()
+}
+
+// cutPowerDuringStart starts a stopped broker, whose power goes at one of its next disk operations.
+func (c *cluster) cutPowerDuringStart(h *host, r *rand.Rand) {
+	if h.process != nil || !c.risk(h, !c.flushes) {
+		return
+	}
+	h.disk.CrashAfter(1 + r.IntN(30))
+	h.cutAhead = true
+	c.start(h)
+	c.afterStep()
+}

@@ -71,6 +71,7 @@ var stepKinds = []*stepKind{
 	{"outrun by restart", 1, (*cluster).outrunByRestart},
 	{"collapse", 1, (*cluster).collapse},
 	{"diverge", 1, (*cluster).diverge},
+	{"lose last leader", 1, (*cluster).loseLastLeader},
 	{"join unseen", 1, (*cluster).joinUnseen},
 	{"lag", 3, (*cluster).lag},
 	{"fence", 2, func(c *cluster, h *host, _ uint32) { c.fence(h) }},
