@@ -99,7 +99,7 @@ func (s *balanceStep) moveReplicas() (moves []metadata.BalancerMove) {
 func (ch *partitionChange) revertsSafely() bool {
 	needed := ch.needs(ch.adding)
 	ch.revert()
-	return !needed && slices.ContainsFunc(ch.isr, ch.online)
+	return !needed && ch.canLeadCleanly(ch.isr)
 }
 
 // relieveMaintenance moves leadership from nodes in maintenance to other replicas in the ISR.

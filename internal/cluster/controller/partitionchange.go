@@ -148,9 +148,14 @@ func (ch *partitionChange) completeReassignment() {
 	if ch.needs(ch.removing) && (ch.balanced || ch.e.balances(ch.before)) { // keeps I8
 		return
 	}
-	if len(isr) > 0 && containsAll(isr, ch.adding) && (len(ch.adding) >= len(ch.removing) || containsAll(isr, replicas)) {
+	if ch.canLeadCleanly(isr) && containsAll(isr, ch.adding) && (len(ch.adding) >= len(ch.removing) || containsAll(isr, replicas)) {
 		ch.isr, ch.replicas, ch.adding, ch.removing = isr, replicas, nil, nil
 	}
+}
+
+// canLeadCleanly reports whether one of those members of the ISR is online and complete. Otherwise any replica may have the best log.
+func (ch *partitionChange) canLeadCleanly(isr []int32) bool {
+	return slices.ContainsFunc(excluding(isr, ch.incomplete), ch.online)
 }
 
 // needs reports whether dropping those replicas would leave fewer than min.insync.replicas in sync, or with all records.
@@ -196,6 +201,8 @@ func (ch *partitionChange) lastLeader() int32 {
 		return p.ISR[0]
 	case ch.e.elr && len(p.LastKnownELR) == 1:
 		return p.LastKnownELR[0]
+	case len(p.Replicas) == 1: // a change of min.insync.replicas clears LastKnownELR
+		return p.Replicas[0]
 	}
 	return -1
 }

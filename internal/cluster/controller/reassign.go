@@ -71,10 +71,13 @@ func (e *election) reassign(topic string, n int32, target []int32, mayChangeFact
 		if !p.Reassigning() {
 			return nil, refuse(kerr.NoReassignmentInProgress, kerr.NoReassignmentInProgress.Description)
 		}
-		if ch.revert(); len(ch.isr) == 0 {
-			if !e.unclean || len(ch.replicas) == 0 {
-				return nil, refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", topic, n))
-			}
+		ch.revert()
+		noneComplete := len(excluding(ch.isr, ch.incomplete)) == 0
+		if (noneComplete && !e.unclean) || len(ch.replicas) == 0 {
+			return nil, refuse(kerr.InvalidReplicaAssignment,
+				fmt.Sprintf("Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", topic, n))
+		}
+		if len(ch.isr) == 0 {
 			ch.isr = ch.replicas[:1]
 			if e.img.ComparesLogs(ch.replicas) { // the unclean election takes the best log, and not this one
 				ch.incomplete = ch.isr
