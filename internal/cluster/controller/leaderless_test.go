@@ -9,6 +9,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/bestlog"
 )
 
 // withPartition starts three brokers that describe their logs, and creates a partition that the first replica leads.
@@ -130,4 +131,32 @@ func TestOnlyReplicaLeadsWhenItReturns(t *testing.T) {
 			t.Errorf("%s: %+v", name, p)
 		}
 	}
+}
+
+// Other controllers leave a replica that lost records in the ISR or ELR, and record the loss only by its directory.
+func TestLossUnderAnotherControllerIsCompared(t *testing.T) {
+	replacedDisk := kmeta.UUID{9}
+	for _, elrVersion := range []int16{0, 1} {
+		for _, directory := range []kmeta.UUID{metadata.LostDirectory, replacedDisk} {
+			s := withPartition(t, elrVersion, 1, 2)
+			topic := s.Image().Topic("t").ID
+			r := kmeta.NewPartitionChangeRecord()
+			r.TopicID, r.Leader, r.ISR, r.Directories = topic, -1, []int32{1}, []kmeta.UUID{directory, {2}}
+			if elrVersion == 1 {
+				r.ISR, r.EligibleLeaderReplicas, r.LastKnownELR = []int32{}, []int32{1}, []int32{1}
+			}
+			s.commit(func(*metadata.Image) []kmeta.Record { return []kmeta.Record{r} })
+			s.reportLog(1, &bestlog.Log{Lost: true})
+			s.reportLog(2, new(bestlog.Describe(0, 5, 5, []bestlog.EpochStart{{}})))
+			if p := s.partition(); p.Leader != 2 {
+				t.Errorf("ELR version %d: %+v", elrVersion, p)
+			}
+		}
+	}
+}
+
+func (s *site) reportLog(id int32, log *bestlog.Log) {
+	s.t.Helper()
+	a := bestlog.Answer{TopicID: s.Image().Topic("t").ID, LeaderEpoch: s.partition().LeaderEpoch, Directory: kmeta.UUID{byte(id)}, Log: log}
+	s.must(s.compareLogs(s.t.Context(), &bestlog.Report{Broker: id, BrokerEpoch: s.Image().Broker(id).Epoch, Answers: []bestlog.Answer{a}}))
 }

@@ -45,10 +45,24 @@ func (e *election) change(t *metadata.Topic, n int32) *partitionChange {
 	if e.unclean {
 		ch.policy = bestlog.Unclean
 	}
-	if p.Leader < 0 && len(p.ISR) == 1 && p.LeaderRecoveryState == recovering {
-		ch.incomplete = p.ISR
+	if p.Leader < 0 {
+		ch.incomplete = e.incomplete(p)
 	}
 	return ch
+}
+
+// incomplete returns the members of ISR and ELR that may have lost records, in a partition without a leader.
+// Kafka's controller and those of earlier releases record that only by a directory that is not online.
+func (e *election) incomplete(p *metadata.Partition) (ids []int32) {
+	if len(p.ISR) == 1 && p.LeaderRecoveryState == recovering {
+		return p.ISR
+	}
+	for _, id := range slices.Concat(p.ISR, p.ELR) {
+		if b := e.active[id]; b != nil && !b.HasOnline(p.Directory(id)) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 func (ch *partitionChange) remove(brokerID int32, lostRecords bool) {

@@ -54,7 +54,7 @@ var historyMutations = []mutation{
 	{"the wait has no limit if the last leader lost records", "metadata/bestlog/election.go", " && !last.Log.Lost", ""},
 	{"an answer holds in its leader epoch", "cluster/controller/comparison.go", "p.Leader < 0 && b.leaderEpoch == p.LeaderEpoch", "p.Leader < 0"},
 	{"an answer holds in its broker epoch", "cluster/controller/registration.go", "c.ballots.forgetBroker(r.BrokerID)", ""},
-	{"the last ISR member can be incomplete", "cluster/controller/partitionchange.go", "ch.incomplete = p.ISR", ""},
+	{"the last ISR member can be incomplete", "cluster/controller/partitionchange.go", "ch.incomplete = e.incomplete(p)", ""},
 	{"an unclean restart leaves the ELR", "cluster/controller/registration.go", "leave(r.BrokerID, !clean)", "leave(r.BrokerID, !clean && false)"},
 	{"a refused ISR change cannot succeed later", "replica/alterpartition.go", "p.propose(s, t.members, c.adding)", "t.pending = nil"},
 	{"an ISR expansion names the broker epoch", "replica/alterpartition.go", "member.BrokerEpoch = t.follower(id).brokerEpoch", ""},
