@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -25,15 +26,20 @@ type ElectionsReport struct {
 }
 
 // Elections asks the active controller for the open elections of a topic, or of all topics if it is empty.
+// Those of internal topics come last, so that their many partitions do not use up the limit.
 func (a *Server) Elections(ctx context.Context, topic string, limit int) ElectionsReport {
 	report := ElectionsReport{Elections: []bestlog.Status{}, NotCompared: []string{}}
 	img := a.node.Image()
+	internal := 0
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			switch {
 			case p.Leader >= 0, topic != "" && t.Name != topic:
 			case img.ComparesLogs(p.Replicas):
 				report.Total++
+				if IsInternal(t.Name) {
+					internal++
+				}
 			case len(report.NotCompared) < limit:
 				report.NotCompared = append(report.NotCompared, fmt.Sprintf("%s-%d", t.Name, n))
 			}
@@ -44,13 +50,14 @@ func (a *Server) Elections(ctx context.Context, topic string, limit int) Electio
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout/2)
 	defer cancel()
-	resp, err := a.node.Elections(ctx, bestlog.Query{Topic: topic, Limit: limit})
+	resp, err := a.node.Elections(ctx, bestlog.Query{Topic: topic, Limit: min(limit, math.MaxInt-internal) + internal})
 	if err != nil {
 		report.Unknown = err.Error()
 		return report
 	}
 	report.Total = resp.Total
-	for _, e := range resp.Elections {
+	elections := internalLast(resp.Elections, func(e bestlog.Election) string { return e.Topic })
+	for _, e := range elections[:min(limit, len(elections))] {
 		report.Elections = append(report.Elections, e.Status())
 	}
 	return report
@@ -73,15 +80,37 @@ func (a *Server) showElections(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, a.Elections(r.Context(), topic, limit))
 }
 
+// openElections are the elections of a topic, or of all topics, by their partitions.
+type openElections struct {
+	byPartition map[storage.TopicPartition]*bestlog.Status
+	unknown     string
+}
+
+// electionsOnDemand returns a function that asks the controller at its first call.
+func (a *Server) electionsOnDemand(ctx context.Context, topic string) func() openElections {
+	return sync.OnceValue(func() openElections {
+		report := a.Elections(ctx, topic, math.MaxInt)
+		open := openElections{byPartition: map[storage.TopicPartition]*bestlog.Status{}, unknown: report.Unknown}
+		for i, e := range report.Elections {
+			open.byPartition[storage.TopicPartition{Topic: e.Topic, Partition: e.Partition}] = &report.Elections[i]
+		}
+		return open
+	})
+}
+
+// heldBack reports whether a replica is offline only because it has lost records. In the metadata, it looks like one on a failed disk.
+func (o openElections) heldBack(tp storage.TopicPartition, broker int32) bool {
+	election := o.byPartition[tp]
+	if election == nil {
+		return false
+	}
+	log := election.Replica(broker).Log
+	return log != nil && log.Lost
+}
+
 // showLeaders answers /explain/leader. It asks the controller once, and only if a partition has no leader.
 func (a *Server) showLeaders(w http.ResponseWriter, r *http.Request) {
-	open := sync.OnceValues(func() (map[int32]*bestlog.Status, string) {
-		report, byPartition := a.Elections(r.Context(), r.FormValue("topic"), math.MaxInt), map[int32]*bestlog.Status{}
-		for i, e := range report.Elections {
-			byPartition[e.Partition] = &report.Elections[i]
-		}
-		return byPartition, report.Unknown
-	})
+	open := a.electionsOnDemand(r.Context(), r.FormValue("topic"))
 	a.explain(leaderKeys, func(tp storage.TopicPartition) (any, error) {
 		img := a.node.Image()
 		t := img.Topic(tp.Topic)
@@ -89,9 +118,14 @@ func (a *Server) showLeaders(w http.ResponseWriter, r *http.Request) {
 			return nil, errNoLog
 		}
 		report := a.LeaderReport(img, t, tp)
-		if report.Leader < 0 {
-			elections, unknown := open()
-			report.OpenElection, report.OpenElectionUnknown = elections[tp.Partition], unknown
+		if report.Leader >= 0 {
+			return report, nil
+		}
+		report.OpenElection, report.OpenElectionUnknown = open().byPartition[tp], open().unknown
+		for i, replica := range report.Replicas {
+			if replica.State == history.Disk && open().heldBack(tp, replica.Broker) {
+				report.Replicas[i].State = stateHeldBack
+			}
 		}
 		return report, nil
 	})(w, r)

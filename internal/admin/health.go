@@ -20,7 +20,6 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -41,8 +40,8 @@ func (a *Server) showHealth(w http.ResponseWriter, r *http.Request) { writeJSON(
 
 func (a *Server) clusterFindings(ctx context.Context) []Finding {
 	img := a.node.Image()
-	return slices.Concat(a.voterFindings(ctx), brokerFindings(img), a.partitionFindings(img), internalTopicFindings(img), a.backupFindings(img),
-		findings.DeadLetterTopics(img, a.node.Config(img)))
+	return slices.Concat(a.voterFindings(ctx), brokerFindings(img), a.partitionFindings(ctx, img), internalTopicFindings(img),
+		a.backupFindings(img), findings.DeadLetterTopics(img, a.node.Config(img)))
 }
 
 func (a *Server) health(r *http.Request) []Finding {
@@ -124,12 +123,26 @@ func toleranceFindings(img *metadata.Image, q *kmsg.DescribeQuorumResponseTopicP
 		}
 	}
 	slices.Sort(observers)
+	observers = slices.Compact(observers) // one that has a new disk is still listed with its former one
 	return findings.Voters(len(q.CurrentVoters), observers, hosts)
 }
 
 // IsInternal reports whether a topic holds the state of a coordinator or of tiered storage.
 func IsInternal(topic string) bool {
 	return coordinator.IsInternalTopic(topic) || topic == metadata.RemoteLogMetadataTopic
+}
+
+// internalLast returns the items with those of internal topics at the end, and otherwise in their order.
+func internalLast[T any](items []T, topicOf func(T) string) []T {
+	var others, internal []T
+	for _, item := range items {
+		if IsInternal(topicOf(item)) {
+			internal = append(internal, item)
+		} else {
+			others = append(others, item)
+		}
+	}
+	return append(others, internal...)
 }
 
 func internalTopicFindings(img *metadata.Image) (all []Finding) {
@@ -198,51 +211,5 @@ func brokerFindings(img *metadata.Image) (all []Finding) {
 				fmt.Sprintf("start it and read its log; if it is permanently lost, run quire cluster decommission %d", b.ID)))
 		}
 	}
-	return all
-}
-
-// underReplicated does not count the replicas that a reassignment adds, as in Kafka.
-func underReplicated(p *metadata.Partition) bool { return len(p.ISR) < len(p.Replicas)-len(p.Adding) }
-
-func (a *Server) underMinISR(img *metadata.Image, topic string, p *metadata.Partition) bool {
-	return len(p.ISR) < len(p.Replicas) && len(p.ISR) < a.node.MinISR(img, topic)
-}
-
-// replicaFixes are by replicaState. Any other state needs the broker to be started.
-var replicaFixes = map[string]string{
-	history.Disk:    "the log of broker %d names the error: add the directory again if it was removed from log.dirs, otherwise free or replace the disk",
-	stateBehind:     "check the disk, network and replication throttle of broker %d",
-	stateAdding:     "wait for broker %d, or raise the reassignment's throttle",
-	stateIneligible: "start the other replicas; quire cluster elect can elect broker %d or a better one, but may lose records",
-}
-
-// partitionFindings has one finding for each condition and broker that causes it.
-func (a *Server) partitionFindings(img *metadata.Image) (all []Finding) {
-	affected := map[Finding][]string{}
-	for t := range img.Topics() {
-		for n, p := range t.Partitions {
-			condition, problem := "under-replicated", false
-			switch {
-			case p.Leader < 0:
-				condition, problem = "offline, without a leader", true
-			case a.underMinISR(img, t.Name, p):
-				condition, problem = "below min.insync.replicas, so acks=all is refused", true
-			case !underReplicated(p):
-				continue
-			}
-			for _, id := range p.Replicas {
-				if p.Leader < 0 || !slices.Contains(p.ISR, id) {
-					state := replicaState(img, p, id)
-					f := findings.New(problem, findings.Partitions, fmt.Sprintf("%s (broker %d: %s)", condition, id, state), fmt.Sprintf(cmp.Or(replicaFixes[state], "start broker %d"), id))
-					affected[f] = append(affected[f], fmt.Sprintf("%s-%d", t.Name, n))
-				}
-			}
-		}
-	}
-	for f, names := range affected {
-		f.Text, f.Fix = f.Text+": "+abridge(names), f.Fix+"; see quire explain leader "+names[0]
-		all = append(all, f)
-	}
-	slices.SortFunc(all, func(x, y Finding) int { return cmp.Compare(x.Text, y.Text) })
 	return all
 }

@@ -5,6 +5,10 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 func TestVoterWithReplacedDisk(t *testing.T) {
@@ -14,6 +18,19 @@ func TestVoterWithReplacedDisk(t *testing.T) {
 		Observers:     states{{ReplicaID: 2, ReplicaDirectoryID: [16]byte{8}, LastFetchTimestamp: 9000}},
 	})
 	if len(got) != 2 || !strings.Contains(got[0].Fix, "add-voter 2") || !strings.HasPrefix(got[1].Fix, "start it") {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestObserverWithTwoDisksIsNamedOnce(t *testing.T) {
+	img, _, err := metadata.NewReplayer(metadata.Empty()).Replay([]kmeta.Record{&kmeta.RegisterControllerRecord{ControllerID: 2}}, 1, 1)
+	must.Succeed(t, err)
+	type states = []kmsg.DescribeQuorumResponseTopicPartitionReplicaState
+	got := toleranceFindings(img, &kmsg.DescribeQuorumResponseTopicPartition{
+		CurrentVoters: states{{ReplicaID: 1}},
+		Observers:     states{{ReplicaID: 2, ReplicaDirectoryID: [16]byte{4}}, {ReplicaID: 2, ReplicaDirectoryID: [16]byte{8}}},
+	})
+	if len(got) != 1 || !strings.Contains(got[0].Text, "controllers [2] are") {
 		t.Errorf("%+v", got)
 	}
 }

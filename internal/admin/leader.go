@@ -83,6 +83,7 @@ const (
 	stateBehind     = "behind the leader"
 	stateAdding     = "being added by a reassignment"
 	stateIneligible = "running, but it may lack committed records"
+	stateHeldBack   = "running, but its log has lost records"
 )
 
 func replicaState(img *metadata.Image, p *metadata.Partition, broker int32) string {

@@ -38,6 +38,8 @@ type partitionSummary struct {
 	Lag       *int64 `json:"lag"`
 }
 
+func (p partitionSummary) beyondEnd() bool { return p.Lag != nil && *p.Lag < 0 }
+
 type memberSummary struct {
 	ID       string             `json:"id"`
 	Instance *string            `json:"instanceId"`
@@ -227,6 +229,9 @@ func (s *groupSummary) write(w io.Writer) {
 	if partitions != nil {
 		fmt.Fprintln(w)
 		command.WriteTable(w, []string{"TOPIC", "PARTITION", "COMMITTED", "END", "LAG"}, partitions)
+	}
+	if slices.ContainsFunc(s.Partitions, partitionSummary.beyondEnd) {
+		fmt.Fprintln(w, "\nA negative lag is an offset beyond the log's end, so the group may skip new records. quire group reset moves it back.")
 	}
 	if members != nil {
 		fmt.Fprintln(w)

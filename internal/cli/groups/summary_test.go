@@ -19,3 +19,14 @@ func TestDescribeShowsTheInstanceIDsOfStaticMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestSummaryExplainsANegativeLag(t *testing.T) {
+	for lag, explained := range map[int64]bool{-490: true, 0: false, 3: false} {
+		var out strings.Builder
+		s := groupSummary{Partitions: []partitionSummary{{Topic: "orders"}, {Topic: "orders", Partition: 1, Lag: &lag}}}
+		s.write(&out)
+		if strings.Contains(out.String(), "beyond the log's end") != explained {
+			t.Errorf("a lag of %d:\n%s", lag, out.String())
+		}
+	}
+}

@@ -28,6 +28,7 @@ Usage: quire cluster elect (TOPIC | TOPIC-PARTITION)... [--dry-run] [--yes]
 
 Ends the wait of partitions that have no leader, and elects the live replica with the best log. It first shows each replica's
 log and what the election drops. Acknowledged records that only a replica which is away has are lost for good.
+With ACLs, the plan needs Describe on the cluster and on the named topics, and the election needs Alter on the cluster.
 Exit code: 0 the partitions have leaders, or --dry-run found that they can get them; 1 they do not; 2 usage error.
 `
 
@@ -64,7 +65,7 @@ func (c *clusterCommand) elect(s *session, names []string) error {
 	}
 	switch {
 	case len(plan.possible) == 0 && plan.left == nil:
-		c.say("None of those partitions is without a leader.")
+		c.say("There is nothing to elect: the partitions have leaders.")
 		return nil
 	case len(plan.possible) == 0:
 		return plan.left
@@ -82,7 +83,11 @@ func (c *clusterCommand) elect(s *session, names []string) error {
 	if !reflect.DeepEqual(now.outcomes(), plan.outcomes()) {
 		return errors.New("the replicas have changed since they were shown, and nothing was elected: run the command again")
 	}
-	return errors.Join(c.force(plan.possible), plan.left)
+	if err := c.force(plan.possible); err != nil {
+		return errors.Join(client.Needs(err, "Alter on the cluster"), plan.left)
+	}
+	c.say("A group that had read dropped records would skip new ones. Before producers resume, check it with quire group describe.")
+	return plan.left
 }
 
 // An electionPlan has the partitions without a leader that a command names.

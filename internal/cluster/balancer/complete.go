@@ -21,7 +21,7 @@ func (p *planner) complete(e *entry) {
 	}
 	if e.Leader < 0 {
 		note(&p.Obstacles, e.Partition, fmt.Sprintf("no broker that runs has all the records; the replicas are on %v", slices.Sorted(slices.Values(e.Replicas))),
-			"start one of those brokers. If their disks are lost, delete the topic or run kafka-leader-election --election-type unclean")
+			"start one of those brokers. If their disks are lost, delete the topic or run quire cluster elect")
 		return
 	}
 	if factor < len(e.nodes) && factor < e.MinISR {
