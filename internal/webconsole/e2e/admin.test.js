@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -6,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { apiOf, audit, base64, choose, confirm, dialog, fill, follow, page, press, rows, see, start } from './harness.js';
+import { apiOf, audit, base64, binary, choose, confirm, dialog, fill, follow, page, press, rows, see, start } from './harness.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quire-console-'));
 const nodes = [];
@@ -149,6 +150,21 @@ test('a new broker gets replicas by a rebalance, and is maintained and decommiss
   await confirm('Decommission');
   await rows('Brokers').first().waitFor();
   await rows('Brokers').nth(2).waitFor({ state: 'detached' });
+});
+
+test('a partition without a leader shows whom its election waits for', async () => {
+  const [first, last] = [await addBroker('4'), await addBroker('5')];
+  const assignment = ['--replica-assignment', '5:4', '--config', 'min.insync.replicas=1'];
+  execFileSync(binary, ['kafka-topics', '--bootstrap-server', cluster.address, '--create', '--topic', 'waiting', ...assignment]);
+  await first.stop();
+  await last.stop();
+  await addBroker('4');
+  await open('/topics/waiting');
+  await see('The election waits for broker 5, without a time limit.');
+  await see('quire cluster elect waiting-0');
+  await audit('election');
+  await open('/topics/waiting/partitions/0');
+  await see('Electing now would make broker 4 the leader');
 });
 
 test('users, ACLs and quotas are managed, and a consumer is offered only what it may do', async () => {
