@@ -20,8 +20,9 @@ func (l *Log) markFailure() {
 	l.failureUnmarked.Store(err != nil)
 }
 
-// rewriteUnflushed writes the bytes beyond the recovery point again, and removes the failure mark.
-func (op *loader) rewriteUnflushed() error {
+// rewriteUnflushed writes the bytes beyond the recovery point again, and removes the failure mark. After a known failure it also
+// makes the log's end durable: the fsync that failed may have been that of a truncation.
+func (op *loader) rewriteUnflushed(failed bool) error {
 	segs := op.segments.Load()
 	for i, s := range segs {
 		if i+1 < len(segs) && segs[i+1].base <= op.recoveryPoint {
@@ -29,6 +30,11 @@ func (op *loader) rewriteUnflushed() error {
 		}
 		if err := op.rewriteSegment(s); err != nil {
 			return fmt.Errorf("%s: %w", s.FileName(), err)
+		}
+	}
+	if failed {
+		if err := cutDurably(op.active.file, op.active.seg.size.Load()); err != nil {
+			return fmt.Errorf("%s: %w", op.active.seg.FileName(), err)
 		}
 	}
 	return op.dir.Remove(failureMarkName)

@@ -42,8 +42,9 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	l.mu.Lock()
 	err := op.run()
-	if err == nil && (o.AfterFailure || op.files.failed || !o.Clean && !o.Metadata && o.Config.flushes()) {
-		err = op.rewriteUnflushed()
+	failed := o.AfterFailure || op.files.failed
+	if err == nil && (failed || (!o.Clean && !o.Metadata && o.Config.flushes())) {
+		err = op.rewriteUnflushed(failed)
 	} else if err == nil && op.intact {
 		op.closeActive()
 	}
