@@ -131,7 +131,7 @@ func (h *host) serves() bool {
 }
 
 // notePromise is called for each committed batch. The exception of docs/design/durability.md is a batch that was committed after a
-// deposed leader had written others at its offsets.
+// deposed leader had written others at its offsets. That is kept only if the last leader still has it.
 func (c *cluster) notePromise(b batch) {
 	if _, known := c.promised[b]; known {
 		return
@@ -183,12 +183,10 @@ func (c *cluster) noteElection(was, now *metadata.Partition) {
 	if was.Leader >= 0 || clean || len(now.Replicas) == 1 {
 		return
 	}
-	if c.Image().ComparesLogs(now.Replicas) && c.lacksUnpromised(leader) {
-		c.mayLose = true
-	}
 	if c.waived || c.comparison != allCompare {
 		return
 	}
+	c.checkKeepsLastLeader(leader, was)
 	waitEnded := time.Since(c.leaderlessSince) >= electionWait
 	for _, id := range now.Replicas {
 		answered := c.isCurrent(id, c.answers[id], was)
@@ -206,14 +204,22 @@ func (c *cluster) noteElection(was, now *metadata.Partition) {
 	}
 }
 
-// lacksUnpromised reports whether the first committed batch that h lacks falls under the exception of notePromise.
-func (c *cluster) lacksUnpromised(h *host) bool {
-	missing := c.firstMissing(h)
-	if missing < 0 {
-		return false
+// checkKeepsLastLeader checks that a comparison keeps each committed batch that Kafka's election would keep.
+func (c *cluster) checkKeepsLastLeader(leader *host, was *metadata.Partition) {
+	ids := slices.Concat(was.ISR, was.LastKnownELR)
+	if len(ids) != 1 || !c.isCurrent(ids[0], c.answers[ids[0]], was) {
+		return
 	}
-	promised, known := c.promised[c.committed[missing]]
-	return known && !promised
+	last := c.hosts[ids[0]-1]
+	if !leader.serves() || !last.serves() {
+		return
+	}
+	kept := readBatches(leader.process.partition().Log(), nil)
+	for _, b := range readBatches(last.process.partition().Log(), nil) {
+		if _, committed := c.promised[b]; committed && b.last >= c.deletedTo && !slices.Contains(kept, b) {
+			violated("bestlog I1: broker %d is elected without the committed offset %d of the last leader", leader.id, b.first)
+		}
+	}
 }
 
 // checkKafkaWouldElect checks an election that goes without a replica. The last leader must have answered, and not have lost its log.

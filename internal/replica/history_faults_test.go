@@ -40,6 +40,10 @@ func TestPastFaults(t *testing.T) {
 	bothNeeded.minISR = 2
 	withoutELR := two
 	withoutELR.elr = false
+	threeWithoutELR := three
+	threeWithoutELR.elr = false
+	safeMinOne := threeMinOne
+	safeMinOne.reckless = false
 	for name, c := range map[string]struct {
 		settings
 		script string
@@ -71,6 +75,11 @@ func TestPastFaults(t *testing.T) {
 			"cut power 1 1063543962, depose 1 393484023"},
 		"an in-sync replica loses a record above its high watermark, and restarts": {three, "lag 3 2188872063, produce 2 3682009456, join unseen 1 1637191515, " +
 			"stop 1 2670325865, stop 3 4220612789"},
+		"the last leader has committed a record that conflicts with a later epoch": {safeMinOne, "outrun isr change 2 3551072409, " +
+			"depose 1 1633418221, produce 3 3084689942, depose 1 459528242, kill 3 2838103686"},
+		"a power cut brings back what a failed log had lost": {threeWithoutELR, "produce 3 522306332, produce 1 4043554394, lag 1 979455398, " +
+			"produce 3 905192220, catch up 3 3790758363, join unseen 1 143546462, fence 1 444795766, elect unclean 1 4063068277, " +
+			"cut power soon 1 838650731, catch up 1 4283891340, produce 2 1587397636, join unseen 3 3681733785"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

@@ -474,7 +474,10 @@ func (c *cluster) settle() {
 func (c *cluster) heldBack(id int32) bool {
 	h := c.hosts[id-1]
 	part := h.process.partition()
-	knowsLoss := part != nil && part.Log() != nil && part.Log().LossMarked() && c.firstMissing(h) >= 0
+	// A replica cannot tell whether the records that it lost above its high watermark were committed.
+	otherHasMore := slices.ContainsFunc(c.meta().Replicas, func(other int32) bool { return c.hosts[other-1].end > h.end })
+	lost := c.firstMissing(h) >= 0 || (h.damaged && otherHasMore)
+	knowsLoss := part != nil && part.Log() != nil && part.Log().LossMarked() && lost
 	return (h.suspect || c.forced) && (h.erased || h.end == h.start || knowsLoss) && c.meta().Directory(id) != c.Image().Broker(id).Directories[0]
 }
 

@@ -179,7 +179,9 @@ func (ch *partitionChange) comparison() *bestlog.Election {
 
 // describe joins a ballot and the target state. ballots.mu is held.
 func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
-	v := &bestlog.Election{Topic: ch.topic.Name, Partition: ch.number, LastLeader: ch.lastLeader(), WaitLeftMs: -1}
+	v := &bestlog.Election{
+		Topic: ch.topic.Name, Partition: ch.number, LastLeader: ch.lastLeader(), LeaderEpoch: ch.before.LeaderEpoch, WaitLeftMs: -1,
+	}
 	complete := ch.complete(ch.eligible())
 	for _, id := range slices.Concat(excluding(ch.replicas, ch.e.avoided), including(ch.replicas, ch.e.avoided)) {
 		r := bestlog.Replica{Broker: id, State: ch.e.brokerState(id), Complete: slices.Contains(complete, id)}

@@ -15,6 +15,8 @@ type Election struct {
 	Replicas []Replica `json:"replicas"`
 	// LastLeader is the replica that Kafka would elect, or -1.
 	LastLeader int32 `json:"lastLeader"`
+	// LeaderEpoch is the partition's present one. No replica has a batch of it.
+	LeaderEpoch Epoch `json:"leaderEpoch"`
 	// WaitLeftMs is how much longer the election waits for replicas that have not answered. It is -1 while there is no limit,
 	// because the last leader has not answered or another replica is known to be complete.
 	WaitLeftMs int64 `json:"waitLeftMs"`
@@ -115,7 +117,8 @@ func (e *Election) Best() int32 {
 func (e *Election) winners(chosen func(Replica) bool) []Replica {
 	// A log that retention has emptied has no last epoch, and would lose to any replica that is far behind.
 	var deletedTo Offset
-	if last := e.Replica(e.LastLeader); last.Log != nil && chosen(last) {
+	last := e.Replica(e.LastLeader)
+	if last.Log != nil && chosen(last) {
 		deletedTo = last.Log.Start
 	}
 	var logs []*Log
@@ -124,7 +127,7 @@ func (e *Election) winners(chosen func(Replica) bool) []Replica {
 			logs = append(logs, r.Log)
 		}
 	}
-	logs = best(logs)
+	logs = best(logs, last.Log, e.LeaderEpoch-1)
 	return slices.DeleteFunc(slices.Clone(e.Replicas), func(r Replica) bool { return !slices.Contains(logs, r.Log) })
 }
 

@@ -23,12 +23,12 @@ func lost(l *Log) *Log {
 
 func live(l *Log) Replica { return Replica{State: Live, Answered: true, Log: l} }
 
-// electionOf numbers the replicas from 1. Broker 1 was the last leader.
+// electionOf numbers the replicas from 1. Broker 1 was the last leader, in epoch 5.
 func electionOf(replicas ...Replica) *Election {
 	for i := range replicas {
 		replicas[i].Broker = int32(i + 1)
 	}
-	return &Election{Topic: "t", Replicas: replicas, LastLeader: 1, WaitLeftMs: -1}
+	return &Election{Topic: "t", Replicas: replicas, LastLeader: 1, LeaderEpoch: 6, WaitLeftMs: -1}
 }
 
 // keeps I1
@@ -39,15 +39,19 @@ func TestBestLog(t *testing.T) {
 		want          int32
 		drops         []Drop
 	}{
-		"the longer log":                                             {logOf(0, 1), logOf(0, 1, 1), 2, nil},
-		"the preferred of equal logs":                                {logOf(0, 1, 1), logOf(2, 1, 1), 1, nil},
-		"not a deposed leader's long tail":                           {logOf(1, 1, 1, 1, 1), logOf(1, 1, 2), 2, []Drop{{1, 1, 4}}},
-		"not a leader that wrote nothing":                            {&wroteNothing, logOf(0, 1, 1), 2, nil},
-		"not a later epoch that conflicts with committed records":    {logOf(1, 1, 2, 2), logOf(2, 1, 1), 2, []Drop{{1, 1, 3}}},
-		"the later of two committed histories":                       {logOf(4, 1, 1, 1, 1), logOf(2, 1, 3), 2, []Drop{{1, 1, 4}}},
-		"not a replica that is behind a log which retention emptied": {new(Describe(9, 9, 9, nil)), logOf(2, 1, 1), 1, nil},
-		"records beyond a log which retention emptied":               {new(Describe(1, 1, 1, nil)), logOf(1, 1, 1), 2, nil},
-		"the longer log of an old message format":                    {new(Describe(0, 1, 1, nil)), new(Describe(0, 1, 2, nil)), 2, nil},
+		"the longer log":                                              {logOf(0, 1), logOf(0, 1, 1), 2, nil},
+		"the preferred of equal logs":                                 {logOf(0, 1, 1), logOf(2, 1, 1), 1, nil},
+		"not a deposed leader's long tail":                            {logOf(1, 1, 2), logOf(1, 1, 1, 1, 1), 1, []Drop{{2, 1, 4}}},
+		"a later epoch that continues the last leader's log":          {logOf(0, 1), logOf(0, 1, 2), 2, nil},
+		"not a later epoch that conflicts with the last leader's log": {logOf(0, 1, 1), logOf(0, 1, 2, 2), 1, []Drop{{2, 1, 3}}},
+		"what the last leader wrote before its disk was rolled back":  {logOf(1, 1, 1, 1, 1), logOf(1, 1, 5), 2, []Drop{{1, 1, 4}}},
+		"what the last leader wrote after an unclean election":        {logOf(0, 1, 5), logOf(3, 1, 1, 1), 1, []Drop{{2, 1, 3}}},
+		"not a leader that wrote nothing":                             {&wroteNothing, logOf(0, 1, 1), 2, nil},
+		"not a later epoch that conflicts with committed records":     {logOf(1, 1, 2, 2), logOf(2, 1, 1), 2, []Drop{{1, 1, 3}}},
+		"the later of two committed histories":                        {logOf(4, 1, 1, 1, 1), logOf(2, 1, 3), 2, []Drop{{1, 1, 4}}},
+		"not a replica that is behind a log which retention emptied":  {new(Describe(9, 9, 9, nil)), logOf(2, 1, 1), 1, nil},
+		"records beyond a log which retention emptied":                {new(Describe(1, 1, 1, nil)), logOf(1, 1, 1), 2, nil},
+		"the longer log of an old message format":                     {new(Describe(0, 1, 1, nil)), new(Describe(0, 1, 2, nil)), 2, nil},
 	} {
 		s := electionOf(live(c.first), live(c.second)).Status()
 		if s.Best != c.want || !slices.Equal(s.Drops, c.drops) {
@@ -94,11 +98,11 @@ func TestWinner(t *testing.T) {
 }
 
 func TestExplanation(t *testing.T) {
-	e := electionOf(live(logOf(1, 1, 1, 1)), live(logOf(1, 1, 2)), Replica{State: Down})
+	e := electionOf(live(logOf(1, 1, 1, 1)), live(logOf(1, 1, 5)), Replica{State: Down})
 	e.WaitLeftMs = 90_000
 	want := []string{
 		"Broker 1: live; last epoch 1, log end offset 3; the last leader.",
-		"Broker 2: live; last epoch 2, log end offset 2.",
+		"Broker 2: live; last epoch 5, log end offset 2.",
 		"Broker 3: down; has not described its log.",
 		"The election waits for broker 3, for another 1m30s (unclean.recovery.timeout.ms).",
 		"Electing now would make broker 2 the leader, and drop the offsets 1 to 2 of broker 1 and whatever broker 3 has from offset 2 on.",

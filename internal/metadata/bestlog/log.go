@@ -30,7 +30,7 @@ type EpochStart struct {
 	Start Offset `json:"startOffset"`
 }
 
-// epochsMax bounds Log.Epochs. Leaving some out can only make a log pass the check of the committed records.
+// epochsMax bounds Log.Epochs. Leaving some out can only make a log seem to reach a position.
 const epochsMax = 16
 
 // Describe returns the Log of a replica with that leader epoch cache.
@@ -92,21 +92,24 @@ func (l *Log) committed() position {
 	return position{l.Epochs[0].Epoch, l.HighWatermark}
 }
 
-// best returns the logs that no other beats. Several are then equal. keeps I1
+// reaches reports whether the log has the batch at p.
+func (l *Log) reaches(p position) bool { return l.LastEpoch() >= p.epoch && l.endOf(p.epoch) >= p.end }
+
+// best returns the logs that no other beats. Several are then equal. lastLeader is one of them or nil, and has led in lastEpoch. keeps I1
 //
 // The highest epoch of the last batch wins, and then the highest log end offset. Length alone would choose the uncommitted tail of a
 // deposed leader. But a leader can also commit records of an earlier epoch, and write none of its own. A deposed leader's tail then has
-// a higher epoch than they have. So a log takes part only if it reaches the last position that any replica knows to be committed.
-func best(logs []*Log) (winners []*Log) {
-	committed := position{-1, 0}
-	for _, l := range logs {
-		if p := l.committed(); p.compare(committed) > 0 {
-			committed = p
+// a higher epoch than they have. So unless a batch of lastEpoch is left, a log must first reach two positions.
+func best(logs []*Log, lastLeader *Log, lastEpoch Epoch) (winners []*Log) {
+	if !slices.ContainsFunc(logs, func(l *Log) bool { return l.LastEpoch() >= lastEpoch }) {
+		logs = reaching(logs, lastCommitted(logs))
+		// The last leader had all committed records, so a batch that conflicts with its log is not one of them.
+		if slices.Contains(logs, lastLeader) && lastLeader.LastEpoch() >= 0 {
+			logs = reaching(logs, lastLeader.last())
 		}
 	}
 	for _, l := range logs {
 		switch {
-		case l.endOf(committed.epoch) < committed.end:
 		case len(winners) == 0 || l.last().compare(winners[0].last()) > 0:
 			winners = []*Log{l}
 		case l.last() == winners[0].last():
@@ -114,6 +117,21 @@ func best(logs []*Log) (winners []*Log) {
 		}
 	}
 	return winners
+}
+
+// lastCommitted returns the last position that any replica knows to be committed.
+func lastCommitted(logs []*Log) position {
+	committed := position{-1, 0}
+	for _, l := range logs {
+		if p := l.committed(); p.compare(committed) > 0 {
+			committed = p
+		}
+	}
+	return committed
+}
+
+func reaching(logs []*Log, p position) []*Log {
+	return slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.reaches(p) })
 }
 
 // truncatedBy returns the offset to which l is cut when it follows leader. It is l.End if nothing is cut. The offset may be too high
