@@ -397,12 +397,18 @@ func TestFailingLogIsTriedSeldom(t *testing.T) {
 		m := w.start()
 		m.Start()
 		w.append(w.create(m, "t", 0), 1)
-		w.fs.FailEvery(syscall.EIO, func(op, name string) bool { return op == "sync" && strings.HasSuffix(name, logfile.LogSuffix) })
+		var flushing atomic.Bool // the fsync of a reopening works, or the log would stay offline
+		w.fs.FailEvery(syscall.EIO, func(op, name string) bool {
+			return flushing.Load() && op == "sync" && strings.HasSuffix(name, logfile.LogSuffix)
+		})
 		for range 4 * 3600 {
 			if l := m.Log(TopicPartition{Topic: "t", Partition: 0}); l != nil {
+				flushing.Store(true)
 				_ = l.Flush()
+				flushing.Store(false)
 			}
 			time.Sleep(time.Second)
+			synctest.Wait()
 		}
 		synctest.Wait()
 		if n := len(w.causes("log-online")); n < 20 || n > 40 {
