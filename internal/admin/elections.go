@@ -98,14 +98,18 @@ func (a *Server) electionsOnDemand(ctx context.Context, topic string) func() ope
 	})
 }
 
-// heldBack reports whether a replica is offline only because it has lost records. In the metadata, it looks like one on a failed disk.
-func (o openElections) heldBack(tp storage.TopicPartition, broker int32) bool {
-	election := o.byPartition[tp]
-	if election == nil {
-		return false
+// offlineState says why a replica of a partition without a leader is offline. In the metadata, one that is held back because it has
+// lost records looks like one on a failed disk.
+func (o openElections) offlineState(tp storage.TopicPartition, broker int32) string {
+	if o.unknown != "" {
+		return stateOfflineUnknown
 	}
-	log := election.Replica(broker).Log
-	return log != nil && log.Lost
+	if election := o.byPartition[tp]; election != nil {
+		if log := election.Replica(broker).Log; log != nil && log.Lost {
+			return stateHeldBack
+		}
+	}
+	return history.Disk
 }
 
 // showLeaders answers /explain/leader. It asks the controller once, and only if a partition has no leader.
@@ -123,8 +127,8 @@ func (a *Server) showLeaders(w http.ResponseWriter, r *http.Request) {
 		}
 		report.OpenElection, report.OpenElectionUnknown = open().byPartition[tp], open().unknown
 		for i, replica := range report.Replicas {
-			if replica.State == history.Disk && open().heldBack(tp, replica.Broker) {
-				report.Replicas[i].State = stateHeldBack
+			if replica.State == history.Disk {
+				report.Replicas[i].State = open().offlineState(tp, replica.Broker)
 			}
 		}
 		return report, nil

@@ -84,6 +84,8 @@ const (
 	stateAdding     = "being added by a reassignment"
 	stateIneligible = "running, but it may lack committed records"
 	stateHeldBack   = "running, but its log has lost records"
+
+	stateOfflineUnknown = "its disk has failed or its log has lost records; the controller did not say which"
 )
 
 func replicaState(img *metadata.Image, p *metadata.Partition, broker int32) string {

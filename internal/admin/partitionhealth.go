@@ -28,6 +28,8 @@ var replicaFixes = map[string]string{
 	stateAdding:     "wait for broker %d, or raise the reassignment's throttle",
 	stateIneligible: electFix,
 	stateHeldBack:   electFix,
+
+	stateOfflineUnknown: "the log of broker %d names the cause",
 }
 
 // A replicaFault is a replica that keeps its partition from being healthy.
@@ -88,12 +90,13 @@ func outOfSyncFaults(img *metadata.Image, p *metadata.Partition) (faults []repli
 func leaderlessFaults(img *metadata.Image, p *metadata.Partition, tp storage.TopicPartition, open func() openElections) []replicaFault {
 	var running, unavailable []replicaFault
 	for _, id := range p.Replicas {
-		switch state := replicaState(img, p, id); {
-		case state == stateIneligible:
+		state := replicaState(img, p, id)
+		if state == history.Disk {
+			state = open().offlineState(tp, id)
+		}
+		if state == stateIneligible || state == stateHeldBack {
 			running = append(running, newReplicaFault(id, state))
-		case state == history.Disk && open().heldBack(tp, id):
-			running = append(running, newReplicaFault(id, stateHeldBack))
-		default:
+		} else {
 			unavailable = append(unavailable, newReplicaFault(id, state))
 		}
 	}
