@@ -60,7 +60,7 @@ func (r Replica) Runs() bool { return r.State == Live || r.State == Starting }
 type Policy uint8
 
 const (
-	// Careful is the default. It drops nothing that Kafka's election would keep.
+	// Careful is the default. It elects without a replica only where Kafka would have elected already.
 	Careful Policy = iota
 	// Unclean takes the best live log once the running brokers have answered.
 	Unclean
@@ -115,19 +115,18 @@ func (e *Election) Best() int32 {
 
 // winners returns those of the chosen replicas that have the best log.
 func (e *Election) winners(chosen func(Replica) bool) []Replica {
-	// A log that retention has emptied has no last epoch, and would lose to any replica that is far behind.
-	var deletedTo Offset
-	last := e.Replica(e.LastLeader)
-	if last.Log != nil && chosen(last) {
-		deletedTo = last.Log.Start
-	}
 	var logs []*Log
+	var lastLeader *Log
 	for _, r := range e.Replicas {
-		if r.Log != nil && chosen(r) && r.Log.End >= deletedTo {
-			logs = append(logs, r.Log)
+		if r.Log == nil || !chosen(r) {
+			continue
+		}
+		logs = append(logs, r.Log)
+		if r.Broker == e.LastLeader {
+			lastLeader = r.Log
 		}
 	}
-	logs = best(logs, last.Log, e.LeaderEpoch-1)
+	logs = best(logs, lastLeader, e.LeaderEpoch-1)
 	return slices.DeleteFunc(slices.Clone(e.Replicas), func(r Replica) bool { return !slices.Contains(logs, r.Log) })
 }
 

@@ -101,6 +101,10 @@ func (l *Log) reaches(p position) bool { return l.LastEpoch() >= p.epoch && l.en
 // deposed leader. But a leader can also commit records of an earlier epoch, and write none of its own. A deposed leader's tail then has
 // a higher epoch than they have. So unless a batch of lastEpoch is left, a log must first reach two positions.
 func best(logs []*Log, lastLeader *Log, lastEpoch Epoch) (winners []*Log) {
+	if lastLeader != nil {
+		// A log that retention has emptied has no last epoch, and would lose to any replica that is far behind.
+		logs = slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return l.End < lastLeader.Start })
+	}
 	if !slices.ContainsFunc(logs, func(l *Log) bool { return l.LastEpoch() >= lastEpoch }) {
 		logs = reaching(logs, lastCommitted(logs))
 		// The last leader had all committed records, so a batch that conflicts with its log is not one of them.
