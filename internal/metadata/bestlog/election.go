@@ -51,7 +51,8 @@ const (
 	Unregistered BrokerState = "unregistered" // an operator has said that it will not return
 )
 
-func (r Replica) canLead() bool { return r.State == Live && r.Log != nil }
+func (r Replica) registered() bool { return r.State != Unregistered }
+func (r Replica) canLead() bool    { return r.State == Live && r.Log != nil }
 
 // Runs reports whether its broker is live or starting.
 func (r Replica) Runs() bool { return r.State == Live || r.State == Starting }
@@ -94,11 +95,11 @@ func (e *Election) AnswersDue() bool {
 
 // Awaited returns the replicas that may have committed records which no live one has.
 func (e *Election) Awaited() (awaited []Replica) {
-	winners := e.winners(func(r Replica) bool { return r.State != Unregistered })
+	winners := e.winners(Replica.registered)
 	liveWins := slices.ContainsFunc(winners, Replica.canLead)
 	for _, r := range e.Replicas {
 		winsAlone := !liveWins && slices.Contains(winners, r)
-		if r.State != Unregistered && (r.Complete || r.Log == nil || winsAlone) {
+		if r.registered() && (r.Complete || r.Log == nil || winsAlone) {
 			awaited = append(awaited, r)
 		}
 	}
@@ -107,8 +108,10 @@ func (e *Election) Awaited() (awaited []Replica) {
 
 // Best returns the live broker with the best log, or -1 if none has described its log.
 func (e *Election) Best() int32 {
-	if winners := e.winners(Replica.canLead); len(winners) > 0 {
-		return winners[0].Broker
+	// The winners among all come first, because the log of a broker that is not live can rule out a live one.
+	winners := slices.Concat(e.winners(Replica.registered), e.winners(Replica.canLead))
+	if i := slices.IndexFunc(winners, Replica.canLead); i >= 0 {
+		return winners[i].Broker
 	}
 	return -1
 }

@@ -77,6 +77,7 @@ func TestWinner(t *testing.T) {
 		"one is about to answer":       {[]Replica{live(short()), {State: Live}}, winners{-1, 1, -1, 1, 1}},
 		"the best is starting":         {[]Replica{live(short()), {State: Starting, Answered: true, Log: long()}}, winners{-1, 1, -1, 1, 1}},
 		"a worse one has gone":         {[]Replica{live(long()), {State: Down, Answered: true, Log: short()}}, winners{1, 1, 1, 1, 1}},
+		"a gone one rules out a tail":  {[]Replica{{State: Down, Answered: true, Log: long()}, live(logOf(0, 1, 2)), live(long())}, winners{3, 3, 3, 3, 3}},
 		"the last leader is down":      {[]Replica{down, live(long())}, winners{-1, -1, 2, 2, 2}},
 		"its log is offline":           {[]Replica{offline, live(long())}, winners{-1, -1, 2, 2, 2}},
 		"it has lost records":          {[]Replica{live(lost(long())), live(short()), down}, winners{-1, -1, 1, 1, 1}},
