@@ -1,0 +1,79 @@
+package storage
+
+// Close flushes the log, trims preallocated files, and writes the producer snapshot and window at the end offset. It
+// returns after the log's goroutines have ended.
+func (l *Log) Close() error {
+	l.background.Stop()
+	l.mu.Lock()
+	if l.closed {
+		l.mu.Unlock()
+		return l.Err()
+	}
+	if err := l.Err(); err != nil {
+		l.closeFiles()
+		l.mu.Unlock()
+		return err
+	}
+	l.mu.Unlock()
+	err := l.Flush()
+	if err == nil && l.filesUnsynced() {
+		err = l.syncs.Do(true, l.sync)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return err
+	}
+	if err == nil {
+		err = l.finishClose()
+	}
+	l.closeFiles()
+	return l.diskError(err)
+}
+
+// finishClose writes the files that a start after a clean shutdown relies on. mu is held.
+func (l *Log) finishClose() error {
+	if err := l.epochs.save(l.EndOffset()); err != nil {
+		return err
+	}
+	if err := l.active.seg.saveTxnIndex(); err != nil {
+		return err
+	}
+	if err := l.saveTxnChecksums(); err != nil {
+		return err
+	}
+	if err := l.finishActive(true); err != nil {
+		return err
+	}
+	created, err := l.producers.Save()
+	if err != nil {
+		return err
+	}
+	if created || !l.active.nameSynced {
+		return l.dir.Sync()
+	}
+	return nil
+}
+
+// Abandon closes without writing anything, as after a failure.
+func (l *Log) Abandon() {
+	l.background.Stop()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closeFiles()
+}
+
+// closeFiles closes the log. Regions that readers hold stay readable. mu is held.
+func (l *Log) closeFiles() {
+	if l.closed {
+		return
+	}
+	l.closed = true
+	if l.failureUnmarked.Load() {
+		l.markFailure()
+	}
+	l.releaseActive()
+	for _, s := range l.list() {
+		s.retire()
+	}
+}
