@@ -40,11 +40,14 @@ type hostModel struct {
 	batches       []batch
 	led           *replica.Partition // at the last check, up to highWatermark
 	highWatermark storage.Offset
+
+	durableModel
 }
 
 // erase notes that only these batches are left of a stopped broker's log.
 func (h *hostModel) erase(left []batch, end storage.Offset) {
 	h.erased, h.restarted, h.batches, h.end = true, false, left, end
+	h.durableModel = durableModel{}
 }
 
 // noteEmptied runs whenever a log may have been emptied or removed, before it can fetch again.
@@ -232,6 +235,10 @@ func (c *cluster) observe(h *host) {
 		if sameLog && !h.emptiesLeftOver {
 			c.checkTruncation(h, before)
 		}
+		if sameLog {
+			c.noteTruncated(h, before)
+		}
+		c.checkDurable(h, h.batches)
 		c.checkWritten(h)
 		checkProducers(h, log)
 	}
@@ -243,6 +250,7 @@ func (c *cluster) observe(h *host) {
 			c.commit(h.id, b)
 		}
 	}
+	c.acknowledge(h, h.batches, hw)
 	if hw > h.end {
 		violated("replica I2: broker %d has high watermark %d and ends at %d", h.id, hw, h.end)
 	}

@@ -235,6 +235,9 @@ func (c *cluster) start(h *host) {
 	must(p.logs.LoadLogs(ctx, func(storage.TopicPartition, storage.TopicID) bool { return slices.Contains(c.meta().Replicas, h.id) }))
 	p.replicas.Load(p.image)
 	h.noteEmptied()
+	if c.flushes && h.serves() && !h.powerIsGone() { // before it can fetch again what it has lost
+		c.checkDurable(h, readBatches(p.partition().Log(), nil))
+	}
 }
 
 func (c *cluster) heartbeat(h *host, req kmsg.BrokerHeartbeatRequest) {
@@ -368,9 +371,14 @@ func (c *cluster) hop(p *process, loop int) {
 		c.begin(p, loop)
 	case !a.call.delivered:
 		c.deliver(a.call)
+		return
 	default:
+		c.hosts[p.id-1].noteFetchResponse(a.call)
 		p.loops[loop] = nil // in case it panics
 		p.loops[loop] = c.pool.proceed(a)
+	}
+	if a := p.loops[loop]; a != nil {
+		c.noteFetchRequest(p, a.call)
 	}
 }
 
@@ -399,15 +407,21 @@ func (c *cluster) lose(p *process, loop int) {
 func (c *cluster) afterStep() {
 	synctest.Wait()
 	for _, h := range c.hosts {
-		if !h.cutAhead {
-			continue
-		}
-		if _, err := h.disk.Stat("data"); errors.Is(err, vfs.ErrCrashed) {
+		if h.powerIsGone() {
 			c.cutPower(h, uint32(c.counter))
 			h.unseen = true
 		}
 	}
 	c.check()
+}
+
+// powerIsGone reports whether the disk has reached the operation at which its power was to go.
+func (h *host) powerIsGone() bool {
+	if !h.cutAhead {
+		return false
+	}
+	_, err := h.disk.Stat("data")
+	return errors.Is(err, vfs.ErrCrashed)
 }
 
 func (c *cluster) cutPower(h *host, seed uint32) {

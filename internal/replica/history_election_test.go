@@ -84,9 +84,7 @@ func (c *cluster) cutAllPower(first *host, arg uint32) {
 		return
 	}
 	for i, h := range c.hosts {
-		if h.process != nil && c.risk(h, !c.flushes) {
-			c.cutPower(h, arg+uint32(i))
-		}
+		c.losePower(h, arg+uint32(i))
 	}
 	for i := range c.hosts {
 		if h := c.hosts[(int(first.id)+i)%len(c.hosts)]; arg>>(3*i)%8 > 0 {

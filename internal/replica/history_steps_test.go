@@ -91,6 +91,7 @@ var stepKinds = []*stepKind{
 	{"wait out", 1, (*cluster).waitOut},
 	{"replace controller", 1, func(c *cluster, _ *host, _ uint32) { c.failOver() }},
 	{"cut all power", 2, (*cluster).cutAllPower},
+	{"blackout", 1, (*cluster).blackout},
 	{"reassign", 1, (*cluster).reassign},
 	{"move off and back", 1, (*cluster).moveOffAndBack},
 	{"operate", 2, (*cluster).operate},
@@ -100,12 +101,7 @@ var stepKinds = []*stepKind{
 	{"stop", 1, (*cluster).stop},
 	{"kill", 1, (*cluster).kill},
 	{"cut power", 2, (*cluster).losePower},
-	{"cut power soon", 1, func(c *cluster, h *host, arg uint32) {
-		if h.process != nil && c.risk(h, !c.flushes) {
-			h.disk.CrashAfter(1 + int(arg%8))
-			h.cutAhead = true
-		}
-	}},
+	{"cut power soon", 1, (*cluster).cutPowerSoon},
 	{"toggle io errors", 1, func(c *cluster, h *host, _ uint32) {
 		h.failing = h.process != nil && !h.failing && c.risk(h, !c.flushes)
 	}},
@@ -120,9 +116,17 @@ func (c *cluster) kill(h *host, _ uint32) {
 	}
 }
 
+// losePower hits a stopped broker only if the topic is durable. A killed process has left its writes in the page cache.
 func (c *cluster) losePower(h *host, arg uint32) {
-	if h.process != nil && c.risk(h, !c.flushes) {
+	if (h.process != nil || c.flushes) && c.risk(h, !c.flushes) {
 		c.cutPower(h, arg)
+	}
+}
+
+func (c *cluster) cutPowerSoon(h *host, arg uint32) {
+	if h.process != nil && c.risk(h, !c.flushes) {
+		h.disk.CrashAfter(1 + int(arg%8))
+		h.cutAhead = true
 	}
 }
 
@@ -337,6 +341,7 @@ func (c *cluster) remountDuring(h *host, meanwhile func(*process)) {
 	segments := log.Segments()
 	active := segments[len(segments)-1]
 	log.Fail(syscall.EIO)
+	h.durableModel = durableModel{}
 	f, err := h.disk.OpenFile(fmt.Sprintf("data/t-0/%020d.log", active.BaseOffset), os.O_RDWR, 0)
 	must(err)
 	must(errors.Join(f.Truncate(0), f.Close()))

@@ -54,7 +54,7 @@ func (s step) String() string { return fmt.Sprintf("%s %d %d", s.kind.name, s.br
 func generate(seed uint64) history {
 	r := rand.New(rand.NewPCG(seed, 1))
 	h := history{settings: settings{
-		brokers: 3, replicas: 3, minISR: 2, elr: r.IntN(5) > 0, flushes: r.IntN(4) == 0, smallSegments: r.IntN(3) == 0,
+		brokers: 3, replicas: 3, minISR: 2, elr: r.IntN(5) > 0, flushes: r.IntN(2) == 0, smallSegments: r.IntN(3) == 0,
 		fetchBytes: []int32{100, 1 << 20, 1 << 20}[r.IntN(3)], reckless: r.IntN(5) < 2, compacted: seed%3 == 0,
 		comparison: []comparisonMode{allCompare, allCompare, allCompare, allCompare, noneCompare, someCompare}[r.IntN(6)],
 	}}

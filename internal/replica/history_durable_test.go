@@ -1,0 +1,146 @@
+package replica_test
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// The promise of a durable topic holds for each replica by itself: it keeps what it has acknowledged through any crash, and does not
+// get back what it has truncated. The checks of the whole partition would miss one replica's loss, because the best log is elected.
+
+// A durableModel is what one replica of a durable topic must have, and must not have.
+type durableModel struct {
+	// acknowledged has the batches that were below its fetch offset or its high watermark, each with the index of the
+	// image that the broker had then.
+	acknowledged map[batch]int
+	truncated    []batch
+}
+
+// acknowledge notes that h has vouched for the batches below end.
+func (c *cluster) acknowledge(h *host, batches []batch, end storage.Offset) {
+	if !c.flushes {
+		return
+	}
+	if h.acknowledged == nil {
+		h.acknowledged = map[batch]int{}
+	}
+	for _, b := range batches {
+		if b.last < end {
+			h.acknowledged[b] = h.process.applied - 1
+		}
+	}
+}
+
+// noteFetchRequest is called when a loop of p has sent m.
+func (c *cluster) noteFetchRequest(p *process, m *call) {
+	req, isFetch := m.req.(*kmsg.FetchRequest)
+	h := c.hosts[p.id-1]
+	if !c.flushes || !isFetch || len(req.Topics) == 0 || h.process != p || !h.serves() || h.powerIsGone() {
+		return
+	}
+	c.acknowledge(h, readBatches(p.partition().Log(), nil), storage.Offset(req.Topics[0].Partitions[0].FetchOffset))
+}
+
+// noteFetchResponse is called before h handles the answer to m. A leader may tell it to drop batches, or send them again.
+func (h *host) noteFetchResponse(m *call) {
+	resp, isFetch := m.resp.(*kmsg.FetchResponse)
+	if !isFetch || m.err != nil || len(resp.Topics) == 0 {
+		return
+	}
+	answer := resp.Topics[0].Partitions[0]
+	common := answer.DivergingEpoch
+	for b := range h.acknowledged {
+		diverges := common.EndOffset >= 0 && (int64(b.last) >= common.EndOffset || int32(b.epoch) > common.Epoch)
+		if diverges || answer.ErrorCode == kerr.OffsetOutOfRange.Code {
+			delete(h.acknowledged, b)
+		}
+	}
+	for rest := answer.RecordBatches; len(h.truncated) > 0; {
+		sent, err := record.FirstBatch(rest)
+		if err != nil {
+			return
+		}
+		h.truncated = slices.DeleteFunc(h.truncated, func(b batch) bool { return b == summarize(sent) })
+		rest = rest[len(sent):]
+	}
+}
+
+// noteTruncated compares the batches of a log with those that it had at the last check.
+func (c *cluster) noteTruncated(h *host, before []batch) {
+	for _, b := range before {
+		if c.flushes && b.last >= h.start && !slices.Contains(h.batches, b) {
+			h.truncated = append(h.truncated, b)
+		}
+	}
+}
+
+// checkDurable checks the batches that a replica has now.
+func (c *cluster) checkDurable(h *host, batches []batch) {
+	lost := storage.Offset(-1)
+	for b, since := range h.acknowledged {
+		if b.last < c.deletedTo || slices.Contains(batches, b) || c.mayHaveDiscarded(h, since) {
+			continue
+		}
+		if lost < 0 || b.first < lost {
+			lost = b.first
+		}
+	}
+	if lost >= 0 {
+		violated("the durable replica of broker %d has lost offset %d, which it had acknowledged", h.id, lost)
+	}
+	for _, b := range h.truncated {
+		if slices.Contains(batches, b) {
+			violated("the durable replica of broker %d has offset %d again, which it had truncated", h.id, b.first)
+		}
+	}
+}
+
+// mayHaveDiscarded reports whether a reassignment has allowed h to remove or empty its log, in an image from that index on.
+func (c *cluster) mayHaveDiscarded(h *host, since int) bool {
+	return slices.ContainsFunc(c.images[since:], func(img *metadata.Image) bool {
+		m := metaIn(img)
+		return !slices.Contains(m.Replicas, h.id) || (c.compacted && m.NewlyAssigned(h.id))
+	})
+}
+
+// blackout cuts the power of all brokers while they replicate a durable topic. Some were killed just before, and have found writes in
+// the page cache. Others are in the middle of a disk operation.
+func (c *cluster) blackout(first *host, arg uint32) {
+	if !c.flushes {
+		return
+	}
+	r := rand.New(rand.NewPCG(uint64(arg), 7))
+	work := func() {
+		c.writeAsLeader(r.IntN(3), r)
+		for range r.IntN(12) {
+			if p := c.hosts[r.IntN(len(c.hosts))].process; p != nil {
+				c.hop(p, p.fetchLoop())
+				c.afterStep()
+			}
+		}
+	}
+	work()
+	for _, h := range c.hosts {
+		switch r.IntN(4) {
+		case 0:
+			c.kill(h, 0)
+		case 1:
+			c.kill(h, 0)
+			c.start(h)
+			c.unfence(h)
+			c.publish()
+		case 2:
+			c.cutPowerSoon(h, r.Uint32())
+		}
+		c.afterStep()
+	}
+	work()
+	c.cutAllPower(first, r.Uint32())
+}
