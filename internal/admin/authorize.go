@@ -36,6 +36,8 @@ func missingPermission(s acl.Session, r *http.Request) string {
 		}
 	case "/explain/acl", "/controllers", "/cluster", "/elections": // with that right, DescribeLogDirs names all topics too
 		op = acl.Describe
+	case "/cluster/power-cut": // it leaves out the topics whose configs the client may not read
+		op = acl.DescribeConfigs
 	}
 	if s.Allowed(op, resource, name) {
 		return ""

@@ -68,6 +68,8 @@ type Options struct {
 	MinISR        func(img *metadata.Image, topic string) int
 	TLS           map[string]*tlsconfig.Reloader // by listener name
 	Access        Access
+	// Durable reports whether this node fsyncs a topic's records before it acknowledges them.
+	Durable func(img *metadata.Image, topic string) bool
 	// Ready returns why the node cannot serve clients, or nil.
 	Ready func() error
 	Log   *slog.Logger
@@ -136,6 +138,8 @@ func (a *Server) routes() http.Handler {
 	mux.HandleFunc("GET /cluster", a.showCluster)
 	mux.HandleFunc("GET /elections", a.showElections)
 	mux.HandleFunc("GET /cluster/load", a.showLoad)
+	mux.HandleFunc("GET /cluster/power-cut", a.showPowerCut)
+	mux.HandleFunc("GET /cluster/flush", a.showFlush)
 	root := http.NewServeMux()
 	// Requests that wait for other brokers must not use up the slots for those brokers' own requests, or for scrapes.
 	local, cluster := atMost(requestsMax, mux), atMost(requestsMax, mux)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 func (n *Node) newAdmin() *admin.Server {
@@ -19,9 +20,15 @@ func (n *Node) newAdmin() *admin.Server {
 		Brokers: n.toBrokers, StorageEvents: &n.events, GroupEvents: &n.groupEvents,
 		ID: n.id, Quorum: n.quorum, Controller: n.toController, History: n.history, Scrub: n.scrubber.Stats, MinISR: n.minISR,
 		Authorizer: n.authorizer, Quotas: n.quotas, Load: n.load, Strays: n.strays.List, Balancer: n.balancerSettings,
-		Elections:   n.toController.Elections,
+		Elections: n.toController.Elections, Durable: n.fsyncsBeforeAck,
 		Connections: func() int { return n.wire.Connections() }, Ready: n.readiness, TLS: n.tls, Access: n.adminAccess, Log: n.log,
 	})
+}
+
+// fsyncsBeforeAck reports whether this node's logs of a topic are durable.
+func (n *Node) fsyncsBeforeAck(img *metadata.Image, topic string) bool {
+	c := n.logConfig(img, topic)
+	return c.FlushMessages == 1 || c.FlushMs == 0
 }
 
 // readiness returns why /readyz fails, or nil.

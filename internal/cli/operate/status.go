@@ -23,9 +23,9 @@ const statusAbout = `Example:
 
 Usage: quire cluster status [--json] [--wait [--brokers N] [--timeout DURATION]]
 
-Shows the brokers and their load, the controller quorum, running operations, partitions without a leader, findings, and how
-many failures the cluster can survive now. --wait first waits until every node is up, every replica is in sync, and none
-moves between log directories.
+Shows the brokers and their load, the controller quorum, running operations, partitions without a leader, findings, how
+many failures the cluster can survive now, and what a power cut of all nodes would lose. --wait first waits until every node
+is up, every replica is in sync, and none moves between log directories.
 Exit code: 0, or 1 if the cluster or its active controller does not answer or --wait times out, 2 usage error.
 `
 
@@ -37,6 +37,7 @@ type status struct {
 	FindingsError string `json:"findings_error,omitempty"`
 	// Elections is nil if the broker runs an earlier release.
 	Elections *admin.ElectionsReport `json:"elections,omitempty"`
+	PowerCut  admin.PowerCutReport   `json:"powerCut"`
 }
 
 // Status is `quire cluster status`.
@@ -78,6 +79,7 @@ func Status(env command.Env, args []string) int {
 			st.FindingsError = err.Error()
 		}
 		st.Elections = s.elections()
+		st.PowerCut = s.powerCut(outdated != nil)
 		if !*asJSON {
 			c.showStatus(st)
 		} else if err := command.WriteJSON(env.Stdout, st); err != nil {
@@ -108,6 +110,7 @@ func (c *clusterCommand) showStatus(st status) {
 			[]string{"  Acknowledged records:", survives(t.Records.Failures), "least: " + t.Records.Partition})
 	}
 	command.WriteTable(c.Env.Stdout, nil, rows)
+	c.say("%s", command.Printable(describePowerCut(st.PowerCut)))
 
 	rows = nil
 	for _, b := range st.Brokers {

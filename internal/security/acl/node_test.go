@@ -172,3 +172,26 @@ func TestLagOfTheEmptyGroupIDNeedsDescribe(t *testing.T) {
 		}
 	}
 }
+
+func TestPowerCutIsUnknownWithoutDescribeConfigs(t *testing.T) {
+	address := quiretest.Start(t, secured(t)...).Addr()
+	admin := logIn(t, address, "admin")
+	admin.createTopic("orders")
+	admin.grant("nobody", acl.Describe, acl.Cluster, acl.Topic)
+	admin.grant("topicless", acl.DescribeConfigs, acl.Cluster)
+	admin.grant("reader", acl.DescribeConfigs, acl.Cluster, acl.Topic)
+	for _, c := range []struct{ user, path, want string }{
+		{"nobody", "/cluster/power-cut", "needs DESCRIBE_CONFIGS"},
+		{"topicless", "/cluster/power-cut", `"unknown"`},
+		{"topicless", "/cluster/power-cut", "you lack DescribeConfigs on 1 topic"},
+		{"topicless", "/cluster/flush", "needs ALTER"},
+		{"reader", "/cluster/power-cut", `"records"`},
+		{"admin", "/cluster/flush?offset=last", "not a metadata offset"},
+	} {
+		got, _ := logIn(t, address, c.user).query(c.path)
+		leaks := c.user != "reader" && strings.Contains(got, "orders")
+		if leaks || !strings.Contains(got, c.want) {
+			t.Errorf("%s gets %s from %s, want %s", c.user, got, c.path, c.want)
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package admin
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
+)
+
+// The values of PowerCutReport.Loses.
+const (
+	LosesNothing = "nothing"
+	LosesRecords = "records"
+	LosesUnknown = "unknown"
+)
+
+// powerCutTopicsMax bounds the topics that a PowerCutReport names.
+const powerCutTopicsMax = 100
+
+// A PowerCutReport is the answer of /cluster/power-cut. It says which acknowledged records a power cut of all nodes may lose.
+type PowerCutReport struct {
+	// Loses is LosesRecords if any topic is known to be at risk, even if others are unknown.
+	Loses string `json:"loses"`
+	// Topics have a replica that acknowledges records before an fsync. Internal topics come last.
+	Topics []string `json:"topics,omitempty"`
+	// TopicCount counts those topics, also the ones beyond powerCutTopicsMax.
+	TopicCount int `json:"topicCount"`
+	// Brokers have those replicas.
+	Brokers []int32 `json:"brokers,omitempty"`
+	// NewTopicsAtRisk is set if a broker's defaults would put a topic without flush settings at risk.
+	NewTopicsAtRisk bool `json:"newTopicsAtRisk"`
+	// Unknown says what the report leaves out, and is empty if it is complete.
+	Unknown []string `json:"unknown,omitempty"`
+}
+
+// A flushReport is the answer of /cluster/flush. Each broker makes its own, because no other node knows its static settings.
+type flushReport struct {
+	// AtRisk are the topics with a replica on this broker that acknowledges records before an fsync.
+	AtRisk          []string `json:"atRisk"`
+	NewTopicsAtRisk bool     `json:"newTopicsAtRisk"`
+}
+
+func (a *Server) flushReport(img *metadata.Image) flushReport {
+	const newTopic = "" // it has no configs of its own
+	report := flushReport{AtRisk: []string{}, NewTopicsAtRisk: !a.node.Durable(img, newTopic)}
+	for t := range img.Topics() {
+		if hasReplicaOn(t, a.node.ID) && !a.node.Durable(img, t.Name) {
+			report.AtRisk = append(report.AtRisk, t.Name)
+		}
+	}
+	return report
+}
+
+func hasReplicaOn(t *metadata.Topic, broker int32) bool {
+	for _, p := range t.Partitions {
+		if slices.Contains(p.Replicas, broker) {
+			return true
+		}
+	}
+	return false
+}
+
+// showFlush first waits for the metadata offset in the query, so that the answer covers every topic that the asking node knows.
+func (a *Server) showFlush(w http.ResponseWriter, r *http.Request) {
+	if text := r.FormValue("offset"); text != "" {
+		offset, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			http.Error(w, fmt.Sprintf("offset: %q is not a metadata offset", text), http.StatusBadRequest)
+			return
+		}
+		if err := a.awaitMetadata(r.Context(), metadata.Offset(offset)); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+	}
+	writeJSON(w, a.flushReport(a.node.Image()))
+}
+
+// flushReports returns the reports of the brokers that answer.
+func (a *Server) flushReports(r *http.Request, img *metadata.Image) map[int32]flushReport {
+	reports := map[int32]flushReport{}
+	if img.Broker(a.node.ID) != nil {
+		reports[a.node.ID] = a.flushReport(img)
+	}
+	asked := slices.DeleteFunc(a.peers(r), func(id int32) bool { return !img.Balances(id) })
+	flush := routeRequest(r.Context(), "/cluster/flush", url.Values{"offset": {fmt.Sprint(int64(img.Offset()))}})
+	for _, got := range ask[flushReport](a, flush, asked, nil) {
+		if got.err == nil {
+			reports[got.broker] = got.value
+		}
+	}
+	return reports
+}
+
+// silentBrokers returns the brokers that are registered or have a replica, and have not reported.
+func silentBrokers(img *metadata.Image, reports map[int32]flushReport) []int32 {
+	silent := map[int32]bool{}
+	for b := range img.Brokers() {
+		silent[b.ID] = true
+	}
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				silent[id] = true
+			}
+		}
+	}
+	for id := range reports {
+		delete(silent, id)
+	}
+	return slices.Sorted(maps.Keys(silent))
+}
+
+func (a *Server) showPowerCut(w http.ResponseWriter, r *http.Request) {
+	img, session := a.node.Image(), acl.FromContext(r.Context())
+	seesAll := seesEverything(session)
+	mayRead := func(topic string) bool { return seesAll || session.Has(acl.DescribeConfigs, acl.Topic, topic) }
+	writeJSON(w, powerCutReport(img, a.flushReports(r, img), mayRead))
+}
+
+// powerCutReport joins the brokers' reports. One replica without fsync puts a topic at risk, since it may be the only one in sync.
+func powerCutReport(img *metadata.Image, reports map[int32]flushReport, mayRead func(topic string) bool) PowerCutReport {
+	var report PowerCutReport
+	atRisk := map[string]bool{}
+	for _, id := range slices.Sorted(maps.Keys(reports)) {
+		report.NewTopicsAtRisk = report.NewTopicsAtRisk || reports[id].NewTopicsAtRisk
+		hasRisk := false
+		for _, topic := range reports[id].AtRisk {
+			if mayRead(topic) {
+				atRisk[topic] = true
+				hasRisk = true
+			}
+		}
+		if hasRisk {
+			report.Brokers = append(report.Brokers, id)
+		}
+	}
+	topics := internalLast(slices.Sorted(maps.Keys(atRisk)), func(topic string) string { return topic })
+	report.Topics = topics[:min(len(topics), powerCutTopicsMax)]
+	report.TopicCount = len(topics)
+
+	switch silent := silentBrokers(img, reports); {
+	case len(silent) == 1:
+		report.Unknown = append(report.Unknown, fmt.Sprintf("broker %d did not report its flush settings", silent[0]))
+	case len(silent) > 1:
+		report.Unknown = append(report.Unknown, fmt.Sprintf("brokers %s did not report their flush settings", units.JoinIDs(silent, ", ")))
+	}
+	var unread int64
+	for t := range img.Topics() {
+		if !mayRead(t.Name) {
+			unread++
+		}
+	}
+	if unread > 0 {
+		report.Unknown = append(report.Unknown, "you lack DescribeConfigs on "+units.Count(unread, "topic"))
+	}
+
+	switch {
+	case report.TopicCount > 0:
+		report.Loses = LosesRecords
+	case len(report.Unknown) > 0:
+		report.Loses = LosesUnknown
+	default:
+		report.Loses = LosesNothing
+	}
+	return report
+}
