@@ -18,6 +18,8 @@ type RWMutex struct {
 	changed sync.Cond
 	writer  bool
 	readers int
+	// writersWaiting lets TryRLock fail only because of a writer.
+	writersWaiting int
 	// arrived numbers the callers of Lock and RLock, and admitted counts those that have got the lock.
 	arrived, admitted uint64
 }
@@ -38,7 +40,9 @@ func (m *RWMutex) await(exclusive bool) {
 func (m *RWMutex) Lock() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.writersWaiting++
 	m.await(true)
+	m.writersWaiting--
 	m.writer = true
 }
 
@@ -68,6 +72,16 @@ func (m *RWMutex) RLock() {
 	m.await(false)
 	m.readers++
 	m.changed.Broadcast() // the next in turn may be a reader too
+}
+
+func (m *RWMutex) TryRLock() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.writer || m.writersWaiting > 0 {
+		return false
+	}
+	m.readers++
+	return true
 }
 
 func (m *RWMutex) RUnlock() {

@@ -153,13 +153,16 @@ func (f *cachedFile) Truncate(size int64) error {
 	return file.Truncate(size)
 }
 
-func (f *cachedFile) Sync() error {
+func (f *cachedFile) Sync() error     { return f.sync(File.Sync) }
+func (f *cachedFile) syncData() error { return f.sync(SyncData) }
+
+func (f *cachedFile) sync(sync func(File) error) error {
 	file, err := f.acquire(syncing)
 	if err != nil {
 		return err
 	}
 	defer f.release(syncing)
-	return file.Sync()
+	return sync(file)
 }
 
 func (f *cachedFile) Size() (int64, error) {

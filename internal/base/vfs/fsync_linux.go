@@ -9,13 +9,18 @@ import (
 // Sync is os.File.Sync, but releases the goroutine's processor (its P) at once. Otherwise the Go runtime reclaims the
 // processor only when its monitor notices the blocked call. Until then, one fsync per processor would stall the whole
 // node. See docs/decisions/0032.
-func (f *osFile) Sync() error {
+func (f *osFile) Sync() error { return f.sync(syscall.SYS_FSYNC) }
+
+// syncData is Sync with fdatasync.
+func (f *osFile) syncData() error { return f.sync(syscall.SYS_FDATASYNC) }
+
+func (f *osFile) sync(call uintptr) error {
 	errno := syscall.EINTR
 	raw, err := f.SyscallConn()
 	if err == nil {
 		err = raw.Control(func(fd uintptr) {
 			for errno == syscall.EINTR {
-				errno = blockingFsync(fd)
+				errno = blockingFsync(call, fd)
 			}
 		})
 	}
@@ -32,9 +37,9 @@ func (f *osFile) Sync() error {
 //
 //go:nosplit
 //go:norace
-func blockingFsync(fd uintptr) syscall.Errno {
+func blockingFsync(call, fd uintptr) syscall.Errno {
 	entersyscallblock()
-	_, _, errno := syscall.RawSyscall6(syscall.SYS_FSYNC, fd, 0, 0, 0, 0, 0)
+	_, _, errno := syscall.RawSyscall6(call, fd, 0, 0, 0, 0, 0)
 	exitsyscall()
 	return errno
 }

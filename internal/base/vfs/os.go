@@ -54,6 +54,14 @@ func StartWriteback(f File, pos, n int64) {
 	}
 }
 
+// SyncData is f.Sync, but need not make the file's times durable. That is faster where no write has changed the size.
+func SyncData(f File) error {
+	if d, ok := f.(interface{ syncData() error }); ok {
+		return d.syncData()
+	}
+	return f.Sync()
+}
+
 func (f *osFile) Size() (int64, error) {
 	info, err := f.Stat()
 	if err != nil {
