@@ -1,0 +1,116 @@
+package journal
+
+import (
+	"errors"
+	"sync"
+	"time"
+)
+
+// failurePause is how long the logs fsync their own segments after a group has failed, unless a checkpoint makes room sooner.
+const failurePause = time.Second
+
+// A group is the entries that one fsync covers.
+type group struct {
+	bytes   *[]byte // begins with room for the header
+	members []member
+	done    chan struct{} // closed when it was fsynced or has failed
+}
+
+// A member is a stream with entries in a group.
+type member struct {
+	stream *Stream
+	end    Offset // of the last one
+}
+
+var groupBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+func newGroup() *group {
+	b := groupBuffers.Get().(*[]byte)
+	*b = append((*b)[:0], make([]byte, groupHeaderBytes)...)
+	return &group{bytes: b, done: make(chan struct{})}
+}
+
+// commitAll is the goroutine that writes groups until none is pending.
+func (j *Journal) commitAll() {
+	for {
+		j.mu.Lock()
+		g := j.pending
+		j.committing = g != nil
+		j.mu.Unlock()
+		if g == nil {
+			return
+		}
+		j.await(g)
+	}
+}
+
+// await returns when g is finished. If g is still pending when the turn is free, the caller writes it. keeps J4
+func (j *Journal) await(g *group) {
+	select {
+	case <-g.done:
+		return
+	case j.turn <- struct{}{}:
+	}
+	j.mu.Lock()
+	pending := j.pending == g
+	if pending {
+		j.pending = nil
+	}
+	j.mu.Unlock()
+	if pending {
+		j.finish(g, j.write(g))
+	}
+	<-j.turn
+	if pending {
+		for _, m := range g.members {
+			m.stream.owner.Changed()
+		}
+	}
+}
+
+// write writes and fsyncs a group. The caller has the turn.
+func (j *Journal) write(g *group) error {
+	f, err := j.fileFor(padded(len(*g.bytes)))
+	if err != nil {
+		return err
+	}
+	j.mu.Lock()
+	for _, m := range g.members {
+		f.streams[m.stream], j.added[m.stream.partition] = true, true
+	}
+	j.mu.Unlock()
+	*g.bytes = sealGroup(*g.bytes, f.id.salt, j.number+1)
+	if err := f.append(*g.bytes, j.o.FileBytes); err != nil {
+		j.seal() // keeps J2
+		return err
+	}
+	j.number++
+	return nil
+}
+
+// finish gives the streams of a group its result. The caller has the turn. keeps J1, J2
+func (j *Journal) finish(g *group, err error) {
+	if err != nil && !errors.Is(err, errFull) && !errors.Is(err, errClosed) {
+		j.o.Log.Warn("cannot write the journal: durable logs fsync their own segments, which is slower", "directory", j.o.Dir, "error", err)
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, m := range g.members {
+		s := m.stream
+		if err == nil {
+			s.synced.Store(int64(m.end))
+		} else {
+			s.gap.Store(max(s.gap.Load(), int64(m.end)))
+		}
+		if s.group == g {
+			s.group = nil
+		}
+	}
+	j.pausedUntil = time.Time{}
+	if err != nil {
+		j.pausedUntil = time.Now().Add(failurePause)
+	}
+	j.checkpointIfDue()
+	groupBuffers.Put(g.bytes)
+	close(g.done)
+}

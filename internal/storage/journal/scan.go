@@ -1,0 +1,92 @@
+package journal
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"slices"
+)
+
+const scanBufferBytes = 256 << 10
+
+// A scanner reads the groups of consecutive files, and notices where some are missing.
+type scanner struct {
+	// each gets an entry and the position of its batches in f. They are valid during the call.
+	each func(f *file, pos int64, e entry)
+
+	number  uint64 // of the last intact group; 0 before the first
+	damage  error  // the first that was found
+	damages int
+	group   []byte
+}
+
+// scan reads one file. Invalid bytes at its end are a torn group, zeros or the remains of an earlier use. Invalid bytes before an
+// intact group are damage (J4).
+func (s *scanner) scan(f *file) error {
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	r := bufio.NewReaderSize(io.NewSectionReader(f, 0, size), scanBufferBytes)
+	expected := int64(0) // where the next group belongs
+	for pos := int64(0); pos+groupHeaderBytes <= size; {
+		head, err := r.Peek(groupHeaderBytes)
+		if err != nil {
+			return err
+		}
+		h, step := groupHeader(head), int64(sectorBytes)
+		if h.salt() == f.id.salt && h.size() <= min(size-pos, groupBytesMax) {
+			s.group = slices.Grow(s.group[:0], int(h.size()))[:h.size()]
+			if err := s.read(f, r, pos); err != nil {
+				return err
+			}
+			if intact(s.group) {
+				s.take(f, pos, expected)
+				step = int64(padded(len(s.group)))
+				expected = pos + step
+			}
+		}
+		if pos += step; step > int64(r.Buffered()) {
+			r.Reset(io.NewSectionReader(f, pos, size-pos))
+		} else if _, err := r.Discard(int(step)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// read fills s.group from pos, where r is, without advancing r.
+func (s *scanner) read(f *file, r *bufio.Reader, pos int64) error {
+	buffered, err := r.Peek(min(len(s.group), r.Buffered()))
+	if n := copy(s.group, buffered); err == nil && n < len(s.group) {
+		_, err = io.ReadFull(io.NewSectionReader(f, pos+int64(n), int64(len(s.group)-n)), s.group[n:])
+	}
+	return err
+}
+
+// take passes on the entries of the intact group at pos.
+func (s *scanner) take(f *file, pos, expected int64) {
+	number := groupHeader(s.group).number()
+	switch {
+	case pos != expected:
+		s.damaged("%s is damaged between byte %d and byte %d", f.path, expected, pos)
+	case s.number > 0 && number > s.number+1: // a failed group's number is used again
+		s.damaged("groups %d to %d are missing before %s", s.number+1, number-1, f.path)
+	}
+	s.number = number
+	for at := groupHeaderBytes; at < len(s.group); {
+		e, ok := firstEntry(s.group[at:])
+		if !ok {
+			s.damaged("%s has a malformed entry at byte %d", f.path, pos+int64(at))
+			return
+		}
+		at += e.size()
+		s.each(f, pos+int64(at-len(e.batches)), e)
+	}
+}
+
+func (s *scanner) damaged(format string, args ...any) {
+	if s.damages++; s.damage == nil {
+		s.damage = fmt.Errorf(format, args...)
+	}
+}

@@ -1,0 +1,132 @@
+package journal
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// An Owner is the log of a Stream. The journal holds no lock that Add needs while it calls these.
+type Owner struct {
+	// Flush fsyncs all that the log has.
+	Flush func() error
+	// Changed is called after a group has changed the result of Durable or Needs. It must not block.
+	Changed func()
+}
+
+// A Stream is the entries of one log under one token.
+//
+// Its entries have no hole from offset gap to offset added. What lies below gap is durable only if the segments have it.
+type Stream struct {
+	j         *Journal
+	partition TopicPartition
+	token     Token
+	owner     Owner // zero if the stream waits for its log to open
+
+	gap, added atomic.Int64
+	synced     atomic.Int64 // the end of the last entry in an fsynced group
+
+	// These are guarded by Journal.mu.
+	group     *group // the last one with an entry of the stream, until it is finished
+	member    int    // its index in group.members
+	forgotten bool
+	found     *found // what Open has read of it
+}
+
+// Stream begins the stream of a log, and forgets any earlier one of that name.
+func (j *Journal) Stream(tp TopicPartition, token Token, owner Owner) *Stream {
+	j.Forget(tp)
+	s := &Stream{j: j, partition: tp, token: token, owner: owner}
+	s.added.Store(-1)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.streams[tp] = s
+	return s
+}
+
+// Forget says that a log needs none of its entries: its segments have them, or it was deleted.
+func (j *Journal) Forget(tp TopicPartition) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if s := j.streams[tp]; s != nil {
+		s.forgotten, s.found = true, nil
+		delete(j.streams, tp)
+	}
+}
+
+// Add copies an append that took the log's end offset from from to end into the next group. Commit or Sync writes that group.
+// An append that is left out shows in Needs. The log calls Add in the order of its appends. keeps J6
+func (s *Stream) Add(from, end Offset, batches []byte) {
+	j, e := s.j, entry{s.partition, s.token, from, end, batches}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if s.forgotten || !j.admits(e) {
+		return
+	}
+	if j.pending == nil {
+		j.pending = newGroup()
+	}
+	g := j.pending
+	if s.group != g {
+		s.group, s.member = g, len(g.members)
+		g.members = append(g.members, member{stream: s})
+	}
+	g.members[s.member].end = end
+	*g.bytes = e.appendTo(*g.bytes)
+	if s.added.Load() != int64(from) {
+		s.gap.Store(int64(from))
+	}
+	s.added.Store(int64(end))
+}
+
+// admits reports whether the next group takes e. mu is held.
+func (j *Journal) admits(e entry) bool {
+	if j.closed || len(e.batches) > appendBytesMax {
+		return false
+	}
+	if !j.pausedUntil.IsZero() && time.Now().Before(j.pausedUntil) {
+		return false
+	}
+	size := groupHeaderBytes
+	if j.pending != nil {
+		size = len(*j.pending.bytes)
+	}
+	return padded(size+e.size()) <= min(groupBytesMax, j.o.FileBytes)
+}
+
+// Durable returns the offset below which no power cut loses a record, if the log's segments are fsynced below flushed. keeps J1
+func (s *Stream) Durable(flushed Offset) Offset {
+	synced := Offset(s.synced.Load()) // before gap, which rises before a later entry is added
+	if flushed < Offset(s.gap.Load()) {
+		return flushed
+	}
+	return max(flushed, synced)
+}
+
+// Needs returns how far the log must fsync its segments, so that the journal can make it durable up to end.
+func (s *Stream) Needs(end Offset) Offset {
+	if Offset(s.added.Load()) < end {
+		return end
+	}
+	return Offset(s.gap.Load())
+}
+
+// Sync returns when the stream's entries were fsynced, or their group has failed. It writes the group unless someone else does.
+func (s *Stream) Sync() {
+	s.j.mu.Lock()
+	g := s.group
+	s.j.mu.Unlock()
+	if g != nil {
+		s.j.await(g)
+	}
+}
+
+// Commit has the stream's entries written and fsynced in the background, without delay.
+func (s *Stream) Commit() {
+	j := s.j
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.pending != nil && !j.committing && !j.closed {
+		j.committing = true
+		j.background.Go(j.commitAll)
+	}
+}
