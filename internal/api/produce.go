@@ -113,7 +113,7 @@ func (w *produceWalk) nextPartition() bool {
 // produced is what became of one partition of a request, in its order.
 type produced struct {
 	partition *replica.Partition
-	await     replica.Offset // acks=all: the high watermark must reach it; 0: nothing to wait for
+	await     replica.Offset // the end of the batch, until it may be acknowledged; 0: nothing to wait for
 	epoch     replica.Epoch  // the leader epoch before the append
 	index     int32          // the partition's number
 	code      int16
@@ -134,6 +134,7 @@ type producedTopic struct {
 type produceState struct {
 	version    int16
 	flexible   bool
+	leaderOnly bool // acks=1
 	throttleMs int32
 	topics     []producedTopic
 	results    []produced
@@ -175,6 +176,7 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 		s.checks = h.checkTransaction(ctx, req, img, s.checks)
 	}
 	w := walkProduce(req)
+	s.leaderOnly = w.acks == 1
 	for w.nextTopic() {
 		t := w.find(img)
 		s.topics = append(s.topics, producedTopic{w.topic, w.id, w.partitions})
@@ -302,7 +304,7 @@ func (h *Data) produce(req *wire.Request, w *produceWalk, t *metadata.Topic, che
 		h.Observer.Produced(t, int64(len(batch)))
 	}
 	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
-	if w.acks == -1 {
+	if log := p.Log(); w.acks == -1 || log != nil && log.Durable() {
 		r.await = a.LastOffset + 1
 	}
 	return r

@@ -37,7 +37,7 @@ func (s *produceState) respondWhenCommitted(ctx context.Context, n *Node, req *w
 	return wire.Deferred(wait)
 }
 
-// settle updates the partitions that wait for the high watermark, and reports whether none is left.
+// settle updates the partitions that wait for the high watermark or an fsync, and reports whether none is left.
 func (s *produceState) settle() bool {
 	done := true
 	for i := range s.results {
@@ -45,9 +45,15 @@ func (s *produceState) settle() bool {
 		if r.await == 0 {
 			continue
 		}
-		switch committed, err := r.partition.Committed(r.epoch, r.await); {
+		reached := r.partition.Committed
+		if s.leaderOnly {
+			reached = r.partition.Safe
+		}
+		switch committed, err := reached(r.epoch, r.await); {
 		case committed:
 			r.await = 0
+		case err != nil && syncFailed(r):
+			r.fail(codeKafkaStorageError)
 		case err != nil || r.partition.InDoubt():
 			// The next leader may have the batch. Kafka answers NOT_LEADER_OR_FOLLOWER, which clients take
 			// to mean that nothing was written. This code says that the outcome is unknown.
@@ -57,6 +63,12 @@ func (s *produceState) settle() bool {
 		}
 	}
 	return done
+}
+
+// syncFailed reports whether the log failed before the batch was durable in it. Kafka answers a failed flush as a failed write.
+func syncFailed(r *produced) bool {
+	log := r.partition.Log()
+	return log != nil && log.Err() != nil && log.SafeEnd() < r.await
 }
 
 func (r *produced) fail(code int16) {
@@ -74,7 +86,9 @@ func (s *produceState) await(ctx context.Context, deadline time.Time) error {
 	defer waiter.Stop()
 	defer timer.Stop()
 	for i := range s.results {
-		if r := &s.results[i]; r.await != 0 {
+		if r := &s.results[i]; r.await != 0 && s.leaderOnly {
+			r.partition.WatchSafe(waiter)
+		} else if r.await != 0 {
 			r.partition.Watch(waiter)
 		}
 	}

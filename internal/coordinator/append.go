@@ -234,11 +234,11 @@ func (l *shardLog) appended(a storage.AppendInfo, err error) error {
 // position is the end of what the shard has appended.
 func (l *shardLog) position() position { return position{l.replica, l.epoch, replica.Offset(l.base)} }
 
-// syncLog fsyncs a partition's log.
+// syncLog makes a partition's log durable.
 func syncLog(p *replica.Partition) error {
 	log := p.Log()
 	if log == nil {
 		return &replica.OfflineError{Partition: p.TopicPartition(), Err: errNoReplica}
 	}
-	return log.Flush()
+	return log.MakeDurable()
 }

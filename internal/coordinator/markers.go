@@ -86,7 +86,8 @@ func (t *Transactions) writeMarkers(ctx context.Context, m marker, partitions []
 	syncs.SetLimit(markerSyncsMax)
 	for i, tp := range partitions {
 		ends[i], errs[i] = t.appendMarker(t.options.Replicas.Partition(tp.Topic, tp.Partition), m)
-		if errs[i] == nil && t.needsSync(m, tp) {
+		// If a power loss took an abort marker, the producer's next commit marker would commit the aborted records.
+		if errs[i] == nil && !m.commit {
 			syncs.Go(func() error { errs[i] = syncLog(ends[i].partition); return nil })
 		}
 	}
@@ -97,12 +98,6 @@ func (t *Transactions) writeMarkers(ctx context.Context, m marker, partitions []
 		}
 	}
 	return errs
-}
-
-// needsSync reports whether a marker needs an fsync beyond its topic's flush settings. If a power loss took an abort marker,
-// the producer's next commit marker would commit the aborted records.
-func (t *Transactions) needsSync(m marker, tp storage.TopicPartition) bool {
-	return !m.commit || t.durable.Load() && (m.resent || tp.Topic == OffsetsTopic)
 }
 
 // appendMarker appends a marker unless the partition has it, and returns a position after it. p may be nil.

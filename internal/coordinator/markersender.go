@@ -81,7 +81,7 @@ func (w *markerSender) attempt(s *shard[*txnMachine], decision position, m txn.M
 		if !wanted {
 			return nil
 		}
-		if !m.Commit || w.transactions.durable.Load() { // the decision may have been loaded from a log that was never fsynced
+		if !m.Commit { // the decision may have been loaded from a log that was never fsynced
 			if err := syncLog(decision.partition); err != nil {
 				return err
 			}

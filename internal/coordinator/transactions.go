@@ -2,10 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"slices"
-	"strconv"
-	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,8 +23,6 @@ type Transactions struct {
 	markers  markerSender
 	recovery recovery
 	commits  commitGate
-	// durable is set while some topic has flush.messages=1. Transaction state and transactional offsets are then fsynced too.
-	durable atomic.Bool
 
 	requestTimeout time.Duration // request.timeout.ms
 
@@ -46,7 +40,6 @@ func StartTransactions(o Options, groups *Groups, allocate func(context.Context)
 	t.requestTimeout = ms("request.timeout.ms")
 	t.markers = markerSender{transactions: t, inFlight: map[string]chan struct{}{}}
 	t.recovery = recovery{transactions: t, suspects: map[suspectKey]*suspect{}}
-	t.durable.Store(anyTopicFlushesAlways(o.Image()))
 	options := txn.Options{
 		Config: txn.Config{
 			MaxTimeout:     ms("transaction.max.timeout.ms"),
@@ -81,23 +74,8 @@ func StartTransactions(o Options, groups *Groups, allocate func(context.Context)
 
 // Apply follows a metadata change that the replicas have already applied. It does not block.
 func (t *Transactions) Apply(img *metadata.Image, d *metadata.Delta) {
-	if d == nil || len(d.Configs) > 0 {
-		t.durable.Store(anyTopicFlushesAlways(img))
-	}
 	t.shards.apply(img, d)
 	t.recovery.apply(d)
-}
-
-// anyTopicFlushesAlways reports whether a topic sets flush.messages=1 or flush.ms=0. A broker-wide value needs no handling, because
-// it applies to the internal topics as well.
-func anyTopicFlushesAlways(img *metadata.Image) bool {
-	return slices.ContainsFunc(img.ConfigResources(metadata.TopicResource), func(topic string) bool {
-		is := func(key string, want int) bool {
-			n, err := strconv.Atoi(strings.TrimSpace(img.Configs(metadata.TopicResource, topic)[key]))
-			return err == nil && n == want
-		}
-		return is("flush.messages", 1) || is("flush.ms", 0)
-	})
 }
 
 func (t *Transactions) partitionFor(id string) int32 {
@@ -113,9 +91,7 @@ func (t *Transactions) Close() {
 // onTxn lets an event happen at the coordinator of a transactional id. Events of transactions are answered soon, so no request's end is waited for.
 func onTxn[T any](t *Transactions, id string, decide func(m *txnMachine, now time.Time, reply func(T)) txn.Effect) (answer T, code *kerr.Error) {
 	return execute(context.Background(), t.shards, t.partitionFor(id), func(m *txnMachine, now time.Time, reply func(T)) effect {
-		e := m.effect(decide(m, now, reply))
-		e.sync = e.sync || t.durable.Load()
-		return e
+		return m.effect(decide(m, now, reply))
 	})
 }
 

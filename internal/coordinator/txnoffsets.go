@@ -46,9 +46,7 @@ func (t *Transactions) TxnOffsetCommit(ctx context.Context, r *kmsg.TxnOffsetCom
 			reply(nil)
 			return effect{}
 		}
-		e := m.effect(m.TxnOffsetCommit(now, r, reply))
-		e.sync = t.durable.Load()
-		return e
+		return m.effect(m.TxnOffsetCommit(now, r, reply))
 	})
 	return resp, codeOr(code, err)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/lifecycle"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -73,7 +74,8 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 	}
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.id, Logs: n.logs, ConfigFor: n.logConfig, MinISR: n.minISR, Log: n.loggers.named(loggerReplica),
-		Controller: n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.mayBeReplaced,
+		FollowDurability: []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic},
+		Controller:       n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.mayBeReplaced,
 		ReportLogs: n.toController.ReportLogs, Events: n.event,
 		RemoteStart: n.remoteStart, BalancerRate: func(img *metadata.Image) int64 { return n.balancerSettings(img).Throttle },
 		LagMax: n.cfg.Replica.LagMax, OpenThreads: n.cfg.Logs.RecoveryThreads, Deleted: n.deletions.HasReplica,

@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/quire-log/quire/internal/config"
@@ -143,6 +144,9 @@ func (n *Node) logConfigWith(img *metadata.Image, topic string, overrides map[st
 		// Broker defaults, retention.disk.percent and overrides that are already stored must not drop coordinator state either.
 		draft.Delete, draft.Compact = false, topic != coordinator.ShareStateTopic && (draft.Compact || draft.Delete)
 	}
+	if coordinator.IsInternalTopic(topic) && !draft.Durable() && anyDurableTopic(img) {
+		draft.FlushMessages = 1 // a coordinator does not know which topics its offsets and transactions concern
+	}
 	if t := img.Topic(topic); t != nil {
 		draft.Erasure = cfg.erasures.Of(t.ID)
 	}
@@ -154,6 +158,17 @@ func (n *Node) logConfigWith(img *metadata.Image, topic string, overrides map[st
 		draft.RetentionMs, draft.RetentionBytes, draft.localMs, draft.localBytes = -1, -1, -1, -1
 	}
 	return draft.finish()
+}
+
+// anyDurableTopic reports whether a topic of users sets flush.messages=1 or flush.ms=0. A broker's default applies to the internal topics anyway.
+func anyDurableTopic(img *metadata.Image) bool {
+	return slices.ContainsFunc(img.ConfigResources(metadata.TopicResource), func(topic string) bool {
+		is := func(key string, want int) bool {
+			n, err := strconv.Atoi(strings.TrimSpace(img.Configs(metadata.TopicResource, topic)[key]))
+			return err == nil && n == want
+		}
+		return topic != tiered.MetadataTopic && (is("flush.messages", 1) || is("flush.ms", 0))
+	})
 }
 
 // set resolves one option and takes it in.

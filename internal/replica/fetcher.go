@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -242,8 +241,6 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	} else {
 		f.sessionEpoch = f.sessionEpoch%math.MaxInt32 + 1
 	}
-	var flushing errgroup.Group
-	flushing.SetLimit(openAtOnce)
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			r := &t.Partitions[i]
@@ -252,17 +249,15 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 				continue
 			}
 			f.due[item.p.key()] = item
-			if len(f.items) > 1 && len(r.RecordBatches) > 0 && item.p.Log().Config().FlushMessages < math.MaxInt64 {
-				flushing.Go(func() error { // so that the fsyncs of several partitions overlap
-					f.apply(ctx, item, r)
-					return nil
-				})
-			} else {
-				f.apply(ctx, item, r)
-			}
+			f.apply(ctx, item, r)
 		}
 	}
-	return flushing.Wait()
+	for _, item := range f.due { // the first fsync covers the whole response
+		if err := item.p.syncAppends(); err != nil {
+			f.pause(item, err)
+		}
+	}
+	return nil
 }
 
 // request names the partitions whose position has changed. It looks at those of the last response and those outside the ISR or the

@@ -26,6 +26,9 @@ func (p *Partition) position(leader int32) (position, bool) {
 	if s.leader != leader || !s.healthy() {
 		return position{}, false
 	}
+	if p.syncAppends() != nil { // the fetch offset acknowledges the records below it
+		return position{}, false
+	}
 	at := position{leaderEpoch: s.leaderEpoch, lastEpoch: -1, start: s.log.StartOffset(), end: s.log.EndOffset()}
 	if at.end > at.start {
 		at.lastEpoch = s.log.EpochAt(at.end - 1)
@@ -34,6 +37,14 @@ func (p *Partition) position(leader int32) (position, bool) {
 		at.highWatermark = p.HighWatermark()
 	}
 	return at, true
+}
+
+// syncAppends waits until the records of a durable log may be acknowledged. keeps I17
+func (p *Partition) syncAppends() error {
+	if log := p.Log(); log != nil && log.SafeEnd() < log.EndOffset() {
+		return p.writeError(log.MakeDurable())
+	}
+	return nil
 }
 
 var errOutdated = errors.New("the leader epoch or the log changed while the fetch was in flight")

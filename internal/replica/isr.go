@@ -29,7 +29,7 @@ type isrTracker struct {
 	pending        *isrChange // the change that the controller has been asked for
 	holdUntil      time.Time  // no change is proposed before
 	followers      []Follower
-	appended       Offset
+	appended       Offset // how far the leader itself acknowledges
 }
 
 // A Follower is the progress of another replica, as its leader sees it.

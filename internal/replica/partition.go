@@ -19,7 +19,7 @@ type Partition struct {
 	tp     TopicPartition
 	id     kmeta.UUID
 
-	// mu is held shared by appends, so that they can share an fsync, and alone by whoever changes state:
+	// mu is held shared by appends, and alone by whoever changes state:
 	// an append is of the epoch that it was checked against. It is taken before the log's own lock.
 	mu    lock.RWMutex
 	state atomic.Pointer[state] // stored under mu, loaded without it where no append follows
@@ -32,6 +32,7 @@ type Partition struct {
 
 	waiters   waiterList // woken by the high watermark
 	followers waiterList // woken by appends
+	writers   waiterList // woken by the fsyncs of a durable log
 
 	fetcher  *fetcher            // nil unless it follows; guarded by Manager.fetchersMu
 	settled  uint32              // Changes when it was last found settled; belongs to checkPartitions
@@ -93,12 +94,13 @@ func (p *Partition) change(f func(*state) error) error {
 	err := f(&next)
 	p.state.Store(&next)
 	if next.leading && next.healthy() {
-		p.advance(&next, next.epochStart)
+		p.advance(&next, next.log.EndOffset())
 	}
 	if invariants.Enabled {
 		p.checkInvariants(&next)
 	}
 	p.mu.Unlock()
+	p.followSafeEnd()
 	p.wakeAll()
 	return err
 }
@@ -108,6 +110,7 @@ func (p *Partition) wakeAll() {
 	p.m.rareChanges.Add(1)
 	p.waiters.wake()
 	p.followers.wake()
+	p.writers.wake()
 }
 
 // checkInvariants checks a new state. mu is held, so no append runs.
@@ -200,11 +203,11 @@ func (p *Partition) takeLeadership(s *state, epochChanged bool) error {
 		}
 		s.epochStart, s.isr = log.EndOffset(), nil
 		if len(s.meta.Replicas) == 1 {
-			p.raise(s.epochStart) // before the state is stored, so that no reader sees an older value
+			p.raise(log.SafeEnd()) // before the state is stored, so that no reader sees an older value
 		}
 	}
 	if s.isr == nil && len(s.meta.Replicas) > 1 {
-		s.isr = &isrTracker{partitionEpoch: -1, appended: log.EndOffset()}
+		s.isr = &isrTracker{partitionEpoch: -1, appended: log.SafeEnd()}
 	}
 	if s.isr != nil {
 		s.isr.update(p.nodeID, s.meta)
@@ -234,6 +237,7 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 	s.log, s.reopen = log, nil
 	s.committedTo = max(s.committedTo, p.m.o.Logs.Loss(p.tp).HighWatermark)
 	log.OnChange(p.wakeAll)
+	log.OnSafe(p.followSafeEnd)
 	p.highWatermark.Store(int64(min(max(hw, log.LocalStartOffset()), log.EndOffset())))
 	return nil
 }

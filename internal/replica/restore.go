@@ -48,6 +48,7 @@ func (p *Partition) restore(write func(*storage.Log, Epoch) error) (Restored, er
 		return Restored{}, &NotEnoughReplicasError{p.tp, int(s.isr.size.Load()), s.requiredISR()}
 	}
 	err := p.writeError(write(s.log, s.leaderEpoch))
+	err = cmp.Or(err, p.syncAppends())
 	end := s.log.EndOffset()
 	if s.log.Err() == nil { // a full disk may have taken a prefix
 		p.followers.wake()

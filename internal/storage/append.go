@@ -57,8 +57,8 @@ func (e *UnexpectedOffsetError) Error() string {
 var reencodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Append writes one batch at the end of the log. It sets the base offset, the leader epoch and any LogAppendTime in
-// place, and does not keep batch. If flush.messages demands it, Append returns only after an fsync that covers the
-// batch; concurrent appends share one. Errors: *record.InvalidError, *SequenceError, *RecordListTooLargeError,
+// place, and does not keep batch. The batch may be acknowledged once SafeEnd has passed it.
+// Errors: *record.InvalidError, *SequenceError, *RecordListTooLargeError,
 // *DiskFullError, *FailedError.
 func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 	cfg := l.config.Load()
@@ -103,8 +103,11 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 			l.noteFutureTimestamp(a, ahead, dated, cfg, now)
 		}
 	}
+	if s := l.stream.Load(); s != nil {
+		s.Commit()
+	}
 	// A duplicate waits too: the fsync of the original may still be running.
-	if err := l.flushIfDue(cfg, a.LastOffset+1); err != nil {
+	if err := l.flushIfDue(a.LastOffset + 1); err != nil {
 		return AppendInfo{}, err
 	}
 	return a, nil
@@ -156,6 +159,7 @@ func (l *Log) append(b record.Batch, o AppendOptions, cfg *Config) (AppendInfo, 
 		}
 	}
 	l.publish(last+1, pos+int64(len(b)))
+	l.addToJournal(base, b)
 	return AppendInfo{BaseOffset: base, LastOffset: last, LogAppendTime: -1, LogStart: l.StartOffset()}, nil
 }
 

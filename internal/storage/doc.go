@@ -51,6 +51,11 @@
 //
 //	I27 while Revision stays the same, every batch at or above the log start offset stays the same
 //
+// # Durable logs
+//
+//	I28 no power cut loses a record below the SafeEnd of a durable log; SafeEnd reaches the end offset without further appends
+//	I29 the journal's entries under the log's mark are a part of the log as it is now: the mark is gone before a record is truncated
+//
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //
 // One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's

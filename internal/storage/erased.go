@@ -47,7 +47,7 @@ func (l *Log) DistrustErasedMark() error {
 }
 
 // FinishErasure is called when no segment of the rewrite has a record of set any more. It unlinks the deleted
-// segments, which may have some, and then durably ends ErasurePending. keeps I25
+// segments and the journal's files, which may have some, and then durably ends ErasurePending. keeps I25
 func (r Rewrite) FinishErasure(set *erasure.Set) error {
 	l := r.log
 	var files []string
@@ -70,6 +70,9 @@ func (r Rewrite) FinishErasure(set *erasure.Set) error {
 	}
 	if err == nil {
 		err = l.dir.Sync()
+	}
+	if err == nil {
+		err = l.purgeJournal()
 	}
 	if err != nil {
 		return err

@@ -10,13 +10,19 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// flushIfDue flushes when flush.messages demands it, so that end is covered.
-func (l *Log) flushIfDue(cfg *Config, end Offset) error {
-	if int64(end-l.RecoveryPoint()) < cfg.FlushMessages && cfg.FlushMs > 0 {
+// flushIfDue does what the flush settings demand after an append up to end. It waits only for the fsync of flush.messages above 1, or of a
+// log without a journal.
+func (l *Log) flushIfDue(end Offset) error {
+	cfg := l.config.Load()
+	switch {
+	case cfg.Durable() && l.placement.Load().Journal != nil:
+		l.flushUnjournaled()
+	case cfg.Durable(), int64(end-l.RecoveryPoint()) >= cfg.FlushMessages:
+		return l.flushTo(end)
+	default:
 		l.scheduleFlush(cfg)
-		return nil
 	}
-	return l.flushTo(end)
+	return nil
 }
 
 // Flush fsyncs everything below the end offset and moves the recovery point there. Concurrent calls share an fsync.
@@ -27,7 +33,7 @@ func (l *Log) flushTo(end Offset) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	if l.RecoveryPoint() >= min(end, l.EndOffset()) {
+	if min(l.RecoveryPoint(), l.syncedEnd()) >= min(end, l.EndOffset()) {
 		return nil
 	}
 	return l.syncs.Do(true, l.sync)
@@ -36,6 +42,7 @@ func (l *Log) flushTo(end Offset) error {
 // sync fsyncs the log and raises the recovery point: to the end offset if all is set, otherwise to the active segment's
 // base offset. Only one sync runs at a time.
 func (l *Log) sync(all bool) error {
+	defer l.notifySafe()
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	l.mu.Lock()
@@ -56,7 +63,7 @@ func (l *Log) sync(all bool) error {
 		return l.diskError(err)
 	}
 	// The producer snapshots of the newly synced segments are fsynced too.
-	synced := l.synced
+	synced := l.syncedEnd()
 	var snaps []Offset
 	for _, o := range snapshots {
 		if o > synced && o <= segs[len(segs)-1].base {
@@ -108,7 +115,7 @@ func (l *Log) sync(all bool) error {
 	if newFiles && l.active.seg == segs[last] {
 		l.active.nameSynced = true
 	}
-	l.synced = max(l.synced, end)
+	l.synced.Store(int64(max(l.syncedEnd(), end)))
 	if proven = min(proven, end); proven > l.RecoveryPoint() {
 		l.recoveryPoint.Store(int64(proven))
 	}
@@ -197,16 +204,24 @@ const (
 // flushes reports whether flush.messages or flush.ms is set.
 func (c *Config) flushes() bool { return c.FlushMessages < math.MaxInt64 || c.FlushMs < flushMsNever }
 
-// scheduleFlush starts the flush.ms timer for records that were just written, unless it is running.
+// flushDelayMs is how long a record that needs an fsync of its segment may wait for it.
+func (c *Config) flushDelayMs() int64 {
+	if c.Durable() {
+		return 0
+	}
+	return min(c.FlushMs, flushMsNever)
+}
+
+// scheduleFlush starts the timer of flushDelayMs for records that were just written, unless it is running.
 func (l *Log) scheduleFlush(cfg *Config) {
-	if cfg.FlushMs < flushMsNever && l.dirtySince.Load() == nil {
+	if cfg.flushDelayMs() < flushMsNever && l.dirtySince.Load() == nil {
 		now := time.Now()
 		l.dirtySince.CompareAndSwap(nil, &now)
 		l.background.Start("flush.ms", l.flushOnTime)
 	}
 }
 
-// flushOnTime is the goroutine that fsyncs the log flush.ms after its oldest unflushed append. It ends when there is none.
+// flushOnTime is the goroutine that fsyncs the log flushDelayMs after its oldest unflushed append. It ends when there is none.
 func (l *Log) flushOnTime(quit <-chan struct{}) {
 	var pause time.Duration
 	for {
@@ -214,7 +229,7 @@ func (l *Log) flushOnTime(quit <-chan struct{}) {
 			return
 		}
 		since := l.dirtySince.Load()
-		interval := time.Duration(min(l.config.Load().FlushMs, flushMsNever)) * time.Millisecond
+		interval := time.Duration(l.config.Load().flushDelayMs()) * time.Millisecond
 		select {
 		case <-quit:
 			return

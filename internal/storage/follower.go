@@ -17,6 +17,7 @@ import (
 // An empty log restarts at a first batch that spans its end. A partial last batch is ignored; if no batch is
 // whole, nothing is written and LastOffset is BaseOffset-1. A set larger than segment.bytes is split over several
 // segments, so a prefix of it may have been appended when a disk error is returned.
+// If the log is durable, the caller must call MakeDurable. One fsync covers all logs that it has appended to by then.
 //
 // Errors: *CorruptError, *UnexpectedOffsetError, *DiskFullError, *FailedError.
 func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
@@ -38,7 +39,10 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 		return l.AppendAsFollower(batches)
 	}
 	for i := 0; i < len(sets) && err == nil; i++ {
-		err = l.appendSet(sets[i], cfg)
+		from := l.EndOffset()
+		if err = l.appendSet(sets[i], cfg); err == nil {
+			l.addToJournal(min(from, sets[i].first), sets[i].bytes)
+		}
 	}
 	if err == nil && cfg.Restoring { // an fsync ends the restore
 		size := l.active.seg.size.Load()
@@ -47,7 +51,7 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 	}
 	end := l.EndOffset()
 	l.unlock()
-	if err = cmp.Or(err, l.flushIfDue(cfg, end)); err != nil { // the next fetch acknowledges a prefix too
+	if err = cmp.Or(err, l.flushIfDue(end)); err != nil { // the next fetch acknowledges a prefix too
 		return AppendInfo{}, err
 	}
 	return AppendInfo{BaseOffset: sets[0].first, LastOffset: end - 1, LogAppendTime: -1, LogStart: l.StartOffset()}, nil

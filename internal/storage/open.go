@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/index"
+	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
 )
@@ -25,7 +26,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		onCompactionDue: o.CompactionDue, outdated: o.Outdated, rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir),
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
-	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull})
+	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.Journal})
 	l.flushMsChanged, l.flushSlots = make(chan struct{}, 1), o.FlushSlots
 	if l.flushSlots == nil {
 		l.flushSlots = make(chan struct{}, 1)
@@ -40,6 +41,10 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if o.Metadata {
 		op.recoveryPoint = 0
 	}
+	replay := o.Journal != nil && o.Journal.Concerns(o.Partition)
+	if replay {
+		op.logStart = 0
+	}
 	l.mu.Lock()
 	err := op.run()
 	failed := o.AfterFailure || op.files.failed
@@ -52,8 +57,14 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.closeFiles()
 	}
 	l.unlock()
+	if err == nil && replay {
+		err = l.replayJournal(o)
+	}
+	if err == nil && o.Journal != nil && o.Config.Durable() { // after a killed process, the last records may be only in memory
+		err = l.Flush()
+	}
 	if err != nil {
-		l.background.Stop()
+		l.Abandon()
 		return nil, fmt.Errorf("%s: opening %s: %w", o.Partition, o.Dir, err)
 	}
 	if l.RecoveryPoint() < l.EndOffset() {
@@ -138,12 +149,18 @@ func (op *loader) run() error {
 	if err := op.checkTxnIndexes(); err != nil {
 		return err
 	}
+	if op.newDir && op.placement.Load().Journal != nil && op.config.Load().Durable() {
+		if err := op.createMark(); err != nil {
+			return err
+		}
+	}
 	if op.created {
 		if err := op.dir.Sync(); err != nil {
 			return err
 		}
 	}
 	op.active.nameSynced = op.created || op.clean // a clean shutdown fsynced the directory
+	op.mark.synced = op.active.nameSynced
 	if op.newDir {
 		return op.syncParent()
 	}
@@ -183,6 +200,8 @@ func (op *loader) listDir() error {
 			if err := op.loadErasedMark(); err != nil {
 				return err
 			}
+		case journal.ParseMark(name) != 0:
+			op.mark.token = journal.ParseMark(name)
 		case name == failureMarkName:
 			op.files.failed = true
 		case name == logfile.PartitionMetadata:
@@ -404,7 +423,7 @@ func (op *loader) deriveState() error {
 	if op.clean {
 		rp = op.end
 	}
-	op.synced = rp
+	op.synced.Store(int64(rp))
 	op.Log.recoveryPoint.Store(int64(max(rp, start)))
 	if err := op.loadProducers(segs, start); err != nil {
 		return err

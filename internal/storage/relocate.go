@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -16,9 +17,10 @@ import (
 type LogDir struct {
 	SyncParent func() error
 	DiskFull   *atomic.Bool
+	Journal    *journal.Journal
 }
 
-// Files lists the files that a copy of the log needs. Deleted segments and roll marks are left out.
+// Files lists the files that a copy of the log needs. Deleted segments, roll marks and the journal mark are left out.
 func (r Rewrite) Files() (names []string, _ error) {
 	entries, err := r.log.dir.FS.ReadDir(r.log.Dir())
 	for _, e := range entries {
@@ -65,6 +67,7 @@ type Relocation struct {
 // Regions of the old files stay readable.
 func (r Rewrite) Relocate(to Relocation) error {
 	l := r.log
+	defer l.notifySafe()
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	return l.WithLock(func(h Locked) error {
@@ -100,6 +103,7 @@ func (l *Log) switchDir(to Relocation) error {
 		return l.fail(err)
 	}
 	l.dir.SetName(to.Dir)
+	l.forgetJournal() // the copy has no mark
 	l.placement.Store(&to.LogDir)
 	active := segs[len(segs)-1]
 	f, err := active.Acquire()
@@ -109,7 +113,7 @@ func (l *Log) switchDir(to Relocation) error {
 	l.releaseActive()
 	l.active.seg, l.active.file = active, f
 	l.segments.Store(segs)
-	l.synced = l.EndOffset()
-	l.recoveryPoint.Store(int64(l.synced))
+	l.synced.Store(l.end.Load())
+	l.recoveryPoint.Store(l.end.Load())
 	return nil
 }

@@ -17,16 +17,16 @@ func rollMarkName(base, next Offset) string {
 
 // markRoll creates the mark for a roll at next, if the active segment has unflushed records that end there. mu is held.
 func (l *Log) markRoll(next Offset) error {
-	if l.synced >= next {
+	if l.syncedEnd() >= next {
 		return nil
 	}
 	s := l.active.seg
 	if _, ok, err := s.locate(l.active.file, next-1, s.size.Load()); logfile.NeedsRebuild(err) {
-		return nil // a damaged segment must still roll, to be repaired
+		return l.syncUnmarked() // a damaged segment must still roll, to be repaired
 	} else if err != nil {
 		return l.diskError(err)
 	} else if !ok {
-		return nil
+		return l.syncUnmarked()
 	}
 	name := rollMarkName(s.base, next)
 	created, err := logfile.Touch(l.dir.FS, l.dir.Path(name))
@@ -37,6 +37,18 @@ func (l *Log) markRoll(next Offset) error {
 		return l.diskError(err)
 	}
 	if err := l.dir.Sync(); err != nil {
+		return l.dirSyncError(err)
+	}
+	return nil
+}
+
+// syncUnmarked fsyncs the active segment before a roll without a mark, if the log relies on the journal. A replay could not fill a gap
+// before the next segment. mu is held.
+func (l *Log) syncUnmarked() error {
+	if l.stream.Load() == nil {
+		return nil
+	}
+	if err := l.active.seg.sync(false); err != nil {
 		return l.dirSyncError(err)
 	}
 	return nil

@@ -199,8 +199,14 @@ func (m *Manager) retainLog(h *managedLog) {
 			m.log.Error("checkpoint write failed", "directory", h.dir.path, "error", err)
 		}
 	}
-	if _, err := h.log.DeleteOldSegments(hw); err != nil {
+	deleted, err := h.log.DeleteOldSegments(hw)
+	if err != nil {
 		m.log.Error("could not delete old segments", "partition", h.tp.String(), "error", err)
+	}
+	if deleted > 0 && h.log.Exact() {
+		if err := h.dir.purgeJournal(h.tp); err != nil {
+			m.log.Error("could not remove expired records from the journal", "partition", h.tp.String(), "error", err)
+		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
+	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/segments"
 )
@@ -29,6 +30,8 @@ type dataDir struct {
 	found  dirContents // at the start
 	disk   diskWatch
 	growth growth
+	// journal is nil while the directory was never online, and in one that holds only the metadata log.
+	journal atomic.Pointer[journal.Journal]
 
 	// failure is why the directory is offline, or nil. onFailure is called when it is set.
 	failure   atomic.Pointer[error]

@@ -66,6 +66,7 @@ func (m *Manager) loadDir(ctx context.Context, d *dataDir, keep keepFunc) error 
 		return nil
 	}
 	m.dropStaleEntries(d)
+	m.journalRecovered(d)
 	m.log.Info("loaded logs", "directory", d.path, "logs", len(now), "deferred", len(d.found.live)-len(now), "took", time.Since(begun))
 	return nil
 }
@@ -150,31 +151,13 @@ func (m *Manager) topicIDIn(d *dataDir, dir string) (storage.TopicID, error) {
 // open opens the log of tp in d with its checkpoint entries. afterFailure means that an fsync of its files may have
 // failed since they were last opened. The caller holds tp's stripe.
 func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead, clean, afterFailure bool) error {
-	d.mu.Lock()
-	recovery, start := d.checkpoints[recoveryPoints].entries[tp], d.checkpoints[logStarts].entries[tp]
-	d.mu.Unlock()
-	l, err := storage.OpenLog(storage.LogOptions{
-		FS:            m.o.FS,
-		Dir:           path.Join(d.path, tp.String()),
-		Partition:     tp,
-		TopicID:       id,
-		TopicIDRead:   idRead,
-		Config:        m.o.ConfigFor(tp.Topic),
-		Clean:         clean,
-		AfterFailure:  afterFailure,
-		RecoveryPoint: recovery,
-		LogStart:      start,
-		SyncParent:    d.syncNames,
-		DiskFull:      &d.disk.full,
-		Events:        m.o.Events,
-		FlushSlots:    m.flushSlots,
-		Failed:        func() { m.prober.logFailed(tp) },
-		CompactionDue: m.cleaner.Wake,
-		Outdated:      m.o.Outdated,
-	})
+	o := m.logOptions(d, tp)
+	o.TopicID, o.TopicIDRead, o.Clean, o.AfterFailure = id, idRead, clean, afterFailure
+	l, err := storage.OpenLog(o)
 	if err != nil {
 		return err
 	}
+	recovery := o.RecoveryPoint
 	if end := l.EndOffset(); clean && end < recovery {
 		m.o.Events(storage.Event{Partition: tp, Kind: EventLogShorter, Offset: end, Cause: fmt.Sprintf("its files lack the offsets %d to %d, "+
 			"which they had at the last shutdown. These are copied from another replica if there is one; otherwise they are lost", end, recovery-1)})
@@ -197,8 +180,34 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 	return nil
 }
 
+// logOptions returns the options of tp's log in d, for an unclean start and an unknown topic id.
+func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
+	d.mu.Lock()
+	recovery, start := d.checkpoints[recoveryPoints].entries[tp], d.checkpoints[logStarts].entries[tp]
+	d.mu.Unlock()
+	return storage.LogOptions{
+		FS:            m.o.FS,
+		Dir:           path.Join(d.path, tp.String()),
+		Partition:     tp,
+		Config:        m.o.ConfigFor(tp.Topic),
+		RecoveryPoint: recovery,
+		LogStart:      start,
+		SyncParent:    d.syncNames,
+		Journal:       d.journal.Load(),
+		DiskFull:      &d.disk.full,
+		Events:        m.o.Events,
+		FlushSlots:    m.flushSlots,
+		Failed:        func() { m.prober.logFailed(tp) },
+		CompactionDue: m.cleaner.Wake,
+		Outdated:      m.o.Outdated,
+	}
+}
+
 // makeStray renames a directory that the metadata does not know. It deletes nothing, in case the metadata is wrong.
 func (m *Manager) makeStray(d *dataDir, f foundDir, id storage.TopicID) error {
+	if err := m.replayStray(d, f.tp); err != nil {
+		return err
+	}
 	name := logfile.FormatDirName(f.tp, logfile.DirStray)
 	cause := fmt.Sprintf("the metadata has no partition %s with topic id %v on this node", f.tp, id)
 	if id == (storage.TopicID{}) {
@@ -385,6 +394,11 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 		return errClosed
 	case held != nil:
 		d = held.dir
+		if kind == logfile.DirStray && held.log.Err() == nil { // the journal may have its last records
+			if err := held.log.Flush(); err != nil {
+				return err
+			}
+		}
 		if err := held.log.MarkDeleted(path.Join(d.path, name)); err != nil {
 			return err
 		}
@@ -392,6 +406,9 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 		d = failed.dir
 		if err := m.rename(d, failed.name, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err // a missing directory is no error: see markMissing
+		}
+		if j := d.journal.Load(); j != nil {
+			j.Forget(tp)
 		}
 	default:
 		return fmt.Errorf("%s: %w", tp, fs.ErrNotExist)

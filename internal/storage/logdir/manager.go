@@ -59,6 +59,8 @@ type ManagerOptions struct {
 	// Cleaner is the log.cleaner settings, which SetCleaner changes. The zero value compacts nothing.
 	Cleaner cleaner.Settings
 	Disk    DiskOptions // when a directory counts as full
+	// JournalFileBytes is the size of a journal file, for tests. With 0 it follows from the size of the volume.
+	JournalFileBytes int64
 	// DiskPercent is retention.disk.percent, which SetDiskPercent changes. 0 means no limit.
 	DiskPercent float64
 	// ConfigFor returns a topic's settings when one of its logs is opened. If nil, logs get the defaults.
@@ -119,7 +121,7 @@ type Manager struct {
 	loops       sync.WaitGroup
 }
 
-// timedFlushesMax bounds the flush.ms fsyncs that run at once. Each blocks a thread.
+// timedFlushesMax bounds the fsyncs for flush.ms, or in place of the journal, that run at once. Each blocks a thread.
 const timedFlushesMax = 64
 
 // A managedLog is an open log with its checkpoint state.
@@ -210,6 +212,9 @@ func OpenManager(o ManagerOptions) (_ *Manager, err error) {
 		return nil, err
 	}
 	if err := m.checkDirs(); err != nil {
+		return nil, err
+	}
+	if err := m.openJournals(); err != nil {
 		return nil, err
 	}
 	if err := m.markDirsInUse(); err != nil {
@@ -583,6 +588,7 @@ func (m *Manager) closeDir(d *dataDir, brokerEpoch int64) error {
 		errs[len(held)] = metadata.Close()
 	}
 	err := errors.Join(errs...)
+	err = errors.Join(err, m.closeJournal(d, err != nil || offline != nil || unrecovered))
 
 	logs := func(into []*managedLog) []*managedLog { return append(into, held...) }
 	err = errors.Join(err,
@@ -627,6 +633,7 @@ func (m *Manager) Abort() {
 func (m *Manager) unlock() error {
 	var errs []error
 	for _, d := range m.dirs {
+		m.abandonJournal(d)
 		errs = append(errs, d.unlock())
 	}
 	return errors.Join(errs...)

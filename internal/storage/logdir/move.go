@@ -170,7 +170,7 @@ func (m *Manager) finishMove(v *move) error {
 	}
 	deleted, committed := logfile.FormatDirName(tp, logfile.DirDeleted), false
 	err := v.copy.Load().Finish(storage.Relocation{
-		LogDir: storage.LogDir{SyncParent: v.to.syncNames, DiskFull: &v.to.disk.full},
+		LogDir: storage.LogDir{SyncParent: v.to.syncNames, DiskFull: &v.to.disk.full, Journal: v.to.journal.Load()},
 		Dir:    path.Join(v.to.path, tp.String()),
 		Prepare: func(storage.View) error {
 			v.to.inherit(old)

@@ -326,6 +326,12 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 		d.failure.Store(nil)
 		return nil
 	}
+	for _, h := range m.logsIn(d, nil) { // one may have been created since failLogs, and would keep the old journal
+		h.log.Fail(fmt.Errorf("log directory %s is offline: %w", d.path, cause))
+	}
+	if err := m.openJournal(d); err != nil {
+		return err
+	}
 	begun := time.Now()
 	m.log.Info("a log directory is accessible again: recovering its logs",
 		"directory", d.path, "logs", len(found), "had_failed", cause)
@@ -359,6 +365,7 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 		}
 	}
 	m.dropStaleEntries(d)
+	m.journalRecovered(d)
 	d.failure.Store(nil)
 	m.watchDisk(d, true)
 	m.log.Info("a log directory is online again", "directory", d.path, "logs", len(found), "took", time.Since(begun))

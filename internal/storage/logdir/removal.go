@@ -135,6 +135,9 @@ func (r removal) do(m *Manager) error {
 	}
 	dir := path.Join(r.dir.path, r.name)
 	err := m.o.FS.RemoveAll(dir)
+	if err == nil {
+		err = r.dir.purgeJournal(r.tp)
+	}
 	m.remover.setFailure(dir, err)
 	if err != nil {
 		return err
