@@ -111,6 +111,11 @@ func (c *cluster) start(ids ...int) {
 	for _, id := range ids {
 		c.launch(id)
 	}
+	c.awaitBrokers(ids...)
+}
+
+// awaitBrokers returns when each of the nodes knows all brokers.
+func (c *cluster) awaitBrokers(ids ...int) {
 	for _, id := range ids {
 		c.await(func(ctx context.Context) bool {
 			resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, c.nodes[id])

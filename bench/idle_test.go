@@ -40,7 +40,7 @@ func BenchmarkBesideIdlePartitions(b *testing.B) {
 			}
 			reportRounds(b, func() []figure {
 				o := c.drive(write, 1)
-				return []figure{{"p50 ms", o.latencies[len(o.latencies)/2].Seconds() * 1000}, o.p99(), {"CPU µs/record", o.perRequest()[1].value}}
+				return []figure{o.p50(), o.p99(), {"CPU µs/record", o.perRequest()[1].value}}
 			})
 		}
 		have := 0

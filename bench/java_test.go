@@ -40,6 +40,12 @@ func newJavaClients(b *testing.B) *javaClients {
 	return j
 }
 
+func (j *javaClients) skipWithoutJars(b *testing.B) {
+	if os.Getenv("KAFKA_LIBS") == "" && os.Getenv("KAFKA_BIN") == "" {
+		b.Skip("neither KAFKA_BIN nor KAFKA_LIBS is set")
+	}
+}
+
 // do returns the answer to a command. It skips the lines that the clients log.
 func (j *javaClients) do(c *cluster, command ...any) string {
 	c.must(j.start())
@@ -54,9 +60,9 @@ func (j *javaClients) do(c *cluster, command ...any) string {
 	return ""
 }
 
-// open connects a new producer and consumer to a topic of six partitions.
-func (j *javaClients) open(c *cluster) (end func()) {
-	topic, remove := c.scratchTopic(6)
+// open connects a new producer and consumer to a new topic.
+func (j *javaClients) open(c *cluster, partitions int, configs ...string) (end func()) {
+	topic, remove := c.scratchTopic(partitions, configs...)
 	j.do(c, "open", c.nodes[0].addr, topic)
 	return func() {
 		j.do(c, "close")
@@ -66,7 +72,7 @@ func (j *javaClients) open(c *cluster) (end func()) {
 
 // fullRate writes 1 KiB records as fast as the producer can, and then reads them.
 func (j *javaClients) fullRate(c *cluster) (figures []figure) {
-	defer j.open(c)()
+	defer j.open(c, 6)()
 	records := roundBytes / 2 / 1024 / len(c.nodes)
 	c.warmPageCache(roundBytes / 2)
 	for _, step := range []string{"produce", "consume"} {
@@ -80,7 +86,7 @@ func (j *javaClients) fullRate(c *cluster) (figures []figure) {
 // fixedRate writes and reads 10,000 records of 1 KiB a second.
 func (j *javaClients) fixedRate(c *cluster) []figure {
 	const perSecond, records = 10_000, 15_000
-	defer j.open(c)()
+	defer j.open(c, 6)()
 	var p50, p99 float64
 	o := c.measure(func() {
 		_, err := fmt.Sscan(j.do(c, "pace", records, perSecond), &p50, &p99)

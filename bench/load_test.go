@@ -40,6 +40,10 @@ type outcome struct {
 	latencies    []time.Duration // of every request, ascending
 }
 
+func (o outcome) p50() figure {
+	return figure{"p50 ms", o.latencies[len(o.latencies)/2].Seconds() * 1000}
+}
+
 func (o outcome) p99() figure {
 	return figure{"p99 ms", o.latencies[len(o.latencies)*99/100].Seconds() * 1000}
 }

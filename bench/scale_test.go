@@ -56,12 +56,23 @@ func BenchmarkScale(b *testing.B) {
 	}
 }
 
-// restart stops node 0 cleanly, and times its start up to a write to topic, and up to DescribeLogDirs of all partitions.
+// restart stops node 0 cleanly, and times its start.
 func (c *cluster) restart(topic string) []figure {
+	c.stop()
+	return c.timeStart(topic)
+}
+
+// stop stops node 0 cleanly.
+func (c *cluster) stop() {
 	c.must(c.processes[0].Process.Signal(syscall.SIGTERM))
 	if err := c.processes[0].Wait(); c.processes[0].ProcessState.ExitCode() != 128+int(syscall.SIGTERM) { // a JVM ends with that code
 		c.must(err)
 	}
+	c.processes[0] = nil
+}
+
+// timeStart starts node 0, and times that up to a write to topic, and up to DescribeLogDirs of all partitions.
+func (c *cluster) timeStart(topic string) []figure {
 	began := time.Now()
 	c.start(0)
 	c.write(0, topic, 0)

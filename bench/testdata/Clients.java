@@ -35,7 +35,8 @@ public class Clients {
             String[] words = line.split(" ");
             System.out.println("= " + switch (words[0]) {
                 case "open" -> open(words[1], words[2]);
-                case "produce" -> produce(Integer.parseInt(words[1]), 0);
+                case "produce" -> produce(Integer.parseInt(words[1]), 0, false);
+                case "produce-keyed" -> produce(Integer.parseInt(words[1]), 0, true);
                 case "consume" -> consume(Integer.parseInt(words[1])).length;
                 case "pace" -> pace(Integer.parseInt(words[1]), Integer.parseInt(words[2]));
                 case "close" -> close();
@@ -67,14 +68,16 @@ public class Clients {
     }
 
     /** Sends a record every intervalNs. Each holds the time at which it was due, so that a stall counts for all that it delays. */
-    private static int produce(int count, long intervalNs) throws Exception {
+    private static int produce(int count, long intervalNs, boolean keyed) throws Exception {
         AtomicReference<Exception> failure = new AtomicReference<>();
         long due = System.nanoTime();
         for (int i = 0; i < count; i++, due += intervalNs) {
             while (intervalNs > 0 && System.nanoTime() < due) {
                 LockSupport.parkNanos(due - System.nanoTime());
             }
-            producer.send(new ProducerRecord<>(topic, ByteBuffer.allocate(VALUE_BYTES).putLong(due).array()), (written, e) -> failure.compareAndSet(null, e));
+            byte[] key = keyed ? Integer.toString(i).getBytes() : null;
+            byte[] value = ByteBuffer.allocate(VALUE_BYTES).putLong(due).array();
+            producer.send(new ProducerRecord<>(topic, key, value), (written, e) -> failure.compareAndSet(null, e));
         }
         producer.flush();
         if (failure.get() != null) {
@@ -101,7 +104,7 @@ public class Clients {
     /** Returns the median and the 99th percentile from producer to consumer, in milliseconds. */
     private static String pace(int count, int perSecond) throws Exception {
         CompletableFuture<long[]> consumed = CompletableFuture.supplyAsync(() -> consume(count));
-        produce(count, 1_000_000_000L / perSecond);
+        produce(count, 1_000_000_000L / perSecond, false);
         long[] ages = consumed.get();
         Arrays.sort(ages);
         return ages[count / 2] / 1e6 + " " + ages[count * 99 / 100] / 1e6;

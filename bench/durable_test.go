@@ -1,0 +1,239 @@
+package bench
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+)
+
+// The benchmarks named Durable measure what flush.messages=1 costs. Each case has nodes of its own.
+
+const (
+	durablePartitions = 256
+	valueBytes        = 1024
+)
+
+// eachFlush runs a case without and with flush.messages=1. configs are the topic's.
+func eachFlush(b *testing.B, run func(b *testing.B, configs []string)) {
+	b.Run("flush=off", func(b *testing.B) { run(b, nil) })
+	b.Run("flush=on", func(b *testing.B) { run(b, []string{"flush.messages=1"}) })
+}
+
+// eachKeying runs a case with keys, which spread each request over all partitions, and without, which fills one batch after another.
+func eachKeying(b *testing.B, run func(b *testing.B, keyed bool)) {
+	b.Run("keys=on", func(b *testing.B) { run(b, true) })
+	b.Run("keys=off", func(b *testing.B) { run(b, false) })
+}
+
+func startCluster(b *testing.B, name string, size int) *cluster {
+	c := newCluster(b, name, size)
+	c.start([]int{0, 1, 2}[:size]...)
+	return c
+}
+
+// producer returns an idempotent producer with acks=all and linger.ms=1.
+func (c *cluster) producer(options ...kgo.Opt) *kgo.Client {
+	defaults := []kgo.Opt{
+		kgo.SeedBrokers(c.nodes[0].addr),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerLinger(time.Millisecond),
+		kgo.MetadataMinAge(100 * time.Millisecond),
+	}
+	cl, err := kgo.NewClient(append(defaults, options...)...)
+	c.must(err)
+	c.b.Cleanup(cl.Close)
+	return cl
+}
+
+// createWritten creates a topic, and writes to each partition, so that all replicas have their files.
+func (c *cluster) createWritten(topic string, partitions int, configs []string) {
+	c.create(topic, int32(partitions), 0, configs...)
+	c.writeEach(topic, partitions)
+}
+
+// writeEach writes one record to each partition of a topic.
+func (c *cluster) writeEach(topic string, partitions int) {
+	cl := c.producer(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	defer cl.Close()
+	records := make([]*kgo.Record, partitions)
+	for p := range records {
+		records[p] = &kgo.Record{Topic: topic, Partition: int32(p), Value: zeroValue}
+	}
+	c.must(cl.ProduceSync(c.b.Context(), records...).FirstErr())
+}
+
+var zeroValue = make([]byte, valueBytes)
+
+// numbered returns a record whose key, if it has one, is n.
+func numbered(topic string, n int, keyed bool) *kgo.Record {
+	r := &kgo.Record{Topic: topic, Value: zeroValue}
+	if keyed {
+		r.Key = strconv.AppendInt(nil, int64(n), 10)
+	}
+	return r
+}
+
+// produceWhile writes records as fast as the client can, and returns their bytes when all are acknowledged.
+func (c *cluster) produceWhile(cl *kgo.Client, topic string, keyed bool, more func(bytes int) bool) int {
+	acks, count := kgo.AbortingFirstErrPromise(cl), 0
+	for ; more(count * valueBytes); count++ {
+		cl.Produce(c.b.Context(), numbered(topic, count, keyed), acks.Promise())
+	}
+	c.must(acks.Err())
+	return count * valueBytes
+}
+
+// warmProducer returns a producer that has its connections and its producer id.
+func (c *cluster) warmProducer(topic string) *kgo.Client {
+	cl := c.producer()
+	c.produceWhile(cl, topic, true, func(bytes int) bool { return bytes < 2000*valueBytes })
+	return cl
+}
+
+// pacedRound writes 2,000 keyed records a second for three seconds, and times each up to its acknowledgement.
+func (c *cluster) pacedRound(cl *kgo.Client, topic string) []figure {
+	const perSecond, seconds = 2000, 3
+	o := outcome{latencies: make([]time.Duration, perSecond*seconds)}
+	acks, began := kgo.AbortingFirstErrPromise(cl), time.Now()
+	for n := range o.latencies {
+		time.Sleep(time.Until(began.Add(time.Duration(n) * time.Second / perSecond)))
+		sent, acknowledged := time.Now(), acks.Promise()
+		cl.Produce(c.b.Context(), numbered(topic, n, true), func(r *kgo.Record, err error) {
+			o.latencies[n] = time.Since(sent)
+			acknowledged(r, err)
+		})
+	}
+	c.must(acks.Err())
+	slices.Sort(o.latencies)
+	return []figure{o.p50(), o.p99()}
+}
+
+// BenchmarkDurableLatency writes at a fixed rate to three nodes.
+func BenchmarkDurableLatency(b *testing.B) {
+	eachFlush(b, func(b *testing.B, configs []string) {
+		c := startCluster(b, "quire", 3)
+		c.createWritten("t", durablePartitions, configs)
+		cl := c.warmProducer("t")
+		reportRounds(b, func() []figure { return c.pacedRound(cl, "t") })
+	})
+}
+
+// BenchmarkDurableRate writes as fast as franz-go can.
+func BenchmarkDurableRate(b *testing.B) {
+	for _, size := range []int{1, 3} {
+		b.Run(fmt.Sprint("nodes=", size), func(b *testing.B) {
+			eachKeying(b, func(b *testing.B, keyed bool) {
+				eachFlush(b, func(b *testing.B, configs []string) {
+					c := startCluster(b, "quire", size)
+					reportRounds(b, func() []figure { return c.fullRateRound(keyed, configs) })
+				})
+			})
+		})
+	}
+}
+
+func (c *cluster) fullRateRound(keyed bool, configs []string) []figure {
+	topic, remove := c.scratchTopic(durablePartitions, configs...)
+	defer remove()
+	c.writeEach(topic, durablePartitions)
+	cl := c.warmProducer(topic)
+	defer cl.Close()
+	c.warmPageCache(roundBytes)
+	bytes, end := 0, time.Now().Add(roundTime)
+	o := c.measure(func() {
+		bytes = c.produceWhile(cl, topic, keyed, func(bytes int) bool { return bytes < roundBytes/len(c.nodes) && time.Now().Before(end) })
+	})
+	return o.perByte(bytes)
+}
+
+// BenchmarkDurableJava writes to three nodes of Quire or Kafka as fast as the Java producer can, at its default settings.
+func BenchmarkDurableJava(b *testing.B) {
+	java := newJavaClients(b)
+	for _, name := range []string{"quire", "kafka"} {
+		b.Run(name, func(b *testing.B) {
+			eachKeying(b, func(b *testing.B, keyed bool) {
+				eachFlush(b, func(b *testing.B, configs []string) {
+					java.skipWithoutJars(b)
+					c := startCluster(b, name, 3)
+					round := func() []figure { return java.produceRound(c, keyed, configs) }
+					for range *warmUps {
+						round()
+					}
+					reportRounds(b, round)
+				})
+			})
+		})
+	}
+}
+
+func (j *javaClients) produceRound(c *cluster, keyed bool, configs []string) []figure {
+	defer j.open(c, durablePartitions, configs...)()
+	command, records := "produce", roundBytes/valueBytes/len(c.nodes)
+	if keyed {
+		command = "produce-keyed"
+	}
+	c.warmPageCache(roundBytes)
+	return c.measure(func() { j.do(c, command, records) }).perByte(records * valueBytes)
+}
+
+// BenchmarkDurableTransactions has each producer commit one transaction of four keyed records after another, on three nodes.
+func BenchmarkDurableTransactions(b *testing.B) {
+	for _, count := range []int{1, 16} {
+		b.Run(fmt.Sprint("producers=", count), func(b *testing.B) {
+			eachFlush(b, func(b *testing.B, configs []string) {
+				c := startCluster(b, "quire", 3)
+				c.createWritten("t", durablePartitions, configs)
+				producers := make([]*kgo.Client, count)
+				for i := range producers {
+					producers[i] = c.producer(kgo.TransactionalID(fmt.Sprint("producer-", i)))
+				}
+				c.transactionRound(producers) // creates the coordinators' topic and the producer ids
+				reportRounds(b, func() []figure { return c.transactionRound(producers) })
+			})
+		})
+	}
+}
+
+func (c *cluster) transactionRound(producers []*kgo.Client) []figure {
+	latencies := make([][]time.Duration, len(producers))
+	o := c.measure(func() {
+		var clients errgroup.Group
+		end := time.Now().Add(roundTime)
+		for i, cl := range producers {
+			clients.Go(func() error {
+				for n := i; time.Now().Before(end); n += len(producers) {
+					began := time.Now()
+					if err := c.transact(cl, n); err != nil {
+						return err
+					}
+					latencies[i] = append(latencies[i], time.Since(began))
+				}
+				return nil
+			})
+		}
+		c.must(clients.Wait())
+	})
+	o.latencies = slices.Concat(latencies...)
+	slices.Sort(o.latencies)
+	return []figure{{"transactions/s", float64(len(o.latencies)) / o.seconds}, o.p50(), o.p99()}
+}
+
+// transact commits the nth transaction.
+func (c *cluster) transact(cl *kgo.Client, n int) error {
+	if err := cl.BeginTransaction(); err != nil {
+		return err
+	}
+	records := make([]*kgo.Record, 4)
+	for i := range records {
+		records[i] = numbered("t", n*len(records)+i, true)
+	}
+	if err := cl.ProduceSync(c.b.Context(), records...).FirstErr(); err != nil {
+		return err
+	}
+	return cl.EndTransaction(c.b.Context(), kgo.TryCommit)
+}
