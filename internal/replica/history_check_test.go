@@ -250,7 +250,7 @@ func (c *cluster) observe(h *host) {
 			c.commit(h.id, b)
 		}
 	}
-	c.acknowledge(h, h.batches, hw)
+	c.acknowledge(h, h.batches, max(hw, log.SafeEnd()))
 	if hw > h.end {
 		violated("replica I2: broker %d has high watermark %d and ends at %d", h.id, hw, h.end)
 	}

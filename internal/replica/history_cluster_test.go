@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing/synctest"
 	"time"
@@ -57,6 +58,8 @@ type host struct {
 	failing bool // the disk answers with I/O errors
 	process *process
 	hostModel
+
+	slowJournal atomic.Bool
 }
 
 // The background loops of a process. A fetcher for a former leader may still have a request in flight.
@@ -81,6 +84,7 @@ type process struct {
 	fetchers    [fetchingToo + 1]*replica.Fetcher
 
 	reported, listening, ended bool
+	killed                     atomic.Bool
 }
 
 func must(err error) {
@@ -181,9 +185,10 @@ func (c *cluster) start(h *host) {
 	p, cfg := &process{id: h.id}, c.logConfig()
 	var err error
 	p.logs, err = logdir.OpenManager(logdir.ManagerOptions{
-		FS: h.disk, Dirs: []string{"data"}, NodeID: h.id, Disk: logdir.DiskOptions{CheckMs: 100}, Log: discard,
-		ConfigFor:     func(string) storage.Config { return cfg },
-		HighWatermark: func(tp storage.TopicPartition) (storage.Offset, bool) { return p.replicas.HighWatermark(tp) },
+		FS: processDisk{h.disk, h, p}, Dirs: []string{"data"}, NodeID: h.id, Disk: logdir.DiskOptions{CheckMs: 100}, Log: discard,
+		JournalFileBytes: c.journalFileBytes,
+		ConfigFor:        func(string) storage.Config { return cfg },
+		HighWatermark:    func(tp storage.TopicPartition) (storage.Offset, bool) { return p.replicas.HighWatermark(tp) },
 		Events: func(e storage.Event) {
 			if e.Kind == "log-missing" {
 				c.missingLogs++
@@ -301,6 +306,7 @@ func (c *cluster) end(h *host, clean bool) {
 	}
 	p.replicas.Close()
 	if !clean {
+		p.killed.Store(true)
 		p.logs.Abort()
 	} else if err := p.logs.Close(p.brokerEpoch); err != nil && !h.suspect && !h.cutAhead {
 		panic(err)
@@ -377,6 +383,7 @@ func (c *cluster) hop(p *process, loop int) {
 		p.loops[loop] = nil // in case it panics
 		p.loops[loop] = c.pool.proceed(a)
 	}
+	synctest.Wait()
 	if a := p.loops[loop]; a != nil {
 		c.noteFetchRequest(p, a.call)
 	}

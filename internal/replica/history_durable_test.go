@@ -17,8 +17,8 @@ import (
 
 // A durableModel is what one replica of a durable topic must have, and must not have.
 type durableModel struct {
-	// acknowledged has the batches that were below its fetch offset or its high watermark, each with the index of the
-	// image that the broker had then.
+	// acknowledged has the batches that were below its fetch offset, its high watermark or the limit of acks=1, each with the
+	// index of the image that the broker had then.
 	acknowledged map[batch]int
 	truncated    []batch
 }
@@ -125,6 +125,9 @@ func (c *cluster) blackout(first *host, arg uint32) {
 				c.afterStep()
 			}
 		}
+	}
+	if leader := c.meta().Leader; leader > 0 && r.IntN(2) == 0 {
+		c.toggleSlowJournal(c.hosts[leader-1], 0)
 	}
 	work()
 	for _, h := range c.hosts {

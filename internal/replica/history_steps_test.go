@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -105,6 +106,7 @@ var stepKinds = []*stepKind{
 	{"toggle io errors", 1, func(c *cluster, h *host, _ uint32) {
 		h.failing = h.process != nil && !h.failing && c.risk(h, !c.flushes)
 	}},
+	{"toggle slow journal", 2, (*cluster).toggleSlowJournal},
 	{"replace disk", 1, (*cluster).replaceDisk},
 	{"remove log", 1, (*cluster).removeLog},
 	{"cut log", 1, (*cluster).cutLog},
@@ -214,7 +216,9 @@ func (c *cluster) produce(h *host, arg uint32) {
 	if kind == 7 {
 		batch, o.Origin = record.AppendEndTxnMarker(nil, producerID, 0, arg>>8%2 == 0, c.counter, now), storage.FromCoordinator
 	}
-	if _, err := part.Append(batch, acks, o); err == nil {
+	_, err = part.Append(batch, acks, o)
+	synctest.Wait() // for the journal, unless it is slow
+	if err == nil {
 		c.waiting = append(c.waiting, write{p, part, summarize(batch), c.checks + int(arg>>12%2*(arg>>13%40))})
 	}
 }
@@ -492,6 +496,7 @@ const healRounds = 150
 // heal ends all faults. The partition must then get a leader, commit a write, and have equal replicas.
 func (c *cluster) heal(trace *strings.Builder) {
 	for _, h := range c.hosts {
+		h.slowJournal.Store(false)
 		if h.failing = false; h.cutAhead {
 			c.cutPower(h, 0)
 		}

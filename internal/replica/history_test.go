@@ -36,6 +36,7 @@ type settings struct {
 	smallSegments             bool
 	compacted                 bool // the cleaner does not run
 	fetchBytes                int32
+	journalFileBytes          int64 // 0 is the default
 	comparison                comparisonMode
 	// reckless allows more faults than replication can survive. Records may then be lost, but not one that a replica still has,
 	// and replicas must converge.
@@ -65,6 +66,9 @@ func generate(seed uint64) history {
 		h.replicas, h.minISR = 2, 1+r.IntN(2)
 	case 2:
 		h.minISR = 1
+	}
+	if r.IntN(2) == 0 {
+		h.journalFileBytes = smallJournalFile
 	}
 	if seed%7 == 0 { // so that replicas can move
 		h.brokers = 4
