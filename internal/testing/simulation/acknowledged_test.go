@@ -89,7 +89,7 @@ func (i isrWatch) expectState(what string, kind kmeta.Log, match func(kmeta.Key,
 	i.expect(what, func(log *storage.Log) bool { return found >= 0 && int64(log.EndOffset()) > records[found].offset })
 }
 
-// produceChecked is produce with acks=all, and checks that the ISR has the record.
+// produceChecked is produce with acks=all or to a sole replica, and checks that the ISR has the record.
 func (w *workload) produceChecked(leader int32, topic string, p producer, text string) (int64, error) {
 	watch := w.watchISR(leader, topic, 0)
 	offset, err := w.produce(leader, topic, p, text)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -86,15 +87,23 @@ func (c *cluster) createPartitions(topic string, assignment [][]int32, settings 
 		partition := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas}
 		t.ReplicaAssignment = append(t.ReplicaAssignment, partition)
 	}
-	for _, s := range settings {
-		key, value, _ := strings.Cut(s, "=")
-		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
-	}
+	t.Configs = c.topicConfigs(settings...)
 	resp, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{t}}).RequestWith(c.t.Context(), c.anyBroker())
 	if err != nil {
 		return err
 	}
 	return failure(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+}
+
+// topicConfigs returns the settings, and the defaults that they do not replace.
+func (c *cluster) topicConfigs(settings ...string) (configs []kmsg.CreateTopicsRequestTopicConfig) {
+	for _, s := range slices.Concat(settings, c.topicDefaults) {
+		key, value, _ := strings.Cut(s, "=")
+		if !slices.ContainsFunc(configs, func(set kmsg.CreateTopicsRequestTopicConfig) bool { return set.Name == key }) {
+			configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+		}
+	}
+	return configs
 }
 
 func (c *cluster) configure(kind kmsg.ConfigResourceType, name, key, value string) error {

@@ -45,6 +45,8 @@ type cluster struct {
 	dialer  *peer.Dialer // of clients
 	remote  *vfs.Mem     // the remote store of all brokers
 	outage  atomic.Pointer[storeOutage]
+
+	topicDefaults []string // KEY=VALUE for each topic that a client creates
 }
 
 type host struct {

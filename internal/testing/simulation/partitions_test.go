@@ -17,7 +17,9 @@ func (tp topicPartition) compare(other topicPartition) int {
 }
 
 func (c *cluster) createPartitioned(topic string, partitions int32) error {
-	req := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: partitions, ReplicationFactor: 3}}}
+	req := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{
+		{Topic: topic, NumPartitions: partitions, ReplicationFactor: 3, Configs: c.topicConfigs()},
+	}}
 	resp, err := req.RequestWith(c.t.Context(), c.anyBroker())
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func TestSeeds(t *testing.T) {
 // A schedule injects faults that must lose no acknowledged write.
 type schedule struct {
 	*cluster
-	flushes          bool // every write is flushed, so that any number of nodes may crash
+	durability       durability
 	dynamic          bool // kraft.version is 1
 	brokers          []int32
 	committedRecords map[string][]stored
@@ -51,7 +51,9 @@ type schedule struct {
 }
 
 func runSchedule(c *cluster) {
-	s := &schedule{cluster: c, flushes: c.random.IntN(2) == 0, dynamic: c.random.IntN(2) == 0, committedRecords: map[string][]stored{}}
+	s := &schedule{cluster: c, committedRecords: map[string][]stored{}}
+	s.durability = durabilities[c.random.IntN(len(durabilities))]
+	s.dynamic = c.random.IntN(2) == 0
 	nodes := 3 + c.random.Int32N(3)
 	c.voters = 3 + c.random.Int32N(nodes-2)
 	settings := []string{"leader.imbalance.check.interval.seconds=5", "metadata.max.retention.bytes=1", "initial.broker.registration.timeout.ms=300000",
@@ -60,10 +62,13 @@ func runSchedule(c *cluster) {
 	shrinking := []string{"", compactedTopic, tieredTopic}[c.random.IntN(3)]
 	settings = slices.Concat(settings, shrinkingSettings[shrinking], shareSettings, groupSettings, c.storeSettings(), []string{scrubOften})
 	settings = append(settings, administratorSettings...)
-	if s.flushes {
+	switch s.durability {
+	case durableBrokers:
 		settings = append(settings, "log.flush.interval.messages=1")
+	case durableTopics:
+		c.topicDefaults = []string{"flush.messages=1"}
 	}
-	c.log.Info("SIMULATION", "nodes", nodes, "voters", c.voters, "flushes", s.flushes, "dynamic", s.dynamic, "topic", shrinking)
+	c.log.Info("SIMULATION", "nodes", nodes, "voters", c.voters, "durability", s.durability, "dynamic", s.dynamic, "topic", shrinking)
 	var dedicated int32 // controllers that are no brokers
 	if c.random.IntN(3) == 0 {
 		c.voters, dedicated, nodes = 3, 3, 6
@@ -98,9 +103,13 @@ func runSchedule(c *cluster) {
 	s.livenessRound()
 	s.heal()
 	checkStrays := s.plantStrays()
-	for range 2 {
+	for i := range 2 {
 		s.heal()
-		s.round()
+		if i == 0 && s.durable() {
+			s.roundAfterAPowerCut()
+		} else {
+			s.round()
+		}
 		s.heal()
 		s.finishOperations()
 	}
@@ -162,10 +171,18 @@ func (s *schedule) round() {
 			s.operate()
 		}
 		s.fault()
-		time.Sleep(time.Duration(s.random.Int64N(int64(5*time.Second) >> s.random.IntN(7))))
-		s.checkReplicas()
-		s.checkVoters()
+		s.afterFault()
 	}
+	s.endNetworkFaults()
+}
+
+func (s *schedule) afterFault() {
+	time.Sleep(time.Duration(s.random.Int64N(int64(5*time.Second) >> s.random.IntN(7))))
+	s.checkReplicas()
+	s.checkVoters()
+}
+
+func (s *schedule) endNetworkFaults() {
 	for _, release := range s.releases {
 		release()
 	}
@@ -176,7 +193,7 @@ func (s *schedule) fault() {
 	a, b := s.target(), s.anyNode()
 	// Without flushes, min.insync.replicas=2 survives unclean stops of one broker (KIP-966).
 	crashes := a
-	if !s.flushes {
+	if !s.durable() {
 		crashes = s.victim
 	}
 	hold := func(what string, release func()) {
@@ -195,12 +212,12 @@ func (s *schedule) fault() {
 			s.cutPower(crashes)
 		}
 	case 3:
-		if s.flushes {
-			s.cutPower(s.ids()...)
+		if s.durable() {
+			s.cutAllPower()
 		} else {
 			s.cutPower(crashes)
+			s.boot(s.ids()...)
 		}
-		s.boot(s.ids()...)
 	case 4:
 		if s.node(a) != nil {
 			s.stop(a)

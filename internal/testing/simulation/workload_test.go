@@ -46,7 +46,7 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 		clients = append(clients, w.eraseClients(replicas(), shrinking == tieredTopic)...)
 	}
 	for _, topic := range topics {
-		clients = append(clients, func() func() { return w.write(topic) }, func() func() { return w.read(topic) })
+		clients = append(clients, func() func() { return w.write(topic, -1) }, func() func() { return w.read(topic) })
 	}
 	if shrinking != "" {
 		clients = append(clients, w.shrinkingClients(shrinking, replicas())...)
@@ -92,11 +92,12 @@ func (w *workload) violation(format string, args ...any) {
 }
 
 // write is an idempotent producer. Like a real client, it stays with a leader until that fails it.
-func (w *workload) write(topic string) func() {
+func (w *workload) write(topic string, acks int16) func() {
 	var offsets []int64 // by sequence number
 	p, err := w.initProducer(w.leader(topic), nil)
 	for ; err != nil && w.pause(100); p, err = w.initProducer(w.leader(topic), nil) {
 	}
+	p.acks = acks
 	for leader := w.leader(topic); w.pause(100); {
 		if offset, err := w.produceChecked(leader, topic, p, fmt.Sprint(p.sequence)); err != nil {
 			leader = w.leader(topic)
