@@ -63,6 +63,12 @@ var historyMutations = []mutation{
 	{"a move is not reverted while its new replica is needed", "cluster/controller/balancestep.go", "return !needed &&", "return (true || needed) &&"},
 	{"only an empty broker is unregistered", "cluster/controller/balancestep.go", " || !s.cluster.Empty(id) || hasReplicas(img, id)", ""},
 	{"an outdated ISR change is refused", "cluster/controller/alterpartition.go", "case ask.PartitionEpoch < p.PartitionEpoch:", "case false:"},
+	{"the high watermark waits for the leader's journal", "replica/leader.go", "appended = min(appended, s.log.SafeEnd())", ""},
+	{"a follower syncs before it fetches", "replica/follower.go", "log != nil && log.SafeEnd() < log.EndOffset() {", "false {"},
+	{"the journal is fsynced", "storage/journal/file.go", "return vfs.SyncData(f.File)", "return nil"},
+	{"a truncation ends the log's journal entries", "storage/truncate.go",
+		"l.leaveJournal(); err != nil {\n\t\treturn err\n\t}\n\tdefer", "error(nil); err != nil {\nreturn err\n}\ndefer"},
+	{"a checkpoint of the journal flushes its logs", "storage/journal/checkpoint.go", "flushes.Go(s.flush)", "_ = s"},
 }
 
 // quorumMutations must be noticed by the quorum histories.
@@ -105,7 +111,7 @@ var simulationMutations = []mutation{
 	{"a new leader keeps the dead letters that are due", "share/sharepartition/partition.go", "r.rejected = r.DeliveryCount < c.DeliveryLimit", "r.state = share.Archived"},
 	{"an append ends a partition's idle time", "replica/waiter.go", "n.idle.end(true)", ""},
 	{"a follower's high watermark ends a consumer's idle time", "replica/follower.go", "if p.HighWatermark() != hw ||", "if p.HighWatermark() < hw ||"},
-	{"a retried batch waits for the ISR too", "api/produce.go", "if w.acks == -1 {\n\t\tr.await", "if w.acks == -1 && !a.Duplicate {\n\t\tr.await"},
+	{"a retried batch waits for the ISR too", "api/produce.go", "w.acks == -1 || log", "w.acks == -1 && !a.Duplicate || log"},
 	{"a follower hides open transactions", "api/fetchread.go", "case head.committed:", "case head.committed && leader == h.ID:"},
 	{"a late EndTxn does not end the next transaction", "coordinator/txn/end.go", "(t.state == Ongoing || t.state == Empty) && !current", "t.state == Empty && !current"},
 	{"a remote segment lists aborts that end after it", "tiered/remotelog/upload.go", "u.Index.Aborted = append(", "if t.LastOffset >= u.End {\ncontinue\n}\nu.Index.Aborted = append("},
@@ -121,6 +127,8 @@ var simulationMutations = []mutation{
 	{"a pending offset is not stable", "coordinator/group/offsets/fetch.go", "if requireStable && g.unstable(", "if false && g.unstable("},
 	{"a transaction's offsets are checked against the group", "coordinator/group/offsets.go", "by.Epoch == -1 && anonymous &&", "(anonymous || true) &&"},
 	{"a heartbeat without tasks revokes none", "coordinator/group/streams/draft.go", "(d.owned == nil || d.owned.", "(d.owned."},
+	{"coordinator topics follow a durable topic", "node/logconfig.go", "&& anyDurableTopic(img)", "&& false"},
+	{"a durable write with acks=1 waits for the journal", "api/produce.go", "log != nil && log.Durable()", "log != nil && false"},
 }
 
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.
