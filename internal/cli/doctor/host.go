@@ -104,7 +104,7 @@ func (d *doctor) directories(l config.Layers) (running bool) {
 			d.problem("directory", "run quire kafka-storage format with the id that all nodes share", "%s is not formatted, and a node of a cluster does not format it", dir)
 			continue
 		}
-		used := d.inUse(dir)
+		used := serverconfig.InUse(dir)
 		running = running || used
 		state := "new: it is formatted at the first start"
 		if formatted {
@@ -118,22 +118,12 @@ func (d *doctor) directories(l config.Layers) (running bool) {
 			d.freeSpace(dir, usage.Usable, usage.Total, l.Of("disk.watermark.bytes").Int64())
 		}
 		d.ok("directory", "%s: %s", dir, state)
+		if waiting, _ := serverconfig.JournalWaiting(dir); waiting { // a new directory cannot be read yet
+			d.note("directory", "%s: a journal is waiting: %s", dir, serverconfig.JournalAdvice)
+		}
 		d.syncTime(existing)
 	}
 	return running
-}
-
-// inUse tells whether a node holds a directory's lock.
-func (d *doctor) inUse(dir string) bool {
-	name := filepath.Join(dir, ".lock")
-	if _, err := os.Stat(name); err != nil {
-		return false
-	}
-	lock, err := vfs.OS().Lock(name)
-	if err == nil {
-		lock.Close()
-	}
-	return errors.Is(err, vfs.ErrLocked)
 }
 
 // syncTime measures how long the disk takes to make a small write durable, in a file that it removes.

@@ -29,6 +29,7 @@ Usage: quire migrate check FILE [--override key=value]...
 Tells whether the Kafka node of this server.properties can switch to Quire, what blocks it, and what will differ.
 It reads the node's metadata log and asks its controllers for their cluster id. It writes nothing, and Kafka may be running.
 Run it as Kafka's user, in Kafka's working directory, with Kafka's KAFKA_OPTS. quire verify checks the partitions' files.
+A journal that a stopped Quire has left in a log directory blocks the switch, in either direction.
 Exit code: 0 the node can switch, 1 it cannot, 2 usage error.
 `
 
@@ -266,6 +267,9 @@ func (r *report) checkData(found node.Inspection, l config.Layers) {
 		entries, err := os.ReadDir(dir)
 		if err != nil {
 			r.block("%v", err)
+		}
+		if waiting, _ := serverconfig.JournalWaiting(dir); waiting { // an unreadable directory blocks already
+			r.block("%s: a journal is waiting: %s", dir, serverconfig.JournalAdvice)
 		}
 		for _, e := range entries {
 			if strings.HasSuffix(e.Name(), "-future") {

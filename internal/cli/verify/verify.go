@@ -15,7 +15,9 @@ import (
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/cli/logfile"
+	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/storage/producer"
 )
@@ -27,6 +29,7 @@ Usage: quire verify DIR...
 
 Checks every batch, index and checkpoint in log directories, or in one partition's directory, without changing them.
 Reports the first bad byte of each damaged file. Stop the node first.
+It also says if a journal is waiting, with records that the segments may lack. That is no damage.
 Exit code: 0 intact, 1 damaged, 2 the directory could not be read.
 `
 
@@ -59,7 +62,11 @@ func Run(env command.Env, args []string) int {
 		fmt.Fprintf(env.Stdout, "%s damaged\n", command.Count(v.damaged, "file"))
 		return command.ExitFailure
 	}
-	fmt.Fprintln(env.Stdout, "all good")
+	if v.journalWaiting {
+		fmt.Fprintln(env.Stdout, "no damage, but a journal is waiting")
+	} else {
+		fmt.Fprintln(env.Stdout, "all good")
+	}
 	return command.ExitOK
 }
 
@@ -69,6 +76,9 @@ type verifier struct {
 	bar   *command.Progress
 	jobs  []func() // in order
 	locks []io.Closer
+
+	logDirs        []os.FileInfo // those that were entered
+	journalWaiting bool
 
 	partitions, segments, batches, records, damaged int64
 
@@ -100,7 +110,7 @@ func (v *verifier) plan(dir string) error {
 		return err
 	}
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) == ".log" }) {
-		if err := v.lock(filepath.Dir(filepath.Clean(dir))); err != nil {
+		if err := v.enter(filepath.Join(dir, "..")); err != nil {
 			return err
 		}
 		return v.planPartition(dir)
@@ -112,7 +122,7 @@ func (v *verifier) plan(dir string) error {
 		}) {
 		return fmt.Errorf("%s is neither a log directory (it has no meta.properties and no partitions) nor a partition directory", dir)
 	}
-	if err := v.lock(dir); err != nil {
+	if err := v.enter(dir); err != nil {
 		return err
 	}
 	for _, e := range entries {
@@ -133,6 +143,30 @@ func (v *verifier) plan(dir string) error {
 		default:
 			v.planFile(name, e)
 		}
+	}
+	return nil
+}
+
+// enter locks a log directory and looks for its journal, once for all partitions that are named in it.
+func (v *verifier) enter(dir string) error {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(v.logDirs, func(entered os.FileInfo) bool { return os.SameFile(entered, info) }) {
+		return nil
+	}
+	v.logDirs = append(v.logDirs, info)
+	if err := v.lock(dir); err != nil {
+		return err
+	}
+	waiting, err := journal.Waiting(vfs.OS(), dir)
+	switch {
+	case err != nil: // a partition may be readable although its parent is not
+		fmt.Fprintf(v.out, "%s: could not look for a journal: %v\n", dir, err)
+	case waiting:
+		v.journalWaiting = true
+		fmt.Fprintf(v.out, "%s: a journal is waiting: %s\n", dir, serverconfig.JournalAdvice)
 	}
 	return nil
 }
