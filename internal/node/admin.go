@@ -28,7 +28,7 @@ func (n *Node) newAdmin() *admin.Server {
 // fsyncsBeforeAck reports whether this node's logs of a topic are durable.
 func (n *Node) fsyncsBeforeAck(img *metadata.Image, topic string) bool {
 	c := n.logConfig(img, topic)
-	return c.FlushMessages == 1 || c.FlushMs == 0
+	return c.Durable()
 }
 
 // readiness returns why /readyz fails, or nil.
