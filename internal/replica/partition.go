@@ -224,7 +224,7 @@ func (p *Partition) resign(s *state) {
 
 // takeLog makes a log the one to serve from, with a high watermark that lies within it.
 func (p *Partition) takeLog(s *state, log *storage.Log) error {
-	if err := p.m.o.Logs.LowerRecoveryPoint(p.tp); err != nil {
+	if err := p.m.o.Logs.LowerCheckpoints(p.tp); err != nil {
 		if storage.IsTemporary(err) {
 			s.reopen = func() (*storage.Log, error) { return log, nil }
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -99,5 +100,23 @@ func TestEveryLossIsMarkedBeforeACheckpointIsWritten(t *testing.T) {
 	c.m.Load(c.replayer.Image())
 	if markedAtCheckpoint != partitions {
 		t.Errorf("%d of %d logs were marked when the recovery points were first written", markedAtCheckpoint, partitions)
+	}
+}
+
+// The stored high watermark of a log that lost its tail must not cover the records that take its place.
+func TestLostTailLowersTheStoredHighWatermark(t *testing.T) {
+	c := newCluster(t)
+	c.apply(&kmeta.TopicRecord{Name: "t", TopicID: kmeta.UUID{1}}, &kmeta.PartitionRecord{
+		TopicID: kmeta.UUID{1}, Replicas: []int32{self}, ISR: []int32{self}, Leader: self, Directories: make([]kmeta.UUID, 1),
+	})
+	c.m.Close()
+	c.logs.Abort()
+	const file = "data/" + checkpoint.HighWatermarkFile
+	storagetest.Must(t, vfs.WriteFile(c.fs, file, []byte("0\n1\nt 0 5\n")))
+	c.open([]string{"data"})
+	storagetest.Must(t, c.logs.LoadLogs(t.Context(), nil))
+	c.m.Load(c.replayer.Image())
+	if stored, err := checkpoint.ReadOffsets(c.fs, file); err != nil || stored[TopicPartition{Topic: "t"}] != 0 {
+		t.Errorf("the stored high watermarks are %v, %v; want 0", stored, err)
 	}
 }

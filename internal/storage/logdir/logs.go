@@ -455,15 +455,15 @@ func (m *Manager) TruncateFullyAndStartAt(tp TopicPartition, offset Offset) erro
 	return m.truncate(tp, func(l *storage.Log) error { return l.TruncateFullyAndStartAt(offset) })
 }
 
-// LowerRecoveryPoint stores the recovery point of a log that was shorter than the stored one when it was opened. Call it
-// before the first append: after a crash the old value would vouch for unflushed bytes. Opening does not do this itself,
-// because the old value is the evidence of the loss until the caller has recorded that.
-func (m *Manager) LowerRecoveryPoint(tp TopicPartition) error {
+// LowerCheckpoints stores the offsets of a log that was shorter than the stored ones when it was opened. Call it before the first
+// append: after a crash the old recovery point would vouch for unflushed bytes, and the old high watermark for uncommitted records.
+// Opening does not do this itself, because the old values are the evidence of the loss until the caller has recorded that.
+func (m *Manager) LowerCheckpoints(tp TopicPartition) error {
 	h := m.managed(tp)
-	if h == nil || !h.log.LostFlushed() {
+	if h == nil || !h.dir.savedBeyond(h, h.log.EndOffset()) {
 		return nil
 	}
-	return m.writeRecoveryPoints(h.dir)
+	return m.writeCheckpoints(h.dir)
 }
 
 // DeleteRecordsDurably is the log's DeleteRecords, but stores the new log start offset at once.
