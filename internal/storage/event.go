@@ -8,7 +8,7 @@ type Event struct {
 	//	from a log        roll, scan (a segment was read in full), recover (something was repaired), truncate,
 	//	                  delete-segment, rebuild-index, epochs-rebuilt, log-start, compact, future-timestamp,
 	//	                  hold-overridden, erase
-	//	about a log       clean-failed, log-failed, log-online, log-missing, log-shorter, stray, delete-log
+	//	about a log       clean-failed, log-failed, log-online, log-missing, log-shorter, journal-damaged, stray, delete-log
 	//	of a directory    dir-offline, dir-online, disk-full, disk-freed; these have no Partition
 	Kind   string
 	Offset Offset

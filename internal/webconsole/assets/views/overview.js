@@ -81,6 +81,7 @@ const eventKinds = {
   'log-failed': ['Replica failed', 'bad'],
   'log-missing': ['Replica missing', 'bad'],
   'log-shorter': ['Replica lost records', 'bad'],
+  'journal-damaged': ['Journal is damaged', 'bad'],
   'log-online': ['Replica online', 'ok'],
   'dir-offline': ['Disk failed', 'bad'],
   'dir-online': ['Disk online', 'ok'],
