@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -138,6 +139,7 @@ func (h history) shrink(pool *actorPool) history {
 // eachSeed calls f in a synctest bubble, until it returns false.
 func eachSeed(t *testing.T, first, count uint64, f func(t *testing.T, seed uint64, pool *actorPool) bool) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // a second thread would only make each hand-over between goroutines slower
 	synctest.Test(t, func(t *testing.T) {
 		pool := newActorPool()
 		defer pool.close()
