@@ -15,7 +15,9 @@ import (
 
 // journalFiles returns the files of a log directory's journal, and the marks of its partitions.
 func journalFiles(dir string) (files, marks []string) {
-	return must.Get(filepath.Glob(filepath.Join(dir, ".quire-journal-*"))), must.Get(filepath.Glob(filepath.Join(dir, "*", ".quire-journal-*")))
+	files = must.Get(filepath.Glob(filepath.Join(dir, ".quire-journal-*")))
+	marks = must.Get(filepath.Glob(filepath.Join(dir, "*", ".quire-journal-*")))
+	return files, marks
 }
 
 func TestOfflineToolsReportAWaitingJournalAndKeepIt(t *testing.T) {
