@@ -23,9 +23,10 @@ func BenchmarkDurableStop(b *testing.B) {
 			for n := range topics {
 				c.writeEach(fmt.Sprint("t", n), partitions)
 			}
-			began := time.Now()
+			process, cpuBefore, began := c.processes[0], c.cpu(), time.Now()
 			c.stop()
-			return []figure{{"stop s", time.Since(began).Seconds()}}
+			cpu := process.ProcessState.UserTime() + process.ProcessState.SystemTime()
+			return []figure{{"stop s", time.Since(began).Seconds()}, {"CPU s", cpu.Seconds() - cpuBefore}}
 		})
 	})
 }

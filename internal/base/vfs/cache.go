@@ -33,6 +33,8 @@ type Cache struct {
 	seed   maphash.Seed
 	shards [256]nameShard
 
+	sharedSyncs sync.Map // a *sharedSync for each directory of ShareSyncs
+
 	mu   lock.Mutex // guards open
 	open list.List  // each *cachedFile that has a descriptor, in the order of CLOCK (second-chance) eviction
 }
@@ -195,6 +197,9 @@ func (c *Cache) ReadDir(name string) (entries []fs.DirEntry, err error) {
 }
 
 func (c *Cache) SyncDir(name string) error {
+	if c.syncShared(path.Clean(name)) != nil {
+		return nil
+	}
 	return c.retry(func() error { return c.FS.SyncDir(name) })
 }
 
@@ -232,7 +237,7 @@ func (c *Cache) evict(keep int) bool {
 	}
 	defer f.mu.Unlock()
 	if f.dirty {
-		f.evictErr, f.dirty = cmp.Or(f.evictErr, f.file.Sync()), false
+		f.evictErr, f.dirty = cmp.Or(f.evictErr, c.syncFile(f.Name(), f.file)), false
 	}
 	f.evictErr, f.file = cmp.Or(f.evictErr, f.file.Close()), nil
 	return true

@@ -153,7 +153,10 @@ func (f *cachedFile) Truncate(size int64) error {
 	return file.Truncate(size)
 }
 
-func (f *cachedFile) Sync() error     { return f.sync(File.Sync) }
+func (f *cachedFile) Sync() error {
+	return f.sync(func(file File) error { return f.cache.syncFile(f.Name(), file) })
+}
+
 func (f *cachedFile) syncData() error { return f.sync(SyncData) }
 
 func (f *cachedFile) sync(sync func(File) error) error {

@@ -101,9 +101,9 @@ func (m *Mem) CrashAfter(n int) {
 }
 
 // FailNth makes the n-th next operation for which match is true fail with err, counting from 1. op is "write", "sync",
-// "read", "truncate", "rename", "create", "remove", "mkdir", "syncdir" or "open". The failed operation has no effect,
-// with one exception that follows Linux: after a failed sync, the pending writes never reach the disk, even if a later
-// sync succeeds. match must not call the Mem.
+// "read", "truncate", "rename", "create", "remove", "mkdir", "syncdir", "syncfs" or "open". The failed operation has no
+// effect, with one exception that follows Linux: after a failed sync, the pending writes never reach the disk, even if a
+// later sync succeeds. match must not call the Mem.
 func (m *Mem) FailNth(n int, err error, match func(op, name string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

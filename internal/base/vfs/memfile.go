@@ -116,10 +116,7 @@ func (f *memFile) Sync() error {
 	case crashes: // AfterCrash decides which writes survive
 		return pathError("sync", f.name, ErrCrashed)
 	}
-	for _, op := range f.node.writes {
-		f.node.onDisk.apply(op)
-	}
-	f.node.writes = nil
+	f.node.persistWrites()
 	return nil
 }
 

@@ -14,8 +14,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -566,18 +564,7 @@ func (m *Manager) closeDir(d *dataDir, brokerEpoch int64) error {
 	for _, h := range held {
 		m.refreshWatermark(h)
 	}
-	var group errgroup.Group // not WithContext: one failure must not keep other logs from closing
-	group.SetLimit(max(1, m.o.RecoveryThreads))
-	errs := make([]error, len(held)+1)
-	for i, h := range held {
-		group.Go(func() error {
-			if err := h.log.Close(); err != nil {
-				errs[i] = fmt.Errorf("%s: close: %w", h.tp, err)
-			}
-			return nil
-		})
-	}
-	_ = group.Wait()
+	errs := []error{m.closeLogs(d, held)}
 	m.mu.RLock()
 	metadata, unrecovered := m.metadataLog, !d.loaded && !d.clean
 	for _, f := range m.failed {
@@ -585,7 +572,7 @@ func (m *Manager) closeDir(d *dataDir, brokerEpoch int64) error {
 	}
 	m.mu.RUnlock()
 	if metadata != nil && d == m.metadataDir {
-		errs[len(held)] = metadata.Close()
+		errs = append(errs, metadata.Close())
 	}
 	err := errors.Join(errs...)
 	err = errors.Join(err, m.closeJournal(d, err != nil || offline != nil || unrecovered))
