@@ -14,8 +14,8 @@ import (
 const (
 	// slowSync is how long a slow journal's fsync takes. Most steps take no time, so a leader's fsync can outlast many of them.
 	slowSync = time.Millisecond
-	// smallJournalFile holds a few groups, so that a history reaches checkpoints and reuses files.
-	smallJournalFile = 2 << 10
+	// smallJournalFile holds one group, so that a history reaches checkpoints and reuses files.
+	smallJournalFile = 512
 )
 
 var errKilled = errors.New("the process was killed before its fsync began")
