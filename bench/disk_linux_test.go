@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -10,8 +11,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkDurableDisk is the disk's own limit: one write and fdatasync after another, in a file whose blocks were written before.
+// BenchmarkDurableDisk is the disk's own limit. A segment takes new blocks, and the journal overwrites old ones.
 func BenchmarkDurableDisk(b *testing.B) {
+	b.Run("append", appendThenSync)
+	b.Run("overwrite", overwriteAndSync)
+}
+
+// appendThenSync writes a new file, and fsyncs it once.
+func appendThenSync(b *testing.B) {
+	dir, block := b.TempDir(), slices.Repeat([]byte{1}, 1<<20)
+	reportRounds(b, func() []figure {
+		began := time.Now()
+		f, err := os.CreateTemp(dir, "")
+		for written := 0; written < roundBytes && err == nil; written += len(block) {
+			_, err = f.Write(block)
+		}
+		if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+			b.Fatal(err)
+		}
+		o := outcome{seconds: time.Since(began).Seconds()}
+		return o.perByte(roundBytes)[:1]
+	})
+}
+
+// overwriteAndSync does one write and fdatasync after another, in a file whose blocks were written before.
+func overwriteAndSync(b *testing.B) {
 	const fileBytes = 64 << 20
 	for _, size := range []int{1 << 10, 64 << 10, 1 << 20} {
 		b.Run(fmt.Sprintf("write=%dKiB", size>>10), func(b *testing.B) {

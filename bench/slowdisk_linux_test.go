@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,6 +23,8 @@ func BenchmarkDurableSlowDisk(b *testing.B) {
 		for _, partitions := range []int{1, durablePartitions, 5000} {
 			b.Run(fmt.Sprintf("nodes=%d/partitions=%d", size, partitions), func(b *testing.B) {
 				eachFlush(b, func(b *testing.B, configs []string) {
+					// Unlike a real fsync, the delay keeps its goroutine's processor: see docs/decisions/0032.
+					defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
 					c, disk := newCluster(b, "quire", size), &slowFS{FS: vfs.OS()}
 					c.startInProcess(vfs.NewCache(disk, vfs.ProcessBudget().Files))
 					c.createWritten("t", partitions, configs)
