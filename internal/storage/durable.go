@@ -64,21 +64,24 @@ func (l *Log) MakeDurable() error {
 
 // addToJournal follows an append that began at offset from. mu is held.
 func (l *Log) addToJournal(from Offset, batches []byte) {
-	j := l.placement.Load().Journal
-	if j == nil || !l.Durable() || l.diskFull() {
-		return
-	}
-	if l.stream.Load() == nil {
+	j, s := l.placement.Load().Journal, l.stream.Load()
+	wanted := j != nil && l.Durable() && !l.diskFull()
+	if s == nil && wanted {
 		if l.mark.token == 0 && l.createMark() != nil {
 			return // the append is flushed instead, and that reports a failing disk
 		}
-		l.stream.Store(j.Stream(l.partition, l.mark.token, journal.Owner{Flush: l.Flush, Changed: l.journalChanged}))
-		if !l.mark.synced {
-			l.renamesUnsynced = true // leaving this append out makes the next ones wait for a flush, which fsyncs the directory
-			return
+		s = j.Stream(l.partition, l.mark.token, journal.Owner{Flush: l.Flush, Changed: l.journalChanged})
+		l.stream.Store(s)
+		if !l.mark.synced { // the next appends then wait for the flush of this one, which fsyncs the directory
+			l.renamesUnsynced, wanted = true, false
 		}
 	}
-	l.stream.Load().Add(from, l.EndOffset(), batches)
+	switch {
+	case wanted:
+		s.Add(from, l.EndOffset(), batches)
+	case s != nil:
+		s.LeaveOut(l.EndOffset())
+	}
 }
 
 // createMark gives the log a new token. mu is held.
@@ -100,7 +103,7 @@ func (l *Log) journalChanged() {
 func (l *Log) flushUnjournaled() {
 	needed := l.EndOffset()
 	if s := l.stream.Load(); s != nil {
-		needed = s.Needs(needed)
+		needed = s.Gap()
 	}
 	if cfg := l.config.Load(); cfg.Durable() && l.syncedEnd() < needed {
 		l.scheduleFlush(cfg)

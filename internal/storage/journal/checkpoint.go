@@ -93,8 +93,9 @@ func (s *Stream) isForgotten() bool {
 	return s.forgotten
 }
 
-// Purge removes all files, unless none can have a byte of the log. It flushes the logs that have entries in them. keeps J7
-func (j *Journal) Purge(tp TopicPartition) error {
+// Purge removes all files if one can have a byte of these logs, or if an earlier call has failed. It first flushes the logs that have
+// entries, so an error may be that of any log. keeps J7
+func (j *Journal) Purge(logs ...TopicPartition) error {
 	j.checkpointing.Lock()
 	defer j.checkpointing.Unlock()
 	j.mu.Lock()
@@ -108,7 +109,7 @@ func (j *Journal) Purge(tp TopicPartition) error {
 	}
 	j.turn <- struct{}{} // no group is being written
 	j.mu.Lock()
-	found := j.added[tp] || j.tainted
+	found := j.tainted || slices.ContainsFunc(logs, func(tp TopicPartition) bool { return j.added[tp] })
 	j.mu.Unlock()
 	<-j.turn
 	if !found {

@@ -9,7 +9,7 @@ import (
 type Owner struct {
 	// Flush fsyncs all that the log has.
 	Flush func() error
-	// Changed is called after a group has changed the result of Durable or Needs. It must not block.
+	// Changed is called after a group has changed the result of Durable or Gap. It must not block.
 	Changed func()
 }
 
@@ -22,10 +22,11 @@ type Stream struct {
 	token     Token
 	owner     Owner // zero if the stream waits for its log to open
 
-	gap, added atomic.Int64
-	synced     atomic.Int64 // the end of the last entry in an fsynced group
+	gap    atomic.Int64 // changes under Journal.mu
+	synced atomic.Int64 // the end of the last entry in an fsynced group
 
 	// These are guarded by Journal.mu.
+	added     Offset
 	group     *group // the last one with an entry of the stream, until it is finished
 	member    int    // its index in group.members
 	forgotten bool
@@ -35,8 +36,7 @@ type Stream struct {
 // Stream begins the stream of a log, and forgets any earlier one of that name.
 func (j *Journal) Stream(tp TopicPartition, token Token, owner Owner) *Stream {
 	j.Forget(tp)
-	s := &Stream{j: j, partition: tp, token: token, owner: owner}
-	s.added.Store(-1)
+	s := &Stream{j: j, partition: tp, token: token, owner: owner, added: -1}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.streams[tp] = s
@@ -54,12 +54,13 @@ func (j *Journal) Forget(tp TopicPartition) {
 }
 
 // Add copies an append that took the log's end offset from from to end into the next group. Commit or Sync writes that group.
-// An append that is left out shows in Needs. The log calls Add in the order of its appends. keeps J6
+// An append that is left out raises Gap. The log calls Add in the order of its appends. keeps J6
 func (s *Stream) Add(from, end Offset, batches []byte) {
 	j, e := s.j, entry{s.partition, s.token, from, end, batches}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if s.forgotten || !j.admits(e) {
+		s.gap.Store(int64(end))
 		return
 	}
 	if j.pending == nil {
@@ -72,10 +73,17 @@ func (s *Stream) Add(from, end Offset, batches []byte) {
 	}
 	g.members[s.member].end = end
 	*g.bytes = e.appendTo(*g.bytes)
-	if s.added.Load() != int64(from) {
+	if s.added != from {
 		s.gap.Store(int64(from))
 	}
-	s.added.Store(int64(end))
+	s.added = end
+}
+
+// LeaveOut is Add for an append that the log keeps from the journal.
+func (s *Stream) LeaveOut(end Offset) {
+	s.j.mu.Lock()
+	defer s.j.mu.Unlock()
+	s.gap.Store(int64(end))
 }
 
 // admits reports whether the next group takes e. mu is held.
@@ -96,19 +104,14 @@ func (j *Journal) admits(e entry) bool {
 // Durable returns the offset below which no power cut loses a record, if the log's segments are fsynced below flushed. keeps J1
 func (s *Stream) Durable(flushed Offset) Offset {
 	synced := Offset(s.synced.Load()) // before gap, which rises before a later entry is added
-	if flushed < Offset(s.gap.Load()) {
+	if flushed < s.Gap() {
 		return flushed
 	}
 	return max(flushed, synced)
 }
 
-// Needs returns how far the log must fsync its segments, so that the journal can make it durable up to end.
-func (s *Stream) Needs(end Offset) Offset {
-	if Offset(s.added.Load()) < end {
-		return end
-	}
-	return Offset(s.gap.Load())
-}
+// Gap returns how far the log must fsync its segments. The journal makes the rest durable.
+func (s *Stream) Gap() Offset { return Offset(s.gap.Load()) }
 
 // Sync returns when the stream's entries were fsynced, or their group has failed. It writes the group unless someone else does.
 func (s *Stream) Sync() {

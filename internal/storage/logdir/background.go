@@ -160,12 +160,15 @@ func (m *Manager) applyRetention(ctx context.Context) {
 	if m.openAllDeferred != nil {
 		m.openAllDeferred(ctx)
 	}
-	unsaved := map[*dataDir]bool{}
+	unsaved, expired := map[*dataDir]bool{}, map[*dataDir][]TopicPartition{}
 	for _, h := range m.logsIn(nil, nil) {
 		if ctx.Err() != nil {
 			return
 		}
 		m.retainLog(h)
+		if h.expired.Swap(false) {
+			expired[h.dir] = append(expired[h.dir], h.tp)
+		}
 		if h.log.Exact() && h.dir.offline() == nil {
 			unsaved[h.dir] = true
 		}
@@ -174,6 +177,9 @@ func (m *Manager) applyRetention(ctx context.Context) {
 	for d := range unsaved { // or a crash would make expired records readable again
 		if err := m.writeLogStarts(d); err != nil {
 			m.log.Error("checkpoint write failed", "directory", d.path, "error", err)
+		}
+		if err := d.purgeJournal(expired[d]...); err != nil {
+			m.log.Error("could not apply retention.exact", "directory", d.path, "error", err)
 		}
 	}
 }
@@ -204,9 +210,7 @@ func (m *Manager) retainLog(h *managedLog) {
 		m.log.Error("could not delete old segments", "partition", h.tp.String(), "error", err)
 	}
 	if deleted > 0 && h.log.Exact() {
-		if err := h.dir.purgeJournal(h.tp); err != nil {
-			m.log.Error("could not remove expired records from the journal", "partition", h.tp.String(), "error", err)
-		}
+		h.expired.Store(true)
 	}
 }
 

@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/journal"
@@ -85,17 +86,20 @@ func (m *Manager) replayStray(d *dataDir, tp TopicPartition) error {
 	return l.Close()
 }
 
-// purgeJournal removes the records of a partition from the journal's files.
-func (d *dataDir) purgeJournal(tp TopicPartition) error {
+// purgeJournal removes the records of these partitions from the journal's files. An error does not wrap its cause, which may be the
+// failure of one other log, and must not pass for one of the directory.
+func (d *dataDir) purgeJournal(logs ...TopicPartition) error {
 	if j := d.journal.Load(); j != nil {
-		return j.Purge(tp)
+		if err := j.Purge(logs...); err != nil {
+			return fmt.Errorf("removing records from the journal: %v", err)
+		}
 	}
 	return nil
 }
 
-// closeJournal removes the journal of a directory whose logs are closed. It leaves the files if a log may need them.
-func (m *Manager) closeJournal(d *dataDir, needed bool) error {
-	if j := d.journal.Load(); j != nil && !needed {
+// closeJournal removes the journal of an online directory whose logs are closed. It fails if a log may still need it.
+func (d *dataDir) closeJournal() error {
+	if j := d.journal.Load(); j != nil && d.offline() == nil {
 		return j.Close()
 	}
 	return nil

@@ -452,3 +452,31 @@ func TestMetadataLogKeepsItsOwnFsyncs(t *testing.T) {
 		}
 	})
 }
+
+func TestFailedLogDoesNotFailItsDirectoryThroughAPurge(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		m, deleted := w.manager, w.create(w.manager, "deleted", 0)
+		m.Start()
+		defer m.Abort()
+		w.produce(l, "kept")
+		w.produce(deleted, "deleted")
+		l.Fail(syscall.EIO)
+		storagetest.Must(t, m.DeleteLog(deleted.Partition()))
+		time.Sleep(61 * time.Second)
+		if err := m.Dirs()[0].Err; err != nil || !w.journalHas("kept") {
+			t.Errorf("the directory has the error %v, and the journal the files %v", err, w.journalFiles("/a"))
+		}
+	})
+}
+
+func TestUnopenedLogWithoutEntriesKeepsNoJournal(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		broken := w.create(w.manager, "broken", 0)
+		w.cutPower()
+		w.breakDir(broken.Dir(), syscall.EACCES).Store(true)
+		w.produce(w.start().Log(l.Partition()), "first", "second")
+		if w.close(w.manager, 7); len(w.journalFiles("/a")) > 0 {
+			t.Errorf("the stop has left %v", w.journalFiles("/a"))
+		}
+	})
+}

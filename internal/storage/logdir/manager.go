@@ -136,6 +136,8 @@ type managedLog struct {
 
 	// watermark is the latest known high watermark, at first the checkpointed one, or -1.
 	watermark atomic.Int64
+	// expired means that retention.exact has deleted segments whose records the journal may still have.
+	expired atomic.Bool
 }
 
 type savedOffset struct {
@@ -575,7 +577,11 @@ func (m *Manager) closeDir(d *dataDir, brokerEpoch int64) error {
 		errs = append(errs, metadata.Close())
 	}
 	err := errors.Join(errs...)
-	err = errors.Join(err, m.closeJournal(d, err != nil || offline != nil || unrecovered))
+	if kept := d.closeJournal(); kept != nil && unrecovered {
+		m.log.Warn("the journal is kept", "directory", d.path, "error", kept)
+	} else {
+		err = errors.Join(err, kept)
+	}
 
 	logs := func(into []*managedLog) []*managedLog { return append(into, held...) }
 	err = errors.Join(err,
