@@ -253,7 +253,11 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 		}
 	}
 	for _, item := range f.due { // the first fsync covers the whole response
-		if err := item.p.syncAppends(); err != nil {
+		err := item.p.syncAppends()
+		if log := item.p.Log(); err == nil && log != nil && log.StartOffset() > item.sent.start {
+			err = f.m.o.Logs.StoreDurableStart(item.p.tp)
+		}
+		if err != nil {
 			f.pause(item, err)
 		}
 	}

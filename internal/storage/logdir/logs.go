@@ -478,6 +478,19 @@ func (m *Manager) DeleteRecordsDurably(tp TopicPartition, offset Offset) error {
 	return m.writeLogStarts(h.dir)
 }
 
+// StoreDurableStart stores the log start offset of a durable log at once, so that no power cut brings deleted records back.
+// Other logs wait for the periodic checkpoint, as in Kafka.
+func (m *Manager) StoreDurableStart(tp TopicPartition) error {
+	h := m.managed(tp)
+	if h == nil || !h.log.Durable() {
+		return nil
+	}
+	if start, needed := logStart(h); !needed || start <= h.dir.savedStart(h) {
+		return nil
+	}
+	return m.writeLogStarts(h.dir)
+}
+
 func (m *Manager) truncate(tp TopicPartition, cut func(*storage.Log) error) error {
 	stripe := m.stripe(tp)
 	stripe.Lock()

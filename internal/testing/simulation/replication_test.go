@@ -97,6 +97,20 @@ func TestConsumerReadsFromItsRack(t *testing.T) {
 	}, "replica.selector.class="+config.RackAwareSelector)
 }
 
+func TestDeleteRecordsOfADurableTopicSurvivesAPowerCut(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x", "y", "z")
+		c.deleteRecords("t", 2)
+		c.cutPower(c.ids()...)
+		c.heal()
+		for _, id := range []int32{A, B, C} {
+			if start := c.replica(id, "t").Log().StartOffset(); start != 2 {
+				c.t.Errorf("the log of broker %d starts at %d, want 2", id, start)
+			}
+		}
+	}, "log.flush.interval.messages=1")
+}
+
 func TestDeleteRecordsReachesFollowers(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		c.put("w")
