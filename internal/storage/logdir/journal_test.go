@@ -480,3 +480,14 @@ func TestUnopenedLogWithoutEntriesKeepsNoJournal(t *testing.T) {
 		}
 	})
 }
+
+func TestLogThatIsSetAsideLeavesTheJournal(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		w.produce(l, "only copy")
+		storagetest.Must(t, w.manager.SetAside(l.Partition()))
+		w.cutPower()
+		if !hasOnDisk(t, w, l, "only copy") || w.journalHas("only copy") {
+			t.Errorf("the record must be in %s alone; the journal has %v", l.Dir(), w.journalFiles("/a"))
+		}
+	})
+}

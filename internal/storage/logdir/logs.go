@@ -431,7 +431,7 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 		if held != nil {
 			held.log.Abandon()
 		}
-		return nil
+		return d.purgeJournal(tp) // an erasure later looks only at the stray
 	}
 	r := removal{dir: d, name: name, tp: tp}
 	if held != nil {
