@@ -27,7 +27,7 @@ func (a *application) checkBackups(b backups, all []*backup.Manifest) {
 		for i, log := range final {
 			logs[i] = slices.DeleteFunc(slices.Clone(log), func(s stored) bool { return s.offset >= output.Partitions[i].End })
 		}
-		processed, offsets := a.processed("backup "+m.ID, logs), applicationOffsets(m)
+		processed, offsets := a.processed("backup "+m.ID, logs, true), applicationOffsets(m)
 		for _, t := range withTopics(m, a.mix.inputs).Topics {
 			for _, in := range a.partitionsOf(t.Name) {
 				a.checkResumes("backup "+m.ID, in, offsets[in], processed[in])
@@ -59,7 +59,7 @@ func (a *application) checkRestore(b backups, m *backup.Manifest) {
 		a.t.Fatalf("LIVENESS: the application cannot be restored: %v", err)
 	}
 	what := "restored from " + m.ID
-	processed := a.processed(what, a.outputLogs(outputTopic+restoredSuffix))
+	processed := a.processed(what, a.outputLogs(outputTopic+restoredSuffix), true)
 	for _, t := range withTopics(m, a.mix.inputs).Topics {
 		for in, offset := range a.awaitOffsets(a.partitionsOf(t.Name + restoredSuffix)) {
 			a.checkResumes(what, in, offset, processed[topicPartition{t.Name, in.partition}])

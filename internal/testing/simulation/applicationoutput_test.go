@@ -40,8 +40,9 @@ func (a *application) outputLogs(topic string) [][]stored {
 }
 
 // processed returns up to which offset each input partition has committed output. It checks that no input below that is
-// skipped, and with transactions that none is repeated.
-func (a *application) processed(what string, logs [][]stored) map[topicPartition]int64 {
+// skipped, and with transactions that none is repeated. A backup ends each partition at another moment, so without transactions
+// its output counts only up to the first gap. checkResumes then requires the group's offset to lie before that.
+func (a *application) processed(what string, logs [][]stored, isBackup bool) map[topicPartition]int64 {
 	var spans []span
 	for _, log := range logs {
 		var values []string
@@ -61,6 +62,9 @@ func (a *application) processed(what string, logs [][]stored) map[topicPartition
 	ends := map[topicPartition]int64{}
 	for _, s := range spans {
 		end := ends[s.topicPartition]
+		if s.from > end && isBackup && !a.transactional {
+			continue
+		}
 		if s.from > end || (a.transactional && s.from < end) {
 			a.violation("%s: the output for %v up to offset %d is followed by that for %d to %d", what, s.topicPartition, end, s.from, s.to)
 		}
@@ -88,7 +92,7 @@ func (a *application) awaitOffsets(partitions []topicPartition) (offsets map[top
 func (a *application) checkOutput() {
 	logs := a.outputLogs(outputTopic)
 	a.t.Logf("the application wrote %d records and markers", len(slices.Concat(logs...)))
-	processed := a.processed("at the end", logs)
+	processed := a.processed("at the end", logs, false)
 	for in, offset := range a.awaitOffsets(a.inputPartitions()) {
 		a.checkResumes("at the end", in, offset, processed[in])
 	}
