@@ -94,6 +94,24 @@ func TestStaticDowngradeRebalancesAStaleAssignment(t *testing.T) {
 	w.want("SyncGroup", back.sync.ErrorCode, kerr.RebalanceInProgress.Code)
 }
 
+// The record of a downgrade lacks the member that left, so no session would end for its partitions.
+func TestRebalanceOfADowngradeOutlastsALoad(t *testing.T) {
+	w := newWorld(t)
+	w.settle(w.consumer("g", "new", subscribe("orders")))
+	old := w.classicConsumer("").enter().sendSync(nil)
+	w.heartbeat("g", "new", -1)
+	w.want("type", w.groupType(), "classic")
+	for range 2 {
+		w.restart()
+		w.want("heartbeat after a load", old.heartbeat(), kerr.RebalanceInProgress.Code)
+	}
+
+	old.sendJoin()
+	old.sendSync(map[string]string{old.id: ordersAssignment(nil, 0, 1, 2, 3)})
+	w.restart()
+	w.want("heartbeat after the rebalance and a load", old.heartbeat(), 0)
+}
+
 func TestDowngradeKeepsAllProtocolsOfMembers(t *testing.T) {
 	w := newWorld(t)
 	w.settle(w.consumer("g", "new", subscribe("orders")))

@@ -216,6 +216,11 @@ func (o *oracleRun) loadWhileClassicMemberRevokes() bool {
 	return o.allow("a load while a classic member is revoking", slices.ContainsFunc(o.consumerGroup().Members, revokes))
 }
 
+func (o *oracleRun) loadBeforeRebalanceOfDowngrade() bool {
+	v, _ := o.last(&kmeta.GroupMetadataKey{Group: oracleGroup}).(*kmeta.GroupMetadataValue)
+	return o.allow("a load before the rebalance of a downgrade", v != nil && len(v.Members) > 0 && v.Leader == nil)
+}
+
 // forgetNewcomers keeps Kafka from prolonging a first rebalance for a member that came in an earlier one.
 func (o *oracleRun) forgetNewcomers() {
 	if len(o.classicGroup().Members) == 0 {

@@ -210,7 +210,7 @@ func (o *oracleRun) advance(d time.Duration) {
 
 // reload loads both shards from their own records. Requests that wait are lost with their connections.
 func (o *oracleRun) reload() {
-	if o.loadAfterStaticLeaveWhileRevoking() || o.loadWhileClassicMemberRevokes() {
+	if o.loadAfterStaticLeaveWhileRevoking() || o.loadWhileClassicMemberRevokes() || o.loadBeforeRebalanceOfDowngrade() {
 		return
 	}
 	o.note("reload")
@@ -381,7 +381,7 @@ func (o *oracleRun) orderMembers() {
 	}
 	leader := "-"
 	if o.wasConsumerGroup {
-		leader = o.kafkaID(*v.Leader)
+		leader = o.kafkaID(*cmp.Or(v.Leader, &v.Members[0].MemberID))
 	}
 	o.tellKafka("order %s %s", leader, strings.Join(ids, " "))
 }

@@ -6,6 +6,7 @@
 //	I2  a JoinGroup is held only in PreparingRebalance, which a timer ends, and a SyncGroup only in CompletingRebalance
 //	I3  every member can be found by its id, and its session runs
 //	I4  outside PreparingRebalance, a group is Empty exactly if it has no members. If it has members, one of them leads
+//	I5  a record with members and without a leader makes the group rebalance, after each load until a new generation is stored
 //
 // Offsets and the other protocols are not known here.
 package classic

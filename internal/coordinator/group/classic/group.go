@@ -64,6 +64,7 @@ type Group struct {
 	protocol     string // empty: none
 	leader       string // a member's id; empty: none
 	stateMs      int64  // since when the state holds; -1: an old record didn't say
+	unassigned   bool   // no leader has assigned this generation, so partitions may lack an owner (I5)
 
 	members []*member // in the order in which they came
 	byID    map[string]*member
@@ -124,7 +125,7 @@ func (s *Groups) Load(now time.Time, name string, v *kmeta.GroupMetadataValue) *
 		c.s.Arm(&m.session, now.Add(m.sessionTimeout))
 	}
 	if len(c.members) > 0 {
-		c.state = stateStable
+		c.state, c.unassigned = stateStable, v.Leader == nil
 	}
 	c.findTopics()
 	return c
@@ -148,7 +149,7 @@ func (c *Group) value(assignments map[string][]byte) *kmeta.GroupMetadataValue {
 	if c.protocol != "" {
 		v.Protocol = &c.protocol
 	}
-	if c.leader != "" {
+	if c.leader != "" && !c.unassigned {
 		v.Leader = &c.leader
 	}
 	for _, m := range c.members {
@@ -401,10 +402,13 @@ func (c *Group) Active() bool { return c.state != stateEmpty }
 // Stable reports whether every member has the assignment of the current generation.
 func (c *Group) Stable() bool { return c.state == stateStable }
 
-// Loaded starts a rebalance if group.max.size was lowered below the group's size. Load has started the timers.
+// Loaded starts a rebalance if the generation of the record cannot go on. Load has started the timers. keeps I5
 func (c *Group) Loaded(now time.Time) {
-	if len(c.members) > c.s.config.MaxSize {
-		c.Rebalance(now, "the group is larger than group.max.size")
+	switch {
+	case c.unassigned:
+		c.rebalanceIfStable(now, "the group was downgraded to the classic protocol")
+	case len(c.members) > c.s.config.MaxSize:
+		c.rebalanceIfStable(now, "the group is larger than group.max.size")
 	}
 }
 

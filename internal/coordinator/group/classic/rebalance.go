@@ -18,8 +18,7 @@ func (c *Group) rebalanceOrComplete(now time.Time, cause string) core.Effect {
 	return c.prepare(now, cause)
 }
 
-// Rebalance makes the members of a stable group rejoin.
-func (c *Group) Rebalance(now time.Time, cause string) {
+func (c *Group) rebalanceIfStable(now time.Time, cause string) {
 	if c.state == stateStable {
 		c.prepare(now, cause) // nobody has joined yet, so nothing completes
 	}
@@ -98,7 +97,7 @@ func (c *Group) complete(now time.Time) core.Effect {
 		}
 		c.leader = c.members[i].id
 	}
-	c.initial = false
+	c.initial, c.unassigned = false, false
 	c.generation++
 	if len(c.members) == 0 {
 		c.protocol, c.leader = "", ""

@@ -176,8 +176,10 @@ func (c *Group) downgrade(now time.Time, members []*member, rebalance bool, then
 	s.DowngradedAt = now
 	protocol := commonProtocol(members)
 	v := &kmeta.GroupMetadataValue{
-		ProtocolType: kmeta.ConsumerProtocolType, Protocol: &protocol, Leader: &members[0].id,
-		Generation: c.epoch, CurrentStateTimestamp: now.UnixMilli(),
+		ProtocolType: kmeta.ConsumerProtocolType, Protocol: &protocol, Generation: c.epoch, CurrentStateTimestamp: now.UnixMilli(),
+	}
+	if !rebalance { // a record without a leader asks for one, also of the next coordinator (classic I5)
+		v.Leader = &members[0].id
 	}
 	supported := map[string][]kmeta.ClassicProtocol{}
 	for _, m := range members {
@@ -206,9 +208,7 @@ func (c *Group) downgrade(now time.Time, members []*member, rebalance bool, then
 		}
 		s.Watch(name, now)
 		s.Emit(core.Event{Group: name, Kind: core.EventMigrated, Cause: "to the classic protocol"})
-		if rebalance {
-			g.Rebalance(now, "the group was downgraded to the classic protocol")
-		}
+		g.Loaded(now)
 	}}
 }
 
