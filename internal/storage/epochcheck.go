@@ -123,12 +123,12 @@ func (l *Log) epochsAgreeAt(s *Segment, stops []Offset) (bool, error) {
 	return true, scan.Err
 }
 
-// correctEpochs replaces the cache by what the batches say, unless their epochs fall somewhere. The CRC does not
-// cover a batch's epoch, so then a batch is more likely corrupt than the cache, and a scrub will find it. mu is held.
+// correctEpochs replaces the cache by what the batches say, unless their headers are unsound. Then a batch is more likely
+// corrupt than the cache. A scrub will find it, and needs the cache to repair it. mu is held.
 func (l *Log) correctEpochs() error {
 	was := l.epochs.list()
-	rising, err := l.rebuildEpochs()
-	if err != nil || !rising {
+	sound, err := l.rebuildEpochs()
+	if err != nil || !sound {
 		l.RequestScrub()
 		return err
 	}
@@ -141,9 +141,9 @@ func (l *Log) correctEpochs() error {
 }
 
 // rebuildEpochs reads the epochs from the batches. It keeps the entries that no batch contradicts: those of remote
-// segments, of gaps that compaction left, and of a leader that has not written yet. If the batches' epochs do not
-// rise, only an empty cache is replaced. mu is held.
-func (l *Log) rebuildEpochs() (rising bool, err error) {
+// segments, of gaps that compaction left, and of a leader that has not written yet. The headers are sound if all can
+// be parsed, their offsets rise up to the log's end, and their epochs never fall. Otherwise only an empty cache is replaced. mu is held.
+func (l *Log) rebuildEpochs() (sound bool, err error) {
 	old := l.epochs.list()
 	var rebuilt EpochHistory
 	latest, gapStart := Epoch(-1), Offset(0)
@@ -154,57 +154,63 @@ func (l *Log) rebuildEpochs() (rising bool, err error) {
 			}
 		}
 	}
-	rising = true
-	err = l.scanEpochChanges(func(b batchfile.Location, epoch Epoch) {
+	ordered := true
+	parsed, err := l.scanEpochChanges(func(b batchfile.Location, epoch Epoch) {
 		if epoch > latest {
 			keepInGap(b.First, epoch)
 			rebuilt, _ = withEpoch(rebuilt, epoch, b.First)
 			latest = epoch
 		}
-		rising = rising && (epoch == latest || epoch < 0)
+		epochFalls := 0 <= epoch && epoch < latest
+		if epochFalls || b.First < gapStart || b.Last >= l.EndOffset() {
+			ordered = false
+		}
 		gapStart = b.Last + 1
 	})
-	if err != nil || !rising && len(old) > 0 {
-		return rising, err
+	sound = parsed && ordered
+	if err != nil || (!sound && len(old) > 0) {
+		return sound, err
 	}
 	keepInGap(math.MaxInt64, math.MaxInt32)
 	rebuilt = startingAt(rebuilt, l.StartOffset())
 	l.epochs.entries.Store(&rebuilt)
-	return rising, nil
+	return sound, nil
 }
 
 // scanEpochChanges calls each with the batches of the log, but skips the rest of a segment if the next one begins in
-// the same epoch.
-func (l *Log) scanEpochChanges(each func(b batchfile.Location, epoch Epoch)) error {
+// the same epoch. parsed is false if a malformed header has hidden the rest of a segment.
+func (l *Log) scanEpochChanges(each func(b batchfile.Location, epoch Epoch)) (parsed bool, _ error) {
 	segs := slices.DeleteFunc(slices.Clone(l.list()), func(s *Segment) bool { return s.Size() == 0 })
 	firstEpochs := make([]Epoch, len(segs))
 	for i, s := range segs {
-		err := eachHeader(s, batchfile.LocateChunk, func(scan *batchfile.Scanner) bool {
+		_, err := eachHeader(s, batchfile.LocateChunk, func(scan *batchfile.Scanner) bool {
 			firstEpochs[i] = scan.Header.LeaderEpoch()
 			return false
 		})
 		if err != nil {
-			return err
+			return false, err
 		}
 	}
+	parsed = true
 	for i, s := range segs {
 		changes := i == len(segs)-1 || firstEpochs[i] != firstEpochs[i+1]
-		err := eachHeader(s, logfile.ScanChunk, func(scan *batchfile.Scanner) bool {
+		fault, err := eachHeader(s, logfile.ScanChunk, func(scan *batchfile.Scanner) bool {
 			each(scan.Location, scan.Header.LeaderEpoch())
 			return changes
 		})
 		if err != nil {
-			return err
+			return false, err
 		}
+		parsed = parsed && fault == nil
 	}
-	return nil
+	return parsed, nil
 }
 
-// eachHeader calls each at the batches of s for as long as it returns true.
-func eachHeader(s *Segment, chunk int, each func(*batchfile.Scanner) bool) error {
+// eachHeader calls each at the batches of s for as long as it returns true. fault is that of a malformed batch.
+func eachHeader(s *Segment, chunk int, each func(*batchfile.Scanner) bool) (fault, err error) {
 	f, err := s.Acquire()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer s.Release()
 	scan := batchfile.ScanHeaders(f, 0, s.Size(), chunk)
@@ -214,5 +220,5 @@ func eachHeader(s *Segment, chunk int, each func(*batchfile.Scanner) bool) error
 			break
 		}
 	}
-	return scan.Err
+	return scan.Fault, scan.Err
 }

@@ -96,6 +96,38 @@ func TestWrongCheckpointIsRebuilt(t *testing.T) {
 	}
 }
 
+// A right checkpoint disagrees with damaged batches too. It must stay, because a repair checks the copies against it.
+func TestCheckpointOutlastsDamagedBatches(t *testing.T) {
+	const baseOffset, length, magic, lastOffsetDelta = 7, 9, 16, 25 // a byte of each field
+	for _, fields := range [][]int64{{baseOffset}, {lastOffsetDelta}, {lastOffsetDelta, length}, {lastOffsetDelta, magic}} {
+		for _, batch := range []Offset{190, 196, 198, 200, 202, 396, 398, 400} {
+			mem, o := closedLogOfThreeEpochs(t)
+			l, err := OpenLog(o)
+			must.Succeed(t, err)
+			data, err := l.Read(batch, ReadOptions{MaxBytes: 1, Limit: 600, MinOneBatch: true})
+			must.Succeed(t, err)
+			segment, start := l.list()[SegmentAt(l.list(), batch)], data.Regions[0].Pos
+			data.Release()
+			l.Abandon()
+			name := o.Dir + "/" + segment.FileName()
+			content, err := vfs.ReadFile(mem, name)
+			must.Succeed(t, err)
+			for _, field := range fields {
+				content[start+field] ^= 0x0f
+			}
+			must.Succeed(t, vfs.WriteFile(mem, name, content))
+
+			l, err = OpenLog(o)
+			must.Succeed(t, err)
+			must.Succeed(t, l.CheckEpochs())
+			if got := fmt.Sprint(l.Epochs()); got != "[{1 0} {3 200} {5 400}]" {
+				t.Errorf("bytes %v of the batch at %d are damaged, and the epochs are %s", fields, batch, got)
+			}
+			l.Abandon()
+		}
+	}
+}
+
 func TestRebuildKeepsEntriesInGaps(t *testing.T) {
 	mem := newMem(t)
 	l := openTest(t, mem, testConfig())
