@@ -22,5 +22,5 @@
 //	I15 a follower whose log lost records while the broker ran stays in the LOST directory until it has reached its former end
 //	    or its leader's, or the leader epoch changes; if it finds itself in the ISR or ELR by then, I6 applies again
 //	I16 a log is described to the controller only in a leader epoch without a leader, so that nothing is appended to it afterwards
-//	I17 neither a leader's high watermark nor a follower's fetch offset passes the SafeEnd of its own log
+//	I17 a leader's high watermark, a follower's fetch offset and the end described in an election never pass the log's SafeEnd
 package replica

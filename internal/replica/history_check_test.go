@@ -231,7 +231,7 @@ func (c *cluster) observe(h *host) {
 	h.unseen = false
 	if n := len(h.batches); log != h.log || log.StartOffset() != h.start || log.EndOffset() != h.end || n > 0 && h.batches[n-1].epoch != log.EpochAt(h.end-1) {
 		before, sameLog := h.batches, log == h.log
-		h.log, h.start, h.end, h.batches = log, log.StartOffset(), log.EndOffset(), readBatches(log, nil)
+		h.log, h.start, h.end, h.batches = log, log.StartOffset(), log.EndOffset(), readBatches(log)
 		if sameLog && !h.emptiesLeftOver {
 			c.checkTruncation(h, before)
 		}
@@ -262,10 +262,18 @@ func (c *cluster) observe(h *host) {
 	h.led, h.highWatermark = part, hw
 }
 
-func readBatches(log *storage.Log, batches []batch) []batch {
+func readBatches(log *storage.Log) []batch {
+	batches, err := tryReadBatches(log)
+	must(err)
+	return batches
+}
+
+func tryReadBatches(log *storage.Log) (batches []batch, _ error) {
 	for next := log.StartOffset(); next < log.EndOffset(); {
 		data, err := log.Read(next, storage.ReadOptions{MaxBytes: 1 << 20, Limit: log.EndOffset(), MinOneBatch: true})
-		must(err)
+		if err != nil {
+			return nil, err
+		}
 		if data.Size == 0 {
 			violated("offset %d cannot be read from a log that ends at %d", next, log.EndOffset())
 		}
@@ -283,7 +291,7 @@ func readBatches(log *storage.Log, batches []batch) []batch {
 			batches, next, rest = append(batches, summarize(b)), b.LastOffset()+1, rest[len(b):]
 		}
 	}
-	return batches
+	return batches, nil
 }
 
 // checkWritten checks that a leader epoch has only one batch at an offset. Truncation by epochs relies on that.

@@ -241,7 +241,7 @@ func (c *cluster) start(h *host) {
 	p.replicas.Load(p.image)
 	h.noteEmptied()
 	if c.flushes && h.serves() && !h.powerIsGone() { // before it can fetch again what it has lost
-		c.checkDurable(h, readBatches(p.partition().Log(), nil))
+		c.checkDurable(h, readBatches(p.partition().Log()))
 	}
 }
 
@@ -422,10 +422,14 @@ func (c *cluster) afterStep() {
 	c.check()
 }
 
-// powerIsGone reports whether the disk has reached the operation at which its power was to go.
+// powerIsGone reports whether the disk has reached the operation at which its power was to go. That can be the rebuild of
+// an index by a check's read, so it reads the log first.
 func (h *host) powerIsGone() bool {
 	if !h.cutAhead {
 		return false
+	}
+	if h.serves() {
+		_, _ = tryReadBatches(h.process.partition().Log()) // the check's own read reports any other error
 	}
 	_, err := h.disk.Stat("data")
 	return errors.Is(err, vfs.ErrCrashed)

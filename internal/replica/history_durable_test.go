@@ -17,8 +17,8 @@ import (
 
 // A durableModel is what one replica of a durable topic must have, and must not have.
 type durableModel struct {
-	// acknowledged has the batches that were below its fetch offset, its high watermark or the limit of acks=1, each with the
-	// index of the image that the broker had then.
+	// acknowledged has the batches that were below its fetch offset, its high watermark, the limit of acks=1 or the end that it
+	// described in an election, each with the index of the image that the broker had then.
 	acknowledged map[batch]int
 	truncated    []batch
 }
@@ -42,10 +42,16 @@ func (c *cluster) acknowledge(h *host, batches []batch, end storage.Offset) {
 func (c *cluster) noteFetchRequest(p *process, m *call) {
 	req, isFetch := m.req.(*kmsg.FetchRequest)
 	h := c.hosts[p.id-1]
-	if !c.flushes || !isFetch || len(req.Topics) == 0 || h.process != p || !h.serves() || h.powerIsGone() {
-		return
+	if isFetch && len(req.Topics) > 0 && h.process == p {
+		c.noteStatedEnd(h, storage.Offset(req.Topics[0].Partitions[0].FetchOffset))
 	}
-	c.acknowledge(h, readBatches(p.partition().Log(), nil), storage.Offset(req.Topics[0].Partitions[0].FetchOffset))
+}
+
+// noteStatedEnd is called when h tells its leader or the controller where its log ends.
+func (c *cluster) noteStatedEnd(h *host, end storage.Offset) {
+	if c.flushes && h.serves() && !h.powerIsGone() {
+		c.acknowledge(h, readBatches(h.process.partition().Log()), end)
+	}
 }
 
 // noteFetchResponse is called before h handles the answer to m. A leader may tell it to drop batches, or send them again.

@@ -45,6 +45,9 @@ func (c *cluster) processCompares() bool {
 }
 
 func (c *cluster) sendLogReport(_ context.Context, report *bestlog.Report) error {
+	if h, log := c.hosts[report.Broker-1], report.Answers[0].Log; log != nil {
+		c.noteStatedEnd(h, log.End)
+	}
 	body, err := json.Marshal(bestlog.Request{Report: report})
 	must(err)
 	_, err = c.pool.send(nil, &peer.Private{APIKey: peer.ElectionKey, Body: body})
@@ -149,8 +152,8 @@ func (c *cluster) checkKeeps(leader, other *host, election string) {
 	if !leader.serves() || !other.serves() {
 		return
 	}
-	kept, part := readBatches(leader.process.partition().Log(), nil), other.process.partition()
-	for _, b := range readBatches(part.Log(), nil) {
+	kept, part := readBatches(leader.process.partition().Log()), other.process.partition()
+	for _, b := range readBatches(part.Log()) {
 		knownCommitted := b.last >= c.deletedTo && b.last < part.HighWatermark()
 		if (c.isPromised(b) || knownCommitted) && !slices.Contains(kept, b) {
 			violated("bestlog I1: %s chose broker %d, which lacks the committed offset %d of broker %d", election, leader.id, b.first, other.id)
@@ -212,8 +215,8 @@ func (c *cluster) checkKeepsLastLeader(leader *host, was *metadata.Partition) {
 	if !leader.serves() || !last.serves() {
 		return
 	}
-	kept := readBatches(leader.process.partition().Log(), nil)
-	for _, b := range readBatches(last.process.partition().Log(), nil) {
+	kept := readBatches(leader.process.partition().Log())
+	for _, b := range readBatches(last.process.partition().Log()) {
 		if _, committed := c.promised[b]; committed && b.last >= c.deletedTo && !slices.Contains(kept, b) {
 			violated("bestlog I1: broker %d is elected without the committed offset %d of the last leader", leader.id, b.first)
 		}

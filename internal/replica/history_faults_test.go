@@ -42,6 +42,8 @@ func TestPastFaults(t *testing.T) {
 	withoutELR.elr = false
 	threeWithoutELR := three
 	threeWithoutELR.elr = false
+	journaled := threeWithoutELR
+	journaled.flushes, journaled.reckless, journaled.fetchBytes, journaled.journalFileBytes = true, false, 1<<20, smallJournalFile
 	safeMinOne := threeMinOne
 	safeMinOne.reckless = false
 	for name, c := range map[string]struct {
@@ -80,6 +82,9 @@ func TestPastFaults(t *testing.T) {
 		"a power cut brings back what a failed log had lost": {threeWithoutELR, "produce 3 522306332, produce 1 4043554394, lag 1 979455398, " +
 			"produce 3 905192220, catch up 3 3790758363, join unseen 1 143546462, fence 1 444795766, elect unclean 1 4063068277, " +
 			"cut power soon 1 838650731, catch up 1 4283891340, produce 2 1587397636, join unseen 3 3681733785"},
+		"a deposed leader is elected for records that it has not synced": {journaled, "toggle slow journal 3 1029424515, " +
+			"toggle slow journal 1 756939105, collapse 2 2719428764, fetch 2 2988220636, toggle slow journal 3 347169210, " +
+			"diverge 2 3801929300, collapse 3 3077363111"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

@@ -40,11 +40,12 @@ func (m *Manager) runLogReports() {
 }
 
 // reportLogs describes the logs of the partitions without a leader, and reports whether there are any.
-func (m *Manager) reportLogs() bool {
+func (m *Manager) reportLogs() (leaderless bool) {
 	var answers []bestlog.Answer
 	directories := m.directoryIDs()
 	for _, p := range m.known() {
 		if p.state.Load().awaitsElection() {
+			leaderless = true
 			if a, ok := p.describeLog(directories); ok {
 				answers = append(answers, a)
 			}
@@ -58,12 +59,12 @@ func (m *Manager) reportLogs() bool {
 			break
 		}
 	}
-	return len(answers) > 0
+	return leaderless
 }
 
 func (s *state) awaitsElection() bool { return !s.gone && s.leader < 0 && len(s.meta.Replicas) > 1 }
 
-// describeLog is false if the partition has a leader by now. keeps I16
+// describeLog is false if the partition has a leader by now, or if a durable log waits for an fsync. keeps I16, I17
 func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answer, bool) {
 	p.mu.RLock() // so that no new leader epoch begins meanwhile
 	defer p.mu.RUnlock()
@@ -71,6 +72,9 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answ
 	a := bestlog.Answer{TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch}
 	if !s.awaitsElection() || !s.healthy() {
 		return a, s.awaitsElection()
+	}
+	if s.log.SafeEnd() < s.log.EndOffset() { // it could be elected for records that a power cut takes
+		return a, false
 	}
 	var epochs []bestlog.EpochStart
 	for _, e := range s.log.Epochs() {

@@ -65,6 +65,7 @@ var historyMutations = []mutation{
 	{"an outdated ISR change is refused", "cluster/controller/alterpartition.go", "case ask.PartitionEpoch < p.PartitionEpoch:", "case false:"},
 	{"the high watermark waits for the leader's journal", "replica/leader.go", "appended = min(appended, s.log.SafeEnd())", ""},
 	{"a follower syncs before it fetches", "replica/follower.go", "log != nil && log.SafeEnd() < log.EndOffset() {", "false {"},
+	{"a log is synced before it is described", "replica/logreport.go", "if s.log.SafeEnd() < s.log.EndOffset() {", "if false {"},
 	{"the journal is fsynced", "storage/journal/file.go", "return vfs.SyncData(f.File)", "return nil"},
 	{"a truncation ends the log's journal entries", "storage/truncate.go",
 		"l.leaveJournal(); err != nil {\n\t\treturn err\n\t}\n\tdefer", "error(nil); err != nil {\nreturn err\n}\ndefer"},
