@@ -39,7 +39,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Verify reads every batch of a log and returns the damage it finds, in offset order. It checks the CRC and the header
 // fields outside it: length, magic, base offset and leader epoch. An unreadable sector (EIO) is damage too. A base
-// offset that moved within a gap left by compaction cannot be detected.
+// offset that moved within a gap left by compaction cannot be detected, nor a leader epoch that became -1.
 //
 // throttle, if not nil, is called before each read; its error ends the scrub. Appends and reads continue meanwhile. A
 // segment that is deleted, compacted or truncated during its turn is skipped.

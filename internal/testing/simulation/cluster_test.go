@@ -22,6 +22,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/record"
@@ -259,9 +260,16 @@ func (c *cluster) cutPower(ids ...int32) {
 // await polls the simulated clock until done, and returns how long that took.
 func (c *cluster) await(what string, done func() bool) time.Duration {
 	c.t.Helper()
+	return c.awaitWithin(livenessLimit, what, done)
+}
+
+const livenessLimit = 90 * time.Second
+
+func (c *cluster) awaitWithin(limit time.Duration, what string, done func() bool) time.Duration {
+	c.t.Helper()
 	began := time.Now()
 	for !done() {
-		if time.Since(began) > 90*time.Second {
+		if time.Since(began) > limit {
 			for t := range c.image().Topics() {
 				for n, p := range t.Partitions {
 					c.t.Logf("%s-%d: %+v", t.Name, n, *p)
@@ -405,9 +413,23 @@ func (c *cluster) converged(topic string) []stored {
 	})
 	first := c.logOf(replicas[0], topic)
 	for _, id := range replicas[1:] {
-		if other := c.logOf(id, topic); !slices.Equal(first, other) {
+		other := c.logOf(id, topic)
+		if !slices.Equal(c.withoutCompacted(first, id, topic, other), c.withoutCompacted(other, replicas[0], topic, first)) {
 			c.t.Fatalf("SAFETY: the replicas of %s differ:\n%d: %v\n%d: %v", topic, replicas[0], first, id, other)
 		}
 	}
 	return first
+}
+
+// withoutCompacted leaves out of records what the cleaner may have removed from a broker's replica, which has kept.
+// A coordinator's log has a closed segment only after a repair, so its replicas are compacted one at a time.
+func (c *cluster) withoutCompacted(records []stored, id int32, topic string, kept []stored) []stored {
+	if topic != coordinator.OffsetsTopic && topic != coordinator.TransactionsTopic {
+		return records
+	}
+	segments := c.replica(id, topic).Log().LogSegments()
+	active := int64(segments[len(segments)-1].BaseOffset())
+	return slices.DeleteFunc(slices.Clone(records), func(r stored) bool {
+		return r.offset < active && !slices.ContainsFunc(kept, func(k stored) bool { return k.offset == r.offset })
+	})
 }

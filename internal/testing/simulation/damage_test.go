@@ -37,7 +37,7 @@ func (s *schedule) damageSegment() {
 	at := s.random.IntN(len(intact))
 	damaged := bytes.Clone(intact[at:min(at+1+s.random.IntN(200), len(intact))])
 	for i := range damaged {
-		damaged[i] ^= 0xff
+		damaged[i] ^= 0x55 // 0xff could turn only a leader epoch from 0 into -1, which a batch may have
 	}
 	s.log.Info("SIMULATION: damage a segment", "node", id, "file", name, "position", at, "bytes", len(damaged))
 	f, err := files.OpenFile(name, os.O_RDWR, 0)

@@ -115,8 +115,10 @@ func (e *erasing) erase() func() {
 				e.violation("the acknowledged erase request %s is lost", r.id)
 			}
 		}
+		// A leader rewrites its remote segments one by one. Each has about six records, and costs four replicated writes.
+		limit := livenessLimit + e.net.roundTrips(3*e.written)
 		for b := range e.image().Brokers() {
-			e.await(fmt.Sprintf("broker %d has erased", b.ID), func() bool {
+			e.awaitWithin(limit, fmt.Sprintf("broker %d has erased", b.ID), func() bool {
 				a, err := e.ask(e.t.Context(), b.ID, erase.OpState)
 				return err == nil && !slices.ContainsFunc(a.Replicas, func(r erase.Replica) bool { return r.Pending })
 			})

@@ -120,6 +120,12 @@ func (n *network) setRoundTrip(d time.Duration) {
 	n.roundTrip = d
 }
 
+func (n *network) roundTrips(count int64) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return time.Duration(count) * n.roundTrip
+}
+
 func (n *network) held(p packet) bool {
 	for match := range n.holds {
 		if (*match)(p) {
