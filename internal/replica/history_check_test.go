@@ -281,7 +281,9 @@ func tryReadBatches(log *storage.Log) (batches []batch, _ error) {
 		rest := make([]byte, region.Len)
 		_, err = region.File.ReadAt(rest, region.Pos)
 		data.Release()
-		must(err)
+		if err != nil {
+			return nil, err
+		}
 		for len(rest) > 0 {
 			b, err := record.FirstBatch(rest)
 			must(err)
