@@ -13,6 +13,7 @@ const failurePause = time.Second
 type group struct {
 	bytes   *[]byte // begins with room for the header
 	members []member
+	waiters int           // calls of Stream.Sync; guarded by Journal.mu
 	done    chan struct{} // closed when it was fsynced or has failed
 }
 
@@ -51,20 +52,22 @@ func (j *Journal) await(g *group) {
 		return
 	case j.turn <- struct{}{}:
 	}
+	select {
+	case <-g.done: // groups finish under the turn, so any other is still pending
+		<-j.turn
+		return
+	default:
+	}
+	j.gather()
 	j.mu.Lock()
-	pending := j.pending == g
-	if pending {
-		j.pending = nil
-	}
+	j.pending = nil
 	j.mu.Unlock()
-	if pending {
-		j.finish(g, j.write(g))
-	}
+	began := time.Now()
+	err := j.write(g)
+	j.finish(g, time.Since(began), err)
 	<-j.turn
-	if pending {
-		for _, m := range g.members {
-			m.stream.owner.Changed()
-		}
+	for _, m := range g.members {
+		m.stream.owner.Changed()
 	}
 }
 
@@ -89,7 +92,7 @@ func (j *Journal) write(g *group) error {
 }
 
 // finish gives the streams of a group its result. The caller has the turn. keeps J1, J2
-func (j *Journal) finish(g *group, err error) {
+func (j *Journal) finish(g *group, took time.Duration, err error) {
 	if err != nil && !errors.Is(err, errFull) && !errors.Is(err, errClosed) {
 		j.o.Log.Warn("cannot write the journal: durable logs fsync their own segments, which is slower", "directory", j.o.Dir, "error", err)
 	}
@@ -110,6 +113,7 @@ func (j *Journal) finish(g *group, err error) {
 	if err != nil {
 		j.pausedUntil = time.Now().Add(failurePause)
 	}
+	j.expectWaiters(g, took)
 	j.checkpointIfDue()
 	groupBuffers.Put(g.bytes)
 	close(g.done)

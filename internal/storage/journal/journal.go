@@ -42,10 +42,13 @@ type Journal struct {
 	checkpointing lock.Mutex // held while files are released
 
 	// turn holds a token while a group is written. It guards the fields below.
-	turn     chan struct{}
-	current  *file  // nil until a group needs one
-	sequence uint64 // of the newest file
-	number   uint64 // of the last group that was fsynced
+	turn      chan struct{}
+	current   *file  // nil until a group needs one
+	sequence  uint64 // of the newest file
+	number    uint64 // of the last group that was fsynced
+	gathering gathering
+
+	joined chan struct{} // holds a token after a group has got a waiter
 
 	mu      lock.Mutex // guards the fields below, and those of streams
 	pending *group     // nil if no entry waits
@@ -75,7 +78,10 @@ func Open(o Options) (*Journal, error) {
 	if o.Checkpointed == nil {
 		o.Checkpointed = func() {}
 	}
-	j := &Journal{o: o, turn: make(chan struct{}, 1), streams: map[TopicPartition]*Stream{}, added: map[TopicPartition]bool{}}
+	j := &Journal{
+		o: o, turn: make(chan struct{}, 1), joined: make(chan struct{}, 1),
+		streams: map[TopicPartition]*Stream{}, added: map[TopicPartition]bool{},
+	}
 	if err := j.load(); err != nil {
 		return nil, errors.Join(err, j.Abandon())
 	}

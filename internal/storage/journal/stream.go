@@ -117,6 +117,9 @@ func (s *Stream) Gap() Offset { return Offset(s.gap.Load()) }
 func (s *Stream) Sync() {
 	s.j.mu.Lock()
 	g := s.group
+	if g != nil {
+		s.j.join(g)
+	}
 	s.j.mu.Unlock()
 	if g != nil {
 		s.j.await(g)
