@@ -56,9 +56,12 @@ func (l *Log) finishClose() error {
 	if err != nil {
 		return err
 	}
-	if created || !l.active.nameSynced {
-		return l.dir.Sync()
+	if created || !l.active.nameSynced || l.renamesUnsynced {
+		if err := l.dir.Sync(); err != nil {
+			return err
+		}
 	}
+	l.syncedFirstBase.Store(int64(l.FirstBaseOffset()))
 	return nil
 }
 

@@ -115,6 +115,9 @@ func (l *Log) sync(all bool) error {
 	if newFiles && l.active.seg == segs[last] {
 		l.active.nameSynced = true
 	}
+	if newFiles {
+		l.syncedFirstBase.Store(int64(segs[0].base))
+	}
 	l.synced.Store(int64(max(l.syncedEnd(), end)))
 	if proven = min(proven, end); proven > l.RecoveryPoint() {
 		l.recoveryPoint.Store(int64(proven))

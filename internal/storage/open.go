@@ -161,6 +161,9 @@ func (op *loader) run() error {
 	}
 	op.active.nameSynced = op.created || op.clean // a clean shutdown fsynced the directory
 	op.mark.synced = op.active.nameSynced
+	if op.active.nameSynced {
+		op.syncedFirstBase.Store(int64(op.FirstBaseOffset()))
+	}
 	if op.newDir {
 		return op.syncParent()
 	}

@@ -142,14 +142,10 @@ func watermark(h *managedLog) (Offset, bool) {
 	return Offset(hw), hw >= 0
 }
 
-// logStart returns a log's entry for the log start offset checkpoint. A start at the first segment's base offset needs
-// none, because the file name shows it, unless the log is tiered.
+// logStart returns a log's entry for the log start offset checkpoint. A start that a file name shows needs none.
 func logStart(h *managedLog) (Offset, bool) {
 	start := h.log.StartOffset()
-	if start == 0 {
-		return 0, false // no segment begins below
-	}
-	if start <= h.log.FirstBaseOffset() && !h.log.Tiered() {
+	if start == 0 || h.log.SegmentsShowStart() {
 		return 0, false
 	}
 	return start, true

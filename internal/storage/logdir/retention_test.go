@@ -9,6 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // An askedFS counts what is asked of a file system and of its files.
@@ -152,3 +153,32 @@ func BenchmarkRetentionPass(b *testing.B) {
 }
 
 const testHour = int64(3600_000)
+
+// The checkpoint keeps a log start offset until no crash can bring back the segments below it.
+func TestDeletedRecordsStayDeletedAfterTheirSegmentsAreRemoved(t *testing.T) {
+	for _, stop := range []string{"power cut", "kill, then power cut", "clean stop, then power cut"} {
+		for seed := range uint64(20) {
+			durable(t, func(t *testing.T, w *world, l *storage.Log) {
+				w.produce(l, "deleted")
+				storagetest.Must(t, l.Roll())
+				w.produce(l, "kept")
+				storagetest.Must(t, l.Flush(), w.manager.DeleteRecordsDurably(l.Partition(), 1))
+				w.manager.retainLog(w.manager.managed(l.Partition()))
+				switch stop {
+				case "kill, then power cut":
+					w.manager.Abort()
+					w.start()
+				case "clean stop, then power cut":
+					storagetest.Must(t, w.manager.Close(1))
+					w.start()
+				}
+				storagetest.Must(t, w.manager.writeLogStarts(w.manager.managed(l.Partition()).dir))
+				w.fs = w.fs.AfterCrash(seed)
+				w.manager.Abort()
+				if start := w.start().Log(l.Partition()).StartOffset(); start != 1 {
+					t.Fatalf("%s, seed %d: the log starts at %d, want 1", stop, seed, start)
+				}
+			}, func(o *ManagerOptions) { o.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
+		}
+	}
+}
