@@ -75,8 +75,10 @@ func (w *world) journalFiles(dir string) (names []string) {
 	return names
 }
 
-func (w *world) journalHas(text string) bool {
-	return slices.ContainsFunc(w.journalFiles("/a"), func(name string) bool { return strings.Contains(storagetest.Get(w.t, w.fs, name), text) })
+func (w *world) journalHas(text string) bool { return w.journalHasIn("/a", text) }
+
+func (w *world) journalHasIn(dir, text string) bool {
+	return slices.ContainsFunc(w.journalFiles(dir), func(name string) bool { return strings.Contains(storagetest.Get(w.t, w.fs, name), text) })
 }
 
 // change rewrites a file in place, and makes that durable.

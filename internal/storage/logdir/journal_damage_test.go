@@ -1,0 +1,99 @@
+package logdir
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/storagetest"
+)
+
+var damageSeeds = flag.Uint64("damage-seeds", 0, "the seeds of TestJournalIsDamagedAnywhere")
+
+// Each seed is one life of durable logs, a power cut, and one damage to the journal. Every log opens, none has a wrong or a removed
+// record, and each that lacks a safe record reports the loss.
+func TestJournalIsDamagedAnywhere(t *testing.T) {
+	for seed := range cmp.Or(*damageSeeds, golden.Scale[uint64](100, 1000)) {
+		synctest.Test(t, func(t *testing.T) {
+			life := newDurableLife(t, seed)
+			life.live(10 + life.random.IntN(60))
+			if err := life.recoverFromDamage(); err != nil {
+				t.Errorf("seed %d: %v\nsteps: %s", seed, err, strings.Join(life.steps, ", "))
+			}
+		})
+		if t.Failed() {
+			return
+		}
+	}
+}
+
+// lastValue is the only record of the journal's last group.
+const lastValue = "the last group"
+
+func (d *durableLife) recoverFromDamage() error {
+	dir := d.o.Dirs[d.random.IntN(2)]
+	last := d.create(d.manager, "last", 0)
+	storagetest.Must(d.t, d.manager.MoveLog(context.Background(), last.Partition(), dir, nil))
+	d.produce(last, lastValue)
+	d.fs = d.fs.AfterCrash(d.random.Uint64())
+	d.manager.Abort()
+	noticeable := d.damageJournal(dir)
+	if err := d.restart(); err != nil {
+		return err
+	}
+	for tp, known := range d.logs {
+		if !noticeable || d.manager.Loss(tp).Kind == LostFlushed {
+			known.safe = 0
+		}
+		if err := known.check(d.t, d.manager.Log(tp)); err != nil {
+			return fmt.Errorf("%s: %w", tp, err)
+		}
+	}
+	return nil
+}
+
+// damageJournal damages one file of a directory's journal. It reports whether intact groups remain on both sides of the damage.
+// Otherwise the damage can look like a released file or a torn write.
+func (d *durableLife) damageJournal(dir string) (noticeable bool) {
+	const sector, groupBytesMax = 512, 2048 // a group holds one step of a life
+	files := slices.DeleteFunc(d.journalFiles(dir), func(name string) bool { return !isJournalFile(name) })
+	if len(files) == 0 {
+		return true
+	}
+	i := d.random.IntN(len(files))
+	content := []byte(storagetest.Get(d.t, d.fs, files[i]))
+	if len(content) == 0 {
+		return true
+	}
+	lastAt := bytes.Index(content, []byte(lastValue))
+	from := d.random.IntN(len(content))
+	to := len(content)
+	switch d.random.IntN(4) {
+	case 0:
+		to = from + 1
+		content[from] ^= 1 << d.random.IntN(8)
+	case 1:
+		to = min(from+sector, to)
+		clear(content[from:to])
+	case 2:
+		content = content[:from]
+	default:
+		from, content = 0, nil
+	}
+	d.steps = append(d.steps, fmt.Sprintf("damage bytes %d to %d of %s", from, to, files[i]))
+	if content == nil {
+		storagetest.Must(d.t, d.fs.Remove(files[i]))
+	} else {
+		d.change(files[i], func([]byte) []byte { return content })
+	}
+	intactBefore := i > 0 || from >= groupBytesMax
+	intactAfter := d.journalHasIn(dir, lastValue) && (lastAt < 0 || to <= lastAt/sector*sector)
+	return intactBefore && intactAfter
+}
