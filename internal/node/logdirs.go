@@ -117,7 +117,7 @@ func (n *Node) event(e storage.Event) {
 	case "roll", "scan": // no more than what a log does all day, and at every start after a kill
 		level = slog.LevelDebug
 	case scrub.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed, logdir.EventLogShorter,
-		replica.EventElectionDropped:
+		replica.EventElectionDropped, storage.EventJournalDamaged:
 		level = slog.LevelError
 	case "future-timestamp", storage.EventHoldOverridden, storage.EventEpochsRebuilt:
 		level = slog.LevelWarn
