@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -60,6 +61,11 @@ func TestOfflineToolsReportAWaitingJournalAndKeepIt(t *testing.T) {
 	if filesNow, marksNow := journalFiles(dir); !slices.Equal(files, filesNow) || !slices.Equal(marks, marksNow) {
 		t.Errorf("the tools changed %v and %v to %v and %v", files, marks, filesNow, marksNow)
 	}
+
+	intact := must.Get(os.ReadFile(files[0]))
+	must.Succeed(t, os.WriteFile(files[0], bytes.Replace(intact, []byte("first"), []byte("wrong"), 1), 0o644))
+	offline.run("verify "+dir, 1, "the journal may have lost acknowledged records...is damaged between byte...1 file damaged")
+	must.Succeed(t, os.WriteFile(files[0], intact, 0o644))
 
 	// A power cut may leave the segment without the records, and the advice brings them back.
 	must.Succeed(t, os.Truncate(filepath.Join(dir, "orders-0", "00000000000000000000.log"), 0))

@@ -29,7 +29,7 @@ Usage: quire verify DIR...
 
 Checks every batch, index and checkpoint in log directories, or in one partition's directory, without changing them.
 Reports the first bad byte of each damaged file. Stop the node first.
-It also says if a journal is waiting, with records that the segments may lack. That is no damage.
+It also checks a journal that is waiting, with records that the segments may lack. An intact one is no damage.
 Exit code: 0 intact, 1 damaged, 2 the directory could not be read.
 `
 
@@ -60,6 +60,9 @@ func Run(env command.Env, args []string) int {
 		command.Count(v.records, "record"), units.FormatSize(v.bar.Done))
 	if v.damaged > 0 {
 		fmt.Fprintf(env.Stdout, "%s damaged\n", command.Count(v.damaged, "file"))
+		if v.journalWaiting {
+			fmt.Fprintln(env.Stdout, "A start replays the journal, and repairs what a crash has cut short. Verify again after a clean stop.")
+		}
 		return command.ExitFailure
 	}
 	if v.journalWaiting {
@@ -167,8 +170,17 @@ func (v *verifier) enter(dir string) error {
 	case waiting:
 		v.journalWaiting = true
 		fmt.Fprintf(v.out, "%s: a journal is waiting: %s\n", dir, serverconfig.JournalAdvice)
+		return v.checkJournal(dir)
 	}
 	return nil
+}
+
+func (v *verifier) checkJournal(dir string) error {
+	damage, err := journal.Check(vfs.OS(), dir)
+	if damage != nil {
+		v.bad(dir, -1, fmt.Sprintf("the journal may have lost acknowledged records: %v", damage))
+	}
+	return err
 }
 
 // lock keeps nodes out of a directory that one has used before.

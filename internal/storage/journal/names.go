@@ -53,11 +53,16 @@ func parseFileName(name string) (id fileID, ok bool) {
 func Waiting(fsys vfs.FS, dir string) (bool, error) {
 	entries, err := fsys.ReadDir(dir)
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), prefix) && !strings.HasPrefix(e.Name(), sparePrefix) {
+		if isWaiting(e.Name()) {
 			return true, nil
 		}
 	}
 	return false, err
+}
+
+// isWaiting reports whether a start reads the file of this name.
+func isWaiting(name string) bool {
+	return strings.HasPrefix(name, prefix) && !strings.HasPrefix(name, sparePrefix)
 }
 
 // A VersionError refuses a journal file that this release cannot read.

@@ -1,0 +1,35 @@
+package journal
+
+import (
+	"errors"
+	"os"
+	"path"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+)
+
+// Check reads the journal of a stopped node without changing it. damage is what Open would find, or nil.
+func Check(fsys vfs.FS, dir string) (damage, err error) {
+	entries, err := fsys.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	scan := scanner{each: func(*file, int64, entry) {}}
+	for _, e := range entries { // sorted, so the oldest comes first
+		if !isWaiting(e.Name()) {
+			continue
+		}
+		id, ok := parseFileName(e.Name())
+		if !ok {
+			return nil, &VersionError{e.Name()}
+		}
+		f := &file{id: id, path: path.Join(dir, e.Name())}
+		if f.File, err = fsys.OpenFile(f.path, os.O_RDONLY, 0); err != nil {
+			return nil, err
+		}
+		if err := errors.Join(scan.scan(f), f.Close()); err != nil {
+			return nil, err
+		}
+	}
+	return scan.damage, nil
+}
