@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -61,7 +62,7 @@ func (l *Log) discard(gone []*Segment) error {
 		}
 	}
 	if files.err != nil {
-		return l.diskError(files.err)
+		return l.fail(files.err) // a segment that is left would bring its records back at the next start
 	}
 	l.deleteLater(files.names)
 	return nil
@@ -74,12 +75,14 @@ type deletedFiles struct {
 	err   error
 }
 
-// rename adds the .deleted suffix to a file, if it exists.
+// rename adds the .deleted suffix to a file, if it exists. If the disk has no room for the new name, it removes the file at once.
 func (d *deletedFiles) rename(name string) {
 	err := d.dir.FS.Rename(d.dir.Path(name), d.dir.Path(name+logfile.DeletedSuffix))
 	switch {
 	case err == nil:
 		d.names = append(d.names, name+logfile.DeletedSuffix)
+	case vfs.Exhausted(err):
+		d.err = errors.Join(d.err, d.dir.Remove(name))
 	case !errors.Is(err, fs.ErrNotExist):
 		d.err = errors.Join(d.err, err)
 	}

@@ -2,7 +2,9 @@ package logdir
 
 import (
 	"io/fs"
+	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -181,4 +183,23 @@ func TestDeletedRecordsStayDeletedAfterTheirSegmentsAreRemoved(t *testing.T) {
 			}, func(o *ManagerOptions) { o.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
 		}
 	}
+}
+
+// A full disk can refuse the renames of a deletion.
+func TestDeletedRecordsStayDeletedIfTheirSegmentCannotBeRenamed(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		w.produce(l, "deleted")
+		storagetest.Must(t, l.Roll())
+		w.produce(l, "kept")
+		storagetest.Must(t, l.Flush(), w.manager.DeleteRecordsDurably(l.Partition(), 1))
+		w.fs.FailNth(1, syscall.ENOSPC, func(op, name string) bool {
+			return op == "rename" && strings.Contains(name, "00000000000000000000.log")
+		})
+		w.manager.retainLog(w.manager.managed(l.Partition()))
+		w.manager.retainLog(w.manager.managed(l.Partition()))
+		storagetest.Must(t, w.manager.Close(1))
+		if l := w.start().Log(l.Partition()); l.StartOffset() != 1 {
+			t.Fatalf("the log starts at %d, want 1: %v", l.StartOffset(), valuesOf(t, l))
+		}
+	}, func(o *ManagerOptions) { o.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
 }
