@@ -78,7 +78,9 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answ
 	}
 	var epochs []bestlog.EpochStart
 	for _, e := range s.log.Epochs() {
-		epochs = append(epochs, bestlog.EpochStart{Epoch: e.Epoch, Start: e.StartOffset})
+		if e.Epoch <= s.leaderEpoch { // a later one comes from a damaged header, and would beat every sound log
+			epochs = append(epochs, bestlog.EpochStart{Epoch: e.Epoch, Start: e.StartOffset})
+		}
 	}
 	start := s.log.StartOffset()
 	log := bestlog.Describe(start, max(p.HighWatermark(), start), s.log.EndOffset(), epochs)

@@ -143,6 +143,28 @@ func TestLossOnAllReplicasIsAnEvent(t *testing.T) {
 	})
 }
 
+// No CRC covers a batch's leader epoch, and the highest last epoch wins an election.
+func TestDamagedLeaderEpochWinsNoElection(t *testing.T) {
+	const epochAt = 12
+	scenario(t, func(c *cluster) {
+		c.put("x")
+		c.stop(C)
+		c.awaitISR(A, A, B)
+		c.put("y")
+		c.kill(A, B)
+		c.awaitLeaderless()
+		c.damage(C, "t-0", ".log", func(b []byte) []byte { b[epochAt] = 0x55; return b })
+		c.start(A, B, C)
+		c.await("t has a leader", func() bool { return c.leader("t") >= 0 })
+		if c.leader("t") == C {
+			c.t.Fatal("SAFETY: the damaged replica is elected without y")
+		}
+		c.stop(C) // it cannot follow until its log is replaced
+		c.must(c.hosts[C].fs.RemoveAll("data/t-0"))
+		c.expect("x", "y")
+	})
+}
+
 func TestVoterThatYieldsStaysEligible(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.voters = 5
