@@ -52,7 +52,7 @@ func Load(dir *logfile.Dir, base Offset, logBytes int64, bytesMax, interval int3
 		return nil, fmt.Errorf("%s: %w", x.times.name, err)
 	}
 	switch {
-	case x.times.count() == 0 && logBytes > 0:
+	case x.times.blank() && logBytes > 0:
 		return nil, newEmptyError(x.times, logBytes)
 	case x.offsets.count() == 0 && logBytes > emptyIndexBytes+int64(interval):
 		return nil, newEmptyError(x.offsets, logBytes)
@@ -60,23 +60,31 @@ func Load(dir *logfile.Dir, base Offset, logBytes int64, bytesMax, interval int3
 	return x, nil
 }
 
-// An emptyError rejects an index only because it has no entries, which may be correct.
+// blank reports whether an index has no entry, or only one of zeros. A power cut can leave either, and retention would take the
+// zeros for a record of 1970.
+func (x *indexFile) blank() bool {
+	last, ok := x.lastEntry()
+	return !ok || (last.key == 0 && last.value == 0)
+}
+
+// An emptyError rejects an index only because it is blank, which may be correct.
 type emptyError struct {
 	error
-	file string
+	file    string
+	entries int
 }
 
 func (e *emptyError) Unwrap() error { return e.error }
 
 func newEmptyError(x *indexFile, logBytes int64) error {
-	return &emptyError{logfile.Malformed("%s has no entry for a log of %d bytes", x.name, logBytes), x.name}
+	return &emptyError{logfile.Malformed("%s has no entry for a log of %d bytes", x.name, logBytes), x.name, x.count()}
 }
 
 // ConfirmEmpty reports whether Load failed with loadErr only for an empty index that is empty in the rebuilt x too.
 // The files are then correct, and Finish leaves them alone.
 func (x *Set) ConfirmEmpty(loadErr error) bool {
 	var empty *emptyError
-	isEmpty := func(f *indexFile) bool { return f.name == empty.file && f.count() == 0 }
+	isEmpty := func(f *indexFile) bool { return f.name == empty.file && f.blank() && f.count() == empty.entries }
 	if errors.As(loadErr, &empty) && (isEmpty(x.times) || isEmpty(x.offsets)) {
 		x.offsets.dirty, x.times.dirty = false, false
 		return true

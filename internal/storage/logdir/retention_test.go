@@ -203,3 +203,19 @@ func TestDeletedRecordsStayDeletedIfTheirSegmentCannotBeRenamed(t *testing.T) {
 		}
 	}, func(o *ManagerOptions) { o.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
 }
+
+// A power cut can leave zeros in place of the only entry of a time index.
+func TestZeroedTimeIndexExpiresNothing(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		w.produce(l, "first")
+		storagetest.Must(t, l.Roll())
+		w.produce(l, "second")
+		storagetest.Must(t, w.manager.Close(1))
+		w.change(l.Dir()+"/00000000000000000000.timeindex", func(b []byte) []byte { return make([]byte, len(b)) })
+		w.o.ConfigFor = func(string) storage.Config { return storage.DefaultConfig() }
+		w.start()
+		w.wantValues(l, "first", "second")
+		w.manager.retainLog(w.manager.managed(l.Partition()))
+		w.wantValues(l, "first", "second")
+	}, func(o *ManagerOptions) { o.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
+}
