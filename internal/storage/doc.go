@@ -4,7 +4,7 @@
 //	I1  a segment's base offset is at or beyond the end offset of the previous segment; compaction leaves gaps
 //	I2  every byte below the recovery point has been fsynced
 //	I3  log start offset <= recovery point <= log end offset; only emptying the log lowers the log start offset
-//	I4  a missing or malformed offset or time index is rebuilt from the .log file
+//	I4  a missing, malformed or zeroed offset or time index is rebuilt from the .log file
 //	I5  readers see an immutable list of segments, and only whole batches below the published end offset
 //	I6  a failed write leaves no bytes, producer state or offsets behind; if it cannot be undone, the log fails
 //	I7  a segment is renamed to .deleted before it is unlinked, and a Region of it stays readable

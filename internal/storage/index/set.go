@@ -60,8 +60,8 @@ func Load(dir *logfile.Dir, base Offset, logBytes int64, bytesMax, interval int3
 	return x, nil
 }
 
-// blank reports whether an index has no entry, or only one of zeros. A power cut can leave either, and retention would take the
-// zeros for a record of 1970.
+// blank reports whether an index has no entry, or ends with one of zeros. A power cut can leave either, and retention would take
+// the zeros for a record of 1970.
 func (x *indexFile) blank() bool {
 	last, ok := x.lastEntry()
 	return !ok || (last.key == 0 && last.value == 0)
