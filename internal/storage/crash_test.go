@@ -182,10 +182,11 @@ func TestCrashAnywhere(t *testing.T) {
 			defer mu.Unlock()
 			t.Fatalf("seed %d: "+format+"\n%s", append(append([]any{seed}, args...), strings.Join(story[max(0, len(story)-40):], "\n"))...)
 		}
+		var flushed, start Offset // the newest that the checkpoints can have, or 0
 		for life := range 3 {
 			mem.CrashAfter(rng.IntN(400))
 			o := testOptions(mem, cfg)
-			o.Events = tell
+			o.Events, o.RecoveryPoint, o.LogStart = tell, flushed, start
 			l, err := OpenLog(o)
 			if err == nil {
 				w.l, w.end = l, l.EndOffset()
@@ -202,6 +203,12 @@ func TestCrashAnywhere(t *testing.T) {
 				}
 				tell(Event{Kind: "crash", Offset: l.EndOffset(), Cause: fmt.Sprintf("life %d, acknowledged %d: %v", life, w.acked, err)})
 				l.Abandon()
+				if seed%2 == 1 {
+					flushed = l.RecoveryPoint()
+				}
+				if seed%4 > 1 {
+					start = l.StartOffset()
+				}
 			}
 			if !errors.Is(err, vfs.ErrCrashed) {
 				fatalf("life %d: %v", life, err)
@@ -209,7 +216,7 @@ func TestCrashAnywhere(t *testing.T) {
 			mem = mem.AfterCrash(seed)
 		}
 		o := testOptions(mem, cfg)
-		o.Events = tell
+		o.Events, o.RecoveryPoint, o.LogStart = tell, flushed, start
 		l, err := OpenLog(o)
 		if err != nil {
 			fatalf("the log does not open: %v", err)
@@ -325,6 +332,10 @@ func checkLog(l *Log, w *workload) error {
 	}
 	// Producers: those of the log that its batches above the start tell of.
 	for _, p := range l.Producers() {
+		last := producers.LastRecords()[p.ProducerID].LastDataOffset
+		if last < start || (last < w.start && p.LastSequence < 0) {
+			continue // the crash has brought back deleted batches, which a snapshot has forgotten or passed
+		}
 		q, ok := producers.Producer(p.ProducerID)
 		if ok && q.LastSequence >= 0 && q.LastSequence != p.LastSequence {
 			return fmt.Errorf("producer %d: last sequence %d, its batches say %d", p.ProducerID, p.LastSequence, q.LastSequence)

@@ -17,6 +17,7 @@
 //	    only what such segments hold and this broker has seen in its store; a read of an offset in neither tier fails
 //	I14 the leader epoch cache gives each batch its own epoch; a checkpoint that does not is rebuilt when the log opens or,
 //	    for older segments, by CheckEpochs, which EndOffsetForEpoch calls first and EpochAt does not
+//	I30 a closed segment is trimmed and has complete indexes on disk, or it has a roll mark, and the next start reads it
 //
 // # The segment API
 //

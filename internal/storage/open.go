@@ -315,6 +315,8 @@ func (op *loader) loadSegments() error {
 			why = "the metadata log is always scanned in full"
 		case i >= from:
 			why = fmt.Sprintf("not stopped cleanly; recovery point %d", op.recoveryPoint)
+		case op.hasRollMark(s.base):
+			why = "it was closed just before the shutdown"
 		case !op.files.segments[i].index:
 			why = s.name(logfile.IndexSuffix) + " is missing"
 		case why == "":

@@ -116,8 +116,9 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 		}
 		op.anyAborted.Store(true)
 	}
-	if follows {
-		if err := x.Finish(false); err != nil && !vfs.Exhausted(err) {
+	if i+1 < len(segs) {
+		// A later flush passes over a segment below the recovery point.
+		if err := x.Finish(!unflushed); err != nil && !vfs.Exhausted(err) {
 			return err
 		}
 	}

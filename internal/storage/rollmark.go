@@ -1,34 +1,39 @@
 package storage
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// A roll fsyncs the closed segment in the background. A power cut in that time can lose whole batches at its end and keep
-// the next segment. The gap would look like one of compaction, and could hide an abort marker or make replicas diverge.
+// A roll fsyncs the closed segment in the background. Until then an empty file BASE.rolled-END marks it (I30). Kafka ignores the
+// file. Its name is durable before the next segment is created. A power cut in that time can do two kinds of harm:
 //
-// So until that fsync an empty file BASE.rolled-NEXT says that segment BASE ends exactly at offset NEXT, and recovery
-// ends the log at such a gap. Kafka ignores the file. Its name is durable before the next segment is created.
+//   - It can undo the trimming of the segment and the last entries of its indexes. The recovery point does not show that, because a flush
+//     may have covered all records before the roll. So recovery reads each marked segment.
+//   - It can lose whole batches at the segment's end and keep the next segment. The gap would look like one of compaction, and could hide
+//     an abort marker or make replicas diverge. So if END is the next segment's base offset, recovery ends the log at such a gap.
 const rollMarkInfix = ".rolled-"
 
-func rollMarkName(base, next Offset) string {
-	return logfile.Name(base, rollMarkInfix) + logfile.Name(next, "")
+func rollMarkName(base, end Offset) string {
+	return logfile.Name(base, rollMarkInfix) + logfile.Name(end, "")
 }
 
-// markRoll creates the mark for a roll at next, if the active segment has unflushed records that end there. mu is held.
+// markRoll marks the active segment for a roll at next. mu is held.
 func (l *Log) markRoll(next Offset) error {
-	if l.syncedEnd() >= next {
-		return nil
-	}
-	s := l.active.seg
-	if _, ok, err := s.locate(l.active.file, next-1, s.size.Load()); logfile.NeedsRebuild(err) {
-		return l.syncUnmarked() // a damaged segment must still roll, to be repaired
-	} else if err != nil {
+	s, end := l.active.seg, next
+	_, reachesNext, err := s.locate(l.active.file, next-1, s.size.Load())
+	if err != nil && !logfile.NeedsRebuild(err) { // a damaged segment must still roll, to be repaired
 		return l.diskError(err)
-	} else if !ok {
-		return l.syncUnmarked()
 	}
-	name := rollMarkName(s.base, next)
+	if !reachesNext {
+		end = s.base // it may end anywhere
+		if err := l.syncBeforeGap(); err != nil {
+			return err
+		}
+	}
+	name := rollMarkName(s.base, end)
 	created, err := logfile.Touch(l.dir.FS, l.dir.Path(name))
 	if created {
 		l.rollMarks = append(l.rollMarks, name)
@@ -42,9 +47,9 @@ func (l *Log) markRoll(next Offset) error {
 	return nil
 }
 
-// syncUnmarked fsyncs the active segment before a roll without a mark, if the log relies on the journal. A replay could not fill a gap
-// before the next segment. mu is held.
-func (l *Log) syncUnmarked() error {
+// syncBeforeGap fsyncs the active segment before a roll whose mark gives no end, if the log relies on the journal. A replay could not
+// fill a gap before the next segment. mu is held.
+func (l *Log) syncBeforeGap() error {
 	if l.stream.Load() == nil {
 		return nil
 	}
@@ -52,4 +57,9 @@ func (l *Log) syncUnmarked() error {
 		return l.dirSyncError(err)
 	}
 	return nil
+}
+
+// hasRollMark reports whether the segment at base was closed and perhaps not fsynced since.
+func (op *loader) hasRollMark(base Offset) bool {
+	return slices.ContainsFunc(op.rollMarks, func(name string) bool { return strings.HasPrefix(name, logfile.Name(base, rollMarkInfix)) })
 }

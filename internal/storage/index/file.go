@@ -163,7 +163,7 @@ func (x *indexFile) write() error {
 }
 
 // finish writes all entries, trims the file and closes it; with sync, durably. Lookups still work. An empty index needs
-// no fsync: if a crash undoes the trim, load rejects the zeros.
+// no fsync: if a crash undoes the trim, Load or a lookup rejects what comes back.
 func (x *indexFile) finish(sync bool) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()

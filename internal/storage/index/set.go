@@ -54,6 +54,8 @@ func Load(dir *logfile.Dir, base Offset, logBytes int64, bytesMax, interval int3
 	switch {
 	case x.times.blank() && logBytes > 0:
 		return nil, newEmptyError(x.times, logBytes)
+	case x.times.count() > 0 && logBytes == 0: // emptying an index is not fsynced
+		return nil, logfile.Malformed("%s has entries for an empty log", x.times.name)
 	case x.offsets.count() == 0 && logBytes > emptyIndexBytes+int64(interval):
 		return nil, newEmptyError(x.offsets, logBytes)
 	}
