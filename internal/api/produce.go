@@ -304,8 +304,13 @@ func (h *Data) produce(req *wire.Request, w *produceWalk, t *metadata.Topic, che
 		h.Observer.Produced(t, int64(len(batch)))
 	}
 	r := produced{partition: p, epoch: epoch, base: int64(a.BaseOffset), time: a.LogAppendTime, logStart: int64(a.LogStart)}
-	if log := p.Log(); w.acks == -1 || log != nil && log.Durable() {
+	log := p.Log()
+	durable := log != nil && log.Durable()
+	if w.acks == -1 || durable {
 		r.await = a.LastOffset + 1
+	}
+	if durable {
+		log.AwaitJournal()
 	}
 	return r
 }

@@ -250,9 +250,12 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 			}
 			f.due[item.p.key()] = item
 			f.apply(ctx, item, r)
+			if log := item.p.Log(); log != nil {
+				log.AwaitJournal()
+			}
 		}
 	}
-	for _, item := range f.due { // the first fsync covers the whole response
+	for _, item := range f.due { // the first fsync covers the rest of the response
 		err := item.p.syncAppends()
 		if log := item.p.Log(); err == nil && log != nil && log.StartOffset() > item.sent.start {
 			err = f.m.o.Logs.StoreDurableStart(item.p.tp)

@@ -62,6 +62,13 @@ func (l *Log) MakeDurable() error {
 	return err
 }
 
+// AwaitJournal slows down a writer that is faster than the journal. It follows an append, and no lock may be held.
+func (l *Log) AwaitJournal() {
+	if s := l.stream.Load(); s != nil {
+		s.AwaitRoom()
+	}
+}
+
 // addToJournal follows an append that began at offset from. mu is held.
 func (l *Log) addToJournal(from Offset, batches []byte) {
 	j, s := l.placement.Load().Journal, l.stream.Load()

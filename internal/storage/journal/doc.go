@@ -9,7 +9,7 @@
 //	J3  a file is released only after each stream with an entry in it was flushed or forgotten, and after all older files
 //	J4  a group is written only after the one before it was fsynced or has failed, so only the last group of a file can be torn
 //	J5  each use of a file has a new random salt, so old bytes never pass for a group
-//	J6  there are at most filesMax files and two groups; Add never waits, and leaves out what does not fit
+//	J6  there are at most filesMax files and two groups; Add never waits, and leaves out what does not fit; AwaitRoom is bounded
 //	J7  after Purge, no file has a byte that the log added before
 //
 // The journal knows no truncations. A log that removes records takes a new Token, and its old entries then belong to nobody.

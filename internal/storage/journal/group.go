@@ -14,7 +14,10 @@ type group struct {
 	bytes   *[]byte // begins with room for the header
 	members []member
 	waiters int           // calls of Stream.Sync; guarded by Journal.mu
+	taken   chan struct{} // closed when it gets no more entries
 	done    chan struct{} // closed when it was fsynced or has failed
+
+	waitEnds time.Time // of AwaitRoom; zero until the group is crowded; guarded by Journal.mu
 }
 
 // A member is a stream with entries in a group.
@@ -28,7 +31,7 @@ var groupBuffers = sync.Pool{New: func() any { return new([]byte) }}
 func newGroup() *group {
 	b := groupBuffers.Get().(*[]byte)
 	*b = append((*b)[:0], make([]byte, groupHeaderBytes)...)
-	return &group{bytes: b, done: make(chan struct{})}
+	return &group{bytes: b, taken: make(chan struct{}), done: make(chan struct{})}
 }
 
 // commitAll is the goroutine that writes groups until none is pending.
@@ -62,6 +65,7 @@ func (j *Journal) await(g *group) {
 	j.mu.Lock()
 	j.pending = nil
 	j.mu.Unlock()
+	close(g.taken)
 	began := time.Now()
 	err := j.write(g)
 	j.finish(g, time.Since(began), err)

@@ -128,9 +128,13 @@ func (s *Stream) Sync() {
 
 // Commit has the stream's entries written and fsynced in the background, without delay.
 func (s *Stream) Commit() {
-	j := s.j
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	s.j.mu.Lock()
+	defer s.j.mu.Unlock()
+	s.j.commitInBackground()
+}
+
+// commitInBackground starts commitAll if it has work and does not run. mu is held.
+func (j *Journal) commitInBackground() {
 	if j.pending != nil && !j.committing && !j.closed {
 		j.committing = true
 		j.background.Go(j.commitAll)

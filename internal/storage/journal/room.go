@@ -1,0 +1,40 @@
+package journal
+
+import "time"
+
+// An append that does not fit the next group costs an fsync of its segment, and that slows the disk for all others. So a writer of many
+// appends makes room between them: one fetch response alone can be larger than a group.
+const (
+	// commitBytes is the size from which a group is written although nobody waits for it yet.
+	commitBytes = 1 << 20
+	// crowdedBytes is the size from which writers wait. The rest of a group is for those who append meanwhile.
+	crowdedBytes = groupBytesMax / 2
+	// roomWaitMax bounds the time for which one group holds up writers, in case an fsync hangs.
+	roomWaitMax = time.Second
+)
+
+// AwaitRoom returns when the next group has room for more appends, or has been without it for roomWaitMax.
+func (s *Stream) AwaitRoom() {
+	j := s.j
+	j.mu.Lock()
+	g := j.pending
+	if g == nil || len(*g.bytes) < commitBytes {
+		j.mu.Unlock()
+		return
+	}
+	j.commitInBackground()
+	if g.waitEnds.IsZero() && len(*g.bytes) >= crowdedBytes {
+		g.waitEnds = time.Now().Add(roomWaitMax)
+	}
+	left := time.Until(g.waitEnds)
+	j.mu.Unlock()
+	if left <= 0 {
+		return
+	}
+	timeUp := time.NewTimer(left)
+	defer timeUp.Stop()
+	select {
+	case <-g.taken:
+	case <-timeUp.C:
+	}
+}
