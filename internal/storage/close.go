@@ -14,8 +14,14 @@ func (l *Log) Close() error {
 		l.mu.Unlock()
 		return err
 	}
+	var err error
+	if !l.Tiered() { // the epochs of remote segments cannot be read from the batches
+		err = l.epochs.extendInPlace(l.EndOffset())
+	}
 	l.mu.Unlock()
-	err := l.Flush()
+	if err == nil {
+		err = l.Flush()
+	}
 	if err == nil && l.filesUnsynced() {
 		err = l.syncs.Do(true, l.sync)
 	}

@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"sort"
 	"sync/atomic"
@@ -130,6 +132,25 @@ func (c *epochCache) save(offset Offset) error {
 	}
 	c.saved, c.savedUnknown = l, false
 	return nil
+}
+
+// extendInPlace spares save its work if the checkpoint only lacks new entries. After a crash in between, OpenLog may have to read all
+// epochs from the batches.
+func (c *epochCache) extendInPlace(offset Offset) error {
+	l := c.list()
+	if c.savedUnknown || len(l.Below(offset)) <= len(c.saved) || !slices.Equal(l[:len(c.saved)], c.saved) {
+		return nil
+	}
+	written, err := checkpoint.ExtendEpochs(c.dir.FS, c.dir.Path(logfile.LeaderEpochs), l)
+	if err != nil {
+		c.savedUnknown = true
+	} else if written {
+		c.saved = l
+	}
+	if vfs.Exhausted(err) || errors.Is(err, fs.ErrNotExist) { // save tries again
+		return nil
+	}
+	return err
 }
 
 // saveUnlessFull is save, but ignores a full disk. It is for truncations, which OpenLog repeats from the log's own

@@ -164,3 +164,26 @@ func TestTruncationBeyondTheEndDropsAnEmptyEpoch(t *testing.T) {
 	must.Succeed(t, l.Truncate(l.EndOffset()+1))
 	wantEpochs(t, l.Epochs(), "[{1 0}]")
 }
+
+// Close extends the checkpoint in place. keeps I8
+func TestPowerCutDuringCloseKeepsTheEpochs(t *testing.T) {
+	for step, closed := 1, false; !closed; step++ {
+		mem, o := closedLogOfThreeEpochs(t)
+		l, err := OpenLog(o)
+		must.Succeed(t, err)
+		must.Succeed(t, errOf(l.AppendAsFollower(leaderBatches(600, 1, 7))))
+		mem.CrashAfter(step)
+		closed = l.Close() == nil
+		for seed := range uint64(30) {
+			o.FS, o.Clean, o.RecoveryPoint = mem.AfterCrash(seed), closed, 600
+			after, err := OpenLog(o)
+			must.Succeed(t, err)
+			if closed || after.EndOffset() > 600 {
+				wantEpochs(t, after.Epochs(), "[{1 0} {3 200} {5 400} {7 600}]")
+			} else {
+				wantEpochs(t, after.Epochs(), "[{1 0} {3 200} {5 400}]")
+			}
+			after.Abandon()
+		}
+	}
+}

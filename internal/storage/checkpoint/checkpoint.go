@@ -75,11 +75,37 @@ func ReadEpochs(fsys vfs.FS, name string) ([]EpochEntry, error) {
 
 // WriteEpochs replaces a leader-epoch-checkpoint atomically and durably.
 func WriteEpochs(fsys vfs.FS, name string, entries []EpochEntry) error {
+	return vfs.WriteFile(fsys, name, formatEpochs(entries))
+}
+
+// ExtendEpochs durably overwrites a leader-epoch-checkpoint that has fewer entries. That costs the file system about half as much as
+// WriteEpochs, but a crash can leave the file malformed. It does nothing unless the entries fit one sector, which a disk does not tear.
+func ExtendEpochs(fsys vfs.FS, name string, entries []EpochEntry) (written bool, err error) {
+	const sectorBytes = 512
+	content := formatEpochs(entries)
+	if len(content) > sectorBytes {
+		return false, nil
+	}
+	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if size, err := f.Size(); err != nil || size > int64(len(content)) { // as with CRLF
+		return false, err
+	}
+	if _, err := f.WriteAt(content, 0); err != nil {
+		return false, err
+	}
+	return true, f.Sync()
+}
+
+func formatEpochs(entries []EpochEntry) []byte {
 	b := appendCheckpointHead(nil, len(entries))
 	for _, e := range entries {
 		b = fmt.Appendf(b, "%d %d\n", e.Epoch, e.StartOffset)
 	}
-	return vfs.WriteFile(fsys, name, b)
+	return b
 }
 
 // ReadOffsets reads one of the data directory's checkpoints. Errors are as ReadEpochs's.
