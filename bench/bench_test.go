@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"log"
 	"net"
 	"os"
 	"os/exec"
@@ -47,7 +48,13 @@ var program = sync.OnceValues(func() (string, error) {
 	return filepath.Join(dir, "quire"), nil
 })
 
+// runInstead is set in a copy of this program that a benchmark has started as a node.
+var runInstead func() error
+
 func TestMain(m *testing.M) {
+	if runInstead != nil {
+		log.Fatal(runInstead())
+	}
 	code := m.Run()
 	if built != "" {
 		os.RemoveAll(built)

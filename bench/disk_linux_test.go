@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 )
 
@@ -15,6 +16,49 @@ import (
 func BenchmarkDurableDisk(b *testing.B) {
 	b.Run("append", appendThenSync)
 	b.Run("overwrite", overwriteAndSync)
+	b.Run("both", journalAndSegments)
+}
+
+// journalAndSegments makes the writes and fsyncs of one durable broker, without the broker. Each block of 4 MiB is spread over the segments,
+// and written to the journal with an fdatasync. After each 128 MiB the segments are fsynced in the background.
+func journalAndSegments(b *testing.B) {
+	const blockBytes, checkpointBytes, journalBytes = 4 << 20, 128 << 20, 256 << 20
+	block := slices.Repeat([]byte{1}, blockBytes)
+	check := func(err error) {
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+	reportRounds(b, func() []figure {
+		dir, files := b.TempDir(), make([]*os.File, 1+durablePartitions)
+		defer func() { check(os.RemoveAll(dir)) }()
+		for i := range files {
+			f, err := os.CreateTemp(dir, "")
+			check(err)
+			defer func() { check(f.Close()) }()
+			files[i] = f
+		}
+		journal, segments := files[0], files[1:]
+		var checkpoint errgroup.Group
+		written, began := 0, time.Now()
+		for time.Since(began) < fullRateTime {
+			for _, f := range segments {
+				_, err := f.Write(block[:blockBytes/len(segments)])
+				check(err)
+			}
+			_, err := journal.WriteAt(block, int64(written%journalBytes))
+			check(errors.Join(err, unix.Fdatasync(int(journal.Fd()))))
+			if written += blockBytes; written%checkpointBytes == 0 {
+				check(checkpoint.Wait())
+				for _, f := range segments {
+					checkpoint.Go(f.Sync)
+				}
+			}
+		}
+		o := outcome{seconds: time.Since(began).Seconds()}
+		check(checkpoint.Wait())
+		return o.perByte(written)[:1]
+	})
 }
 
 // appendThenSync writes a new file, and fsyncs it once.

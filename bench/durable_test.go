@@ -16,6 +16,10 @@ import (
 const (
 	durablePartitions = 256
 	valueBytes        = 1024
+
+	// A round at full rate spans many checkpoints of the journal.
+	fullRateTime  = 6 * time.Second
+	fullRateBytes = 4 << 30
 )
 
 // eachFlush runs a case without and with flush.messages=1. configs are the topic's.
@@ -143,10 +147,10 @@ func (c *cluster) fullRateRound(keyed bool, configs []string) []figure {
 	c.writeEach(topic, durablePartitions)
 	cl := c.warmProducer(topic)
 	defer cl.Close()
-	c.warmPageCache(roundBytes)
-	bytes, end := 0, time.Now().Add(roundTime)
+	c.warmPageCache(fullRateBytes)
+	bytes, end := 0, time.Now().Add(fullRateTime)
 	o := c.measure(func() {
-		bytes = c.produceWhile(cl, topic, keyed, func(bytes int) bool { return bytes < roundBytes/len(c.nodes) && time.Now().Before(end) })
+		bytes = c.produceWhile(cl, topic, keyed, func(bytes int) bool { return bytes < fullRateBytes/len(c.nodes) && time.Now().Before(end) })
 	})
 	return o.perByte(bytes)
 }

@@ -1,15 +1,17 @@
 package bench
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"io/fs"
 	"os"
-	"runtime"
+	"os/exec"
+	"os/signal"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -17,57 +19,75 @@ import (
 	quirenode "github.com/quire-log/quire/internal/node"
 )
 
-// BenchmarkDurableSlowDisk writes at a fixed rate while each fsync takes 2 ms longer. The nodes run in the benchmark's process.
+// slowNodeVariable names the properties file of the node that this program runs instead of benchmarks.
+const slowNodeVariable = "QUIRE_BENCH_SLOW_NODE"
+
+// BenchmarkDurableSlowDisk writes at a fixed rate while each fsync takes 2 ms longer.
 func BenchmarkDurableSlowDisk(b *testing.B) {
 	for _, size := range []int{1, 3} {
 		for _, partitions := range []int{1, durablePartitions, 5000} {
 			b.Run(fmt.Sprintf("nodes=%d/partitions=%d", size, partitions), func(b *testing.B) {
 				eachFlush(b, func(b *testing.B, configs []string) {
-					// Unlike a real fsync, the delay keeps its goroutine's processor: see docs/decisions/0032.
-					defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
-					c, disk := newCluster(b, "quire", size), &slowFS{FS: vfs.OS()}
-					c.startInProcess(vfs.NewCache(disk, vfs.ProcessBudget().Files))
+					c := newCluster(b, "quire", size)
+					c.startSlowNodes()
 					c.createWritten("t", partitions, configs)
 					cl := c.warmProducer("t")
-					disk.slow.Store(true)
-					defer disk.slow.Store(false)
-					reportRounds(b, func() []figure {
-						figures := c.pacedRound(cl, "t")
-						return append(figures, figure{"fsyncs", float64(disk.delayed.Swap(0))})
-					})
+					for _, p := range c.processes[:size] {
+						c.must(p.Process.Signal(unix.SIGUSR1))
+					}
+					reportRounds(b, func() []figure { return c.pacedRound(cl, "t") })
 				})
 			})
 		}
 	}
 }
 
-// startInProcess starts all nodes on fsys.
-func (c *cluster) startInProcess(fsys vfs.FS) {
-	var starts errgroup.Group
+// startSlowNodes runs each node in a copy of this program.
+func (c *cluster) startSlowNodes() {
+	self, err := os.Executable()
+	c.must(err)
 	for id := range c.nodes {
-		file, err := os.Open(c.properties(id))
-		c.must(err)
-		defer file.Close()
-		properties, err := config.ReadProperties(file)
-		c.must(err)
-		properties["admin.listener"] = ""
-		starts.Go(func() error {
-			n, err := quirenode.Start(c.b.Context(), quirenode.Options{Properties: properties, FS: fsys})
-			if err == nil {
-				c.b.Cleanup(n.Abort)
-			}
-			return err
-		})
+		c.processes[id] = exec.Command(self)
+		// Unlike a real fsync, the delay keeps its goroutine's processor: see docs/decisions/0032.
+		c.processes[id].Env = append(os.Environ(), slowNodeVariable+"="+c.properties(id), "GOMAXPROCS=4")
+		c.must(c.processes[id].Start())
 	}
-	c.must(starts.Wait())
 	c.awaitBrokers([]int{0, 1, 2}[:len(c.nodes)]...)
+}
+
+func init() {
+	if name := os.Getenv(slowNodeVariable); name != "" {
+		runInstead = func() error { return runSlowNode(name) }
+	}
+}
+
+// runSlowNode serves until the process is killed. Its disk becomes slow at SIGUSR1.
+func runSlowNode(propertiesFile string) error {
+	content, err := os.ReadFile(propertiesFile)
+	if err != nil {
+		return err
+	}
+	properties, err := config.ReadProperties(bytes.NewReader(content))
+	if err != nil {
+		return err
+	}
+	properties["admin.listener"] = ""
+	signals, disk := make(chan os.Signal, 1), &slowFS{FS: vfs.OS()}
+	signal.Notify(signals, unix.SIGUSR1)
+	options := quirenode.Options{Properties: properties, FS: vfs.NewCache(disk, vfs.ProcessBudget().Files)}
+	if _, err := quirenode.Start(context.Background(), options); err != nil {
+		return err
+	}
+	for range signals {
+		disk.slow.Store(true)
+	}
+	return nil
 }
 
 // A slowFS adds 2 ms to every call that makes something durable, while slow is set.
 type slowFS struct {
 	vfs.FS
-	slow    atomic.Bool
-	delayed atomic.Int64
+	slow atomic.Bool
 }
 
 type slowFile struct {
@@ -80,7 +100,6 @@ func (s *slowFS) delay() {
 	if !s.slow.Load() {
 		return
 	}
-	s.delayed.Add(1)
 	left := unix.NsecToTimespec(int64(2 * time.Millisecond))
 	for unix.Nanosleep(&left, &left) == unix.EINTR {
 	}
