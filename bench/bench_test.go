@@ -81,6 +81,7 @@ func start(tb testing.TB) node {
 		tb.Fatal(err)
 	}
 	cmd := exec.Command(broker, "serve", "--override", "log.dirs="+tb.TempDir(), "--override", "listeners=PLAINTEXT://"+addr,
+		"--override", "log.flush.interval.messages=9223372036854775807", // Kafka's default
 		"--override", "admin.listener=", "--override", "log.retention.bytes=1000000000", "--override", "log.retention.check.interval.ms=500",
 		"--override", "log.initial.task.delay.ms=500", "--override", "log.segment.bytes=268435456", "--override", "log.segment.delete.delay.ms=100")
 	if err := cmd.Start(); err != nil {

@@ -46,7 +46,11 @@ func TestKill(t *testing.T) {
 	lot := rand.New(rand.NewPCG(seed, 0))
 	acked := ackedRecords{at: map[place]string{}}
 	for round := range killRounds {
-		b := startBroker(t, program, filepath.Join(dir, "data"), addr)
+		var flags []string
+		if lot.IntN(2) == 0 { // half of the rounds run with Kafka's default
+			flags = []string{"--override", "log.flush.interval.messages=9223372036854775807"}
+		}
+		b := startBroker(t, program, filepath.Join(dir, "data"), addr, flags...)
 		if round == 0 {
 			createKept(t, addr)
 		}
@@ -100,10 +104,11 @@ func (p process) kill() {
 	p.cmd.Wait()
 }
 
-func startBroker(t *testing.T, program, data, addr string) process {
+func startBroker(t *testing.T, program, data, addr string, flags ...string) process {
 	t.Helper()
 	p := process{exec.Command(program, "serve", "--override", "log.dirs="+data, "--override", "listeners=PLAINTEXT://"+addr,
 		"--override", "admin.listener=", "--override", "log.segment.bytes=1048576"), new(bytes.Buffer)}
+	p.cmd.Args = append(p.cmd.Args, flags...)
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)

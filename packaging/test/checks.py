@@ -50,6 +50,7 @@ def packages():
     ]:
         run(*install)
         contains(Path("/usr/share/doc/quire/THIRD_PARTY_NOTICES.txt").read_text(), "go.etcd.io/raft")
+        contains(settings.read_text(), "\nlog.flush.interval.messages=1\n")
         settings.write_text(settings.read_text() + "group.initial.rebalance.delay.ms=0\n")
         run(*install)
         contains(settings.read_text(), "rebalance")

@@ -151,7 +151,7 @@ func (d *doctor) syncTime(dir string) {
 	slices.Sort(took)
 	usual, worst := took[len(took)/2], took[len(took)-1]
 	if usual > syncSlow {
-		d.warn("disk", "use a faster disk, or leave flush.messages and flush.ms unset so that requests do not wait for fsync", "%s: a sync of 4 KiB takes %s, at worst %s", dir, roundTime(usual), roundTime(worst))
+		d.warn("disk", "use a faster disk, or turn off the flush settings, such as log.flush.interval.messages=1, so that requests do not wait for fsync", "%s: a sync of 4 KiB takes %s, at worst %s", dir, roundTime(usual), roundTime(worst))
 		return
 	}
 	d.ok("disk", "%s: a sync of 4 KiB takes %s, at worst %s", dir, roundTime(usual), roundTime(worst))

@@ -35,7 +35,8 @@ const serveUsage = `Example:
 Usage: quire serve [server.properties] [--join HOST:PORT,...] [--override key=value]...
 
 Runs a node. SIGTERM or Ctrl-C shuts it down cleanly; a second signal stops it immediately.
-The file is Kafka's server.properties. Without one, the node stores data in ./data and listens on 127.0.0.1:9092.
+The file is Kafka's server.properties. Without one, the node stores data in ./data, listens on 127.0.0.1:9092, and fsyncs each
+record before it acknowledges it. To turn that off, add --override log.flush.interval.messages=9223372036854775807.
 With --join, a node with empty log directories becomes a part of the cluster of those controllers. Unless settings say otherwise,
 it takes a free node.id, and listens on ports 9092 and 9093 of every interface (of 127.0.0.1, if the controllers are there).
 
@@ -259,6 +260,9 @@ func serveProperties(env command.Env, args []string) (*serverconfig.File, int) {
 	if err != nil {
 		fmt.Fprintf(env.Stderr, "quire serve: %v\n", err)
 		return nil, 1
+	}
+	if flags.NArg() == 0 { // a file keeps Kafka's default
+		file.Values["log.flush.interval.messages"] = "1"
 	}
 	if err = file.Override(*overrides); err == nil && flags.Changed("join") {
 		err = applyJoin(file.Values, *join)

@@ -82,3 +82,25 @@ func TestServeCommandLine(t *testing.T) {
 		}
 	}
 }
+
+func TestServeFsyncsUnlessAFileOrAnOverrideDecides(t *testing.T) {
+	const key, never = "log.flush.interval.messages", "9223372036854775807"
+	for _, c := range []struct {
+		args []string
+		want string
+	}{
+		{nil, "1"},
+		{[]string{"--override", "num.partitions=3"}, "1"},
+		{[]string{"--override", key + "=" + never}, never},
+		{[]string{clitest.File(t, "server.properties", "")}, ""},
+	} {
+		var stderr strings.Builder
+		file, _ := serveProperties(command.Env{Stderr: &stderr}, c.args)
+		if file == nil {
+			t.Fatalf("serve %v: %s", c.args, &stderr)
+		}
+		if got := file.Values[key]; got != c.want {
+			t.Errorf("serve %v has %s=%s, want %q", c.args, key, got, c.want)
+		}
+	}
+}

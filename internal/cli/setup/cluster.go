@@ -32,7 +32,7 @@ node.id={id}
 log.dirs={dir}/data
 default.replication.factor=3
 min.insync.replicas=2
-
+{flush}
 listeners=PLAINTEXT://{bind-clients},CONTROLLER://{bind-controller}
 advertised.listeners=PLAINTEXT://{clients},CONTROLLER://{controller}
 controller.listener.names=CONTROLLER
@@ -47,7 +47,7 @@ node.id={id}
 log.dirs={dir}/data
 default.replication.factor=3
 min.insync.replicas=2
-
+{flush}
 listeners=CLIENTS://{bind-clients},CONTROLLER://{bind-controller},BROKERS://{bind-brokers}
 advertised.listeners=CLIENTS://{clients},CONTROLLER://{controller},BROKERS://{brokers}
 listener.security.protocol.map=CLIENTS:SASL_SSL,CONTROLLER:SSL,BROKERS:SSL
@@ -84,6 +84,7 @@ type member struct {
 	port, adminPort, consolePort int
 	controller                   string // its address; "" for a node that is only a broker
 	secure                       bool   // of a node that was read from its file
+	flush                        string // its lines for log.flush.interval.messages, or ""
 }
 
 func (m member) name() string { return nodePrefix + strconv.Itoa(int(m.id)) }
@@ -130,7 +131,7 @@ func (m member) check(others []member) error {
 }
 
 func (p plan) base() member {
-	return member{port: p.port, adminPort: p.adminPort, consolePort: p.consolePort}
+	return member{port: p.port, adminPort: p.adminPort, consolePort: p.consolePort, flush: flushProperty}
 }
 
 // members places one node on each of the hosts.
@@ -176,6 +177,7 @@ func (p plan) memberFiles(files map[string]string, ca *certgen.Identity, m membe
 		"{bind-clients}", address(bind, m.port), "{bind-controller}", address(bind, m.port+1), "{bind-brokers}", address(bind, m.port+2),
 		"{clients}", address(m.host, m.port), "{controller}", m.controller, "{brokers}", address(m.host, m.port+2),
 		"{admin}", address("127.0.0.1", m.adminPort), "{console}", address("127.0.0.1", m.consolePort),
+		"{flush}", m.flush,
 	).Replace(template)
 	return nil
 }
@@ -339,6 +341,9 @@ func readMember(name string) (m member, err error) {
 	}
 	if m.host == "" {
 		return m, fmt.Errorf("%s: advertised.listeners names no host for CLIENTS or CONTROLLER", name)
+	}
+	if value, ok := file.Values["log.flush.interval.messages"]; ok { // a new node follows its cluster
+		m.flush = "log.flush.interval.messages=" + escape(value) + "\n"
 	}
 	m.secure = strings.Contains(file.Values["listener.security.protocol.map"], "SSL")
 	port := func(key string, otherwise int) int {

@@ -88,3 +88,36 @@ func TestInitClusterWithoutSecurity(t *testing.T) {
 		t.Errorf("it wrote %v", keys)
 	}
 }
+
+func TestInitTurnsOnFsyncAndANewNodeFollowsItsCluster(t *testing.T) {
+	initialize := func(line, dir string) {
+		t.Helper()
+		if code, _, stderr := clitest.Run(Init, "", append(strings.Fields(line), dir)...); code != 0 {
+			t.Fatalf("%s: %s", line, stderr)
+		}
+	}
+	expect := func(dir, want string) {
+		t.Helper()
+		file := must.Get(serverconfig.Read(filepath.Join(dir, "server.properties")))
+		if got := file.Values["log.flush.interval.messages"]; got != want {
+			t.Errorf("%s has log.flush.interval.messages=%s, want %q", dir, got, want)
+		}
+	}
+	single := filepath.Join(t.TempDir(), "node")
+	initialize("--secure", single)
+	expect(single, "1")
+
+	for _, secure := range []string{"", " --secure"} {
+		dir := filepath.Join(t.TempDir(), "cluster")
+		initialize("--hosts a,b,c"+secure, dir)
+		expect(filepath.Join(dir, "node-3"), "1")
+		initialize("--add-node d"+secure, dir)
+		expect(filepath.Join(dir, "node-4"), "1")
+
+		first := filepath.Join(dir, "node-1", "server.properties")
+		turnedOff := strings.Replace(string(must.Get(os.ReadFile(first))), flushProperty, "", 1)
+		must.Succeed(t, os.WriteFile(first, []byte(turnedOff), 0o600))
+		initialize("--add-node e"+secure, dir)
+		expect(filepath.Join(dir, "node-5"), "")
+	}
+}

@@ -25,6 +25,10 @@ const (
 	serverDays    = 820 // Apple's systems refuse more than 825
 )
 
+const flushProperty = `# Fsync each record before it is acknowledged. Without this line a power cut can lose records, as in Kafka.
+log.flush.interval.messages=1
+`
+
 const serverProperties = `process.roles=broker,controller
 node.id=1
 log.dirs={dir}/data
@@ -35,6 +39,7 @@ controller.listener.names=CONTROLLER
 controller.quorum.voters=1@{controller}
 inter.broker.listener.name=SASL_SSL
 
+` + flushProperty + `
 # Changed files are reloaded without a restart.
 ssl.keystore.type=PEM
 ssl.keystore.location={dir}/server.pem

@@ -30,6 +30,7 @@ controllers:
   tolerations: []
   affinity: {}
 
+# Nodes fsync each record before they acknowledge it. To turn that off, set log.flush.interval.messages: "9223372036854775807", in quotes.
 config: {} # settings of server.properties, such as log.retention.hours: 72
 
 racks:

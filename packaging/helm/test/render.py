@@ -14,7 +14,8 @@ SECURE = {"tls": {"secret": "tls"}, "users": {"secret": "users"}}
 
 # Values, and some settings of some pods.
 GOOD = [
-    ({}, {"quire-2": ["process.roles=broker,controller", "min.insync.replicas=2"]}),
+    ({}, {"quire-2": ["process.roles=broker,controller", "min.insync.replicas=2", "log.flush.interval.messages=1"]}),
+    ({"config": {"log.flush.interval.messages": "9223372036854775807"}}, {"quire-0": ["log.flush.interval.messages=9223372036854775807"]}),
     ({"brokers": {"replicas": 1}}, {"quire-0": ["default.replication.factor=1", "min.insync.replicas=1"]}),
     ({"brokers": {"replicas": 5}, "config": {"log.retention.bytes": 2**40, "auto.create.topics.enable": False}},
      {"quire-4": ["process.roles=broker", "log.retention.bytes=1099511627776", "auto.create.topics.enable=false"]}),

@@ -25,6 +25,7 @@
 {{- $factor := min 3 .Values.brokers.replicas }}
 {{- $inSync := max 1 (sub $factor 1) }}
 {{- $s := dict "default.replication.factor" $factor "min.insync.replicas" $inSync "offsets.topic.replication.factor" $factor }}
+{{- $_ := set $s "log.flush.interval.messages" 1 }}
 {{- range list "transaction.state.log" "share.coordinator.state.topic" }}
 {{- $_ := set $s (print . ".replication.factor") $factor }}
 {{- $_ := set $s (print . ".min.isr") $inSync }}
