@@ -164,6 +164,7 @@ func (c *cluster) check() {
 		}
 		done, err := w.partition.Committed(w.batch.epoch, w.batch.last+1)
 		if done {
+			c.notePromise(w.batch, w.partition)
 			c.commit(w.process.id, w.batch)
 		}
 		return done || err != nil || w.process.ended
@@ -204,7 +205,6 @@ func (c *cluster) firstMissing(h *host) storage.Offset {
 }
 
 func (c *cluster) commit(broker int32, b batch) {
-	c.notePromise(b)
 	for offset := max(b.first, c.deletedTo); offset <= b.last && !c.mayLose; offset++ {
 		for len(c.committed) <= int(offset) {
 			c.committed = append(c.committed, batch{})
@@ -247,6 +247,7 @@ func (c *cluster) observe(h *host) {
 			violated("storage I14: broker %d has a batch of epoch %d at offset %d, and the epochs %v", h.id, b.epoch, b.first, log.Epochs())
 		}
 		if b.last < hw {
+			c.notePromise(b, part)
 			c.commit(h.id, b)
 		}
 	}

@@ -129,7 +129,7 @@ func (c *cluster) failOver() {
 
 func (c *cluster) create() {
 	c.replayer = metadata.NewReplayer(metadata.Empty())
-	c.promised, c.answers = map[batch]bool{}, map[int32]answer{}
+	c.committedIn, c.released, c.answers = map[batch]metadata.Epoch{}, map[batch]bool{}, map[int32]answer{}
 	first := slices.DeleteFunc(metadata.BootstrapRecords(), func(r kmeta.Record) bool {
 		f, ok := r.(*kmeta.FeatureLevelRecord)
 		return ok && f.Name == metadata.ELRVersion && !c.elr

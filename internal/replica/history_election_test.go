@@ -8,6 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -18,8 +19,12 @@ const electionWait = 5 * time.Minute
 
 // A promise is the model's part for elections.
 type promise struct {
-	// promised has each batch that was committed. It is false for one that the promise does not cover.
-	promised map[batch]bool
+	// committedIn has each batch that was committed, with the earliest leader epoch in which a broker counted it so.
+	committedIn map[batch]metadata.Epoch
+	// released are those of them for which the promise has ended.
+	released map[batch]bool
+	// outvoted means that an election has dropped one by the exception of lostToDeposedLeader.
+	outvoted bool
 	// waived means that an operator or the end of the wait has elected without a replica that might have had more.
 	waived          bool
 	leaderlessSince time.Time
@@ -131,21 +136,30 @@ func (h *host) serves() bool {
 	return part != nil && part.CheckReplica(-1) == nil
 }
 
-// notePromise is called for each committed batch. The exception of docs/design/durability.md is a batch that was committed after a
-// deposed leader had written others at its offsets. That is kept only if the last leader still has it.
-func (c *cluster) notePromise(b batch) {
-	if _, known := c.promised[b]; known {
-		return
-	}
-	c.promised[b] = true
-	for _, rival := range c.written {
-		if rival.epoch > b.epoch && rival.first <= b.last {
-			c.promised[b] = false
-		}
+// notePromise is called whenever a broker counts a batch as committed.
+func (c *cluster) notePromise(b batch, part *replica.Partition) {
+	_, epoch := part.Leader()
+	if earlier, known := c.committedIn[b]; !known || epoch < earlier {
+		c.committedIn[b] = epoch
 	}
 }
 
-func (c *cluster) isPromised(b batch) bool { return c.promised[b] && b.last >= c.deletedTo }
+func (c *cluster) wasCommitted(b batch) bool {
+	_, committed := c.committedIn[b]
+	return committed && b.last >= c.deletedTo
+}
+
+func (c *cluster) isPromised(b batch) bool { return c.wasCommitted(b) && !c.released[b] }
+
+// lostToDeposedLeader is the exception of docs/design/durability.md: the elected log ends with a batch of a leader that was elected
+// after b was written, and deposed before b was committed. docs/decisions/0054 says why no comparison can avoid that.
+func (c *cluster) lostToDeposedLeader(b batch, elected []batch) bool {
+	if len(elected) == 0 {
+		return false
+	}
+	rival := elected[len(elected)-1].epoch
+	return b.epoch < rival && rival < c.committedIn[b]
+}
 
 // checkKeeps checks that a leader has each batch of another replica that is promised, or that is below its high watermark.
 func (c *cluster) checkKeeps(leader, other *host, election string) {
@@ -155,19 +169,26 @@ func (c *cluster) checkKeeps(leader, other *host, election string) {
 	kept, part := readBatches(leader.process.partition().Log()), other.process.partition()
 	for _, b := range readBatches(part.Log()) {
 		knownCommitted := b.last >= c.deletedTo && b.last < part.HighWatermark()
-		if (c.isPromised(b) || knownCommitted) && !slices.Contains(kept, b) {
+		switch {
+		case slices.Contains(kept, b):
+		case !knownCommitted && !c.isPromised(b):
+		case !knownCommitted && c.lostToDeposedLeader(b, kept):
+			c.released[b], c.outvoted = true, true
+		default:
 			violated("bestlog I1: %s chose broker %d, which lacks the committed offset %d of broker %d", election, leader.id, b.first, other.id)
 		}
 	}
 }
 
-// checkTruncation compares the batches of a log with those that it had at the last check.
+// checkTruncation compares the batches of a log with those that it had at the last check. A replica that still follows an earlier
+// leader than the one that committed a batch has not acknowledged that batch, and may drop it.
 func (c *cluster) checkTruncation(h *host, before []batch) {
 	if c.waived || c.comparison != allCompare {
 		return
 	}
+	_, epoch := h.process.partition().Leader()
 	for _, b := range before {
-		if c.isPromised(b) && !slices.Contains(h.batches, b) {
+		if c.isPromised(b) && epoch >= c.committedIn[b] && !slices.Contains(h.batches, b) {
 			violated("controller I9: broker %d has truncated the acknowledged offset %d", h.id, b.first)
 		}
 	}
@@ -217,7 +238,7 @@ func (c *cluster) checkKeepsLastLeader(leader *host, was *metadata.Partition) {
 	}
 	kept := readBatches(leader.process.partition().Log())
 	for _, b := range readBatches(last.process.partition().Log()) {
-		if _, committed := c.promised[b]; committed && b.last >= c.deletedTo && !slices.Contains(kept, b) {
+		if c.wasCommitted(b) && !slices.Contains(kept, b) {
 			violated("bestlog I1: broker %d is elected without the committed offset %d of the last leader", leader.id, b.first)
 		}
 	}
@@ -240,6 +261,6 @@ func (c *cluster) forgetMovedAway(h *host) {
 		return
 	}
 	for _, b := range h.batches {
-		c.promised[b] = false
+		c.released[b] = true
 	}
 }

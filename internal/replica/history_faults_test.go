@@ -85,6 +85,8 @@ func TestPastFaults(t *testing.T) {
 		"a deposed leader is elected for records that it has not synced": {journaled, "toggle slow journal 3 1029424515, " +
 			"toggle slow journal 1 756939105, collapse 2 2719428764, fetch 2 2988220636, toggle slow journal 3 347169210, " +
 			"diverge 2 3801929300, collapse 3 3077363111"},
+		"a follower truncates for a deposed leader what the present one has committed": {safeMinOne, "produce 3 652922005, " +
+			"fetch 3 1663973221, depose 2 3389215152, describe logs 2 1150932818, depose 2 3809593504, fetch 1 886616566"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
