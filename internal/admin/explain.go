@@ -196,12 +196,12 @@ func (a *Server) explainConfig(w http.ResponseWriter, r *http.Request) {
 
 // A StorageEvent is an event as JSON.
 type StorageEvent struct {
-	At        int64          `json:"at"`        // ms
-	Partition string         `json:"partition"` // "" for what is of a whole directory
-	Kind      string         `json:"kind"`
-	Offset    storage.Offset `json:"offset"` // -1 where there is none
-	Cause     string         `json:"cause"`
-	Node      *int32         `json:"node,omitempty"` // in a cluster
+	At        int64             `json:"at"`        // ms
+	Partition string            `json:"partition"` // "" for what is of a whole directory
+	Kind      storage.EventKind `json:"kind"`
+	Offset    storage.Offset    `json:"offset"` // -1 where there is none
+	Cause     string            `json:"cause"`
+	Node      *int32            `json:"node,omitempty"` // in a cluster
 }
 
 func (a *Server) showEvents(w http.ResponseWriter, r *http.Request) { writeJSON(w, a.storageEvents(r)) }
@@ -218,7 +218,7 @@ func (a *Server) storageEvents(r *http.Request) []StorageEvent {
 		node = &a.node.ID
 	}
 	for _, e := range a.node.StorageEvents.Last(limit, func(e *storage.Event) bool {
-		return (topic == "" || e.Partition.Topic == topic) && (kind == "" || e.Kind == kind) &&
+		return (topic == "" || e.Partition.Topic == topic) && (kind == "" || string(e.Kind) == kind) &&
 			(partition == "" || partition == strconv.Itoa(int(e.Partition.Partition)))
 	}) {
 		shown := StorageEvent{At: e.At.UnixMilli(), Kind: e.Kind, Offset: e.Offset, Cause: e.Cause, Node: node}

@@ -16,10 +16,10 @@ const eventOutOfRange group.EventKind = "out of range"
 
 // Why an offset is not there.
 const (
-	goneByRetention = "retention"     // a rule of the topic let go of it
-	goneByRequest   = "DeleteRecords" // somebody did
+	goneByRetention = "retention"     // a retention config of the topic deleted it
+	goneByRequest   = "DeleteRecords" // a request deleted it
 	goneByTruncate  = "truncation"    // it was cut off the end
-	goneWithTopic   = "recreated"     // the topic was deleted and made anew
+	goneWithTopic   = "recreated"     // the topic was deleted and recreated
 	neverExisted    = "never existed" // the log has not come so far
 	goneLongAgo     = "unknown"       // it went before the events that are remembered
 )
@@ -54,27 +54,30 @@ func (a *Server) whyMissing(tp storage.TopicPartition, offset, start, end int64)
 		return a.node.StorageEvents.Last(outOfRangeEvents, func(e *storage.Event) bool { return e.Partition == tp && want(e) })
 	}
 	if offset < start {
-		moved := last(func(e *storage.Event) bool { return e.Kind == "log-start" && int64(e.Offset) > offset })
+		moved := last(func(e *storage.Event) bool { return e.Kind == storage.EventLogStart && int64(e.Offset) > offset })
 		if len(moved) == 0 {
 			return goneLongAgo, fmt.Sprintf("the log begins at %d; the deletion is older than the retained events", start)
 		}
 		first := moved[len(moved)-1] // the one that took it
-		switch reason = goneByRetention; first.Cause {
-		case storage.CauseDeleteRecords:
+		switch first.MovedBy {
+		case storage.MovedByRetention:
+			reason = goneByRetention
+		case storage.MovedByRequest:
 			reason = goneByRequest
-		case storage.CauseLeaderStart: // only the leader of that time knew why
+		case storage.MovedByLeader: // only the leader of that time knew why
 			reason = goneLongAgo
 		}
 		return reason, fmt.Sprintf("the log begins at %d; at %s its start moved to %d: %s", start, first.At.UTC().Format(time.RFC3339), first.Offset, first.Cause)
 	}
 	cut := last(func(e *storage.Event) bool {
-		return e.Kind == "delete-log" || (e.Kind == "truncate" || e.Kind == "recover") && e.Offset >= 0 && int64(e.Offset) <= offset
+		shortened := e.Kind == storage.EventTruncate || e.Kind == storage.EventRecover
+		return e.Kind == storage.EventDeleteLog || (shortened && e.Offset >= 0 && int64(e.Offset) <= offset)
 	})
 	if len(cut) == 0 {
 		return neverExisted, fmt.Sprintf("the log ends at %d", end)
 	}
 	reason = goneByTruncate
-	if cut[0].Kind == "delete-log" {
+	if cut[0].Kind == storage.EventDeleteLog {
 		reason = goneWithTopic
 	}
 	return reason, fmt.Sprintf("the log ends at %d; at %s: %s", end, cut[0].At.UTC().Format(time.RFC3339), cut[0].Cause)

@@ -18,11 +18,13 @@ func TestWhyAnOffsetIsMissing(t *testing.T) {
 		{storage.Event{Partition: tp, Kind: "recover", Offset: 80, Cause: "bytes cut"}, 50, neverExisted},
 		{storage.Event{Partition: tp, Kind: "delete-log", Offset: -1, Cause: "deleted"}, 70, goneWithTopic},
 		{storage.Event{Partition: tp, Kind: "log-start", Offset: 9, Cause: "retention.ms"}, 8, goneByRetention},
+		{storage.Event{Partition: tp, Kind: "log-start", Offset: 20, MovedBy: storage.MovedByRequest}, 19, goneByRequest},
+		{storage.Event{Partition: tp, Kind: "log-start", Offset: 30, MovedBy: storage.MovedByLeader}, 29, goneLongAgo},
 	} {
 		n.node.StorageEvents.Add(q.event)
 		start := int64(8)
-		if q.reason == goneByRetention {
-			start = 9
+		if q.event.Kind == storage.EventLogStart {
+			start = int64(q.event.Offset)
 		}
 		if reason, cause := n.whyMissing(tp, q.offset, start, 10); reason != q.reason || cause == "" {
 			t.Errorf("%+v: %s, %s", q, reason, cause)

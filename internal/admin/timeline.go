@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
+
+	"github.com/quire-log/quire/internal/storage"
 )
 
 // A TimelineEvent is something that happened in the cluster, once for all the brokers and partitions that it happened to.
@@ -32,12 +34,15 @@ func (a *Server) Timeline(ctx context.Context, limit int) []TimelineEvent {
 
 // summarize joins the events of a kind in one topic, or in one broker's directories. The newest, which comes first, gives the cause.
 func summarize(events []StorageEvent) []TimelineEvent {
-	type subject struct{ kind, name string }
+	type subject struct {
+		kind storage.EventKind
+		name string
+	}
 	all, index, counted := []TimelineEvent{}, map[subject]int{}, map[subject]bool{}
 	for _, e := range events {
 		s := subject{e.Kind, partitionSuffix.ReplaceAllString(e.Partition, "")}
 		switch e.Kind {
-		case "roll", "scan", "log-start", eventUnreachable: // routine, part of another event, or a finding
+		case storage.EventRoll, storage.EventScan, storage.EventLogStart, eventUnreachable: // routine, part of another event, or a finding
 			continue
 		}
 		if e.Partition == "" {
@@ -46,7 +51,7 @@ func summarize(events []StorageEvent) []TimelineEvent {
 		i, ok := index[s]
 		if !ok {
 			i, index[s] = len(all), len(all)
-			all = append(all, TimelineEvent{e.At, e.Kind, e.Partition, 0, []int32{}, e.Cause})
+			all = append(all, TimelineEvent{e.At, string(e.Kind), e.Partition, 0, []int32{}, e.Cause})
 		}
 		if p := (subject{e.Kind, e.Partition}); e.Partition != "" && !counted[p] {
 			counted[p] = true

@@ -18,7 +18,6 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
@@ -283,7 +282,7 @@ func TestDamageWhileStoppedIsReported(t *testing.T) {
 	must.Eventually(t, "the offline partition has a finding", func() bool {
 		return slices.ContainsFunc(n.admin.Findings(t.Context()), func(f admin.Finding) bool { return f.Problem && strings.HasPrefix(f.Text, "t-2 is offline") })
 	})
-	lost := slices.DeleteFunc(n.events.Last(100, nil), func(e storage.TimedEvent) bool { return e.Kind != logdir.EventLogShorter })
+	lost := slices.DeleteFunc(n.events.Last(100, nil), func(e storage.TimedEvent) bool { return e.Kind != storage.EventLogShorter })
 	if len(lost) != 1 || lost[0].Partition.Partition != 1 || !strings.Contains(lost[0].Cause, "offsets 0 to 1,") {
 		t.Errorf("events of lost records: %+v", lost)
 	}

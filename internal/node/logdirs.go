@@ -106,27 +106,28 @@ func (n *Node) openLogs(ctx context.Context) error {
 	return err
 }
 
-// event tells what storage decided about somebody's data.
+// event records and logs a storage event.
 func (n *Node) event(e storage.Event) {
 	n.events.Add(e)
-	if e.Partition.Topic == "" { // of a directory: storage says it with more
+	if e.Partition.Topic == "" { // package logdir logs the events of a directory itself, with more detail
 		return
 	}
 	level := slog.LevelInfo
 	switch e.Kind {
-	case "roll", "scan": // no more than what a log does all day, and at every start after a kill
+	case storage.EventRoll, storage.EventScan: // routine, and frequent at every start after a kill
 		level = slog.LevelDebug
-	case scrub.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed, logdir.EventLogShorter,
+	case scrub.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed, storage.EventLogShorter,
 		replica.EventElectionDropped, storage.EventJournalDamaged:
 		level = slog.LevelError
-	case "future-timestamp", storage.EventHoldOverridden, storage.EventEpochsRebuilt:
+	case storage.EventFutureTimestamp, storage.EventHoldOverridden, storage.EventEpochsRebuilt:
 		level = slog.LevelWarn
-	case "recover":
+	case storage.EventRecover:
 		if e.Partition == storage.MetadataPartition { // whatever it lost is lost to every client
 			level = slog.LevelWarn
 		}
 	}
-	n.loggers.named(loggerStorage).Log(context.Background(), level, e.Kind, "partition", e.Partition.String(), "offset", e.Offset, "cause", e.Cause)
+	log := n.loggers.named(loggerStorage)
+	log.Log(context.Background(), level, string(e.Kind), "partition", e.Partition.String(), "offset", e.Offset, "cause", e.Cause)
 }
 
 func (n *Node) usableDirectories() (ids [][16]byte) {

@@ -79,7 +79,7 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 	}
 	kinds := map[string]int{}
 	for _, e := range n.events.Last(100, nil) {
-		kinds[e.Kind]++
+		kinds[string(e.Kind)]++
 	}
 	if kinds["dir-offline"] != 1 || kinds["dir-online"] != 1 {
 		t.Errorf("events: %v", kinds)

@@ -21,7 +21,7 @@ const (
 )
 
 // EventElectionDropped is the kind of the event that names committed records which an election removed.
-const EventElectionDropped = "election-dropped"
+const EventElectionDropped storage.EventKind = "election-dropped"
 
 func (m *Manager) runLogReports() {
 	var repeat <-chan time.Time

@@ -285,7 +285,7 @@ func (l *Log) roll(base Offset, cause string) error {
 			return l.diskError(err)
 		}
 		a.sinceIndex = 0
-		l.event("roll", base, "%s is reused because it is empty: %s", old.FileName(), cause)
+		l.event(EventRoll, base, "%s is reused because it is empty: %s", old.FileName(), cause)
 		return nil
 	}
 	if err := old.saveTxnIndex(); err != nil {
@@ -314,7 +314,7 @@ func (l *Log) roll(base Offset, cause string) error {
 	l.segments.Append(next.seg)
 	old.ring.Store(nil)
 	old.Release()
-	l.event("roll", base, "%s", cause)
+	l.event(EventRoll, base, "%s", cause)
 	l.background.Start("flush", l.flushRolled)
 	return nil
 }

@@ -44,7 +44,7 @@ func (c *Compaction) LastRecords() map[int64]producer.LastRecord {
 	return c.log.producers.LastRecords()
 }
 
-// Replace atomically puts sealed segments in the place of consecutive closed ones, and reports a "compact" event with
+// Replace atomically puts sealed segments in the place of consecutive closed ones, and reports an EventCompact with
 // cause.
 func (c *Compaction) Replace(old []*Segment, cleaned []*CleanedSegment, cause string) error {
 	if !c.log.config.Load().Compact {
@@ -53,7 +53,7 @@ func (c *Compaction) Replace(old []*Segment, cleaned []*CleanedSegment, cause st
 	if err := c.Rewrite.Replace(old, cleaned); err != nil {
 		return err
 	}
-	c.Report("compact", old[0].base, cause)
+	c.Report(EventCompact, old[0].base, cause)
 	return nil
 }
 

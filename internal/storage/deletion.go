@@ -105,7 +105,7 @@ func (l *Log) unlinkLater(quit <-chan struct{}) {
 		}
 		for _, name := range d.names {
 			if err := l.dir.Remove(name); err != nil {
-				l.event("delete-segment", -1, "%s could not be removed and stays until the next start: %v", name, err)
+				l.event(EventDeleteSegment, -1, "%s could not be removed and stays until the next start: %v", name, err)
 			}
 		}
 		l.deletions.pop()

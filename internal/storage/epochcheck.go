@@ -16,9 +16,6 @@ import (
 // Opening a log checks only its last segment with records, to keep the start fast. The older ones are checked
 // by CheckEpochs, at the latest when a lookup depends on them.
 
-// EventEpochsRebuilt is the kind of the event that reports a corrected leader epoch cache.
-const EventEpochsRebuilt = "epochs-rebuilt"
-
 // CheckEpochs compares the leader epoch cache with the segments that opening the log did not check, and rebuilds
 // it from the batches if they disagree. After one success it does nothing.
 func (l *Log) CheckEpochs() error {

@@ -75,7 +75,7 @@ func TestWrongCheckpointIsRebuilt(t *testing.T) {
 			}
 			name := o.Dir + "/leader-epoch-checkpoint"
 			must.Succeed(t, checkpoint.WriteEpochs(mem, name, entries))
-			var kinds []string
+			var kinds []EventKind
 			o.Clean, o.Events = clean, func(e Event) { kinds = append(kinds, e.Kind) }
 			l, err := OpenLog(o)
 			must.Succeed(t, err)

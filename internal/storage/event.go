@@ -3,20 +3,56 @@ package storage
 // An Event is something that happened to a partition's data, with its cause.
 type Event struct {
 	Partition TopicPartition
-	// Kind is one of these, or a kind that package replica, scrub or logmove defines:
-	//
-	//	from a log        roll, scan (a segment was read in full), recover (something was repaired), truncate,
-	//	                  delete-segment, rebuild-index, epochs-rebuilt, log-start, compact, future-timestamp,
-	//	                  hold-overridden, erase
-	//	about a log       clean-failed, log-failed, log-online, log-missing, log-shorter, journal-damaged, stray, delete-log
-	//	of a directory    dir-offline, dir-online, disk-full, disk-freed; these have no Partition
-	Kind   string
-	Offset Offset
-	Cause  string // the setting and its value, such as "segment.bytes 1048576 would be exceeded"
+	Kind      EventKind
+	Offset    Offset
+	MovedBy   StartMover // only of an EventLogStart
+	// Cause is for people: the setting and its value, such as "segment.bytes 1048576 would be exceeded". No code reads it.
+	Cause string
 }
 
-// The causes of the "log-start" events of Log.DeleteRecords and Log.FollowStart.
+// An EventKind says what happened. Its text appears in the log and in JSON, and operators filter by it. A package that
+// reports other events declares their kinds itself.
+type EventKind string
+
+// Events of a log.
 const (
-	CauseDeleteRecords = "records below it were deleted by request"
-	CauseLeaderStart   = "the leader's log starts there"
+	EventRoll            EventKind = "roll"
+	EventScan            EventKind = "scan"    // a segment was read in full
+	EventRecover         EventKind = "recover" // something was repaired
+	EventTruncate        EventKind = "truncate"
+	EventDeleteSegment   EventKind = "delete-segment"
+	EventRebuildIndex    EventKind = "rebuild-index"
+	EventEpochsRebuilt   EventKind = "epochs-rebuilt" // the leader epoch cache was corrected
+	EventLogStart        EventKind = "log-start"      // the log start offset rose
+	EventCompact         EventKind = "compact"
+	EventFutureTimestamp EventKind = "future-timestamp" // a producer's clock is ahead
+	EventJournalDamaged  EventKind = "journal-damaged"  // a damaged journal may have had records of the log
+)
+
+// Events about a log, from its log directory or the cleaner.
+const (
+	EventCleanFailed EventKind = "clean-failed"
+	EventLogFailed   EventKind = "log-failed"
+	EventLogOnline   EventKind = "log-online"
+	EventLogMissing  EventKind = "log-missing"
+	EventLogShorter  EventKind = "log-shorter" // a cleanly closed log has lost records since
+	EventStray       EventKind = "stray"
+	EventDeleteLog   EventKind = "delete-log"
+)
+
+// Events of a log directory. They have no Partition.
+const (
+	EventDirOffline EventKind = "dir-offline"
+	EventDirOnline  EventKind = "dir-online"
+	EventDiskFull   EventKind = "disk-full"
+	EventDiskFreed  EventKind = "disk-freed"
+)
+
+// A StartMover says what raised the log start offset.
+type StartMover int8
+
+const (
+	MovedByRetention StartMover = iota // the topic's configs
+	MovedByRequest                     // Log.DeleteRecords
+	MovedByLeader                      // Log.FollowStart; only the leader knew why
 )

@@ -39,7 +39,7 @@ func (l *Log) noteFutureTimestamp(a AppendInfo, ahead int64, dated bool, cfg *Co
 	if dated {
 		effect = ExactKey + " counts their age from now"
 	}
-	l.event("future-timestamp", a.LastOffset, "a producer's clock is ahead: "+
+	l.event(EventFutureTimestamp, a.LastOffset, "a producer's clock is ahead: "+
 		"records up to offset %d are dated up to %s after now (batches so far: %d); "+
 		"%s. message.timestamp.after.max.ms=%d refuses what is further ahead",
 		a.LastOffset, units.FormatAge(ahead), n, effect, cfg.TimestampAfterMaxMs)

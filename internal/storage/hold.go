@@ -15,7 +15,7 @@ const (
 
 // EventHoldOverridden is the kind of the event for a deletion of records that a group of retention.hold.groups may not
 // have read.
-const EventHoldOverridden = "hold-overridden"
+const EventHoldOverridden EventKind = "hold-overridden"
 
 // Holds reports whether retention.hold.groups is set and has something to prevent.
 func (c *Config) Holds() bool { return c.HoldGroups != "" && c.Delete }

@@ -16,7 +16,7 @@ import (
 func (op *loader) resolveLeftovers() error {
 	remove := func(name, why string) error {
 		if strings.Contains(name, logfile.LogSuffix) {
-			op.event("recover", -1, "%s removed: %s", name, why)
+			op.event(EventRecover, -1, "%s removed: %s", name, why)
 		}
 		return op.dir.Remove(name)
 	}
@@ -75,7 +75,7 @@ func (op *loader) resolveLeftovers() error {
 		if err := remove(name, "it has no .log file"); err != nil {
 			return err
 		}
-		op.event("recover", -1, "%s removed: it has no .log file", name)
+		op.event(EventRecover, -1, "%s removed: it has no .log file", name)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (op *loader) completeSwaps(swaps []string) error {
 			from = base
 		}
 		to = max(to, next)
-		op.event("recover", base, "%s replaces the segments in [%d, %d): compaction had finished it", name, base, next)
+		op.event(EventRecover, base, "%s replaces the segments in [%d, %d): compaction had finished it", name, base, next)
 	}
 	if len(swaps) == 0 {
 		return nil

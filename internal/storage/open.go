@@ -268,10 +268,10 @@ func (op *loader) checkTopicID() error {
 		case errors.As(err, new(*fs.PathError)): // unreadable, not malformed
 			return err
 		case op.wantID == (TopicID{}):
-			op.event("recover", -1, "the topic id is not known: %v", err)
+			op.event(EventRecover, -1, "the topic id is not known: %v", err)
 			return nil
 		}
-		op.event("recover", -1, "%s rewritten with id %s: %v", logfile.PartitionMetadata, op.wantID, err)
+		op.event(EventRecover, -1, "%s rewritten with id %s: %v", logfile.PartitionMetadata, op.wantID, err)
 	}
 	if op.topicID = op.wantID; op.topicID == (TopicID{}) {
 		return nil
@@ -337,7 +337,7 @@ func (op *loader) loadSegments() error {
 // removeAfter durably removes the segments after number i. It runs before segment i is cut: otherwise an interruption would
 // leave a gap that looks like one of compaction.
 func (op *loader) removeAfter(segs []*Segment, i int) error {
-	op.event("recover", segs[i+1].base, "%d segments from %s on removed: they follow the truncation point",
+	op.event(EventRecover, segs[i+1].base, "%d segments from %s on removed: they follow the truncation point",
 		len(segs)-i-1, segs[i+1].FileName())
 	for _, gone := range segs[i+1:] {
 		if err := op.removeFiles(gone); err != nil {
@@ -375,7 +375,7 @@ func (op *loader) loadEpochs() (lost bool, err error) {
 		op.created = true
 		return true, nil
 	case errors.As(err, &malformed):
-		op.event("recover", -1, "leader epochs are read from the batches: %v", err)
+		op.event(EventRecover, -1, "leader epochs are read from the batches: %v", err)
 		return true, nil
 	}
 	return len(op.epochs.list()) == 0, err
@@ -392,7 +392,7 @@ func (op *loader) deriveState() error {
 	}
 	op.lostFlushed = len(segs) == 0 && !op.newDir || len(segs) > 0 && op.end < op.recoveryPoint
 	if len(segs) > 0 && op.end < op.logStart {
-		op.event("recover", op.logStart, "all segments removed: the log ends at %d, and its start was %d",
+		op.event(EventRecover, op.logStart, "all segments removed: the log ends at %d, and its start was %d",
 			op.end, op.logStart)
 		op.releaseActive()
 		op.active, op.intact = activeSegment{}, false
@@ -435,7 +435,7 @@ func (op *loader) deriveState() error {
 	}
 	note, err := op.producers.RestoreWindow(op.clean)
 	if note != "" {
-		op.event("recover", op.end, "only the last batch of each producer is known: %s", note)
+		op.event(EventRecover, op.end, "only the last batch of each producer is known: %s", note)
 	}
 	return err
 }

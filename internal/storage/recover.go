@@ -83,7 +83,7 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 	}
 	x, largest := builder.Finish()
 	s.setLargest(largest)
-	op.event("scan", s.base, "%s: %d batches read, offsets end at %d (%s)", s.FileName(), batches, expect, why)
+	op.event(EventScan, s.base, "%s: %d batches read, offsets end at %d (%s)", s.FileName(), batches, expect, why)
 	follows := i+1 < len(segs) && (valid == size || overlaps || segs[i+1].base == expect)
 	torn := valid < size
 	if follows && unflushed && expect < limit && slices.Contains(op.rollMarks, rollMarkName(s.base, limit)) {
@@ -91,7 +91,7 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 	}
 	if torn {
 		corrupt := &CorruptError{op.partition, s.FileName(), valid, expect - 1, fault}
-		op.event("recover", expect, "%v: %d bytes cut", corrupt, size-valid)
+		op.event(EventRecover, expect, "%v: %d bytes cut", corrupt, size-valid)
 		if unflushed && !follows && i+1 < len(segs) {
 			if err := op.removeAfter(segs, i); err != nil {
 				return err
@@ -143,7 +143,7 @@ var errSplit = errors.New("a segment was split")
 // split moves the bytes from pos on to a new segment at base, because their offsets do not fit the index. A crash in
 // between leaves them in both files, and the next start truncates the first file where the second begins.
 func (op *loader) split(s *Segment, f vfs.File, pos int64, base Offset) error {
-	op.event("recover", base, "%s is split at byte %d: offset %d is too far from its base", s.FileName(), pos, base)
+	op.event(EventRecover, base, "%s is split at byte %d: offset %d is too far from its base", s.FileName(), pos, base)
 	half := logfile.Name(base, logfile.LogSuffix) + logfile.CleanedSuffix
 	out, err := op.dir.Create(half)
 	if err != nil {
@@ -179,7 +179,7 @@ func (op *loader) restoreProducers(segs []*Segment, end, start Offset) error {
 	}
 	notes, err := ps.LoadSnapshot(start, end, op.expiryCutoff())
 	for _, note := range notes {
-		op.event("recover", end, "snapshot removed, and producers are read from the batches: %s", note)
+		op.event(EventRecover, end, "snapshot removed, and producers are read from the batches: %s", note)
 	}
 	if err != nil {
 		return err

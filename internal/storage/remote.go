@@ -96,7 +96,7 @@ func (l *Log) leaveRemote() {
 		(*tier).Forget()
 	}
 	if l.usable() == nil {
-		_ = l.raiseStart(l.FirstBaseOffset(), "remote.storage.enable was turned off") // an error has failed the log
+		_ = l.raiseStart(l.FirstBaseOffset(), MovedByRetention, "remote.storage.enable was turned off") // an error has failed the log
 	}
 }
 

@@ -19,7 +19,7 @@ func (l *Log) replayJournal(o LogOptions) error {
 			return fmt.Errorf("replaying the journal: %w", err)
 		}
 		if l.EndOffset() > end {
-			l.event("recover", end, "offsets %d to %d were restored from the journal", end, l.EndOffset()-1)
+			l.event(EventRecover, end, "offsets %d to %d were restored from the journal", end, l.EndOffset()-1)
 			l.lostFlushed = l.lostFlushed && l.EndOffset() < o.RecoveryPoint
 		}
 		if !whole {
@@ -41,11 +41,8 @@ func (l *Log) replayJournal(o LogOptions) error {
 	if o.LogStart > l.EndOffset() {
 		return l.restartAt(o.LogStart, "the log ended below its stored start offset")
 	}
-	return l.raiseStart(o.LogStart, "stored before the restart")
+	return l.raiseStart(o.LogStart, MovedByRetention, "stored before the restart")
 }
-
-// EventJournalDamaged is the kind of the event that reports a log whose records a damaged journal may have had.
-const EventJournalDamaged = "journal-damaged"
 
 var errJournalDamaged = errors.New("the journal is damaged")
 

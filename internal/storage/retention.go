@@ -192,12 +192,12 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		}
 	} else {
 		l.reportOverride(hold, segs[n].base, override)
-		if err := l.raiseStart(segs[n].base, p.name); err != nil {
+		if err := l.raiseStart(segs[n].base, MovedByRetention, p.name); err != nil {
 			return 0, err
 		}
 	}
 	for i, cause := range causes {
-		l.event("delete-segment", segs[i].base, "%s, %s: %s", segs[i].FileName(), units.FormatSize(segs[i].size.Load()), cause)
+		l.event(EventDeleteSegment, segs[i].base, "%s, %s: %s", segs[i].FileName(), units.FormatSize(segs[i].size.Load()), cause)
 	}
 	if !l.active.nameSynced {
 		// The active segment's name must be durable before older ones are removed. Otherwise a crash could lose the end
@@ -231,7 +231,7 @@ func (l *Log) discardInOrder(n int) (int, error) {
 }
 
 // raiseStart moves the log start offset up. mu is held.
-func (l *Log) raiseStart(start Offset, cause string) error {
+func (l *Log) raiseStart(start Offset, by StartMover, cause string) error {
 	if start <= l.StartOffset() {
 		return nil
 	}
@@ -239,7 +239,9 @@ func (l *Log) raiseStart(start Offset, cause string) error {
 	if l.RecoveryPoint() < start {
 		l.recoveryPoint.Store(int64(start))
 	}
-	l.event("log-start", start, "%s", cause)
+	if l.events != nil {
+		l.events(Event{Partition: l.partition, Kind: EventLogStart, Offset: start, MovedBy: by, Cause: cause})
+	}
 	defer l.notifyChange() // the last stable offset may move too
 	l.producers.AdvanceLogStart(start)
 	l.epochs.truncateFromStart(start)
@@ -249,16 +251,16 @@ func (l *Log) raiseStart(start Offset, cause string) error {
 // DeleteRecords raises the log start offset to offset, never lowers it, and returns the result. DeleteOldSegments later
 // deletes the segments below it.
 func (l *Log) DeleteRecords(offset Offset) (Offset, error) {
-	return l.deleteBelow(offset, CauseDeleteRecords)
+	return l.deleteBelow(offset, MovedByRequest, "records below it were deleted by request")
 }
 
 // FollowStart is DeleteRecords on a follower, which does not know why its leader's log starts at offset.
 func (l *Log) FollowStart(offset Offset) error {
-	_, err := l.deleteBelow(offset, CauseLeaderStart)
+	_, err := l.deleteBelow(offset, MovedByLeader, "the leader's log starts there")
 	return err
 }
 
-func (l *Log) deleteBelow(offset Offset, cause string) (Offset, error) {
+func (l *Log) deleteBelow(offset Offset, by StartMover, cause string) (Offset, error) {
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.usable(); err != nil {
@@ -267,7 +269,7 @@ func (l *Log) deleteBelow(offset Offset, cause string) (Offset, error) {
 	if end := l.EndOffset(); offset < 0 || offset > end {
 		return 0, &OutOfRangeError{l.partition, offset, l.StartOffset(), end}
 	}
-	if err := l.raiseStart(offset, cause); err != nil {
+	if err := l.raiseStart(offset, by, cause); err != nil {
 		return 0, err
 	}
 	return l.StartOffset(), nil

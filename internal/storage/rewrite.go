@@ -36,7 +36,7 @@ func (r Rewrite) End() { r.log.endRewrite() }
 func (r Rewrite) Dir() *logfile.Dir { return r.log.dir }
 
 // Report passes an event to LogOptions.Events.
-func (r Rewrite) Report(kind string, offset Offset, cause string) {
+func (r Rewrite) Report(kind EventKind, offset Offset, cause string) {
 	r.log.event(kind, offset, "%s", cause)
 }
 

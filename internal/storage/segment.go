@@ -22,7 +22,7 @@ var ErrSegmentGone = segments.ErrGone
 type segmentContext struct {
 	dir    *logfile.Dir
 	config *atomic.Pointer[Config]
-	event  func(kind string, offset Offset, format string, args ...any)
+	event  func(kind EventKind, offset Offset, format string, args ...any)
 	// indexMu serialises loading and rebuilding the indexes of closed segments. It may be taken under the log's mu.
 	indexMu lock.Mutex
 

@@ -77,7 +77,7 @@ func (s *Segment) rebuildIndexes(f vfs.File, cause error) (*index.Set, batchfile
 	x, largest := b.Finish()
 	s.setLargest(largest)
 	if !x.ConfirmEmpty(cause) {
-		s.event("rebuild-index", s.base, "%v: rebuilt from %s", cause, s.FileName())
+		s.event(EventRebuildIndex, s.base, "%v: rebuilt from %s", cause, s.FileName())
 	}
 	if err := x.Finish(true); err != nil && !vfs.Exhausted(err) {
 		return nil, scan, err

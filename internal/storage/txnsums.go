@@ -98,7 +98,7 @@ func (op *loader) checkTxnIndexes() error {
 			return err
 		}
 		if fault != nil {
-			op.event("recover", s.base, "transaction indexes are not checked from %s on: %v", s.FileName(), fault)
+			op.event(EventRecover, s.base, "transaction indexes are not checked from %s on: %v", s.FileName(), fault)
 			op.txnsUnchecked = true
 			return nil
 		}
@@ -108,7 +108,7 @@ func (op *loader) checkTxnIndexes() error {
 				return err
 			}
 			op.anyAborted.Store(true)
-			op.event("recover", s.base, "%s rebuilt: %v", s.name(logfile.TxnIndexSuffix), wrong)
+			op.event(EventRecover, s.base, "%s rebuilt: %v", s.name(logfile.TxnIndexSuffix), wrong)
 		}
 	}
 	return op.saveTxnChecksums()

@@ -362,7 +362,7 @@ func showEvents(w io.Writer, body []byte) error {
 		if e.Partition != "" { // else it is of a whole directory
 			what += " " + e.Partition
 		}
-		what += " " + e.Kind
+		what += " " + string(e.Kind)
 		if e.Offset >= 0 {
 			what += fmt.Sprintf(" at %d", e.Offset)
 		}

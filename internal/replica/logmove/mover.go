@@ -14,7 +14,7 @@ import (
 )
 
 // EventFailed is the kind of event for a move that was abandoned after an error.
-const EventFailed = "move-failed"
+const EventFailed storage.EventKind = "move-failed"
 
 // Options of a Mover.
 type Options struct {

@@ -17,7 +17,7 @@ import (
 )
 
 // EventDiverged is the kind of the event that reports replicas with different committed records.
-const EventDiverged = "diverged"
+const EventDiverged storage.EventKind = "diverged"
 
 // recomparePause separates two comparisons of a partition that has diverged, or whose leader did not answer.
 const recomparePause = 30 * time.Second

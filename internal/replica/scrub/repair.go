@@ -21,9 +21,9 @@ import (
 
 // Kinds of the events that a Scrubber reports.
 const (
-	EventCorrupt      = "corrupt"
-	EventRepaired     = "repaired"
-	EventRepairFailed = "repair-failed"
+	EventCorrupt      storage.EventKind = "corrupt"
+	EventRepaired     storage.EventKind = "repaired"
+	EventRepairFailed storage.EventKind = "repair-failed"
 )
 
 const (
@@ -45,7 +45,7 @@ type repair struct {
 	tried  *metadata.Partition // a new leader or ISR ends the pause
 }
 
-func (s *Scrubber) report(r *repair, kind, cause string) {
+func (s *Scrubber) report(r *repair, kind storage.EventKind, cause string) {
 	s.o.Events(storage.Event{Partition: r.partition.TopicPartition(), Kind: kind, Offset: r.damage.From, Cause: cause})
 }
 

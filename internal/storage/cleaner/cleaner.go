@@ -357,7 +357,7 @@ func (c *Cleaner) failed(h Partition, err error, stats Stats, took time.Duration
 		s.RetryAt = time.Now().Add(wait)
 	})
 	c.log.Error("compaction failed and will be retried", "partition", h.Log().Partition().String(), "error", err, "again_in", wait)
-	c.events(storage.Event{Partition: h.Log().Partition(), Kind: "clean-failed", Offset: -1, Cause: err.Error()})
+	c.events(storage.Event{Partition: h.Log().Partition(), Kind: storage.EventCleanFailed, Offset: -1, Cause: err.Error()})
 }
 
 func (c *Cleaner) updateStatus(h Partition, change func(*Status)) {

@@ -13,6 +13,9 @@ import (
 	"github.com/quire-log/quire/internal/storage/erasure"
 )
 
+// eventErase reports a segment that was rewritten without erased records.
+const eventErase storage.EventKind = "erase"
+
 // rewriteWait bounds how long an erasure waits for a compaction, a repair or a move.
 const rewriteWait = 5 * time.Second
 
@@ -128,6 +131,6 @@ func rewriteWithout(l *storage.Log, rewrite storage.Rewrite, s *storage.Segment,
 	if err := rewrite.Replace([]*storage.Segment{s}, []*storage.CleanedSegment{out}); err != nil {
 		return err
 	}
-	rewrite.Report("erase", s.BaseOffset(), fmt.Sprintf("records erased by request: %d", n))
+	rewrite.Report(eventErase, s.BaseOffset(), fmt.Sprintf("records erased by request: %d", n))
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -123,14 +124,14 @@ func (m *Manager) watchDisk(d *dataDir, makeReserve bool) {
 		w.full.Store(true)
 		m.log.Error("a log directory is full: produce and replication to its partitions are refused until space is freed",
 			"directory", d.path, "usable", usage.Usable, "watermark", watermark)
-		m.event(TopicPartition{}, "disk-full", "%s has %d bytes left, less than disk.watermark.bytes allows (%d)",
+		m.event(TopicPartition{}, storage.EventDiskFull, "%s has %d bytes left, less than disk.watermark.bytes allows (%d)",
 			d.path, usage.Usable, watermark)
 	case wasFull && usage.Usable >= resumeAt:
 		w.full.Store(false)
 		w.samples = nil // the old samples no longer predict anything
 		m.log.Info("a log directory has free space again; produce is accepted",
 			"directory", d.path, "usable", usage.Usable)
-		m.event(TopicPartition{}, "disk-freed", "%s has %d bytes left", d.path, usage.Usable)
+		m.event(TopicPartition{}, storage.EventDiskFreed, "%s has %d bytes left", d.path, usage.Usable)
 	}
 	w.low.Store(w.full.Load() || usage.Usable < lowFactor*watermark)
 	switch {

@@ -96,8 +96,8 @@ func TestDiskFullIsAMode(t *testing.T) {
 		kinds := ""
 		w.mu.Lock()
 		for _, e := range w.events {
-			if strings.HasPrefix(e.Kind, "disk-") {
-				kinds += e.Kind + " "
+			if strings.HasPrefix(string(e.Kind), "disk-") {
+				kinds += string(e.Kind) + " "
 			}
 		}
 		w.mu.Unlock()

@@ -29,7 +29,7 @@ func TestEveryDecisionIsAnEvent(t *testing.T) {
 		m := w.start()
 		m.Start()
 		plain, table := created(t, m, "plain"), created(t, m, "table")
-		expect := func(kind, topic, cause string) {
+		expect := func(kind storage.EventKind, topic, cause string) {
 			t.Helper()
 			synctest.Wait()
 			got := ring.Last(1, func(e *storage.Event) bool { return e.Kind == kind && e.Partition.Topic == topic })

@@ -16,9 +16,6 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// EventLogShorter is the kind of the event that reports a cleanly closed log that has lost records since.
-const EventLogShorter = "log-shorter"
-
 // A keepFunc reports whether the metadata assigns a partition with this topic id to the node. See LoadLogs.
 type keepFunc = func(tp TopicPartition, id storage.TopicID) bool
 
@@ -122,7 +119,7 @@ func (m *Manager) loadAs(d *dataDir, f foundDir, keep keepFunc, clean, afterFail
 	if err != nil {
 		m.log.Error("log cannot be opened: its partition is offline, and its files are unchanged",
 			"partition", f.tp.String(), "directory", dir, "error", err)
-		m.event(f.tp, "log-failed", "%s", err)
+		m.event(f.tp, storage.EventLogFailed, "%s", err)
 		m.mu.Lock()
 		m.failed[f.tp] = failedLog{d, f.name, err, afterFailure}
 		d.partitions++
@@ -159,8 +156,9 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 	}
 	recovery := o.RecoveryPoint
 	if end := l.EndOffset(); clean && end < recovery {
-		m.o.Events(storage.Event{Partition: tp, Kind: EventLogShorter, Offset: end, Cause: fmt.Sprintf("its files lack the offsets %d to %d, "+
-			"which they had at the last shutdown. These are copied from another replica if there is one; otherwise they are lost", end, recovery-1)})
+		cause := fmt.Sprintf("its files lack the offsets %d to %d, "+
+			"which they had at the last shutdown. These are copied from another replica if there is one; otherwise they are lost", end, recovery-1)
+		m.o.Events(storage.Event{Partition: tp, Kind: storage.EventLogShorter, Offset: end, Cause: cause})
 	}
 	h := &managedLog{tp: tp, log: l, dir: d}
 	h.watermark.Store(-1)
@@ -217,7 +215,7 @@ func (m *Manager) makeStray(d *dataDir, f foundDir, id storage.TopicID) error {
 		"if this is unexpected, stop the node and inspect it",
 		"partition", f.tp.String(), "directory", path.Join(d.path, f.name),
 		"renamed", path.Join(d.path, name), "cause", cause)
-	m.event(f.tp, "stray", "%s", cause)
+	m.event(f.tp, storage.EventStray, "%s", cause)
 	return m.rename(d, f.name, name)
 }
 
@@ -308,7 +306,7 @@ func (m *Manager) reportRecreated(d *dataDir, tp TopicPartition) {
 	const cause = "the log of an existing partition is in no log directory and is recreated empty. Its records are copied " +
 		"from another replica if there is one; otherwise they are lost"
 	m.log.Warn(cause, "partition", tp.String(), "directory", path.Join(d.path, tp.String()))
-	m.o.Events(storage.Event{Partition: tp, Kind: "log-missing", Offset: 0, Cause: cause})
+	m.o.Events(storage.Event{Partition: tp, Kind: storage.EventLogMissing, Offset: 0, Cause: cause})
 }
 
 // reopen retries a log that could not be opened for lack of free space or file descriptors. The caller holds tp's
@@ -427,7 +425,7 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 	if kind == logfile.DirStray {
 		const cause = "a snapshot of the metadata no longer has it on this node"
 		m.log.Warn("stray partition: its directory is renamed and kept", "directory", path.Join(d.path, name), "cause", cause)
-		m.event(tp, "stray", cause)
+		m.event(tp, storage.EventStray, cause)
 		if held != nil {
 			held.log.Abandon()
 		}
@@ -438,7 +436,7 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 		r.log, r.bytes = held.log, held.log.Size()
 	}
 	delay := m.deleteDelay.Load()
-	m.event(tp, "delete-log",
+	m.event(tp, storage.EventDeleteLog,
 		"the partition was deleted; its files are removed in %s (log.segment.delete.delay.ms)", units.FormatAge(delay))
 	m.remover.add(r, millis(delay))
 	return nil

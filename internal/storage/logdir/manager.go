@@ -347,7 +347,7 @@ func (m *Manager) DynamicSettings() (c cleaner.Settings, diskPercent float64, de
 }
 
 // event passes an event without an offset to ManagerOptions.Events. tp is zero for an event of a directory.
-func (m *Manager) event(tp TopicPartition, kind, format string, args ...any) {
+func (m *Manager) event(tp TopicPartition, kind storage.EventKind, format string, args ...any) {
 	m.o.Events(storage.Event{Partition: tp, Kind: kind, Offset: -1, Cause: fmt.Sprintf(format, args...)})
 }
 

@@ -187,7 +187,7 @@ func (p *prober) checkLog(m *Manager, tp TopicPartition, every time.Duration) bo
 		}
 		m.log.Error("a log has failed: its partition is offline until its disk works",
 			"partition", tp.String(), "directory", d.path, "error", cause)
-		m.event(tp, "log-failed", "%s", cause)
+		m.event(tp, storage.EventLogFailed, "%s", cause)
 	}
 	due := retry.due()
 	if !due && !first {
@@ -208,7 +208,7 @@ func (p *prober) checkLog(m *Manager, tp TopicPartition, every time.Duration) bo
 	retry.reported = false
 	m.log.Info("reopened a failed log; its partition is online",
 		"partition", tp.String(), "directory", d.path, "had_failed", cause)
-	m.event(tp, "log-online", "its directory %s works; it had failed: %v", d.path, cause)
+	m.event(tp, storage.EventLogOnline, "its directory %s works; it had failed: %v", d.path, cause)
 	return true
 }
 
@@ -233,7 +233,7 @@ func (m *Manager) failureOf(tp TopicPartition) (*dataDir, error) {
 func (m *Manager) failLogs(d *dataDir) {
 	err := d.offline()
 	held := m.logsIn(d, nil)
-	m.event(TopicPartition{}, "dir-offline", "%s: %v; %d partitions are offline", d.path, err, len(held))
+	m.event(TopicPartition{}, storage.EventDirOffline, "%s: %v; %d partitions are offline", d.path, err, len(held))
 	for _, h := range held {
 		h.log.Fail(fmt.Errorf("log directory %s is offline: %w", d.path, err))
 	}
@@ -369,7 +369,7 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 	d.failure.Store(nil)
 	m.watchDisk(d, true)
 	m.log.Info("a log directory is online again", "directory", d.path, "logs", len(found), "took", time.Since(begun))
-	m.event(TopicPartition{}, "dir-online", "%s works again; %d logs were recovered; it had failed: %v",
+	m.event(TopicPartition{}, storage.EventDirOnline, "%s works again; %d logs were recovered; it had failed: %v",
 		d.path, len(found), cause)
 	return nil
 }
@@ -518,5 +518,5 @@ func (m *Manager) markMissing(d *dataDir, h *managedLog) {
 	h.log.Abandon()
 	m.log.Error("a partition is missing from its recovered log directory and stays offline",
 		"partition", h.tp.String(), "directory", d.path)
-	m.event(h.tp, "log-failed", "its directory is missing from %s", d.path)
+	m.event(h.tp, storage.EventLogFailed, "its directory is missing from %s", d.path)
 }

@@ -22,7 +22,7 @@ import (
 )
 
 // causes are those of the events of a kind.
-func (w *world) causes(kind string) (causes []string) {
+func (w *world) causes(kind storage.EventKind) (causes []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range w.events {
