@@ -54,6 +54,34 @@ func StartWriteback(f File, pos, n int64) {
 	}
 }
 
+// Allocate makes an empty file take size bytes of its disk. Where the system can do that without writing them, it delays no fsync of
+// another file.
+func Allocate(f File, size int64) error {
+	if done, err := allocateUnwritten(f, size); done || err != nil {
+		return err
+	}
+	zeros := make([]byte, min(size, 256<<10))
+	for pos := int64(0); pos < size; pos += int64(len(zeros)) {
+		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), size-pos)], pos); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func allocateUnwritten(f File, size int64) (done bool, err error) {
+	if c, ok := f.(*cachedFile); ok {
+		if f, err = c.acquire(reading); err != nil {
+			return false, err
+		}
+		defer c.release(reading)
+	}
+	if f, ok := f.(*osFile); ok && size > 0 {
+		return fallocate(f, size)
+	}
+	return false, nil
+}
+
 // SyncData is f.Sync, but need not make the file's times durable. That is faster where no write has changed the size.
 func SyncData(f File) error {
 	if d, ok := f.(interface{ syncData() error }); ok {

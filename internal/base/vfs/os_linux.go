@@ -67,6 +67,14 @@ func startWriteback(f *osFile, pos, n int64) {
 	_ = c.Control(func(fd uintptr) { _ = unix.SyncFileRange(int(fd), pos, n, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
+func fallocate(f *osFile, size int64) (done bool, _ error) {
+	err := f.call("fallocate", func(fd int) error { return unix.Fallocate(fd, 0, 0, size) })
+	if errors.Is(err, errors.ErrUnsupported) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // sendfileChunk bounds one system call, so that deadlines and Close take effect between calls, however fast the peer
 // reads.
 const sendfileChunk = 1 << 20

@@ -196,3 +196,19 @@ func TestLockAgainstAnotherProcess(t *testing.T) {
 	must.Succeed(t, err)
 	must.Succeed(t, l.Close())
 }
+
+func TestAllocateTakesSpace(t *testing.T) {
+	const size = 1<<20 + 1
+	name := t.TempDir() + "/reserve"
+	f, err := Cached(OS()).OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var stat unix.Stat_t
+	if err := errors.Join(Allocate(f, size), f.Close(), unix.Stat(name, &stat)); err != nil {
+		t.Fatal(err)
+	}
+	if stat.Size != size || stat.Blocks*512 < size {
+		t.Errorf("the file has %d bytes in %d blocks", stat.Size, stat.Blocks)
+	}
+}

@@ -42,9 +42,8 @@ const (
 	// startReserveFile is the start reserve, and startReserveBytes its size, capped at 1% of the volume.
 	startReserveFile  = ".quire-reserve-start"
 	startReserveBytes = 1 << 20
-	// unfinishedSuffix marks a reserve file while it is written, reserveStep bytes at a time.
+	// unfinishedSuffix marks a reserve file while it is written.
 	unfinishedSuffix = ".tmp"
-	reserveStep      = 256 << 10
 	// lowFactor leaves deletions time to free space before producers are refused.
 	lowFactor = 2
 	// forecastSpan is the period over which a disk's fill rate is measured.
@@ -191,11 +190,7 @@ func (m *Manager) writeReserve(d *dataDir, file string, bytes int64) bool {
 	if err != nil {
 		return d.reserveFailed(err)
 	}
-	zeros := make([]byte, min(reserveStep, bytes))
-	for size := int64(0); err == nil && size < bytes; size += int64(len(zeros)) {
-		_, err = f.WriteAt(zeros[:min(int64(len(zeros)), bytes-size)], size)
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
+	if err = errors.Join(vfs.Allocate(f, bytes), f.Close()); err == nil {
 		err = m.o.FS.Rename(name+unfinishedSuffix, name)
 	}
 	if err != nil {
