@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
@@ -46,7 +47,7 @@ type Setting struct {
 
 var (
 	retentionKeys  = []string{"cleanup.policy", "retention.ms", "retention.bytes", "segment.ms", "segment.bytes", "message.timestamp.type", "file.delete.delay.ms", storage.ExactKey}
-	holdKeys       = []string{storage.HoldGroupsKey, storage.HoldMaxMsKey, storage.HoldMaxBytesKey}
+	holdKeys       = []string{hold.GroupsKey, hold.MaxMsKey, hold.MaxBytesKey}
 	tieredKeys     = []string{"remote.storage.enable", "local.retention.ms", "local.retention.bytes", "remote.log.copy.disable"}
 	compactionKeys = []string{"cleanup.policy", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms", "delete.retention.ms", "segment.ms"}
 )
@@ -102,7 +103,7 @@ func (a *Server) explain(keys []string, report func(storage.TopicPartition) (any
 		if slices.Contains(keys, "retention.ms") && slices.Contains(img.TieredTopics(), topic) {
 			settings = append(settings, a.topicSettings(img, topic, tieredKeys)...)
 		}
-		if _, held := img.Config(metadata.TopicResource, topic, storage.HoldGroupsKey); held && slices.Contains(keys, "retention.ms") {
+		if _, held := img.Config(metadata.TopicResource, topic, hold.GroupsKey); held && slices.Contains(keys, "retention.ms") {
 			settings = append(settings, a.topicSettings(img, topic, holdKeys)...)
 		}
 		remote, failures := a.askLeaders(r, t, asked)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -103,7 +104,7 @@ func (a *Server) groupFindings(img *metadata.Image) (all []Finding) {
 			Group: l.Group, Partition: l.topicPartition(), Committed: l.Committed, LogStart: l.LogStart, LogEnd: l.LogEnd, LogBytes: -1,
 			LagMs: int64(l.Seconds * 1000), RetentionMs: value("retention.ms").Int64(), RetentionBytes: value("retention.bytes").Int64(),
 		}
-		if slices.Contains(value(storage.HoldGroupsKey).Items(), l.Group) { // holdFindings says when it loses records
+		if slices.Contains(value(hold.GroupsKey).Items(), l.Group) { // holdFindings says when it loses records
 			p.RetentionMs, p.RetentionBytes = -1, -1
 		}
 		if r := a.node.Replicas.Partition(l.Topic, l.Partition); r != nil {

@@ -29,9 +29,9 @@ func erasedLog(t *testing.T, now time.Time, batches string) *storage.Log {
 		batch, err := b.Batch(nil)
 		storagetest.Must(t, err, storagetest.ErrOf(l.Append(batch, storage.AppendOptions{})))
 	}
-	cfg.Erasure = erasure.NewSet(storagetest.EraseRequest(l, "x"))
+	cfg.Filter = erasure.NewSet(storagetest.EraseRequest(l, "x")).BatchFilter()
 	l.SetConfig(cfg)
-	storagetest.Must(t, cleaner.Erase(t.Context(), l, nil))
+	storagetest.Must(t, cleaner.ApplyFilter(t.Context(), l, nil))
 	return l
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
@@ -18,10 +19,11 @@ import (
 func (a *Server) holds() iter.Seq2[storage.TopicPartition, *inspect.RetentionReport] {
 	return func(yield func(storage.TopicPartition, *inspect.RetentionReport) bool) {
 		for _, l := range a.node.Logs.Logs() {
-			if !l.Hold().Leads {
+			if !hold.Leads(l) {
 				continue
 			}
-			if r := a.node.Logs.ExplainRetention(l.Partition(), remotelog.Tiers); r != nil && r.Hold != nil && !yield(l.Partition(), r) {
+			r := a.node.Logs.ExplainRetention(l.Partition(), remotelog.Tiers)
+			if r != nil && r.Floor != nil && !yield(l.Partition(), r) {
 				return
 			}
 		}
@@ -30,7 +32,7 @@ func (a *Server) holds() iter.Seq2[storage.TopicPartition, *inspect.RetentionRep
 
 func (a *Server) holdFindings() (all []Finding) {
 	for tp, r := range a.holds() {
-		all = append(all, findings.Held(tp, r.Hold)...)
+		all = append(all, findings.Held(tp, hold.ReportIn(r))...)
 	}
 	return all
 }
@@ -61,14 +63,15 @@ func (c storageMetrics) collectHolds(ch chan<- prometheus.Metric) {
 			t = &topicHold{held: map[string]int64{}}
 			topics[tp.Topic] = t
 		}
-		for _, g := range r.Hold.Groups {
+		report := hold.ReportIn(r)
+		for _, g := range report.Groups {
 			t.held[g.Group] += g.HeldBytes
 		}
-		if r.Hold.CapAt >= 0 {
-			t.ms = append(t.ms, r.Hold.CapAt-r.Now)
+		if report.CapAt >= 0 {
+			t.ms = append(t.ms, report.CapAt-r.Now)
 		}
-		if r.Hold.CapInBytes >= 0 {
-			t.bytesCap = append(t.bytesCap, r.Hold.CapInBytes)
+		if report.CapInBytes >= 0 {
+			t.bytesCap = append(t.bytesCap, report.CapInBytes)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics))[:min(len(topics), holdTopicsMax)] {

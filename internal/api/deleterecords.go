@@ -77,7 +77,7 @@ func (h *Data) deleteRecords(img *metadata.Image, topic string, partition int32,
 	if code != codeNone {
 		return invalidOffset, code
 	}
-	if c := log.Config(); c.Compact && !c.Delete || c.Restoring {
+	if c := log.Config(); (c.Compact && !c.Delete) || p.Restoring() {
 		return invalidOffset, codePolicyViolation
 	}
 	low, err := p.DeleteRecords(replica.Offset(offset))

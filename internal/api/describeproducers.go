@@ -42,7 +42,7 @@ func (h *Data) handleDescribeProducers(_ context.Context, req *wire.Request) wir
 }
 
 func activeProducers(log *storage.Log) []kmsg.DescribeProducersResponseTopicPartitionActiveProducer {
-	producers := log.Producers()
+	producers := log.Producers().All()
 	slices.SortFunc(producers, func(a, b storage.ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	all := make([]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, 0, len(producers))
 	for _, p := range producers {

@@ -121,7 +121,7 @@ func (h *Data) listOffset(req *wire.Request, received time.Time, img *metadata.I
 	if code != codeNone {
 		return noOffset, code
 	}
-	if m.ReplicaID == consumerReplica && log.Restoring() {
+	if m.ReplicaID == consumerReplica && p.Restoring() {
 		return noOffset, codeNotLeaderOrFollower
 	}
 	// What may be seen: a consumer's isolation level decides, everybody else sees all.
@@ -140,12 +140,12 @@ func (h *Data) listOffset(req *wire.Request, received time.Time, img *metadata.I
 		}
 	}
 	at := func(offset storage.Offset) (storage.TimestampOffset, int16) {
-		return storage.TimestampOffset{Offset: offset, Timestamp: -1, LeaderEpoch: log.EpochAt(offset)}, codeNone
+		return storage.TimestampOffset{Offset: offset, Timestamp: -1, LeaderEpoch: log.Epochs().At(offset)}, codeNone
 	}
 	if log.Tiered() {
 		req.Waits()
 	}
-	deadline := log.RemoteLookupDeadline(received) // for all partitions together
+	deadline := log.Remote().LookupDeadline(received) // for all partitions together
 	if m.Version >= 10 && m.TimeoutMillis > 0 {
 		deadline = received.Add(time.Duration(m.TimeoutMillis) * time.Millisecond)
 	}

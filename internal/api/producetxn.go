@@ -80,7 +80,7 @@ func (h *Data) checkTransaction(ctx context.Context, req *wire.Request, img *met
 			if !verifies {
 				continue
 			}
-			v := log.BeginVerification(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
+			v := log.Producers().BeginVerification(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
 			check.verification, check.log, check.sequence = v, log, b.BaseSequence()
 			if v.Open() {
 				continue
@@ -102,7 +102,7 @@ func (h *Data) checkTransaction(ctx context.Context, req *wire.Request, img *met
 	codes := h.Transactions.VerifyWrite(ctx, producer, list, adds, func() {
 		for _, at := range asked {
 			c := &checks[at]
-			c.verification = c.log.BeginVerification(producer.ID, producer.Epoch, c.sequence)
+			c.verification = c.log.Producers().BeginVerification(producer.ID, producer.Epoch, c.sequence)
 		}
 	})
 	for i, at := range asked {
@@ -111,7 +111,7 @@ func (h *Data) checkTransaction(ctx context.Context, req *wire.Request, img *met
 		switch check.code {
 		case codeNone, codeNotEnoughReplicas, codeConcurrentTransactions: // it comes again, perhaps after a later one
 		default:
-			check.log.EndVerification(check.verification)
+			check.log.Producers().EndVerification(check.verification)
 		}
 	}
 	return checks

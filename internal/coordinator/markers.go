@@ -112,7 +112,7 @@ func (t *Transactions) appendMarker(p *replica.Partition, m marker) (position, e
 		return position{}, cmp.Or[error](err, kerr.KafkaStorageError)
 	}
 	if found, err := hasMarker(log, m); found || err != nil {
-		log.RevokeVerification(m.producer.id, m.producer.epoch, m.version >= txn.V2)
+		log.Producers().RevokeVerification(m.producer.id, m.producer.epoch, m.version >= txn.V2)
 		return position{p, epoch, log.EndOffset()}, err
 	}
 	timestamp := cmp.Or(m.decidedMs, time.Now().UnixMilli())
@@ -139,7 +139,7 @@ func hasMarker(log *storage.Log, m marker) (bool, error) {
 	if !m.resent {
 		return false, nil
 	}
-	state, known := log.Producer(m.producer.id)
+	state, known := log.Producers().Get(m.producer.id)
 	switch {
 	case !known || state.ProducerEpoch != m.producer.epoch:
 		return false, nil

@@ -97,10 +97,10 @@ func (r *recovery) inspect(partitions []*replica.Partition) {
 	var found []*suspect
 	for _, p := range partitions {
 		log := p.Log()
-		if log == nil || p.CheckLeader(-1) != nil || log.Restoring() { // a restore ends its transactions itself
+		if log == nil || p.CheckLeader(-1) != nil || p.Restoring() { // a restore ends its transactions itself
 			continue
 		}
-		for _, state := range log.Producers() {
+		for _, state := range log.Producers().All() {
 			if state.CurrentTxnStart >= 0 {
 				found = append(found, &suspect{suspectKey: suspectKey{p, state.ProducerID}, state: state})
 			}
@@ -169,7 +169,7 @@ func (s *suspect) open() bool {
 	if log == nil || s.partition.CheckLeader(-1) != nil {
 		return false
 	}
-	now, known := log.Producer(s.producerID)
+	now, known := log.Producers().Get(s.producerID)
 	return known && now.CurrentTxnStart == s.state.CurrentTxnStart
 }
 
@@ -233,7 +233,7 @@ func (t *Transactions) highestEpoch(producerID int64) int16 {
 	highest := int16(-1)
 	for _, p := range t.options.Replicas.Partitions() {
 		if log := p.Log(); log != nil {
-			if state, known := log.Producer(producerID); known {
+			if state, known := log.Producers().Get(producerID); known {
 				highest = max(highest, state.ProducerEpoch)
 			}
 		}

@@ -39,7 +39,7 @@ func (t *Transactions) TxnOffsetCommit(ctx context.Context, r *kmsg.TxnOffsetCom
 		case v == nil:
 		case p == nil || p.Log() != log: // a marker in the reopened log would not have revoked v
 			code = kerr.CoordinatorLoadInProgress.Code
-		case !log.Verified(v, r.ProducerID, r.ProducerEpoch):
+		case !log.Producers().Verified(v, r.ProducerID, r.ProducerEpoch):
 			code = kerr.InvalidTxnState.Code
 		}
 		if code != 0 {
@@ -69,13 +69,13 @@ func (t *Transactions) verifyOffsets(ctx context.Context, partition int32, m *km
 	if !adds && !t.VerificationEnabled() {
 		return nil, nil, 0
 	}
-	v := log.BeginVerification(m.ProducerID, m.ProducerEpoch, 0)
+	v := log.Producers().BeginVerification(m.ProducerID, m.ProducerEpoch, 0)
 	if v.Open() {
 		return v, log, 0
 	}
 	producer := txn.Producer{TransactionalID: m.TransactionalID, ID: m.ProducerID, Epoch: m.ProducerEpoch}
 	list := t.offsetsOf(m.Group)
-	code := t.VerifyWrite(ctx, producer, list, adds, func() { v = log.BeginVerification(m.ProducerID, m.ProducerEpoch, 0) })[0]
+	code := t.VerifyWrite(ctx, producer, list, adds, func() { v = log.Producers().BeginVerification(m.ProducerID, m.ProducerEpoch, 0) })[0]
 	if !adds && code == kerr.ConcurrentTransactions.Code {
 		code = kerr.CoordinatorNotAvailable.Code // which old clients retry
 	}
@@ -86,7 +86,7 @@ func (t *Transactions) verifyOffsets(ctx context.Context, partition int32, m *km
 			code = kerr.CoordinatorNotAvailable.Code
 		}
 	default:
-		log.EndVerification(v)
+		log.Producers().EndVerification(v)
 	}
 	return v, log, code
 }

@@ -103,7 +103,7 @@ func TestTransactionsAreCheckedBesideAnUncommittedShard(t *testing.T) {
 			return p.ID
 		}
 		isOpen := func(id int64) bool {
-			state, _ := partition.Log().Producer(id)
+			state, _ := partition.Log().Producers().Get(id)
 			return state.CurrentTxnStart >= 0
 		}
 		healthy, stuck := write(healthyName, true), write(stuckName, true)

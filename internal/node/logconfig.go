@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/record"
@@ -17,6 +18,7 @@ import (
 // A configDraft is a storage.Config in the making: what depends on several settings is settled at the end.
 type configDraft struct {
 	storage.Config
+	hold                                               hold.Rule
 	compression                                        string
 	localMs, localBytes, remoteFetchMs, remoteLookupMs int64
 	copyLagMs, copyLagBytes                            int64
@@ -41,9 +43,9 @@ var configSetters = map[string]func(*configDraft, config.Value){
 	"retention.ms":                    func(d *configDraft, v config.Value) { d.RetentionMs = v.Int64() },
 	"retention.bytes":                 func(d *configDraft, v config.Value) { d.RetentionBytes = v.Int64() },
 	"retention.exact":                 func(d *configDraft, v config.Value) { d.RetentionExact = v.Bool() },
-	"retention.hold.groups":           func(d *configDraft, v config.Value) { d.HoldGroups = strings.Join(v.Items(), ",") },
-	"retention.hold.max.ms":           func(d *configDraft, v config.Value) { d.HoldMaxMs = v.Int64() },
-	"retention.hold.max.bytes":        func(d *configDraft, v config.Value) { d.HoldMaxBytes = v.Int64() },
+	"retention.hold.groups":           func(d *configDraft, v config.Value) { d.hold.Groups = strings.Join(v.Items(), ",") },
+	"retention.hold.max.ms":           func(d *configDraft, v config.Value) { d.hold.MaxMs = v.Int64() },
+	"retention.hold.max.bytes":        func(d *configDraft, v config.Value) { d.hold.MaxBytes = v.Int64() },
 	"remote.storage.enable":           func(d *configDraft, v config.Value) { d.Tiered = v.Bool() },
 	"remote.log.copy.disable":         func(d *configDraft, v config.Value) { d.RemoteCopyDisabled = v.Bool() },
 	"local.retention.ms":              func(d *configDraft, v config.Value) { d.localMs = v.Int64() },
@@ -72,6 +74,9 @@ var configSetters = map[string]func(*configDraft, config.Value){
 
 func (d configDraft) finish() storage.Config {
 	c := d.Config
+	if d.hold.Groups != "" && c.Delete {
+		c.Floor = d.hold
+	}
 	if c.Tiered {
 		local := func(own, total int64) int64 {
 			if own == -2 {
@@ -131,10 +136,11 @@ func (n *Node) logConfig(img *metadata.Image, topic string) storage.Config {
 func (n *Node) logConfigWith(img *metadata.Image, topic string, overrides map[string]string) storage.Config {
 	cfg := n.dynamic(img)
 	draft := cfg.log
+	draft.hold.Offsets = &n.holdOffsets
 	for key := range overrides {
 		draft.set(key, overrides, cfg.layers)
 	}
-	if draft.HoldGroups != "" { // the broker's default may have changed since the hold was set
+	if draft.hold.Groups != "" { // the broker's default may have changed since the hold was set
 		draft.RetentionExact = false
 	}
 	switch {
@@ -148,10 +154,11 @@ func (n *Node) logConfigWith(img *metadata.Image, topic string, overrides map[st
 		draft.FlushMessages = 1 // a coordinator does not know which topics its offsets and transactions concern
 	}
 	if t := img.Topic(topic); t != nil {
-		draft.Erasure = cfg.erasures.Of(t.ID)
+		draft.Filter = cfg.erasures.Of(t.ID).BatchFilter()
 	}
-	if _, draft.Restoring = img.Restoring(img.Topic(topic)); draft.Restoring {
-		if draft.Exact() { // so that the restored segments expire in time
+	if _, restoring := img.Restoring(img.Topic(topic)); restoring {
+		draft.EarlyWriteback = true // an fsync ends the restore
+		if draft.Exact() {          // so that the restored segments expire in time
 			draft.SegmentMs, draft.SegmentJitterMs = min(draft.SegmentMs, draft.ExactStepMs()), 0
 		}
 		draft.Delete, draft.Compact = false, false

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica/logmove"
 	"github.com/quire-log/quire/internal/replica/scrub"
@@ -28,7 +29,11 @@ func (n *Node) startMaintenance() {
 	})
 	if n.broker != nil {
 		n.background.Go(n.reportLoad)
-		n.background.Go(n.followHolds)
+		holds := &hold.Tracker{
+			Offsets: &n.holdOffsets, NodeID: n.id, RetentionCheckMs: n.cfg.Logs.RetentionCheckMs, Image: n.published,
+			ConfigFor: n.logConfig, Replicas: n.replicas, Groups: n.groups, Brokers: n.toBrokers,
+		}
+		n.background.Go(func() { holds.Run(n.running) })
 		n.background.Go(n.stopIfDecommissioned)
 	}
 	n.background.Go(func() {

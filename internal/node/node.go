@@ -22,6 +22,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/history"
@@ -102,6 +103,7 @@ type Node struct {
 	strays       *stray.Sweeper
 	deletions    stray.Deletions
 	scrubber     *scrub.Scrubber
+	holdOffsets  hold.Offsets
 	groups       *coordinator.Groups
 	shares       *shares
 	groupEvents  admin.GroupEvents

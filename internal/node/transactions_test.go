@@ -319,7 +319,7 @@ func TestGoldenTransactions(t *testing.T) {
 				for _, topic := range s.Topics {
 					for _, q := range topic.Partitions {
 						must.Eventually(t, fmt.Sprint(o.TransactionalID, " is closed in ", topic.Topic, "-", q), func() bool {
-							info, _ := n.replicas.Partition(topic.Topic, q).Log().Producer(s.ProducerID)
+							info, _ := n.replicas.Partition(topic.Topic, q).Log().Producers().Get(s.ProducerID)
 							return info.CurrentTxnStart < 0
 						})
 					}

@@ -31,7 +31,7 @@ func (p *Partition) position(leader int32) (position, bool) {
 	}
 	at := position{leaderEpoch: s.leaderEpoch, lastEpoch: -1, start: s.log.StartOffset(), end: s.log.EndOffset()}
 	if at.end > at.start {
-		at.lastEpoch = s.log.EpochAt(at.end - 1)
+		at.lastEpoch = s.log.Epochs().At(at.end - 1)
 	}
 	if p.m.o.Fetch.ServesConsumers {
 		at.highWatermark = p.HighWatermark()

@@ -229,7 +229,7 @@ func (c *cluster) observe(h *host) {
 	h.noteEmptied()
 	log, hw := part.Log(), part.HighWatermark()
 	h.unseen = false
-	if n := len(h.batches); log != h.log || log.StartOffset() != h.start || log.EndOffset() != h.end || n > 0 && h.batches[n-1].epoch != log.EpochAt(h.end-1) {
+	if n := len(h.batches); log != h.log || log.StartOffset() != h.start || log.EndOffset() != h.end || n > 0 && h.batches[n-1].epoch != log.Epochs().At(h.end-1) {
 		before, sameLog := h.batches, log == h.log
 		h.log, h.start, h.end, h.batches = log, log.StartOffset(), log.EndOffset(), readBatches(log)
 		if sameLog && !h.emptiesLeftOver {
@@ -243,7 +243,7 @@ func (c *cluster) observe(h *host) {
 		checkProducers(h, log)
 	}
 	for _, b := range h.batches {
-		if got := log.EpochAt(max(b.first, h.start)); got != b.epoch || log.EpochAt(b.last) != b.epoch {
+		if got := log.Epochs().At(max(b.first, h.start)); got != b.epoch || log.Epochs().At(b.last) != b.epoch {
 			violated("storage I14: broker %d has a batch of epoch %d at offset %d, and the epochs %v", h.id, b.epoch, b.first, log.Epochs())
 		}
 		if b.last < hw {
@@ -328,7 +328,7 @@ func checkProducers(h *host, log *storage.Log) {
 	}
 	whole := h.start == 0 // otherwise deleted batches count too
 	for id, next := range sequences {
-		known, ok := log.Producer(int64(id))
+		known, ok := log.Producers().Get(int64(id))
 		if next > 0 && (!ok || known.LastSequence+1 != next) || next == 0 && whole && ok && known.LastSequence >= 0 {
 			violated("broker %d has %+v for producer %d, whose next sequence is %d by the batches", h.id, known, id, next)
 		}

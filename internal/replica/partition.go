@@ -50,6 +50,7 @@ type state struct {
 	minISR      int
 	gone        bool // no longer of this node
 	deferred    bool // see opened
+	restoring   bool // see Restoring
 	// reopen, if not nil, opens the log that could not be opened for want of room or of descriptors; mu is held.
 	reopen func() (*storage.Log, error)
 
@@ -121,7 +122,7 @@ func (p *Partition) checkInvariants(s *state) {
 	hw, end := p.HighWatermark(), s.log.EndOffset()
 	invariants.Check(hw <= end, "replica I2: %s has high watermark %d and ends at %d", p.tp, hw, end)
 	if s.leading {
-		latest := s.log.LatestEpoch()
+		latest := s.log.Epochs().Latest()
 		invariants.Check(s.leader == p.nodeID && latest == s.leaderEpoch,
 			"replica I1: %s is led here, with leader %d in epoch %d and epoch %d in its log", p.tp, s.leader, s.leaderEpoch, latest)
 		invariants.Check(s.completeness == complete, "replica I6: %s is led with a log that lost records", p.tp)
@@ -234,7 +235,7 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 	if s.log == nil {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
-	s.log, s.reopen = log, nil
+	s.log, s.reopen, s.restoring = log, nil, p.closedForRestore()
 	s.committedTo = max(s.committedTo, p.m.o.Logs.Loss(p.tp).HighWatermark)
 	log.OnChange(p.wakeAll)
 	log.OnSafe(p.followSafeEnd)
@@ -323,7 +324,7 @@ func (p *Partition) leave() {
 
 func (p *Partition) configure(c storage.Config, minISR int) {
 	p.change(func(s *state) error {
-		s.minISR = minISR
+		s.minISR, s.restoring = minISR, p.closedForRestore()
 		if log := p.m.o.Logs.Log(p.tp); log != nil { // s.log, or one that was reopened and will replace it
 			log.SetConfig(c)
 		}

@@ -139,7 +139,7 @@ func TestLeaderAppends(t *testing.T) {
 			t.Errorf("partition %d exists", q)
 		}
 	}
-	if e := p.Log().LatestEpoch(); e != 0 {
+	if e := p.Log().Epochs().Latest(); e != 0 {
 		t.Errorf("the log begins with epoch %d", e) // keeps I1
 	}
 	for i := range 3 {

@@ -16,9 +16,19 @@ import (
 // A restore writes to the leaders of a closed topic, at the offsets that its batches have. Followers fetch them as they fetch a
 // compacted log. The batches get the current leader epoch, so that no epoch of another cluster enters a log.
 
+// Restoring reports whether the topic is closed to clients until a restore is complete.
+func (p *Partition) Restoring() bool { return p.state.Load().restoring }
+
+// closedForRestore is Restoring by the newest image. A partition takes it over whenever its log gets that image's config.
+func (p *Partition) closedForRestore() bool {
+	img := p.m.image.Load()
+	_, closed := img.Restoring(img.Topic(p.tp.Topic))
+	return closed
+}
+
 // CheckOpen is CheckCurrentLeader, but also refuses while the topic is closed for a restore.
 func (p *Partition) CheckOpen() error {
-	if s := p.state.Load(); s.log != nil && s.log.Restoring() {
+	if s := p.state.Load(); s.restoring {
 		return p.notLeader(s)
 	}
 	return p.CheckCurrentLeader(-1)
@@ -41,7 +51,7 @@ func (p *Partition) restore(write func(*storage.Log, Epoch) error) (Restored, er
 	if err := p.check(s, -1); err != nil {
 		return Restored{}, err
 	}
-	if !s.log.Restoring() {
+	if !s.restoring {
 		return Restored{}, fmt.Errorf("%s is open to clients: %w", p.tp, kerr.PolicyViolation)
 	}
 	if s.isr != nil && int(s.isr.size.Load()) < s.requiredISR() {
@@ -106,7 +116,7 @@ func (p *Partition) Seal(start, end Offset) (Restored, error) {
 			next = start - 1
 			add(record.AppendGap(nil, time.Now().UnixMilli()))
 		}
-		producers := log.Producers()
+		producers := log.Producers().All()
 		slices.SortFunc(producers, func(a, b storage.ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 		for _, s := range producers {
 			if s.CurrentTxnStart >= 0 {

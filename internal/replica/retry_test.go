@@ -31,7 +31,7 @@ func TestOpensAgainWithRoom(t *testing.T) {
 				t.Fatalf("%+v, %v, high watermark %d", a, err, p.HighWatermark())
 			}
 			c.apply(moved(id, 0, self))
-			if e := p.Log().LatestEpoch(); e != 1 {
+			if e := p.Log().Epochs().Latest(); e != 1 {
 				t.Errorf("led in epoch %d", e)
 			}
 		})
@@ -75,7 +75,7 @@ func TestAReopenedLogHasTheLatestConfig(t *testing.T) {
 	c.create("t", 1)
 	p, cfg := c.m.Partition("t", 0), storage.DefaultConfig()
 	old := p.Log()
-	old.Fail(syscall.EIO)
+	old.Lifecycle().Fail(syscall.EIO)
 	must.Eventually(t, "the log is reopened", func() bool {
 		c.logs.Maintain(t.Context())
 		return c.logs.Log(p.tp) != old

@@ -36,7 +36,7 @@ func (f *fetcher) skipRemote(item *fetchItem) error {
 			if l.start.LocalStart <= l.asked.end {
 				return errOutdated
 			}
-			if err := log.StartAfterRemote(l.start); err != nil {
+			if err := log.Remote().StartAfter(l.start); err != nil {
 				return err
 			}
 			item.p.raise(l.start.LocalStart)

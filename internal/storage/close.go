@@ -37,13 +37,6 @@ func (l *Log) Close() error {
 	return l.diskError(err)
 }
 
-// Written reports whether the active segment is open and has records. Close then has several files to fsync.
-func (l *Log) Written() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.active.file != nil && l.active.seg.size.Load() > 0
-}
-
 // finishClose writes the files that a start after a clean shutdown relies on. mu is held.
 func (l *Log) finishClose() error {
 	if err := l.epochs.save(l.EndOffset()); err != nil {

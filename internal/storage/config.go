@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/storage/erasure"
 )
 
 // A Config is the topic and broker settings of one log. Log.SetConfig replaces it whole.
@@ -25,9 +24,7 @@ type Config struct {
 	RetentionBytes    int64
 	FileDeleteDelayMs int64
 
-	RetentionExact          bool   // see Exact
-	HoldGroups              string // retention.hold.groups, separated by commas; see Holds
-	HoldMaxMs, HoldMaxBytes int64
+	RetentionExact bool // see Exact
 
 	MaxCompactionLagMs, MinCompactionLagMs, DeleteRetentionMs int64
 	MinCleanableDirtyRatio                                    float64
@@ -47,8 +44,11 @@ type Config struct {
 
 	ProducerExpirationMs int64 // producer.id.expiration.ms, of the broker
 
-	Restoring bool         // the topic is closed to clients until a restore is complete
-	Erasure   *erasure.Set // the keys that were erased from the topic
+	// EarlyWriteback has the kernel write a follower's appends at once, because an fsync of all of them is going to follow.
+	EarlyWriteback bool
+
+	Filter BatchFilter // nil if no record is removed
+	Floor  FloorRule   // nil if only the settings above decide about retention
 }
 
 // lastShared is the latest result of shared.
@@ -63,9 +63,6 @@ func (c Config) shared() *Config {
 	}
 	return last
 }
-
-// Restoring is Config().Restoring.
-func (l *Log) Restoring() bool { return l.config.Load().Restoring }
 
 // DefaultConfig is Kafka 4.3's defaults.
 func DefaultConfig() Config {
@@ -83,8 +80,6 @@ func DefaultConfig() Config {
 		RetentionMs:       7 * 24 * hour,
 		RetentionBytes:    -1,
 		FileDeleteDelayMs: 60 * 1000,
-		HoldMaxMs:         -1,
-		HoldMaxBytes:      -1,
 
 		MaxCompactionLagMs:     math.MaxInt64,
 		DeleteRetentionMs:      24 * hour,

@@ -102,7 +102,7 @@ func (w *workload) step() error {
 		if _, err := w.l.DeleteRecords(to); err != nil {
 			return err
 		}
-		_, err := w.l.DeleteOldSegments(w.l.EndOffset())
+		_, err := w.l.Retention().DeleteOldSegments(w.l.EndOffset())
 		return err
 	case 3:
 		if w.rng.IntN(4) > 0 || w.l.EndOffset() <= w.l.StartOffset() {
@@ -150,7 +150,7 @@ func (w *workload) step() error {
 // resync makes the producers go on from what the log knows of them.
 func (w *workload) resync() {
 	w.sequence, w.open = [3]int32{}, [3]bool{}
-	for _, p := range w.l.Producers() {
+	for _, p := range w.l.Producers().All() {
 		w.sequence[p.ProducerID] = p.LastSequence + 1
 		w.open[p.ProducerID] = p.CurrentTxnStart >= 0
 	}
@@ -251,7 +251,7 @@ func TestCrashAnywhere(t *testing.T) {
 
 func infoStrings(l *Log) []string {
 	var all []string
-	for _, p := range l.Producers() {
+	for _, p := range l.Producers().All() {
 		all = append(all, fmt.Sprint(p))
 	}
 	slices.Sort(all)
@@ -331,7 +331,7 @@ func checkLog(l *Log, w *workload) error {
 		return nil
 	}
 	// Producers: those of the log that its batches above the start tell of.
-	for _, p := range l.Producers() {
+	for _, p := range l.Producers().All() {
 		last := producers.LastRecords()[p.ProducerID].LastDataOffset
 		if last < start || (last < w.start && p.LastSequence < 0) {
 			continue // the crash has brought back deleted batches, which a snapshot has forgotten or passed
@@ -342,7 +342,7 @@ func checkLog(l *Log, w *workload) error {
 		}
 	}
 	for id, q := range producers.LastRecords() {
-		known := slices.ContainsFunc(l.Producers(), func(p ProducerInfo) bool { return p.ProducerID == id })
+		known := slices.ContainsFunc(l.Producers().All(), func(p ProducerInfo) bool { return p.ProducerID == id })
 		if !known && q.LastDataOffset >= start {
 			return fmt.Errorf("producer %d is not known", id)
 		}

@@ -30,8 +30,8 @@ type Cursor struct {
 // cursorStepsMax is how many batches Seek passes before it prefers the index.
 const cursorStepsMax = 16
 
-// Cursor returns a cursor over the batches below limit.
-func (l *Log) Cursor(limit Offset) *Cursor { return &Cursor{log: l, limit: limit} }
+// NewCursor returns a cursor over the batches of a log below limit.
+func NewCursor(l *Log, limit Offset) *Cursor { return &Cursor{log: l, limit: limit} }
 
 // Seek moves to the next batch that ends at offset or later, and returns its header and size. The header is valid until
 // the next call, and is nil if there is no such batch. The errors are Read's.

@@ -16,7 +16,7 @@
 //	I13 a remote segment counts only as far as its leader epochs agree with the log's; local retention deletes
 //	    only what such segments hold and this broker has seen in its store; a read of an offset in neither tier fails
 //	I14 the leader epoch cache gives each batch its own epoch; a checkpoint that does not is rebuilt when the log opens or,
-//	    for older segments, by CheckEpochs, which EndOffsetForEpoch calls first and EpochAt does not
+//	    for older segments, by CheckEpochs, which EndOffsetForEpoch calls first and Epochs does not
 //	I30 a closed segment is trimmed and has complete indexes on disk, or it has a roll mark, and the next start reads it
 //
 // # The segment API
@@ -31,21 +31,21 @@
 //	I19 Relocate switches directories with appends blocked, and only after the copy is complete and durable
 //	I20 a tiered log sends reads below its first segment to its RemoteTier, and fails them while it has none
 //
-// # Exact retention and holds
+// # Exact retention and the floor
 //
 // A step is Config.ExactStepMs. A record's time is its timestamp, or its append if it has none or one more than a step later.
 //
 //	I21 with retention.exact, a check leaves the log start offset at the first record whose time is within retention.ms, or at
 //	    the high watermark; it passes no record whose timestamp and append are both within retention.ms
 //	I22 with retention.exact, the first check later than retention.ms and two steps after an append removes its bytes
-//	I23 retention.ms and retention.bytes delete no segment that a group of retention.hold.groups is not known to have read,
-//	    unless the leader finds a cap reached or the disk is filling; each such deletion has an EventHoldOverridden
+//	I23 retention.ms and retention.bytes delete no segment that Config.Floor keeps; a deletion that overrides it has an
+//	    EventHoldOverridden
 //
-// # Erased keys
+// # The batch filter
 //
-//	I24 once Config.Erasure has a request, no read returns a record that it covers, and no such record is written
-//	I25 unless ErasurePending, no file of the log has such a record, also after a crash
-//	I26 ReadRecords returns every record that Read does; from an erased log, a copy of one, or with NoEmptyBatch, it returns an
+//	I24 once Config.Filter is set, no read returns a record that it removes, and no such record is written
+//	I25 unless FilterPending, no file of the log has such a record, also after a crash
+//	I26 ReadRecords returns every record that Read does; from a filtered log, a copy of one, or with NoEmptyBatch, it returns an
 //	    empty batch only if no record follows it below the limit
 //
 // # Backups

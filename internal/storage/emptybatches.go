@@ -52,7 +52,7 @@ func ReadRecords(l *Log, offset Offset, o ReadOptions) (Records, error) {
 		}
 		if !spent {
 			r := Records{Data: d, Skipped: from > offset}
-			if o.NoEmptyBatch || r.Skipped || d.Remote() || wasErased(l) {
+			if o.NoEmptyBatch || r.Skipped || d.Remote() || wasFiltered(l) {
 				err = r.dropEmptyBatches()
 			}
 			if err != nil {
@@ -114,23 +114,23 @@ func (s *Segment) OldestTimestamp() (ms int64, err error) {
 	return ms, err
 }
 
-// wasErased reports whether keys were erased from a log, or from one that it has copied. Other logs have an empty batch only
+// wasFiltered reports whether records were filtered from a log, or from one that it has copied. Other logs have an empty batch only
 // now and then, as in Kafka, so their reads are not searched beyond the first batch.
-func wasErased(l *Log) bool { return l.Erasure() != nil || l.erased.Load() != nil }
+func wasFiltered(l *Log) bool { return l.config.Load().Filter != nil || l.filterMark.Load() != nil }
 
-// markEmptyBatches makes wasErased true for good, before a follower or a restore writes an empty batch. The request may have
+// markEmptyBatches makes wasFiltered true for good, before a follower or a restore writes an empty batch. The filter may have
 // been forgotten, or be of another cluster. mu is held.
 func markEmptyBatches(l *Log) error {
-	if l.erased.Load() != nil {
+	if l.filterMark.Load() != nil {
 		return nil
 	}
-	if err := l.dir.Write(erasedMarkName, nil, true); err != nil {
+	if err := l.dir.Write(filterMarkName, nil, true); err != nil {
 		return err
 	}
 	if err := l.dir.Sync(); err != nil {
 		return err
 	}
-	l.erased.Store(new(""))
+	l.filterMark.Store(new(""))
 	return nil
 }
 

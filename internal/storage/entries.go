@@ -12,7 +12,7 @@ import (
 const InspectWait = 3 * time.Second
 
 // Entries yields copies of the batches that hold [from, limit), with one read each. It ends after an error.
-func (l *Log) Entries(from, limit Offset) iter.Seq2[record.Entry, error] {
+func Entries(l *Log, from, limit Offset) iter.Seq2[record.Entry, error] {
 	return func(yield func(record.Entry, error) bool) {
 		for from < limit {
 			e, err := l.entryAt(from, limit)

@@ -109,7 +109,7 @@ func (l *Log) epochsAgreeAt(s *Segment, stops []Offset) (bool, error) {
 		}
 		for scan.Next() {
 			epoch, first := scan.Header.LeaderEpoch(), max(scan.First, l.StartOffset())
-			if epoch >= 0 && first <= scan.Last && (epoch != l.EpochAt(first) || epoch != l.EpochAt(scan.Last)) {
+			if epoch >= 0 && first <= scan.Last && (epoch != l.Epochs().At(first) || epoch != l.Epochs().At(scan.Last)) {
 				return false, nil
 			}
 			if scan.First >= stop {

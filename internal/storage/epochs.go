@@ -60,8 +60,11 @@ func (c *epochCache) load() error {
 
 func (c *epochCache) list() EpochHistory { return *c.entries.Load() }
 
-func (c *epochCache) latest() Epoch {
-	if l := c.list(); len(l) > 0 {
+func (c *epochCache) latest() Epoch { return c.list().Latest() }
+
+// Latest returns the newest leader epoch, or -1.
+func (l EpochHistory) Latest() Epoch {
+	if len(l) > 0 {
 		return l[len(l)-1].Epoch
 	}
 	return -1

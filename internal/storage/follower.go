@@ -12,7 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/storage/index"
 )
 
-// AppendAsFollower writes the leader's batches unchanged, except for erased records. Their offsets must rise from the
+// AppendAsFollower writes the leader's batches unchanged, except for what Config.Filter removes. Their offsets must rise from the
 // log end offset on; gaps are allowed.
 // An empty log restarts at a first batch that spans its end. A partial last batch is ignored; if no batch is
 // whole, nothing is written and LastOffset is BaseOffset-1. A set larger than segment.bytes is split over several
@@ -22,7 +22,7 @@ import (
 // Errors: *CorruptError, *UnexpectedOffsetError, *DiskFullError, *FailedError.
 func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 	cfg := l.config.Load()
-	sets, err := l.splitSets(l.withoutErased(batches, cfg), cfg)
+	sets, err := l.splitSets(cfg.Filtered(l.partition.Partition, batches), cfg)
 	if err != nil {
 		return AppendInfo{}, err
 	}
@@ -34,7 +34,7 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 		return AppendInfo{}, &DiskFullError{l.partition, ErrDiskWatermark}
 	}
 	l.mu.Lock()
-	if l.Erasure().Fingerprint() != cfg.Erasure.Fingerprint() { // its scan of the log may be over already; keeps I24
+	if l.config.Load().FilterFingerprint() != cfg.FilterFingerprint() { // its scan of the log may be over already; keeps I24
 		l.unlock()
 		return l.AppendAsFollower(batches)
 	}
@@ -44,7 +44,7 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 			l.addToJournal(min(from, sets[i].first), sets[i].bytes)
 		}
 	}
-	if err == nil && cfg.Restoring { // an fsync ends the restore
+	if err == nil && cfg.EarlyWriteback {
 		size := l.active.seg.size.Load()
 		n := min(size, int64(len(batches)))
 		vfs.StartWriteback(l.active.file, size-n, n)

@@ -56,8 +56,8 @@ func TestFollowerOnFullDisk(t *testing.T) {
 		l, err := OpenLog(o)
 		must.Succeed(t, err)
 		mem.SetCapacity(0)
-		if _, err := l.AppendAsFollower(leaderBatches(0, 1, 7)); !IsTemporary(err) || l.LatestEpoch() != -1 {
-			t.Errorf("refused append: %v, latest epoch %d", err, l.LatestEpoch())
+		if _, err := l.AppendAsFollower(leaderBatches(0, 1, 7)); !IsTemporary(err) || l.Epochs().Latest() != -1 {
+			t.Errorf("refused append: %v, latest epoch %d", err, l.Epochs().Latest())
 		}
 		mem.SetCapacity(-1)
 		o.DiskFull.Store(true)

@@ -84,7 +84,7 @@ func wantContents(t *testing.T, l *storage.Log, p goldenPartition) {
 		t.Errorf("greatest time %d at %d, Kafka: %d at %d", largest.Timestamp, largest.Offset, p.MaxTimestamp.Timestamp, p.MaxTimestamp.Offset)
 	}
 	var got, want []string
-	for _, q := range l.Producers() {
+	for _, q := range l.Producers().All() {
 		got = append(got, fmt.Sprint(q))
 	}
 	for _, q := range p.Producers {

@@ -22,7 +22,7 @@ var NoOffset = TimestampOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 
 // OffsetForTime finds the first record at or after ms, not below the log start. Transaction markers are records here.
 func (l *Log) OffsetForTime(ms int64) (TimestampOffset, error) {
-	return l.OffsetForTimeBy(l.RemoteLookupDeadline(time.Now()), ms)
+	return l.OffsetForTimeBy(l.Remote().LookupDeadline(time.Now()), ms)
 }
 
 // OffsetForTimeBy is OffsetForTime that waits for remote storage until a deadline.
@@ -87,7 +87,7 @@ func (l *Log) OffsetOfMaxTimestamp() (TimestampOffset, error) {
 		if e.Magic() == 0 {
 			return NoOffset, nil
 		}
-		if isEmptyBatch(e) && wasErased(l) { // after a compaction, Kafka finds nothing
+		if isEmptyBatch(e) && wasFiltered(l) { // after a compaction, Kafka finds nothing
 			return l.newestRemainingRecord(segs)
 		}
 		return l.firstRecord(e, newest, b.Pos, 0, e.MaxTimestamp())

@@ -8,14 +8,15 @@ const lossMarkName = ".quire-lost-records"
 
 // LostFlushed reports whether OpenLog found a loss that no power cut explains: of all segments, or of records below the
 // recovery point.
-func (l *Log) LostFlushed() bool { return l.lostFlushed }
+func (c Lifecycle) LostFlushed() bool { return c.log.lostFlushed }
 
 // LossMarked returns what SetLossMark last stored, also in an earlier run.
-func (l *Log) LossMarked() bool { return l.lossMarked.Load() }
+func (c Lifecycle) LossMarked() bool { return c.log.lossMarked.Load() }
 
 // SetLossMark durably records that the log lost committed records, or that this no longer matters.
-func (l *Log) SetLossMark(marked bool) (err error) {
-	if l.LossMarked() == marked {
+func (c Lifecycle) SetLossMark(marked bool) (err error) {
+	l := c.log
+	if c.LossMarked() == marked {
 		return nil
 	}
 	l.mu.Lock()

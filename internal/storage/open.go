@@ -26,7 +26,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		onCompactionDue: o.CompactionDue, outdated: o.Outdated, rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir),
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
-	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.Journal})
+	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.DiskFilling, o.Journal})
 	l.flushMsChanged, l.flushSlots = make(chan struct{}, 1), o.FlushSlots
 	if l.flushSlots == nil {
 		l.flushSlots = make(chan struct{}, 1)
@@ -199,8 +199,8 @@ func (op *loader) listDir() error {
 			op.files.txnChecksums = true
 		case name == lossMarkName:
 			op.lossMarked.Store(true)
-		case name == erasedMarkName:
-			if err := op.loadErasedMark(); err != nil {
+		case name == filterMarkName:
+			if err := op.loadFilterMark(); err != nil {
 				return err
 			}
 		case journal.ParseMark(name) != 0:

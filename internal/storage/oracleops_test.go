@@ -153,7 +153,7 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 		c, before := o.log.Config(), o.Int64N(o.ticks+2)*oracleTick-oracleTick/2
 		c.RetentionBytes, c.RetentionMs = max(o.Int64N(3000)-1000, -1), time.Now().UnixMilli()-before
 		o.log.SetConfig(c)
-		n, err := o.log.DeleteOldSegments(o.committed)
+		n, err := o.log.Retention().DeleteOldSegments(o.committed)
 		return fmt.Sprint("retain ", c.RetentionBytes, before), fmt.Sprint(n), err
 	case "reopen":
 		if start == end && o.log.Size() > 0 {
@@ -161,7 +161,7 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 		}
 		// A documented difference: after a restart, Kafka recognizes only the retry of a producer's last batch.
 		o.retriable = slices.DeleteFunc(o.retriable, func(b record.Batch) bool {
-			p, _ := o.log.Producer(b.ProducerID())
+			p, _ := o.log.Producers().Get(b.ProducerID())
 			return p.LastSequence != b.BaseSequence()+int32(b.Count())-1
 		})
 		o.committed = end // and it forgets which markers are above the high watermark
@@ -194,7 +194,7 @@ func (o *oracleRun) append(b record.Batch) (command, result string, err error) {
 		version = 1 + o.IntN(2)
 		options.Origin, options.NewEpochPerTransaction, origin = storage.FromCoordinator, version == 2, "COORDINATOR"
 	}
-	if o.describe(b); o.log.LatestEpoch() != o.epoch {
+	if o.describe(b); o.log.Epochs().Latest() != o.epoch {
 		storagetest.Must(o.T, o.log.AssignEpoch(o.epoch))
 	}
 	info, err := o.log.Append(slices.Clone(b), options)
@@ -220,7 +220,7 @@ func (o *oracleRun) timestamp() int64 {
 // producer picks one of three, and the epoch that it writes in. Only a client can be wrong; a leader has checked what it sends.
 func (o *oracleRun) producer(mayBeWrong bool) (p storage.ProducerInfo, epoch int16) {
 	id := o.Int64N(3)
-	p, known := o.log.Producer(id)
+	p, known := o.log.Producers().Get(id)
 	if !known {
 		p = storage.ProducerInfo{ProducerID: id, ProducerEpoch: 1, LastSequence: -1, CurrentTxnStart: -1}
 	}
@@ -269,7 +269,7 @@ func (o *oracleRun) marker(mayBeWrong bool) record.Batch {
 // fetched returns one or two batches of a leader. Their epoch can be below one in which this replica led and wrote nothing.
 func (o *oracleRun) fetched() (batches []byte) {
 	next, epoch := o.log.EndOffset(), storage.Epoch(0)
-	for e, err := range o.log.Entries(o.log.StartOffset(), next) {
+	for e, err := range storage.Entries(o.log, o.log.StartOffset(), next) {
 		storagetest.Must(o.T, err)
 		epoch = record.Batch(e).LeaderEpoch()
 	}
@@ -320,17 +320,17 @@ func (o *oracleRun) state(probe storage.Offset, ms int64) string {
 	for _, segment := range l.Segments() {
 		show(fmt.Sprint(segment.BaseOffset, ":", segment.Bytes))
 	}
-	show("| epoch ends", l.LatestEpoch())
+	show("| epoch ends", l.Epochs().Latest())
 	for epoch := range o.epoch + 2 {
 		found, offset := l.EndOffsetForEpoch(epoch)
 		show(fmt.Sprint(found, ":", offset))
 	}
 	show("| epochs")
 	for offset := start; offset < end; offset++ {
-		show(l.EpochAt(offset))
+		show(l.Epochs().At(offset))
 	}
 	show("| producers")
-	for _, p := range slices.SortedFunc(slices.Values(l.Producers()), func(a, b storage.ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) }) {
+	for _, p := range slices.SortedFunc(slices.Values(l.Producers().All()), func(a, b storage.ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) }) {
 		show(p)
 	}
 	for _, r := range [][2]storage.Offset{{start, probe}, {probe, end}} {

@@ -13,50 +13,63 @@ type (
 	Verification = producer.Verification
 )
 
-// Producers lists the producers that have state, in no order.
-func (l *Log) Producers() []ProducerInfo {
+// Producers is what a log knows of those who write to it.
+type Producers struct{ log *Log }
+
+// Producers returns the log's producer state.
+func (l *Log) Producers() Producers { return Producers{l} }
+
+// All lists the producers that have state, in no order.
+func (p Producers) All() []ProducerInfo {
+	l := p.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producers.All()
 }
 
-// Producer describes one producer, if the log knows it.
-func (l *Log) Producer(id int64) (ProducerInfo, bool) {
+// Get describes one producer, if the log knows it.
+func (p Producers) Get(id int64) (ProducerInfo, bool) {
+	l := p.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producers.Producer(id)
 }
 
-// ExpireProducers forgets producers that wrote nothing for producer.id.expiration.ms.
-func (l *Log) ExpireProducers() {
+// Expire forgets producers that wrote nothing for producer.id.expiration.ms.
+func (p Producers) Expire() {
+	l := p.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.producers.Expire(l.expiryCutoff())
 }
 
 // BeginVerification is called before asking the transaction coordinator. Pass the result in AppendOptions.
-func (l *Log) BeginVerification(producerID int64, epoch int16, firstSequence int32) *Verification {
+func (p Producers) BeginVerification(producerID int64, epoch int16, firstSequence int32) *Verification {
+	l := p.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producers.BeginVerification(producerID, epoch, firstSequence)
 }
 
 // Verified reports whether v still admits a transactional append. It is for appends with FromCoordinator.
-func (l *Log) Verified(v *Verification, producerID int64, epoch int16) bool {
+func (p Producers) Verified(v *Verification, producerID int64, epoch int16) bool {
+	l := p.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producers.Verified(v, producerID, epoch)
 }
 
 // EndVerification drops a verification that failed permanently.
-func (l *Log) EndVerification(v *Verification) {
+func (p Producers) EndVerification(v *Verification) {
+	l := p.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.producers.EndVerification(v)
 }
 
 // RevokeVerification revokes a verification as a marker of that epoch would.
-func (l *Log) RevokeVerification(producerID int64, epoch int16, newEpochs bool) {
+func (p Producers) RevokeVerification(producerID int64, epoch int16, newEpochs bool) {
+	l := p.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.producers.RevokeVerification(producerID, epoch, newEpochs)

@@ -61,14 +61,14 @@ const listRetries = 100
 // batch that reaches Limit is left out whole, so a read at Limit is empty. An offset below the log start offset or
 // above the log end offset is an *OutOfRangeError.
 func (l *Log) Read(offset Offset, o ReadOptions) (d Data, err error) {
-	set := l.Erasure()
-	pending := l.pending(set) // before the read, whose segment may be rewritten right after it
+	filter := l.config.Load().Filter
+	pending := l.pending(filter) // before the read, whose segment may be rewritten right after it
 	err = l.WithSegments(func(segs []*Segment) error {
 		d, err = l.read(segs, offset, o)
 		return err
 	})
-	if err == nil && d.Size > 0 && (pending || set != nil && d.Remote()) {
-		if err = l.hideErased(&d, set); err != nil {
+	if err == nil && d.Size > 0 && (pending || (filter != nil && d.Remote())) {
+		if err = l.hideFiltered(&d, filter); err != nil {
 			d.Release()
 		}
 	}

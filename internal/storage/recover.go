@@ -64,7 +64,7 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 		// The entries for unflushed batches may be missing or outdated. Assigning drops all later entries, which is
 		// right only here, where all later segments are read too.
 		epoch := e.LeaderEpoch()
-		if unflushed && epoch >= 0 && (epoch != op.EpochAt(b.First) || epoch != op.EpochAt(b.Last)) {
+		if unflushed && epoch >= 0 && (epoch != op.Epochs().At(b.First) || epoch != op.Epochs().At(b.Last)) {
 			op.epochs.assign(epoch, b.First)
 		}
 		if e.Magic() < 2 {

@@ -14,8 +14,8 @@ func TestRecoveryCutSurvivesPowerCut(t *testing.T) {
 				t.Fatal(err)
 			}
 			for offset := kept; epoch == 2 && offset < l.EndOffset(); offset++ {
-				if l.EpochAt(offset) != 1 {
-					t.Fatalf("seed %d: offset %d is of epoch %d again, though the log was cut at %d", seed, offset, l.EpochAt(offset), kept)
+				if l.Epochs().At(offset) != 1 {
+					t.Fatalf("seed %d: offset %d is of epoch %d again, though the log was cut at %d", seed, offset, l.Epochs().At(offset), kept)
 				}
 			}
 			kept = l.EndOffset()

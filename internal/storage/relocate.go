@@ -15,9 +15,10 @@ import (
 
 // A LogDir is what a log needs of the log directory that holds it. See LogOptions.
 type LogDir struct {
-	SyncParent func() error
-	DiskFull   *atomic.Bool
-	Journal    *journal.Journal
+	SyncParent  func() error
+	DiskFull    *atomic.Bool
+	DiskFilling *atomic.Bool
+	Journal     *journal.Journal
 }
 
 // Files lists the files that a copy of the log needs. Deleted segments, roll marks and the journal mark are left out.

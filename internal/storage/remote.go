@@ -53,8 +53,15 @@ func (e *RemoteError) Unwrap() error { return e.Err }
 // ErrRemoteNotLoaded is the cause of a *RemoteError while a log's remote segments are not known.
 var ErrRemoteNotLoaded = errors.New("__remote_log_metadata is not loaded yet")
 
-// AttachRemote returns the log's RemoteTier. The first call creates it, and it stays for the life of the log.
-func (l *Log) AttachRemote(create func(*Log) RemoteTier) RemoteTier {
+// Remote is a log's side of tiered storage.
+type Remote struct{ log *Log }
+
+// Remote returns the log's side of tiered storage.
+func (l *Log) Remote() Remote { return Remote{l} }
+
+// Attach returns the log's RemoteTier. The first call creates it, and it stays for the life of the log.
+func (r Remote) Attach(create func(*Log) RemoteTier) RemoteTier {
+	l := r.log
 	if l.remote.Load() == nil {
 		l.remote.CompareAndSwap(nil, new(create(l)))
 	}
@@ -75,13 +82,15 @@ func (l *Log) LocalStartOffset() Offset { return max(l.StartOffset(), l.FirstBas
 // Tiered reports whether remote.storage.enable is set.
 func (l *Log) Tiered() bool { return l.config.Load().Tiered }
 
-// RemoteLookupDeadline is the default deadline of a lookup by time.
-func (l *Log) RemoteLookupDeadline(begin time.Time) time.Time {
+// LookupDeadline is the default deadline of a lookup by time.
+func (r Remote) LookupDeadline(begin time.Time) time.Time {
+	l := r.log
 	return begin.Add(time.Duration(min(l.config.Load().RemoteLookupMs, math.MaxInt32)) * time.Millisecond)
 }
 
 // ConfirmedEnd is the first local offset that local retention must keep, for lack of a confirmed copy.
-func (l *Log) ConfirmedEnd() Offset {
+func (r Remote) ConfirmedEnd() Offset {
+	l := r.log
 	if tier := l.remote.Load(); tier != nil {
 		return (*tier).ConfirmedEnd()
 	}
@@ -107,8 +116,9 @@ type RemoteStart struct {
 	ProducerSnapshot     []byte // at LocalStart; may be empty
 }
 
-// StartAfterRemote discards the local segments. The log then ends at s.LocalStart.
-func (l *Log) StartAfterRemote(s RemoteStart) error {
+// StartAfter discards the local segments. The log then ends at s.LocalStart.
+func (r Remote) StartAfter(s RemoteStart) error {
+	l := r.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {

@@ -25,7 +25,7 @@ func (l *Log) replayJournal(o LogOptions) error {
 		if !whole {
 			l.event(EventJournalDamaged, l.EndOffset(), "acknowledged records from offset %d on may be lost: %v",
 				l.EndOffset(), cmp.Or(o.Journal.Damage(), errJournalDamaged))
-			if err := l.SetLossMark(true); err != nil {
+			if err := l.Lifecycle().SetLossMark(true); err != nil {
 				return err
 			}
 		}
@@ -49,7 +49,7 @@ var errJournalDamaged = errors.New("the journal is damaged")
 // appendReplayed appends the batches that lie beyond the log's end.
 func (l *Log) appendReplayed(batches []byte) error {
 	cfg := l.config.Load()
-	sets, err := l.splitSets(l.withoutErased(batchesFrom(batches, l.EndOffset()), cfg), cfg)
+	sets, err := l.splitSets(cfg.Filtered(l.partition.Partition, batchesFrom(batches, l.EndOffset())), cfg)
 	l.mu.Lock()
 	defer l.unlock()
 	for i := 0; i < len(sets) && err == nil; i++ {

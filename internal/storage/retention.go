@@ -6,13 +6,19 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 )
 
+// Retention applies a log's retention settings.
+type Retention struct{ log *Log }
+
+// Retention returns the log's Retention.
+func (l *Log) Retention() Retention { return Retention{l} }
+
 // A retentionPolicy is one reason to delete segments. It is asked about each segment, oldest first, until it keeps one.
 type retentionPolicy struct {
 	name    string
 	applies func(v *retentionView) bool
 	// local means that, in a tiered log, it deletes only local copies of remote segments.
 	local bool
-	// waits means that it leaves the segments that a Hold keeps.
+	// waits means that it leaves the segments that a Floor keeps.
 	waits bool
 	// begin starts a pass. Its result returns why segment i is deleted, or "" to keep it.
 	begin func(v *retentionView) func(i int) (cause string, err error)
@@ -108,11 +114,12 @@ func agePolicy(name string, local bool, limit func(*Config) int64) retentionPoli
 
 // DeleteOldSegments applies the log start offset and size and time retention to the segments that lie wholly below hw.
 // It returns how many it deleted.
-func (l *Log) DeleteOldSegments(hw Offset) (int, error) { return l.DeleteOldestSegments(hw, 0) }
+func (r Retention) DeleteOldSegments(hw Offset) (int, error) { return r.DeleteOldestSegments(hw, 0) }
 
 // DeleteOldestSegments is DeleteOldSegments, but deletes at least the oldest count segments if cleanup.policy includes
 // delete.
-func (l *Log) DeleteOldestSegments(hw Offset, count int) (int, error) {
+func (r Retention) DeleteOldestSegments(hw Offset, count int) (int, error) {
+	l := r.log
 	l.mu.Lock()
 	defer l.unlock()
 	total := 0
@@ -150,9 +157,9 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		}
 		causes = append(causes, cause)
 	}
-	hold, override := l.Hold(), p.name+" is exceeded"
-	if p.waits && len(hold.Groups) > 0 { // keeps I23
-		n, why, err := v.unheld(hold, len(causes))
+	floor, override := l.floor(), p.name+" is exceeded"
+	if p.waits && floor != nil { // keeps I23
+		n, why, err := v.released(floor, len(causes))
 		if err != nil {
 			return 0, err
 		}
@@ -163,7 +170,7 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		if tier := l.remote.Load(); tier != nil && (*tier).Unfenced() {
 			return 0, nil
 		}
-		copied := SegmentAt(v.segments, l.ConfirmedEnd()) // keeps I13
+		copied := SegmentAt(v.segments, l.Remote().ConfirmedEnd()) // keeps I13
 		if len(causes) == len(v.segments) && copied == len(causes)-1 {
 			err := l.roll(l.EndOffset(), p.name+" is exceeded, and only a closed segment is uploaded")
 			if err != nil && (copied == 0 || l.Err() != nil) {
@@ -191,7 +198,7 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 			return 0, l.diskError(err)
 		}
 	} else {
-		l.reportOverride(hold, segs[n].base, override)
+		l.reportOverride(floor, segs[n].base, override)
 		if err := l.raiseStart(segs[n].base, MovedByRetention, p.name); err != nil {
 			return 0, err
 		}

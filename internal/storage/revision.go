@@ -7,7 +7,7 @@ import "crypto/rand"
 type Revision struct {
 	Opened      string // random; new each time that the log is opened
 	Truncations uint64
-	Rewrites    uint64 // replacements of segments, and changes of Config.Erasure
+	Rewrites    uint64 // replacements of segments, and changes of Config.Filter
 }
 
 // Revision returns the current revision. Appends and a rising log start offset do not change it.

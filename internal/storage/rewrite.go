@@ -26,9 +26,6 @@ func (l *Log) BeginRewrite(ctx context.Context) (Rewrite, error) {
 
 func (l *Log) endRewrite() { <-l.rewriting }
 
-// Rewriting reports whether a Rewrite is running.
-func (l *Log) Rewriting() bool { return len(l.rewriting) > 0 }
-
 // End lets the next rewrite begin.
 func (r Rewrite) End() { r.log.endRewrite() }
 

@@ -50,35 +50,35 @@ func TestVerification(t *testing.T) {
 			t.Errorf("%s: fault %v, want %v", what, got, want)
 		}
 	}
-	first := l.BeginVerification(7, 0, 0)
-	later := l.BeginVerification(7, 0, 1)
+	first := l.Producers().BeginVerification(7, 0, 0)
+	later := l.Producers().BeginVerification(7, 0, 1)
 	if first != later || first.Open() {
 		t.Error("two batches that come together have no leave in common")
 	}
 	want("the later batch first", send(1, later), OutOfOrderSequence)
 	want("the first batch", send(0, first), 0)
 	want("the later batch", send(1, first), 0)
-	open := l.BeginVerification(7, 0, 2)
+	open := l.Producers().BeginVerification(7, 0, 2)
 	if !open.Open() {
 		t.Error("an open transaction is to be asked for")
 	}
 	want("in the open transaction", send(2, open), 0)
 	mark()
 	want("after its end", send(3, open), InvalidTxnState)
-	v := l.BeginVerification(7, 0, 3)
+	v := l.Producers().BeginVerification(7, 0, 3)
 	mark()
 	want("with a leave from before a marker", send(3, v), InvalidTxnState)
-	v = l.BeginVerification(7, 0, 3)
-	l.RevokeVerification(7, 0, false)
+	v = l.Producers().BeginVerification(7, 0, 3)
+	l.Producers().RevokeVerification(7, 0, false)
 	want("with a leave that was taken back", send(3, v), InvalidTxnState)
-	v = l.BeginVerification(7, 0, 3)
+	v = l.Producers().BeginVerification(7, 0, 3)
 	want("the next transaction", send(3, v), 0)
-	if l.Verified(v, 7, 1) { // by another epoch, so that the open transaction does not answer
+	if l.Producers().Verified(v, 7, 1) { // by another epoch, so that the open transaction does not answer
 		t.Error("a used verification is left")
 	}
-	v = l.BeginVerification(8, 0, 0)
-	l.EndVerification(v)
-	if l.Verified(v, 8, 0) {
+	v = l.Producers().BeginVerification(8, 0, 0)
+	l.Producers().EndVerification(v)
+	if l.Producers().Verified(v, 8, 0) {
 		t.Error("one that came to nothing is left")
 	}
 }
@@ -99,16 +99,16 @@ func TestVerificationBeforeTheLastMarker(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := send(0, l.BeginVerification(7, 0, 0)); err != nil {
+	if err := send(0, l.Producers().BeginVerification(7, 0, 0)); err != nil {
 		t.Fatal(err)
 	}
-	next := l.BeginVerification(7, 1, 0)
+	next := l.Producers().BeginVerification(7, 1, 0)
 	mark(1)
 	if err := send(1, next); err != nil {
 		t.Errorf("a batch of the next transaction: %v", err)
 	}
 	mark(2)
-	late := l.BeginVerification(7, 2, 0)
+	late := l.Producers().BeginVerification(7, 2, 0)
 	mark(3)
 	if err := send(2, late); err == nil {
 		t.Error("a batch was let into a transaction that had ended")

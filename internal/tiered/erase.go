@@ -73,7 +73,7 @@ type eraseProgress struct {
 
 // erase checks one segment, or ends the erasure. It reports whether there is more to do.
 func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bool, _ error) {
-	set := l.log.Erasure()
+	set := erasure.Of(l.log)
 	if set == nil {
 		return false, nil
 	}
@@ -112,7 +112,7 @@ func (t *tier) eraseFrom(c *catalog, l leadership, s segment, set *erasure.Set) 
 	if err != nil || n == 0 {
 		return err
 	}
-	if err := l.log.CheckRoom(s.Bytes); err != nil {
+	if err := storage.CheckRoom(l.log, s.Bytes); err != nil {
 		return err
 	}
 	file, err := l.log.Files().Scratch(s.Base, ".scratch")

@@ -15,9 +15,9 @@ import (
 )
 
 func (b *broker) setErasure(set *erasure.Set) {
-	b.configure(func(c *storage.Config) { c.Erasure = set })
+	b.configure(func(c *storage.Config) { c.Filter = set.BatchFilter() })
 	cfg := b.twin.Config()
-	cfg.Erasure = set
+	cfg.Filter = set.BatchFilter()
 	b.twin.SetConfig(cfg)
 }
 
@@ -25,7 +25,7 @@ func (b *broker) setErasure(set *erasure.Set) {
 func (b *broker) eraseAll() error {
 	b.publish = b.inform
 	for progress, rounds := new(eraseProgress), 0; rounds < 1000; rounds++ {
-		if left, _ := b.catalog.unerased(b.partitionID, b.log.Erasure()); len(left) == 0 {
+		if left, _ := b.catalog.unerased(b.partitionID, erasure.Of(b.log)); len(left) == 0 {
 			return nil
 		}
 		if err := b.work(); err != nil {
@@ -59,7 +59,7 @@ func TestEraseCrashesAtEveryStep(t *testing.T) {
 				if b.setErasure(set); !w.holds("key-0") {
 					t.Fatal("the store has nothing to erase")
 				}
-				must(t, cleaner.Erase(b.ctx, b.twin, nil), cleaner.Erase(b.ctx, b.log, nil))
+				must(t, cleaner.ApplyFilter(b.ctx, b.twin, nil), cleaner.ApplyFilter(b.ctx, b.log, nil))
 				w.stepsLeft = step
 				if err := b.eraseAll(); !errors.Is(err, errCrashed) {
 					crashed = false
@@ -100,7 +100,7 @@ func TestEraseFromSegmentsOfSeveralBlocks(t *testing.T) {
 	b.fill(1, 12, blockBytes*3/4)
 	must(t, b.work())
 	b.setErasure(erasure.NewSet(storagetest.EraseRequest(b.log, "key-0")))
-	must(t, cleaner.Erase(b.ctx, b.twin, nil), cleaner.Erase(b.ctx, b.log, nil), b.eraseAll())
+	must(t, cleaner.ApplyFilter(b.ctx, b.twin, nil), cleaner.ApplyFilter(b.ctx, b.log, nil), b.eraseAll())
 	if b.compare(); w.holds("key-0") || !w.holds("key-1") {
 		t.Error("the store has the wrong keys")
 	}
@@ -116,7 +116,7 @@ func TestAWaitingUploadBringsNoErasedRecordBack(t *testing.T) {
 			requests := []*erasure.Request{storagetest.EraseRequest(b.log, "key-0")}
 			erase := func() {
 				b.setErasure(erasure.NewSet(requests...))
-				must(t, cleaner.Erase(b.ctx, b.twin, nil), cleaner.Erase(b.ctx, b.log, nil))
+				must(t, cleaner.ApplyFilter(b.ctx, b.twin, nil), cleaner.ApplyFilter(b.ctx, b.log, nil))
 			}
 			if replacement {
 				must(t, b.work())

@@ -42,7 +42,7 @@ func TestDeletionInAnotherHistoryDoesNotMoveTheLogStart(t *testing.T) {
 	behind := &world{batches: slices.Clone(w.batches)}
 	must(t, b.catalog.refresh(b.ctx), b.inform(), b.work())
 	diverged := remotelog.Of(b.log).Status().LocalStart
-	for diverged > 0 && b.log.EpochAt(diverged-1) == b.epoch {
+	for diverged > 0 && b.log.Epochs().At(diverged-1) == b.epoch {
 		diverged--
 	}
 	if diverged == b.log.LocalStartOffset() {
@@ -158,15 +158,15 @@ func TestNewReplicaGetsProducersAndEpochs(t *testing.T) {
 	must(t, leader.work())
 	s := leader.catalog.segments(leader.partitionID, func(s segment) bool { return s.End > first })[0]
 	start, err := b.stateAt(b.ctx, b.partitionID, s.Segment, s.End)
-	must(t, err, b.log.StartAfterRemote(start))
+	must(t, err, b.log.Remote().StartAfter(start))
 	b.disk = b.disk.AfterCrash(1)
 	b.start(w)
-	p, known := b.log.Producer(producer)
+	p, known := b.log.Producers().Get(producer)
 	if !known || p.CurrentTxnStart != first || b.log.StartOffset() != 0 || b.log.EndOffset() != s.End {
 		t.Errorf("producer %+v, want a transaction from %d; offsets %d to %d", p, first, b.log.StartOffset(), b.log.EndOffset())
 	}
 	for o := range s.End {
-		if got, want := b.log.EpochAt(o), leader.log.EpochAt(o); got != want {
+		if got, want := b.log.Epochs().At(o), leader.log.Epochs().At(o); got != want {
 			t.Fatalf("offset %d has epoch %d, want %d", o, got, want)
 		}
 	}
@@ -197,12 +197,12 @@ func TestReplicaWithAnotherStoreKeepsItsSegments(t *testing.T) {
 	b.store = newWorld()
 	must(t, leader.work(), b.catalog.refresh(b.ctx))
 	err := b.inform()
-	must(t, storagetest.ErrOf(b.log.DeleteOldestSegments(b.log.EndOffset(), 100)))
+	must(t, storagetest.ErrOf(b.log.Retention().DeleteOldestSegments(b.log.EndOffset(), 100)))
 	if s := remotelog.Of(b.log).Status(); err == nil || objectstore.Damaged(err) || s.LocalStart != 0 || s.Unconfirmed == "" {
 		t.Errorf("%v, %+v", err, s)
 	}
 	b.store, w.reads = w, 0
-	must(t, b.inform(), b.inform(), storagetest.ErrOf(b.log.DeleteOldSegments(b.log.EndOffset())))
+	must(t, b.inform(), b.inform(), storagetest.ErrOf(b.log.Retention().DeleteOldSegments(b.log.EndOffset())))
 	if s := remotelog.Of(b.log).Status(); s.LocalStart != s.CopiedEnd || s.Unconfirmed != "" || w.reads != 2*s.Segments {
 		t.Errorf("%+v after %d reads", s, w.reads)
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/erasure"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -222,7 +223,7 @@ func (m *Manager) startTasks(img *metadata.Image) {
 	for _, p := range m.o.Replicas.Partitions() {
 		id, log := partitionID{p.TopicPartition(), p.TopicID()}, p.Log()
 		if log != nil && log.Err() == nil && log.Tiered() {
-			version := log.Erasure().Fingerprint()
+			version := erasure.Of(log).Fingerprint()
 			if _, epoch := p.Leader(); version != "" { // a new leader continues an erasure without a pause
 				version += fmt.Sprint(" ", epoch)
 			}
@@ -262,7 +263,7 @@ func (m *Manager) maintain(p *replica.Partition, id partitionID, log *storage.Lo
 				erasing, unerased = m.erase(c, l, erased)
 			}
 			more = more || erasing
-			if log.Erasure() != nil {
+			if erasure.Of(log) != nil {
 				m.noteErasure(id, cmp.Or(unerased, err))
 			}
 		}

@@ -63,7 +63,7 @@ func TestCursorBoundsItsWaitAndItsMemory(t *testing.T) {
 		b.fill(1, 20, 400)
 		must(t, b.work())
 		b.store = slowStore{w}
-		c := b.log.Cursor(b.log.EndOffset())
+		c := storage.NewCursor(b.log, b.log.EndOffset())
 		defer c.Release()
 		c.RemoteDeadline = time.Now().Add(time.Millisecond)
 		if _, _, err := c.Seek(0); !errors.Is(err, storage.ErrRemotePending) || time.Now().After(c.RemoteDeadline) {

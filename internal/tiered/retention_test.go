@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -53,19 +54,21 @@ func TestExactRetentionOfRemoteRecords(t *testing.T) {
 func TestHoldOfRemoteRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newWorld().newBroker(t)
-		b.configure(func(c *storage.Config) { c.RetentionMs, c.HoldGroups, c.HoldMaxMs = 1000, "g", 200_000 })
+		rule := hold.Rule{Groups: "g", MaxMs: 200_000, MaxBytes: -1, Offsets: new(hold.Offsets)}
+		leading := map[*storage.Log][]hold.GroupOffset{b.log: {{Group: "g", Committed: 50}}}
+		b.configure(func(c *storage.Config) { c.RetentionMs, c.Floor = 1000, rule })
 		b.addSeconds()
-		b.log.SetDiskFilling(true)
-		b.log.SetGroupOffsets([]storage.GroupOffset{{Group: "g", Committed: 50}})
+		b.diskFilling.Store(true)
+		rule.Offsets.Set(leading)
 		if must(t, b.work()); b.log.StartOffset() != 42 { // a segment has 14 records
 			t.Fatalf("the log starts at %d, want the segment of offset 50", b.log.StartOffset())
 		}
 		time.Sleep(time.Hour)
-		b.log.SetGroupOffsets(nil)
+		rule.Offsets.Set(nil)
 		if must(t, b.work()); b.log.StartOffset() != 42 {
 			t.Fatalf("a follower moved its start to %d", b.log.StartOffset())
 		}
-		b.log.SetGroupOffsets([]storage.GroupOffset{{Group: "g", Committed: 50}})
+		rule.Offsets.Set(leading)
 		if must(t, b.work()); b.log.StartOffset() != 118 {
 			t.Fatalf("beyond the cap the log starts at %d, want the segment that is dated in the future", b.log.StartOffset())
 		}

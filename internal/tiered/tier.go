@@ -78,7 +78,7 @@ const leftoversMax = 3
 func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 	_ = t.note(l.partitionID, remotelog.Of(l.log).ExpireRecords()) // which reports it; the next turn tries again
 	start := l.log.StartOffset()
-	firstEpoch := l.log.EpochAt(start)
+	firstEpoch := l.log.Epochs().At(start)
 	for _, s := range c.segments(l.partitionID, func(s segment) bool {
 		// A segment of a later epoch shows that this leader was replaced, and that its log start offset may mean nothing.
 		// One that ends before the log's first epoch has none of its records, even if an unclean election left it higher offsets.

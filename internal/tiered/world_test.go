@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -116,6 +117,8 @@ type broker struct {
 	catalog *catalog
 	image   *metadata.Image
 	twin    *storage.Log
+
+	diskFilling atomic.Bool
 }
 
 func (w *world) newBroker(t *testing.T) *broker {
@@ -138,7 +141,11 @@ func (b *broker) setTiered(value string, before ...kmeta.Record) {
 func (b *broker) start(w *world) {
 	cfg := storagetest.Config()
 	cfg.Tiered, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, cfg.RemoteLookupMs = true, -1, 1, 60_000
-	b.log = storagetest.Open(b, b.disk, cfg)
+	o := storagetest.Options(b.disk, cfg)
+	o.DiskFilling = &b.diskFilling
+	log, err := storage.OpenLog(o)
+	must(b, err)
+	b.log = log
 	b.Cleanup(b.log.Abandon)
 	b.TopicPartition, b.highWatermark, b.catalog = b.log.Partition(), b.log.EndOffset, newCatalog(w, 1)
 	b.tier = newTier(b.Context(), w, func() config.Layers { return config.Layers{} }, func(partitionID, error) {}, func(bool) error { return nil })
@@ -201,7 +208,7 @@ func (b *broker) work() (err error) {
 		if uploaded, err = b.lead(b.catalog, b.leadership); uploaded {
 			idle = -1
 		}
-		must(b, b.catalog.refresh(b.ctx), b.inform(), storagetest.ErrOf(b.log.DeleteOldSegments(b.log.EndOffset())))
+		must(b, b.catalog.refresh(b.ctx), b.inform(), storagetest.ErrOf(b.log.Retention().DeleteOldSegments(b.log.EndOffset())))
 	}
 	return err
 }

@@ -73,7 +73,7 @@ func retentionOverdue(p *Partition, cfg *storage.Config) (text, fix string, err 
 	if p.expires(cfg) && cfg.Exact() {
 		return exactOverdue(p, cfg)
 	}
-	if !p.expires(cfg) || cfg.Holds() || cfg.SegmentMs <= cfg.RetentionMs { // so most partitions need no read
+	if !p.expires(cfg) || cfg.Floor != nil || cfg.SegmentMs <= cfg.RetentionMs { // so most partitions need no read
 		return "", "", nil
 	}
 	oldest := p.Log.LogSegments()[0]
@@ -95,7 +95,7 @@ func futureTimestamps(p *Partition, cfg *storage.Config) (text, fix string, err 
 		return "", "", nil
 	}
 	segments := p.Log.LogSegments()
-	if taken, _ := p.Log.FutureBatches(); taken == 0 { // avoids loading the indexes of every segment
+	if taken, _ := p.Log.Producers().FutureBatches(); taken == 0 { // avoids loading the indexes of every segment
 		segments = segments[:1]
 	}
 	for _, s := range segments {
@@ -133,7 +133,7 @@ func compactionStalled(p *Partition, cfg *storage.Config) (text, fix string, err
 }
 
 func recordsTooLarge(p *Partition, _ *storage.Config) (text, fix string, err error) {
-	b := p.Log.LastOversized()
+	b := p.Log.Producers().LastOversized()
 	if b == nil || p.Now-b.At > hourMs {
 		return "", "", nil
 	}
@@ -148,7 +148,7 @@ func keysMoved(p *Partition, _ *storage.Config) (text, fix string, err error) {
 		return "", "", nil
 	}
 	batchesLeft := 100
-	for e, err := range p.Log.Entries(p.Bounds.Start, p.Bounds.HighWatermark) {
+	for e, err := range storage.Entries(p.Log, p.Bounds.Start, p.Bounds.HighWatermark) {
 		if batchesLeft--; err != nil || batchesLeft < 0 {
 			return "", "", err
 		}
@@ -170,7 +170,7 @@ func hangingTransaction(p *Partition, _ *storage.Config) (text, fix string, err 
 		return "", "", nil
 	}
 	tp := p.Log.Partition()
-	for _, producer := range p.Log.Producers() {
+	for _, producer := range p.Log.Producers().All() {
 		if idle := p.Now - producer.LastTimestamp; producer.CurrentTxnStart >= 0 && idle > p.TransactionMaxMs {
 			return fmt.Sprintf("a transaction of producer %d has been open for %s, longer than transaction.max.timeout.ms, and holds read_committed consumers at offset %d", producer.ProducerID, units.FormatAge(idle), producer.CurrentTxnStart),
 				fmt.Sprintf("confirm it with kafka-transactions find-hanging, then run kafka-transactions abort --topic %s --partition %d --start-offset %d", tp.Topic, tp.Partition, producer.CurrentTxnStart), nil

@@ -4,23 +4,23 @@ import (
 	"fmt"
 
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/inspect"
 )
 
 // Held reports the groups for which a partition keeps records beyond its retention.
-func Held(tp storage.TopicPartition, hold *inspect.HoldReport) (all []Finding) {
-	for _, g := range hold.Groups {
+func Held(tp storage.TopicPartition, report *hold.Report) (all []Finding) {
+	for _, g := range report.Groups {
 		if g.HeldBytes == 0 {
 			continue
 		}
-		fix := "start the group's consumers before the cap is reached, raise the cap, or remove the group from " + storage.HoldGroupsKey
+		fix := "start the group's consumers before the cap is reached, raise the cap, or remove the group from " + hold.GroupsKey
 		if g.Unknown != "" {
 			fix = "bring the group's coordinator back; with ACLs, the brokers need Describe on the group and the topic"
 		}
 		all = append(all, Finding{
 			Kind: RetentionHeld, Subject: "retention", Topic: tp.Topic, Partition: new(tp.Partition), Group: g.Group,
-			Text: fmt.Sprintf("%s: %s. In all, %s", tp, g.Says, hold.Says), Fix: fix,
+			Text: fmt.Sprintf("%s: %s. In all, %s", tp, g.Says, report.Says), Fix: fix,
 		})
 	}
 	return all
@@ -28,10 +28,10 @@ func Held(tp storage.TopicPartition, hold *inspect.HoldReport) (all []Finding) {
 
 func retentionIgnored(p *Partition, cfg *storage.Config) (text, fix string, err error) {
 	key := storage.ExactKey
-	if cfg.Holds() {
-		key = storage.HoldGroupsKey
+	if cfg.Floor != nil {
+		key = hold.GroupsKey
 	}
-	if len(p.OlderReplicas) == 0 || !cfg.Exact() && !cfg.Holds() {
+	if len(p.OlderReplicas) == 0 || (!cfg.Exact() && cfg.Floor == nil) {
 		return "", "", nil
 	}
 	return fmt.Sprintf("broker %d has a replica and runs Apache Kafka or an older Quire, which ignores %s", p.OlderReplicas[0], key),

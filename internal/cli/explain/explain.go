@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/storage/inspect"
 )
 
@@ -189,7 +190,7 @@ type explainedReport struct {
 		Segments                                                                 []explainedSegment
 		Remote                                                                   *inspect.RemoteStatus
 		Exact                                                                    *inspect.ExactReport
-		Hold                                                                     *inspect.HoldReport
+		Hold                                                                     *hold.Report
 		Age                                                                      struct{ Says string }
 
 		Due, Running                                                     bool

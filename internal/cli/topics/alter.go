@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
 )
@@ -195,8 +196,8 @@ func ageSays(configs []kmsg.CreateTopicsResponseTopicConfig) string {
 			c.RetentionBytes = n
 		case kv.Name == storage.ExactKey:
 			c.RetentionExact = *kv.Value == "true"
-		case kv.Name == storage.HoldGroupsKey:
-			c.HoldGroups = *kv.Value
+		case kv.Name == hold.GroupsKey && *kv.Value != "":
+			c.Floor = hold.Rule{Groups: *kv.Value, MaxMs: -1, MaxBytes: -1}
 		case kv.Name == "segment.ms" && number:
 			c.SegmentMs = n
 		}

@@ -94,7 +94,7 @@ func (e *Eraser) round() {
 	pending := map[*storage.Log]bool{}
 	for _, p := range e.o.Replicas.Partitions() {
 		log := p.Log()
-		if log == nil || log.Err() != nil || !log.ErasurePending() || e.ctx.Err() != nil {
+		if log == nil || log.Err() != nil || !log.FilterPending() || e.ctx.Err() != nil {
 			continue
 		}
 		pending[log] = true
@@ -102,7 +102,7 @@ func (e *Eraser) round() {
 		if time.Now().Before(last.due) {
 			continue
 		}
-		err := cleaner.Erase(e.ctx, log, e.pace(e.ctx, nil))
+		err := cleaner.ApplyFilter(e.ctx, log, e.pace(e.ctx, nil))
 		if pending[log] = err != nil; err == nil || errors.Is(err, storage.ErrCleaningAborted) || e.ctx.Err() != nil || p.Gone() {
 			continue
 		}
@@ -170,14 +170,14 @@ func (e *Eraser) State(ctx context.Context, topicID kmeta.UUID) (all []Replica) 
 		r, log := Replica{Partition: p.TopicPartition().Partition}, p.Log()
 		err := p.CheckReplica(-1)
 		if r.Pending = err != nil || log == nil; !r.Pending {
-			if r.Pending = log.ErasurePending(); r.Pending {
+			if r.Pending = log.FilterPending(); r.Pending {
 				err = e.failure(log).err
 			}
 			_, epoch := p.Leader()
 			if end := log.EndOffset(); p.CheckLeader(epoch) == nil {
 				r.End = &erasure.Position{Epoch: epoch, Offset: end}
 			}
-			if set := log.Erasure(); !r.Pending && r.End != nil && set != nil && e.o.Remote != nil {
+			if set := erasure.Of(log); !r.Pending && r.End != nil && set != nil && e.o.Remote != nil {
 				r.Pending, err = e.o.Remote.ErasurePending(ctx, p, set)
 			}
 		}

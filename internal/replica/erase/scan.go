@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/storage/erasure"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -171,7 +172,8 @@ func readAll(ctx context.Context, log *storage.Log, f *erasure.Filter) error {
 		r := d.Regions[0]
 		_, err = f.CountFile(io.NewSectionReader(r.File, r.Pos, r.Len), r.Len)
 		d.Release()
-		if _, cut := errors.AsType[*erasure.CorruptError](err); err != nil && !cut || f.Next <= next { // the next read begins at a corrupt batch
+		_, cut := errors.AsType[*batchfile.CorruptError](err)
+		if (err != nil && !cut) || f.Next <= next { // the next read begins at a corrupt batch
 			return cmp.Or(err, fmt.Errorf("the batch at offset %d is out of order", next))
 		}
 		if next = f.Next; ctx.Err() != nil {
@@ -248,12 +250,12 @@ func countReplica(p *replica.Partition, f *erasure.Filter) (int64, error) {
 	if err := p.CheckReplica(-1); err != nil || log == nil {
 		return 0, cmp.Or(err, errors.New("its log is not open"))
 	}
-	pending := log.ErasurePending()
-	n, err := cleaner.CountErased(log, f)
+	pending := log.FilterPending()
+	n, err := cleaner.CountFiltered(log, f)
 	isDeleted := func(name string) bool { return strings.HasSuffix(name, logfile.LogSuffix+logfile.DeletedSuffix) }
 	deleted, deletedErr := countFiles(log.Files(), f, isDeleted)
 	if n += deleted; n > 0 && !pending {
-		err = errors.Join(err, log.DistrustErasedMark())
+		err = errors.Join(err, log.WithLock(storage.Locked.DistrustFilterMark))
 	}
 	return n, cmp.Or(err, deletedErr)
 }

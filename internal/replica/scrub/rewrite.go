@@ -141,7 +141,8 @@ func (r *repairWriter) replace(d CorruptRange) error {
 		if err != nil {
 			return fmt.Errorf("%w: at offset %d: %w", errReplicaDiffers, next, err)
 		}
-		if err := r.add(r.l.WithoutErased(e)); err != nil { // the other replica may not know of an erasure yet
+		cfg := r.l.Config() // the other replica may not know of its filter yet
+		if err := r.add(cfg.Filtered(r.l.Partition().Partition, e)); err != nil {
 			return err
 		}
 		gaps = gaps || e.BaseOffset() > next

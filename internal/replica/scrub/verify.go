@@ -221,7 +221,7 @@ func (c *verifier) read(pos, n int64) ([]byte, error) {
 // checkEpoch compares a batch's leader epoch with the leader epoch cache. Converted messages of magic 0 and 1 have
 // epoch -1.
 func checkEpoch(l *storage.Log, e record.Entry) error {
-	if got, want := e.LeaderEpoch(), l.EpochAt(e.LastOffset()); got != want && got != -1 && want != -1 {
+	if got, want := e.LeaderEpoch(), l.Epochs().At(e.LastOffset()); got != want && got != -1 && want != -1 {
 		return fmt.Errorf("leader epoch %d at offset %d, want %d", got, e.BaseOffset(), want)
 	}
 	return nil

@@ -134,7 +134,7 @@ func (p *partition) acquire(c groupConfig, d sharepartition.Demand, v *logView) 
 		return nil, nil
 	}
 	v.log, v.readCommitted = r.Log(), c.readCommitted
-	v.cursor = v.log.Cursor(end)
+	v.cursor = storage.NewCursor(v.log, end)
 	v.cursor.RemoteDeadline = v.remoteDeadline
 	version := s.Version()
 	acquired := s.Acquire(now, d, v)

@@ -289,7 +289,7 @@ func TestCleanLongEntries(t *testing.T) {
 // lastOnes says what cleaning must keep of producers. The epoch of a coordinator goes with its last marker, as in Kafka.
 func lastOnes(l *storage.Log) string {
 	var all []string
-	for _, p := range l.Producers() {
+	for _, p := range l.Producers().All() {
 		all = append(all, fmt.Sprint(p.ProducerID, p.ProducerEpoch, p.LastSequence, p.CurrentTxnStart))
 	}
 	slices.Sort(all)

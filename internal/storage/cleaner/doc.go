@@ -1,5 +1,5 @@
-// Package cleaner compacts logs, and erases keys from them. A round of compaction maps each key of the dirty section to its last offset, then copies the segments
-// without the superseded records.
+// Package cleaner compacts logs, and applies their batch filters. A round of compaction maps each key of the dirty section to its
+// last offset, then copies the segments without the superseded records.
 //
 //	I1  a retained record keeps its offset, order and content
 //	I2  nothing at or above the last stable offset, or in the active segment, is cleaned
@@ -7,7 +7,7 @@
 //	I4  groups of segments are replaced in offset order, so a deleted key never returns after a crash
 //	I5  memory is the offset map plus bounded buffers
 //	I6  a log that cannot be cleaned is retried with backoff and delays no other log
-//	I7  Erase changes only the segments that hold an erased record, and keeps every batch in them
+//	I7  ApplyFilter changes only the segments that hold a filtered record, and keeps every batch in them
 //
 // Compaction reaches a log only through the Log and Partition interfaces.
 package cleaner

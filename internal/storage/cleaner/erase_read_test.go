@@ -53,10 +53,10 @@ func TestReadRecordsSkipsWhatWasErased(t *testing.T) {
 			}
 		}
 		erasing := cfg
-		erasing.Erasure = erasure.NewSet(storagetest.EraseRequest(l, "x"))
+		erasing.Filter = erasure.NewSet(storagetest.EraseRequest(l, "x")).BatchFilter()
 		l.SetConfig(erasing)
 		check(l, "before the rewrite")
-		storagetest.Must(t, Erase(t.Context(), l, nil))
+		storagetest.Must(t, ApplyFilter(t.Context(), l, nil))
 		check(l, "after the rewrite")
 		followerFiles := storagetest.NewMem(t)
 		follower := storagetest.Open(t, followerFiles, cfg)

@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/erasure"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
@@ -27,7 +28,7 @@ import (
 // request adds an erasure of keys up to the log's end to its config, and takes their records out of the model.
 func (k *keyedLog) request(requests *[]*erasure.Request, keys ...string) {
 	*requests = append(*requests, storagetest.EraseRequest(k.l, keys...))
-	k.cfg.Erasure = erasure.NewSet(*requests...)
+	k.cfg.Filter = erasure.NewSet(*requests...).BatchFilter()
 	k.l.SetConfig(k.cfg)
 	maps.DeleteFunc(k.written, func(_ Offset, text string) bool {
 		key, _, _ := strings.Cut(text, "=")
@@ -54,7 +55,7 @@ func (k *keyedLog) checkFiles(l *storage.Log, disk *vfs.Mem, when string) {
 	k.t.Helper()
 	for _, name := range storagetest.FileNames(disk, l.Dir()) {
 		content, err := vfs.ReadFile(disk, l.Dir()+"/"+name)
-		if l.ErasurePending() || !strings.Contains(name, logfile.LogSuffix) || errors.Is(err, os.ErrNotExist) {
+		if l.FilterPending() || !strings.Contains(name, logfile.LogSuffix) || errors.Is(err, os.ErrNotExist) {
 			continue
 		}
 		storagetest.Must(k.t, err)
@@ -81,15 +82,15 @@ func TestEraseModel(t *testing.T) {
 			case 0:
 				k.request(&requests, fmt.Sprint("k", k.rng.IntN(12)), fmt.Sprint("k", k.rng.IntN(12)))
 			case 1:
-				if storagetest.Must(t, Erase(t.Context(), k.l, nil)); k.l.ErasurePending() {
+				if storagetest.Must(t, ApplyFilter(t.Context(), k.l, nil)); k.l.FilterPending() {
 					t.Fatalf("%s: the erasure is still pending", when)
 				}
 			case 2:
-				producers, pending := k.l.Producers(), k.l.ErasurePending()
+				producers, pending := k.l.Producers().All(), k.l.FilterPending()
 				k.l.Abandon()
 				k.l = storagetest.Open(t, k.mem, k.cfg)
 				for _, want := range producers {
-					if got, _ := k.l.Producer(want.ProducerID); got.LastSequence != want.LastSequence || k.l.ErasurePending() != pending {
+					if got, _ := k.l.Producers().Get(want.ProducerID); got.LastSequence != want.LastSequence || k.l.FilterPending() != pending {
 						t.Fatalf("%s: a restart changed %+v to %+v, or whether the erasure is pending", when, want, got)
 					}
 				}
@@ -118,7 +119,7 @@ func TestEraseCrash(t *testing.T) {
 			k.write(25)
 			k.request(new([]*erasure.Request), "k1", "k2")
 			k.mem.CrashAfter(n)
-			if crashed = Erase(t.Context(), k.l, nil) != nil; !crashed && n < 20 {
+			if crashed = ApplyFilter(t.Context(), k.l, nil) != nil; !crashed && n < 20 {
 				t.Fatalf("an erasure took %d operations", n)
 			}
 			k.l.Abandon()
@@ -127,7 +128,7 @@ func TestEraseCrash(t *testing.T) {
 				l := storagetest.Open(t, disk, k.cfg)
 				k.checkErased(l, when)
 				k.checkFiles(l, disk, when)
-				storagetest.Must(t, Erase(t.Context(), l, nil))
+				storagetest.Must(t, ApplyFilter(t.Context(), l, nil))
 				k.checkErased(l, when+", erased again")
 				k.checkFiles(l, disk, when+", erased again")
 				l.Abandon()
@@ -146,7 +147,7 @@ func TestFollowerWritesNoErasedRecord(t *testing.T) {
 	disk := storagetest.NewMem(t)
 	follower := storagetest.Open(t, disk, k.cfg)
 	defer follower.Abandon()
-	storagetest.Must(t, Erase(t.Context(), follower, nil))
+	storagetest.Must(t, ApplyFilter(t.Context(), follower, nil))
 	for _, s := range k.l.LogSegments() {
 		storagetest.EachEntry(t, s, func(e record.Entry) error { return storagetest.ErrOf(follower.AppendAsFollower(e)) })
 	}
@@ -169,13 +170,13 @@ func TestEraseRewritesOnlyWhatItMust(t *testing.T) {
 	usage, err := k.mem.Usage(k.l.Dir())
 	storagetest.Must(t, err)
 	k.mem.SetCapacity(usage.Total - usage.Usable + 100)
-	if err := Erase(t.Context(), k.l, nil); !errors.As(err, new(*storage.DiskFullError)) || k.l.Err() != nil || !k.l.ErasurePending() {
+	if err := ApplyFilter(t.Context(), k.l, nil); !errors.As(err, new(*storage.DiskFullError)) || k.l.Err() != nil || !k.l.FilterPending() {
 		t.Fatalf("on a full disk: %v", err)
 	}
 	k.checkErased(k.l, "on a full disk")
 
 	k.mem.SetCapacity(usage.Total)
-	storagetest.Must(t, Erase(t.Context(), k.l, nil))
+	storagetest.Must(t, ApplyFilter(t.Context(), k.l, nil))
 	if changed := slices.DeleteFunc(slices.Clone(k.l.LogSegments()), func(s *storage.Segment) bool { return slices.Contains(before, s) }); len(changed) != 1 || len(before) < 4 {
 		t.Fatalf("%d of %d segments were rewritten", len(changed), len(before))
 	}
@@ -190,10 +191,10 @@ func TestEraseGoesOnPastACorruptSegment(t *testing.T) {
 	first := k.l.LogSegments()[0]
 	f, err := k.mem.OpenFile(k.l.Dir()+"/"+first.FileName(), os.O_RDWR, 0)
 	storagetest.Must(t, err, storagetest.ErrOf(f.WriteAt(bytes.Repeat([]byte{0xAA}, 4), record.HeaderSize)), f.Close())
-	if err := Erase(t.Context(), k.l, nil); !errors.As(err, new(*erasure.CorruptError)) || !k.l.ErasurePending() {
+	if err := ApplyFilter(t.Context(), k.l, nil); !errors.As(err, new(*batchfile.CorruptError)) || !k.l.FilterPending() {
 		t.Fatalf("got %v", err)
 	}
-	if n, err := CountErased(k.l, k.cfg.Erasure.Filter(k.l.Partition().Partition)); n != 0 || err == nil {
+	if n, err := CountFiltered(k.l, erasure.Of(k.l).Filter(k.l.Partition().Partition)); n != 0 || err == nil {
 		t.Fatalf("a scan finds %d records, and %v", n, err)
 	}
 }
@@ -219,10 +220,10 @@ func BenchmarkErase(b *testing.B) {
 						linkDir(b, from, o.Dir)
 						l, err := storage.OpenLog(o)
 						storagetest.Must(b, err)
-						o.Config.Erasure = erasure.NewSet(storagetest.EraseRequest(l, keys...))
+						o.Config.Filter = erasure.NewSet(storagetest.EraseRequest(l, keys...)).BatchFilter()
 						l.SetConfig(o.Config)
 						b.StartTimer()
-						storagetest.Must(b, Erase(b.Context(), l, nil))
+						storagetest.Must(b, ApplyFilter(b.Context(), l, nil))
 						b.StopTimer()
 						storagetest.Must(b, l.Close(), os.RemoveAll(o.Dir))
 						b.StartTimer()
@@ -255,7 +256,7 @@ func TestAFollowerThatWaitsForTheLockFiltersAgain(t *testing.T) {
 			return nil
 		}), <-appended)
 		count := func(l *storage.Log) int64 {
-			n, err := CountErased(l, l.Erasure().Filter(l.Partition().Partition))
+			n, err := CountFiltered(l, erasure.Of(l).Filter(l.Partition().Partition))
 			storagetest.Must(t, err)
 			return n
 		}

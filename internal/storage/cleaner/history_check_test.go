@@ -106,7 +106,7 @@ func (h *history) checkProducers() {
 	}
 	for id, p := range h.producers {
 		unused := p == historyProducer{}
-		if got, _ := h.log.Producer(int64(id)); !unused && (got.ProducerEpoch != p.epoch || got.LastSequence != p.sequence-1) {
+		if got, _ := h.log.Producers().Get(int64(id)); !unused && (got.ProducerEpoch != p.epoch || got.LastSequence != p.sequence-1) {
 			h.violation("producer %d has the state %+v, and not %+v", id, got, p)
 		}
 	}

@@ -178,16 +178,6 @@ func (f *Filter) Batches(batches []byte) (_ []byte, changed bool) {
 	return append(out, batches[copied:]...), true
 }
 
-// A CorruptError is a batch of a file with a wrong checksum or length.
-type CorruptError struct {
-	Pos int64
-	Err error
-}
-
-func (e *CorruptError) Error() string {
-	return fmt.Sprintf("the batch at position %d is corrupt: %v", e.Pos, e.Err)
-}
-
 var errStop = errors.New("the walk was stopped")
 
 // walk calls each with the valid batches of a file, until it returns false or an error.
@@ -210,7 +200,7 @@ func (f *Filter) walk(file io.ReaderAt, size int64, each func(record.Entry) (mor
 		return nil
 	})
 	if fault != nil && fault != errStop {
-		return &CorruptError{pos, fault}
+		return &batchfile.CorruptError{Pos: pos, Err: fault}
 	}
 	return cmp.Or(failed, err)
 }

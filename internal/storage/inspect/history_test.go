@@ -1,4 +1,4 @@
-package inspect
+package inspect_test
 
 import (
 	"bytes"
@@ -6,16 +6,21 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/inspect"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
+
+type Offset = storage.Offset
 
 const historyRetentionMs, historyStepMs = 100_000, 5000
 
@@ -38,14 +43,16 @@ type modelRecord struct {
 
 type historyReplica struct {
 	*storage.Log
-	disk      *vfs.Mem
-	overrides []storage.Event
+	disk        *vfs.Mem
+	diskFilling atomic.Bool
+	overrides   []storage.Event
 }
 
 func secret(offset int) []byte { return fmt.Appendf(nil, "<record %d>", offset) }
 
 func (h *history) start(r *historyReplica, logStart Offset, clean bool) *historyReplica {
 	o := storagetest.Options(r.disk, h.cfg)
+	o.DiskFilling = &r.diskFilling
 	o.LogStart, o.Clean, o.Events = logStart, clean, func(e storage.Event) {
 		if e.Kind == storage.EventHoldOverridden {
 			r.overrides = append(r.overrides, e)
@@ -108,12 +115,12 @@ func (h *history) replicate() {
 // retain runs a retention check, which must do what was explained before it (I2).
 func (h *history) retain(r *historyReplica) {
 	hw := r.EndOffset()
-	report := Retention(r.Log, nil, h.cfg, hw, 0)
-	storagetest.Must(h, r.ExpireRecords(hw))
-	deleted, err := r.DeleteOldSegments(hw)
+	report := inspect.Retention(r.Log, nil, h.cfg, hw, 0)
+	storagetest.Must(h, r.Retention().ExpireRecords(hw))
+	deleted, err := r.Retention().DeleteOldSegments(hw)
 	storagetest.Must(h, err)
 	synctest.Wait()
-	explained := slices.IndexFunc(append(report.Segments, SegmentReport{}), func(s SegmentReport) bool { return s.DeletedBy == nil })
+	explained := slices.IndexFunc(append(report.Segments, inspect.SegmentReport{}), func(s inspect.SegmentReport) bool { return s.DeletedBy == nil })
 	if deleted != explained || report.Exact != nil && report.Exact.NextStart != r.StartOffset() {
 		h.Fatalf("%d segments were deleted and the log starts at %d, but the report was %+v", deleted, r.StartOffset(), report)
 	}
@@ -148,13 +155,14 @@ func (h *history) checkExact(r *historyReplica) {
 
 func (h *history) checkHold(r *historyReplica) {
 	read, filling := Offset(-1), h.IntN(30) == 0
-	r.SetDiskFilling(filling)
-	if r.SetGroupOffsets(nil); r == h.leader {
-		offsets := []storage.GroupOffset{{Group: "a", Committed: h.committed[0]}, {Group: "b", Committed: h.committed[1]}}
+	r.diskFilling.Store(filling)
+	rule := h.cfg.Floor.(hold.Rule)
+	if rule.Offsets.Set(nil); r == h.leader {
+		offsets := []hold.GroupOffset{{Group: "a", Committed: h.committed[0]}, {Group: "b", Committed: h.committed[1]}}
 		if read = min(h.committed[0], h.committed[1]); h.IntN(5) == 0 {
 			read, offsets = -1, offsets[1:]
 		}
-		r.SetGroupOffsets(offsets)
+		rule.Offsets.Set(map[*storage.Log][]hold.GroupOffset{r.Log: offsets})
 	}
 	now, segments, after, start := time.Now().UnixMilli(), r.Segments(), r.Size(), r.StartOffset()
 	want, lost := start, false
@@ -165,7 +173,7 @@ func (h *history) checkHold(r *historyReplica) {
 		}
 		after -= s.Bytes
 		age, unread := now-s.LargestTimestamp, end > max(read, start)
-		capped := r == h.leader && (age > h.cfg.HoldMaxMs || after >= h.cfg.HoldMaxBytes)
+		capped := r == h.leader && (age > rule.MaxMs || after >= rule.MaxBytes)
 		if end > start && (age <= historyRetentionMs || unread && !capped && !filling) {
 			break
 		}
@@ -236,7 +244,7 @@ func TestExactRetentionHistories(t *testing.T) {
 
 func TestRetentionHoldHistories(t *testing.T) {
 	runHistories(t, func(h *history) func(*historyReplica) {
-		h.cfg.HoldGroups, h.cfg.HoldMaxMs, h.cfg.HoldMaxBytes = "a,b", historyRetentionMs*(2+h.Int64N(3)), 1000<<h.IntN(5)
+		h.cfg.Floor = hold.Rule{Groups: "a,b", MaxMs: historyRetentionMs * (2 + h.Int64N(3)), MaxBytes: 1000 << h.IntN(5), Offsets: new(hold.Offsets)}
 		h.cfg.SegmentBytes, h.aheadMs = 500, 20_000
 		return h.checkHold
 	})

@@ -51,7 +51,15 @@ type RetentionReport struct {
 	Age           AgeBounds       `json:"age"`
 	Remote        *RemoteStatus   `json:"remote,omitempty"`
 	Exact         *ExactReport    `json:"exact,omitempty"`
-	Hold          *HoldReport     `json:"hold,omitempty"`
+	Floor         any             `json:"hold,omitempty"` // set by FloorRule.Explain
+}
+
+// A FloorRule is a storage.FloorRule that can explain itself.
+type FloorRule interface {
+	// Explain takes back the deletions of r that the log's floor prevents, and sets r.Floor.
+	Explain(r *RetentionReport, l *storage.Log, diskFilling bool)
+	// Extend adds what the floor can keep to the bounds of retention.ms.
+	Extend(b *AgeBounds, retentionMs int64)
 }
 
 // An ExactReport says what retention.exact does at the next check.
@@ -69,17 +77,18 @@ type AgeBounds struct {
 
 // A retentionState is what explaining retention needs to know.
 type retentionState struct {
-	partition storage.TopicPartition
-	now       int64
-	cfg       storage.Config
-	start     Offset
-	end       Offset
-	hw        Offset
-	checkMs   int64 // log.retention.check.interval.ms
-	segments  []storage.SegmentInfo
-	expired   Offset // see storage.Log.FirstUnexpired
-	searchErr error  // of that search
-	hold      storage.Hold
+	partition   storage.TopicPartition
+	now         int64
+	cfg         storage.Config
+	start       Offset
+	end         Offset
+	hw          Offset
+	checkMs     int64 // log.retention.check.interval.ms
+	segments    []storage.SegmentInfo
+	expired     Offset // see storage.Log.FirstUnexpired
+	searchErr   error  // of that search
+	log         *storage.Log
+	diskFilling bool
 }
 
 // explainRetention says which rules keep each segment. It mirrors the retention policies of package storage. keeps I2
@@ -136,7 +145,7 @@ func explainRetention(s retentionState) RetentionReport {
 			}
 			if s.cfg.RetentionMs >= 0 {
 				value := fmt.Sprint(s.cfg.RetentionMs)
-				due := saturatingAdd(g.LargestTimestamp, s.cfg.RetentionMs)
+				due := SaturatingAdd(g.LargestTimestamp, s.cfg.RetentionMs)
 				switch {
 				case due < s.now:
 					deleteBy("retention.ms", value, "its newest record is %s old",
@@ -189,14 +198,14 @@ func explainRetention(s retentionState) RetentionReport {
 			r.Exact.Says = fmt.Sprintf("offsets %d to %d have expired, and cannot be read after the next check", s.start, s.expired-1)
 		}
 	}
-	if len(s.hold.Groups) > 0 {
-		explainHold(&r, s.hold)
+	if rule, ok := s.cfg.Floor.(FloorRule); ok {
+		rule.Explain(&r, s.log, s.diskFilling)
 	}
 	return r
 }
 
-// saturatingAdd returns a+b, limited so that adding 1 cannot overflow.
-func saturatingAdd(a, b int64) int64 {
+// SaturatingAdd returns a+b, limited so that adding 1 cannot overflow.
+func SaturatingAdd(a, b int64) int64 {
 	if b > 0 && a > math.MaxInt64-b-1 {
 		return math.MaxInt64 - 1
 	}
@@ -231,7 +240,7 @@ func ageBounds(c *storage.Config, checkMs int64) AgeBounds {
 		slackMs = 2 * c.ExactStepMs()
 		slack = units.FormatAge(slackMs) + " under " + storage.ExactKey
 	}
-	b := AgeBounds{Least: c.RetentionMs, Most: saturatingAdd(saturatingAdd(c.RetentionMs, slackMs), max(checkMs, 0))}
+	b := AgeBounds{Least: c.RetentionMs, Most: SaturatingAdd(SaturatingAdd(c.RetentionMs, slackMs), max(checkMs, 0))}
 	b.Says = fmt.Sprintf("a record is kept for at least %s (retention.ms) and is deleted after at most %s",
 		units.FormatAge(b.Least), units.FormatAge(b.Most))
 	if checkMs >= 0 {
@@ -239,12 +248,8 @@ func ageBounds(c *storage.Config, checkMs int64) AgeBounds {
 	} else {
 		b.Says += " (retention.ms + " + slack + "), at the next retention check"
 	}
-	if c.Holds() {
-		unread := int64(-1)
-		if b.Says += "; an unread one stays until a cap of " + storage.HoldGroupsKey + " is reached"; c.HoldMaxMs >= 0 {
-			unread = saturatingAdd(b.Most, max(c.HoldMaxMs-c.RetentionMs, 0))
-		}
-		b.Most = unread
+	if rule, ok := c.Floor.(FloorRule); ok {
+		rule.Extend(&b, c.RetentionMs)
 	}
 	if c.RetentionBytes >= 0 {
 		b.Least = 0
@@ -261,11 +266,11 @@ func AgeBoundsOf(c storage.Config, checkMs int64) AgeBounds { return ageBounds(&
 func Retention(l *storage.Log, tiers *Tiers, cfg storage.Config, hw Offset, checkMs int64) RetentionReport {
 	s := retentionState{
 		partition: l.Partition(), now: time.Now().UnixMilli(), cfg: cfg, start: l.StartOffset(), end: l.EndOffset(),
-		hw: hw, checkMs: checkMs, segments: l.Segments(), hold: l.HoldUnder(&cfg),
+		hw: hw, checkMs: checkMs, segments: l.Segments(), log: l, diskFilling: l.Retention().DiskFilling(),
 	}
-	s.expired, s.searchErr = l.FirstUnexpired(&cfg, hw, s.now)
+	s.expired, s.searchErr = l.Retention().FirstUnexpired(&cfg, hw, s.now)
 	if tiers == nil {
 		return explainRetention(s)
 	}
-	return explainTiers(s, tiers, l.ConfirmedEnd())
+	return explainTiers(s, tiers, l.Remote().ConfirmedEnd())
 }

@@ -46,8 +46,8 @@ func explainTiers(s retentionState, tiers *Tiers, confirmed Offset) RetentionRep
 	local := s
 	local.cfg.Delete = true
 	local.cfg.RetentionMs, local.cfg.RetentionBytes = s.cfg.LocalRetentionMs, s.cfg.LocalRetentionBytes
-	local.cfg.RetentionExact, local.hold, local.expired = false, storage.Hold{}, 0
-	s.hold.DiskFilling = s.hold.DiskFilling && len(remote) == 0 // deleting remote segments frees no disk
+	local.cfg.RetentionExact, local.cfg.Floor, local.expired = false, nil, 0
+	s.diskFilling = s.diskFilling && len(remote) == 0 // deleting remote segments frees no disk
 	s.segments = slices.Concat(remote, s.segments)
 	r := explainRetention(s)
 	if r.Remote = status; r.Exact != nil && len(remote) > 0 {

@@ -145,7 +145,7 @@ func watermark(h *managedLog) (Offset, bool) {
 // logStart returns a log's entry for the log start offset checkpoint. A start that a file name shows needs none.
 func logStart(h *managedLog) (Offset, bool) {
 	start := h.log.StartOffset()
-	if start == 0 || h.log.SegmentsShowStart() {
+	if start == 0 || h.log.Lifecycle().SegmentsShowStart() {
 		return 0, false
 	}
 	return start, true
@@ -165,7 +165,7 @@ func (m *Manager) applyRetention(ctx context.Context) {
 		if h.expired.Swap(false) {
 			expired[h.dir] = append(expired[h.dir], h.tp)
 		}
-		if h.log.Exact() && h.dir.offline() == nil {
+		if h.log.Retention().Exact() && h.dir.offline() == nil {
 			unsaved[h.dir] = true
 		}
 	}
@@ -187,13 +187,12 @@ func (m *Manager) retainLog(h *managedLog) {
 	if !ok || h.log.Err() != nil {
 		return
 	}
-	if err := h.log.ExpireRecords(hw); err != nil {
+	if err := h.log.Retention().ExpireRecords(hw); err != nil {
 		m.log.Error("could not apply retention.exact", "partition", h.tp.String(), "error", err)
 	}
 	if m.cleaner.Busy(h.tp) {
 		return
 	}
-	h.log.SetDiskFilling(h.dir.disk.low.Load())
 	// A tiered log's segments do not show its start offset. With an old checkpoint, deleting segments that have no copy
 	// would leave a gap.
 	if h.log.Tiered() && h.dir.savedStart(h) < h.log.StartOffset() {
@@ -201,11 +200,11 @@ func (m *Manager) retainLog(h *managedLog) {
 			m.log.Error("checkpoint write failed", "directory", h.dir.path, "error", err)
 		}
 	}
-	deleted, err := h.log.DeleteOldSegments(hw)
+	deleted, err := h.log.Retention().DeleteOldSegments(hw)
 	if err != nil {
 		m.log.Error("could not delete old segments", "partition", h.tp.String(), "error", err)
 	}
-	if deleted > 0 && h.log.Exact() {
+	if deleted > 0 && h.log.Retention().Exact() {
 		h.expired.Store(true)
 	}
 }
@@ -222,6 +221,6 @@ func (m *Manager) expireProducers(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		h.log.ExpireProducers()
+		h.log.Producers().Expire()
 	}
 }

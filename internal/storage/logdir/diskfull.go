@@ -85,18 +85,18 @@ func (m *Manager) watchDisks(context.Context) {
 		if d.offline() == nil {
 			m.sampleGrowth(d)
 			m.watchDisk(d, true)
-			m.overrideHolds(d)
+			m.overrideFloors(d)
 		}
 	}
 }
 
-// overrideHolds applies retention to the logs with a hold if their disk is low, since the next check may come too late.
-func (m *Manager) overrideHolds(d *dataDir) {
+// overrideFloors applies retention to the logs with a floor if their disk is low, since the next check may come too late.
+func (m *Manager) overrideFloors(d *dataDir) {
 	if !d.disk.low.Load() {
 		return
 	}
 	for _, h := range m.logsIn(d, nil) {
-		if cfg := h.log.Config(); cfg.Holds() {
+		if h.log.Config().Floor != nil {
 			m.retainLog(h)
 		}
 	}

@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -94,9 +95,29 @@ func TestLoadingOldRecordsDoesNotRollForEachStep(t *testing.T) {
 	})
 }
 
-func TestLowDiskOverridesAHold(t *testing.T) {
+// A floorAt keeps the records from an offset on, unless the disk is filling.
+type floorAt Offset
+
+type testFloor struct {
+	from    Offset
+	filling bool
+}
+
+func (f floorAt) FloorOf(_ *storage.Log, filling bool) storage.Floor {
+	return testFloor{Offset(f), filling}
+}
+
+func (f testFloor) Keeps(end Offset, _, _ int64) (bool, string) {
+	return end > f.from && !f.filling, "filling"
+}
+
+func (f testFloor) Overridden(end Offset, override string) string {
+	return fmt.Sprintf("%s: offsets %d to %d", override, f.from, end-1)
+}
+
+func TestLowDiskOverridesAFloor(t *testing.T) {
 	w := cleaning(t, func(c *storage.Config) {
-		c.Delete, c.RetentionMs, c.HoldGroups, c.HoldMaxMs = true, 1000, "g", testHour
+		c.Delete, c.RetentionMs, c.Floor = true, 1000, floorAt(3)
 	})
 	w.o.Disk = DiskOptions{WatermarkBytes: 100_000, CheckMs: 1000}
 	var events storage.EventRing
@@ -108,7 +129,6 @@ func TestLowDiskOverridesAHold(t *testing.T) {
 		defer m.Abort()
 		l := created(t, m, "plain")
 		fill(t, l, 10)
-		l.SetGroupOffsets([]storage.GroupOffset{{Group: "g", Committed: 3}})
 		time.Sleep(time.Minute)
 		m.watchDisks(t.Context())
 		if m.applyRetention(t.Context()); l.StartOffset() != 0 {
@@ -117,7 +137,7 @@ func TestLowDiskOverridesAHold(t *testing.T) {
 		defer fillDisk(t, w, 150_000).Close()
 		m.watchDisks(t.Context())
 		got := events.Last(2, func(e *storage.Event) bool { return e.Kind == storage.EventHoldOverridden })
-		want := `the disk is almost full: offsets 3 to 9 are deleted, although they are held for "g"`
+		want := "filling: offsets 3 to 9"
 		if l.StartOffset() != 10 || m.DiskStates()[0].Full || len(got) != 1 || got[0].Cause != want {
 			t.Errorf("the log starts at %d, with the events %v", l.StartOffset(), got)
 		}

@@ -15,7 +15,6 @@ func (m *Manager) ExplainRetention(tp TopicPartition, tiers func(*storage.Log) *
 	}
 	m.refreshWatermark(h)
 	hw, _ := watermark(h)
-	h.log.SetDiskFilling(h.dir.disk.low.Load())
 	r := inspect.Retention(h.log, tiers(h.log), h.log.Config(), hw, m.o.RetentionCheckMs)
 	return &r
 }

@@ -332,7 +332,7 @@ func TestErasurePurgesTheJournal(t *testing.T) {
 		if !w.journalHas("secret") {
 			t.Fatal("the journal lacks the record before the erasure")
 		}
-		storagetest.Must(t, rewrite.FinishErasure(set))
+		storagetest.Must(t, rewrite.FinishFilter(set))
 		if w.cutPower(); w.journalHas("secret") {
 			t.Error("the journal has the record after the erasure")
 		}
@@ -416,7 +416,7 @@ func TestLogThatCannotOpenKeepsItsEntries(t *testing.T) {
 func TestFailedLogIsReplayedWhenItReopens(t *testing.T) {
 	durable(t, func(t *testing.T, w *world, l *storage.Log) {
 		w.produce(l, "first", "second")
-		l.Fail(syscall.EIO)
+		l.Lifecycle().Fail(syscall.EIO)
 		w.change(l.Dir()+"/00000000000000000000.log", func([]byte) []byte { return nil }) // the pages were evicted
 		if !w.manager.reopenFailed(w.manager.dirs[0], foundDir{"orders-0", l.Partition()}, nil) {
 			t.Fatal(w.said())
@@ -462,7 +462,7 @@ func TestFailedLogDoesNotFailItsDirectoryThroughAPurge(t *testing.T) {
 		defer m.Abort()
 		w.produce(l, "kept")
 		w.produce(deleted, "deleted")
-		l.Fail(syscall.EIO)
+		l.Lifecycle().Fail(syscall.EIO)
 		storagetest.Must(t, m.DeleteLog(deleted.Partition()))
 		time.Sleep(61 * time.Second)
 		if err := m.Dirs()[0].Err; err != nil || !w.journalHas("kept") {

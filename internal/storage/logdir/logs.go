@@ -193,6 +193,7 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 		SyncParent:    d.syncNames,
 		Journal:       d.journal.Load(),
 		DiskFull:      &d.disk.full,
+		DiskFilling:   &d.disk.low,
 		Events:        m.o.Events,
 		FlushSlots:    m.flushSlots,
 		Failed:        func() { m.prober.logFailed(tp) },
@@ -397,7 +398,7 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 				return err
 			}
 		}
-		if err := held.log.MarkDeleted(path.Join(d.path, name)); err != nil {
+		if err := held.log.Lifecycle().MarkDeleted(path.Join(d.path, name)); err != nil {
 			return err
 		}
 	case failed.err != nil:

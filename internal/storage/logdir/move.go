@@ -170,8 +170,10 @@ func (m *Manager) finishMove(v *move) error {
 	}
 	deleted, committed := logfile.FormatDirName(tp, logfile.DirDeleted), false
 	err := v.copy.Load().Finish(storage.Relocation{
-		LogDir: storage.LogDir{SyncParent: v.to.syncNames, DiskFull: &v.to.disk.full, Journal: v.to.journal.Load()},
-		Dir:    path.Join(v.to.path, tp.String()),
+		LogDir: storage.LogDir{
+			SyncParent: v.to.syncNames, DiskFull: &v.to.disk.full, DiskFilling: &v.to.disk.low, Journal: v.to.journal.Load(),
+		},
+		Dir: path.Join(v.to.path, tp.String()),
 		Prepare: func(storage.View) error {
 			v.to.inherit(old)
 			if err := cmp.Or(v.to.offline(), m.writeCheckpoints(v.to)); err != nil {

@@ -17,7 +17,7 @@ var subsystems = [][]string{
 	{"node"},
 	{"webconsole"},
 	{"api", "admin", "backup"},
-	{"share", "serde"},
+	{"share", "serde", "hold"},
 	{"coordinator", "tiered"},
 	{"cluster"},
 	{"replica"},

@@ -123,7 +123,7 @@ func (w *workload) endTransactionChecked(p *producer, commit bool, topics ...str
 		if w.awaitCompletion(broker, ended) {
 			for _, watch := range markers {
 				watch.expect("the marker of "+*ended.transaction, func(log *storage.Log) bool {
-					known, _ := log.Producer(ended.id)
+					known, _ := log.Producers().Get(ended.id)
 					return known.ProducerEpoch >= ended.epoch
 				})
 			}

@@ -41,7 +41,7 @@ func (s *schedule) checkReplicas() {
 func (s *schedule) checkReplica(id int32, topic string) []stored {
 	p, log := s.replica(id, topic), s.logOf(id, topic)
 	for i, r := range log {
-		if epoch := p.Log().EpochAt(storage.Offset(r.offset)); epoch != r.epoch {
+		if epoch := p.Log().Epochs().At(storage.Offset(r.offset)); epoch != r.epoch {
 			s.t.Fatalf("SAFETY: %s: the epoch cache of broker %d has epoch %d for %+v", topic, id, epoch, r)
 		}
 		committed := r.offset < int64(p.HighWatermark())
@@ -109,11 +109,11 @@ func (c *cluster) checkProducers(id int32, log *storage.Log, records []stored) {
 	}
 	delete(last, plain.id)
 	for producer, r := range last {
-		if got, ok := log.Producer(producer); !ok || got.ProducerEpoch != r.producerEpoch || got.LastSequence != r.sequence {
+		if got, ok := log.Producers().Get(producer); !ok || got.ProducerEpoch != r.producerEpoch || got.LastSequence != r.sequence {
 			c.t.Fatalf("SAFETY: %s: broker %d has the producer state %+v after %+v", topic, id, got, r)
 		}
 	}
-	if n := len(log.Producers()); n != len(last) {
+	if n := len(log.Producers().All()); n != len(last) {
 		c.t.Fatalf("SAFETY: %s: broker %d knows %d producers, but its log has %d", topic, id, n, len(last))
 	}
 	stable := log.EndOffset()

@@ -11,7 +11,7 @@ import (
 
 // EraseRequest returns a request to erase keys up to the end of a log.
 func EraseRequest(l *storage.Log, keys ...string) *erasure.Request {
-	end := erasure.Position{Epoch: l.LatestEpoch(), Offset: l.EndOffset()}
+	end := erasure.Position{Epoch: l.Epochs().Latest(), Offset: l.EndOffset()}
 	r := &erasure.Request{ID: strings.ToLower(rand.Text()), Salt: "salt", Ends: slices.Repeat([]erasure.Position{end}, int(l.Partition().Partition)+1)}
 	for _, key := range keys {
 		d := erasure.DigestOf(r.Salt, []byte(key))

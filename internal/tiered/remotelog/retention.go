@@ -30,15 +30,21 @@ func (l *Log) expire(locked storage.Locked) error {
 	for _, s := range infos {
 		size += s.Bytes
 	}
-	hold, override := l.local.Hold(), ""
-	hold.DiskFilling = false // deleting remote segments frees no disk
+	var floor storage.Floor
+	if cfg.Floor != nil {
+		floor = cfg.Floor.FloorOf(l.local, false) // deleting remote segments frees no disk
+	}
+	override := ""
 	for i, s := range infos {
 		size -= s.Bytes
 		age, end := time.Now().UnixMilli()-s.LargestTimestamp, start
 		if i+1 < len(infos) {
 			end = infos[i+1].BaseOffset
 		}
-		held, why := hold.Keeps(end, age, size)
+		held, why := false, ""
+		if floor != nil {
+			held, why = floor.Keeps(end, age, size)
+		}
 		if !held && cfg.RetentionBytes >= 0 && size >= cfg.RetentionBytes {
 			cause, override = "retention.bytes", why
 		} else if !held && cfg.RetentionMs >= 0 && age > cfg.RetentionMs {
@@ -48,7 +54,7 @@ func (l *Log) expire(locked storage.Locked) error {
 			break
 		}
 	}
-	locked.ReportOverride(hold, start, override)
+	locked.ReportOverride(floor, start, override)
 	return locked.RaiseStart(start, cause)
 }
 

@@ -79,7 +79,7 @@ func newUpload(log *storage.Log, locked storage.Locked, s *storage.Segment) (_ *
 	u.History = log.Epochs().Below(u.End)
 	first := max(u.Base, log.StartOffset())
 	later := u.History[len(u.History.Below(first+1)):]
-	u.Epochs = append(storage.EpochHistory{{Epoch: log.EpochAt(first), StartOffset: u.Base}}, later...)
+	u.Epochs = append(storage.EpochHistory{{Epoch: log.Epochs().At(first), StartOffset: u.Base}}, later...)
 	for t := range locked.AbortedTxns(u.Base, u.End) {
 		u.Index.Aborted = append(u.Index.Aborted, Abort{t.ProducerID, t.FirstOffset, t.LastOffset})
 	}
@@ -140,6 +140,6 @@ func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 func Replacement(log *storage.Log, set *erasure.Set, s *Segment, content *io.SectionReader, aborted []Abort, atEnd storage.RemoteStart) *Upload {
 	u := &Upload{Segment: *s, Content: content, Index: Index{Aborted: aborted}, History: atEnd.Epochs, ProducerSnapshot: atEnd.ProducerSnapshot, log: log}
 	u.Bytes = content.Size()
-	u.outdated = func() bool { return log.Err() != nil || log.Erasure().Fingerprint() != set.Fingerprint() }
+	u.outdated = func() bool { return log.Err() != nil || erasure.Of(log).Fingerprint() != set.Fingerprint() }
 	return u
 }

@@ -82,7 +82,7 @@ func transactionOf(l ledLog, e record.Entry) (string, error) {
 	}
 	b := e.Batch()
 	// In this order, a transaction that is aborted in between counts as one or the other.
-	if p, ok := l.Producer(b.ProducerID()); ok && p.CurrentTxnStart >= 0 && p.CurrentTxnStart <= b.BaseOffset() {
+	if p, ok := l.Producers().Get(b.ProducerID()); ok && p.CurrentTxnStart >= 0 && p.CurrentTxnStart <= b.BaseOffset() {
 		return transactionOpen, nil
 	}
 	at := max(b.BaseOffset(), l.StartOffset())

@@ -204,7 +204,7 @@ func (l ledLog) clamp(o storage.Offset) storage.Offset {
 
 // timestampAt returns the timestamp of the first local record at or after an offset, or 0 if there is none.
 func timestampAt(l *storage.Log, offset storage.Offset) (int64, error) {
-	for e, err := range l.Entries(offset, l.EndOffset()) {
+	for e, err := range storage.Entries(l, offset, l.EndOffset()) {
 		if err != nil {
 			return 0, err
 		}

@@ -10,19 +10,22 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/erasure"
+	"github.com/quire-log/quire/internal/storage/batchfile"
 )
 
 // eventErase reports a segment that was rewritten without erased records.
 const eventErase storage.EventKind = "erase"
 
-// rewriteWait bounds how long an erasure waits for a compaction, a repair or a move.
+// rewriteWait bounds how long ApplyFilter waits for a compaction, a repair or a move.
 const rewriteWait = 5 * time.Second
 
-// Erase rewrites the segments that hold records of the log's erasure, oldest first. A segment that fails does not keep the
-// others from being rewritten. pace is erasure.Filter.Pace. storage.ErrCleaningAborted means that it should run again. keeps I7
-func Erase(ctx context.Context, l *storage.Log, pace func(bytes int) error) error {
-	set := l.Erasure() // before the view, so that the log has filtered what the view lacks
+// ApplyFilter rewrites the segments that hold records which the log's filter removes, oldest first. A segment that fails does not keep
+// the others from being rewritten. pace is that of BatchFilter.Files. storage.ErrCleaningAborted means that it should run again. keeps I7
+func ApplyFilter(ctx context.Context, l *storage.Log, pace func(bytes int) error) error {
+	filter := l.Config().Filter // before the view, so that the log has filtered what the view lacks
+	if filter == nil {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, rewriteWait)
 	defer cancel()
 	rewrite, err := l.BeginRewrite(ctx)
@@ -30,8 +33,7 @@ func Erase(ctx context.Context, l *storage.Log, pace func(bytes int) error) erro
 		return abortf("waiting for a compaction, a repair or a move: %v", err)
 	}
 	defer rewrite.End()
-	f := set.Filter(l.Partition().Partition)
-	f.Pace = pace
+	f := filter.Files(l.Partition().Partition, pace)
 	var failed error
 	for _, s := range rewrite.Segments {
 		n, err := countIn(l, rewrite.View, s, f)
@@ -48,11 +50,11 @@ func Erase(ctx context.Context, l *storage.Log, pace func(bytes int) error) erro
 	if failed != nil {
 		return failed
 	}
-	return rewrite.FinishErasure(set)
+	return rewrite.FinishFilter(filter)
 }
 
-// CountErased reads all segments of a log, and returns how many records f erases from them.
-func CountErased(l *storage.Log, f *erasure.Filter) (total int64, _ error) {
+// CountFiltered reads all segments of a log, and returns how many records f removes from them.
+func CountFiltered(l *storage.Log, f storage.FileFilter) (total int64, _ error) {
 	err := l.WithSegments(func([]*storage.Segment) (failed error) {
 		view, err := l.View()
 		if err != nil {
@@ -73,7 +75,7 @@ func CountErased(l *storage.Log, f *erasure.Filter) (total int64, _ error) {
 	return total, err
 }
 
-func countIn(l *storage.Log, v storage.View, s *storage.Segment, f *erasure.Filter) (int64, error) {
+func countIn(l *storage.Log, v storage.View, s *storage.Segment, f storage.FileFilter) (int64, error) {
 	file, err := s.Open()
 	if err != nil {
 		return 0, err
@@ -85,15 +87,15 @@ func countIn(l *storage.Log, v storage.View, s *storage.Segment, f *erasure.Filt
 }
 
 func segmentError(l *storage.Log, s *storage.Segment, err error) error {
-	if corrupt, ok := errors.AsType[*erasure.CorruptError](err); ok {
+	if corrupt, ok := errors.AsType[*batchfile.CorruptError](err); ok {
 		l.RequestScrub()
 		return fmt.Errorf("%s: %w", s.FileName(), corrupt)
 	}
 	return err
 }
 
-func rewriteWithout(l *storage.Log, rewrite storage.Rewrite, s *storage.Segment, f *erasure.Filter) error {
-	if err := l.CheckRoom(s.Size()); err != nil {
+func rewriteWithout(l *storage.Log, rewrite storage.Rewrite, s *storage.Segment, f storage.FileFilter) error {
+	if err := storage.CheckRoom(l, s.Size()); err != nil {
 		return err
 	}
 	if err := rewrite.CloseSegment(s, "the active segment holds an erased key"); err != nil {

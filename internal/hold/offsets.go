@@ -1,0 +1,30 @@
+package hold
+
+import (
+	"sync/atomic"
+
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// A GroupOffset is how far a group of retention.hold.groups has read.
+type GroupOffset struct {
+	Group     string `json:"group"`
+	Committed Offset `json:"committed"`         // -1 if it has no offset, or that is not known; it then holds everything
+	Unknown   string `json:"unknown,omitempty"` // why its coordinator did not say
+}
+
+// Offsets has the groups' offsets for each log that this broker leads. The zero value has none.
+type Offsets struct {
+	led atomic.Pointer[map[*storage.Log][]GroupOffset] // immutable
+}
+
+// Set replaces all offsets. A log that led leaves out counts as a follower. keeps I2
+func (o *Offsets) Set(led map[*storage.Log][]GroupOffset) { o.led.Store(&led) }
+
+// of returns nil for a follower.
+func (o *Offsets) of(l *storage.Log) []GroupOffset {
+	if led := o.led.Load(); led != nil {
+		return (*led)[l]
+	}
+	return nil
+}

@@ -1,0 +1,65 @@
+package storage
+
+// A FloorRule gives the floor of each log of a topic. It is immutable and comparable.
+type FloorRule interface {
+	// FloorOf may be called while the log is locked. diskFilling means that the disk needs the space of the oldest segment.
+	FloorOf(l *Log, diskFilling bool) Floor
+}
+
+// A Floor is what keeps a log's oldest segments from retention.ms and retention.bytes at one moment (I23).
+type Floor interface {
+	// Keeps reports whether a segment stays that ends at end, whose newest record has this age, and after which the log has so many
+	// bytes. If only a limit of the floor lets it go, override names that.
+	Keeps(end Offset, ageMs, bytesAfter int64) (keeps bool, override string)
+	// Overridden describes what a deletion below end takes against the floor's will, or returns "".
+	Overridden(end Offset, override string) string
+}
+
+// DiskFilling reports whether the log's disk needs the space of segments that a floor keeps.
+func (r Retention) DiskFilling() bool {
+	filling := r.log.placement.Load().DiskFilling
+	return filling != nil && filling.Load()
+}
+
+// floor returns nil if the log has none.
+func (l *Log) floor() Floor {
+	if rule := l.config.Load().Floor; rule != nil {
+		return rule.FloorOf(l, l.Retention().DiskFilling())
+	}
+	return nil
+}
+
+// ReportOverride passes an EventHoldOverridden to LogOptions.Events, if a deletion below end overrides floor, which may be nil.
+func (h Locked) ReportOverride(floor Floor, end Offset, override string) {
+	h.log.reportOverride(floor, end, override)
+}
+
+func (l *Log) reportOverride(floor Floor, end Offset, override string) {
+	if floor == nil {
+		return
+	}
+	if cause := floor.Overridden(end, override); cause != "" {
+		l.event(EventHoldOverridden, end, "%s", cause)
+	}
+}
+
+// released returns how many of the n oldest segments the floor lets go, and the last limit that overrode it.
+func (v *retentionView) released(floor Floor, n int) (_ int, override string, _ error) {
+	after := v.l.Size()
+	for i, s := range v.segments[:n] {
+		newest, err := s.LargestTimestamp()
+		if err != nil {
+			return 0, "", err
+		}
+		after -= s.size.Load()
+		keeps, why := floor.Keeps(v.end(i), v.now-newest, after)
+		if keeps {
+			return i, override, nil
+		}
+		override = why
+	}
+	return n, override, nil
+}
+
+// EventHoldOverridden is the kind of the event for a deletion that overrides a floor.
+const EventHoldOverridden EventKind = "hold-overridden"
