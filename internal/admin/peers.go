@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -33,23 +33,23 @@ const (
 
 // QueryAPI serves the routes on Kafka listeners, to other nodes and to Quire's commands.
 func (a *Server) QueryAPI() wire.API {
-	return wire.API{Key: peer.AdminKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
+	return wire.API{Key: private.AdminKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
 		if len(req.Body) > queryBytesMax {
-			return wire.Reply(peer.AdminResponse(http.StatusRequestURITooLong, []byte("the query is too long")))
+			return wire.Reply(private.AdminResponse(http.StatusRequestURITooLong, []byte("the query is too long")))
 		}
 		req.Waits()
 		req.Authorizer = a.node.Authorizer
 		defer a.throttle(req, time.Now())
 		r, err := http.NewRequestWithContext(acl.NewContext(ctx, req.Session()), http.MethodGet, string(req.Body), nil)
 		if err != nil {
-			return wire.Reply(peer.AdminResponse(http.StatusBadRequest, []byte(err.Error())))
+			return wire.Reply(private.AdminResponse(http.StatusBadRequest, []byte(err.Error())))
 		}
 		if missing := missingPermission(req.Session(), r); missing != "" {
-			return wire.Reply(peer.AdminResponse(http.StatusForbidden, []byte(missing)))
+			return wire.Reply(private.AdminResponse(http.StatusForbidden, []byte(missing)))
 		}
 		b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
 		a.ServeHTTP(b, r)
-		return wire.Reply(peer.AdminResponse(b.status, b.Bytes()))
+		return wire.Reply(private.AdminResponse(b.status, b.Bytes()))
 	}}
 }
 
@@ -98,7 +98,7 @@ func ask[T any](a *Server, r *http.Request, brokers []int32, edit func(broker in
 		slots <- struct{}{}
 		asking.Go(func() {
 			defer func() { <-slots }()
-			body, status, err := peer.ReadAdminResponse(a.node.Brokers.Request(ctx, id, peer.AdminRequest(r.URL.Path, query)))
+			body, status, err := private.ReadAdminResponse(a.node.Brokers.Request(ctx, id, private.AdminRequest(r.URL.Path, query)))
 			if err == nil && status != http.StatusOK {
 				err = errors.New(strings.TrimSpace(string(body)))
 			} else if err == nil {

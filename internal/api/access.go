@@ -3,8 +3,8 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // An access declares how an API is authorized. With an authorizer, an API without one is not served.
@@ -119,19 +119,19 @@ var accessByKey = map[kmsg.Key]access{
 	kmsg.ExpireDelegationToken:   byHandler("To be the owner or a renewer").audited(),
 	kmsg.DescribeDelegationToken: byHandler("To be the owner or a renewer, Describe on the token, or DescribeTokens on its owner"),
 
-	kmsg.Envelope:               betweenNodes,
-	kmsg.FetchSnapshot:          betweenNodes,
-	kmsg.UpdateRaftVoter:        betweenNodes,
-	kmsg.AlterPartition:         betweenNodes,
-	kmsg.BrokerRegistration:     betweenNodes,
-	kmsg.BrokerHeartbeat:        betweenNodes,
-	kmsg.AllocateProducerIDs:    betweenNodes,
-	kmsg.ControllerRegistration: betweenNodes,
-	kmsg.AssignReplicasToDirs:   betweenNodes,
-	kmsg.Key(peer.RaftKey):      betweenNodes,
-	kmsg.Key(peer.PingKey):      betweenNodes,
-	kmsg.Key(peer.LoadKey):      betweenNodes,
-	kmsg.Key(peer.ElectionKey):  betweenNodes,
+	kmsg.Envelope:                 betweenNodes,
+	kmsg.FetchSnapshot:            betweenNodes,
+	kmsg.UpdateRaftVoter:          betweenNodes,
+	kmsg.AlterPartition:           betweenNodes,
+	kmsg.BrokerRegistration:       betweenNodes,
+	kmsg.BrokerHeartbeat:          betweenNodes,
+	kmsg.AllocateProducerIDs:      betweenNodes,
+	kmsg.ControllerRegistration:   betweenNodes,
+	kmsg.AssignReplicasToDirs:     betweenNodes,
+	kmsg.Key(private.RaftKey):     betweenNodes,
+	kmsg.Key(private.PingKey):     betweenNodes,
+	kmsg.Key(private.LoadKey):     betweenNodes,
+	kmsg.Key(private.ElectionKey): betweenNodes,
 }
 
 // accessOf returns the declaration of an API on a broker listener or a controller listener.

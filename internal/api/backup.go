@@ -11,11 +11,11 @@ import (
 
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage/erasure"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 	pauseNameMax   = 64
 )
 
-// Backup handles peer.BackupKey. Every operation needs Alter on the cluster.
+// Backup handles private.BackupKey. Every operation needs Alter on the cluster.
 type Backup struct {
 	*Node
 	Replicas     Replicas
@@ -41,64 +41,64 @@ func (h *Backup) API() wire.API {
 	if h.Authorizer != nil {
 		handle = h.authorized(byHandler("Alter on the cluster"), handle)
 	}
-	return wire.API{Key: peer.BackupKey, Handle: handle}
+	return wire.API{Key: private.BackupKey, Handle: handle}
 }
 
-func backupResult(err error) peer.BackupResult {
+func backupResult(err error) private.BackupResult {
 	if err == nil {
-		return peer.BackupResult{}
+		return private.BackupResult{}
 	}
 	code, _ := errorCode(err)
-	return peer.BackupResult{Code: code, Message: err.Error()}
+	return private.BackupResult{Code: code, Message: err.Error()}
 }
 
 func (h *Backup) handle(ctx context.Context, req *wire.Request) wire.Response {
-	var resp peer.BackupResponse
+	var resp private.BackupResponse
 	req.Waits()
 	resp.BackupResult = backupResult(h.serve(ctx, req, &resp))
 	body, err := json.Marshal(resp)
 	if err != nil {
 		return wire.Close(err)
 	}
-	return wire.Reply(&peer.Private{APIKey: peer.BackupKey, Body: body})
+	return wire.Reply(&private.Message{APIKey: private.BackupKey, Body: body})
 }
 
-func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *peer.BackupResponse) error {
+func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.BackupResponse) error {
 	if !req.Allowed(acl.Alter, acl.Cluster, acl.ClusterName) {
 		return fmt.Errorf("%s needs Alter on the cluster for a backup or a restore: %w", req.Session().Principal, kerr.ClusterAuthorizationFailed)
 	}
-	var r peer.BackupRequest
+	var r private.BackupRequest
 	batches, err := r.Decode(req.Body)
 	if err != nil {
 		return fmt.Errorf("%v: %w", err, kerr.InvalidRequest)
 	}
 	img := h.Image()
 	switch {
-	case r.Op == peer.BackupDescribe:
+	case r.Op == private.BackupDescribe:
 		resp.RequestBytesMax = h.RequestBytesMax
 		for t := range img.Topics() {
-			topic := peer.BackupTopic{Name: t.Name, ID: t.ID}
+			topic := private.BackupTopic{Name: t.Name, ID: t.ID}
 			if origin, closed := img.Restoring(t); closed {
 				topic.Origin = &origin
 			}
 			resp.Topics = append(resp.Topics, topic)
 		}
-	case r.Op == peer.BackupUsers:
+	case r.Op == private.BackupUsers:
 		h.Audit.Backup(req.Session(), "read the SCRAM credentials")
 		for c := range img.ScramCredentials() {
-			resp.Users = append(resp.Users, peer.ScramCredential{
+			resp.Users = append(resp.Users, private.ScramCredential{
 				User: c.Name, Mechanism: c.Mechanism, Iterations: c.Iterations, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey,
 			})
 		}
-	case r.Op == peer.BackupPause && len(r.Pause) <= pauseNameMax:
+	case r.Op == private.BackupPause && len(r.Pause) <= pauseNameMax:
 		h.Audit.Backup(req.Session(), "pause commits for "+r.Pause)
 		return h.Transactions.PauseCommits(ctx, r.Pause)
-	case r.Op == peer.BackupResume:
+	case r.Op == private.BackupResume:
 		return h.Transactions.ResumeCommits(r.Pause)
-	case r.Op == peer.BackupRevisions:
+	case r.Op == private.BackupRevisions:
 		resp.Revisions, err = h.revisions(r.Logs)
 		return err
-	case r.Op == peer.BackupWrite:
+	case r.Op == private.BackupWrite:
 		resp.Writes = h.restore(ctx, req, img, r.Writes, batches)
 	default:
 		return fmt.Errorf("unknown backup operation %.64q: %w", r.Op, kerr.InvalidRequest)
@@ -106,7 +106,7 @@ func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *peer.Backup
 	return nil
 }
 
-func (h *Backup) revisions(logs []peer.BackupLog) (all []peer.LogRevision, _ error) {
+func (h *Backup) revisions(logs []private.BackupLog) (all []private.LogRevision, _ error) {
 	for _, l := range logs {
 		p := h.Replicas.PartitionByID(l.TopicID, l.Partition)
 		if p == nil {
@@ -120,13 +120,15 @@ func (h *Backup) revisions(logs []peer.BackupLog) (all []peer.LogRevision, _ err
 			return nil, fmt.Errorf("%s: %w", p.TopicPartition(), kerr.NotLeaderForPartition)
 		}
 		r := log.Revision()
-		all = append(all, peer.LogRevision{History: fmt.Sprintf("%s.%d", r.Opened, r.Truncations), Rewrites: r.Rewrites})
+		all = append(all, private.LogRevision{History: fmt.Sprintf("%s.%d", r.Opened, r.Truncations), Rewrites: r.Rewrites})
 	}
 	return all, nil
 }
 
 // restore appends to all partitions before it waits for the followers of any.
-func (h *Backup) restore(ctx context.Context, req *wire.Request, img *metadata.Image, writes []peer.RestoreWrite, batches [][]byte) []peer.BackupResult {
+func (h *Backup) restore(
+	ctx context.Context, req *wire.Request, img *metadata.Image, writes []private.RestoreWrite, batches [][]byte,
+) []private.BackupResult {
 	partitions, written, errs := make([]*replica.Partition, len(writes)), make([]replica.Restored, len(writes)), make([]error, len(writes))
 	var work errgroup.Group
 	work.SetLimit(restoresAtOnce)
@@ -165,7 +167,7 @@ func (h *Backup) restore(ctx context.Context, req *wire.Request, img *metadata.I
 			_, errs[i] = partitions[i].DeleteRecords(replica.Offset(w.Start))
 		}
 	}
-	results := make([]peer.BackupResult, len(writes))
+	results := make([]private.BackupResult, len(writes))
 	for i, w := range writes {
 		if errs[i] == nil && w.Seal && w.Start > 0 {
 			errs[i] = partitions[i].AwaitLogStart(ctx, replica.Offset(w.Start))
@@ -177,7 +179,7 @@ func (h *Backup) restore(ctx context.Context, req *wire.Request, img *metadata.I
 }
 
 // closedPartition finds a partition that the restore with w's origin may write.
-func (h *Backup) closedPartition(img *metadata.Image, w peer.RestoreWrite) (*replica.Partition, error) {
+func (h *Backup) closedPartition(img *metadata.Image, w private.RestoreWrite) (*replica.Partition, error) {
 	t := img.TopicByID(w.TopicID)
 	if t == nil {
 		return nil, kerr.UnknownTopicID

@@ -9,9 +9,9 @@ import (
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Controller is the handlers behind a controller listener.
@@ -51,8 +51,8 @@ func (h *Controller) Table() []wire.API {
 	}
 	// ApiVersions does not list the private APIs.
 	rows = slices.Concat(withAPIVersions(rows, h.Metadata.Node, false), []wire.API{
-		{Key: peer.RaftKey, Handle: h.handleRaft}, {Key: peer.PingKey, Handle: h.handlePing}, {Key: peer.LoadKey, Handle: h.handleLoad},
-		{Key: peer.ElectionKey, Handle: h.handleElection},
+		{Key: private.RaftKey, Handle: h.handleRaft}, {Key: private.PingKey, Handle: h.handlePing},
+		{Key: private.LoadKey, Handle: h.handleLoad}, {Key: private.ElectionKey, Handle: h.handleElection},
 	})
 	return h.Metadata.guard(rows, true)
 }
@@ -69,7 +69,7 @@ func (h *Controller) handlePing(ctx context.Context, req *wire.Request) wire.Res
 	if err != nil {
 		return wire.Close(err)
 	}
-	return wire.Reply(&peer.Private{APIKey: peer.PingKey, Body: body})
+	return wire.Reply(&private.Message{APIKey: private.PingKey, Body: body})
 }
 
 func (h *Controller) handleLoad(_ context.Context, req *wire.Request) wire.Response {
@@ -77,7 +77,7 @@ func (h *Controller) handleLoad(_ context.Context, req *wire.Request) wire.Respo
 	if err != nil {
 		return wire.Close(err)
 	}
-	return wire.Reply(&peer.Private{APIKey: peer.LoadKey, Body: body})
+	return wire.Reply(&private.Message{APIKey: private.LoadKey, Body: body})
 }
 
 func (h *Controller) handleElection(ctx context.Context, req *wire.Request) wire.Response {
@@ -85,5 +85,5 @@ func (h *Controller) handleElection(ctx context.Context, req *wire.Request) wire
 	if err != nil {
 		return wire.Close(err)
 	}
-	return wire.Reply(&peer.Private{APIKey: peer.ElectionKey, Body: body})
+	return wire.Reply(&private.Message{APIKey: private.ElectionKey, Body: body})
 }

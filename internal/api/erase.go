@@ -7,16 +7,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica/erase"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // eraseTimeout is below the client's timeout, so that it gets the cause.
 const eraseTimeout = 20 * time.Second
 
-// Erase handles peer.EraseKey, which changes nothing but removing stray directories.
+// Erase handles private.EraseKey, which changes nothing but removing stray directories.
 // A request to erase is a change of configs; see controller/erase.go.
 type Erase struct {
 	*Node
@@ -29,7 +29,7 @@ func (h *Erase) API() wire.API {
 	if h.Authorizer != nil {
 		handle = h.authorized(byHandler("Delete on the topic"), handle)
 	}
-	return wire.API{Key: peer.EraseKey, Handle: handle}
+	return wire.API{Key: private.EraseKey, Handle: handle}
 }
 
 func (h *Erase) handle(ctx context.Context, req *wire.Request) wire.Response {
@@ -49,5 +49,5 @@ func (h *Erase) handle(ctx context.Context, req *wire.Request) wire.Response {
 	if err != nil {
 		return wire.Close(err)
 	}
-	return wire.Reply(&peer.Private{APIKey: peer.EraseKey, Body: body})
+	return wire.Reply(&private.Message{APIKey: private.EraseKey, Body: body})
 }

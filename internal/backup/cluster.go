@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/private"
 )
 
 const (
@@ -139,16 +139,18 @@ func askAny[R kmsg.Response](ctx context.Context, c *Cluster, req kmsg.Request) 
 }
 
 // private sends one of Quire's own requests.
-func (c *Cluster) private(ctx context.Context, address string, r peer.BackupRequest, batches ...[]byte) (*peer.BackupResponse, error) {
+func (c *Cluster) private(
+	ctx context.Context, address string, r private.BackupRequest, batches ...[]byte,
+) (*private.BackupResponse, error) {
 	req, err := r.Encode(batches...)
 	if err != nil {
 		return nil, err
 	}
-	got, err := ask[*peer.Private](ctx, c, address, req)
+	got, err := ask[*private.Message](ctx, c, address, req)
 	if err != nil {
 		return nil, err
 	}
-	resp := &peer.BackupResponse{}
+	resp := &private.BackupResponse{}
 	if err := json.Unmarshal(got.Body, resp); err != nil {
 		return nil, fmt.Errorf("the response of %s: %w", address, err)
 	}
@@ -223,7 +225,7 @@ func (c *Cluster) newView(resp *kmsg.MetadataResponse) (*view, error) {
 func (c *Cluster) foreignBroker(ctx context.Context, v *view) (string, error) {
 	for _, address := range v.addresses() {
 		for refusals := 0; ; {
-			_, err := c.private(ctx, address, peer.BackupRequest{Op: peer.BackupDescribe})
+			_, err := c.private(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
 			if err == nil {
 				break
 			} else if !isTransient(err) {
@@ -241,12 +243,12 @@ func (c *Cluster) foreignBroker(ctx context.Context, v *view) (string, error) {
 }
 
 // describe returns all topics that a broker of Quire knows, whatever the ACLs let the client see.
-func (c *Cluster) describe(ctx context.Context, address string) (map[string]peer.BackupTopic, error) {
-	resp, err := c.private(ctx, address, peer.BackupRequest{Op: peer.BackupDescribe})
+func (c *Cluster) describe(ctx context.Context, address string) (map[string]private.BackupTopic, error) {
+	resp, err := c.private(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
 	if err != nil {
 		return nil, err
 	}
-	topics := map[string]peer.BackupTopic{}
+	topics := map[string]private.BackupTopic{}
 	for _, t := range resp.Topics {
 		topics[t.Name] = t
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
@@ -121,7 +122,7 @@ func TestPauseHoldsCommitsUntilItExpires(t *testing.T) {
 		s.commit("a", "out", 0, 0)
 		ok(t, transact(t.Context(), c, "a", 0, true))
 		for _, address := range s.Addrs() {
-			_, err := s.cluster().private(t.Context(), address, peer.BackupRequest{Op: peer.BackupPause, Pause: "p"})
+			_, err := s.cluster().private(t.Context(), address, private.BackupRequest{Op: private.BackupPause, Pause: "p"})
 			ok(t, err)
 		}
 		for _, p := range s.read("out") {
@@ -135,7 +136,7 @@ func TestPauseHoldsCommitsUntilItExpires(t *testing.T) {
 			t.Fatalf("a commit waited %v for a pause that nobody ended", waited)
 		}
 		time.Sleep(time.Second)
-		_, err := s.cluster().private(t.Context(), s.Addr(1), peer.BackupRequest{Op: peer.BackupResume, Pause: "p"})
+		_, err := s.cluster().private(t.Context(), s.Addr(1), private.BackupRequest{Op: private.BackupResume, Pause: "p"})
 		fails(t, err, "did not last")
 	})
 }
@@ -215,7 +216,7 @@ func likeOldKafka(c *Cluster) *Cluster {
 	pool := c.Pool
 	return &Cluster{Seeds: c.Seeds, Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
 		switch req.Key() {
-		case peer.BackupKey:
+		case private.BackupKey:
 			return nil, errors.New("EOF")
 		case kmsg.Metadata.Int16():
 			req = upTo{req, 9}
@@ -338,7 +339,9 @@ func TestRefusals(t *testing.T) {
 		v, err := s.cluster().view(t.Context())
 		ok(t, err)
 		fails(t, s.cluster().setState(t.Context(), map[string]*string{"backup.state.restore." + kmeta.UUID(v.topics["t"].TopicID).String(): new("x")}), "cannot be added")
-		resp, err := s.cluster().private(t.Context(), s.Addr(1), peer.BackupRequest{Op: peer.BackupWrite, Writes: []peer.RestoreWrite{{TopicID: v.topics["t"].TopicID, Seal: true, Start: 99}}})
+		resp, err := s.cluster().private(t.Context(), s.Addr(1), private.BackupRequest{
+			Op: private.BackupWrite, Writes: []private.RestoreWrite{{TopicID: v.topics["t"].TopicID, Seal: true, Start: 99}},
+		})
 		ok(t, err)
 		fails(t, errors.New(resp.Writes[0].Message), "open to clients")
 		s.Stop(1)
@@ -394,7 +397,7 @@ func TestMetricFindingsAndAudit(t *testing.T) {
 	s.pool = peer.NewPool(&peer.Dialer{Dial: s.net.DialContext, Silence: time.Minute})
 	defer s.pool.Close()
 	shows := func(path, text string) bool {
-		body, _, err := peer.ReadAdminResponse(s.pool.Request(t.Context(), s.Addr(1), peer.AdminRequest(path, nil)))
+		body, _, err := private.ReadAdminResponse(s.pool.Request(t.Context(), s.Addr(1), private.AdminRequest(path, nil)))
 		ok(t, err)
 		return strings.Contains(string(body), text)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/private"
 	_ "github.com/quire-log/quire/internal/testing/onethread"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -178,11 +179,11 @@ func (s *site) cluster() *Cluster { return &Cluster{Pool: s.pool, Seeds: s.Addrs
 
 // requestName names a request by its API, or by its operation if it is private.
 func requestName(req kmsg.Request) string {
-	p, private := req.(*peer.Private)
-	if !private {
+	p, isPrivate := req.(*private.Message)
+	if !isPrivate {
 		return kmsg.NameForKey(req.Key())
 	}
-	var r peer.BackupRequest
+	var r private.BackupRequest
 	if _, err := r.Decode(p.AppendTo(nil)); err != nil {
 		panic(err)
 	}
@@ -192,8 +193,8 @@ func requestName(req kmsg.Request) string {
 // withoutRevisions answers as the brokers of release 0.3.0 do.
 func withoutRevisions(c *Cluster) *Cluster {
 	return &Cluster{Seeds: c.Seeds, Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
-		if requestName(req) == peer.BackupRevisions {
-			return &peer.Private{Body: fmt.Appendf(nil, `{"code":%d}`, kerr.InvalidRequest.Code)}, nil
+		if requestName(req) == private.BackupRevisions {
+			return &private.Message{Body: fmt.Appendf(nil, `{"code":%d}`, kerr.InvalidRequest.Code)}, nil
 		}
 		return c.Pool.Request(ctx, address, req)
 	})}

@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // FormatVersion is the version of the format that this release writes, and the newest that it reads.
@@ -42,20 +42,20 @@ const (
 
 // A Manifest describes a backup, or the progress of one.
 type Manifest struct {
-	Format    int                    `json:"format"`
-	ID        string                 `json:"id"`
-	ClusterID string                 `json:"cluster_id"`
-	Time      time.Time              `json:"time"` // of the point
-	Point     Point                  `json:"point,omitempty"`
-	PauseMs   float64                `json:"pause_ms,omitempty"`
-	Warnings  []string               `json:"warnings,omitempty"`
-	Packs     []Pack                 `json:"packs,omitempty"` // in the order of writing
-	Topics    []*Topic               `json:"topics,omitempty"`
-	Groups    []Group                `json:"groups,omitempty"`
-	ACLs      []ACL                  `json:"acls,omitempty"`
-	Quotas    []Quota                `json:"quotas,omitempty"`
-	Users     []peer.ScramCredential `json:"users,omitempty"`
-	Resources []Resource             `json:"resources,omitempty"`
+	Format    int                       `json:"format"`
+	ID        string                    `json:"id"`
+	ClusterID string                    `json:"cluster_id"`
+	Time      time.Time                 `json:"time"` // of the point
+	Point     Point                     `json:"point,omitempty"`
+	PauseMs   float64                   `json:"pause_ms,omitempty"`
+	Warnings  []string                  `json:"warnings,omitempty"`
+	Packs     []Pack                    `json:"packs,omitempty"` // in the order of writing
+	Topics    []*Topic                  `json:"topics,omitempty"`
+	Groups    []Group                   `json:"groups,omitempty"`
+	ACLs      []ACL                     `json:"acls,omitempty"`
+	Quotas    []Quota                   `json:"quotas,omitempty"`
+	Users     []private.ScramCredential `json:"users,omitempty"`
+	Resources []Resource                `json:"resources,omitempty"`
 	// LossAccepted means that the topics which this backup lacks were removed on purpose.
 	LossAccepted bool `json:"loss_accepted,omitempty"`
 }

@@ -16,9 +16,9 @@ import (
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 type RestoreOptions struct {
@@ -50,7 +50,7 @@ type Plan struct {
 	Groups    []Group // with the new names of topics
 	ACLs      []ACL
 	Quotas    []Quota
-	Users     []peer.ScramCredential
+	Users     []private.ScramCredential
 	Resources []Resource // with the configs that the cluster lacks
 	Warnings  []string
 	Refused   []string // after Run: a sentence for each config that the cluster did not take

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -27,7 +27,7 @@ type requestLimit struct {
 func (c *Cluster) requestLimit(ctx context.Context, v *view) (requestLimit, error) {
 	l := requestLimit{math.MaxInt32, math.MaxInt32}
 	for _, address := range v.addresses() {
-		resp, err := c.private(ctx, address, peer.BackupRequest{Op: peer.BackupDescribe})
+		resp, err := c.private(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
 		if err != nil {
 			return l, err
 		}

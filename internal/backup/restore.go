@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // producerShift is added to the producer ids of restored batches. A cluster allocates ids from 0, a thousand at a time, and
@@ -61,7 +61,7 @@ func (p *Plan) deleteStale(ctx context.Context) error {
 }
 
 // describe returns the topics once all live brokers agree on the plan's.
-func (p *Plan) describe(ctx context.Context) (topics map[string]peer.BackupTopic, _ error) {
+func (p *Plan) describe(ctx context.Context) (topics map[string]private.BackupTopic, _ error) {
 	v, err := p.cluster.view(ctx)
 	if err != nil {
 		return nil, err

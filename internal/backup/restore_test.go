@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
-	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -128,13 +128,14 @@ func TestRestoreStartsOverOrRefuses(t *testing.T) {
 		_, err := NewPlan(t.Context(), s.cluster(), store, RestoreOptions{Topics: map[string]string{"other": "u"}})
 		fails(t, err, "never overwrites")
 
-		r := peer.RestoreWrite{TopicID: stale.Topics[0].id, Origin: stale.Topics[0].origin.String(), After: 10}
+		r := private.RestoreWrite{TopicID: stale.Topics[0].id, Origin: stale.Topics[0].origin.String(), After: 10}
 		corrupt := record.Batch(record.AppendGap(nil, 0))
 		corrupt.SetBaseOffset(10)
 		corrupt[30]++
 		for _, bad := range [][]byte{record.AppendGap(nil, 0), corrupt, corrupt[:40]} {
 			r.Size = len(bad)
-			resp, err := s.cluster().private(t.Context(), s.Addr(1), peer.BackupRequest{Op: peer.BackupWrite, Writes: []peer.RestoreWrite{r}}, bad)
+			resp, err := s.cluster().private(t.Context(), s.Addr(1),
+				private.BackupRequest{Op: private.BackupWrite, Writes: []private.RestoreWrite{r}}, bad)
 			ok(t, err)
 			fails(t, errors.New(resp.Writes[0].Message), "INVALID_RECORD")
 		}
@@ -319,7 +320,8 @@ func TestSecurityIsRestored(t *testing.T) {
 		target.restore(store, RestoreOptions{})
 		time.Sleep(time.Second)
 		got := target.backUp(Store{newMemory()})
-		same(t, "the restored security", []any{got.ACLs, got.Quotas, got.Users}, []any{want.ACLs, want.Quotas, []peer.ScramCredential{want.Users[0], bob}})
+		same(t, "the restored security", []any{got.ACLs, got.Quotas, got.Users},
+			[]any{want.ACLs, want.Quotas, []private.ScramCredential{want.Users[0], bob}})
 	})
 }
 

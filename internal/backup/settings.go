@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A sourceTopic is a topic of the cluster during one round.
@@ -87,7 +87,7 @@ func (c *Cluster) readSecurity(ctx context.Context, m *Manifest, v *view, quire 
 		read("quotas", kmsg.DescribeClientQuotas, func() (err error) { m.Quotas, err = c.quotas(ctx); return err }),
 		read("SCRAM users", kmsg.DescribeUserSCRAMCredentials, func() error {
 			if quire {
-				resp, err := c.private(ctx, v.addresses()[0], peer.BackupRequest{Op: peer.BackupUsers})
+				resp, err := c.private(ctx, v.addresses()[0], private.BackupRequest{Op: private.BackupUsers})
 				if err == nil {
 					m.Users = resp.Users
 				}
@@ -197,7 +197,9 @@ func (p *Plan) planSecurity(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		p.Users = slices.DeleteFunc(slices.Clone(m.Users), func(u peer.ScramCredential) bool { return have[credential{u.User, u.Mechanism}] })
+		p.Users = slices.DeleteFunc(slices.Clone(m.Users), func(u private.ScramCredential) bool {
+			return have[credential{u.User, u.Mechanism}]
+		})
 	}
 	return nil
 }
@@ -236,7 +238,7 @@ func (p *Plan) checkHosts(ctx context.Context) error {
 func (p *Plan) restoreSecurity(ctx context.Context) error {
 	for _, u := range p.Users { // a request may name a user only once
 		upsert := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: u.User, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt}
-		upsert.UnknownTags.Set(peer.ScramKeysTag, slices.Concat(u.StoredKey, u.ServerKey))
+		upsert.UnknownTags.Set(private.ScramKeysTag, slices.Concat(u.StoredKey, u.ServerKey))
 		resp, err := askAny[*kmsg.AlterUserSCRAMCredentialsResponse](ctx, p.cluster,
 			&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsert}})
 		for i := 0; err == nil && i < len(resp.Results); i++ {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // writesAtOnce bounds the packs that a restore is sending.
@@ -72,12 +72,14 @@ func (p *Plan) send(ctx context.Context, writes []write) error {
 }
 
 func (p *Plan) sendRequest(ctx context.Context, address string, writes []write) error {
-	req, batches := peer.BackupRequest{Op: peer.BackupWrite}, [][]byte{}
+	req, batches := private.BackupRequest{Op: private.BackupWrite}, [][]byte{}
 	for _, w := range writes {
-		r := peer.RestoreWrite{TopicID: w.topic.id, Partition: w.number, Origin: w.topic.origin.String(), After: w.end, Size: len(w.batches)}
+		r := private.RestoreWrite{
+			TopicID: w.topic.id, Partition: w.number, Origin: w.topic.origin.String(), After: w.end, Size: len(w.batches),
+		}
 		if r.Size > 0 {
 			id, _ := kmeta.ParseUUID(w.topic.From.ID) // zero, like that of a source without topic ids
-			r.Source = peer.RestoreSource{TopicID: id, Topic: w.topic.From.Name, Time: p.Backup.Time.UnixMilli()}
+			r.Source = private.RestoreSource{TopicID: id, Topic: w.topic.From.Name, Time: p.Backup.Time.UnixMilli()}
 		}
 		if w.seal {
 			r.Seal, r.Start, r.After = true, w.Start, 0

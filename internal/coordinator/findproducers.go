@@ -14,6 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
 )
 
@@ -26,7 +27,7 @@ const (
 	coverageAll                   // every coordinator answered in its current epoch, so the id belongs to none
 )
 
-// errKafkaCoordinator marks an answer that proves nothing: Kafka ignores epochsTag, and silently leaves out the transactions
+// errKafkaCoordinator marks an answer that proves nothing: Kafka ignores private.EpochsTag, and silently leaves out the transactions
 // and topics that this broker's principal may not describe.
 var errKafkaCoordinator = errors.New("the coordinator runs Apache Kafka")
 
@@ -40,7 +41,7 @@ func (t *Transactions) findProducers(ctx context.Context, ids []int64) (found ma
 	if topic == nil {
 		return nil, coverageAll
 	}
-	epochs := map[int32][]byte{} // the value of epochsTag, by leader
+	epochs := map[int32][]byte{} // the value of private.EpochsTag, by leader
 	for i, p := range topic.Partitions {
 		epochs[p.Leader] = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(epochs[p.Leader], uint32(i)), uint32(p.LeaderEpoch))
 	}
@@ -78,7 +79,7 @@ func (t *Transactions) findProducers(ctx context.Context, ids []int64) (found ma
 func (t *Transactions) describeAt(ctx context.Context, leader int32, tag []byte, ids []int64) ([]txn.Description, error) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.ProducerIDFilters = ids
-	req.UnknownTags.Set(epochsTag, tag)
+	req.UnknownTags.Set(private.EpochsTag, tag)
 	if leader != t.options.NodeID {
 		return t.describeRemote(ctx, leader, int32(binary.BigEndian.Uint32(tag)), req)
 	}
@@ -90,7 +91,7 @@ func (t *Transactions) describeAt(ctx context.Context, leader int32, tag []byte,
 	return t.DescribeForLookup(names), kerr.ErrorForCode(codeOr(0, incomplete))
 }
 
-// listForLookup lists the partitions in the value of epochsTag. The error is that of the first one whose list is missing or not
+// listForLookup lists the partitions in the value of private.EpochsTag. The error is that of the first one whose list is missing or not
 // committed.
 func (t *Transactions) listForLookup(epochs []byte, list func(*txnMachine, time.Time) []txn.Listed) (all []txn.Listed, first *kerr.Error) {
 	var peeks []peek[*txnMachine, []txn.Listed] // all at once, since each waits for its followers
@@ -172,4 +173,4 @@ func (t *Transactions) describeRemote(ctx context.Context, leader, partition int
 
 // IsProducerLookup reports whether a ListTransactions or DescribeTransactions request comes from findProducers. It must get a
 // complete response or an error, because a transaction that is left out would be aborted as hanging.
-func IsProducerLookup(tags *kmsg.Tags) bool { return tagValue(tags, epochsTag) != nil }
+func IsProducerLookup(tags *kmsg.Tags) bool { return tagValue(tags, private.EpochsTag) != nil }

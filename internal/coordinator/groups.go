@@ -11,9 +11,9 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/coordinator/group/streams"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Groups is this broker's group coordinator. A *kerr.Error from its methods means that the group's state machine gave no
@@ -144,9 +144,9 @@ func (g *Groups) deleteGroup(name string) (int16, *kerr.Error) {
 	}).wait()
 }
 
-// ListGroups lists the groups that this broker coordinates. See also peer.AllGroupsTag.
+// ListGroups lists the groups that this broker coordinates. See also private.AllGroupsTag.
 func (g *Groups) ListGroups(r *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, *kerr.Error) {
-	if tagValue(&r.UnknownTags, peer.AllGroupsTag) == nil {
+	if tagValue(&r.UnknownTags, private.AllGroupsTag) == nil {
 		return peekAll(g.shards, func(m *groupMachine, now time.Time) []kmsg.ListGroupsResponseGroup { return m.ListGroups(now, r) })
 	}
 	leaderless := func(p *metadata.Partition) bool { return p.Leader < 0 }

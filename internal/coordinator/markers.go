@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/coordinator/txn"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -52,7 +53,7 @@ func (m marker) encode(partitions []storage.TopicPartition) kmsg.WriteTxnMarkers
 	if m.resent {
 		tag[8] = 1
 	}
-	r.UnknownTags.Set(markerTag, tag)
+	r.UnknownTags.Set(private.MarkerTag, tag)
 	return r
 }
 
@@ -60,7 +61,7 @@ func (m marker) encode(partitions []storage.TopicPartition) kmsg.WriteTxnMarkers
 // each partition, in order.
 func (t *Transactions) WriteMarkers(ctx context.Context, r *kmsg.WriteTxnMarkersRequestMarker) []error {
 	m := marker{producer: coordProducer{r.ProducerID, r.ProducerEpoch}, commit: r.Committed, coordinatorEpoch: r.CoordinatorEpoch, version: int16(r.TransactionVersion)}
-	if tag := tagValue(&r.UnknownTags, markerTag); len(tag) == 9 {
+	if tag := tagValue(&r.UnknownTags, private.MarkerTag); len(tag) == 9 {
 		m.decidedMs, m.resent = int64(binary.BigEndian.Uint64(tag)), tag[8] == 1
 	}
 	var partitions []storage.TopicPartition

@@ -10,6 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 )
@@ -221,7 +222,7 @@ func (t *Transactions) Describe(id string) txn.Description {
 // broker can demand a complete list of certain partitions. With an error, it then still gets what the other partitions have.
 func (t *Transactions) List(f txn.Filter, tags *kmsg.Tags) ([]txn.Listed, *kerr.Error) {
 	list := func(m *txnMachine, now time.Time) []txn.Listed { return m.List(now, f) }
-	if epochs := tagValue(tags, epochsTag); epochs != nil {
+	if epochs := tagValue(tags, private.EpochsTag); epochs != nil {
 		return t.listForLookup(epochs, list)
 	}
 	return peekAll(t.shards, list)

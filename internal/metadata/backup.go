@@ -19,9 +19,6 @@ const (
 // stored as a topic config, and the controllers of Kafka and of older releases refuse it.
 const RestoreConfig = "quire.restore"
 
-// RestoreFeature, in the registration of a broker in a cluster, says that it keeps such topics closed. It is never finalized.
-var RestoreFeature = FeatureRange{Name: "quire.restore.version", Max: 1}
-
 // RestoreKey names the config that keeps a topic closed.
 func RestoreKey(id UUID) string { return RestorePrefix + id.String() }
 

@@ -19,10 +19,6 @@ func (p *Partition) Directory(brokerID int32) UUID {
 	return UUID{}
 }
 
-// ReportEpochTag is a tagged field of a partition in AssignReplicasToDirs: the leader epoch that the broker knew, in four bytes.
-// Kafka ignores it.
-const ReportEpochTag = 10000
-
 // NewlyAssigned reports whether the broker has yet to report a directory for its replica, and no clean election can choose it.
 func (p *Partition) NewlyAssigned(brokerID int32) bool {
 	return p.Directory(brokerID) == UnassignedDirectory && !p.KnownComplete(brokerID) && !slices.Contains(p.LastKnownELR, brokerID)

@@ -9,6 +9,3 @@ const (
 	EraseConfigPrefix = "quire.erase."        // takes the place of ErasePrefix
 	ForgetErasePrefix = "quire.forget.erase." // and a request's id, with any value, removes the request
 )
-
-// EraseFeature, in the registration of a broker in a cluster, says that it carries out erase requests. It is never finalized.
-var EraseFeature = FeatureRange{Name: "quire.erase.version", Max: 1}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/quire-log/quire/internal/private"
 )
 
 // Names of features.
@@ -107,11 +109,14 @@ func (f Feature) Step(level int16) (FeatureStep, bool) {
 	return FeatureStep{Level: level}, true
 }
 
-// SupportedFeatures is what a node of this build registers.
-func SupportedFeatures() []FeatureRange {
+// SupportedFeatures is what a node of this build registers: Kafka's features, and then the private ones that it announces.
+func SupportedFeatures(announced ...private.Feature) []FeatureRange {
 	out := make([]FeatureRange, len(Features))
 	for i, f := range Features {
 		out[i] = FeatureRange{f.Name, f.Min, f.Max}
+	}
+	for _, f := range announced {
+		out = append(out, RangeOf(f))
 	}
 	return out
 }
@@ -185,12 +190,28 @@ func (i *Image) CheckFeatures() (err error) {
 	return err
 }
 
-// PingFeature, in a broker's registration, promises that the broker pings the voters. It is never finalized.
-var PingFeature = FeatureRange{Name: "quire.ping.version", Max: 1}
+// RangeOf returns a private feature as a registration has it.
+func RangeOf(f private.Feature) FeatureRange {
+	return FeatureRange{Name: string(f), Max: private.FeatureLevel}
+}
+
+// Has reports whether the broker has registered a private feature.
+func (b *Broker) Has(f private.Feature) bool { return slices.Contains(b.Features, RangeOf(f)) }
+
+// NodeHas reports whether a node has registered a feature, in either role. A controller that has not registered may have it.
+func (i *Image) NodeHas(id int32, f private.Feature) bool {
+	b, c := i.Broker(id), i.Controller(id)
+	asBroker := b != nil && b.Has(f)
+	asController := c != nil && slices.Contains(c.Features, RangeOf(f))
+	return asBroker || asController || (b == nil && c == nil)
+}
+
+// Balances reports whether a node takes part in balancing.
+func (i *Image) Balances(id int32) bool { return i.NodeHas(id, private.BalancerFeature) }
 
 // RunsKafka reports whether a broker's latest registration came from Apache Kafka. A Quire broker either pings, or is the
 // only voter, which registers both of its roles with one incarnation id.
 func (i *Image) RunsKafka(id int32) bool {
 	b, c := i.Broker(id), i.Controller(id)
-	return b != nil && !slices.Contains(b.Features, PingFeature) && (c == nil || c.IncarnationID != b.IncarnationID)
+	return b != nil && !b.Has(private.PingFeature) && (c == nil || c.IncarnationID != b.IncarnationID)
 }

@@ -27,9 +27,6 @@ func IsState(key string) bool {
 		strings.HasPrefix(key, ErasePrefix)
 }
 
-// BalancerFeature, in the registration of a node in a cluster, says that it takes part in balancing. It is never finalized.
-var BalancerFeature = FeatureRange{Name: "quire.balancer.version", Max: 1}
-
 // AllTopics stands for every topic in Operations.Replication.
 const AllTopics = "*"
 
@@ -197,15 +194,4 @@ func (i *Image) FormerBroker(id int32) (FormerBroker, bool) {
 func (i *Image) Balancing() bool {
 	_, moves := i.Config(BrokerResource, "", MovesKey)
 	return moves || i.Operations().MovesData()
-}
-
-// Balances reports whether a node takes part in balancing.
-func (i *Image) Balances(id int32) bool { return i.NodeHas(id, BalancerFeature) }
-
-// NodeHas reports whether a node has registered a feature, in either role. A controller that has not registered may have it.
-func (i *Image) NodeHas(id int32, f FeatureRange) bool {
-	b, c := i.Broker(id), i.Controller(id)
-	asBroker := b != nil && slices.Contains(b.Features, f)
-	asController := c != nil && slices.Contains(c.Features, f)
-	return asBroker || asController || (b == nil && c == nil)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
@@ -48,8 +49,7 @@ func (n *Node) registration(id int32, clusterID string, dirs [][16]byte) kmsg.Br
 	}
 	features := metadata.SupportedFeatures()
 	if n.fileLayers().Clustered() || len(n.endpoints(true)) > 0 { // other nodes can join
-		features = append(features, metadata.PingFeature, metadata.BalancerFeature, metadata.RestoreFeature,
-			metadata.RetentionFeature, metadata.EraseFeature, metadata.ElectionFeature)
+		features = metadata.SupportedFeatures(private.BrokerFeatures...)
 	}
 	for _, f := range features {
 		r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})

@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/history"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire"
@@ -215,7 +216,7 @@ func (n *Node) registerController(ctx context.Context) error {
 	}
 	features := metadata.SupportedFeatures()
 	if n.fileLayers().Clustered() {
-		features = append(features, metadata.BalancerFeature, metadata.ElectionFeature)
+		features = metadata.SupportedFeatures(private.ControllerFeatures...)
 	}
 	for _, f := range features {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})

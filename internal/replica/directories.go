@@ -12,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -150,7 +151,7 @@ func (m *Manager) assignDirectories(ctx context.Context, changes []directoryChan
 	topics := map[kmeta.UUID][]kmsg.AssignReplicasToDirsRequestDirectoryTopic{}
 	for _, c := range changes {
 		ask := kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: c.partition.tp.Partition}
-		ask.UnknownTags.Set(metadata.ReportEpochTag, binary.BigEndian.AppendUint32(nil, uint32(c.meta.LeaderEpoch))) // keeps I10
+		ask.UnknownTags.Set(private.ReportEpochTag, binary.BigEndian.AppendUint32(nil, uint32(c.meta.LeaderEpoch))) // keeps I10
 		topics[c.directory] = append(topics[c.directory], kmsg.AssignReplicasToDirsRequestDirectoryTopic{
 			TopicID:    c.partition.id,
 			Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{ask},

@@ -18,10 +18,10 @@ import (
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -221,7 +221,7 @@ func (c *cluster) start(h *host) {
 	}
 	features := metadata.SupportedFeatures()
 	if c.processCompares() {
-		features = append(features, metadata.ElectionFeature)
+		features = append(features, metadata.RangeOf(private.ElectionFeature))
 	}
 	for _, f := range features {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
@@ -362,7 +362,7 @@ func (c *cluster) deliver(m *call) {
 		m.resp, m.err = c.pool.serve(m.to, m.req)
 		return
 	}
-	if report, ok := m.req.(*peer.Private); ok {
+	if report, ok := m.req.(*private.Message); ok {
 		c.deliverLogReport(report.Body)
 		return
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // The promise of the election: if a replica that returns still has an acknowledged record, the partition keeps it. It holds through
@@ -55,7 +55,7 @@ func (c *cluster) sendLogReport(_ context.Context, report *bestlog.Report) error
 	}
 	body, err := json.Marshal(bestlog.Request{Report: report})
 	must(err)
-	_, err = c.pool.send(nil, &peer.Private{APIKey: peer.ElectionKey, Body: body})
+	_, err = c.pool.send(nil, &private.Message{APIKey: private.ElectionKey, Body: body})
 	return err
 }
 

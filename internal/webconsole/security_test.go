@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/quire-log/quire"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/internal/webconsole/rest"
@@ -196,7 +197,7 @@ func TestRelayActsAsTheCallerAndOnlyForNodes(t *testing.T) {
 		must.Succeed(t, err)
 		request, err := json.Marshal(rest.Request{Caller: rest.Caller{User: tc.caller}, Method: "GET", URL: "/api/v1/cluster"})
 		must.Succeed(t, err)
-		body, _, err := peer.ReadAdminResponse(conn.Request(t.Context(), &peer.Private{APIKey: rest.RelayKey, Body: request}))
+		body, _, err := private.ReadAdminResponse(conn.Request(t.Context(), &private.Message{APIKey: private.ConsoleKey, Body: request}))
 		if conn.Close(); err != nil || !strings.Contains(string(body), tc.want) {
 			t.Errorf("%+v: %s, %v", tc, body, err)
 		}

@@ -26,7 +26,7 @@ type Client interface {
 	Topic(name string) (*kmsg.MetadataResponseTopic, error)
 	TopicNames() ([]string, error)
 	AlterConfigs(*kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error)
-	// Ask sends the body of a request of peer.EraseKey to a broker, and returns that of the response.
+	// Ask sends the body of a request of private.EraseKey to a broker, and returns that of the response.
 	Ask(ctx context.Context, broker kmsg.DescribeClusterResponseBroker, body []byte) ([]byte, error)
 }
 

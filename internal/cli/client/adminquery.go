@@ -14,6 +14,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -92,7 +93,7 @@ func (c Properties) QueryAdmin(path string, query url.Values) ([]byte, int, erro
 			failures = append(failures, fmt.Errorf("cannot connect to %s: %w", address, err))
 			continue
 		}
-		body, status, err := peer.ReadAdminResponse(conn.Request(ctx, peer.AdminRequest(path, query)))
+		body, status, err := private.ReadAdminResponse(conn.Request(ctx, private.AdminRequest(path, query)))
 		conn.Close()
 		if err == nil {
 			return body, status, nil

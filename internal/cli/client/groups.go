@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/private"
 )
 
 const offsetsTopic = "__consumer_offsets"
@@ -25,7 +25,7 @@ func AllGroups(ctx context.Context, cl *kgo.Client) ([]kmsg.ListGroupsResponseGr
 		return nil, err
 	}
 	req := kmsg.NewPtrListGroupsRequest()
-	req.UnknownTags.Set(peer.AllGroupsTag, []byte{1})
+	req.UnknownTags.Set(private.AllGroupsTag, []byte{1})
 	var groups []kmsg.ListGroupsResponseGroup
 	for _, answer := range cl.RequestSharded(ctx, req) {
 		if answer.Err != nil {

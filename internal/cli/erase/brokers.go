@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -63,11 +64,12 @@ func (b brokers) AlterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.I
 }
 
 func (b brokers) Ask(ctx context.Context, to kmsg.DescribeClusterResponseBroker, body []byte) ([]byte, error) {
-	resp, err := b.pool.Request(ctx, net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port))), &peer.Private{APIKey: peer.EraseKey, Body: body})
+	resp, err := b.pool.Request(ctx, net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port))),
+		&private.Message{APIKey: private.EraseKey, Body: body})
 	if err != nil {
 		return nil, err
 	}
-	return resp.(*peer.Private).Body, nil
+	return resp.(*private.Message).Body, nil
 }
 
 // A statusLine is one line on a terminal that is written over.

@@ -16,6 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/client"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/private"
 )
 
 const electAbout = `Example:
@@ -162,7 +163,7 @@ func (c *clusterCommand) checkExist(names []string) error {
 func (c *clusterCommand) force(elections []bestlog.Status) (failed error) {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.ElectionType = 1 // unclean
-	req.UnknownTags.Set(bestlog.ForceTag, nil)
+	req.UnknownTags.Set(private.ForceTag, nil)
 	for _, e := range elections {
 		req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: e.Topic, Partitions: []int32{e.Partition}})
 	}

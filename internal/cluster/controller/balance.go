@@ -17,6 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -170,7 +171,8 @@ func (c *Controller) observe(img *metadata.Image) (cluster *balancer.Cluster, co
 			continue
 		}
 		registration := img.Broker(broker.ID)
-		silent := broker.Load == nil && (slices.Contains(registration.Features, metadata.BalancerFeature) || c.quorum != nil && c.options.Liveness.Local(registration))
+		reports := registration.Has(private.BalancerFeature) || (c.quorum != nil && c.options.Liveness.Local(registration))
+		silent := broker.Load == nil && reports
 		complete = complete && !(silent && time.Since(brokers[broker.ID].since) < loadPatience)
 		broker.Up = !silent && c.options.Liveness.Disk(registration) != liveness.DiskStalled
 	}
@@ -216,7 +218,7 @@ func (c *Controller) rebalanceDone(img *metadata.Image, s *balanceStep) bool {
 	})
 }
 
-// ReportLoad handles the body of a peer.LoadKey request, a balancer.Load. The response lists the moves between directories
+// ReportLoad handles the body of a private.LoadKey request, a balancer.Load. The response lists the moves between directories
 // that the broker should start.
 func (c *Controller) ReportLoad(body []byte) ([]byte, error) {
 	load := &balancer.Load{}

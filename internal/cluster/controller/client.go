@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/cluster/quorum"
-	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -62,7 +62,7 @@ func (c *Client) Forward(ctx context.Context, req kmsg.Request, from acl.Session
 	return resp
 }
 
-// ReportLoad tries once to give the body of a peer.LoadKey request to the active controller, and returns the response's.
+// ReportLoad tries once to give the body of a private.LoadKey request to the active controller, and returns the response's.
 func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
 	s := c.quorum.Status().Load()
 	switch {
@@ -71,7 +71,7 @@ func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
 	case s.LeaderAddress == "" || !c.quorum.Log().Image().Balances(s.Leader):
 		return nil, errors.New("no active controller runs the balancer")
 	}
-	return c.sendPrivate(ctx, s, peer.LoadKey, body)
+	return c.sendPrivate(ctx, s, private.LoadKey, body)
 }
 
 // ErrNoComparison means that the active controller is Kafka's, or of a release that does not compare logs.
@@ -98,10 +98,10 @@ func (c *Client) askElections(ctx context.Context, req bestlog.Request) (*bestlo
 		body, err = c.local.HandleElection(ctx, body)
 	case s.LeaderAddress == "":
 		err = errors.New("no controller is active")
-	case !c.quorum.Log().Image().NodeHas(s.Leader, metadata.ElectionFeature):
+	case !c.quorum.Log().Image().NodeHas(s.Leader, private.ElectionFeature):
 		err = ErrNoComparison
 	default:
-		body, err = c.sendPrivate(ctx, s, peer.ElectionKey, body)
+		body, err = c.sendPrivate(ctx, s, private.ElectionKey, body)
 	}
 	if err != nil {
 		return nil, err
@@ -114,11 +114,11 @@ func (c *Client) askElections(ctx context.Context, req bestlog.Request) (*bestlo
 }
 
 func (c *Client) sendPrivate(ctx context.Context, s quorum.Status, key int16, body []byte) ([]byte, error) {
-	resp, err := c.sendTo(ctx, s, &peer.Private{APIKey: key, Body: body})
+	resp, err := c.sendTo(ctx, s, &private.Message{APIKey: key, Body: body})
 	if err != nil {
 		return nil, err
 	}
-	return resp.(*peer.Private).Body, nil
+	return resp.(*private.Message).Body, nil
 }
 
 // send gives req to the controller in this process, or sends remote to another node.

@@ -80,7 +80,7 @@ func (all *ballots) reset() {
 	all.open = nil
 }
 
-// HandleElection answers the body of a peer.ElectionKey request.
+// HandleElection answers the body of a private.ElectionKey request.
 func (c *Controller) HandleElection(ctx context.Context, body []byte) ([]byte, error) {
 	var req bestlog.Request
 	if err := json.Unmarshal(body, &req); err != nil {

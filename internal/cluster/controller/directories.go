@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // AssignReplicasToDirs records where a broker keeps replicas. A replica in a directory that is not
@@ -55,7 +56,7 @@ func (c *Controller) AssignReplicasToDirs(ctx context.Context, r *kmsg.AssignRep
 // report may be of an earlier assignment. It would hide from the broker that its log is stale.
 func ofAnotherEpoch(tags *kmsg.Tags, p *metadata.Partition) (other bool) {
 	tags.Each(func(tag uint32, value []byte) {
-		if tag == metadata.ReportEpochTag && len(value) == 4 {
+		if tag == private.ReportEpochTag && len(value) == 4 {
 			other = metadata.Epoch(binary.BigEndian.Uint32(value)) != p.LeaderEpoch
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -100,7 +101,7 @@ func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersReque
 func uncleanPolicy(r *kmsg.ElectLeadersRequest) bestlog.Policy {
 	policy := bestlog.Unclean
 	r.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag == bestlog.ForceTag {
+		if tag == private.ForceTag {
 			policy = bestlog.Forced
 		}
 	})

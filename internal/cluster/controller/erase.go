@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage/erasure"
 )
@@ -102,7 +103,7 @@ func (c *Controller) checkErasable(img *metadata.Image, r *erasure.Request) erro
 		return refuse(kerr.PolicyViolation, "The topic '"+r.Topic+"' is being restored. Erase from it once it is open.")
 	}
 	for b := range img.Brokers() {
-		if b.ID != c.options.NodeID && !slices.Contains(b.Features, metadata.EraseFeature) {
+		if b.ID != c.options.NodeID && !b.Has(private.EraseFeature) {
 			return refuse(kerr.InvalidRequest, fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which cannot erase. Upgrade or unregister it.", b.ID))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // withPartition starts three brokers that describe their logs, and creates a partition that the first replica leads.
@@ -50,7 +51,7 @@ func (s *site) setELRVersion(level int16) {
 // startUncleanly registers a new process of a broker that describes its logs, and unfences it.
 func (s *site) startUncleanly(id int32) {
 	s.t.Helper()
-	r, f := registration(id, -1), metadata.ElectionFeature
+	r, f := registration(id, -1), metadata.RangeOf(private.ElectionFeature)
 	r.Features = append(r.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MaxSupportedVersion: f.Max})
 	s.register(r)
 	s.must(s.unfence(id))

@@ -10,9 +10,9 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A restore creates its topics closed, and opens them by deleting their metadata.RestoreKey. No topic is ever closed later.
@@ -34,7 +34,7 @@ func (c *Controller) takeOrigin(img *metadata.Image, m *mutator, t *kmsg.CreateT
 		return "", refuse(kerr.InvalidTopicException, "An internal topic cannot be restored.")
 	}
 	for b := range img.Brokers() {
-		if b.ID != c.options.NodeID && !slices.Contains(b.Features, metadata.RestoreFeature) {
+		if b.ID != c.options.NodeID && !b.Has(private.RestoreFeature) {
 			return "", refuse(kerr.InvalidRequest, fmt.Sprintf("Broker %d runs Apache Kafka or an older Quire, which cannot restore. Upgrade or unregister it.", b.ID))
 		}
 	}
@@ -71,7 +71,8 @@ func checkStaysOpen(before, after map[string]string) error {
 // restoredKeys returns a copy of the stored key and the server key of an upsertion that has them instead of a password, or nil.
 func restoredKeys(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (keys []byte) {
 	u.UnknownTags.Each(func(tag uint32, value []byte) {
-		if stored, _ := auth.ScramByNumber(u.Mechanism).Keys(nil); tag == peer.ScramKeysTag && len(u.SaltedPassword) == 0 && len(value) == 2*len(stored) {
+		stored, _ := auth.ScramByNumber(u.Mechanism).Keys(nil)
+		if tag == private.ScramKeysTag && len(u.SaltedPassword) == 0 && len(value) == 2*len(stored) {
 			keys = slices.Clone(value)
 		}
 	})

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 )
 
 func TestRetentionSettingsNeedEveryBroker(t *testing.T) {
@@ -24,7 +24,8 @@ func TestRetentionSettingsNeedEveryBroker(t *testing.T) {
 	}
 	const topic, broker = kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker
 	current := registration(2, -1)
-	current.Features = append(current.Features, kmsg.BrokerRegistrationRequestFeature{Name: metadata.RetentionFeature.Name, MaxSupportedVersion: 1})
+	current.Features = append(current.Features,
+		kmsg.BrokerRegistrationRequestFeature{Name: string(private.RetentionFeature), MaxSupportedVersion: 1})
 	s.register(current)
 	if refusal := set(topic, "t", "retention.exact", "true"); refusal != "" {
 		t.Fatal(refusal)

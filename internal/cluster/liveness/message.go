@@ -11,7 +11,7 @@ import (
 // suspectsMax bounds the brokers that one pong asks about.
 const suspectsMax = 32
 
-// A ping is the body of a peer.PingKey request. The first release sends and reads only the first line:
+// A ping is the body of a private.PingKey request. The first release sends and reads only the first line:
 //
 //	broker id int32 | incarnation id uuid |
 //	count int8 | count times: broker id int32, outcome int8 | disk state int8

@@ -8,6 +8,7 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // A Verdict is what a controller sees of a broker's pings.
@@ -72,7 +73,7 @@ func NewMonitor(o MonitorOptions) *Monitor {
 	return &Monitor{o: o, witness: newWitness(o.Probe), brokers: map[int32]*contact{}}
 }
 
-// Ping handles the body of a peer.PingKey request. conn ends when the connection closes.
+// Ping handles the body of a private.PingKey request. conn ends when the connection closes.
 func (m *Monitor) Ping(conn context.Context, body []byte) ([]byte, error) {
 	p, err := decodePing(body)
 	if err != nil {
@@ -164,7 +165,7 @@ func (m *Monitor) Tick(ctx context.Context) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for b := range img.Brokers() {
-		if m.contact(b) == nil && slices.Contains(b.Features, metadata.PingFeature) { // it may have died before this controller started
+		if m.contact(b) == nil && b.Has(private.PingFeature) { // it may have died before this controller started
 			m.brokers[b.ID] = &contact{incarnation: b.IncarnationID}
 		}
 	}

@@ -8,10 +8,11 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 )
 
 func TestVerdicts(t *testing.T) {
-	pings := []kmeta.Feature{{Name: metadata.PingFeature.Name, MaxSupportedVersion: metadata.PingFeature.Max}}
+	pings := []kmeta.Feature{{Name: string(private.PingFeature), MaxSupportedVersion: private.FeatureLevel}}
 	img, _, err := metadata.NewReplayer(metadata.Empty()).Replay([]kmeta.Record{
 		&kmeta.RegisterBrokerRecord{BrokerID: 1, IncarnationID: kmeta.UUID{1}, Features: pings},
 		&kmeta.RegisterBrokerRecord{BrokerID: 2, IncarnationID: kmeta.UUID{2}},

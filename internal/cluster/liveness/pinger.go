@@ -14,6 +14,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -139,7 +140,8 @@ func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *w
 			return nil, errors.Is(err, syscall.ECONNREFUSED) // a voter that does not run fences nobody
 		}
 	}
-	var req kmsg.Request = &peer.Private{APIKey: peer.PingKey, Body: ping{broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports, disk: p.o.Disk.State()}.encode()}
+	body := ping{broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports, disk: p.o.Disk.State()}.encode()
+	var req kmsg.Request = &private.Message{APIKey: private.PingKey, Body: body}
 	if conn.Serves(kmsg.Vote) { // a Java controller does not know pings
 		req = &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire", ClientSoftwareVersion: "1", NodeID: -1}
 	}
@@ -148,11 +150,11 @@ func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *w
 	if err != nil {
 		return nil, false
 	}
-	private, ok := resp.(*peer.Private)
+	message, ok := resp.(*private.Message)
 	if !ok {
 		return conn, true
 	}
-	answer, err := decodePong(private.Body)
+	answer, err := decodePong(message.Body)
 	if err != nil {
 		conn.Close()
 		return nil, false

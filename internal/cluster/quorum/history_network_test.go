@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -126,7 +127,7 @@ func (c *connection) Write(frame []byte) (int, error) {
 	r := kbin.Reader{Src: bytes.Clone(frame[4:])}
 	key, version, correlation := r.Int16(), r.Int16(), r.Int32()
 	r.NullableString() // the client id
-	if key == peer.RaftKey {
+	if key == private.RaftKey {
 		c.network.send(c.route, packet{c.sender, r.Src})
 		return len(frame), nil
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -137,7 +138,7 @@ func (q *Quorum) probe(ctx context.Context, address string, key replicaKey) erro
 	q.mu.Unlock()
 	body, err := greeting.encode()
 	for began := time.Now(); err == nil && ctx.Err() == nil; {
-		err = stream.Send(ctx, &peer.Private{APIKey: peer.RaftKey, Body: body})
+		err = stream.Send(ctx, &private.Message{APIKey: private.RaftKey, Body: body})
 		peer.Sleep(ctx, pollInterval/5, nil)
 		if heard, at := q.lastHeard(key.id); heard == key && !at.Before(began) {
 			return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 )
 
-// A message goes from one voter to another as the body of a peer.RaftKey request, in Kafka's types:
+// A message goes from one voter to another as the body of a private.RaftKey request, in Kafka's types:
 //
 //	kind int8 | cluster id string | from int32, uuid | to int32, uuid | sender's address string |
 //	sender's last epoch int32, log end int64 | raft message without entries, bytes | record batches

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -111,7 +112,7 @@ func (q *Quorum) notify(id int32, address string, r metadata.Recovery) {
 		}
 		if err == nil {
 			defer stream.Close()
-			err = stream.Send(ctx, &peer.Private{APIKey: peer.RaftKey, Body: body})
+			err = stream.Send(ctx, &private.Message{APIKey: private.RaftKey, Body: body})
 			peer.Sleep(ctx, pollInterval, nil) // a message has no response that says when it has arrived
 		}
 		if err != nil {

@@ -14,7 +14,7 @@ import (
 // inboxLength bounds the messages that wait while this node writes to its disk. Raft repeats what is dropped.
 const inboxLength = 256
 
-// Receive handles the body of a peer.RaftKey request. conn ends when the connection that carried it
+// Receive handles the body of a private.RaftKey request. conn ends when the connection that carried it
 // closes. An error says why the message was refused. It does not wait for the disk, or else the sender
 // would take a slow fsync for a dead connection.
 func (q *Quorum) Receive(conn context.Context, body []byte) error {

@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -178,7 +179,7 @@ func (q *Quorum) runLink(ctx context.Context, l *link) {
 		}
 	}()
 	for {
-		req := &peer.Private{APIKey: peer.RaftKey}
+		req := &private.Message{APIKey: private.RaftKey}
 		select {
 		case <-ctx.Done():
 			return

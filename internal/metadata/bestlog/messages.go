@@ -5,9 +5,6 @@ import "github.com/quire-log/quire/internal/metadata"
 // TimeoutKey is the setting that limits the wait for replicas that have not answered.
 const TimeoutKey = "unclean.recovery.timeout.ms"
 
-// ForceTag is an empty tagged field of an unclean ElectLeaders request, which asks for the policy Forced. Kafka ignores it.
-const ForceTag = 10000
-
 // A Request is the JSON body of the controller's private API for elections. One of its fields is set.
 type Request struct {
 	Report *Report `json:"report,omitempty"`

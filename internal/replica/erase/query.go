@@ -22,7 +22,7 @@ const (
 	OpStrays = "strays" // removes Query.Remove, and lists the directories that are no replica
 )
 
-// A Query is the body of a request of peer.EraseKey, as JSON.
+// A Query is the body of a request of private.EraseKey, as JSON.
 type Query struct {
 	Op      string   `json:"op"`
 	TopicID [16]byte `json:"topic_id"`

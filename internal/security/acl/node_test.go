@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -25,7 +25,7 @@ func (u *user) query(route string) (string, int) {
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	body, status, err := peer.ReadAdminResponse(u.try(peer.AdminRequest(parsed.Path, parsed.Query())))
+	body, status, err := private.ReadAdminResponse(u.try(private.AdminRequest(parsed.Path, parsed.Query())))
 	if err != nil {
 		u.t.Fatal(err)
 	}
@@ -74,8 +74,8 @@ func TestListsHideWhatMayNotBeDescribed(t *testing.T) {
 		{"nobody", at.group, &kmsg.ListGroupsRequest{}},
 		{"nobody", at.group, &kmsg.ListTransactionsRequest{}},
 		{"topicless", at.topic, &kmsg.OffsetFetchRequest{Version: 7, Group: at.group}},
-		{"topicless", at.topic, peer.AdminRequest("/groups/lag", nil)},
-		{"topicless", at.topic, peer.AdminRequest("/metrics", nil)},
+		{"topicless", at.topic, private.AdminRequest("/groups/lag", nil)},
+		{"topicless", at.topic, private.AdminRequest("/metrics", nil)},
 		{"nobody", at.topic, at.sample(kmsg.DeleteTopics, 6)},
 	} {
 		shows := func(u *user) bool { return bytes.Contains(u.send(c.req).AppendTo(nil), []byte(c.hidden)) }

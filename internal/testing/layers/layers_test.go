@@ -24,6 +24,7 @@ var subsystems = [][]string{
 	{"wire"},
 	{"security"},
 	{"storage", "metadata"},
+	{"private"},
 	{"record", "kmeta", "config"},
 	{"base"},
 }

@@ -13,13 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/metadata/history"
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // shows expects the words in an admin route's response, asked over a broker's Kafka listener.
 func (c *cluster) shows(id int32, target string, words ...string) {
 	c.t.Helper()
-	body, status, err := peer.ReadAdminResponse(c.hosts[id].clients.Load().Request(c.t.Context(), address(id, brokerPort), &peer.Private{APIKey: peer.AdminKey, Body: []byte(target)}))
+	req := &private.Message{APIKey: private.AdminKey, Body: []byte(target)}
+	body, status, err := private.ReadAdminResponse(c.hosts[id].clients.Load().Request(c.t.Context(), address(id, brokerPort), req))
 	c.must(err)
 	c.contains(fmt.Sprintf("status %d %s", status, body), words...)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/wire"
@@ -180,8 +181,8 @@ func (a *administrator) checkUsers(known []resource) {
 // checkReport asks what a rebalance during one broker's maintenance would do. The report must name every broker.
 func (a *administrator) checkReport(img *metadata.Image) {
 	id := a.anyBroker().broker
-	query := &peer.Private{APIKey: peer.AdminKey, Body: fmt.Append(nil, "/cluster?rebalance=true&maintenance=", id)}
-	body, _, err := peer.ReadAdminResponse(a.hosts[id].clients.Load().Request(a.t.Context(), address(id, brokerPort), query))
+	query := &private.Message{APIKey: private.AdminKey, Body: fmt.Append(nil, "/cluster?rebalance=true&maintenance=", id)}
+	body, _, err := private.ReadAdminResponse(a.hosts[id].clients.Load().Request(a.t.Context(), address(id, brokerPort), query))
 	a.must(err)
 	var report balancer.Report
 	if err := json.Unmarshal(body, &report); err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -249,15 +250,15 @@ func (c *cluster) lead(id int32, topic string) {
 }
 
 // backupRequest sends one of the requests of a backup or a restore, and returns its first error.
-func (c *cluster) backupRequest(broker int32, r peer.BackupRequest) error {
+func (c *cluster) backupRequest(broker int32, r private.BackupRequest) error {
 	req, err := r.Encode()
 	c.must(err)
 	got, err := route{c, broker}.Request(c.t.Context(), req)
 	if err != nil {
 		return err
 	}
-	var resp peer.BackupResponse
-	c.must(json.Unmarshal(got.(*peer.Private).Body, &resp))
+	var resp private.BackupResponse
+	c.must(json.Unmarshal(got.(*private.Message).Body, &resp))
 	return failure(resp.Code, &resp.Message)
 }
 
@@ -271,7 +272,7 @@ func TestPauseEndsIfTheCoordinatorsLogIsStuck(t *testing.T) {
 			c.t.Fatal("the log is not stuck")
 		}
 		began := time.Now()
-		c.expectError(c.backupRequest(A, peer.BackupRequest{Op: peer.BackupPause, Pause: "p"}), kerr.RequestTimedOut)
+		c.expectError(c.backupRequest(A, private.BackupRequest{Op: private.BackupPause, Pause: "p"}), kerr.RequestTimedOut)
 		if took := time.Since(began); took > 2*time.Second {
 			c.t.Fatalf("LIVENESS: commits were paused for %v", took)
 		}

@@ -13,10 +13,10 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica/erase"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/erasure"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const erasedTopic = "erased"
@@ -72,9 +72,9 @@ func (e *erasing) write() func() {
 
 func (e *erasing) ask(ctx context.Context, broker int32, op string) (a erase.Answer, _ error) {
 	body, _ := json.Marshal(erase.Query{Op: op, TopicID: e.topicID(erasedTopic)})
-	resp, err := route{e.cluster, broker}.Request(ctx, &peer.Private{APIKey: peer.EraseKey, Body: body})
+	resp, err := route{e.cluster, broker}.Request(ctx, &private.Message{APIKey: private.EraseKey, Body: body})
 	if err == nil {
-		err = json.Unmarshal(resp.(*peer.Private).Body, &a)
+		err = json.Unmarshal(resp.(*private.Message).Body, &a)
 	}
 	if err != nil {
 		return a, err

@@ -20,7 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // combined runs a test on three combined nodes whose topic t has one record.
@@ -223,7 +223,7 @@ func TestIsolatedLeaderRefusesWrites(t *testing.T) {
 
 		// Heartbeats get through before the metadata does. A consumer of the new leader must not be told to reset.
 		inform := c.net.hold(func(p packet) bool {
-			return p.to == 1 && (p.key == kmsg.Key(peer.RaftKey) || p.key == kmsg.Fetch && p.response)
+			return p.to == 1 && (p.key == kmsg.Key(private.RaftKey) || p.key == kmsg.Fetch && p.response)
 		})
 		release()
 		time.Sleep(5 * time.Second)
@@ -318,7 +318,7 @@ func TestBrokersLeaveAControllerWithAHungDisk(t *testing.T) {
 		"idle":    func(*cluster, int32) {},
 		"writing": write,
 		"writing and cut from the voters": func(c *cluster, id int32) {
-			c.net.hold(func(p packet) bool { return p.key == kmsg.Key(peer.RaftKey) && (p.from == id || p.to == id) })
+			c.net.hold(func(p packet) bool { return p.key == kmsg.Key(private.RaftKey) && (p.from == id || p.to == id) })
 			write(c, id)
 		},
 	} {

@@ -18,7 +18,7 @@ import (
 
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/private"
 )
 
 var (
@@ -282,7 +282,7 @@ func (s *schedule) deposeController(voter int32) {
 	for _, i := range s.random.Perm(int(s.voters)) {
 		other := int32(i + 1)
 		releases = append(releases, s.net.hold(func(p packet) bool {
-			return p.key == kmsg.Key(peer.RaftKey) && (p.from == leader && p.to == other || p.from == other && p.to == leader)
+			return p.key == kmsg.Key(private.RaftKey) && (p.from == leader && p.to == other || p.from == other && p.to == leader)
 		}))
 	}
 	synctest.Wait()

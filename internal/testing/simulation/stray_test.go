@@ -15,11 +15,11 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica/erase"
 	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // severalSweeps is long enough for a broker to have removed what it would.
@@ -43,8 +43,8 @@ func (c *cluster) strays(id int32, remove ...string) []stray.Directory {
 	body, err := json.Marshal(erase.Query{Op: erase.OpStrays, Remove: remove})
 	c.must(err)
 	c.await("the broker lists its stray directories", func() bool {
-		resp, err := route{c, id}.Request(c.t.Context(), &peer.Private{APIKey: peer.EraseKey, Body: body})
-		return err == nil && json.Unmarshal(resp.(*peer.Private).Body, &a) == nil
+		resp, err := route{c, id}.Request(c.t.Context(), &private.Message{APIKey: private.EraseKey, Body: body})
+		return err == nil && json.Unmarshal(resp.(*private.Message).Body, &a) == nil
 	})
 	return a.Strays
 }
@@ -256,8 +256,8 @@ func TestEraseScanReportsWhatItCannotSearch(t *testing.T) {
 				body, err := json.Marshal(erase.Query{Op: erase.OpVerify, TopicID: c.topicID("t")})
 				c.must(err)
 				c.await("the scan ends", func() bool {
-					resp, err := route{c, C}.Request(c.t.Context(), &peer.Private{APIKey: peer.EraseKey, Body: body})
-					return err == nil && json.Unmarshal(resp.(*peer.Private).Body, &a) == nil && a.Done
+					resp, err := route{c, C}.Request(c.t.Context(), &private.Message{APIKey: private.EraseKey, Body: body})
+					return err == nil && json.Unmarshal(resp.(*private.Message).Body, &a) == nil && a.Done
 				})
 				reported := func(found erase.Copy) bool {
 					return found.Place == erase.PlaceLogDirs && strings.Contains(found.Error, want)

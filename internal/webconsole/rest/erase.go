@@ -16,10 +16,10 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica/erase"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage/erasure"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -212,9 +212,9 @@ func (e eraseClient) Ask(ctx context.Context, to kmsg.DescribeClusterResponseBro
 
 // askEraser sends a query to this broker, which checks the caller's ACLs.
 func askEraser(ctx context.Context, c *call, query []byte) (json.RawMessage, error) {
-	resp, err := c.client.Request(ctx, &peer.Private{APIKey: peer.EraseKey, Body: query})
+	resp, err := c.client.Request(ctx, &private.Message{APIKey: private.EraseKey, Body: query})
 	if err != nil {
 		return nil, err
 	}
-	return resp.(*peer.Private).Body, nil
+	return resp.(*private.Message).Body, nil
 }

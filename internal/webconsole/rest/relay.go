@@ -13,13 +13,10 @@ import (
 
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
-
-// RelayKey is the private API by which a node has a broker serve a Request. The response is that of peer.AdminKey.
-const RelayKey int16 = 30110
 
 const (
 	// gatherTimeout limits how long a silent broker delays a list.
@@ -29,11 +26,11 @@ const (
 	BodyBytesMax = 8 << 20
 )
 
-// RelayAPI serves RelayKey. A request names its own caller, so it is accepted only from other nodes.
+// RelayAPI serves private.ConsoleKey. A request names its own caller, so it is accepted only from other nodes.
 // ClusterAction alone must not let a sender act as a super user. With Alter it could grant itself everything anyway.
 func (a *API) RelayAPI() wire.API {
-	return wire.API{Key: RelayKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
-		return wire.Reply(peer.AdminResponse(a.serveRelayed(ctx, req)))
+	return wire.API{Key: private.ConsoleKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
+		return wire.Reply(private.AdminResponse(a.serveRelayed(ctx, req)))
 	}}
 }
 
@@ -56,7 +53,8 @@ func (c *call) relay(ctx context.Context, broker int32, r Request) (json.RawMess
 	if err != nil {
 		return nil, err
 	}
-	body, status, err := peer.ReadAdminResponse(c.node.Brokers.Request(ctx, broker, &peer.Private{APIKey: RelayKey, Body: encoded}))
+	req := &private.Message{APIKey: private.ConsoleKey, Body: encoded}
+	body, status, err := private.ReadAdminResponse(c.node.Brokers.Request(ctx, broker, req))
 	if err != nil {
 		return nil, unavailable("broker %d does not answer: %v", broker, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // Brokers reaches brokers by id on the inter-broker listener.
@@ -30,7 +31,8 @@ func (b *Brokers) Request(ctx context.Context, brokerID int32, req kmsg.Request)
 	if err != nil {
 		return nil, err
 	}
-	if _, private := req.(*Private); private && b.image().RunsKafka(brokerID) { // it would log an error and close the connection
+	_, isPrivate := req.(*private.Message)
+	if isPrivate && b.image().RunsKafka(brokerID) { // it would log an error and close the connection
 		return nil, fmt.Errorf("broker %d runs Apache Kafka, which does not serve this query", brokerID)
 	}
 	return b.pool.Request(ctx, address, req)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
 	"github.com/quire-log/quire/internal/security/tlsio"
 )
@@ -133,7 +134,7 @@ func (c *Conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 	if err := c.renew(ctx); err != nil {
 		return nil, err
 	}
-	if _, private := req.(*Private); !private {
+	if _, isPrivate := req.(*private.Message); !isPrivate {
 		version, ok := c.versions[req.Key()]
 		if !ok {
 			c.Close()
@@ -168,8 +169,8 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request) (resp kmsg.Respon
 func (c *Conn) write(req kmsg.Request) error {
 	c.correlation++
 	_, gathers := c.conn.(*net.TCPConn)
-	if p, ok := req.(*Private); ok && gathers && len(p.Rest) > 0 { // Rest is large, so it is not copied
-		c.out = c.format.AppendRequest(c.out[:0], &Private{APIKey: p.APIKey, Body: p.Body}, c.correlation)
+	if p, ok := req.(*private.Message); ok && gathers && len(p.Rest) > 0 { // Rest is large, so it is not copied
+		c.out = c.format.AppendRequest(c.out[:0], &private.Message{APIKey: p.APIKey, Body: p.Body}, c.correlation)
 		frame, size := net.Buffers{c.out}, len(c.out)-4
 		for _, b := range p.Rest {
 			frame, size = append(frame, b), size+len(b)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/auth/oauth"
 	"github.com/quire-log/quire/internal/wire"
@@ -39,7 +40,7 @@ func TestReauthentication(t *testing.T) {
 			t.Fatalf("%d logins, want 6: %v", logins, err)
 		}
 		time.Sleep(time.Minute)
-		if conn.Stream().Send(t.Context(), &Private{APIKey: RaftKey}) == nil {
+		if conn.Stream().Send(t.Context(), &private.Message{APIKey: private.RaftKey}) == nil {
 			t.Error("a message was sent into an expired session")
 		}
 	})

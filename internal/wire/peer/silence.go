@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/private"
 )
 
 const (
@@ -52,7 +53,7 @@ func expectedWait(req kmsg.Request) (wait time.Duration, known bool) {
 		kmsg.BrokerHeartbeat, kmsg.BrokerRegistration, kmsg.ControllerRegistration,
 		kmsg.AlterPartition, kmsg.AssignReplicasToDirs, kmsg.AllocateProducerIDs, kmsg.AddPartitionsToTxn,
 		kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState, kmsg.DeleteShareGroupState,
-		kmsg.ReadShareGroupStateSummary, kmsg.Key(PingKey), kmsg.Key(LoadKey), kmsg.Key(ElectionKey):
+		kmsg.ReadShareGroupStateSummary, kmsg.Key(private.PingKey), kmsg.Key(private.LoadKey), kmsg.Key(private.ElectionKey):
 		return 0, true
 	}
 	return 0, false

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/private"
 )
 
 // slowestRate, in bytes per second, gives a probe the time that the requests before it may need.
@@ -26,7 +27,7 @@ type Stream struct {
 func (c *Conn) Stream() *Stream { return &Stream{conn: c} }
 
 // Send writes one request. After an error the stream is closed.
-func (s *Stream) Send(ctx context.Context, req *Private) error {
+func (s *Stream) Send(ctx context.Context, req *private.Message) error {
 	s.unprobed.Add(int64(len(req.Body)))
 	defer context.AfterFunc(ctx, s.Close)()
 	return s.write(req)
@@ -50,7 +51,7 @@ func (s *Stream) write(req kmsg.Request) (err error) {
 func (s *Stream) Monitor() error {
 	c := s.conn
 	defer c.Close()
-	kind := requestKind{c.address, RaftKey}
+	kind := requestKind{c.address, private.RaftKey}
 	err := c.silence.setLimit(0)
 	for err == nil {
 		began := time.Now()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 )
 
 func imageOf(t *testing.T, recs ...kmeta.Record) func() *metadata.Image {
@@ -43,7 +44,8 @@ func TestMetadataVersionLimitsRequests(t *testing.T) {
 func TestKafkaGetsNoPrivateRequest(t *testing.T) {
 	d := &Dialer{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }}
 	brokers := NewBrokers(d, "L", imageOf(t, &kmeta.RegisterBrokerRecord{BrokerID: 1, EndPoints: []kmeta.Endpoint{{Name: "L"}}}))
-	if _, err := brokers.Request(t.Context(), 1, AdminRequest("/events", nil)); err == nil || !strings.Contains(err.Error(), "runs Apache Kafka") {
+	query := private.AdminRequest("/events", nil)
+	if _, err := brokers.Request(t.Context(), 1, query); err == nil || !strings.Contains(err.Error(), "runs Apache Kafka") {
 		t.Error(err)
 	}
 }

@@ -1,4 +1,4 @@
-package peer
+package private
 
 import (
 	"encoding/binary"
@@ -6,18 +6,6 @@ import (
 	"errors"
 	"fmt"
 )
-
-// BackupKey is the private API of broker listeners that backups and restores use. ApiVersions does not list it. The request is
-// a four-byte length, a BackupRequest as JSON, and the batches of its writes. The response is a BackupResponse as JSON.
-const BackupKey int16 = 30120
-
-// ScramKeysTag is a tagged field of an upsertion in AlterUserScramCredentials that has no salted password: the stored key, then
-// the server key. Those are all that a cluster, and so its backup, has of a password.
-const ScramKeysTag = 30120
-
-// AllGroupsTag is a tagged field of ListGroups, with one byte. The broker then ignores the filters, and fails unless each of its
-// coordinators answers and every other one has a broker. Without it, as in Kafka, it leaves out those that cannot.
-const AllGroupsTag = 30120
 
 // The operations of a BackupRequest.
 const (
@@ -29,6 +17,7 @@ const (
 	BackupWrite     = "write"     // changes partitions of closed topics
 )
 
+// A BackupRequest is a request of BackupKey, without the batches of its writes.
 type BackupRequest struct {
 	Op     string         `json:"op"`
 	Pause  string         `json:"pause,omitempty"` // names the pause
@@ -110,9 +99,9 @@ type ScramCredential struct {
 }
 
 // Encode returns the request with the batches of its writes.
-func (r *BackupRequest) Encode(batches ...[]byte) (*Private, error) {
+func (r *BackupRequest) Encode(batches ...[]byte) (*Message, error) {
 	head, err := json.Marshal(r)
-	return &Private{APIKey: BackupKey, Body: append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...), Rest: batches}, err
+	return &Message{APIKey: BackupKey, Body: append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...), Rest: batches}, err
 }
 
 // Decode reads a request, and returns the batches of each write as views of body.

@@ -1,0 +1,74 @@
+package private
+
+// API keys of controller listeners.
+const (
+	// RaftKey carries a raft message from one voter to another. It has no response. Package quorum has the format.
+	RaftKey int16 = 30000
+	// PingKey carries a broker's liveness signal to a voter. Package liveness has the format.
+	PingKey int16 = 30001
+	// LoadKey carries a broker's load to the balancer, as JSON. The response lists the moves between its log directories.
+	LoadKey int16 = 30002
+	// ElectionKey carries a broker's description of its logs, or a query of the open elections, as JSON. Package bestlog has the messages.
+	ElectionKey int16 = 30003
+)
+
+// API keys of broker listeners.
+const (
+	// AdminKey runs a GET of an admin route. The request is the path and query. The response is a two-byte HTTP status and the body.
+	AdminKey int16 = 30100
+	// ConsoleKey relays a request of the web console, with its caller, as JSON. The response is encoded like that of AdminKey.
+	ConsoleKey int16 = 30110
+	// BackupKey serves backups and restores. The request is a four-byte length, JSON of that length, and the batches of its writes.
+	// The response is JSON.
+	BackupKey int16 = 30120
+	// EraseKey serves the counts, scans and reports of an erasure, and removes stray directories. Request and response are JSON.
+	EraseKey int16 = 30121
+)
+
+// Tagged fields of Kafka's requests. Clients need not send them, and Kafka ignores them. A number is unique only within its request.
+const (
+	// MarkerTag is on a marker of WriteTxnMarkers: the decision time in ms as an int64, then an int8 that is 1 if the marker may
+	// have been sent before.
+	MarkerTag = 10000
+	// EpochsTag is on ListTransactions and DescribeTransactions: pairs of a partition and a leader epoch, each an int32, that the
+	// response must cover. A response that does repeats the tag.
+	EpochsTag = 10000
+	// ReportEpochTag is on a partition of AssignReplicasToDirs: the leader epoch that the broker knew, as an int32.
+	ReportEpochTag = 10000
+	// ForceTag is on an unclean ElectLeaders request, and is empty. It asks for a forced election.
+	ForceTag = 10000
+	// ScramKeysTag is on an upsertion of AlterUserScramCredentials that has no salted password: the stored key, then the server key.
+	// Those are all that a cluster, and so its backup, has of a password.
+	ScramKeysTag = 30120
+	// AllGroupsTag is on ListGroups, with one byte. The broker then ignores the filters, and fails unless each of its coordinators
+	// answers and every other one has a broker. Without it, as in Kafka, it leaves out those that cannot.
+	AllGroupsTag = 30120
+)
+
+// A Feature is an ability that a node of a cluster announces in its registration, with the levels 0 to FeatureLevel.
+type Feature string
+
+// FeatureLevel is the highest level of every Feature.
+const FeatureLevel = 1
+
+// Features in the registrations of nodes.
+const (
+	// PingFeature promises that the broker pings the voters.
+	PingFeature Feature = "quire.ping.version"
+	// BalancerFeature says that the broker or controller takes part in balancing.
+	BalancerFeature Feature = "quire.balancer.version"
+	// RestoreFeature says that the broker keeps a topic closed while it is restored.
+	RestoreFeature Feature = "quire.restore.version"
+	// RetentionFeature says that the broker applies retention.exact and retention.hold.groups.
+	RetentionFeature Feature = "quire.retention.version"
+	// EraseFeature says that the broker carries out erase requests.
+	EraseFeature Feature = "quire.erase.version"
+	// ElectionFeature says that the broker or controller takes part in the comparison of logs.
+	ElectionFeature Feature = "quire.election.version"
+)
+
+// The features that each role announces.
+var (
+	BrokerFeatures     = []Feature{PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature}
+	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature}
+)
