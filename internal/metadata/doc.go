@@ -4,6 +4,7 @@
 //	I2  the same records give the same image, whoever replays them and however they are cut into batches
 //	I3  records between BeginTransaction and EndTransaction show only once the End is replayed; Abort drops them
 //	I4  an image written as a snapshot and replayed is equal to itself
+//	I5  only state.go knows the formats of the state configs; they stay readable by earlier releases
 //
 // No disk, clock or socket is known here, and no policy: what may be written is the controller's decision.
 package metadata

@@ -41,6 +41,8 @@ type Image struct {
 	scram   *btree.Map[string, *ScramCredential] // by scramKey
 	tokens  *btree.Map[string, *DelegationToken] // by token id
 
+	state *clusterState // parsed from configs
+
 	nextProducerID int64
 }
 
@@ -73,6 +75,7 @@ func Empty() *Image {
 		acls:         newTree[string, *ACL](),
 		scram:        newTree[string, *ScramCredential](),
 		tokens:       newTree[string, *DelegationToken](),
+		state:        &clusterState{},
 	}
 }
 

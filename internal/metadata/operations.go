@@ -2,30 +2,9 @@ package metadata
 
 import (
 	"cmp"
-	"fmt"
+	"maps"
 	"slices"
-	"strconv"
-	"strings"
-
-	"github.com/quire-log/quire/internal/kmeta"
 )
-
-// The cluster's default broker configs that hold the balancer's work. Kafka ignores broker configs that it does not know.
-const (
-	RebalanceKey      = "balancer.state.rebalance"      // true while one runs, false after a cancellation
-	DecommissionKey   = "balancer.state.decommission"   // ID,...
-	MaintenanceKey    = "balancer.state.maintenance"    // ID,...
-	ReplicationKey    = "balancer.state.replication"    // TOPIC:FACTOR,...
-	ThrottleKey       = "balancer.state.throttle"       // bytes per second
-	MovesKey          = "balancer.state.moves"          // TOPICID:PARTITION:BROKER:...,...
-	DecommissionedKey = "balancer.state.decommissioned" // ID:DIRECTORY:...,...
-)
-
-// IsState reports whether a broker config is one of those, RecoveryKey, or the state of backups, restores and erase requests.
-func IsState(key string) bool {
-	return strings.HasPrefix(key, "balancer.state.") || key == RecoveryKey || strings.HasPrefix(key, backupStatePrefix) ||
-		strings.HasPrefix(key, ErasePrefix)
-}
 
 // AllTopics stands for every topic in Operations.Replication.
 const AllTopics = "*"
@@ -52,48 +31,12 @@ func (o Operations) Factor(topic string) int {
 	return cmp.Or(o.Replication[topic], o.Replication[AllTopics])
 }
 
-// stateItems splits a state config into items, and those into fields.
-func (i *Image) stateItems(key string) (items [][]string) {
-	text, _ := i.Config(BrokerResource, "", key)
-	for item := range strings.SplitSeq(text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			items = append(items, strings.Split(item, ":"))
-		}
-	}
-	return items
-}
-
-// numbers leaves out the fields that are not numbers. A controller of another release stores any text.
-func numbers(fields []string) (ids []int32) {
-	for _, field := range fields {
-		if id, err := strconv.ParseInt(field, 10, 32); err == nil && id >= 0 {
-			ids = append(ids, int32(id))
-		}
-	}
-	return ids
-}
-
-// Operations returns the operations that are under way.
+// Operations returns the operations that are under way. The caller may change the result.
 func (i *Image) Operations() Operations {
-	rebalance, set := i.Config(BrokerResource, "", RebalanceKey)
-	o := Operations{
-		Rebalance:          IsTrue(rebalance),
-		RebalanceCancelled: set && !IsTrue(rebalance),
-		Decommission:       numbers(slices.Concat(i.stateItems(DecommissionKey)...)),
-		Maintenance:        numbers(slices.Concat(i.stateItems(MaintenanceKey)...)),
-	}
-	for _, item := range i.stateItems(ReplicationKey) {
-		if factor := numbers(item[1:]); len(factor) == 1 && factor[0] > 0 {
-			if o.Replication == nil {
-				o.Replication = map[string]int{}
-			}
-			o.Replication[item[0]] = int(factor[0])
-		}
-	}
-	throttle, _ := i.Config(BrokerResource, "", ThrottleKey)
-	if rate, err := strconv.ParseInt(strings.TrimSpace(throttle), 10, 64); err == nil {
-		o.Throttle = max(rate, 0)
-	}
+	o := i.state.operations
+	o.Decommission = slices.Clone(o.Decommission)
+	o.Maintenance = slices.Clone(o.Maintenance)
+	o.Replication = maps.Clone(o.Replication)
 	return o
 }
 
@@ -115,22 +58,13 @@ type BalancerMove struct {
 	Target    []int32
 }
 
-// String returns the move as an item of MovesKey.
-func (m BalancerMove) String() string {
-	item := fmt.Sprintf("%s:%d", m.Topic.ID, m.Partition)
-	for _, id := range m.Target {
-		item += fmt.Sprintf(":%d", id)
-	}
-	return item
-}
-
 // BalancerMoves returns the balancer's moves, without those that somebody has cancelled or given another target.
 func (i *Image) BalancerMoves() (moves []BalancerMove) {
-	for _, item := range i.stateItems(MovesKey) {
-		id, err := kmeta.ParseUUID(item[0])
-		t, fields := i.TopicByID(id), numbers(item[1:])
-		if err == nil && t != nil && len(fields) > 1 && int(fields[0]) < len(t.Partitions) && slices.Equal(t.Partitions[fields[0]].Target(), fields[1:]) {
-			moves = append(moves, BalancerMove{t, fields[0], fields[1:]})
+	for _, m := range i.state.moves {
+		t := i.TopicByID(m.topic)
+		exists := t != nil && int(m.partition) < len(t.Partitions)
+		if exists && slices.Equal(t.Partitions[m.partition].Target(), m.target) {
+			moves = append(moves, BalancerMove{t, m.partition, slices.Clone(m.target)})
 		}
 	}
 	return moves
@@ -140,15 +74,6 @@ func (i *Image) BalancerMoves() (moves []BalancerMove) {
 type FormerBroker struct {
 	ID          int32
 	Directories []UUID
-}
-
-// String returns the broker as an item of DecommissionedKey.
-func (b FormerBroker) String() string {
-	item := fmt.Sprint(b.ID)
-	for _, id := range b.Directories {
-		item += ":" + id.String()
-	}
-	return item
 }
 
 // Had reports whether one of the directories was the broker's.
@@ -164,17 +89,11 @@ func (i *Image) Decommissioned() []FormerBroker {
 // FormerBrokers returns the brokers that were decommissioned, oldest first. Several may have had the same id.
 // It leaves out one that a controller of Kafka, or of an older release, has let back in.
 func (i *Image) FormerBrokers() (all []FormerBroker) {
-	for _, item := range i.stateItems(DecommissionedKey) {
-		if id := numbers(item[:1]); len(id) == 1 {
-			b := FormerBroker{ID: id[0]}
-			for _, field := range item[1:] {
-				if directory, err := kmeta.ParseUUID(field); err == nil {
-					b.Directories = append(b.Directories, directory)
-				}
-			}
-			if now := i.Broker(b.ID); now == nil || len(b.Directories) > 0 && !b.Had(now.Directories) {
-				all = append(all, b)
-			}
+	for _, b := range i.state.former {
+		now := i.Broker(b.ID)
+		isBack := now != nil && (len(b.Directories) == 0 || b.Had(now.Directories))
+		if !isBack {
+			all = append(all, b)
 		}
 	}
 	return all
@@ -191,7 +110,4 @@ func (i *Image) FormerBroker(id int32) (FormerBroker, bool) {
 }
 
 // Balancing reports whether operations that move replicas are under way, or moves that the balancer started.
-func (i *Image) Balancing() bool {
-	_, moves := i.Config(BrokerResource, "", MovesKey)
-	return moves || i.Operations().MovesData()
-}
+func (i *Image) Balancing() bool { return i.state.hasMoves || i.state.operations.MovesData() }

@@ -1,11 +1,6 @@
 package metadata
 
-import (
-	"encoding/json"
-)
-
-// RecoveryKey is the cluster's default broker config that holds its last Recovery, as JSON.
-const RecoveryKey = "controller.state.recovery"
+import "maps"
 
 // A Recovery says how a quorum was rebuilt from one copy of its metadata log.
 type Recovery struct {
@@ -20,10 +15,8 @@ type Recovery struct {
 
 // Recovery returns the cluster's last recovery. It is zero if there was none.
 func (i *Image) Recovery() Recovery {
-	var r Recovery
-	if text, ok := i.Config(BrokerResource, "", RecoveryKey); !ok || json.Unmarshal([]byte(text), &r) != nil {
-		return Recovery{}
-	}
+	r := i.state.recovery
+	r.Voters = maps.Clone(r.Voters)
 	return r
 }
 

@@ -94,6 +94,9 @@ func (r *Replayer) show(d *draft, changed *changes, offset Offset, epoch Epoch) 
 	}
 	img := d.img // apart from the draft, which may go
 	img.offset, img.epoch = offset, epoch
+	if _, ok := d.changes.configs[ConfigResource{Type: BrokerResource}]; ok {
+		img.state = parseState(img.Configs(BrokerResource, ""))
+	}
 	changed.add(d.changes)
 	r.image = &img
 	return nil

@@ -108,12 +108,12 @@ func TestNodesJoinAtOnceWithFreeIDs(t *testing.T) {
 
 func TestJoinDoesNotChooseTheIDOfADecommissionedBroker(t *testing.T) {
 	onSite(t, func(s site) {
-		first := s.start(1)
-		former := "7:" + kmeta.RandomUUID().String()
-		_, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeBroker, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: metadata.DecommissionedKey, Value: &former}},
-		}}}).RequestWith(s.Context(), first.toController)
+		o := s.options(1, vfs.NewMem())
+		former := metadata.FormerBroker{ID: 7, Directories: []kmeta.UUID{kmeta.RandomUUID()}}
+		o.Bootstrap = []kmeta.Record{metadata.DecommissionedConfig(former).Record()}
+		first, err := Start(s.Context(), o)
 		must.Succeed(s, err)
+		s.Cleanup(first.Abort)
 		if n := s.start(2); n.id != 8 {
 			s.Errorf("the node took the id %d, want 8", n.id)
 		}

@@ -29,11 +29,11 @@ func Maintenance(id int32) Operation {
 }
 
 // BeginMaintenance puts a node into maintenance.
-func BeginMaintenance(id int32) StateChange { return AddState(metadata.MaintenanceKey, fmt.Sprint(id)) }
+func BeginMaintenance(id int32) StateChange { return addState(metadata.MaintenanceConfig(id)) }
 
 // EndMaintenance gives a node its leadership back.
 func EndMaintenance(id int32) StateChange {
-	return RemoveState(metadata.MaintenanceKey, fmt.Sprint(id))
+	return removeState(metadata.MaintenanceConfig(id))
 }
 
 // DescribeHandover says what the maintenance of a node does.

@@ -20,13 +20,13 @@ func Rebalance() Operation {
 		Needed:     func(r *admin.ClusterReport) bool { return !r.Plan.Empty() || len(r.Plan.Obstacles) > 0 },
 		Unfinished: func(r *admin.ClusterReport) bool { return r.Operations.RebalanceCancelled },
 		Start: func(*admin.ClusterReport) ([]StateChange, error) {
-			return []StateChange{SetState(metadata.RebalanceKey, "true")}, nil
+			return []StateChange{setState(metadata.RebalanceConfig(true))}, nil
 		},
 		Cancel: func(r *admin.ClusterReport) ([]StateChange, error) {
 			if !r.Operations.Rebalance {
 				return nil, nil
 			}
-			return []StateChange{SetState(metadata.RebalanceKey, "false")}, nil
+			return []StateChange{setState(metadata.RebalanceConfig(false))}, nil
 		},
 	}
 }
@@ -49,20 +49,20 @@ func Decommission(ids []int32) Operation {
 		},
 		Needed: func(r *admin.ClusterReport) bool { return len(remaining(r)) > 0 },
 		Start: func(r *admin.ClusterReport) ([]StateChange, error) {
-			return []StateChange{AddState(metadata.DecommissionKey, units.JoinIDs(remaining(r), ","))}, nil
+			return []StateChange{addState(metadata.DecommissionConfig(remaining(r)...))}, nil
 		},
 		Cancel: func(r *admin.ClusterReport) (changes []StateChange, _ error) {
 			if slices.ContainsFunc(ids, func(id int32) bool { return slices.Contains(r.Operations.Decommission, id) }) {
-				changes = append(changes, RemoveState(metadata.DecommissionKey, units.JoinIDs(ids, ",")))
+				changes = append(changes, removeState(metadata.DecommissionConfig(ids...)))
 			}
-			former := ""
+			former := "" // the report has the items as they are stored
 			for _, id := range ids {
 				if item := r.Decommissioned[id]; item != "" {
 					former += item + ","
 				}
 			}
 			if former != "" {
-				changes = append(changes, RemoveState(metadata.DecommissionedKey, former))
+				changes = append(changes, removeState(metadata.StateConfig{Key: metadata.DecommissionedKey, Value: former}))
 			}
 			return changes, nil
 		},
@@ -95,11 +95,11 @@ func SetReplication(topic string, factor int) Operation {
 	if all {
 		subject = "all topics"
 	}
-	item := fmt.Sprintf("%s:%d", topic, factor)
+	item := metadata.ReplicationConfig(map[string]int{topic: factor})
 	return Operation{
 		Name: "the change of the replication factor of " + subject, Question: fmt.Sprintf("Set the replication factor of %s to %d?", subject, factor),
 		Topic:   topic,
-		Query:   url.Values{"replication": {item}},
+		Query:   url.Values{"replication": {item.Value}},
 		Idle:    fmt.Sprintf("The replication factor of %s is %d already. Nothing to do.", subject, factor),
 		Done:    fmt.Sprintf("The replication factor of %s is %d.", subject, factor),
 		Running: func(r *admin.ClusterReport) bool { return r.Operations.Replication[topic] == factor },
@@ -110,14 +110,14 @@ func SetReplication(topic string, factor int) Operation {
 			if r.Operations.Factor(topic) > 0 || all && len(r.Operations.Replication) > 0 {
 				return nil, errOtherFactor
 			}
-			return []StateChange{AddState(metadata.ReplicationKey, item)}, nil
+			return []StateChange{addState(item)}, nil
 		},
 		Cancel: func(r *admin.ClusterReport) ([]StateChange, error) {
 			switch wanted := r.Operations.Replication; {
 			case all && len(wanted) > 0:
-				return []StateChange{SetState(metadata.ReplicationKey, "")}, nil
+				return []StateChange{setState(metadata.ReplicationConfig(nil))}, nil
 			case wanted[topic] > 0:
-				return []StateChange{RemoveState(metadata.ReplicationKey, fmt.Sprintf("%s:%d", topic, wanted[topic]))}, nil
+				return []StateChange{removeState(metadata.ReplicationConfig(map[string]int{topic: wanted[topic]}))}, nil
 			case wanted[metadata.AllTopics] > 0:
 				return nil, errors.New("the change is one of all topics: cancel it with --all")
 			}

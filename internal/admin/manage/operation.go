@@ -40,7 +40,7 @@ func (op Operation) Throttle(text string) ([]StateChange, error) {
 		return nil, fmt.Errorf("%q is not a size above 0, such as 100MiB", text)
 	}
 	op.Query.Set("throttle", strconv.FormatInt(rate, 10))
-	return []StateChange{SetState(metadata.ThrottleKey, op.Query.Get("throttle"))}, nil
+	return []StateChange{setState(metadata.ThrottleConfig(rate))}, nil
 }
 
 // Plan lists the steps of the operation, as sentences.
@@ -86,15 +86,15 @@ func CheckVoters(r *admin.ClusterReport) error {
 // A StateChange is a change of the balancer's state configs. Repeating it has no further effect. keeps I2
 type StateChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
 
-// SetState, AddState and RemoveState set a state config, or change its list.
-func SetState(key, value string) StateChange { return StateChange{Name: key, Value: &value} }
+// setState, addState and removeState set a state config, or change its list.
+func setState(c metadata.StateConfig) StateChange { return StateChange{Name: c.Key, Value: &c.Value} }
 
-func AddState(key, items string) StateChange {
-	return StateChange{Name: key, Op: kmsg.IncrementalAlterConfigOpAppend, Value: &items}
+func addState(c metadata.StateConfig) StateChange {
+	return StateChange{Name: c.Key, Op: kmsg.IncrementalAlterConfigOpAppend, Value: &c.Value}
 }
 
-func RemoveState(key, items string) StateChange {
-	return StateChange{Name: key, Op: kmsg.IncrementalAlterConfigOpSubtract, Value: &items}
+func removeState(c metadata.StateConfig) StateChange {
+	return StateChange{Name: c.Key, Op: kmsg.IncrementalAlterConfigOpSubtract, Value: &c.Value}
 }
 
 // StateRequest commits changes together.

@@ -2,10 +2,8 @@ package controller
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/cluster/liveness"
@@ -39,7 +37,7 @@ func (s *balanceStep) records(c *Controller, img *metadata.Image) []kmeta.Record
 		}
 	}
 	moves := s.moveReplicas()
-	s.setState(metadata.MovesKey, joinItems(moves))
+	s.setState(metadata.MovesConfig(moves))
 	s.relieveMaintenance()
 	s.finishOperations(c)
 	return s.recs
@@ -119,18 +117,14 @@ func (s *balanceStep) finishOperations(c *Controller) {
 	img, o := s.e.img, s.cluster.Operations
 	switch {
 	case s.startsRebalance:
-		s.setState(metadata.RebalanceKey, "true")
+		s.setState(metadata.RebalanceConfig(true))
 		s.events = append(s.events, "started a rebalance, because a broker has few replicas or a disk is filling")
 	case s.rebalanced:
-		s.setState(metadata.RebalanceKey, "")
+		s.setState(metadata.StateConfig{Key: metadata.RebalanceKey})
 		s.events = append(s.events, "finished the rebalance")
 	}
 	if open := s.cluster.Replicating(); len(open) < len(o.Replication) {
-		var items []string
-		for _, topic := range slices.Sorted(maps.Keys(open)) {
-			items = append(items, fmt.Sprintf("%s:%d", topic, open[topic]))
-		}
-		s.setState(metadata.ReplicationKey, strings.Join(items, ","))
+		s.setState(metadata.ReplicationConfig(open))
 		s.events = append(s.events, "finished changing a replication factor")
 	}
 	var voters []int32
@@ -159,12 +153,12 @@ func (s *balanceStep) finishOperations(c *Controller) {
 		gone, s.events = append(gone, id), append(s.events, "decommissioned broker "+name)
 	}
 	if len(gone) > 0 {
-		s.setState(metadata.DecommissionKey, joinItems(excluding(o.Decommission, gone)))
-		s.setState(metadata.MaintenanceKey, joinItems(excluding(o.Maintenance, gone)))
-		s.setState(metadata.DecommissionedKey, joinItems(former[max(len(former)-formerBrokersMax, 0):]))
+		s.setState(metadata.DecommissionConfig(excluding(o.Decommission, gone)...))
+		s.setState(metadata.MaintenanceConfig(excluding(o.Maintenance, gone)...))
+		s.setState(metadata.DecommissionedConfig(former[max(len(former)-formerBrokersMax, 0):]...))
 	}
 	if !img.Balancing() {
-		s.setState(metadata.ThrottleKey, "")
+		s.setState(metadata.StateConfig{Key: metadata.ThrottleKey})
 	}
 }
 
@@ -177,21 +171,11 @@ func hasReplicas(img *metadata.Image, id int32) bool {
 	return false
 }
 
-// setState changes a state config. The empty value deletes it.
-func (s *balanceStep) setState(key, value string) {
-	rec := &kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: key}
-	if value != "" {
-		rec.Value = &value
+// setState records a state config, if that changes it.
+func (s *balanceStep) setState(c metadata.StateConfig) {
+	before, had := s.e.img.Config(metadata.BrokerResource, "", c.Key)
+	deletes := had && c.Value == ""
+	if before != c.Value || deletes {
+		s.recs = append(s.recs, c.Record())
 	}
-	if before, had := s.e.img.Config(metadata.BrokerResource, "", key); before != value || had && value == "" {
-		s.recs = append(s.recs, rec)
-	}
-}
-
-func joinItems[T any](items []T) string {
-	texts := make([]string, len(items))
-	for i, item := range items {
-		texts[i] = fmt.Sprint(item)
-	}
-	return strings.Join(texts, ",")
 }

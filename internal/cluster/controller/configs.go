@@ -22,7 +22,7 @@ import (
 
 // In Kafka the broker that is asked checks a change by its own settings, then hands it to the controller, which checks it by the
 // cluster's. Here both happen in one decision, in that order, so that whoever fails first has Kafka's code and words.
-// Levels of loggers are no metadata: the server changes them, and a wish for one that comes here is refused.
+// Logger levels are not metadata. The broker that is asked changes them, and the controller refuses such a change.
 
 // configValueMax bounds a stored value, in UTF-16 units: Kafka's own bound, so that either can read the other's log.
 const configValueMax = 32767
@@ -190,7 +190,7 @@ func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmet
 	}
 	if ch.resource == metadata.BrokerResource {
 		keepState(ch, before, after)
-		if err := cmp.Or(checkStaysOpen(before, after), c.checkRetentionChange(img, "", before, after)); err != nil {
+		if err := cmp.Or(checkOwnedState(before, after), c.checkRetentionChange(img, "", before, after)); err != nil {
 			return nil, err
 		}
 		now := c.Layers(img, c.options.NodeID)

@@ -11,4 +11,5 @@
 //	I7  the balancer's work is in the metadata, and a step changes only partitions and operations that are still as it planned them
 //	I8  the balancer elects only cleanly, drops no replica that min.insync.replicas needs, and unregisters only an empty broker without a vote
 //	I9  where no replica is known to be complete, the best log leads; an answer counts only in its broker epoch and leader epoch
+//	I10 no request writes the balancer's moves, or adds a former broker, a recovery or a closed topic to the state configs
 package controller

@@ -107,7 +107,7 @@ func TestDecommissionedControllerBlocksNoUpgrade(t *testing.T) {
 	s.RegisterController(t.Context(), &kmsg.ControllerRegistrationRequest{ControllerID: 3})
 	s.wantMove(metadata.MetadataVersion, 33, featureUpgrade, "Controller 3 does not support this feature.")
 	must.Succeed(t, s.write(t.Context(), func(draft) ([]kmeta.Record, error) {
-		return []kmeta.Record{&kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: metadata.DecommissionedKey, Value: new(joinItems([]metadata.FormerBroker{{ID: 3}}))}}, nil
+		return []kmeta.Record{metadata.DecommissionedConfig(metadata.FormerBroker{ID: 3}).Record()}, nil
 	}))
 	s.wantMove(metadata.MetadataVersion, 33, featureUpgrade, "")
 }

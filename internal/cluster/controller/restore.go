@@ -58,16 +58,6 @@ func removeTopic(img *metadata.Image, t *metadata.Topic) []kmeta.Record {
 	return recs
 }
 
-// checkStaysOpen refuses a change of broker configs that would close a topic.
-func checkStaysOpen(before, after map[string]string) error {
-	for key := range after {
-		if _, had := before[key]; !had && strings.HasPrefix(key, metadata.RestorePrefix) {
-			return refuse(kerr.InvalidRequest, key+" cannot be added: the topic is open, and only a new topic can be restored.")
-		}
-	}
-	return nil
-}
-
 // restoredKeys returns a copy of the stored key and the server key of an upsertion that has them instead of a password, or nil.
 func restoredKeys(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (keys []byte) {
 	u.UnknownTags.Each(func(tag uint32, value []byte) {

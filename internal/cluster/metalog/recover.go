@@ -1,7 +1,6 @@
 package metalog
 
 import (
-	"encoding/json"
 	"path"
 	"slices"
 	"strings"
@@ -32,7 +31,7 @@ func byClock(now time.Time) (_ Offset, _ Epoch, producerID int64) {
 func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, former map[int32]string, now time.Time) error {
 	offset, epoch, producerID := byClock(now)
 	id := SnapshotID{End: max(from.End+1<<30, offset), Epoch: max(from.Epoch+epochsSkipped, epoch)}
-	marker, err := json.Marshal(metadata.Recovery{Start: id.End, FromEpoch: from.Epoch, FromEnd: from.End, Voters: former})
+	marker, err := metadata.RecoveryConfig(metadata.Recovery{Start: id.End, FromEpoch: from.Epoch, FromEnd: from.End, Voters: former})
 	if err != nil {
 		return err
 	}
@@ -64,7 +63,7 @@ func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, fo
 		KRaftVersion: &kmeta.KRaftVersion{KRaftVersion: 1}, Voters: &kmeta.KRaftVoters{Voters: []kmeta.QuorumVoter{voter}},
 		Records: append(records,
 			&kmeta.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: max(from.Image.NextProducerID()+producerIDsSkipped, producerID)},
-			&kmeta.ConfigRecord{ResourceType: metadata.BrokerResource, Name: metadata.RecoveryKey, Value: new(string(marker))}),
+			marker.Record()),
 	}
 	data, err := snapshot.AppendTo(nil, now.UnixMilli())
 	if err == nil {
