@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -56,11 +57,18 @@ func hiddenLag(r *http.Request, l GroupLag) bool {
 }
 
 func hiddenEvent(r *http.Request, e GroupEvent) bool {
-	ofGroup := e.Group != "" || e.Kind != eventOutOfRange && e.Kind != eventUnreachable // the empty id is a valid group
-	if e.Kind == group.EventBeyondEnd {                                                 // its cause begins with the partition
-		e.Topic = partitionSuffix.ReplaceAllString(topicWord.FindString(e.Cause), "")
+	mayLackGroup := e.Kind == eventOutOfRange || e.Kind == eventUnreachable // for other kinds, the empty id is a valid group
+	ofGroup := e.Group != "" || !mayLackGroup
+	topic := cmp.Or(e.Topic, e.CauseTopic)
+	switch {
+	case ofGroup && hidden(r, acl.Group, e.Group):
+		return true
+	case topic != "":
+		return hidden(r, acl.Topic, topic)
+	case e.Kind == group.EventBeyondEnd: // from a broker of an older release, which does not say the topic
+		return !seesEverything(acl.FromContext(r.Context()))
 	}
-	return ofGroup && hidden(r, acl.Group, e.Group) || e.Topic != "" && hidden(r, acl.Topic, e.Topic)
+	return false
 }
 
 var (

@@ -39,12 +39,16 @@ type GroupEvent struct {
 	Partition *int32 `json:"partition,omitempty"`
 	Position  *int64 `json:"position,omitempty"` // the offset that the client asked for
 	Skipped   *int64 `json:"skipped,omitempty"`  // offsets from there to the log's start
+
+	// CauseTopic is the topic that Cause is about, for the ACL check. Only the answer to a local query has it.
+	CauseTopic string `json:"causeTopic,omitempty"`
 }
 
 // Add records an event.
 func (e *GroupEvents) Add(x group.Event) {
 	e.put(GroupEvent{
-		Time: time.Now(), Group: x.Group, Kind: x.Kind, Member: x.Member, Instance: x.Instance, Generation: x.Generation, Cause: x.Cause, Count: x.Count,
+		Time: time.Now(), Group: x.Group, Kind: x.Kind, Member: x.Member, Instance: x.Instance, Generation: x.Generation,
+		Cause: x.Cause, CauseTopic: x.Topic, Count: x.Count,
 	})
 }
 
@@ -99,6 +103,9 @@ func (a *Server) groupEvents(r *http.Request) []GroupEvent {
 	img := a.node.Image()
 	for i := range list {
 		list[i].Cause = withoutHiddenTopics(r, img, list[i].Cause)
+		if !isLocal(r) {
+			list[i].CauseTopic = ""
+		}
 	}
 	return list[max(len(list)-groupEventsMax, 0):]
 }

@@ -46,28 +46,42 @@ func (a *Server) clusterFindings(ctx context.Context) []Finding {
 
 func (a *Server) health(r *http.Request) []Finding {
 	all := append(a.nodeFindings(), a.storeFindings(r.Context())...)
-	if !isLocal(r) {
-		all = append(all, a.clusterFindings(r.Context())...)
+	if isLocal(r) {
+		return all
 	}
-	return oneWithoutLeader(append(all, gather(a, r, func(err error) Finding {
-		return findings.New(true, findings.Broker, err.Error(), fmt.Sprintf("check that it runs, and that node %d reaches its inter-broker listener", a.node.ID))
-	})...))
+	all = append(all, a.clusterFindings(r.Context())...)
+	fix := fmt.Sprintf("check that it runs, and that node %d reaches its inter-broker listener", a.node.ID)
+	unreachable := func(err error) Finding { return findings.New(true, findings.Broker, err.Error(), fix) }
+	return oneWithoutLeader(append(all, gather(a, r, unreachable)...))
 }
 
 // oneWithoutLeader keeps one of the findings that every node has while the quorum has no leader. A voter's names the silent voters.
 func oneWithoutLeader(all []Finding) []Finding {
 	var kept Finding
-	all = slices.DeleteFunc(all, func(f Finding) bool {
-		alike := f.Kind == findings.Quorum && strings.Contains(f.Text, quorum.NoLeader+", so ")
-		if alike && (kept.Text == "" || strings.Contains(f.Text, "do not answer")) {
+	for _, f := range all {
+		first := f.NoLeader != 0 && kept.NoLeader == 0
+		if first || f.NoLeader == findings.NoLeaderWithSilentVoters {
 			kept = f
 		}
-		return alike
-	})
-	if kept.Text == "" {
+	}
+	if kept.NoLeader == 0 {
 		return all
 	}
-	return slices.Insert(all, 0, kept)
+	kept.NoLeader = 0
+	others := slices.DeleteFunc(all, func(f Finding) bool { return f.NoLeader != 0 })
+	return slices.Insert(others, 0, kept)
+}
+
+// quorumProblem returns the finding of a quorum.Problem, whose text includes the fix.
+func quorumProblem(node int32, err error) Finding {
+	f := findings.New(true, findings.Quorum, fmt.Sprintf("node %d: %v", node, err), "")
+	if noLeader, ok := errors.AsType[*quorum.NoLeaderError](err); ok {
+		f.NoLeader = findings.NoLeaderOnly
+		if len(noLeader.Silent) > 0 {
+			f.NoLeader = findings.NoLeaderWithSilentVoters
+		}
+	}
+	return f
 }
 
 func abridge(names []string) string {
@@ -79,8 +93,8 @@ func abridge(names []string) string {
 
 func (a *Server) nodeFindings() []Finding {
 	all := []Finding{}
-	if err := a.node.Quorum.Problem(); err != nil { // its text includes the fix
-		all = append(all, findings.New(true, findings.Quorum, fmt.Sprintf("node %d: %v", a.node.ID, err), ""))
+	if err := a.node.Quorum.Problem(); err != nil {
+		all = append(all, quorumProblem(a.node.ID, err))
 	}
 	if corrupt := a.node.Scrub().Unrepaired; len(corrupt) > 0 {
 		all = append(all, findings.New(true, findings.Corruption, fmt.Sprintf("broker %d has not repaired %s", a.node.ID, abridge(corrupt)),

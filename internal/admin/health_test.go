@@ -1,11 +1,13 @@
 package admin
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -31,6 +33,19 @@ func TestObserverWithTwoDisksIsNamedOnce(t *testing.T) {
 		Observers:     states{{ReplicaID: 2, ReplicaDirectoryID: [16]byte{4}}, {ReplicaID: 2, ReplicaDirectoryID: [16]byte{8}}},
 	})
 	if len(got) != 1 || !strings.Contains(got[0].Text, "controllers [2] are") {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestFindingsWithoutALeaderAreMerged(t *testing.T) {
+	other := quorumProblem(4, errors.New("the controller quorum has no leader, so this is only a text"))
+	got := oneWithoutLeader([]Finding{
+		other,
+		quorumProblem(1, &quorum.NoLeaderError{}),
+		quorumProblem(2, &quorum.NoLeaderError{Silent: []int32{3}}),
+		quorumProblem(5, &quorum.NoLeaderError{}),
+	})
+	if len(got) != 2 || !strings.Contains(got[0].Text, "the voters [3] do not answer") || got[0].NoLeader != 0 || got[1] != other {
 		t.Errorf("%+v", got)
 	}
 }

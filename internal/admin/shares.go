@@ -8,11 +8,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/share/sharefetch"
 )
 
 // eventDeliveryLimit is the kind of event for records that a share group has given up.
-const eventDeliveryLimit = "delivery limit"
+const eventDeliveryLimit group.EventKind = "delivery limit"
 
 // AddUndelivered records that records reached a share group's delivery limit.
 func (e *GroupEvents) AddUndelivered(u sharefetch.Undelivered) {

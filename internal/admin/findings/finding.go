@@ -52,7 +52,17 @@ type Finding struct {
 	Topic     string `json:"topic,omitempty"`
 	Partition *int32 `json:"partition,omitempty"` // the first that is affected
 	Group     string `json:"group,omitempty"`
+	// NoLeader lets the asking node merge what all nodes report while the quorum has no leader. Only the answer to a local query has it.
+	NoLeader NoLeader `json:"noLeader,omitempty"`
 }
+
+// NoLeader marks a finding that says that the quorum has no leader. A higher value says more.
+type NoLeader int8
+
+const (
+	NoLeaderOnly NoLeader = iota + 1
+	NoLeaderWithSilentVoters
+)
 
 // New returns a finding about the cluster, whose subject is its kind.
 func New(problem bool, kind Kind, text, fix string) Finding {

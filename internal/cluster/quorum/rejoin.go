@@ -132,17 +132,10 @@ func (q *Quorum) Problem() error {
 	case s.Leader >= 0:
 		return nil
 	case q.rejoin != nil && listed && q.clusterExists():
-		return fmt.Errorf("%s, and this voter does not vote because its metadata log is new or incomplete: start all of the voters %v", NoLeader, q.voters.IDs())
+		return fmt.Errorf("%s, and this voter does not vote because its metadata log is new or incomplete: start all of the voters %v",
+			noLeader, q.voters.IDs())
 	}
-	const effect = "so topics, configs and partition leaders cannot change"
-	if silent := q.silentVoters(); len(silent) > 0 {
-		return fmt.Errorf("%s, %s: the voters %v do not answer; start a majority of the controllers, and check that this node reaches %v", NoLeader, effect, silent, q.seeds())
-	}
-	err := fmt.Errorf("%s, %s: start a majority of the controllers, and check that this node reaches %v", NoLeader, effect, q.seeds())
-	if q.problem != nil {
-		err = fmt.Errorf("%w (last try: %w)", err, q.problem)
-	}
-	return err
+	return &NoLeaderError{Silent: q.silentVoters(), seeds: q.seeds(), lastTry: q.problem}
 }
 
 // MissingVote is not nil on a controller that only observes. The quorum works, but survives fewer failures than it seems to.
@@ -154,8 +147,34 @@ func (q *Quorum) MissingVote() error {
 	return nil
 }
 
-// NoLeader begins the Problem of every node while the quorum has no leader.
-const NoLeader = "the controller quorum has no leader"
+const noLeader = "the controller quorum has no leader"
+
+// A NoLeaderError is the Problem that every node has while the quorum has no leader.
+type NoLeaderError struct {
+	Silent  []int32 // the voters that do not answer; only a voter knows them
+	seeds   []string
+	lastTry error
+}
+
+func (e *NoLeaderError) Error() string {
+	const effect = noLeader + ", so topics, configs and partition leaders cannot change"
+	fix := fmt.Sprintf("start a majority of the controllers, and check that this node reaches %v", e.seeds)
+	switch {
+	case len(e.Silent) > 0:
+		return fmt.Sprintf("%s: the voters %v do not answer; %s", effect, e.Silent, fix)
+	case e.lastTry != nil:
+		return fmt.Sprintf("%s: %s (last try: %v)", effect, fix, e.lastTry)
+	}
+	return effect + ": " + fix
+}
+
+// Unwrap returns why the last search for the leader failed, if the message names that.
+func (e *NoLeaderError) Unwrap() error {
+	if len(e.Silent) > 0 {
+		return nil
+	}
+	return e.lastTry
+}
 
 // silentVoters returns the voters that this one has not heard from lately. Without a leader, every voter asks the others for votes.
 func (q *Quorum) silentVoters() (ids []int32) {

@@ -6,15 +6,15 @@ import "strings"
 type EventKind string
 
 const (
-	EventJoined    EventKind = "joined"    // a member came
-	EventLeft      EventKind = "left"      // a member went by its own will
+	EventJoined    EventKind = "joined"    // a member joined
+	EventLeft      EventKind = "left"      // a member left by its own request
 	EventTimedOut  EventKind = "timed out" // a member was removed: Cause says by which timeout
 	EventReplaced  EventKind = "replaced"  // a static member rejoined under a new id
 	EventRebalance EventKind = "rebalance" // a rebalance began, or a new target was made: Cause says why
 	EventStable    EventKind = "stable"    // a generation has its assignment
 	EventEmpty     EventKind = "empty"     // the last member is gone
 	EventDeleted   EventKind = "deleted"   // the group is gone
-	EventExpired   EventKind = "expired"   // offsets went: Cause says why, Count how many
+	EventExpired   EventKind = "expired"   // offsets expired: Cause says why, Count how many
 	EventMigrated  EventKind = "migrated"  // the group changed its protocol: Cause says which way
 
 	// EventBeyondEnd reports committed offsets beyond the log end offset. The group would skip the records that get those offsets.
@@ -28,11 +28,12 @@ type Event struct {
 	Member     string // its id; empty: the group as a whole
 	Instance   string // of a static member
 	Generation int32  // or group epoch
-	Cause      string
+	Topic      string // of an EventBeyondEnd
+	Cause      string // for people; no code decides by it
 	Count      int
 }
 
-// maxCause bounds what is kept of a member's own words.
+// maxCause bounds a cause, which may quote the reason that a member sent.
 const maxCause = 256
 
 // Emit reports an event. It copies the strings, which may be views of a request.

@@ -125,7 +125,7 @@ func (g *Group) BeyondEnd(events []core.Event, logEnds func(*metadata.Topic) []i
 		if topic == nil || held.other(topic.ID) {
 			continue
 		}
-		e := core.Event{Group: g.name, Kind: core.EventBeyondEnd}
+		e := core.Event{Group: g.name, Kind: core.EventBeyondEnd, Topic: name}
 		for partition, end := range logEnds(topic) {
 			if k := held.find(int32(partition)); k != nil && end >= 0 && k.offset > end {
 				if e.Count++; e.Count == 1 {
