@@ -152,13 +152,13 @@ func (c *cluster) wasCommitted(b batch) bool {
 func (c *cluster) isPromised(b batch) bool { return c.wasCommitted(b) && !c.released[b] }
 
 // lostToDeposedLeader is the exception of docs/design/durability.md: the elected log ends with a batch of a leader that was elected
-// after b was written, and deposed before b was committed. docs/decisions/0054 says why no comparison can avoid that.
-func (c *cluster) lostToDeposedLeader(b batch, elected []batch) bool {
+// after all of holder was written, and deposed before holder's batch b was committed. Decision 0054 says why no comparison can avoid that.
+func (c *cluster) lostToDeposedLeader(b batch, holder, elected []batch) bool {
 	if len(elected) == 0 {
 		return false
 	}
 	rival := elected[len(elected)-1].epoch
-	return b.epoch < rival && rival < c.committedIn[b]
+	return holder[len(holder)-1].epoch < rival && rival < c.committedIn[b]
 }
 
 // checkKeeps checks that a leader has each batch of another replica that is promised, or that is below its high watermark.
@@ -167,12 +167,13 @@ func (c *cluster) checkKeeps(leader, other *host, election string) {
 		return
 	}
 	kept, part := readBatches(leader.process.partition().Log()), other.process.partition()
-	for _, b := range readBatches(part.Log()) {
+	held := readBatches(part.Log())
+	for _, b := range held {
 		knownCommitted := b.last >= c.deletedTo && b.last < part.HighWatermark()
 		switch {
 		case slices.Contains(kept, b):
 		case !knownCommitted && !c.isPromised(b):
-		case !knownCommitted && c.lostToDeposedLeader(b, kept):
+		case !knownCommitted && c.lostToDeposedLeader(b, held, kept):
 			c.released[b], c.outvoted = true, true
 		default:
 			violated("bestlog I1: %s chose broker %d, which lacks the committed offset %d of broker %d", election, leader.id, b.first, other.id)
