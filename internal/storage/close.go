@@ -15,7 +15,7 @@ func (l *Log) Close() error {
 		return err
 	}
 	var err error
-	if !l.Tiered() { // the epochs of remote segments cannot be read from the batches
+	if len(l.list()) == 1 && !l.Tiered() { // the batches of compacted or remote segments do not give all epochs
 		err = l.epochs.extendInPlace(l.EndOffset())
 	}
 	l.mu.Unlock()

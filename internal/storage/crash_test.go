@@ -78,7 +78,10 @@ type workload struct {
 	time     int64
 	acked    Offset // a flush covered everything below, and nothing took it back
 	start    Offset // the log start that was asked for last
-	end      Offset // of the last batch, at least: a truncation inside a batch leaves offsets without records behind
+	// forgotten is start at the last crash that kept a recovery point. The producers of the deleted batches that it has brought back
+	// may be unknown, because recovery begins at a later snapshot.
+	forgotten Offset
+	end       Offset // of the last batch, at least: a truncation inside a batch leaves offsets without records behind
 }
 
 func (w *workload) step() error {
@@ -204,7 +207,7 @@ func TestCrashAnywhere(t *testing.T) {
 				tell(Event{Kind: "crash", Offset: l.EndOffset(), Cause: fmt.Sprintf("life %d, acknowledged %d: %v", life, w.acked, err)})
 				l.Abandon()
 				if seed%2 == 1 {
-					flushed = l.RecoveryPoint()
+					flushed, w.forgotten = l.Lifecycle().StoredRecoveryPoint(), w.start
 				}
 				if seed%4 > 1 {
 					start = l.StartOffset()
@@ -333,7 +336,7 @@ func checkLog(l *Log, w *workload) error {
 	// Producers: those of the log that its batches above the start tell of.
 	for _, p := range l.Producers().All() {
 		last := producers.LastRecords()[p.ProducerID].LastDataOffset
-		if last < start || (last < w.start && p.LastSequence < 0) {
+		if last < start || (last < w.forgotten && p.LastSequence < 0) {
 			continue // the crash has brought back deleted batches, which a snapshot has forgotten or passed
 		}
 		q, ok := producers.Producer(p.ProducerID)
@@ -343,7 +346,7 @@ func checkLog(l *Log, w *workload) error {
 	}
 	for id, q := range producers.LastRecords() {
 		known := slices.ContainsFunc(l.Producers().All(), func(p ProducerInfo) bool { return p.ProducerID == id })
-		if !known && q.LastDataOffset >= start {
+		if !known && q.LastDataOffset >= max(start, w.forgotten) {
 			return fmt.Errorf("producer %d is not known", id)
 		}
 	}

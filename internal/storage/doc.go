@@ -2,7 +2,7 @@
 // the last one, the active segment, grows. Between calls:
 //
 //	I1  a segment's base offset is at or beyond the end offset of the previous segment; compaction leaves gaps
-//	I2  every byte below the recovery point has been fsynced
+//	I2  every byte between the log start offset and the recovery point has been fsynced, and every byte below StoredRecoveryPoint
 //	I3  log start offset <= recovery point <= log end offset; only emptying the log lowers the log start offset
 //	I4  a missing, malformed or zeroed offset or time index is rebuilt from the .log file
 //	I5  readers see an immutable list of segments, and only whole batches below the published end offset
@@ -17,7 +17,7 @@
 //	    only what such segments hold and this broker has seen in its store; a read of an offset in neither tier fails
 //	I14 the leader epoch cache gives each batch its own epoch; a checkpoint that does not is rebuilt when the log opens or,
 //	    for older segments, by CheckEpochs, which EndOffsetForEpoch calls first and Epochs does not
-//	I30 a closed segment is trimmed and has complete indexes on disk, or it has a roll mark, and the next start reads it
+//	I30 a closed segment is trimmed and has complete indexes on disk, or it has a roll mark, and the next start makes it so
 //
 // # The segment API
 //

@@ -1,9 +1,7 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"sort"
 	"sync/atomic"
@@ -150,7 +148,7 @@ func (c *epochCache) extendInPlace(offset Offset) error {
 	} else if written {
 		c.saved = l
 	}
-	if vfs.Exhausted(err) || errors.Is(err, fs.ErrNotExist) { // save tries again
+	if vfs.Exhausted(err) { // save tries again
 		return nil
 	}
 	return err

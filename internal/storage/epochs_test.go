@@ -3,6 +3,8 @@ package storage
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -165,25 +167,45 @@ func TestTruncationBeyondTheEndDropsAnEmptyEpoch(t *testing.T) {
 	wantEpochs(t, l.Epochs(), "[{1 0}]")
 }
 
-// Close extends the checkpoint in place. keeps I8
+// Close extends the checkpoint of a single segment in place. With more, an epoch may begin where compaction has left no batch. keeps I8
 func TestPowerCutDuringCloseKeepsTheEpochs(t *testing.T) {
-	for step, closed := 1, false; !closed; step++ {
-		mem, o := closedLogOfThreeEpochs(t)
-		l, err := OpenLog(o)
-		must.Succeed(t, err)
-		must.Succeed(t, errOf(l.AppendAsFollower(leaderBatches(600, 1, 7))))
-		mem.CrashAfter(step)
-		closed = l.Close() == nil
-		for seed := range uint64(30) {
-			o.FS, o.Clean, o.RecoveryPoint = mem.AfterCrash(seed), closed, 600
-			after, err := OpenLog(o)
-			must.Succeed(t, err)
-			if closed || after.EndOffset() > 600 {
-				wantEpochs(t, after.Epochs(), "[{1 0} {3 200} {5 400} {7 600}]")
-			} else {
-				wantEpochs(t, after.Epochs(), "[{1 0} {3 200} {5 400}]")
+	for _, compacted := range []bool{false, true} {
+		for step, closed := 1, false; !closed; step++ {
+			mem, want := newMem(t), []EpochEntry{{Epoch: 1}, {Epoch: 3, StartOffset: 10}}
+			l := openTest(t, mem, testConfig())
+			must.Succeed(t, errOf(l.AppendAsFollower(slices.Concat(leaderBatches(0, 1, 1), leaderBatches(10, 1, 3)))))
+			if compacted {
+				want[1].StartOffset = 4
+				must.Succeed(t, l.Roll())
 			}
-			after.Abandon()
+			must.Succeed(t, l.Close())
+			o := testOptions(mem, testConfig())
+			must.Succeed(t, checkpoint.WriteEpochs(mem, o.Dir+"/leader-epoch-checkpoint", want))
+			o.Clean = true
+			l, err := OpenLog(o)
+			must.Succeed(t, err)
+			must.Succeed(t, errOf(l.AppendAsFollower(leaderBatches(12, 1, 7))))
+			mem.CrashAfter(step)
+			closed = l.Close() == nil
+			for seed := range uint64(30) {
+				o.FS, o.Clean, o.RecoveryPoint = mem.AfterCrash(seed), closed, 12
+				after, err := OpenLog(o)
+				must.Succeed(t, err)
+				all := append(want[:2:2], EpochEntry{Epoch: 7, StartOffset: 12})
+				if !closed && after.EndOffset() == 12 {
+					all = want
+				}
+				wantEpochs(t, after.Epochs(), fmt.Sprint(all))
+				after.Abandon()
+			}
 		}
 	}
+}
+
+func TestCloseReplacesAReadOnlyCheckpoint(t *testing.T) {
+	mem := newMem(t)
+	l := openTest(t, mem, testConfig())
+	must.Succeed(t, errOf(l.AppendAsFollower(leaderBatches(0, 1, 1))))
+	mem.FailEvery(syscall.EACCES, func(op, name string) bool { return op == "open" && strings.HasSuffix(name, "leader-epoch-checkpoint") })
+	must.Succeed(t, l.Close())
 }

@@ -23,6 +23,10 @@ func (c Lifecycle) SegmentsShowStart() bool {
 	return !l.Tiered() && l.StartOffset() <= min(l.FirstBaseOffset(), Offset(l.syncedFirstBase.Load()))
 }
 
+// StoredRecoveryPoint is the recovery point for the checkpoint. It does not follow the log start offset past unflushed records, which a
+// crash can bring back. keeps I2
+func (c Lifecycle) StoredRecoveryPoint() Offset { return min(c.log.RecoveryPoint(), c.log.syncedEnd()) }
+
 // MarkDeleted renames the log's directory to its -delete form (durably); the caller removes it later.
 func (c Lifecycle) MarkDeleted(newDir string) error {
 	l := c.log

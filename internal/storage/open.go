@@ -300,6 +300,7 @@ func (op *loader) loadSegments() error {
 	}
 	for i := 0; i < len(segs); i++ {
 		s, why := segs[i], ""
+		s.needsSync.Store(op.hasRollMark(s.base)) // the next flush removes the mark
 		if op.files.segments[i].txnIndex {
 			txns, err := index.ReadTxns(op.dir, s.base)
 			if logfile.NeedsRebuild(err) {
@@ -315,10 +316,13 @@ func (op *loader) loadSegments() error {
 			why = "the metadata log is always scanned in full"
 		case i >= from:
 			why = fmt.Sprintf("not stopped cleanly; recovery point %d", op.recoveryPoint)
-		case op.hasRollMark(s.base):
-			why = "it was closed just before the shutdown"
 		case !op.files.segments[i].index:
 			why = s.name(logfile.IndexSuffix) + " is missing"
+		case why == "" && i+1 < len(segs) && op.hasRollMark(s.base):
+			if err := op.finishRoll(s, segs[i+1].base); err != nil {
+				return err
+			}
+			continue
 		case why == "":
 			continue
 		}

@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -11,7 +13,7 @@ import (
 // file. Its name is durable before the next segment is created. A power cut in that time can do two kinds of harm:
 //
 //   - It can undo the trimming of the segment and the last entries of its indexes. The recovery point does not show that, because a flush
-//     may have covered all records before the roll. So recovery reads each marked segment.
+//     may have covered all records before the roll. So recovery does that work again.
 //   - It can lose whole batches at the segment's end and keep the next segment. The gap would look like one of compaction, and could hide
 //     an abort marker or make replicas diverge. So if END is the next segment's base offset, recovery ends the log at such a gap.
 const rollMarkInfix = ".rolled-"
@@ -24,8 +26,11 @@ func rollMarkName(base, end Offset) string {
 func (l *Log) markRoll(next Offset) error {
 	s, end := l.active.seg, next
 	_, reachesNext, err := s.locate(l.active.file, next-1, s.size.Load())
-	if err != nil && !logfile.NeedsRebuild(err) { // a damaged segment must still roll, to be repaired
+	if vfs.Exhausted(err) {
 		return l.diskError(err)
+	}
+	if err != nil { // a damaged or unreadable segment must still roll, to be repaired
+		l.RequestScrub()
 	}
 	if !reachesNext {
 		end = s.base // it may end anywhere
@@ -62,4 +67,28 @@ func (l *Log) syncBeforeGap() error {
 // hasRollMark reports whether the segment at base was closed and perhaps not fsynced since.
 func (op *loader) hasRollMark(base Offset) bool {
 	return slices.ContainsFunc(op.rollMarks, func(name string) bool { return strings.HasPrefix(name, logfile.Name(base, rollMarkInfix)) })
+}
+
+// finishRoll rebuilds the indexes of a marked segment whose records were fsynced, and trims it. It cuts no record: damage is left to the scrub.
+func (op *loader) finishRoll(s *Segment, next Offset) error {
+	f, err := s.Acquire()
+	if err != nil {
+		return err
+	}
+	defer s.Release()
+	x, scan, err := s.rebuildIndexes(f, errors.New("the segment was closed just before the shutdown"))
+	if err != nil {
+		return err
+	}
+	s.idx.Store(x)
+	if scan.Fault == nil {
+		return nil
+	}
+	endIsKnown := slices.Contains(op.rollMarks, rollMarkName(s.base, next))
+	if endIsKnown && (scan.NextPos == 0 || scan.Last+1 != next) {
+		op.RequestScrub()
+		return nil
+	}
+	s.size.Store(scan.NextPos)
+	return cutDurably(f, scan.NextPos)
 }

@@ -2,7 +2,13 @@ package storage
 
 import (
 	"errors"
+	"slices"
+	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // The disk keeps any subset of the names that were not fsynced.
@@ -74,4 +80,64 @@ func TestPowerCutDuringRollKeepsTheLargestTimestamp(t *testing.T) {
 			}
 		}
 	}
+}
+
+const firstSegment = "/data/orders-3/00000000000000000000.log"
+
+// killedDuringRoll returns the options of a preallocated log whose five batches were flushed, and whose roll was not. Nothing is lost yet.
+func killedDuringRoll(t *testing.T) (_ *vfs.Mem, _ LogOptions, segmentBytes int64) {
+	mem, cfg := newMem(t), testConfig()
+	cfg.Preallocate = true
+	l := openTest(t, mem, cfg)
+	for range 5 {
+		must.Succeed(t, errOf(l.Append(batch(2, 1000), AppendOptions{})))
+	}
+	must.Succeed(t, l.Flush())
+	l.background.Stop()
+	must.Succeed(t, l.Roll())
+	l.Abandon()
+	o := testOptions(mem, cfg)
+	o.RecoveryPoint = l.RecoveryPoint()
+	return mem, o, l.Size()
+}
+
+// keeps I30
+func TestRollMarkOutlastsAnUnsyncedTrim(t *testing.T) {
+	mem, o, size := killedDuringRoll(t)
+	l, err := OpenLog(o)
+	must.Succeed(t, err)
+	must.Succeed(t, l.Close())
+	for seed := range uint64(20) {
+		if got := must.Get(mem.AfterCrash(seed).Stat(firstSegment)).Size(); got != size {
+			t.Fatalf("seed %d: the closed segment has %d bytes, want %d", seed, got, size)
+		}
+	}
+}
+
+func TestDamageCutsNothingFromAMarkedSegment(t *testing.T) {
+	const length, payload = 8, 70 // a byte of each, in the second batch
+	for _, field := range []int64{length, payload} {
+		mem, o, size := killedDuringRoll(t)
+		content := must.Get(vfs.ReadFile(mem, firstSegment))
+		content[size/5+field] ^= 0x40
+		must.Succeed(t, vfs.WriteFile(mem, firstSegment, content))
+		l, err := OpenLog(o)
+		must.Succeed(t, err)
+		if !slices.Equal(must.Get(vfs.ReadFile(mem, firstSegment)), content) {
+			t.Errorf("damage at byte %d of a batch has changed the segment", field)
+		}
+		l.Abandon()
+	}
+}
+
+func TestUnreadableSegmentRolls(t *testing.T) {
+	mem := newMem(t)
+	l := openTest(t, mem, testConfig())
+	must.Succeed(t, errors.Join(errOf(l.Append(batch(2, 1000), AppendOptions{})), l.Close()))
+	o := testOptions(mem, testConfig())
+	o.Clean = true
+	l = must.Get(OpenLog(o))
+	defer l.Abandon()
+	mem.FailEvery(syscall.EIO, func(op, name string) bool { return op == "read" && strings.HasSuffix(name, firstSegment) })
+	must.Succeed(t, l.Roll())
 }

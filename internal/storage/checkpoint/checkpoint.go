@@ -87,8 +87,8 @@ func ExtendEpochs(fsys vfs.FS, name string, entries []EpochEntry) (written bool,
 		return false, nil
 	}
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
-	if err != nil {
-		return false, err
+	if err != nil { // WriteEpochs needs neither the file nor the right to write to it
+		return false, nil
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if size, err := f.Size(); err != nil || size > int64(len(content)) { // as with CRLF

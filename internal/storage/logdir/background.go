@@ -135,7 +135,9 @@ func (m *Manager) logsOf(d *dataDir) func([]*managedLog) []*managedLog {
 	return func(into []*managedLog) []*managedLog { return m.logsIn(d, into) }
 }
 
-func recoveryPoint(h *managedLog) (Offset, bool) { return h.log.RecoveryPoint(), true }
+func recoveryPoint(h *managedLog) (Offset, bool) {
+	return h.log.Lifecycle().StoredRecoveryPoint(), true
+}
 
 func watermark(h *managedLog) (Offset, bool) {
 	hw := h.watermark.Load()
