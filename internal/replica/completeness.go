@@ -5,8 +5,8 @@ package replica
 // The controller learns of an unclean shutdown from the broker's registration. Of every other loss it learns only when the broker
 // assigns the replica to the LOST directory. Until then it could elect the replica, and the others would truncate to its log.
 //
-// The table is next. A dot keeps the state. The last five events are the replica's place in the metadata, and one of them ends
-// every sequence of events.
+// The table shows the transitions of the method next. A dot keeps the state. The last five events are the replica's place
+// in the metadata, and one of them ends every sequence of events.
 //
 //	                  complete     overstated   lost             awaitingLeader   leftOver
 //	foundLoss         lost         .            .                lost             .
@@ -122,7 +122,7 @@ const (
 	reportNothing
 )
 
-// duties returns those of a state at a place in the metadata, which is one of the last five events.
+// duties returns the duties of state c. place is the replica's place in the metadata: one of the last five events.
 func (c completeness) duties(place event) duties {
 	switch c {
 	case overstated:

@@ -11,11 +11,11 @@ import (
 const (
 	// copyFlushesMax bounds the flushes of new replicas that a broker runs at once.
 	copyFlushesMax = 8
-	// copyFlushPoll is how often a fetcher looks whether one has ended.
+	// copyFlushPoll is how often a fetcher checks whether such a flush has ended.
 	copyFlushPoll = 10 * time.Millisecond
 )
 
-// A copyProgress belongs to a fetcher's item.
+// A copyProgress tracks the initial copy of a new replica. It belongs to a fetchItem.
 type copyProgress struct {
 	answered      bool
 	highWatermark Offset     // the leader's, in its last answer
@@ -38,14 +38,15 @@ func (f *fetcher) awaitsFlush(item *fetchItem, at position) bool {
 		flushed := make(chan error, 1)
 		c.flushed = flushed
 		f.m.copyFlushes.Add(1)
-		f.m.aside(func() {
+		f.m.spawnTask(func() {
 			defer f.m.copyFlushes.Add(-1)
 			flushed <- s.log.Flush()
 		})
 	}
 	select {
 	case err := <-c.flushed:
-		if c.flushed = nil; err != nil {
+		c.flushed = nil
+		if err != nil {
 			f.pause(item, item.p.writeError(err))
 			return true
 		}

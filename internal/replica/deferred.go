@@ -14,8 +14,8 @@ import (
 // first looked up. keeps I13
 
 // staysDeferred notes the metadata of a deferred partition, and reports whether it still is one.
-func (p *Partition) staysDeferred(said *metadata.Partition, minISR int) (deferred bool) {
-	if len(said.Replicas) > 1 {
+func (p *Partition) staysDeferred(meta *metadata.Partition, minISR int) (deferred bool) {
+	if len(meta.Replicas) > 1 {
 		p.opened()
 	}
 	if !p.state.Load().deferred {
@@ -23,14 +23,14 @@ func (p *Partition) staysDeferred(said *metadata.Partition, minISR int) (deferre
 	}
 	p.change(func(s *state) error {
 		if deferred = s.deferred; deferred {
-			s.meta, s.minISR = said, minISR
+			s.meta, s.minISR = meta, minISR
 		}
 		return nil
 	})
 	return deferred
 }
 
-// opened returns p, which may be nil, after it has ceased to be deferred.
+// opened opens p's log if it is deferred, and returns p, which may be nil.
 func (p *Partition) opened() *Partition {
 	if p == nil || !p.state.Load().deferred {
 		return p
@@ -41,8 +41,11 @@ func (p *Partition) opened() *Partition {
 		if !s.deferred {
 			return nil
 		}
-		s.deferred, s.leader, s.leaderEpoch = false, s.meta.Leader, s.meta.LeaderEpoch
-		if p.open(s, open); s.err != nil {
+		s.deferred = false
+		s.leader = s.meta.Leader
+		s.leaderEpoch = s.meta.LeaderEpoch
+		p.open(s, open)
+		if s.err != nil {
 			m.o.Log.Error("a partition is offline: its log cannot be opened", "partition", p.tp.String(), "error", s.err)
 			if storage.IsTemporary(s.err) {
 				s.reopen = open
@@ -68,13 +71,14 @@ func (m *Manager) OpenDeferred(ctx context.Context) {
 			}
 		})
 	}
-	if workers.Wait(); ctx.Err() == nil && m.anyDeferred.Swap(false) {
+	workers.Wait()
+	if ctx.Err() == nil && m.anyDeferred.Swap(false) {
 		m.o.Log.Info("checked all deferred logs", "partitions", len(all))
 		signal(m.directoriesDue)
 	}
 }
 
-// Partitions are all of this node, in no order. It waits for those that are deferred.
+// Partitions returns all partitions of this node, in no order. It first opens those that are deferred.
 func (m *Manager) Partitions() []*Partition {
 	m.OpenDeferred(context.Background())
 	return slices.Clone(m.known())

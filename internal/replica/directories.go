@@ -106,7 +106,7 @@ func (m *Manager) ReportDirectories(ctx context.Context) error {
 	return nil
 }
 
-// directoryChanges returns what is to be reported, and what may be only if no other replica has records.
+// directoryChanges returns the assignments to report. Those in held may be reported only if no other replica has more records.
 func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 	ids := m.directoryIDs()
 	recorded := m.image.Load().MetadataVersion() >= metadata.DirectoriesLevel

@@ -13,7 +13,7 @@ type (
 // NewStepped returns a manager without goroutines. The methods below each run one round of a background loop.
 func NewStepped(o Options, n network) *Manager {
 	m := newManager(o)
-	m.network, m.spawn, m.aside = n, func(func()) {}, func(f func()) { f() }
+	m.network, m.spawn, m.spawnTask = n, func(func()) {}, func(f func()) { f() }
 	return m
 }
 

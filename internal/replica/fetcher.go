@@ -55,10 +55,10 @@ type fetcher struct {
 	// The rest belongs to run.
 	conn                    connection
 	items                   map[partitionID]*fetchItem
-	due                     map[partitionID]*fetchItem // those that the next request looks at
-	reviewed                time.Time                  // when a request last looked at all
-	rareChanges             uint32                     // the Manager's, at that time
-	inSession               int                        // counts the items that are
+	due                     map[partitionID]*fetchItem // the items that the next request examines
+	reviewed                time.Time                  // when a request last examined all items
+	rareChanges             uint32                     // Manager.rareChanges at that time
+	inSession               int                        // the number of items in the fetch session
 	forgotten               []partitionID
 	sessionID, sessionEpoch int32
 }
@@ -142,7 +142,8 @@ func (m *Manager) fetcherFor(key fetcherKey) *fetcher {
 		ctx, stop := context.WithCancel(m.ctx)
 		f = &fetcher{
 			m: m, key: key, stop: stop, interrupt: func() {},
-			assigned: map[*Partition]Epoch{}, changes: map[*Partition]bool{}, items: map[partitionID]*fetchItem{}, due: map[partitionID]*fetchItem{},
+			assigned: map[*Partition]Epoch{}, changes: map[*Partition]bool{}, items: map[partitionID]*fetchItem{},
+			due: map[partitionID]*fetchItem{},
 		}
 		m.fetchers[key] = f
 		m.spawn(func() { f.run(ctx) })
@@ -155,7 +156,8 @@ func (f *fetcher) change(changes map[*Partition]bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for p, added := range changes {
-		if f.changes[p] = added; added {
+		f.changes[p] = added
+		if added {
 			f.interrupt()
 		}
 	}
@@ -197,12 +199,15 @@ func (f *fetcher) run(ctx context.Context) {
 		f.takeChanges(cancel)
 		if err := f.fetch(round); err == nil {
 			failed = failures{}
-		} else if f.disconnect(); round.Err() != context.Canceled {
-			pause, warn := failed.add(f.m.o.Fetch.Backoff)
-			if warn {
-				f.m.o.Log.Warn("cannot fetch from a leader", "broker", f.key.leader, "error", err)
+		} else {
+			f.disconnect()
+			if round.Err() != context.Canceled {
+				pause, warn := failed.add(f.m.o.Fetch.Backoff)
+				if warn {
+					f.m.o.Log.Warn("cannot fetch from a leader", "broker", f.key.leader, "error", err)
+				}
+				peer.Sleep(round, pause, nil)
 			}
-			peer.Sleep(round, pause, nil)
 		}
 		cancel()
 	}
@@ -267,20 +272,29 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	return nil
 }
 
-// request names the partitions whose position has changed. It looks at those of the last response and those outside the ISR or the
-// session. Retention or a failure also changes a position, so after one it looks at all within replica.fetch.wait.max.ms.
+// request builds a fetch request with the partitions whose position has changed. It examines the partitions of the last
+// response and those outside the ISR or the session. Retention or a failure also changes a position, so after either it
+// examines all partitions within replica.fetch.wait.max.ms.
 func (f *fetcher) request() *kmsg.FetchRequest {
 	o, self := &f.m.o.Fetch, f.m.o.NodeID
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.ReplicaState.ID, req.ReplicaState.Epoch = self, self, f.m.o.BrokerEpoch()
+	req.ReplicaID = self
+	req.ReplicaState.ID = self
+	req.ReplicaState.Epoch = f.m.o.BrokerEpoch()
 	req.MinBytes, req.MaxBytes = o.MinBytes, o.ResponseMaxBytes
 	req.SessionID, req.SessionEpoch = f.sessionID, f.sessionEpoch
-	full, now, wait := f.sessionEpoch == 0, time.Now(), o.MaxWait
+	full := f.sessionEpoch == 0
+	now := time.Now()
+	wait := o.MaxWait
 	topics := map[kmeta.UUID]int{}
 	items := f.due
 	changes, since := f.m.rareChanges.Load(), now.Sub(f.reviewed)
-	if f.due = map[partitionID]*fetchItem{}; full || since >= o.MaxWait && changes != f.rareChanges || since >= checkAllInterval {
-		items, f.reviewed, f.rareChanges = f.items, now, changes
+	f.due = map[partitionID]*fetchItem{}
+	mayHaveMoved := since >= o.MaxWait && changes != f.rareChanges
+	if full || mayHaveMoved || since >= checkAllInterval {
+		items = f.items
+		f.reviewed = now
+		f.rareChanges = changes
 	}
 	for key, item := range items {
 		at, ok := item.p.position(f.key.leader)
@@ -293,7 +307,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 		if ok && f.awaitsFlush(item, at) {
 			ok, wait = false, min(wait, copyFlushPoll)
 		}
-		if !ok || f.m.followerThrottle.holds(item.p, self) || !item.copy.complete && f.m.movesIn.holds(item.p, self) {
+		if !ok || f.throttled(item) {
 			f.leaveSession(item)
 			f.due[key] = item
 			continue
@@ -313,8 +327,12 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{TopicID: key.topic})
 		}
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.LastFetchedEpoch = key.partition, int32(at.leaderEpoch), int32(at.lastEpoch)
-		p.FetchOffset, p.LogStartOffset, p.PartitionMaxBytes = int64(at.end), int64(at.start), o.PartitionMaxBytes
+		p.Partition = key.partition
+		p.CurrentLeaderEpoch = int32(at.leaderEpoch)
+		p.LastFetchedEpoch = int32(at.lastEpoch)
+		p.FetchOffset = int64(at.end)
+		p.LogStartOffset = int64(at.start)
+		p.PartitionMaxBytes = o.PartitionMaxBytes
 		if o.ServesConsumers {
 			p.HighWatermark = int64(at.highWatermark)
 		}
@@ -322,12 +340,19 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	}
 	if !full {
 		for _, key := range f.forgotten {
-			req.ForgottenTopics = append(req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{TopicID: key.topic, Partitions: []int32{key.partition}})
+			req.ForgottenTopics = append(req.ForgottenTopics,
+				kmsg.FetchRequestForgottenTopic{TopicID: key.topic, Partitions: []int32{key.partition}})
 		}
 	}
 	f.forgotten = nil
 	req.MaxWaitMillis = int32(wait.Milliseconds())
 	return req
+}
+
+// throttled reports whether the follower throttle, or the balancer's limit on an initial copy, holds a partition back.
+func (f *fetcher) throttled(item *fetchItem) bool {
+	self := f.m.o.NodeID
+	return f.m.followerThrottle.holds(item.p, self) || (!item.copy.complete && f.m.movesIn.holds(item.p, self))
 }
 
 // apply handles one partition of a response. After an error the partition pauses, and the others go on.
@@ -358,7 +383,8 @@ func (f *fetcher) pause(item *fetchItem, err error) {
 	pause, warn := item.failures.add(f.m.o.Fetch.Backoff)
 	item.retryAt = time.Now().Add(pause)
 	if warn {
-		f.m.o.Log.Warn("cannot replicate a partition", "partition", item.p.tp.String(), "leader", f.key.leader, "offset", item.sent.end, "error", err)
+		f.m.o.Log.Warn("cannot replicate a partition",
+			"partition", item.p.tp.String(), "leader", f.key.leader, "offset", item.sent.end, "error", err)
 	}
 }
 

@@ -15,11 +15,11 @@ type position struct {
 	leaderEpoch Epoch
 	lastEpoch   Epoch // of the last record, -1 if there is none
 	start, end  Offset
-	// highWatermark is sent only if the follower wants to hear of each change at once.
+	// highWatermark is sent only if the follower wants a response as soon as the leader's high watermark moves.
 	highWatermark Offset
 }
 
-// position is false unless the replica can follow leader now.
+// position returns the replica's fetch position, or false if it cannot follow leader now.
 func (p *Partition) position(leader int32) (position, bool) {
 	p.retry()
 	s := p.state.Load()
@@ -49,7 +49,8 @@ func (p *Partition) syncAppends() error {
 
 var errOutdated = errors.New("the leader epoch or the log changed while the fetch was in flight")
 
-// asFollower runs f if the replica is still where it was when it asked, and wakes its consumers if they could see a change. keeps I8
+// asFollower runs f if the leader epoch and the log end offset are still those of the fetch. It wakes the replica's
+// consumers if they could see a change. keeps I8
 func (p *Partition) asFollower(asked position, f func(*storage.Log) error) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -93,7 +94,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 			p.m.followerThrottle.record(p.tp, int64(len(batches)))
 			p.m.movesIn.record(p, p.m.o.NodeID, int64(len(batches)), asked.end, Offset(r.HighWatermark))
 		}
-		p.raise(min(Offset(r.HighWatermark), log.EndOffset()))
+		p.raiseHighWatermark(min(Offset(r.HighWatermark), log.EndOffset()))
 		if start := min(Offset(r.LogStartOffset), p.HighWatermark()); start > log.StartOffset() {
 			return log.FollowStart(start)
 		}
@@ -105,7 +106,7 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 // compare. It may have diverged, so a crash must not bring it back. The producer state stays, unless the next batch spans
 // end: that proves the divergence, and AppendAsFollower then restarts the log.
 func (p *Partition) dropUnverified(end Offset) error {
-	p.raise(end)
+	p.raiseHighWatermark(end)
 	return p.m.o.Logs.DeleteRecordsDurably(p.tp, end)
 }
 
@@ -153,7 +154,7 @@ func (p *Partition) moveIntoRange(asked position, start, end Offset) error {
 			if err := p.m.o.Logs.TruncateFullyAndStartAt(p.tp, start); err != nil {
 				return err
 			}
-			p.raise(start)
+			p.raiseHighWatermark(start)
 			return nil
 		}
 		return errors.New("the leader reports an offset as out of range that is within its log")

@@ -6,7 +6,7 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 )
 
-// A fetch session does not look at a partition that has nothing to tell its client. It leaves an Idle with the partition, which
+// A fetch session skips a partition that has nothing new for its client. It registers an Idle with the partition, which
 // the next change ends. Until then, each request of the session counts as a fetch of that partition. keeps I12
 
 // An IdleSet has the idle partitions of one fetch session.
@@ -25,7 +25,7 @@ type Idle struct {
 	set     *IdleSet
 	watches [2]watch
 	over    bool
-	until   time.Time // the set's heard when it ended
+	until   time.Time // IdleSet.heard at the time when the Idle ended
 }
 
 // NewIdleSet returns an empty set.
@@ -41,7 +41,7 @@ func (s *IdleSet) Heard(at time.Time) {
 // Wake signals C.
 func (s *IdleSet) Wake() { signal(s.C) }
 
-// Ended returns those that a change has ended since the last call. The caller stops them.
+// Ended returns the Idles that a change has ended since the last call. The caller stops them.
 func (s *IdleSet) Ended() []*Idle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,14 +62,16 @@ func (s *IdleSet) Add(p *Partition, seen uint32, follower int32, owner any) *Idl
 	if follower >= 0 {
 		p.followers.add(&i.watches[1])
 	}
-	if p.Changes() != seen || follower >= 0 && !p.standsForFetches(i, follower) {
+	if p.Changes() != seen || (follower >= 0 && !p.markFollowerIdle(i, follower)) {
 		i.Stop()
 		return nil
 	}
 	return i
 }
 
-func (p *Partition) standsForFetches(i *Idle, follower int32) bool {
+// markFollowerIdle lets i count as the follower's fetches. It fails unless the follower is in the ISR, at the log end
+// offset, and not idle already.
+func (p *Partition) markFollowerIdle(i *Idle, follower int32) bool {
 	s := p.state.Load()
 	if s.isr == nil {
 		return false
@@ -84,7 +86,7 @@ func (p *Partition) standsForFetches(i *Idle, follower int32) bool {
 	return true
 }
 
-// Stop ends the Idle without a report, unless a change was first.
+// Stop ends the Idle. Ended does not return it, unless a change has ended it already.
 func (i *Idle) Stop() {
 	i.end(false)
 	for n := range i.watches {
@@ -99,7 +101,8 @@ func (i *Idle) end(report bool) {
 	if i.over {
 		return
 	}
-	if i.over, i.until = true, s.heard; report {
+	i.over, i.until = true, s.heard
+	if report {
 		s.ended = append(s.ended, i)
 		signal(s.C)
 	}

@@ -27,7 +27,7 @@ type isrTracker struct {
 	members        []int32    // the ISR that the controller has committed; replaced, never changed
 	partitionEpoch int32
 	pending        *isrChange // the change that the controller has been asked for
-	holdUntil      time.Time  // no change is proposed before
+	holdUntil      time.Time  // no change is proposed before this time
 	followers      []Follower
 	appended       Offset // how far the leader itself acknowledges
 }
@@ -69,7 +69,9 @@ func (t *isrTracker) update(self int32, meta *metadata.Partition) {
 // commit takes an ISR from the controller. A pending change names an older partition epoch, so the
 // controller can no longer accept it.
 func (t *isrTracker) commit(members []int32, partitionEpoch int32) {
-	t.members, t.partitionEpoch, t.pending = members, partitionEpoch, nil
+	t.members = members
+	t.partitionEpoch = partitionEpoch
+	t.pending = nil
 	t.size.Store(int32(len(members)))
 	for i := range t.followers {
 		f := &t.followers[i]
@@ -108,11 +110,12 @@ func (p *Partition) advanceLocked(s *state) {
 	hw := t.appended
 	for i := range t.followers {
 		f := &t.followers[i]
-		if f.InSync || f.joining || t.pending != nil && t.pending.adding == f.ID {
+		beingAdded := t.pending != nil && t.pending.adding == f.ID
+		if f.InSync || f.joining || beingAdded {
 			hw = min(hw, f.LogEnd)
 		}
 	}
-	if p.raise(hw) {
+	if p.raiseHighWatermark(hw) {
 		p.waiters.wake()
 	}
 }
@@ -155,10 +158,12 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f := t.follower(fetch.BrokerID)
-	if f == nil || fetch.BrokerEpoch >= 0 && fetch.BrokerEpoch < f.brokerEpoch {
+	staleBrokerEpoch := f != nil && fetch.BrokerEpoch >= 0 && fetch.BrokerEpoch < f.brokerEpoch
+	if f == nil || staleBrokerEpoch {
 		return p.notLeader(s)
 	}
-	if f.countIdleFetches(); f.idle != nil {
+	f.countIdleFetches()
+	if f.idle != nil {
 		f.idle.end(true) // it has ended already, unless this is a late request of an earlier session
 		f.idle = nil
 	}
@@ -169,10 +174,12 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	case fetch.Offset >= f.leaderEnd && f.LastFetch.After(f.LastCaughtUp):
 		f.LastCaughtUp = f.LastFetch
 	}
-	if f.LogStart != fetch.LogStart || f.LogEnd > fetch.Offset { // the second unsettles the partition: see checkPartitions
+	if f.LogStart != fetch.LogStart || f.LogEnd > fetch.Offset { // a follower that fell back must be checked again: see checkPartitions
 		defer p.waiters.wake()
 	}
-	f.LogEnd, f.LogStart, f.brokerEpoch = fetch.Offset, fetch.LogStart, fetch.BrokerEpoch
+	f.LogEnd = fetch.Offset
+	f.LogStart = fetch.LogStart
+	f.brokerEpoch = fetch.BrokerEpoch
 	f.LastFetch, f.leaderEnd = fetch.Time, end
 	if !f.InSync {
 		eligible := p.eligible(s, f)
@@ -261,7 +268,7 @@ func (m *Manager) checkPartitions(now time.Time) {
 		if changes == p.settled && !all {
 			continue
 		}
-		p.retry() // without a leader, no client or fetcher does
+		p.retry() // without a leader, no client or fetcher triggers the retry
 		s := p.state.Load()
 		settled := (s.isr == nil || p.checkISR(now)) && s.healthy() && s.completeness == complete && !p.refusedLately(now)
 		dir := s.meta.Directory(p.nodeID)

@@ -64,7 +64,7 @@ func (m *Manager) reportLogs() (leaderless bool) {
 
 func (s *state) awaitsElection() bool { return !s.gone && s.leader < 0 && len(s.meta.Replicas) > 1 }
 
-// describeLog is false if the partition has a leader by now, or if a durable log waits for an fsync. keeps I16, I17
+// describeLog returns false if the partition has a leader by now, or if a durable log waits for an fsync. keeps I16, I17
 func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answer, bool) {
 	p.mu.RLock() // so that no new leader epoch begins meanwhile
 	defer p.mu.RUnlock()
@@ -73,7 +73,7 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answ
 	if !s.awaitsElection() || !s.healthy() {
 		return a, s.awaitsElection()
 	}
-	if s.log.SafeEnd() < s.log.EndOffset() { // it could be elected for records that a power cut takes
+	if s.log.SafeEnd() < s.log.EndOffset() { // it could be elected for records that a power loss then removes
 		return a, false
 	}
 	var epochs []bestlog.EpochStart
@@ -92,6 +92,7 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answ
 // noteDropped records that an election removed the offsets from from up to end.
 func (p *Partition) noteDropped(from, end Offset, cause string) {
 	p.m.o.Events(storage.Event{
-		Partition: p.tp, Kind: EventElectionDropped, Offset: from, Cause: fmt.Sprintf("the offsets %d to %d are gone: %s", from, end-1, cause),
+		Partition: p.tp, Kind: EventElectionDropped, Offset: from,
+		Cause: fmt.Sprintf("the offsets %d to %d are gone: %s", from, end-1, cause),
 	})
 }

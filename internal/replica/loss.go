@@ -43,8 +43,8 @@ func (m *Manager) directoryOnline(meta *metadata.Partition) bool {
 }
 
 // mayPredateAssignment reports whether the log may be a compacted one of an earlier assignment, on which no election relies.
-// The cleaner keeps tombstones and markers only for assigned replicas. A broker that misses the move of a partition off it and back
-// still has its old log, and would never fetch those that expired in between.
+// The cleaner keeps tombstones and markers only for assigned replicas. A broker that misses the move of a partition off it and
+// back still has its old log, and would never fetch the tombstones and markers that expired in between.
 func (p *Partition) mayPredateAssignment(meta *metadata.Partition) bool {
 	return meta.NewlyAssigned(p.nodeID) && p.m.o.ConfigFor(p.m.image.Load(), p.tp.Topic).Compact
 }
@@ -109,7 +109,8 @@ func (p *Partition) storeLossMark(log *storage.Log, marked bool) {
 		return
 	}
 	if err := log.Lifecycle().SetLossMark(marked); err != nil && marked {
-		p.m.o.Log.Error("cannot record that a log lost records: after a restart it may be elected", "partition", p.tp.String(), "error", err)
+		p.m.o.Log.Error("cannot record that a log lost records: after a restart it may be elected",
+			"partition", p.tp.String(), "error", err)
 	} else if err != nil {
 		p.m.o.Log.Warn("cannot remove the mark of a log that lost records", "partition", p.tp.String(), "error", err)
 	}

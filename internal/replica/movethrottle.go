@@ -49,14 +49,15 @@ func (t *moveThrottle) covers(p *Partition, follower int32) bool {
 	return slices.Contains(meta.Adding, follower) && !slices.Contains(meta.ISR, follower)
 }
 
-// holds lets a follower pass that the high watermark waits for, since producers would wait with it.
+// holds reports whether a follower's copy has to wait. It never delays a follower that the high watermark waits for,
+// because producers would be delayed too.
 func (t *moveThrottle) holds(p *Partition, follower int32) bool {
 	return t.covers(p, follower) && t.limit.holds(p, follower) &&
 		!slices.ContainsFunc(p.Followers(), func(f Follower) bool { return f.ID == follower && f.joining })
 }
 
-// record counts a transfer from an offset on. Each offset by which the leader's high watermark grows makes one offset free.
-// How many offsets a transfer has shows only at the next one, so it is taken to be like the last.
+// record counts a transfer that starts at offset from. Each offset by which the leader's high watermark grows exempts one
+// offset from the limit. The number of offsets in a transfer is known only at the next one, so the previous one is the estimate.
 func (t *moveThrottle) record(p *Partition, follower int32, bytes int64, from, highWatermark Offset) {
 	if !t.covers(p, follower) {
 		return

@@ -19,12 +19,12 @@ type Partition struct {
 	tp     TopicPartition
 	id     kmeta.UUID
 
-	// mu is held shared by appends, and alone by whoever changes state:
-	// an append is of the epoch that it was checked against. It is taken before the log's own lock.
+	// mu is read-locked by appends and write-locked to change state, so an append runs in the leader epoch that it was
+	// checked against. It is taken before the log's own lock.
 	mu    lock.RWMutex
-	state atomic.Pointer[state] // stored under mu, loaded without it where no append follows
+	state atomic.Pointer[state] // stored under mu; readers that do not append load it without mu
 
-	retried   pace
+	retries   retryLimiter
 	restoring lock.Mutex // orders the writes of a restore; taken before mu
 
 	highWatermark atomic.Int64
@@ -35,23 +35,24 @@ type Partition struct {
 	writers   waiterList // woken by the fsyncs of a durable log
 
 	fetcher  *fetcher            // nil unless it follows; guarded by Manager.fetchersMu
-	settled  uint32              // Changes when it was last found settled; belongs to checkPartitions
+	settled  uint32              // the value of Changes when the partition was last found settled; belongs to checkPartitions
 	reported directoryReport     // guarded by Manager.reporting
-	warnedIn *metadata.Partition // under which a survey was last logged; guarded by Manager.reporting
+	warnedIn *metadata.Partition // the metadata under which a survey last logged a warning; guarded by Manager.reporting
 }
 
 // A state is immutable.
 type state struct {
-	log         *storage.Log // nil: not open, then err says why
+	log         *storage.Log // nil if the log is not open; err then says why
 	err         error        // not nil: offline
 	meta        *metadata.Partition
 	leader      int32 // -1 none
-	leaderEpoch Epoch // -1: nothing was said yet
+	leaderEpoch Epoch // -1 until the first metadata is applied
 	minISR      int
-	gone        bool // no longer of this node
+	gone        bool // the replica was deleted or moved off this node
 	deferred    bool // see opened
 	restoring   bool // see Restoring
-	// reopen, if not nil, opens the log that could not be opened for want of room or of descriptors; mu is held.
+	// reopen, if not nil, opens a log that could not be opened for lack of disk space or file descriptors.
+	// It is called with mu held.
 	reopen func() (*storage.Log, error)
 
 	leading    bool        // this broker leads and has an open log
@@ -88,7 +89,7 @@ func (p *Partition) Log() *storage.Log { return p.state.Load().log }
 // Metadata is the partition as the last applied image has it.
 func (p *Partition) Metadata() *metadata.Partition { return p.state.Load().meta }
 
-// change replaces the state and wakes who waits. keeps I3
+// change applies f to a copy of the state, stores the copy and wakes all waiters. keeps I3
 func (p *Partition) change(f func(*state) error) error {
 	p.mu.Lock()
 	next := *p.state.Load()
@@ -106,7 +107,7 @@ func (p *Partition) change(f func(*state) error) error {
 	return err
 }
 
-// wakeAll is for a change other than an append or a move of the high watermark.
+// wakeAll wakes all waiters after a change other than an append or a move of the high watermark.
 func (p *Partition) wakeAll() {
 	p.m.rareChanges.Add(1)
 	p.waiters.wake()
@@ -129,17 +130,17 @@ func (p *Partition) checkInvariants(s *state) {
 	}
 }
 
-// agrees tells whether the partition is already what the controller says of it.
-func (p *Partition) agrees(said *metadata.Partition) bool {
+// isUpToDate reports whether the partition is healthy and has already applied meta.
+func (p *Partition) isUpToDate(meta *metadata.Partition) bool {
 	s := p.state.Load()
-	return s.healthy() && s.meta == said
+	return s.healthy() && s.meta == meta
 }
 
-// lead follows what the controller says of the partition; log is what to serve it from, nil if none could be opened.
-// After an error the partition is offline.
-func (p *Partition) lead(log *storage.Log, said *metadata.Partition, minISR int) error {
+// applyMetadata makes the replica the leader or a follower, as meta says. log is the log to serve from, or nil if none
+// could be opened. After an error the partition is offline.
+func (p *Partition) applyMetadata(log *storage.Log, meta *metadata.Partition, minISR int) error {
 	return p.change(func(s *state) error {
-		s.meta, s.minISR = said, minISR
+		s.meta, s.minISR = meta, minISR
 		return p.takeRole(s, log)
 	})
 }
@@ -172,7 +173,8 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	if s.healthy() {
 		s.usedIn = s.leaderEpoch
 	}
-	if end := log.EndOffset(); s.leader == p.nodeID && end < s.committedTo && len(s.meta.Replicas) > 1 {
+	end := log.EndOffset()
+	if s.leader == p.nodeID && end < s.committedTo && len(s.meta.Replicas) > 1 {
 		p.noteDropped(end, s.committedTo, "they were committed, and this replica was elected although it has lost them")
 	}
 	if s.leader >= 0 {
@@ -204,7 +206,7 @@ func (p *Partition) takeLeadership(s *state, epochChanged bool) error {
 		}
 		s.epochStart, s.isr = log.EndOffset(), nil
 		if len(s.meta.Replicas) == 1 {
-			p.raise(log.SafeEnd()) // before the state is stored, so that no reader sees an older value
+			p.raiseHighWatermark(log.SafeEnd()) // before the state is stored, so that no reader sees an older value
 		}
 	}
 	if s.isr == nil && len(s.meta.Replicas) > 1 {
@@ -219,11 +221,13 @@ func (p *Partition) takeLeadership(s *state, epochChanged bool) error {
 // resign ends this broker's leadership, if it leads. mu is held.
 func (p *Partition) resign(s *state) {
 	if s.leading {
-		s.leading, s.isr, s.committed = false, nil, p.HighWatermark()
+		s.leading = false
+		s.isr = nil
+		s.committed = p.HighWatermark()
 	}
 }
 
-// takeLog makes a log the one to serve from, with a high watermark that lies within it.
+// takeLog makes the partition serve from log, and clamps the high watermark to that log's range.
 func (p *Partition) takeLog(s *state, log *storage.Log) error {
 	if err := p.m.o.Logs.LowerCheckpoints(p.tp); err != nil {
 		if storage.IsTemporary(err) {
@@ -235,7 +239,9 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 	if s.log == nil {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
-	s.log, s.reopen, s.restoring = log, nil, p.closedForRestore()
+	s.log = log
+	s.reopen = nil
+	s.restoring = p.closedForRestore()
 	s.committedTo = max(s.committedTo, p.m.o.Logs.Loss(p.tp).HighWatermark)
 	log.OnChange(p.wakeAll)
 	log.OnSafe(p.followSafeEnd)
@@ -243,8 +249,8 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 	return nil
 }
 
-// retake has a partition whose log failed, or could not be opened, serve from the one that open gives. keeps I1
-func (p *Partition) retake(open func() (*storage.Log, error)) {
+// bringOnline makes an offline partition serve from the log that open returns. keeps I1
+func (p *Partition) bringOnline(open func() (*storage.Log, error)) {
 	if p.state.Load().healthy() {
 		return
 	}
@@ -257,12 +263,12 @@ func (p *Partition) retake(open func() (*storage.Log, error)) {
 	})
 }
 
-// healthy tells whether there is a log, and nothing is known to be wrong with it.
+// healthy reports whether the replica has an open log and is not offline.
 func (s *state) healthy() bool {
 	return s.log != nil && s.log.Err() == nil && s.err == nil && !s.duties.offline
 }
 
-// open has the partition serve from the log that open gives, or be offline. mu is held.
+// open makes the partition serve from the log that open returns, or takes it offline if that fails. mu is held.
 func (p *Partition) open(s *state, open func() (*storage.Log, error)) {
 	log, err := open()
 	if err == nil {
@@ -280,17 +286,18 @@ func (p *Partition) fail(err error) {
 	})
 }
 
-// wait takes the partition offline until reopen succeeds, which whoever needs it next tries.
-func (p *Partition) wait(err error, reopen func() (*storage.Log, error)) {
+// failUntilReopened takes the partition offline until reopen succeeds. It does not block: retry calls reopen when the
+// partition is next used.
+func (p *Partition) failUntilReopened(err error, reopen func() (*storage.Log, error)) {
 	p.change(func(s *state) error {
 		s.err, s.reopen = err, reopen
 		return nil
 	})
 }
 
-// retry opens the log if what kept it from being opened may be over. keeps I1
+// retry tries again to open a log that failed to open with a temporary error. keeps I1
 func (p *Partition) retry() {
-	if p.state.Load().reopen == nil || !p.retried.due() {
+	if p.state.Load().reopen == nil || !p.retries.allow() {
 		return
 	}
 	p.change(func(s *state) error {
@@ -302,22 +309,24 @@ func (p *Partition) retry() {
 	})
 }
 
-// retryPause is between two tries to open a log, however many ask for it.
+// retryPause is the minimum time between two attempts to open a log, however many requests need it.
 const retryPause = 100 * time.Millisecond
 
-// A pace lets one through, and the next a pause later. The zero one lets the first through.
-type pace struct{ last atomic.Pointer[time.Time] }
+// A retryLimiter allows one attempt per retryPause. The zero value allows the first attempt at once.
+type retryLimiter struct{ last atomic.Pointer[time.Time] }
 
-func (p *pace) due() bool {
-	last := p.last.Load()
-	return (last == nil || time.Since(*last) >= retryPause) && p.last.CompareAndSwap(last, new(time.Now()))
+func (l *retryLimiter) allow() bool {
+	last := l.last.Load()
+	return (last == nil || time.Since(*last) >= retryPause) && l.last.CompareAndSwap(last, new(time.Now()))
 }
 
-// leave is the end of the partition on this node.
+// leave resigns leadership and marks the replica as gone from this node.
 func (p *Partition) leave() {
 	p.change(func(s *state) error {
 		p.resign(s)
-		s.gone, s.deferred, s.leader = true, false, -1
+		s.gone = true
+		s.deferred = false
+		s.leader = -1
 		return nil
 	})
 }
@@ -332,16 +341,17 @@ func (p *Partition) configure(c storage.Config, minISR int) {
 	})
 }
 
-// Leader is who leads, and since which epoch; leader == node id: this one.
+// Leader returns the node id of the leader, or -1, and the leader epoch.
 func (p *Partition) Leader() (leader int32, epoch Epoch) {
 	s := p.state.Load()
 	return s.leader, s.leaderEpoch
 }
 
-// Gone tells whether this node has no longer a replica: the topic was deleted, or moved away.
+// Gone reports whether this node no longer has the replica, because the topic was deleted or the replica was moved.
 func (p *Partition) Gone() bool { return p.state.Load().gone }
 
-// CheckLeader is nil if this node leads and epoch (−1: not given) is the current one: else *NotLeaderError or *EpochError, or *OfflineError.
+// CheckLeader returns nil if this node leads and epoch is the current leader epoch or -1. Otherwise it returns a
+// *NotLeaderError, an *EpochError or an *OfflineError.
 func (p *Partition) CheckLeader(epoch Epoch) error {
 	p.retry()
 	return p.check(p.state.Load(), epoch)
@@ -378,8 +388,8 @@ func (p *Partition) check(s *state, epoch Epoch) error {
 
 func (p *Partition) notLeader(s *state) error { return &NotLeaderError{p.tp, s.leader, s.leaderEpoch} }
 
-// raise moves the high watermark up to offset, and tells whether it moved. keeps I2
-func (p *Partition) raise(offset Offset) bool {
+// raiseHighWatermark moves the high watermark up to offset, and reports whether it moved. keeps I2
+func (p *Partition) raiseHighWatermark(offset Offset) bool {
 	for {
 		now := p.highWatermark.Load()
 		if int64(offset) <= now {
@@ -391,9 +401,10 @@ func (p *Partition) raise(offset Offset) bool {
 	}
 }
 
-// HighWatermark, LastStableOffset: what consumers may see.
+// HighWatermark is the offset below which records are committed and visible to consumers.
 func (p *Partition) HighWatermark() Offset { return Offset(p.highWatermark.Load()) }
 
+// LastStableOffset is the offset below which read_committed consumers may read.
 func (p *Partition) LastStableOffset() Offset {
 	hw := p.HighWatermark()
 	if log := p.Log(); log != nil {
@@ -402,9 +413,10 @@ func (p *Partition) LastStableOffset() Offset {
 	return hw
 }
 
-// Bounds are log start, last stable offset, high watermark and log end of one moment, for a leader; the error is CheckLeader's.
+// Bounds returns a consistent view of a leader's log start offset, last stable offset, high watermark and log end offset.
+// The error is that of CheckLeader.
 func (p *Partition) Bounds() (storage.Bounds, error) {
-	p.mu.RLock() // no other log takes this one's place meanwhile
+	p.mu.RLock() // so that the log is not replaced meanwhile
 	defer p.mu.RUnlock()
 	s := p.state.Load()
 	if err := p.check(s, -1); err != nil {

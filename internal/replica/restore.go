@@ -19,7 +19,8 @@ import (
 // Restoring reports whether the topic is closed to clients until a restore is complete.
 func (p *Partition) Restoring() bool { return p.state.Load().restoring }
 
-// closedForRestore is Restoring by the newest image. A partition takes it over whenever its log gets that image's config.
+// closedForRestore computes Restoring from the newest image. A partition stores the result whenever its log gets that
+// image's config.
 func (p *Partition) closedForRestore() bool {
 	img := p.m.image.Load()
 	_, closed := img.Restoring(img.Topic(p.tp.Topic))
@@ -60,7 +61,7 @@ func (p *Partition) restore(write func(*storage.Log, Epoch) error) (Restored, er
 	err := p.writeError(write(s.log, s.leaderEpoch))
 	err = cmp.Or(err, p.syncAppends())
 	end := s.log.EndOffset()
-	if s.log.Err() == nil { // a full disk may have taken a prefix
+	if s.log.Err() == nil { // on a full disk, some of the batches may have been appended
 		p.followers.wake()
 		p.advance(s, end)
 	}
@@ -120,7 +121,8 @@ func (p *Partition) Seal(start, end Offset) (Restored, error) {
 		slices.SortFunc(producers, func(a, b storage.ProducerInfo) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 		for _, s := range producers {
 			if s.CurrentTxnStart >= 0 {
-				add(record.AppendEndTxnMarker(nil, s.ProducerID, s.ProducerEpoch, false, max(s.CoordinatorEpoch, 0), time.Now().UnixMilli()))
+				add(record.AppendEndTxnMarker(nil, s.ProducerID, s.ProducerEpoch, false, max(s.CoordinatorEpoch, 0),
+					time.Now().UnixMilli()))
 			}
 		}
 		if _, err := log.AppendAsFollower(batches); err != nil {

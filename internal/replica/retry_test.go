@@ -56,7 +56,7 @@ func TestDeletedWhileItWaits(t *testing.T) {
 func TestRetriesArePaced(t *testing.T) {
 	p := newPartition(NewManager(Options{NodeID: self}), TopicPartition{Topic: "t"}, [16]byte{1})
 	tries := 0
-	p.wait(syscall.EMFILE, func() (*storage.Log, error) { tries++; return nil, syscall.EMFILE })
+	p.failUntilReopened(syscall.EMFILE, func() (*storage.Log, error) { tries++; return nil, syscall.EMFILE })
 	begun := time.Now()
 	for range 100 {
 		var offline *OfflineError

@@ -42,7 +42,7 @@ func TestShorterLogWaitsForAnEpoch(t *testing.T) {
 	}
 	said := metadata.Partition{Leader: self, LeaderEpoch: 0, ISR: []int32{self}, Replicas: []int32{self}}
 	shorter := cameBack(2)
-	if err := p.lead(shorter, &said, 1); err != nil || p.Log() != had || had.EndOffset() != 3 {
+	if err := p.applyMetadata(shorter, &said, 1); err != nil || p.Log() != had || had.EndOffset() != 3 {
 		t.Fatalf("in the same epoch: %v", err)
 	}
 	var offline *OfflineError
@@ -50,7 +50,7 @@ func TestShorterLogWaitsForAnEpoch(t *testing.T) {
 		t.Errorf("meanwhile: %v", err)
 	}
 	said.LeaderEpoch = 1
-	if err := p.lead(shorter, &said, 1); err != nil || p.Log() != shorter || p.CheckLeader(1) != nil || p.HighWatermark() != 2 {
+	if err := p.applyMetadata(shorter, &said, 1); err != nil || p.Log() != shorter || p.CheckLeader(1) != nil || p.HighWatermark() != 2 {
 		t.Fatalf("in the next: %v, high watermark %d", err, p.HighWatermark())
 	}
 	if a, err := p.Append(batchOf(t, "b"), 1, storage.AppendOptions{}); err != nil || a.BaseOffset != 2 {

@@ -22,7 +22,7 @@ const (
 	DebuggingReplica = -2
 )
 
-// withoutRecordsElsewhere returns the changes of those partitions of which no other registered broker has more. keeps I9
+// withoutRecordsElsewhere returns the changes of the partitions for which no other registered broker has more records. keeps I9
 func (m *Manager) withoutRecordsElsewhere(ctx context.Context, held []directoryChange) []directoryChange {
 	if len(held) == 0 || time.Since(m.surveyed) < surveyInterval {
 		return nil
@@ -36,7 +36,9 @@ func (m *Manager) withoutRecordsElsewhere(ctx context.Context, held []directoryC
 		held = slices.DeleteFunc(held, func(c directoryChange) bool {
 			p := c.partition
 			end, answered := ends[p.tp]
-			if log := p.Log(); answered && log != nil && end <= log.EndOffset() || !slices.Contains(c.meta.Replicas, b.ID) {
+			log := p.Log()
+			hasNoMore := answered && log != nil && end <= log.EndOffset()
+			if hasNoMore || !slices.Contains(c.meta.Replicas, b.ID) {
 				return false
 			}
 			if p.warnedIn != c.meta {
@@ -56,9 +58,13 @@ func (m *Manager) endOffsetsOn(ctx context.Context, b *metadata.Broker, held []d
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = DebuggingReplica
 	for _, c := range held {
-		if tp := c.partition.tp; slices.Contains(c.meta.Replicas, b.ID) {
-			ask := kmsg.ListOffsetsRequestTopicPartition{Partition: tp.Partition, CurrentLeaderEpoch: int32(c.meta.LeaderEpoch), Timestamp: latestOffset}
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{ask}})
+		if slices.Contains(c.meta.Replicas, b.ID) {
+			tp := c.partition.tp
+			ask := kmsg.ListOffsetsRequestTopicPartition{
+				Partition: tp.Partition, CurrentLeaderEpoch: int32(c.meta.LeaderEpoch), Timestamp: latestOffset,
+			}
+			req.Topics = append(req.Topics,
+				kmsg.ListOffsetsRequestTopic{Topic: tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{ask}})
 		}
 	}
 	if len(req.Topics) == 0 || b.Fenced {

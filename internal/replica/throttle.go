@@ -29,8 +29,10 @@ type throttleRule struct {
 }
 
 func (m *Manager) configureThrottles(img *metadata.Image) {
-	m.leaderThrottle.rule.Store(readThrottleRule(img, m.o.NodeID, "leader.replication.throttled.rate", "leader.replication.throttled.replicas"))
-	m.followerThrottle.rule.Store(readThrottleRule(img, m.o.NodeID, "follower.replication.throttled.rate", "follower.replication.throttled.replicas"))
+	m.leaderThrottle.rule.Store(readThrottleRule(img, m.o.NodeID, "leader.replication.throttled.rate",
+		"leader.replication.throttled.replicas"))
+	m.followerThrottle.rule.Store(readThrottleRule(img, m.o.NodeID, "follower.replication.throttled.rate",
+		"follower.replication.throttled.replicas"))
 	var rule *throttleRule
 	if moves := img.BalancerMoves(); len(moves) > 0 && m.o.BalancerRate != nil {
 		rule = &throttleRule{bytesPerSecond: float64(m.o.BalancerRate(img)), replicas: map[TopicPartition]bool{}}
@@ -77,7 +79,7 @@ const throttleWindow = 11 * time.Second
 
 func (t *throttle) record(tp TopicPartition, bytes int64) { t.charge(tp, bytes, time.Second) }
 
-// charge counts bytes. Up to burst of a rate that was not used is made up for.
+// charge counts bytes towards the rate. Unused rate is carried over for at most the duration burst.
 func (t *throttle) charge(tp TopicPartition, bytes int64, burst time.Duration) {
 	rule := t.rule.Load()
 	if bytes == 0 || !rule.covers(tp) {

@@ -12,7 +12,9 @@ import (
 )
 
 // A RemoteStarter finds the state with which a follower can fetch from a leader whose local log starts at localStart.
-type RemoteStarter func(ctx context.Context, p *Partition, localStart Offset, leaderHas func(Epoch, Offset) (bool, error)) (storage.RemoteStart, error)
+type RemoteStarter func(
+	ctx context.Context, p *Partition, localStart Offset, leaderHas func(Epoch, Offset) (bool, error),
+) (storage.RemoteStart, error)
 
 // remoteStartsMax bounds the lookups that a broker runs at once.
 const remoteStartsMax = 16
@@ -29,7 +31,8 @@ type remoteLookup struct {
 func (f *fetcher) skipRemote(item *fetchItem) error {
 	switch l := item.remote; {
 	case l != nil && l.done.Load():
-		if item.remote = nil; l.err != nil {
+		item.remote = nil
+		if l.err != nil {
 			return l.err
 		}
 		return item.p.asFollower(l.asked, func(log *storage.Log) error {
@@ -39,7 +42,7 @@ func (f *fetcher) skipRemote(item *fetchItem) error {
 			if err := log.Remote().StartAfter(l.start); err != nil {
 				return err
 			}
-			item.p.raise(l.start.LocalStart)
+			item.p.raiseHighWatermark(l.start.LocalStart)
 			return nil
 		})
 	case l == nil && f.m.remoteStarts.Load() < remoteStartsMax:
@@ -63,9 +66,13 @@ func (f *fetcher) lookUpRemoteStart(ctx context.Context, item *fetchItem) (stora
 	}
 	start, err := f.m.o.RemoteStart(ctx, item.p, localStart, func(epoch Epoch, end Offset) (bool, error) {
 		resp, err := f.m.network.Request(ctx, f.key.leader, &kmsg.OffsetForLeaderEpochRequest{
-			ReplicaID: f.m.o.NodeID, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: item.p.tp.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{
-				{Partition: item.p.tp.Partition, CurrentLeaderEpoch: int32(item.sent.leaderEpoch), LeaderEpoch: int32(epoch)},
-			}}},
+			ReplicaID: f.m.o.NodeID,
+			Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{
+				Topic: item.p.tp.Topic,
+				Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{
+					{Partition: item.p.tp.Partition, CurrentLeaderEpoch: int32(item.sent.leaderEpoch), LeaderEpoch: int32(epoch)},
+				},
+			}},
 		})
 		if err != nil {
 			return false, err
@@ -75,7 +82,8 @@ func (f *fetcher) lookUpRemoteStart(ctx context.Context, item *fetchItem) (stora
 			return false, errors.New("the OffsetForLeaderEpoch response has no partition")
 		}
 		p := topics[0].Partitions[0]
-		return epoch < 0 || Epoch(p.LeaderEpoch) == epoch && Offset(p.EndOffset) >= end, kerr.ErrorForCode(p.ErrorCode)
+		reachesEnd := Epoch(p.LeaderEpoch) == epoch && Offset(p.EndOffset) >= end
+		return epoch < 0 || reachesEnd, kerr.ErrorForCode(p.ErrorCode)
 	})
 	start.LogStart = logStart
 	return start, err

@@ -6,9 +6,10 @@ import (
 	"github.com/quire-log/quire/internal/base/lock"
 )
 
-// A Waiter is woken by partitions that it watches: a long poll, an acks=all. Make one with NewWaiter, Watch partitions, look, wait on C, look again, Stop.
+// A Waiter is woken by the partitions that it watches. Long polls and acks=all produces use one: call NewWaiter and Watch,
+// check the condition, wait on C, check again, and finally call Stop.
 type Waiter struct {
-	C chan struct{} // of capacity 1: many wakes are one
+	C chan struct{} // has capacity 1, so several wakes collapse into one
 
 	watches []*watch // each in the list of a partition
 }
@@ -21,10 +22,10 @@ type watch struct {
 	prev, next *watch
 }
 
-// A waiterList are the waiters of one partition. Without any, a wake takes no lock.
+// A waiterList holds the waiters of one partition. While it is empty, wake takes no lock.
 type waiterList struct {
 	wakes atomic.Uint32
-	count atomic.Int32 // raised before a waiter looks, loaded after what it looks at was stored
+	count atomic.Int32 // raised before a waiter checks its condition, and loaded after that condition has changed
 
 	// mu guards the list. Only IdleSet.mu is taken under it.
 	mu    lock.Mutex
@@ -34,7 +35,8 @@ type waiterList struct {
 // NewWaiter returns a waiter that watches nothing.
 func NewWaiter() *Waiter { return &Waiter{C: make(chan struct{}, 1)} }
 
-// Watch has w woken whenever p's high watermark, last stable offset, log start, leadership or existence changes. A waiter may watch many.
+// Watch wakes w whenever p's high watermark, last stable offset, log start offset, leadership or existence changes.
+// A waiter may watch many partitions.
 func (p *Partition) Watch(w *Waiter) { w.watch(&p.waiters) }
 
 // WatchAppends is Watch for a follower's fetch: it wakes at the log end offset instead of the high watermark.
@@ -91,16 +93,18 @@ func (l *waiterList) unlink(n *watch) {
 	n.prev, n.next = nil, nil
 }
 
-// wake wakes everybody who is in the list.
+// wake wakes all waiters in the list.
 func (l *waiterList) wake() {
-	if l.wakes.Add(1); l.count.Load() == 0 {
+	l.wakes.Add(1)
+	if l.count.Load() == 0 {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for next := l.first; next != nil; {
 		n := next
-		if next = n.next; n.idle != nil {
+		next = n.next
+		if n.idle != nil {
 			l.unlink(n)
 			n.idle.end(true)
 		} else {
@@ -109,7 +113,7 @@ func (l *waiterList) wake() {
 	}
 }
 
-// signal wakes the reader of a channel of capacity 1, unless it has not looked since the last signal.
+// signal wakes the reader of a channel of capacity 1. It does nothing if a signal is already pending.
 func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

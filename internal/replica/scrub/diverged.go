@@ -25,8 +25,8 @@ const recomparePause = 30 * time.Second
 // runComparisons compares each replica with its leader once it follows in the ISR. Replication checks only the
 // epoch at the end of a log, so it would never notice a difference further back. keeps I5
 func (s *Scrubber) runComparisons(ctx context.Context) {
-	var due map[*replica.Partition]time.Time // the zero time: it agrees
-	var agreedIn *metadata.Image             // under which no comparison was left to do
+	var due map[*replica.Partition]time.Time // when to compare again; the zero time if the replica agrees
+	var agreedIn *metadata.Image             // the image under which no comparison was left to do
 	for peer.Sleep(ctx, tick, nil) {
 		img := s.o.Image()
 		if img == agreedIn {
@@ -36,15 +36,17 @@ func (s *Scrubber) runComparisons(ctx context.Context) {
 		next := make(map[*replica.Partition]time.Time, len(due))
 		for _, p := range s.o.Partitions() {
 			at, tried := due[p]
-			if (!tried || !at.IsZero() && time.Now().After(at)) && s.followsInSync(p) && p.CheckReplica(-1) == nil && s.o.BytesPerSecond() > 0 {
-				if at, tried = time.Now().Add(recomparePause), true; s.compare(ctx, p) {
+			retryDue := tried && !at.IsZero() && time.Now().After(at)
+			if (!tried || retryDue) && s.followsInSync(p) && p.CheckReplica(-1) == nil && s.o.BytesPerSecond() > 0 {
+				at, tried = time.Now().Add(recomparePause), true
+				if s.compare(ctx, p) {
 					at = time.Time{}
 				}
 			}
 			if tried {
 				next[p] = at
 			}
-			if !at.IsZero() || !tried && s.followsInSync(p) {
+			if !at.IsZero() || (!tried && s.followsInSync(p)) {
 				agreedIn = nil
 			}
 		}
@@ -71,7 +73,10 @@ func (s *Scrubber) compare(ctx context.Context, p *replica.Partition) bool {
 		return true
 	}
 	if s.diverged[p] == "" {
-		s.o.Events(storage.Event{Partition: p.TopicPartition(), Kind: EventDiverged, Offset: offset, Cause: "the replicas have diverged: " + difference})
+		s.o.Events(storage.Event{
+			Partition: p.TopicPartition(), Kind: EventDiverged, Offset: offset,
+			Cause: "the replicas have diverged: " + difference,
+		})
 	}
 	s.diverged[p] = difference
 	return false
@@ -80,7 +85,9 @@ func (s *Scrubber) compare(ctx context.Context, p *replica.Partition) bool {
 // findDifference looks at the leader's batches at the first and last committed offset of each local epoch.
 // Epochs never fall within a log, so if those agree, the offsets between them do.
 func (s *Scrubber) findDifference(ctx context.Context, p *replica.Partition) (storage.Offset, string, error) {
-	log, meta, committed := p.Log(), p.Metadata(), p.HighWatermark()
+	log := p.Log()
+	meta := p.Metadata()
+	committed := p.HighWatermark()
 	if err := log.CheckEpochs(); err != nil {
 		return 0, "", err
 	}

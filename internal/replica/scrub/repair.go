@@ -80,7 +80,7 @@ func (s *Scrubber) runRepairs(ctx context.Context) {
 // attempt tries each other in-sync replica, if the repair is due. It reports whether the damage is gone. keeps I1, I3
 func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 	log, meta := r.partition.Log(), r.partition.Metadata()
-	if log == nil || meta == r.tried && time.Now().Before(r.due) {
+	if log == nil || (meta == r.tried && time.Now().Before(r.due)) {
 		return false
 	}
 	var failures []string
@@ -108,10 +108,17 @@ func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 	return false
 }
 
-func (s *Scrubber) fetch(ctx context.Context, source int32, p *replica.Partition, epoch storage.Epoch, from storage.Offset, maxBytes int32) ([]byte, error) {
-	req, part, tp := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition(), p.TopicPartition()
+func (s *Scrubber) fetch(
+	ctx context.Context, source int32, p *replica.Partition, epoch storage.Epoch, from storage.Offset, maxBytes int32,
+) ([]byte, error) {
+	req := kmsg.NewPtrFetchRequest()
+	part := kmsg.NewFetchRequestTopicPartition()
+	tp := p.TopicPartition()
 	req.ReplicaID, req.ReplicaState.ID = replica.DebuggingReplica, replica.DebuggingReplica
-	part.Partition, part.CurrentLeaderEpoch, part.FetchOffset, part.PartitionMaxBytes = tp.Partition, int32(epoch), int64(from), maxBytes
+	part.Partition = tp.Partition
+	part.CurrentLeaderEpoch = int32(epoch)
+	part.FetchOffset = int64(from)
+	part.PartitionMaxBytes = maxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: tp.Topic, TopicID: p.TopicID(), Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	raw, err := s.o.Brokers.Request(ctx, source, req)
 	if err != nil {

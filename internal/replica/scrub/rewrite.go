@@ -118,7 +118,9 @@ func (r *repairWriter) add(e record.Entry) error {
 
 // replace appends the other replica's batches for d.
 func (r *repairWriter) replace(d CorruptRange) error {
-	from, n, gaps := max(d.From, r.l.StartOffset()), int64(0), false
+	from := max(d.From, r.l.StartOffset())
+	n := int64(0)
+	gaps := false
 	var fetched []byte
 	for next := from; next < d.To; {
 		e, err := record.FirstEntry(fetched)
@@ -146,7 +148,9 @@ func (r *repairWriter) replace(d CorruptRange) error {
 			return err
 		}
 		gaps = gaps || e.BaseOffset() > next
-		next, fetched, n = e.LastOffset()+1, fetched[len(e):], n+int64(len(e))
+		next = e.LastOffset() + 1
+		fetched = fetched[len(e):]
+		n += int64(len(e))
 	}
 	// Batches from another stage of compaction could lack a tombstone that this replica needs, or bring back a deleted key.
 	if from < d.To && n != d.Len && (gaps || r.l.Config().Compact) {

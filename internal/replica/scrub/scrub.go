@@ -60,7 +60,10 @@ type Scrubber struct {
 
 // New returns a Scrubber that does not run yet.
 func New(o Options) *Scrubber {
-	return &Scrubber{o: o, limiter: ratelimit.New(o.BytesPerSecond), damaged: map[segment]*repair{}, diverged: map[*replica.Partition]string{}}
+	return &Scrubber{
+		o: o, limiter: ratelimit.New(o.BytesPerSecond), damaged: map[segment]*repair{},
+		diverged: map[*replica.Partition]string{},
+	}
 }
 
 // Run scans and repairs until ctx ends.
@@ -86,7 +89,7 @@ func (s *Scrubber) Stats() Stats {
 
 func (s *Scrubber) runPasses(ctx context.Context) {
 	for ended := (time.Time{}); peer.Sleep(ctx, tick, nil); {
-		if s.o.BytesPerSecond() == 0 || !ended.IsZero() && time.Since(ended) < s.o.Interval {
+		if s.o.BytesPerSecond() == 0 || (!ended.IsZero() && time.Since(ended) < s.o.Interval) {
 			continue
 		}
 		for _, p := range s.o.Partitions() {
@@ -97,7 +100,7 @@ func (s *Scrubber) runPasses(ctx context.Context) {
 	}
 }
 
-// A suspicion is what is remembered of a partition between ticks.
+// A suspicion is the state that runSuspects keeps for a partition between ticks.
 type suspicion struct {
 	scanned time.Time
 	behind  storage.Offset // where its slowest follower was at the last tick; -1: none is behind
@@ -121,8 +124,11 @@ func (s *Scrubber) runSuspects(ctx context.Context) {
 			k := known[p]
 			if behind := slowestFollower(p, log.EndOffset()); behind < 0 || behind != k.behind {
 				k.behind, k.stalled = behind, 0
-			} else if k.stalled++; k.stalled == stallTicks {
-				log.RequestScrub()
+			} else {
+				k.stalled++
+				if k.stalled == stallTicks {
+					log.RequestScrub()
+				}
 			}
 			if now.Sub(k.scanned) >= rescanPause && log.TakeScrubRequest() {
 				s.scan(ctx, p)

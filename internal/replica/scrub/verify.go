@@ -71,7 +71,7 @@ type verifier struct {
 
 	window []byte // the bytes read last
 	at     int64  // their position
-	err    error  // ends the scrub, and is no damage
+	err    error  // an error that ends the scrub and does not indicate damage
 }
 
 func verifySegment(
@@ -106,7 +106,8 @@ func (c *verifier) run() (all []CorruptRange) {
 	for pos := int64(0); pos < c.size && c.err == nil; {
 		b, fault := c.check(pos)
 		if fault == nil && b.First >= next {
-			if afterGap = nil; b.First > next {
+			afterGap = nil
+			if b.First > next {
 				afterGap = &CorruptRange{From: next, Pos: pos}
 			}
 			pos, next = pos+b.Size, b.Last+1
@@ -120,7 +121,10 @@ func (c *verifier) run() (all []CorruptRange) {
 			}
 		}
 		pos, next = c.resume(pos, b.Size, d.From)
-		d.Segment, d.To, d.Len, d.Err = c.base, next, pos-d.Pos, fault
+		d.Segment = c.base
+		d.To = next
+		d.Len = pos - d.Pos
+		d.Err = fault
 		all, afterGap = append(all, d), nil
 	}
 	return all
@@ -174,7 +178,10 @@ func (c *verifier) check(pos int64) (b batchfile.Location, fault error) {
 		return b, err
 	}
 	// The CRC covers what follows it: from the attributes of a batch, from the magic of an older message.
-	want, got, table, done := h.CRC(), uint32(0), castagnoli, int64(21)
+	want := h.CRC()
+	got := uint32(0)
+	table := castagnoli
+	done := int64(21)
 	if h.Magic() < 2 {
 		table, done = crc32.IEEETable, 16
 	}

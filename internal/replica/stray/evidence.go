@@ -86,7 +86,10 @@ func (s *Sweeper) fetch(ctx context.Context, t *metadata.Topic, partition int32,
 	p := t.Partitions[partition]
 	req, ask := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.ReplicaID, req.ReplicaState.ID = replica.DebuggingReplica, replica.DebuggingReplica
-	ask.Partition, ask.CurrentLeaderEpoch, ask.FetchOffset, ask.PartitionMaxBytes = partition, int32(p.LeaderEpoch), offset, 1
+	ask.Partition = partition
+	ask.CurrentLeaderEpoch = int32(p.LeaderEpoch)
+	ask.FetchOffset = offset
+	ask.PartitionMaxBytes = 1
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{ask}}}
 	raw, err := s.request(ctx, p.Leader, req)
 	if err != nil {
@@ -106,7 +109,9 @@ func (s *Sweeper) logStart(ctx context.Context, t *metadata.Topic, partition int
 	p := t.Partitions[partition]
 	req, ask := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
 	req.ReplicaID = replica.DebuggingReplica // a consumer would need Describe on the topic
-	ask.Partition, ask.CurrentLeaderEpoch, ask.Timestamp = partition, int32(p.LeaderEpoch), earliest
+	ask.Partition = partition
+	ask.CurrentLeaderEpoch = int32(p.LeaderEpoch)
+	ask.Timestamp = earliest
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{ask}}}
 	raw, err := s.request(ctx, p.Leader, req)
 	if err != nil {

@@ -96,7 +96,8 @@ func (s *Sweeper) Sweep(ctx context.Context) {
 	s.kept = kept
 }
 
-// sweep returns why a directory stays, unless it is gone or on its way.
+// sweep removes a directory if the rule allows it, and otherwise returns why it stays. It returns nil for a directory that is
+// in use, or that logdir is about to remove.
 func (s *Sweeper) sweep(ctx context.Context, l logdir.Leftover) error {
 	img := s.o.Image()
 	topic := metadata.UUID(l.TopicID)
