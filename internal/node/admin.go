@@ -19,7 +19,7 @@ func (n *Node) newAdmin() *admin.Server {
 		ShareProgress: n.shares.groups.AllProgress, ShareStats: n.shares.fetches.Stats, DeadLetters: n.shares.letters.Stats, Tiered: n.tiered,
 		Brokers: n.toBrokers, StorageEvents: &n.events, GroupEvents: &n.groupEvents,
 		ID: n.id, Quorum: n.quorum, Controller: n.toController, History: n.history, Scrub: n.scrubber.Stats, MinISR: n.minISR,
-		Authorizer: n.authorizer, Quotas: n.quotas, Load: n.load, Strays: n.strays.List, Balancer: n.balancerSettings,
+		Authorizer: n.authorizer, Quotas: n.quotas, Load: n.balancer.Load, Strays: n.strays.List, Balancer: n.balancerSettings,
 		Elections: n.toController.Elections, Durable: n.fsyncsBeforeAck,
 		Connections: func() int { return n.wire.Connections() }, Ready: n.readiness, TLS: n.tls, Access: n.adminAccess, Log: n.log,
 	})

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/cluster/join"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -30,17 +32,51 @@ func (e *OtherClusterError) Error() string {
 var errNoClusterID = errors.New("it is not formatted, and a node of a cluster does not choose a cluster id by itself: " +
 	"mount the right volume, or run `quire kafka-storage format --cluster-id ID --config FILE` with the id that all nodes share")
 
+// findCluster returns nil unless the node must join a cluster to be formatted. It writes nothing.
+func (n *Node) findCluster(ctx context.Context, dirs []string, nodeID int32) (*join.Newcomer, error) {
+	quiet := &Node{options: n.options, static: n.static, log: slog.New(slog.DiscardHandler)} // format warns of unreadable directories
+	_, bare, err := quiet.planFormat(n.options.FS, dirs, nodeID)
+	if !errors.Is(err, errNoClusterID) || len(bare) < len(dirs) {
+		return nil, nil
+	}
+	l := n.fileLayers()
+	n.id = nodeID
+	addresses := n.otherControllers(&metalog.Voters{})
+	switch {
+	case !l.Joins():
+		return nil, nil
+	case nodeID < 0 && !l.HasRole("broker"):
+		return nil, errors.New("a node that is only a controller cannot choose its id: set node.id to one that no other node has")
+	}
+	n.id = max(nodeID, 0)
+	n.prepareDialers()
+	return join.Find(ctx, join.Options{
+		NodeID: nodeID, Dir: bare[0], LostDirs: splitList(n.cfg.Logs.LostDirs),
+		Addresses: addresses, Dialer: &n.controllerDialer, ControllerListener: l.ControllerListener(), IsController: n.isController(),
+		Endpoints: n.endpoints(false), Registration: n.registration,
+		Timeout: n.cfg.Broker.RegistrationTimeout, RunningWithin: n.cfg.Quorum.RequestTimeout, Log: n.log,
+	})
+}
+
 // format gives the data directories a meta.properties when none has one: for the cluster that the node joins, or else for a new one.
 // When some have, the others must, as in Kafka, unless no node has run yet: then a first start was interrupted, and goes on.
 // nodeID < 0: not configured; the directories' own, else a free one, else 1. It returns what the directories agree on.
-func (n *Node) format(ctx context.Context, fsys vfs.FS, dirs []string, nodeID int32, joining *newcomer) (logdir.Meta, error) {
+func (n *Node) format(ctx context.Context, fsys vfs.FS, dirs []string, nodeID int32, joining *join.Newcomer) (logdir.Meta, error) {
+	dataDirs, metadataDir, err := n.directories()
+	if err != nil {
+		return logdir.Meta{}, err
+	}
 	meta, bare, err := n.planFormat(fsys, dirs, nodeID)
 	ids := map[string]kmeta.UUID{}
 	for _, dir := range bare {
 		ids[dir] = kmeta.RandomUUID()
 	}
 	if joining != nil && errors.Is(err, errNoClusterID) {
-		meta, err = joining.identity(ctx, ids)
+		var dataIDs [][16]byte
+		for _, dir := range dataDirs {
+			dataIDs = append(dataIDs, ids[dir])
+		}
+		meta, err = joining.Identity(ctx, dataIDs)
 	}
 	if err != nil {
 		return meta, err
@@ -55,7 +91,7 @@ func (n *Node) format(ctx context.Context, fsys vfs.FS, dirs []string, nodeID in
 		n.log.Info("formatted a log directory", "dir", dir, "cluster", meta.ClusterID, "node", meta.NodeID)
 	}
 	if joining != nil && len(bare) == len(dirs) {
-		return meta, joining.noteJoined(fsys)
+		return meta, joining.NoteJoined(fsys, metadataDir)
 	}
 	return meta, nil
 }

@@ -1,6 +1,10 @@
 package node
 
 import (
+	"context"
+
+	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/cluster/balancer/agent"
 	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica/logmove"
@@ -14,7 +18,11 @@ const moveWorkersMax = 64
 func (n *Node) startMaintenance() {
 	n.mover = logmove.New(logmove.Options{
 		Logs: n.logs, Moved: n.replicas.DirectoriesChanged, Events: n.event,
-		BytesPerSecond: n.directoryMoveRate,
+		BytesPerSecond: func() int64 { return n.balancer.MoveRate(n.dynamic(n.image()).Logs.MoveBytesPerSecond) },
+	})
+	n.balancer = agent.New(agent.Options{
+		NodeID: n.id, Image: n.published, Settings: n.balancerSettings, Logs: n.logs, Mover: n.mover,
+		OpenDeferred: func() { n.replicas.OpenDeferred(n.running) }, Report: n.toController.ReportLoad, Log: n.log,
 	})
 	workers := len(n.logs.Dirs())
 	if threads := n.cfg.Logs.MoveThreads; threads != nil {
@@ -28,12 +36,12 @@ func (n *Node) startMaintenance() {
 		BytesPerSecond: func() int64 { return n.dynamic(n.image()).Logs.ScrubBytesPerSecond }, Interval: n.cfg.Logs.ScrubInterval,
 	})
 	if n.broker != nil {
-		n.background.Go(n.reportLoad)
 		holds := &hold.Tracker{
 			Offsets: &n.holdOffsets, NodeID: n.id, RetentionCheckMs: n.cfg.Logs.RetentionCheckMs, Image: n.published,
 			ConfigFor: n.logConfig, Replicas: n.replicas, Groups: n.groups, Brokers: n.toBrokers,
 		}
 		n.background.Go(func() { holds.Run(n.running) })
+		n.background.Go(func() { n.balancer.Run(n.running) })
 		n.background.Go(n.stopIfDecommissioned)
 	}
 	n.background.Go(func() {
@@ -41,6 +49,24 @@ func (n *Node) startMaintenance() {
 			n.scrubber.Run(n.running)
 		}
 	})
+}
+
+func (n *Node) balancerSettings(img *metadata.Image) balancer.Settings {
+	return balancer.SettingsOf(img, n.static)
+}
+
+// stopIfDecommissioned stops the node cleanly once the cluster has let it go.
+func (n *Node) stopIfDecommissioned() {
+	if n.balancer.AwaitDecommission(n.running) != nil {
+		return
+	}
+	n.removeLastRecords()
+	n.log.Info("this node was decommissioned and stops")
+	go func() { // Close waits for the calling goroutine
+		ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+		defer cancel()
+		_ = n.Close(ctx) // the node's owner gets the error from its own call
+	}()
 }
 
 // servesWithOthers reports whether this node is an unfenced broker, and not the only broker.

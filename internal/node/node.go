@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/base/watch"
+	"github.com/quire-log/quire/internal/cluster/balancer/agent"
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/cluster/lifecycle"
 	"github.com/quire-log/quire/internal/cluster/liveness"
@@ -98,7 +99,7 @@ type Node struct {
 	replicas     *replica.Manager
 	tiered       *tiered.Manager // nil unless tiered storage is on
 	mover        *logmove.Mover
-	refusedMoves sync.Map // directories to which a move of this rebalance failed
+	balancer     *agent.Agent
 	eraser       *erase.Eraser
 	strays       *stray.Sweeper
 	deletions    stray.Deletions

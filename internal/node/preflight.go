@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/cluster/recovery"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
@@ -115,4 +116,42 @@ func Inspect(ctx context.Context, properties map[string]string) (found Inspectio
 		}
 	}
 	return found, nil
+}
+
+// PlanRecovery plans to make a node the only voter, with its metadata log or one in the other log directories. It writes nothing,
+// so the node may still run. o.FS must be set.
+func PlanRecovery(ctx context.Context, o Options, others []string) (*recovery.Plan, error) {
+	n := &Node{options: o, log: slog.New(slog.DiscardHandler)}
+	n.configure(o.Properties)
+	dirs, metadataDir, err := n.directories()
+	if err != nil {
+		return nil, err
+	}
+	plan, err := recovery.Compare(o.FS, metadataDir, others)
+	if err != nil {
+		return nil, err
+	}
+	n.id, n.clusterID = plan.NodeID, plan.ClusterID
+	if n.listeners, err = parseListeners(n.static); err != nil {
+		return nil, err
+	}
+	if err := n.readLogins(); err != nil {
+		return nil, err
+	}
+	n.prepareDialers()
+	static := map[int32]string{}
+	for _, v := range n.fileLayers().Voters() {
+		static[v.ID] = peer.Address(v.Host, v.Port)
+	}
+	err = plan.Complete(ctx, recovery.Node{
+		IsController: n.isController(), Endpoints: n.endpoints(true), Dirs: dirs,
+		StaticVoters: static, Controllers: n.otherControllers(plan.Copies[0].Voters), Dialer: &n.controllerDialer,
+		IsStray: func(img *metadata.Image, tp storage.TopicPartition, id storage.TopicID) bool {
+			return n.fileLayers().HasRole("broker") && !n.hosts(img, tp, id)
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return plan, nil
 }

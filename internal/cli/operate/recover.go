@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
+	"github.com/quire-log/quire/internal/cluster/recovery"
 	"github.com/quire-log/quire/internal/node"
 )
 
@@ -61,7 +62,7 @@ func Recover(env command.Env, args []string) int {
 	return command.ExitOK
 }
 
-func (c *clusterCommand) recover(r *node.Recovery) error {
+func (c *clusterCommand) recover(r *recovery.Plan) error {
 	c.showRecovery(r)
 	switch {
 	case *c.dryRun && r.Unfit != nil:
@@ -91,7 +92,7 @@ Node %d is now the only voter. Next:
 // straysShown is how many partition directories a plan names.
 const straysShown = 10
 
-func (c *clusterCommand) showRecovery(r *node.Recovery) {
+func (c *clusterCommand) showRecovery(r *recovery.Plan) {
 	c.say("Copies of the metadata of cluster %s. The best has the highest epoch, and then the highest offset:", r.ClusterID)
 	var rows [][]string
 	for _, m := range r.Copies {

@@ -15,13 +15,14 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/cluster/recovery"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
-func (c *cluster) planRecovery(id int32, from ...string) (*node.Recovery, error) {
+func (c *cluster) planRecovery(id int32, from ...string) (*recovery.Plan, error) {
 	h := c.hosts[id]
 	return node.PlanRecovery(c.t.Context(), node.Options{FS: h.fs, Properties: h.properties, Dial: c.net.dialer(id)}, from)
 }
@@ -97,7 +98,7 @@ func (s *schedule) recoverQuorum() {
 	controllers := s.ids()[:s.voters]
 	s.stop(s.ids()[s.voters:]...)
 	s.stop(controllers...)
-	var best *node.Recovery
+	var best *recovery.Plan
 	for _, id := range controllers {
 		plan, err := s.planRecovery(id)
 		if s.must(err); best == nil || plan.Copies[0].End > best.Copies[0].End && plan.Copies[0].Epoch >= best.Copies[0].Epoch || plan.Copies[0].Epoch > best.Copies[0].Epoch {

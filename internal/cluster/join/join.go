@@ -1,4 +1,4 @@
-package node
+package join
 
 import (
 	"cmp"
@@ -18,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -27,54 +26,61 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// A newcomer is a node with empty directories that has found its cluster. See docs/decisions/0043.
-type newcomer struct {
-	n         *Node
-	dir       string // for messages
-	addresses []string
-	cluster   *quorum.Cluster
-	id        int32
-	chooses   bool // node.id is not set
+// Options describe the node that joins.
+type Options struct {
+	NodeID int32  // negative: the node chooses one
+	Dir    string // an empty log directory, for messages
+	// LostDirs are the ids of the directories that the operator has given up.
+	LostDirs []string
+
+	// Addresses are those of controllers. Dialer reaches them on the listener with the name ControllerListener.
+	Addresses          []string
+	Dialer             *peer.Dialer
+	ControllerListener string
+	IsController       bool
+
+	// Endpoints are the node's broker listeners. Registration describes it as a broker.
+	Endpoints    []metadata.Endpoint
+	Registration func(id int32, clusterID string, dirs [][16]byte) kmsg.BrokerRegistrationRequest
+
+	// Timeout bounds Find, and Identity. A controller that has fetched within RunningWithin counts as running.
+	Timeout, RunningWithin time.Duration
+	Log                    *slog.Logger
 }
 
-// findCluster returns nil unless the node must join a cluster to be formatted. It writes nothing, here or there.
-func (n *Node) findCluster(ctx context.Context, dirs []string, nodeID int32) (*newcomer, error) {
-	quiet := &Node{options: n.options, static: n.static, log: slog.New(slog.DiscardHandler)} // format warns of unreadable directories
-	_, bare, err := quiet.planFormat(n.options.FS, dirs, nodeID)
-	if !errors.Is(err, errNoClusterID) || len(bare) < len(dirs) {
-		return nil, nil
-	}
-	l := n.fileLayers()
-	n.id = nodeID
-	j := &newcomer{n: n, dir: bare[0], addresses: n.otherControllers(&metalog.Voters{}), id: nodeID, chooses: nodeID < 0}
-	switch {
-	case !l.Joins():
-		return nil, nil
-	case j.chooses && !l.HasRole("broker"):
-		return nil, errors.New("a node that is only a controller cannot choose its id: set node.id to one that no other node has")
-	}
-	n.id = max(nodeID, 0)
-	n.prepareDialers()
+// A Newcomer is a node with empty directories that has found its cluster.
+type Newcomer struct {
+	o       Options
+	cluster *quorum.Cluster
+	id      int32
+}
+
+// Find waits for the cluster, and checks that the node can join it. keeps I1
+func Find(ctx context.Context, o Options) (*Newcomer, error) {
+	j := &Newcomer{o: o, id: o.NodeID}
 	return j, j.retry(ctx, func(ctx context.Context) error {
 		if err := j.discover(ctx); err != nil {
 			return err
 		}
-		if err := errors.Join(j.cluster.Image.CheckFeatures(), metadata.CheckFeature(metadata.KRaftVersion, j.cluster.Voters.KRaftVersion)); err != nil {
+		err := errors.Join(j.cluster.Image.CheckFeatures(), metadata.CheckFeature(metadata.KRaftVersion, j.cluster.Voters.KRaftVersion))
+		if err != nil {
 			return fmt.Errorf("cluster %s: %w", j.cluster.ID, err)
 		}
-		if j.chooses {
+		if j.choosesID() {
 			return j.chooseID()
 		}
 		return j.checkID()
 	})
 }
 
+func (j *Newcomer) choosesID() bool { return j.o.NodeID < 0 }
+
 // A notYet is a failure that may pass.
 type notYet struct{ error }
 
 // retry repeats a step while it fails with a notYet, for at most initial.broker.registration.timeout.ms.
-func (j *newcomer) retry(ctx context.Context, step func(context.Context) error) error {
-	timeout := j.n.cfg.Broker.RegistrationTimeout
+func (j *Newcomer) retry(ctx context.Context, step func(context.Context) error) error {
+	timeout := j.o.Timeout
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	backoff := peer.Backoff{Max: time.Second}
@@ -88,29 +94,32 @@ func (j *newcomer) retry(ctx context.Context, step func(context.Context) error) 
 			cause = errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
 		}
 		if !time.Now().Before(warnAt) && limited.Err() == nil {
-			j.n.log.Warn("the log directories are empty; waiting to join the cluster", "controllers", strings.Join(j.addresses, ","), "error", cause)
+			j.o.Log.Warn("the log directories are empty; waiting to join the cluster",
+				"controllers", strings.Join(j.o.Addresses, ","), "error", cause)
 			warnAt = time.Now().Add(10 * time.Second)
 		}
 		if !backoff.Wait(limited, nil) {
-			return cmp.Or(ctx.Err(), j.refuse("this node could not join a cluster at %s within initial.broker.registration.timeout.ms (%v): %v. "+
-				"Start the controllers, or correct their addresses. The first voters of a new cluster need `quire kafka-storage format`, or `quire init`",
-				strings.Join(j.addresses, ","), timeout, cause))
+			return cmp.Or(ctx.Err(), j.refuse("this node could not join a cluster at %s within "+
+				"initial.broker.registration.timeout.ms (%v): %v. Start the controllers, or correct their addresses. "+
+				"The first voters of a new cluster need `quire kafka-storage format`, or `quire init`",
+				strings.Join(j.o.Addresses, ","), timeout, cause))
 		}
 	}
 }
 
-func (j *newcomer) refuse(format string, args ...any) error {
-	return &logdir.DirError{Dir: j.dir, Err: fmt.Errorf("it is not formatted, and "+format, args...)}
+func (j *Newcomer) refuse(format string, args ...any) error {
+	return &logdir.DirError{Dir: j.o.Dir, Err: fmt.Errorf("it is not formatted, and "+format, args...)}
 }
 
-func (j *newcomer) discover(ctx context.Context) error {
-	c, err := quorum.Discover(ctx, &j.n.controllerDialer, j.addresses, j.n.isController())
+func (j *Newcomer) discover(ctx context.Context) error {
+	c, err := quorum.Discover(ctx, j.o.Dialer, j.o.Addresses, j.o.IsController)
 	_, wrong := errors.AsType[quorum.WrongTargetError](err)
 	switch {
 	case wrong:
 		return fmt.Errorf("cannot join: %w", err)
 	case badCredentials(err):
-		return fmt.Errorf("cannot join: check this node's certificate, trust store and login for the listener %s: %w", j.n.fileLayers().ControllerListener(), err)
+		return fmt.Errorf("cannot join: check this node's certificate, trust store and login for the listener %s: %w",
+			j.o.ControllerListener, err)
 	case err != nil:
 		return notYet{err}
 	case j.cluster != nil && c.ID != j.cluster.ID:
@@ -129,19 +138,20 @@ func badCredentials(err error) bool {
 	_, misnamed := errors.AsType[x509.HostnameError](err)
 	_, invalid := errors.AsType[x509.CertificateInvalidError](err)
 	alert, _ := errors.AsType[*net.OpError](err)
-	return untrusted || misnamed || invalid || alert != nil && alert.Op == "remote error" ||
-		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+	certificateRefused := alert != nil && alert.Op == "remote error" // how crypto/tls reports an alert of the peer
+	loginRefused := errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+	return untrusted || misnamed || invalid || certificateRefused || loginRefused
 }
 
-// A tenure is what the cluster knows of a node id.
-type tenure struct {
+// An idUsage is what the cluster knows of a node id.
+type idUsage struct {
 	running  bool
 	replicas int
 	votes    bool
 	dirs     []string // the ids of the directories that hold its replicas and its vote
 }
 
-func (j *newcomer) tenureOf(id int32) (t tenure) {
+func (j *Newcomer) usageOf(id int32) (t idUsage) {
 	img, q := j.cluster.Image, &j.cluster.Quorum
 	for topic := range img.Topics() {
 		for _, p := range topic.Partitions {
@@ -160,14 +170,16 @@ func (j *newcomer) tenureOf(id int32) (t tenure) {
 	var now int64 // by the leader's clock
 	for _, v := range q.CurrentVoters {
 		now = max(now, v.LastFetchTimestamp)
-		if dir := kmeta.UUID(v.ReplicaDirectoryID); v.ReplicaID == id {
-			if t.votes = true; dir != (kmeta.UUID{}) && !slices.Contains(t.dirs, dir.String()) {
-				t.dirs = append(t.dirs, dir.String())
-			}
+		if v.ReplicaID != id {
+			continue
+		}
+		t.votes = true
+		if dir := kmeta.UUID(v.ReplicaDirectoryID); dir != (kmeta.UUID{}) && !slices.Contains(t.dirs, dir.String()) {
+			t.dirs = append(t.dirs, dir.String())
 		}
 	}
 	for _, r := range slices.Concat(q.CurrentVoters, q.Observers) {
-		if b == nil && r.ReplicaID == id && now-r.LastFetchTimestamp < j.n.cfg.Quorum.RequestTimeout.Milliseconds() {
+		if b == nil && r.ReplicaID == id && now-r.LastFetchTimestamp < j.o.RunningWithin.Milliseconds() {
 			t.running = true
 		}
 	}
@@ -175,7 +187,7 @@ func (j *newcomer) tenureOf(id int32) (t tenure) {
 }
 
 // holds names what the id's directories held, "" if nothing.
-func (t tenure) holds() string {
+func (t idUsage) holds() string {
 	var parts []string
 	if t.replicas > 0 {
 		parts = append(parts, fmt.Sprintf("replicas of %d partitions", t.replicas))
@@ -186,18 +198,19 @@ func (t tenure) holds() string {
 	return strings.Join(parts, " and ")
 }
 
-// checkID refuses a node.id that another process has, or whose data may be on a disk that is not mounted.
-func (j *newcomer) checkID() error {
-	t, lost := j.tenureOf(j.id), splitList(j.n.cfg.Logs.LostDirs)
+// checkID refuses a node.id that another process has, or whose data may be on a disk that is not mounted. keeps I2
+func (j *Newcomer) checkID() error {
+	t, lost := j.usageOf(j.id), j.o.LostDirs
 	givenUp := len(t.dirs) > 0 && !slices.ContainsFunc(t.dirs, func(dir string) bool { return !slices.Contains(lost, dir) })
 	format := fmt.Sprintf("run `quire kafka-storage format --cluster-id %s --config FILE`", j.cluster.ID)
-	advice := fmt.Sprintf("node %d of cluster %s has %s. If this is a new node, give it another node.id. If it is node %[1]d, mount the right volume or correct log.dirs. "+
-		"If its disks are lost, ", j.id, j.cluster.ID, t.holds())
+	advice := fmt.Sprintf("node %d of cluster %s has %s. If this is a new node, give it another node.id. "+
+		"If it is node %[1]d, mount the right volume or correct log.dirs. If its disks are lost, ", j.id, j.cluster.ID, t.holds())
 	switch {
 	case t.running && givenUp: // until the controller notices that it has stopped
 		return notYet{fmt.Errorf("node %d is still running", j.id)}
 	case t.running:
-		return j.refuse("node.id=%d belongs to a running node of cluster %s: give this node another node.id. If that node has just stopped, try again", j.id, j.cluster.ID)
+		return j.refuse("node.id=%d belongs to a running node of cluster %s: give this node another node.id. "+
+			"If that node has just stopped, try again", j.id, j.cluster.ID)
 	case t.votes && j.cluster.Voters.KRaftVersion == 0:
 		return j.refuse("%sset controller.quorum.voters as on the other voters, and %s", advice, format)
 	case t.holds() == "" || givenUp:
@@ -205,20 +218,22 @@ func (j *newcomer) checkID() error {
 	case len(t.dirs) == 0:
 		return j.refuse("%s%s", advice, format)
 	}
-	return j.refuse("%sstart it with --override log.dirs.lost=%s to copy its data from the other nodes", advice, strings.Join(t.dirs, ","))
+	return j.refuse("%sstart it with --override log.dirs.lost=%s to copy its data from the other nodes",
+		advice, strings.Join(t.dirs, ","))
 }
 
 // chooseID takes the id after the highest that the cluster knows, unless a broker was registered at this node's address.
-func (j *newcomer) chooseID() error {
-	img, own := j.cluster.Image, j.n.endpoints(false)
+func (j *Newcomer) chooseID() error {
+	img, own := j.cluster.Image, j.o.Endpoints
 	highest := int32(0)
 	for b := range img.Brokers() {
 		highest = max(highest, b.ID)
 		if !slices.ContainsFunc(b.Endpoints, func(e metadata.Endpoint) bool { return slices.Contains(own, e) }) {
 			continue
 		}
-		t := j.tenureOf(b.ID)
-		if j.id = b.ID; t.running {
+		t := j.usageOf(b.ID)
+		j.id = b.ID
+		if t.running {
 			return notYet{fmt.Errorf("broker %d runs at this node's address: stop it, or change advertised.listeners", b.ID)}
 		}
 		if err := j.checkID(); err != nil {
@@ -243,30 +258,26 @@ func (j *newcomer) chooseID() error {
 		}
 	}
 	if highest == math.MaxInt32 {
-		return fmt.Errorf("cluster %s has a node with the highest possible id, so this node cannot take the next one: set node.id", j.cluster.ID)
+		return fmt.Errorf("cluster %s has a node with the highest possible id, so this node cannot take the next one: set node.id",
+			j.cluster.ID)
 	}
 	j.id = highest + 1
 	return nil
 }
 
-// identity returns what to format the directories with. A chosen id is registered first, since the controller gives it to
-// only one of several nodes that join at once.
-func (j *newcomer) identity(ctx context.Context, dirIDs map[string]kmeta.UUID) (logdir.Meta, error) {
-	dirs, _, err := j.n.directories()
-	if err == nil && j.chooses {
-		var ids [][16]byte
-		for _, dir := range dirs {
-			ids = append(ids, dirIDs[dir])
+// Identity returns what to format the directories with. dirs are the ids that the data directories will get. A chosen node id is
+// registered first, since the controller gives it to only one of several nodes that join at once. keeps I3
+func (j *Newcomer) Identity(ctx context.Context, dirs [][16]byte) (logdir.Meta, error) {
+	if j.choosesID() {
+		if err := j.retry(ctx, func(ctx context.Context) error { return j.claim(ctx, dirs) }); err != nil {
+			return logdir.Meta{}, err
 		}
-		err = j.retry(ctx, func(ctx context.Context) error { return j.claim(ctx, ids) })
 	}
-	if err == nil {
-		j.n.log.Info("joining the cluster", "cluster", j.cluster.ID, "node", j.id)
-	}
-	return logdir.Meta{ClusterID: j.cluster.ID, NodeID: j.id}, err
+	j.o.Log.Info("joining the cluster", "cluster", j.cluster.ID, "node", j.id)
+	return logdir.Meta{ClusterID: j.cluster.ID, NodeID: j.id}, nil
 }
 
-func (j *newcomer) claim(ctx context.Context, dirs [][16]byte) error {
+func (j *Newcomer) claim(ctx context.Context, dirs [][16]byte) error {
 	// The choice is made again, because a rival's claim protects its id only while its session lasts.
 	if err := j.discover(ctx); err != nil {
 		return err
@@ -274,12 +285,12 @@ func (j *newcomer) claim(ctx context.Context, dirs [][16]byte) error {
 	if err := j.chooseID(); err != nil {
 		return err
 	}
-	conn, err := j.n.controllerDialer.Connect(ctx, j.cluster.LeaderAddress)
+	conn, err := j.o.Dialer.Connect(ctx, j.cluster.LeaderAddress)
 	if err != nil {
 		return notYet{err}
 	}
 	defer conn.Close()
-	req := j.n.registration(j.id, j.cluster.ID, dirs)
+	req := j.o.Registration(j.id, j.cluster.ID, dirs)
 	var resp *kmsg.BrokerRegistrationResponse
 	if resp, err = req.RequestWith(ctx, conn); err != nil {
 		return notYet{err}
@@ -287,17 +298,14 @@ func (j *newcomer) claim(ctx context.Context, dirs [][16]byte) error {
 	if err = kerr.ErrorForCode(resp.ErrorCode); err == nil {
 		return nil
 	}
-	if err = fmt.Errorf("registering as broker %d: %w", j.id, err); kerr.IsRetriable(err) || errors.Is(err, kerr.DuplicateBrokerRegistration) {
+	err = fmt.Errorf("registering as broker %d: %w", j.id, err)
+	if kerr.IsRetriable(err) || errors.Is(err, kerr.DuplicateBrokerRegistration) {
 		return notYet{err}
 	}
 	return err
 }
 
-// noteJoined records in the formatted directories that they belong to a cluster of other voters.
-func (j *newcomer) noteJoined(fsys vfs.FS) error {
-	_, metadataDir, err := j.n.directories()
-	if err != nil {
-		return err
-	}
+// NoteJoined records in the formatted metadata directory that it belongs to a cluster of other voters.
+func (j *Newcomer) NoteJoined(fsys vfs.FS, metadataDir string) error {
 	return quorum.NoteJoined(fsys, path.Join(metadataDir, storage.MetadataPartition.String()), j.cluster)
 }

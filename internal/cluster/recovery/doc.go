@@ -1,0 +1,8 @@
+// Package recovery makes one node the only voter of a cluster that has lost its controller quorum. See docs/decisions/0046.
+//
+//	I1  only Plan.Apply writes, so a plan can be made while the node runs
+//	I2  the new quorum starts from the best copy of the metadata log: that with the highest epoch, and then the highest offset
+//	I3  no plan is completed while a former voter answers as the leader
+//
+// Settings and listeners are not known here. Package metalog writes the new log.
+package recovery
