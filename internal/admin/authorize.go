@@ -2,14 +2,15 @@ package admin
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
 
 	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/wire/route"
 )
 
 // seesEverything reports whether a session is a broker's, or an administrator's who could grant itself any permission.
@@ -17,33 +18,12 @@ func seesEverything(s acl.Session) bool {
 	return s.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName) || s.Has(acl.Alter, acl.Cluster, acl.ClusterName)
 }
 
-// missingPermission returns what a Kafka client lacks to query a route, or "".
-func missingPermission(s acl.Session, r *http.Request) string {
+// authorize returns what a Kafka client lacks to query a route, or nil.
+func authorize(s acl.Session, r *http.Request) *route.Denial {
 	if seesEverything(s) {
-		return ""
+		return nil
 	}
-	op, resource, name := acl.Alter, acl.Cluster, acl.ClusterName
-	switch r.URL.Path {
-	case "/explain/retention", "/explain/compaction", "/explain/leader", "/explain/config", "/events":
-		if topic := r.FormValue("topic"); topic != "" {
-			op, resource, name = acl.DescribeConfigs, acl.Topic, topic
-			if !s.Has(acl.Describe, resource, name) {
-				op = acl.Describe
-			}
-		}
-	case "/groups/lag", "/groups/events":
-		if op, resource, name = acl.Describe, acl.Group, r.FormValue("group"); name == "" {
-			return "" // they leave out what the client may not describe
-		}
-	case "/explain/acl", "/controllers", "/cluster", "/elections": // with that right, DescribeLogDirs names all topics too
-		op = acl.Describe
-	case "/cluster/power-cut": // it leaves out the topics whose configs the client may not read
-		op = acl.DescribeConfigs
-	}
-	if s.Allowed(op, resource, name) {
-		return ""
-	}
-	return fmt.Sprintf("%q needs %v on %v %q", s.Principal, op, resource, name)
+	return route.Needs(private.AdminKey, r.URL.Path).Check(s, route.Subject{Topic: r.FormValue("topic"), Group: r.FormValue("group")})
 }
 
 // hidden reports whether the rows about a group or a topic must be left out of a response.

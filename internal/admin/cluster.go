@@ -102,8 +102,8 @@ func (a *Server) observe(r *http.Request) (*balancer.Cluster, *metadata.Image, e
 	load := r.Clone(r.Context())
 	load.URL = &url.URL{Path: "/cluster/load"}
 	for _, got := range ask[*balancer.Load](a, load, asked, nil) {
-		if got.err == nil && got.value != nil {
-			loads[got.broker] = got.value
+		if got.Err == nil && got.Value != nil {
+			loads[got.From] = got.Value
 		}
 	}
 	cluster := balancer.Observe(img, a.node.Balancer(img), loads, func(topic string) int { return a.node.MinISR(img, topic) })

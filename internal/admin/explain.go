@@ -55,24 +55,19 @@ var (
 // eventsShownMax bounds one answer of /events.
 const eventsShownMax = 1000
 
-func (a *Server) explainRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("GET /explain/retention", a.explain(retentionKeys, func(tp storage.TopicPartition) (any, error) {
-		if r := a.node.Logs.ExplainRetention(tp, remotelog.Tiers); r != nil {
-			return r, nil
-		}
-		return nil, errNoLog
-	}))
-	mux.HandleFunc("GET /explain/compaction", a.explain(compactionKeys, func(tp storage.TopicPartition) (any, error) {
-		r, err := a.node.Logs.ExplainCompaction(tp)
-		if r == nil && err == nil {
-			err = errNoLog
-		}
-		return r, err
-	}))
-	mux.HandleFunc("GET /explain/leader", a.showLeaders)
-	mux.HandleFunc("GET /explain/config", a.explainConfig)
-	mux.HandleFunc("GET /explain/acl", a.explainACL)
-	mux.HandleFunc("GET /events", a.showEvents)
+func (a *Server) retentionReport(tp storage.TopicPartition) (any, error) {
+	if r := a.node.Logs.ExplainRetention(tp, remotelog.Tiers); r != nil {
+		return r, nil
+	}
+	return nil, errNoLog
+}
+
+func (a *Server) compactionReport(tp storage.TopicPartition) (any, error) {
+	r, err := a.node.Logs.ExplainCompaction(tp)
+	if r == nil && err == nil {
+		err = errNoLog
+	}
+	return r, err
 }
 
 var errNoLog = errors.New("this node has no replica of the partition")
@@ -186,11 +181,11 @@ func (a *Server) explainConfig(w http.ResponseWriter, r *http.Request) {
 	}
 	if peers := a.peers(r); len(peers) > 0 && img.Broker(a.node.ID) == nil { // a controller's own defaults apply to no log
 		got := ask[Setting](a, r, peers[:1], nil)[0]
-		if got.err != nil {
-			http.Error(w, got.err.Error(), http.StatusBadGateway)
+		if got.Err != nil {
+			http.Error(w, got.Err.Error(), http.StatusBadGateway)
 			return
 		}
-		all[0] = got.value
+		all[0] = got.Value
 	}
 	writeJSON(w, all[0])
 }

@@ -134,9 +134,10 @@ func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 	}
 	var missing []string
 	for _, got := range ask[response](a, r, a.peers(r), nil) {
-		lags, complete = append(lags, got.value.Partitions...), complete && got.err == nil && got.value.Complete
-		if got.err != nil {
-			missing = append(missing, got.err.Error())
+		lags = append(lags, got.Value.Partitions...)
+		complete = complete && got.Err == nil && got.Value.Complete
+		if got.Err != nil {
+			missing = append(missing, got.Err.Error())
 		}
 	}
 	if a.lacksCoordinator() {

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/quire-log/quire/internal/metadata"
@@ -20,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/route"
 )
 
 const (
@@ -44,8 +44,8 @@ func (a *Server) QueryAPI() wire.API {
 		if err != nil {
 			return wire.Reply(private.AdminResponse(http.StatusBadRequest, []byte(err.Error())))
 		}
-		if missing := missingPermission(req.Session(), r); missing != "" {
-			return wire.Reply(private.AdminResponse(http.StatusForbidden, []byte(missing)))
+		if denial := authorize(req.Session(), r); denial != nil {
+			return wire.Reply(private.AdminResponse(http.StatusForbidden, []byte(denial.String())))
 		}
 		b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
 		a.ServeHTTP(b, r)
@@ -77,42 +77,35 @@ func (a *Server) peers(r *http.Request) (ids []int32) {
 	return ids
 }
 
-// An answer is one broker's JSON response.
-type answer[T any] struct {
-	broker int32
-	value  T
-	err    error
-}
-
 // ask repeats r as a local request on each broker. edit, if not nil, changes the query for a broker.
-func ask[T any](a *Server, r *http.Request, brokers []int32, edit func(broker int32, query url.Values)) []answer[T] {
+func ask[T any](a *Server, r *http.Request, brokers []int32, edit func(broker int32, query url.Values)) []route.Answer[int32, T] {
 	ctx, cancel := context.WithTimeout(r.Context(), peerTimeout)
 	defer cancel()
-	answers, slots := make([]answer[T], len(brokers)), make(chan struct{}, peersAtOnce)
-	var asking sync.WaitGroup
-	for i, id := range brokers {
+	return route.Scatter(brokers, peersAtOnce, func(broker int32) (value T, _ error) {
 		query := r.URL.Query()
-		if query.Set("local", "true"); edit != nil {
-			edit(id, query)
+		query.Set("local", "true")
+		if edit != nil {
+			edit(broker, query)
 		}
-		slots <- struct{}{}
-		asking.Go(func() {
-			defer func() { <-slots }()
-			body, status, err := private.ReadAdminResponse(a.node.Brokers.Request(ctx, id, private.AdminRequest(r.URL.Path, query)))
-			if err == nil && status != http.StatusOK {
-				err = errors.New(strings.TrimSpace(string(body)))
-			} else if err == nil {
-				decoder := json.NewDecoder(bytes.NewReader(body))
-				decoder.UseNumber() // a float64 would round large offsets
-				err = decoder.Decode(&answers[i].value)
-			}
-			if answers[i].broker = id; err != nil {
-				answers[i].err = fmt.Errorf("asking broker %d: %w", id, err)
-			}
-		})
+		if err := a.query(ctx, broker, private.AdminRequest(r.URL.Path, query), &value); err != nil {
+			return value, fmt.Errorf("asking broker %d: %w", broker, err)
+		}
+		return value, nil
+	}).Gather()
+}
+
+// query decodes a broker's JSON response into value.
+func (a *Server) query(ctx context.Context, broker int32, req *private.Message, value any) error {
+	body, status, err := private.ReadAdminResponse(a.node.Brokers.Request(ctx, broker, req))
+	if err != nil {
+		return err
 	}
-	asking.Wait()
-	return answers
+	if status != http.StatusOK {
+		return errors.New(strings.TrimSpace(string(body)))
+	}
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	decoder.UseNumber() // a float64 would round large offsets
+	return decoder.Decode(value)
 }
 
 // eventUnreachable stands in for the events of a broker that did not answer.
@@ -121,8 +114,9 @@ const eventUnreachable = "unreachable"
 // gather joins the lists of all peers. missing makes the entry for a broker that does not answer.
 func gather[T any](a *Server, r *http.Request, missing func(error) T) (all []T) {
 	for _, got := range ask[[]T](a, r, a.peers(r), nil) {
-		if all = append(all, got.value...); got.err != nil {
-			all = append(all, missing(got.err))
+		all = append(all, got.Value...)
+		if got.Err != nil {
+			all = append(all, missing(got.Err))
 		}
 	}
 	return all
@@ -139,8 +133,8 @@ func (a *Server) askLeaders(r *http.Request, t *metadata.Topic, partitions []int
 	byPartition, byBroker := map[int32]explanation{}, map[int32]error{}
 	narrow := func(broker int32, query url.Values) { query.Set("partition", strings.Join(led[broker], ",")) }
 	for _, got := range ask[[]explanation](a, r, slices.Collect(maps.Keys(led)), narrow) {
-		byBroker[got.broker] = got.err
-		for _, e := range got.value {
+		byBroker[got.From] = got.Err
+		for _, e := range got.Value {
 			byPartition[e.Partition] = e
 		}
 	}

@@ -91,8 +91,8 @@ func (a *Server) flushReports(r *http.Request, img *metadata.Image) map[int32]fl
 	asked := slices.DeleteFunc(a.peers(r), func(id int32) bool { return !img.Balances(id) })
 	flush := routeRequest(r.Context(), "/cluster/flush", url.Values{"offset": {fmt.Sprint(int64(img.Offset()))}})
 	for _, got := range ask[flushReport](a, flush, asked, nil) {
-		if got.err == nil {
-			reports[got.broker] = got.value
+		if got.Err == nil {
+			reports[got.From] = got.Value
 		}
 	}
 	return reports

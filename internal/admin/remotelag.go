@@ -3,15 +3,16 @@ package admin
 import (
 	"cmp"
 	"context"
-	"sync"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/wire/route"
 )
 
 // remoteLagTimeout limits how long other brokers can delay a scrape.
@@ -27,23 +28,19 @@ const (
 func (a *Server) remoteLags(img *metadata.Image, byLeader map[int32][]GroupLag) (all []GroupLag) {
 	ctx, cancel := context.WithTimeout(context.Background(), remoteLagTimeout)
 	defer cancel()
-	var mu lock.Mutex
-	var asking sync.WaitGroup
-	for leader, lags := range byLeader {
-		if leader < 0 || a.node.Brokers == nil {
-			continue
-		}
-		asking.Go(func() {
-			lags, err := a.lagsAt(ctx, img, leader, lags)
-			if err != nil {
-				a.node.Log.Debug("failed to get offsets for group lag", "broker", leader, "error", err)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			all = append(all, lags...)
-		})
+	if a.node.Brokers == nil {
+		return nil
 	}
-	asking.Wait()
+	leaders := slices.DeleteFunc(slices.Collect(maps.Keys(byLeader)), func(id int32) bool { return id < 0 })
+	pending := route.Scatter(leaders, len(leaders), func(leader int32) ([]GroupLag, error) {
+		return a.lagsAt(ctx, img, leader, byLeader[leader])
+	})
+	for _, got := range pending.Gather() {
+		if got.Err != nil {
+			a.node.Log.Debug("failed to get offsets for group lag", "broker", got.From, "error", got.Err)
+		}
+		all = append(all, got.Value...)
+	}
 	return all
 }
 

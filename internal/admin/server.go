@@ -127,19 +127,34 @@ func New(o Options) *Server {
 	return a
 }
 
+// handlers are those of the admin routes of package route, but for the probes, which must not wait for a slot.
+func (a *Server) handlers() map[string]http.HandlerFunc {
+	metrics := promhttp.HandlerFor(a.metrics.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
+	return map[string]http.HandlerFunc{
+		"/metrics":            metrics.ServeHTTP,
+		"/health":             a.showHealth,
+		"/cluster":            a.showCluster,
+		"/cluster/load":       a.showLoad,
+		"/cluster/flush":      a.showFlush,
+		"/cluster/power-cut":  a.showPowerCut,
+		"/controllers":        a.showControllers,
+		"/elections":          a.showElections,
+		"/events":             a.showEvents,
+		"/explain/acl":        a.explainACL,
+		"/explain/compaction": a.explain(compactionKeys, a.compactionReport),
+		"/explain/config":     a.explainConfig,
+		"/explain/leader":     a.showLeaders,
+		"/explain/retention":  a.explain(retentionKeys, a.retentionReport),
+		"/groups/events":      a.showGroupEvents,
+		"/groups/lag":         a.showLags,
+	}
+}
+
 func (a *Server) routes() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(a.metrics.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
-	a.explainRoutes(mux)
-	mux.HandleFunc("GET /groups/events", a.showGroupEvents)
-	mux.HandleFunc("GET /groups/lag", a.showLags)
-	mux.HandleFunc("GET /controllers", a.showControllers)
-	mux.HandleFunc("GET /health", a.showHealth)
-	mux.HandleFunc("GET /cluster", a.showCluster)
-	mux.HandleFunc("GET /elections", a.showElections)
-	mux.HandleFunc("GET /cluster/load", a.showLoad)
-	mux.HandleFunc("GET /cluster/power-cut", a.showPowerCut)
-	mux.HandleFunc("GET /cluster/flush", a.showFlush)
+	for path, handle := range a.handlers() {
+		mux.Handle("GET "+path, handle)
+	}
 	root := http.NewServeMux()
 	// Requests that wait for other brokers must not use up the slots for those brokers' own requests, or for scrapes.
 	local, cluster := atMost(requestsMax, mux), atMost(requestsMax, mux)

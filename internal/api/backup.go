@@ -13,9 +13,9 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
-	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage/erasure"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/route"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 	pauseNameMax   = 64
 )
 
-// Backup handles private.BackupKey. Every operation needs Alter on the cluster.
+// Backup handles private.BackupKey.
 type Backup struct {
 	*Node
 	Replicas     Replicas
@@ -36,13 +36,7 @@ type Backup struct {
 }
 
 // API returns the row of the private API.
-func (h *Backup) API() wire.API {
-	handle := h.handle
-	if h.Authorizer != nil {
-		handle = h.authorized(byHandler("Alter on the cluster"), handle)
-	}
-	return wire.API{Key: private.BackupKey, Handle: handle}
-}
+func (h *Backup) API() wire.API { return h.privateAPI(private.BackupKey, h.handle) }
 
 func backupResult(err error) private.BackupResult {
 	if err == nil {
@@ -64,7 +58,7 @@ func (h *Backup) handle(ctx context.Context, req *wire.Request) wire.Response {
 }
 
 func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.BackupResponse) error {
-	if !req.Allowed(acl.Alter, acl.Cluster, acl.ClusterName) {
+	if route.Needs(private.BackupKey, route.Any).Check(req.Session(), route.Subject{}) != nil {
 		return fmt.Errorf("%s needs Alter on the cluster for a backup or a restore: %w", req.Session().Principal, kerr.ClusterAuthorizationFailed)
 	}
 	var r private.BackupRequest

@@ -9,8 +9,8 @@ import (
 
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica/erase"
-	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/route"
 )
 
 // eraseTimeout is below the client's timeout, so that it gets the cause.
@@ -24,24 +24,21 @@ type Erase struct {
 }
 
 // API returns the row of the private API.
-func (h *Erase) API() wire.API {
-	handle := h.handle
-	if h.Authorizer != nil {
-		handle = h.authorized(byHandler("Delete on the topic"), handle)
-	}
-	return wire.API{Key: private.EraseKey, Handle: handle}
-}
+func (h *Erase) API() wire.API { return h.privateAPI(private.EraseKey, h.handle) }
 
 func (h *Erase) handle(ctx context.Context, req *wire.Request) wire.Response {
 	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
 	defer cancel()
 	req.Waits()
+	allowed := func(topic string) bool {
+		return route.Needs(private.EraseKey, route.Any).Check(req.Session(), route.Subject{Topic: topic}) == nil
+	}
 	var q erase.Query
 	var a erase.Answer
 	err := json.Unmarshal(req.Body, &q)
 	if err != nil {
 		a.Code, a.Message = kerr.InvalidRequest.Code, err.Error()
-	} else if a, err = h.Eraser.Answer(ctx, q, func(topic string) bool { return req.Allowed(acl.Delete, acl.Topic, topic) }); err != nil {
+	} else if a, err = h.Eraser.Answer(ctx, q, allowed); err != nil {
 		a.Code, _ = errorCode(err)
 		a.Message = err.Error()
 	}

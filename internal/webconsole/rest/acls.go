@@ -70,7 +70,7 @@ func addACLs(c *call) (any, error) {
 		Deny, Prefix bool
 		Resources    []struct{ Type, Name string }
 	}
-	if err := cmp.Or(c.requireOnCluster(acl.Alter), c.decode(&body)); err != nil {
+	if err := c.decode(&body); err != nil {
 		return nil, err
 	}
 	body.Principal, body.Host = manage.PrincipalOf(body.Principal), cmp.Or(body.Host, "*")
@@ -132,9 +132,6 @@ func addACLs(c *call) (any, error) {
 
 // deleteACL removes one ACL. It takes no wildcard filter, so that a missing parameter cannot remove more.
 func deleteACL(c *call) (any, error) {
-	if err := c.requireOnCluster(acl.Alter); err != nil {
-		return nil, err
-	}
 	q := c.query
 	typ, err := resourceType(q.Get("type"))
 	f := kmsg.DeleteACLsRequestFilter{
@@ -164,9 +161,6 @@ func deleteACL(c *call) (any, error) {
 }
 
 func explainACL(c *call) (any, error) {
-	if err := c.requireOnCluster(acl.Describe); err != nil {
-		return nil, err
-	}
 	report, err := c.node.Admin.ExplainACL(c.query)
 	if err != nil {
 		return nil, badRequest("%v", err)

@@ -15,12 +15,14 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/route"
 )
 
 // Prefix starts the path of every route.
@@ -83,15 +85,18 @@ func New(n Node) *API {
 	return &API{node: n, mux: sync.OnceValue(newMux), previewing: make(chan struct{}, 1)}
 }
 
-type route struct {
+// An endpoint binds a route of package route, which has its permission, to the broker that serves it and to its handler.
+type endpoint struct {
 	method, path string
 	owner        func(*call) (broker int32, err error)
 	handle       func(*call) (any, error)
 }
 
-func routes() []route {
+func (e *endpoint) name() string { return e.method + " " + e.path }
+
+func endpoints() []endpoint {
 	const topic, partition, group = "/topics/{topic}", "/topics/{topic}/partitions/{partition}", "/groups/{group}"
-	return []route{
+	return []endpoint{
 		{"GET", "/cluster", anyBroker, describeCluster},
 		{"GET", "/findings", anyBroker, listFindings},
 		{"GET", "/events", anyBroker, listEvents},
@@ -152,8 +157,8 @@ func routes() []route {
 // A match takes the place of a response, so that http.ServeMux only finds the route and its path values.
 type match struct {
 	bytes.Buffer
-	route  *route
-	status int
+	endpoint *endpoint
+	status   int
 }
 
 func (m *match) Header() http.Header    { return http.Header{} }
@@ -161,8 +166,8 @@ func (m *match) WriteHeader(status int) { m.status = status }
 
 func newMux() *http.ServeMux {
 	mux := http.NewServeMux()
-	for _, r := range routes() {
-		mux.HandleFunc(r.method+" "+Prefix+r.path, func(w http.ResponseWriter, _ *http.Request) { w.(*match).route = &r })
+	for _, e := range endpoints() {
+		mux.HandleFunc(e.method+" "+Prefix+e.path, func(w http.ResponseWriter, _ *http.Request) { w.(*match).endpoint = &e })
 	}
 	return mux
 }
@@ -187,7 +192,8 @@ func (a *API) run(ctx context.Context, r Request) (any, error) {
 		return nil, badRequest("%v", err)
 	}
 	var m match
-	if a.mux().ServeHTTP(&m, parsed); m.route == nil {
+	a.mux().ServeHTTP(&m, parsed)
+	if m.endpoint == nil {
 		return nil, Errorf(max(m.status, http.StatusNotFound), "there is no route %s %s", r.Method, parsed.URL.Path)
 	}
 	c := &call{API: a, ctx: ctx, request: r, path: parsed.PathValue, img: a.node.Image()}
@@ -199,15 +205,24 @@ func (a *API) run(ctx context.Context, r Request) (any, error) {
 	}
 	c.session = acl.Session{Authorizer: a.node.Authorizer, Principal: auth.User(cmp.Or(r.Caller.User, auth.Anonymous.Name)), Host: r.Caller.Address, ClientID: "quire-console"}
 	c.client = wire.LocalClient{Server: a.node.Server(), Session: c.session}
-	owner, err := m.route.owner(c)
+	owner, err := m.endpoint.owner(c)
 	switch {
 	case err != nil:
 		return nil, err
 	case owner == a.node.ID:
-		return m.route.handle(c)
+		return c.serve(m.endpoint)
 	case r.Relayed:
 		return nil, unavailable("leadership is moving to broker %d: try again", owner)
 	}
 	r.Relayed = true
 	return c.relay(ctx, owner, r)
+}
+
+// serve runs a route on the broker that owns its subject. keeps I2
+func (c *call) serve(e *endpoint) (any, error) {
+	subject := route.Subject{Topic: c.path("topic"), Group: c.group()}
+	if d := route.Needs(private.ConsoleKey, e.name()).Check(c.session, subject); d != nil {
+		return nil, c.forbidden(d.Operation, d.Resource, d.Name)
+	}
+	return e.handle(c)
 }

@@ -46,17 +46,12 @@ func (c *call) require(op acl.Operation, resource acl.ResourceType, name string)
 	if c.session.Allowed(op, resource, name) {
 		return nil
 	}
-	return Errorf(http.StatusForbidden, "%s lacks the %s permission on %s %q: ask an administrator for it", c.session.Principal, op, strings.ToLower(resource.String()), name)
+	return c.forbidden(op, resource, name)
 }
 
-// requireOnCluster checks each operation.
-func (c *call) requireOnCluster(ops ...acl.Operation) error {
-	for _, op := range ops {
-		if err := c.require(op, acl.Cluster, acl.ClusterName); err != nil {
-			return err
-		}
-	}
-	return nil
+func (c *call) forbidden(op acl.Operation, resource acl.ResourceType, name string) error {
+	return Errorf(http.StatusForbidden, "%s lacks the %s permission on %s %q: ask an administrator for it",
+		c.session.Principal, op, strings.ToLower(resource.String()), name)
 }
 
 // allowed names the operations that the caller may do on a topic, a group or the cluster, so that a page offers no others.
@@ -81,11 +76,12 @@ func listPermissions(c *call) (any, error) {
 func (c *call) seesCluster() bool          { return c.session.Has(acl.Describe, acl.Cluster, acl.ClusterName) }
 func (c *call) seesTopic(name string) bool { return c.session.Has(acl.Describe, acl.Topic, name) }
 
-// topic returns the topic of the path, if the caller may describe it and do the further operations. keeps I3
-func (c *call) topic(further ...acl.Operation) (*metadata.Topic, error) {
-	return c.topicNamed(c.path("topic"), further...)
+// topic returns the topic of the path, if the caller may describe it. keeps I3
+func (c *call) topic() (*metadata.Topic, error) {
+	return c.topicNamed(c.path("topic"))
 }
 
+// topicNamed returns a topic, if the caller may describe it and do the further operations. keeps I3
 func (c *call) topicNamed(name string, further ...acl.Operation) (*metadata.Topic, error) {
 	for _, op := range append(further, acl.Describe) {
 		if err := c.require(op, acl.Topic, name); err != nil {
@@ -98,8 +94,8 @@ func (c *call) topicNamed(name string, further ...acl.Operation) (*metadata.Topi
 	return nil, notFound("topic %q does not exist; it may have been deleted", name)
 }
 
-func (c *call) partition(further ...acl.Operation) (*metadata.Topic, int32, error) {
-	t, err := c.topic(further...)
+func (c *call) partition() (*metadata.Topic, int32, error) {
+	t, err := c.topic()
 	if err != nil {
 		return nil, 0, err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
@@ -138,7 +137,7 @@ type configPreview struct {
 }
 
 func previewConfigs(c *call) (any, error) {
-	t, err := c.topic(acl.AlterConfigs, acl.DescribeConfigs)
+	t, err := c.topic()
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -96,7 +95,7 @@ func transactionOf(l ledLog, e record.Entry) (string, error) {
 // encodeRecord turns JSON into the bytes of a subject's latest schema, for the produce form.
 func encodeRecord(c *call) (any, error) {
 	var body struct{ Subject, Message, JSON string }
-	_, err := c.topic(acl.Write)
+	_, err := c.topic()
 	if err = cmp.Or(err, c.decode(&body)); err != nil {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func erasureRoute(handle func(*eraseCall) (any, error)) func(*call) (any, error)
 			return askEraser(c.ctx, c, c.request.Body)
 		}
 		e := &eraseCall{call: c}
-		if e.subject, err = c.topic(acl.Delete); err != nil {
+		if e.subject, err = c.topic(); err != nil {
 			return nil, err
 		}
 		if c.request.Method != http.MethodGet {

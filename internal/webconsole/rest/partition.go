@@ -14,9 +14,9 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// log returns the log of the path. Its files show as much as its records, so the caller must be allowed to read the topic.
-func (c *call) log(further ...acl.Operation) (ledLog, error) {
-	t, n, err := c.partition(append(further, acl.Read)...)
+// log returns the log of the path.
+func (c *call) log() (ledLog, error) {
+	t, n, err := c.partition()
 	if err != nil {
 		return ledLog{}, err
 	}
@@ -70,7 +70,7 @@ const electionsListed = 20
 
 // listElections describes a topic's partitions without a leader, or the one that the query names.
 func listElections(c *call) (any, error) {
-	t, err := c.topic(acl.DescribeConfigs)
+	t, err := c.topic()
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ type retention struct {
 }
 
 func explainRetention(c *call) (any, error) {
-	l, err := c.log(acl.DescribeConfigs)
+	l, err := c.log()
 	if err != nil {
 		return nil, err
 	}
@@ -148,8 +148,8 @@ func explainRetention(c *call) (any, error) {
 	return v, err
 }
 
-func (c *call) cleanerReport(op acl.Operation) (ledLog, *cleaner.Report, error) {
-	l, err := c.log(op, acl.DescribeConfigs)
+func (c *call) cleanerReport() (ledLog, *cleaner.Report, error) {
+	l, err := c.log()
 	if err != nil {
 		return l, nil, err
 	}
@@ -164,13 +164,12 @@ func (c *call) cleanerReport(op acl.Operation) (ledLog, *cleaner.Report, error) 
 }
 
 func explainCleaner(c *call) (any, error) {
-	_, report, err := c.cleanerReport(acl.Read)
+	_, report, err := c.cleanerReport()
 	return report, err
 }
 
-// runCleaner needs ALTER_CONFIGS, with which a client gets the same by lowering min.cleanable.dirty.ratio.
 func runCleaner(c *call) (any, error) {
-	switch l, report, err := c.cleanerReport(acl.AlterConfigs); {
+	switch l, report, err := c.cleanerReport(); {
 	case err != nil:
 		return nil, err
 	case report.DirtyBytes == 0 || report.Limit <= report.FirstDirty || !c.node.Logs.RequestCleaning(l.Partition()):
@@ -186,7 +185,7 @@ func previewCleaner(c *call) (any, error) {
 	case <-c.ctx.Done():
 		return nil, c.ctx.Err()
 	}
-	l, report, err := c.cleanerReport(acl.Read)
+	l, report, err := c.cleanerReport()
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"net"
@@ -11,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/security/acl"
 )
 
 // A quotaEntity has a name for each of user, client-id and ip that it names. nil is the default of that type.
@@ -58,7 +56,7 @@ func alterQuotas(c *call) (any, error) {
 		Entity quotaEntity
 		Values map[string]*string
 	}
-	if err := cmp.Or(c.requireOnCluster(acl.AlterConfigs), c.decode(&body)); err != nil {
+	if err := c.decode(&body); err != nil {
 		return nil, err
 	}
 	if len(body.Entity) == 0 || len(body.Values) == 0 {

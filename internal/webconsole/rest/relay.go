@@ -4,18 +4,18 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
-	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/route"
 )
 
 const (
@@ -27,7 +27,6 @@ const (
 )
 
 // RelayAPI serves private.ConsoleKey. A request names its own caller, so it is accepted only from other nodes.
-// ClusterAction alone must not let a sender act as a super user. With Alter it could grant itself everything anyway.
 func (a *API) RelayAPI() wire.API {
 	return wire.API{Key: private.ConsoleKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
 		return wire.Reply(private.AdminResponse(a.serveRelayed(ctx, req)))
@@ -36,9 +35,11 @@ func (a *API) RelayAPI() wire.API {
 
 func (a *API) serveRelayed(ctx context.Context, req *wire.Request) (status int, body []byte) {
 	var r Request
-	switch req.Authorizer = a.node.Authorizer; {
-	case req.Conn.Listener() != a.node.InterBrokerListener,
-		!req.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName), !req.Allowed(acl.Alter, acl.Cluster, acl.ClusterName):
+	req.Authorizer = a.node.Authorizer
+	fromNode := req.Conn.Listener() == a.node.InterBrokerListener &&
+		route.Needs(private.ConsoleKey, route.Any).Check(req.Session(), route.Subject{}) == nil
+	switch {
+	case !fromNode:
 		return Encode(Errorf(http.StatusForbidden, "a relayed console request needs the inter-broker listener, and CLUSTER_ACTION and ALTER on the cluster: add the nodes to super.users"))
 	case len(req.Body) > 2*BodyBytesMax || json.Unmarshal(req.Body, &r) != nil:
 		return Encode(badRequest("invalid relayed console request"))
@@ -78,10 +79,13 @@ func (c *call) relayToBroker() (any, error) {
 	return nil, unavailable("this node is a controller, and no broker is running")
 }
 
+// The functions below find the broker that owns a route's subject. Their errors show whether it exists, so they check that the
+// caller may know. keeps I3
+
 func anyBroker(c *call) (int32, error) { return c.node.ID, nil }
 
 func namedBroker(c *call) (int32, error) {
-	if err := c.requireOnCluster(acl.DescribeConfigs); err != nil {
+	if err := c.require(acl.DescribeConfigs, acl.Cluster, acl.ClusterName); err != nil {
 		return 0, err
 	}
 	id, err := strconv.ParseInt(c.path("broker"), 10, 32)
@@ -140,27 +144,18 @@ func gather[T any](c *call, t *metadata.Topic, share func() ([]T, error), join f
 	ctx, cancel := context.WithTimeout(c.ctx, gatherTimeout)
 	defer cancel()
 	brokers, gaps := c.contributors(t)
+	delete(brokers, c.node.ID)
+	others := slices.Sorted(maps.Keys(brokers))
+	pending := route.Scatter(others, brokersAtOnce, func(id int32) ([]T, error) { return shareOf[T](ctx, c, id) })
+	own := route.Answer[int32, []T]{From: c.node.ID}
+	own.Value, own.Err = share()
 	all := []T{}
-	var mu sync.Mutex
-	add := func(some []T, err error) {
-		mu.Lock()
-		defer mu.Unlock()
-		if all = append(all, some...); err != nil {
-			gaps.Missing = append(gaps.Missing, err.Error())
+	for _, got := range slices.Insert(pending.Gather(), 0, own) {
+		all = append(all, got.Value...)
+		if got.Err != nil {
+			gaps.Missing = append(gaps.Missing, got.Err.Error())
 		}
 	}
-	var asking errgroup.Group
-	asking.SetLimit(brokersAtOnce)
-	for id := range brokers {
-		if id != c.node.ID {
-			asking.Go(func() error {
-				add(shareOf[T](ctx, c, id))
-				return nil
-			})
-		}
-	}
-	add(share())
-	_ = asking.Wait() // the errors are in gaps
 	return join(all, gaps)
 }
 

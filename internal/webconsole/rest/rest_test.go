@@ -3,8 +3,12 @@ package rest
 import (
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/wire/route"
 )
 
 func TestRoutesAreDocumented(t *testing.T) {
@@ -12,10 +16,20 @@ func TestRoutesAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range routes() {
+	for _, r := range endpoints() {
 		if !strings.Contains(string(page), "\n| `"+r.method+" "+r.path+"` |") {
 			t.Errorf("docs/reference/console-api.md lacks %s %s", r.method, r.path)
 		}
+	}
+}
+
+func TestEndpointsMatchTheRouteTable(t *testing.T) {
+	var served []string
+	for _, e := range endpoints() {
+		served = append(served, e.name())
+	}
+	if listed := route.Names(private.ConsoleKey); !slices.Equal(served, listed) {
+		t.Errorf("the endpoints serve %q, and the table lists %q", served, listed)
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -95,7 +94,7 @@ type searchResult struct {
 }
 
 func searchRecords(c *call) (any, error) {
-	t, err := c.topic(acl.Read)
+	t, err := c.topic()
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/security/acl"
 )
 
 func createTopic(c *call) (any, error) {
@@ -72,7 +71,7 @@ type cutPoint struct {
 // deleteRecords has each leader raise its log starts. A failure names the partitions that were not cut.
 func deleteRecords(c *call) (any, error) {
 	var body struct{ Partitions []cutPoint }
-	t, err := c.topic(acl.Delete)
+	t, err := c.topic()
 	if err = cmp.Or(err, c.decode(&body)); err != nil {
 		return nil, err
 	}
