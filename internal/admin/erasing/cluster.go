@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/replica/erase"
+	"github.com/quire-log/quire/internal/wire/route"
 )
 
 // A Client reaches a cluster as one user.
@@ -186,45 +186,48 @@ func (c *Cluster) scan(q erase.Query, deadline time.Time) (map[int32]erase.Answe
 
 // askAll asks the brokers that are not lost, and loses those that fail. A Refusal is returned if retrying cannot help.
 func (c *Cluster) askAll(q erase.Query, skip map[int32]erase.Answer) (map[int32]erase.Answer, error) {
-	answers, errs := make([]erase.Answer, len(c.brokers)), make([]error, len(c.brokers))
-	asked := slices.DeleteFunc(slices.Clone(c.brokers), func(b *broker) bool { return b.lost != nil || skip[b.id].Done })
-	var wait sync.WaitGroup
-	cancels := map[int32]context.CancelFunc{}
-	for i, b := range asked {
-		ctx, cancel := context.WithCancel(c.ctx)
-		defer cancel()
-		cancels[b.id] = cancel
-		wait.Go(func() { answers[i], errs[i] = c.ask(ctx, b, q) })
+	var asked []int32
+	for _, b := range c.brokers {
+		if b.lost == nil && !skip[b.id].Done {
+			asked = append(asked, b.id)
+		}
 	}
-	c.awaitUnlessFenced(&wait, cancels)
+	answers := askUnlessFenced(c, asked, func(ctx context.Context, id int32) (erase.Answer, error) { return c.ask(ctx, c.broker(id), q) })
 	if err := c.ctx.Err(); err != nil {
 		return nil, err
 	}
 	byID := map[int32]erase.Answer{}
-	for i, b := range asked {
-		switch _, refused := errors.AsType[Refusal](errs[i]); {
-		case errs[i] == nil || errors.Is(errs[i], kerr.UnknownTopicID) && q.Op == erase.OpState: // its metadata is behind
-			byID[b.id] = answers[i]
+	for _, got := range answers {
+		_, refused := errors.AsType[Refusal](got.Err)
+		metadataBehind := errors.Is(got.Err, kerr.UnknownTopicID) && q.Op == erase.OpState
+		switch {
+		case got.Err == nil || metadataBehind:
+			byID[got.From] = got.Value
 		case refused:
-			return nil, fmt.Errorf("broker %d: %w", b.id, errs[i])
+			return nil, fmt.Errorf("broker %d: %w", got.From, got.Err)
 		default:
-			b.lost = errs[i]
+			c.broker(got.From).lost = got.Err
 		}
 	}
 	return byID, nil
 }
 
-// awaitUnlessFenced waits for requests. It cancels those to brokers that get fenced, since a paused or cut-off broker never answers.
-func (c *Cluster) awaitUnlessFenced(requests *sync.WaitGroup, cancels map[int32]context.CancelFunc) {
-	done := make(chan struct{})
-	go func() {
-		requests.Wait()
-		close(done)
-	}()
+// askUnlessFenced asks all the brokers at once. It cancels the questions to those that get fenced, since a paused or cut-off broker
+// never answers.
+func askUnlessFenced[T any](c *Cluster, brokers []int32, ask func(context.Context, int32) (T, error)) []route.Answer[int32, T] {
+	contexts, cancels := map[int32]context.Context{}, map[int32]context.CancelFunc{}
+	for _, id := range brokers {
+		ctx, cancel := context.WithCancel(c.ctx)
+		defer cancel()
+		contexts[id], cancels[id] = ctx, cancel
+	}
+	pending := route.Scatter(brokers, len(brokers), func(id int32) (T, error) { return ask(contexts[id], id) })
+	done := make(chan []route.Answer[int32, T])
+	go func() { done <- pending.Gather() }()
 	for {
 		select {
-		case <-done:
-			return
+		case answers := <-done:
+			return answers
 		case <-time.After(answerWait):
 		}
 		if resp, err := c.Describe(); err == nil { // otherwise the requests time out

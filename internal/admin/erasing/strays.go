@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,16 +41,15 @@ func (c *Cluster) Strays(ids []int32, timeout time.Duration) ([]BrokerStrays, er
 // RemoveStrays removes directories that Strays has listed, by broker, and returns what those brokers have afterwards.
 func (c *Cluster) RemoveStrays(paths map[int32][]string, timeout time.Duration) []BrokerStrays {
 	timeout = max(timeout, answerWait)
-	all := make([]BrokerStrays, len(paths))
-	var wait sync.WaitGroup
-	cancels := map[int32]context.CancelFunc{}
-	for i, id := range slices.Sorted(maps.Keys(paths)) {
-		ctx, cancel := context.WithTimeoutCause(c.ctx, timeout, fmt.Errorf("it did not answer within %v", timeout))
+	ask := func(ctx context.Context, id int32) (BrokerStrays, error) {
+		ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not answer within %v", timeout))
 		defer cancel()
-		cancels[id] = cancel
-		wait.Go(func() { all[i] = c.askStrays(ctx, c.broker(id), paths[id]) })
+		return c.askStrays(ctx, c.broker(id), paths[id]), nil // the result has the broker's error
 	}
-	c.awaitUnlessFenced(&wait, cancels)
+	all := []BrokerStrays{}
+	for _, got := range askUnlessFenced(c, slices.Sorted(maps.Keys(paths)), ask) {
+		all = append(all, got.Value)
+	}
 	return all
 }
 
