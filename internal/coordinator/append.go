@@ -15,29 +15,30 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A shardLog writes a machine's records into its partition, and holds back who waits for them. Whoever makes the shard busy uses it.
+// A shardLog appends a state machine's records to its partition, and holds replies until those records are committed.
+// Only the goroutine that has set shard.busy uses it.
 type shardLog struct {
-	epoch replica.Epoch   // the leader epoch that the shard lives for; constant
+	epoch replica.Epoch   // the leader epoch that the shard was loaded for; constant
 	ctx   context.Context // ends with that epoch; constant
 
 	replica  *replica.Partition
 	builder  *record.Builder
-	batch    []byte // the memory of the last batch, to be used again
+	batch    []byte // the buffer of the last batch, for reuse
 	maxBatch int    // max.message.bytes
 
 	base int64 // the offset that the next batch gets
 	next int64 // the offset at which replay continues
-	// stale: the machine's state is not that of the log, and cannot become so again.
+	// stale means that the state machine no longer matches the log, and must be loaded again.
 	stale bool
-	// careful: an append has failed, and none succeeded since. Events do not share one then, so that a full disk does not make
-	// every other event a reason to load anew.
-	careful bool
+	// unbatched means that the last append failed. Events then do not share an append: a shared append that fails forces a
+	// reload, and on a full disk that would happen after every other event.
+	unbatched bool
 
 	unapplied   []coordRecord  // in builder or in the log, not yet replayed
-	entry       coordEntry     // what is replayed
-	producer    *coordProducer // of what is in builder
+	entry       coordEntry     // the record that is being replayed
+	producer    *coordProducer // the transactional producer of the records in builder, or nil
 	thens       []func(error)
-	sync        bool // what is in builder needs an fsync
+	sync        bool // the records in builder need an fsync
 	released    []finisher
 	uncommitted commitQueue
 }
@@ -51,10 +52,10 @@ const batchKeptMax = 256 << 10
 // recordOverhead bounds what a record takes in a batch besides key and value: seven varints and the attributes.
 const recordOverhead = 36
 
-// errForeign: somebody else has written into the log, so the machine has not seen all of it.
+// errForeign means that another writer has appended to the log, so the state machine has not seen all records.
 var errForeign = errors.New("another writer appended to the coordinator's partition")
 
-// begin looks up what the next batches have to heed.
+// begin reads the log end offset and max.message.bytes for the next batches.
 func (l *shardLog) begin(p *replica.Partition) {
 	if log := p.Log(); log != nil {
 		l.base = int64(log.EndOffset())
@@ -62,8 +63,9 @@ func (l *shardLog) begin(p *replica.Partition) {
 	}
 }
 
-// take carries out one effect: shared, with others that follow, else by itself. An error means that an append has failed.
-func (l *shardLog) take(m machine, e effect, now time.Time, shared bool) error {
+// applyEffect appends and replays the records of one effect. If shared is set, they are replayed at once and may share a
+// batch with later effects. Otherwise they are appended first. An error means that an append has failed.
+func (l *shardLog) applyEffect(m machine, e effect, now time.Time, shared bool) error {
 	if e.records != nil && (e.producer != nil || l.producer != nil) {
 		if err := l.flush(m); err != nil {
 			call(e.then, err)
@@ -99,21 +101,24 @@ func (l *shardLog) take(m machine, e effect, now time.Time, shared bool) error {
 
 // checkInvariants runs after each round of events, unless the machine is stale.
 func (l *shardLog) checkInvariants() {
-	invariants.Check(l.next == l.base && l.builder.Len()+len(l.unapplied) == 0, "coordinator I1: the machine is at offset %d and its log at %d", l.next, l.base)
-	invariants.Check(len(l.thens)+len(l.released) == 0, "coordinator I4: %d effects and %d replies are left over", len(l.thens), len(l.released))
+	invariants.Check(l.next == l.base && l.builder.Len()+len(l.unapplied) == 0,
+		"coordinator I1: the machine is at offset %d and its log at %d", l.next, l.base)
+	invariants.Check(len(l.thens)+len(l.released) == 0,
+		"coordinator I4: %d effects and %d replies are left over", len(l.thens), len(l.released))
 }
 
 // apply replays one record, at the offset that it has or is about to get.
 func (l *shardLog) apply(m machine, r coordRecord) {
-	// An error is of bytes that cannot be read, and the machine has made these a moment ago.
+	// Replay fails only on malformed bytes, and the state machine has just encoded these itself.
 	l.entry = coordEntry{r, l.next, l.producer}
-	if err := m.replay(&l.entry); invariants.Enabled {
+	err := m.replay(&l.entry)
+	if invariants.Enabled {
 		invariants.Check(err == nil, "coordinator I1: a machine cannot replay its own record: %v", err)
 	}
 	l.next++
 }
 
-// flush writes what is gathered, replays what is not replayed yet, and tells everybody who waits for it.
+// flush appends the pending batch, replays the records that are not replayed yet, runs the callbacks and releases the replies.
 func (l *shardLog) flush(m machine) error {
 	if err := l.write(); err != nil {
 		return l.abandon(err)
@@ -121,20 +126,24 @@ func (l *shardLog) flush(m machine) error {
 	for _, r := range l.unapplied {
 		l.apply(m, r)
 	}
-	l.unapplied, l.producer, l.sync = nil, nil, false
-	l.call(nil)
-	l.tell(nil)
+	l.unapplied = nil
+	l.producer = nil
+	l.sync = false
+	l.runCallbacks(nil)
+	l.releaseReplies(nil)
 	return nil
 }
 
-// abandon gives up what is gathered.
+// abandon drops the pending records after a failed append, and passes the error to their callbacks.
 func (l *shardLog) abandon(err error) error {
-	l.careful, l.unapplied, l.producer = true, nil, nil
-	l.call(err)
+	l.unbatched = true
+	l.unapplied = nil
+	l.producer = nil
+	l.runCallbacks(err)
 	if l.stale {
-		l.tell(err) // some were answered by what is not so
+		l.releaseReplies(err) // some replies were computed from records that are not in the log
 	}
-	l.tell(nil)
+	l.releaseReplies(nil)
 	return err
 }
 
@@ -144,8 +153,8 @@ func call(then func(error), err error) {
 	}
 }
 
-// call calls all that waits for an append.
-func (l *shardLog) call(err error) {
+// runCallbacks calls the then functions of the effects that wait for the append.
+func (l *shardLog) runCallbacks(err error) {
 	for i := 0; i < len(l.thens); i++ {
 		l.thens[i](err)
 	}
@@ -153,8 +162,9 @@ func (l *shardLog) call(err error) {
 	l.thens = l.thens[:0]
 }
 
-// tell releases the replies that were given: with err if it is not nil, and else once the log is committed up to its end. keeps I2
-func (l *shardLog) tell(err error) {
+// releaseReplies finishes the pending replies: at once with err if it is not nil, and otherwise when the log is committed
+// up to its end. keeps I2
+func (l *shardLog) releaseReplies(err error) {
 	if len(l.released) == 0 {
 		return
 	}
@@ -166,7 +176,8 @@ func (l *shardLog) tell(err error) {
 		l.uncommitted.add(l.ctx, l.position(), slices.Clone(l.released))
 	} else {
 		if invariants.Enabled && err == nil {
-			invariants.Check(l.next <= l.base, "coordinator I2: a reply is released at offset %d, and depends on records up to %d", l.base, l.next)
+			invariants.Check(l.next <= l.base,
+				"coordinator I2: a reply is released at offset %d, and depends on records up to %d", l.base, l.next)
 		}
 		finishAll(l.released, err)
 	}
@@ -174,22 +185,30 @@ func (l *shardLog) tell(err error) {
 	l.released = l.released[:0]
 }
 
-// write appends the batch that is gathered, if any.
+// write appends the pending batch, if there is one.
 func (l *shardLog) write() error {
 	if l.builder.Len() == 0 {
 		return nil
 	}
 	b := l.builder
 	if p := l.producer; p != nil {
-		b.ProducerID, b.ProducerEpoch, b.Attributes = p.id, p.epoch, record.AttrTransactional
+		b.ProducerID = p.id
+		b.ProducerEpoch = p.epoch
+		b.Attributes = record.AttrTransactional
 	}
 	batch, err := b.Batch(l.batch[:0])
-	b.ProducerID, b.ProducerEpoch, b.Attributes = -1, -1, 0
-	if l.batch = batch; cap(batch) > batchKeptMax {
+	b.ProducerID = -1
+	b.ProducerEpoch = -1
+	b.Attributes = 0
+	l.batch = batch
+	if cap(batch) > batchKeptMax {
 		l.batch = nil
 	}
 	if err == nil && len(batch) > l.maxBatch {
-		err = &record.InvalidError{Fault: record.FaultTooLarge, Message: fmt.Sprintf("a coordinator's record makes a batch of %d bytes, max.message.bytes is %d", len(batch), l.maxBatch)}
+		err = &record.InvalidError{
+			Fault:   record.FaultTooLarge,
+			Message: fmt.Sprintf("a coordinator's record makes a batch of %d bytes, max.message.bytes is %d", len(batch), l.maxBatch),
+		}
 	}
 	var a storage.AppendInfo
 	if err == nil {
@@ -216,10 +235,11 @@ func (l *shardLog) appendMarker(e *markerEvent) error {
 	return nil
 }
 
-// appended notes how an append went. Between two of them the machine has replayed either all of what was written, or none of it.
+// appended records the result of an append. Between two appends, the state machine has replayed either all written records
+// or none of them.
 func (l *shardLog) appended(a storage.AppendInfo, err error) error {
 	if err != nil {
-		// Replayed and not written, or written in part and not replayed. keeps I1
+		// The state is stale if records were replayed but not written, or written in part but not replayed. keeps I1
 		l.stale = l.stale || l.next != l.base
 		return appendError(err)
 	}
@@ -227,7 +247,7 @@ func (l *shardLog) appended(a storage.AppendInfo, err error) error {
 		l.stale = true
 		return &coordinatorError{kerr.CoordinatorLoadInProgress, fmt.Errorf("%w offset %d and %d", errForeign, l.base, a.BaseOffset)}
 	}
-	l.base, l.careful = int64(a.LastOffset)+1, false
+	l.base, l.unbatched = int64(a.LastOffset)+1, false
 	return nil
 }
 

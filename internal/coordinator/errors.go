@@ -11,7 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A coordinatorError is what went wrong below a coordinator, and what its clients are told of it.
+// A coordinatorError is a replication or storage error, together with the error code that clients get for it.
 type coordinatorError struct {
 	code *kerr.Error
 	err  error
@@ -20,7 +20,7 @@ type coordinatorError struct {
 func (e *coordinatorError) Error() string   { return e.code.Message + ": " + e.err.Error() }
 func (e *coordinatorError) Unwrap() []error { return []error{e.code, e.err} }
 
-// coordinatorCode is the code that clients of a coordinator are told.
+// coordinatorCode returns the Kafka error in err's chain, or UNKNOWN_SERVER_ERROR.
 func coordinatorCode(err error) *kerr.Error {
 	var k *kerr.Error
 	if errors.As(err, &k) {

@@ -18,7 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 )
 
-// coverage says what it means that a producer id was not found.
+// coverage says which coordinators have answered a lookup, and so what it means that a producer id was not found.
 type coverage int
 
 const (
@@ -75,7 +75,8 @@ func (t *Transactions) findProducers(ctx context.Context, ids []int64) (found ma
 	return found, covered
 }
 
-// describeAt asks one broker about the partitions in tag. With an error, it still returns what the others among them have.
+// describeAt asks one broker about the partitions in tag. With an error, it still returns the results of the partitions that
+// did answer.
 func (t *Transactions) describeAt(ctx context.Context, leader int32, tag []byte, ids []int64) ([]txn.Description, error) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.ProducerIDFilters = ids
@@ -94,7 +95,7 @@ func (t *Transactions) describeAt(ctx context.Context, leader int32, tag []byte,
 // listForLookup lists the partitions in the value of private.EpochsTag. The error is that of the first one whose list is missing or not
 // committed.
 func (t *Transactions) listForLookup(epochs []byte, list func(*txnMachine, time.Time) []txn.Listed) (all []txn.Listed, first *kerr.Error) {
-	var peeks []peek[*txnMachine, []txn.Listed] // all at once, since each waits for its followers
+	var peeks []peek[*txnMachine, []txn.Listed] // started together, since each waits for its followers
 	for previous := int32(-1); len(epochs) >= 8; epochs = epochs[8:] {
 		partition, epoch := int32(binary.BigEndian.Uint32(epochs)), replica.Epoch(binary.BigEndian.Uint32(epochs[4:]))
 		if partition <= previous {
@@ -139,7 +140,9 @@ func (t *Transactions) DescribeForLookup(ids []string) []txn.Description {
 	return all
 }
 
-func (t *Transactions) describeRemote(ctx context.Context, leader, partition int32, req *kmsg.ListTransactionsRequest) (all []txn.Description, _ error) {
+func (t *Transactions) describeRemote(
+	ctx context.Context, leader, partition int32, req *kmsg.ListTransactionsRequest,
+) (all []txn.Description, _ error) {
 	listed, err := request[*kmsg.ListTransactionsResponse](ctx, t, leader, TransactionsTopic, partition, req)
 	if err != nil {
 		return nil, err

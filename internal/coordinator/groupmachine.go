@@ -11,19 +11,19 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A groupMachine is the groups of one partition of __consumer_offsets.
+// A groupMachine is the state machine for the groups of one partition of __consumer_offsets.
 type groupMachine struct {
 	*group.Shard
 	options *Options
-	records []coordRecord // scratch of the last effect
+	records []coordRecord // reused for the records of each effect
 
-	// What is replayed.
+	// The record that is being replayed, kept here to avoid allocations.
 	entry    group.Entry
 	producer group.Producer
 }
 
-// leastRebalanceDelay is how long the first rebalance of a group waits for more members at least, and again for each that comes. Where
-// the setting says 0, Kafka's timers still take some milliseconds, and members that start together are in one generation.
+// leastRebalanceDelay is the lower bound of group.initial.rebalance.delay.ms. With a setting of 0, Kafka's timers still take
+// some milliseconds, so that members which start together join the same generation.
 const leastRebalanceDelay = 30 * time.Millisecond
 
 // GroupConfig returns the group settings among a broker's.
@@ -56,7 +56,7 @@ func (m *groupMachine) replayMarker(producerID int64, producerEpoch int16, commi
 	m.ReplayMarker(producerID, producerEpoch, commit)
 }
 
-// loaded looks at the configuration again, since what changed during the load was not heard of.
+// loaded reads the configuration again, because the state machine gets no metadata changes during a load.
 func (m *groupMachine) loaded(now time.Time) {
 	m.SetConfig(GroupConfig(m.options.Config(m.options.Image())))
 	m.Loaded(now)

@@ -23,7 +23,7 @@ type Groups struct {
 	shards  *shards[*groupMachine]
 }
 
-// StartGroups loads the partitions that this broker leads, in the background. onEvent is told what happens to groups.
+// StartGroups loads the partitions that this broker leads, in the background. onEvent receives the groups' events.
 func StartGroups(o Options, onEvent func(group.Event)) *Groups {
 	g := &Groups{options: o}
 	g.shards = &shards[*groupMachine]{
@@ -67,7 +67,7 @@ func (p Pending[T]) wait() (T, *kerr.Error) { return p.op.wait(context.Backgroun
 // submit starts an event that changes a group. These are rare and need a deep stack, so they run on their own goroutine.
 func submit[T any](g *Groups, name string, decide func(m *groupMachine, now time.Time, reply func(T)) effect) Pending[T] {
 	q := newOperation(decide)
-	q.aside = true
+	q.ownGoroutine = true
 	if err := q.begin(g.shards, g.partitionFor(name)); err != nil {
 		q.finish(err)
 	}
@@ -103,7 +103,9 @@ func (g *Groups) LeaveGroup(r *kmsg.LeaveGroupRequest) (*kmsg.LeaveGroupResponse
 }
 
 // ConsumerGroupHeartbeat joins, reconciles or leaves a consumer group.
-func (g *Groups) ConsumerGroupHeartbeat(c group.Client, r *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, *kerr.Error) {
+func (g *Groups) ConsumerGroupHeartbeat(
+	c group.Client, r *kmsg.ConsumerGroupHeartbeatRequest,
+) (*kmsg.ConsumerGroupHeartbeatResponse, *kerr.Error) {
 	return submit(g, r.Group, func(m *groupMachine, now time.Time, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) effect {
 		return m.effect(m.ConsumerGroupHeartbeat(now, c, r, reply))
 	}).wait()
@@ -162,7 +164,9 @@ func (g *Groups) ListGroups(r *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsRespons
 
 // IsAssigned reports whether a client is known to be a member of a group and to own a partition.
 func (g *Groups) IsAssigned(name string, c group.Client, topic string, partition int32) bool {
-	assigned, err := query(g.shards, g.partitionFor(name), func(m *groupMachine, _ time.Time) bool { return m.Reads(name, c, topic, partition) })
+	assigned, err := query(g.shards, g.partitionFor(name), func(m *groupMachine, _ time.Time) bool {
+		return m.Reads(name, c, topic, partition)
+	})
 	return assigned && err == nil
 }
 

@@ -12,18 +12,18 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// loadInflateMax bounds what one batch of a coordinator's log may inflate to: many times what any coordinator writes.
+// loadInflateMax bounds the decompressed size of one batch. It is many times the size that any coordinator writes.
 const loadInflateMax = 256 << 20
 
-// loadRetryAfter is how long a log that could not be read is left alone.
+// loadRetryAfter is the pause before a failed load is retried.
 const loadRetryAfter = 10 * time.Second
 
 var errNoReplica = errors.New("this broker has no online replica")
 
 func (s *shard[M]) name() string { return fmt.Sprintf("%s-%d", s.owner.topic, s.partition) }
 
-// load makes the machine what its log says, and then lets events in. before had the partition until now. The shard is busy, and is
-// not when load returns.
+// load builds the state machine from the log, and then admits events. before is the partition's previous shard, or nil.
+// The shard must be busy when load is called, and is idle when it returns.
 func (s *shard[M]) load(before *shard[M]) {
 	if before != nil {
 		before.end() // keeps I4
@@ -50,7 +50,7 @@ func (s *shard[M]) load(before *shard[M]) {
 	}
 	if s.state == shardLoading {
 		s.state = state
-		s.due.Store(0) // the first tick finds out when the machine is due
+		s.due.Store(0) // the first tick finds the state machine's next timer
 	}
 	s.busy = false
 	s.idle.Broadcast()
@@ -69,8 +69,9 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// read makes a new machine and replays the log from its start to its end, which does not move meanwhile: this node leads, and no
-// events are let in. It does not wait for the high watermark, which stands still below min.insync.replicas: replies and markers do.
+// read creates a state machine and replays the whole log. The log end offset does not move meanwhile, because this node leads
+// and admits no events. It does not wait for the high watermark, which stands still below min.insync.replicas; replies and
+// markers wait for it instead.
 func (s *shard[M]) read() error {
 	c := s.owner
 	s.replica = c.find(s.partition)
@@ -95,18 +96,19 @@ func (s *shard[M]) read() error {
 		l.prepared, r.ahead = pm, offsets.NewAhead()
 	}
 	c.work.Go(r.fill)
-	c.work.Go(r.cut)
+	c.work.Go(r.parse)
 	err := l.replay(r)
 	r.close()
 	if err != nil {
 		m.unload()
 		return err
 	}
-	s.m, s.ok = m, true
+	s.m, s.hasMachine = m, true
 	s.stale = false
 	m.loaded(time.Now())
 	if l.records > 0 {
-		c.log.Info("loaded a coordinator partition", "partition", s.name(), "records", l.records, "bytes", r.bytes, "took", time.Since(begin).Round(time.Microsecond).String())
+		c.log.Info("loaded a coordinator partition",
+			"partition", s.name(), "records", l.records, "bytes", r.bytes, "took", time.Since(begin).Round(time.Microsecond).String())
 	}
 	return nil
 }
@@ -116,24 +118,24 @@ type loader struct {
 	m       machine
 	damaged func(storage.Offset, error)
 	reader  record.Reader
-	at      coordEntry // what is replayed
+	at      coordEntry // the record that is being replayed
 	records int64
 
 	prepared preparedMachine // m, if the reader prepares its records; else nil
 }
 
-// A preparedMachine replays records of which much was found out on the goroutine that reads the log.
+// A preparedMachine can replay records that the log reader has already decoded on another goroutine.
 type preparedMachine interface {
 	machine
-	// replayPrepared is false of a record that it wants whole. It needs the value of one that is Noted.
+	// replayPrepared returns false if the record must be passed to replayAsIs. value is needed only if p is Noted.
 	replayPrepared(p *offsets.Prepared, value []byte) bool
 	replayAsIs(p *offsets.Prepared, e *coordEntry) error
 }
 
-// preparedMin is how many bytes of a log are worth the memory that preparing takes.
+// preparedMin is the log size in bytes from which preparing records is worth its memory.
 const preparedMin = 1 << 20
 
-// replay replays all that a reader finds.
+// replay replays all records that a reader delivers.
 func (l *loader) replay(r *logReader) (err error) {
 	for p := range r.pieces {
 		done := 0
@@ -182,7 +184,7 @@ func (l *loader) record(key, value []byte, offset int64, producer *coordProducer
 	}
 }
 
-// batch replays one batch, or a message of an old set.
+// batch replays one batch, or one message in an old message format.
 func (l *loader) batch(e record.Entry, from storage.Offset) {
 	if err := l.reader.ResetEntry(e, loadInflateMax); err != nil {
 		l.damaged(e.BaseOffset(), err)
@@ -211,13 +213,14 @@ func (l *loader) batch(e record.Entry, from storage.Offset) {
 	}
 }
 
-// control replays the marker of a control batch. Other kinds, and batches that compaction has emptied, say nothing.
+// control replays the transaction marker of a control batch. It ignores other control records, and batches that compaction
+// has emptied.
 func (l *loader) control(b record.Batch) {
 	if !l.reader.Next() {
 		return
 	}
 	kind, err := record.ParseControlKey(l.reader.Record().Key)
-	if err != nil || kind != record.ControlCommit && kind != record.ControlAbort {
+	if err != nil || (kind != record.ControlCommit && kind != record.ControlAbort) {
 		return
 	}
 	l.records++

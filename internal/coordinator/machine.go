@@ -6,18 +6,19 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A machine is the state of one partition of a coordinator's topic: it decides, and its log is its memory. One goroutine at a
-// time uses it.
+// A machine is the state machine for one partition of a coordinator's topic. Its durable state is that partition's log.
+// One goroutine at a time uses it.
 type machine interface {
-	// replay applies one record of the log, of which it keeps nothing, replayMarker the end of a transaction. An error of replay is of one damaged record.
+	// replay applies one record and keeps no reference to it. An error concerns only that record, which is damaged.
+	// replayMarker applies the end of a transaction.
 	replay(e *coordEntry) error
 	replayMarker(producerID int64, producerEpoch int16, commit bool)
-	// loaded ends the loading; unload answers everything that waits, and is the last call.
+	// loaded is called when the load is complete. unload answers all waiting requests, and is the last call.
 	loaded(now time.Time)
 	unload()
-	// onImage hears what has changed in the cluster.
+	// onImage receives a metadata change.
 	onImage(now time.Time, d *metadata.Delta)
-	// nextTimer is when tick has something to do: it may be early, never late. tick does one thing that is due, if any.
+	// nextTimer returns when tick must next be called. It may be early, never late. tick runs at most one timer that is due.
 	nextTimer() (time.Time, bool)
 	tick(now time.Time) effect
 }
@@ -25,23 +26,23 @@ type machine interface {
 // A coordRecord is a record of a coordinator's log. A nil value is a tombstone.
 type coordRecord struct{ key, value []byte }
 
-// A coordEntry is a record as it stands in the log.
+// A coordEntry is a record with its offset in the log.
 type coordEntry struct {
 	coordRecord
 	offset   int64
-	producer *coordProducer // of a transactional batch
+	producer *coordProducer // nil unless the batch is transactional
 }
 
-// A coordProducer is who writes within a transaction.
+// A coordProducer identifies a transactional producer.
 type coordProducer struct {
 	id    int64
 	epoch int16
 }
 
-// An effect is what an event of a machine comes to; the zero effect: nothing is to be written, nobody to be told.
+// An effect is the result of an event. The zero value has nothing to append and nobody to answer.
 type effect struct {
-	// records are appended in this order, as one batch unless they are too many for one, and replayed. They are used before the
-	// machine's next event, so the slice may be its scratch.
+	// records are appended in this order and replayed. They form one batch if they fit. They are consumed before the
+	// state machine's next event, so it may reuse the slice.
 	records []coordRecord
 	// producer makes the batch transactional.
 	producer *coordProducer

@@ -24,14 +24,17 @@ type marker struct {
 	producer         coordProducer
 	commit           bool
 	coordinatorEpoch int32
-	version          int16 // of transactions
+	version          int16 // the transaction version
 	// decidedMs, unless 0, becomes the marker's timestamp. No other marker of the producer has the same.
 	decidedMs int64
 	resent    bool // the partition may have it already
 }
 
 func newMarker(m txn.Markers, coordinatorEpoch replica.Epoch) marker {
-	out := marker{producer: coordProducer{m.ProducerID, m.ProducerEpoch}, commit: m.Commit, coordinatorEpoch: int32(coordinatorEpoch), version: m.Version, resent: m.Resumed}
+	out := marker{
+		producer: coordProducer{m.ProducerID, m.ProducerEpoch}, commit: m.Commit, coordinatorEpoch: int32(coordinatorEpoch),
+		version: m.Version, resent: m.Resumed,
+	}
 	if m.Commit && m.Version < txn.V2 && m.StartMs < m.DecidedMs {
 		out.decidedMs = m.DecidedMs
 	}
@@ -40,7 +43,8 @@ func newMarker(m txn.Markers, coordinatorEpoch replica.Epoch) marker {
 
 func (m marker) encode(partitions []storage.TopicPartition) kmsg.WriteTxnMarkersRequestMarker {
 	r := kmsg.WriteTxnMarkersRequestMarker{
-		ProducerID: m.producer.id, ProducerEpoch: m.producer.epoch, Committed: m.commit, CoordinatorEpoch: m.coordinatorEpoch, TransactionVersion: int8(m.version),
+		ProducerID: m.producer.id, ProducerEpoch: m.producer.epoch, Committed: m.commit,
+		CoordinatorEpoch: m.coordinatorEpoch, TransactionVersion: int8(m.version),
 	}
 	for i, tp := range partitions {
 		if i == 0 || tp.Topic != partitions[i-1].Topic {
@@ -60,7 +64,10 @@ func (m marker) encode(partitions []storage.TopicPartition) kmsg.WriteTxnMarkers
 // WriteMarkers writes a marker to partitions that this broker leads and waits until it is committed. It returns the result for
 // each partition, in order.
 func (t *Transactions) WriteMarkers(ctx context.Context, r *kmsg.WriteTxnMarkersRequestMarker) []error {
-	m := marker{producer: coordProducer{r.ProducerID, r.ProducerEpoch}, commit: r.Committed, coordinatorEpoch: r.CoordinatorEpoch, version: int16(r.TransactionVersion)}
+	m := marker{
+		producer: coordProducer{r.ProducerID, r.ProducerEpoch}, commit: r.Committed, coordinatorEpoch: r.CoordinatorEpoch,
+		version: int16(r.TransactionVersion),
+	}
 	if tag := tagValue(&r.UnknownTags, private.MarkerTag); len(tag) == 9 {
 		m.decidedMs, m.resent = int64(binary.BigEndian.Uint64(tag)), tag[8] == 1
 	}
@@ -87,7 +94,7 @@ func (t *Transactions) writeMarkers(ctx context.Context, m marker, partitions []
 	syncs.SetLimit(markerSyncsMax)
 	for i, tp := range partitions {
 		ends[i], errs[i] = t.appendMarker(t.options.Replicas.Partition(tp.Topic, tp.Partition), m)
-		// If a power loss took an abort marker, the producer's next commit marker would commit the aborted records.
+		// If a power loss removed an abort marker, the producer's next commit marker would commit the aborted records.
 		if errs[i] == nil && !m.commit {
 			syncs.Go(func() error { errs[i] = syncLog(ends[i].partition); return nil })
 		}
@@ -117,7 +124,8 @@ func (t *Transactions) appendMarker(p *replica.Partition, m marker) (position, e
 		return position{p, epoch, log.EndOffset()}, err
 	}
 	timestamp := cmp.Or(m.decidedMs, time.Now().UnixMilli())
-	batch := record.Batch(record.AppendEndTxnMarker(make([]byte, 0, 96), m.producer.id, m.producer.epoch, m.commit, m.coordinatorEpoch, timestamp))
+	batch := record.Batch(record.AppendEndTxnMarker(make([]byte, 0, 96), m.producer.id, m.producer.epoch, m.commit,
+		m.coordinatorEpoch, timestamp))
 	o := storage.AppendOptions{Origin: storage.FromCoordinator, NewEpochPerTransaction: m.version >= txn.V2}
 	if tp := p.TopicPartition(); tp.Topic == OffsetsTopic {
 		err = t.groups.shards.appendMarker(tp.Partition, m.producer, m.commit, batch, o)
@@ -150,7 +158,8 @@ func hasMarker(log *storage.Log, m marker) (bool, error) {
 	// Remote storage may be slow or down, so it is waited for only if the local segments cannot decide.
 	local := log.LocalStartOffset()
 	first, err := log.OffsetForTimeBy(time.Now(), m.decidedMs)
-	if errors.As(err, new(*storage.RemoteError)) || err == nil && first.Offset >= 0 && first.Offset < local {
+	startsInRemote := err == nil && first.Offset >= 0 && first.Offset < local
+	if errors.As(err, new(*storage.RemoteError)) || startsInRemote {
 		if state.CoordinatorEpoch < 0 { // the producer has no marker at all
 			return false, nil
 		}

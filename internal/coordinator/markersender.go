@@ -62,7 +62,8 @@ func (w *markerSender) complete(s *shard[*txnMachine], decision position, m txn.
 			return
 		}
 		if attempt == markerWarnAttempt {
-			w.transactions.options.Log.Warn("retrying transaction markers", "transactional id", m.TransactionalID, "partitions", len(missing), "error", err)
+			w.transactions.options.Log.Warn("retrying transaction markers",
+				"transactional id", m.TransactionalID, "partitions", len(missing), "error", err)
 		}
 		m.Resumed = true
 	}
@@ -103,7 +104,9 @@ func (w *markerSender) attempt(s *shard[*txnMachine], decision position, m txn.M
 }
 
 // send sends a marker to the leaders of partitions, all at once. It returns the partitions that failed, and one of their errors.
-func (w *markerSender) send(ctx context.Context, m marker, partitions []storage.TopicPartition) (failed []storage.TopicPartition, last error) {
+func (w *markerSender) send(
+	ctx context.Context, m marker, partitions []storage.TopicPartition,
+) (failed []storage.TopicPartition, last error) {
 	t := w.transactions
 	img, byLeader := t.options.Image(), map[int32][]storage.TopicPartition{}
 	for _, tp := range partitions {
@@ -120,7 +123,8 @@ func (w *markerSender) send(ctx context.Context, m marker, partitions []storage.
 		for i, err := range errs {
 			if isOldProducerEpoch(err) {
 				// The partition has seen a later transaction, so this one has ended there.
-				t.options.Log.Warn("skipped a transaction marker with an old producer epoch", "partition", partitions[i].String(), "producer", m.producer.id)
+				t.options.Log.Warn("skipped a transaction marker with an old producer epoch",
+					"partition", partitions[i].String(), "producer", m.producer.id)
 			} else if err != nil {
 				failed, last = append(failed, partitions[i]), fmt.Errorf("%s: %w", partitions[i], err)
 			}
@@ -140,7 +144,7 @@ func (w *markerSender) send(ctx context.Context, m marker, partitions []storage.
 
 func isOldProducerEpoch(err error) bool {
 	refused, ok := errors.AsType[*storage.SequenceError](err)
-	return ok && refused.Fault == storage.OldProducerEpoch || errors.Is(err, kerr.InvalidProducerEpoch)
+	return (ok && refused.Fault == storage.OldProducerEpoch) || errors.Is(err, kerr.InvalidProducerEpoch)
 }
 
 // sendTo is writeMarkers on another broker.
@@ -165,7 +169,8 @@ func (w *markerSender) sendTo(ctx context.Context, leader int32, m marker, parti
 	return errs
 }
 
-// await waits until the markers of a transactional id are written, for at most limit, or, if none are being written, for a pause. False: ctx has ended.
+// await waits at most limit for the markers of a transactional id to be written. If none are in flight, it waits at most
+// pause. It returns false if ctx has ended.
 func (w *markerSender) await(ctx context.Context, id string, limit, pause time.Duration) bool {
 	w.mu.Lock()
 	done := w.inFlight[id]

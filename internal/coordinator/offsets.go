@@ -23,13 +23,15 @@ func (g *Groups) OffsetCommit(c *OffsetCommit) {
 			return m.effect(m.OffsetCommit(now, &c.Commit, reply))
 		})
 	}
-	if _, err := c.op.put(context.Background(), g.shards, g.partitionFor(c.Request.Group)); err != nil {
+	if _, err := c.op.run(context.Background(), g.shards, g.partitionFor(c.Request.Group)); err != nil {
 		c.Refuse(err.Code)
 	}
 }
 
 // OffsetFetch returns one group's committed offsets.
-func (g *Groups) OffsetFetch(r *kmsg.OffsetFetchRequestGroup, version int16, requireStable bool) (kmsg.OffsetFetchResponseGroup, *kerr.Error) {
+func (g *Groups) OffsetFetch(
+	r *kmsg.OffsetFetchRequestGroup, version int16, requireStable bool,
+) (kmsg.OffsetFetchResponseGroup, *kerr.Error) {
 	return query(g.shards, g.partitionFor(r.Group), func(m *groupMachine, now time.Time) kmsg.OffsetFetchResponseGroup {
 		return m.OffsetFetch(now, r, version, requireStable)
 	})
@@ -53,7 +55,8 @@ func (g *Groups) CommittedOffsets(only string, limit int) (all []kmsg.OffsetFetc
 		}
 		some, _, err := startPeek(g.shards, s.partition, func(m *groupMachine, now time.Time) (some []kmsg.OffsetFetchResponseGroup) {
 			for _, listed := range m.ListGroups(now, &kmsg.ListGroupsRequest{}) {
-				if limit < 0 || only != "" && listed.Group != only {
+				filteredOut := only != "" && listed.Group != only
+				if limit < 0 || filteredOut {
 					continue
 				}
 				o := m.OffsetFetch(now, &kmsg.OffsetFetchRequestGroup{Group: listed.Group, MemberEpoch: -1}, 8, false)

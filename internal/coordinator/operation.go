@@ -9,21 +9,21 @@ import (
 	"github.com/quire-log/quire/internal/base/invariants"
 )
 
-// An operation is an event of a machine whose reply somebody waits for. It can be put again and again, one after the other.
+// An operation is an event whose caller waits for a reply. It can be reused once the previous run has finished.
 type operation[M machine, T any] struct {
 	event[M]
 	ask   func(m M, now time.Time, reply func(T)) effect
 	reply func(T)
-	// aside: the event happens on a goroutine of its own, which ends with it: for what needs much stack. A connection's goroutine would
-	// keep as much of it as it ever needed, and there are thousands that wait.
-	aside  bool
-	shard  *shard[M]
-	done   chan struct{} // of capacity 1: the reply is there, or code
-	answer T
-	code   *kerr.Error
+	// ownGoroutine runs the event on a short-lived goroutine, for events that need a deep stack. A connection's goroutine
+	// would keep the largest stack that it ever needed, and thousands of them may be waiting.
+	ownGoroutine bool
+	shard        *shard[M]
+	done         chan struct{} // has capacity 1; signalled when answer or code is set
+	answer       T
+	code         *kerr.Error
 }
 
-// newOperation makes an operation. ask has reply called once, by this event or a later one, always while the machine is in use.
+// newOperation returns an operation that runs ask. The state machine must call reply exactly once, during this event or a later one.
 func newOperation[M machine, T any](ask func(m M, now time.Time, reply func(T)) effect) *operation[M, T] {
 	q := &operation[M, T]{ask: ask, done: make(chan struct{}, 1)}
 	q.decide = func(m M, now time.Time) effect { return q.ask(m, now, q.reply) }
@@ -53,28 +53,31 @@ func (q *operation[M, T]) decideChecked(m M, now time.Time) effect {
 	return e
 }
 
-// put lets the operation happen on the shard of a partition, and returns the reply once all records before it are committed. When ctx
-// ends first, the reply is lost, and with it what the operation holds: it cannot be put again, and whoever passes a ctx that ends must
-// not decide on views of a request's buffer. The error is one of the coordinator's own: loading, not here, not written.
-func (q *operation[M, T]) put(ctx context.Context, c *shards[M], partition int32) (answer T, code *kerr.Error) {
+// run runs the operation on the shard of a partition, and returns the reply once all earlier records are committed.
+// If ctx ends first, the reply is lost and the operation must not be reused. The event may then still run, so a caller whose
+// ctx can end must not let it read views of a request buffer.
+// An error comes from the runtime, not the state machine: the shard is loading, is not led here, or could not append.
+func (q *operation[M, T]) run(ctx context.Context, c *shards[M], partition int32) (answer T, code *kerr.Error) {
 	if code := q.begin(c, partition); code != nil {
 		return answer, code
 	}
 	return q.wait(ctx)
 }
 
-// begin and wait are the two halves of put.
+// begin and wait are the two halves of run.
 func (q *operation[M, T]) begin(c *shards[M], partition int32) *kerr.Error {
 	s, code := c.shard(partition)
 	if code != nil {
 		return code
 	}
 	var none T
-	q.shard, q.answer, q.code = s, none, nil
-	if q.aside {
-		go s.do(&q.event)
+	q.shard = s
+	q.answer = none
+	q.code = nil
+	if q.ownGoroutine {
+		go s.enqueue(&q.event)
 	} else {
-		s.do(&q.event)
+		s.enqueue(&q.event)
 	}
 	return nil
 }
@@ -92,7 +95,7 @@ func (q *operation[M, T]) wait(ctx context.Context) (answer T, code *kerr.Error)
 	return q.result(true)
 }
 
-// result is the reply once done has told, or if it has not, that nobody waits for it any more.
+// result returns the reply if the caller has received from q.done, and REQUEST_TIMED_OUT if it gave up.
 func (q *operation[M, T]) result(done bool) (answer T, code *kerr.Error) {
 	if !done {
 		return answer, kerr.RequestTimedOut
@@ -100,7 +103,7 @@ func (q *operation[M, T]) result(done bool) (answer T, code *kerr.Error) {
 	return q.answer, q.code
 }
 
-// finish lets the one who waits go on.
+// finish wakes the caller that waits for the reply.
 func (q *operation[M, T]) finish(err error) {
 	if err != nil {
 		q.code = coordinatorCode(err)
@@ -108,9 +111,11 @@ func (q *operation[M, T]) finish(err error) {
 	q.done <- struct{}{}
 }
 
-// execute puts an operation once.
-func execute[M machine, T any](ctx context.Context, c *shards[M], partition int32, ask func(m M, now time.Time, reply func(T)) effect) (T, *kerr.Error) {
-	return newOperation(ask).put(ctx, c, partition)
+// execute creates an operation and runs it once.
+func execute[M machine, T any](
+	ctx context.Context, c *shards[M], partition int32, ask func(m M, now time.Time, reply func(T)) effect,
+) (T, *kerr.Error) {
+	return newOperation(ask).run(ctx, c, partition)
 }
 
 // query runs a read-only function on the state machine of a partition.
@@ -124,7 +129,7 @@ func query[M machine, T any](c *shards[M], partition int32, read func(m M, now t
 // queryComplete is peekAll for a caller that must miss nothing. A partition that answers NOT_COORDINATOR may have no other
 // leader yet, so it is an error, and so is one whose records are not committed before ctx ends.
 func queryComplete[M machine, T any](ctx context.Context, c *shards[M], read func(m M, now time.Time) []T) (all []T, _ *kerr.Error) {
-	var asked []*operation[M, []T] // all at once, since each waits for its followers
+	var asked []*operation[M, []T] // started together, since each waits for its followers
 	for _, s := range c.all() {
 		q := newOperation(func(m M, now time.Time, reply func([]T)) effect {
 			reply(read(m, now))

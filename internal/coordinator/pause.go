@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// PauseMax is when a pause of commits expires, so that a backup which dies holds nobody for longer.
+	// PauseMax is how long a pause of commits lasts at most, so that a backup that dies does not block producers for longer.
 	PauseMax  = 5 * time.Second
 	drainMax  = time.Second // so that one commit which is stuck does not hold up the others for long
 	pausesMax = 16
@@ -23,7 +23,7 @@ const (
 // A commitGate holds back EndTxn requests that commit while a backup reads its offsets. Aborts and writes go on. keeps I8
 type commitGate struct {
 	mu      lock.Mutex
-	inside  int                  // commits that have passed, and are not answered yet
+	inside  int                  // commits that have passed the gate and are not answered yet
 	pauses  map[string]time.Time // when each expires
 	resumed chan struct{}        // closed when a pause is ended; nil if nobody waits
 }

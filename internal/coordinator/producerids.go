@@ -7,13 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// producerIDs hands out producer ids from a block that the controller has given this node: no id is given twice, not over restarts either.
+// producerIDs hands out producer ids from a block that the controller has allocated to this node. No id is handed out twice,
+// even across restarts.
 type producerIDs struct {
 	// allocate gets the next block; it is durable when it returns.
 	allocate func(ctx context.Context) (first int64, n int32, err error)
 
-	// turn, of capacity 1, guards the block. It is held while the controller is asked for the next one,
-	// so a request that waits for it must be able to give up.
+	// turn is a channel of capacity 1 that serves as the lock of the block. It is held while the controller is asked for the
+	// next block, so a request that waits for it must be able to give up.
 	turn      chan struct{}
 	next, end int64
 }

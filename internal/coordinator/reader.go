@@ -13,52 +13,55 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A logReader reads a coordinator's log ahead of who replays it, so that a load takes as long as the slowest of three and not as all of
-// them: one goroutine reads and checks batches, the next finds the records of those that are plain, and the third replays them.
+// A logReader reads a coordinator's log ahead of the replay. A load is a pipeline of three goroutines, and takes only as long
+// as the slowest: fill reads and verifies batches, parse finds the records of the plain ones, and the loader replays them.
 type logReader struct {
-	log     *storage.Log
-	end     storage.Offset // where it stops
-	atOnce  int64          // bytes
-	gone    func() bool    // nobody wants the log any more
-	damaged func(storage.Offset, error)
-	bytes   int64          // of batches; to be looked at when pieces is closed
-	ahead   *offsets.Ahead // prepares records, if it is not nil
+	log       *storage.Log
+	end       storage.Offset // the offset at which reading stops
+	readBytes int64          // the size of one read
+	cancelled func() bool    // reports whether the load was cancelled
+	damaged   func(storage.Offset, error)
+	bytes     int64          // the size of the batches read; valid once pieces is closed
+	ahead     *offsets.Ahead // prepares records, if it is not nil
 
-	filled chan *piece // what was read and is to be cut, in order; closed at the end
-	pieces chan *piece // what is to be replayed, in order; closed at the end
-	used   chan *piece // what was replayed, to be filled again
+	filled chan *piece // from fill to parse, in order; closed at the end
+	pieces chan *piece // from parse to the loader, in order; closed at the end
+	used   chan *piece // from the loader back to fill, for reuse
 }
 
-// A piece is what one read of the log brought: batches, and once they are cut, records, and between them batches that whoever replays
-// them cuts itself.
+// A piece is the result of one read of the log. After parse, it has the records of its plain batches in spans, and the
+// batches that the loader must decode itself in whole.
 type piece struct {
 	buf   []byte
-	from  storage.Offset // what lies before is not of the log any more
-	sizes []int32        // of the entries that buf begins with; below 0: of one that is damaged, or lies before from
-	spans []record.Span  // of buf
+	from  storage.Offset // records below this offset are skipped
+	sizes []int32        // the sizes of the entries in buf; negative for one that is damaged or lies below from
+	spans []record.Span  // the positions of records in buf
 	whole []wholeBatch
 	err   error // the log cannot be read from here on
 
-	prepared []offsets.Prepared // of spans, one each, if records are prepared
+	prepared []offsets.Prepared // one for each span, if records are prepared
 }
 
-// A wholeBatch is a batch of a piece that is compressed or part of a transaction, a marker, or a message of an old set. It was checked.
+// A wholeBatch is a batch that is compressed, transactional, a control batch, or in an old message format. Its CRC was verified.
 type wholeBatch struct {
 	after int // how many of the piece's spans come before it
 	batch record.Entry
-	from  storage.Offset // what lies before is not of the log any more
+	from  storage.Offset // records below this offset are skipped
 }
 
-// piecesAhead are the pieces of a load: one is replayed, one is cut, one is filled, and the others make up for any of these being slower
-// for a while. They share the load's buffer with what is found in them, which takes more than the bytes of small records do.
+// piecesAhead is the number of pieces of a load: one is replayed, one is parsed, one is filled, and the others absorb short
+// stalls. The load buffer must also hold their spans, which for small records take more memory than the records do.
 const piecesAhead = 6
 
-// pieces are kept with memory for the largest read that they were used for.
+// pieces is a pool. Each piece keeps the buffer of its largest read.
 var pieces = sync.Pool{New: func() any { return new(piece) }}
 
-// readLog begins to read a log, with a buffer of so many bytes.
-func readLog(log *storage.Log, buffer int, gone func() bool, damaged func(storage.Offset, error)) *logReader {
-	r := &logReader{log: log, end: log.EndOffset(), atOnce: max(int64(buffer)*2/5/piecesAhead, 1), gone: gone, damaged: damaged}
+// readLog returns a reader for a log. buffer is the size of the load buffer in bytes.
+func readLog(log *storage.Log, buffer int, cancelled func() bool, damaged func(storage.Offset, error)) *logReader {
+	r := &logReader{
+		log: log, end: log.EndOffset(), readBytes: max(int64(buffer)*2/5/piecesAhead, 1), cancelled: cancelled,
+		damaged: damaged,
+	}
 	r.filled, r.pieces, r.used = make(chan *piece, piecesAhead), make(chan *piece, piecesAhead), make(chan *piece, piecesAhead)
 	for range cap(r.used) {
 		r.used <- pieces.Get().(*piece)
@@ -66,14 +69,18 @@ func readLog(log *storage.Log, buffer int, gone func() bool, damaged func(storag
 	return r
 }
 
-// done gives a piece back that was replayed.
+// done returns a replayed piece for reuse.
 func (r *logReader) done(p *piece) {
 	clear(p.whole)
-	p.sizes, p.spans, p.prepared, p.whole, p.err = p.sizes[:0], p.spans[:0], p.prepared[:0], p.whole[:0], nil
+	p.sizes = p.sizes[:0]
+	p.spans = p.spans[:0]
+	p.prepared = p.prepared[:0]
+	p.whole = p.whole[:0]
+	p.err = nil
 	r.used <- p
 }
 
-// close lets the memory go, when all pieces were given back.
+// close returns the pieces to the pool. It waits until done was called for each of them.
 func (r *logReader) close() {
 	for range cap(r.used) {
 		pieces.Put(<-r.used)
@@ -91,15 +98,15 @@ func (r *logReader) fill() {
 			r.filled <- p
 			return
 		}
-		if next <= at { // what lies before the end are no batches, but offsets of some that are gone
+		if next <= at { // the remaining offsets have no batches any more
 			return
 		}
 		at = next
 	}
 }
 
-// cut finds the records of what fill has read.
-func (r *logReader) cut() {
+// parse finds the records in the pieces that fill has read.
+func (r *logReader) parse() {
 	defer close(r.pieces)
 	for p := range r.filled {
 		pos := 0
@@ -115,14 +122,14 @@ func (r *logReader) cut() {
 
 // read reads once, and returns the offset that follows.
 func (r *logReader) read(at storage.Offset) (next storage.Offset, err error) {
-	if r.gone() {
+	if r.cancelled() {
 		return at, context.Canceled
 	}
-	d, err := r.log.Read(at, storage.ReadOptions{MaxBytes: r.atOnce, Limit: r.end, MinOneBatch: true})
+	d, err := r.log.Read(at, storage.ReadOptions{MaxBytes: r.readBytes, Limit: r.end, MinOneBatch: true})
 	if err != nil {
 		var moved *storage.OutOfRangeError
 		if start := r.log.StartOffset(); errors.As(err, &moved) && at < start {
-			return start, nil // retention was faster
+			return start, nil // retention deleted these offsets meanwhile
 		}
 		return at, err
 	}
@@ -147,7 +154,7 @@ func (r *logReader) read(at storage.Offset) (next storage.Offset, err error) {
 	return next, nil
 }
 
-// check finds the batches of a piece and checks their sums, and returns the offset behind them.
+// check finds the batches of a piece and verifies their CRCs. It returns the offset after the last one.
 func (r *logReader) check(p *piece, next storage.Offset) (storage.Offset, error) {
 	for left := p.buf; len(left) > 0; {
 		e, err := record.FirstEntry(left)
@@ -171,7 +178,7 @@ func (r *logReader) check(p *piece, next storage.Offset) (storage.Offset, error)
 	return next, nil
 }
 
-// entry adds to p what is at a position of it. What lies before p.from is left out.
+// entry adds the batch at position pos of p.buf to p. Records below p.from are left out.
 func (r *logReader) entry(p *piece, e record.Entry, pos int) {
 	n := len(p.spans)
 	if !isPlain(e) {
@@ -196,7 +203,7 @@ func (r *logReader) entry(p *piece, e record.Entry, pos int) {
 	}
 }
 
-// isPlain tells whether a batch is nothing but records as they are.
+// isPlain reports whether a batch has magic 2 and is neither compressed, transactional nor a control batch.
 func isPlain(e record.Entry) bool {
 	return e.Magic() == 2 && e.Codec() == record.None && !e.Batch().IsControl() && !e.Batch().IsTransactional()
 }

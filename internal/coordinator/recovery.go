@@ -153,7 +153,8 @@ func (r *recovery) run() {
 		for _, s := range suspects {
 			d, found := known[s.producerID]
 			leftToKafka := !found && covered == coverageQuire // it is checked again when that coordinator moves
-			if !s.open() || leftToKafka || (found || covered == coverageAll) && r.settle(s, d) {
+			conclusive := found || covered == coverageAll
+			if !s.open() || leftToKafka || (conclusive && r.settle(s, d)) {
 				settled = append(settled, s)
 			}
 		}
@@ -193,7 +194,9 @@ func (r *recovery) settle(s *suspect, d txn.Description) bool {
 	// The epoch is raised because the coordinator may give out the old one again. New batches would then be dropped as
 	// duplicates of the aborted ones.
 	epoch := min(s.state.ProducerEpoch, math.MaxInt16-1) + 1
-	_, err := t.appendMarker(s.partition, marker{producer: coordProducer{s.producerID, epoch}, coordinatorEpoch: max(s.state.CoordinatorEpoch, 0)})
+	_, err := t.appendMarker(s.partition, marker{
+		producer: coordProducer{s.producerID, epoch}, coordinatorEpoch: max(s.state.CoordinatorEpoch, 0),
+	})
 	if err == nil {
 		err = syncLog(s.partition)
 	}

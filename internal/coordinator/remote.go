@@ -26,7 +26,9 @@ func leaderOf(img *metadata.Image, topic string, partition int32) (leader int32,
 
 // requestLeader sends a request to the leader of a partition. It gives up when leadership moves, so that a silent broker delays a
 // request for no longer than its failover takes.
-func requestLeader[R kmsg.Response](ctx context.Context, o *Options, timeout time.Duration, leader int32, topic string, partition int32, req kmsg.Request) (none R, err error) {
+func requestLeader[R kmsg.Response](
+	ctx context.Context, o *Options, timeout time.Duration, leader int32, topic string, partition int32, req kmsg.Request,
+) (none R, err error) {
 	if leader < 0 || o.Brokers == nil {
 		return none, kerr.LeaderNotAvailable
 	}
@@ -54,6 +56,8 @@ func backoff(attempt int) time.Duration {
 }
 
 // request is requestLeader for the transaction coordinator.
-func request[R kmsg.Response](ctx context.Context, t *Transactions, leader int32, topic string, partition int32, req kmsg.Request) (R, error) {
+func request[R kmsg.Response](
+	ctx context.Context, t *Transactions, leader int32, topic string, partition int32, req kmsg.Request,
+) (R, error) {
 	return requestLeader[R](ctx, &t.options, t.requestTimeout, leader, topic, partition, req)
 }

@@ -17,14 +17,15 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// shards run the machines of one coordinator's topic: one for each partition that this node leads, from the load of its log until
-// the leadership ends.
+// shards runs the state machines of one coordinator's topic: one for each partition that this node leads, from the load of
+// its log until leadership ends.
 type shards[M machine] struct {
 	topic string
 	node  int32
 	make  func(*shard[M]) M
 	find  func(partition int32) *replica.Partition
-	// codec compresses batches. sequence is their base sequence: Kafka's coordinators of groups write 0, that of transactions -1.
+	// codec compresses batches. sequence is their base sequence: Kafka's group coordinator writes 0, its transaction
+	// coordinator -1.
 	codec         record.Codec
 	sequence      int32
 	loadBuffer    int           // bytes read at once
@@ -33,31 +34,32 @@ type shards[M machine] struct {
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	work   sync.WaitGroup // loads, timers, and who carries events out for others
-	loads  chan struct{}  // as many loads run at once as it has room
+	work   sync.WaitGroup // the goroutines that load, serve timers and process queued events
+	loads  chan struct{}  // a semaphore that limits concurrent loads
 
 	began time.Time     // see elapsed
-	wake  atomic.Int64  // when the timers' goroutine gets up, as elapsed
-	kick  chan struct{} // of capacity 1
+	wake  atomic.Int64  // when serveTimers next wakes up, as elapsed
+	kick  chan struct{} // wakes serveTimers; has capacity 1
 
-	// mu guards the fields below. It is held by applies, one at a time; a shard's own lock is taken under it.
+	// mu guards the fields below, and serializes calls of apply. A shard's own lock is taken under it.
 	mu      lock.Mutex
 	changes []*metadata.Delta // not yet handed to machines
 	closed  bool
-	id      metadata.UUID // of the topic that the shards are of
+	id      metadata.UUID // the id of the topic that the shards belong to
 
 	led atomic.Pointer[[]*shard[M]] // by partition; nil: not led, or no topic. Replaced as a whole under mu
 }
 
-// loadsAtOnce bounds how many logs are read side by side: they wait for the disk, and replay keeps a processor busy.
+// loadsAtOnce bounds how many logs are loaded concurrently. Each load reads from the disk and keeps a CPU busy with replay.
 const loadsAtOnce = 4
 
 const never = math.MaxInt64
 
-// elapsed is a time in nanoseconds since run. Unlike Unix time it follows the monotonic clock, so a step of the wall clock moves no deadline.
+// elapsed is a time in nanoseconds since run. Unlike Unix time it follows the monotonic clock, so a step of
+// the wall clock moves no deadline.
 func (c *shards[M]) elapsed(t time.Time) int64 { return int64(max(t.Sub(c.began), 0)) }
 
-// run makes the shards follow images from now on: begin is the first.
+// run applies the first image and starts the timer goroutine.
 func (c *shards[M]) run(begin *metadata.Image) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.loads, c.kick = make(chan struct{}, loadsAtOnce), make(chan struct{}, 1)
@@ -67,7 +69,8 @@ func (c *shards[M]) run(begin *metadata.Image) {
 	c.work.Go(c.serveTimers)
 }
 
-// apply follows an image: d is what changed, nil for the first. Logs are made and led by then. It waits for nothing.
+// apply starts and closes shards as an image says. d is the change, or nil for the first image. The replicas have already
+// applied the image. apply does not block.
 func (c *shards[M]) apply(img *metadata.Image, d *metadata.Delta) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,17 +87,17 @@ func (c *shards[M]) apply(img *metadata.Image, d *metadata.Delta) {
 	if t != nil {
 		now = make([]*shard[M], len(t.Partitions))
 		changed = changed || len(now) != len(was)
-		for i, said := range t.Partitions {
+		for i, meta := range t.Partitions {
 			var before *shard[M]
 			if i < len(was) {
 				before = was[i]
 			}
-			if before != nil && c.id == t.ID && said.Leader == c.node && before.epoch == said.LeaderEpoch {
+			if before != nil && c.id == t.ID && meta.Leader == c.node && before.epoch == meta.LeaderEpoch {
 				now[i] = before
 				continue
 			}
-			if said.Leader == c.node {
-				now[i] = newShard(c, int32(i), said.LeaderEpoch)
+			if meta.Leader == c.node {
+				now[i] = newShard(c, int32(i), meta.LeaderEpoch)
 			}
 			changed = changed || before != now[i]
 		}
@@ -111,7 +114,7 @@ func (c *shards[M]) apply(img *metadata.Image, d *metadata.Delta) {
 			}
 		}
 		for i, s := range now {
-			if s == nil || i < len(was) && was[i] == s {
+			if s == nil || (i < len(was) && was[i] == s) {
 				continue
 			}
 			var before *shard[M]
@@ -127,7 +130,7 @@ func (c *shards[M]) apply(img *metadata.Image, d *metadata.Delta) {
 	}
 }
 
-// shard finds the shard of a partition, or says why a client cannot be served here.
+// shard returns the shard of a partition, or the error for a client that cannot be served here.
 func (c *shards[M]) shard(partition int32) (*shard[M], *kerr.Error) {
 	l := c.led.Load()
 	if l == nil || len(*l) == 0 {
@@ -139,7 +142,7 @@ func (c *shards[M]) shard(partition int32) (*shard[M], *kerr.Error) {
 	return (*l)[partition], nil
 }
 
-// all are the shards that there are.
+// all returns the shards of all partitions that this node leads.
 func (c *shards[M]) all() []*shard[M] {
 	var all []*shard[M]
 	if l := c.led.Load(); l != nil {
@@ -152,7 +155,7 @@ func (c *shards[M]) all() []*shard[M] {
 	return all
 }
 
-// wakeTimers lets the timers' goroutine look again.
+// wakeTimers makes serveTimers check for new deadlines and metadata changes.
 func (c *shards[M]) wakeTimers() {
 	select {
 	case c.kick <- struct{}{}:
@@ -160,12 +163,13 @@ func (c *shards[M]) wakeTimers() {
 	}
 }
 
-// serveTimers hands images to the machines and ticks those whose time has come, until close.
+// serveTimers passes metadata changes to the state machines and ticks those that are due, until close.
 func (c *shards[M]) serveTimers() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		// In this order: a shard that moves its time to an earlier one after it was looked at finds a later time here, and kicks.
+		// The order matters: a shard that moves its deadline to an earlier time after the loop below has read it finds a later
+		// time in c.wake, and calls wakeTimers.
 		c.wake.Store(never)
 		next := int64(never)
 		for _, s := range c.all() {
@@ -189,29 +193,29 @@ func (c *shards[M]) serveTimers() {
 		c.mu.Unlock()
 		for _, s := range c.all() {
 			for _, d := range changes {
-				s.do(&event[M]{decide: func(m M, now time.Time) effect { m.onImage(now, d); return effect{} }})
+				s.enqueue(&event[M]{decide: func(m M, now time.Time) effect { m.onImage(now, d); return effect{} }})
 			}
 			// A busy shard only queues the tick, and sets its next time when it gets to it. Until then it is not due again.
 			if due := s.due.Load(); due <= c.elapsed(time.Now()) && s.due.CompareAndSwap(due, never) {
-				s.do(&event[M]{ticks: true})
+				s.enqueue(&event[M]{ticks: true})
 			}
 		}
 	}
 }
 
-// appendMarker ends a transaction in a partition's log, by the control batch given, and in its machine. The error has a *kerr.Error in
-// its chain, or is the log's (*storage.SequenceError).
+// appendMarker appends a transaction marker to a partition and replays it in the state machine. The error wraps a
+// *kerr.Error, or a *storage.SequenceError from the log.
 func (c *shards[M]) appendMarker(partition int32, p coordProducer, commit bool, batch record.Batch, o storage.AppendOptions) error {
 	s, code := c.shard(partition)
 	if code != nil {
 		return code
 	}
 	done := make(chan error, 1)
-	s.do(&event[M]{marker: &markerEvent{p, commit, batch, o, done}, refuse: func(err error) { done <- err }})
+	s.enqueue(&event[M]{marker: &markerEvent{p, commit, batch, o, done}, refuse: func(err error) { done <- err }})
 	return <-done
 }
 
-// close ends all shards: whoever waits is answered NOT_COORDINATOR. Nothing runs when it returns.
+// close stops all shards and answers waiting requests with NOT_COORDINATOR. No goroutine runs when it returns.
 func (c *shards[M]) close() {
 	c.mu.Lock()
 	if c.closed || c.cancel == nil {

@@ -389,7 +389,7 @@ func TestBusyShardGetsOneTick(t *testing.T) {
 	state(t, c, 0)
 	entered, release := make(chan struct{}), make(chan struct{})
 	defer close(release)
-	go busy.do(&event[*counter]{decide: func(*counter, time.Time) effect {
+	go busy.enqueue(&event[*counter]{decide: func(*counter, time.Time) effect {
 		close(entered)
 		<-release
 		return effect{}
@@ -397,7 +397,7 @@ func TestBusyShardGetsOneTick(t *testing.T) {
 	<-entered
 	busy.due.Store(0)
 	for round := int64(1); round <= 5; round++ { // each tick of the other shard is a round of the timer loop
-		idle.do(&event[*counter]{decide: func(m *counter, now time.Time) effect { m.due = now; return effect{} }})
+		idle.enqueue(&event[*counter]{decide: func(m *counter, now time.Time) effect { m.due = now; return effect{} }})
 		for state(t, c, 1).sum < 1000*round {
 			runtime.Gosched()
 		}

@@ -15,25 +15,25 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A shard is a machine with its log. Events happen one after another: whoever comes first carries out those of all who come
-// meanwhile, and the records of many events share one append.
+// A shard is a state machine with its log. Events are processed one at a time. The goroutine that finds the shard idle
+// processes all queued events, and their records share one append.
 type shard[M machine] struct {
 	owner     *shards[M]
 	partition int32
 	cancel    context.CancelFunc // ends ctx
-	due       atomic.Int64       // when its machine has something to do, as shards.elapsed; never
+	due       atomic.Int64       // the state machine's next timer as shards.elapsed, or never
 
 	// mu guards the fields below. Nothing is taken under it.
 	mu    lock.Mutex
-	idle  sync.Cond // busy became false
+	idle  sync.Cond // signalled when busy becomes false
 	state shardState
-	busy  bool // somebody carries out events, or loads: machine and log are theirs
+	busy  bool // a goroutine is processing events or loading, and owns the state machine and the log
 	queue []*event[M]
-	spare []*event[M] // the memory of a queue, to be used again
+	spare []*event[M] // the slice of an earlier queue, for reuse
 
-	// The rest belongs to whoever made the shard busy.
-	m  M
-	ok bool // there is a machine
+	// The fields below belong to the goroutine that has set busy.
+	m          M
+	hasMachine bool // m is loaded
 	shardLog
 
 	unanswered map[finisher]bool // operations that the machine has yet to reply to; only if invariants.Enabled
@@ -48,7 +48,7 @@ const (
 	shardClosed
 )
 
-// refusal is what clients are told instead of an answer.
+// refusal returns the error that clients get in this state, or nil if events are admitted.
 func (s shardState) refusal() error {
 	switch s {
 	case shardLeading:
@@ -59,12 +59,12 @@ func (s shardState) refusal() error {
 	return kerr.NotCoordinator
 }
 
-// An event is something that happens to a machine: one of decide, ticks and marker.
+// An event is an input of a state machine. Exactly one of decide, ticks and marker is set.
 type event[M machine] struct {
 	decide func(m M, now time.Time) effect
-	ticks  bool // everything that is due is done
+	ticks  bool // run the timers that are due
 	marker *markerEvent
-	// refuse is called instead if the machine cannot be asked. May be nil.
+	// refuse is called instead if the shard cannot process the event. It may be nil.
 	refuse func(error)
 }
 
@@ -74,7 +74,7 @@ func (e *event[M]) fail(err error) {
 	}
 }
 
-// A markerEvent is the end of a transaction on its way into the log.
+// A markerEvent asks the shard to append a transaction marker.
 type markerEvent struct {
 	producer coordProducer
 	commit   bool
@@ -86,7 +86,9 @@ type markerEvent struct {
 func newShard[M machine](c *shards[M], partition int32, epoch replica.Epoch) *shard[M] {
 	s := &shard[M]{owner: c, partition: partition, busy: true}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
-	s.epoch, s.uncommitted.timeout, s.uncommitted.work = epoch, c.commitTimeout, &c.work
+	s.epoch = epoch
+	s.uncommitted.timeout = c.commitTimeout
+	s.uncommitted.work = &c.work
 	s.idle.L = &s.mu
 	s.due.Store(never)
 	s.builder = record.NewBuilder()
@@ -94,8 +96,9 @@ func newShard[M machine](c *shards[M], partition int32, epoch replica.Epoch) *sh
 	return s
 }
 
-// do lets an event happen, now or, if somebody is at it, soon. It may be over when do returns.
-func (s *shard[M]) do(e *event[M]) {
+// enqueue queues an event. If the shard is idle, the caller processes the queue itself. Otherwise enqueue returns at once,
+// and the goroutine that has the shard busy processes the event.
+func (s *shard[M]) enqueue(e *event[M]) {
 	s.mu.Lock()
 	if err := s.state.refusal(); err != nil {
 		s.mu.Unlock()
@@ -110,7 +113,7 @@ func (s *shard[M]) do(e *event[M]) {
 	s.busy = true
 	s.mu.Unlock()
 	if s.round() {
-		// The one who came first has done its own and what came with it. The rest is not its to wait for.
+		// The caller's own event is done. Another goroutine takes the events that arrived meanwhile, so as not to delay the caller.
 		s.owner.work.Go(func() {
 			for s.round() {
 			}
@@ -121,7 +124,7 @@ func (s *shard[M]) do(e *event[M]) {
 // sharedMax bounds the events that share an append, so that none waits for too many others.
 const sharedMax = 4096
 
-// round carries out the events that wait. False: none is left and the shard is idle again, or it is being loaded anew.
+// round processes the queued events, and reports whether more have arrived. After false, the shard is idle or reloading.
 func (s *shard[M]) round() (more bool) {
 	s.mu.Lock()
 	events, refusal := s.queue, s.state.refusal()
@@ -157,7 +160,7 @@ func (s *shard[M]) round() (more bool) {
 	return false
 }
 
-// reload throws the machine away, whose state is not that of the log, and begins to load another. mu is held, and is given back. keeps I1
+// reload discards a stale state machine and starts to load a new one. It is called with mu held, and unlocks it. keeps I1
 func (s *shard[M]) reload() {
 	left := s.queue
 	s.queue = nil
@@ -172,22 +175,23 @@ func (s *shard[M]) reload() {
 	s.owner.work.Go(func() { s.load(nil) })
 }
 
-// discard ends the machine: what waits in it is answered.
+// discard unloads the state machine, which answers the requests that wait in it.
 func (s *shard[M]) discard() {
 	s.due.Store(never)
-	if s.ok {
+	if s.hasMachine {
 		s.m.unload()
-		s.tell(nil)
+		s.releaseReplies(nil)
 		if invariants.Enabled {
 			invariants.Check(len(s.unanswered) == 0, "coordinator I4, group I3: %s drops %d requests", s.name(), len(s.unanswered))
 		}
 		var none M
-		s.m, s.ok = none, false
+		s.m, s.hasMachine = none, false
 	}
 }
 
-// process lets events happen, in order. Several events share an append: each is replayed as it comes, so that the next one sees
-// it, and what they reply is held back until all is written. The records of a single one are written first and then replayed.
+// process runs events in order. If there are several, they share an append: the records of each are replayed at once, so that
+// the next event sees them, and the replies are held until all are written. A single event's records are appended first
+// and replayed afterwards.
 func (s *shard[M]) process(events []*event[M]) {
 	now := time.Now()
 	s.begin(s.replica)
@@ -199,7 +203,7 @@ func (s *shard[M]) process(events []*event[M]) {
 		case e.ticks:
 			err = s.tick(now)
 		default:
-			err = s.take(s.m, e.decide(s.m, now), now, len(events) > 1 && !s.careful)
+			err = s.applyEffect(s.m, e.decide(s.m, now), now, len(events) > 1 && !s.unbatched)
 		}
 		if err != nil && s.stale {
 			for _, e := range events[i+1:] {
@@ -226,13 +230,13 @@ func (s *shard[M]) process(events []*event[M]) {
 	}
 }
 
-// tick does what is due. The rest of very much stays for the next round: the timer is then still due.
+// tick runs the timers that are due, at most sharedMax of them. Any others are still due, and run in the next round.
 func (s *shard[M]) tick(now time.Time) error {
 	for range sharedMax {
 		if due, ok := s.m.nextTimer(); !ok || due.After(now) {
 			return nil
 		}
-		if err := s.take(s.m, s.m.tick(now), now, false); err != nil {
+		if err := s.applyEffect(s.m, s.m.tick(now), now, false); err != nil {
 			return err
 		}
 	}
@@ -251,7 +255,7 @@ func (s *shard[M]) processMarker(e *markerEvent) error {
 	return err
 }
 
-// close lets no more events in. What was let in is answered.
+// close stops admitting events. Those that are already queued are still answered.
 func (s *shard[M]) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -259,7 +263,7 @@ func (s *shard[M]) close() {
 	s.cancel()
 }
 
-// end waits until nobody uses the shard, and ends its machine. It was closed before. keeps I4
+// end waits until the shard is idle, and unloads its state machine. The caller has called close. keeps I4
 func (s *shard[M]) end() {
 	s.mu.Lock()
 	for s.busy {
@@ -273,5 +277,5 @@ func (s *shard[M]) end() {
 	s.mu.Unlock()
 }
 
-// release is called by a reply: whoever waits for it goes on once everything decided before it is committed. keeps I2
+// release queues a reply, whose caller is woken once all earlier records are committed. keeps I2
 func (s *shard[M]) release(h finisher) { s.released = append(s.released, h) }

@@ -99,11 +99,13 @@ func (g *ShareGroups) Heartbeat(c group.Client, r *kmsg.ShareGroupHeartbeatReque
 	if err != nil {
 		return &kmsg.ShareGroupHeartbeatResponse{ErrorCode: err.Code}
 	}
-	if name := strings.Clone(r.GroupID); h.Initialize && g.tryLock(name) == nil {
+	name := strings.Clone(r.GroupID)
+	if h.Initialize && g.tryLock(name) == nil {
 		go func() {
 			defer g.unlock(name)
 			if failed := g.initialize(name); failed.Code != 0 && g.ctx.Err() == nil {
-				g.groups.options.Log.Warn("failed to initialize share partitions; the next heartbeat retries", "group", name, "error", failed.Reason())
+				g.groups.options.Log.Warn("failed to initialize share partitions; the next heartbeat retries",
+					"group", name, "error", failed.Reason())
 			}
 		}()
 	}
@@ -172,7 +174,9 @@ func (g *ShareGroups) Describe(name string) (kmsg.ShareGroupDescribeResponseGrou
 }
 
 // AlterOffsets sets start offsets of an empty share group and discards the delivery state of those partitions.
-func (g *ShareGroups) AlterOffsets(ctx context.Context, name string, offsets map[group.SharePartition]int64) (map[group.SharePartition]share.Result, group.Refusal) {
+func (g *ShareGroups) AlterOffsets(
+	ctx context.Context, name string, offsets map[group.SharePartition]int64,
+) (map[group.SharePartition]share.Result, group.Refusal) {
 	results := map[group.SharePartition]share.Result{}
 	return results, g.exclusively(ctx, name, func() group.Refusal {
 		work := runShareStep(g.groups, name, (*sharegroup.Groups).BeginAlter, slices.Collect(maps.Keys(offsets)))
@@ -192,10 +196,13 @@ func (g *ShareGroups) AlterOffsets(ctx context.Context, name string, offsets map
 }
 
 // DeleteOffsets deletes an empty share group's state for topics. Topics that had no state have no result.
-func (g *ShareGroups) DeleteOffsets(ctx context.Context, name string, topics map[string]bool) (results map[kmeta.UUID]share.Result, refused group.Refusal) {
+func (g *ShareGroups) DeleteOffsets(
+	ctx context.Context, name string, topics map[string]bool,
+) (results map[kmeta.UUID]share.Result, refused group.Refusal) {
 	refused = g.exclusively(ctx, name, func() group.Refusal {
 		var work sharegroup.Work
-		if work, results = g.deleteState(name, func(topic string) bool { return topics[topic] }); work.Code != 0 {
+		work, results = g.deleteState(name, func(topic string) bool { return topics[topic] })
+		if work.Code != 0 {
 			return work.Refusal
 		}
 		done := slices.DeleteFunc(work.Partitions, func(p group.SharePartition) bool { return results[p.TopicID].Code != 0 })
@@ -223,7 +230,8 @@ func (g *ShareGroups) deleteState(name string, chosen func(topic string) bool) (
 func (g *ShareGroups) DeleteGroup(ctx context.Context, name string) int16 {
 	return g.exclusively(ctx, name, func() group.Refusal {
 		work, results := g.deleteState(name, func(string) bool { return true })
-		if otherType := work.Code == kerr.GroupIDNotFound.Code || work.Code == kerr.InvalidGroupID.Code; work.Code != 0 && !otherType {
+		otherType := work.Code == kerr.GroupIDNotFound.Code || work.Code == kerr.InvalidGroupID.Code
+		if work.Code != 0 && !otherType {
 			return work.Refusal
 		}
 		for _, r := range results {

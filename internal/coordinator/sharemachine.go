@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 )
 
-// A shareMachine is a share.Shard as shards run it, with the timers that keep its log short.
+// A shareMachine adapts a share.Shard to the machine interface, and has the timers that keep its log short.
 type shareMachine struct {
 	*share.Shard
 	shard *shard[*shareMachine]
@@ -50,7 +50,9 @@ func (m *shareMachine) tick(now time.Time) effect {
 	m.pruneAt = now.Add(m.pruneInterval)
 	return effect{then: func(err error) {
 		s := m.shard
-		first, end, log := replica.Offset(m.FirstNeeded()), s.position(), s.replica.Log()
+		first := replica.Offset(m.FirstNeeded())
+		end := s.position()
+		log := s.replica.Log()
 		if err != nil || log == nil || first <= log.StartOffset() {
 			return
 		}

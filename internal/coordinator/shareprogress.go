@@ -76,9 +76,10 @@ func (g *ShareGroups) HighWatermarks(ctx context.Context, partitions []group.Sha
 		}
 		seen[p] = true
 		if leader, _ := leaderOf(img, t.Name, p.Partition); leader != o.NodeID {
-			remote[leader] = append(remote[leader], kmsg.ListOffsetsRequestTopic{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-				{Partition: p.Partition, CurrentLeaderEpoch: -1, Timestamp: -1},
-			}})
+			remote[leader] = append(remote[leader],
+				kmsg.ListOffsetsRequestTopic{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+					{Partition: p.Partition, CurrentLeaderEpoch: -1, Timestamp: -1},
+				}})
 		} else if r := o.Replicas.Partition(t.Name, p.Partition); r != nil && r.CheckLeader(-1) == nil && r.HighWatermarkCurrent() {
 			ends[p] = int64(r.HighWatermark())
 		}
@@ -86,7 +87,8 @@ func (g *ShareGroups) HighWatermarks(ctx context.Context, partitions []group.Sha
 	for leader, topics := range remote {
 		req := kmsg.NewPtrListOffsetsRequest()
 		req.ReplicaID, req.Topics = -1, topics
-		resp, err := requestLeader[*kmsg.ListOffsetsResponse](ctx, o, shareStateTimeout, leader, topics[0].Topic, topics[0].Partitions[0].Partition, req)
+		resp, err := requestLeader[*kmsg.ListOffsetsResponse](ctx, o, shareStateTimeout, leader, topics[0].Topic,
+			topics[0].Partitions[0].Partition, req)
 		if err != nil {
 			o.Log.Debug("failed to get offsets for share group lag", "broker", leader, "error", err)
 			continue

@@ -136,7 +136,8 @@ func (c *ShareStates) Do(ctx context.Context, op share.Op, requests ...share.Req
 			}
 		}
 		sending.Wait()
-		if !slices.ContainsFunc(results, unanswered) || time.Now().After(deadline) || c.shards.ctx.Err() != nil || !sleep(ctx, backoff(attempt)) {
+		if !slices.ContainsFunc(results, unanswered) || time.Now().After(deadline) || c.shards.ctx.Err() != nil ||
+			!sleep(ctx, backoff(attempt)) {
 			return results
 		}
 	}
@@ -158,7 +159,8 @@ func (c *ShareStates) send(ctx context.Context, deadline time.Time, leader int32
 		return c.Serve(op, requests)
 	}
 	first := requests[0].Key
-	resp, err := requestLeader[kmsg.Response](ctx, &c.options, time.Until(deadline), leader, ShareStateTopic, c.partitionFor(first), share.EncodeRequest(op, requests))
+	resp, err := requestLeader[kmsg.Response](ctx, &c.options, time.Until(deadline), leader, ShareStateTopic,
+		c.partitionFor(first), share.EncodeRequest(op, requests))
 	missing := share.Failed(kerr.CoordinatorNotAvailable)
 	if err != nil {
 		missing.Message = new("The share coordinator is not available: " + err.Error())

@@ -29,7 +29,8 @@ func PartitionFor(t *metadata.Topic, key string) int32 {
 	return javaHash(key) % int32(len(t.Partitions))
 }
 
-// javaHash is the absolute value of Java's hash of a string, which counts UTF-16 units; of the one number that has none, 0.
+// javaHash is the absolute value of Java's String.hashCode, which hashes UTF-16 code units. math.MinInt32 has no absolute
+// value, and gives 0.
 func javaHash(s string) int32 {
 	var h int32
 	for _, r := range s {
@@ -46,7 +47,7 @@ func javaHash(s string) int32 {
 	return max(h, -h)
 }
 
-// TopicSpec is what a coordinator's topic is created with.
+// TopicSpec returns the partition count, replication factor and configs with which a coordinator's topic is created.
 func TopicSpec(topic string, settings config.Layers) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic = topic

@@ -52,7 +52,8 @@ func StartTransactions(o Options, groups *Groups, allocate func(context.Context)
 		NewProducerID: func() int64 { id, _ := t.NewProducerID(t.shards.ctx); return id },
 		HighestEpoch:  t.highestEpoch,
 		OnEvent: func(e txn.Event) {
-			log.Info("transaction "+string(e.Kind), "transactional id", e.TransactionalID, "producer", e.ProducerID, "epoch", e.ProducerEpoch, "cause", e.Cause)
+			log.Info("transaction "+string(e.Kind),
+				"transactional id", e.TransactionalID, "producer", e.ProducerID, "epoch", e.ProducerEpoch, "cause", e.Cause)
 		},
 	}
 	t.shards = &shards[*txnMachine]{
@@ -89,17 +90,21 @@ func (t *Transactions) Close() {
 	t.shards.close()
 }
 
-// onTxn lets an event happen at the coordinator of a transactional id. Events of transactions are answered soon, so no request's end is waited for.
-func onTxn[T any](t *Transactions, id string, decide func(m *txnMachine, now time.Time, reply func(T)) txn.Effect) (answer T, code *kerr.Error) {
+// onTxn runs an event on the shard of a transactional id. Such events are answered promptly, so it takes no request context.
+func onTxn[T any](
+	t *Transactions, id string, decide func(m *txnMachine, now time.Time, reply func(T)) txn.Effect,
+) (answer T, code *kerr.Error) {
 	return execute(context.Background(), t.shards, t.partitionFor(id), func(m *txnMachine, now time.Time, reply func(T)) effect {
 		return m.effect(decide(m, now, reply))
 	})
 }
 
-// AddPartitions makes partitions part of a transaction. While the producer's last one still ends it waits for that, as long as
-// add.partitions.to.txn.retry.backoff.max.ms allows, which spares clients their own pauses. before, if not nil, is called before each
-// operation: leave to open a transaction that was got before the last one's marker is worth nothing after it.
-func (t *Transactions) AddPartitions(ctx context.Context, p txn.Producer, partitions []kmeta.TxnPartitions, version int16, before func()) int16 {
+// AddPartitions adds partitions to a transaction. If the producer's previous transaction is still ending, it waits for up to
+// add.partitions.to.txn.retry.backoff.max.ms, which spares clients their own backoff. before, if not nil, is called before
+// each attempt, because the previous transaction's marker revokes a verification that was begun earlier.
+func (t *Transactions) AddPartitions(
+	ctx context.Context, p txn.Producer, partitions []kmeta.TxnPartitions, version int16, before func(),
+) int16 {
 	for tp := range eachPartition(partitions) { // a new transaction must not adopt the records of a hanging one
 		if t.recovery.active.Load() && t.Recovering(ctx, t.options.Replicas.Partition(tp.Topic, tp.Partition), p.ID) {
 			return kerr.ConcurrentTransactions.Code
@@ -119,7 +124,7 @@ func (t *Transactions) AddPartitions(ctx context.Context, p txn.Producer, partit
 	})
 }
 
-// retryConcurrent tries again what a transaction that is being ended stands in the way of.
+// retryConcurrent repeats try while it returns CONCURRENT_TRANSACTIONS, for at most retryMax.
 func (t *Transactions) retryConcurrent(ctx context.Context, id string, try func() int16) int16 {
 	var deadline time.Time
 	for {
@@ -137,7 +142,8 @@ func (t *Transactions) retryConcurrent(ctx context.Context, id string, try func(
 	}
 }
 
-// VerifyPartitions asks whether partitions are part of a producer's open transaction. The codes are those of the partitions, in order.
+// VerifyPartitions checks whether partitions are part of a producer's open transaction. It returns a code for each partition,
+// in order, or else one code for the whole request.
 func (t *Transactions) VerifyPartitions(p txn.Producer, partitions []kmeta.TxnPartitions) ([]int16, int16) {
 	answer, err := onTxn(t, p.TransactionalID, func(m *txnMachine, now time.Time, reply func([]int16)) txn.Effect {
 		return txn.Effect{Then: func(error) {
@@ -219,7 +225,7 @@ func (t *Transactions) Describe(id string) txn.Description {
 }
 
 // List lists the transactional ids that this broker coordinates. tags are the request's unknown tagged fields, by which another
-// broker can demand a complete list of certain partitions. With an error, it then still gets what the other partitions have.
+// broker can demand a complete list of certain partitions. If one of those fails, the others are returned with the error.
 func (t *Transactions) List(f txn.Filter, tags *kmsg.Tags) ([]txn.Listed, *kerr.Error) {
 	list := func(m *txnMachine, now time.Time) []txn.Listed { return m.List(now, f) }
 	if epochs := tagValue(tags, private.EpochsTag); epochs != nil {

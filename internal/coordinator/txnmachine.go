@@ -7,16 +7,16 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A txnMachine is a txn.Shard as shards run it.
+// A txnMachine adapts a txn.Shard to the machine interface.
 type txnMachine struct {
 	*txn.Shard
-	records []coordRecord // scratch
+	records []coordRecord // reused for the records of each effect
 }
 
 func (m *txnMachine) replay(e *coordEntry) error {
 	return m.Replay(txn.Record{Key: e.key, Value: e.value})
 }
-func (*txnMachine) replayMarker(int64, int16, bool)    {} // nobody writes into this log within a transaction
+func (*txnMachine) replayMarker(int64, int16, bool)    {} // this log has no transactional batches
 func (m *txnMachine) loaded(now time.Time)             { m.Loaded(now) }
 func (m *txnMachine) unload()                          { m.Unload() }
 func (*txnMachine) onImage(time.Time, *metadata.Delta) {}

@@ -33,7 +33,7 @@ func (t *Transactions) TxnOffsetCommit(ctx context.Context, r *kmsg.TxnOffsetCom
 	if code != 0 {
 		return nil, code
 	}
-	resp, err := execute(context.Background(), t.groups.shards, partition, func(m *groupMachine, now time.Time, reply func(*kmsg.TxnOffsetCommitResponse)) effect {
+	commit := func(m *groupMachine, now time.Time, reply func(*kmsg.TxnOffsetCommitResponse)) effect {
 		// Markers for this partition are events of the same shard, so none comes between this check and the append.
 		switch p := t.options.Replicas.Partition(OffsetsTopic, partition); {
 		case v == nil:
@@ -47,13 +47,17 @@ func (t *Transactions) TxnOffsetCommit(ctx context.Context, r *kmsg.TxnOffsetCom
 			return effect{}
 		}
 		return m.effect(m.TxnOffsetCommit(now, r, reply))
-	})
+	}
+	resp, err := execute(context.Background(), t.groups.shards, partition, commit)
 	return resp, codeOr(code, err)
 }
 
-// verifyOffsets asks the transaction's coordinator whether the group's offsets may be written within it, unless they were already, and
-// with transactions v2 makes them part of it. The verification is nil where it is switched off.
-func (t *Transactions) verifyOffsets(ctx context.Context, partition int32, m *kmsg.TxnOffsetCommitRequest) (*storage.Verification, *storage.Log, int16) {
+// verifyOffsets asks the transaction coordinator whether the offsets partition is part of the transaction, unless the
+// transaction is already open there. With transaction version 2 it adds the partition instead. The returned verification is
+// nil if verification is disabled.
+func (t *Transactions) verifyOffsets(
+	ctx context.Context, partition int32, m *kmsg.TxnOffsetCommitRequest,
+) (*storage.Verification, *storage.Log, int16) {
 	if partition < 0 {
 		return nil, nil, kerr.CoordinatorNotAvailable.Code
 	}
@@ -82,7 +86,7 @@ func (t *Transactions) verifyOffsets(ctx context.Context, partition int32, m *km
 	switch code {
 	case 0:
 	case kerr.ConcurrentTransactions.Code, kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotCoordinator.Code:
-		if code == kerr.NotCoordinator.Code { // of the transaction: the client asked the right one of the group
+		if code == kerr.NotCoordinator.Code { // this concerns the transaction coordinator; the client did reach the group's
 			code = kerr.CoordinatorNotAvailable.Code
 		}
 	default:

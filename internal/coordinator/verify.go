@@ -13,7 +13,7 @@ import (
 )
 
 // VerifyWrite asks a producer's coordinator, on whichever broker it runs, whether partitions belong to its transaction, or with
-// add set, adds them. It returns a code for each partition, in order. renew is AddPartitions's before.
+// add set, adds them. It returns a code for each partition, in order. renew is passed to AddPartitions as before.
 func (t *Transactions) VerifyWrite(ctx context.Context, p txn.Producer, partitions []kmeta.TxnPartitions, add bool, renew func()) []int16 {
 	var each []int16
 	var all int16
@@ -34,8 +34,12 @@ func (t *Transactions) VerifyWrite(ctx context.Context, p txn.Producer, partitio
 }
 
 // verifyAt is VerifyWrite for a coordinator on another broker.
-func (t *Transactions) verifyAt(ctx context.Context, leader int32, p txn.Producer, partitions []kmeta.TxnPartitions, add bool) (each []int16) {
-	one := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: p.TransactionalID, ProducerID: p.ID, ProducerEpoch: p.Epoch, VerifyOnly: !add}
+func (t *Transactions) verifyAt(
+	ctx context.Context, leader int32, p txn.Producer, partitions []kmeta.TxnPartitions, add bool,
+) (each []int16) {
+	one := kmsg.AddPartitionsToTxnRequestTransaction{
+		TransactionalID: p.TransactionalID, ProducerID: p.ID, ProducerEpoch: p.Epoch, VerifyOnly: !add,
+	}
 	for _, topic := range partitions {
 		one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: topic.Topic, Partitions: topic.PartitionIDs})
 	}

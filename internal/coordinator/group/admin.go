@@ -13,10 +13,12 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 )
 
-// DescribeGroup describes a classic group for DescribeGroups, versions 0-6: before v6 a group that is not known is "Dead" and no
-// error. AuthorizedOperations are the caller's to fill in.
+// DescribeGroup describes a classic group for DescribeGroups v0-6. Before v6, an unknown group has the state "Dead" and no
+// error. The caller fills in AuthorizedOperations.
 func (s *Shard) DescribeGroup(_ time.Time, name string, version int16) kmsg.DescribeGroupsResponseGroup {
-	d := kmsg.DescribeGroupsResponseGroup{Group: name, State: "Dead", Members: []kmsg.DescribeGroupsResponseGroupMember{}, AuthorizedOperations: -1 << 31}
+	d := kmsg.DescribeGroupsResponseGroup{
+		Group: name, State: "Dead", Members: []kmsg.DescribeGroupsResponseGroupMember{}, AuthorizedOperations: -1 << 31,
+	}
 	g := s.groups[name]
 	if g == nil || g.other != nil {
 		if version >= 6 {
@@ -34,11 +36,13 @@ func (s *Shard) DescribeGroup(_ time.Time, name string, version int16) kmsg.Desc
 	return d
 }
 
-// ListGroups lists the groups that the filters let through, by name: versions 0-5, v4 filters by state, v5 by type. Filters
-// take no heed of case.
+// ListGroups lists the groups that match the filters, sorted by name, for ListGroups v0-5. v4 filters by state and v5 by type.
+// Filters ignore case.
 func (s *Shard) ListGroups(now time.Time, req *kmsg.ListGroupsRequest) []kmsg.ListGroupsResponseGroup {
 	passes := func(filter []string, is string) bool {
-		return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.ReplaceAll(f, "_", ""), is) })
+		return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool {
+			return strings.EqualFold(strings.ReplaceAll(f, "_", ""), is)
+		})
 	}
 	var list []kmsg.ListGroupsResponseGroup
 	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
@@ -53,7 +57,7 @@ func (s *Shard) ListGroups(now time.Time, req *kmsg.ListGroupsRequest) []kmsg.Li
 	return list
 }
 
-// DeleteGroup deletes a group that is empty, and its offsets, those of open transactions too.
+// DeleteGroup deletes an empty group and its offsets, including the pending offsets of open transactions.
 func (s *Shard) DeleteGroup(_ time.Time, name string, reply func(code int16)) Effect {
 	refuse := func(code int16) Effect { return Effect{Then: func(error) { reply(code) }} }
 	g := s.groups[name]

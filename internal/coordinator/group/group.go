@@ -10,12 +10,12 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// A group is all that one group id stands for. Between events it has at most one of classic and other. With neither, it holds
+// A group is all state of one group id. Between events it has at most one of classic and other. With neither, it holds
 // the offsets of clients that commit without being members.
 type group struct {
 	s *Shard
 
-	// A classic group exists before its record does, so it stands beside the group that the record's batch deletes.
+	// A classic group exists before its record does, so it briefly coexists with the group that the record's batch deletes.
 	classic *classic.Group
 	other   core.Group // a consumer, share or streams group, which only replay sets
 
@@ -93,7 +93,7 @@ func (g *group) loaded(now time.Time) {
 	g.s.env.Arm(&g.cleanup, next)
 }
 
-// keepOrForget takes a group of which nothing is left out of the shard.
+// keepOrForget removes the group from the shard if it has no record, no protocol and no offsets.
 func (g *group) keepOrForget() {
 	if g.inLog || g.members() != nil || !g.offsets.Empty() {
 		return
@@ -138,7 +138,7 @@ func (g *group) clean(now time.Time) Effect {
 	return Effect{Records: recs, Then: func(err error) {
 		switch {
 		case err != nil:
-			env.Arm(&g.cleanup, now.Add(g.s.config.Offsets.CheckInterval)) // at once, it would fail again
+			env.Arm(&g.cleanup, now.Add(g.s.config.Offsets.CheckInterval)) // an immediate retry would fail again
 			return
 		case orphans > 0:
 			env.Emit(Event{Group: g.name(), Kind: core.EventExpired, Cause: "topics were deleted", Count: expired})

@@ -50,7 +50,8 @@ func (s *Shard) checkInvariants() {
 		if invariants.Enabled && cheap && w.group == nil && w.checks%watchEvery == 0 {
 			w.group, w.state = g, g.dump(true)
 		}
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			return
 		}
 	}

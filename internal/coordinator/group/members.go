@@ -25,8 +25,9 @@ func (s *Shard) server(name string) classic.Server {
 	return nil
 }
 
-// JoinGroup lets a member into a classic or consumer group: versions 0-9. v1 has a rebalance timeout, which is the session's before;
-// from v4 on a dynamic member first gets an id to join with; v5 has static members; v9 lets a static leader keep its assignment.
+// JoinGroup adds a member to a classic or consumer group, for JoinGroup v0-9. v1 adds the rebalance timeout, which is the session
+// timeout before. From v4 on, a dynamic member first gets a member id to join with. v5 adds static members. v9 lets a static
+// leader skip the assignment.
 func (s *Shard) JoinGroup(now time.Time, client Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) Effect {
 	refuse := func(code int16) Effect { return classic.RefuseJoin(req, code, req.MemberID, reply) }
 	if code := s.classics.CheckJoin(client, req); code != 0 {
@@ -43,7 +44,7 @@ func (s *Shard) JoinGroup(now time.Time, client Client, req *kmsg.JoinGroupReque
 	case req.ProtocolType == "" || len(req.Protocols) == 0:
 		return refuse(kerr.InconsistentGroupProtocol.Code)
 	}
-	// A group is in the log before anybody is told of it.
+	// A new group is written to the log before any client learns of it.
 	g = s.groupOf(strings.Clone(req.Group))
 	var recs []Record
 	if g.other != nil { // an empty streams group, whose offsets stay
@@ -111,7 +112,8 @@ func (s *Shard) LeaveGroup(now time.Time, req *kmsg.LeaveGroupRequest, reply fun
 		resp.ErrorCode = noServer(req.Group)
 	default:
 		for _, l := range req.Members {
-			resp.Members = append(resp.Members, kmsg.LeaveGroupResponseMember{MemberID: l.MemberID, InstanceID: l.InstanceID, ErrorCode: kerr.UnknownMemberID.Code})
+			resp.Members = append(resp.Members,
+				kmsg.LeaveGroupResponseMember{MemberID: l.MemberID, InstanceID: l.InstanceID, ErrorCode: kerr.UnknownMemberID.Code})
 		}
 	}
 	then := e.Then
@@ -128,7 +130,9 @@ func (s *Shard) LeaveGroup(now time.Time, req *kmsg.LeaveGroupRequest, reply fun
 }
 
 // ConsumerGroupHeartbeat joins, reconciles or leaves a consumer group. It may convert a classic group.
-func (s *Shard) ConsumerGroupHeartbeat(now time.Time, client Client, req *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) Effect {
+func (s *Shard) ConsumerGroupHeartbeat(
+	now time.Time, client Client, req *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse),
+) Effect {
 	g := s.groups[req.Group]
 	return s.consumers.Heartbeat(now, client, req, g != nil && g.inLog, reply)
 }
@@ -139,7 +143,7 @@ func (s *Shard) Reads(name string, client Client, topic string, partition int32)
 	return m != nil && m.Reads(client, topic, partition)
 }
 
-// Members is how many members the groups have, with those whose join is awaited.
+// Members counts the members of all groups, including those whose join is pending.
 func (s *Shard) Members() (n int) {
 	for _, g := range s.groups {
 		if m := g.members(); m != nil {

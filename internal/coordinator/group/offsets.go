@@ -21,7 +21,10 @@ func (s *Shard) OffsetCommit(now time.Time, c *offsets.Commit, reply func(*kmsg.
 
 // TxnOffsetCommit is OffsetCommit within a transaction.
 func (s *Shard) TxnOffsetCommit(now time.Time, req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) Effect {
-	by := core.Committer{MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.Generation, Version: math.MaxInt16, Transactional: true}
+	by := core.Committer{
+		MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.Generation, Version: math.MaxInt16,
+		Transactional: true,
+	}
 	by.OldCodes = req.Version < 6
 	return s.offsets.TxnCommit(now, req, s.mayCommit(now, req.Group, by), reply)
 }
@@ -47,8 +50,10 @@ func (s *Shard) mayCommit(now time.Time, name string, by core.Committer) core.Pe
 	return core.Permission{Code: kerr.UnknownMemberID.Code}
 }
 
-// OffsetFetch answers for one group, versions 1-10; requests before version 8 are put into the form of one group. v9 checks the member.
-func (s *Shard) OffsetFetch(_ time.Time, req *kmsg.OffsetFetchRequestGroup, version int16, requireStable bool) kmsg.OffsetFetchResponseGroup {
+// OffsetFetch answers OffsetFetch v1-10 for one group. The caller converts requests before v8 to this form. v9 checks the member.
+func (s *Shard) OffsetFetch(
+	_ time.Time, req *kmsg.OffsetFetchRequestGroup, version int16, requireStable bool,
+) kmsg.OffsetFetchResponseGroup {
 	g := s.groups[req.Group]
 	if g == nil {
 		return s.offsets.Fetch(nil, req, version, requireStable)
@@ -61,7 +66,7 @@ func (s *Shard) OffsetFetch(_ time.Time, req *kmsg.OffsetFetchRequestGroup, vers
 	return s.offsets.Fetch(&g.offsets, req, version, requireStable)
 }
 
-// OffsetDelete deletes offsets of topics that no member reads: version 0. A group with members that are no consumers keeps all.
+// OffsetDelete deletes offsets of topics that no member subscribes to. It refuses an active group whose members are not consumers.
 func (s *Shard) OffsetDelete(_ time.Time, req *kmsg.OffsetDeleteRequest, reply func(*kmsg.OffsetDeleteResponse)) Effect {
 	resp := &kmsg.OffsetDeleteResponse{}
 	var recs []Record

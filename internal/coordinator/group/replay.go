@@ -7,7 +7,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// A ReplayError means a record that cannot be understood: the groups of the partition cannot be known.
+// A ReplayError reports a record that cannot be decoded, so the state of the partition's groups may be incomplete.
 type ReplayError struct {
 	Offset int64
 	Err    error
@@ -17,8 +17,8 @@ func (e *ReplayError) Error() string { return fmt.Sprintf("offset %d: %v", e.Off
 
 func (e *ReplayError) Unwrap() error { return e.Err }
 
-// Replay applies one committed record, of which nothing is kept. A record of a type that is not known is skipped, as Kafka does; the error is a
-// *ReplayError of damaged bytes.
+// Replay applies one record and keeps no reference to it. It skips records of unknown types, as Kafka does. A damaged record
+// gives a *ReplayError.
 func (s *Shard) Replay(e *Entry) error {
 	if err := s.replay(e); err != nil {
 		return &ReplayError{e.Offset, err}

@@ -32,14 +32,14 @@ type (
 // EventBeyondEnd reports committed offsets beyond the log end offset.
 const EventBeyondEnd = core.EventBeyondEnd
 
-// Options are what a Shard needs of its surroundings.
+// Options configure a Shard.
 type Options struct {
 	Config Config
-	// Image is the cluster as of now. Never nil.
+	// Image returns the current metadata, which is never nil.
 	Image func() *metadata.Image
-	// OnEvent hears what happens to groups; nil: nobody listens. It must not call the Shard.
+	// OnEvent receives the groups' events, and may be nil. It must not call the Shard.
 	OnEvent func(Event)
-	// NewID draws the random part of member ids; nil: kmeta.RandomUUID.
+	// NewID returns the random part of a member id. Nil means kmeta.RandomUUID.
 	NewID func() kmeta.UUID
 }
 
@@ -57,11 +57,11 @@ type Shard struct {
 	config  Config
 	loaded  bool
 	groups  map[string]*group
-	recent  *group // one of groups, or nil: of the offset that was replayed last
+	recent  *group // the group of the last replayed offset, or nil
 	watched watched
 }
 
-// NewShard returns one that is to be loaded.
+// NewShard returns an empty Shard. The caller replays the log and then calls Loaded.
 func NewShard(o Options) *Shard {
 	if o.NewID == nil {
 		o.NewID = kmeta.RandomUUID
@@ -91,8 +91,8 @@ func (s *Shard) Loaded(now time.Time) {
 	}
 }
 
-// Unload answers everything that waits with NOT_COORDINATOR. Effects whose records were under way still want their Then, with an
-// error.
+// Unload answers all held requests with NOT_COORDINATOR. The caller must still call Then, with an error, for Effects whose
+// records were being appended.
 func (s *Shard) Unload() {
 	for _, g := range s.groups {
 		if g.classic != nil {
@@ -103,7 +103,7 @@ func (s *Shard) Unload() {
 	s.loaded = false
 }
 
-// Tick does what one timer that is due asks for; the zero Effect if none is.
+// Tick fires one timer that is due. It returns the zero Effect if there is none.
 func (s *Shard) Tick(now time.Time) Effect {
 	t := s.env.Expired(now)
 	if t == nil {
@@ -112,7 +112,7 @@ func (s *Shard) Tick(now time.Time) Effect {
 	return t.Fire(now)
 }
 
-// NextTimer is when Tick has something to do. It may be early, never late.
+// NextTimer returns when Tick must next be called. It may be early, never late.
 func (s *Shard) NextTimer() (time.Time, bool) {
 	if invariants.Enabled { // callers ask after each event
 		s.checkInvariants()
@@ -120,7 +120,7 @@ func (s *Shard) NextTimer() (time.Time, bool) {
 	return s.env.NextDue()
 }
 
-// OnImage hears of a new image: what is to be done because of it, NextTimer and Tick say.
+// OnImage applies a metadata change. Any records that this requires come from a later Tick.
 func (s *Shard) OnImage(now time.Time, d *metadata.Delta) {
 	s.watched.forget()
 	for _, g := range s.groups {

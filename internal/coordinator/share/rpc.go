@@ -44,7 +44,8 @@ func EncodeRequest(op Op, requests []Request) kmsg.Request {
 			for _, i := range indexes {
 				r := requests[i]
 				t.Partitions = append(t.Partitions, kmsg.WriteShareGroupStateRequestTopicPartition{
-					Partition: r.Partition, StateEpoch: r.StateEpoch, LeaderEpoch: r.LeaderEpoch, StartOffset: r.StartOffset, DeliveryCompleteCount: r.Complete,
+					Partition: r.Partition, StateEpoch: r.StateEpoch, LeaderEpoch: r.LeaderEpoch,
+					StartOffset: r.StartOffset, DeliveryCompleteCount: r.Complete,
 					StateBatches: encodeBatches[kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch](r.Batches),
 				})
 			}
@@ -88,7 +89,9 @@ func DecodeRequest(m kmsg.Request) (op Op, requests []Request) {
 		op = Initialize
 		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
-				requests = append(requests, Request{Key{m.GroupID, t.TopicID, p.Partition}, State{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}})
+				requests = append(requests, Request{
+					Key{m.GroupID, t.TopicID, p.Partition}, State{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset},
+				})
 			}
 		}
 	case *kmsg.ReadShareGroupStateRequest:
@@ -103,7 +106,8 @@ func DecodeRequest(m kmsg.Request) (op Op, requests []Request) {
 		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
 				requests = append(requests, Request{Key{m.GroupID, t.TopicID, p.Partition}, State{
-					StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, StartOffset: p.StartOffset, Complete: p.DeliveryCompleteCount, Batches: decodeBatches(p.StateBatches),
+					StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, StartOffset: p.StartOffset,
+					Complete: p.DeliveryCompleteCount, Batches: decodeBatches(p.StateBatches),
 				}})
 			}
 		}
@@ -240,7 +244,10 @@ type wireBatch interface {
 
 func encodeBatches[W wireBatch](batches []Batch) (out []W) {
 	for _, b := range batches {
-		out = append(out, W{FirstOffset: b.FirstOffset, LastOffset: b.LastOffset, DeliveryState: b.DeliveryState, DeliveryCount: b.DeliveryCount})
+		out = append(out, W{
+			FirstOffset: b.FirstOffset, LastOffset: b.LastOffset, DeliveryState: b.DeliveryState,
+			DeliveryCount: b.DeliveryCount,
+		})
 	}
 	return out
 }
@@ -248,7 +255,10 @@ func encodeBatches[W wireBatch](batches []Batch) (out []W) {
 func decodeBatches[W wireBatch](batches []W) (out []Batch) {
 	for _, w := range batches {
 		b := writtenBatch(w)
-		out = append(out, Batch{FirstOffset: b.FirstOffset, LastOffset: b.LastOffset, DeliveryState: b.DeliveryState, DeliveryCount: b.DeliveryCount})
+		out = append(out, Batch{
+			FirstOffset: b.FirstOffset, LastOffset: b.LastOffset, DeliveryState: b.DeliveryState,
+			DeliveryCount: b.DeliveryCount,
+		})
 	}
 	return out
 }

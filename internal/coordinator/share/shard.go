@@ -74,13 +74,16 @@ func (s *Shard) Replay(offset int64, r Record) error {
 			e = &entry{State: State{StartOffset: Unset}, snapshotEpoch: v.SnapshotEpoch, snapshotOffset: offset, partial: true}
 			s.entries[key] = e
 		}
-		e.State = e.updated(State{LeaderEpoch: v.LeaderEpoch, StartOffset: v.StartOffset, Complete: v.DeliveryCompleteCount, Batches: v.StateBatches})
+		e.State = e.updated(State{
+			LeaderEpoch: v.LeaderEpoch, StartOffset: v.StartOffset, Complete: v.DeliveryCompleteCount,
+			Batches: v.StateBatches,
+		})
 		e.updates++
 	}
 	return err
 }
 
-// Decide returns the result of a request, and the records that make it true.
+// Decide returns the result of a request, and the records that must be committed before it is sent.
 func (s *Shard) Decide(now time.Time, op Op, r Request) (Result, []Record) {
 	e := s.entries[r.Key]
 	if invariants.Enabled && e != nil {

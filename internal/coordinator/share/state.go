@@ -113,7 +113,8 @@ func Merge(start int64, lists ...[]Batch) []Batch {
 			open, all = append(open, all[0]), all[1:]
 		}
 		b := slices.MaxFunc(open, compareProgress)
-		if b.FirstOffset = at; len(all) > 0 {
+		b.FirstOffset = at
+		if len(all) > 0 {
 			b.LastOffset = min(b.LastOffset, all[0].FirstOffset-1)
 		}
 		if n := len(out) - 1; n >= 0 && out[n].LastOffset+1 == at && compareProgress(out[n], b) == 0 {

@@ -2,25 +2,25 @@ package txn
 
 import "time"
 
-// An End is an EndTxn.
+// An End is an EndTxn request.
 type End struct {
 	Producer
 	Commit  bool
-	Version int16 // of the client's protocol: V0, or V2, where the epoch rises with each transaction
+	Version int16 // the client's transaction version: V0, or V2, where the epoch rises with each transaction
 }
 
-// An Ended is the answer.
+// An Ended is the response to an End.
 type Ended struct {
 	Code int16
-	// With V2, what the producer goes on with; else, and unless Code is 0, -1.
+	// ProducerID and ProducerEpoch are what the producer uses next. They are -1 before V2 and after an error.
 	ProducerID    int64
 	ProducerEpoch int16
-	// NeedsID: nothing was done, and the event is to be tried again with a producer id at hand that nobody has had.
+	// NeedsID means that nothing was done, and that the caller must repeat the call with an unused producer id.
 	NeedsID bool
 }
 
-// EndTxn decides the producer's transaction. The answer comes when the decision is committed; markers follow.
-// freshID is an unused producer id, which V2 needs when epochs have run out; -1: none is at hand.
+// EndTxn commits or aborts the producer's transaction. It replies when the decision is committed; the markers follow.
+// freshID is an unused producer id or -1. V2 needs one when the producer's epochs are exhausted.
 func (s *Shard) EndTxn(now time.Time, req End, freshID int64, reply func(Ended)) Effect {
 	fail := func(code int16) Effect {
 		return answer(func() { reply(Ended{Code: code, ProducerID: noProducer, ProducerEpoch: noEpoch}) })
@@ -33,23 +33,24 @@ func (s *Shard) EndTxn(now time.Time, req End, freshID int64, reply func(Ended))
 		return fail(codeInvalidMapping)
 	}
 	v2 := req.Version >= V2
-	// With V2 the state alone does not tell an EndTxn that comes again from the next one: the epoch does.
-	again, current := false, req.Epoch == t.epoch
+	// With V2, only the epoch distinguishes a retried EndTxn from that of the next transaction.
+	isRetry, current := false, req.Epoch == t.epoch
 	if v2 {
-		again = req.ID == t.producerID && int32(req.Epoch)+1 == int32(t.epoch) ||
-			req.ID == t.previousID && req.Epoch == exhausted && t.epoch == 0 // it got another producer id
+		epochBumped := req.ID == t.producerID && int32(req.Epoch)+1 == int32(t.epoch)
+		idReplaced := req.ID == t.previousID && req.Epoch == exhausted && t.epoch == 0
+		isRetry = epochBumped || idReplaced
 	}
-	if t.state.prepared() && (v2 || req.ID == t.producerID && current) {
+	if t.state.prepared() && (v2 || (req.ID == t.producerID && current)) {
 		return fail(codeConcurrent) // in Kafka the transition to the complete state is pending for as long as markers are written
 	}
-	if req.ID != t.producerID && !again {
+	if req.ID != t.producerID && !isRetry {
 		return fail(codeInvalidMapping)
 	}
 	switch {
 	case t.fenced(),
 		!v2 && !current,
 		v2 && (t.state == Ongoing || t.state == Empty) && !current,
-		v2 && !current && !again:
+		v2 && !current && !isRetry:
 		return fail(codeProducerFenced)
 	}
 	wanted := CompleteAbort
@@ -58,11 +59,11 @@ func (s *Shard) EndTxn(now time.Time, req End, freshID int64, reply func(Ended))
 	}
 	switch {
 	case t.state == Ongoing:
-	case (again || !v2) && t.state == wanted:
+	case (isRetry || !v2) && t.state == wanted:
 		return answer(func() { reply(t.ended(v2)) })
-	case again || !v2 || req.Commit:
+	case isRetry || !v2 || req.Commit:
 		return fail(codeInvalidTxnState)
-	default: // an abort of a transaction without partitions, of which the coordinator was never told
+	default: // an abort of a transaction that never added a partition, so the coordinator has not seen it begin
 	}
 	state := PrepareAbort
 	if req.Commit {
@@ -124,7 +125,7 @@ func (s *Shard) fence(now time.Time, t *transaction, freshID int64, then func(er
 	return s.prepare(now, t.id, n, last, then)
 }
 
-// prepare is the effect that decides a transaction. Once it is committed, markers are asked for (I3).
+// prepare returns the effect that writes a transaction's decision. Once that is appended, its markers are requested (I3).
 func (s *Shard) prepare(now time.Time, id string, n transit, last int16, then func(error)) Effect {
 	return s.write(now, id, n, last, func(err error) {
 		if err == nil {
@@ -142,7 +143,7 @@ func (t *transaction) markers() Markers {
 	}
 }
 
-// completed is what a prepared transaction becomes. Where the epochs of its producer id have run out it goes on with another.
+// completed returns the state of a prepared transaction after its markers. If its epochs are exhausted, it has a new producer id.
 func (t *transaction) completed(now time.Time) transit {
 	n := t.next(t.state.complete(), now)
 	n.partitions = nil
@@ -152,8 +153,8 @@ func (t *transaction) completed(now time.Time) transit {
 	return n
 }
 
-// MarkersWritten completes the transaction whose markers are all in their logs. Unless reply is told 0, this is to be called again. What
-// no longer stands, since it was completed before, is no error.
+// MarkersWritten completes a transaction after all its markers are written. The caller must retry unless reply gets 0.
+// A transaction that is already complete is not an error.
 func (s *Shard) MarkersWritten(now time.Time, m Markers, reply func(code int16)) Effect {
 	if !s.AwaitsMarkers(m) {
 		return answer(func() { reply(0) })

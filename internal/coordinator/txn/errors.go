@@ -20,7 +20,7 @@ var (
 	codeUnknownServerErr = kerr.UnknownServerError.Code
 )
 
-// codeOf is the code for what went wrong with an append.
+// codeOf returns the error code for the result of an append.
 func codeOf(err error) int16 {
 	if err == nil {
 		return 0

@@ -11,13 +11,13 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// tombstonesMax and tombstonesBytesMax bound the batch that forgets transactional ids.
+// tombstonesMax and tombstonesBytesMax bound one batch of tombstones for expired transactional ids.
 const (
 	tombstonesMax      = 1000
 	tombstonesBytesMax = 256 << 10
 )
 
-// NextTimer is when Tick has something to do. It may be early, never late.
+// NextTimer returns when Tick must next be called. It may be early, never late.
 func (s *Shard) NextTimer() (time.Time, bool) {
 	if invariants.Enabled { // callers ask after each event
 		s.checkUnchanged()
@@ -27,21 +27,21 @@ func (s *Shard) NextTimer() (time.Time, bool) {
 		return time.Time{}, false
 	case len(s.due) > 0:
 		return time.Time{}, true // now
-	case s.nextTidy.Before(s.nextAbort):
-		return s.nextTidy, true
+	case s.nextExpiry.Before(s.nextAbort):
+		return s.nextExpiry, true
 	}
 	return s.nextAbort, true
 }
 
-// Tick does the next thing that time asks for; the zero Effect if there is none, or if it was only to look.
+// Tick runs the periodic checks that are due, and returns the next abort or expiry that they found, or else the zero Effect.
 func (s *Shard) Tick(now time.Time) Effect {
 	if len(s.due) == 0 && s.loaded {
 		if !now.Before(s.nextAbort) {
 			s.nextAbort = now.Add(s.opts.Config.AbortInterval)
 			s.findTimedOut(now)
 		}
-		if !now.Before(s.nextTidy) {
-			s.nextTidy = now.Add(s.opts.Config.ExpiryInterval)
+		if !now.Before(s.nextExpiry) {
+			s.nextExpiry = now.Add(s.opts.Config.ExpiryInterval)
 			s.findExpired(now)
 		}
 	}
@@ -64,8 +64,8 @@ func (t *transaction) expired(now time.Time, after time.Duration) bool {
 	return t.state.idle() && now.Sub(t.updatedAt) >= after
 }
 
-// having are the transactions that match, by id.
-func (s *Shard) having(match func(*transaction) bool) []*transaction {
+// matching returns the transactions that match, sorted by transactional id.
+func (s *Shard) matching(match func(*transaction) bool) []*transaction {
 	var all []*transaction
 	for _, t := range s.ids {
 		if match(t) {
@@ -76,12 +76,12 @@ func (s *Shard) having(match func(*transaction) bool) []*transaction {
 	return all
 }
 
-// findTimedOut sees to it that transactions which are open for too long are aborted.
+// findTimedOut queues an abort for each transaction that has exceeded its timeout.
 func (s *Shard) findTimedOut(now time.Time) {
-	for _, t := range s.having(func(t *transaction) bool { return t.timedOut(now) }) {
+	for _, t := range s.matching(func(t *transaction) bool { return t.timedOut(now) }) {
 		s.due = append(s.due, func(now time.Time) Effect {
 			if s.ids[t.id] != t {
-				return Effect{} // something was done with it meanwhile: the next look tells
+				return Effect{} // it has changed meanwhile, so the next check decides
 			}
 			freshID := noProducer
 			if s.fenceNeedsID(t) {
@@ -91,12 +91,12 @@ func (s *Shard) findTimedOut(now time.Time) {
 			}
 			s.opts.OnEvent(Event{t.id, EventTimedOut, t.producerID, t.epoch,
 				fmt.Sprintf("it was open for %d ms, and its timeout is %d ms", now.Sub(t.startedAt).Milliseconds(), t.timeoutMs)})
-			return s.fence(now, t, freshID, func(error) {}) // if it failed, the next look finds it again
+			return s.fence(now, t, freshID, func(error) {}) // if the append fails, the next check finds it again
 		})
 	}
 }
 
-// findExpired sees to it that transactional ids which nobody uses are forgotten.
+// findExpired queues tombstones for the transactional ids that were unused for transactional.id.expiration.ms.
 func (s *Shard) findExpired(now time.Time) {
 	var found []*transaction
 	bytes := 0
@@ -108,7 +108,7 @@ func (s *Shard) findExpired(now time.Time) {
 		s.due = append(s.due, func(now time.Time) Effect { return s.forget(now, batch) })
 		found, bytes = nil, 0
 	}
-	for _, t := range s.having(func(t *transaction) bool { return t.expired(now, s.opts.Config.Expiration) }) {
+	for _, t := range s.matching(func(t *transaction) bool { return t.expired(now, s.opts.Config.Expiration) }) {
 		if len(found) == tombstonesMax || bytes+len(t.id) > tombstonesBytesMax {
 			flush()
 		}
@@ -126,7 +126,8 @@ func (s *Shard) forget(now time.Time, expired []*transaction) Effect {
 		}
 		e.Records = append(e.Records, Record{Key: kmeta.AppendKey(nil, &kmeta.TransactionLogKey{TransactionalID: t.id})})
 		s.opts.OnEvent(Event{t.id, EventExpired, t.producerID, t.epoch,
-			fmt.Sprintf("it was last used %d ms ago, and transactional.id.expiration.ms is %d", now.Sub(t.updatedAt).Milliseconds(), s.opts.Config.Expiration.Milliseconds())})
+			fmt.Sprintf("it was last used %d ms ago, and transactional.id.expiration.ms is %d",
+				now.Sub(t.updatedAt).Milliseconds(), s.opts.Config.Expiration.Milliseconds())})
 	}
 	return e
 }

@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// An Init is an InitProducerId with a transactional id.
+// An Init is an InitProducerId request with a transactional id.
 type Init struct {
 	TransactionalID string
 	TimeoutMs       int32
-	ProducerID      int64 // of a producer that goes on after an error; -1: it begins
+	ProducerID      int64 // set by a producer that resumes after an error; -1 for a new one
 	ProducerEpoch   int16
 }
 
-// An Initialised is the answer.
+// An Initialised is the response to an Init.
 type Initialised struct {
 	Code          int16
 	ProducerID    int64 // -1 unless Code is 0
 	ProducerEpoch int16
-	// NeedsID: nothing was done, and the event is to be tried again with a producer id at hand that nobody has had.
+	// NeedsID means that nothing was done, and that the caller must repeat the call with an unused producer id.
 	NeedsID bool
 }
 
-// InitProducerID makes a transactional id its caller's: whoever had it before is fenced, and what it left open is aborted,
-// during which callers are told to try again. freshID is an unused producer id; -1: none is at hand.
+// InitProducerID gives a transactional id to the caller and fences the previous producer. An open transaction is aborted first,
+// and callers get CONCURRENT_TRANSACTIONS until that is complete. freshID is an unused producer id or -1.
 func (s *Shard) InitProducerID(now time.Time, req Init, freshID int64, reply func(Initialised)) Effect {
 	fail := func(code int16) Effect {
 		return answer(func() { reply(Initialised{Code: code, ProducerID: noProducer, ProducerEpoch: noEpoch}) })
@@ -49,7 +49,7 @@ func (s *Shard) InitProducerID(now time.Time, req Init, freshID int64, reply fun
 	}
 	t := s.ids[id]
 	if t == nil {
-		// A producer that names its id and epoch has outlived its transactional id here: it begins anew.
+		// If the request has a producer id and epoch, its transactional id is no longer known here, and it is treated as new.
 		if freshID == noProducer {
 			return needsID()
 		}
@@ -61,9 +61,10 @@ func (s *Shard) InitProducerID(now time.Time, req Init, freshID int64, reply fun
 	if t.state.prepared() {
 		return fail(codeConcurrent)
 	}
-	goesOn := req.ProducerID != noProducer
-	// The producer id may be the one before only if its epochs had run out: then the answer that named the new one was lost.
-	if goesOn && req.ProducerID != t.producerID && !(req.ProducerID == t.previousID && req.ProducerEpoch >= exhausted) {
+	resumes := req.ProducerID != noProducer
+	// The previous producer id is accepted only if its epochs were exhausted: the response with the new id was then lost.
+	missedNewID := req.ProducerID == t.previousID && req.ProducerEpoch >= exhausted
+	if resumes && req.ProducerID != t.producerID && !missedNewID {
 		return fail(codeProducerFenced)
 	}
 	if t.state == Ongoing {
@@ -80,17 +81,19 @@ func (s *Shard) InitProducerID(now time.Time, req Init, freshID int64, reply fun
 		})
 	}
 	n := t.next(Empty, now)
-	n.timeoutMs, n.partitions, n.start = req.TimeoutMs, nil, noTimestamp
-	if t.inherited && !goesOn && s.opts.HighestEpoch != nil {
+	n.timeoutMs = req.TimeoutMs
+	n.partitions = nil
+	n.start = noTimestamp
+	if t.inherited && !resumes && s.opts.HighestEpoch != nil {
 		n.epoch = max(n.epoch, s.opts.HighestEpoch(t.producerID)) // keeps I4
 	}
 	last := noEpoch
 	switch {
-	case goesOn && req.ProducerEpoch != t.epoch:
+	case resumes && req.ProducerEpoch != t.epoch:
 		if t.lastEpoch == noEpoch || req.ProducerEpoch != t.lastEpoch {
 			return fail(codeProducerFenced)
 		}
-		return grant(n, t.lastEpoch) // the same answer again
+		return grant(n, t.lastEpoch) // a retry gets the same response
 	case n.exhaustedEpoch():
 		if freshID == noProducer {
 			return needsID()
@@ -99,7 +102,7 @@ func (s *Shard) InitProducerID(now time.Time, req Init, freshID int64, reply fun
 	default:
 		n.epoch++
 	}
-	if goesOn {
+	if resumes {
 		last = t.epoch
 	}
 	return grant(n, last)

@@ -20,9 +20,10 @@ func checkTransition(id string, t *transaction, n transit) {
 	}
 	completes := t.state.prepared() && n.state == t.state.complete()
 	invariants.Check(completes || !t.state.prepared(), "txn I2: %s goes from %s to %s", id, t.state, n.state)
-	invariants.Check(completes || n.state != CompleteCommit && n.state != CompleteAbort || n.state == t.state, "txn I3: %s goes from %s to %s without markers", id, t.state, n.state)
+	isComplete := n.state == CompleteCommit || n.state == CompleteAbort
+	invariants.Check(completes || !isComplete || n.state == t.state, "txn I3: %s goes from %s to %s without markers", id, t.state, n.state)
 	if n.producerID == t.producerID {
 		invariants.Check(n.epoch >= t.epoch, "txn I4: the epoch of %s goes back from %d to %d", id, t.epoch, n.epoch)
 	}
-	invariants.Check(n.epoch != lastEpoch || n.state != Empty && n.state != Ongoing, "txn I4: %s is %s in epoch %d", id, n.state, n.epoch)
+	invariants.Check(n.epoch != lastEpoch || (n.state != Empty && n.state != Ongoing), "txn I4: %s is %s in epoch %d", id, n.state, n.epoch)
 }

@@ -16,26 +16,27 @@ type Description struct {
 	ProducerEpoch int16
 	State         State
 	TimeoutMs     int32
-	StartMs       int64 // -1: none was begun since the last InitProducerId
+	StartMs       int64 // -1 if no transaction has begun since the last InitProducerId
 	Partitions    []kmeta.TxnPartitions
 }
 
-// Describe describes a transactional id. The result holds nothing that changes.
+// Describe describes a transactional id. Later events do not change the result.
 func (s *Shard) Describe(id string) Description {
 	t := s.ids[id]
 	if t == nil {
 		return Description{Code: codeIDNotFound, ProducerID: noProducer, ProducerEpoch: noEpoch, StartMs: noTimestamp}
 	}
 	return Description{
-		ProducerID: t.producerID, ProducerEpoch: t.epoch, State: t.state, TimeoutMs: t.timeoutMs, StartMs: t.start, Partitions: t.partitions,
+		ProducerID: t.producerID, ProducerEpoch: t.epoch, State: t.state, TimeoutMs: t.timeoutMs, StartMs: t.start,
+		Partitions: t.partitions,
 	}
 }
 
-// A Filter says which transactions List lets through: those that all of its parts let through.
+// A Filter selects the transactions that match all of its fields.
 type Filter struct {
 	States      []State // nil: all. Not nil and empty: none
 	ProducerIDs []int64 // empty: all
-	// LongerThanMs lets through what was begun longer ago; negative: all.
+	// LongerThanMs selects transactions that began more than this many milliseconds ago. A negative value selects all.
 	LongerThanMs int64
 	Pattern      *regexp.Regexp // nil: all; else the whole transactional id must match
 }
@@ -64,10 +65,10 @@ func (s *Shard) List(now time.Time, f Filter) []Listed {
 	return all
 }
 
-// CompilePattern compiles a pattern of ListTransactions, which is in RE2's syntax and matches whole ids. code is INVALID_REGULAR_EXPRESSION
-// for one that is none.
+// CompilePattern compiles a ListTransactions pattern, which has RE2 syntax and must match a whole id. code is
+// INVALID_REGULAR_EXPRESSION if the pattern is invalid.
 func CompilePattern(pattern string) (_ *regexp.Regexp, code int16) {
-	if _, err := regexp.Compile(pattern); err != nil { // by itself: "a)(b" would pass in the brackets below
+	if _, err := regexp.Compile(pattern); err != nil { // checked alone, because "a)(b" would be valid inside the group below
 		return nil, codeInvalidPattern
 	}
 	re, err := regexp.Compile(`\A(?:` + pattern + `)\z`)

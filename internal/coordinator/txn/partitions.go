@@ -6,15 +6,15 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// A Producer is who asks for something to be done with its transaction.
+// A Producer identifies the sender of a transactional request.
 type Producer struct {
 	TransactionalID string
 	ID              int64
 	Epoch           int16
 }
 
-// AddPartitions makes partitions part of the producer's transaction, and begins one if none is open. version is that of the
-// client's protocol: V0 for a client that says itself what it is going to write, V2 where it is written by a broker on the first write.
+// AddPartitions adds partitions to the producer's transaction, and begins one if none is open. version is the client's transaction
+// version: V0 if the client adds partitions itself, V2 if a broker adds them on the first write.
 func (s *Shard) AddPartitions(now time.Time, p Producer, partitions []kmeta.TxnPartitions, version int16, reply func(code int16)) Effect {
 	if p.TransactionalID == "" {
 		return answer(func() { reply(codeInvalidRequest) })
@@ -51,7 +51,7 @@ func (s *Shard) VerifyPartition(p Producer, topic string, partition int32) int16
 	return code
 }
 
-// owned finds the transaction, if its id is the producer's and nothing is being ended.
+// owned returns the transaction if p has its current producer id and epoch, and it is not being committed or aborted.
 func (s *Shard) owned(p Producer) (*transaction, int16) {
 	t := s.ids[p.TransactionalID]
 	switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// Config is what the broker's configuration says of transactions.
+// Config is the broker's settings for transactions.
 type Config struct {
 	MaxTimeout     time.Duration // transaction.max.timeout.ms
 	Expiration     time.Duration // transactional.id.expiration.ms
@@ -17,24 +17,25 @@ type Config struct {
 	ExpiryInterval time.Duration // transaction.remove.expired.transaction.cleanup.interval.ms
 }
 
-// DefaultConfig is the configuration of a broker that says nothing.
+// DefaultConfig returns the default settings.
 func DefaultConfig() Config {
 	return Config{MaxTimeout: 15 * time.Minute, Expiration: 7 * 24 * time.Hour, AbortInterval: 10 * time.Second, ExpiryInterval: time.Hour}
 }
 
-// Options are what a Shard needs of its surroundings. No function of theirs may call the Shard.
+// Options configure a Shard. None of their functions may call the Shard.
 type Options struct {
 	Config Config
-	// Version is the cluster's transaction.version as of now.
+	// Version returns the cluster's current transaction.version.
 	Version func() int16
-	// Markers hears what a decision, which is committed, asks to be written. When all is, MarkersWritten is to be called.
+	// Markers requests the markers of a decided transaction. The caller writes them once the decision is committed, and then
+	// calls MarkersWritten.
 	Markers func(Markers)
 	// NewProducerID returns an unused producer id, or -1, for a transaction that times out at its last epoch.
 	NewProducerID func() int64
 	// HighestEpoch returns the highest epoch that partitions have seen of a producer id. It is above the Shard's own if the end of
 	// the log was lost. It may be nil.
 	HighestEpoch func(producerID int64) int16
-	// OnEvent hears what happens to transactions that no client asked for; nil: nobody listens.
+	// OnEvent receives the changes to transactions that their producers did not ask for. It may be nil.
 	OnEvent func(Event)
 }
 
@@ -53,8 +54,8 @@ type EventKind string
 const (
 	EventTimedOut EventKind = "timed out" // it is aborted: it was open for longer than its producer allowed
 	EventFenced   EventKind = "fenced"    // it is aborted: its transactional id has another producer
-	EventExpired  EventKind = "expired"   // the transactional id was not used for long, and is forgotten
-	EventResumed  EventKind = "resumed"   // the coordinator found it decided, and has its markers written
+	EventExpired  EventKind = "expired"   // the transactional id was unused for too long, and is deleted
+	EventResumed  EventKind = "resumed"   // the coordinator loaded it in a prepared state, and sends its markers again
 )
 
 // A Record is one record for the log. A nil Value is a tombstone.
@@ -62,18 +63,18 @@ type Record struct {
 	Key, Value []byte
 }
 
-// An Effect is what came of an event. The zero Effect means that there is nothing to do.
+// An Effect is the result of an event. The zero Effect means that there is nothing to do.
 type Effect struct {
 	// Records go into the log as one batch, in this order, with the time of the event.
 	Records []Record
 	// Sync asks for an fsync under any flush setting: a power loss must not undo a fencing or an abort.
 	Sync bool
-	// Then is called once Records are replayed and committed, at once if there are none; or with what went wrong. The error's
-	// code is that of a *kerr.Error in its chain, else UNKNOWN_SERVER_ERROR. nil: nothing waits.
+	// Then is called once Records are appended and replayed, at once if there are none, or with the error of a failed append.
+	// The error code is that of a *kerr.Error in the chain, or else UNKNOWN_SERVER_ERROR. Then is nil if nothing waits.
 	Then func(error)
 }
 
-// Markers are those of one transaction: a control batch for each partition.
+// Markers describes the markers of one transaction: a control batch for each of its partitions.
 type Markers struct {
 	TransactionalID string
 	ProducerID      int64
@@ -91,32 +92,32 @@ type Shard struct {
 	opts Options
 	ids  map[string]*transaction
 
-	// adopt is the lastEpoch of the transaction whose record was decided on last. The record is replayed before the next decision.
-	adopt     int16
-	decidedAt time.Time // of that record
+	// pendingLastEpoch is the lastEpoch for the record that write returned last. That record is replayed before the next decision.
+	pendingLastEpoch int16
+	decidedAt        time.Time // when that record was made
 
-	loaded              bool
-	nextAbort, nextTidy time.Time // when to look for what has timed out, and for what is expired
-	due                 []func(now time.Time) Effect
+	loaded                bool
+	nextAbort, nextExpiry time.Time // when to check for timed-out transactions, and for expired ids
+	due                   []func(now time.Time) Effect
 
 	// The transaction that was replayed last, and its encoding at that time. Only if invariants.Enabled.
 	replayed   *transaction
 	replayedAs Record
 }
 
-// NewShard returns one that is to be loaded.
+// NewShard returns an empty Shard. The caller replays the log and then calls Loaded.
 func NewShard(o Options) *Shard {
 	if o.OnEvent == nil {
 		o.OnEvent = func(Event) {}
 	}
-	return &Shard{opts: o, ids: map[string]*transaction{}, adopt: noEpoch}
+	return &Shard{opts: o, ids: map[string]*transaction{}, pendingLastEpoch: noEpoch}
 }
 
-// Replay applies one record of the log. A record of a type that is not known is skipped. The error is of bytes that are
-// damaged, or of states that cannot follow each other while this coordinator leads.
+// Replay applies one record of the log, and skips records of unknown types. It fails if the record is damaged, or has a state
+// that is never written.
 func (s *Shard) Replay(r Record) error {
-	last := s.adopt
-	s.adopt = noEpoch
+	last := s.pendingLastEpoch
+	s.pendingLastEpoch = noEpoch
 	k, err := kmeta.ReadKey(kmeta.TransactionsLog, r.Key)
 	var unknown *kmeta.KeyTypeError
 	if errors.As(err, &unknown) {
@@ -139,10 +140,12 @@ func (s *Shard) Replay(r Record) error {
 		return fmt.Errorf("transactional id %q: a record of state %s", t.id, t.state)
 	}
 	old := s.ids[t.id]
-	if t.anchor(s.decidedAt); old != nil && old.state == Ongoing && old.start == t.start {
+	t.anchor(s.decidedAt)
+	if old != nil && old.state == Ongoing && old.start == t.start {
 		t.startedAt = old.startedAt
 	}
-	if !s.loaded || old != nil && old.inherited && t.state != Empty {
+	stillInherited := old != nil && old.inherited && t.state != Empty
+	if !s.loaded || stillInherited {
 		t.inherited = true
 	}
 	s.ids[t.id] = t
@@ -152,12 +155,13 @@ func (s *Shard) Replay(r Record) error {
 	return nil
 }
 
-// Loaded ends loading: decisions whose markers may not all be written are carried on (I2), and timers begin to run.
+// Loaded ends loading. It requests the markers of prepared transactions again (I2), and starts the timers.
 func (s *Shard) Loaded(now time.Time) {
 	s.loaded = true
-	s.nextAbort, s.nextTidy = now.Add(s.opts.Config.AbortInterval), now.Add(s.opts.Config.ExpiryInterval)
+	s.nextAbort, s.nextExpiry = now.Add(s.opts.Config.AbortInterval), now.Add(s.opts.Config.ExpiryInterval)
 	for _, t := range s.ids {
-		if t.anchor(now); t.state.prepared() {
+		t.anchor(now)
+		if t.state.prepared() {
 			s.opts.OnEvent(Event{t.id, EventResumed, t.producerID, t.epoch, "the coordinator stopped in state " + t.state.String()})
 			m := t.markers()
 			m.Resumed = true
@@ -166,7 +170,7 @@ func (s *Shard) Loaded(now time.Time) {
 	}
 }
 
-// Unload ends the Shard. Nothing waits in it.
+// Unload stops the Shard's timers. A Shard holds no requests, so there are none to answer.
 func (s *Shard) Unload() { s.loaded, s.due = false, nil }
 
 // SetConfig changes the configuration from the next event on.
@@ -175,14 +179,14 @@ func (s *Shard) SetConfig(c Config) { s.opts.Config = c }
 // Len is the number of transactional ids.
 func (s *Shard) Len() int { return len(s.ids) }
 
-// write is the effect that makes n the next state of an id. then is called as an effect's Then.
+// write returns the effect that makes n the next state of a transactional id, with then as its Then.
 func (s *Shard) write(now time.Time, id string, n transit, lastEpoch int16, then func(error)) Effect {
 	if invariants.Enabled {
 		checkTransition(id, s.ids[id], n)
 	}
-	s.adopt, s.decidedAt = lastEpoch, now
+	s.pendingLastEpoch, s.decidedAt = lastEpoch, now
 	return Effect{Records: []Record{n.record(id, s.opts.Version())}, Then: then, Sync: n.state == Empty || n.state == PrepareAbort}
 }
 
-// answer is the effect of an event that changes nothing.
+// answer returns the effect of an event that only replies.
 func answer(reply func()) Effect { return Effect{Then: func(error) { reply() }} }

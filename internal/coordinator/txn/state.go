@@ -2,21 +2,23 @@ package txn
 
 import "fmt"
 
-// A State is where a transactional id stands; the numbers are those in the log.
+// A State is the state of a transactional id. The numbers are those in the log.
 type State int8
 
 const (
-	Empty          State = 0 // nobody has begun anything since the last InitProducerId
+	Empty          State = 0 // no transaction has begun since the last InitProducerId
 	Ongoing        State = 1
 	PrepareCommit  State = 2 // decided, markers are being written
 	PrepareAbort   State = 3
 	CompleteCommit State = 4
 	CompleteAbort  State = 5
-	dead           State = 6 // never written, by Kafka neither
-	epochFence     State = 7 // the same
+	dead           State = 6 // never written to the log, not by Kafka either
+	epochFence     State = 7 // never written either
 )
 
-var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence"}
+var stateNames = [...]string{
+	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
+}
 
 // String is the name that clients see.
 func (s State) String() string {
@@ -36,10 +38,10 @@ func StateNamed(name string) (State, bool) {
 	return 0, false
 }
 
-// prepared tells whether the outcome is decided and not yet told everywhere.
+// prepared reports whether the outcome is decided and its markers may still be missing.
 func (s State) prepared() bool { return s == PrepareCommit || s == PrepareAbort }
 
-// complete is what a prepared state becomes.
+// complete returns the state that follows a prepared state.
 func (s State) complete() State {
 	if s == PrepareCommit {
 		return CompleteCommit
@@ -47,5 +49,5 @@ func (s State) complete() State {
 	return CompleteAbort
 }
 
-// idle tells whether an id that is not used may be forgotten.
+// idle reports whether a transactional id in this state may expire.
 func (s State) idle() bool { return s == Empty || s == CompleteCommit || s == CompleteAbort }

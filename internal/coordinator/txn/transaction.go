@@ -8,54 +8,54 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// The versions of transactions: what a client's protocol is, and what the cluster's feature transaction.version says.
+// The transaction versions, both of a client's protocol and of the cluster's feature transaction.version.
 const (
-	V0 int16 = 0 // values of the log are of version 0
-	V1 int16 = 1 // values of the log are of version 1, flexible
+	V0 int16 = 0 // records have version 0
+	V1 int16 = 1 // records have version 1, which is flexible
 	V2 int16 = 2 // each transaction has an epoch of its own (KIP-890)
 )
 
 const (
 	noProducer  int64 = -1
 	noEpoch     int16 = -1
-	lastEpoch   int16 = 1<<15 - 1     // never given to a client: it fences the one before
-	exhausted         = lastEpoch - 1 // whoever has it gets another producer id next
+	lastEpoch   int16 = 1<<15 - 1     // never given to a client; it only fences the epoch before it
+	exhausted         = lastEpoch - 1 // a producer with this epoch gets a new producer id next
 	noTimestamp int64 = -1
 )
 
-// A transaction is what is known of a transactional id: the value that stands in the log, decoded. It is immutable but for lastEpoch.
+// A transaction is the state of a transactional id: its latest record, decoded. Replay replaces it rather than changing it.
 type transaction struct {
 	id string
 	transit
-	// lastEpoch is the epoch that the producer had before, so that it may repeat an InitProducerId whose answer was lost.
-	// noEpoch: nobody may. It is in no record.
+	// lastEpoch is the producer's previous epoch, with which it may retry an InitProducerId whose response was lost.
+	// It is noEpoch if no retry is allowed. It is not stored in the log.
 	lastEpoch int16
-	// inherited: the id was loaded from the log and has not been initialised since.
+	// inherited means that the id was loaded from the log and has not been initialised since.
 	inherited bool
 	// startedAt and updatedAt are start and lastUpdate on the monotonic clock, so that a step of the wall clock ends nothing early or late.
 	startedAt, updatedAt time.Time
 }
 
-// A transit is what a transaction is to become: the content of its next record.
+// A transit is the content of a transaction's record: its current state, or the one that it is about to get.
 type transit struct {
 	producerID   int64
 	previousID   int64 // the producer id before this record
-	nextID       int64 // the one after completion, where epochs have run out; else noProducer
+	nextID       int64 // the producer id after completion if the epochs are exhausted; else noProducer
 	epoch        int16
-	version      int16 // of the client's protocol
+	version      int16 // the client's transaction version
 	timeoutMs    int32
 	state        State
-	partitions   []kmeta.TxnPartitions // by topic as they came, ids ascending; never changed in place
+	partitions   []kmeta.TxnPartitions // topics in the order of addition, ids ascending; never changed in place
 	start        int64                 // ms; noTimestamp
 	lastUpdate   int64                 // ms
-	nextEpochTag int16                 // of two-phase commits, which nobody here begins: kept
+	nextEpochTag int16                 // used by two-phase commits, which Quire never begins; only preserved
 }
 
 // exhaustedEpoch tells whether the next InitProducerId needs another producer id.
 func (t *transit) exhaustedEpoch() bool { return t.epoch >= exhausted }
 
-// fenced tells whether the epochs ran out by fencing the last of them. Nobody was given the epoch that did: who names it guesses, and who
-// names the one before must not go on with it.
+// fenced reports whether the last usable epoch was fenced. No client was given the fencing epoch, so a request with it is invalid,
+// and a producer with the epoch before it must not continue.
 func (t *transit) fenced() bool { return t.epoch > exhausted && !t.state.prepared() }
 
 // anchor sets startedAt and updatedAt by how far the wall clock has moved at now. A timestamp in the future counts as now.
@@ -75,7 +75,7 @@ func (t *transit) has(topic string, partition int32) bool {
 	return false
 }
 
-// hasAll tells whether it has all of them.
+// hasAll reports whether the transaction has all partitions of more.
 func (t *transit) hasAll(more []kmeta.TxnPartitions) bool {
 	for i := range more {
 		for _, p := range more[i].PartitionIDs {
@@ -87,7 +87,7 @@ func (t *transit) hasAll(more []kmeta.TxnPartitions) bool {
 	return true
 }
 
-// union is a new list with more added. Strings of more are copied (I6).
+// union returns a new list with the partitions of have and more. It copies the strings of more (I6).
 func union(have, more []kmeta.TxnPartitions) []kmeta.TxnPartitions {
 	all := make([]kmeta.TxnPartitions, len(have), len(have)+len(more))
 	copy(all, have)
@@ -104,7 +104,7 @@ func union(have, more []kmeta.TxnPartitions) []kmeta.TxnPartitions {
 	return all
 }
 
-// next is the transit that keeps all but what the caller changes then: previousID is what the producer id was.
+// next returns a copy of the transaction in a new state, for the caller to adjust. Its previousID is the current producer id.
 func (t *transaction) next(state State, now time.Time) transit {
 	n := t.transit
 	n.previousID, n.nextID = t.producerID, noProducer
@@ -112,11 +112,15 @@ func (t *transaction) next(state State, now time.Time) transit {
 	return n
 }
 
-// record is the transit as the log holds it at a transaction.version.
+// record encodes the transit for the log under a transaction.version.
 func (t *transit) record(id string, version int16) Record {
 	v := kmeta.NewTransactionLogValue()
-	v.ProducerID, v.PreviousProducerID, v.NextProducerID = t.producerID, t.previousID, t.nextID
-	v.ProducerEpoch, v.NextProducerEpoch, v.ClientTransactionVersion = t.epoch, t.nextEpochTag, t.version
+	v.ProducerID = t.producerID
+	v.PreviousProducerID = t.previousID
+	v.NextProducerID = t.nextID
+	v.ProducerEpoch = t.epoch
+	v.NextProducerEpoch = t.nextEpochTag
+	v.ClientTransactionVersion = t.version
 	v.TransactionTimeoutMs, v.TransactionStatus = t.timeoutMs, int8(t.state)
 	v.TransactionLastUpdateTimestampMs, v.TransactionStartTimestampMs = t.lastUpdate, t.start
 	if t.state != Empty {
@@ -135,7 +139,7 @@ func (t *transit) record(id string, version int16) Record {
 	}
 }
 
-// transitOf is the content of a record.
+// transitOf converts the value of a record.
 func transitOf(v *kmeta.TransactionLogValue) transit {
 	t := transit{
 		producerID: v.ProducerID, previousID: v.PreviousProducerID, nextID: v.NextProducerID,

@@ -11,7 +11,7 @@ import (
 // A Member is the input of an assignor for one member.
 type Member struct {
 	ID, Instance string
-	Topics       map[kmeta.UUID]*metadata.Topic // that it subscribes to
+	Topics       map[kmeta.UUID]*metadata.Topic // the topics that it subscribes to
 	Previous     Set                            // its last target
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A Set is partitions by topic, each with the epoch at which its member got it (0 where that means nothing). No topic is
+// A Set holds partitions by topic, each with the epoch at which its member got it, or 0 where no epoch applies. No topic is
 // empty. It is immutable. Each member has several, so a Set takes two allocations and no maps.
 type Set []Topic // by id
 
@@ -88,7 +88,7 @@ func (p Set) checkOrder() {
 	}
 }
 
-// Of are the partitions of a topic.
+// Of returns the partitions of a topic.
 func (p Set) Of(topic kmeta.UUID) []Partition {
 	i, ok := slices.BinarySearchFunc(p, topic, func(t Topic, topic kmeta.UUID) int { return bytes.Compare(t.ID[:], topic[:]) })
 	if !ok {
@@ -97,7 +97,7 @@ func (p Set) Of(topic kmeta.UUID) []Partition {
 	return p[i].Partitions
 }
 
-// Since is the epoch of a partition, false: it is not there.
+// Since returns the epoch of a partition, or false if the set lacks it.
 func (p Set) Since(topic kmeta.UUID, partition int32) (epoch int32, ok bool) {
 	parts := p.Of(topic)
 	i, ok := slices.BinarySearchFunc(parts, partition, func(e Partition, partition int32) int { return cmp.Compare(e.Number, partition) })
@@ -113,7 +113,7 @@ func (p Set) Has(topic kmeta.UUID, partition int32) bool {
 	return ok
 }
 
-// Each goes over all by id and number until yield returns false.
+// Each visits the partitions in order of topic id and number, until yield returns false.
 func (p Set) Each(yield func(topic kmeta.UUID, partition, epoch int32) bool) {
 	for _, t := range p {
 		for _, e := range t.Partitions {
@@ -124,7 +124,7 @@ func (p Set) Each(yield func(topic kmeta.UUID, partition, epoch int32) bool) {
 	}
 }
 
-// Numbers are the topic's partitions, in order.
+// Numbers returns the topic's partition numbers, in order.
 func (t Topic) Numbers() []int32 {
 	out := make([]int32, len(t.Partitions))
 	for i, e := range t.Partitions {
@@ -133,7 +133,7 @@ func (t Topic) Numbers() []int32 {
 	return out
 }
 
-// Within is whether q has all of p.
+// Within reports whether p is a subset of q.
 func (p Set) Within(q Set) bool {
 	within := true
 	p.Each(func(topic kmeta.UUID, partition, _ int32) bool {
@@ -143,14 +143,14 @@ func (p Set) Within(q Set) bool {
 	return within
 }
 
-// Same is whether both have the same partitions, whatever the epochs.
+// Same reports whether both sets have the same partitions, ignoring epochs.
 func (p Set) Same(q Set) bool {
 	return slices.EqualFunc(p, q, func(a, b Topic) bool {
 		return a.ID == b.ID && slices.EqualFunc(a.Partitions, b.Partitions, func(a, b Partition) bool { return a.Number == b.Number })
 	})
 }
 
-// Touches is whether p and q have a partition in common.
+// Touches reports whether p and q have a partition in common.
 func (p Set) Touches(q Set) bool {
 	touches := false
 	p.Each(func(topic kmeta.UUID, partition, _ int32) bool {
@@ -229,12 +229,13 @@ func All(topics []*metadata.Topic) Set {
 	return g.Set()
 }
 
-// Describe names the topics that still exist.
+// Describe returns the set with topic names, and leaves out deleted topics.
 func (p Set) Describe(image *metadata.Image) kmsg.Assignment {
 	a := kmsg.Assignment{TopicPartitions: []kmsg.AssignmentTopicPartition{}}
 	for _, tp := range p {
 		if t := image.TopicByID(tp.ID); t != nil {
-			a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: tp.ID, Topic: t.Name, Partitions: tp.Numbers()})
+			a.TopicPartitions = append(a.TopicPartitions,
+				kmsg.AssignmentTopicPartition{TopicID: tp.ID, Topic: t.Name, Partitions: tp.Numbers()})
 		}
 	}
 	return a

@@ -34,7 +34,7 @@ func (s state) String() string {
 	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}[s]
 }
 
-// newMemberJoinTimeout is how long a member that never had a generation may wait for its first: its connection may be gone.
+// newMemberJoinTimeout bounds how long a new member waits for its first generation, because its connection may have closed.
 const newMemberJoinTimeout = 5 * time.Minute
 
 // Config is the broker's settings for classic groups.
@@ -44,7 +44,7 @@ type Config struct {
 	MaxSize                              int
 }
 
-// Groups is what the classic groups of a shard have in common.
+// Groups holds the environment and the settings that the classic groups of a shard share.
 type Groups struct {
 	*core.Env
 	config *Config
@@ -63,30 +63,30 @@ type Group struct {
 	protocolType string // kept by an empty group
 	protocol     string // empty: none
 	leader       string // a member's id; empty: none
-	stateMs      int64  // since when the state holds; -1: an old record didn't say
+	stateMs      int64  // when the group entered its state; -1 if an old record lacks the time
 	unassigned   bool   // no leader has assigned this generation, so partitions may lack an owner (I5)
 
-	members []*member // in the order in which they came
+	members []*member // in the order in which they joined
 	byID    map[string]*member
 	static  map[string]*member // by instance id
 
 	pendingJoins map[string]*core.Timer // ids that were handed out and have not joined yet
 	waitingJoins int                    // members whose join is held
 
-	// topics are what the members of a group of consumers subscribe to; nil: not known, so it may be any.
+	// topics are the topics that the members subscribe to, if they are consumers. Nil means unknown, so any topic may be in use.
 	topics map[string]struct{}
 
 	rebalance core.Timer // ends PreparingRebalance, or one step of the initial delay
 	syncs     core.Timer // ends the wait for SyncGroups
 
-	// initial is whether the rebalance that is being prepared is the first of an empty group, which waits for more members for
-	// initialLeft at most; newcomer, whether one came in the present step.
+	// initial is set during the first rebalance of an empty group, which waits at most initialLeft for more members.
+	// newcomer is set if a member has joined in the current step of that delay.
 	initial     bool
 	initialLeft time.Duration
 	newcomer    bool
 }
 
-// A member is one member. Its bytes are its own copies.
+// A member is a member of a classic group. It owns its byte slices: they are not views of a request.
 type member struct {
 	id, instance         string // instance is empty for a dynamic one
 	clientID, clientHost string
@@ -95,19 +95,22 @@ type member struct {
 	protocols            []kmeta.ClassicProtocol // by preference
 	assignment           []byte
 
-	join    func(*kmsg.JoinGroupResponse) // held; nil: none is
-	joinAt  int16                         // its version
-	sync    func(*kmsg.SyncGroupResponse)
-	synced  bool // has got this generation's assignment
-	isNew   bool // has had no generation yet
-	session core.Timer
+	join        func(*kmsg.JoinGroupResponse) // the reply to the held JoinGroup, or nil
+	joinVersion int16                         // the version of that JoinGroup
+	sync        func(*kmsg.SyncGroupResponse)
+	synced      bool // has received this generation's assignment
+	isNew       bool // has had no generation yet
+	session     core.Timer
 }
 
 // Load returns the group of a record, with sessions that begin now.
 func (s *Groups) Load(now time.Time, name string, v *kmeta.GroupMetadataValue) *Group {
 	c := &Group{s: s, name: name, byID: map[string]*member{}, static: map[string]*member{}, pendingJoins: map[string]*core.Timer{}}
 	c.rebalance.Fire, c.syncs.Fire = c.rebalanceTimeUp, c.syncTimeUp
-	c.generation, c.protocolType, c.protocol, c.leader = v.Generation, v.ProtocolType, core.Text(v.Protocol), core.Text(v.Leader)
+	c.generation = v.Generation
+	c.protocolType = v.ProtocolType
+	c.protocol = core.Text(v.Protocol)
+	c.leader = core.Text(v.Leader)
 	c.stateMs = v.CurrentStateTimestamp
 	for i := range v.Members {
 		from := &v.Members[i]
@@ -131,7 +134,7 @@ func (s *Groups) Load(now time.Time, name string, v *kmeta.GroupMetadataValue) *
 	return c
 }
 
-// record is the group as the log keeps it, with assignments that may be about to be theirs.
+// record encodes the group for the log. assignments, if not nil, replaces the members' current assignments.
 func (c *Group) record(assignments map[string][]byte) core.Record {
 	return core.NewRecord(&kmeta.GroupMetadataKey{Group: c.name}, c.value(assignments), 3)
 }
@@ -169,7 +172,7 @@ func (c *Group) value(assignments map[string][]byte) *kmeta.GroupMetadataValue {
 	return v
 }
 
-// EmptyRecord is the first record of a group: that it is there.
+// EmptyRecord returns the first record of a group, which only states that the group exists.
 func EmptyRecord(name string, now time.Time) core.Record {
 	return core.NewRecord(&kmeta.GroupMetadataKey{Group: name}, &kmeta.GroupMetadataValue{CurrentStateTimestamp: now.UnixMilli()}, 3)
 }
@@ -203,7 +206,7 @@ func (c *Group) insert(m *member) {
 	}
 }
 
-// remove takes m out, and answers what it holds.
+// remove removes a member, and answers its held JoinGroup and SyncGroup with code.
 func (c *Group) remove(m *member, code int16) {
 	c.answerJoin(m, &kmsg.JoinGroupResponse{ErrorCode: code})
 	c.answerSync(m, code)
@@ -230,11 +233,11 @@ func (c *Group) holdJoin(m *member, version int16, reply func(*kmsg.JoinGroupRes
 	if m.join == nil {
 		c.waitingJoins++
 	} else {
-		// The client asked twice: the first answer would reach nobody who waits for it, but it must come. keeps I2
+		// The client sent a second JoinGroup. It no longer waits for the first, but every request must be answered. keeps I2
 		c.answerJoin(m, &kmsg.JoinGroupResponse{ErrorCode: kerr.RebalanceInProgress.Code})
 		c.waitingJoins++
 	}
-	m.join, m.joinAt = reply, version
+	m.join, m.joinVersion = reply, version
 }
 
 // answerJoin sends a held join's answer, if one is held.
@@ -251,10 +254,10 @@ func (c *Group) answerJoin(m *member, resp *kmsg.JoinGroupResponse) {
 	if resp.ErrorCode != 0 {
 		resp.Generation = -1
 	}
-	reply(ForVersion(resp, m.joinAt))
+	reply(ForVersion(resp, m.joinVersion))
 }
 
-// ForVersion puts what a version needs into a join's answer.
+// ForVersion sets the version of a JoinGroup response. Before v7 the protocol name must not be null.
 func ForVersion(resp *kmsg.JoinGroupResponse, version int16) *kmsg.JoinGroupResponse {
 	resp.Version = version
 	if resp.Protocol == nil && version < 7 {
@@ -279,7 +282,7 @@ func (c *Group) syncAnswer(m *member, code int16) *kmsg.SyncGroupResponse {
 	m.synced = true
 	resp := &kmsg.SyncGroupResponse{ProtocolType: new(c.protocolType), Protocol: new(c.protocol), MemberAssignment: m.assignment}
 	if resp.MemberAssignment == nil {
-		resp.MemberAssignment = []byte{} // for a member that the leader left out; null is for nobody
+		resp.MemberAssignment = []byte{} // the leader left this member out, and the field is not nullable
 	}
 	return resp
 }
@@ -306,7 +309,7 @@ func (c *Group) Close() {
 	c.state = stateDead
 }
 
-// rebalanceTimeout is the longest of the members'.
+// rebalanceTimeout returns the longest rebalance timeout among the members.
 func (c *Group) rebalanceTimeout() (longest time.Duration) {
 	for _, m := range c.members {
 		longest = max(longest, m.rebalanceTimeout)
@@ -314,7 +317,7 @@ func (c *Group) rebalanceTimeout() (longest time.Duration) {
 	return longest
 }
 
-// candidates are the protocols that all members support.
+// candidates returns the protocols that all members support.
 func (c *Group) candidates() map[string]int {
 	counts := map[string]int{}
 	for _, m := range c.members {
@@ -330,7 +333,7 @@ func (c *Group) candidates() map[string]int {
 	return counts
 }
 
-// supports is whether a member with such protocols could be in the group.
+// supports reports whether a member with these protocols is compatible with the group.
 func (c *Group) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if c.state == stateEmpty || len(c.members) == 0 {
 		return protocolType != "" && len(protocols) > 0
@@ -363,7 +366,7 @@ func (c *Group) selectProtocol() string {
 	return best
 }
 
-// check finds the member that a request is of. Its instance id, if it has one, must be held by that member.
+// check returns the member that sent a request. If the request has an instance id, that member must hold it.
 func (c *Group) check(id string, instance *string) (*member, int16) {
 	if instance != nil {
 		switch m := c.static[*instance]; {
@@ -419,7 +422,7 @@ func (c *Group) RestoreProtocols(id string, protocols []kmeta.ClassicProtocol) {
 	}
 }
 
-// These have nothing to do: the leader follows topics, and a classic group changes without replay.
+// OnImage and Dump do nothing: the group's leader watches topic metadata, and a classic group changes without replay.
 
 func (c *Group) OnImage(time.Time, *metadata.Delta) {}
 func (c *Group) Dump(io.Writer)                     {}

@@ -19,6 +19,7 @@ func (c *Group) CheckInvariants() {
 	invariants.Check(c.state != statePreparing || c.rebalance.Running(), "classic I2: no timer ends the rebalance of %s", name)
 	invariants.Check(len(c.byID) == len(c.members), "classic I3: %s has %d members and %d ids", name, len(c.members), len(c.byID))
 	empty := len(c.members) == 0
-	invariants.Check(empty == (c.state == stateEmpty) || c.state == statePreparing, "classic I4: %s is %s with %d members", name, c.state, len(c.members))
+	invariants.Check(empty == (c.state == stateEmpty) || c.state == statePreparing,
+		"classic I4: %s is %s with %d members", name, c.state, len(c.members))
 	invariants.Check(empty || c.byID[c.leader] != nil, "classic I4: the leader %q of %s is not a member", c.leader, name)
 }

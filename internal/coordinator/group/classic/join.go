@@ -77,7 +77,7 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 		if req.Version < 4 {
 			return c.addMember(now, id, client, req, reply)
 		}
-		t := &core.Timer{Fire: func(now time.Time) core.Effect { return c.joinNeverCame(now, id) }}
+		t := &core.Timer{Fire: func(now time.Time) core.Effect { return c.expirePendingJoin(now, id) }}
 		c.pendingJoins[id] = t
 		c.s.Arm(t, now.Add(time.Duration(req.SessionTimeoutMillis)*time.Millisecond))
 		return refuse(kerr.MemberIDRequired.Code, id)
@@ -99,15 +99,15 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 	case !m.same(req.Protocols):
 		return c.updateMember(now, m, req, reply, "a member's metadata changed")
 	case c.state == stateStable && m.id == c.leader:
-		// It may know of partitions that nobody else has noticed.
+		// The leader may have seen new partitions that need assigning.
 		return c.updateMember(now, m, req, reply, "the leader rejoined")
 	}
-	// Its answer got lost.
+	// The member missed the response to its last JoinGroup, so that is repeated.
 	resp := ForVersion(c.joinAnswer(m), req.Version)
 	return core.Effect{Then: func(error) { reply(resp) }}
 }
 
-// joinAnswer tells a member the present generation; only the leader learns who the members are.
+// joinAnswer returns the JoinGroup response for the current generation. Only the leader gets the member list.
 func (c *Group) joinAnswer(m *member) *kmsg.JoinGroupResponse {
 	resp := &kmsg.JoinGroupResponse{
 		Generation: c.generation, ProtocolType: new(c.protocolType), Protocol: new(c.protocol), LeaderID: c.leader, MemberID: m.id,
@@ -122,7 +122,9 @@ func (c *Group) joinAnswer(m *member) *kmsg.JoinGroupResponse {
 func (c *Group) memberList() []kmsg.JoinGroupResponseMember {
 	list := make([]kmsg.JoinGroupResponseMember, 0, len(c.members))
 	for _, m := range c.members {
-		list = append(list, kmsg.JoinGroupResponseMember{MemberID: m.id, InstanceID: m.instancePtr(), ProtocolMetadata: m.metadata(c.protocol)})
+		list = append(list, kmsg.JoinGroupResponseMember{
+			MemberID: m.id, InstanceID: m.instancePtr(), ProtocolMetadata: m.metadata(c.protocol),
+		})
 	}
 	return list
 }
@@ -138,8 +140,8 @@ func (m *member) same(protocols []kmsg.JoinGroupRequestProtocol) bool {
 	})
 }
 
-// take makes a member what its join says. It copies the bytes of the request.
-func (m *member) take(req *kmsg.JoinGroupRequest) {
+// update sets a member's timeouts and protocols from its JoinGroup. It copies the bytes of the request.
+func (m *member) update(req *kmsg.JoinGroupRequest) {
 	m.sessionTimeout = time.Duration(req.SessionTimeoutMillis) * time.Millisecond
 	m.rebalanceTimeout = m.sessionTimeout
 	if req.Version >= 1 {
@@ -151,12 +153,14 @@ func (m *member) take(req *kmsg.JoinGroupRequest) {
 	}
 }
 
-func (c *Group) addMember(now time.Time, id string, client core.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) core.Effect {
+func (c *Group) addMember(
+	now time.Time, id string, client core.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse),
+) core.Effect {
 	m := &member{id: id, clientID: strings.Clone(client.ID), clientHost: strings.Clone(client.Host), isNew: true}
 	if req.InstanceID != nil {
 		m.instance = strings.Clone(*req.InstanceID)
 	}
-	m.take(req)
+	m.update(req)
 	if len(c.members) == 0 {
 		c.protocolType = strings.Clone(req.ProtocolType)
 	}
@@ -170,24 +174,32 @@ func (c *Group) addMember(now time.Time, id string, client core.Client, req *kms
 	return c.rebalanceOrComplete(now, "a new member joined")
 }
 
-func (c *Group) updateMember(now time.Time, m *member, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse), cause string) core.Effect {
-	m.take(req)
+func (c *Group) updateMember(
+	now time.Time, m *member, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse), cause string,
+) core.Effect {
+	m.update(req)
 	c.holdJoin(m, req.Version, reply)
 	c.s.Arm(&m.session, now.Add(max(m.sessionTimeout, newMemberJoinTimeout)))
 	return c.rebalanceOrComplete(now, cause)
 }
 
-// replace puts a static member that came back without its id into the place of the old one. If nothing else changed of a stable
-// group, the others need not notice.
-func (c *Group) replace(now time.Time, m *member, id string, client core.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) core.Effect {
+// replace gives a static member that rejoined without its member id the place of its predecessor. If the group is stable and
+// keeps its protocol, there is no rebalance.
+func (c *Group) replace(
+	now time.Time, m *member, id string, client core.Client, req *kmsg.JoinGroupRequest,
+	reply func(*kmsg.JoinGroupResponse),
+) core.Effect {
 	was := *m
 	oldLeader := c.leader
 	c.answerJoin(m, &kmsg.JoinGroupResponse{ErrorCode: kerr.FencedInstanceID.Code})
 	c.answerSync(m, kerr.FencedInstanceID.Code)
 	c.rename(m, id)
 	m.clientID, m.clientHost = strings.Clone(client.ID), strings.Clone(client.Host)
-	m.take(req)
-	c.s.Emit(core.Event{Group: c.name, Kind: core.EventReplaced, Member: id, Instance: m.instance, Generation: c.generation, Cause: "was " + was.id})
+	m.update(req)
+	c.s.Emit(core.Event{
+		Group: c.name, Kind: core.EventReplaced, Member: id, Instance: m.instance, Generation: c.generation,
+		Cause: "was " + was.id,
+	})
 	if c.state != stateStable || c.protocol != c.selectProtocol() {
 		c.holdJoin(m, req.Version, reply)
 		c.s.Arm(&m.session, now.Add(max(m.sessionTimeout, newMemberJoinTimeout)))
@@ -197,7 +209,7 @@ func (c *Group) replace(now time.Time, m *member, id string, client core.Client,
 	version := req.Version
 	resp := c.joinAnswer(m)
 	if version < 9 {
-		// Such a leader would assign anew if it knew that it leads.
+		// Before v9 there is no SkipAssignment, so a member that is told that it leads would compute a new assignment.
 		resp.Members, resp.LeaderID = []kmsg.JoinGroupResponseMember{}, oldLeader
 	} else {
 		resp.SkipAssignment = m.id == c.leader
@@ -206,7 +218,11 @@ func (c *Group) replace(now time.Time, m *member, id string, client core.Client,
 		if err != nil {
 			if c.byID[id] == m {
 				c.rename(m, was.id)
-				m.clientID, m.clientHost, m.sessionTimeout, m.rebalanceTimeout, m.protocols = was.clientID, was.clientHost, was.sessionTimeout, was.rebalanceTimeout, was.protocols
+				m.clientID = was.clientID
+				m.clientHost = was.clientHost
+				m.sessionTimeout = was.sessionTimeout
+				m.rebalanceTimeout = was.rebalanceTimeout
+				m.protocols = was.protocols
 			}
 			resp = &kmsg.JoinGroupResponse{ErrorCode: core.CodeOf(err), Generation: -1, MemberID: ""}
 		} else {

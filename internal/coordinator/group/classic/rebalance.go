@@ -10,7 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 )
 
-// rebalanceOrComplete begins a rebalance, or completes the one that is being prepared if that was the last to wait for.
+// rebalanceOrComplete begins a rebalance. If one is being prepared already, it completes it once all members have joined.
 func (c *Group) rebalanceOrComplete(now time.Time, cause string) core.Effect {
 	if c.state == statePreparing {
 		return c.maybeComplete(now)
@@ -29,7 +29,7 @@ func (c *Group) prepare(now time.Time, cause string) core.Effect {
 		for _, m := range c.members {
 			m.assignment = nil
 			if m.sync != nil {
-				c.heartbeat(now, m) // it lives: it was us who let it wait
+				c.heartbeat(now, m) // the member could not send heartbeats while its SyncGroup was held
 				c.answerSync(m, kerr.RebalanceInProgress.Code)
 			}
 		}
@@ -64,7 +64,8 @@ func (c *Group) maybeComplete(now time.Time) core.Effect {
 	return core.Effect{}
 }
 
-// rebalanceTimeUp ends a step of the initial delay, which begins again while new members come, or the wait for all to join.
+// rebalanceTimeUp fires at the rebalance timeout, or after a step of the initial delay. That delay is extended while new
+// members keep joining.
 func (c *Group) rebalanceTimeUp(now time.Time) core.Effect {
 	if c.state != statePreparing {
 		return core.Effect{}
@@ -79,17 +80,20 @@ func (c *Group) rebalanceTimeUp(now time.Time) core.Effect {
 	return c.complete(now)
 }
 
-// complete begins the next generation with those who joined. Static members that did not are kept, until their sessions end.
+// complete begins the next generation with the members that have joined. Static members that have not joined stay until
+// their sessions expire.
 func (c *Group) complete(now time.Time) core.Effect {
 	c.s.Stop(&c.rebalance)
 	for _, m := range slices.Clone(c.members) {
 		if m.join == nil && m.instance == "" {
 			c.remove(m, kerr.UnknownMemberID.Code)
-			c.s.Emit(core.Event{Group: c.name, Kind: core.EventTimedOut, Member: m.id, Generation: c.generation, Cause: "rebalance timeout"})
+			c.s.Emit(core.Event{
+				Group: c.name, Kind: core.EventTimedOut, Member: m.id, Generation: c.generation, Cause: "rebalance timeout",
+			})
 		}
 	}
 	if l := c.byID[c.leader]; l != nil && l.join == nil {
-		// A static leader that did not come cannot assign.
+		// A static leader that has not rejoined cannot assign.
 		i := slices.IndexFunc(c.members, func(m *member) bool { return m.join != nil })
 		if i < 0 {
 			c.s.Arm(&c.rebalance, now.Add(c.rebalanceTimeout()))
@@ -111,7 +115,7 @@ func (c *Group) complete(now time.Time) core.Effect {
 	c.findTopics()
 	for _, m := range c.members {
 		m.synced = false
-		c.heartbeat(now, m) // also of a static member that has not joined
+		c.heartbeat(now, m) // also for a static member that has not joined
 		if m.join == nil {
 			continue
 		}
@@ -150,7 +154,7 @@ func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.
 		c.stopSyncs()
 		return core.Effect{Then: func(error) { send(resp) }}
 	}
-	c.answerSync(m, kerr.RebalanceInProgress.Code) // of a request whose sender did not wait
+	c.answerSync(m, kerr.RebalanceInProgress.Code) // an earlier SyncGroup that the member has given up on
 	m.sync = send
 	if m.id != c.leader {
 		return core.Effect{}
@@ -189,14 +193,14 @@ func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.
 	}}
 }
 
-// stopSyncs ends the wait for SyncGroups if all came.
+// stopSyncs stops the SyncGroup timer if all members have their assignment.
 func (c *Group) stopSyncs() {
 	if !slices.ContainsFunc(c.members, func(m *member) bool { return !m.synced }) {
 		c.s.Stop(&c.syncs)
 	}
 }
 
-// syncTimeUp removes those who did not ask for their assignment.
+// syncTimeUp removes the members that sent no SyncGroup within the rebalance timeout.
 func (c *Group) syncTimeUp(now time.Time) core.Effect {
 	if c.state != stateCompleting && c.state != stateStable {
 		return core.Effect{}
@@ -206,7 +210,10 @@ func (c *Group) syncTimeUp(now time.Time) core.Effect {
 		if !m.synced && m.sync == nil {
 			late = true
 			c.remove(m, kerr.UnknownMemberID.Code)
-			c.s.Emit(core.Event{Group: c.name, Kind: core.EventTimedOut, Member: m.id, Instance: m.instance, Generation: c.generation, Cause: "no SyncGroup within the rebalance timeout"})
+			c.s.Emit(core.Event{
+				Group: c.name, Kind: core.EventTimedOut, Member: m.id, Instance: m.instance, Generation: c.generation,
+				Cause: "no SyncGroup within the rebalance timeout",
+			})
 		}
 	}
 	if !late {
@@ -215,14 +222,15 @@ func (c *Group) syncTimeUp(now time.Time) core.Effect {
 	return c.prepare(now, "members did not sync")
 }
 
-// sessionTimeUp removes a member that was silent. One whose reply is held has no reason to speak, unless it is new: then it waits
-// for five minutes, and its connection may long be gone.
+// sessionTimeUp removes a member whose session has expired. A member whose request is held sends no heartbeats, so it stays,
+// unless it is new: then it has waited for newMemberJoinTimeout, and its connection may have closed long ago.
 func (c *Group) sessionTimeUp(now time.Time, m *member) core.Effect {
 	if c.byID[m.id] != m || c.state == stateDead {
 		return core.Effect{}
 	}
 	cause := "session timeout"
-	switch waits := m.join != nil || m.sync != nil; {
+	waits := m.join != nil || m.sync != nil
+	switch {
 	case m.isNew:
 		cause = "a new member did not complete its join within five minutes"
 	case waits:
@@ -230,12 +238,15 @@ func (c *Group) sessionTimeUp(now time.Time, m *member) core.Effect {
 		return core.Effect{}
 	}
 	c.remove(m, kerr.UnknownMemberID.Code)
-	c.s.Emit(core.Event{Group: c.name, Kind: core.EventTimedOut, Member: m.id, Instance: m.instance, Generation: c.generation, Cause: cause})
+	c.s.Emit(core.Event{
+		Group: c.name, Kind: core.EventTimedOut, Member: m.id, Instance: m.instance, Generation: c.generation, Cause: cause,
+	})
 	return c.rebalanceOrComplete(now, "a member timed out")
 }
 
-// joinNeverCame forgets an id that was handed out. If all others have joined, that also ends the initial delay, as in Kafka.
-func (c *Group) joinNeverCame(now time.Time, id string) core.Effect {
+// expirePendingJoin forgets a member id that was handed out and never used. If all others have joined, that also ends the
+// initial delay, as in Kafka.
+func (c *Group) expirePendingJoin(now time.Time, id string) core.Effect {
 	delete(c.pendingJoins, id)
 	if c.state == statePreparing && c.allJoined() {
 		return c.complete(now)
@@ -273,7 +284,10 @@ func (c *Group) Leave(now time.Time, req *kmsg.LeaveGroupRequest, resp *kmsg.Lea
 				delete(c.pendingJoins, l.MemberID)
 			} else {
 				c.remove(m, kerr.UnknownMemberID.Code)
-				c.s.Emit(core.Event{Group: c.name, Kind: core.EventLeft, Member: m.id, Instance: m.instance, Generation: c.generation, Cause: core.Text(l.Reason)})
+				c.s.Emit(core.Event{
+					Group: c.name, Kind: core.EventLeft, Member: m.id, Instance: m.instance, Generation: c.generation,
+					Cause: core.Text(l.Reason),
+				})
 			}
 		}
 		if req.Version < 3 {
@@ -291,7 +305,7 @@ func (c *Group) Leave(now time.Time, req *kmsg.LeaveGroupRequest, resp *kmsg.Lea
 	return c.prepare(now, "a member left")
 }
 
-// Leavers are who a request is about.
+// Leavers returns the members that a LeaveGroup request of any version names.
 func Leavers(req *kmsg.LeaveGroupRequest) []kmsg.LeaveGroupRequestMember {
 	if req.Version < 3 {
 		return []kmsg.LeaveGroupRequestMember{{MemberID: req.MemberID}}
@@ -299,7 +313,7 @@ func Leavers(req *kmsg.LeaveGroupRequest) []kmsg.LeaveGroupRequestMember {
 	return req.Members
 }
 
-// leaver finds who leaves; no member and no code is one that has not joined yet.
+// leaver returns the member that l names. A nil member with code 0 means a member id that has not joined yet.
 func (c *Group) leaver(l kmsg.LeaveGroupRequestMember) (*member, int16) {
 	if l.InstanceID != nil && l.MemberID == "" {
 		if m := c.static[*l.InstanceID]; m != nil {

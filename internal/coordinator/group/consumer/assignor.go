@@ -8,7 +8,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// assignors by the names that clients ask for them. Each gives every partition of a topic that somebody reads to one reader.
+// assignors are the server-side assignors by name. Each assigns every partition of a subscribed topic to one subscriber.
 var assignors = map[string]func([]assignment.Member) map[string]assignment.Set{"uniform": assignUniform, "range": assignRange}
 
 // inOrder puts static members first, by instance id, then the others by member id: an order that lasts across restarts.
@@ -26,8 +26,8 @@ func inOrder(members []assignment.Member) []assignment.Member {
 	})
 }
 
-// assignRange gives each reader of a topic a run of its partitions, so that readers of the same topics with equal partitions have
-// equal numbers of each.
+// assignRange gives each subscriber of a topic a contiguous range of its partitions. Members with the same subscription get
+// the same partition numbers of topics that have equal partition counts.
 func assignRange(members []assignment.Member) map[string]assignment.Set {
 	members = inOrder(members)
 	given := make([]assignment.Builder, len(members))
@@ -50,7 +50,7 @@ func assignRange(members []assignment.Member) map[string]assignment.Set {
 	return assignment.Targets(members, given)
 }
 
-// assignUniform gives members as equal numbers of partitions as their subscriptions allow, and lets each keep what it can.
+// assignUniform balances partition counts as far as the subscriptions allow, and keeps previous assignments where it can.
 func assignUniform(members []assignment.Member) map[string]assignment.Set {
 	members = inOrder(members)
 	topics, by := assignment.Subscribers(members)
@@ -59,7 +59,7 @@ func assignUniform(members []assignment.Member) map[string]assignment.Set {
 		total += len(t.Partitions)
 	}
 	load := make([]int, len(members))
-	owner := map[kmeta.UUID][]int{} // member by partition, -1 none yet
+	owner := map[kmeta.UUID][]int{} // the index of each partition's member, or -1 while it is unassigned
 	equal := !slices.ContainsFunc(members, func(m assignment.Member) bool { return len(m.Topics) != len(topics) })
 	quota, more := total, 0
 	if equal && len(members) > 0 {
@@ -68,7 +68,7 @@ func assignUniform(members []assignment.Member) map[string]assignment.Set {
 	for _, t := range topics {
 		owner[t.ID] = slices.Repeat([]int{-1}, len(t.Partitions))
 	}
-	for i, m := range members { // what stays
+	for i, m := range members { // keep previous assignments, up to the quota
 		m.Previous.Each(func(topic kmeta.UUID, partition, _ int32) bool {
 			if m.Topics[topic] == nil || int(partition) >= len(owner[topic]) || owner[topic][partition] >= 0 {
 				return true
@@ -94,7 +94,7 @@ func assignUniform(members []assignment.Member) map[string]assignment.Set {
 		}
 		return best
 	}
-	for _, t := range topics { // what is free
+	for _, t := range topics { // assign the remaining partitions
 		for p := range t.Partitions {
 			if owner[t.ID][p] < 0 {
 				i := lightest(by[t.ID])
@@ -103,7 +103,8 @@ func assignUniform(members []assignment.Member) map[string]assignment.Set {
 			}
 		}
 	}
-	// Where subscriptions differ, moves even out what keeping left uneven. Each makes the sum of squares of loads smaller.
+	// With different subscriptions, keeping assignments may leave the loads uneven, so partitions are moved. The loop ends because
+	// each move lowers the sum of the squares of the loads.
 	for moved := !equal; moved; {
 		moved = false
 		for _, t := range topics {

@@ -42,7 +42,7 @@ func (c *Group) classicMember(id string, instance *string) (*member, int16) {
 	return m, code
 }
 
-// mustRejoin is whether a member by the classic protocol has to come for a new generation. Its JoinGroup also computes a target
+// mustRejoin reports whether a classic member must rejoin for a new generation. Its JoinGroup also computes a target assignment
 // that is due, because the group may have no other member whose heartbeat would.
 func (c *Group) mustRejoin(now time.Time, m *member) bool {
 	targetDue := c.epoch > c.assignmentEpoch && c.mayAssign(now)
@@ -50,7 +50,7 @@ func (c *Group) mustRejoin(now time.Time, m *member) bool {
 	return m.epoch < c.assignmentEpoch || targetDue || m.state == memberUnrevoked || released
 }
 
-// waits is whether another member still has something of m's target.
+// waits reports whether another member still owns a partition of m's target assignment.
 func (c *Group) waits(m *member) (waits bool) {
 	c.target[m.id].Each(func(topic kmeta.UUID, partition, _ int32) bool {
 		owner := c.owners[topic][partition]
@@ -68,7 +68,7 @@ func (c *Group) Heartbeat(now time.Time, req *kmsg.HeartbeatRequest) int16 {
 	case req.Generation != m.epoch:
 		return kerr.IllegalGeneration.Code
 	}
-	c.heard(now, m)
+	c.renewSession(now, m)
 	if c.mustRejoin(now, m) {
 		c.awaitJoin(now, m)
 		return kerr.RebalanceInProgress.Code
@@ -76,7 +76,8 @@ func (c *Group) Heartbeat(now time.Time, req *kmsg.HeartbeatRequest) int16 {
 	return 0
 }
 
-// Join is a heartbeat by another name: it says what the member reads and owns, and is answered at once.
+// Join treats a JoinGroup like a ConsumerGroupHeartbeat: it reports the member's subscription and owned partitions, and is
+// answered at once.
 func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) core.Effect {
 	s := c.s
 	refuse := func(code int16, id string) core.Effect { return classic.RefuseJoin(req, code, id, reply) }
@@ -135,19 +136,22 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 	if req.InstanceID != nil {
 		next.instance = strings.Clone(*req.InstanceID)
 	}
-	next.rack, next.topics, next.regex = sub.RackID, sortedTopics(sub.Topics), ""
+	next.rack = sub.RackID
+	next.topics = sortedTopics(sub.Topics)
+	next.regex = ""
 	next.rebalanceTimeoutMs = req.RebalanceTimeoutMillis
 	if req.Version < 1 {
 		next.rebalanceTimeoutMs = req.SessionTimeoutMillis
 	}
 	next.classic = &kmeta.ClassicMemberMetadata{SessionTimeoutMs: req.SessionTimeoutMillis}
 	for _, p := range req.Protocols {
-		next.classic.SupportedProtocols = append(next.classic.SupportedProtocols, kmeta.ClassicProtocol{Name: strings.Clone(p.Name), Metadata: bytes.Clone(p.Metadata)})
+		next.classic.SupportedProtocols = append(next.classic.SupportedProtocols,
+			kmeta.ClassicProtocol{Name: strings.Clone(p.Name), Metadata: bytes.Clone(p.Metadata)})
 	}
 	if d.replaced != "" {
 		next.epoch, next.previous = 0, 0
 	}
-	d.was.classic = next.classic // so that subscribe writes the member: what it owns is part of it
+	d.was.classic = next.classic // makes subscribe write the member's record, whose protocol metadata has the owned partitions
 	d.was.clientID = ""
 	d.subscribe()
 	d.bump()
@@ -166,7 +170,7 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 				resp.MemberID = "" // the new id does not hold the instance id, so it would be fenced
 			}
 		} else {
-			d.tell()
+			d.emitEvents()
 		}
 		reply(classic.ForVersion(resp, version))
 	}
@@ -177,8 +181,8 @@ func (c *Group) Join(now time.Time, client core.Client, req *kmsg.JoinGroupReque
 		}
 	}
 	return core.Effect{Records: d.recs, Then: func(err error) {
-		if live := c.members[m.id]; err == nil && live != nil && c.lives() {
-			c.heard(now, live)
+		if live := c.members[m.id]; err == nil && live != nil && c.isCurrent() {
+			c.renewSession(now, live)
 			c.awaitSync(now, live)
 		}
 		answer(err)
@@ -197,7 +201,9 @@ func (c *Group) acceptsClassic(req *kmsg.JoinGroupRequest) bool {
 }
 
 // becomeClassic turns an empty consumer group into a classic one, whose first member joins.
-func (c *Group) becomeClassic(now time.Time, client core.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) core.Effect {
+func (c *Group) becomeClassic(
+	now time.Time, client core.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse),
+) core.Effect {
 	s, name := c.s, c.name
 	version, id := req.Version, req.MemberID
 	recs := append(c.Tombstones(nil), classic.EmptyRecord(name, now))
@@ -227,13 +233,14 @@ func (c *Group) Sync(now time.Time, req *kmsg.SyncGroupRequest, send func(*kmsg.
 		resp.ErrorCode = code
 	case req.Generation != m.epoch:
 		resp.ErrorCode = kerr.IllegalGeneration.Code
-	case req.ProtocolType != nil && *req.ProtocolType != kmeta.ConsumerProtocolType, req.Protocol != nil && *req.Protocol != m.classic.SupportedProtocols[0].Name:
+	case req.ProtocolType != nil && *req.ProtocolType != kmeta.ConsumerProtocolType,
+		req.Protocol != nil && *req.Protocol != m.classic.SupportedProtocols[0].Name:
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
 	case m.epoch < c.assignmentEpoch && m.state != memberUnrevoked: // a member that must revoke learns here what it keeps
 		c.awaitJoin(now, m)
 		resp.ErrorCode = kerr.RebalanceInProgress.Code
 	default:
-		c.heard(now, m)
+		c.renewSession(now, m)
 		c.s.Stop(m.sync)
 		version := kmeta.AssignmentVersion(m.classic.SupportedProtocols[0].Metadata)
 		a := kmeta.ConsumerAssignment{AssignedPartitions: byName(c.s.Image(), m.assigned)}

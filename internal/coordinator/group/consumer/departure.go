@@ -14,8 +14,10 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// leave removes a member, or notes that a static one is away and will be back before its session ends.
-func (c *Group) leave(now time.Time, req *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) core.Effect {
+// leave removes a member, or records that a static member has left temporarily. That keeps its partitions until its session expires.
+func (c *Group) leave(
+	now time.Time, req *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse),
+) core.Effect {
 	refuse := func(code int16, message string) core.Effect {
 		return core.Effect{Then: func(error) {
 			reply(&kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: code, ErrorMessage: &message})
@@ -27,7 +29,8 @@ func (c *Group) leave(now time.Time, req *kmsg.ConsumerGroupHeartbeatRequest, re
 		case holder == nil:
 			return refuse(kerr.UnknownMemberID.Code, fmt.Sprintf("Instance id %s is unknown.", *req.InstanceID))
 		case holder.id != req.MemberID:
-			return refuse(kerr.FencedInstanceID.Code, fmt.Sprintf("Static member %s with instance id %s was fenced.", req.MemberID, *req.InstanceID))
+			return refuse(kerr.FencedInstanceID.Code,
+				fmt.Sprintf("Static member %s with instance id %s was fenced.", req.MemberID, *req.InstanceID))
 		}
 	}
 	if m == nil {
@@ -37,7 +40,10 @@ func (c *Group) leave(now time.Time, req *kmsg.ConsumerGroupHeartbeatRequest, re
 	var e core.Effect
 	if req.MemberEpoch == core.StaticLeaveEpoch {
 		away := *m
-		away.previous, away.epoch, away.state, away.revoking = m.epoch, core.StaticLeaveEpoch, memberStable, assignment.Set{}
+		away.previous = m.epoch
+		away.epoch = core.StaticLeaveEpoch
+		away.state = memberStable
+		away.revoking = assignment.Set{}
 		away.assigned = m.assigned.AtEpoch(0) // its successor starts at epoch 0
 		e.Records = []core.Record{away.currentRecord(c.name)}
 	} else {
@@ -58,7 +64,7 @@ func (c *Group) leave(now time.Time, req *kmsg.ConsumerGroupHeartbeatRequest, re
 	return e
 }
 
-// fence removes a member that did not do in time what it should.
+// fence removes a member whose session or rebalance timeout has expired.
 func (c *Group) fence(now time.Time, id, cause string) core.Effect {
 	m := c.members[id]
 	if m == nil {
@@ -68,8 +74,8 @@ func (c *Group) fence(now time.Time, id, cause string) core.Effect {
 	then := e.Then
 	e.Then = func(err error) {
 		if err != nil {
-			if live := c.members[id]; live != nil && c.lives() {
-				c.heard(now, live) // the next timeout tries again
+			if live := c.members[id]; live != nil && c.isCurrent() {
+				c.renewSession(now, live) // the next timeout tries again
 				c.watchRevocation(now, live)
 			}
 			return
@@ -79,8 +85,7 @@ func (c *Group) fence(now time.Time, id, cause string) core.Effect {
 	return e
 }
 
-// remove takes members out and raises the group epoch. If only members by the classic protocol are left, the group may become a
-// classic one.
+// remove removes members and raises the group epoch. If only classic members are left, the group may be downgraded.
 func (c *Group) remove(now time.Time, going []*member, kind core.EventKind, cause string) core.Effect {
 	var recs []core.Record
 	d := c.newDraft(now)
@@ -99,7 +104,7 @@ func (c *Group) remove(now time.Time, going []*member, kind core.EventKind, caus
 		recs = append(recs, core.Tombstone(&kmeta.ConsumerGroupRegularExpressionKey{GroupID: c.name, RegularExpression: regex}))
 	}
 	epoch := c.epoch + 1
-	told := func(err error) {
+	emitEvents := func(err error) {
 		if err != nil {
 			return
 		}
@@ -111,12 +116,12 @@ func (c *Group) remove(now time.Time, going []*member, kind core.EventKind, caus
 		}
 	}
 	if left := d.members(); c.mayDowngrade(left) {
-		return c.downgrade(now, left, true, told)
+		return c.downgrade(now, left, true, emitEvents)
 	}
 	recs = append(recs, epochRecord(c.name, epoch, d.hashOf(d.members())))
 	if len(d.members()) == 0 { // the empty target is up to date, and the next member does not wait for the assignment interval
 		recs = append(recs, core.NewRecord(&kmeta.ConsumerGroupTargetAssignmentMetadataKey{GroupID: c.name},
 			&kmeta.ConsumerGroupTargetAssignmentMetadataValue{AssignmentEpoch: epoch}, 0))
 	}
-	return core.Effect{Records: recs, Then: told}
+	return core.Effect{Records: recs, Then: emitEvents}
 }

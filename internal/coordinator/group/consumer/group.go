@@ -52,7 +52,7 @@ func (s *Groups) newGroup(name string) *Group {
 	}
 }
 
-// A Group is a group that the coordinator assigns for (KIP-848). What is said here is durable, but for what is marked. keeps I1
+// A Group is a group whose partitions the coordinator assigns (KIP-848). Its fields are durable unless marked otherwise. keeps I1
 type Group struct {
 	s    *Groups
 	name string
@@ -66,22 +66,23 @@ type Group struct {
 	assignedMs      int64
 	target          map[string]assignment.Set // by member id
 
-	// static and owners are found in members: ids by instance, and who has a partition, or has yet to give it up.
+	// static and owners are indexes of members: the member id of each instance id, and the member that has each partition
+	// assigned or pending revocation.
 	static map[string]string
 	owners map[kmeta.UUID]map[int32]string
 
-	dirty      bool                 // soft: the image changed since topics were looked at
-	resolvedAt map[string]time.Time // soft: the regular expressions that were resolved since a topic was last created or deleted
+	dirty      bool                 // not durable: the image has changed since the subscribed topics were last hashed
+	resolvedAt map[string]time.Time // not durable: the regular expressions resolved since a topic was last created or deleted
 }
 
 // Member states, as the log has them.
 const (
 	memberStable     int8 = 0
-	memberUnrevoked  int8 = 1 // it has partitions to give up
-	memberUnreleased int8 = 2 // it waits for partitions that others have
+	memberUnrevoked  int8 = 1 // it has partitions to revoke
+	memberUnreleased int8 = 2 // it waits for partitions that other members still own
 )
 
-// A member is one member. All but its timers is durable, and replaced as a whole rather than changed.
+// A member is a member of a consumer group. All fields but its timers are durable, and are replaced rather than changed in place.
 type member struct {
 	id, instance         string
 	rack                 *string
@@ -96,13 +97,13 @@ type member struct {
 	state             int8
 	assigned          assignment.Set
 	revoking          assignment.Set
-	described, placed bool // the log has its metadata, its current assignment
+	described, placed bool // whether the log has its metadata record, and its current assignment record
 
-	timers // soft
+	timers // not durable
 }
 
-// lives is whether the group still is what its id stands for.
-func (c *Group) lives() bool { return c.s.find(c.name) == c }
+// isCurrent reports whether the group id still refers to this group, which it does not after a deletion or a conversion.
+func (c *Group) isCurrent() bool { return c.s.find(c.name) == c }
 
 func (c *Group) OnImage(_ time.Time, d *metadata.Delta) {
 	c.dirty = c.dirty || len(d.Created)+len(d.Deleted)+len(d.Changed) > 0
@@ -127,7 +128,7 @@ func (c *Group) Reads(client core.Client, topic string, partition int32) bool {
 	return false
 }
 
-// state is the group's, as it is shown.
+// state returns the group state that ListGroups and ConsumerGroupDescribe show.
 func (c *Group) state() string {
 	switch {
 	case len(c.members) == 0:
@@ -143,17 +144,17 @@ func (c *Group) state() string {
 	return "Stable"
 }
 
-// Subscribed is whether a member reads a topic.
+// Subscribed reports whether any member subscribes to a topic.
 func (c *Group) Subscribed(topic string) bool {
 	for _, m := range c.members {
-		if slices.Contains(m.topics, topic) || m.regex != "" && slices.Contains(c.regexes[m.regex], topic) {
+		if slices.Contains(m.topics, topic) || (m.regex != "" && slices.Contains(c.regexes[m.regex], topic)) {
 			return true
 		}
 	}
 	return false
 }
 
-// Tombstones are the records that end the group and its members.
+// Tombstones appends the records that delete the group and its members.
 func (c *Group) Tombstones(recs []core.Record) []core.Record {
 	for _, id := range slices.Sorted(maps.Keys(c.members)) {
 		recs = append(recs, removal(c.name, id)...)
@@ -222,10 +223,12 @@ func (c *Group) MayFetch(id string, epoch int32) int16 {
 	return 0
 }
 
-// Describe describes a consumer group: versions 0-1, v1 tells which protocol a member speaks. AuthorizedOperations
-// are the caller's to fill in.
+// Describe answers ConsumerGroupDescribe v0-1 for one group. v1 has the protocol of each member. The caller fills in
+// AuthorizedOperations.
 func (s *Groups) Describe(name string) kmsg.ConsumerGroupDescribeResponseGroup {
-	d := kmsg.ConsumerGroupDescribeResponseGroup{Group: name, Members: []kmsg.ConsumerGroupDescribeResponseGroupMember{}, AuthorizedOperations: -1 << 31}
+	d := kmsg.ConsumerGroupDescribeResponseGroup{
+		Group: name, Members: []kmsg.ConsumerGroupDescribeResponseGroupMember{}, AuthorizedOperations: -1 << 31,
+	}
 	if name == "" {
 		d.ErrorCode = kerr.InvalidGroupID.Code
 		return d
@@ -239,7 +242,10 @@ func (s *Groups) Describe(name string) kmsg.ConsumerGroupDescribeResponseGroup {
 		return d
 	}
 	image := s.Image()
-	d.State, d.Epoch, d.AssignmentEpoch, d.AssignorName = c.state(), c.epoch, c.assignmentEpoch, c.assignor(nil)
+	d.State = c.state()
+	d.Epoch = c.epoch
+	d.AssignmentEpoch = c.assignmentEpoch
+	d.AssignorName = c.assignor(nil)
 	for _, id := range slices.Sorted(maps.Keys(c.members)) {
 		m := c.members[id]
 		out := kmsg.ConsumerGroupDescribeResponseGroupMember{

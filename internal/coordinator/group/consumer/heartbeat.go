@@ -15,10 +15,13 @@ import (
 	"github.com/quire-log/quire/internal/coordinator/group/core"
 )
 
-// Heartbeat is how a member of a consumer group joins, lives and leaves: versions 0-1, v1 has the member choose its
-// id and adds regular expressions, which are RE2 and must match a topic's whole name. The answer is never held.
-// classicInLog says that the log has the record of a classic group with this id.
-func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.ConsumerGroupHeartbeatRequest, classicInLog bool, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) core.Effect {
+// Heartbeat handles ConsumerGroupHeartbeat v0-1, by which a member joins, renews its session and leaves. From v1 on, the member
+// chooses its id and may subscribe by a regular expression, which is RE2 and must match a whole topic name. The response never
+// waits for other members. classicInLog says that the log has the record of a classic group with this id.
+func (s *Groups) Heartbeat(
+	now time.Time, client core.Client, req *kmsg.ConsumerGroupHeartbeatRequest, classicInLog bool,
+	reply func(*kmsg.ConsumerGroupHeartbeatResponse),
+) core.Effect {
 	refuse := func(code int16, format string, args ...any) core.Effect {
 		resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: code}
 		if format != "" {
@@ -74,7 +77,7 @@ func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.Consumer
 		Version: req.Version, MemberID: &m.id, MemberEpoch: m.epoch,
 		HeartbeatIntervalMillis: int32(s.Duration(c.name, "consumer.heartbeat.interval.ms", s.config.HeartbeatInterval).Milliseconds()),
 	}
-	if req.MemberEpoch == 0 || full(req) || !m.assigned.Same(d.was.assigned) {
+	if req.MemberEpoch == 0 || isFullRequest(req) || !m.assigned.Same(d.was.assigned) {
 		resp.Assignment = response(m.assigned)
 	}
 	return core.Effect{Records: d.recs, Then: func(err error) {
@@ -95,19 +98,20 @@ func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.Consumer
 				g.Loaded(now)
 			}
 			if live := g.members[m.id]; live != nil {
-				g.heard(now, live)
+				g.renewSession(now, live)
 				if !m.revoking.Same(d.was.revoking) || d.was.classic != nil { // each revocation has the whole timeout
 					s.Stop(live.rebalance, live.sync)
 				}
 				g.watchRevocation(now, live)
 			}
 		}
-		d.tell()
+		d.emitEvents()
 		reply(resp)
 	}}
 }
 
-func full(req *kmsg.ConsumerGroupHeartbeatRequest) bool {
+// isFullRequest reports whether a heartbeat has all fields set, as it does after the member has seen an error or a timeout.
+func isFullRequest(req *kmsg.ConsumerGroupHeartbeatRequest) bool {
 	return req.RebalanceTimeoutMillis != -1 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && req.Topics != nil
 }
 
@@ -116,8 +120,10 @@ func (s *Groups) checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) (int16,
 	switch {
 	case strings.TrimSpace(req.Group) == "":
 		return kerr.InvalidRequest.Code, "GroupId can't be empty."
-	case len(req.Group) > core.MaxName || len(req.MemberID) > core.MaxName || len(core.Text(req.InstanceID)) > core.MaxName || len(core.Text(req.SubscribedTopicRegex)) > core.MaxName:
-		return kerr.InvalidRequest.Code, fmt.Sprintf("GroupId, MemberId, InstanceId and SubscribedTopicRegex can't be longer than %d bytes.", core.MaxName)
+	case len(req.Group) > core.MaxName || len(req.MemberID) > core.MaxName || len(core.Text(req.InstanceID)) > core.MaxName ||
+		len(core.Text(req.SubscribedTopicRegex)) > core.MaxName:
+		return kerr.InvalidRequest.Code, fmt.Sprintf(
+			"GroupId, MemberId, InstanceId and SubscribedTopicRegex can't be longer than %d bytes.", core.MaxName)
 	case blank(req.InstanceID):
 		return kerr.InvalidRequest.Code, "InstanceId can't be empty."
 	case blank(req.RackID):
@@ -135,20 +141,24 @@ func (s *Groups) checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) (int16,
 	case req.MemberEpoch < core.StaticLeaveEpoch:
 		return kerr.InvalidRequest.Code, fmt.Sprintf("MemberEpoch is %d, but must be greater than or equal to -2.", req.MemberEpoch)
 	case req.ServerAssignor != nil && !slices.Contains(s.config.Assignors, *req.ServerAssignor):
-		return kerr.UnsupportedAssignor.Code, fmt.Sprintf("ServerAssignor %s is not supported. Supported assignors: %s.", *req.ServerAssignor, strings.Join(s.config.Assignors, ", "))
+		return kerr.UnsupportedAssignor.Code, fmt.Sprintf("ServerAssignor %s is not supported. Supported assignors: %s.",
+			*req.ServerAssignor, strings.Join(s.config.Assignors, ", "))
 	}
 	if r := core.Text(req.SubscribedTopicRegex); r != "" {
 		if _, err := regexp.Compile(r); err != nil {
-			return kerr.InvalidRegularExpression.Code, fmt.Sprintf("SubscribedTopicRegex `%s` is not a valid regular expression: %v.", r, err)
+			return kerr.InvalidRegularExpression.Code,
+				fmt.Sprintf("SubscribedTopicRegex `%s` is not a valid regular expression: %v.", r, err)
 		}
 	}
 	return 0, ""
 }
 
-// admit finds the member that a heartbeat is of, or lets a new one in. Nothing is changed.
+// admit returns a draft for the member that sent a heartbeat, which may be a new one. It does not change the group.
 func (c *Group) admit(now time.Time, client core.Client, req *kmsg.ConsumerGroupHeartbeatRequest) (*draft, int16, string) {
 	d := c.newDraft(now)
-	d.session, d.reported, d.owned = client.Session, req.Topics != nil, requested(req.Topics)
+	d.session = client.Session
+	d.reported = req.Topics != nil
+	d.owned = requested(req.Topics)
 	id := req.MemberID
 	m := c.members[id]
 	joins := req.MemberEpoch == 0
@@ -161,7 +171,9 @@ func (c *Group) admit(now time.Time, client core.Client, req *kmsg.ConsumerGroup
 		case !joins:
 			return nil, kerr.FencedInstanceID.Code, fmt.Sprintf("Static member %s with instance id %s was fenced.", id, *req.InstanceID)
 		case holder.epoch != core.StaticLeaveEpoch && holder.classic == nil: // a static classic member stops without leaving
-			return nil, kerr.UnreleasedInstanceID.Code, fmt.Sprintf("Static member %s with instance id %s cannot join the group because the instance id is owned by another member.", id, *req.InstanceID)
+			return nil, kerr.UnreleasedInstanceID.Code, fmt.Sprintf(
+				"Static member %s with instance id %s cannot join the group because the instance id is owned by another member.",
+				id, *req.InstanceID)
 		default:
 			d.replaced = holder.id
 			m = holder
@@ -174,7 +186,8 @@ func (c *Group) admit(now time.Time, client core.Client, req *kmsg.ConsumerGroup
 	case m == nil && !joins:
 		return nil, kerr.UnknownMemberID.Code, fmt.Sprintf("Member %s is not a member of group %s.", id, c.name)
 	case m == nil && len(c.members) >= c.s.config.MaxSize:
-		return nil, kerr.GroupMaxSizeReached.Code, fmt.Sprintf("The consumer group has reached its maximum capacity of %d members.", c.s.config.MaxSize)
+		return nil, kerr.GroupMaxSizeReached.Code,
+			fmt.Sprintf("The consumer group has reached its maximum capacity of %d members.", c.s.config.MaxSize)
 	case m == nil:
 		if id == "" {
 			id = c.s.NewID().String()
@@ -183,11 +196,15 @@ func (c *Group) admit(now time.Time, client core.Client, req *kmsg.ConsumerGroup
 		d.isNew = true
 	case !joins:
 		if req.MemberEpoch > m.epoch {
-			return nil, kerr.FencedMemberEpoch.Code, fmt.Sprintf("The consumer group member has a greater member epoch (%d) than the one known by the group coordinator (%d). The member must abandon all its partitions and rejoin.", req.MemberEpoch, m.epoch)
+			return nil, kerr.FencedMemberEpoch.Code, fmt.Sprintf(
+				"The consumer group member has a greater member epoch (%d) than the one known by the group coordinator (%d). "+
+					"The member must abandon all its partitions and rejoin.", req.MemberEpoch, m.epoch)
 		}
-		// An answer may have been lost: then the member comes with the epoch before.
+		// If a response was lost, the member sends its previous epoch.
 		if req.MemberEpoch < m.epoch && (req.MemberEpoch != m.previous || !d.reported || !d.owned.Within(m.assigned)) {
-			return nil, kerr.FencedMemberEpoch.Code, fmt.Sprintf("The consumer group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). The member must abandon all its partitions and rejoin.", req.MemberEpoch, m.epoch)
+			return nil, kerr.FencedMemberEpoch.Code, fmt.Sprintf(
+				"The consumer group member has a smaller member epoch (%d) than the one known by the group coordinator (%d). "+
+					"The member must abandon all its partitions and rejoin.", req.MemberEpoch, m.epoch)
 		}
 	}
 	d.was = *m
@@ -200,12 +217,12 @@ func (c *Group) admit(now time.Time, client core.Client, req *kmsg.ConsumerGroup
 	} else if joins && !d.isNew && m.epoch == core.StaticLeaveEpoch {
 		next.epoch, next.previous = 0, 0
 	}
-	next.take(client, req)
+	next.update(client, req)
 	return d, 0, ""
 }
 
-// take makes a member what its heartbeat says; what is null stays. It copies the strings of the request.
-func (m *member) take(client core.Client, req *kmsg.ConsumerGroupHeartbeatRequest) {
+// update applies a heartbeat to a member. A null field means unchanged. It copies the strings of the request.
+func (m *member) update(client core.Client, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	m.clientID, m.clientHost = strings.Clone(client.ID), strings.Clone(client.Host)
 	if req.InstanceID != nil {
 		m.instance = strings.Clone(*req.InstanceID)

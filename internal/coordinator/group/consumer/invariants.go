@@ -10,7 +10,8 @@ import (
 )
 
 func (c *Group) CheckInvariants() {
-	invariants.Check(c.assignmentEpoch <= c.epoch, "consumer I2: %s has epoch %d and an assignment for %d", c.name, c.epoch, c.assignmentEpoch)
+	invariants.Check(c.assignmentEpoch <= c.epoch,
+		"consumer I2: %s has epoch %d and an assignment for %d", c.name, c.epoch, c.assignmentEpoch)
 	for id, m := range c.members {
 		invariants.Check(m.epoch <= c.epoch, "consumer I2: %s has epoch %d, and its member %s has %d", c.name, c.epoch, id, m.epoch)
 		invariants.Check(!m.assigned.Touches(m.revoking), "consumer I3: in %s, %s keeps a partition that it revokes", c.name, id)
@@ -36,6 +37,7 @@ func (c *Group) Dump(w io.Writer) {
 	fmt.Fprintf(w, "  regexes %v, static %v, owners %v\n", c.regexes, c.static, c.owners)
 	for _, id := range slices.Sorted(maps.Keys(c.members)) {
 		m := c.members[id]
-		fmt.Fprintf(w, "  %s %q %v %q %d/%d %d has %v revokes %v\n", id, m.instance, m.topics, m.regex, m.epoch, m.previous, m.state, m.assigned, m.revoking)
+		fmt.Fprintf(w, "  %s %q %v %q %d/%d %d has %v revokes %v\n", id, m.instance, m.topics, m.regex, m.epoch, m.previous,
+			m.state, m.assigned, m.revoking)
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A live group changes its protocol when the first member by the consumer protocol comes, and back when the last of them goes, as
-// far as group.consumer.migration.policy lets it. In between, members by the classic protocol are members of a consumer group:
-// their generation is their member epoch, and each gets its assignment from the coordinator.
+// A live classic group is upgraded when the first member with the consumer protocol joins, and downgraded when the last one
+// leaves, as far as group.consumer.migration.policy allows. In between, classic members belong to a consumer group: their
+// generation is their member epoch, and they get their assignments from the coordinator.
 
 func (s *Groups) policy(way string) bool {
 	return strings.EqualFold(s.config.MigrationPolicy, "bidirectional") || strings.EqualFold(s.config.MigrationPolicy, way)
@@ -131,7 +131,7 @@ func sortedTopics(topics []string) []string {
 	return slices.Compact(topics)
 }
 
-// named are partitions by the topics' names; topics that are not there are left out.
+// named converts partitions that are given by topic name to a Set. It leaves out topics that do not exist.
 func named(image *metadata.Image, in []kmeta.ConsumerTopicPartitions, epoch int32) assignment.Set {
 	var g assignment.Builder
 	for _, tp := range in {
@@ -154,7 +154,7 @@ func byName(image *metadata.Image, p assignment.Set) (out []kmeta.ConsumerTopicP
 	return out
 }
 
-// mayDowngrade is whether a consumer group with these members turns classic.
+// mayDowngrade reports whether a consumer group with these members is converted to a classic group.
 func (c *Group) mayDowngrade(members []*member) bool {
 	if len(members) == 0 || len(members) > c.s.classic.MaxSize || !c.s.policy("downgrade") {
 		return false
@@ -169,8 +169,8 @@ func (d *draft) unchanged() bool {
 	return d.epoch == d.c.epoch && !reconciling
 }
 
-// downgrade makes a classic group of members, with the assignments that they have. With rebalance, they join anew. The group's epoch
-// becomes its generation as it is: members may still commit what they read before they hear that they must join.
+// downgrade converts the group to a classic group of members, which keep their assignments. With rebalance set, they must
+// rejoin. The group epoch becomes the generation unchanged, so that members can still commit offsets before they are told to rejoin.
 func (c *Group) downgrade(now time.Time, members []*member, rebalance bool, then func(error)) core.Effect {
 	s, name := c.s, c.name
 	s.DowngradedAt = now
@@ -178,7 +178,7 @@ func (c *Group) downgrade(now time.Time, members []*member, rebalance bool, then
 	v := &kmeta.GroupMetadataValue{
 		ProtocolType: kmeta.ConsumerProtocolType, Protocol: &protocol, Generation: c.epoch, CurrentStateTimestamp: now.UnixMilli(),
 	}
-	if !rebalance { // a record without a leader asks for one, also of the next coordinator (classic I5)
+	if !rebalance { // a record without a leader causes a rebalance, also on the next coordinator (classic I5)
 		v.Leader = &members[0].id
 	}
 	supported := map[string][]kmeta.ClassicProtocol{}

@@ -22,13 +22,16 @@ func (m *member) record(group string) core.Record {
 }
 
 func (m *member) currentRecord(group string) core.Record {
-	return core.NewRecord(&kmeta.ConsumerGroupCurrentMemberAssignmentKey{GroupID: group, MemberID: m.id}, &kmeta.ConsumerGroupCurrentMemberAssignmentValue{
-		MemberEpoch: m.epoch, PreviousMemberEpoch: m.previous, State: m.state, AssignedPartitions: withEpochs(m.assigned), PartitionsPendingRevocation: withEpochs(m.revoking),
+	key := &kmeta.ConsumerGroupCurrentMemberAssignmentKey{GroupID: group, MemberID: m.id}
+	return core.NewRecord(key, &kmeta.ConsumerGroupCurrentMemberAssignmentValue{
+		MemberEpoch: m.epoch, PreviousMemberEpoch: m.previous, State: m.state,
+		AssignedPartitions: withEpochs(m.assigned), PartitionsPendingRevocation: withEpochs(m.revoking),
 	}, 0)
 }
 
 func targetRecord(group, member string, p assignment.Set) core.Record {
-	return core.NewRecord(&kmeta.ConsumerGroupTargetAssignmentMemberKey{GroupID: group, MemberID: member}, &kmeta.ConsumerGroupTargetAssignmentMemberValue{TopicPartitions: p.Target()}, 0)
+	return core.NewRecord(&kmeta.ConsumerGroupTargetAssignmentMemberKey{GroupID: group, MemberID: member},
+		&kmeta.ConsumerGroupTargetAssignmentMemberValue{TopicPartitions: p.Target()}, 0)
 }
 
 func removal(group, member string) []core.Record {
@@ -40,13 +43,15 @@ func removal(group, member string) []core.Record {
 }
 
 func (c *Group) regexRecord(now time.Time, regex string, topics []string) core.Record {
-	return core.NewRecord(&kmeta.ConsumerGroupRegularExpressionKey{GroupID: c.name, RegularExpression: regex}, &kmeta.ConsumerGroupRegularExpressionValue{
+	key := &kmeta.ConsumerGroupRegularExpressionKey{GroupID: c.name, RegularExpression: regex}
+	return core.NewRecord(key, &kmeta.ConsumerGroupRegularExpressionValue{
 		Topics: topics, Version: int64(c.s.Image().Offset()), Timestamp: now.UnixMilli(),
 	}, 0)
 }
 
 func epochRecord(group string, epoch int32, hash int64) core.Record {
-	return core.NewRecord(&kmeta.ConsumerGroupMetadataKey{GroupID: group}, &kmeta.ConsumerGroupMetadataValue{Epoch: epoch, MetadataHash: hash}, 0)
+	return core.NewRecord(&kmeta.ConsumerGroupMetadataKey{GroupID: group},
+		&kmeta.ConsumerGroupMetadataValue{Epoch: epoch, MetadataHash: hash}, 0)
 }
 
 func requested(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) assignment.Set {
@@ -70,7 +75,7 @@ func withEpochs(p assignment.Set) (out []kmeta.OwnedPartitions) {
 	return out
 }
 
-// ownedOf reads partitions; where epochs are missing, as before 4.3, the member's own stands in.
+// ownedOf reads the partitions of a record. Records from before Kafka 4.3 have no assignment epochs; the member epoch is used then.
 func ownedOf(in []kmeta.OwnedPartitions, epoch int32) assignment.Set {
 	var g assignment.Builder
 	for _, t := range in {

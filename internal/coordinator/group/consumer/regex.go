@@ -13,7 +13,8 @@ import (
 // It reports whether the matching topics changed. Each expression is resolved for one of its own subscribers, so that the
 // ACLs of a member with another subscription neither add nor remove topics. keeps I5
 func (d *draft) updateRegexes() (changed bool) {
-	c, regex, previous := d.c, d.m.regex, d.was.regex
+	c := d.c
+	regex, previous := d.m.regex, d.was.regex
 	if previous != "" && previous != regex && !d.uses(previous) {
 		d.regexes[previous] = nil
 		d.recs = append(d.recs, core.Tombstone(&kmeta.ConsumerGroupRegularExpressionKey{GroupID: c.name, RegularExpression: previous}))
@@ -44,7 +45,7 @@ func (d *draft) resolve(regex string) []string {
 	topics := []string{}
 	re, err := regexp.Compile(regex)
 	if err != nil {
-		return topics // from a log of Kafka, whose engine knows a little more
+		return topics // written by Kafka, whose regular expression engine accepts slightly more
 	}
 	re.Longest() // anchors around the expression could change how it is parsed
 	for t := range d.c.s.Image().Topics() {

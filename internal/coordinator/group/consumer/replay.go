@@ -51,7 +51,7 @@ func (s *Groups) replay(key kmeta.Key, value kmeta.Value, group func(name string
 			if v, ok := value.(*kmeta.ConsumerGroupTargetAssignmentMemberValue); ok {
 				id := k.MemberID
 				if m := c.members[id]; m != nil {
-					id = m.id // which is there already
+					id = m.id // share the string that the member already has
 				}
 				c.target[id] = assignment.FromTarget(v.TopicPartitions)
 			} else {
@@ -88,7 +88,7 @@ func (c *Group) replayMember(id string, v *kmeta.ConsumerGroupMemberMetadataValu
 	if v == nil {
 		if m := c.members[id]; m != nil {
 			m.described = false
-			c.keepMember(m)
+			c.dropIfUnrecorded(m)
 		}
 		return
 	}
@@ -97,16 +97,23 @@ func (c *Group) replayMember(id string, v *kmeta.ConsumerGroupMemberMetadataValu
 		delete(c.static, m.instance)
 	}
 	m.described = true
-	c.share(v)
-	m.instance, m.rack, m.clientID, m.clientHost = core.Text(v.InstanceID), v.RackID, v.ClientID, v.ClientHost
-	m.topics, m.regex, m.rebalanceTimeoutMs, m.assignor, m.classic = v.SubscribedTopicNames, core.Text(v.SubscribedTopicRegex), v.RebalanceTimeoutMs, v.ServerAssignor, v.ClassicMemberMetadata
+	c.intern(v)
+	m.instance = core.Text(v.InstanceID)
+	m.rack = v.RackID
+	m.clientID = v.ClientID
+	m.clientHost = v.ClientHost
+	m.topics = v.SubscribedTopicNames
+	m.regex = core.Text(v.SubscribedTopicRegex)
+	m.rebalanceTimeoutMs = v.RebalanceTimeoutMs
+	m.assignor = v.ServerAssignor
+	m.classic = v.ClassicMemberMetadata
 	if m.instance != "" {
 		c.static[m.instance] = id
 	}
 }
 
-// share makes what a member says the same memory as what the one before it in the log said, if it is the same.
-func (c *Group) share(v *kmeta.ConsumerGroupMemberMetadataValue) {
+// intern makes v share the client id, host and subscription of the previously replayed member where they are equal, to save memory.
+func (c *Group) intern(v *kmeta.ConsumerGroupMemberMetadataValue) {
 	last := &c.s.lastMember
 	if last.ClientID == v.ClientID {
 		v.ClientID = last.ClientID
@@ -117,7 +124,9 @@ func (c *Group) share(v *kmeta.ConsumerGroupMemberMetadataValue) {
 	if slices.Equal(last.SubscribedTopicNames, v.SubscribedTopicNames) {
 		v.SubscribedTopicNames = last.SubscribedTopicNames
 	}
-	*last = kmeta.ConsumerGroupMemberMetadataValue{ClientID: v.ClientID, ClientHost: v.ClientHost, SubscribedTopicNames: v.SubscribedTopicNames}
+	*last = kmeta.ConsumerGroupMemberMetadataValue{
+		ClientID: v.ClientID, ClientHost: v.ClientHost, SubscribedTopicNames: v.SubscribedTopicNames,
+	}
 }
 
 func (c *Group) replayCurrent(id string, v *kmeta.ConsumerGroupCurrentMemberAssignmentValue) {
@@ -130,12 +139,19 @@ func (c *Group) replayCurrent(id string, v *kmeta.ConsumerGroupCurrentMemberAssi
 	}
 	c.disown(m)
 	if v == nil {
-		m.epoch, m.previous, m.state, m.assigned, m.revoking, m.placed = 0, 0, memberStable, assignment.Set{}, assignment.Set{}, false
-		c.keepMember(m)
+		m.epoch = 0
+		m.previous = 0
+		m.state = memberStable
+		m.assigned = assignment.Set{}
+		m.revoking = assignment.Set{}
+		m.placed = false
+		c.dropIfUnrecorded(m)
 		return
 	}
 	m.placed = true
-	m.epoch, m.previous, m.state = v.MemberEpoch, v.PreviousMemberEpoch, v.State
+	m.epoch = v.MemberEpoch
+	m.previous = v.PreviousMemberEpoch
+	m.state = v.State
 	m.assigned, m.revoking = ownedOf(v.AssignedPartitions, v.MemberEpoch), ownedOf(v.PartitionsPendingRevocation, v.MemberEpoch)
 	for _, p := range []assignment.Set{m.assigned, m.revoking} {
 		for _, t := range p {
@@ -164,8 +180,8 @@ func (c *Group) disown(m *member) {
 	}
 }
 
-// keepMember takes a member out of which the log has nothing any more.
-func (c *Group) keepMember(m *member) {
+// dropIfUnrecorded removes a member once both its metadata and its current assignment have been deleted from the log.
+func (c *Group) dropIfUnrecorded(m *member) {
 	if m.described || m.placed {
 		return
 	}

@@ -18,7 +18,7 @@ type timers struct {
 // Loaded begins the members' sessions.
 func (c *Group) Loaded(now time.Time) {
 	for _, m := range c.members {
-		c.heard(now, m)
+		c.renewSession(now, m)
 		c.watchRevocation(now, m)
 	}
 }
@@ -31,8 +31,8 @@ func (m *member) rebalanceDeadline(now time.Time) time.Time {
 	return now.Add(time.Duration(m.rebalanceTimeoutMs) * time.Millisecond)
 }
 
-// heard renews a member's session.
-func (c *Group) heard(now time.Time, m *member) {
+// renewSession renews a member's session.
+func (c *Group) renewSession(now time.Time, m *member) {
 	if m.session == nil {
 		m.session = c.removalTimer(m.id, "session timeout")
 	}
@@ -43,7 +43,7 @@ func (c *Group) heard(now time.Time, m *member) {
 	c.s.Arm(m.session, now.Add(timeout))
 }
 
-// watchRevocation bounds how long a member takes to give partitions up.
+// watchRevocation bounds how long a member takes to revoke partitions.
 func (c *Group) watchRevocation(now time.Time, m *member) {
 	if m.state != memberUnrevoked {
 		c.s.Stop(m.rebalance)

@@ -10,7 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// A Client is who sent a request.
+// A Client identifies the sender of a request.
 type Client struct {
 	ID   string // the header's client id
 	Host string // as Kafka shows it: "/127.0.0.1"
@@ -23,19 +23,20 @@ type Record struct {
 	Key, Value []byte
 }
 
-// An Effect is what came of an event. The zero Effect means that there is nothing to do.
+// An Effect is the result of an event. The zero Effect means that there is nothing to do.
 type Effect struct {
 	// Records go into the log as one batch, in this order, with the time of the event.
 	Records []Record
 	// Producer is set for offsets within a transaction: the batch is transactional, with this id and epoch.
 	Producer *Producer
-	// Then is called once Records are replayed and committed, at once if there are none; or with what went wrong: clients are
-	// answered, and soft state is as before the event, but a rebalance that moved on stays so, and its group's next record says
-	// it. The error's code is that of a *kerr.Error in its chain, else UNKNOWN_SERVER_ERROR. nil: nothing waits.
+	// Then is called once Records are appended and replayed, at once if there are none, or with the error of a failed append.
+	// After an error it answers the clients and restores the state that is not durable. Only a rebalance that has advanced stays
+	// so, and the group's next record stores it. The error code is that of a *kerr.Error in the chain, or else
+	// UNKNOWN_SERVER_ERROR. Then is nil if nothing waits.
 	Then func(error)
 }
 
-// A Producer is who writes within a transaction.
+// A Producer identifies a transactional producer.
 type Producer struct {
 	ID    int64
 	Epoch int16
@@ -45,7 +46,7 @@ type Producer struct {
 type Entry struct {
 	Record
 	Offset   int64
-	Producer *Producer // of a transactional batch
+	Producer *Producer // nil unless the batch is transactional
 }
 
 // NewRecord encodes a key and a value of a version.
@@ -79,7 +80,7 @@ func Refuse(code int16, format string, args ...any) Refusal {
 	return Refusal{code, new(fmt.Sprintf(format, args...))}
 }
 
-// CodeOf is the code for what went wrong with an append.
+// CodeOf returns the error code for the result of an append.
 func CodeOf(err error) int16 {
 	if err == nil {
 		return 0

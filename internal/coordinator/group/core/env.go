@@ -12,7 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// An Env is what the groups of one shard have in common.
+// An Env holds the metadata, timers and callbacks that the groups of one shard share.
 type Env struct {
 	Directory
 	Image   func() *metadata.Image
@@ -56,7 +56,8 @@ func (s *Env) Duration(group, key string, b Bounded) time.Duration {
 	return min(max(time.Duration(ms)*time.Millisecond, b.Min), b.Max)
 }
 
-// MaxName bounds what goes into keys and non-flexible records, with room for what the coordinator adds to make an id of a name.
+// MaxName bounds the strings in keys and non-flexible records. It leaves room for the suffix that turns a client or instance id
+// into a member id.
 const MaxName = kmeta.MaxPlainString - len("-00000000-0000-0000-0000-000000000000")
 
 // Text returns the value of a nullable string, and "" for null.

@@ -38,7 +38,9 @@ const maxCause = 256
 
 // Emit reports an event. It copies the strings, which may be views of a request.
 func (s *Env) Emit(e Event) {
-	e.Group, e.Member, e.Instance = strings.Clone(e.Group), strings.Clone(e.Member), strings.Clone(e.Instance)
+	e.Group = strings.Clone(e.Group)
+	e.Member = strings.Clone(e.Member)
+	e.Instance = strings.Clone(e.Instance)
 	if len(e.Cause) > maxCause {
 		e.Cause = strings.ToValidUTF8(e.Cause[:maxCause], "")
 	}

@@ -51,7 +51,7 @@ type Committer struct {
 	Epoch         int32 // or generation
 	Version       int16 // of OffsetCommit; math.MaxInt16 for TxnOffsetCommit
 	Transactional bool
-	OldCodes      bool // it knows ILLEGAL_GENERATION for GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH
+	OldCodes      bool // the sender expects ILLEGAL_GENERATION instead of GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH
 }
 
 // A Permission says which partitions a Committer may commit. The zero value allows all.

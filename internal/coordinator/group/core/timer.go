@@ -7,12 +7,12 @@ import (
 	"github.com/quire-log/quire/internal/base/invariants"
 )
 
-// A Timer fires once after its deadline. Its place in the heap may be earlier than the deadline: a heartbeat then only moves the
-// deadline, and the heap is put right when that place comes up.
+// A Timer fires once after its deadline. Its key in the heap may be earlier than the deadline, so that a heartbeat only has to
+// move the deadline. The heap is corrected when that key comes due.
 type Timer struct {
 	Fire     func(now time.Time) Effect
-	deadline time.Time // zero: does not run
-	due      time.Time // its place in the heap
+	deadline time.Time // zero if the timer is not armed
+	due      time.Time // its key in the heap
 	index    int       // in the heap, plus one; 0: not in it
 }
 
@@ -85,7 +85,7 @@ func (s *Env) NextDue() (time.Time, bool) {
 	return s.timers[0].due, true
 }
 
-// Expired takes one timer out whose deadline has come, nil if there is none.
+// Expired removes and returns one timer whose deadline has passed, or nil if there is none.
 func (s *Env) Expired(now time.Time) *Timer {
 	for len(s.timers) > 0 && !s.timers[0].due.After(now) {
 		t := s.timers[0]

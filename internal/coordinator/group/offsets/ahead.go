@@ -7,38 +7,39 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// An Ahead does what a replay needs no Store for: it takes commits apart, and tells which of them have the names of one that came before.
-// So one goroutine may read a log and another replay it, and each has about half of the work. It belongs to the one that reads.
+// An Ahead does the part of a replay that needs no Store: it decodes offset commits, and recognizes those with the same group and
+// topic as an earlier one. One goroutine can then read a log while another replays it, each with about half of the work.
+// The Ahead belongs to the reading goroutine.
 //
-// Names are told apart by their bytes: there are places for them, by a hash, and names that find theirs taken put others out.
-// The Store has the same places, and in each the offsets that the names stand for.
+// The names (the key bytes of group and topic) are cached in a hash table, whose slots are called places. A collision evicts the
+// older names. The Store has a table with the same indexes, which points to the offsets of each group and topic.
 type Ahead struct {
 	seed   maphash.Seed
-	places []aheadPlace // a power of two of them, two at least
+	places []aheadPlace // the length is a power of two, and at least 2
 }
 
-// An aheadPlace has what is common to the commits of a group on a topic.
+// An aheadPlace holds what the commits of one group for one topic have in common.
 type aheadPlace struct {
 	names []byte // a key's bytes before the partition's number
 	id    kmeta.UUID
 }
 
 const (
-	// aheadPlaces bounds the groups' topics that an Ahead knows at a time.
+	// aheadPlaces bounds the pairs of group and topic that an Ahead caches.
 	aheadPlaces = 1 << 14
-	// aheadNamesMax bounds the bytes that a place has for names; longer ones are replayed as they are.
+	// aheadNamesMax bounds the length of cached names. Records with longer ones are replayed without preparation.
 	aheadNamesMax = 128
 )
 
-// NewAhead returns one for the records of one load.
+// NewAhead returns an Ahead for one load.
 func NewAhead() *Ahead { return NewSmallAhead(aheadPlaces) }
 
-// NewSmallAhead returns one with fewer places: a power of two, at least 2. Tests use it to provoke collisions.
+// NewSmallAhead returns an Ahead with fewer places: a power of two, at least 2. Tests use it to provoke collisions.
 func NewSmallAhead(places int) *Ahead {
 	return &Ahead{seed: maphash.MakeSeed(), places: make([]aheadPlace, min(places, aheadPlaces))}
 }
 
-// A Prepared is a record as an Ahead leaves it.
+// A Prepared is a record that an Ahead has decoded.
 type Prepared struct {
 	offset, commitMs, at   int64
 	leaderEpoch, partition int32
@@ -50,12 +51,12 @@ type Prepared struct {
 type preparedKind uint8
 
 const (
-	preparedNot   preparedKind = iota // it is to be replayed as it is
-	preparedFirst                     // and its place is for its names
-	preparedKnown                     // all is here but the names, which are those of its place, and the note
+	preparedNot   preparedKind = iota // the record needs a normal replay
+	preparedFirst                     // the record needs a normal replay, and its names have just been given a place
+	preparedKnown                     // the record is decoded, except for its metadata string; its names are those of its place
 )
 
-// Prepare prepares a record that no transaction is around, after all records before it.
+// Prepare decodes a non-transactional record into p. Records must be passed in log order.
 func (a *Ahead) Prepare(p *Prepared, key, value []byte, offset int64) {
 	p.kind = preparedNot
 	names := len(key) - 4
@@ -73,12 +74,14 @@ func (a *Ahead) Prepare(p *Prepared, key, value []byte, offset int64) {
 		return
 	}
 	*p = Prepared{
-		offset: c.offset, commitMs: c.commitMs, at: offset, leaderEpoch: c.leaderEpoch, partition: int32(binary.BigEndian.Uint32(key[names:])),
-		place: p.place, noteSize: uint8(len(note)), kind: preparedKnown,
+		offset: c.offset, commitMs: c.commitMs, at: offset, leaderEpoch: c.leaderEpoch,
+		partition: int32(binary.BigEndian.Uint32(key[names:])),
+		place:     p.place, noteSize: uint8(len(note)), kind: preparedKnown,
 	}
 }
 
-// place returns the place of names, and whether they were there. They may be in two places, so that few put each other out in turn.
+// place returns the place of names, and whether they were cached already. Names have two possible places, so that two which
+// collide do not keep evicting each other.
 func (a *Ahead) place(names []byte, id *kmeta.UUID) (place uint16, known bool) {
 	first := uint16(maphash.Bytes(a.seed, names)) & uint16(len(a.places)-1)
 	second := first ^ 1
@@ -98,33 +101,37 @@ func (a *Ahead) place(names []byte, id *kmeta.UUID) (place uint16, known bool) {
 	return place, false
 }
 
-// Noted tells whether the record's value is needed even if all else is known.
+// Noted reports whether the commit has a metadata string, which ReplayPrepared must read from the record's value.
 func (p *Prepared) Noted() bool { return p.noteSize > 0 }
 
-// A place is what a Store has in a place of an Ahead.
+// A place is the Store's entry for a place of an Ahead.
 type place struct {
-	topic *topicOffsets // nil, or without partitions: nothing
+	topic *topicOffsets // the place is unused if this is nil or has no partitions
 	id    kmeta.UUID
 }
 
-// ReplayPrepared is Replay of a record of which all is known, and of which the value is given only if it is Noted. false: it needs
-// Replay and Learn.
+// ReplayPrepared replays a record that an Ahead has decoded. value is needed only if p is Noted. If it returns false, the caller
+// must call Replay and then Learn.
 func (s *Store) ReplayPrepared(p *Prepared, value []byte) bool {
 	if p.kind != preparedKnown || int(p.place) >= len(s.places) {
 		return false
 	}
 	at := &s.places[p.place]
 	t := at.topic
-	if t == nil || t.n == 0 { // a tombstone came between: these are no offsets of the group any more
+	if t == nil || t.n == 0 { // a tombstone has removed these offsets from the group meanwhile
 		return false
 	}
-	if p.noteSize == 0 && at.id == t.id { // what most are, without the ways that put has for others
+	if p.noteSize == 0 && at.id == t.id { // the common case, which needs none of put's special cases
 		k := t.find(p.partition)
 		if k == nil {
 			k = t.add(p.partition)
 		}
 		if !k.noted {
-			k.offset, k.commitMs, k.at, k.leaderEpoch, k.there = p.offset, p.commitMs, p.at, p.leaderEpoch, true
+			k.offset = p.offset
+			k.commitMs = p.commitMs
+			k.at = p.at
+			k.leaderEpoch = p.leaderEpoch
+			k.there = true
 			return true
 		}
 	}

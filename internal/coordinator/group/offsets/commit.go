@@ -14,23 +14,23 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A Commit is an OffsetCommit under way. The zero Commit is ready. Once it is answered, its memory may serve the next one.
+// A Commit is an OffsetCommit in progress. The zero value is ready. Once it is answered, it can be reused for the next one.
 type Commit struct {
 	Request  kmsg.OffsetCommitRequest
-	Response kmsg.OffsetCommitResponse // what reply gets
+	Response kmsg.OffsetCommitResponse // passed to reply
 
-	parts []kmsg.OffsetCommitResponseTopicPartition // of all topics of Response
+	parts []kmsg.OffsetCommitResponseTopicPartition // the backing array for the partitions of all topics in Response
 	w     offsetWriter
 
 	store *Store
 	now   time.Time
 	reply func(*kmsg.OffsetCommitResponse)
-	then  func(error) // c.carriedOut, made once
+	then  func(error) // c.finish, bound once to avoid an allocation per commit
 }
 
-// Commit keeps what a group has consumed: versions 2-10. v2-4 may name a retention time, v7 has static members, v9 is for
-// members of consumer groups too, v10 names topics by id. A partition that is not there, or whose note is too long, is answered
-// by itself; a member that may not commit fails all others.
+// Commit stores a group's offsets, for OffsetCommit v2-10. v2-4 may have a retention time, v7 adds static members, v9 members of
+// consumer groups, and v10 names topics by id. A partition that does not exist, or whose metadata is too long, gets its own
+// error. If the member may not commit, all other partitions fail.
 func (s *Store) Commit(now time.Time, c *Commit, may core.Permission, reply func(*kmsg.OffsetCommitResponse)) core.Effect {
 	req := &c.Request
 	v := kmeta.OffsetCommitValue{CommitTimestamp: now.UnixMilli(), ExpireTimestamp: -1}
@@ -60,10 +60,14 @@ func (s *Store) Commit(now time.Time, c *Commit, may core.Permission, reply func
 			if code == 0 {
 				code = may.CodeFor(t, rp.Partition)
 			}
-			if out.Partitions[j].ErrorCode = code; code != 0 {
+			out.Partitions[j].ErrorCode = code
+			if code != 0 {
 				continue
 			}
-			v.Offset, v.LeaderEpoch, v.Metadata, v.TopicID = rp.Offset, rp.LeaderEpoch, core.Text(rp.Metadata), t.ID
+			v.Offset = rp.Offset
+			v.LeaderEpoch = rp.LeaderEpoch
+			v.Metadata = core.Text(rp.Metadata)
+			v.TopicID = t.ID
 			c.w.add(t.Name, rp.Partition, &v, version)
 		}
 	}
@@ -77,13 +81,15 @@ func (c *Commit) begin(s *Store, now time.Time, n int, reply func(*kmsg.OffsetCo
 	c.Response.Topics = slices.Grow(c.Response.Topics[:0], topics)[:topics]
 	c.parts = slices.Grow(c.parts[:0], n)[:n]
 	c.w = offsetWriter{group: c.Request.Group, image: s.Image(), parts: n, buf: c.w.buf[:0], recs: slices.Grow(c.w.recs[:0], n)}
-	c.store, c.now, c.reply = s, now, reply
+	c.store = s
+	c.now = now
+	c.reply = reply
 	if c.then == nil {
-		c.then = c.carriedOut
+		c.then = c.finish
 	}
 }
 
-func (c *Commit) carriedOut(err error) {
+func (c *Commit) finish(err error) {
 	if err != nil {
 		failCommit(&c.Response, core.CodeOf(err))
 	} else if len(c.w.recs) > 0 {
@@ -92,14 +98,17 @@ func (c *Commit) carriedOut(err error) {
 	c.reply(&c.Response)
 }
 
-// Refuse makes Response say a code of every partition of Request.
+// Refuse fills Response with one error code for every partition of Request.
 func (c *Commit) Refuse(code int16) {
-	c.Response = kmsg.OffsetCommitResponse{Version: c.Request.Version, Topics: make([]kmsg.OffsetCommitResponseTopic, len(c.Request.Topics))}
+	c.Response = kmsg.OffsetCommitResponse{
+		Version: c.Request.Version, Topics: make([]kmsg.OffsetCommitResponseTopic, len(c.Request.Topics)),
+	}
 	for i := range c.Request.Topics {
 		rt, out := &c.Request.Topics[i], &c.Response.Topics[i]
 		out.Topic, out.TopicID = rt.Topic, rt.TopicID
 		for j := range rt.Partitions {
-			out.Partitions = append(out.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: rt.Partitions[j].Partition, ErrorCode: code})
+			out.Partitions = append(out.Partitions,
+				kmsg.OffsetCommitResponseTopicPartition{Partition: rt.Partitions[j].Partition, ErrorCode: code})
 		}
 	}
 }
@@ -107,7 +116,8 @@ func (c *Commit) Refuse(code int16) {
 // commitKeptMax bounds the bytes of records whose memory is kept for the next commit.
 const commitKeptMax = 64 << 10
 
-// Reset lets go of all that is not the Commit's own memory, and of that memory if it is much. The partitions of Request are the caller's.
+// Reset drops all references to the request, and keeps the Commit's own buffers for reuse, except a record buffer above
+// commitKeptMax. The partitions of Request belong to the caller.
 func (c *Commit) Reset() {
 	clear(c.Request.Topics)
 	clear(c.Response.Topics)
@@ -122,7 +132,7 @@ func (c *Commit) Reset() {
 	}
 }
 
-// failCommit puts a code where none is.
+// failCommit sets code for every partition that has no error yet.
 func failCommit(resp *kmsg.OffsetCommitResponse, code int16) {
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
@@ -133,10 +143,12 @@ func failCommit(resp *kmsg.OffsetCommitResponse, code int16) {
 	}
 }
 
-// TxnCommit keeps what a group has consumed for the case that a transaction commits: versions 0-6, v3 with a member.
-// Whether the transaction is open was asked of its coordinator before. Its offsets carry the topic id, so that
-// they never apply to a recreated topic.
-func (s *Store) TxnCommit(now time.Time, req *kmsg.TxnOffsetCommitRequest, may core.Permission, reply func(*kmsg.TxnOffsetCommitResponse)) core.Effect {
+// TxnCommit stores offsets that take effect if their transaction commits, for TxnOffsetCommit v0-6. v3 names the member.
+// The caller has verified the transaction with its coordinator. The offsets carry the topic id, so that they never apply to a
+// recreated topic.
+func (s *Store) TxnCommit(
+	now time.Time, req *kmsg.TxnOffsetCommitRequest, may core.Permission, reply func(*kmsg.TxnOffsetCommitResponse),
+) core.Effect {
 	resp := &kmsg.TxnOffsetCommitResponse{Version: req.Version, Topics: make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))}
 	w := offsetWriter{group: req.Group, image: s.Image()}
 	for i := range req.Topics {
@@ -159,10 +171,14 @@ func (s *Store) TxnCommit(now time.Time, req *kmsg.TxnOffsetCommitRequest, may c
 			if code == 0 {
 				code = may.CodeFor(t, rp.Partition)
 			}
-			if out.Partitions[j].ErrorCode = code; code != 0 {
+			out.Partitions[j].ErrorCode = code
+			if code != 0 {
 				continue
 			}
-			v.Offset, v.LeaderEpoch, v.Metadata, v.TopicID = rp.Offset, rp.LeaderEpoch, core.Text(rp.Metadata), t.ID
+			v.Offset = rp.Offset
+			v.LeaderEpoch = rp.LeaderEpoch
+			v.Metadata = core.Text(rp.Metadata)
+			v.TopicID = t.ID
 			w.add(t.Name, rp.Partition, &v, 4)
 		}
 	}
@@ -195,7 +211,7 @@ func (s *Store) checkPartition(t *metadata.Topic, partition int32, note *string)
 	return 0
 }
 
-// expireAt is now and so many milliseconds, without an overflow.
+// expireAt returns now plus ms in Unix milliseconds, capped at math.MaxInt64.
 func expireAt(now time.Time, ms int64) int64 {
 	if at := now.UnixMilli(); ms <= math.MaxInt64-at {
 		return at + ms
@@ -203,12 +219,12 @@ func expireAt(now time.Time, ms int64) int64 {
 	return math.MaxInt64
 }
 
-// An offsetWriter makes the records of one commit, in one buffer where they are few: what the next ones will take is guessed from one,
-// and must not be believed of many.
+// An offsetWriter encodes the records of one commit, into a single buffer if they are few. It estimates the size of the remaining
+// records from the current one, and caps the estimate, because one large record says little about many others.
 type offsetWriter struct {
 	group string
 	image *metadata.Image
-	parts int // that it makes records of, at most
+	parts int // the maximum number of records
 	buf   []byte
 	recs  []core.Record
 }
@@ -229,7 +245,7 @@ func (w *offsetWriter) topic(name string, id kmeta.UUID, byID bool) (*metadata.T
 const offsetCommitType = 1
 
 func (w *offsetWriter) add(topic string, partition int32, v *kmeta.OffsetCommitValue, version int16) {
-	size := len(w.group) + len(topic) + len(v.Metadata) + 64 // all else is less
+	size := len(w.group) + len(topic) + len(v.Metadata) + 64 // the other fields take less than 64 bytes
 	if cap(w.buf)-len(w.buf) < size {
 		w.buf = make([]byte, 0, max(size, min(size*(w.parts-len(w.recs)), commitKeptMax)))
 	}

@@ -84,7 +84,9 @@ func (g *Group) Tombstones() (recs []core.Record) {
 }
 
 // Delete answers an OffsetDelete, and returns its tombstones. The offsets of subscribed topics stay.
-func (g *Group) Delete(req *kmsg.OffsetDeleteRequest, subscribed func(topic string) bool) (topics []kmsg.OffsetDeleteResponseTopic, recs []core.Record) {
+func (g *Group) Delete(
+	req *kmsg.OffsetDeleteRequest, subscribed func(topic string) bool,
+) (topics []kmsg.OffsetDeleteResponseTopic, recs []core.Record) {
 	image := g.s.Image()
 	for _, rt := range req.Topics {
 		out := kmsg.OffsetDeleteResponseTopic{Topic: rt.Topic}

@@ -33,8 +33,13 @@ func (s *Store) Fetch(g *Group, req *kmsg.OffsetFetchRequestGroup, version int16
 	}
 	for i := range req.Topics {
 		rt := &req.Topics[i]
-		out := kmsg.OffsetFetchResponseGroupTopic{Topic: rt.Topic, TopicID: rt.TopicID, Partitions: make([]kmsg.OffsetFetchResponseGroupTopicPartition, 0, len(rt.Partitions))}
-		name, id, code := rt.Topic, kmeta.UUID{}, int16(0)
+		out := kmsg.OffsetFetchResponseGroupTopic{
+			Topic: rt.Topic, TopicID: rt.TopicID,
+			Partitions: make([]kmsg.OffsetFetchResponseGroupTopicPartition, 0, len(rt.Partitions)),
+		}
+		name := rt.Topic
+		id := kmeta.UUID{}
+		code := int16(0)
 		if version < 10 {
 			if t := image.Topic(name); t != nil {
 				id = t.ID
@@ -46,7 +51,8 @@ func (s *Store) Fetch(g *Group, req *kmsg.OffsetFetchRequestGroup, version int16
 		}
 		for _, partition := range rt.Partitions {
 			p := nothingCommitted(partition)
-			if p.ErrorCode = code; code == 0 && g != nil {
+			p.ErrorCode = code
+			if code == 0 && g != nil {
 				p = g.fetch(name, id, partition, requireStable)
 			}
 			out.Partitions = append(out.Partitions, p)
@@ -68,8 +74,9 @@ func (g *Group) fetch(topic string, id kmeta.UUID, partition int32, requireStabl
 		return p
 	}
 	c, ok := g.offsets.get(topic, partition)
-	if !ok || c.topicID != (kmeta.UUID{}) && c.topicID != id {
-		return p // nothing, or of a topic that was deleted and whose cleanup is to come
+	ofDeletedTopic := c.topicID != (kmeta.UUID{}) && c.topicID != id
+	if !ok || ofDeletedTopic {
+		return p // the offsets of a deleted topic stay until their cleanup
 	}
 	p.Offset, p.LeaderEpoch = c.offset, c.leaderEpoch
 	if c.metadata != "" {

@@ -30,7 +30,9 @@ func (k *Key) Read(key []byte) error {
 		_, err := kmeta.ReadKey(kmeta.OffsetsLog, key)
 		return cmp.Or(err, errors.New("malformed offset commit key"))
 	}
-	k.Group, k.topic, k.partition = name, topic, int32(binary.BigEndian.Uint32(rest))
+	k.Group = name
+	k.topic = topic
+	k.partition = int32(binary.BigEndian.Uint32(rest))
 	return nil
 }
 
@@ -79,26 +81,28 @@ func (g *Group) topic(topic []byte) *topicOffsets {
 	return t
 }
 
-// commitNoteAt is where the note begins in the values that read reads.
+// commitNoteAt is the position of the metadata string in a value that read accepts.
 const commitNoteAt = 2 + 8 + 4 + 1
 
-// read reads a value of the version that commits are written in, and allocates nothing; false: another one, or
-// one that is damaged, is readOther's.
+// read decodes a value in the version that commits are normally written in, without allocating. It returns false for another
+// version or a damaged value, which readOther handles.
 //
-//	int16 version 4 | int64 offset | int32 leader epoch | uvarint length + 1, metadata | int64 time | tags: 00, or 01 00 10 and the topic's id
+//	int16 version 4 | int64 offset | int32 leader epoch | uvarint length + 1, metadata | int64 time |
+//	tags: 00, or 01 00 10 and the topic's id
 //
-// The note is a view of v; nil, of none.
+// note is the metadata string as a view of v, or nil if it is empty.
 func (c *committed) read(kind byte, v []byte) (note []byte, ok bool) {
 	const before, after, tag = commitNoteAt - 1, 8, 3
 	if kind == 0 || len(v) < before+1+after+1 || binary.BigEndian.Uint16(v) != 4 {
 		return nil, false
 	}
 	n := int(v[before])
-	if n == 0 || n > 0x7f { // null, or longer than is worth it
+	if n == 0 || n > 0x7f { // null, or so long that its length takes several bytes
 		return nil, false
 	}
 	rest := v[before+1:]
-	if n--; len(rest) < n+after+1 {
+	n--
+	if len(rest) < n+after+1 {
 		return nil, false
 	}
 	tail := rest[n+after:]
@@ -128,15 +132,21 @@ func (c *committed) readOther(kind byte, value []byte) error {
 		if err := v.ReadBody(value[2:], version); err != nil {
 			return err
 		}
-		c.offset, c.metadata, c.commitMs = v.Offset, v.Metadata, v.CommitTimestamp
+		c.offset = v.Offset
+		c.metadata = v.Metadata
+		c.commitMs = v.CommitTimestamp
 		return nil
 	}
 	var v kmeta.OffsetCommitValue
 	if err := v.ReadBody(value[2:], version); err != nil {
 		return err
 	}
-	c.offset, c.leaderEpoch, c.metadata = v.Offset, v.LeaderEpoch, v.Metadata
-	c.commitMs, c.expireMs, c.topicID = v.CommitTimestamp, v.ExpireTimestamp, v.TopicID
+	c.offset = v.Offset
+	c.leaderEpoch = v.LeaderEpoch
+	c.metadata = v.Metadata
+	c.commitMs = v.CommitTimestamp
+	c.expireMs = v.ExpireTimestamp
+	c.topicID = v.TopicID
 	return nil
 }
 
@@ -151,7 +161,7 @@ func plainString(src []byte) (s, rest []byte, ok bool) {
 	return src[2 : 2+n], src[2+n:], true
 }
 
-// forget is what a tombstone of an offset does: it also takes what open transactions have for the partition.
+// forget applies an offset's tombstone, which also removes the partition's pending offsets in open transactions.
 func (g *Group) forget(topic string, partition int32) {
 	g.recent = nil
 	g.offsets.remove(topic, partition)
@@ -163,7 +173,7 @@ func (g *Group) forget(topic string, partition int32) {
 	}
 }
 
-// ended takes a producer's open transaction from the group.
+// ended removes the pending offsets of a producer's transaction from the group.
 func (g *Group) ended(producerID int64) {
 	delete(g.pending, producerID)
 	delete(g.s.open[producerID], g)
@@ -172,8 +182,8 @@ func (g *Group) ended(producerID int64) {
 	}
 }
 
-// ReplayMarker ends a producer's transaction: its offsets show, unless something newer was committed meanwhile, or are forgotten.
-// ended is called for each group that had any.
+// ReplayMarker ends a producer's transaction. On a commit its offsets take effect, unless newer ones were committed meanwhile.
+// On an abort they are dropped. ended is called for each group that had any.
 func (s *Store) ReplayMarker(producerID int64, commit bool, ended func(group string)) {
 	for g := range maps.Clone(s.open[producerID]) {
 		if commit {

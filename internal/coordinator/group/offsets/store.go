@@ -16,7 +16,7 @@ type Config struct {
 	CheckInterval    time.Duration
 }
 
-// A Store is what the offsets of a shard's groups have in common.
+// A Store holds the state that the offsets of all groups of a shard share.
 type Store struct {
 	*core.Env
 	config *Config
@@ -41,7 +41,7 @@ type Group struct {
 	s       *Store
 	name    string
 	offsets table
-	recent  *topicOffsets   // one of offsets, or nil: of the record that was replayed last
+	recent  *topicOffsets   // the topic of the last replayed record, or nil
 	pending map[int64]table // of open transactions, by producer id
 }
 
@@ -54,7 +54,7 @@ func (g *Group) Name() string { return g.name }
 // Empty reports whether the group has neither committed nor pending offsets.
 func (g *Group) Empty() bool { return len(g.offsets) == 0 && len(g.pending) == 0 }
 
-// unstable is whether an open transaction has an offset of the partition.
+// unstable reports whether an open transaction has a pending offset for the partition.
 func (g *Group) unstable(topic string, partition int32) bool {
 	for _, p := range g.pending {
 		if c, ok := p.get(topic, partition); ok && !orphaned(g.s.Image(), topic, &c) {
@@ -64,7 +64,7 @@ func (g *Group) unstable(topic string, partition int32) bool {
 	return false
 }
 
-// topic returns what the shard's groups have in common of a topic.
+// topic returns the topicName that all groups of the shard share for a topic.
 func (s *Store) topic(name []byte) *topicName {
 	t := s.topics[string(name)]
 	if t == nil {
@@ -86,19 +86,19 @@ func (g *Group) allOffsets(yield func(table) bool) {
 	}
 }
 
-// orphaned is whether an offset's topic is gone, or is another one under its name.
+// orphaned reports whether an offset's topic was deleted or recreated.
 func orphaned(image *metadata.Image, topic string, o *committed) bool {
 	t := image.Topic(topic)
-	return t == nil || o.topicID != kmeta.UUID{} && o.topicID != t.ID
+	return t == nil || (o.topicID != kmeta.UUID{} && o.topicID != t.ID)
 }
 
-// HasOrphans is whether there may be offsets that are orphaned.
+// HasOrphans reports whether the group may have offsets of deleted or recreated topics.
 func (g *Group) HasOrphans() bool {
 	image := g.s.Image()
 	for o := range g.allOffsets {
 		for name, t := range o {
 			topic := image.Topic(name)
-			if topic == nil || t.other(topic.ID) {
+			if topic == nil || t.hasOtherTopicID(topic.ID) {
 				return true
 			}
 		}
@@ -122,13 +122,14 @@ func (g *Group) TopicDeleted(t *metadata.Topic) (found bool) {
 func (g *Group) BeyondEnd(events []core.Event, logEnds func(*metadata.Topic) []int64) []core.Event {
 	for name, held := range g.offsets {
 		topic := g.s.Image().Topic(name)
-		if topic == nil || held.other(topic.ID) {
+		if topic == nil || held.hasOtherTopicID(topic.ID) {
 			continue
 		}
 		e := core.Event{Group: g.name, Kind: core.EventBeyondEnd, Topic: name}
 		for partition, end := range logEnds(topic) {
 			if k := held.find(int32(partition)); k != nil && end >= 0 && k.offset > end {
-				if e.Count++; e.Count == 1 {
+				e.Count++
+				if e.Count == 1 {
 					e.Cause = fmt.Sprintf("%s-%d: committed offset %d, log end offset %d", name, partition, k.offset, end)
 				}
 			}

@@ -7,7 +7,7 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// committed is what a group said of one partition.
+// committed is a group's committed offset for one partition.
 type committed struct {
 	offset      int64
 	leaderEpoch int32
@@ -15,7 +15,7 @@ type committed struct {
 	commitMs    int64
 	expireMs    int64 // -1: by the broker's retention
 	topicID     kmeta.UUID
-	at          int64 // where in the log it stands
+	at          int64 // the offset of its record in __consumer_offsets
 }
 
 // A table holds offsets by topic and partition. No topic is empty.
@@ -26,7 +26,7 @@ func (o table) has(topic string, partition int32) bool {
 	return t != nil && t.find(partition) != nil
 }
 
-// get returns what was said of a partition, false: nothing.
+// get returns the committed offset of a partition, or false if there is none.
 func (o table) get(topic string, partition int32) (c committed, ok bool) {
 	if t := o[topic]; t != nil {
 		if k := t.find(partition); k != nil {
@@ -36,7 +36,7 @@ func (o table) get(topic string, partition int32) (c committed, ok bool) {
 	return c, false
 }
 
-// topic returns a topic's offsets. They may be new, and something is to be put into them at once.
+// topic returns a topic's offsets, and creates the entry if necessary. The caller must then add an offset, as no topic may be empty.
 func (o table) topic(name *topicName) *topicOffsets {
 	t := o[name.name]
 	if t == nil {
@@ -51,13 +51,14 @@ func (o table) remove(topic string, partition int32) {
 	if t == nil {
 		return
 	}
-	if t.remove(partition); t.n == 0 {
+	t.remove(partition)
+	if t.n == 0 {
 		delete(o, topic)
 	}
 }
 
-// each goes over all by topic and partition until yield returns false. What is visited may be removed meanwhile; c lasts until yield
-// returns.
+// each visits the offsets by topic and partition until yield returns false. yield may remove the offset that it visits.
+// c is valid only until yield returns.
 func (o table) each(yield func(topic string, partition int32, c *committed) bool) {
 	var c committed
 	for _, topic := range slices.Sorted(maps.Keys(o)) {

@@ -7,57 +7,56 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 )
 
-// topicOffsets are a group's offsets of one topic. Of most partitions there is nothing but an offset and when it was committed: that is
-// kept in 32 bytes without a pointer, since a broker may have millions of them. The id of the topic is kept once, and what else there
-// may be is a note beside it.
+// topicOffsets are a group's offsets for one topic. Most partitions have only an offset and a commit time. A broker may have
+// millions of them, so each takes 32 bytes without a pointer. The topic id is stored once, and anything else goes into a note.
 type topicOffsets struct {
 	topic *topicName
-	id    kmeta.UUID // of the topic, as it was when nothing else was committed of it
+	id    kmeta.UUID // the topic id of the first commit; a partition with another one has it in its note
 
-	// Most groups commit on all partitions, and those are found by their number; a partition whose number is large for how many there
-	// are is in high.
+	// Most groups commit all partitions, so low is indexed by partition number. A partition whose number is large compared with
+	// the number of committed partitions is in high.
 	low   []kept
-	notes []note // of low; short or nil where none has one
+	notes []note // indexed like low; may be shorter, or nil if no partition has a note
 	high  map[int32]*far
 	n     int
 }
 
-// A topicName is what all groups' offsets of a topic have in common.
+// A topicName is shared by the offsets of all groups for one topic.
 type topicName struct {
 	name string
-	most int // the longest low that one of them had
+	most int // the greatest length of low in any group
 }
 
-// kept is what is kept of every partition.
+// kept is the fixed-size part of a committed offset.
 type kept struct {
 	offset      int64
 	commitMs    int64
-	at          int64 // where in the log it stands
+	at          int64 // the offset of its record in __consumer_offsets
 	leaderEpoch int32
-	there       bool // false: nothing is said of the partition, or it is in high
-	noted       bool // there is a note of it
+	there       bool // false if the partition has no offset in this slot
+	noted       bool // the partition has a note
 }
 
-// A note is what is special of a partition.
+// A note holds the fields of a committed offset that most commits leave at their defaults.
 type note struct {
 	metadata string
 	expireMs int64 // -1: by the broker's retention
 	topicID  kmeta.UUID
 }
 
-// far is a partition in high.
+// far is an entry of high.
 type far struct {
 	kept
 	note
 }
 
-// lowMin is how many numbers low has room for however few partitions there are.
+// lowMin is the partition number below which a partition always goes into low.
 const lowMin = 16
 
-// manyMore bounds how many partitions low gets room for, for each that there is.
+// manyMore bounds the capacity that low reserves in advance, per committed partition.
 const manyMore = 16
 
-// find returns what is kept of a partition, until the next one is added; nil: nothing.
+// find returns the entry of a partition, or nil. The pointer is valid until the next add.
 func (t *topicOffsets) find(partition int32) *kept {
 	if uint(partition) < uint(len(t.low)) {
 		if k := &t.low[partition]; k.there {
@@ -70,7 +69,7 @@ func (t *topicOffsets) find(partition int32) *kept {
 	return nil
 }
 
-// note returns the note of a partition that has room for one, nil: it has not.
+// note returns the note slot of an existing partition, or nil if notes has no slot for it yet.
 func (t *topicOffsets) note(partition int32) *note {
 	if uint(partition) < uint(len(t.low)) && t.low[partition].there {
 		if int(partition) < len(t.notes) {
@@ -81,18 +80,20 @@ func (t *topicOffsets) note(partition int32) *note {
 	return &t.high[partition].note
 }
 
-// committed is all that was said of a partition of which k is kept.
+// committed returns the complete offset of a partition whose entry is k.
 func (t *topicOffsets) committed(partition int32, k *kept) committed {
 	c := committed{offset: k.offset, leaderEpoch: k.leaderEpoch, commitMs: k.commitMs, expireMs: -1, topicID: t.id, at: k.at}
 	if k.noted {
 		n := t.note(partition)
-		c.metadata, c.expireMs, c.topicID = n.metadata, n.expireMs, n.topicID
+		c.metadata = n.metadata
+		c.expireMs = n.expireMs
+		c.topicID = n.topicID
 	}
 	return c
 }
 
-// put takes over what was said of a partition. Its metadata is a text of bytes that are not kept, or c's own if text is nil; one that is
-// as before is not copied.
+// put stores a partition's offset. Its metadata is text, or c.metadata if text is nil. text may be a view of a buffer, and is
+// copied only if it differs from the stored metadata.
 func (t *topicOffsets) put(partition int32, c *committed, text []byte) {
 	k := t.find(partition)
 	if k == nil {
@@ -124,7 +125,7 @@ func (t *topicOffsets) put(partition int32, c *committed, text []byte) {
 	}
 }
 
-// add makes room for a partition that is not there yet.
+// add creates the entry of a partition that has none yet.
 func (t *topicOffsets) add(partition int32) *kept {
 	t.n++
 	if partition < 0 || int(partition) >= max(len(t.low), 2*t.n, lowMin) {
@@ -137,11 +138,11 @@ func (t *topicOffsets) add(partition int32) *kept {
 	}
 	if need := int(partition) + 1; need > len(t.low) {
 		if need > cap(t.low) {
-			// A group that has said something of several partitions will have as many as others have.
+			// A group that has committed several partitions will probably commit as many as other groups have.
 			room := min(t.topic.most, manyMore*(t.n-1))
 			t.low = slices.Grow(t.low, max(need, room)-len(t.low))
 		}
-		t.low = t.low[:need] // nothing was ever there: low does not get shorter
+		t.low = t.low[:need] // the new slots are zero, because low never shrinks
 		t.topic.most = max(t.topic.most, need)
 	}
 	return &t.low[partition]
@@ -160,26 +161,26 @@ func (t *topicOffsets) remove(partition int32) {
 	delete(t.high, partition)
 }
 
-// other is whether something may have been said of a topic that had another id. Without an id, it was said of any.
-func (t *topicOffsets) other(id kmeta.UUID) bool {
-	is := func(said kmeta.UUID) bool { return said != kmeta.UUID{} && said != id }
-	if is(t.id) {
+// hasOtherTopicID reports whether an offset may belong to a topic with another id. An offset without a topic id matches any.
+func (t *topicOffsets) hasOtherTopicID(id kmeta.UUID) bool {
+	differs := func(stored kmeta.UUID) bool { return stored != kmeta.UUID{} && stored != id }
+	if differs(t.id) {
 		return true
 	}
 	for i := range t.notes {
-		if is(t.notes[i].topicID) {
+		if differs(t.notes[i].topicID) {
 			return true
 		}
 	}
 	for _, h := range t.high {
-		if is(h.topicID) {
+		if differs(h.topicID) {
 			return true
 		}
 	}
 	return false
 }
 
-// partitions are those of which something is said, by number.
+// partitions returns the partitions that have an offset, in order.
 func (t *topicOffsets) partitions() []int32 {
 	all := make([]int32, 0, t.n)
 	for i := range t.low {

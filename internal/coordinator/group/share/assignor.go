@@ -41,7 +41,8 @@ func spread(pool []Partition, members []assignment.Member, subscribers []int) []
 				continue
 			}
 			holders[i] = append(holders[i], m)
-			if load[m]++; load[m] > quota {
+			load[m]++
+			if load[m] > quota {
 				extra--
 			}
 		}

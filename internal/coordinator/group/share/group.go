@@ -89,7 +89,8 @@ func (s *Groups) Replay(key kmeta.Key, value kmeta.Value) bool {
 	group := func(name string) *Group {
 		g := s.live(name)
 		if g == nil {
-			if g = s.newGroup(name); value != nil {
+			g = s.newGroup(name)
+			if value != nil {
 				s.Set(name, g)
 			}
 		}
@@ -118,7 +119,9 @@ func (s *Groups) Replay(key kmeta.Key, value kmeta.Value) bool {
 		// Its tombstone is followed by the member's.
 		if v, ok := value.(*kmeta.ShareGroupCurrentMemberAssignmentValue); ok {
 			m := group(k.GroupID).memberOf(k.MemberID)
-			m.epoch, m.previous, m.assigned = v.MemberEpoch, v.PreviousMemberEpoch, assignment.FromTarget(v.AssignedPartitions)
+			m.epoch = v.MemberEpoch
+			m.previous = v.PreviousMemberEpoch
+			m.assigned = assignment.FromTarget(v.AssignedPartitions)
 		}
 	case *kmeta.ShareGroupTargetAssignmentMetadataKey:
 		g := group(k.GroupID)
@@ -194,17 +197,25 @@ func (g *Group) Tombstones(recs []core.Record) []core.Record {
 func (s *Groups) Describe(name string) kmsg.ShareGroupDescribeResponseGroup {
 	d := kmsg.NewShareGroupDescribeResponseGroup()
 	g, refused := s.find(name, false)
-	if d.GroupID, d.ErrorCode, d.ErrorMessage = name, refused.Code, refused.Message; g == nil {
+	d.GroupID = name
+	d.ErrorCode = refused.Code
+	d.ErrorMessage = refused.Message
+	if g == nil {
 		return d
 	}
-	d.GroupState, d.GroupEpoch, d.AssignmentEpoch, d.Assignor = g.state(), g.epoch, g.assignmentEpoch, "simple"
+	d.GroupState = g.state()
+	d.GroupEpoch = g.epoch
+	d.AssignmentEpoch = g.assignmentEpoch
+	d.Assignor = "simple"
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]
 		out := kmsg.ShareGroupDescribeResponseGroupMember{
-			MemberID: id, RackID: m.RackID, MemberEpoch: m.epoch, ClientID: m.ClientID, ClientHost: m.ClientHost, SubscribedTopicNames: m.SubscribedTopicNames,
+			MemberID: id, RackID: m.RackID, MemberEpoch: m.epoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
+			SubscribedTopicNames: m.SubscribedTopicNames,
 		}
 		for _, t := range m.assigned.Describe(s.Image()).TopicPartitions {
-			out.Assignment.TopicPartitions = append(out.Assignment.TopicPartitions, kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition(t))
+			out.Assignment.TopicPartitions = append(out.Assignment.TopicPartitions,
+				kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition(t))
 		}
 		d.Members = append(d.Members, out)
 	}

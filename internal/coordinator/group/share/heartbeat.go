@@ -37,7 +37,9 @@ func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.ShareGro
 	id := strings.Clone(req.MemberID)
 	if req.MemberEpoch == core.LeaveEpoch {
 		return g.remove(id, core.EventLeft, "", func(err error) {
-			reply(Heartbeat{Response: &kmsg.ShareGroupHeartbeatResponse{ErrorCode: core.CodeOf(err), MemberID: &id, MemberEpoch: core.LeaveEpoch}})
+			reply(Heartbeat{
+				Response: &kmsg.ShareGroupHeartbeatResponse{ErrorCode: core.CodeOf(err), MemberID: &id, MemberEpoch: core.LeaveEpoch},
+			})
 		})
 	}
 	d := draft{Group: *g, id: id, image: s.Image()}
@@ -114,9 +116,11 @@ func (s *Groups) admit(req *kmsg.ShareGroupHeartbeatRequest) (*Group, core.Refus
 	case m == nil && req.MemberEpoch != 0:
 		return nil, core.Refuse(kerr.UnknownMemberID.Code, "Member %s is not a member of group %s.", req.MemberID, g.name)
 	case m == nil && len(g.members) >= s.config.MaxSize:
-		return nil, core.Refuse(kerr.GroupMaxSizeReached.Code, "The share group has reached its maximum capacity of %d members.", s.config.MaxSize)
+		return nil, core.Refuse(kerr.GroupMaxSizeReached.Code,
+			"The share group has reached its maximum capacity of %d members.", s.config.MaxSize)
 	case req.MemberEpoch > 0 && req.MemberEpoch != m.epoch && req.MemberEpoch != m.previous:
-		return nil, core.Refuse(kerr.FencedMemberEpoch.Code, "The member epoch is %d, but the group coordinator has %d. The member must rejoin.", req.MemberEpoch, m.epoch)
+		return nil, core.Refuse(kerr.FencedMemberEpoch.Code,
+			"The member epoch is %d, but the group coordinator has %d. The member must rejoin.", req.MemberEpoch, m.epoch)
 	}
 	return g, core.Refusal{}
 }
@@ -139,7 +143,9 @@ func (d *draft) subscribe(client core.Client, req *kmsg.ShareGroupHeartbeatReque
 	if was != nil {
 		*m = *was
 	}
-	m.ClientID, m.ClientHost, m.RackID = client.ID, client.Host, cmp.Or(req.RackID, m.RackID)
+	m.ClientID = client.ID
+	m.ClientHost = client.Host
+	m.RackID = cmp.Or(req.RackID, m.RackID)
 	if req.SubscribedTopicNames != nil {
 		m.SubscribedTopicNames = slices.Compact(slices.Sorted(slices.Values(req.SubscribedTopicNames)))
 	}
@@ -198,7 +204,9 @@ func (d *draft) hasUnassigned(subscribed map[string]*metadata.Topic) bool {
 // assign computes a new target assignment, at most once per share.assignment.interval.ms.
 func (d *draft) assign(now time.Time) {
 	interval := d.s.Duration(d.name, "share.assignment.interval.ms", d.s.config.AssignmentInterval)
-	if age := now.UnixMilli() - d.assignedMs; d.epoch <= d.assignmentEpoch || age >= 0 && age < interval.Milliseconds() {
+	age := now.UnixMilli() - d.assignedMs
+	tooSoon := age >= 0 && age < interval.Milliseconds()
+	if d.epoch <= d.assignmentEpoch || tooSoon {
 		return
 	}
 	var in []assignment.Member
@@ -240,13 +248,16 @@ func (d *draft) reconcile() (changed bool) {
 	}
 	m.assigned = next
 	d.add(&kmeta.ShareGroupCurrentMemberAssignmentKey{GroupID: d.name, MemberID: d.id},
-		&kmeta.ShareGroupCurrentMemberAssignmentValue{MemberEpoch: m.epoch, PreviousMemberEpoch: m.previous, AssignedPartitions: next.Target()})
+		&kmeta.ShareGroupCurrentMemberAssignmentValue{
+			MemberEpoch: m.epoch, PreviousMemberEpoch: m.previous, AssignedPartitions: next.Target(),
+		})
 	return changed
 }
 
 // addTopics marks the subscribed partitions that are new to the group as initializing.
 func (d *draft) addTopics(subscribed map[string]*metadata.Topic) {
-	if fresh := assignment.All(slices.Collect(maps.Values(subscribed))).Without(d.topics.initialized).Without(d.topics.initializing); len(fresh) > 0 {
+	all := assignment.All(slices.Collect(maps.Values(subscribed)))
+	if fresh := all.Without(d.topics.initialized).Without(d.topics.initializing); len(fresh) > 0 {
 		d.topics = d.topics.withInitializing(fresh)
 		d.recs = append(d.recs, d.topicsRecord(d.topics))
 	}

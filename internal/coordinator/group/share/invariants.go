@@ -10,7 +10,8 @@ import (
 )
 
 func (g *Group) CheckInvariants() {
-	invariants.Check(g.assignmentEpoch <= g.epoch, "share group I2: %s has epoch %d and an assignment for %d", g.name, g.epoch, g.assignmentEpoch)
+	invariants.Check(g.assignmentEpoch <= g.epoch,
+		"share group I2: %s has epoch %d and an assignment for %d", g.name, g.epoch, g.assignmentEpoch)
 	for id, m := range g.members {
 		invariants.Check(m.epoch <= g.epoch, "share group I2: %s has epoch %d, and its member %s has %d", g.name, g.epoch, id, m.epoch)
 	}
@@ -20,7 +21,8 @@ func (g *Group) CheckInvariants() {
 }
 
 func (g *Group) Dump(w io.Writer) {
-	fmt.Fprintf(w, "  epoch %d hash %d, target %v of %d at %d, topics %v\n", g.epoch, g.metadataHash, g.target, g.assignmentEpoch, g.assignedMs, g.topics)
+	fmt.Fprintf(w, "  epoch %d hash %d, target %v of %d at %d, topics %v\n", g.epoch, g.metadataHash, g.target,
+		g.assignmentEpoch, g.assignedMs, g.topics)
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]
 		fmt.Fprintf(w, "  %s %v %d/%d has %v\n", id, m.SubscribedTopicNames, m.epoch, m.previous, m.assigned)

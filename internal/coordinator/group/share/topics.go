@@ -148,7 +148,10 @@ func (s *Groups) Uninitialized(name string) Work {
 	if g == nil {
 		return Work{Refusal: refused}
 	}
-	return Work{StateEpoch: g.epoch, Partitions: s.existing(g.topics.initializing.Without(g.topics.initialized)), Known: g.topics.initialized}
+	return Work{
+		StateEpoch: g.epoch, Partitions: s.existing(g.topics.initializing.Without(g.topics.initialized)),
+		Known: g.topics.initialized,
+	}
 }
 
 // BeginAlter starts to set start offsets of an empty share group, which it creates if needed. EndInitialize follows.

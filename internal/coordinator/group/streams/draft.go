@@ -56,7 +56,8 @@ func (d *draft) checkTopology(req *kmsg.StreamsGroupHeartbeatRequest) core.Refus
 		case !known:
 			return core.Refuse(kerr.InvalidRequest.Code, "Subtopology %s does not exist in the topology.", t.Subtopology)
 		case t.Partition < 0 || t.Partition >= count:
-			return core.Refuse(kerr.InvalidRequest.Code, "Task %d for subtopology %s is invalid. Number of tasks for this subtopology: %d", t.Partition, t.Subtopology, count)
+			return core.Refuse(kerr.InvalidRequest.Code,
+				"Task %d for subtopology %s is invalid. Number of tasks for this subtopology: %d", t.Partition, t.Subtopology, count)
 		}
 	}
 	return core.Refusal{}
@@ -67,7 +68,10 @@ func (d *draft) update(now time.Time, client core.Client, req *kmsg.StreamsGroup
 	m := &d.member.StreamsGroupMemberMetadataValue
 	before, assignedBy := kmeta.AppendVersioned(nil, m, 0), assignorInput(m)
 	m.InstanceID = cmp.Or(req.InstanceID, m.InstanceID)
-	m.ClientID, m.ClientHost, m.RackID, m.ProcessID = client.ID, client.Host, cmp.Or(req.RackID, m.RackID), *cmp.Or(req.ProcessID, &m.ProcessID)
+	m.ClientID = client.ID
+	m.ClientHost = client.Host
+	m.RackID = cmp.Or(req.RackID, m.RackID)
+	m.ProcessID = *cmp.Or(req.ProcessID, &m.ProcessID)
 	if req.RebalanceTimeoutMillis != -1 {
 		m.RebalanceTimeoutMs = req.RebalanceTimeoutMillis
 	}
@@ -87,10 +91,12 @@ func (d *draft) update(now time.Time, client core.Client, req *kmsg.StreamsGroup
 		slices.SortFunc(m.ClientTags, func(a, b kmeta.StreamsConfig) int { return cmp.Compare(a.Key, b.Key) })
 	}
 	if m.TopologyEpoch < d.topology.Epoch {
-		d.status = append(d.status, topology.NewStatus(topology.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.TopologyEpoch, d.topology.Epoch))
+		d.status = append(d.status, topology.NewStatus(topology.StaleTopology,
+			"The member's topology epoch %d is behind the group's topology epoch %d.", m.TopologyEpoch, d.topology.Epoch))
 	}
 	if len(d.members) == 0 && !now.Before(d.delayedUntil) {
-		d.delayedUntil = now.Add(d.s.Duration(d.name, "streams.initial.rebalance.delay.ms", core.Bounded{Default: d.s.config.InitialDelay, Max: math.MaxInt64}))
+		d.delayedUntil = now.Add(d.s.Duration(d.name, "streams.initial.rebalance.delay.ms",
+			core.Bounded{Default: d.s.config.InitialDelay, Max: math.MaxInt64}))
 	}
 	switch {
 	case d.members[d.id] == nil:
@@ -107,7 +113,9 @@ func (d *draft) update(now time.Time, client core.Client, req *kmsg.StreamsGroup
 
 // assignorInput encodes the part of a member's metadata on which an assignment may depend.
 func assignorInput(m *kmeta.StreamsGroupMemberMetadataValue) []byte {
-	return kmeta.AppendVersioned(nil, &kmeta.StreamsGroupMemberMetadataValue{TopologyEpoch: m.TopologyEpoch, RackID: m.RackID, ClientTags: m.ClientTags, ProcessID: m.ProcessID}, 0)
+	return kmeta.AppendVersioned(nil, &kmeta.StreamsGroupMemberMetadataValue{
+		TopologyEpoch: m.TopologyEpoch, RackID: m.RackID, ClientTags: m.ClientTags, ProcessID: m.ProcessID,
+	}, 0)
 }
 
 // rackTags returns the client tags that members should have.
@@ -148,10 +156,15 @@ func (d *draft) bump() {
 		configs = append(configs, kmeta.StreamsConfig{Key: "rack.aware.assignment.tags", Value: strings.Join(tags, ",")})
 	}
 	isNew := func(c kmeta.StreamsConfig) bool {
-		return !slices.ContainsFunc(d.LastAssignmentConfigs, func(last kmeta.StreamsConfig) bool { return last.Key == c.Key && last.Value == c.Value })
+		return !slices.ContainsFunc(d.LastAssignmentConfigs, func(last kmeta.StreamsConfig) bool {
+			return last.Key == c.Key && last.Value == c.Value
+		})
 	}
 	next := d.StreamsGroupMetadataValue // with the epochs that Kafka keeps for its topology description plug-in
-	next.Epoch, next.MetadataHash, next.ValidatedTopologyEpoch, next.LastAssignmentConfigs = d.Epoch+1, d.layoutHash, -1, configs
+	next.Epoch = d.Epoch + 1
+	next.MetadataHash = d.layoutHash
+	next.ValidatedTopologyEpoch = -1
+	next.LastAssignmentConfigs = configs
 	if d.layout.Ready() {
 		next.ValidatedTopologyEpoch = d.topology.Epoch
 	}
@@ -180,10 +193,12 @@ func (d *draft) assign(now time.Time) {
 	case d.Epoch <= d.assignmentEpoch:
 		return
 	case now.Before(d.delayedUntil):
-		d.status = append(d.status, topology.NewStatus(topology.AssignmentDelayed, "Assignment delayed due to the configured initial rebalance delay."))
+		d.status = append(d.status, topology.NewStatus(topology.AssignmentDelayed,
+			"Assignment delayed due to the configured initial rebalance delay."))
 		return
 	case age >= 0 && age < interval.Milliseconds():
-		d.status = append(d.status, topology.NewStatus(topology.AssignmentDelayed, "Assignment delayed due to the configured assignment interval."))
+		d.status = append(d.status, topology.NewStatus(topology.AssignmentDelayed,
+			"Assignment delayed due to the configured assignment interval."))
 		return
 	}
 	ids, next := slices.Sorted(maps.Keys(d.members)), map[string]topology.Tasks{}
@@ -215,11 +230,14 @@ func (d *draft) mayOwn(tasks topology.Tasks) bool {
 // reconcile moves the member one step towards its target: it first revokes tasks, and then gets those that are free.
 func (d *draft) reconcile() {
 	m, target := d.member, d.target[d.id]
-	if m.state == tasksStable && m.epoch == d.assignmentEpoch || d.mayOwn(m.revoking) {
+	reconciled := m.state == tasksStable && m.epoch == d.assignmentEpoch
+	if reconciled || d.mayOwn(m.revoking) {
 		return
 	}
 	next := m
-	next.previous, next.assigned, next.revoking = m.epoch, topology.Tasks{}, topology.Tasks{}
+	next.previous = m.epoch
+	next.assigned = topology.Tasks{}
+	next.revoking = topology.Tasks{}
 	for t, since := range m.assigned {
 		if target.Has(t) {
 			next.assigned[t] = since
@@ -228,11 +246,14 @@ func (d *draft) reconcile() {
 		}
 	}
 	if d.mayOwn(next.revoking) {
-		if next.state = tasksUnrevoked; m.state == tasksUnrevoked {
+		next.state = tasksUnrevoked
+		if m.state == tasksUnrevoked {
 			next.epoch++ // it has finished one revocation, and a newer target needs another
 		}
 	} else {
-		next.state, next.epoch, next.revoking = tasksStable, d.assignmentEpoch, nil
+		next.state = tasksStable
+		next.epoch = d.assignmentEpoch
+		next.revoking = nil
 		for t := range target {
 			switch {
 			case next.assigned.Has(t):
@@ -261,8 +282,15 @@ func (d *draft) setAssignment(next member) {
 // unreleased reports whether another member is still active on t, or has it in any role within this member's process.
 func (d *draft) unreleased(t topology.Task) bool {
 	for id, other := range d.members {
+		if id == d.id {
+			continue
+		}
 		holds := func(t topology.Task) bool { return other.assigned.Has(t) || other.revoking.Has(t) }
-		if id != d.id && (!t.Standby && holds(t) || other.ProcessID == d.member.ProcessID && (holds(t.As(false)) || holds(t.As(true)))) {
+		if !t.Standby && holds(t) {
+			return true
+		}
+		sameProcess := other.ProcessID == d.member.ProcessID
+		if sameProcess && (holds(t.As(false)) || holds(t.As(true))) {
 			return true
 		}
 	}

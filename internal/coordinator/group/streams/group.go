@@ -73,8 +73,13 @@ type member struct {
 }
 
 func (s *Groups) newGroup(name string) *Group {
-	g := &Group{s: s, name: strings.Clone(name), assignmentEpoch: core.NewGroupEpoch, members: map[string]*member{}, target: map[string]topology.Tasks{}}
-	g.Epoch, g.StoredDescriptionTopologyEpoch, g.FailedDescriptionTopologyEpoch = core.NewGroupEpoch, -1, -1
+	g := &Group{
+		s: s, name: strings.Clone(name), assignmentEpoch: core.NewGroupEpoch, members: map[string]*member{},
+		target: map[string]topology.Tasks{},
+	}
+	g.Epoch = core.NewGroupEpoch
+	g.StoredDescriptionTopologyEpoch = -1
+	g.FailedDescriptionTopologyEpoch = -1
 	return g
 }
 
@@ -83,7 +88,8 @@ func (s *Groups) Replay(key kmeta.Key, value kmeta.Value) bool {
 	group := func(name string) *Group {
 		g := s.live(name)
 		if g == nil {
-			if g = s.newGroup(name); value != nil {
+			g = s.newGroup(name)
+			if value != nil {
 				s.Set(name, g)
 			}
 		}
@@ -108,7 +114,9 @@ func (s *Groups) Replay(key kmeta.Key, value kmeta.Value) bool {
 		if v, ok := value.(*kmeta.StreamsGroupCurrentMemberAssignmentValue); ok {
 			g := group(k.GroupID)
 			m := g.memberOf(k.MemberID)
-			m.epoch, m.previous, m.state = v.MemberEpoch, v.PreviousMemberEpoch, v.State
+			m.epoch = v.MemberEpoch
+			m.previous = v.PreviousMemberEpoch
+			m.state = v.State
 			m.assigned = topology.Owned(v.ActiveTasks, v.StandbyTasks, v.MemberEpoch)
 			m.revoking = topology.Owned(v.ActiveTasksPendingRevocation, v.StandbyTasksPendingRevocation, v.MemberEpoch)
 			g.changed(m)
@@ -139,7 +147,8 @@ func (g *Group) replayMember(id string, v *kmeta.StreamsGroupMemberMetadataValue
 		g.s.Stop(m.session, m.revocation)
 		delete(g.members, id)
 	}
-	if g.changed(m); len(g.members) == 0 {
+	g.changed(m)
+	if len(g.members) == 0 {
 		g.shutdownBy = ""
 	}
 }
@@ -200,7 +209,9 @@ func (g *Group) layOut() (invalid string) {
 	if g.layout != nil {
 		return ""
 	}
-	image, topics, counts := g.s.Image(), map[string]*metadata.Topic{}, map[string]int32{}
+	image := g.s.Image()
+	topics := map[string]*metadata.Topic{}
+	counts := map[string]int32{}
 	for _, name := range topology.Topics(g.topology) {
 		if t := image.Topic(name); t != nil {
 			topics[t.Name], counts[t.Name] = t, int32(len(t.Partitions))
@@ -293,10 +304,16 @@ func (s *Groups) find(name string) (*Group, core.Refusal) {
 func (s *Groups) Describe(name string) kmsg.StreamsGroupDescribeResponseGroup {
 	d := kmsg.NewStreamsGroupDescribeResponseGroup()
 	g, refused := s.find(name)
-	if d.Group, d.ErrorCode, d.ErrorMessage = name, refused.Code, refused.Message; g == nil {
+	d.Group = name
+	d.ErrorCode = refused.Code
+	d.ErrorMessage = refused.Message
+	if g == nil {
 		return d
 	}
-	d.State, d.Epoch, d.AssignmentEpoch, d.AssignorName = g.state(), g.Epoch, g.assignmentEpoch, new("sticky")
+	d.State = g.state()
+	d.Epoch = g.Epoch
+	d.AssignmentEpoch = g.assignmentEpoch
+	d.AssignorName = new("sticky")
 	if g.topology != nil {
 		g.layOut() // an invalid one is shown as it was sent
 		d.Topology = topology.Describe(g.topology, g.layout)
@@ -305,8 +322,9 @@ func (s *Groups) Describe(name string) kmsg.StreamsGroupDescribeResponseGroup {
 		m := g.members[id]
 		out := kmsg.StreamsGroupDescribeResponseGroupMember{
 			MemberID: id, MemberEpoch: m.epoch, InstanceID: m.InstanceID, RackID: m.RackID, ClientID: m.ClientID, ClientHost: m.ClientHost,
-			TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, Assignment: m.assigned.Describe(), TargetAssignment: g.target[id].Describe(),
-			TaskOffsets: m.offsets, TaskEndOffsets: m.endOffsets,
+			TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, Assignment: m.assigned.Describe(),
+			TargetAssignment: g.target[id].Describe(),
+			TaskOffsets:      m.offsets, TaskEndOffsets: m.endOffsets,
 		}
 		if e := m.UserEndpoint; e != nil {
 			out.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{Host: e.Host, Port: e.Port}

@@ -25,7 +25,9 @@ type Heartbeat struct {
 
 // Response returns a heartbeat response that has only the error.
 func Response(r core.Refusal) *kmsg.StreamsGroupHeartbeatResponse {
-	return &kmsg.StreamsGroupHeartbeatResponse{ErrorCode: r.Code, ErrorMessage: r.Message, AcceptableRecoveryLag: -1, Status: []topology.Status{}}
+	return &kmsg.StreamsGroupHeartbeatResponse{
+		ErrorCode: r.Code, ErrorMessage: r.Message, AcceptableRecoveryLag: -1, Status: []topology.Status{},
+	}
 }
 
 // Heartbeat joins, reconciles or leaves a streams group.
@@ -37,7 +39,8 @@ func (s *Groups) Heartbeat(now time.Time, client core.Client, req *kmsg.StreamsG
 	if refused.Code != 0 {
 		return core.Effect{Then: func(error) { reply(Heartbeat{Response: Response(refused)}) }}
 	}
-	if g := s.live(d.name); req.MemberEpoch < 0 {
+	if req.MemberEpoch < 0 {
+		g := s.live(d.name)
 		g.noteShutdown(d.id, req.ShutdownApplication)
 		left := func(err error) {
 			resp := Response(core.Refusal{Code: core.CodeOf(err)})
@@ -83,13 +86,17 @@ func (d *draft) respond(g *Group, req *kmsg.StreamsGroupHeartbeatRequest, was me
 	m := &d.member
 	resp := &kmsg.StreamsGroupHeartbeatResponse{
 		MemberID: d.id, MemberEpoch: m.epoch, EndpointInformationEpoch: g.endpointEpoch, Status: append([]topology.Status{}, d.status...),
-		HeartbeatIntervalMillis:  int32(d.s.Duration(d.name, "streams.heartbeat.interval.ms", d.s.config.HeartbeatInterval).Milliseconds()),
-		TaskOffsetIntervalMillis: int32(d.s.Duration(d.name, "streams.task.offset.interval.ms", d.s.config.TaskOffsetInterval).Milliseconds()),
-		AcceptableRecoveryLag:    d.recoveryLag(),
+		HeartbeatIntervalMillis: int32(d.s.Duration(d.name, "streams.heartbeat.interval.ms", d.s.config.HeartbeatInterval).Milliseconds()),
+		TaskOffsetIntervalMillis: int32(d.s.Duration(d.name, "streams.task.offset.interval.ms",
+			d.s.config.TaskOffsetInterval).Milliseconds()),
+		AcceptableRecoveryLag: d.recoveryLag(),
 	}
 	// A member that has an older epoch, or reports other tasks, may have missed a response.
-	if req.MemberEpoch == 0 || req.MemberEpoch != was.epoch || !m.assigned.Same(was.assigned) || d.owned != nil && !m.assigned.Same(d.owned) {
-		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = m.assigned.IDs(false), m.assigned.IDs(true), []kmsg.TaskIDs{}
+	joinsOrLags := req.MemberEpoch == 0 || req.MemberEpoch != was.epoch
+	if joinsOrLags || !m.assigned.Same(was.assigned) || (d.owned != nil && !m.assigned.Same(d.owned)) {
+		resp.ActiveTasks = m.assigned.IDs(false)
+		resp.StandbyTasks = m.assigned.IDs(true)
+		resp.WarmupTasks = []kmsg.TaskIDs{}
 	}
 	if req.EndpointInformationEpoch != g.endpointEpoch {
 		resp.PartitionsByUserEndpoint = []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{}
@@ -111,7 +118,8 @@ func (d *draft) respond(g *Group, req *kmsg.StreamsGroupHeartbeatRequest, was me
 	})
 	if len(missing) > 0 && req.Version >= 1 {
 		resp.Status = append(resp.Status, topology.NewStatus(topology.MissingClientTags,
-			"Missing required client tags for rack-aware standby assignment: [%s]. Configure them via 'client.tag.<tagKey>' in your Streams config.", strings.Join(missing, ", ")))
+			"Missing required client tags for rack-aware standby assignment: [%s]. "+
+				"Configure them via 'client.tag.<tagKey>' in your Streams config.", strings.Join(missing, ", ")))
 	}
 	return resp
 }
@@ -134,8 +142,9 @@ func reported(last, offsets []kmsg.TaskOffset) []kmsg.TaskOffset {
 // requestProblem returns the message of INVALID_REQUEST, or "". What Kafka 4.4 does not support is refused here too.
 func requestProblem(r *kmsg.StreamsGroupHeartbeatRequest) string {
 	joins := r.MemberEpoch == 0
+	hasRegex := func(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) bool { return len(s.SourceTopicRegex) > 0 }
 	switch {
-	case r.Topology != nil && slices.ContainsFunc(r.Topology.Subtopologies, func(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) bool { return len(s.SourceTopicRegex) > 0 }):
+	case r.Topology != nil && slices.ContainsFunc(r.Topology.Subtopologies, hasRegex):
 		return "Regular expressions for source topics are not supported yet."
 	case strings.TrimSpace(r.MemberID) == "":
 		return "MemberId can't be empty."
@@ -169,7 +178,8 @@ func requestProblem(r *kmsg.StreamsGroupHeartbeatRequest) string {
 	for _, offsets := range [][]kmsg.TaskOffset{reported(nil, r.TaskOffsets), reported(nil, r.TaskEndOffsets)} {
 		for i := 1; i < len(offsets); i++ {
 			if o := offsets[i]; o.SubtopologyID == offsets[i-1].SubtopologyID && o.Partition == offsets[i-1].Partition {
-				return fmt.Sprintf("Task offsets contain a duplicate entry for subtopology %s and partition %d.", o.SubtopologyID, o.Partition)
+				return fmt.Sprintf("Task offsets contain a duplicate entry for subtopology %s and partition %d.",
+					o.SubtopologyID, o.Partition)
 			}
 		}
 	}
@@ -192,8 +202,10 @@ func (s *Groups) admit(req *kmsg.StreamsGroupHeartbeatRequest) (*draft, core.Ref
 	case req.MemberEpoch != 0, old != nil && (!isClassic || !old.Empty()):
 		return nil, refused
 	default: // an empty classic group keeps its offsets
-		if g = s.newGroup(req.Group); used {
-			d.recs, d.events = []core.Record{classic.Tombstone(g.name)}, []core.Event{{Kind: core.EventMigrated, Cause: "to the streams protocol"}}
+		g = s.newGroup(req.Group)
+		if used {
+			d.recs = []core.Record{classic.Tombstone(g.name)}
+			d.events = []core.Event{{Kind: core.EventMigrated, Cause: "to the streams protocol"}}
 		}
 	}
 	d.Group = *g
@@ -206,14 +218,23 @@ func (s *Groups) admit(req *kmsg.StreamsGroupHeartbeatRequest) (*draft, core.Ref
 	case m == nil && req.MemberEpoch != 0:
 		return nil, core.Refuse(kerr.UnknownMemberID.Code, "Member %s is not a member of group %s.", d.id, g.name)
 	case m == nil && len(g.members) >= s.config.MaxSize:
-		return nil, core.Refuse(kerr.GroupMaxSizeReached.Code, "The streams group has reached its maximum capacity of %d members.", s.config.MaxSize)
+		return nil, core.Refuse(kerr.GroupMaxSizeReached.Code,
+			"The streams group has reached its maximum capacity of %d members.", s.config.MaxSize)
 	case m == nil:
-	case req.MemberEpoch > 0 && req.MemberEpoch != m.epoch && (req.MemberEpoch != m.previous || m.epoch < 0 || d.owned == nil || d.owned.Common(m.assigned) < len(d.owned)):
-		return nil, core.Refuse(kerr.FencedMemberEpoch.Code, "The member epoch is %d, but the group coordinator has %d. The member must abandon all its tasks and rejoin.", req.MemberEpoch, m.epoch)
+	case req.MemberEpoch > 0 && req.MemberEpoch != m.epoch && !d.missedResponse(m, req.MemberEpoch):
+		return nil, core.Refuse(kerr.FencedMemberEpoch.Code,
+			"The member epoch is %d, but the group coordinator has %d. The member must abandon all its tasks and rejoin.",
+			req.MemberEpoch, m.epoch)
 	default:
 		d.member = *m
 	}
 	return d, core.Refusal{}
+}
+
+// missedResponse reports whether a heartbeat with another epoch is explained by a lost response: it has the member's previous
+// epoch, and reports only tasks that are assigned to the member.
+func (d *draft) missedResponse(m *member, epoch int32) bool {
+	return epoch == m.previous && m.epoch >= 0 && d.owned != nil && d.owned.Common(m.assigned) >= len(d.owned)
 }
 
 func (g *Group) noteShutdown(member string, requested bool) {
@@ -249,7 +270,8 @@ func (g *Group) armTimers(now time.Time, id string) {
 func (g *Group) remove(id string, kind core.EventKind, cause string, then func(error)) core.Effect {
 	next := g.StreamsGroupMetadataValue
 	next.Epoch++
-	return core.Effect{Records: append(g.memberTombstones(id), core.NewRecord(&kmeta.StreamsGroupMetadataKey{GroupID: g.name}, &next, 0)), Then: func(err error) {
+	recs := append(g.memberTombstones(id), core.NewRecord(&kmeta.StreamsGroupMetadataKey{GroupID: g.name}, &next, 0))
+	return core.Effect{Records: recs, Then: func(err error) {
 		if err == nil {
 			g.s.Emit(core.Event{Group: g.name, Kind: kind, Member: id, Generation: next.Epoch, Cause: cause})
 			if len(g.members) == 0 {

@@ -11,7 +11,8 @@ import (
 )
 
 func (g *Group) CheckInvariants() {
-	invariants.Check(g.assignmentEpoch <= g.Epoch, "streams I2: %s has epoch %d and an assignment for %d", g.name, g.Epoch, g.assignmentEpoch)
+	invariants.Check(g.assignmentEpoch <= g.Epoch,
+		"streams I2: %s has epoch %d and an assignment for %d", g.name, g.Epoch, g.assignmentEpoch)
 	active := map[topology.Task]string{}
 	for id, m := range g.members {
 		invariants.Check(m.epoch <= g.Epoch, "streams I2: %s has epoch %d, and its member %s has %d", g.name, g.Epoch, id, m.epoch)

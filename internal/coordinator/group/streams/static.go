@@ -20,12 +20,14 @@ func (d *draft) claimInstance(instance string, joins bool) core.Refusal {
 	switch old := d.members[owner]; {
 	case old == nil && !joins:
 		return core.Refuse(kerr.UnknownMemberID.Code, "Instance id %s is unknown.", instance)
-	case old == nil || owner == d.id && (!joins || old.epoch != core.StaticLeaveEpoch):
+	case old == nil || (owner == d.id && (!joins || old.epoch != core.StaticLeaveEpoch)):
 	case !joins:
-		return core.Refuse(kerr.FencedInstanceID.Code, "Static member %s with instance id %s was fenced by member %s.", d.id, instance, owner)
-	case old.epoch != core.StaticLeaveEpoch || owner != d.id && d.members[d.id] != nil:
+		return core.Refuse(kerr.FencedInstanceID.Code,
+			"Static member %s with instance id %s was fenced by member %s.", d.id, instance, owner)
+	case old.epoch != core.StaticLeaveEpoch || (owner != d.id && d.members[d.id] != nil):
 		return core.Refuse(kerr.UnreleasedInstanceID.Code,
-			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", d.id, instance, owner)
+			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
+			d.id, instance, owner)
 	default:
 		d.replace(owner)
 	}
@@ -50,7 +52,9 @@ func (d *draft) replace(id string) {
 // leaveForNow keeps a static member's tasks for its successor, until its session times out.
 func (d *draft) leaveForNow(then func(error)) core.Effect {
 	next := d.member
-	next.epoch, next.revoking, next.assigned = core.StaticLeaveEpoch, nil, maps.Clone(next.assigned)
+	next.epoch = core.StaticLeaveEpoch
+	next.revoking = nil
+	next.assigned = maps.Clone(next.assigned)
 	for t := range next.assigned {
 		next.assigned[t] = 0
 	}

@@ -34,7 +34,9 @@ func (l *Layout) Assign(members []Member, standbys int) []Tasks {
 			processes[m.Process] = &process{tasks: Tasks{}}
 		}
 		processes[m.Process].members++
-		a.tasks, a.processes, a.everyone = append(a.tasks, Tasks{}), append(a.processes, processes[m.Process]), append(a.everyone, i)
+		a.tasks = append(a.tasks, Tasks{})
+		a.processes = append(a.processes, processes[m.Process])
+		a.everyone = append(a.everyone, i)
 		for t := range m.Previous {
 			a.previous[t] = append(a.previous[t], i)
 		}
@@ -71,7 +73,8 @@ func (a *assignment) place(tasks []Task, total int) {
 			if m < 0 || len(a.tasks[m]) >= share+min(extra, 1) {
 				return false
 			}
-			if a.give(m, t); len(a.tasks[m]) > share {
+			a.give(m, t)
+			if len(a.tasks[m]) > share {
 				extra--
 			}
 			return true
@@ -98,7 +101,8 @@ func (a *assignment) checkInvariants(total int) {
 		}
 		loads, held[a.processes[m]] = append(loads, len(active)-before), held[a.processes[m]]+len(tasks)
 	}
-	invariants.Check(len(active) == total && slices.Max(loads) <= slices.Min(loads)+1, "topology I1: %d tasks are assigned as %v", total, loads)
+	invariants.Check(len(active) == total && slices.Max(loads) <= slices.Min(loads)+1,
+		"topology I1: %d tasks are assigned as %v", total, loads)
 	for p, n := range held {
 		invariants.Check(n == len(p.tasks), "topology I2: a process holds %d tasks, of which %d are distinct", n, len(p.tasks))
 	}

@@ -60,7 +60,9 @@ func NewLayout(t *Topology, existing map[string]int32) (l *Layout, invalid strin
 	l = &Layout{Tasks: map[string]int32{}, subtopologies: sorted(t), existing: existing, decided: map[string]int32{}}
 	var missing []string
 	for _, s := range l.subtopologies {
-		missing = append(missing, slices.DeleteFunc(slices.Clone(s.SourceTopics), func(topic string) bool { return existing[topic] > 0 })...)
+		missing = append(missing, slices.DeleteFunc(slices.Clone(s.SourceTopics), func(topic string) bool {
+			return existing[topic] > 0
+		})...)
 	}
 	if len(missing) > 0 {
 		l.fail(MissingSourceTopics, "Source topics %s are missing.", Summarize(missing))
@@ -93,7 +95,8 @@ func checkForm(t *Topology) string {
 		seen[s.SubtopologyID] = true
 		for _, topic := range s.StateChangelogTopics {
 			if topic.Partitions != 0 {
-				return fmt.Sprintf("Changelog topic %s must have an undefined partition count, but it is set to %d.", topic.Name, topic.Partitions)
+				return fmt.Sprintf("Changelog topic %s must have an undefined partition count, but it is set to %d.",
+					topic.Name, topic.Partitions)
 			}
 		}
 		outside := func(indexes []int16, n int) bool {
@@ -127,12 +130,14 @@ func (l *Layout) sizeRepartitionTopics() (invalid string) {
 	for pending := slices.Clone(l.subtopologies); len(pending) > 0; {
 		before := len(pending)
 		if pending = slices.DeleteFunc(pending, l.sizeSinks); len(pending) == before {
-			return "Failed to compute number of partitions for all repartition topics. There may be loops in the topology that cannot be resolved."
+			return "Failed to compute number of partitions for all repartition topics. " +
+				"There may be loops in the topology that cannot be resolved."
 		}
 	}
 	for _, count := range l.decided {
 		if count <= 0 {
-			return "Failed to compute number of partitions for all repartition topics, because a repartition source topic is never used as a sink topic."
+			return "Failed to compute number of partitions for all repartition topics, " +
+				"because a repartition source topic is never used as a sink topic."
 		}
 	}
 	return ""
@@ -156,13 +161,16 @@ func (l *Layout) sizeSinks(s kmeta.Subtopology) (done bool) {
 
 // copartition gives joined topics one partition count: that of the source topics, else a fixed one, else the largest.
 func (l *Layout) copartition(s kmeta.Subtopology, g kmeta.CopartitionGroup) {
-	sources, fixed, count := map[string]int32{}, map[string]int32{}, int32(0)
+	sources := map[string]int32{}
+	fixed := map[string]int32{}
+	count := int32(0)
 	for _, i := range g.SourceTopics {
 		sources[s.SourceTopics[i]] = l.existing[s.SourceTopics[i]]
 	}
 	for _, i := range g.RepartitionSourceTopics {
 		t := s.RepartitionSourceTopics[i]
-		if count = max(count, l.partitions(t.Name)); t.Partitions != 0 {
+		count = max(count, l.partitions(t.Name))
+		if t.Partitions != 0 {
 			fixed[t.Name] = t.Partitions
 		}
 	}
@@ -178,8 +186,11 @@ func (l *Layout) copartition(s kmeta.Subtopology, g kmeta.CopartitionGroup) {
 	}
 	for _, i := range g.RepartitionSourceTopics {
 		t := s.RepartitionSourceTopics[i]
-		if l.decided[t.Name] = count; t.Partitions != 0 && t.Partitions != count {
-			l.fail(IncorrectlyPartitionedTopics, "Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.", t.Partitions, t.Name, count)
+		l.decided[t.Name] = count
+		if t.Partitions != 0 && t.Partitions != count {
+			l.fail(IncorrectlyPartitionedTopics,
+				"Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.",
+				t.Partitions, t.Name, count)
 		}
 	}
 }
@@ -217,7 +228,8 @@ func (l *Layout) findMissing() {
 					}),
 				}
 			case have != want:
-				l.fail(IncorrectlyPartitionedTopics, "Existing topic %s has different number of partitions: expected %d, found %d", t.Name, want, have)
+				l.fail(IncorrectlyPartitionedTopics,
+					"Existing topic %s has different number of partitions: expected %d, found %d", t.Name, want, have)
 			}
 		}
 	}

@@ -72,7 +72,8 @@ func Owned(active []kmeta.OwnedTasks, standby []kmeta.StreamsTasks, memberEpoch 
 	for _, list := range active {
 		for i, p := range list.Partitions {
 			t := Task{list.SubtopologyID, p, false}
-			if s[t] = memberEpoch; i < len(list.AssignmentEpochs) {
+			s[t] = memberEpoch
+			if i < len(list.AssignmentEpochs) {
 				s[t] = list.AssignmentEpochs[i]
 			}
 		}

@@ -27,10 +27,12 @@ func TopologyOf(in *kmsg.StreamsGroupHeartbeatRequestTopology) *Topology {
 	for _, s := range in.Subtopologies {
 		out := kmeta.Subtopology{
 			SubtopologyID: s.SubtopologyID, SourceTopics: s.SourceTopics, RepartitionSinkTopics: s.RepartitionSinkTopics,
-			StateChangelogTopics: convert(s.StateChangelogTopics, topic), RepartitionSourceTopics: convert(s.RepartitionSourceTopics, topic),
+			StateChangelogTopics:    convert(s.StateChangelogTopics, topic),
+			RepartitionSourceTopics: convert(s.RepartitionSourceTopics, topic),
 		}
 		for _, g := range s.CopartitionGroups {
-			out.CopartitionGroups = append(out.CopartitionGroups, kmeta.CopartitionGroup{SourceTopics: g.SourceTopics, RepartitionSourceTopics: g.RepartitionSourceTopics})
+			out.CopartitionGroups = append(out.CopartitionGroups,
+				kmeta.CopartitionGroup{SourceTopics: g.SourceTopics, RepartitionSourceTopics: g.RepartitionSourceTopics})
 		}
 		t.Subtopologies = append(t.Subtopologies, out)
 	}
@@ -38,7 +40,9 @@ func TopologyOf(in *kmsg.StreamsGroupHeartbeatRequestTopology) *Topology {
 }
 
 func sorted(t *Topology) []kmeta.Subtopology {
-	return slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b kmeta.Subtopology) int { return cmp.Compare(a.SubtopologyID, b.SubtopologyID) })
+	return slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b kmeta.Subtopology) int {
+		return cmp.Compare(a.SubtopologyID, b.SubtopologyID)
+	})
 }
 
 // Equal compares topologies, whatever the order of their subtopologies.
@@ -96,11 +100,14 @@ func Describe(t *Topology, l *Layout) *kmsg.StreamsGroupDescribeResponseGroupTop
 		slices.SortFunc(out, func(a, b kmsg.TopicInfo) int { return cmp.Compare(a.Topic, b.Topic) })
 		return out
 	}
-	d := &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: t.Epoch, Subtopologies: []kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{}}
+	d := &kmsg.StreamsGroupDescribeResponseGroupTopology{
+		Epoch: t.Epoch, Subtopologies: []kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{},
+	}
 	for _, s := range sorted(t) {
 		d.Subtopologies = append(d.Subtopologies, kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{
-			SubtopologyID: s.SubtopologyID, SourceTopics: slices.Sorted(slices.Values(s.SourceTopics)), RepartitionSinkTopics: slices.Sorted(slices.Values(s.RepartitionSinkTopics)),
-			StateChangelogTopics: topics(s.StateChangelogTopics), RepartitionSourceTopics: topics(s.RepartitionSourceTopics),
+			SubtopologyID: s.SubtopologyID, SourceTopics: slices.Sorted(slices.Values(s.SourceTopics)),
+			RepartitionSinkTopics: slices.Sorted(slices.Values(s.RepartitionSinkTopics)),
+			StateChangelogTopics:  topics(s.StateChangelogTopics), RepartitionSourceTopics: topics(s.RepartitionSourceTopics),
 		})
 	}
 	return d
