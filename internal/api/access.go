@@ -88,7 +88,8 @@ var accessByKey = map[kmsg.Key]access{
 	kmsg.DeleteShareGroupState:      betweenNodes,
 	kmsg.ReadShareGroupStateSummary: betweenNodes,
 
-	kmsg.InitProducerID:       byHandler("Write on the transactional id; without one, Write on any topic or IdempotentWrite on the cluster"),
+	kmsg.InitProducerID: byHandler(
+		"Write on the transactional id; without one, Write on any topic or IdempotentWrite on the cluster"),
 	kmsg.AddPartitionsToTxn:   byHandler("Write on the topic and on the transactional id; from version 4, ClusterAction on the cluster"),
 	kmsg.AddOffsetsToTxn:      byHandler("Write on the transactional id, Read on the group"),
 	kmsg.TxnOffsetCommit:      byHandler("Write on the transactional id, Read on the group and on the topic"),

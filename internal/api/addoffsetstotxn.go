@@ -11,8 +11,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// AddOffsetsToTxn, versions 0-4: a client is going to commit a group's offsets within its transaction. v2 knows PRODUCER_FENCED, v3 is
-// flexible, v4 knows TRANSACTION_ABORTABLE. Clients of transactions v2 send none.
+// AddOffsetsToTxn, versions 0-4: a client announces that it will commit a group's offsets in its transaction. v2 adds
+// PRODUCER_FENCED, v3 is flexible, v4 adds TRANSACTION_ABORTABLE. Clients with transaction version 2 do not send it.
 func (h *Transactions) handleAddOffsetsToTxn(ctx context.Context, req *wire.Request) wire.Response {
 	var m kmsg.AddOffsetsToTxnRequest
 	if err := req.Decode(&m); err != nil {

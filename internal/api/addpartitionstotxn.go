@@ -15,11 +15,12 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// AddPartitionsToTxn, versions 0-5: 0-3 are clients', who say what they are going to write: v2 knows PRODUCER_FENCED, v3 is flexible.
-// 4 and 5 are brokers', for several transactions at once: they add for clients of transactions v2, or only verify (VerifyOnly).
-// v5 knows TRANSACTION_ABORTABLE.
+// AddPartitionsToTxn, versions 0-5. Clients send v0-3 before they write to a partition: v2 adds PRODUCER_FENCED, v3 is flexible.
+// Brokers send v4-5, for several transactions at once: they add partitions for clients with transaction version 2, or only
+// verify them (VerifyOnly). v5 adds TRANSACTION_ABORTABLE.
 //
-// Unlike Kafka, whoever comes while the last transaction still ends waits a moment for that before it is told CONCURRENT_TRANSACTIONS.
+// Unlike in Kafka, a request that arrives while the previous transaction is still ending waits briefly for that before it
+// gets CONCURRENT_TRANSACTIONS.
 func (h *Transactions) handleAddPartitionsToTxn(ctx context.Context, req *wire.Request) wire.Response {
 	var m kmsg.AddPartitionsToTxnRequest
 	if err := req.Decode(&m); err != nil {
@@ -55,8 +56,11 @@ func (h *Transactions) handleAddPartitionsToTxn(ctx context.Context, req *wire.R
 	return wire.Reply(resp)
 }
 
-// addToTxn adds the partitions to a transaction, or verifies that they are in it. The codes are the partitions', in order.
-func (h *Transactions) addToTxn(ctx context.Context, req *wire.Request, img *metadata.Image, p txn.Producer, list []kmeta.TxnPartitions, verifyOnly bool) []int16 {
+// addToTxn adds the partitions to a transaction, or verifies that they are in it. It returns a code for each partition, in order.
+func (h *Transactions) addToTxn(
+	ctx context.Context, req *wire.Request, img *metadata.Image, p txn.Producer, list []kmeta.TxnPartitions,
+	verifyOnly bool,
+) []int16 {
 	var codes []int16
 	version, refused := req.Version, false
 	writes := version >= 4 || req.Allowed(acl.Write, acl.TransactionalID, p.TransactionalID)
@@ -102,7 +106,7 @@ func (h *Transactions) addToTxn(ctx context.Context, req *wire.Request, img *met
 	return codes
 }
 
-// txnCode is a code of the coordinator in words that the client knows.
+// txnCode converts a coordinator's error code to one that the client's request version has.
 func txnCode(code int16, knowsFenced, knowsAbortable bool) int16 {
 	switch {
 	case code == codeProducerFenced && !knowsFenced:

@@ -60,17 +60,20 @@ func (h *Metadata) forwardChecked(ctx context.Context, req kmsg.Request, from ac
 type brokerChange struct {
 	node    *Node
 	from    acl.Session
-	seen    int                                                  // resources
+	seen    int                                                  // the number of resources checked so far
 	checked map[string]bool                                      // whether each name passed
 	refused map[int]kmsg.IncrementalAlterConfigsResponseResource // by position in the request
-	reload  bool                                                 // TLS settings change
+	reload  bool                                                 // the request changes TLS settings
 }
 
 // refuses checks one resource. whole means that ops replace all its values.
-func (c *brokerChange) refuses(kind kmsg.ConfigResourceType, name string, ops []kmsg.IncrementalAlterConfigsRequestResourceConfig, whole bool) bool {
+func (c *brokerChange) refuses(
+	kind kmsg.ConfigResourceType, name string, ops []kmsg.IncrementalAlterConfigsRequestResourceConfig, whole bool,
+) bool {
 	c.seen++
 	own := name == strconv.Itoa(int(c.node.ID))
-	if kind != kmsg.ConfigResourceTypeBroker || !own && name != "" || !c.from.Has(acl.AlterConfigs, acl.Cluster, acl.ClusterName) {
+	otherBroker := !own && name != ""
+	if kind != kmsg.ConfigResourceTypeBroker || otherBroker || !c.from.Has(acl.AlterConfigs, acl.Cluster, acl.ClusterName) {
 		return false
 	}
 	var err error = &config.InvalidError{Message: "Each resource must appear at most once."}
@@ -79,7 +82,8 @@ func (c *brokerChange) refuses(kind kmsg.ConfigResourceType, name string, ops []
 	} else if !twice {
 		err = c.check(own, ops, whole)
 	}
-	if c.checked[name] = err == nil; err != nil {
+	c.checked[name] = err == nil
+	if err != nil {
 		c.refused[c.seen-1] = kmsg.IncrementalAlterConfigsResponseResource{
 			ResourceType: kind, ResourceName: name, ErrorCode: kerr.InvalidRequest.Code, ErrorMessage: new(fmt.Sprintf("%.4000v", err)),
 		}
@@ -95,7 +99,7 @@ func (c *brokerChange) check(own bool, ops []kmsg.IncrementalAlterConfigsRequest
 	}
 	after, ok := controller.BrokerConfigsAfter(before, ops, whole)
 	if !ok {
-		return nil // the controller says why
+		return nil // the controller reports the error
 	}
 	if err := config.CheckDynamic(after, own, l); err != nil || !own {
 		return err
@@ -108,7 +112,7 @@ func (c *brokerChange) check(own bool, ops []kmsg.IncrementalAlterConfigsRequest
 		base, _ := config.Base(op.Name)
 		return strings.HasPrefix(base, "ssl.")
 	})
-	if c.node.TLS.Check == nil || !whole && !namesTLS {
+	if c.node.TLS.Check == nil || (!whole && !namesTLS) {
 		return nil
 	}
 	if err := c.node.TLS.Check(l); err != nil {

@@ -54,7 +54,9 @@ func (h *Data) alterReplicaLogDirs(_ context.Context, r *kmsg.AlterReplicaLogDir
 // moveReplica checks in Kafka's order. dir is nil if it is not in log.dirs.
 func (h *Data) moveReplica(tp storage.TopicPartition, dir *logdir.DirInfo) int16 {
 	img := h.Image()
-	self, topic, p := img.Broker(h.ID), img.Topic(tp.Topic), h.Replicas.Partition(tp.Topic, tp.Partition)
+	self := img.Broker(h.ID)
+	topic := img.Topic(tp.Topic)
+	p := h.Replicas.Partition(tp.Topic, tp.Partition)
 	switch {
 	case len(tp.Topic) > fileNameMax || len(logfile.FormatDirName(tp, logfile.DirFuture)) > fileNameMax:
 		return codeInvalidTopic

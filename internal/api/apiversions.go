@@ -13,9 +13,9 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// ApiVersions, versions 0-5. v1 added the throttle time; v3 (flexible, but for the response's header) the client's software
-// and the features; v4 may say that a supported range begins at 0; v5 may name the cluster and the node that the client
-// expects. An unknown version is answered by package wire.
+// ApiVersions, versions 0-5. v1 adds the throttle time. v3 is flexible, except for the response header, and adds the client's
+// software and the features. v4 allows a supported range to begin at 0. v5 may name the cluster and the node that the client
+// expects. Package wire answers an unknown version.
 
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
@@ -49,7 +49,9 @@ func (h *apiVersions) handle(_ context.Context, req *wire.Request) wire.Response
 	}
 	for _, a := range h.served {
 		k := kmsg.NewApiVersionsResponseApiKey()
-		k.ApiKey, k.MinVersion, k.MaxVersion = a.Key, a.Min, a.Max
+		k.ApiKey = a.Key
+		k.MinVersion = a.Min
+		k.MaxVersion = a.Max
 		if a.Key == kmsg.Produce.Int16() {
 			k.MinVersion = 0 // v0-2 are refused, but librdkafka before 2.11.1 compresses only if they are listed
 		}
@@ -61,7 +63,9 @@ func (h *apiVersions) handle(_ context.Context, req *wire.Request) wire.Response
 			continue // clients before v4 refuse a range that begins at 0
 		}
 		s := kmsg.NewApiVersionsResponseSupportedFeature()
-		s.Name, s.MinVersion, s.MaxVersion = f.Name, f.Min, f.Max
+		s.Name = f.Name
+		s.MinVersion = f.Min
+		s.MaxVersion = f.Max
 		resp.SupportedFeatures = append(resp.SupportedFeatures, s)
 	}
 	levels := img.Features()
@@ -70,7 +74,9 @@ func (h *apiVersions) handle(_ context.Context, req *wire.Request) wire.Response
 	}
 	for name, level := range levels {
 		f := kmsg.NewApiVersionsResponseFinalizedFeature()
-		f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, level, level
+		f.Name = name
+		f.MinVersionLevel = level
+		f.MaxVersionLevel = level
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
 	}
 	slices.SortFunc(resp.FinalizedFeatures, func(a, b kmsg.ApiVersionsResponseFinalizedFeature) int {

@@ -38,5 +38,5 @@ func (h *Groups) handleConsumerGroupHeartbeat(_ context.Context, req *wire.Reque
 	return wire.Reply(answer)
 }
 
-// consumerProtocol is whether the cluster has the protocol of KIP-848.
+// consumerProtocol reports whether the cluster has enabled the consumer group protocol (KIP-848).
 func (h *Groups) consumerProtocol() bool { return h.Image().Feature("group.version") > 0 }

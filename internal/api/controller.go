@@ -16,12 +16,12 @@ import (
 
 // Controller is the handlers behind a controller listener.
 type Controller struct {
-	Metadata   *Metadata // over the committed image
+	Metadata   *Metadata // serves the committed image
 	Controller *controller.Controller
 	Quorum     *quorum.Quorum
 	Liveness   *liveness.Monitor
 
-	enveloped []wire.API // what an Envelope may hold
+	enveloped []wire.API // the APIs that an Envelope may carry
 }
 
 // Table returns the APIs that a controller serves. Call it once.

@@ -15,8 +15,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// DeleteRecords, versions 0-2 (2: flexible): raises the start of a partition's log, so that what lies before it is gone.
-// It answers when the live followers have raised theirs too.
+// DeleteRecords, versions 0-2 (v2 is flexible): raises a partition's log start offset, which deletes the records below it.
+// It responds when the live followers have raised theirs too.
 func (h *Data) handleDeleteRecords(ctx context.Context, req *wire.Request) wire.Response {
 	var m kmsg.DeleteRecordsRequest
 	if err := req.Decode(&m); err != nil {
@@ -32,7 +32,9 @@ func (h *Data) handleDeleteRecords(ctx context.Context, req *wire.Request) wire.
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			rp := kmsg.NewDeleteRecordsResponseTopicPartition()
-			rp.Partition, rp.LowWatermark, rp.ErrorCode = p.Partition, invalidOffset, codeTopicAuthorization
+			rp.Partition = p.Partition
+			rp.LowWatermark = invalidOffset
+			rp.ErrorCode = codeTopicAuthorization
 			if allowed {
 				rp.LowWatermark, rp.ErrorCode = h.deleteRecords(img, t.Topic, p.Partition, p.Offset)
 			}

@@ -38,7 +38,8 @@ func (h *Metadata) describeACLs(_ context.Context, r *kmsg.DescribeACLsRequest) 
 		}
 		resource := &resp.Resources[positions[p]]
 		resource.ACLs = append(resource.ACLs, kmsg.DescribeACLsResponseResourceACL{
-			Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.PermissionType),
+			Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation),
+			PermissionType: kmsg.ACLPermissionType(a.PermissionType),
 		})
 	}
 	return resp

@@ -21,11 +21,11 @@ const (
 	matchAny     = 2
 )
 
-// A quotaFilter is what of the quotas is asked for.
+// A quotaFilter selects the quota entities that a request asks for.
 type quotaFilter struct {
 	named  map[string]*string // by type: the name, nil for the default
 	any    map[string]bool    // types that an entity must have, whatever the name
-	strict bool               // and no other type than these
+	strict bool               // an entity must have no other types than these
 }
 
 func newQuotaFilter(r *kmsg.DescribeClientQuotasRequest) (f quotaFilter, code int16, message string) {
@@ -61,7 +61,8 @@ func newQuotaFilter(r *kmsg.DescribeClientQuotasRequest) (f quotaFilter, code in
 		}
 	}
 	if _, ip := f.named["ip"]; (ip || f.any["ip"]) && len(f.named)+len(f.any) > 1 {
-		return f, codeInvalidRequest, "Invalid entity filter component combination. IP entity type cannot be combined with other entity types."
+		return f, codeInvalidRequest, "Invalid entity filter component combination. " +
+			"IP entity type cannot be combined with other entity types."
 	}
 	return f, codeNone, ""
 }

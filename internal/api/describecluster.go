@@ -29,14 +29,21 @@ func (h *Metadata) handleDescribeCluster(_ context.Context, req *wire.Request) w
 	}
 	img := h.Image()
 	v := h.view(img, req.Conn)
-	resp.ClusterID, resp.ControllerID, resp.EndpointType = h.ClusterID, v.adminBroker(), endpointBrokers
+	resp.ClusterID = h.ClusterID
+	resp.ControllerID = v.adminBroker()
+	resp.EndpointType = endpointBrokers
 	for b := range img.Brokers() {
 		host, port, ok := v.address(b)
-		if !ok || b.Fenced && !r.IncludeFencedBrokers {
+		hidden := b.Fenced && !r.IncludeFencedBrokers
+		if !ok || hidden {
 			continue
 		}
 		rb := kmsg.NewDescribeClusterResponseBroker()
-		rb.NodeID, rb.Host, rb.Port, rb.Rack, rb.IsFenced = b.ID, host, port, b.Rack, b.Fenced
+		rb.NodeID = b.ID
+		rb.Host = host
+		rb.Port = port
+		rb.Rack = b.Rack
+		rb.IsFenced = b.Fenced
 		resp.Brokers = append(resp.Brokers, rb)
 	}
 	if r.IncludeClusterAuthorizedOperations {
@@ -54,7 +61,9 @@ func (h *Controller) handleDescribeCluster(_ context.Context, req *wire.Request)
 	if !checkEndpointType(&r, resp, endpointControllers) {
 		return wire.Reply(resp)
 	}
-	resp.ClusterID, resp.ControllerID, resp.EndpointType = h.Metadata.ClusterID, -1, endpointControllers
+	resp.ClusterID = h.Metadata.ClusterID
+	resp.ControllerID = -1
+	resp.EndpointType = endpointControllers
 	leader := h.Quorum.Status().Load().Leader
 	for c := range h.Metadata.Image().Controllers() {
 		for _, e := range c.Endpoints {
@@ -80,10 +89,12 @@ func checkEndpointType(r *kmsg.DescribeClusterRequest, resp *kmsg.DescribeCluste
 	case r.EndpointType == here:
 		return true
 	case names[r.EndpointType] == "":
-		resp.ErrorCode, resp.ErrorMessage = kerr.UnsupportedEndpointType.Code, new("Unsupported endpoint type "+strconv.Itoa(int(r.EndpointType)))
+		resp.ErrorCode = kerr.UnsupportedEndpointType.Code
+		resp.ErrorMessage = new("Unsupported endpoint type " + strconv.Itoa(int(r.EndpointType)))
 	default:
 		resp.ErrorCode = kerr.MismatchedEndpointType.Code
-		resp.ErrorMessage = new("The request was sent to an endpoint of type " + names[here] + ", but we wanted an endpoint of type " + names[r.EndpointType])
+		resp.ErrorMessage = new("The request was sent to an endpoint of type " + names[here] +
+			", but we wanted an endpoint of type " + names[r.EndpointType])
 	}
 	if r.Version == 0 {
 		resp.ErrorCode = kerr.InvalidRequest.Code

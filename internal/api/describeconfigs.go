@@ -28,7 +28,8 @@ const (
 	resourceGroup         = kmsg.ConfigResourceType(metadata.GroupResource)
 )
 
-// describedEntriesMax bounds the entries that one request has described: ten bytes can ask for a group that nobody made, and get 17 of them.
+// describedEntriesMax bounds the entries of one response. Without it a small request could cause a huge one: ten bytes that name
+// a nonexistent group get 17 entries.
 const describedEntriesMax = 1 << 20
 
 func (h *Metadata) handleDescribeConfigs(_ context.Context, req *wire.Request) wire.Response {
@@ -39,9 +40,11 @@ func (h *Metadata) handleDescribeConfigs(_ context.Context, req *wire.Request) w
 	return wire.Reply(h.describeConfigs(req.Session(), h.Image(), &r, describedEntriesMax))
 }
 
-// describeConfigs refuses resources once room entries have been described. Each existing topic is free once,
-// so that a client can describe all topics of any cluster.
-func (h *Metadata) describeConfigs(session acl.Session, img *metadata.Image, r *kmsg.DescribeConfigsRequest, room int) *kmsg.DescribeConfigsResponse {
+// describeConfigs refuses further resources once it has described room entries. The first mention of each existing topic does not
+// count, so that a client can describe all topics of any cluster.
+func (h *Metadata) describeConfigs(
+	session acl.Session, img *metadata.Image, r *kmsg.DescribeConfigsRequest, room int,
+) *kmsg.DescribeConfigsResponse {
 	resp := r.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	layers, topics := h.Config(img), map[string]bool{}
 	for i := range r.Resources {
@@ -79,7 +82,7 @@ func (h *Metadata) describeConfigs(session acl.Session, img *metadata.Image, r *
 	return resp
 }
 
-// A badRequest is a refusal with Kafka's code and words.
+// A badRequest is an error with Kafka's code and message.
 type badRequest struct {
 	code    int16
 	message string // "": none
@@ -89,7 +92,9 @@ func invalidRequest(format string, args ...any) *badRequest {
 	return &badRequest{kerr.InvalidRequest.Code, fmt.Sprintf(format, args...)}
 }
 
-func (h *Metadata) describeResource(img *metadata.Image, layers config.Layers, kind kmsg.ConfigResourceType, name string) ([]config.Entry, *badRequest) {
+func (h *Metadata) describeResource(
+	img *metadata.Image, layers config.Layers, kind kmsg.ConfigResourceType, name string,
+) ([]config.Entry, *badRequest) {
 	switch kind {
 	case resourceTopic:
 		if err := controller.CheckTopicName(name); err != nil {
@@ -135,7 +140,9 @@ func (h *Metadata) describeResource(img *metadata.Image, layers config.Layers, k
 
 func wireEntry(e config.Entry, r *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
-	out.Name, out.ReadOnly, out.IsSensitive = e.Key, e.ReadOnly, e.Sensitive
+	out.Name = e.Key
+	out.ReadOnly = e.ReadOnly
+	out.IsSensitive = e.Sensitive
 	out.Source, out.ConfigType = kmsg.ConfigSource(e.Source), kmsg.ConfigType(e.Type)
 	if !e.Null {
 		text := e.Text

@@ -41,7 +41,8 @@ func (h *Metadata) handleDescribeDelegationToken(_ context.Context, req *wire.Re
 		if r.Owners != nil && !slices.ContainsFunc(parties, func(p string) bool { return asked[p] }) {
 			continue
 		}
-		if slices.Contains(parties, requester.String()) || req.Has(acl.Describe, acl.DelegationToken, t.TokenID) || req.Has(acl.DescribeTokens, acl.User, t.Owner) {
+		if slices.Contains(parties, requester.String()) || req.Has(acl.Describe, acl.DelegationToken, t.TokenID) ||
+			req.Has(acl.DescribeTokens, acl.User, t.Owner) {
 			resp.TokenDetails = append(resp.TokenDetails, describeToken(t, secret))
 		}
 	}

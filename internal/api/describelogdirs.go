@@ -15,7 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// DescribeLogDirs, versions 1-5: v3 has an error of the whole answer, v4 the volume's sizes, v5 tells cordoned directories.
+// DescribeLogDirs, versions 1-5: v3 adds a top-level error, v4 the volume's sizes, v5 whether a directory is cordoned.
 // Null topics mean all partitions; the directories are listed in either case.
 
 func (h *Data) handleDescribeLogDirs(_ context.Context, req *wire.Request) wire.Response {
@@ -40,13 +40,17 @@ func (h *Data) handleDescribeLogDirs(_ context.Context, req *wire.Request) wire.
 	}
 	for _, d := range h.LogDirs() {
 		rd := kmsg.NewDescribeLogDirsResponseDir()
-		rd.Dir, rd.TotalBytes, rd.UsableBytes = d.Path, d.Usage.Total, d.Usage.Usable
+		rd.Dir = d.Path
+		rd.TotalBytes = d.Usage.Total
+		rd.UsableBytes = d.Usage.Usable
 		if abs, err := filepath.Abs(d.Path); err == nil { // Kafka reports absolute paths
 			rd.Dir = abs
 		}
 		rd.IsCordoned = slices.Contains(cordoned, kmeta.UUID(d.ID))
 		if d.Err != nil {
-			rd.ErrorCode, rd.TotalBytes, rd.UsableBytes = kerr.KafkaStorageError.Code, -1, -1
+			rd.ErrorCode = kerr.KafkaStorageError.Code
+			rd.TotalBytes = -1
+			rd.UsableBytes = -1
 			resp.Dirs = append(resp.Dirs, rd)
 			continue
 		}
@@ -61,7 +65,8 @@ func has(sorted []int32, partition int32) bool {
 	return found
 }
 
-// describeLogs describes the logs of a directory that are wanted (nil: all; else sorted), by topic and partition.
+// describeLogs describes the logs of a directory, sorted by topic and partition. wanted has sorted partition numbers by topic,
+// or is nil for all logs.
 func (h *Data) describeLogs(dir string, wanted map[string][]int32) []kmsg.DescribeLogDirsResponseDirTopic {
 	type row struct {
 		tp        storage.TopicPartition
@@ -93,7 +98,10 @@ func (h *Data) describeLogs(dir string, wanted map[string][]int32) []kmsg.Descri
 			topics = append(topics, t)
 		}
 		p := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		p.Partition, p.Size, p.OffsetLag, p.IsFuture = row.tp.Partition, row.size, row.lag, row.future
+		p.Partition = row.tp.Partition
+		p.Size = row.size
+		p.OffsetLag = row.lag
+		p.IsFuture = row.future
 		t := &topics[len(topics)-1]
 		t.Partitions = append(t.Partitions, p)
 	}

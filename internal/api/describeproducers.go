@@ -12,7 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// DescribeProducers, version 0: what a leader knows of the producers of its partitions. Ours go by producer id; Kafka's in no order.
+// DescribeProducers, version 0: the producer state of partitions that this broker leads. Quire sorts it by producer id; Kafka does not.
 func (h *Data) handleDescribeProducers(_ context.Context, req *wire.Request) wire.Response {
 	var m kmsg.DescribeProducersRequest
 	if err := req.Decode(&m); err != nil {
@@ -31,7 +31,9 @@ func (h *Data) handleDescribeProducers(_ context.Context, req *wire.Request) wir
 			_, log, code := h.leaderOf(img, t.Topic, partition, -1)
 			if !allowed {
 				rp.ErrorCode = codeTopicAuthorization
-			} else if rp.ErrorCode = code; code == codeNone {
+			} else if code != codeNone {
+				rp.ErrorCode = code
+			} else {
 				rp.ActiveProducers = activeProducers(log)
 			}
 			rt.Partitions = append(rt.Partitions, rp)

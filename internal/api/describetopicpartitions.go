@@ -42,7 +42,8 @@ func (h *Metadata) handleDescribeTopicPartitions(_ context.Context, req *wire.Re
 	first := int32(0)
 	if c := r.Cursor; c != nil {
 		i, found := slices.BinarySearch(names, c.Topic)
-		if c.Partition < 0 || !all && !found {
+		notRequested := !all && !found
+		if c.Partition < 0 || notRequested {
 			return wire.Reply(refuseTopics(&r, resp))
 		}
 		names = names[i:]
@@ -72,7 +73,10 @@ func (h *Metadata) handleDescribeTopicPartitions(_ context.Context, req *wire.Re
 			continue
 		}
 		rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-		rt.Topic, rt.TopicID, rt.IsInternal, rt.AuthorizedOperations = &t.Name, t.ID, coordinator.IsInternalTopic(t.Name), req.Session().Operations(acl.Topic, t.Name)
+		rt.Topic = &t.Name
+		rt.TopicID = t.ID
+		rt.IsInternal = coordinator.IsInternalTopic(t.Name)
+		rt.AuthorizedOperations = req.Session().Operations(acl.Topic, t.Name)
 		end := min(int(first)+room, len(t.Partitions))
 		for i := int(first); i < end; i++ {
 			rt.Partitions = append(rt.Partitions, v.describe(i, t.Partitions[i]))
@@ -96,7 +100,9 @@ func cursor(topic string, partition int32) *kmsg.DescribeTopicPartitionsResponse
 
 func unknownTopic(req *wire.Request, name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	rt.Topic, rt.IsInternal, rt.ErrorCode = &name, coordinator.IsInternalTopic(name), kerr.UnknownTopicOrPartition.Code
+	rt.Topic = &name
+	rt.IsInternal = coordinator.IsInternalTopic(name)
+	rt.ErrorCode = kerr.UnknownTopicOrPartition.Code
 	rt.AuthorizedOperations = req.Session().Operations(acl.Topic, name)
 	if controller.CheckTopicName(name) != nil {
 		rt.ErrorCode = kerr.InvalidTopicException.Code
@@ -104,8 +110,10 @@ func unknownTopic(req *wire.Request, name string) kmsg.DescribeTopicPartitionsRe
 	return rt
 }
 
-// refuseTopics answers a cursor that does not belong to the request. The answer has no place but the topics for an error.
-func refuseTopics(r *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse) *kmsg.DescribeTopicPartitionsResponse {
+// refuseTopics answers a request with an invalid cursor. The response has no top-level error, so each topic gets it.
+func refuseTopics(
+	r *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse,
+) *kmsg.DescribeTopicPartitionsResponse {
 	for _, t := range r.Topics {
 		rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
 		rt.Topic, rt.ErrorCode = &t.Topic, kerr.InvalidRequest.Code
@@ -116,7 +124,9 @@ func refuseTopics(r *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTop
 
 func (v *view) describe(n int, p *metadata.Partition) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	rp := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-	rp.Partition, rp.LeaderID, rp.LeaderEpoch = int32(n), p.Leader, int32(p.LeaderEpoch)
+	rp.Partition = int32(n)
+	rp.LeaderID = p.Leader
+	rp.LeaderEpoch = int32(p.LeaderEpoch)
 	rp.Replicas, rp.ISR = p.Replicas, p.ISR
 	rp.EligibleLeaderReplicas, rp.LastKnownELR = notNil(p.ELR), notNil(p.LastKnownELR)
 	rp.OfflineReplicas = v.offline(p)

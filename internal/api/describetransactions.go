@@ -11,8 +11,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// DescribeTransactions, version 0: what the coordinator knows of transactional ids. Until a transaction is complete it has all its
-// partitions; Kafka leaves out those whose markers are written.
+// DescribeTransactions, version 0: the coordinator's state of transactional ids. A transaction lists all its partitions until it is
+// complete, whereas Kafka leaves out those whose markers are written.
 func (h *Transactions) handleDescribeTransactions(_ context.Context, req *wire.Request) wire.Response {
 	var m kmsg.DescribeTransactionsRequest
 	if err := req.Decode(&m); err != nil {
@@ -28,7 +28,8 @@ func (h *Transactions) handleDescribeTransactions(_ context.Context, req *wire.R
 	for i, id := range m.TransactionalIDs {
 		t := kmsg.NewDescribeTransactionsResponseTransactionState()
 		t.TransactionalID = id
-		if complete && !fromBroker(req) || !complete && !req.Allowed(acl.Describe, acl.TransactionalID, id) {
+		denied := (complete && !fromBroker(req)) || (!complete && !req.Allowed(acl.Describe, acl.TransactionalID, id))
+		if denied {
 			t.ErrorCode = codeTransactionalIDAuthorization
 		} else if id == "" {
 			t.ErrorCode = codeInvalidRequest
@@ -40,7 +41,9 @@ func (h *Transactions) handleDescribeTransactions(_ context.Context, req *wire.R
 		d := describe(i)
 		t.ErrorCode = d.Code
 		if d.Code == codeNone || d.State == txn.Ongoing { // a lookup gets both for a transaction in an uncommitted shard
-			t.State, t.TimeoutMillis, t.StartTimestamp = d.State.String(), d.TimeoutMs, d.StartMs
+			t.State = d.State.String()
+			t.TimeoutMillis = d.TimeoutMs
+			t.StartTimestamp = d.StartMs
 			t.ProducerID, t.ProducerEpoch = d.ProducerID, d.ProducerEpoch
 			for _, p := range d.Partitions {
 				if !complete && !req.Has(acl.Describe, acl.Topic, p.Topic) {

@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// DescribeUserScramCredentials, version 0. Keys and salts are never told.
+// DescribeUserScramCredentials, version 0. The response never has keys or salts.
 
 func (h *Metadata) handleDescribeUserScramCredentials(_ context.Context, req *wire.Request) wire.Response {
 	var r kmsg.DescribeUserSCRAMCredentialsRequest

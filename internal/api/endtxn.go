@@ -11,8 +11,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// EndTxn, versions 0-5: v2 knows PRODUCER_FENCED, v3 is flexible, v4 knows TRANSACTION_ABORTABLE; v5 is transactions v2, whose answer
-// has the next transaction's producer id and epoch. The answer comes once the outcome is decided; markers follow it.
+// EndTxn, versions 0-5: v2 adds PRODUCER_FENCED, v3 is flexible, v4 adds TRANSACTION_ABORTABLE. v5 is transaction version 2, whose
+// response has the producer id and epoch for the next transaction. The response follows the decision, and precedes the markers.
 func (h *Transactions) handleEndTxn(ctx context.Context, req *wire.Request) wire.Response {
 	var m kmsg.EndTxnRequest
 	if err := req.Decode(&m); err != nil {
@@ -27,6 +27,8 @@ func (h *Transactions) handleEndTxn(ctx context.Context, req *wire.Request) wire
 		end.Version = txn.V2
 	}
 	r := h.Coordinator.EndTxn(ctx, end)
-	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = txnCode(r.Code, m.Version >= 2, m.Version >= 4), r.ProducerID, r.ProducerEpoch
+	resp.ErrorCode = txnCode(r.Code, m.Version >= 2, m.Version >= 4)
+	resp.ProducerID = r.ProducerID
+	resp.ProducerEpoch = r.ProducerEpoch
 	return wire.Reply(resp)
 }

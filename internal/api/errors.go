@@ -13,7 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// Kafka's error codes, those that the data path answers with.
+// The Kafka error codes that the data path uses.
 const (
 	codeUnknownServerError           int16 = -1
 	codeNone                         int16 = 0
@@ -56,12 +56,12 @@ const (
 	codeUnknownTopicID               int16 = 100
 	codeFetchSessionTopicIDError     int16 = 106
 	codeTransactionAbortable         int16 = 120
-	invalidOffset                          = -1 // in answers that know none
+	invalidOffset                          = -1 // in a response that has no offset
 	internalClient                         = "__admin_client"
 )
 
-// errorCode turns an error of a lower layer into Kafka's code, and is the one place that does. message is what a client
-// may be told beyond the code: "" when the code says it all. keeps I2
+// errorCode converts an error of a lower layer to Kafka's error code. No other function does that. message is the detail that a
+// client may see, or "" if the code is enough. keeps I2
 func errorCode(err error) (code int16, message string) {
 	if err == nil {
 		return codeNone, ""
@@ -102,7 +102,7 @@ func errorCode(err error) (code int16, message string) {
 		if full.NoDescriptor() {
 			return codeKafkaStorageError, "the broker has no file descriptor left"
 		}
-		// Retriable, as whatever else the disk does to a log; but the log goes on once there is room.
+		// The code is retriable, as for every disk error. The log stays online, and accepts writes again once there is free space.
 		return codeKafkaStorageError, "no space is left on the broker's disk"
 	case errors.As(err, &outside):
 		return codeOffsetOutOfRange, outside.Error()
@@ -120,13 +120,13 @@ func errorCode(err error) (code int16, message string) {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return codeCorruptMessage, err.Error()
 	case errors.Is(err, fs.ErrClosed):
-		// The log was deleted, or the node stops, under the request.
+		// The log was deleted, or the node began to stop, while the request ran.
 		return codeNotLeaderOrFollower, ""
 	}
 	if k, ok := errors.AsType[*kerr.Error](err); ok {
 		return k.Code, ""
 	}
-	if _, ok := errors.AsType[*fs.PathError](err); ok { // a read does not fail its log
+	if _, ok := errors.AsType[*fs.PathError](err); ok { // a read error, which does not take the log offline
 		return codeKafkaStorageError, ""
 	}
 	return codeUnknownServerError, err.Error()

@@ -10,8 +10,8 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 )
 
-// An incremental fetch reads only the active partitions of its session. One that had nothing to tell becomes idle, until it
-// changes or a request names it. So a request costs what has happened, however many partitions the session has. keeps I5
+// An incremental fetch reads only the active partitions of its session. A partition with nothing new becomes idle until it changes
+// or a request names it. The cost of a request thus depends on the changes, not on the size of the session. keeps I5
 
 // reviewInterval is how often a session reads its idle partitions anyway: a follower's progress can change the preferred read replica.
 const reviewInterval = 30 * time.Second
@@ -24,7 +24,7 @@ func (p *fetchPart) isCurrent(head *fetchRequest) bool {
 // makeIdle is called with mu held.
 func (s *fetchSession) makeIdle(head *fetchRequest, part *fetchPart) {
 	p := part.cached
-	if s.dropped || p.forgotten || p.idle != nil || p.ask != part.ask { // the last three after a request that overtook this one
+	if s.dropped || p.forgotten || p.idle != nil || p.ask != part.ask { // the last three happen if a later request has overtaken this one
 		return
 	}
 	p.idle = s.idle.Add(part.result.atEnd, part.result.changes, max(head.replica, -1), p)
@@ -52,7 +52,7 @@ func (s *fetchSession) activateChanged() (changed []*sessionPartition) {
 	return changed
 }
 
-// listActive puts the partitions that a request reads into its parts. Another view makes all active. mu is held.
+// listActive puts the session's active partitions into state.parts. A changed fetchView makes all partitions active. mu is held.
 func (s *fetchSession) listActive(state *fetchState) {
 	head := &state.head
 	if head.fetchView != s.view || head.received.Sub(s.reviewed) > reviewInterval {
@@ -68,7 +68,8 @@ func (s *fetchSession) listActive(state *fetchState) {
 		p.listed = p.idle == nil && !p.forgotten
 		return !p.listed
 	})
-	if byTurn := func(a, b *sessionPartition) int { return cmp.Compare(a.turn, b.turn) }; !slices.IsSortedFunc(s.active, byTurn) {
+	byTurn := func(a, b *sessionPartition) int { return cmp.Compare(a.turn, b.turn) }
+	if !slices.IsSortedFunc(s.active, byTurn) {
 		slices.SortFunc(s.active, byTurn)
 	}
 	state.parts = state.parts[:0]
@@ -85,7 +86,7 @@ func (h *Data) takeChanged(s *fetchState, img *metadata.Image, waiter *replica.W
 	session, old := s.idlers, len(s.parts)
 	session.mu.Lock()
 	for _, p := range session.activateChanged() {
-		// The request counted when it arrived. By now the follower may have left the ISR, or lost its records.
+		// The request counted as a fetch when it arrived, and must not count again: the follower may have left the ISR or lost records.
 		s.parts = append(s.parts, fetchPart{key: p.key, ask: p.ask, cached: p, turn: p.turn, recorded: true})
 	}
 	dropped := session.dropped
@@ -100,7 +101,7 @@ func (h *Data) takeChanged(s *fetchState, img *metadata.Image, waiter *replica.W
 	return !dropped
 }
 
-// end stops watching partitions, and wakes a request that relies on that.
+// end stops watching the idle partitions, and wakes a request that waits for them.
 func (s *fetchSession) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -34,7 +34,7 @@ func (head *fetchRequest) watch(p *replica.Partition, part *fetchPart, w *replic
 // hasNews reports whether a follower waits for a high watermark or a log start offset that it lacks.
 func (p *fetchPart) hasNews() bool {
 	r := &p.result
-	return min(r.highWatermark, p.ask.offset) > p.ask.highWatermark || p.cached != nil && r.logStart > p.ask.logStart
+	return min(r.highWatermark, p.ask.offset) > p.ask.highWatermark || (p.cached != nil && r.logStart > p.ask.logStart)
 }
 
 // recordFollower tells the leader, once for each request, how far a follower's log matches its own in epoch.
@@ -83,7 +83,9 @@ func replicaInRack(img *metadata.Image, p *replica.Partition, rack string, offse
 	end := offset - 1
 	for _, f := range p.Followers() {
 		if f.InSync && f.LogStart <= offset && f.LogEnd > end && inRack(f.ID) {
-			id, end, found = f.ID, f.LogEnd, true
+			id = f.ID
+			end = f.LogEnd
+			found = true
 		}
 	}
 	return id, found

@@ -24,7 +24,8 @@ func (s *fetchState) encodeEmpty(req *wire.Request, code int16, session, throttl
 	s.body.Buf = wire.AppendNoTags(b, req.Flexible())
 }
 
-// encode writes the answer: first the partitions that were read, then those refused; neighbours of the same topic share its entry.
+// encode writes the response: first the partitions that were read, then the refused ones. Adjacent partitions of a topic share
+// one topic entry.
 func (s *fetchState) encode(n *Node, req *wire.Request, img *metadata.Image, session int32) {
 	for _, refused := range []bool{false, true} {
 		for i := range s.parts {
@@ -69,7 +70,7 @@ func (p *fetchPart) sameTopic(q *fetchPart) bool {
 	return p.key.topic == q.key.topic && p.key.id == q.key.id
 }
 
-// encodePartition writes one partition. The length of its records is never that of null: several clients break on it.
+// encodePartition writes one partition. Its records are never null, because several clients fail on that.
 func (s *fetchState) encodePartition(p *fetchPart, req *wire.Request, img *metadata.Image, leaders *leaderHints) {
 	r := &p.result
 	s.body.NoteError(r.code)
@@ -109,7 +110,7 @@ func (s *fetchState) encodePartition(p *fetchPart, req *wire.Request, img *metad
 	b = s.body.Buf
 	switch {
 	case r.diverges:
-		// Tag 0: the epoch int32 and end offset int64 where the logs part, no tags.
+		// Tag 0, DivergingEpoch: int32 epoch, int64 end offset, no tags.
 		b = append(b, 1, 0, 13)
 		b = binary.BigEndian.AppendUint32(b, uint32(r.divergeEpoch))
 		b = binary.BigEndian.AppendUint64(b, uint64(r.divergeEnd))

@@ -11,34 +11,36 @@ import (
 	"github.com/quire-log/quire/internal/replica"
 )
 
-// Epochs of fetch sessions that are not counted ones.
+// Fetch session epochs with a special meaning.
 const (
 	initialSessionEpoch = 0  // begins a session; ends the one given
 	finalSessionEpoch   = -1 // no session; ends the one given
 )
 
-// sessionEvictAge is how long a session lives for certain: it is evicted for another only when it was made, or used last, longer ago.
+// sessionEvictAge is how long a session is safe from eviction by a consumer's session. After that, it can be evicted for being
+// unused for that long, or for being small.
 const sessionEvictAge = 2 * time.Minute
 
-// sessionPartitionsMax bounds the partitions of all sessions together: what a client has this node remember costs more than to ask for it.
+// sessionPartitionsMax bounds the partitions of all sessions together, because a partition costs this node more memory than it
+// costs a client to request it.
 const sessionPartitionsMax = 1 << 20
 
 // fetchSessions are the incremental fetch sessions of this node's clients.
 type fetchSessions struct {
-	slots         int // that many sessions at most,
-	partitionsMax int // of that many partitions together
+	slots         int // the maximum number of sessions
+	partitionsMax int // the maximum number of partitions in all sessions
 
 	// mu guards the fields below. It may be taken before a session's own mu.
 	mu    lock.Mutex
 	byID  map[int32]*fetchSession
-	total int // partitions of all of them
+	total int // the number of partitions in all sessions
 }
 
 func newFetchSessions(slots int) *fetchSessions {
 	return &fetchSessions{slots: slots, partitionsMax: sessionPartitionsMax, byID: map[int32]*fetchSession{}}
 }
 
-// A fetchSession remembers what a client fetches and what it was told last, so that requests and answers need name only what changed.
+// A fetchSession holds what a client fetches and what it was last sent, so that requests and responses need name only changes.
 type fetchSession struct {
 	id       int32
 	byIDs    bool // names topics by ids (v13 and later)
@@ -75,14 +77,14 @@ type sessionPartition struct {
 	ask       fetchAsk
 	turn      int64         // partitions are read in this order; one that gave data goes to the end
 	idle      *replica.Idle // nil: it is active
-	listed    bool          // it is in the session's active
+	listed    bool          // it is in fetchSession.active
 	forgotten bool
 
-	// What the client was told last; -1 makes the next answer tell it again.
+	// The values last sent to the client. -1 makes the next response send them again.
 	highWatermark, logStart int64
 }
 
-// A fetchAsk is what a client wants of a partition.
+// A fetchAsk holds the request's fields for one partition.
 type fetchAsk struct {
 	leaderEpoch int32 // -1: not given
 	offset      int64
@@ -92,7 +94,7 @@ type fetchAsk struct {
 	logStart, highWatermark int64
 }
 
-// nextSessionEpoch goes from the largest back to 1: 0 and -1 mean something else.
+// nextSessionEpoch wraps around to 1, because 0 and -1 have special meanings.
 func nextSessionEpoch(e int32) int32 {
 	if e == math.MaxInt32 {
 		return 1
@@ -100,7 +102,7 @@ func nextSessionEpoch(e int32) int32 {
 	return e + 1
 }
 
-// remove forgets a session, if there is such.
+// remove deletes a session, if it exists.
 func (f *fetchSessions) remove(id int32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -127,7 +129,7 @@ func (f *fetchSessions) touch(id int32) *fetchSession {
 	return s
 }
 
-// add makes a session of parts, unless all slots are taken by sessions that are worth more: nil.
+// add creates a session of parts. It returns nil if the cache is full and no session can be evicted.
 func (f *fetchSessions) add(byIDs, follower bool, parts []fetchPart) *fetchSession {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -137,7 +139,10 @@ func (f *fetchSessions) add(byIDs, follower bool, parts []fetchPart) *fetchSessi
 			return nil
 		}
 	}
-	s := &fetchSession{byIDs: byIDs, follower: follower, created: now, used: now, epoch: 1, idle: replica.NewIdleSet(), partitions: make(map[partitionKey]*sessionPartition, len(parts))}
+	s := &fetchSession{
+		byIDs: byIDs, follower: follower, created: now, used: now, epoch: 1, idle: replica.NewIdleSet(),
+		partitions: make(map[partitionKey]*sessionPartition, len(parts)),
+	}
 	for s.id == 0 || f.byID[s.id] != nil {
 		s.id = rand.Int32()
 	}
@@ -150,15 +155,16 @@ func (f *fetchSessions) add(byIDs, follower bool, parts []fetchPart) *fetchSessi
 	return s
 }
 
-// evict makes room for a session of size partitions: it takes the place of the one that has lain idle longest, if that is long enough,
-// else of the smallest that is old enough and not larger.
+// evict drops one session for a new one of size partitions: the least recently used, if it was unused for sessionEvictAge, or else
+// the smallest consumer session that is older than that and no larger. A follower evicts a consumer session of any age and size.
 func (f *fetchSessions) evict(now time.Time, size int, follower bool) bool {
 	var idlest, smallest *fetchSession
 	for _, s := range f.byID {
 		if idlest == nil || s.used.Before(idlest.used) {
 			idlest = s
 		}
-		if !s.follower && (follower || now.Sub(s.created) > sessionEvictAge) && (smallest == nil || s.size < smallest.size || s.size == smallest.size && s.id < smallest.id) {
+		evictable := !s.follower && (follower || now.Sub(s.created) > sessionEvictAge)
+		if evictable && (smallest == nil || s.size < smallest.size || (s.size == smallest.size && s.id < smallest.id)) {
 			smallest = s
 		}
 	}
@@ -173,8 +179,8 @@ func (f *fetchSessions) evict(now time.Time, size int, follower bool) bool {
 	return true
 }
 
-// resize tells the cache how large a session has become; false: too large, and the session is gone. One that was evicted
-// meanwhile serves its last request.
+// resize records a session's new size. If that is too large, it drops the session and returns false. A session that was evicted
+// meanwhile still serves its last request.
 func (f *fetchSessions) resize(s *fetchSession, size int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -190,7 +196,7 @@ func (f *fetchSessions) resize(s *fetchSession, size int) bool {
 	return true
 }
 
-// put adds a partition at the end, or changes what is asked of one that is there. Callers hold mu, or have made s.
+// put adds a partition at the end of the read order, or updates one that the session has. The caller holds mu, or has just created s.
 func (s *fetchSession) put(key partitionKey, ask fetchAsk) *sessionPartition {
 	p := s.partitions[key]
 	if p == nil {
@@ -212,14 +218,15 @@ func (s *fetchSession) forget(key partitionKey) {
 	}
 }
 
-// moveBack has p read after all others.
+// moveBack moves p to the end of the read order.
 func (s *fetchSession) moveBack(p *sessionPartition) {
 	s.turns++
 	p.turn = s.turns
 }
 
-// tell notes what the client is told of a partition, and whether an incremental answer has to say it at all.
-func (p *sessionPartition) tell(r *fetched) (must bool) {
+// recordResponse stores the offsets that the client is sent for a partition, and reports whether an incremental response must
+// include the partition.
+func (p *sessionPartition) recordResponse(r *fetched) (must bool) {
 	must = r.data.Size > 0
 	if p.highWatermark != r.highWatermark {
 		p.highWatermark, must = r.highWatermark, true
@@ -228,7 +235,7 @@ func (p *sessionPartition) tell(r *fetched) (must bool) {
 		p.logStart, must = r.logStart, true
 	}
 	if r.code != codeNone || r.diverges || r.redirects {
-		p.highWatermark, must = -1, true // the next answer without error says it again
+		p.highWatermark, must = -1, true // the next response without an error sends it again
 	}
 	return must
 }

@@ -78,7 +78,7 @@ func TestSessionsFollowTheirRequests(t *testing.T) {
 		if _, incremental, code := f.begin(first); incremental || code != codeNone {
 			t.Fatal("a full request is taken for an incremental one")
 		}
-		id := first.settle(f, nil, false)
+		id := first.updateSession(f, nil, false)
 		var model []row
 		for _, p := range first.parts {
 			model = append(model, row{partition: p.key.partition, offset: p.ask.offset})
@@ -133,7 +133,7 @@ func TestSessionsFollowTheirRequests(t *testing.T) {
 					stay = append(stay, *m)
 				}
 			}
-			s.settle(f, session, incremental)
+			s.updateSession(f, session, incremental)
 			for i := range s.parts {
 				if s.parts[i].silent != silent[i] {
 					t.Fatalf("epoch %d: partition %d is silent: %v, want %v (%+v)", epoch, s.parts[i].key.partition, s.parts[i].silent, silent[i], s.parts[i].result)
@@ -153,7 +153,7 @@ func TestSessionErrors(t *testing.T) {
 		return code
 	}
 	s := &fetchState{parts: partsOf(2)}
-	id := s.settle(f, nil, false)
+	id := s.updateSession(f, nil, false)
 	for _, q := range []struct {
 		what  string
 		id    int32

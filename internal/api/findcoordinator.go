@@ -13,9 +13,9 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// FindCoordinator, versions 0-6: v1 asks for a kind of key, v4 for several keys at once, v6 may ask for share groups.
-// The coordinator of a key is the leader of its partition in a topic that the first question creates. Kafka answers that question
-// with COORDINATOR_NOT_AVAILABLE, and the next ones until the topic has come round; ours waits for the topic.
+// FindCoordinator, versions 0-6: v1 adds the key type, v4 several keys at once, v6 share coordinators.
+// The coordinator of a key is the leader of its partition in an internal topic, which the first request creates. Kafka answers
+// COORDINATOR_NOT_AVAILABLE until that topic exists, whereas Quire waits for it.
 
 const (
 	coordinatorGroup       = 0
@@ -31,7 +31,10 @@ func (h *Metadata) handleFindCoordinator(ctx context.Context, req *wire.Request)
 	resp := r.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	if r.Version < 4 {
 		c := h.findCoordinator(ctx, req, &r, r.CoordinatorKey)
-		resp.ErrorCode, resp.NodeID, resp.Host, resp.Port = c.ErrorCode, c.NodeID, c.Host, c.Port
+		resp.ErrorCode = c.ErrorCode
+		resp.NodeID = c.NodeID
+		resp.Host = c.Host
+		resp.Port = c.Port
 		resp.ErrorMessage = kmsg.StringPtr("NONE") // as Kafka has it
 		if e := kerr.TypedErrorForCode(c.ErrorCode); e != nil {
 			resp.ErrorMessage = &e.Description
@@ -45,10 +48,14 @@ func (h *Metadata) handleFindCoordinator(ctx context.Context, req *wire.Request)
 }
 
 // findCoordinator finds the coordinator of one key.
-func (h *Metadata) findCoordinator(ctx context.Context, req *wire.Request, r *kmsg.FindCoordinatorRequest, key string) kmsg.FindCoordinatorResponseCoordinator {
+func (h *Metadata) findCoordinator(
+	ctx context.Context, req *wire.Request, r *kmsg.FindCoordinatorRequest, key string,
+) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
-	c.Key, c.NodeID, c.Port = key, -1, -1
-	c.ErrorMessage = kmsg.StringPtr("") // which is all that Kafka says from v4 on
+	c.Key = key
+	c.NodeID = -1
+	c.Port = -1
+	c.ErrorMessage = kmsg.StringPtr("") // Kafka sends an empty message from v4 on
 	refuse := func(e *kerr.Error) kmsg.FindCoordinatorResponseCoordinator {
 		c.ErrorCode = e.Code
 		return c
@@ -95,14 +102,16 @@ func (h *Metadata) findCoordinator(ctx context.Context, req *wire.Request, r *km
 	if !ok {
 		return refuse(kerr.CoordinatorNotAvailable)
 	}
-	c.NodeID, c.Host, c.Port = leader.ID, host, port
+	c.NodeID = leader.ID
+	c.Host = host
+	c.Port = port
 	return c
 }
 
 // createTimeout bounds how long a client waits for a coordinator's topic.
 const createTimeout = 10 * time.Second
 
-// createInternal creates a coordinator's topic. When it returns true, there is one.
+// createInternal creates a coordinator's topic, and reports whether it exists now.
 func (h *Metadata) createInternal(ctx context.Context, topic string) bool {
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
@@ -118,7 +127,7 @@ func (h *Metadata) createInternal(ctx context.Context, topic string) bool {
 	if answer.ErrorMessage != nil {
 		message = *answer.ErrorMessage
 	}
-	// Clients ask again and again.
+	// Clients keep retrying, so a cause is logged only when it changes.
 	if last := h.notCreated.Swap(&message); last == nil || *last != message {
 		h.Log.Error("failed to create an internal topic: its coordinator is not available", "topic", topic, "error", message)
 	}

@@ -29,9 +29,10 @@ func (h *Metadata) adminRow(a controller.API, forward Forwarder) wire.API {
 		defer cancel()
 		req.Waits()
 		if alter, ok := r.(*kmsg.IncrementalAlterConfigsRequest); ok {
-			return wire.Reply(h.alterIncrementally(req, alter, func(rest *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
+			forwardRest := func(rest *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
 				return h.forwardChecked(ctx, rest, req.Session(), forward).(*kmsg.IncrementalAlterConfigsResponse)
-			}))
+			}
+			return wire.Reply(h.alterIncrementally(req, alter, forwardRest))
 		}
 		return wire.Reply(h.forwardChecked(ctx, r, req.Session(), forward))
 	})

@@ -43,7 +43,9 @@ func (n *Node) authorized(a access, handle wire.Handler) wire.Handler {
 		case !declared:
 			return wire.Close(fmt.Errorf("API %d declares no authorization", req.Key))
 		case !open && !req.Session().Ready(): // clients retry after a disconnect, but not after a denial
-			return wire.Close(fmt.Errorf("the ACLs are not loaded yet, and %q is not in super.users, where the principals of all controllers must be", req.Session().Principal))
+			return wire.Close(fmt.Errorf(
+				"the ACLs are not loaded yet, and %q is not in super.users, where the principals of all controllers must be",
+				req.Session().Principal))
 		case a.cluster != 0 && !req.Allowed(a.cluster, acl.Cluster, acl.ClusterName):
 			return denyCluster(req, a.cluster)
 		}
@@ -90,7 +92,8 @@ func denyCluster(req *wire.Request, op acl.Operation) wire.Response {
 	resp := errorResponse(r, denied)
 	if message := reflect.ValueOf(resp).Elem().FieldByName("ErrorMessage"); message.Kind() == reflect.Pointer {
 		// Kafka's tools print this, so it has Kafka's form. Quire has no network processors to number.
-		message.Set(reflect.ValueOf(new(fmt.Sprintf("Request Request(processor=0, session=%s) needs %v permission.", req.Session().Principal, op))))
+		message.Set(reflect.ValueOf(new(fmt.Sprintf("Request Request(processor=0, session=%s) needs %v permission.",
+			req.Session().Principal, op))))
 	}
 	return wire.Reply(resp)
 }

@@ -105,7 +105,7 @@ type Transactions struct {
 	Coordinator *coordinator.Transactions
 }
 
-// groupClient is who sent a request, as groups show it.
+// groupClient returns the client id and host of a request, as group descriptions show them.
 func groupClient(req *wire.Request) group.Client {
 	var c group.Client
 	if req.ClientID != nil {
@@ -119,7 +119,7 @@ func groupClient(req *wire.Request) group.Client {
 	return c
 }
 
-// decoded makes a handler of a function from a request to its response.
+// decoded turns a function from a decoded request to its response into a wire.Handler.
 func decoded[Req kmsg.Request, Resp kmsg.Response](handle func(context.Context, Req) Resp) wire.Handler {
 	return func(ctx context.Context, req *wire.Request) wire.Response {
 		r := kmsg.RequestForKey(req.Key)

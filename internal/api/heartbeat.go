@@ -21,11 +21,13 @@ func (h *Groups) handleHeartbeat(_ context.Context, req *wire.Request) wire.Resp
 	}
 	resp := r.ResponseKind().(*kmsg.HeartbeatResponse)
 	answer, code := h.Coordinator.Heartbeat(&r)
-	if resp.ErrorCode = answer; code != nil {
+	resp.ErrorCode = answer
+	if code != nil {
 		resp.ErrorCode = code.Code
 	}
 	if code == kerr.CoordinatorLoadInProgress {
-		// The member is known once its group is loaded. Clients before KIP-394 would join anew for this code: as Kafka, all is well.
+		// The member will be known once its group is loaded. Clients from before KIP-394 would rejoin on this code, so Quire reports
+		// success, as Kafka does.
 		resp.ErrorCode = 0
 	}
 	return wire.Reply(resp)

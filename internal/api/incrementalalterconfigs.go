@@ -18,8 +18,11 @@ const rootLogger = "root"
 
 var logLevels = []string{"DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"}
 
-// alterIncrementally changes levels of loggers here, and has the controller change the rest.
-func (h *Metadata) alterIncrementally(req *wire.Request, r *kmsg.IncrementalAlterConfigsRequest, rest func(*kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse) *kmsg.IncrementalAlterConfigsResponse {
+// alterIncrementally changes log levels on this node, and passes the other resources to rest, which forwards them.
+func (h *Metadata) alterIncrementally(
+	req *wire.Request, r *kmsg.IncrementalAlterConfigsRequest,
+	rest func(*kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse,
+) *kmsg.IncrementalAlterConfigsResponse {
 	isLogger := func(in kmsg.IncrementalAlterConfigsRequestResource) bool {
 		return in.ResourceType == resourceBrokerLogger
 	}
@@ -82,8 +85,9 @@ func (h *Metadata) alterLoggers(in *kmsg.IncrementalAlterConfigsRequestResource,
 		switch kv.Op {
 		case kmsg.IncrementalAlterConfigOpSet:
 			if !slices.Contains(logLevels, *kv.Value) {
-				return &badRequest{kerr.InvalidConfig.Code, fmt.Sprintf("Cannot set the log level of %s to %s as it is not a supported log level. "+
-					"Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN", kv.Name, *kv.Value)}
+				return &badRequest{kerr.InvalidConfig.Code, fmt.Sprintf(
+					"Cannot set the log level of %s to %s as it is not a supported log level. "+
+						"Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN", kv.Name, *kv.Value)}
 			}
 		case kmsg.IncrementalAlterConfigOpDelete:
 			if kv.Name == rootLogger {

@@ -9,10 +9,10 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// leaderHints gathers the nodes that lead the partitions which an answer refuses (KIP-951), so that a client need not ask for metadata.
+// leaderHints collects the leaders of the partitions that a response refuses (KIP-951), so that the client need not fetch metadata.
 type leaderHints struct{ nodes []int32 }
 
-// append writes the tag section of a partition: who leads it.
+// append writes a partition's tagged fields, which name its current leader.
 //
 //	count 1 | tag | size 9 | leaderId int32 | leaderEpoch int32 | no tags
 func (h *leaderHints) append(b []byte, tag byte, img *metadata.Image, t *metadata.Topic, partition int32) []byte {
@@ -33,7 +33,7 @@ func (h *leaderHints) appendLeader(b []byte, tag byte, p *metadata.Partition) []
 	return append(b, 0)
 }
 
-// appendNodes writes the tag section of the answer: where those nodes are, as the client would learn it from Metadata.
+// appendNodes writes the response's tagged fields, which have the endpoints of those leaders as Metadata would return them.
 func (h *leaderHints) appendNodes(b []byte, n *Node, img *metadata.Image, conn *wire.Conn) []byte {
 	if len(h.nodes) == 0 || conn == nil {
 		return append(b, 0)
@@ -70,7 +70,8 @@ func (h *leaderHints) appendNodes(b []byte, n *Node, img *metadata.Image, conn *
 	return append(b, list...)
 }
 
-// knownLeader is the partition for a hint. A leader that may have been replaced names nobody, so that clients ask for metadata.
+// knownLeader returns the metadata for a leader hint. A leader that may have been replaced names no leader, so that clients
+// fetch metadata.
 func knownLeader(p *replica.Partition) *metadata.Partition {
 	if p.InDoubt() {
 		return &metadata.Partition{Leader: -1, LeaderEpoch: -1}

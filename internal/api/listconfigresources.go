@@ -46,7 +46,7 @@ func (h *Metadata) listConfigResources(img *metadata.Image, r *kmsg.ListConfigRe
 			resp.ConfigResources = append(resp.ConfigResources, c)
 		}
 		switch kind {
-		case resourceTopic: // all of them, with and without values of their own, as in Kafka
+		case resourceTopic: // all topics, even those without overrides, as in Kafka
 			for t := range img.Topics() {
 				add(t.Name)
 			}

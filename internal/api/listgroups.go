@@ -19,11 +19,14 @@ func (h *Groups) handleListGroups(_ context.Context, req *wire.Request) wire.Res
 	}
 	resp := r.ResponseKind().(*kmsg.ListGroupsResponse)
 	groups, err := h.Coordinator.ListGroups(&r)
-	if resp.Groups = groups; err != nil {
+	resp.Groups = groups
+	if err != nil {
 		resp.ErrorCode = err.Code
 	}
 	if !req.Has(acl.Describe, acl.Cluster, acl.ClusterName) {
-		resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !req.Has(acl.Describe, acl.Group, g.Group) })
+		resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
+			return !req.Has(acl.Describe, acl.Group, g.Group)
+		})
 	}
 	slices.SortFunc(resp.Groups, func(a, b kmsg.ListGroupsResponseGroup) int { return cmp.Compare(a.Group, b.Group) })
 	return wire.Reply(resp)

@@ -21,7 +21,7 @@ import (
 //	v2   isolation level
 //	v4   leader epochs
 //	v6   flexible
-//	v7   -3, v8 -4, v9 -5, v11 -6 as times
+//	v7   the special timestamp -3; v8 adds -4, v9 -5 and v11 -6
 //	v10  a timeout, for answers from tiered storage
 const (
 	latestTime               = -1
@@ -32,8 +32,10 @@ const (
 	earliestPendingTieredAge = -6
 )
 
-// specialTimesMin is the version from which on each special time is served.
-var specialTimesMin = map[int64]int16{latestTime: 1, earliestTime: 1, maxTime: 7, earliestLocalTime: 8, latestTieredTime: 9, earliestPendingTieredAge: 11}
+// specialTimesMin has the first version that supports each special timestamp.
+var specialTimesMin = map[int64]int16{
+	latestTime: 1, earliestTime: 1, maxTime: 7, earliestLocalTime: 8, latestTieredTime: 9, earliestPendingTieredAge: 11,
+}
 
 func (h *Data) handleListOffsets(_ context.Context, req *wire.Request) wire.Response {
 	var m kmsg.ListOffsetsRequest
@@ -47,11 +49,15 @@ func (h *Data) handleListOffsets(_ context.Context, req *wire.Request) wire.Resp
 		t := &m.Topics[i]
 		rt := kmsg.NewListOffsetsResponseTopic()
 		rt.Topic = t.Topic
-		allowed := m.ReplicaID != consumerReplica && fromBroker(req) || req.Allowed(acl.Describe, acl.Topic, t.Topic)
+		byBroker := m.ReplicaID != consumerReplica && fromBroker(req)
+		allowed := byBroker || req.Allowed(acl.Describe, acl.Topic, t.Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			rp := kmsg.NewListOffsetsResponseTopicPartition()
-			rp.Partition, rp.Timestamp, rp.Offset, rp.LeaderEpoch = p.Partition, -1, -1, -1
+			rp.Partition = p.Partition
+			rp.Timestamp = -1
+			rp.Offset = -1
+			rp.LeaderEpoch = -1
 			if !allowed {
 				rp.ErrorCode = codeTopicAuthorization
 			} else if twice[storage.TopicPartition{Topic: t.Topic, Partition: p.Partition}] {
@@ -60,7 +66,10 @@ func (h *Data) handleListOffsets(_ context.Context, req *wire.Request) wire.Resp
 				rp.ErrorCode = codeUnsupportedVersion
 			} else {
 				found, code := h.listOffset(req, received, img, &m, t.Topic, p)
-				rp.ErrorCode, rp.Timestamp, rp.Offset, rp.LeaderEpoch = code, found.Timestamp, int64(found.Offset), int32(found.LeaderEpoch)
+				rp.ErrorCode = code
+				rp.Timestamp = found.Timestamp
+				rp.Offset = int64(found.Offset)
+				rp.LeaderEpoch = int32(found.LeaderEpoch)
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
@@ -69,7 +78,7 @@ func (h *Data) handleListOffsets(_ context.Context, req *wire.Request) wire.Resp
 	return wire.Reply(resp)
 }
 
-// repeated are the partitions that a request names more than once; nil if none.
+// repeated maps the partitions that a request names more than once to true. It may return nil if there are none.
 func repeated(m *kmsg.ListOffsetsRequest) map[storage.TopicPartition]bool {
 	if len(m.Topics) == 1 && len(m.Topics[0].Partitions) == 1 {
 		return nil
@@ -87,12 +96,14 @@ func repeated(m *kmsg.ListOffsetsRequest) map[storage.TopicPartition]bool {
 
 var noOffset = storage.TimestampOffset{Offset: invalidOffset, Timestamp: -1, LeaderEpoch: -1}
 
-// leaderOf finds a partition that this node leads in the given epoch (-1: any), else says why not.
+// leaderOf returns a partition that this node leads in the given epoch (-1: any), or else an error code.
 func (h *Data) leaderOf(img *metadata.Image, topic string, partition, epoch int32) (*replica.Partition, *storage.Log, int16) {
 	return h.replicaOf(img, topic, partition, epoch, (*replica.Partition).CheckLeader)
 }
 
-func (h *Data) replicaOf(img *metadata.Image, topic string, partition, epoch int32, check func(*replica.Partition, replica.Epoch) error) (*replica.Partition, *storage.Log, int16) {
+func (h *Data) replicaOf(
+	img *metadata.Image, topic string, partition, epoch int32, check func(*replica.Partition, replica.Epoch) error,
+) (*replica.Partition, *storage.Log, int16) {
 	t := img.Topic(topic)
 	if t == nil || partition < 0 || int(partition) >= len(t.Partitions) {
 		return nil, nil, codeUnknownTopicOrPartition
@@ -112,7 +123,10 @@ func (h *Data) replicaOf(img *metadata.Image, topic string, partition, epoch int
 	return p, log, codeNone
 }
 
-func (h *Data) listOffset(req *wire.Request, received time.Time, img *metadata.Image, m *kmsg.ListOffsetsRequest, topic string, ask *kmsg.ListOffsetsRequestTopicPartition) (storage.TimestampOffset, int16) {
+func (h *Data) listOffset(
+	req *wire.Request, received time.Time, img *metadata.Image, m *kmsg.ListOffsetsRequest, topic string,
+	ask *kmsg.ListOffsetsRequestTopicPartition,
+) (storage.TimestampOffset, int16) {
 	check := (*replica.Partition).CheckLeader
 	if m.ReplicaID == debuggingReplica {
 		check = (*replica.Partition).CheckReplica
@@ -124,18 +138,20 @@ func (h *Data) listOffset(req *wire.Request, received time.Time, img *metadata.I
 	if m.ReplicaID == consumerReplica && p.Restoring() {
 		return noOffset, codeNotLeaderOrFollower
 	}
-	// What may be seen: a consumer's isolation level decides, everybody else sees all.
+	// A consumer sees offsets up to the limit of its isolation level. Other clients see the whole log.
 	current := p.HighWatermarkCurrent()
 	visible := log.EndOffset()
 	if m.ReplicaID == consumerReplica {
-		if visible = p.HighWatermark(); m.IsolationLevel == 1 {
+		visible = p.HighWatermark()
+		if m.IsolationLevel == 1 {
 			visible = p.LastStableOffset()
 		}
 	}
 	// A new leader's high watermark may be behind what the last one showed (KIP-207).
 	unavailable := codeNone
 	if m.ReplicaID == consumerReplica && !current {
-		if unavailable = kerr.OffsetNotAvailable.Code; m.Version < 5 {
+		unavailable = kerr.OffsetNotAvailable.Code
+		if m.Version < 5 {
 			unavailable = kerr.LeaderNotAvailable.Code
 		}
 	}

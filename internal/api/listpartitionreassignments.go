@@ -31,16 +31,20 @@ func (h *Metadata) handleListPartitionReassignments(_ context.Context, req *wire
 	return wire.Reply(resp)
 }
 
-// appendReassignments appends those partitions of a topic whose replicas are being exchanged.
+// appendReassignments appends the wanted partitions of a topic that are being reassigned.
 func appendReassignments(resp *kmsg.ListPartitionReassignmentsResponse, t *metadata.Topic, wanted func(int32) bool) {
 	out := kmsg.NewListPartitionReassignmentsResponseTopic()
 	out.Topic = t.Name
 	for i, p := range t.Partitions {
-		if len(p.Adding) == 0 && len(p.Removing) == 0 || !wanted(int32(i)) {
+		reassigning := len(p.Adding) > 0 || len(p.Removing) > 0
+		if !reassigning || !wanted(int32(i)) {
 			continue
 		}
 		rp := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-		rp.Partition, rp.Replicas, rp.AddingReplicas, rp.RemovingReplicas = int32(i), p.Replicas, p.Adding, p.Removing
+		rp.Partition = int32(i)
+		rp.Replicas = p.Replicas
+		rp.AddingReplicas = p.Adding
+		rp.RemovingReplicas = p.Removing
 		out.Partitions = append(out.Partitions, rp)
 	}
 	if len(out.Partitions) > 0 {

@@ -53,7 +53,9 @@ func (h *Transactions) handleListTransactions(_ context.Context, req *wire.Reque
 			continue
 		}
 		t := kmsg.NewListTransactionsResponseTransactionState()
-		t.TransactionalID, t.ProducerID, t.TransactionState = l.TransactionalID, l.ProducerID, l.State.String()
+		t.TransactionalID = l.TransactionalID
+		t.ProducerID = l.ProducerID
+		t.TransactionState = l.State.String()
 		resp.TransactionStates = append(resp.TransactionStates, t)
 	}
 	return wire.Reply(resp)

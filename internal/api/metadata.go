@@ -17,9 +17,9 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// Metadata, versions 0-13. An empty list of topics means all in v0, none from v1 on, where null means all. v4 lets a client forbid
-// the creation of missing topics; v5 lists offline replicas; v7 leader epochs; v8 operations, on request; v10 topic ids in
-// answers, v12 lookup by them; v13 an error of the whole answer, which a single node never has.
+// Metadata, versions 0-13. An empty topic list means all topics in v0, and none from v1 on, where null means all. v4 lets a client
+// forbid automatic topic creation. v5 adds offline replicas, v7 leader epochs, v8 authorized operations on request, v10 topic
+// ids in the response, and v12 lookup by id. v13 adds a top-level error, which this handler never sets.
 //
 // A topic that is created by the request is answered with UNKNOWN_TOPIC_OR_PARTITION, as in Kafka; the next request finds it.
 
@@ -34,7 +34,10 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 	for b := range img.Brokers() {
 		if host, port, ok := view.address(b); ok && !b.Fenced {
 			rb := kmsg.NewMetadataResponseBroker()
-			rb.NodeID, rb.Host, rb.Port, rb.Rack = b.ID, host, port, b.Rack
+			rb.NodeID = b.ID
+			rb.Host = host
+			rb.Port = port
+			rb.Rack = b.Rack
 			resp.Brokers = append(resp.Brokers, rb)
 		}
 	}
@@ -42,7 +45,8 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 	if r.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = clusterOperations(req)
 	}
-	if r.Topics == nil || r.Version == 0 && len(r.Topics) == 0 {
+	allTopics := r.Topics == nil || (r.Version == 0 && len(r.Topics) == 0)
+	if allTopics {
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, img.TopicCount())
 		for t := range img.Topics() {
 			if req.Has(acl.Describe, acl.Topic, t.Name) {
@@ -55,7 +59,7 @@ func (h *Metadata) handleMetadata(ctx context.Context, req *wire.Request) wire.R
 	return wire.Reply(resp)
 }
 
-// lookUp answers for the topics that a request names, by name or id, each once, and creates those missing if it may.
+// lookUp describes each topic that a request names by name or id once, and creates the missing ones if that is allowed.
 func (h *Metadata) lookUp(ctx context.Context, req *wire.Request, view *view, r *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
 	byID := false
 	for _, t := range r.Topics {
@@ -70,7 +74,7 @@ func (h *Metadata) lookUp(ctx context.Context, req *wire.Request, view *view, r 
 	seen := make(map[string]bool, len(r.Topics))
 	for _, t := range r.Topics {
 		if byID {
-			// Asked for by id, a name beside it counts for nothing.
+			// If any topic is requested by id, all names are ignored.
 			if t.TopicID == [16]byte{} || seen[string(t.TopicID[:])] {
 				continue
 			}
@@ -134,7 +138,8 @@ func (h *Metadata) lookUp(ctx context.Context, req *wire.Request, view *view, r 
 // autoCreateTimeout bounds how long Metadata waits for an active controller.
 const autoCreateTimeout = time.Second
 
-// createMissing creates topics with the broker's defaults, those of coordinators with theirs, and returns the code to answer for each.
+// createMissing creates topics with the broker's defaults, or internal topics with their own settings. It returns the error code
+// for each topic of the response.
 func (h *Metadata) createMissing(ctx context.Context, names []string) map[string]int16 {
 	ctx, cancel := context.WithTimeout(ctx, autoCreateTimeout)
 	defer cancel()
@@ -150,7 +155,10 @@ func (h *Metadata) createMissing(ctx context.Context, names []string) map[string
 	r.Version = 7
 	for _, name := range names {
 		t := kmsg.NewCreateTopicsRequestTopic()
-		if t.Topic, t.NumPartitions, t.ReplicationFactor = name, int32(own("num.partitions")), int16(own("default.replication.factor")); coordinator.IsInternalTopic(name) {
+		t.Topic = name
+		t.NumPartitions = int32(own("num.partitions"))
+		t.ReplicationFactor = int16(own("default.replication.factor"))
+		if coordinator.IsInternalTopic(name) {
 			t = coordinator.TopicSpec(name, h.Config(h.Image()))
 		} else if name == tiered.MetadataTopic {
 			t = tiered.TopicSpec(settings)
@@ -169,7 +177,7 @@ func (h *Metadata) createMissing(ctx context.Context, names []string) map[string
 	return codes
 }
 
-// refuseMetadata answers a request that its version cannot make.
+// refuseMetadata answers a request that has topic ids or null names in a version that does not support them.
 func (h *Metadata) refuseMetadata(r *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
 	for _, t := range r.Topics {
 		rt := kmsg.NewMetadataResponseTopic()
@@ -183,14 +191,18 @@ func (h *Metadata) refuseMetadata(r *kmsg.MetadataRequest, resp *kmsg.MetadataRe
 
 func (v *view) topic(req *wire.Request, t *metadata.Topic, r *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
 	rt := kmsg.NewMetadataResponseTopic()
-	rt.Topic, rt.TopicID, rt.IsInternal = &t.Name, t.ID, coordinator.IsInternalTopic(t.Name)
+	rt.Topic = &t.Name
+	rt.TopicID = t.ID
+	rt.IsInternal = coordinator.IsInternalTopic(t.Name)
 	if r.IncludeTopicAuthorizedOperations {
 		rt.AuthorizedOperations = req.Session().Operations(acl.Topic, t.Name)
 	}
 	rt.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for i, p := range t.Partitions {
 		rp := kmsg.NewMetadataResponseTopicPartition()
-		rp.Partition, rp.Leader, rp.LeaderEpoch = int32(i), p.Leader, int32(p.LeaderEpoch)
+		rp.Partition = int32(i)
+		rp.Leader = p.Leader
+		rp.LeaderEpoch = int32(p.LeaderEpoch)
 		rp.Replicas, rp.ISR = p.Replicas, p.ISR
 		rp.OfflineReplicas = v.offline(p)
 		rp.ErrorCode = v.leaderCode(p, r.Version)
@@ -200,21 +212,23 @@ func (v *view) topic(req *wire.Request, t *metadata.Topic, r *kmsg.MetadataReque
 		if r.Version == 0 && rp.ErrorCode == 0 && len(rp.OfflineReplicas) > 0 {
 			// v0 cannot say which replicas are offline: it leaves them out.
 			rp.ErrorCode = kerr.ReplicaNotAvailable.Code
-			rp.Replicas = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(rp.OfflineReplicas, id) })
+			rp.Replicas = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool {
+				return slices.Contains(rp.OfflineReplicas, id)
+			})
 		}
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	return rt
 }
 
-// leaderCode is what a client of the listener is told of a partition's leader.
+// leaderCode returns the error code for a partition's leader, as a client of the view's listener sees it.
 func (v *view) leaderCode(p *metadata.Partition, version int16) int16 {
 	b := v.img.Broker(p.Leader)
 	if p.Leader < 0 || b == nil || b.Fenced {
 		return kerr.LeaderNotAvailable.Code
 	}
 	if _, _, ok := v.address(b); !ok {
-		if version < 6 { // it has no word for a listener that only some brokers have
+		if version < 6 { // LISTENER_NOT_FOUND exists from v6 on
 			return kerr.LeaderNotAvailable.Code
 		}
 		return kerr.ListenerNotFound.Code
@@ -222,7 +236,7 @@ func (v *view) leaderCode(p *metadata.Partition, version int16) int16 {
 	return 0
 }
 
-// offline are the replicas whose brokers or directories are offline.
+// offline returns the replicas whose brokers or directories are offline.
 func (v *view) offline(p *metadata.Partition) []int32 {
 	var ids []int32
 	for _, id := range p.Replicas {

@@ -11,18 +11,18 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// OffsetCommit, versions 2-10: where groups are. What the versions changed stands with group.Shard.OffsetCommit. It is what
-// coordinators are asked most, so its requests are walked by hand, and all that one takes of memory serves the next.
+// OffsetCommit, versions 2-10. offsets.Store.Commit describes the versions. It is the most frequent request to a coordinator, so
+// it is decoded by hand, and its memory is pooled.
 
-// A commitCall is an OffsetCommit while it is answered.
+// A commitCall is the state of one OffsetCommit in progress.
 type commitCall struct {
 	coordinator.OffsetCommit
-	notes   []string                                 // what the metadata of its partitions points to
-	parts   []kmsg.OffsetCommitRequestTopicPartition // of all topics of Request
+	notes   []string                                 // the strings that the nullable fields of Request point to
+	parts   []kmsg.OffsetCommitRequestTopicPartition // the backing array for the partitions of all topics in Request
 	release func()
 }
 
-// takeCommitCall takes one from the pool. Its release gives it back.
+// takeCommitCall returns a commitCall from the pool. Its release function puts it back.
 func (h *Groups) takeCommitCall() *commitCall {
 	if c, _ := h.commitCalls.Get().(*commitCall); c != nil {
 		return c
@@ -38,14 +38,14 @@ func (h *Groups) takeCommitCall() *commitCall {
 	return c
 }
 
-// commitWalkedMax bounds the requests that are walked, and so the memory that a commitCall keeps.
+// commitWalkedMax bounds the size of requests that are decoded by hand, and so the memory that a pooled commitCall keeps.
 const commitWalkedMax = 16 << 10
 
 func (h *Groups) handleOffsetCommit(_ context.Context, req *wire.Request) wire.Response {
 	c := h.takeCommitCall()
 	release := c.release
 	if len(req.Body) > commitWalkedMax || !c.walk(req) {
-		release = nil // kmsg's memory is no use to the next
+		release = nil // not pooled, because the next request cannot reuse what kmsg allocates
 		c.Request = kmsg.OffsetCommitRequest{}
 		if err := req.Decode(&c.Request); err != nil {
 			return wire.Close(err)
@@ -63,7 +63,7 @@ func (h *Groups) handleOffsetCommit(_ context.Context, req *wire.Request) wire.R
 	return wire.ReplyThen(&c.Response, release)
 }
 
-// walk reads a request as views; false: let kmsg say what it is.
+// walk decodes a request into views of its buffer. If it returns false, the caller lets kmsg decode it and report the error.
 func (c *commitCall) walk(req *wire.Request) bool {
 	r, m := req.Reader(), &c.Request
 	nullable := func() *string {
@@ -72,10 +72,12 @@ func (c *commitCall) walk(req *wire.Request) bool {
 			return nil
 		}
 		c.notes = append(c.notes, s)
-		return &c.notes[len(c.notes)-1] // stays when notes grows: then it is in the old array
+		return &c.notes[len(c.notes)-1] // still valid after notes grows, since it points into the old array
 	}
 	m.Version, m.RetentionTimeMillis = req.Version, -1
-	m.Group, m.Generation, m.MemberID = r.String(), r.Int32(), r.String()
+	m.Group = r.String()
+	m.Generation = r.Int32()
+	m.MemberID = r.String()
 	m.InstanceID = nil
 	if req.Version >= 7 {
 		m.InstanceID = nullable()
@@ -104,7 +106,7 @@ func (c *commitCall) walk(req *wire.Request) bool {
 		}
 		partitions := r.ArrayLen(partitionMin)
 		from := len(c.parts)
-		c.parts = slices.Grow(c.parts, partitions)[:from+partitions] // as with notes
+		c.parts = slices.Grow(c.parts, partitions)[:from+partitions] // earlier topics keep the old array if this grows
 		t.Partitions = c.parts[from:]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]

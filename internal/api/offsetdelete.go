@@ -32,7 +32,8 @@ func (h *Groups) handleOffsetDelete(_ context.Context, req *wire.Request) wire.R
 		}
 		rt := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			rt.Partitions = append(rt.Partitions, kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: codeTopicAuthorization})
+			rt.Partitions = append(rt.Partitions,
+				kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: codeTopicAuthorization})
 		}
 		denied = append(denied, rt)
 		return true
@@ -42,7 +43,8 @@ func (h *Groups) handleOffsetDelete(_ context.Context, req *wire.Request) wire.R
 		resp.ErrorCode = code.Code
 		return wire.Reply(resp)
 	}
-	if answer.Version = r.Version; answer.ErrorCode == codeNone {
+	answer.Version = r.Version
+	if answer.ErrorCode == codeNone {
 		answer.Topics = append(denied, answer.Topics...)
 	}
 	return wire.Reply(answer)

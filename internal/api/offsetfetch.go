@@ -34,7 +34,7 @@ func (h *Groups) handleOffsetFetch(_ context.Context, req *wire.Request) wire.Re
 	}
 	g := h.fetchOffsets(req, &r, &one)
 	resp.ErrorCode = g.ErrorCode
-	if g.ErrorCode != 0 && r.Version < 2 { // there is no such place yet
+	if g.ErrorCode != 0 && r.Version < 2 { // v1 has no top-level error code
 		g = refuseOffsets(&one, g.ErrorCode)
 	}
 	for _, t := range g.Topics {
@@ -42,7 +42,11 @@ func (h *Groups) handleOffsetFetch(_ context.Context, req *wire.Request) wire.Re
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetFetchResponseTopicPartition()
-			rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata, rp.ErrorCode = p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode
+			rp.Partition = p.Partition
+			rp.Offset = p.Offset
+			rp.LeaderEpoch = p.LeaderEpoch
+			rp.Metadata = p.Metadata
+			rp.ErrorCode = p.ErrorCode
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -51,7 +55,9 @@ func (h *Groups) handleOffsetFetch(_ context.Context, req *wire.Request) wire.Re
 }
 
 // fetchOffsets answers for one group of a request.
-func (h *Groups) fetchOffsets(req *wire.Request, r *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
+func (h *Groups) fetchOffsets(
+	req *wire.Request, r *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup,
+) kmsg.OffsetFetchResponseGroup {
 	if !req.Allowed(acl.Describe, acl.Group, g.Group) {
 		return kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: codeGroupAuthorization}
 	}
@@ -79,7 +85,7 @@ func (h *Groups) fetchOffsets(req *wire.Request, r *kmsg.OffsetFetchRequest, g *
 	return answer
 }
 
-// refuseOffsets gives every partition that was asked for a code.
+// refuseOffsets returns an error code for every requested partition.
 func refuseOffsets(g *kmsg.OffsetFetchRequestGroup, code int16) kmsg.OffsetFetchResponseGroup {
 	var answer kmsg.OffsetFetchResponseGroup
 	for _, t := range g.Topics {
@@ -94,5 +100,7 @@ func refuseOffsets(g *kmsg.OffsetFetchRequestGroup, code int16) kmsg.OffsetFetch
 }
 
 func noCommittedOffset(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopicPartition {
-	return kmsg.OffsetFetchResponseGroupTopicPartition{Partition: partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: code}
+	return kmsg.OffsetFetchResponseGroupTopicPartition{
+		Partition: partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: code,
+	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// OffsetForLeaderEpoch, versions 2-4: where the epoch that a client knows ends in this log, so that it can tell whether it has
-// read what was truncated. v3 names who asks, v4 is flexible.
+// OffsetForLeaderEpoch, versions 2-4: the end offset of a leader epoch in this log, by which a client detects that records it has
+// read were truncated. v3 adds the replica id, v4 is flexible.
 func (h *Data) handleOffsetForLeaderEpoch(_ context.Context, req *wire.Request) wire.Response {
 	var m kmsg.OffsetForLeaderEpochRequest
 	if err := req.Decode(&m); err != nil {
@@ -27,11 +27,15 @@ func (h *Data) handleOffsetForLeaderEpoch(_ context.Context, req *wire.Request) 
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			rp.Partition, rp.LeaderEpoch, rp.EndOffset = p.Partition, -1, invalidOffset
+			rp.Partition = p.Partition
+			rp.LeaderEpoch = -1
+			rp.EndOffset = invalidOffset
 			_, log, code := h.replicaOf(img, t.Topic, p.Partition, p.CurrentLeaderEpoch, (*replica.Partition).CheckCurrentLeader)
 			if !allowed {
 				rp.ErrorCode = codeTopicAuthorization
-			} else if rp.ErrorCode = code; code == codeNone {
+			} else if code != codeNone {
+				rp.ErrorCode = code
+			} else {
 				epoch, end := log.EndOffsetForEpoch(replica.Epoch(p.LeaderEpoch))
 				rp.LeaderEpoch, rp.EndOffset = int32(epoch), int64(end)
 			}

@@ -20,22 +20,22 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// Produce, versions 3-13; 0-2 are advertised, since librdkafka before 2.11.1 would send uncompressed otherwise, and refused when used.
+// Produce, versions 3-13. Versions 0-2 are refused but advertised, because librdkafka before 2.11.1 would otherwise not compress.
 //
 //	v3   transactional id; one batch of magic 2 per partition
-//	v5   log start offset in the answer
+//	v5   log start offset in the response
 //	v7   zstd
 //	v8   errors of single records, and a message
 //	v9   flexible
-//	v10  a refused partition says who leads it (tag 0), and where that node is (tag 0 of the answer)
+//	v10  a refused partition names its leader (tag 0), and the response has that node's endpoint (tag 0)
 //	v12  transactions v2
 //	v13  topic ids instead of names
 //
 // The request is walked twice in place: to validate it and to append. Nothing is kept per record,
 // and nothing is allocated per request.
 //
-// Unlike Kafka, a partition with null records is answered (INVALID_RECORD), and a full disk does not end the broker (KAFKA_STORAGE_ERROR
-// until there is room).
+// Unlike in Kafka, a partition with null records gets INVALID_RECORD, and a full disk does not stop the broker: writes get
+// KAFKA_STORAGE_ERROR until there is free space.
 const (
 	produceMin         = 3
 	produceZstdMin     = 7
@@ -44,13 +44,13 @@ const (
 	produceTopicIDsMin = 13
 )
 
-// requestPartitionsMax bounds the partitions of one produce or fetch: each costs this node some hundred bytes and an entry of the answer,
-// and a client as few as five.
+// requestPartitionsMax bounds the partitions of one produce or fetch. Each costs this node a few hundred bytes and an entry in the
+// response, but costs the client as few as five bytes.
 const requestPartitionsMax = 1 << 18
 
 var errManyPartitions = fmt.Errorf("the request has more than %d partitions", requestPartitionsMax)
 
-// A produceWalk goes over the topics and partitions of a request.
+// A produceWalk iterates over the topics and partitions of a request, in place.
 type produceWalk struct {
 	r       wire.Reader
 	version int16
@@ -60,11 +60,11 @@ type produceWalk struct {
 	acks            int16
 	timeoutMs       int32
 
-	topics, partitions int // that are still to come; partitions: of this topic
+	topics, partitions int // how many topics remain, and how many partitions of the current topic
 	topic              string
 	id                 kmeta.UUID
 	partition          int32
-	records            []byte // nil: null
+	records            []byte // nil if the field is null
 }
 
 func walkProduce(req *wire.Request) produceWalk {
@@ -110,14 +110,14 @@ func (w *produceWalk) nextPartition() bool {
 	return w.r.Err() == nil
 }
 
-// produced is what became of one partition of a request, in its order.
+// produced is the result for one partition of a request.
 type produced struct {
 	partition *replica.Partition
 	await     replica.Offset // the end of the batch, until it may be acknowledged; 0: nothing to wait for
 	epoch     replica.Epoch  // the leader epoch before the append
 	index     int32          // the partition's number
 	code      int16
-	err       error // of the records, for their messages
+	err       error // the append's error, for the record error messages
 	base      int64
 	time      int64
 	logStart  int64
@@ -130,7 +130,7 @@ type producedTopic struct {
 	partitions int
 }
 
-// A produceState is what a request needs while it is handled.
+// A produceState is the pooled state of a request in progress.
 type produceState struct {
 	version    int16
 	flexible   bool
@@ -138,7 +138,7 @@ type produceState struct {
 	throttleMs int32
 	topics     []producedTopic
 	results    []produced
-	checks     []txnCheck // of the partitions, in order; empty: no batch is part of a transaction
+	checks     []txnCheck // one for each partition, in order; empty if no batch is transactional
 	body       wire.Body
 	free       func()
 }
@@ -154,7 +154,9 @@ func newProduceState() *produceState {
 		clear(s.results)
 		clear(s.checks)
 		clear(s.topics)
-		s.topics, s.results, s.checks = s.topics[:0], s.results[:0], s.checks[:0]
+		s.topics = s.topics[:0]
+		s.results = s.results[:0]
+		s.checks = s.checks[:0]
 		s.body.Reset()
 		produceStates.Put(s)
 	}
@@ -165,14 +167,14 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 	if req.Version < produceMin {
 		return wire.Close(fmt.Errorf("produce v%d is not supported", req.Version))
 	}
-	whole, transactional, err := surveyProduce(req)
+	requestCode, transactional, err := surveyProduce(req)
 	if err != nil {
 		return wire.Close(fmt.Errorf("produce v%d: %w", req.Version, err))
 	}
 	img := h.Image()
 	s := newProduceState()
 	s.version, s.flexible = req.Version, req.Flexible()
-	if transactional && whole == codeNone {
+	if transactional && requestCode == codeNone {
 		s.checks = h.checkTransaction(ctx, req, img, s.checks)
 	}
 	w := walkProduce(req)
@@ -180,7 +182,7 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 	for w.nextTopic() {
 		t := w.find(img)
 		s.topics = append(s.topics, producedTopic{w.topic, w.id, w.partitions})
-		refusal := whole
+		refusal := requestCode
 		if refusal == codeNone {
 			refusal = topicDenial(req, img, acl.Write, w.version >= produceTopicIDsMin, w.topic, w.id)
 		}
@@ -213,7 +215,7 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 	return s.respondWhenCommitted(ctx, h.Node, req, time.Duration(w.timeoutMs)*time.Millisecond)
 }
 
-// surveyProduce sees that the request is whole, before anything of it is done, and finds what is wrong with it as a whole.
+// surveyProduce checks that the request is well-formed before anything is appended. code is an error that applies to all partitions.
 func surveyProduce(req *wire.Request) (code int16, transactional bool, err error) {
 	w := walkProduce(req)
 	producer, several := int64(-1), false
@@ -223,12 +225,13 @@ func surveyProduce(req *wire.Request) (code int16, transactional bool, err error
 	partitions := 0
 	for w.nextTopic() {
 		for w.nextPartition() {
-			if partitions++; partitions > requestPartitionsMax {
+			partitions++
+			if partitions > requestPartitionsMax {
 				return 0, false, errManyPartitions
 			}
 			if b := w.records; transactionalBatch(b) {
 				id := record.Batch(b).ProducerID()
-				several = several || transactional && id != producer
+				several = several || (transactional && id != producer)
 				transactional, producer = true, id
 			}
 		}
@@ -245,7 +248,7 @@ func surveyProduce(req *wire.Request) (code int16, transactional bool, err error
 	return codeNone, transactional, nil
 }
 
-// find is the topic that the walk is at, nil if the cluster has none such.
+// find returns the walk's current topic, or nil if it does not exist.
 func (w *produceWalk) find(img *metadata.Image) *metadata.Topic {
 	if w.version >= produceTopicIDsMin {
 		return img.TopicByID(w.id)
@@ -281,7 +284,7 @@ func (h *Data) produce(req *wire.Request, w *produceWalk, t *metadata.Topic, che
 	if reserved(req, t.Name) {
 		return failed(codeInvalidTopic)
 	}
-	// By its id: the name may belong to a younger topic than the image's by now, which must not get what was meant for this one.
+	// Look up by topic id: the topic may have been recreated since the image, and must not get records meant for its predecessor.
 	p := h.Replicas.PartitionByID(t.ID, w.partition)
 	if p == nil {
 		return failed(codeNotLeaderOrFollower)
@@ -315,7 +318,8 @@ func (h *Data) produce(req *wire.Request, w *produceWalk, t *metadata.Topic, che
 	return r
 }
 
-// reserved reports whether a topic is one that brokers write, and the client is none. As in Kafka, this prevents accidents; ACLs do the rest.
+// reserved reports whether only brokers may write to a topic, and the client id is not a broker's. As in Kafka, this only prevents
+// accidents; ACLs provide the security.
 func reserved(req *wire.Request, topic string) bool {
 	var client string
 	if req.ClientID != nil {
@@ -328,7 +332,7 @@ func reserved(req *wire.Request, topic string) bool {
 	return coordinator.IsInternalTopic(topic) && client != internalClient
 }
 
-// onlyBatch is the one batch that a partition's records must be.
+// onlyBatch returns a partition's records as a batch, or an error code unless they are exactly one batch.
 func onlyBatch(records []byte, version int16) (record.Batch, int16) {
 	batch, err := record.FirstBatch(records)
 	var format *record.FormatError
@@ -350,13 +354,15 @@ func onlyBatch(records []byte, version int16) (record.Batch, int16) {
 	return batch, codeNone
 }
 
-// appendFailed answers an append that the partition refused. Those codes that Kafka gives before it has looked at the log come without its start.
+// appendFailed returns the result of a refused append. As in Kafka, the codes that are decided before the log is looked at come
+// without the log start offset.
 func appendFailed(p *replica.Partition, err error) produced {
 	code, _ := errorCode(err)
 	r := failed(code)
 	r.partition, r.err = p, err
 	switch code {
-	case codeUnknownTopicOrPartition, codeNotLeaderOrFollower, codeMessageTooLarge, codeRecordListTooLarge, codeCorruptMessage, codeKafkaStorageError:
+	case codeUnknownTopicOrPartition, codeNotLeaderOrFollower, codeMessageTooLarge, codeRecordListTooLarge, codeCorruptMessage,
+		codeKafkaStorageError:
 	default:
 		if log := p.Log(); log != nil {
 			r.logStart = int64(log.StartOffset())

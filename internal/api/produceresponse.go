@@ -158,7 +158,7 @@ func (s *produceState) respond(n *Node, conn *wire.Conn) wire.Response {
 	return wire.Stream(nil, &s.body, s.free)
 }
 
-// appendRecordErrors appends which records of a batch were at fault, and the message that goes with them: only such errors have one.
+// appendRecordErrors appends the invalid records of a batch and the error message. Other errors have no message.
 func appendRecordErrors(b []byte, err error, flexible bool) []byte {
 	var invalid *record.InvalidError
 	if err == nil || !errors.As(err, &invalid) || len(invalid.Records) == 0 {

@@ -15,8 +15,8 @@ import (
 
 // Versions of Produce that matter to transactions.
 const (
-	produceAbortableMin = 11 // knows TRANSACTION_ABORTABLE
-	produceAddsMin      = 12 // transactions v2: a partition joins the transaction by being written
+	produceAbortableMin = 11 // adds TRANSACTION_ABORTABLE
+	produceAddsMin      = 12 // transaction version 2: the first write adds a partition to the transaction
 )
 
 // A TransactionVerifier asks a producer's transaction coordinator before the first write to a partition.
@@ -26,17 +26,17 @@ type TransactionVerifier interface {
 	Recovering(ctx context.Context, p *replica.Partition, producerID int64) bool
 }
 
-// A txnCheck is what the transaction's coordinator said of one partition of a request. The zero one is of batches outside transactions.
+// A txnCheck is the transaction coordinator's verdict on one partition of a request. A non-transactional batch has the zero value.
 type txnCheck struct {
 	code         int16
 	notLeader    error                 // why the coordinator was not asked
-	sequence     int32                 // the batch's first
-	verification *storage.Verification // to be handed on with the append; nil: none is needed
+	sequence     int32                 // the batch's base sequence
+	verification *storage.Verification // passed to the append; nil if none is needed
 	log          *storage.Log
 }
 
-// checkTransaction asks the coordinator about all partitions that a request begins to write to in its transaction, at once: whether they
-// are part of it, or to make them so. The checks are the partitions', in the request's order.
+// checkTransaction verifies or adds, in one call to the coordinator, all partitions that a request writes to for the first time in
+// its transaction. It appends a check for each partition, in the request's order.
 func (h *Data) checkTransaction(ctx context.Context, req *wire.Request, img *metadata.Image, checks []txnCheck) []txnCheck {
 	var producer txn.Producer
 	var list []kmeta.TxnPartitions
@@ -81,7 +81,9 @@ func (h *Data) checkTransaction(ctx context.Context, req *wire.Request, img *met
 				continue
 			}
 			v := log.Producers().BeginVerification(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
-			check.verification, check.log, check.sequence = v, log, b.BaseSequence()
+			check.verification = v
+			check.log = log
+			check.sequence = b.BaseSequence()
 			if v.Open() {
 				continue
 			}
@@ -109,7 +111,8 @@ func (h *Data) checkTransaction(ctx context.Context, req *wire.Request, img *met
 		check := &checks[at]
 		check.code = produceTxnCode(codes[i], req.Version)
 		switch check.code {
-		case codeNone, codeNotEnoughReplicas, codeConcurrentTransactions: // it comes again, perhaps after a later one
+		// keep the verification: the batch is appended or retried, perhaps after a later one
+		case codeNone, codeNotEnoughReplicas, codeConcurrentTransactions:
 		default:
 			check.log.Producers().EndVerification(check.verification)
 		}
@@ -117,13 +120,13 @@ func (h *Data) checkTransaction(ctx context.Context, req *wire.Request, img *met
 	return checks
 }
 
-// transactionalBatch tells whether records begin with a header that says so.
+// transactionalBatch reports whether records begin with the header of a transactional batch.
 func transactionalBatch(records []byte) bool {
 	return len(records) >= record.HeaderSize && record.Entry(records).Magic() == 2 && record.Batch(records).IsTransactional()
 }
 
-// produceTxnCode is what a producer is told for a code of the coordinator. What is to be tried again is NOT_ENOUGH_REPLICAS, which
-// clients of every age try again.
+// produceTxnCode converts a coordinator's error code for a produce response. Retriable errors become NOT_ENOUGH_REPLICAS, which
+// clients of every version retry.
 func produceTxnCode(code, version int16) int16 {
 	switch code {
 	case codeProducerFenced:

@@ -12,8 +12,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// SaslAuthenticate, versions 0-2: v1 says how long the login holds, v2 is flexible. A failure ends the connection, after the
-// delay that it has in common with all others; the client learns that it failed, and nothing more.
+// SaslAuthenticate, versions 0-2: v1 adds the session lifetime, v2 is flexible. A failure closes the connection after the same
+// delay as every other failure. The client learns only that authentication failed.
 
 func handleSaslAuthenticate(_ context.Context, req *wire.Request) wire.Response {
 	var r kmsg.SASLAuthenticateRequest
@@ -21,7 +21,7 @@ func handleSaslAuthenticate(_ context.Context, req *wire.Request) wire.Response 
 		return wire.Close(err)
 	}
 	resp := r.ResponseKind().(*kmsg.SASLAuthenticateResponse)
-	answer, holds, err := req.Conn.Login(r.SASLAuthBytes)
+	answer, lifetime, err := req.Conn.Login(r.SASLAuthBytes)
 	var failure *auth.Failure
 	switch {
 	case errors.As(err, &failure):
@@ -31,7 +31,7 @@ func handleSaslAuthenticate(_ context.Context, req *wire.Request) wire.Response 
 		message := "SaslAuthenticate request received after successful authentication"
 		resp.ErrorCode, resp.ErrorMessage = kerr.IllegalSaslState.Code, &message
 	default:
-		resp.SASLAuthBytes, resp.SessionLifetimeMillis = answer, holds.Milliseconds()
+		resp.SASLAuthBytes, resp.SessionLifetimeMillis = answer, lifetime.Milliseconds()
 	}
 	return wire.Reply(resp)
 }

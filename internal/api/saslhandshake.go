@@ -10,8 +10,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// SaslHandshake, versions 0-1: after v0 tokens come as frames of their own, after v1 in SaslAuthenticate. An unknown mechanism is
-// answered with those that there are, and ends the connection, as in Kafka.
+// SaslHandshake, versions 0-1: after v0, SASL tokens come as raw frames, and after v1 in SaslAuthenticate. An unknown mechanism gets
+// the list of enabled ones and closes the connection, as in Kafka.
 
 func handleSaslHandshake(_ context.Context, req *wire.Request) wire.Response {
 	var r kmsg.SASLHandshakeRequest
@@ -21,7 +21,8 @@ func handleSaslHandshake(_ context.Context, req *wire.Request) wire.Response {
 	resp := r.ResponseKind().(*kmsg.SASLHandshakeResponse)
 	var unknown *wire.UnknownMechanismError
 	var err error
-	switch resp.SupportedMechanisms, err = req.Conn.BeginLogin(r.Mechanism, r.Version == 0); {
+	resp.SupportedMechanisms, err = req.Conn.BeginLogin(r.Mechanism, r.Version == 0)
+	switch {
 	case errors.As(err, &unknown):
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
 		return wire.Fail(resp, err)

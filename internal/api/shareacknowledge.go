@@ -46,7 +46,9 @@ func (h *Shares) handleAcknowledge(ctx context.Context, req *wire.Request) wire.
 
 type ackBatch = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 
-func sharePartitionRequest[B ackBatch | kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch](topic kmeta.UUID, partition int32, batches []B) sharefetch.PartitionRequest {
+func sharePartitionRequest[B ackBatch | kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch](
+	topic kmeta.UUID, partition int32, batches []B,
+) sharefetch.PartitionRequest {
 	p := sharefetch.PartitionRequest{PartitionID: sharefetch.PartitionID{TopicID: topic, Partition: partition}}
 	for _, batch := range batches {
 		b := ackBatch(batch)
@@ -56,14 +58,18 @@ func sharePartitionRequest[B ackBatch | kmsg.ShareFetchRequestTopicPartitionAckn
 }
 
 // serveMember checks and executes a ShareFetch or a ShareAcknowledge.
-func (h *Shares) serveMember(ctx context.Context, req *wire.Request, group, member *string, r *sharefetch.Request) (sharefetch.Response, error) {
+func (h *Shares) serveMember(
+	ctx context.Context, req *wire.Request, group, member *string, r *sharefetch.Request,
+) (sharefetch.Response, error) {
 	if err := h.admitMember(req, group, member); err != nil {
 		return sharefetch.Response{}, err
 	}
 	if f := r.Fetch; f != nil && r.Renew && (f.MaxWait != 0 || f.MinBytes != 0 || f.MaxBytes != 0 || f.MaxRecords != 0) {
 		return sharefetch.Response{}, invalidShareRequest("With IsRenewAck, MaxWaitMs, MinBytes, MaxBytes and MaxRecords must be 0.")
 	}
-	r.Group, r.Member, r.Waits = *group, *member, req.Waits
+	r.Group = *group
+	r.Member = *member
+	r.Waits = req.Waits
 	r.MayRead = func(topic string) bool { return req.Allowed(acl.Read, acl.Topic, topic) }
 	return h.Fetches.Handle(ctx, r)
 }

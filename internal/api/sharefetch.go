@@ -24,7 +24,8 @@ func (h *Shares) handleFetch(ctx context.Context, req *wire.Request) wire.Respon
 		return wire.Close(err)
 	}
 	in := sharefetch.Request{Epoch: r.ShareSessionEpoch, Renew: r.IsRenewAck, Fetch: &sharefetch.Fetch{
-		MaxWait: time.Duration(r.MaxWaitMillis) * time.Millisecond, MinBytes: int64(r.MinBytes), MaxBytes: int64(min(r.MaxBytes, h.fetchQuotaBytes(req))),
+		MaxWait: time.Duration(r.MaxWaitMillis) * time.Millisecond, MinBytes: int64(r.MinBytes),
+		MaxBytes:   int64(min(r.MaxBytes, h.fetchQuotaBytes(req))),
 		MaxRecords: int64(r.MaxRecords), BatchSize: int64(r.BatchSize), Strict: r.ShareAcquireMode == recordLimitMode,
 	}}
 	for _, t := range r.Topics {

@@ -21,7 +21,8 @@ func (h *Shares) handleHeartbeat(_ context.Context, req *wire.Request) wire.Resp
 		err = kerr.TopicAuthorizationFailed
 	}
 	resp := &kmsg.ShareGroupHeartbeatResponse{}
-	if resp.ErrorCode, resp.ErrorMessage = shareError(err); err == nil {
+	resp.ErrorCode, resp.ErrorMessage = shareError(err)
+	if err == nil {
 		resp = h.Groups.Heartbeat(groupClient(req), &r)
 	}
 	resp.Version = r.Version

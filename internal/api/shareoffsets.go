@@ -28,7 +28,8 @@ func (h *Shares) handleDescribeOffsets(ctx context.Context, req *wire.Request) w
 		if err == nil && g.Topics == nil {
 			g.Topics, err = h.visibleTopics(req, g.GroupID)
 		}
-		if out.ErrorCode, out.ErrorMessage = shareError(err); err == nil {
+		out.ErrorCode, out.ErrorMessage = shareError(err)
+		if err == nil {
 			out.Topics = h.describeOffsets(ctx, req, g)
 		}
 		resp.Groups = append(resp.Groups, out)
@@ -59,15 +60,21 @@ func (h *Shares) visibleTopics(req *wire.Request, name string) (topics []kmsg.De
 
 type shareOffset = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 
-func (h *Shares) describeOffsets(ctx context.Context, req *wire.Request, g kmsg.DescribeShareGroupOffsetsRequestGroup) (topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {
+func (h *Shares) describeOffsets(
+	ctx context.Context, req *wire.Request, g kmsg.DescribeShareGroupOffsetsRequestGroup,
+) (topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {
 	var asked []group.SharePartition
 	var answers []*shareOffset
 	for _, rt := range g.Topics {
 		t, err := h.topic(req, acl.Describe, rt.Topic)
-		out := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: rt.Topic, TopicID: t.ID, Partitions: make([]shareOffset, len(rt.Partitions))}
+		out := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{
+			Topic: rt.Topic, TopicID: t.ID, Partitions: make([]shareOffset, len(rt.Partitions)),
+		}
 		for i, partition := range rt.Partitions {
 			p := &out.Partitions[i]
-			p.Partition, p.StartOffset, p.Lag = partition, share.Unset, share.Unset
+			p.Partition = partition
+			p.StartOffset = share.Unset
+			p.Lag = share.Unset
 			if err == kerr.TopicAuthorizationFailed {
 				p.ErrorCode, p.ErrorMessage = shareError(err)
 			} else if partition >= 0 && int(partition) < len(t.Partitions) {
@@ -78,16 +85,18 @@ func (h *Shares) describeOffsets(ctx context.Context, req *wire.Request, g kmsg.
 	}
 	req.Waits()
 	progress := h.Groups.Summaries(ctx, g.GroupID, asked)
-	if req.Version == 0 { // it has no lag, so it need not wait for the partitions' leaders
+	if req.Version == 0 { // v0 has no lag, so it need not wait for the partitions' leaders
 		asked = nil
 	}
-	ends := h.Groups.HighWatermarks(ctx, asked) // second, so that consumers cannot be ahead of them
+	ends := h.Groups.HighWatermarks(ctx, asked) // after the summaries, so that no start offset is ahead of its high watermark
 	for i, p := range answers {
 		s := progress[i]
-		if p.ErrorCode, p.ErrorMessage = s.Code, s.Message; s.Code != 0 {
+		p.ErrorCode, p.ErrorMessage = s.Code, s.Message
+		if s.Code != 0 {
 			continue
 		}
-		if p.StartOffset, p.LeaderEpoch = s.StartOffset, s.LeaderEpoch; req.Version == 0 || s.StartOffset == share.Unset || s.Complete == share.Unset {
+		p.StartOffset, p.LeaderEpoch = s.StartOffset, s.LeaderEpoch
+		if req.Version == 0 || s.StartOffset == share.Unset || s.Complete == share.Unset {
 			continue
 		}
 		if end, ok := ends[asked[i]]; ok {
@@ -138,7 +147,9 @@ func (h *Shares) handleAlterOffsets(ctx context.Context, req *wire.Request) wire
 	req.Waits()
 	results, refused := h.Groups.AlterOffsets(ctx, r.GroupID, offsets)
 	if refused.Code != 0 {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = refused.Code, refused.Message, nil
+		resp.ErrorCode = refused.Code
+		resp.ErrorMessage = refused.Message
+		resp.Topics = nil
 	}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
@@ -171,7 +182,9 @@ func (h *Shares) handleDeleteOffsets(ctx context.Context, req *wire.Request) wir
 	req.Waits()
 	results, refused := h.Groups.DeleteOffsets(ctx, r.GroupID, topics)
 	if refused.Code != 0 {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = refused.Code, refused.Message, nil
+		resp.ErrorCode = refused.Code
+		resp.ErrorMessage = refused.Message
+		resp.Topics = nil
 	}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]

@@ -43,7 +43,9 @@ func (h *Shares) rows() []wire.API {
 	}
 }
 
-var errSharesOff = &sharepartition.Error{Code: kerr.UnsupportedVersion, Reason: "Share groups are disabled: the feature share.version is 0."}
+var errSharesOff = &sharepartition.Error{
+	Code: kerr.UnsupportedVersion, Reason: "Share groups are disabled: the feature share.version is 0.",
+}
 
 // admit checks that the cluster has share groups and that the client may do op on a group.
 func (h *Shares) admit(req *wire.Request, op acl.Operation, group *string) error {

@@ -11,8 +11,8 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// InitializeShareGroupState, ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and ReadShareGroupStateSummary:
-// what brokers ask of a share coordinator. Version 1 of a write and of a summary adds the count of complete records.
+// InitializeShareGroupState, ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and ReadShareGroupStateSummary are
+// the requests of brokers to a share coordinator. Version 1 of a write and of a summary adds the count of complete records.
 func (h *Shares) handleState(_ context.Context, req *wire.Request) wire.Response {
 	r := kmsg.RequestForKey(req.Key)
 	if err := req.Decode(r); err != nil {

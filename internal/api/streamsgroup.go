@@ -50,7 +50,9 @@ func (h *streamsGroups) handleHeartbeat(ctx context.Context, req *wire.Request) 
 	return wire.Reply(resp)
 }
 
-func (h *streamsGroups) heartbeat(ctx context.Context, req *wire.Request, r *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
+func (h *streamsGroups) heartbeat(
+	ctx context.Context, req *wire.Request, r *kmsg.StreamsGroupHeartbeatRequest,
+) *kmsg.StreamsGroupHeartbeatResponse {
 	if refused := h.checkHeartbeat(req, r); refused.Code != codeNone {
 		return streams.Response(refused)
 	}
@@ -86,7 +88,10 @@ func (h *streamsGroups) checkHeartbeat(req *wire.Request, r *kmsg.StreamsGroupHe
 	}
 	switch code := kerr.StreamsInvalidTopology.Code; {
 	case internal != nil:
-		return group.Refusal{Code: code, Message: new("Use of Kafka internal topics " + strings.Join(internal, ",") + " in a Kafka Streams topology is prohibited.")}
+		return group.Refusal{
+			Code:    code,
+			Message: new("Use of Kafka internal topics " + strings.Join(internal, ",") + " in a Kafka Streams topology is prohibited."),
+		}
 	case invalid != nil:
 		return group.Refusal{Code: code, Message: new("Topic names " + strings.Join(invalid, ",") + " are not valid topic names.")}
 	case !mayDescribeAll(req, topics):
@@ -161,7 +166,9 @@ func (h *streamsGroups) handleDescriptionUpdate(_ context.Context, req *wire.Req
 func (h *streamsGroups) describe(req *wire.Request, name string) kmsg.StreamsGroupDescribeResponseGroup {
 	refuse := func(code int16, message *string) kmsg.StreamsGroupDescribeResponseGroup {
 		g := kmsg.NewStreamsGroupDescribeResponseGroup()
-		g.Group, g.ErrorCode, g.ErrorMessage = name, code, message
+		g.Group = name
+		g.ErrorCode = code
+		g.ErrorMessage = message
 		return g
 	}
 	if !h.enabled() {

@@ -25,7 +25,7 @@ func (h *Groups) handleSyncGroup(_ context.Context, req *wire.Request) wire.Resp
 		resp.Version = r.Version
 		return wire.Reply(resp)
 	}
-	if r.Version >= 5 && (r.ProtocolType == nil || r.Protocol == nil) { // from then on they must be named
+	if r.Version >= 5 && (r.ProtocolType == nil || r.Protocol == nil) { // both are required from v5 on
 		return answer(nil, kerr.InconsistentGroupProtocol)
 	}
 	if !req.Allowed(acl.Read, acl.Group, r.Group) {

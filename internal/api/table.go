@@ -23,7 +23,8 @@ type Broker struct {
 
 // Table prepares the handlers and returns the APIs that a broker serves, at the versions of Kafka 4.4. Call it once.
 func (b Broker) Table() []wire.API {
-	rows := slices.Concat(b.Data.rows(), b.Metadata.rows(), b.Groups.rows(), b.Shares.rows(), b.Transactions.rows(), b.Metadata.securityRows())
+	rows := slices.Concat(b.Data.rows(), b.Metadata.rows(), b.Groups.rows(), b.Shares.rows(), b.Transactions.rows(),
+		b.Metadata.securityRows())
 	rows = append(rows, streamsRows(b.Metadata, b.Groups)...)
 	for _, a := range controller.APIs {
 		if a.Admin {
@@ -118,11 +119,11 @@ func (h *Metadata) securityRows() []wire.API {
 	}
 }
 
-// quick are the APIs whose handlers never wait without saying so, so that a connection's answers may gather before they leave.
+// quick reports whether an API's handler never blocks without announcing it, so that a connection may batch its responses.
 func quick(key kmsg.Key) bool {
 	switch key {
 	case kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.ApiVersions,
-		kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.Heartbeat: // which wait for a coordinator's append, at most
+		kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.Heartbeat: // these three wait at most for a coordinator's append
 		return true
 	}
 	return false

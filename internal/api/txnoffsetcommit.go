@@ -10,9 +10,9 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// TxnOffsetCommit, versions 0-6: offsets that are a group's once the transaction commits. v2 has leader epochs, v3 is flexible and names
-// the member, v4 knows TRANSACTION_ABORTABLE; v5 is transactions v2: the partition of the offsets joins the transaction by it.
-// v6 names topics by id, and knows GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH.
+// TxnOffsetCommit, versions 0-6: offsets that take effect when the transaction commits. v2 adds leader epochs, v3 is flexible and
+// names the member, v4 adds TRANSACTION_ABORTABLE. v5 is transaction version 2: the request itself adds the offsets partition to
+// the transaction. v6 names topics by id, and adds GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH.
 func (h *Transactions) handleTxnOffsetCommit(ctx context.Context, req *wire.Request) wire.Response {
 	var m kmsg.TxnOffsetCommitRequest
 	if err := req.Decode(&m); err != nil {
@@ -37,7 +37,8 @@ func (h *Transactions) handleTxnOffsetCommit(ctx context.Context, req *wire.Requ
 		default:
 			return false
 		}
-		denied.Topics = append(denied.Topics, refuseTxnOffsets(&kmsg.TxnOffsetCommitRequest{Topics: []kmsg.TxnOffsetCommitRequestTopic{t}}, code).Topics...)
+		refused := refuseTxnOffsets(&kmsg.TxnOffsetCommitRequest{Topics: []kmsg.TxnOffsetCommitRequestTopic{t}}, code)
+		denied.Topics = append(denied.Topics, refused.Topics...)
 		return true
 	})
 	if len(m.Topics) == 0 {
@@ -51,7 +52,7 @@ func (h *Transactions) handleTxnOffsetCommit(ctx context.Context, req *wire.Requ
 	return wire.Reply(resp)
 }
 
-// refuseTxnOffsets gives every partition a code.
+// refuseTxnOffsets returns a response with one error code for every partition.
 func refuseTxnOffsets(m *kmsg.TxnOffsetCommitRequest, code int16) *kmsg.TxnOffsetCommitResponse {
 	resp := m.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	for _, t := range m.Topics {

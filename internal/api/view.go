@@ -12,20 +12,21 @@ type view struct {
 	node     *Node
 	img      *metadata.Image
 	listener string
-	// Where the client reaches this node: the same for each of its partitions. here: anywhere at all.
+	// host and port are where the client reaches this node, looked up once for all partitions. here is false if it has no such address.
 	host string
 	port int32
 	here bool
 }
 
-// view finds out where this node is. What was not advertised otherwise is reached as it was just now.
+// view returns the image as the client of a connection sees it. If this node advertises no address, the client is given the one
+// that it has connected to.
 func (n *Node) view(img *metadata.Image, c *wire.Conn) view {
 	v := view{node: n, img: img, listener: c.Listener()}
 	v.host, v.port, v.here = n.Advertised(c)
 	return v
 }
 
-// address is where a client of the view's listener reaches a broker.
+// address returns the address at which a client of the view's listener reaches a broker.
 func (v *view) address(b *metadata.Broker) (host string, port int32, ok bool) {
 	if b.ID == v.node.ID {
 		return v.host, v.port, v.here

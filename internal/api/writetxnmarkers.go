@@ -13,8 +13,8 @@ import (
 // markerProducersMax limits the producers of one request whose markers are written at once.
 const markerProducersMax = 64
 
-// WriteTxnMarkers, versions 1-2: another broker's coordinator ends transactions in partitions that this node leads. v2 tells the version
-// of transactions: from 2 on a marker's epoch is newer than what its producer wrote with.
+// WriteTxnMarkers, versions 1-2: another broker's coordinator ends transactions in partitions that this node leads. v2 adds the
+// transaction version: from version 2 on, a marker's epoch is newer than the one that its producer wrote with.
 func (h *Transactions) handleWriteTxnMarkers(ctx context.Context, req *wire.Request) wire.Response {
 	var m kmsg.WriteTxnMarkersRequest
 	if err := req.Decode(&m); err != nil {
@@ -46,7 +46,9 @@ func (h *Transactions) handleWriteTxnMarkers(ctx context.Context, req *wire.Requ
 	return wire.Reply(resp)
 }
 
-func (h *Transactions) writeMarker(ctx context.Context, q *kmsg.WriteTxnMarkersRequestMarker, allowed bool) (topics []kmsg.WriteTxnMarkersResponseMarkerTopic) {
+func (h *Transactions) writeMarker(
+	ctx context.Context, q *kmsg.WriteTxnMarkersRequestMarker, allowed bool,
+) (topics []kmsg.WriteTxnMarkersResponseMarkerTopic) {
 	var results []error
 	if allowed {
 		results = h.Coordinator.WriteMarkers(ctx, q)
@@ -56,7 +58,8 @@ func (h *Transactions) writeMarker(ctx context.Context, q *kmsg.WriteTxnMarkersR
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
 			rp := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
-			if rp.Partition, rp.ErrorCode = p, codeClusterAuthorization; allowed {
+			rp.Partition, rp.ErrorCode = p, codeClusterAuthorization
+			if allowed {
 				rp.ErrorCode, _ = errorCode(results[0])
 				results = results[1:]
 			}
