@@ -13,8 +13,8 @@ import (
 	kafkago "github.com/segmentio/kafka-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/erase"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/quiretest"
 )

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quire-log/quire/internal/cli"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kafkatools"
 )
 
 var update = flag.Bool("update", false, "regenerate the reference pages")
@@ -41,29 +42,25 @@ func TestReferencePages(t *testing.T) {
 }
 
 func commandsPage(t *testing.T) string {
-	help := func(command string) string {
+	help := func(name string) string {
 		var out bytes.Buffer
-		if code := cli.Main(strings.Fields("quire "+command+" --help"), nil, &out, &out); code != 0 {
-			t.Fatalf("quire %s --help: exit code %d", command, code)
+		if code := cli.Main(strings.Fields("quire "+name+" --help"), nil, &out, &out); code != 0 {
+			t.Fatalf("quire %s --help: exit code %d", name, code)
 		}
 		return strings.TrimSpace(out.String())
 	}
 	var table, sections strings.Builder
-	subcommand := regexp.MustCompile(`(?m)^  ([a-z][\w-]+)(?: DIR)?  +(.+)$`)
-	var section func(string)
-	section = func(name string) {
-		text := help(name)
-		fmt.Fprintf(&sections, "\n## quire %s\n\n```\n%s\n```\n", name, text)
-		if strings.Contains(text, "quire "+name+" COMMAND") {
-			for _, m := range subcommand.FindAllStringSubmatch(text, -1) {
-				section(name + " " + m[1])
-			}
+	var section func(name string, c command.Command)
+	section = func(name string, c command.Command) {
+		fmt.Fprintf(&sections, "\n## quire %s\n\n```\n%s\n```\n", name, help(name))
+		for _, sub := range c.Subcommands {
+			section(name+" "+sub.Name, sub)
 		}
 	}
-	for _, m := range subcommand.FindAllStringSubmatch(help(""), -1) {
-		fmt.Fprintf(&table, "| `%s` | %s |\n", m[1], m[2])
-		if m[1] != "help" && !strings.HasPrefix(m[1], "kafka-") {
-			section(m[1])
+	for _, c := range cli.Commands() {
+		fmt.Fprintf(&table, "| `%s` | %s |\n", c.Name, c.Summary)
+		if c.Name != "help" && !strings.HasPrefix(c.Name, kafkatools.Prefix) {
+			section(c.Name, c)
 		}
 	}
 	return "# Commands\n\n" + generated + "Run a command as `quire COMMAND`. After `quire link`, the `kafka-*` commands also run by their own names, with or without `.sh`.\n" +

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
 )
 
@@ -39,14 +39,6 @@ type Cluster struct {
 	unanswered atomic.Int64 // counts the requests that got no response
 }
 
-// A transient is a failure that may pass.
-type transient struct{ error }
-
-func (t transient) Unwrap() error { return t.error }
-
-func transientf(format string, args ...any) error { return transient{fmt.Errorf(format, args...)} }
-func isTransient(err error) bool                  { return errors.As(err, new(transient)) }
-
 // refusal returns the error of a code, if any. what says what was asked; message may be nil.
 func refusal(code int16, message *string, what string, args ...any) error {
 	k := kerr.TypedErrorForCode(code)
@@ -55,48 +47,22 @@ func refusal(code int16, message *string, what string, args ...any) error {
 	}
 	err := fmt.Errorf("%s: %w", fmt.Sprintf(what, args...), k)
 	if message != nil && *message != "" {
-		err = refused{fmt.Sprintf(what, args...) + ": " + *message, k}
+		err = client.NewError(k, "%s: %s", fmt.Sprintf(what, args...), *message)
 	}
 	if k.Retriable || k == kerr.ConcurrentTransactions || k == kerr.OffsetOutOfRange {
-		return transient{err}
+		return client.Transient(err)
 	}
 	return err
 }
 
-// refused is a code with the broker's own words.
-type refused struct {
-	text string
-	code *kerr.Error
-}
-
-func (r refused) Error() string { return r.text }
-func (r refused) Unwrap() error { return r.code }
-
 // retry calls try until it succeeds, fails for good, or has failed for the cluster's patience while progress, which may be nil,
 // returned the same.
 func (c *Cluster) retry(ctx context.Context, progress func() int64, try func() error) error {
-	patience, since, last := cmp.Or(c.Patience, defaultPatience), time.Time{}, int64(0)
-	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, 2*time.Second) {
-		err := try()
-		if err != nil && ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if !isTransient(err) {
-			return err
-		}
-		if progress != nil && progress() != last {
-			since, last, backoff = time.Now(), progress(), 10*time.Millisecond
-		}
-		if since.IsZero() {
-			since = time.Now()
-		}
-		if time.Since(since) >= patience {
-			return fmt.Errorf("no progress for %v: %v", patience, err)
-		}
-		if err := sleep(ctx, backoff); err != nil {
-			return err
-		}
+	err := client.Retry{Patience: cmp.Or(c.Patience, defaultPatience), Progress: progress}.Do(ctx, try)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
 	}
+	return err
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
@@ -120,7 +86,7 @@ func ask[R kmsg.Response](ctx context.Context, c *Cluster, address string, req k
 	got, err := c.Pool.Request(ctx, address, req)
 	if err != nil {
 		c.unanswered.Add(1)
-		return resp, transient{err}
+		return resp, client.Transient(err)
 	}
 	return got.(R), nil
 }
@@ -177,7 +143,7 @@ func (v *view) leader(topic string, partition int32) (address string, epoch int3
 			return v.brokers[p.Leader], p.LeaderEpoch, nil
 		}
 	}
-	return "", 0, transientf("%s-%d has no leader", topic, partition)
+	return "", 0, client.Transientf("%s-%d has no leader", topic, partition)
 }
 
 func (c *Cluster) view(ctx context.Context) (*view, error) {
@@ -215,7 +181,7 @@ func (c *Cluster) newView(resp *kmsg.MetadataResponse) (*view, error) {
 		}
 	}
 	if len(v.brokers) == 0 {
-		return nil, transientf("the cluster has no live broker")
+		return nil, client.Transientf("the cluster has no live broker")
 	}
 	return v, refusal(resp.ErrorCode, nil, "reading the metadata")
 }
@@ -228,7 +194,7 @@ func (c *Cluster) foreignBroker(ctx context.Context, v *view) (string, error) {
 			_, err := c.private(ctx, address, private.BackupRequest{Op: private.BackupDescribe})
 			if err == nil {
 				break
-			} else if !isTransient(err) {
+			} else if !client.IsTransient(err) {
 				return "", err
 			}
 			if _, err := ask[*kmsg.ApiVersionsResponse](ctx, c, address, upTo{kmsg.NewPtrApiVersionsRequest(), 0}); err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/ratelimit"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 )
@@ -47,7 +48,7 @@ func (s Store) Compare(ctx context.Context, cluster *Cluster, m *Manifest, t Tra
 			unanswered := cluster.unanswered.Load()
 			try := func() (err error) {
 				result, err = c.partition(ctx, topic, int32(n))
-				if isTransient(err) && !failed {
+				if client.IsTransient(err) && !failed {
 					_ = c.refresh(ctx) // the next attempt fails in its turn
 				}
 				return err

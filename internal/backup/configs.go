@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -62,7 +63,7 @@ func (c *Cluster) describeResources(ctx context.Context, address string, resourc
 			return nil, err
 		}
 		if len(resp.Resources) != len(resources) {
-			return nil, transientf("%s gave the configs of %d of %d resources", address, len(resp.Resources), len(resources))
+			return nil, client.Transientf("%s gave the configs of %d of %d resources", address, len(resp.Resources), len(resources))
 		}
 		for _, said := range resp.Resources {
 			r := Resource{Type: int8(said.ResourceType), Name: said.ResourceName, Configs: map[string]string{}}
@@ -118,7 +119,7 @@ func (c *creation) readResources(ctx context.Context, v *view) error {
 		}
 		if err == nil {
 			c.Resources = append(c.Resources, resources...)
-		} else if !isTransient(err) {
+		} else if !client.IsTransient(err) {
 			c.warn("The configs of %s are not in the backup: %v.", what, err)
 			return nil
 		}
@@ -183,7 +184,7 @@ func (p *Plan) planResources(ctx context.Context, v *view) error {
 			continue
 		}
 		have, err := p.cluster.describeResources(ctx, v.addresses()[0], []Resource{r})
-		if isTransient(err) {
+		if client.IsTransient(err) {
 			return err
 		}
 		if err != nil {
@@ -225,10 +226,10 @@ func (p *Plan) restoreResources(ctx context.Context) error {
 			continue
 		}
 		for _, key := range keys {
-			if !isTransient(err) {
+			if !client.IsTransient(err) {
 				err = p.cluster.setConfigs(ctx, r, key)
 			}
-			if isTransient(err) {
+			if client.IsTransient(err) {
 				return err
 			}
 			if err != nil {
@@ -250,7 +251,7 @@ func (c *Cluster) setConfigs(ctx context.Context, r Resource, keys ...string) er
 		return err
 	}
 	if len(resp.Resources) != 1 {
-		return transientf("a broker gave no result for the configs of %s", r)
+		return client.Transientf("a broker gave no result for the configs of %s", r)
 	}
 	return refusal(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage, "setting the configs of %s", r)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -50,9 +51,9 @@ func (c *creation) copyAll(ctx context.Context, leaders []leader) (disturbed err
 			if empty[i]++; f.progressed {
 				empty[i] = 0
 			} else if err == nil && empty[i] >= emptyFetchesMax {
-				err = transientf("%s sends nothing for %s at offset %d", l.address, pending[i][0], pending[i][0].End)
+				err = client.Transientf("%s sends nothing for %s at offset %d", l.address, pending[i][0], pending[i][0].End)
 			}
-			if err != nil && !isTransient(err) {
+			if err != nil && !client.IsTransient(err) {
 				return err
 			}
 			disturbed = cmp.Or(disturbed, err, f.disturbed)
@@ -147,7 +148,7 @@ func (f *fetch) run(ctx context.Context, address string, sources []*source) erro
 			} else {
 				err = f.take(s, p.RecordBatches)
 			}
-			if isTransient(err) {
+			if client.IsTransient(err) {
 				f.disturb(s, true, err)
 			} else if err != nil {
 				f.puts.Go(func() error { return err }) // extents name a pack that is not written, so no progress may be saved
@@ -187,7 +188,7 @@ func (f *fetch) take(s *source, batches []byte) error {
 		}
 		if s.compare || base < extent.End && (last != nil || len(s.Extents) > 0) || end <= extent.End {
 			s.reset(s.Start)
-			return transientf("%s is no longer the log that was copied", s)
+			return client.Transientf("%s is no longer the log that was copied", s)
 		}
 		if e.Magic() == 2 {
 			gap = gap || base > extent.End || int64(e.Batch().Count()) != end-base
@@ -195,7 +196,7 @@ func (f *fetch) take(s *source, batches []byte) error {
 			gap = gap || base > extent.End && (e.Codec() == record.None || s.topic.compacted)
 		}
 		if base >= s.cut {
-			f.disturb(s, true, transientf("%s was compacted while it was copied", s))
+			f.disturb(s, true, client.Transientf("%s was compacted while it was copied", s))
 			break
 		}
 		last, extent.End, extent.Size, extent.MaxTime = e, end, extent.Size+int32(len(e)), max(extent.MaxTime, e.MaxTimestamp())
@@ -204,8 +205,8 @@ func (f *fetch) take(s *source, batches []byte) error {
 		}
 	}
 	if gap {
-		f.disturb(s, false, transientf("%s was compacted while it was copied", s)) // keeps I6
-		s.Confirmed = false                                                        // keeps I7
+		f.disturb(s, false, client.Transientf("%s was compacted while it was copied", s)) // keeps I6
+		s.Confirmed = false                                                               // keeps I7
 	}
 	if last == nil {
 		return nil

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/base/ratelimit"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
@@ -109,7 +110,7 @@ func Create(ctx context.Context, cluster *Cluster, store Store, o CreateOptions)
 		if cluster.unanswered.Load() != unanswered { // a broker may have returned with another log in the same leader epoch
 			c.forgetUnrevised()
 		}
-		if progress() > before && isTransient(err) {
+		if progress() > before && client.IsTransient(err) {
 			if rounds++; rounds >= roundsMax {
 				return fmt.Errorf("the cluster changes faster than it is copied, after %d rounds: %v", rounds, err)
 			}
@@ -206,7 +207,8 @@ func (c *creation) begin(ctx context.Context, clusterID string) error {
 		return err
 	}
 	if !slices.ContainsFunc(runs, func(r *run) bool { return r.id == parent.id && r.has(startedName) && r.finished() == parent.finished() }) {
-		return cmp.Or(c.store.Delete(ctx, runKey(c.ID, startedName)), transientf("backup %s was pruned or finished meanwhile", parent.id))
+		return cmp.Or(c.store.Delete(ctx, runKey(c.ID, startedName)),
+			client.Transientf("backup %s was pruned or finished meanwhile", parent.id))
 	}
 	listed, err := c.store.packs(ctx)
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
 	_ "github.com/quire-log/quire/internal/testing/onethread"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
@@ -296,7 +297,7 @@ func (s *site) read(topic string) (all []contents) {
 	ok(s.t, c.retry(s.t.Context(), nil, func() error {
 		v, err := c.view(s.t.Context())
 		if err != nil || v.topics[topic] == nil {
-			return errors.Join(err, transientf("no topic %s", topic))
+			return errors.Join(err, client.Transientf("no topic %s", topic))
 		}
 		all = nil
 		for n := range int32(len(v.topics[topic].Partitions)) {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/ratelimit"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -40,7 +41,7 @@ func (r *logReader) next(ctx context.Context) (record.Entry, error) {
 		e, err := record.FirstEntry(r.fetched)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			if fetches++; fetches > emptyFetchesMax {
-				return nil, transientf("%s sends nothing for %s at offset %d", r.source.leader, r.source, r.offset)
+				return nil, client.Transientf("%s sends nothing for %s at offset %d", r.source.leader, r.source, r.offset)
 			}
 			if err := r.fetch(ctx); err != nil {
 				return nil, err

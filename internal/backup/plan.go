@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -257,7 +258,7 @@ func (p *Plan) inspect(ctx context.Context) error {
 			}
 			said := v.topics[t.Name]
 			if said == nil || said.TopicID != e.ID || len(said.Partitions) == 0 {
-				return transientf("topic %s is not in the metadata; the client needs Describe on it", t.Name)
+				return client.Transientf("topic %s is not in the metadata; the client needs Describe on it", t.Name)
 			}
 			if ok, err = p.continues(ctx, t, was, earlier); err != nil {
 				return err
@@ -365,7 +366,7 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 			return err
 		}
 		if len(resp.Topics) != len(req.Topics) {
-			return transientf("the controller has validated %d of %d topics", len(resp.Topics), len(req.Topics))
+			return client.Transientf("the controller has validated %d of %d topics", len(resp.Topics), len(req.Topics))
 		}
 		for _, r := range resp.Topics {
 			t := byName[r.Topic]

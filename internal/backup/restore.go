@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 )
@@ -73,7 +74,7 @@ func (p *Plan) describe(ctx context.Context) (topics map[string]private.BackupTo
 		}
 		for _, t := range p.Topics {
 			if a, b := some[t.Name], topics[t.Name]; topics != nil && (a.ID != b.ID || *cmp.Or(a.Origin, new("")) != *cmp.Or(b.Origin, new(""))) {
-				return nil, transientf("the brokers disagree on topic %s", t.Name)
+				return nil, client.Transientf("the brokers disagree on topic %s", t.Name)
 			}
 		}
 		topics = some
@@ -115,7 +116,7 @@ func (p *Plan) createTopics(ctx context.Context) error {
 	for name, t := range missing {
 		switch e, exists := existing[name]; {
 		case !exists || e.ID == t.old:
-			return transientf("topic %s is not in the metadata yet", name)
+			return client.Transientf("topic %s is not in the metadata yet", name)
 		case e.Origin == nil || *e.Origin != t.origin.String():
 			return fmt.Errorf("somebody else created topic %s meanwhile: a client may have, with auto.create.topics.enable", name)
 		default:
@@ -135,7 +136,7 @@ func (p *Plan) claim(ctx context.Context) error {
 	for _, t := range p.Topics {
 		switch e := existing[t.Name]; {
 		case e.ID != t.id:
-			return transientf("topic %s is deleted, or not in the metadata yet", t.Name)
+			return client.Transientf("topic %s is deleted, or not in the metadata yet", t.Name)
 		case e.Origin == nil:
 			return fmt.Errorf("topic %s was opened meanwhile", t.Name)
 		case *e.Origin == t.origin.String():
@@ -148,7 +149,7 @@ func (p *Plan) claim(ctx context.Context) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return cmp.Or(p.cluster.setState(ctx, changes), transientf("the brokers have not seen the restore's claim yet"))
+	return cmp.Or(p.cluster.setState(ctx, changes), client.Transientf("the brokers have not seen the restore's claim yet"))
 }
 
 // updateConfigs gives continued topics the configs of this plan.
@@ -269,5 +270,5 @@ func (p *Plan) open(ctx context.Context) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return cmp.Or(p.cluster.setState(ctx, changes), transientf("the brokers have not opened the topics yet"))
+	return cmp.Or(p.cluster.setState(ctx, changes), client.Transientf("the brokers have not opened the topics yet"))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -68,7 +69,7 @@ func (c *creation) checkVisible(ctx context.Context, name string) error {
 	if err == nil && len(resp.Topics) == 1 {
 		err = refusal(resp.Topics[0].ErrorCode, nil, "topic %s needs Read and DescribeConfigs, or choose others with --topic", name)
 	}
-	return cmp.Or(err, transientf("the brokers disagree on whether topic %s exists", name))
+	return cmp.Or(err, client.Transientf("the brokers disagree on whether topic %s exists", name))
 }
 
 // sources makes the manifest's topics those of the cluster, and returns their partitions by leader.
@@ -86,7 +87,8 @@ func (c *creation) sources(ctx context.Context, v *view) ([]leader, error) {
 	for _, name := range names {
 		said, t := v.topics[name], earlier[name]
 		if said.ErrorCode != 0 || len(said.Partitions) == 0 {
-			return nil, cmp.Or(refusal(said.ErrorCode, nil, "describing topic %s", name), transientf("topic %s has no partitions", name))
+			return nil, cmp.Or(refusal(said.ErrorCode, nil, "describing topic %s", name),
+				client.Transientf("topic %s has no partitions", name))
 		}
 		if id := kmeta.UUID(said.TopicID).String(); t == nil || t.ID != id || len(t.Partitions) > len(said.Partitions) { // keeps I5
 			t = &Topic{Name: name, ID: id}
@@ -192,19 +194,19 @@ func (c *creation) checkChoice(ctx context.Context, before *view) error {
 		}
 		names, err := c.choose(ctx, now, address)
 		if err != nil {
-			return transient{err} // the next round's own choice decides whether it is final
+			return client.Transient(err) // the next round's own choice decides whether it is final
 		}
 		if !slices.EqualFunc(names, c.Manifest.Topics, func(name string, t *Topic) bool { return name == t.Name }) {
-			return transientf("a topic was created or deleted while the offsets were read")
+			return client.Transientf("a topic was created or deleted while the offsets were read")
 		}
 		for _, name := range names {
 			was, is := before.topics[name], now.topics[name]
 			if is.TopicID != was.TopicID || len(is.Partitions) != len(was.Partitions) {
-				return transientf("topic %s was recreated or got partitions while the offsets were read", name)
+				return client.Transientf("topic %s was recreated or got partitions while the offsets were read", name)
 			}
 			for n, p := range was.Partitions {
 				if p.LeaderEpoch >= 0 && is.Partitions[n].LeaderEpoch > p.LeaderEpoch {
-					return transientf("the leader of %s-%d changed while the offsets were read", name, n)
+					return client.Transientf("the leader of %s-%d changed while the offsets were read", name, n)
 				}
 			}
 		}
@@ -220,7 +222,7 @@ func (c *creation) checkUnchanged(ctx context.Context, before *view) error {
 	}
 	for _, t := range c.Manifest.Topics {
 		if is := now.topics[t.Name]; is == nil || is.TopicID != before.topics[t.Name].TopicID {
-			return transientf("topic %s was deleted while it was copied", t.Name)
+			return client.Transientf("topic %s was deleted while it was copied", t.Name)
 		}
 	}
 	return nil

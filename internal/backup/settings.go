@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -34,7 +35,7 @@ func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopi
 			return err
 		}
 		if len(resp.Resources) != len(names) {
-			return transientf("a broker gave the configs of %d of %d topics", len(resp.Resources), len(names))
+			return client.Transientf("a broker gave the configs of %d of %d topics", len(resp.Resources), len(names))
 		}
 		for _, r := range resp.Resources {
 			t := topics[r.ResourceName]
@@ -76,7 +77,7 @@ func (c *Cluster) readSecurity(ctx context.Context, m *Manifest, v *view, quire 
 			return nil
 		}
 		err := read()
-		if err != nil && !quire && !isTransient(err) {
+		if err != nil && !quire && !client.IsTransient(err) {
 			warn("The %s are not in the backup: %v.", what, err)
 			return nil
 		}

@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,8 +11,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serve"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kafkatools"
 	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
@@ -85,18 +85,6 @@ func TestHelpOfCommands(t *testing.T) {
 	}
 }
 
-func TestPlainText(t *testing.T) {
-	for text, want := range map[string]string{
-		"java.lang.RuntimeException: java.text.ParseException: Error parsing timestamp.": "Error parsing timestamp.",
-		"org.apache.kafka.common.errors.TimeoutException":                                "org.apache.kafka.common.errors.TimeoutException",
-		"open server.properties: no such file":                                           "open server.properties: no such file",
-	} {
-		if got := command.PlainText(errors.New(text)); got != want {
-			t.Errorf("%s: %q, want %q", text, got, want)
-		}
-	}
-}
-
 func TestCompletions(t *testing.T) {
 	for _, c := range []struct{ line, want string }{
 		{"veri", "verify"},
@@ -133,9 +121,9 @@ func TestCompletions(t *testing.T) {
 			t.Errorf("%q: %q, want %q", c.line, got, c.want)
 		}
 	}
-	for _, c := range commands() {
-		if strings.HasPrefix(c.name, toolPrefix) && len(optionsOf(c.name, "")) == 0 {
-			t.Errorf("%s: no options found", c.name)
+	for _, c := range Commands() {
+		if strings.HasPrefix(c.Name, kafkatools.Prefix) && len(optionsOf(c.Name, "")) == 0 {
+			t.Errorf("%s: no options found", c.Name)
 		}
 	}
 	var out bytes.Buffer

@@ -6,11 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quire-log/quire/internal/cli/cluster"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat/argparse"
-	"github.com/quire-log/quire/internal/cli/storage"
-	"github.com/quire-log/quire/internal/cli/transactions"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kafkatools"
 )
 
 const completionAbout = `Example:
@@ -84,9 +81,9 @@ end
 // completionScript is what a shell reads; "" if it is none of those known.
 func completionScript(shell string) string {
 	var names []string
-	for _, c := range commands() {
-		if strings.HasPrefix(c.name, toolPrefix) {
-			names = append(names, c.name, c.name+".sh")
+	for _, c := range Commands() {
+		if strings.HasPrefix(c.Name, kafkatools.Prefix) {
+			names = append(names, c.Name, c.Name+".sh")
 		}
 	}
 	return strings.ReplaceAll(completionScripts[shell], "NAMES", strings.Join(names, " "))
@@ -134,8 +131,8 @@ func completions(words []string) []string {
 	}
 	var all []string
 	switch option, _, joined := strings.Cut(last, "="); {
-	case len(words) == 1 || len(words) == 2 && name == "help":
-		all = commandNames()
+	case len(words) == 1 || (len(words) == 2 && name == "help"):
+		all = command.Names(Commands())
 	case joined && strings.HasPrefix(last, "--"):
 		for _, value := range namesOf(optionPlaceholders[option], between) {
 			all = append(all, option+"="+value)
@@ -155,17 +152,14 @@ func completions(words []string) []string {
 // optionPlaceholders are the options whose values are names.
 var optionPlaceholders = map[string]string{"--topic": "TOPIC", "--group": "GROUP", "-g": "GROUP", "--profile": "PROFILE"}
 
-var (
-	subcommandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*)  +\S`)
-	// valuedOption matches the line of an option that takes a value.
-	valuedOption = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+) \S`)
-)
+// valuedOption matches the line of an option that takes a value.
+var valuedOption = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+) \S`)
 
 // placeholderOf reads from the help of one of quire's own commands what its first argument stands for, such as TOPIC.
 // It is "" if that cannot follow args.
 func placeholderOf(name, sub string, args []string) string {
 	c, ok := lookup(name)
-	if !ok || strings.HasPrefix(name, toolPrefix) {
+	if !ok || strings.HasPrefix(name, kafkatools.Prefix) {
 		return ""
 	}
 	text := helpOf(c, append(strings.Fields(sub), "--help")...)
@@ -191,36 +185,8 @@ func placeholderOf(name, sub string, args []string) string {
 
 // wordsOf are the words of which one follows a command's name.
 func wordsOf(name string) []string {
-	switch name {
-	case "config":
-		return []string{"check", "show"}
-	case "migrate":
-		return []string{"check"}
-	case "explain":
-		return []string{"retention", "compaction", "leader", "config", "events"}
-	case "completion":
-		return []string{"bash", "fish", "zsh"}
-	case "container":
-		return []string{"configure", "convert", "health", "kafka-ready", "run"}
-	case "classic":
-		return []string{"append", "dump", "import", "serve", "verify"}
-	}
-	parsers := map[string]func() *argparse.Parser{
-		"kafka-cluster": cluster.Parser, "kafka-features": cluster.FeaturesParser, "kafka-metadata-quorum": cluster.MetadataQuorumParser,
-		"kafka-storage": storage.Parser, "kafka-transactions": transactions.Parser,
-	}
-	var words []string
-	if parser, ok := parsers[name]; ok {
-		for _, c := range parser().Commands {
-			words = append(words, c.Name)
-		}
-	} else if c, ok := lookup(name); ok && !strings.HasPrefix(name, toolPrefix) {
-		_, listed, _ := strings.Cut(helpOf(c, "--help"), "\nCommands:\n") // as command.Dispatch prints them
-		for _, m := range subcommandLine.FindAllStringSubmatch(listed, -1) {
-			words = append(words, m[1])
-		}
-	}
-	return words
+	c, _ := lookup(name) // an unknown command has none
+	return append(command.Names(c.Subcommands), c.Words...)
 }
 
 // optionsOf reads a command's options from its own help, and from that of the word behind it, where each has its own.
@@ -231,7 +197,7 @@ func optionsOf(name, word string) []string {
 	}
 	var options []string
 	switch {
-	case word != "" && strings.HasPrefix(name, toolPrefix):
+	case word != "" && strings.HasPrefix(name, kafkatools.Prefix):
 		options = append(optionsIn(c, "--help"), optionsIn(c, word, "--help")...)
 	case word != "":
 		options = optionsIn(c, word, "--help")
@@ -246,14 +212,14 @@ func optionsOf(name, word string) []string {
 }
 
 // helpOf is what a command prints, on both streams.
-func helpOf(c entry, args ...string) string {
+func helpOf(c command.Command, args ...string) string {
 	var help strings.Builder
-	c.run(command.Env{Stdin: strings.NewReader(""), Stdout: &help, Stderr: &help}, args)
+	c.Execute(command.Env{Stdin: strings.NewReader(""), Stdout: &help, Stderr: &help}, "quire", args)
 	return help.String()
 }
 
 // optionsIn reads the options in what a command prints.
-func optionsIn(c entry, args ...string) (options []string) {
+func optionsIn(c command.Command, args ...string) (options []string) {
 	for line := range strings.Lines(helpOf(c, args...)) {
 		if strings.HasPrefix(line, strings.Repeat(" ", command.HelpColumn)) {
 			continue // a description, which may mention options

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,22 +9,27 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/configs"
+	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/cli/groups"
+	"github.com/quire-log/quire/internal/cli/users"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // completionTimeout is how long a shell waits for names from a cluster.
 const completionTimeout = 1500 * time.Millisecond
 
 // nameListers ask a cluster for what a placeholder of a command's help stands for.
-var nameListers = map[string]func(*client.Admin) ([]string, error){"TOPIC": (*client.Admin).TopicNames, "GROUP": groups.Names, "USER": configs.UserNames}
+var nameListers = map[string]func(*client.Admin) ([]string, error){
+	"TOPIC": (*client.Admin).TopicNames,
+	"GROUP": groups.Names,
+	"USER":  users.Names,
+}
 
 // namesOf returns the names that a placeholder stands for, from the cluster that a command line would use. A failure
 // gives none, and a name with control characters is left out.
 func namesOf(placeholder string, line []string) (names []string) {
-	if profiles, err := client.UserProfiles(); placeholder == "PROFILE" && err == nil {
+	if profiles, err := connect.UserProfiles(); placeholder == "PROFILE" && err == nil {
 		names, _ = profiles.Names()
 	}
 	list := nameListers[placeholder]
@@ -33,7 +37,7 @@ func namesOf(placeholder string, line []string) (names []string) {
 		return names
 	}
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	conn := client.ConnectionFlags(flags)
+	conn := connect.Flags(flags)
 	for i, word := range line {
 		name, value, joined := strings.Cut(strings.TrimPrefix(word, "--"), "=")
 		if !joined && i+1 < len(line) {
@@ -50,7 +54,7 @@ func namesOf(placeholder string, line []string) (names []string) {
 	found := make(chan []string, 1)
 	go func() { // ends with the process if it is late
 		var names []string
-		if a, err := conn.Admin(command.Env{Stderr: io.Discard}); err == nil {
+		if a, err := conn.Admin(); err == nil {
 			names, _ = list(a)
 			a.Close()
 		}

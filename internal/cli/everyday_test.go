@@ -21,9 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"github.com/quire-log/quire/internal/cli"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/console"
 	"github.com/quire-log/quire/internal/cli/topics"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/must"
 	"github.com/quire-log/quire/quiretest"

@@ -6,9 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
-	"github.com/quire-log/quire/internal/cli/javacompat/jopt"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kafkatools"
 )
 
 const linkAbout = `Example:
@@ -22,7 +21,7 @@ Creates symbolic links to this program in DIR: quire, and each of Kafka's script
 // link makes a symbolic link to this program for each of Kafka's tools, with and without .sh. Links that are there are
 // made anew; what is not a link is left alone and reported.
 func link(env command.Env, args []string) int {
-	if len(args) != 1 || jopt.LooksLikeOption(args[0]) {
+	if len(args) != 1 || looksLikeFlag(args[0]) {
 		asked := len(args) == 1 && (args[0] == "--help" || args[0] == "-h")
 		if asked {
 			fmt.Fprint(env.Stdout, linkAbout)
@@ -42,6 +41,8 @@ func link(env command.Env, args []string) int {
 	return 0
 }
 
+func looksLikeFlag(word string) bool { return len(word) > 1 && word[0] == '-' }
+
 func linkTools(dir, target string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -49,16 +50,21 @@ func linkTools(dir, target string) error {
 	// The directory may hold the program itself, or a link that target was reached by.
 	self := filepath.Join(dir, "quire")
 	info, err := os.Lstat(self)
-	if isFile := err == nil && info.Mode().IsRegular(); !isFile && javacompat.AbsolutePath(self) != target {
+	isFile := err == nil && info.Mode().IsRegular()
+	absolute, err := filepath.Abs(self)
+	if err != nil {
+		return err
+	}
+	if !isFile && absolute != target {
 		if err := linkTool(self, target); err != nil {
 			return err
 		}
 	}
-	for _, c := range commands() {
-		if !strings.HasPrefix(c.name, toolPrefix) {
+	for _, c := range Commands() {
+		if !strings.HasPrefix(c.Name, kafkatools.Prefix) {
 			continue
 		}
-		for _, name := range []string{c.name, c.name + ".sh"} {
+		for _, name := range []string{c.Name, c.Name + ".sh"} {
 			if err := linkTool(filepath.Join(dir, name), target); err != nil {
 				return err
 			}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/quiretest"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/console"
-	"github.com/quire-log/quire/internal/cli/groups"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kafkatools/console"
+	"github.com/quire-log/quire/internal/kafkatools/groups"
 	"github.com/quire-log/quire/internal/testing/clitest"
 )
 
@@ -43,7 +43,7 @@ func TestAdminUsageErrors(t *testing.T) {
 		if !ok {
 			t.Fatalf("no %s", c.tool)
 		}
-		code, stdout, stderr := clitest.Run(tool.run, "", strings.Fields(c.args)...)
+		code, stdout, stderr := clitest.Run(tool.Run, "", strings.Fields(c.args)...)
 		if code != 1 || stdout != "" || !strings.HasPrefix(stderr, c.want) {
 			t.Errorf("%s %s: code %d, standard output %q\n got %.300q\nwant %q", c.tool, c.args, code, stdout, stderr, c.want)
 		}
@@ -58,7 +58,7 @@ func TestToolVersions(t *testing.T) {
 		if !ok {
 			t.Fatalf("%s is not in the table of tools", name)
 		}
-		if code, stdout, stderr := clitest.Run(c.run, "", "--version"); code != 0 || stdout != "4.4.0\n" || stderr != "" {
+		if code, stdout, stderr := clitest.Run(c.Run, "", "--version"); code != 0 || stdout != "4.4.0\n" || stderr != "" {
 			t.Errorf("%s --version: code %d, %q, %q", name, code, stdout, stderr)
 		}
 	}
@@ -106,7 +106,7 @@ func TestUsageErrors(t *testing.T) {
 		if !ok {
 			t.Fatalf("no %s", c.tool)
 		}
-		code, stdout, stderr := clitest.Run(tool.run, "x\n", strings.Fields(c.args)...)
+		code, stdout, stderr := clitest.Run(tool.Run, "x\n", strings.Fields(c.args)...)
 		if code != 1 || !strings.HasPrefix(stderr, c.want) {
 			t.Errorf("%s %s: code %d\n got %.300q\nwant %q", c.tool, c.args, code, stderr, c.want)
 		}

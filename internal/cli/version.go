@@ -7,7 +7,8 @@ import (
 	"runtime"
 	"runtime/debug"
 
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const versionAbout = `Example:
@@ -43,7 +44,12 @@ func quireVersion(env command.Env, args []string) int {
 		Modified bool   `json:"modified,omitempty"` // built from more than the revision
 		Go       string `json:"go"`
 		Platform string `json:"platform"`
-	}{Version: cmp.Or(releaseVersion, "v"+Version), Kafka: command.KafkaVersion, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	}{
+		Version:  cmp.Or(releaseVersion, "v"+Version),
+		Kafka:    client.KafkaVersion,
+		Go:       runtime.Version(),
+		Platform: runtime.GOOS + "/" + runtime.GOARCH,
+	}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
 			switch s.Key {
@@ -64,6 +70,6 @@ func quireVersion(env command.Env, args []string) int {
 		}
 		return command.ExitOK
 	}
-	fmt.Fprintf(env.Stdout, "quire %s, Kafka %s\n", build.Version, command.KafkaVersion)
+	fmt.Fprintf(env.Stdout, "quire %s, Kafka %s\n", build.Version, client.KafkaVersion)
 	return command.ExitOK
 }

@@ -15,6 +15,10 @@ import (
 func TestInertIsTrue(t *testing.T) {
 	named := map[string]bool{}
 	key := regexp.MustCompile(`"([a-z0-9]+(?:\.[a-z0-9]+)*\.?)"`)
+	skipped := []string{
+		"docs", "bench", "clients", ".git", "internal/config", "internal/security/keystore", "internal/kmeta",
+		"internal/cli", "internal/kafkatools", "internal/command", "internal/client",
+	}
 	root := filepath.Join("..", "..")
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -22,7 +26,7 @@ func TestInertIsTrue(t *testing.T) {
 		}
 		rel, _ := filepath.Rel(root, path)
 		switch {
-		case d.IsDir() && slices.Contains([]string{"docs", "bench", "clients", ".git", "internal/config", "internal/cli", "internal/security/keystore", "internal/kmeta"}, filepath.ToSlash(rel)):
+		case d.IsDir() && slices.Contains(skipped, filepath.ToSlash(rel)):
 			return filepath.SkipDir
 		case d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 			return nil

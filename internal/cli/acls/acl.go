@@ -12,17 +12,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
-// ACL is `quire acl`.
-func ACL(env command.Env, args []string) int {
-	return command.Dispatch(env, "quire acl", []command.Subcommand{
+// Subcommands are those of `quire acl`.
+func Subcommands() []command.Command {
+	return []command.Command{
 		{Name: "list", Summary: "list ACLs", Run: aclList},
 		{Name: "add", Summary: "allow or deny operations to a user", Run: aclAdd},
 		{Name: "remove", Summary: "remove ACLs of a user", Run: aclRemove},
-	}, args)
+	}
 }
 
 const aclListAbout = `Example:
@@ -54,15 +55,9 @@ Usage: quire acl remove USER (--all | the flags of quire acl add)
 Shows the ACLs that match, asks, and removes them. With resources but no operations, all of the user's ACLs on them match.
 `
 
-// An acl is one rule.
-type acl struct {
-	aclPattern
-	aclEntry
-}
-
 func aclList(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire acl list", aclListAbout)
-	conn, resources, asJSON := client.ConnectionFlags(c.Flags), resourceFlags(c), c.JSONFlag()
+	conn, resources, asJSON := connect.Flags(c.Flags), resourceFlags(c), c.JSONFlag()
 	words, ok, code := c.ParseWords(args, 0, 1, "a user")
 	if !ok {
 		return code
@@ -73,7 +68,9 @@ func aclList(env command.Env, args []string) int {
 			return err
 		}
 		if len(words) > 0 {
-			all = slices.DeleteFunc(all, func(r acl) bool { return r.principal != manage.PrincipalOf(words[0]) && r.principal != "User:*" })
+			all = slices.DeleteFunc(all, func(r client.ACL) bool {
+				return r.Principal != manage.PrincipalOf(words[0]) && r.Principal != "User:*"
+			})
 		}
 		return writeACLs(env.Stdout, all, *asJSON)
 	})
@@ -81,25 +78,25 @@ func aclList(env command.Env, args []string) int {
 
 func aclAdd(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire acl add", aclAddAbout)
-	conn, f, asJSON := client.ConnectionFlags(c.Flags), newRuleFlags(c), c.JSONFlag()
+	conn, f, asJSON := connect.Flags(c.Flags), newRuleFlags(c), c.JSONFlag()
 	words, ok, code := c.ParseWords(args, 1, 1, "a user")
 	if !ok {
 		return code
 	}
 	rules, err := f.rules(manage.PrincipalOf(words[0]))
-	if err == nil && *f.consumer && !slices.ContainsFunc(rules, func(r acl) bool { return r.typ == kmsg.ACLResourceTypeGroup }) {
+	if err == nil && *f.consumer && !slices.ContainsFunc(rules, func(r client.ACL) bool { return r.Type == kmsg.ACLResourceTypeGroup }) {
 		fmt.Fprintln(env.Stderr, "Without --group, this user can consume only outside a group.")
 	}
 	for _, r := range rules {
-		if manage.MatchesNothing(r.typ, r.name, *f.prefix) {
-			err = fmt.Errorf("no topic can match %q: give the start of the names with --prefix, or repeat --topic", r.name)
+		if manage.MatchesNothing(r.Type, r.Name, *f.prefix) {
+			err = fmt.Errorf("no topic can match %q: give the start of the names with --prefix, or repeat --topic", r.Name)
 		}
 	}
 	if err != nil {
 		return c.UsageError("%v", err)
 	}
 	return conn.Run(c, func(a *client.Admin) error {
-		if err := createACLs(a, rules); err != nil {
+		if err := a.CreateACLs(rules); err != nil {
 			return refusal(err, "Alter")
 		}
 		return writeACLs(env.Stdout, rules, *asJSON)
@@ -108,7 +105,7 @@ func aclAdd(env command.Env, args []string) int {
 
 func aclRemove(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire acl remove", aclRemoveAbout)
-	conn, f, yes := client.ConnectionFlags(c.Flags), newRuleFlags(c), c.YesFlag()
+	conn, f, yes := connect.Flags(c.Flags), newRuleFlags(c), c.YesFlag()
 	everything := c.Flags.Bool("all", false, "remove every ACL of the user, denials too")
 	words, ok, code := c.ParseWords(args, 1, 1, "a user")
 	if !ok {
@@ -118,7 +115,7 @@ func aclRemove(env command.Env, args []string) int {
 	if *everything == (named != nil) {
 		return c.UsageError("expected either --all or resources")
 	}
-	var exact []acl
+	var exact []client.ACL
 	if *f.producer || *f.consumer || len(*f.operations) > 0 {
 		var err error
 		if exact, err = f.rules(principal); err != nil {
@@ -130,9 +127,11 @@ func aclRemove(env command.Env, args []string) int {
 		if err != nil {
 			return err
 		}
-		found = slices.DeleteFunc(found, func(r acl) bool {
-			return r.principal != principal || exact != nil && !slices.Contains(exact, r) ||
-				*f.deny && r.permission != kmsg.ACLPermissionTypeDeny || c.Flags.Changed("host") && r.host != *f.host
+		found = slices.DeleteFunc(found, func(r client.ACL) bool {
+			otherRule := exact != nil && !slices.Contains(exact, r)
+			otherPermission := *f.deny && r.Permission != kmsg.ACLPermissionTypeDeny
+			otherHost := c.Flags.Changed("host") && r.Host != *f.host
+			return r.Principal != principal || otherRule || otherPermission || otherHost
 		})
 		if len(found) == 0 {
 			return fmt.Errorf("no ACL of %s matches; see quire acl list", principal)
@@ -145,7 +144,7 @@ func aclRemove(env command.Env, args []string) int {
 			return err
 		}
 		for i, r := range found {
-			if err := (&aclsCommand{Admin: a}).delete(r.aclPattern, []aclEntry{r.aclEntry}); err != nil {
+			if err := a.DeleteACLs(r.ACLPattern, []client.ACLEntry{r.ACLEntry}); err != nil {
 				return fmt.Errorf("%d of %s were removed: %w", i, count, refusal(err, "Alter"))
 			}
 		}
@@ -155,21 +154,21 @@ func aclRemove(env command.Env, args []string) int {
 }
 
 // resourceFlags defines the flags that name resources. The function returns these, or nil.
-func resourceFlags(c *command.Parser) func(kmsg.ACLResourcePatternType) []aclPattern {
+func resourceFlags(c *command.Parser) func(kmsg.ACLResourcePatternType) []client.ACLPattern {
 	names := map[kmsg.ACLResourceType]*[]string{
 		kmsg.ACLResourceTypeTopic:           c.Flags.StringArray("topic", nil, "a `TOPIC`; may be repeated"),
 		kmsg.ACLResourceTypeGroup:           c.Flags.StringArray("group", nil, "a `GROUP`; may be repeated"),
 		kmsg.ACLResourceTypeTransactionalId: c.Flags.StringArray("transactional-id", nil, "a transactional `ID`; may be repeated"),
 	}
 	cluster := c.Flags.Bool("cluster", false, "the cluster")
-	return func(pattern kmsg.ACLResourcePatternType) (found []aclPattern) {
+	return func(pattern kmsg.ACLResourcePatternType) (found []client.ACLPattern) {
 		for typ, of := range names {
 			for _, name := range *of {
-				found = append(found, aclPattern{typ, name, pattern})
+				found = append(found, client.ACLPattern{Type: typ, Name: name, Pattern: pattern})
 			}
 		}
 		if *cluster {
-			found = append(found, clusterPattern)
+			found = append(found, client.ClusterPattern)
 		}
 		slices.SortFunc(found, comparePatterns)
 		return found
@@ -178,7 +177,7 @@ func resourceFlags(c *command.Parser) func(kmsg.ACLResourcePatternType) []aclPat
 
 // ruleFlags say which rules are added or removed.
 type ruleFlags struct {
-	resources                        func(kmsg.ACLResourcePatternType) []aclPattern
+	resources                        func(kmsg.ACLResourcePatternType) []client.ACLPattern
 	producer, consumer, deny, prefix *bool
 	operations                       *[]string
 	host                             *string
@@ -196,7 +195,7 @@ func newRuleFlags(c *command.Parser) *ruleFlags {
 	}
 }
 
-func (f *ruleFlags) named() []aclPattern {
+func (f *ruleFlags) named() []client.ACLPattern {
 	if *f.prefix {
 		return f.resources(kmsg.ACLResourcePatternTypePrefixed)
 	}
@@ -204,7 +203,7 @@ func (f *ruleFlags) named() []aclPattern {
 }
 
 // rules are the ACLs that the flags spell.
-func (f *ruleFlags) rules(principal string) ([]acl, error) {
+func (f *ruleFlags) rules(principal string) ([]client.ACL, error) {
 	role, named := *f.producer || *f.consumer, f.named()
 	grant := manage.Grant{Principal: principal, Host: *f.host, Producer: *f.producer, Consumer: *f.consumer, Operations: *f.operations}
 	switch err := grant.Check(); {
@@ -221,31 +220,26 @@ func (f *ruleFlags) rules(principal string) ([]acl, error) {
 	if *f.deny {
 		permission = kmsg.ACLPermissionTypeDeny
 	}
-	var rules []acl
+	var rules []client.ACL
 	for _, p := range named {
-		operations, err := grant.OperationsOn(p.typ)
+		operations, err := grant.OperationsOn(p.Type)
 		if err != nil {
 			return nil, err
 		} else if operations == nil {
-			return nil, fmt.Errorf("this role has no operation on a %s: leave out --%[1]s, or use --operation", manage.TypeName(p.typ))
+			return nil, fmt.Errorf("this role has no operation on a %s: leave out --%[1]s, or use --operation", manage.TypeName(p.Type))
 		}
 		for _, o := range operations {
-			rules = append(rules, acl{p, aclEntry{principal, *f.host, o, permission}})
+			entry := client.ACLEntry{Principal: principal, Host: *f.host, Operation: o, Permission: permission}
+			rules = append(rules, client.ACL{ACLPattern: p, ACLEntry: entry})
 		}
 	}
 	return sortACLs(rules), nil
 }
 
-func describeACLs(a *client.Admin, of []aclPattern) ([]acl, error) {
-	rules, err := (&aclsCommand{Admin: a}).describe(of)
+func describeACLs(a *client.Admin, of []client.ACLPattern) ([]client.ACL, error) {
+	all, err := a.DescribeACLs(of)
 	if err != nil {
 		return nil, refusal(err, "Describe")
-	}
-	var all []acl
-	for p, entries := range rules.entries {
-		for _, e := range entries {
-			all = append(all, acl{p, e})
-		}
 	}
 	return sortACLs(all), nil
 }
@@ -258,24 +252,25 @@ func refusal(err error, operation string) error {
 	return client.Needs(err, operation+" on the cluster")
 }
 
-func comparePatterns(a, b aclPattern) int {
-	return cmp.Or(cmp.Compare(a.typ, b.typ), cmp.Compare(a.name, b.name), cmp.Compare(a.pattern, b.pattern))
+func comparePatterns(a, b client.ACLPattern) int {
+	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern))
 }
 
-func sortACLs(all []acl) []acl {
-	slices.SortFunc(all, func(a, b acl) int {
-		return cmp.Or(cmp.Compare(a.principal, b.principal), comparePatterns(a.aclPattern, b.aclPattern),
-			cmp.Compare(a.permission, b.permission), cmp.Compare(a.host, b.host), cmp.Compare(a.operation, b.operation))
+func sortACLs(all []client.ACL) []client.ACL {
+	slices.SortFunc(all, func(a, b client.ACL) int {
+		return cmp.Or(cmp.Compare(a.Principal, b.Principal), comparePatterns(a.ACLPattern, b.ACLPattern),
+			cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Host, b.Host), cmp.Compare(a.Operation, b.Operation))
 	})
 	return slices.Compact(all)
 }
 
-func writeACLs(w io.Writer, all []acl, asJSON bool) error {
+func writeACLs(w io.Writer, all []client.ACL, asJSON bool) error {
 	keys := []string{"principal", "permission", "operation", "type", "name", "pattern", "host"}
 	objects := []map[string]string{}
 	var rows [][]string
 	for _, r := range all {
-		row := []string{r.principal, strings.ToLower(r.permission.String()), manage.OperationName(r.operation), manage.TypeName(r.typ), r.name, strings.ToLower(r.pattern.String()), r.host}
+		row := []string{r.Principal, strings.ToLower(r.Permission.String()), manage.OperationName(r.Operation),
+			manage.TypeName(r.Type), r.Name, strings.ToLower(r.Pattern.String()), r.Host}
 		object := map[string]string{}
 		for i, key := range keys {
 			object[key] = row[i]

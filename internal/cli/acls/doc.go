@@ -1,2 +1,2 @@
-// Package acls implements quire acl, kafka-acls and kafka-delegation-tokens. It keeps the invariants of package command.
+// Package acls implements quire acl. It keeps the invariants of package command.
 package acls

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/backup"
-	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -40,7 +40,8 @@ func TestMistakes(t *testing.T) {
 		signals <- syscall.SIGINT
 		var out strings.Builder
 		env := command.Env{Stdout: &out, Stderr: &out, Interrupted: func() <-chan os.Signal { return signals }}
-		if code := Run(env, append(strings.Fields(line), "--throttle", "1", "file://"+dir)); code != 130 || !strings.Contains(out.String(), "Interrupted. ") {
+		code := runBackup(env, append(strings.Fields(line), "--throttle", "1", "file://"+dir))
+		if code != 130 || !strings.Contains(out.String(), "Interrupted. ") {
 			t.Fatalf("%s: code %d and\n%s", line, code, &out)
 		}
 	}

@@ -10,19 +10,20 @@ import (
 
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
-// Run is `quire backup`.
-func Run(env command.Env, args []string) int {
-	return command.Dispatch(env, "quire backup", []command.Subcommand{
+// Subcommands are those of `quire backup`.
+func Subcommands() []command.Command {
+	return []command.Command{
 		{Name: "create", Summary: "copy a cluster, or some of its topics, to S3 or a directory", Run: Create},
 		{Name: "restore", Summary: "bring topics back with the same offsets and group positions", Run: Restore},
 		{Name: "list", Summary: "list the backups in a store, or the topics of one", Run: List},
 		{Name: "verify", Summary: "read a backup and check all of it", Run: Verify},
 		{Name: "prune", Summary: "remove old backups, and the data that only they need", Run: Prune},
-	}, args)
+	}
 }
 
 const urlHelp = `URL is s3://BUCKET/PREFIX, with the parameters and credentials of tiered storage, or file:///DIRECTORY.`
@@ -97,7 +98,7 @@ func (c *storeCommand) run(work func(context.Context) error) int {
 	return command.ExitOK
 }
 
-func (c *storeCommand) runOn(connection *client.Connection, work func(context.Context, *backup.Cluster, *client.Admin) error) int {
+func (c *storeCommand) runOn(connection *connect.Connection, work func(context.Context, *backup.Cluster, *client.Admin) error) int {
 	return connection.Run(c.Parser, func(a *client.Admin) error {
 		pool, seeds, err := a.Peers()
 		if err != nil {
@@ -144,7 +145,7 @@ last backup lacks, and continues one that was interrupted. The cluster may run A
 // Create is `quire backup create`.
 func Create(env command.Env, args []string) int {
 	c := newStoreCommand(env, "create", createAbout)
-	connection := client.ConnectionFlags(c.Flags)
+	connection := connect.Flags(c.Flags)
 	topics := c.Flags.StringSlice("topic", nil, "copy only this `TOPIC`; repeat it or use commas")
 	full := c.Flags.Bool("full", false, "copy everything again, and share no data with earlier backups")
 	accept := c.Flags.Bool("accept-loss", false, "the lost topics are not needed: let prune remove the backups that have them")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/quiretest"
 )
 
@@ -18,7 +18,8 @@ func start(t *testing.T) (dir string, run func(line string, wantCode int, want s
 	return dir, func(line string, wantCode int, want string) {
 		t.Helper()
 		var out strings.Builder
-		code := Run(command.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out}, strings.Fields(strings.ReplaceAll(line, "URL", "file://"+dir)))
+		code := runBackup(command.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out},
+			strings.Fields(strings.ReplaceAll(line, "URL", "file://"+dir)))
 		if code != wantCode || !strings.Contains(out.String(), want) {
 			t.Fatalf("%s: code %d and\n%s\nwant %d and %q", line, code, &out, wantCode, want)
 		}
@@ -74,4 +75,8 @@ func TestCommands(t *testing.T) {
 	}
 	run("verify URL", 1, "is corrupt")
 	run("list URL", 0, "damaged")
+}
+
+func runBackup(env command.Env, args []string) int {
+	return command.Dispatch(env, "quire backup", Subcommands(), args)
 }

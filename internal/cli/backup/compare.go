@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/quire-log/quire/internal/backup"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // compare is the second half of `quire backup verify --against-cluster`.

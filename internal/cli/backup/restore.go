@@ -12,8 +12,9 @@ import (
 
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
 )
 
@@ -31,7 +32,7 @@ The topics are closed to clients until all is complete; after a failure, run the
 func Restore(env command.Env, args []string) int {
 	c := newStoreCommand(env, "restore", restoreAbout)
 	var o backup.RestoreOptions
-	connection, yes, id := client.ConnectionFlags(c.Flags), c.YesFlag(), c.backupFlag("the `ID` of the backup, instead of the newest")
+	connection, yes, id := connect.Flags(c.Flags), c.YesFlag(), c.backupFlag("the `ID` of the backup, instead of the newest")
 	topics := c.Flags.StringSlice("topic", nil, "restore only this topic, or with `OLD=NEW` under another name; repeat it or use commas")
 	until := c.Flags.String("until", "", "end each partition before its first batch with a timestamp after this `TIME`")
 	configs := c.Flags.StringArray("config", nil, "replace a config of the topics, as `KEY=VALUE`")

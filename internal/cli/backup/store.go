@@ -9,8 +9,9 @@ import (
 
 	"github.com/quire-log/quire/internal/backup"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // The commands of this file work on the store. Only verify --against-cluster needs a cluster.
@@ -104,7 +105,7 @@ exits with 1 if a record differs, or a partition cannot be read.`
 // Verify is `quire backup verify`.
 func Verify(env command.Env, args []string) int {
 	c := newStoreCommand(env, "verify", verifyAbout)
-	connection := client.ConnectionFlags(c.Flags)
+	connection := connect.Flags(c.Flags)
 	id := c.backupFlag("the `ID` of the backup, instead of the newest")
 	against := c.Flags.Bool("against-cluster", false, "also compare the records with those of the cluster")
 	c.throttleFlag()

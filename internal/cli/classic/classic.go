@@ -13,8 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/classic"
 )
@@ -39,16 +38,27 @@ func Run(env command.Env, args []string) int {
 		fmt.Fprint(env.Stderr, classicUsage)
 		return 2
 	}
-	run := map[string]command.Func{"dump": classicDump, "verify": classicVerify, "import": classicImport, "append": classicAppend, "serve": classicServe}[args[0]]
+	sub, found := command.Find(Subcommands(), args[0])
 	switch {
-	case run != nil:
-		return run(env, args[1:])
+	case found:
+		return sub.Run(env, args[1:])
 	case args[0] == "help" || args[0] == "-h" || args[0] == "--help":
 		fmt.Fprint(env.Stdout, classicUsage)
 		return 0
 	}
 	fmt.Fprintf(env.Stderr, "quire classic: no command %q\n%s", args[0], classicUsage)
 	return 2
+}
+
+// Subcommands are those of `quire classic`. Run has a help of its own for them.
+func Subcommands() []command.Command {
+	return []command.Command{
+		{Name: "dump", Run: classicDump},
+		{Name: "verify", Run: classicVerify},
+		{Name: "import", Run: classicImport},
+		{Name: "append", Run: classicAppend},
+		{Name: "serve", Run: classicServe},
+	}
 }
 
 // classicFlags are the options of one of the commands.
@@ -88,11 +98,7 @@ func (f classicFlags) wrong(err error) int {
 }
 
 func (f classicFlags) failed(err error) int {
-	message := err.Error()
-	if java, ok := errors.AsType[*javacompat.Exception](err); ok {
-		message = java.Message
-	}
-	fmt.Fprintf(f.env.Stderr, "%s: %s\n", f.name, message)
+	fmt.Fprintf(f.env.Stderr, "%s: %v\n", f.name, err)
 	return 1
 }
 

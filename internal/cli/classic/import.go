@@ -16,8 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/classic"
 )
@@ -53,7 +54,7 @@ func classicImport(env command.Env, args []string) int {
 	f := newClassicFlags(env, "import", "DIR --topic T [OPTION]...", "Produces every message of a log to a Kafka topic, in order, each with its old offset in a header. Partition n becomes\n"+
 		"partition n. An interrupted import resumes without duplicates: each batch is a transaction, and a new run fences the\nprevious one. Consume with isolation.level=read_committed. The import stops at an invalid entry.")
 	topic := f.String("topic", "", "`TOPIC` to produce into; it is created if it is missing")
-	conn := client.ConnectionFlags(f.FlagSet)
+	conn := connect.Flags(f.FlagSet)
 	partition := f.Int32("partition", -1, "target partition `N`, when importing one log (default: the number in the directory name)")
 	f.Lookup("partition").DefValue = "0" // the text says the default
 	skip := f.Bool("skip-invalid", false, "skip invalid entries and report them on standard error")
@@ -162,7 +163,7 @@ type importer struct {
 }
 
 func (i *importer) run(ctx context.Context, jobs []importJob) (err error) {
-	if i.conn, _, err = i.config.ConnectionOptions(i.complaints, "Producer", "quire-classic-import"); err != nil {
+	if i.conn, _, err = i.config.ConnectionOptions(warnings{client.Unobserved, i.complaints, i.name}, "quire-classic-import"); err != nil {
 		return err
 	}
 	err = i.makeTopic(ctx, jobs)
@@ -531,4 +532,25 @@ func (i *importer) lastWithin(ctx context.Context, admin *kadm.Client, job impor
 		})
 	}
 	return last, found, nil
+}
+
+// warnings prints why a client cannot connect, since the import would otherwise wait in silence.
+type warnings struct {
+	client.Observer // for the rest
+	stderr          io.Writer
+	command         string
+}
+
+func (w warnings) Unresolved(address, host string) {
+	fmt.Fprintf(w.stderr, "%s: %s is left out, because the host name %s is unknown\n", w.command, address, host)
+}
+
+func (w warnings) ConnectFailed(f client.ConnectFailure) {
+	cause := "the node may be down"
+	if f.Refusal != nil {
+		cause = client.AsError(f.Refusal).Error()
+	} else if f.Loopback {
+		cause = client.LoopbackAdvice
+	}
+	fmt.Fprintf(w.stderr, "%s: cannot connect to %s: %s\n", w.command, f.Address, cause)
 }

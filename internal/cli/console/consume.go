@@ -18,8 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const consumeAbout = `Example:
@@ -59,7 +60,7 @@ type reading struct {
 // Consume is `quire consume`.
 func Consume(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire consume", consumeAbout)
-	conn, r := client.ConnectionFlags(c.Flags), &reading{escape: command.IsTerminal(env.Stdout)}
+	conn, r := connect.Flags(c.Flags), &reading{escape: command.IsTerminal(env.Stdout)}
 	from := c.Flags.String("from", "start", "begin at `POSITION`; end implies --follow")
 	until := c.Flags.String("until", "", "stop before `POSITION`")
 	c.Flags.BoolVarP(&r.follow, "follow", "f", false, "wait for new records")
@@ -115,7 +116,7 @@ func Consume(env command.Env, args []string) int {
 }
 
 func (r *reading) run(env command.Env, a *client.Admin) error {
-	t, err := a.Topic(r.topic)
+	t, err := connect.Topic(a, r.topic)
 	if err != nil {
 		return err
 	}
@@ -129,7 +130,7 @@ func (r *reading) run(env command.Env, a *client.Admin) error {
 	if r.uncommitted {
 		props["isolation.level"] = "read_uncommitted"
 	}
-	config, err := props.ConsumerConfig(io.Discard, "quire-consume")
+	config, err := props.ConsumerConfig(client.Unobserved, "quire-consume")
 	if err != nil {
 		return err
 	}
@@ -311,3 +312,6 @@ func (r *reading) writeBytes(out *bufio.Writer, decoded, b []byte) {
 		out.Write(b)
 	}
 }
+
+// pollMost is how many records are taken from the client at once.
+const pollMost = 10000

@@ -1,3 +1,2 @@
-// Package console implements quire produce and quire consume, and the console producer, consumer and share consumer. It keeps the invariants of package
-// command.
+// Package console implements quire produce and quire consume. It keeps the invariants of package command.
 package console

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
 )
 
 // A position is a place in each partition of a topic. The zero position is the start.
@@ -89,7 +89,7 @@ func spansOf(a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from,
 	for i, at := range []position{from, until} {
 		found[i] = map[client.TopicPartition]int64{}
 		if at.kind == atTime {
-			if found[i], err = a.ListOffsets(client.SortedPartitions(ends), at.n, true); err != nil {
+			if found[i], err = a.ListOffsets(client.SortedPartitions(ends), at.n); err != nil {
 				return nil, err
 			}
 		}
@@ -116,7 +116,7 @@ func spansOf(a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from,
 // dropExhausted deletes the spans that have no record left for a consumer. franz-go does not tell when it has passed aborted
 // records or emptied batches, waits behind an open transaction, or finds its records deleted.
 func dropExhausted(a *client.Admin, t *kmsg.MetadataResponseTopic, spans map[int32]*span, committed bool) error {
-	now, err := a.Topic(*t.Topic)
+	now, err := connect.Topic(a, *t.Topic)
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (s span) exhausted(a *client.Admin, t *kmsg.MetadataResponseTopic, partitio
 		answer := &resp.Topics[0].Partitions[0]
 		if answer.ErrorCode == kerr.OffsetOutOfRange.Code {
 			p := client.TopicPartition{Topic: *t.Topic, Partition: partition}
-			starts, err := a.ListOffsets([]client.TopicPartition{p}, client.OffsetSpecs["earliest"], true)
+			starts, err := a.ListOffsets([]client.TopicPartition{p}, client.OffsetSpecs["earliest"])
 			if err != nil || starts[p] <= s.next {
 				return false, err
 			}
@@ -165,7 +165,7 @@ func (s span) exhausted(a *client.Admin, t *kmsg.MetadataResponseTopic, partitio
 		read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: s.next, IsolationLevel: isolation}, answer, kgo.DefaultDecompressor(), nil)
 		switch {
 		case read.Err != nil:
-			return false, fmt.Errorf("%s at offset %d: %w", javacompat.PartitionName(*t.Topic, partition), s.next, read.Err)
+			return false, fmt.Errorf("%s at offset %d: %w", client.TopicPartition{Topic: *t.Topic, Partition: partition}, s.next, read.Err)
 		case len(read.Records) > 0:
 			return read.Records[0].Offset >= s.end, nil
 		case next <= s.next: // nothing more can be read, unless the broker throttles this client

@@ -24,8 +24,9 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const produceAbout = `Example:
@@ -62,7 +63,7 @@ type feed struct {
 // Produce is `quire produce`.
 func Produce(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire produce", produceAbout)
-	conn, f := client.ConnectionFlags(c.Flags), &feed{}
+	conn, f := connect.Flags(c.Flags), &feed{}
 	key := c.Flags.StringP("key", "k", "", "give every record this `KEY`")
 	c.Flags.StringVarP(&f.separator, "key-separator", "K", "", "the key is what precedes `TEXT` in each line; \\t is a tab")
 	headers := c.Flags.StringArrayP("header", "H", nil, "add the header `KEY=VALUE`; may be repeated")
@@ -121,7 +122,7 @@ func Produce(env command.Env, args []string) int {
 
 // open makes a producer whose records and batches may be as large as the topic allows.
 func (f *feed) open(a *client.Admin, codec string) (*client.Producer, error) {
-	t, err := a.Topic(f.topic)
+	t, err := connect.Topic(a, f.topic)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +148,7 @@ func (f *feed) open(a *client.Admin, codec string) (*client.Producer, error) {
 	if codec != "" {
 		props["compression.type"] = codec
 	}
-	config, err := props.ProducerConfig(io.Discard, "quire-produce")
+	config, err := props.ProducerConfig(client.Unobserved, "quire-produce")
 	if err != nil {
 		return nil, err
 	}
@@ -310,7 +311,7 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 		case client.Is(err, kerr.InvalidRecord) && keyless:
 			f.fail(fmt.Errorf("line %d was refused; a compacted topic needs --key or --key-separator", line))
 		default:
-			f.fail(fmt.Errorf("line %d: %w", line, client.Plain(err)))
+			f.fail(fmt.Errorf("line %d: %w", line, err))
 		}
 	})
 	return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/serde"
 )
 
@@ -28,7 +28,7 @@ func registryFlag(flags *pflag.FlagSet) *string {
 func openRegistry(props client.Properties, url string) (*serde.Registry, error) {
 	settings, err := props.Resolved()
 	if err != nil {
-		return nil, client.Plain(err)
+		return nil, err
 	}
 	settings = maps.Clone(settings)
 	for _, key := range []string{serde.UserInfoKey, serde.TokenKey} { // Confluent's clients have these without the prefix

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -30,7 +30,7 @@ func (d *doctor) brokerDirs(a *client.Admin, broker int32, watermark int64) {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		d.warn("directory", "", "cannot describe the log directories of broker %d: %s", broker, command.PlainText(err))
+		d.warn("directory", "", "cannot describe the log directories of broker %d: %s", broker, err.Error())
 		return
 	}
 	for _, dir := range resp.Dirs {
@@ -62,7 +62,7 @@ func (d *doctor) openTransactions(a *client.Admin, meta *kmsg.MetadataResponse, 
 	}
 	resp, err := client.CallBroker[*kmsg.DescribeProducersResponse](a, "describeProducers", broker, req)
 	if err != nil {
-		d.warn("producers", "", "cannot describe the producers of broker %d: %s", broker, command.PlainText(err))
+		d.warn("producers", "", "cannot describe the producers of broker %d: %s", broker, err.Error())
 		return
 	}
 	for _, t := range resp.Topics {

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,9 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/config/container"
 	"github.com/quire-log/quire/internal/node"
@@ -53,7 +53,7 @@ type doctor struct {
 // Run is `quire doctor`.
 func Run(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire doctor", doctorAbout)
-	conn, asJSON := client.ConnectionFlags(c.Flags), c.JSONFlag()
+	conn, asJSON := connect.Flags(c.Flags), c.JSONFlag()
 	clientConfigs := c.Flags.StringArray("client-config", nil, "producer or consumer properties `FILE` to compare with the broker's limits; may be repeated")
 	timeout := c.Flags.Duration("timeout", 5*time.Second, "timeout of each connection and request")
 	words, ok, code := c.Parse(args)
@@ -67,7 +67,7 @@ func Run(env command.Env, args []string) int {
 	}
 	var clients []clientSizes
 	for _, name := range *clientConfigs {
-		props, err := client.LoadProperties(name)
+		props, err := client.ReadProperties(name)
 		if err == nil {
 			props, err = props.Resolved()
 		}
@@ -132,7 +132,6 @@ type check struct {
 }
 
 func (d *doctor) say(state, subject, advice, message string) {
-	message = command.PlainText(errors.New(message))
 	if d.asJSON {
 		d.checks = append(d.checks, check{strings.ToLower(state), subject, message, advice})
 		return

@@ -7,7 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/findings"
-	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/client"
 )
 
 // health prints what a Quire cluster knows to be wrong with itself. Kafka does not serve this query.

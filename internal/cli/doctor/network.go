@@ -17,8 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -174,13 +174,23 @@ func (d *doctor) probe(address string) (time.Duration, error) {
 	if _, err := io.ReadFull(conn, head[:]); string(head[:2]) == "\x15\x03" { // a TLS alert
 		return 0, errUsesTLS
 	} else if err != nil {
-		return 0, fmt.Errorf("connected, but got no Kafka response (TLS?): %w", err)
+		return 0, fmt.Errorf("%w: %w", errNoResponse, err)
 	}
 	size := binary.BigEndian.Uint32(head[:])
 	if size < 4 || size > probeMax || binary.BigEndian.Uint32(head[4:]) != correlation {
-		return 0, errors.New("the peer is not a broker, or requires TLS")
+		return 0, errNotBroker
 	}
 	return time.Since(began), nil
+}
+
+var (
+	errNoResponse = errors.New("connected, but got no Kafka response (TLS?)")
+	errNotBroker  = errors.New("the peer is not a broker, or requires TLS")
+)
+
+// mayNeedTLS reports whether a probe failed as it does when only one side uses TLS.
+func mayNeedTLS(err error) bool {
+	return errors.Is(err, errUsesTLS) || errors.Is(err, errNoResponse) || errors.Is(err, errNotBroker)
 }
 
 // cluster looks at a running broker as its clients do.
@@ -190,7 +200,7 @@ func (d *doctor) cluster(login client.Properties, clients []clientSizes) {
 		d.dial, err = login.Dialer()
 	}
 	if err != nil {
-		d.problem("broker", "", "%s", command.PlainText(err))
+		d.problem("broker", "", "%s", err.Error())
 		return
 	}
 	var answering []string
@@ -198,7 +208,8 @@ func (d *doctor) cluster(login client.Properties, clients []clientSizes) {
 		took, err := d.probe(strings.TrimSpace(address))
 		if err != nil {
 			advice := "check that the broker is running and listens on this address"
-			if _, unreachable := errors.AsType[*net.OpError](err); strings.Contains(err.Error(), "TLS") || !unreachable && login["security.protocol"] != "" {
+			_, unreachable := errors.AsType[*net.OpError](err)
+			if mayNeedTLS(err) || (!unreachable && login["security.protocol"] != "") {
 				advice = "pass the listener's TLS and SASL settings with --command-config FILE"
 			}
 			d.problem("broker", advice, "%s: %v", address, err)
@@ -212,15 +223,15 @@ func (d *doctor) cluster(login client.Properties, clients []clientSizes) {
 	}
 	login["bootstrap.servers"] = strings.Join(answering, ",")
 	login["default.api.timeout.ms"] = strconv.FormatInt(max(1, d.timeout.Milliseconds()), 10)
-	a, err := client.NewAdmin(command.Env{Stderr: io.Discard}, login, "quire-doctor")
+	a, err := client.NewAdmin(client.Unobserved, login, "quire-doctor")
 	if err != nil {
-		d.problem("broker", "", "%v", client.Plain(err))
+		d.problem("broker", "", "%v", err)
 		return
 	}
 	defer a.Close()
 	resp, err := a.Metadata("listNodes", nil)
 	if err != nil {
-		d.problem("broker", "pass SASL and TLS settings with --command-config", "%v", client.Plain(err))
+		d.problem("broker", "pass SASL and TLS settings with --command-config", "%v", err)
 		return
 	}
 	for _, b := range resp.Brokers {

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/findings"
-	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
 )
 

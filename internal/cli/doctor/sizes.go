@@ -7,8 +7,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/record"
 )
@@ -69,7 +68,7 @@ func clientSizesOf(c client.Properties, name string) (clientSizes, error) {
 	} {
 		var err error
 		if *n.to, err = c.AtLeast(n.key, n.bits, n.def, 0); err != nil {
-			return s, fmt.Errorf("%s: %s", name, javacompat.AsException(err).Text())
+			return s, fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return s, nil

@@ -10,8 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/erasing"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -23,7 +24,7 @@ type cluster struct {
 	pool  *peer.Pool
 }
 
-func connect(env command.Env, a *client.Admin) (*cluster, error) {
+func openCluster(env command.Env, a *client.Admin) (*cluster, error) {
 	pool, _, err := a.Peers()
 	if err != nil {
 		return nil, err
@@ -46,14 +47,17 @@ type brokers struct {
 }
 
 func (b brokers) Describe() (*kmsg.DescribeClusterResponse, error) {
-	resp, err := b.DescribeCluster(client.BrokerEndpoints, true)
-	return resp, client.Plain(err)
+	return b.DescribeCluster(client.BrokerEndpoints, true)
+}
+
+func (b brokers) Topic(name string) (*kmsg.MetadataResponseTopic, error) {
+	return connect.Topic(b.Admin, name)
 }
 
 func (b brokers) AlterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
 	resp, err := client.Call[*kmsg.IncrementalAlterConfigsResponse](b.Admin, "incrementalAlterConfigs", req)
 	if err != nil {
-		return nil, client.Plain(err)
+		return nil, err
 	}
 	for _, r := range resp.Resources {
 		if r.ErrorMessage != nil {

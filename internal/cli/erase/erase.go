@@ -14,8 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/erasing"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/replica/erase"
 	"github.com/quire-log/quire/internal/storage/erasure"
 )
@@ -37,18 +38,19 @@ none has such a record. It needs Delete on the topic.`
 // An invocation is what the commands share.
 type invocation struct {
 	*command.Parser
-	connection *client.Connection
+	connection *connect.Connection
 	timeout    *time.Duration
 }
 
 func newInvocation(env command.Env, name, about string) *invocation {
 	p := command.NewParser(env, name, about)
-	return &invocation{p, client.ConnectionFlags(p.Flags), p.Duration("timeout", time.Hour, "stop waiting for the brokers after this `DURATION`; they go on")}
+	timeout := p.Duration("timeout", time.Hour, "stop waiting for the brokers after this `DURATION`; they go on")
+	return &invocation{p, connect.Flags(p.Flags), timeout}
 }
 
 func (v *invocation) run(work func(*cluster) error) int {
 	return v.connection.Run(v.Parser, func(a *client.Admin) error {
-		c, err := connect(v.Env, a)
+		c, err := openCluster(v.Env, a)
 		if err != nil {
 			return err
 		}
@@ -203,7 +205,7 @@ func (e *eraseCommand) compacted() (bool, error) {
 	if err == nil && e.tombstone && !compacted {
 		return false, fmt.Errorf("topic %s is not compacted, so a tombstone would only write the key again: leave out --tombstone", e.topic)
 	}
-	return compacted, client.Plain(err)
+	return compacted, err
 }
 
 // count prints how many records have the keys, and returns a tombstone for each partition and key among them.
@@ -259,7 +261,7 @@ func (e *eraseCommand) checkWrite() error {
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &e.topic}}, IncludeTopicAuthorizedOperations: true}
 	resp, err := client.Call[*kmsg.MetadataResponse](e.admin, "describeTopics", req)
 	if err != nil {
-		return client.Plain(err)
+		return err
 	}
 	for _, t := range resp.Topics {
 		if t.ErrorCode == 0 && t.AuthorizedOperations&(1<<kmsg.ACLOperationWrite) == 0 {
@@ -270,13 +272,13 @@ func (e *eraseCommand) checkWrite() error {
 }
 
 func (e *eraseCommand) writeTombstones(tombstones []*kgo.Record) error {
-	config, err := e.admin.Properties.ProducerConfig(io.Discard, "quire-erase")
+	config, err := e.admin.Properties.ProducerConfig(client.Unobserved, "quire-erase")
 	if err != nil {
-		return client.Plain(err)
+		return err
 	}
 	producer, err := config.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
-		return client.Plain(err)
+		return err
 	}
 	defer producer.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), e.admin.APITimeout)

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/quire-log/quire/internal/admin/erasing"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const unreachable = `Not reached by an erasure:

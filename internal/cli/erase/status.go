@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin/erasing"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica/erase"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/replica/stray"
 )
 

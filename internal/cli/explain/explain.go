@@ -15,8 +15,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/storage/inspect"
@@ -46,7 +47,7 @@ Any node answers for the whole cluster.
 func Run(env command.Env, args []string) int {
 	flags := pflag.NewFlagSet("explain", pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
-	target := client.AdminTargetFlags(flags)
+	target := connect.AdminTargetFlags(flags)
 	asJSON := flags.Bool("json", false, "print the JSON response")
 	host := flags.String("host", "127.0.0.1", "the client's `IP` address, for acl")
 	wait := flags.Bool("wait", false, "for retention: first wait until the leaders have deleted what is due or held")
@@ -130,7 +131,7 @@ func Run(env command.Env, args []string) int {
 		err = cmp.Or(late, client.Incomplete(body))
 	}
 	if err != nil {
-		fmt.Fprintln(env.Stderr, "quire explain:", command.PrintableExcept(command.PlainText(err), "\n"))
+		fmt.Fprintln(env.Stderr, "quire explain:", command.PrintableExcept(err.Error(), "\n"))
 		return 1
 	}
 	if path == "/events" && !*asJSON && strings.TrimSpace(string(body)) == "[]" {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const groupDeleteAbout = `Example:
@@ -23,7 +23,7 @@ Deletes groups of any type and their offsets, after asking. A group must have no
 
 func groupDelete(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire group delete", groupDeleteAbout)
-	conn, yes := client.ConnectionFlags(c.Flags), c.YesFlag()
+	conn, yes := connect.Flags(c.Flags), c.YesFlag()
 	ids, ok, code := c.ParseWords(args, 1, -1, "a group")
 	if !ok {
 		return code
@@ -39,8 +39,8 @@ func groupDelete(env command.Env, args []string) int {
 		if err := command.Confirm(env, question, *yes); err != nil {
 			return err
 		}
-		failed := map[string]*javacompat.Exception{}
-		if _, err := deleteGroups(a, "deleteGroups", ids, failed); err != nil {
+		failed, err := a.DeleteGroups("deleteGroups", ids)
+		if err != nil {
 			return err
 		}
 		var failures []error
@@ -48,7 +48,7 @@ func groupDelete(env command.Env, args []string) int {
 			switch err := failed[id]; {
 			case err == nil:
 				fmt.Fprintf(env.Stdout, "Deleted group %s.\n", command.Printable(id))
-			case isKafkaError(err, kerr.NonEmptyGroup):
+			case client.Is(err, kerr.NonEmptyGroup):
 				failures = append(failures, fmt.Errorf("%s was not deleted, because it has members: stop them first; quire group describe lists them", id))
 			default:
 				failures = append(failures, fmt.Errorf("%s was not deleted: %w", id, client.Needs(err, "Delete on group "+id)))

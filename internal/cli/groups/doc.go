@@ -1,3 +1,2 @@
-// Package groups implements quire group, kafka-groups, the tools for consumer, share and streams groups, and
-// kafka-streams-application-reset. It keeps the invariants of package command.
+// Package groups implements quire group. It keeps the invariants of package command.
 package groups

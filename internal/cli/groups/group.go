@@ -10,20 +10,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
-// Group is `quire group`.
-func Group(env command.Env, args []string) int {
-	return command.Dispatch(env, "quire group", []command.Subcommand{
+// Subcommands are those of `quire group`.
+func Subcommands() []command.Command {
+	return []command.Command{
 		{Name: "list", Summary: "list groups of every type", Run: groupList},
 		{Name: "describe", Summary: "show a group's members, offsets and lag", Run: groupDescribe},
 		{Name: "reset", Summary: "reset a group's offsets while its consumers run", Run: groupReset},
 		{Name: "delete", Summary: "delete groups and their offsets", Run: groupDelete},
 		{Name: "lag", Summary: "show consumer lag in records and seconds", Run: groupLag},
 		{Name: "events", Summary: "list joins, leaves and rebalances with their causes", Run: groupEvents},
-	}, args)
+	}
 }
 
 const groupListAbout = `Example:
@@ -45,7 +46,7 @@ type listedGroup struct {
 
 func groupList(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire group list", groupListAbout)
-	conn := client.ConnectionFlags(c.Flags)
+	conn := connect.Flags(c.Flags)
 	asJSON := c.JSONFlag()
 	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
 		return code
@@ -71,7 +72,7 @@ func groupList(env command.Env, args []string) int {
 }
 
 func listedGroups(a *client.Admin) ([]listedGroup, error) {
-	groups, err := requestGroups(a, kmsg.NewPtrListGroupsRequest())
+	groups, err := a.ListGroups(kmsg.NewPtrListGroupsRequest())
 	all := []listedGroup{}
 	for _, g := range groups {
 		all = append(all, listedGroup{g.Group, strings.ToLower(g.GroupType), g.ProtocolType, g.GroupState})

@@ -10,10 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const groupResetAbout = `Example:
@@ -38,6 +37,9 @@ Exit code: 0 success, 1 failure, 2 usage error.
 // newGroup is the state of a group that does not exist yet.
 const newGroup = "new"
 
+// missingColumn stands for a value that is not known.
+const missingColumn = "-"
+
 // resetMembersMax bounds the members that are shown by name.
 const resetMembersMax = 20
 
@@ -45,9 +47,9 @@ const resetMembersMax = 20
 func groupReset(env command.Env, args []string) int {
 	own := command.NewParser(env, "quire group reset", groupResetAbout)
 	f := own.Flags
-	conn := client.ConnectionFlags(f)
+	conn := connect.Flags(f)
 	group := f.String("group", "", "the `GROUP`, instead of the argument; this way it need not exist yet")
-	f.StringArray("topic", nil, "topic to reset: `TOPIC`, or TOPIC:0,1,... for some partitions; may be repeated")
+	topics := f.StringArray("topic", nil, "topic to reset: `TOPIC`, or TOPIC:0,1,... for some partitions; may be repeated")
 	f.Bool("all-topics", false, "all partitions that the group has committed")
 	f.Bool("to-earliest", false, "reset to the earliest offset")
 	f.Bool("to-latest", false, "reset to the latest offset")
@@ -70,41 +72,26 @@ func groupReset(env command.Env, args []string) int {
 	} else if mustExist {
 		*group = words[0]
 	}
-	// The ways are those of kafka-consumer-groups, which knows how to go them.
-	jopt := []string{"--reset-offsets", "--group=" + *group}
-	var ways []string
-	for _, name := range slices.Concat([]string{"topic", "all-topics"}, resetWays) {
-		flag := f.Lookup(name)
-		if !flag.Changed {
+	var target resetTarget
+	var given []string
+	for _, name := range targetFlags {
+		if !f.Changed(name) {
 			continue
 		}
-		if slices.Contains(resetWays, name) {
-			ways = append(ways, "--"+name)
-		}
-		switch flag.Value.Type() {
-		case "bool":
-			jopt = append(jopt, "--"+name)
-		case "stringArray":
-			topics, _ := f.GetStringArray(name)
-			for _, topic := range topics {
-				jopt = append(jopt, "--"+name+"="+topic)
-			}
-		default:
-			value, err := inKafkasWords(name, flag.Value.String())
-			if err != nil {
-				return own.UsageError("--%s: %v", name, err)
-			}
-			jopt = append(jopt, "--"+name+"="+value)
+		given = append(given, "--"+name)
+		var err error
+		if target, err = parseResetTarget(f, name); err != nil {
+			return own.UsageError("--%s: %v", name, err)
 		}
 	}
 	scoped := f.Changed("topic") || f.Changed("all-topics")
 	switch {
 	case *group == "":
 		return own.UsageError("expected a group")
-	case len(ways) == 0:
-		return own.UsageError("expected one of --%s", strings.Join(resetWays, ", --"))
-	case len(ways) > 1:
-		return own.UsageError("give only one of %s", strings.Join(ways, ", "))
+	case len(given) == 0:
+		return own.UsageError("expected one of --%s", strings.Join(targetFlags, ", --"))
+	case len(given) > 1:
+		return own.UsageError("give only one of %s", strings.Join(given, ", "))
 	case f.Changed("topic") && f.Changed("all-topics"):
 		return own.UsageError("give either --topic or --all-topics")
 	case !scoped && !f.Changed("from-file"):
@@ -112,44 +99,23 @@ func groupReset(env command.Env, args []string) int {
 	case f.Changed("dry-run") && *execute:
 		return own.UsageError("give either --execute or --dry-run")
 	}
-	set, err := consumerGroupsParser().Parse(jopt)
-	if err != nil {
-		return own.UsageError("%v", err)
-	}
 	return conn.Run(own, func(a *client.Admin) error {
 		a.APITimeout = *timeout
-		r := &liveReset{groupsCommand{Admin: a, env: env, set: set, native: true}, *group, mustExist || f.Changed("all-topics")}
+		r := &liveReset{Admin: a, env: env, id: *group, topics: *topics, allTopics: f.Changed("all-topics"), target: target}
+		r.mustExist = mustExist || r.allTopics
 		return client.Needs(r.run(*execute, *timeout), "Read on group "+*group+" and on its topics")
 	})
 }
 
-// inKafkasWords turns the value of a flag into the one form that kafka-consumer-groups reads.
-func inKafkasWords(flag, value string) (string, error) {
-	switch flag {
-	case "to-datetime":
-		t, err := units.ParseTime(value)
-		if err == nil && t.UnixMilli() < 0 { // such timestamps mean "latest" and the like
-			err = fmt.Errorf("%s is before 1970; use --to-earliest", value)
-		}
-		return t.UTC().Format("2006-01-02T15:04:05.000Z"), err
-	case "by-duration":
-		if d, err := javacompat.ParseDuration(value); err == nil && d < 0 {
-			return value, nil
-		}
-		d, err := units.ParseDuration(value)
-		if err == nil && time.Now().Add(-d).UnixMilli() < 0 {
-			err = fmt.Errorf("%s ago is before 1970; use --to-earliest", value)
-		}
-		return fmt.Sprintf("PT%.3fS", d.Seconds()), err
-	}
-	return value, nil
-}
-
 // A liveReset moves one group.
 type liveReset struct {
-	groupsCommand
+	*client.Admin
+	env       command.Env
 	id        string
 	mustExist bool
+	topics    []string // the values of --topic
+	allTopics bool
+	target    resetTarget
 }
 
 func (r *liveReset) run(execute bool, timeout time.Duration) error {
@@ -157,7 +123,7 @@ func (r *liveReset) run(execute bool, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if g.state == newGroup || g.state == "Dead" {
+	if g.State == newGroup || g.State == "Dead" {
 		names, _ := Names(r.Admin) // only for a better message
 		if r.mustExist {
 			return noSuchGroup(names, r.id)
@@ -165,25 +131,17 @@ func (r *liveReset) run(execute bool, timeout time.Duration) error {
 			fmt.Fprintln(r.env.Stderr, command.Printable("Warning: group "+r.id+" does not exist yet"+hint))
 		}
 	}
-	for _, option := range r.set.All("topic") {
+	for _, option := range r.topics {
 		topic, _, _ := strings.Cut(option, ":")
-		if _, err := r.Topic(topic); err != nil {
+		if _, err := connect.Topic(r.Admin, topic); err != nil {
 			return err
 		}
 	}
-	commits, err := committedBy(r.Admin, r.id)
+	commits, err := r.CommittedOffsets(r.id)
 	if err != nil {
 		return err
 	}
-	var rows []client.PartitionOffset
-	if paths := r.set.All("from-file"); len(paths) > 0 {
-		rows, err = r.planFromFile(paths[0])
-	} else {
-		rows, err = r.resetPlan(r.id, commits)
-	}
-	if err != nil && isKafkaError(err, kerr.UnknownTopicOrPartition) {
-		return fmt.Errorf("unknown topic or partition (see quire topic describe): %s", command.PlainText(err))
-	}
+	rows, err := r.plan(commits)
 	if err != nil {
 		return err
 	}
@@ -209,31 +167,31 @@ func (r *liveReset) run(execute bool, timeout time.Duration) error {
 }
 
 // group describes the group. One that is not there has no members, and the commit makes it.
-func (r *liveReset) group() (*consumerGroup, error) {
-	g, err := groupOf(r.Admin, r.id)
-	if err != nil && isKafkaError(err, kerr.GroupIDNotFound) {
-		all, _ := requestGroups(r.Admin, kmsg.NewPtrListGroupsRequest()) // only for a better message
+func (r *liveReset) group() (*client.ConsumerGroup, error) {
+	g, err := r.DescribeConsumerGroup(r.id)
+	if err != nil && client.Is(err, kerr.GroupIDNotFound) {
+		all, _ := r.ListGroups(kmsg.NewPtrListGroupsRequest()) // only for a better message
 		for _, other := range all {
 			if kind := strings.ToLower(other.GroupType); other.Group == r.id && (kind == "share" || kind == "streams") {
 				return nil, fmt.Errorf("%s is a %s group; use kafka-%[2]s-groups --reset-offsets", r.id, kind)
 			}
 		}
-		return &consumerGroup{id: r.id, state: newGroup}, nil
+		return &client.ConsumerGroup{ID: r.id, State: newGroup}, nil
 	}
 	return g, err
 }
 
 // show prints the plan.
-func (r *liveReset) show(g *consumerGroup, commits []committed, rows []client.PartitionOffset) {
+func (r *liveReset) show(g *client.ConsumerGroup, commits []client.CommittedOffset, rows []client.PartitionOffset) {
 	holder := map[client.TopicPartition]string{}
-	for _, m := range g.members {
-		for _, p := range m.assigned {
-			holder[p] = m.id
+	for _, m := range g.Members {
+		for _, p := range m.Assigned {
+			holder[p] = m.ID
 		}
 	}
 	at := map[client.TopicPartition]int64{}
 	for _, c := range commits {
-		at[c.TopicPartition] = c.offset
+		at[c.TopicPartition] = c.Offset
 	}
 	table := [][]string{{"TOPIC", "PARTITION", "CURRENT-OFFSET", "NEW-OFFSET", "MOVES-BY", "CONSUMER-ID"}}
 	for _, row := range rows {
@@ -248,20 +206,21 @@ func (r *liveReset) show(g *consumerGroup, commits []committed, rows []client.Pa
 	}
 	command.WriteTable(r.env.Stdout, table[0], table[1:])
 	protocol := "classic"
-	if g.epoch != nil {
+	if g.Epoch != nil {
 		protocol = "consumer"
 	}
-	fmt.Fprintf(r.env.Stdout, "\nGroup %s (%s protocol) is %s and has %s", command.Printable(r.id), protocol, g.state, command.Count(int64(len(g.members)), "member"))
-	if len(g.members) == 0 {
+	fmt.Fprintf(r.env.Stdout, "\nGroup %s (%s protocol) is %s and has %s",
+		command.Printable(r.id), protocol, g.State, command.Count(int64(len(g.Members)), "member"))
+	if len(g.Members) == 0 {
 		fmt.Fprintln(r.env.Stdout, ".")
 		return
 	}
 	fmt.Fprintln(r.env.Stdout, ", which rejoin and continue from the new offsets:")
-	for i, m := range g.members {
+	for i, m := range g.Members {
 		if i == resetMembersMax {
-			fmt.Fprintf(r.env.Stdout, "  and %d more\n", len(g.members)-i)
+			fmt.Fprintf(r.env.Stdout, "  and %d more\n", len(g.Members)-i)
 			break
 		}
-		fmt.Fprintln(r.env.Stdout, command.Printable("  "+m.id+"  "+m.clientID+"  "+m.host))
+		fmt.Fprintln(r.env.Stdout, command.Printable("  "+m.ID+"  "+m.ClientID+"  "+m.Host))
 	}
 }

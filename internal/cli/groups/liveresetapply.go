@@ -10,9 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // errStillMembers: the group got members again each time before its offsets could be written.
@@ -38,7 +37,7 @@ func (r *liveReset) apply(rows []client.PartitionOffset, timeout time.Duration) 
 		return 0, err
 	}
 	// Only a classic member has a generation to forget, and so can commit as a non-member.
-	hadClassic := slices.ContainsFunc(removed, groupMember.isClassic)
+	hadClassic := slices.ContainsFunc(removed, client.GroupMember.IsClassic)
 	for attempt := 1; hadClassic; attempt++ {
 		err := r.watch(rows, timeout/2)
 		if _, overwritten := errors.AsType[*overwrittenError](err); !overwritten {
@@ -61,9 +60,9 @@ func (r *liveReset) apply(rows []client.PartitionOffset, timeout time.Duration) 
 func (r *liveReset) watch(rows []client.PartitionOffset, wait time.Duration) error {
 	for begin := time.Now(); ; time.Sleep(resetRetryAfter) {
 		g, err := r.group() // first: offsets that are intact after a member was seen stay so
-		var commits []committed
+		var commits []client.CommittedOffset
 		if err == nil {
-			commits, err = committedBy(r.Admin, r.id)
+			commits, err = r.CommittedOffsets(r.id)
 		}
 		if err != nil {
 			return fmt.Errorf("the offsets were reset, but checking that they held failed: %w", err)
@@ -71,7 +70,7 @@ func (r *liveReset) watch(rows []client.PartitionOffset, wait time.Duration) err
 		if err := checkOffsets(rows, commits); err != nil {
 			return err
 		}
-		if len(g.members) > 0 {
+		if len(g.Members) > 0 {
 			return nil
 		}
 		if time.Since(begin) >= wait {
@@ -82,10 +81,10 @@ func (r *liveReset) watch(rows []client.PartitionOffset, wait time.Duration) err
 }
 
 // checkOffsets returns an *overwrittenError for the first row that is not committed.
-func checkOffsets(rows []client.PartitionOffset, commits []committed) error {
+func checkOffsets(rows []client.PartitionOffset, commits []client.CommittedOffset) error {
 	at := map[client.TopicPartition]int64{}
 	for _, c := range commits {
-		at[c.TopicPartition] = c.offset
+		at[c.TopicPartition] = c.Offset
 	}
 	for _, row := range rows {
 		got, ok := at[row.TopicPartition]
@@ -99,21 +98,19 @@ func checkOffsets(rows []client.PartitionOffset, commits []committed) error {
 	return nil
 }
 
-func (m groupMember) isClassic() bool { return m.epoch == nil || (m.upgraded != nil && !*m.upgraded) }
-
 // move writes offsets when the group has no members, and takes those out that it has. A coordinator takes a commit of nobody's
 // only from a group without members: once it did, all members that there were are unknown to it, so what they still commit is
 // refused, and all that come later fetch the new offsets. If members were faster with joining again than the commit, they are
 // taken out again. It first waits at most settle for a rebalance to end.
-func (r *liveReset) move(rows []client.PartitionOffset, timeout, settle time.Duration) (removed []groupMember, err error) {
-	out := map[string]groupMember{}
+func (r *liveReset) move(rows []client.PartitionOffset, timeout, settle time.Duration) (removed []client.GroupMember, err error) {
+	out := map[string]client.GroupMember{}
 	for begin, tried := time.Now(), false; !tried || time.Since(begin) < timeout; {
 		g, err := r.group()
 		if err != nil {
 			return nil, err
 		}
 		// A cooperative member that is removed in the middle of a rebalance may rejoin without fetching the offsets.
-		if g.rebalancing() && time.Since(begin) < settle {
+		if g.Rebalancing() && time.Since(begin) < settle {
 			time.Sleep(resetRetryAfter)
 			continue
 		}
@@ -121,14 +118,14 @@ func (r *liveReset) move(rows []client.PartitionOffset, timeout, settle time.Dur
 		if err := r.fence(g, out); err != nil {
 			return nil, err
 		}
-		switch err = r.commit(r.id, rows); {
+		switch err = r.CommitGroupOffsets(r.id, rows); {
 		case err == nil:
-			if g.rebalancing() && settle > 0 {
+			if g.Rebalancing() && settle > 0 {
 				fmt.Fprintln(r.env.Stderr, "Warning: the group was still rebalancing. "+
 					"Restart consumers with a cooperative assignor, which may have kept their positions.")
 			}
 			return slices.Collect(maps.Values(out)), nil
-		case !isKafkaError(err, kerr.UnknownMemberID, kerr.NonEmptyGroup, kerr.RebalanceInProgress,
+		case !client.Is(err, kerr.UnknownMemberID, kerr.NonEmptyGroup, kerr.RebalanceInProgress,
 			kerr.StaleMemberEpoch, kerr.IllegalGeneration):
 			return nil, err
 		}
@@ -140,32 +137,26 @@ func (r *liveReset) move(rows []client.PartitionOffset, timeout, settle time.Dur
 // resetRetryAfter is how long a group that rebalances is left alone.
 const resetRetryAfter = 20 * time.Millisecond
 
-// isKafkaError is whether an error is one of those.
-func isKafkaError(err error, codes ...*kerr.Error) bool {
-	e := javacompat.AsException(err)
-	return slices.ContainsFunc(codes, func(k *kerr.Error) bool { return e.Class == javacompat.ErrorClass(k) })
-}
-
 // fence takes members out, and notes them. Those that went by themselves meanwhile are gone all the same.
-func (r *liveReset) fence(g *consumerGroup, out map[string]groupMember) error {
+func (r *liveReset) fence(g *client.ConsumerGroup, out map[string]client.GroupMember) error {
 	leave := kmsg.NewPtrLeaveGroupRequest()
 	leave.Group = r.id
-	for _, m := range g.members {
-		out[m.id] = m
-		if !m.isClassic() {
+	for _, m := range g.Members {
+		out[m.ID] = m
+		if !m.IsClassic() {
 			beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-			beat.Group, beat.MemberID, beat.InstanceID, beat.MemberEpoch, beat.RebalanceTimeoutMillis = r.id, m.id, m.instance, -1, -1
+			beat.Group, beat.MemberID, beat.InstanceID, beat.MemberEpoch, beat.RebalanceTimeoutMillis = r.id, m.ID, m.Instance, -1, -1
 			resp, err := client.Call[*kmsg.ConsumerGroupHeartbeatResponse](r.Admin, "removeMembersFromConsumerGroup", beat)
 			if err == nil {
-				err = javacompat.BrokerErrorOrNil(resp.ErrorCode, resp.ErrorMessage)
+				err = client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
 			}
-			if err != nil && !isKafkaError(err, kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.GroupIDNotFound) {
+			if err != nil && !client.Is(err, kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.GroupIDNotFound) {
 				return err
 			}
 			continue
 		}
 		l := kmsg.NewLeaveGroupRequestMember()
-		l.MemberID, l.InstanceID, l.Reason = m.id, m.instance, kmsg.StringPtr("the group's offsets are reset")
+		l.MemberID, l.InstanceID, l.Reason = m.ID, m.Instance, kmsg.StringPtr("the group's offsets are reset")
 		leave.Members = append(leave.Members, l)
 	}
 	if len(leave.Members) == 0 {
@@ -175,28 +166,14 @@ func (r *liveReset) fence(g *consumerGroup, out map[string]groupMember) error {
 	if err != nil {
 		return err
 	}
-	if err := javacompat.BrokerErrorOrNil(resp.ErrorCode, nil); err != nil {
+	if err := client.BrokerError(resp.ErrorCode, nil); err != nil {
 		return err
 	}
 	for _, m := range resp.Members {
-		err := javacompat.BrokerErrorOrNil(m.ErrorCode, nil)
-		if err != nil && !isKafkaError(err, kerr.UnknownMemberID, kerr.FencedInstanceID) {
+		err := client.BrokerError(m.ErrorCode, nil)
+		if err != nil && !client.Is(err, kerr.UnknownMemberID, kerr.FencedInstanceID) {
 			return fmt.Errorf("member %s: %w", m.MemberID, err)
 		}
 	}
 	return nil
-}
-
-// rebalancing reports whether a classic group is in a rebalance. Between the two steps of a cooperative one it is
-// Stable, but the revoked partitions have no member.
-func (g *consumerGroup) rebalancing() bool {
-	assigned, owned := map[client.TopicPartition]bool{}, []client.TopicPartition(nil)
-	for _, m := range g.members {
-		owned = append(owned, m.owned...)
-		for _, p := range m.assigned {
-			assigned[p] = true
-		}
-	}
-	betweenSteps := slices.ContainsFunc(owned, func(p client.TopicPartition) bool { return !assigned[p] })
-	return g.state == "PreparingRebalance" || g.state == "CompletingRebalance" || betweenSteps
 }

@@ -9,8 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const groupDescribeAbout = `Example:
@@ -59,14 +60,14 @@ func (m memberSummary) instanceID() string {
 
 func groupDescribe(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire group describe", groupDescribeAbout)
-	conn := client.ConnectionFlags(c.Flags)
+	conn := connect.Flags(c.Flags)
 	asJSON := c.JSONFlag()
 	words, ok, code := c.ParseWords(args, 1, 1, "a group")
 	if !ok {
 		return code
 	}
 	return conn.Run(c, func(a *client.Admin) error {
-		s, err := summarize(groupsCommand{Admin: a, env: env}, words[0])
+		s, err := summarize(a, words[0])
 		if err != nil {
 			return client.Needs(err, "Describe on group "+words[0]+" and on its topics")
 		}
@@ -88,31 +89,31 @@ func findGroup(a *client.Admin, id string) (listedGroup, error) {
 		return all[i], nil
 	}
 	// The list leaves out what the user may not see.
-	if _, err := groupOf(a, id); err != nil && !isKafkaError(err, kerr.GroupIDNotFound) {
+	if _, err := a.DescribeConsumerGroup(id); err != nil && !client.Is(err, kerr.GroupIDNotFound) {
 		return listedGroup{}, err
 	}
 	names, _ := Names(a) // only for a better message
 	return listedGroup{}, noSuchGroup(names, id)
 }
 
-func summarize(c groupsCommand, id string) (*groupSummary, error) {
-	listed, err := findGroup(c.Admin, id)
+func summarize(a *client.Admin, id string) (*groupSummary, error) {
+	listed, err := findGroup(a, id)
 	if err != nil {
 		return nil, err
 	}
 	s := &groupSummary{listedGroup: listed, Partitions: []partitionSummary{}, Members: []memberSummary{}}
-	members, err := membersOf(c, s.listedGroup)
+	members, err := membersOf(a, s.listedGroup)
 	if err != nil {
 		return nil, err
 	}
-	places, err := placesOf(c, s.listedGroup)
+	places, err := placesOf(a, s.listedGroup)
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range members {
-		slices.SortFunc(m.assigned, client.ComparePartitions)
-		one := memberSummary{m.id, m.instance, m.clientID, m.host, map[string][]int32{}, assignmentText(m.assigned)}
-		for _, p := range m.assigned {
+		slices.SortFunc(m.Assigned, client.ComparePartitions)
+		one := memberSummary{m.ID, m.Instance, m.ClientID, m.Host, map[string][]int32{}, client.AssignmentText(m.Assigned)}
+		for _, p := range m.Assigned {
 			one.Assigned[p.Topic] = append(one.Assigned[p.Topic], p.Partition)
 			if _, committed := places[p]; !committed {
 				places[p] = partitionSummary{}
@@ -122,8 +123,8 @@ func summarize(c groupsCommand, id string) (*groupSummary, error) {
 	}
 	slices.SortFunc(s.Members, func(a, b memberSummary) int { return cmp.Compare(a.ID, b.ID) })
 	partitions := client.SortedPartitions(places)
-	ends, err := c.ListOffsets(partitions, client.OffsetSpecs["latest"], false)
-	if err != nil {
+	ends, err := a.ListOffsets(partitions, client.OffsetSpecs["latest"])
+	if err != nil && !client.IsPartial(err) { // a partition without an end offset is shown as such
 		return nil, err
 	}
 	for _, p := range partitions {
@@ -142,51 +143,53 @@ func summarize(c groupsCommand, id string) (*groupSummary, error) {
 	return s, nil
 }
 
-func membersOf(c groupsCommand, listed listedGroup) (members []groupMember, err error) {
+func membersOf(a *client.Admin, listed listedGroup) (members []client.GroupMember, err error) {
 	switch listed.Type {
 	case "share":
-		g, err := (&shareGroupsCommand{c}).describeShare(listed.Name)
+		g, err := a.DescribeShareGroup(listed.Name)
 		if err != nil {
 			return nil, err
 		}
 		for _, m := range g.Members {
-			one := groupMember{id: m.MemberID, host: m.ClientHost, clientID: m.ClientID}
+			one := client.GroupMember{ID: m.MemberID, Host: m.ClientHost, ClientID: m.ClientID}
 			for _, t := range m.Assignment.TopicPartitions {
 				for _, p := range t.Partitions {
-					one.assigned = append(one.assigned, client.TopicPartition{Topic: t.Topic, Partition: p})
+					one.Assigned = append(one.Assigned, client.TopicPartition{Topic: t.Topic, Partition: p})
 				}
 			}
 			members = append(members, one)
 		}
 	case "streams":
-		g, err := (&streamsGroupsCommand{c}).describeStreams(listed.Name)
+		g, err := a.DescribeStreamsGroup(listed.Name, false)
 		if err != nil {
 			return nil, err
 		}
 		for i, m := range g.Members {
 			alone := *g
 			alone.Members = g.Members[i : i+1]
-			assigned, err := alone.assigned()
+			assigned, err := alone.Assigned()
 			if err == nil {
-				assigned, err = (&streamsGroupsCommand{c}).existing(assigned)
+				assigned, err = a.ExistingPartitions(assigned)
 			}
 			if err != nil {
 				return nil, err
 			}
-			members = append(members, groupMember{id: m.MemberID, instance: m.InstanceID, host: m.ClientHost, clientID: m.ClientID, assigned: assigned})
+			members = append(members, client.GroupMember{
+				ID: m.MemberID, Instance: m.InstanceID, Host: m.ClientHost, ClientID: m.ClientID, Assigned: assigned,
+			})
 		}
 	default:
-		g, err := groupOf(c.Admin, listed.Name)
+		g, err := a.DescribeConsumerGroup(listed.Name)
 		if err != nil {
 			return nil, err
 		}
-		members = g.members
+		members = g.Members
 	}
 	return members, nil
 }
 
 // placesOf returns where a group is in each partition. Only the coordinator of a share group knows the lag.
-func placesOf(c groupsCommand, g listedGroup) (map[client.TopicPartition]partitionSummary, error) {
+func placesOf(a *client.Admin, g listedGroup) (map[client.TopicPartition]partitionSummary, error) {
 	places := map[client.TopicPartition]partitionSummary{}
 	known := func(n int64) *int64 {
 		if n < 0 {
@@ -195,15 +198,15 @@ func placesOf(c groupsCommand, g listedGroup) (map[client.TopicPartition]partiti
 		return &n
 	}
 	if g.Type == "share" {
-		offsets, err := (&shareGroupsCommand{c}).shareOffsets(g.Name)
+		offsets, err := a.ShareOffsets(g.Name)
 		for _, o := range offsets {
-			places[o.TopicPartition] = partitionSummary{Committed: known(o.start), Lag: known(o.lag)}
+			places[o.TopicPartition] = partitionSummary{Committed: known(o.Start), Lag: known(o.Lag)}
 		}
 		return places, err
 	}
-	commits, err := committedBy(c.Admin, g.Name)
+	commits, err := a.CommittedOffsets(g.Name)
 	for _, o := range commits {
-		places[o.TopicPartition] = partitionSummary{Committed: known(o.offset)}
+		places[o.TopicPartition] = partitionSummary{Committed: known(o.Offset)}
 	}
 	return places, err
 }

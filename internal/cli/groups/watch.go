@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const groupLagAbout = `Example:
@@ -43,7 +43,7 @@ Exit code: 0 success, 1 failure, 2 usage error.
 // askGroups runs a command that shows what a node's admin listener says of one group, or of all.
 func askGroups(env command.Env, args []string, name, about, path string, show func(c *command.Parser, body []byte) (rows int, err error)) int {
 	own := command.NewParser(env, name, about)
-	target := client.AdminTargetFlags(own.Flags)
+	target := connect.AdminTargetFlags(own.Flags)
 	asJSON := own.Flags.Bool("json", false, "print the JSON response")
 	group := own.Flags.String("group", "", "the `GROUP` to show; same as the GROUP argument")
 	words, ok, code := own.Parse(args)
@@ -108,7 +108,7 @@ func groupsIn(body []byte) (names []string) {
 }
 
 // requireGroup fails if a group has neither offsets nor events. The admin listener has no list of groups.
-func requireGroup(target *client.AdminTarget, id string) error {
+func requireGroup(target *connect.AdminTarget, id string) error {
 	var names []string
 	for _, query := range []url.Values{{"group": {id}}, nil} { // the answers about all groups may be cut short
 		for _, path := range []string{"/groups/lag", "/groups/events"} {
@@ -177,10 +177,12 @@ func groupEvents(env command.Env, args []string) int {
 					line = append(line, word)
 				}
 			}
+			partition := client.TopicPartition{Topic: e.Topic, Partition: e.Partition}
 			if e.Kind == "delivery limit" {
-				line = append(line, fmt.Sprintf("%s at %s offset %d", command.Count(int64(e.Count), "record"), javacompat.PartitionName(e.Topic, e.Partition), e.Position))
+				line = append(line, fmt.Sprintf("%s at %s offset %d", command.Count(int64(e.Count), "record"), partition, e.Position))
 			} else if e.Topic != "" {
-				line = append(line, fmt.Sprintf("client %s at %s offset %d, %s", e.Client, javacompat.PartitionName(e.Topic, e.Partition), e.Position, command.Count(e.Skipped, "offset")+" skipped"))
+				skipped := command.Count(e.Skipped, "offset")
+				line = append(line, fmt.Sprintf("client %s at %s offset %d, %s skipped", e.Client, partition, e.Position, skipped))
 				if e.Count > 1 {
 					line = append(line, fmt.Sprintf("(%d times)", e.Count))
 				}

@@ -1,5 +1,5 @@
 // Package kubernetes implements quire kubernetes, the entry points of the Helm chart's pods and Jobs. They decide when to
-// act, and leave the work to Quire's other commands. See docs/decisions/0049. It keeps the invariants of package command.
+// act, and call functions of Quire's other commands. See docs/decisions/0049. It keeps the invariants of package command.
 //
 //	I1  only the first controller starts a cluster, and only after every other pod has said that its volume is empty
 //	I2  nothing is written to a volume before the settings and the Secrets are known to be valid

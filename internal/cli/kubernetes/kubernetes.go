@@ -1,19 +1,17 @@
 package kubernetes
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/cli/operate"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // Where the chart mounts its volumes.
@@ -35,15 +33,14 @@ type pod struct {
 	spec
 	env    command.Env
 	log    *slog.Logger
-	quire  command.Func // runs the command that its first argument names
 	root   string
 	getenv func(string) string
 }
 
-// Command returns `quire kubernetes`. quire runs any of Quire's commands.
-func Command(quire command.Func) command.Func {
-	sub := func(name, summary string, timeout time.Duration, work func(*pod, context.Context) error) command.Subcommand {
-		return command.Subcommand{Name: name, Summary: summary, Run: func(env command.Env, args []string) int {
+// Subcommands are those of `quire kubernetes`.
+func Subcommands() []command.Command {
+	sub := func(name, summary string, timeout time.Duration, work func(*pod, context.Context) error) command.Command {
+		return command.Command{Name: name, Summary: summary, Run: func(env command.Env, args []string) int {
 			c := command.NewParser(env, "quire kubernetes "+name, fmt.Sprintf(
 				"Example:\n  quire kubernetes %s\n\nUsage: quire kubernetes %[1]s\n\nThe Helm chart runs this to %s.\n", name, summary))
 			root := c.Flags.String("root", "/", "`DIRECTORY` that holds the pod's volumes")
@@ -60,27 +57,20 @@ func Command(quire command.Func) command.Func {
 				ctx, cancel = context.WithTimeout(ctx, *limit)
 				defer cancel()
 			}
-			p := &pod{env: env, log: slog.New(slog.NewTextHandler(env.Stderr, nil)), quire: quire, root: *root, getenv: os.Getenv}
+			p := &pod{env: env, log: slog.New(slog.NewTextHandler(env.Stderr, nil)), root: *root, getenv: os.Getenv}
 			err := p.load()
 			if err == nil {
 				err = work(p, ctx)
 			}
-			if exit, ok := errors.AsType[*command.ExitError](err); ok {
-				return exit.Code
-			} else if err != nil {
-				return c.Fail(err)
-			}
-			return command.ExitOK
+			return c.Exit(err)
 		}}
 	}
-	return func(env command.Env, args []string) int {
-		return command.Dispatch(env, "quire kubernetes", []command.Subcommand{
-			sub("start", "run a pod's node, which joins its cluster if its volume is empty", 0, (*pod).start),
-			sub("pre-stop", "wait until a pod's node can stop safely", 4*time.Minute, (*pod).preStop),
-			sub("before-upgrade", "check new values, and decommission the pods that they remove", 4*time.Minute, (*pod).beforeUpgrade),
-			sub("after-upgrade", "set the users' passwords, and give new brokers partitions", 4*time.Minute, (*pod).afterUpgrade),
-			sub("prepare", "write the properties of a pod's node and of its commands", 0, (*pod).prepare),
-		}, args)
+	return []command.Command{
+		sub("start", "run a pod's node, which joins its cluster if its volume is empty", 0, (*pod).start),
+		sub("pre-stop", "wait until a pod's node can stop safely", 4*time.Minute, (*pod).preStop),
+		sub("before-upgrade", "check new values, and decommission the pods that they remove", 4*time.Minute, (*pod).beforeUpgrade),
+		sub("after-upgrade", "set the users' passwords, and give new brokers partitions", 4*time.Minute, (*pod).afterUpgrade),
+		sub("prepare", "write the properties of a pod's node and of its commands", 0, (*pod).prepare),
 	}
 }
 
@@ -97,14 +87,12 @@ func (p *pod) load() error {
 	return nil
 }
 
-// run runs one of Quire's commands of two words against the cluster. The error has the command's own message.
-func (p *pod) run(stdin string, stdout io.Writer, args ...string) error {
-	var stderr bytes.Buffer
-	env := command.Env{Stdin: strings.NewReader(stdin), Stdout: stdout, Stderr: &stderr}
-	if p.quire(env, slices.Insert(args, 2, "--command-config", p.path(profileFile))) != command.ExitOK {
-		return errors.New(strings.TrimSpace(stderr.String()))
-	}
-	return nil
+// connection reaches the cluster with the pod's own client properties.
+func (p *pod) connection() *connect.Connection { return connect.FromFile(p.path(profileFile)) }
+
+// operator changes the cluster, and writes its plans to stdout.
+func (p *pod) operator(stdout io.Writer) operate.Unattended {
+	return operate.Unattended{Connection: p.connection(), Stdout: stdout}
 }
 
 // await repeats a step until it succeeds. If ctx ends first, it returns the step's last error.

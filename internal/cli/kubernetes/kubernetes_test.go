@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/testing/must"
 )

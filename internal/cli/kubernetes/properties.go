@@ -11,9 +11,8 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -178,6 +177,6 @@ func (p *pod) write(name string, text []byte) error {
 // logFailure reports an error that does not end the command.
 func (p *pod) logFailure(what string, err error) {
 	if err != nil {
-		p.log.Warn(what, "error", command.PlainText(err))
+		p.log.Warn(what, "error", err.Error())
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // answerPatience is how long a cluster may be silent before it counts as down. A failover takes less.

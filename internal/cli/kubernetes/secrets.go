@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/textfile"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/security/auth/namerules"
 )
 

@@ -8,7 +8,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/serve"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // reloadEvery is how often a renewed certificate is looked for.
@@ -44,12 +45,13 @@ func (p *pod) start(context.Context) error {
 	// Neither is waited for: the process ends with the node.
 	go p.settle(ctx, m, probes)
 	go p.followCertificate(ctx)
-	env, args := p.env, []string{"serve", p.path(serverFile)}
+	env := p.env
 	env.Interrupted = func() <-chan os.Signal { return signals }
+	var overrides []string
 	if lost != "" {
-		args = append(args, "--override", "log.dirs.lost="+lost)
+		overrides = append(overrides, "log.dirs.lost="+lost)
 	}
-	return &command.ExitError{Code: p.quire(env, args)}
+	return &command.ExitError{Code: serve.Node(env, p.path(serverFile), overrides)}
 }
 
 // settle gets the node its vote, and lets the pod become ready. It asks for the vote only until it has it, so that a
@@ -61,7 +63,7 @@ func (p *pod) settle(ctx context.Context, m member, probes *probes) {
 			return fmt.Errorf("the node is starting: %w", err)
 		}
 		if !voted {
-			if err := p.run("", io.Discard, "cluster", "add-voter", m.String(), "--yes"); err != nil {
+			if err := p.operator(io.Discard).AddVoter(int32(m)); err != nil {
 				return err
 			}
 			voted = true

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const stoppingFile = runDir + "/node/stopping"

@@ -2,16 +2,16 @@ package kubernetes
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/users"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // nextVariable has the spec of the coming release. The mounted one is still that of the running release.
@@ -71,25 +71,25 @@ func (p *pod) beforeUpgrade(ctx context.Context) (err error) {
 
 // resize takes the pods that next removes out of the cluster, and readmits those of an earlier scale-down that it has.
 func (p *pod) resize(ctx context.Context, r *admin.ClusterReport, next spec) error {
-	var leaving, returning []string
+	var leaving, returning []int32
 	for id := range max(p.Brokers, next.Brokers) {
 		_, registered := broker(r, member(id))
 		if id >= next.Brokers && registered {
-			leaving = append(leaving, member(id).String())
+			leaving = append(leaving, id)
 		} else if id < next.Brokers && (r.Decommissioned[id] != "" || slices.Contains(r.Operations.Decommission, id)) {
-			returning = append(returning, member(id).String())
+			returning = append(returning, id)
 		}
 	}
 	if returning != nil {
-		if err := p.run("", p.env.Stdout, "cluster", "decommission", strings.Join(returning, ","), "--cancel", "--detach"); err != nil {
+		if err := p.operator(p.env.Stdout).CancelDecommission(returning); err != nil {
 			return err
 		}
 	}
 	if leaving != nil {
-		if err := p.run("", p.env.Stdout, "cluster", "decommission", strings.Join(leaving, ","), "--yes", "--detach"); err != nil {
+		if err := p.operator(p.env.Stdout).Decommission(leaving); err != nil {
 			return err
 		}
-		err := p.await(ctx, "the brokers "+strings.Join(leaving, ", ")+" are decommissioned", func() (err error) {
+		err := p.await(ctx, "the brokers "+units.JoinIDs(leaving, ", ")+" are decommissioned", func() (err error) {
 			if r, err = p.report(); err != nil {
 				return err
 			}
@@ -111,7 +111,7 @@ func (p *pod) resize(ctx context.Context, r *admin.ClusterReport, next spec) err
 func (p *pod) removeVoters(r *admin.ClusterReport, next spec) error {
 	for _, v := range r.Quorum.Voters {
 		if m := member(v.ID); m == next.controller(m.ordinal()) && !next.votes(m) {
-			if err := p.run("", p.env.Stdout, "cluster", "remove-voter", m.String(), "--yes"); err != nil {
+			if err := p.operator(p.env.Stdout).RemoveVoter(v.ID); err != nil {
 				return err
 			}
 		}
@@ -151,7 +151,7 @@ func (p *pod) afterUpgrade(ctx context.Context) error {
 		if err := p.removeVoters(r, p.spec); err != nil || !p.Rebalance || !hasNewBroker(r) {
 			return err
 		}
-		return p.run("", p.env.Stdout, "cluster", "rebalance", "--yes", "--detach")
+		return p.operator(p.env.Stdout).Rebalance()
 	})
 }
 
@@ -170,12 +170,13 @@ func (s spec) checkStranded(r *admin.ClusterReport) error {
 	return nil
 }
 
-func (p *pod) setPassword(name, password string) error {
-	changeErr := p.run(password, io.Discard, "user", "password", "--password-stdin", "--", name)
-	if changeErr != nil {
-		if err := p.run(password, io.Discard, "user", "create", "--password-stdin", "--", name); err != nil {
-			return errors.Join(changeErr, err)
-		}
+func (p *pod) setPassword(name, text string) error {
+	password, err := command.ReadPassword(command.Env{Stdin: strings.NewReader(text)}, true)
+	if err == nil {
+		err = p.connection().With(func(a *client.Admin) error { return users.SetPassword(a, name, password) })
+	}
+	if err != nil {
+		return fmt.Errorf("setting the password of user %s: %w", name, err)
 	}
 	fmt.Fprintf(p.env.Stdout, "Set the password of user %s.\n", name)
 	return nil

@@ -12,8 +12,9 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kafkatools/storage"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
@@ -121,7 +122,7 @@ func (s spec) allEmpty(self member, answers map[member]string) error {
 func (p *pod) found() error {
 	id := kmeta.RandomUUID().String()
 	p.log.Info("every pod's volume is empty: starting a new cluster", "cluster", id)
-	if code := p.quire(p.env, []string{"kafka-storage", "format", "--standalone", "--cluster-id=" + id, "--config", p.path(serverFile)}); code != command.ExitOK {
+	if code := storage.FormatStandalone(p.env, p.path(serverFile), id); code != command.ExitOK {
 		return &command.ExitError{Code: code}
 	}
 	return nil

@@ -7,13 +7,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // Subcommands are those of `quire cluster` that this package has.
-func Subcommands() []command.Subcommand {
-	return []command.Subcommand{
+func Subcommands() []command.Command {
+	return []command.Command{
 		{Name: "status", Summary: "show brokers, quorum, load, moves, findings, and how many failures the cluster survives", Run: Status},
 		{Name: "rebalance", Summary: "even out replicas, leaders and disk use", Run: Rebalance},
 		{Name: "decommission", Summary: "empty a broker and remove it from the cluster", Run: Decommission},
@@ -28,7 +29,7 @@ func Subcommands() []command.Subcommand {
 // A clusterCommand is what the commands that change a cluster share.
 type clusterCommand struct {
 	*command.Parser
-	connection  *client.Connection
+	connection  *connect.Connection
 	dryRun, yes *bool
 	admin       *client.Admin
 }
@@ -36,7 +37,7 @@ type clusterCommand struct {
 func newClusterCommand(env command.Env, name, about string) *clusterCommand {
 	p := command.NewParser(env, name, about)
 	return &clusterCommand{
-		Parser: p, connection: client.ConnectionFlags(p.Flags),
+		Parser: p, connection: connect.Flags(p.Flags),
 		dryRun: p.Flags.Bool("dry-run", false, "show the plan, and change nothing"), yes: p.Flags.BoolP("yes", "y", false, "do not ask"),
 	}
 }
@@ -63,8 +64,10 @@ func (c *clusterCommand) ids(args []string) (ids []int32, ok bool, code int) {
 }
 
 // run leaves signals their default action: each change is one record, so the command may end at any time.
-func (c *clusterCommand) run(work func(context.Context) error) int {
-	return c.connection.Run(c.Parser, func(a *client.Admin) error {
+func (c *clusterCommand) run(work func(context.Context) error) int { return c.Exit(c.withAdmin(work)) }
+
+func (c *clusterCommand) withAdmin(work func(context.Context) error) error {
+	return c.connection.With(func(a *client.Admin) error {
 		c.admin = a
 		a.AvoidSilentBrokers()
 		return work(context.Background())

@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/acls"
 	"github.com/quire-log/quire/internal/cli/explain"
-	"github.com/quire-log/quire/internal/cli/topics"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/kafkatools/acls"
+	"github.com/quire-log/quire/internal/kafkatools/topics"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/must"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const maintenanceAbout = `Example:

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
 )
 

@@ -7,10 +7,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/acls"
-	"github.com/quire-log/quire/internal/cli/configs"
 	"github.com/quire-log/quire/internal/cli/console"
 	"github.com/quire-log/quire/internal/cli/topics"
+	"github.com/quire-log/quire/internal/kafkatools/acls"
+	"github.com/quire-log/quire/internal/kafkatools/configs"
+	kafkatopics "github.com/quire-log/quire/internal/kafkatools/topics"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/must"
@@ -96,7 +97,7 @@ func TestMaintenanceTakesTurns(t *testing.T) {
 
 func TestDecommissionAttachesAndIsCancelled(t *testing.T) {
 	c := growFromOne(t, 3, map[string]string{"replica.fetch.max.bytes": "60000"})
-	c.expect(topics.Run, "--create --topic orders --replica-assignment 3", 0, "Created")
+	c.expect(kafkatopics.Run, "--create --topic orders --replica-assignment 3", 0, "Created")
 	c.produce("orders", 0, 3<<20)
 	c.expect(Decommission, "3 --yes --detach --throttle 1KiB", 0, "Move 1 partition", "goes on in the cluster")
 	must.Eventually(t, "the move runs", func() bool { return c.nodes[2].Image().Topic("orders").Partitions[0].Reassigning() })
@@ -123,7 +124,7 @@ func TestDecommissionAttachesAndIsCancelled(t *testing.T) {
 func TestRebalanceFillsLogDirectories(t *testing.T) {
 	c := growFromOne(t, 1, nil)
 	must.Succeed(t, c.try(2, "log.dirs", "a,b"))
-	c.expect(topics.Run, "--create --topic orders --replica-assignment 2:1,1:2,2:1,1:2", 0, "Created")
+	c.expect(kafkatopics.Run, "--create --topic orders --replica-assignment 2:1,1:2,2:1,1:2", 0, "Created")
 	dirs := c.nodes[2].Replicas()
 	first := func(n int32) bool { return dirs.Partition("orders", n).Log().Dir()[0] == 'a' }
 	var large []int32

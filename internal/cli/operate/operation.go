@@ -2,16 +2,18 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/metadata"
 )
 
 // logEvery is how often progress is printed where no bar can be drawn.
@@ -45,8 +47,10 @@ Exit code: 0 done, 1 refused, cancelled or still blocked, 2 usage error.
 	return c
 }
 
-func (c *balancerCommand) connect(work func() error) int {
-	return c.run(func(context.Context) (err error) {
+func (c *balancerCommand) connect(work func() error) int { return c.Exit(c.withSession(work)) }
+
+func (c *balancerCommand) withSession(work func() error) error {
+	return c.withAdmin(func(context.Context) (err error) {
 		if c.session, err = newSession(c.clusterCommand.admin, c.connection); err != nil {
 			return err
 		}
@@ -63,39 +67,53 @@ func (c *balancerCommand) perform(op manage.Operation) int {
 			return c.UsageError("--throttle: %v", err)
 		}
 	}
-	return c.connect(func() error {
-		r, err := c.report(op.Query, startPatience)
-		switch {
-		case err != nil && op.Topic != "" && strings.Contains(err.Error(), "no topic"):
-			names, _ := c.session.admin.TopicNames() // only for a better message
-			return fmt.Errorf("%w%s", err, command.DidYouMean(names, op.Topic))
-		case err != nil:
-			return err
-		case *c.cancel:
-			return c.cancelOperation(op, r)
-		case op.Running(r):
-			c.say("%s is under way.", sentence(op.Name))
-			if c.showPlan(op, r); *c.dryRun {
-				return nil
-			}
-			if throttle != nil {
-				err = c.change(throttle...)
-			}
-		case !op.Needed(r):
-			c.say("%s", op.Idle)
+	return c.connect(func() error { return c.execute(op, throttle) })
+}
+
+// withTopicHint adds a similar name to the refusal of an operation on a topic that the cluster does not list.
+func (c *balancerCommand) withTopicHint(err error, topic string) error {
+	_, refused := errors.AsType[refusedError](err)
+	if !refused || topic == "" || topic == metadata.AllTopics {
+		return err
+	}
+	names, _ := c.session.admin.TopicNames() // only for a better message
+	if slices.Contains(names, topic) {
+		return err
+	}
+	return fmt.Errorf("%w%s", err, command.DidYouMean(names, topic))
+}
+
+// execute starts, follows or cancels an operation, as the flags say.
+func (c *balancerCommand) execute(op manage.Operation, throttle []manage.StateChange) error {
+	r, err := c.report(op.Query, startPatience)
+	switch {
+	case err != nil:
+		return c.withTopicHint(err, op.Topic)
+	case *c.cancel:
+		return c.cancelOperation(op, r)
+	case op.Running(r):
+		c.say("%s is under way.", sentence(op.Name))
+		c.showPlan(op, r)
+		if *c.dryRun {
 			return nil
-		default:
-			err = c.start(op, r, throttle)
 		}
-		if err != nil || *c.dryRun {
-			return err
+		if throttle != nil {
+			err = c.change(throttle...)
 		}
-		if *c.detach {
-			c.say("%s goes on in the cluster. quire cluster status shows its progress.", sentence(op.Name))
-			return nil
-		}
-		return c.follow(op)
-	})
+	case !op.Needed(r):
+		c.say("%s", op.Idle)
+		return nil
+	default:
+		err = c.start(op, r, throttle)
+	}
+	if err != nil || *c.dryRun {
+		return err
+	}
+	if *c.detach {
+		c.say("%s goes on in the cluster. quire cluster status shows its progress.", sentence(op.Name))
+		return nil
+	}
+	return c.follow(op)
 }
 
 func (c *balancerCommand) start(op manage.Operation, r *admin.ClusterReport, throttle []manage.StateChange) error {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // powerCutTopicsShown bounds the topics that the line about a power cut names.

@@ -3,8 +3,8 @@ package operate
 import (
 	"testing"
 
-	"github.com/quire-log/quire/internal/cli/configs"
-	"github.com/quire-log/quire/internal/cli/topics"
+	"github.com/quire-log/quire/internal/kafkatools/configs"
+	"github.com/quire-log/quire/internal/kafkatools/topics"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/cluster/recovery"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/node"
 )
 

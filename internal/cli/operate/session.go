@@ -18,8 +18,9 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const (
@@ -38,7 +39,7 @@ type session struct {
 	servers []string // the one to ask first is in front
 }
 
-func newSession(a *client.Admin, connection *client.Connection) (*session, error) {
+func newSession(a *client.Admin, connection *connect.Connection) (*session, error) {
 	props, err := connection.Properties()
 	if err != nil {
 		return nil, err
@@ -116,7 +117,7 @@ func (s *session) change(changes ...manage.StateChange) error {
 			}
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the cluster has not confirmed the request; quire cluster status shows whether it arrived: %w", client.Plain(err))
+			return fmt.Errorf("the cluster has not confirmed the request; quire cluster status shows whether it arrived: %w", err)
 		}
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -43,7 +43,7 @@ type status struct {
 // Status is `quire cluster status`.
 func Status(env command.Env, args []string) int {
 	p := command.NewParser(env, "quire cluster status", statusAbout)
-	c := &clusterCommand{Parser: p, connection: client.ConnectionFlags(p.Flags)}
+	c := &clusterCommand{Parser: p, connection: connect.Flags(p.Flags)}
 	asJSON := p.Flags.Bool("json", false, "print JSON")
 	wait := p.Flags.Bool("wait", false, "wait until the cluster answers, with every node up and every replica in sync")
 	brokers := p.Flags.Int("brokers", 0, "with --wait: wait for `N` brokers that are up and in sync, whether or not others are down")

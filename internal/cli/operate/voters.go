@@ -16,9 +16,8 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -41,6 +40,9 @@ Takes a node's vote away, whether it runs or not. It shows its plan, and asks. T
 A node with controller.quorum.auto.join.enable=true becomes a voter again, so stop it first.
 Exit code: 0 once the change is committed, 1 refused or failed, 2 usage error.
 `
+
+// joinTimeout is how long a new voter may take to join and catch up, unless --timeout is given.
+const joinTimeout = 30 * time.Second
 
 // registrationGrace is how long after it has caught up a node may take to register as a controller.
 const registrationGrace = 3 * time.Second
@@ -151,7 +153,7 @@ func (c *clusterCommand) remove(ctx context.Context, id int32, force bool) error
 // AddVoter is `quire cluster add-voter`.
 func AddVoter(env command.Env, args []string) int {
 	c := newClusterCommand(env, "quire cluster add-voter", addVoterAbout)
-	timeout := c.Flags.Duration("timeout", 30*time.Second, "how long to wait for the nodes to join and catch up")
+	timeout := c.Flags.Duration("timeout", joinTimeout, "how long to wait for the nodes to join and catch up")
 	ids, ok, code := c.ids(args)
 	if !ok {
 		return code
@@ -317,8 +319,8 @@ func makeDynamic(a *client.Admin) error {
 	}
 	for _, r := range resp.Results {
 		if r.ErrorCode != 0 {
-			return javacompat.BrokerError(r.ErrorCode, r.ErrorMessage)
+			return client.BrokerError(r.ErrorCode, r.ErrorMessage)
 		}
 	}
-	return javacompat.BrokerErrorOrNil(resp.ErrorCode, resp.ErrorMessage)
+	return client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
 }

@@ -12,10 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/cluster/balancer"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -74,7 +73,7 @@ func readQuorum(ctx context.Context, a *client.Admin) (quorumState, error) {
 		if !undecided || time.Since(began) > a.APITimeout {
 			q := newQuorumState(described, since)
 			q.dynamic, err = isDynamic(a, q)
-			return q, client.Plain(err)
+			return q, err
 		}
 		if !pause(ctx) {
 			return quorumState{}, ctx.Err()
@@ -104,7 +103,7 @@ func isDynamic(a *client.Admin, q quorumState) (bool, error) {
 		return !slices.ContainsFunc(q.voters, func(v quorumMember) bool { return v.directory == [16]byte{} }), nil
 	}
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "quire-tools", command.KafkaVersion
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "quire-tools", client.KafkaVersion
 	resp, err := client.Call[*kmsg.ApiVersionsResponse](a, "describeFeatures", req)
 	if err != nil {
 		return false, err
@@ -208,8 +207,8 @@ func removeVoter(ctx context.Context, a *client.Admin, id int32, force bool) err
 // refusal is retried, and the caller's own check decides.
 func requestRemoval(a *client.Admin, v quorumMember) error {
 	err := a.RemoveVoter(v.id, v.directory)
-	if hasCode(err, kerr.InvalidRequest) {
-		return javacompat.BrokerError(kerr.RequestTimedOut.Code, new(client.Plain(err).Error()))
+	if errors.Is(err, kerr.InvalidRequest) {
+		return client.NewError(kerr.RequestTimedOut, "%v", err)
 	}
 	return err
 }
@@ -229,7 +228,7 @@ func changeVoters(ctx context.Context, a *client.Admin, step func(quorumState) (
 		case err != nil && !passes(err):
 			return quorumError(ctx, err)
 		case err != nil:
-			cause = client.Plain(err)
+			cause = err
 		}
 		if !done {
 			seen = nil
@@ -249,26 +248,26 @@ func changeVoters(ctx context.Context, a *client.Admin, step func(quorumState) (
 
 // passes reports whether a request of the quorum may succeed, or prove unnecessary, when the quorum is read again.
 func passes(err error) bool {
-	e, ok := err.(*javacompat.Exception)
-	return ok && (hasCode(err, kerr.NotLeaderForPartition, kerr.NotController, kerr.RequestTimedOut, kerr.DuplicateVoter, kerr.VoterNotFound, kerr.NetworkException) ||
-		!strings.HasPrefix(e.Class, javacompat.KafkaErrors)) // a broken connection
-}
-
-func hasCode(err error, codes ...*kerr.Error) bool {
-	e, ok := err.(*javacompat.Exception)
-	return ok && slices.ContainsFunc(codes, func(c *kerr.Error) bool { return javacompat.BrokerError(c.Code, nil).Class == e.Class })
+	if client.Is(err, kerr.NotLeaderForPartition, kerr.NotController, kerr.RequestTimedOut, kerr.DuplicateVoter, kerr.VoterNotFound,
+		kerr.NetworkException) {
+		return true
+	}
+	_, ofRequest := errors.AsType[*client.Error](err)
+	_, ofBroker := errors.AsType[*kerr.Error](err)
+	connectionBroke := ofRequest && !ofBroker && !errors.Is(err, client.ErrTLS)
+	return connectionBroke
 }
 
 func quorumError(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case hasCode(err, kerr.ClusterAuthorizationFailed):
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return errors.New("not authorized: reading the quorum needs Describe on the cluster, and changing its voters needs Alter")
 	case passes(err):
-		return fmt.Errorf("the active controller does not answer; start a majority of the voters: %w", client.Plain(err))
+		return fmt.Errorf("the active controller does not answer; start a majority of the voters: %w", err)
 	}
-	return client.Plain(err)
+	return err
 }
 
 func pause(ctx context.Context) bool {

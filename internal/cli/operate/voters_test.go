@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/acls"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kafkatools/acls"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/testing/clitest"
 	"github.com/quire-log/quire/internal/testing/must"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // awaitSettled waits until the cluster answers and unsettled finds nothing. It connects anew each time, since nodes may still start.
@@ -45,7 +45,7 @@ func (c *clusterCommand) awaitSettled(brokers int, timeout time.Duration) error 
 }
 
 func (c *clusterCommand) reportOnce() (*admin.ClusterReport, error) {
-	a, err := c.connection.Admin(c.Env)
+	a, err := c.connection.Admin()
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (c *clusterCommand) reportOnce() (*admin.ClusterReport, error) {
 	a.AvoidSilentBrokers()
 	s, err := newSession(a, c.connection)
 	if err != nil {
-		return nil, client.Plain(err)
+		return nil, err
 	}
 	r, err := s.report(nil, 0)
 	if err != nil {
@@ -76,7 +76,7 @@ func checkDirectoryMoves(a *client.Admin, r *admin.ClusterReport) error {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
 		if err != nil {
-			return fmt.Errorf("broker %d does not list its log directories: %w", b.ID, client.Plain(err))
+			return fmt.Errorf("broker %d does not list its log directories: %w", b.ID, err)
 		}
 		for _, dir := range resp.Dirs {
 			for _, topic := range dir.Topics {

@@ -12,20 +12,20 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
-// Run is `quire profile`.
-func Run(env command.Env, args []string) int {
-	return command.Dispatch(env, "quire profile", []command.Subcommand{
+// Subcommands are those of `quire profile`.
+func Subcommands() []command.Command {
+	return []command.Command{
 		{Name: "save", Summary: "save a cluster's address and credentials under a name", Run: save},
 		{Name: "use", Summary: "choose the profile that commands use", Run: use},
 		{Name: "list", Summary: "list the profiles", Run: list},
 		{Name: "show", Summary: "show a profile without its secrets", Run: show},
 		{Name: "delete", Summary: "delete a profile", Run: remove},
-	}, args)
+	}
 }
 
 const useAbout = `Example:
@@ -61,13 +61,13 @@ Deletes a profile with its credentials, after asking.
 `
 
 // withProfiles does the work of a command, reports its error, and returns the exit code.
-func withProfiles(c *command.Parser, work func(client.Profiles) error) int {
-	profiles, err := client.UserProfiles()
+func withProfiles(c *command.Parser, work func(connect.Profiles) error) int {
+	profiles, err := connect.UserProfiles()
 	if err == nil {
 		err = work(profiles)
 	}
 	if err != nil {
-		return c.Fail(client.Plain(err))
+		return c.Fail(err)
 	}
 	return command.ExitOK
 }
@@ -82,7 +82,7 @@ func use(env command.Env, args []string) int {
 	if *none == (len(words) == 1) {
 		return c.UsageError("expected either a profile or --none")
 	}
-	return withProfiles(c, func(p client.Profiles) error {
+	return withProfiles(c, func(p connect.Profiles) error {
 		if *none {
 			return useNone(env, p)
 		}
@@ -90,7 +90,7 @@ func use(env command.Env, args []string) int {
 	})
 }
 
-func useNone(env command.Env, p client.Profiles) error {
+func useNone(env command.Env, p connect.Profiles) error {
 	if err := os.Remove(p.CurrentPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -98,7 +98,7 @@ func useNone(env command.Env, p client.Profiles) error {
 	return nil
 }
 
-func makeCurrent(env command.Env, p client.Profiles, name string) error {
+func makeCurrent(env command.Env, p connect.Profiles, name string) error {
 	props, err := p.Load(name)
 	if err == nil {
 		err = writePrivate(p.CurrentPath(), name+"\n")
@@ -107,7 +107,7 @@ func makeCurrent(env command.Env, p client.Profiles, name string) error {
 		return err
 	}
 	fmt.Fprintf(env.Stdout, "Commands now use profile %s, at %s.\n", name, command.Printable(props["bootstrap.servers"]))
-	for variable, harmless := range map[string]string{client.ServerVariable: props["bootstrap.servers"], client.ProfileVariable: name} {
+	for variable, harmless := range map[string]string{connect.ServerVariable: props["bootstrap.servers"], connect.ProfileVariable: name} {
 		if value := os.Getenv(variable); value != "" && value != harmless {
 			fmt.Fprintf(env.Stderr, "Warning: %s is set in this shell, and comes first.\n", variable)
 		}
@@ -116,9 +116,9 @@ func makeCurrent(env command.Env, p client.Profiles, name string) error {
 }
 
 // inUse is the profile of a command without --profile.
-func inUse(p client.Profiles) (string, error) {
+func inUse(p connect.Profiles) (string, error) {
 	current, err := p.Current()
-	return cmp.Or(os.Getenv(client.ProfileVariable), current), err
+	return cmp.Or(os.Getenv(connect.ProfileVariable), current), err
 }
 
 func list(env command.Env, args []string) int {
@@ -127,7 +127,7 @@ func list(env command.Env, args []string) int {
 	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
 		return code
 	}
-	return withProfiles(c, func(p client.Profiles) error {
+	return withProfiles(c, func(p connect.Profiles) error {
 		names, err := p.Names()
 		if err != nil {
 			return err
@@ -166,7 +166,7 @@ func show(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	return withProfiles(c, func(p client.Profiles) error {
+	return withProfiles(c, func(p connect.Profiles) error {
 		name, err := inUse(p)
 		if len(words) == 1 {
 			name = words[0]
@@ -202,7 +202,7 @@ func remove(env command.Env, args []string) int {
 		return code
 	}
 	name := words[0]
-	return withProfiles(c, func(p client.Profiles) error {
+	return withProfiles(c, func(p connect.Profiles) error {
 		path, err := p.Path(name)
 		if err != nil {
 			return err

@@ -11,8 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/serde"
 )
@@ -58,7 +59,7 @@ func save(env command.Env, args []string) int {
 		return c.UsageError("no mechanism %q; others than these need --command-config", *mechanism)
 	}
 	name := words[0]
-	return withProfiles(c, func(p client.Profiles) error {
+	return withProfiles(c, func(p connect.Profiles) error {
 		path, err := p.Path(name)
 		if err != nil {
 			return err
@@ -97,7 +98,7 @@ func save(env command.Env, args []string) int {
 		if *user != "" || *useTLS || *ca != "" {
 			setProtocol(props, *useTLS || *ca != "", *user != "")
 		}
-		if err := errors.Join(makeAbsolute(props), props.Check()); err != nil {
+		if err := errors.Join(makeAbsolute(props), connect.Check(props)); err != nil {
 			return err
 		}
 		var text strings.Builder

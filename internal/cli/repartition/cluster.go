@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
-	"net"
 	"slices"
 	"time"
 
@@ -17,8 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/record"
 )
 
@@ -37,42 +34,26 @@ type cluster struct {
 	patience time.Duration
 }
 
-type transient struct{ error }
-
-func (t transient) Unwrap() error { return t.error }
-
-func isDenied(err error) bool {
-	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
-}
-
-func isTransient(err error) bool {
-	if isDenied(err) { // franz-go calls every failure to get a producer id retryable
-		return false
-	}
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
-		return !slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return !isTransient(e.Err) })
-	}
-	return errors.As(err, new(transient)) || kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) || errors.As(err, new(net.Error)) || errors.Is(err, io.EOF)
-}
-
 // keeps I7
 func (c *cluster) retry(ctx context.Context, what string, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
-	var last error
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, client.DialBackoffMax) {
+	var last error // the last failure that the deadline did not cause
+	err := client.Retry{}.Do(ctx, func() error {
 		err := try(ctx)
-		switch {
-		case err == nil:
-			return nil
-		case ctx.Err() != nil:
-			return fmt.Errorf("%s did not succeed within %s: %w", what, units.FormatDuration(c.patience), cmp.Or(last, err))
-		case !isTransient(err):
-			return fmt.Errorf("%s: %w", what, err)
+		if err == nil || ctx.Err() != nil || !client.MayPass(err) {
+			return err
 		}
 		last = err
-		command.Pause(ctx, pause)
+		return client.Transient(err)
+	})
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("%s did not succeed within %s: %w", what, units.FormatDuration(c.patience), cmp.Or(last, err))
 	}
+	return fmt.Errorf("%s: %w", what, err)
 }
 
 type topic struct {
@@ -186,7 +167,7 @@ func (c *cluster) offsets(ctx context.Context, t *topic, b bound) ([]int64, erro
 			}
 		}
 		if p := slices.Index(offsets, -1); p >= 0 {
-			return transient{fmt.Errorf("partition %d has no offset", p)}
+			return client.Transient(fmt.Errorf("partition %d has no offset", p))
 		}
 		return nil
 	})
@@ -249,7 +230,7 @@ func (c *cluster) fetch(ctx context.Context, s span, bytes int) (p page, _ error
 		}
 		resp, err := req.RequestWith(ctx, c.client.Broker(int(s.leaders[s.partition])))
 		if err != nil {
-			return transient{err}
+			return client.Transient(err)
 		} else if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 			return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the response lacks the partition"))
 		}
@@ -284,7 +265,7 @@ func decode(s span, said *kmsg.FetchResponseTopicPartition) (p page, _ error) {
 	if got.Err != nil && !d.refused {
 		return p, got.Err
 	} else if next <= s.from {
-		return p, transient{errors.New("the broker returns no records there; a transaction may be open")}
+		return p, client.Transient(errors.New("the broker returns no records there; a transaction may be open"))
 	}
 	p.next = min(next, s.to)
 	p.records = slices.DeleteFunc(got.Records, func(r *kgo.Record) bool { return r.Attrs.IsControl() || r.Offset >= s.to })

@@ -9,9 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/cluster/controller"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/record/partitioner"
 )
 
@@ -31,7 +32,7 @@ arrived. SOURCE is never changed. The cluster may run Apache Kafka.
 func Run(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire topic repartition", about)
 	o := options{Configs: map[string]string{}}
-	connection, yes := client.ConnectionFlags(c.Flags), c.YesFlag()
+	connection, yes := connect.Flags(c.Flags), c.YesFlag()
 	c.Flags.IntVarP(&o.Partitions, "partitions", "p", 0, "the target has `N` partitions; only the first run needs it")
 	c.Flags.StringVar(&o.Partitioner, "partitioner", "", "the producers' `HASH`: "+partitionerNames()+" (default: detected)")
 	c.Flags.BoolVar(&o.MergeByTime, "merge-by-time", false, "accept keys that are in several partitions, and order their records by timestamp")
@@ -57,10 +58,10 @@ func Run(env command.Env, args []string) int {
 		return c.UsageError("%v", err)
 	}
 	return connection.Run(c, func(a *client.Admin) error {
-		if _, err := a.Topic(o.Source); err != nil { // suggests a name
+		if _, err := connect.Topic(a, o.Source); err != nil { // suggests a name
 			return err
 		}
-		opts, _, err := a.Properties.ConnectionOptions(io.Discard, "Producer", "quire-repartition")
+		opts, _, err := a.Properties.ConnectionOptions(client.Unobserved, "quire-repartition")
 		if err != nil {
 			return err
 		}
@@ -151,7 +152,7 @@ func runJob(env command.Env, j *job, yes bool) error {
 		fmt.Fprintf(env.Stderr, "Interrupted after %s. Run the command again to continue.\n", count(j.state.Copied, "record"))
 		return &command.ExitError{Code: command.SignalCode(sig)}
 	}
-	if isDenied(err) {
+	if client.IsDenied(err) {
 		return fmt.Errorf("%w\nThe command needs Read and DescribeConfigs on %s; Create, Read and Write on %s and %s; DescribeConfigs and AlterConfigs on %[3]s; "+
 			"Write on the transactional id %[4]s; and Read on the groups", err, j.Source, j.Target, journalPrefix+j.Target)
 	}

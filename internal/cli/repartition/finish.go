@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 )
 
 // finish moves the groups to the target and gives it its configs, if the source and its groups stand still.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/cli/client"
+	"github.com/quire-log/quire/internal/client"
 )
 
 // A group has offsets in the source.

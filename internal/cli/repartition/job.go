@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const (
@@ -197,7 +197,7 @@ func (j *job) checkArguments() error {
 func (j *job) loadTarget(ctx context.Context) (err error) {
 	j.target, err = j.topic(ctx, j.Target)
 	for began := time.Now(); err == nil && j.target == nil && j.state.TargetID != nil && time.Since(began) < min(metadataLag, j.patience); {
-		command.Pause(ctx, client.DialBackoffMin)
+		command.Pause(ctx, client.BackoffMin)
 		j.target, err = j.topic(ctx, j.Target)
 	}
 	switch {

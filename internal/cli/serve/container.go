@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/textfile"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/config/compose"
 	"github.com/quire-log/quire/internal/config/container"
@@ -85,7 +85,7 @@ func Container(env command.Env, args []string) int {
 		if brokersErr != nil || timeoutErr != nil {
 			return c.UsageError("kafka-ready takes a number of brokers and a number of seconds")
 		}
-		err = awaitBrokers(env, *servers, *file, int(brokers), timeout)
+		err = awaitBrokers(*servers, *file, int(brokers), timeout)
 	default:
 		return c.UsageError("expected convert FILE, run, configure [FILE], health or kafka-ready BROKERS SECONDS")
 	}

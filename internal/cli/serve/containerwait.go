@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -13,8 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/config/container"
 	"github.com/quire-log/quire/internal/node"
@@ -74,13 +72,15 @@ func (l launch) createTopics(ctx context.Context, n *node.Node) {
 }
 
 // awaitBrokers is `cub kafka-ready` of Confluent's images.
-func awaitBrokers(env command.Env, servers, file string, brokers int, timeout time.Duration) error {
-	given, err := client.OptionalProperties(file)
-	if err != nil {
-		return client.Plain(err)
-	}
+func awaitBrokers(servers, file string, brokers int, timeout time.Duration) error {
 	properties := client.Properties{}
-	maps.Copy(properties, given)
+	if file != "" {
+		given, err := client.ReadProperties(file)
+		if err != nil {
+			return err
+		}
+		maps.Copy(properties, given)
+	}
 	if servers != "" {
 		properties["bootstrap.servers"] = servers
 	} else if properties["bootstrap.servers"] == "" {
@@ -90,13 +90,13 @@ func awaitBrokers(env command.Env, servers, file string, brokers int, timeout ti
 	defer cancel()
 	var last error
 	for {
-		found, err := countBrokers(ctx, env, properties)
+		found, err := countBrokers(ctx, properties)
 		if err == nil && found >= brokers {
 			return nil
 		} else if err == nil {
 			last = fmt.Errorf("the cluster has %d of %d brokers", found, brokers)
 		} else if last == nil || ctx.Err() == nil {
-			last = client.Plain(err)
+			last = err
 		}
 		select {
 		case <-ctx.Done():
@@ -107,9 +107,8 @@ func awaitBrokers(env command.Env, servers, file string, brokers int, timeout ti
 }
 
 // countBrokers makes a client for each attempt, because a broker's name resolves only once its container runs.
-func countBrokers(ctx context.Context, env command.Env, properties client.Properties) (int, error) {
-	env.Stderr = io.Discard
-	admin, err := client.NewAdmin(env, properties, "kafka-ready")
+func countBrokers(ctx context.Context, properties client.Properties) (int, error) {
+	admin, err := client.NewAdmin(client.Unobserved, properties, "kafka-ready")
 	if err != nil {
 		return 0, err
 	}

@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/quire-log/quire"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/node/localcluster"
 )
 

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/node/demo"
 )
 

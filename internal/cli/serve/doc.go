@@ -1,3 +1,2 @@
-// Package serve implements quire serve, dev, container and config, kafka-server-start and kafka-server-stop. It keeps the invariants
-// of package command.
+// Package serve implements quire serve, dev, container and config. It keeps the invariants of package command.
 package serve

@@ -19,8 +19,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/command"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/config/container"
 	"github.com/quire-log/quire/internal/node"
@@ -52,6 +52,19 @@ func Run(env command.Env, args []string) int {
 	if file == nil {
 		return code
 	}
+	return serveFile(env, file)
+}
+
+// Node runs a node with a properties file and overrides of the form key=value. Its output and exit code are those of Run.
+func Node(env command.Env, path string, overrides []string) int {
+	file, code := readProperties(env, path, overrides, nil)
+	if file == nil {
+		return code
+	}
+	return serveFile(env, file)
+}
+
+func serveFile(env command.Env, file *serverconfig.File) int {
 	log := slog.New(slog.NewTextHandler(env.Stderr, nil))
 	report := file.Validate()
 	for _, w := range slices.Concat(file.Warnings, report.Unmet) {
@@ -256,15 +269,24 @@ func serveProperties(env command.Env, args []string) (*serverconfig.File, int) {
 		fmt.Fprintln(env.Stderr, "quire serve: the file name is empty")
 		return nil, 1
 	}
-	file, err := serverconfig.Read(flags.Arg(0))
+	if !flags.Changed("join") {
+		join = nil
+	}
+	return readProperties(env, flags.Arg(0), *overrides, join)
+}
+
+// readProperties reads a file and applies the overrides. join is the value of --join, or nil without that flag.
+func readProperties(env command.Env, path string, overrides []string, join *[]string) (*serverconfig.File, int) {
+	file, err := serverconfig.Read(path)
 	if err != nil {
 		fmt.Fprintf(env.Stderr, "quire serve: %v\n", err)
 		return nil, 1
 	}
-	if flags.NArg() == 0 { // a file keeps Kafka's default
+	if path == "" { // a file keeps Kafka's default
 		file.Values["log.flush.interval.messages"] = "1"
 	}
-	if err = file.Override(*overrides); err == nil && flags.Changed("join") {
+	err = file.Override(overrides)
+	if err == nil && join != nil {
 		err = applyJoin(file.Values, *join)
 	}
 	if err != nil {

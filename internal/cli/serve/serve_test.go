@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
 )
 

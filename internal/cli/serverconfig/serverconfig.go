@@ -14,7 +14,7 @@ import (
 	"sync"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/config/container"
 	"github.com/quire-log/quire/internal/node"

@@ -5,8 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const addPartitionsAbout = `Example:
@@ -21,7 +22,7 @@ partition than its old ones. Partitions cannot be removed. quire topic repartiti
 // AddPartitions is `quire topic add-partitions`.
 func AddPartitions(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire topic add-partitions", addPartitionsAbout)
-	conn := client.ConnectionFlags(c.Flags)
+	conn := connect.Flags(c.Flags)
 	total, yes := c.Flags.Int32("total", 0, "the topic has `N` partitions afterwards"), c.YesFlag()
 	words, ok, code := c.Parse(args)
 	if !ok {
@@ -32,7 +33,7 @@ func AddPartitions(env command.Env, args []string) int {
 	}
 	name, wanted := words[0], command.Count(int64(*total), "partition")
 	return conn.Run(c, func(a *client.Admin) error {
-		t, err := a.Topic(name)
+		t, err := connect.Topic(a, name)
 		if err != nil {
 			return err
 		}
@@ -50,7 +51,7 @@ func AddPartitions(env command.Env, args []string) int {
 		if err := command.Confirm(env, question, *yes); err != nil {
 			return err
 		}
-		if err := createPartitions(a, []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: *total}}); err != nil {
+		if err := a.CreatePartitions([]kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: *total}}); err != nil {
 			return client.Needs(err, "Alter on topic "+name)
 		}
 		fmt.Fprintf(env.Stdout, "Topic %s now has %s.\n", name, wanted)

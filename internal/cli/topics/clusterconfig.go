@@ -8,8 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -28,7 +29,7 @@ Values take units, as in quire topic config. It asks before a change of retentio
 // ClusterConfig is `quire cluster config`.
 func ClusterConfig(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire cluster config", clusterConfigAbout)
-	conn := client.ConnectionFlags(c.Flags)
+	conn := connect.Flags(c.Flags)
 	resets := c.Flags.StringSlice("reset", nil, "remove the cluster's value of `KEY`, so that each node's file applies")
 	asJSON, yes := c.JSONFlag(), c.YesFlag()
 	words, ok, code := c.Parse(args)

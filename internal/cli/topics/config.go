@@ -12,8 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/manage"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -31,7 +32,7 @@ in .bytes takes a size. retention.ms and retention.bytes also take "unlimited". 
 // Config is `quire topic config`.
 func Config(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire topic config", configAbout)
-	conn := client.ConnectionFlags(c.Flags)
+	conn := connect.Flags(c.Flags)
 	resets := c.Flags.StringSlice("reset", nil, "remove the topic's own value of `KEY`, so that the cluster's applies")
 	asJSON, yes := c.JSONFlag(), c.YesFlag()
 	words, ok, code := c.ParseWords(args, 1, -1, "a topic")
@@ -64,7 +65,7 @@ func Config(env command.Env, args []string) int {
 		}
 	}
 	return conn.Run(c, func(a *client.Admin) error {
-		if _, err := a.Topic(topic); err != nil {
+		if _, err := connect.Topic(a, topic); err != nil {
 			return err
 		}
 		settings, err := settingsOf(a, topic)

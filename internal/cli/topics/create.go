@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -25,7 +25,7 @@ Creates topics. What the flags leave out is the cluster's default. Configs take 
 // Create is `quire topic create`.
 func Create(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire topic create", createAbout)
-	conn := client.ConnectionFlags(c.Flags)
+	conn := connect.Flags(c.Flags)
 	partitions := c.Flags.Int32P("partitions", "p", 0, "create `N` partitions")
 	replicas := c.Flags.Int16P("replication-factor", "r", 0, "keep `N` replicas of each partition")
 	pairs := c.Flags.StringArrayP("config", "c", nil, "set a topic config, as `KEY=VALUE`; may be repeated")
@@ -36,14 +36,14 @@ func Create(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	w := wantedTopic{partitions: -1, replication: -1}
+	w := client.NewTopic{Partitions: -1, Replication: -1}
 	if c.Flags.Changed("partitions") {
-		w.partitions = int64(*partitions)
+		w.Partitions = int64(*partitions)
 	}
 	if c.Flags.Changed("replication-factor") {
-		w.replication = int64(*replicas)
+		w.Replication = int64(*replicas)
 	}
-	if c.Flags.Changed("partitions") && w.partitions < 1 || c.Flags.Changed("replication-factor") && w.replication < 1 {
+	if (c.Flags.Changed("partitions") && w.Partitions < 1) || (c.Flags.Changed("replication-factor") && w.Replication < 1) {
 		return c.UsageError("--partitions and --replication-factor must be at least 1")
 	}
 	if c.Flags.Changed("retention") {
@@ -58,8 +58,8 @@ func Create(env command.Env, args []string) int {
 		*pairs = append(*pairs, "cleanup.policy=compact")
 	}
 	var err error
-	if w.configs, err = parseConfigs(*pairs); err == nil {
-		err = config.ValidateTopic(w.configs)
+	if w.Configs, err = parseConfigs(*pairs); err == nil {
+		err = config.ValidateTopic(w.Configs)
 	}
 	if err != nil {
 		return c.UsageError("%v", err)
@@ -74,28 +74,29 @@ func Create(env command.Env, args []string) int {
 	}
 	return conn.Run(c, func(a *client.Admin) error {
 		var failures []error
-		for _, w.name = range names {
+		for _, w.Name = range names {
 			failures = append(failures, createOne(env, a, &w, *ifMissing))
 		}
 		return errors.Join(failures...)
 	})
 }
 
-func createOne(env command.Env, a *client.Admin, w *wantedTopic, ifMissing bool) error {
-	resp, err := w.send(a)
+func createOne(env command.Env, a *client.Admin, w *client.NewTopic, ifMissing bool) error {
+	resp, err := a.CreateTopic(*w)
 	if err != nil {
-		return client.Plain(err)
+		return err
 	}
 	for _, t := range resp.Topics {
 		switch {
 		case t.ErrorCode == kerr.TopicAlreadyExists.Code && ifMissing:
-			fmt.Fprintf(env.Stdout, "Topic %s exists already.\n", w.name)
+			fmt.Fprintf(env.Stdout, "Topic %s exists already.\n", w.Name)
 		case t.ErrorCode != 0:
-			return client.Needs(javacompat.BrokerError(t.ErrorCode, t.ErrorMessage), "Create on topic "+w.name)
+			return client.Needs(client.BrokerError(t.ErrorCode, t.ErrorMessage), "Create on topic "+w.Name)
 		case t.NumPartitions < 1: // the user may not describe its configs
-			fmt.Fprintf(env.Stdout, "Created topic %s.\n", w.name)
+			fmt.Fprintf(env.Stdout, "Created topic %s.\n", w.Name)
 		default:
-			fmt.Fprintf(env.Stdout, "Created topic %s with %s and replication factor %d.\n", w.name, command.Count(int64(t.NumPartitions), "partition"), t.ReplicationFactor)
+			fmt.Fprintf(env.Stdout, "Created topic %s with %s and replication factor %d.\n",
+				w.Name, command.Count(int64(t.NumPartitions), "partition"), t.ReplicationFactor)
 		}
 	}
 	return nil

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const deleteAbout = `Example:
@@ -21,7 +22,7 @@ Deletes topics and their records, after asking. Names are never patterns. If one
 // Delete is `quire topic delete`.
 func Delete(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire topic delete", deleteAbout)
-	conn := client.ConnectionFlags(c.Flags)
+	conn := connect.Flags(c.Flags)
 	yes := c.YesFlag()
 	names, ok, code := c.ParseWords(args, 1, -1, "a topic")
 	if !ok {
@@ -31,7 +32,7 @@ func Delete(env command.Env, args []string) int {
 	return conn.Run(c, func(a *client.Admin) error {
 		var victims []string
 		for _, name := range names {
-			t, err := a.Topic(name)
+			t, err := connect.Topic(a, name)
 			if err != nil {
 				return err
 			}

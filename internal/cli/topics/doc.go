@@ -1,3 +1,2 @@
-// Package topics implements quire topic, kafka-topics, kafka-get-offsets and kafka-delete-records. It keeps the invariants of package
-// command.
+// Package topics implements quire topic and quire cluster config. It keeps the invariants of package command.
 package topics

@@ -5,8 +5,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
 )
 
 const listAbout = `Example:
@@ -20,7 +21,7 @@ Lists the topics that you may describe.
 // List is `quire topic list`.
 func List(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire topic list", listAbout)
-	conn := client.ConnectionFlags(c.Flags)
+	conn := connect.Flags(c.Flags)
 	internal := c.Flags.Bool("internal", false, "include internal topics")
 	asJSON := c.JSONFlag()
 	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {

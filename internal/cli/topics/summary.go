@@ -10,8 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/cli/client"
-	"github.com/quire-log/quire/internal/cli/command"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 const describeAbout = `Example:
@@ -45,7 +47,7 @@ type partitionSummary struct {
 // Describe is `quire topic describe`.
 func Describe(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire topic describe", describeAbout)
-	conn := client.ConnectionFlags(c.Flags)
+	conn := connect.Flags(c.Flags)
 	asJSON := c.JSONFlag()
 	words, ok, code := c.ParseWords(args, 1, 1, "a topic")
 	if !ok {
@@ -65,7 +67,7 @@ func Describe(env command.Env, args []string) int {
 }
 
 func summarize(a *client.Admin, name string) (*summary, error) {
-	t, err := a.Topic(name)
+	t, err := connect.Topic(a, name)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +79,7 @@ func summarize(a *client.Admin, name string) (*summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &summary{Name: name, ID: formatUUID(t.TopicID), Internal: t.IsInternal}
+	s := &summary{Name: name, ID: kmeta.UUID(t.TopicID).String(), Internal: t.IsInternal}
 	if settings, err := settingsOf(a, name); err == nil {
 		s.Configs = slices.DeleteFunc(settings, func(s setting) bool { return s.Source != ownSource })
 	} else if !client.IsDenied(err) {

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 
-	"github.com/quire-log/quire/internal/cli/javacompat"
-	"github.com/quire-log/quire/internal/cli/logfile"
+	"github.com/quire-log/quire/internal/command/logfile"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/producer"
@@ -30,9 +30,9 @@ type verifiedIndex struct {
 
 func newVerifiedIndex(v *verifier, name string, entrySize int, active bool) *verifiedIndex {
 	x := &verifiedIndex{v: v, name: name, entry: make([]byte, entrySize), pos: -int64(entrySize), active: active}
-	f, size, err := javacompat.OpenFile(name)
+	f, size, err := openFile(name)
 	if err != nil {
-		if javacompat.AsException(err).Class != "java.nio.file.NoSuchFileException" {
+		if !errors.Is(err, fs.ErrNotExist) {
 			v.bad(name, -1, err.Error())
 		}
 		return x

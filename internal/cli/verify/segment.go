@@ -6,10 +6,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
-	"github.com/quire-log/quire/internal/cli/javacompat"
-	"github.com/quire-log/quire/internal/cli/logfile"
+	"github.com/quire-log/quire/internal/command/logfile"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/producer"
@@ -29,12 +29,14 @@ type verifiedPartition struct {
 func (p *verifiedPartition) segment(name string) {
 	v := p.v
 	v.segments++
-	base, err := logfile.BaseOffset(name)
+	digits, _, _ := strings.Cut(filepath.Base(name), ".")
+	number, err := strconv.ParseInt(digits, 10, 64)
 	if err != nil {
 		v.bad(name, -1, "invalid segment name: expected the base offset in 20 digits")
 		return
 	}
-	f, size, err := javacompat.OpenFile(name)
+	base := record.Offset(number)
+	f, size, err := openFile(name)
 	if err != nil {
 		v.bad(name, -1, err.Error())
 		return
@@ -116,13 +118,13 @@ func (w *verifiedLog) batch(walk *logfile.Walker, each func(*logfile.Header)) (p
 	walk.Pos = pos
 	b, err := walk.Next()
 	if err != nil {
-		return pos, javacompat.AsException(err).Text()
+		return pos, err.Error()
 	}
 	if b == nil { // Walker is stricter about the last bytes of a file
 		return pos, "the file ends inside this batch"
 	}
 	if err := walk.Check(b); err != nil {
-		return pos, javacompat.AsException(err).Text()
+		return pos, err.Error()
 	}
 	if !b.Valid {
 		return pos, fmt.Sprintf("the stored checksum %08x does not match the batch", b.StoredCRC)

@@ -5,17 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/command"
-	"github.com/quire-log/quire/internal/cli/javacompat"
-	"github.com/quire-log/quire/internal/cli/logfile"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/command/logfile"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logdir"
@@ -264,7 +265,7 @@ func exists(name string) bool {
 
 // producers reads a .snapshot of producers.
 func (v *verifier) producers(name string) {
-	f, size, err := javacompat.OpenFile(name)
+	f, size, err := openFile(name)
 	if err != nil {
 		v.bad(name, -1, err.Error())
 		return
@@ -286,7 +287,7 @@ func (v *verifier) producers(name string) {
 
 // snapshotOfMetadata reads a .checkpoint: a snapshot of the metadata log, or what a directory was formatted with.
 func (v *verifier) snapshotOfMetadata(name string) {
-	f, size, err := javacompat.OpenFile(name)
+	f, size, err := openFile(name)
 	if err != nil {
 		v.bad(name, -1, err.Error())
 		return
@@ -300,7 +301,7 @@ func (v *verifier) snapshotOfMetadata(name string) {
 const quorumStateMax = 1 << 20
 
 func (v *verifier) quorumState(name string) {
-	f, _, err := javacompat.OpenFile(name)
+	f, _, err := openFile(name)
 	if err != nil {
 		v.bad(name, -1, err.Error())
 		return
@@ -319,4 +320,20 @@ func (v *verifier) quorumState(name string) {
 	case err != nil:
 		v.bad(name, 0, err.Error())
 	}
+}
+
+// openFile opens a file for reading, and returns its size.
+func openFile(name string) (*os.File, int64, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, 0, err
+	}
+	info, err := f.Stat()
+	if err == nil && info.IsDir() {
+		err = &fs.PathError{Op: "open", Path: name, Err: syscall.EISDIR}
+	}
+	if err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return f, info.Size(), nil
 }

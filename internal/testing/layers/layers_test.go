@@ -14,9 +14,12 @@ import (
 // and only tests import internal/testing.
 var subsystems = [][]string{
 	{"cli"},
+	{"kafkatools"},
+	{"command"},
 	{"node"},
 	{"webconsole"},
 	{"api", "admin", "backup"},
+	{"client"},
 	{"share", "serde", "hold"},
 	{"coordinator", "tiered"},
 	{"cluster"},
@@ -29,8 +32,24 @@ var subsystems = [][]string{
 	{"base"},
 }
 
-// sharedByCommands are the packages under internal/cli that command families may import.
-var sharedByCommands = []string{"client", "command", "javacompat", "logfile", "release", "serverconfig"}
+// sharedByFamilies are the packages that the command families of a subsystem may import from it.
+var sharedByFamilies = map[string][]string{
+	"cli":        {"connect", "serverconfig"},
+	"kafkatools": {"javacompat", "release", "toolclient"},
+}
+
+// automated are the families whose functions cli/kubernetes calls.
+var automated = []string{"operate", "serve", "users"}
+
+// importsOtherFamily reports whether a folder of a subsystem may not import another of its folders.
+func importsOtherFamily(subsystem, family, folder string) bool {
+	shared, hasFamilies := sharedByFamilies[subsystem]
+	if !hasFamilies || family == "" || folder == family {
+		return false
+	}
+	automates := family == "kubernetes" && slices.Contains(automated, folder)
+	return !automates && !slices.Contains(shared, folder)
+}
 
 func rowOf(subsystem string) int {
 	return slices.IndexFunc(subsystems, func(row []string) bool { return slices.Contains(row, subsystem) })
@@ -61,12 +80,13 @@ func TestLayers(t *testing.T) {
 		}
 		for _, imported := range fields[1:] {
 			other, folder := split(imported)
-			otherFamily := folder != family && !slices.Contains(sharedByCommands, folder)
 			switch {
 			case other == "":
 			case other != own && rowOf(other) <= rowOf(own):
 				t.Errorf("%s imports %s, which is not in a lower row", fields[0], imported)
-			case own == "cli" && other == "cli" && family != "" && otherFamily:
+			case other == "kafkatools" && folder == "javacompat" && own != "kafkatools":
+				t.Errorf("%s imports %s: only Kafka's tools know Java's text", fields[0], imported)
+			case other == own && importsOtherFamily(own, family, folder):
 				t.Errorf("%s imports another command family, %s", fields[0], imported)
 			}
 		}

@@ -11,9 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/storage"
 )
 
 // An offsetChange is a row of a preview, and of the request that applies it.
@@ -43,28 +44,71 @@ func previewReset(c *call) (any, error) {
 	if topic := c.query.Get("topic"); topic != "" {
 		g.Topics = []string{topic}
 	}
-	committed := map[storage.TopicPartition]int64{}
+	var committed []client.CommittedOffset
+	current := map[client.TopicPartition]int64{}
 	for _, l := range g.Offsets {
-		committed[storage.TopicPartition{Topic: l.Topic, Partition: l.Partition}] = l.Committed
+		partition := client.TopicPartition{Topic: l.Topic, Partition: l.Partition}
+		committed = append(committed, client.CommittedOffset{TopicPartition: partition, Offset: l.Committed})
+		current[partition] = l.Committed
 	}
-	plan := offsetChanges{[]offsetChange{}}
+	reset := manage.Reset{Kind: resetKinds[to], Value: value}
+	var partitions []client.TopicPartition
+	logs := listedOffsets{}
 	for _, topic := range g.Topics {
-		partitions, err := c.offsetsOf(topic, to == "time", value)
+		listed, err := c.offsetsOf(topic, reset.Kind == manage.ResetToTime, value)
 		if err != nil {
 			return nil, err
 		}
-		for _, p := range partitions {
-			current, ok := committed[storage.TopicPartition{Topic: topic, Partition: p.Partition}]
-			if !ok && to == "shift" {
-				continue
-			} else if !ok {
-				current = -1
+		for _, p := range listed {
+			partition := client.TopicPartition{Topic: topic, Partition: p.Partition}
+			logs[partition] = p
+			if _, hasOffset := current[partition]; hasOffset || reset.Kind != manage.ResetShift {
+				partitions = append(partitions, partition)
 			}
-			target := map[string]int64{"earliest": p.Earliest, "latest": p.Latest, "time": p.AtTime, "offset": value, "shift": current + value}[to]
-			plan.Offsets = append(plan.Offsets, offsetChange{topic, &p.Partition, current, new(min(max(target, p.Earliest), p.Latest))})
 		}
 	}
+	rows, err := manage.ResetPlanner{ListOffsets: logs.at}.Plan(reset, partitions, committed)
+	if err != nil {
+		return nil, err
+	}
+	plan := offsetChanges{[]offsetChange{}}
+	for _, row := range rows {
+		offset, ok := current[row.TopicPartition]
+		if !ok {
+			offset = -1
+		}
+		plan.Offsets = append(plan.Offsets, offsetChange{row.Topic, &row.Partition, offset, &row.Offset})
+	}
 	return plan, nil
+}
+
+// resetKinds are the values of the parameter "to".
+var resetKinds = map[string]manage.ResetKind{
+	"earliest": manage.ResetToEarliest,
+	"latest":   manage.ResetToLatest,
+	"offset":   manage.ResetToOffset,
+	"time":     manage.ResetToTime,
+	"shift":    manage.ResetShift,
+}
+
+// listedOffsets are the leaders' answers for one reset.
+type listedOffsets map[client.TopicPartition]partitionOffsets
+
+// at answers the planner. A timestamp that is no end of the log must be the one that the leaders were asked for.
+func (l listedOffsets) at(partitions []client.TopicPartition, timestamp int64) (map[client.TopicPartition]int64, error) {
+	offsets := map[client.TopicPartition]int64{}
+	for _, partition := range partitions {
+		p := l[partition]
+		switch timestamp {
+		case client.OffsetSpecs["earliest"]:
+			offsets[partition] = p.Earliest
+		case client.OffsetSpecs["latest"]:
+			offsets[partition] = p.Latest
+		default:
+			offsets[partition] = min(max(p.AtTime, p.Earliest), p.Latest)
+		}
+	}
+	return offsets, nil
 }
 
 // offsetsOf fails unless every leader answers, so that a reset never covers only part of a topic.

@@ -1,0 +1,191 @@
+package manage
+
+import (
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/quire-log/quire/internal/client"
+)
+
+// A CSVRow has its cells trimmed, and no empty ones at its end: spreadsheets pad rows.
+type CSVRow struct {
+	Line  int
+	Cells []string
+}
+
+// ReadCSVRows returns the rows that are not empty.
+func ReadCSVRows(text string, separator rune) (rows []CSVRow, err error) {
+	reader := csv.NewReader(strings.NewReader(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)))
+	reader.Comma, reader.FieldsPerRecord, reader.TrimLeadingSpace = separator, -1, separator != '\t'
+	for {
+		cells, err := reader.Read()
+		if errors.Is(err, io.EOF) {
+			return rows, nil
+		} else if err != nil {
+			return nil, err
+		}
+		for i := range cells {
+			cells[i] = strings.TrimSpace(cells[i])
+		}
+		for len(cells) > 0 && cells[len(cells)-1] == "" {
+			cells = cells[:len(cells)-1]
+		}
+		if line, _ := reader.FieldPos(0); len(cells) > 0 {
+			rows = append(rows, CSVRow{line, cells})
+		}
+	}
+}
+
+// A ResetRow is an offset that a line of a file asks for.
+type ResetRow struct {
+	client.PartitionOffset
+	Line int
+}
+
+// ParseResetFile returns a group's rows of the file of `quire group reset`. Unlike kafka-consumer-groups it fills in nothing.
+func ParseResetFile(text, group string) ([]ResetRow, error) {
+	rows, err := ReadCSVRows(text, separatorOf(text))
+	if err != nil {
+		return nil, err
+	}
+	columns, rows, err := columnsOf(rows)
+	if err != nil {
+		return nil, err
+	}
+	var all []ResetRow
+	lines := map[client.TopicPartition]int{}
+	for _, row := range rows {
+		r, owner, err := parseResetRow(row, columns)
+		switch first := lines[r.TopicPartition]; {
+		case err != nil:
+			return nil, fmt.Errorf("line %d: %w", row.Line, err)
+		case owner != "" && owner != group:
+		case first > 0:
+			return nil, fmt.Errorf("lines %d and %d both set partition %d of topic %s", first, row.Line, r.Partition, r.Topic)
+		default:
+			lines[r.TopicPartition], all = row.Line, append(all, r)
+		}
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("no row is for group %s; the columns were read as %s", group, strings.ToUpper(strings.Join(columns, ",")))
+	}
+	return all, nil
+}
+
+// separatorOf returns the separator that most lines have at least twice.
+func separatorOf(text string) rune {
+	best, most := ',', 0
+	for _, separator := range ";\t|," { // a comma can also be part of a number
+		n := 0
+		for line := range strings.Lines(text) {
+			if strings.Count(strings.TrimSpace(line), string(separator)) >= 2 {
+				n++
+			}
+		}
+		if n > most {
+			best, most = separator, n
+		}
+	}
+	return best
+}
+
+// columnsOf returns the names of the columns, and the rows below the header. A header may have other columns and any order.
+func columnsOf(rows []CSVRow) ([]string, []CSVRow, error) {
+	if len(rows) > 0 && strings.HasPrefix(rows[0].Cells[0], "sep=") { // for Excel
+		rows = rows[1:]
+	}
+	for i, row := range rows {
+		var names []string
+		for _, cell := range row.Cells {
+			names = append(names, strings.TrimPrefix(strings.ToLower(cell), "new-"))
+		}
+		if slices.Contains(names, "topic") && slices.Contains(names, "partition") {
+			for _, name := range []string{"group", "topic", "partition", "offset"} {
+				if at := slices.Index(names, name); (at < 0 && name != "group") || slices.Contains(names[at+1:], name) {
+					return nil, nil, fmt.Errorf("line %d: the header needs exactly one column %s", row.Line, strings.ToUpper(name))
+				}
+			}
+			return names, rows[i+1:], nil
+		}
+		if len(row.Cells) > 2 { // not a title
+			break
+		}
+	}
+	if len(rows) > 0 && len(rows[0].Cells) == 4 {
+		return []string{"group", "topic", "partition", "offset"}, rows, nil
+	}
+	return []string{"topic", "partition", "offset"}, rows, nil
+}
+
+func parseResetRow(row CSVRow, columns []string) (r ResetRow, group string, err error) {
+	if len(row.Cells) > len(columns) || len(row.Cells) == 1 {
+		return r, "", fmt.Errorf("expected %s, found %q", strings.ToUpper(strings.Join(columns, ",")), row.Cells)
+	}
+	cells := append(row.Cells, make([]string, len(columns))...)
+	for i, name := range columns {
+		cell, bits := cells[i], map[string]int{"partition": 31, "offset": 63}[name]
+		n, err := strconv.ParseUint(cell, 10, bits)
+		switch {
+		case bits == 0 && name != "group" && name != "topic":
+		case cell == "":
+			return r, "", fmt.Errorf("the %s is empty", name)
+		case name == "group":
+			group = cell
+		case name == "topic":
+			r.Topic = cell
+		case errors.Is(err, strconv.ErrRange):
+			return r, "", fmt.Errorf("the %s %s is too large", name, cell)
+		case err != nil:
+			return r, "", fmt.Errorf("the %s %q is not a whole number of digits only", name, cell)
+		case name == "partition":
+			r.Partition = int32(n)
+		default:
+			r.Offset = int64(n)
+		}
+	}
+	r.Line = row.Line
+	return r, group, nil
+}
+
+// CheckResetRows names the first row whose partition the cluster does not have.
+func CheckResetRows(a *client.Admin, rows []ResetRow) error {
+	var topics []string
+	for _, r := range rows {
+		topics = append(topics, r.Topic)
+	}
+	slices.Sort(topics)
+	resp, err := a.Metadata("describeTopics", slices.Compact(topics))
+	if err != nil {
+		return err
+	}
+	partitions := map[string]int{}
+	for _, t := range resp.Topics {
+		if t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.InvalidTopicException.Code {
+			partitions[*t.Topic] = len(t.Partitions)
+		}
+	}
+	for _, r := range rows {
+		switch n, known := partitions[r.Topic]; {
+		case known && n == 0:
+			return fmt.Errorf("line %d: there is no topic %s", r.Line, r.Topic)
+		case known && (r.Partition < 0 || int(r.Partition) >= n):
+			return fmt.Errorf("line %d: topic %s has no partition %d; its last is %d", r.Line, r.Topic, r.Partition, n-1)
+		}
+	}
+	return nil
+}
+
+// OffsetsOfRows returns the offsets without their lines.
+func OffsetsOfRows(rows []ResetRow) (offsets []client.PartitionOffset) {
+	for _, r := range rows {
+		offsets = append(offsets, r.PartitionOffset)
+	}
+	return offsets
+}

@@ -1,2 +1,0 @@
-// Package configs implements quire user, kafka-configs and kafka-client-metrics. It keeps the invariants of package command.
-package configs

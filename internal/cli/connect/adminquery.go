@@ -1,0 +1,70 @@
+package connect
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+
+	"github.com/spf13/pflag"
+
+	"github.com/quire-log/quire/internal/client"
+)
+
+// An AdminTarget is where a command sends its queries of admin routes: to an admin listener, or to a broker.
+type AdminTarget struct {
+	conn *Connection
+	url  *string
+}
+
+// AdminTargetFlags defines --admin-url and the flags of a Connection.
+func AdminTargetFlags(flags *pflag.FlagSet) *AdminTarget {
+	return &AdminTarget{Flags(flags), flags.String("admin-url", "", "`URL` of any node's admin.listener, instead of a broker")}
+}
+
+// Check returns the usage error of the parsed flags, if any.
+func (t *AdminTarget) Check() error {
+	for _, name := range []string{"bootstrap-server", "profile"} {
+		if t.conn.flags.Changed(name) && t.conn.flags.Changed("admin-url") {
+			return fmt.Errorf("give either --%s or --admin-url", name)
+		}
+	}
+	return t.conn.check()
+}
+
+// Get returns the body and the HTTP status of a route. If nothing names a cluster, it tries the default admin listener
+// before the default broker: that needs no login on a node whose brokers do.
+func (t *AdminTarget) Get(path string, query url.Values) (body []byte, status int, err error) {
+	if t.conn.flags.Changed("admin-url") {
+		props, err := t.conn.fileProperties()
+		if err != nil {
+			return nil, 0, err
+		}
+		return props.GetAdminHTTP(*t.url, path, query)
+	}
+	to, err := t.conn.target()
+	if err != nil {
+		return nil, 0, err
+	}
+	var httpErr error
+	localAdminLogin := to.origin == *t.conn.file && to.props.Has("admin.username") && client.IsLoopbackAddress(to.props[bootstrapKey])
+	if to.origin == "" || localAdminLogin {
+		if body, status, httpErr = to.props.GetAdminHTTP(t.conn.defaultAdmin, path, query); httpErr == nil {
+			return body, status, nil
+		}
+	}
+	if body, status, err = to.props.QueryAdmin(path, query); err == nil {
+		return body, status, nil
+	}
+	if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
+		err = to.unreachable(dial)
+	} else if client.IsHandshakeFailure(err) {
+		err = to.unreachable(client.AsError(err))
+	} else if to.skipped != "" {
+		err = fmt.Errorf("%w\nProfile %s was not used, because it is for other addresses", err, to.skipped)
+	}
+	if _, down := errors.AsType[*net.OpError](httpErr); httpErr != nil && !down {
+		err = errors.Join(httpErr, err)
+	}
+	return nil, 0, err
+}

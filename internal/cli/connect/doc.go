@@ -1,0 +1,5 @@
+// Package connect finds the cluster of one of Quire's own commands, by flags, variables and profiles. It connects, and explains a
+// failure to do so. It also queries a node's admin routes, over HTTP or through a broker's Kafka listener.
+//
+//	I1  the properties of a profile are used only with the addresses that it was saved with
+package connect

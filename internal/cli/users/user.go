@@ -1,0 +1,261 @@
+package users
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
+)
+
+// Subcommands are those of `quire user`.
+func Subcommands() []command.Command {
+	return []command.Command{
+		{Name: "list", Summary: "list the SCRAM users", Run: userList},
+		{Name: "create", Summary: "create a user with a password", Run: userCreate},
+		{Name: "password", Summary: "change a user's password", Run: userPassword},
+		{Name: "delete", Summary: "delete a user", Run: userDelete},
+	}
+}
+
+const userListAbout = `Example:
+  quire user list
+
+Usage: quire user list
+
+Lists the users that have SCRAM credentials. Logins by PLAIN, OAuth, Kerberos or certificate are configured on the brokers.
+`
+
+const userCreateAbout = `Example:
+  quire user create shop
+  quire user create shop --password-stdin <shop.password
+
+Usage: quire user create NAME
+
+Asks for a password, and creates credentials for SCRAM-SHA-256 and SCRAM-SHA-512, so that either works once a listener enables it.
+Give the user its rights with quire acl add.
+`
+
+const userPasswordAbout = `Example:
+  quire user password shop
+
+Usage: quire user password USER
+
+Asks for a password, and sets it for each mechanism that the user has. Open connections stay until they log in again.
+Brokers that log in as this user need the new password in their sasl.jaas.config.
+`
+
+const userDeleteAbout = `Example:
+  quire user delete shop
+
+Usage: quire user delete USER
+
+Deletes a user's credentials, after asking. Open connections stay until they log in again. The user's ACLs and quotas stay too.
+`
+
+func userList(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire user list", userListAbout)
+	conn, asJSON := connect.Flags(c.Flags), c.JSONFlag()
+	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
+		return code
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		users, err := usersOf(a)
+		if err != nil {
+			return err
+		}
+		objects := []map[string]any{}
+		var rows [][]string
+		for _, name := range slices.Sorted(maps.Keys(users)) {
+			mechanisms := slices.Sorted(maps.Keys(users[name]))
+			objects = append(objects, map[string]any{"name": name, "mechanisms": mechanisms})
+			rows = append(rows, []string{name, strings.Join(mechanisms, ",")})
+		}
+		if *asJSON {
+			return command.WriteJSON(env.Stdout, objects)
+		}
+		command.WriteTable(env.Stdout, []string{"USER", "MECHANISMS"}, rows)
+		return nil
+	})
+}
+
+func userCreate(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire user create", userCreateAbout)
+	conn, setPassword := connect.Flags(c.Flags), passwordFlags(c)
+	only := c.Flags.String("mechanism", "", "create only the credential for `MECHANISM`")
+	words, ok, code := c.ParseWords(args, 1, 1, "a user name")
+	if !ok {
+		return code
+	}
+	name := words[0]
+	wanted, err := manage.NewUser(name, *only)
+	if err != nil {
+		return c.UsageError("%v", err)
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		users, err := usersOf(a)
+		if err != nil {
+			return err
+		}
+		if users[name] != nil {
+			return fmt.Errorf("user %s exists already; quire user password changes its password", name)
+		}
+		if err := setPassword(a, name, wanted); err != nil {
+			return err
+		}
+		usable := slices.Sorted(maps.Keys(wanted))
+		if enabled, known := enabledMechanisms(a); known {
+			usable = slices.DeleteFunc(usable, func(m string) bool { return !slices.Contains(enabled, m) })
+		}
+		if len(usable) == 0 {
+			fmt.Fprintf(env.Stderr, "Created user %s. It can log in once a listener has %s in sasl.enabled.mechanisms.\n",
+				command.Printable(name), strings.Join(slices.Sorted(maps.Keys(wanted)), " or "))
+		} else {
+			fmt.Fprintf(env.Stderr, "Created user %s, which logs in with %s.\n", command.Printable(name), strings.Join(usable, " or "))
+		}
+		return nil
+	})
+}
+
+func userPassword(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire user password", userPasswordAbout)
+	conn, setPassword := connect.Flags(c.Flags), passwordFlags(c)
+	words, ok, code := c.ParseWords(args, 1, 1, "a user")
+	if !ok {
+		return code
+	}
+	return conn.Run(c, func(a *client.Admin) error {
+		has, err := credentialsOf(a, words[0])
+		if err == nil {
+			err = setPassword(a, words[0], has)
+		}
+		if err == nil {
+			fmt.Fprintf(env.Stderr, "Changed the password of %s.\n", command.Printable(words[0]))
+		}
+		return err
+	})
+}
+
+func userDelete(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire user delete", userDeleteAbout)
+	conn, yes := connect.Flags(c.Flags), c.YesFlag()
+	words, ok, code := c.ParseWords(args, 1, 1, "a user")
+	if !ok {
+		return code
+	}
+	name := words[0]
+	return conn.Run(c, func(a *client.Admin) error {
+		has, err := credentialsOf(a, name)
+		if err != nil {
+			return err
+		}
+		if err := command.Confirm(env, fmt.Sprintf("Clients and brokers will no longer log in as %s. Delete the user from %s?", name, a.Address()), *yes); err != nil {
+			return err
+		}
+		err = has.Delete(name, sender(a))
+		if err == nil {
+			fmt.Fprintf(env.Stdout, "Deleted user %s. Its ACLs stay until quire acl remove --all removes them.\n", command.Printable(name))
+		}
+		return err
+	})
+}
+
+// passwordFlags defines where a password comes from. The function gets it, and sets a user's credentials.
+// A generated password is all that goes to standard output.
+func passwordFlags(c *command.Parser) func(*client.Admin, string, manage.Credentials) error {
+	fromStdin := c.PasswordStdinFlag()
+	generate := c.Flags.Bool("generate", false, "make a random password and print it")
+	return func(a *client.Admin, user string, of manage.Credentials) (err error) {
+		password := rand.Text()
+		switch {
+		case *generate && *fromStdin:
+			return errors.New("give either --generate or --password-stdin")
+		case *generate: // first, so that no password is set that nobody has seen
+			_, err = fmt.Fprintln(c.Env.Stdout, password)
+		default:
+			password, err = command.ReadPassword(c.Env, *fromStdin, "New password of "+user+": ", "Again: ")
+		}
+		if err != nil {
+			return err
+		}
+		return of.SetPassword(user, password, sender(a))
+	}
+}
+
+func usersOf(a *client.Admin) (map[string]manage.Credentials, error) {
+	resp, err := client.Call[*kmsg.DescribeUserSCRAMCredentialsResponse](a, "describeUserScramCredentials", kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
+	if err == nil {
+		err = client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
+	}
+	if err != nil {
+		return nil, client.Needs(err, "Describe on the cluster")
+	}
+	for _, r := range resp.Results {
+		if err := client.BrokerError(r.ErrorCode, r.ErrorMessage); err != nil {
+			return nil, err
+		}
+	}
+	return manage.Users(resp), nil
+}
+
+func sender(a *client.Admin) manage.SendCredentials {
+	return func(req *kmsg.AlterUserSCRAMCredentialsRequest) error {
+		return client.Needs(a.AlterCredentials(req), "Alter on the cluster")
+	}
+}
+
+// Names lists the SCRAM users in order.
+func Names(a *client.Admin) ([]string, error) {
+	users, err := usersOf(a)
+	return slices.Sorted(maps.Keys(users)), err
+}
+
+func credentialsOf(a *client.Admin, name string) (manage.Credentials, error) {
+	users, err := usersOf(a)
+	if err == nil && users[name] == nil {
+		err = fmt.Errorf("no such user %q%s", name, command.DidYouMean(slices.Sorted(maps.Keys(users)), name))
+	}
+	return users[name], err
+}
+
+// enabledMechanisms are those of any listener of one broker. known is false if the broker does not tell them all.
+func enabledMechanisms(a *client.Admin) (enabled []string, known bool) {
+	cluster, err := a.DescribeCluster(client.BrokerEndpoints, false)
+	if err != nil || len(cluster.Brokers) == 0 {
+		return nil, false
+	}
+	configs, err := a.Configs(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(cluster.Brokers[0].NodeID)))
+	for _, c := range configs {
+		if strings.HasSuffix(c.Name, "sasl.enabled.mechanisms") {
+			if c.Value == nil {
+				return nil, false
+			}
+			enabled = append(enabled, command.SplitList(*c.Value)...)
+		}
+	}
+	return enabled, err == nil
+}
+
+// SetPassword changes a user's password, or creates the user with credentials for every mechanism.
+func SetPassword(a *client.Admin, name, password string) error {
+	users, err := usersOf(a)
+	if err != nil {
+		return err
+	}
+	credentials := users[name]
+	if credentials == nil {
+		if credentials, err = manage.NewUser(name, ""); err != nil {
+			return err
+		}
+	}
+	return credentials.SetPassword(name, password, sender(a))
+}

@@ -1,0 +1,286 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/config"
+)
+
+// Admin sends administrative requests to a cluster. It opens a connection with the first call, and sends no more than it is
+// asked to.
+type Admin struct {
+	Client     *kgo.Client
+	Properties Properties    // as the user gave them; set by package connect, for producers and consumers of the same cluster
+	APITimeout time.Duration // of one call, retries included
+	reqTimeout time.Duration
+	dial       *dialWatch
+	versions   *kmsg.ApiVersionsResponse // nil until asked
+
+	controllers  *controllerRoute // nil: brokers are asked
+	avoidsSilent bool
+}
+
+const (
+	defaultAPITimeoutMs     = 60000
+	defaultRequestTimeoutMs = 30000
+	// franz-go's default and largest read timeout.
+	readTimeoutMin = 10 * time.Second
+	readTimeoutMax = 15 * time.Minute
+)
+
+// NewAdmin makes a client of the properties.
+func NewAdmin(observer Observer, c Properties, clientID string) (*Admin, error) {
+	c, err := c.Resolved()
+	if err != nil {
+		return nil, err
+	}
+	api, err := c.millis("default.api.timeout.ms", 32, defaultAPITimeoutMs)
+	if err != nil {
+		return nil, err
+	}
+	request, err := c.millis("request.timeout.ms", 32, defaultRequestTimeoutMs)
+	if err != nil {
+		return nil, err
+	}
+	opts, dial, err := c.ConnectionOptions(observer, clientID)
+	if err == nil {
+		// A broker that waits for a controller names the cause only after franz-go's default read timeout.
+		opts = append(opts, kgo.RequestTimeoutOverhead(min(max(request, readTimeoutMin), readTimeoutMax)))
+		var cl *kgo.Client
+		if cl, err = kgo.NewClient(append(opts, kgo.RetryTimeout(api))...); err == nil {
+			return &Admin{Client: cl, APITimeout: api, reqTimeout: request, dial: dial}, nil
+		}
+	}
+	return nil, &Error{Kind: ErrSetup, Message: "Failed to create new KafkaAdminClient", Cause: err}
+}
+
+func (a *Admin) Close() {
+	if a.controllers != nil {
+		a.controllers.close()
+	}
+	a.Client.Close()
+}
+
+// request sends a request to whom it is for.
+func (a *Admin) request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if a.controllers != nil {
+		return a.controllers.request(ctx, a, req)
+	}
+	if r, ok := req.(*BrokerRequest); ok {
+		return a.Client.Broker(int(r.Broker)).RetriableRequest(ctx, r.Request)
+	}
+	if group, ok := groupRoutedHere(req); ok {
+		return a.requestCoordinator(ctx, group, req)
+	}
+	if a.avoidsSilent {
+		return a.askWhoAnswers(ctx, req)
+	}
+	return a.Client.Request(ctx, req)
+}
+
+// ConnectionOptions returns what every client of the properties has in common.
+func (c Properties) ConnectionOptions(observer Observer, clientID string) ([]kgo.Opt, *dialWatch, error) {
+	c, err := c.Resolved()
+	if err != nil {
+		return nil, nil, err
+	}
+	encrypts, logsIn, err := c.securityProtocol()
+	if err != nil {
+		return nil, nil, err
+	}
+	seeds, err := c.bootstrap(observer)
+	if err != nil {
+		return nil, nil, err
+	}
+	if id := c["client.id"]; id != "" {
+		clientID = id
+	}
+	dial, err := c.Dialer()
+	if err != nil {
+		return nil, nil, err
+	}
+	watch := &dialWatch{observer: observer, clientID: clientID, encrypts: encrypts, remote: !slices.ContainsFunc(seeds, IsLoopbackAddress)}
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(seeds...),
+		kgo.ClientID(clientID),
+		kgo.SoftwareNameAndVersion("quire-tools", KafkaVersion),
+		kgo.DisableClientMetrics(),
+		kgo.WithHooks(watch),
+		kgo.Dialer(dial),
+	}
+	if logsIn {
+		login, err := c.login()
+		if err != nil {
+			return nil, nil, err
+		}
+		opts = append(opts, kgo.SASL(login))
+	}
+	return opts, watch, nil
+}
+
+// IsLoopbackAddress reports whether the host of HOST:PORT is this machine.
+func IsLoopbackAddress(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	return err == nil && config.IsLoopback(host)
+}
+
+// call sends a request until it is answered, or default.api.timeout.ms is over. name identifies the call in a timeout.
+func (a *Admin) call(name string, req kmsg.Request) (resp kmsg.Response, _ error) {
+	ctx, cancel := context.WithTimeout(context.Background(), a.APITimeout)
+	defer cancel()
+	timeout := &TimeoutError{Call: name, After: a.APITimeout}
+	err := Retry{}.Do(ctx, func() (err error) {
+		resp, err = a.request(ctx, req)
+		refusal := loginFailure(a.Client, err)
+		_, unreachable := errors.AsType[*net.OpError](err)
+		noCoordinator := errors.Is(err, kerr.CoordinatorNotAvailable) || (err == nil && coordinatorPending(resp))
+		switch {
+		case noCoordinator && ctx.Err() == nil:
+			timeout.Last = "the coordinator is unavailable or still loading"
+		case err == nil:
+			return nil
+		case refusal != nil:
+			return refusal
+		case unreachable && ctx.Err() == nil:
+			timeout.Last = err.Error()
+		case !a.HasConnected():
+			return NoBrokerError(name)
+		case ctx.Err() == nil:
+			return AsError(err)
+		}
+		return Transient(timeout)
+	})
+	switch {
+	case err == nil:
+		return resp, nil
+	case !IsTransient(err):
+		return nil, err
+	case !a.HasConnected():
+		return nil, NoBrokerError(name)
+	}
+	return nil, timeout
+}
+
+// Call sends a request and returns its response in its own type.
+func Call[R kmsg.Response](a *Admin, name string, req kmsg.Request) (R, error) {
+	var zero R
+	resp, err := a.call(name, req)
+	if err != nil {
+		return zero, err
+	}
+	typed, ok := resp.(R)
+	if !ok {
+		return zero, fmt.Errorf("%s was answered by a %T", name, resp)
+	}
+	return typed, nil
+}
+
+// Supports reports whether the broker knows an API.
+func (a *Admin) Supports(name string, key int16) (bool, error) {
+	if a.versions == nil {
+		resp, err := Call[*kmsg.ApiVersionsResponse](a, name, kmsg.NewPtrApiVersionsRequest())
+		if err != nil {
+			return false, err
+		}
+		a.versions = resp
+	}
+	for _, k := range a.versions.ApiKeys {
+		if k.ApiKey == key {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// Metadata asks about topics; nil asks about all.
+func (a *Admin) Metadata(callName string, topics []string) (*kmsg.MetadataResponse, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.AllowAutoTopicCreation = false
+	for _, topic := range topics {
+		if topic == "" {
+			return nil, NewError(kerr.InvalidTopicException, "The given topic name '' cannot be represented in a request.")
+		}
+		t := kmsg.NewMetadataRequestTopic()
+		t.Topic = &topic
+		req.Topics = append(req.Topics, t)
+	}
+	return Call[*kmsg.MetadataResponse](a, callName, req)
+}
+
+// HasNode reports whether a broker is in the cluster.
+func (a *Admin) HasNode(id int32) (bool, error) {
+	endpoints := BrokerEndpoints
+	if a.controllers != nil {
+		endpoints = ControllerEndpoints
+	}
+	resp, err := a.DescribeCluster(endpoints, false)
+	if err != nil {
+		return false, err
+	}
+	for _, b := range resp.Brokers {
+		if b.NodeID == id {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// AuthErrorOrTimeout is the error of a call that reached no broker: err if TLS or SASL failed, otherwise NoBrokerError.
+func AuthErrorOrTimeout(err error, call string) error {
+	if IsHandshakeFailure(err) {
+		return err
+	}
+	return NoBrokerError(call)
+}
+
+// NoBrokerError is the timeout of a call for which no broker was found.
+func NoBrokerError(call string) error {
+	return NewError(kerr.RequestTimedOut, "Timed out waiting for a node assignment. Call: %s", call)
+}
+
+// HasConnected reports whether any connection has succeeded.
+func (a *Admin) HasConnected() bool { return a.dial.reached.Load() }
+
+// UsesControllers reports whether requests go to the controllers (--bootstrap-controller).
+func (a *Admin) UsesControllers() bool { return a.controllers != nil }
+
+// CallBroker is call for a request that one broker must answer.
+func CallBroker[R kmsg.Response](a *Admin, name string, broker int32, req kmsg.Request) (R, error) {
+	return Call[R](a, name, &BrokerRequest{req, broker})
+}
+
+// A BrokerRequest goes to a broker of the caller's choice.
+type BrokerRequest struct {
+	kmsg.Request
+	Broker int32
+}
+
+// RequestTimeout is request.timeout.ms.
+func (a *Admin) RequestTimeout() time.Duration { return a.reqTimeout }
+
+// TimeoutMillis is how long the broker may take over a change.
+func (a *Admin) TimeoutMillis() int32 { return int32(a.reqTimeout.Milliseconds()) }
+
+// KafkaVersion is the version of Kafka that Quire matches. The client reports it to brokers.
+const KafkaVersion = "4.4.0"
+
+// Address names the cluster in a question: it is the bootstrap servers.
+func (a *Admin) Address() string { return a.Properties["bootstrap.servers"] }
+
+// RequireAPI refuses what the broker does not serve, in the words of Java's
+func (a *Admin) RequireAPI(call string, key kmsg.Key, name string) error {
+	known, err := a.Supports(call, int16(key))
+	if err == nil && !known {
+		err = NewError(kerr.UnsupportedVersion, "The node does not support %s", name)
+	}
+	return err
+}

@@ -1,0 +1,194 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/record"
+)
+
+// A Consumer is a franz-go consumer that follows a topic across deletion and recreation, as Java's consumer does.
+// franz-go alone stays with the first topic id that it saw.
+type Consumer struct {
+	*kgo.Client
+	dial     *dialWatch
+	reset    kgo.Offset
+	assigned map[string][]int32 // by manual assignment; empty for a subscription
+}
+
+// NewConsumer creates a consumer with bounded memory. more says what it reads.
+func (config *ConsumerConfig) NewConsumer(more ...kgo.Opt) (*Consumer, error) {
+	return config.open(append(FetchBudgetOptions(), more...))
+}
+
+// NewShareConsumer creates a member of a share group. The record limit bounds its memory: it cannot put off an acquired batch.
+func (config *ConsumerConfig) NewShareConsumer(group, topic string, more ...kgo.Opt) (*Consumer, error) {
+	return config.open(append(more, kgo.ShareGroup(group), kgo.ConsumeTopics(topic), kgo.ShareMaxRecords(MaxPollRecords)))
+}
+
+func (config *ConsumerConfig) open(more []kgo.Opt) (*Consumer, error) {
+	cl, err := kgo.NewClient(append(slices.Concat(config.Options, more), kgo.KeepRetryableFetchErrors())...)
+	if err != nil {
+		return nil, err
+	}
+	c := &Consumer{Client: cl, dial: config.dial, reset: config.Reset, assigned: map[string][]int32{}}
+	for topic, partitions := range cl.OptValue(kgo.ConsumePartitions).(map[string]map[int32]kgo.Offset) {
+		c.assigned[topic] = slices.Collect(maps.Keys(partitions))
+	}
+	return c, nil
+}
+
+// PollRecords is franz-go's. The result may hold retriable errors, which callers ignore.
+func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
+	fetches := c.Client.PollRecords(ctx, most)
+	if fetches.NumRecords() == 0 && fetches.Err() != nil {
+		defer pause(ctx, idleAfterError)
+	}
+	for _, f := range fetches {
+		for _, t := range f.Topics {
+			if slices.ContainsFunc(t.Partitions, func(p kgo.FetchPartition) bool { return topicGone(p.Err) }) {
+				c.followRecreated(ctx, t.Topic, t.TopicID)
+			}
+		}
+	}
+	return fetches
+}
+
+// idleAfterError keeps a failing fetch from being repeated in a tight loop.
+const idleAfterError = 50 * time.Millisecond
+
+// topicGone reports whether err can mean that the topic was deleted.
+func topicGone(err error) bool {
+	return errors.Is(err, kerr.UnknownTopicID) || errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InconsistentTopicID)
+}
+
+// followRecreated starts a topic over by auto.offset.reset if its id is no longer old.
+func (c *Consumer) followRecreated(ctx context.Context, topic string, old [16]byte) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil || len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != 0 || resp.Topics[0].TopicID == old || old == [16]byte{} {
+		return // the next failed fetch asks again
+	}
+	c.AllowRebalance() // a purge waits for it
+	c.PurgeTopicsFromClient(topic)
+	if len(c.assigned) == 0 {
+		c.AddConsumeTopics(topic)
+		c.ForceMetadataRefresh() // a pattern finds the topic only then
+		return
+	}
+	offsets := map[int32]kgo.Offset{}
+	for _, p := range c.assigned[topic] {
+		offsets[p] = c.reset
+	}
+	c.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: offsets})
+}
+
+// FetchFatal returns the first error of a poll that will not pass by itself, nil if there is none.
+func FetchFatal(group string, fetches kgo.Fetches) error {
+	for _, failed := range fetches.Errors() {
+		if e := ConsumerFatal(group, failed.Topic, failed.Err); e != nil {
+			return e
+		}
+	}
+	return nil
+}
+
+// ConsumerFatal returns a broker's error that will not pass by itself, naming its group or topic. Otherwise it returns nil.
+func ConsumerFatal(group, topic string, err error) error {
+	e, ok := errors.AsType[*kerr.Error](err)
+	if !ok || e.Retriable {
+		return nil
+	}
+	switch e.Code {
+	case kerr.InvalidTopicException.Code:
+		return NewError(e, "Invalid topics: [%s]", topic)
+	case kerr.TopicAuthorizationFailed.Code:
+		return NewError(e, "Not authorized to access topics: [%s]", topic)
+	case kerr.GroupAuthorizationFailed.Code:
+		return NewError(e, "Not authorized to access group: %s", group)
+	case kerr.OffsetOutOfRange.Code:
+		return nil // a consumer begins anew by auto.offset.reset
+	}
+	return BrokerError(e.Code, nil)
+}
+
+const (
+	// CloseTimeout bounds the commit and the leave at the end.
+	CloseTimeout = 10 * time.Second
+)
+
+// LeaveShareGroup leaves the group, if there is anybody to tell. The sessions with brokers end with what was acknowledged; all else is
+// delivered anew.
+func LeaveShareGroup(cl *Consumer) {
+	if cl.dial.reached.Load() {
+		ctx, cancel := context.WithTimeout(context.Background(), CloseTimeout)
+		_ = cl.LeaveGroupContext(ctx)
+		cancel()
+	}
+	cl.Close()
+}
+
+// errNoShareGroups is the error of a broker without the requests of share groups.
+var errNoShareGroups = &Error{
+	Kind: kerr.UnsupportedVersion,
+	Message: "The cluster does not support the share group protocol using ShareGroupHeartbeat API version 1 or later. " +
+		"This version of the API was introduced in Apache Kafka v4.1.",
+	Cause: NewError(kerr.UnsupportedVersion, "The node does not support SHARE_GROUP_HEARTBEAT"),
+}
+
+// lacksAPI reports whether franz-go refused to send a request that the broker does not know. It exports no value for those errors.
+func lacksAPI(err error) bool {
+	return strings.Contains(err.Error(), "broker does not support") || strings.Contains(err.Error(), "too old")
+}
+
+// ShareFetchFatal returns the error of a fetch that will not pass by itself: the broker serves no share groups, or not this user.
+func ShareFetchFatal(fetches kgo.Fetches, group string) error {
+	for _, failed := range fetches.Errors() {
+		e, ok := errors.AsType[*kerr.Error](failed.Err)
+		switch {
+		case !ok && lacksAPI(failed.Err):
+			return errNoShareGroups
+		case !ok || e.Retriable:
+		case e.Code == kerr.UnsupportedVersion.Code:
+			return NewError(e, "The cluster does not support the share group protocol. "+
+				"To use share groups, the cluster must have the share group protocol enabled.")
+		case e.Code == kerr.GroupAuthorizationFailed.Code:
+			return NewError(e, "Not authorized to access group: %s", group)
+		case e.Code == kerr.TopicAuthorizationFailed.Code:
+			return NewError(e, "Not authorized to access topics: [%s]", failed.Topic)
+		default:
+			return BrokerError(e.Code, nil)
+		}
+	}
+	return nil
+}
+
+// SplitEntries cuts what a fetch brought at its entries, of which the last may be torn, and says where the next fetch begins.
+func SplitEntries(b []byte, from int64) (entries []record.Entry, next int64, err error) {
+	next = from
+	for len(b) > 0 {
+		e, err := record.FirstEntry(b)
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			break // the first partition of an answer brings a whole entry, whatever its size; those after it bring what has room
+		}
+		if err != nil {
+			return nil, from, err
+		}
+		entries, b = append(entries, e), b[len(e):]
+		next = max(next, int64(e.LastOffset())+1)
+	}
+	return entries, next, nil
+}
+
+// MaxPollRecords is max.poll.records of Java's consumer.
+const MaxPollRecords = 500

@@ -1,0 +1,85 @@
+package client
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// groupRoutedHere returns the group of a request for which franz-go would keep asking a coordinator that has moved.
+func groupRoutedHere(req kmsg.Request) (group string, ok bool) {
+	switch r := req.(type) {
+	case *kmsg.OffsetDeleteRequest:
+		return r.Group, true
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		return r.GroupID, true
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		return r.GroupID, true
+	}
+	return "", false
+}
+
+// requestCoordinator looks up the group's current coordinator and sends it req.
+func (a *Admin) requestCoordinator(ctx context.Context, group string, req kmsg.Request) (kmsg.Response, error) {
+	find := kmsg.NewPtrFindCoordinatorRequest()
+	find.CoordinatorKeys = []string{group}
+	found, err := find.RequestWith(ctx, a.Client)
+	if err != nil {
+		return nil, err
+	}
+	node, code := found.NodeID, found.ErrorCode
+	if len(found.Coordinators) > 0 {
+		node, code = found.Coordinators[0].NodeID, found.Coordinators[0].ErrorCode
+	}
+	if err := kerr.ErrorForCode(code); err != nil {
+		return nil, err
+	}
+	return a.Client.Broker(int(node)).RetriableRequest(ctx, req)
+}
+
+// coordinatorPending reports whether a coordinator is still being created or loaded. It covers the requests that franz-go does
+// not retry.
+func coordinatorPending(resp kmsg.Response) bool {
+	loading, unavailable := kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code
+	elsewhere := func(code int16) bool {
+		return code == loading || code == unavailable || code == kerr.NotCoordinator.Code
+	}
+	switch r := resp.(type) {
+	case *kmsg.FindCoordinatorResponse:
+		return r.ErrorCode == unavailable || len(r.Coordinators) == 1 && r.Coordinators[0].ErrorCode == unavailable
+	case *kmsg.OffsetDeleteResponse:
+		return elsewhere(r.ErrorCode)
+	case *kmsg.AlterShareGroupOffsetsResponse:
+		return elsewhere(r.ErrorCode)
+	case *kmsg.DeleteShareGroupOffsetsResponse:
+		return elsewhere(r.ErrorCode)
+	case *kmsg.ListTransactionsResponse:
+		return r.ErrorCode == loading
+	case *kmsg.DescribeTransactionsResponse:
+		return len(r.TransactionStates) == 1 && r.TransactionStates[0].ErrorCode == loading
+	case *kmsg.StreamsGroupDescribeResponse:
+		return len(r.Groups) == 1 && r.Groups[0].ErrorCode == loading
+	}
+	return false
+}
+
+// A Coordinator is the broker that keeps a group.
+type Coordinator struct {
+	Host     string
+	Port, ID int32
+}
+
+// FindCoordinator asks who keeps a group; name identifies the call in a timeout.
+func (a *Admin) FindCoordinator(name, group string) (Coordinator, error) {
+	req := kmsg.NewPtrFindCoordinatorRequest()
+	req.CoordinatorKeys = []string{group}
+	resp, err := Call[*kmsg.FindCoordinatorResponse](a, name, req)
+	if err != nil {
+		return Coordinator{}, err
+	}
+	for _, c := range resp.Coordinators {
+		return Coordinator{c.Host, c.Port, c.NodeID}, BrokerError(c.ErrorCode, c.ErrorMessage)
+	}
+	return Coordinator{resp.Host, resp.Port, resp.NodeID}, BrokerError(resp.ErrorCode, resp.ErrorMessage)
+}

@@ -1,0 +1,8 @@
+// Package client builds admin clients, producers and consumers from Java client properties, on top of franz-go. It has the requests
+// that both sets of commands send, and the retry policy that backups and repartitioning share with them.
+//
+//	I1  config providers are resolved before a connection is configured
+//	I2  an error wraps the kerr.Error of a broker's code, and its text has neither a password nor a Java class
+//	I3  a Producer or Consumer continues when its topic is deleted and recreated
+//	I4  ListOffsets returns an answer that lacks partitions together with a *PartialError
+package client

@@ -1,0 +1,54 @@
+package client_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/quiretest"
+)
+
+func TestFetchBudgetBoundsMemoryAndLosesNothing(t *testing.T) {
+	const records, partitions, size = 120, 4, 512 << 10
+	address := quiretest.Start(t, quiretest.With("num.partitions", "4")).Addr()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	producer, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(10*time.Millisecond),
+		kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	value := make([]byte, size)
+	for i := range int32(records) {
+		if err := producer.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: i % partitions, Value: value}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	config, err := client.Properties{"bootstrap.servers": address}.ConsumerConfig(client.Unobserved, "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	consumer, err := config.NewConsumer(kgo.ConsumeTopics("t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer consumer.Close()
+	var next [partitions]int64
+	for read := 0; read < records; {
+		fetches := consumer.PollRecords(ctx, 0)
+		if n := fetches.NumRecords() * size; n > client.FetchBudgetBytes+size || ctx.Err() != nil || client.FetchFatal("", fetches) != nil {
+			t.Fatalf("after %d records: %d bytes at once, %v", read, n, fetches.Err())
+		}
+		for r := range fetches.RecordsAll() {
+			if r.Offset != next[r.Partition] {
+				t.Fatalf("partition %d: offset %d, want %d", r.Partition, r.Offset, next[r.Partition])
+			}
+			next[r.Partition]++
+			read++
+		}
+	}
+}

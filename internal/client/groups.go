@@ -1,0 +1,139 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/private"
+)
+
+const offsetsTopic = "__consumer_offsets"
+
+// AllGroups lists the groups that the user may describe, or fails. ListGroups alone leaves out the groups of a coordinator
+// that is down, and says nothing. The error of a missing coordinator wraps kerr.CoordinatorNotAvailable.
+func AllGroups(ctx context.Context, cl *kgo.Client) ([]kmsg.ListGroupsResponseGroup, error) {
+	before, err := coordinatorEpochs(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	req := kmsg.NewPtrListGroupsRequest()
+	req.UnknownTags.Set(private.AllGroupsTag, []byte{1})
+	var groups []kmsg.ListGroupsResponseGroup
+	for _, answer := range cl.RequestSharded(ctx, req) {
+		if answer.Err != nil {
+			return nil, fmt.Errorf("broker %d: %w", answer.Meta.NodeID, answer.Err)
+		}
+		resp := answer.Resp.(*kmsg.ListGroupsResponse)
+		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+			return nil, fmt.Errorf("broker %d: %w", answer.Meta.NodeID, err)
+		}
+		groups = append(groups, resp.Groups...)
+	}
+	after, err := coordinatorEpochs(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Equal(before, after) { // neither its old nor its new broker may have listed it
+		return nil, fmt.Errorf("a group coordinator has moved: %w", kerr.CoordinatorNotAvailable)
+	}
+	return groups, nil
+}
+
+// CheckCoordinators fails if some groups have no coordinator, so that a list of groups is partial.
+func CheckCoordinators(ctx context.Context, cl *kgo.Client) error {
+	_, err := coordinatorEpochs(ctx, cl)
+	return err
+}
+
+// coordinatorEpochs returns the leader epochs of the offsets topic. They are nil if it does not exist, or may not be described.
+func coordinatorEpochs(ctx context.Context, cl *kgo.Client) ([]int32, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(offsetsTopic)}}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	var epochs, offline []int32
+	for _, t := range resp.Topics {
+		err := kerr.ErrorForCode(t.ErrorCode)
+		if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("describing %s: %w", offsetsTopic, err)
+		}
+		slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+		for _, p := range t.Partitions {
+			epochs = append(epochs, p.LeaderEpoch)
+			if p.Leader < 0 {
+				offline = append(offline, p.Partition)
+			}
+		}
+	}
+	if len(offline) > 0 {
+		return nil, offlineCoordinators(offline)
+	}
+	return epochs, nil
+}
+
+// offlineCoordinators are partitions of the offsets topic without a leader.
+type offlineCoordinators []int32
+
+func (o offlineCoordinators) Unwrap() error { return kerr.CoordinatorNotAvailable }
+
+func (o offlineCoordinators) Error() string {
+	return fmt.Sprintf("the groups in %s of %s are unknown, because no broker leads them; start the brokers that are down",
+		units.Count(int64(len(o)), "partition"), offsetsTopic)
+}
+
+// GroupTypes are the types of groups, as ListGroups of this package spells them.
+var GroupTypes = []string{"Classic", "Consumer", "Share", "Streams"}
+
+// ListGroups asks all brokers for their groups. A type that is not among GroupTypes becomes "Unknown".
+func (a *Admin) ListGroups(req *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, error) {
+	resp, err := Call[*kmsg.ListGroupsResponse](a, "listGroups", req)
+	if err != nil {
+		return nil, err
+	}
+	if err := BrokerError(resp.ErrorCode, nil); err != nil {
+		return nil, err
+	}
+	for i := range resp.Groups {
+		resp.Groups[i].GroupType = groupTypeName(resp.Groups[i].GroupType)
+	}
+	return resp.Groups, nil
+}
+
+// groupTypeName is the entry of GroupTypes for a type, which brokers write in lower case.
+func groupTypeName(typ string) string {
+	if i := slices.IndexFunc(GroupTypes, func(t string) bool { return strings.EqualFold(t, typ) }); i >= 0 {
+		return GroupTypes[i]
+	}
+	return "Unknown"
+}
+
+// DeleteGroups deletes groups, and returns the refusals by group. name identifies the call in a timeout.
+func (a *Admin) DeleteGroups(name string, ids []string) (refused map[string]error, _ error) {
+	req := kmsg.NewPtrDeleteGroupsRequest()
+	req.Groups = ids
+	resp, err := Call[*kmsg.DeleteGroupsResponse](a, name, req)
+	if err != nil {
+		return nil, err
+	}
+	refused = map[string]error{}
+	for _, g := range resp.Groups {
+		if err := BrokerError(g.ErrorCode, g.ErrorMessage); err != nil {
+			refused[g.Group] = err
+		}
+	}
+	return refused, nil
+}

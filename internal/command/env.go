@@ -1,0 +1,99 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+	"time"
+)
+
+// An ExitError ends a tool at once and prints nothing more.
+type ExitError struct{ Code int }
+
+func (e *ExitError) Error() string { return fmt.Sprintf("exit %d", e.Code) }
+
+// A Func is a command: it returns its exit code and touches nothing but what it is handed.
+type Func func(env Env, args []string) int
+
+// Env is what a tool runs in.
+type Env struct {
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+	// Interrupted delivers the signals that ask the tool to end, from the first call on. Nil: there are none.
+	Interrupted func() <-chan os.Signal
+	// Terminal says that a person sits at both ends, who is shown prompts.
+	Terminal bool
+}
+
+// Signals is Interrupted, or a channel that stays silent.
+func (env Env) Signals() <-chan os.Signal {
+	if env.Interrupted == nil {
+		return nil
+	}
+	return env.Interrupted()
+}
+
+// SignalCode is what a process exits with that a signal ended.
+func SignalCode(sig os.Signal) int {
+	if n, ok := sig.(syscall.Signal); ok {
+		return 128 + int(n)
+	}
+	return 1
+}
+
+// IsTerminal reports whether a stream is a character device other than the null device.
+func IsTerminal(stream any) bool {
+	if w, ok := stream.(interface{ Unwrap() io.Writer }); ok {
+		stream = w.Unwrap()
+	}
+	f, ok := stream.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
+		return false
+	}
+	null, err := os.Stat(os.DevNull)
+	return err != nil || !os.SameFile(info, null)
+}
+
+// Pause waits unless ctx ends.
+func Pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// KafkaCommit is the commit that Kafka's release names.
+const KafkaCommit = "1156b2752aaa28ea"
+
+// UntilInterrupted returns a context that a signal ends. end waits for the watcher and returns the signal, nil without one.
+func UntilInterrupted(env Env) (ctx context.Context, end func() os.Signal) {
+	ctx, cancel := context.WithCancel(context.Background())
+	got := make(chan os.Signal, 1)
+	watched := make(chan struct{})
+	signals := env.Signals()
+	go func() {
+		defer close(watched)
+		select {
+		case sig := <-signals:
+			got <- sig
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() os.Signal {
+		cancel()
+		<-watched
+		select {
+		case sig := <-got:
+			return sig
+		default:
+			return nil
+		}
+	}
+}

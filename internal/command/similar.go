@@ -1,0 +1,55 @@
+package command
+
+import (
+	"slices"
+	"strings"
+)
+
+// Similar returns the candidates whose body is most like a word, if any is like enough. A body that begins with the word
+// is as like as can be.
+func Similar(word string, bodies, candidates []string) []string {
+	best, found := likeEnough, []string(nil)
+	for i, body := range bodies {
+		d := 0
+		if !strings.HasPrefix(body, word) {
+			d = editDistance(word, body)
+		}
+		switch {
+		case d < best:
+			best, found = d, []string{candidates[i]}
+		case d == best && best < likeEnough:
+			found = append(found, candidates[i])
+		}
+	}
+	slices.Sort(found)
+	return found
+}
+
+const likeEnough = 7 // a distance of this or more is no likeness
+
+// editDistance is how far a word is from what was typed: a letter left out costs 1, another letter 2, a letter too many
+// 4, two letters swapped nothing.
+func editDistance(typed, word string) int {
+	const swapped, leftOut, other, tooMany = 0, 1, 2, 4
+	a, b := []rune(typed), []rune(word)
+	before, last := make([]int, len(b)+1), make([]int, len(b)+1)
+	for j := range last {
+		last[j] = j
+	}
+	for i := range a {
+		row := make([]int, len(b)+1)
+		row[0] = i + 1
+		for j := range b {
+			d := last[j]
+			if a[i] != b[j] {
+				d += other
+				if i > 0 && j > 0 && a[i-1] == b[j] && a[i] == b[j-1] {
+					d = min(d, before[j-1]+swapped)
+				}
+			}
+			row[j+1] = min(d, last[j+1]+tooMany, row[j]+leftOut)
+		}
+		before, last = last, row
+	}
+	return last[len(b)]
+}

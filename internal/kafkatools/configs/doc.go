@@ -1,0 +1,2 @@
+// Package configs implements kafka-configs and kafka-client-metrics. It keeps the invariants of package command.
+package configs

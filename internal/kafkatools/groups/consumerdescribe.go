@@ -1,0 +1,200 @@
+package groups
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/kafkatools/javacompat"
+)
+
+// coordinatorText is how the tables of consumers and share groups show it.
+func coordinatorText(c client.Coordinator) string {
+	return fmt.Sprintf("%s:%d  (%d)", c.Host, c.Port, c.ID)
+}
+
+// describe asks about all groups before it prints of any.
+func (c *groupsCommand) describe() error {
+	ids, err := c.groupIDs()
+	if err != nil {
+		return err
+	}
+	javacompat.HashMapOrder(ids, javacompat.HashCode, javacompat.HashMapCapacity) // which decides whose failure is told
+	var groups []*client.ConsumerGroup
+	for _, id := range ids {
+		g, err := c.DescribeConsumerGroup(id)
+		if err != nil {
+			return javacompat.ExecutionException(err)
+		}
+		groups = append(groups, g)
+	}
+	slices.SortFunc(groups, func(a, b *client.ConsumerGroup) int { return cmp.Compare(a.ID, b.ID) })
+	switch verbose := c.set.Has("verbose"); {
+	case c.set.Has("members"):
+		for _, g := range groups {
+			if c.shows(g, true) {
+				printMembers(c.env.Stdout, g, verbose)
+			}
+		}
+	case c.set.Has("state"):
+		for _, g := range groups {
+			if c.shows(g, true) {
+				printState(c.env.Stdout, g, verbose)
+			}
+		}
+	default:
+		var tables [][]offsetRow
+		for _, g := range groups {
+			rows, err := c.offsetRows(g)
+			if err != nil {
+				return err
+			}
+			tables = append(tables, rows)
+		}
+		for i, g := range groups {
+			if c.shows(g, len(tables[i]) > 0) {
+				printOffsetRows(c.env.Stdout, g.ID, tables[i], verbose)
+			}
+		}
+	}
+	return nil
+}
+
+// shows tells of a group's state what is worth telling, and whether there is a table to print.
+func (c *groupsCommand) shows(g *client.ConsumerGroup, rows bool) bool {
+	switch g.State {
+	case "Dead":
+		printGroupError(c.env, "Consumer group '"+g.ID+"' does not exist.")
+		return false
+	case "Empty":
+		fmt.Fprintf(c.env.Stderr, "\nConsumer group '%s' has no active members.\n", g.ID)
+	case "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling":
+		fmt.Fprintf(c.env.Stderr, "\nWarning: Consumer group '%s' is rebalancing.\n", g.ID)
+	}
+	return rows
+}
+
+// An offsetRow is a line of the table of offsets.
+type offsetRow struct {
+	topic, partition, epoch, current, end, lag string
+	member                                     client.GroupMember
+}
+
+var noMember = client.GroupMember{ID: missingColumn, Host: missingColumn, ClientID: missingColumn}
+
+// offsetRows are a group's partitions: first those that members have, of who has most first, then those nobody has.
+func (c *groupsCommand) offsetRows(g *client.ConsumerGroup) ([]offsetRow, error) {
+	commits, err := c.CommittedOffsets(g.ID)
+	if err != nil {
+		return nil, javacompat.ExecutionException(err)
+	}
+	place := make(map[client.TopicPartition]client.CommittedOffset)
+	free := make([]client.TopicPartition, 0, len(commits))
+	for _, commit := range commits {
+		place[commit.TopicPartition] = commit
+		free = append(free, commit.TopicPartition)
+	}
+	members := slices.Clone(g.Members)
+	slices.SortStableFunc(members, func(a, b client.GroupMember) int { return len(b.Assigned) - len(a.Assigned) })
+	all := slices.Clone(free)
+	for _, m := range members {
+		all = append(all, m.Assigned...)
+		free = slices.DeleteFunc(free, func(p client.TopicPartition) bool { return slices.Contains(m.Assigned, p) })
+	}
+	slices.SortFunc(all, client.ComparePartitions)
+	ends, err := c.ListOffsets(slices.Compact(all), client.OffsetSpecs["latest"])
+	if err != nil && !client.IsPartial(err) { // a partition without an end offset is shown as such
+		return nil, javacompat.ExecutionException(err)
+	}
+	var rows []offsetRow
+	add := func(m client.GroupMember, partitions []client.TopicPartition) {
+		for _, p := range partitions {
+			row := offsetRow{p.Topic, strconv.Itoa(int(p.Partition)), missingColumn, missingColumn, missingColumn, missingColumn, m}
+			commit, hasCommit := place[p]
+			end, hasEnd := ends[p]
+			if hasCommit {
+				row.current = strconv.FormatInt(commit.Offset, 10)
+				if commit.Epoch >= 0 {
+					row.epoch = strconv.Itoa(int(commit.Epoch))
+				}
+			}
+			if hasEnd {
+				row.end = strconv.FormatInt(end, 10)
+			}
+			if hasCommit && hasEnd {
+				row.lag = strconv.FormatInt(end-commit.Offset, 10)
+			}
+			rows = append(rows, row)
+		}
+	}
+	for _, m := range members {
+		add(m, m.Assigned)
+	}
+	add(noMember, free)
+	return rows, nil
+}
+
+func printOffsetRows(w io.Writer, group string, rows []offsetRow, verbose bool) {
+	var cells [][]string
+	for _, r := range rows {
+		cells = append(cells, []string{group, r.topic, r.partition, r.epoch, r.current, r.end, r.lag,
+			r.member.ID, r.member.Host, r.member.ClientID})
+	}
+	printGroupTable(w, []groupColumn{
+		{title: "GROUP", width: minColumn}, {title: "TOPIC", width: minColumn}, {title: "PARTITION", width: 10, fixed: true},
+		{title: "LEADER-EPOCH", width: 15, fixed: true, hidden: !verbose}, {title: "CURRENT-OFFSET", width: 15, fixed: true},
+		{title: "LOG-END-OFFSET", width: 15, fixed: true}, {title: "LAG", width: 15, fixed: true},
+		{title: "CONSUMER-ID", width: minColumn}, {title: "HOST", width: minColumn}, {title: "CLIENT-ID"},
+	}, cells)
+}
+
+func orMissing(n *int32) string {
+	if n == nil {
+		return missingColumn
+	}
+	return strconv.Itoa(int(*n))
+}
+
+// printMembers prints who is in the group, who has most partitions first.
+func printMembers(w io.Writer, g *client.ConsumerGroup, verbose bool) {
+	static, migrating := false, false
+	members := slices.Clone(g.Members)
+	slices.SortStableFunc(members, func(a, b client.GroupMember) int { return len(b.Assigned) - len(a.Assigned) })
+	var rows [][]string
+	for _, m := range members {
+		instance, upgraded, targetEpoch, target := "", missingColumn, missingColumn, missingColumn
+		if m.Instance != nil {
+			instance = *m.Instance
+			static = static || instance != ""
+		}
+		if m.Upgraded != nil {
+			upgraded = strconv.FormatBool(*m.Upgraded)
+			migrating = migrating || !*m.Upgraded
+		}
+		if m.HasTarget {
+			targetEpoch, target = orMissing(g.AssignmentEpoch), client.AssignmentText(m.Target)
+		}
+		rows = append(rows, []string{g.ID, m.ID, instance, m.Host, m.ClientID, strconv.Itoa(len(m.Assigned)),
+			orMissing(m.Epoch), client.AssignmentText(m.Assigned), targetEpoch, target, upgraded, ""})
+	}
+	printGroupTable(w, []groupColumn{
+		{title: "GROUP", width: minColumn}, {title: "CONSUMER-ID", width: minColumn}, {title: "GROUP-INSTANCE-ID", width: 17, hidden: !static},
+		{title: "HOST", width: minColumn}, {title: "CLIENT-ID", width: minColumn}, {title: "#PARTITIONS", width: 15, fixed: true},
+		{title: "CURRENT-EPOCH", width: 15, fixed: true, hidden: !verbose}, {title: "CURRENT-ASSIGNMENT", width: 20, hidden: !verbose},
+		{title: "TARGET-EPOCH", width: 15, fixed: true, hidden: !verbose}, {title: "TARGET-ASSIGNMENT", width: 20, hidden: !verbose},
+		{title: "UPGRADED", hidden: !verbose || !migrating},
+		{hidden: verbose}, // the shorter table ends in a blank
+	}, rows)
+}
+
+func printState(w io.Writer, g *client.ConsumerGroup, verbose bool) {
+	printGroupTable(w, []groupColumn{
+		{title: "GROUP", width: minColumn}, {title: "COORDINATOR (ID)", width: 25}, {title: "ASSIGNMENT-STRATEGY", width: 20, fixed: true},
+		{title: "STATE", width: 20, fixed: true}, {title: "GROUP-EPOCH", width: 15, fixed: true, hidden: !verbose},
+		{title: "TARGET-ASSIGNMENT-EPOCH", width: 25, fixed: true, hidden: !verbose}, {title: "#MEMBERS"},
+	}, [][]string{{g.ID, coordinatorText(g.Coordinator), cmp.Or(g.Assignor, missingColumn), g.State,
+		orMissing(g.Epoch), orMissing(g.AssignmentEpoch), strconv.Itoa(len(g.Members))}})
+}

@@ -1,0 +1,310 @@
+package groups
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kafkatools/javacompat"
+	"github.com/quire-log/quire/internal/kafkatools/javacompat/jopt"
+	"github.com/quire-log/quire/internal/kafkatools/toolclient"
+)
+
+var shareGroupsPurpose = jopt.Purpose{
+	Help:        "Inspect and delete share groups, and move their offsets.",
+	NoArguments: "This tool helps to list, describe, delete and manage the offsets of share groups.",
+}
+
+var shareStates = []string{"Empty", "Stable", "Dead"}
+
+func shareGroupsParser() *jopt.Parser {
+	return jopt.New(append(resetOptions("by-duration", "shift-by"),
+		toolclient.ServerOption("Required."),
+		jopt.Option{Name: "group", Arg: jopt.RequiredArg, ArgName: "group id", Help: "The share group to act on."},
+		jopt.Option{Name: "topic", Arg: jopt.RequiredArg, ArgName: "topic",
+			Help: "A topic for --reset-offsets or --delete-offsets. For a reset, orders:0,1 names only some partitions. " +
+				"Repeatable."},
+		jopt.Option{Name: "all-topics", Help: "With --reset-offsets: every topic for which the group has offsets."},
+		jopt.Option{Name: "list", Help: "Print the names of the share groups."},
+		jopt.Option{Name: "describe", Help: "Show a group's start offsets and lag, or its --members or --state."},
+		jopt.Option{Name: "all-groups", Help: "Act on every group of this type."},
+		jopt.Option{Name: "delete", Help: "Delete groups that have no members."},
+		jopt.Option{Name: "timeout", Arg: jopt.RequiredArg, Type: "Long", ArgName: "ms", Default: "30000",
+			Help: groupTimeoutHelp},
+		toolclient.AdminConfigOption(),
+		jopt.Option{Name: "reset-offsets",
+			Help: "Move the start offsets of one group that has no members. Say where with a --to-* option, and for what with " +
+				"--topic or --all-topics; or use --from-file. Needs --dry-run or --execute."},
+		jopt.Option{Name: "delete-offsets", Help: "Delete the offsets of one --group for --topic."},
+		jopt.Option{Name: "members", Help: "With --describe: show the members and what is assigned to them."},
+		jopt.Option{Name: "verbose", Help: "With --describe: add the epochs."},
+		jopt.Option{Name: "offsets", Help: "With --describe: show offsets and lag by partition. This is the default view."},
+		jopt.Option{Name: "state", Arg: jopt.OptionalArg,
+			Help: "With --describe: show the group's state and coordinator. With --list: add each group's state; a value " +
+				"(Empty, Stable, Dead) lists only those."},
+	)...)
+}
+
+// shareGroupsCommand is one call of kafka-share-groups, with its client.
+type shareGroupsCommand struct{ groupsCommand }
+
+// ShareGroups is kafka-share-groups. Like kafka-consumer-groups it ends with 0 after what brokers refuse.
+func ShareGroups(env command.Env, args []string) int {
+	set, err := parseShareGroups(env, args)
+	if err != nil {
+		return jopt.ExitUncaught(env, err)
+	}
+	err = runShareGroups(env, set)
+	if err == nil {
+		return 0
+	}
+	if code, ended := jopt.ExitOnUsage(env, err); ended {
+		return code
+	}
+	e := javacompat.AsException(err)
+	if e.Class == javacompat.IllegalArgument || e.Class == javacompat.NumberFormat {
+		return (&jopt.UsageError{Message: e.Text(), Parser: set.Parser}).Print(env)
+	}
+	printGroupError(env, "Executing share group command failed due to "+e.Text())
+	fmt.Fprintln(env.Stderr, e.Trace())
+	return 0
+}
+
+func parseShareGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
+	set, err := parseGroupTool(env, args, shareGroupsParser(), shareGroupsPurpose)
+	if err != nil {
+		return nil, err
+	}
+	usage := set.Parser.Usage
+	if set.CountOf("list", "describe", "delete", "reset-offsets", "delete-offsets") != 1 {
+		return nil, usage("Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets.")
+	}
+	if err := set.Require("bootstrap-server"); err != nil {
+		return nil, err
+	}
+	scoped := set.Has("group") || set.Has("all-groups")
+	if err := checkGroupViews(set, "[all-groups], [group]"); err != nil {
+		return nil, err
+	}
+	switch {
+	case set.Has("delete") && !scoped:
+		return nil, usage("Option [delete] takes the options [group] or [all-groups].")
+	case set.Has("delete") && set.Has("topic"): // Kafka 4.4 also refuses --all-topics, which a release of ours ignored
+		return nil, usage("Option [delete] does not take the options [topic] or [all-topics].")
+	case set.Has("delete-offsets") && (!set.Has("group") || !set.Has("topic")):
+		return nil, usage("Option [delete-offsets] takes the following options: [group], [topic]")
+	}
+	if set.Has("reset-offsets") {
+		switch {
+		case set.Has("dry-run") && set.Has("execute"):
+			return nil, usage("Option [reset-offsets] only accepts one of [execute] and [dry-run]")
+		case !set.Has("dry-run") && !set.Has("execute"):
+			return nil, usage("Option [reset-offsets] takes the option: [execute] or [dry-run]")
+		case !set.Has("group"):
+			return nil, usage("Option [reset-offsets] takes the following options: [group]")
+		case set.CountOf("all-topics", "from-file", "topic") == 0:
+			return nil, usage("Option [reset-offsets] takes one of these options: [all-topics], [from-file], [topic]")
+		}
+		if err := set.Conflict("from-file", "topic", "all-topics"); err != nil { // --all-topics overrides --topic, as before Kafka 4.4
+			return nil, err
+		}
+		ways := []string{"to-offset", "to-datetime", "to-earliest", "to-latest", "to-current", "from-file"}
+		if set.CountOf(ways...) == 0 {
+			return nil, usage("Option [reset-offsets] takes one of these options: [from-file], [to-current], [to-datetime], [to-earliest], [to-latest], [to-offset]")
+		}
+		if err := set.Alternatives(ways...); err != nil {
+			return nil, err
+		}
+	}
+	if err := set.Conflict("group", "all-groups", "list"); err != nil {
+		return nil, err
+	}
+	return set, set.Conflict("topic", "list", "describe", "delete")
+}
+
+func runShareGroups(env command.Env, set *jopt.OptionSet) error {
+	common, err := newGroupsCommand(env, set)
+	if err != nil {
+		return err
+	}
+	defer common.Close()
+	c := &shareGroupsCommand{*common}
+	switch {
+	case set.Has("list"):
+		return c.listType("Share", shareStates)
+	case set.Has("describe"):
+		return c.describe()
+	case set.Has("delete"):
+		return c.delete()
+	case set.Has("reset-offsets"):
+		return c.reset()
+	}
+	return c.deleteOffsets()
+}
+
+// groupsOfType lists the groups of a type in some states, in all if none are given.
+func groupsOfType(a *client.Admin, typ string, states []string) ([]kmsg.ListGroupsResponseGroup, error) {
+	req := kmsg.NewPtrListGroupsRequest()
+	req.TypesFilter, req.StatesFilter = []string{typ}, states
+	groups, err := requestGroups(a, req)
+	if err != nil {
+		return nil, javacompat.ExecutionException(err)
+	}
+	return slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.GroupType != typ }), nil
+}
+
+// listType prints the groups of a type, whose states can be those.
+func (c *groupsCommand) listType(typ string, valid []string) error {
+	states, err := c.words("state", "state", valid)
+	if err != nil {
+		return err
+	}
+	groups, err := groupsOfType(c.Admin, typ, states)
+	if err != nil {
+		if !c.set.Has("state") {
+			err = javacompat.RuntimeException(err)
+		}
+		return err
+	}
+	if !c.set.Has("state") {
+		for _, g := range groups {
+			fmt.Fprintln(c.env.Stdout, g.Group)
+		}
+		return nil
+	}
+	width := minColumn
+	for _, g := range groups {
+		width = max(width, len(g.Group))
+	}
+	fmt.Fprintf(c.env.Stdout, "%-*s %s\n", width, "GROUP", "STATE")
+	for _, g := range groups {
+		fmt.Fprintf(c.env.Stdout, "%-*s %s\n", width, g.Group, g.GroupState)
+	}
+	return nil
+}
+
+// ids are the groups to act on, each once.
+func (c *shareGroupsCommand) ids() ([]string, error) {
+	if !c.set.Has("all-groups") {
+		return c.groupIDs()
+	}
+	groups, err := groupsOfType(c.Admin, "Share", nil)
+	var ids []string
+	for _, g := range groups {
+		ids = append(ids, g.Group)
+	}
+	return ids, err
+}
+
+func (c *shareGroupsCommand) describe() error {
+	ids, err := c.ids()
+	if err != nil {
+		return err
+	}
+	return describeEach(&c.groupsCommand, ids, c.DescribeShareGroup, c.printState, c.printMembers, c.printOffsets)
+}
+
+// describeEach asks about one group after the other and prints of each what --describe is to show. What has been printed of the first
+// stays when the second fails.
+func describeEach[G any](c *groupsCommand, ids []string, ask func(id string) (G, error), state, members, offsets func(G) error) error {
+	view := offsets
+	switch {
+	case c.set.Has("state"):
+		view = state
+	case c.set.Has("members"):
+		view = members
+	}
+	for _, id := range ids {
+		g, err := ask(id)
+		if err != nil {
+			return javacompat.ExecutionException(err)
+		}
+		if err := view(g); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// noMembers tells that a group is empty or gone. It reports whether there is a table to show all the same.
+func (c *shareGroupsCommand) noMembers(g *kmsg.ShareGroupDescribeResponseGroup) bool {
+	switch {
+	case g.GroupState == "Dead":
+		fmt.Fprintf(c.env.Stderr, "\nShare group '%s' does not exist.\n", g.GroupID)
+		return false
+	case len(g.Members) == 0:
+		fmt.Fprintf(c.env.Stderr, "\nShare group '%s' has no active members.\n", g.GroupID)
+	}
+	return true
+}
+
+func (c *shareGroupsCommand) printState(g *kmsg.ShareGroupDescribeResponseGroup) error {
+	coordinator, err := c.FindCoordinator("findCoordinator", g.GroupID)
+	if err != nil {
+		return javacompat.ExecutionException(err)
+	}
+	if !c.noMembers(g) {
+		return nil
+	}
+	verbose := c.set.Has("verbose")
+	printGroupTable(c.env.Stdout, []groupColumn{
+		{title: "GROUP", width: minColumn}, {title: "COORDINATOR (ID)", width: 25}, {title: "STATE", width: 15, fixed: true},
+		{title: "GROUP-EPOCH", width: 15, fixed: true, hidden: !verbose}, {title: "ASSIGNMENT-EPOCH", width: 17, fixed: true, hidden: !verbose}, {title: "#MEMBERS"},
+	}, [][]string{{g.GroupID, coordinatorText(coordinator), g.GroupState,
+		strconv.Itoa(int(g.GroupEpoch)), strconv.Itoa(int(g.AssignmentEpoch)), strconv.Itoa(len(g.Members))}})
+	return nil
+}
+
+func (c *shareGroupsCommand) printMembers(g *kmsg.ShareGroupDescribeResponseGroup) error {
+	if !c.noMembers(g) || len(g.Members) == 0 {
+		return nil
+	}
+	var rows [][]string
+	for _, m := range g.Members {
+		var all []client.TopicPartition
+		for _, t := range m.Assignment.TopicPartitions {
+			for _, p := range t.Partitions {
+				all = append(all, client.TopicPartition{Topic: t.Topic, Partition: p})
+			}
+		}
+		slices.SortFunc(all, client.ComparePartitions)
+		rows = append(rows, []string{g.GroupID, m.MemberID, m.ClientHost, m.ClientID,
+			strconv.Itoa(len(all)), strconv.Itoa(int(m.MemberEpoch)), client.AssignmentText(all)})
+	}
+	printGroupTable(c.env.Stdout, []groupColumn{
+		{title: "GROUP", width: minColumn}, {title: "CONSUMER-ID", width: minColumn}, {title: "HOST", width: minColumn}, {title: "CLIENT-ID", width: minColumn},
+		{title: "#PARTITIONS", width: 12, fixed: true}, {title: "MEMBER-EPOCH", width: 13, fixed: true, hidden: !c.set.Has("verbose")}, {title: "ASSIGNMENT"},
+	}, rows)
+	return nil
+}
+
+func (c *shareGroupsCommand) printOffsets(g *kmsg.ShareGroupDescribeResponseGroup) error {
+	offsets, err := c.ShareOffsets(g.GroupID)
+	if err != nil {
+		return javacompat.ExecutionException(err)
+	}
+	if len(offsets) == 0 {
+		fmt.Fprintf(c.env.Stdout, "\nShare group '%s' has no offset information.\n", g.GroupID)
+		return nil
+	}
+	known := func(n int64) string {
+		if n < 0 {
+			return missingColumn
+		}
+		return strconv.FormatInt(n, 10)
+	}
+	var rows [][]string
+	for _, o := range offsets {
+		rows = append(rows, []string{g.GroupID, o.Topic, strconv.Itoa(int(o.Partition)),
+			known(int64(o.Epoch)), known(o.Start), known(o.Lag)})
+	}
+	printGroupTable(c.env.Stdout, []groupColumn{
+		{title: "GROUP", width: minColumn}, {title: "TOPIC", width: minColumn}, {title: "PARTITION", width: 10, fixed: true},
+		{title: "LEADER-EPOCH", width: 13, fixed: true, hidden: !c.set.Has("verbose")}, {title: "START-OFFSET", width: 13, fixed: true}, {title: "LAG"},
+	}, rows)
+	return nil
+}

@@ -1,0 +1,206 @@
+package topics
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/textfile"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kafkatools/javacompat"
+	"github.com/quire-log/quire/internal/kafkatools/javacompat/jopt"
+	"github.com/quire-log/quire/internal/kafkatools/toolclient"
+)
+
+var deleteRecordsPurpose = jopt.Purpose{
+	Help:        "Delete the records of partitions below given offsets.",
+	NoArguments: "This tool helps to delete records of the given partitions down to the specified offset.",
+}
+
+func deleteRecordsParser() *jopt.Parser {
+	return jopt.New(
+		jopt.Option{Name: "bootstrap-server", Arg: jopt.RequiredArg, ArgName: "host:port",
+			Help: toolclient.ServerHelp + " Required."},
+		jopt.Option{Name: "offset-json-file", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: "Where each partition is to start; offset -1 is its high watermark. Required.\n" +
+				`{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 100}]}`},
+		jopt.Option{Name: "command-config", Arg: jopt.RequiredArg, ArgName: "file",
+			Help: toolclient.ConfigHelp},
+	)
+}
+
+// DeleteRecords is kafka-delete-records. What a broker refuses is told per partition, and the exit code stays 0.
+func DeleteRecords(env command.Env, args []string) int {
+	return jopt.Exit(env, deleteRecords(env, args))
+}
+
+func deleteRecords(env command.Env, args []string) error {
+	set, err := deleteRecordsParser().ParseCommand(env, args, deleteRecordsPurpose)
+	if err != nil {
+		return err
+	}
+	if err := set.Require("bootstrap-server", "offset-json-file"); err != nil {
+		return err
+	}
+	path, _, err := set.Text("offset-json-file")
+	if err != nil {
+		return err
+	}
+	admin, err := toolclient.AdminFromFlags(env, set, "adminclient-1")
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	text, err := textfile.Read(path)
+	if err != nil {
+		return javacompat.FileError(path, err)
+	}
+	wanted, err := parseOffsetFile(text)
+	if err != nil {
+		return err
+	}
+	return requestDeletion(admin, env, wanted)
+}
+
+// parseOffsetFile reads which partitions are to begin where. Every partition may be named once.
+func parseOffsetFile(text []byte) ([]client.PartitionOffset, error) {
+	const operation = "org.apache.kafka.tools.AdminOperationException"
+	root, err := javacompat.ParseJSON(string(text), operation, "The input string is not a valid JSON")
+	if err != nil {
+		return nil, err
+	}
+	if version, err := root.Version(); err != nil {
+		return nil, err
+	} else if version != 1 {
+		return nil, javacompat.Throw(operation, fmt.Sprintf("Not supported version field value %d", version))
+	}
+	list, err := root.Field("partitions")
+	if err != nil {
+		return nil, javacompat.Throw(operation, "Missing partitions field")
+	}
+	entries, err := list.Array(javacompat.JSONArray)
+	if err != nil {
+		return nil, err
+	}
+	var rows []client.PartitionOffset
+	var twice []string
+	for _, e := range entries {
+		var row client.PartitionOffset
+		topic, noTopic := e.Field("topic")
+		partition, noPartition := e.Field("partition")
+		offset, noOffset := e.Field("offset")
+		var invalid [3]error
+		row.Topic, invalid[0] = topic.Str()
+		row.Partition, invalid[1] = partition.Int32()
+		row.Offset, invalid[2] = offset.Int64()
+		if err := cmp.Or(noTopic, invalid[0], noPartition, invalid[1], noOffset, invalid[2]); err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(rows, func(r client.PartitionOffset) bool { return r.TopicPartition == row.TopicPartition }) && !slices.Contains(twice, row.String()) {
+			twice = append(twice, row.String())
+		}
+		rows = append(rows, row)
+	}
+	if twice != nil {
+		return nil, javacompat.Throw("org.apache.kafka.tools.AdminCommandFailedException", "Offset json file contains duplicate topic partitions: "+strings.Join(twice, ","))
+	}
+	return rows, nil
+}
+
+func requestDeletion(a *client.Admin, env command.Env, wanted []client.PartitionOffset) error {
+	fmt.Fprintln(env.Stdout, "Executing records delete operation")
+	result := make(map[client.TopicPartition]string, len(wanted))
+	req := kmsg.NewPtrDeleteRecordsRequest()
+	req.TimeoutMillis = a.TimeoutMillis()
+	unknown, err := unknownTopics(a, wanted)
+	if err != nil {
+		for _, w := range wanted {
+			result[w.TopicPartition] = "error: " + javacompat.AsException(err).Error()
+		}
+	}
+	for _, w := range wanted {
+		switch {
+		case err != nil:
+			continue
+		case unknown[w.Topic]:
+			// Java's client asks for the partition's leader until its time is over.
+			result[w.TopicPartition] = "error: " + javacompat.Throw(javacompat.KafkaErrors+"TimeoutException", fmt.Sprintf("Call(callName=topicMetadata) timed out after %d ms", a.APITimeout.Milliseconds())).Error()
+			continue
+		}
+		i := slices.IndexFunc(req.Topics, func(t kmsg.DeleteRecordsRequestTopic) bool { return t.Topic == w.Topic })
+		if i < 0 {
+			i = len(req.Topics)
+			t := kmsg.NewDeleteRecordsRequestTopic()
+			t.Topic = w.Topic
+			req.Topics = append(req.Topics, t)
+		}
+		p := kmsg.NewDeleteRecordsRequestTopicPartition()
+		p.Partition, p.Offset = w.Partition, w.Offset
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
+	}
+	if len(req.Topics) > 0 {
+		resp, err := client.Call[*kmsg.DeleteRecordsResponse](a, "deleteRecords", req)
+		if err != nil {
+			for _, w := range wanted {
+				if !unknown[w.Topic] {
+					result[w.TopicPartition] = "error: " + javacompat.AsException(err).Error()
+				}
+			}
+		} else {
+			noteDeleted(env, resp, result)
+		}
+	}
+	fmt.Fprintln(env.Stdout, "Records delete operation completed:")
+	slices.SortFunc(wanted, client.ComparePartitionOffsets)
+	for _, w := range wanted {
+		fmt.Fprintf(env.Stdout, "partition: %s\t%s\n", w.TopicPartition, result[w.TopicPartition])
+	}
+	return nil
+}
+
+// unknownTopics are those that the cluster does not have.
+func unknownTopics(a *client.Admin, wanted []client.PartitionOffset) (map[string]bool, error) {
+	var topics []string
+	for _, w := range wanted {
+		if !slices.Contains(topics, w.Topic) {
+			topics = append(topics, w.Topic)
+		}
+	}
+	if topics == nil {
+		return nil, nil
+	}
+	resp, err := a.Metadata("topicMetadata", topics)
+	if err != nil {
+		return nil, err
+	}
+	unknown := map[string]bool{}
+	for _, t := range resp.Topics {
+		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			unknown[*t.Topic] = true
+		}
+	}
+	return unknown, nil
+}
+
+// noteDeleted turns an answer into what is printed of each partition.
+func noteDeleted(env command.Env, resp *kmsg.DeleteRecordsResponse, result map[client.TopicPartition]string) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			at := client.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			switch e := javacompat.BrokerError(p.ErrorCode, nil); {
+			case e == nil:
+				result[at] = fmt.Sprintf("low_watermark: %d", p.LowWatermark)
+			default:
+				message := fmt.Sprintf("DeleteRecords request for topic partition %s failed due to an unexpected error %s",
+					at, kerr.TypedErrorForCode(p.ErrorCode).Message)
+				toolclient.AdminLog(env).Unexpected("DeleteRecordsHandler", message)
+				result[at] = "error: " + e.Error()
+			}
+		}
+	}
+}
