@@ -375,6 +375,7 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 			}
 			switch err := refusal(r.ErrorCode, r.ErrorMessage, "topic %s cannot be created", t.Name); {
 			case err != nil && strings.Contains(err.Error(), metadata.RestoreConfig):
+				// Such a controller sends INVALID_CONFIG as for any other config. Only its message names the key.
 				return errors.New("the active controller runs Apache Kafka or an older Quire: a restore needs this release on every node")
 			case errors.Is(err, kerr.InvalidConfig):
 				return fmt.Errorf("%w (--config KEY=VALUE replaces a config of the backup)", err)

@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
 
 	"github.com/quire-log/quire/internal/admin"
@@ -62,6 +61,16 @@ func (n *Node) cutOff() (refuses bool) {
 	return refuses
 }
 
+// A ListenerError says that an HTTP listener cannot be used.
+type ListenerError struct {
+	Key string // admin.listener or console.listener
+	Err error
+}
+
+func (e *ListenerError) Error() string { return e.Key + ": " + e.Err.Error() }
+
+func (e *ListenerError) Unwrap() error { return e.Err }
+
 // listenAdmin opens admin.listener, if it is not empty. A default port that is in use does not stop the start, so that a
 // second node runs on the same machine without configuration.
 func (n *Node) listenAdmin() error {
@@ -72,7 +81,7 @@ func (n *Node) listenAdmin() error {
 	l, err := n.options.Listen("tcp", address)
 	if err != nil {
 		if n.cfg.Admin.ConfiguredListener != "" {
-			return fmt.Errorf("admin.listener: %w", err)
+			return &ListenerError{Key: "admin.listener", Err: err}
 		}
 		n.log.Warn("no metrics are served: set admin.listener to another address, or leave it empty", "error", err)
 		return nil

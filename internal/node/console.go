@@ -76,7 +76,7 @@ func (n *Node) checkConsole() (err error) {
 		return err
 	}
 	if err := n.consoleExposure().Check(n.ownConsoleListeners()); err != nil {
-		return fmt.Errorf("console.listener: %w", err)
+		return &ListenerError{Key: "console.listener", Err: err}
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (n *Node) listenConsole() error {
 	}
 	l, err := n.options.Listen("tcp", address)
 	if err != nil && n.consoleConfigured() {
-		return fmt.Errorf("console.listener: %w", err)
+		return &ListenerError{Key: "console.listener", Err: err}
 	} else if err != nil {
 		n.log.Warn("no web console is served: set console.listener to another address, or leave it empty", "error", err)
 		return nil

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"fmt"
 	"net"
 	"slices"
 
@@ -18,7 +17,7 @@ func (n *Node) reservePorts() error {
 		}
 		l, err := n.options.Listen("tcp", address)
 		if err != nil {
-			return fmt.Errorf("%s: %w", key, err)
+			return &ListenerError{Key: key, Err: err}
 		}
 		l.Close()
 	}

@@ -172,15 +172,16 @@ func (l launch) failure(err error) string {
 	return fmt.Sprintf("quire: %s\n%s", l.container.Explain(err), cmp.Or(l.addressAdvice(err), l.volumeAdvice(err)))
 }
 
+// otherAddresses are suggested for an HTTP listener whose address is in use.
+var otherAddresses = map[string]string{"admin.listener": "127.0.0.1:19644", "console.listener": "127.0.0.1:18085"}
+
 func (l launch) addressAdvice(err error) string {
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		return ""
 	}
 	key, example := "listeners", "PLAINTEXT://127.0.0.1:19092"
-	if strings.Contains(err.Error(), "admin.listener: ") {
-		key, example = "admin.listener", "127.0.0.1:19644"
-	} else if strings.Contains(err.Error(), "console.listener: ") {
-		key, example = "console.listener", "127.0.0.1:18085"
+	if listener, ok := errors.AsType[*node.ListenerError](err); ok {
+		key, example = listener.Key, otherAddresses[listener.Key]
 	}
 	if l.container != nil {
 		return fmt.Sprintf("The address is in use. Stop the other process, or change %s.\n", container.Variable(key))
