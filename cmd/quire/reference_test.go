@@ -109,6 +109,11 @@ func monitoringPage(t *testing.T) string {
 				if name, ok := node.Lhs[0].(*ast.Ident); ok {
 					variables[name.Name] = node.Rhs[0]
 				}
+			case *ast.KeyValueExpr: // the handlers of server.go, by path
+				key := stringLiterals(node.Key)
+				if filepath.Base(name) == "server.go" && len(key) == 1 && strings.HasPrefix(key[0], "/") {
+					served = append(served, "GET "+key[0])
+				}
 			case *ast.CallExpr:
 				if row := metricRow(node, variables); row != "" {
 					metrics = append(metrics, row)
