@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -135,8 +134,9 @@ func Create(ctx context.Context, cluster *Cluster, store Store, o CreateOptions)
 			"If the topics were removed on purpose, back up once with --accept-loss.", loss, loss.Backup)
 	}
 	if c.quire && loss == nil { // after a loss the age rises, until it is a finding
-		at := strconv.FormatInt(c.Time.UnixMilli(), 10)
-		if err := cluster.retry(ctx, nil, func() error { return cluster.setState(ctx, map[string]*string{metadata.LastBackupKey: &at}) }); err != nil {
+		last := metadata.LastBackupConfig(c.Time)
+		store := func() error { return cluster.setState(ctx, map[string]*string{last.Key: &last.Value}) }
+		if err := cluster.retry(ctx, nil, store); err != nil {
 			c.warn("The backup is good, but the cluster's metric of its age is not updated: %v", err)
 		}
 	}
