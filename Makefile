@@ -48,11 +48,12 @@ vulncheck: ## look for known vulnerabilities in the code that the binary calls; 
 docs: ## regenerate the reference pages
 	$(GO) test ./internal/api ./internal/config ./internal/wire/route ./cmd/quire -run ReferencePage -update
 
-check: ## formatting, vet, staticcheck, layers
+check: ## formatting, vet, staticcheck, the rules for new lines, layers
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "gofmt -w would change these"; exit 1; }
 	GOGC=300 $(as_tested) $(GO) vet ./...
 	cd clients && GOGC=300 $(as_tested) $(GO) vet ./...
 	tool=$$($(GO) tool -n staticcheck) && for module in . clients; do (cd $$module && GOGC=300 $(as_tested) "$$tool" ./...) || exit; done
+	tool=$$($(GO) tool -n errcheck) && GOGC=300 $(as_tested) $(GO) run ./internal/testing/lint -errcheck "$$tool" $(LINT_FLAGS)
 	$(GO) vet $(untagged) && $(GO) tool staticcheck $(untagged)
 	$(as_tested) $(GO) test -vet=off ./internal/testing/layers
 
