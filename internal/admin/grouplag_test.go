@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/erase/erasure"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
-	"github.com/quire-log/quire/internal/storage/erasure"
 	"github.com/quire-log/quire/internal/storage/inspect"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/replica/erase"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/route"
 )

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/api"
+	"github.com/quire-log/quire/internal/erase"
+	"github.com/quire-log/quire/internal/erase/erasure"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/replica/erase"
-	"github.com/quire-log/quire/internal/storage/erasure"
 	"github.com/quire-log/quire/internal/wire"
 )
 

@@ -9,17 +9,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/erase/eraseclient"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A cluster is the brokers of one command.
 type cluster struct {
-	*erasing.Cluster
+	*eraseclient.Cluster
 	admin *client.Admin
 	pool  *peer.Pool
 }
@@ -30,7 +30,7 @@ func openCluster(env command.Env, a *client.Admin) (*cluster, error) {
 		return nil, err
 	}
 	a.AvoidSilentBrokers()
-	c, err := erasing.Connect(context.Background(), erasing.Options{
+	c, err := eraseclient.Connect(context.Background(), eraseclient.Options{
 		Client: brokers{a, pool}, Patience: a.APITimeout, Progress: newStatusLine(env).show, Lost: func(text string) { fmt.Fprintln(env.Stderr, text) },
 	})
 	if err != nil {
@@ -40,7 +40,7 @@ func openCluster(env command.Env, a *client.Admin) (*cluster, error) {
 	return &cluster{c, a, pool}, nil
 }
 
-// brokers is the erasing.Client of a command.
+// brokers is the eraseclient.Client of a command.
 type brokers struct {
 	*client.Admin
 	pool *peer.Pool

@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
-	"github.com/quire-log/quire/internal/replica/erase"
-	"github.com/quire-log/quire/internal/storage/erasure"
+	"github.com/quire-log/quire/internal/erase"
+	"github.com/quire-log/quire/internal/erase/eraseclient"
+	"github.com/quire-log/quire/internal/erase/erasure"
 )
 
 const about = `Examples:
@@ -55,7 +55,7 @@ func (v *invocation) run(work func(*cluster) error) int {
 			return err
 		}
 		defer c.pool.Close()
-		if err = work(c); errors.Is(err, erasing.ErrScanTimeout) {
+		if err = work(c); errors.Is(err, eraseclient.ErrScanTimeout) {
 			err = fmt.Errorf("%w; --timeout allows more", err)
 		}
 		return err
@@ -132,12 +132,12 @@ func Run(env command.Env, args []string) int {
 		if r == nil {
 			return err
 		}
-		return cmp.Or(printReports(env, []*erasing.Report{r}, *asJSON), err, finished(r))
+		return cmp.Or(printReports(env, []*eraseclient.Report{r}, *asJSON), err, finished(r))
 	})
 }
 
 // erase returns a report if the request was made.
-func (e *eraseCommand) erase() (*erasing.Report, error) {
+func (e *eraseCommand) erase() (*eraseclient.Report, error) {
 	var keys [][]byte
 	for _, k := range e.keys {
 		keys = append(keys, k.bytes)

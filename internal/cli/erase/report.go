@@ -6,8 +6,8 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/erase/eraseclient"
 )
 
 const unreachable = `Not reached by an erasure:
@@ -17,7 +17,7 @@ const unreachable = `Not reached by an erasure:
   What consumers, mirrors and other topics have copied.
 `
 
-func printReport(out io.Writer, r *erasing.Report) {
+func printReport(out io.Writer, r *eraseclient.Report) {
 	var rows [][]string
 	left := 0
 	for _, c := range r.Copies {

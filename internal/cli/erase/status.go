@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/erase"
+	"github.com/quire-log/quire/internal/erase/eraseclient"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/replica/erase"
 )
 
 const statusAbout = `Examples:
@@ -60,8 +60,8 @@ func printRequests(env command.Env, requests []erase.Summary) {
 }
 
 // reportAll makes a report for each topic of the requests.
-func (c *cluster) reportAll(requests []erase.Summary, deadline time.Time) ([]*erasing.Report, error) {
-	reports, byTopic := []*erasing.Report{}, map[[16]byte][]erase.Summary{}
+func (c *cluster) reportAll(requests []erase.Summary, deadline time.Time) ([]*eraseclient.Report, error) {
+	reports, byTopic := []*eraseclient.Report{}, map[[16]byte][]erase.Summary{}
 	for _, r := range requests {
 		byTopic[r.TopicID] = append(byTopic[r.TopicID], r)
 	}
@@ -80,7 +80,7 @@ func (c *cluster) reportAll(requests []erase.Summary, deadline time.Time) ([]*er
 	return reports, nil
 }
 
-func printReports(env command.Env, reports []*erasing.Report, asJSON bool) error {
+func printReports(env command.Env, reports []*eraseclient.Report, asJSON bool) error {
 	if asJSON {
 		return command.WriteJSON(env.Stdout, reports)
 	}
@@ -95,8 +95,8 @@ func printReports(env command.Env, reports []*erasing.Report, asJSON bool) error
 }
 
 // finished keeps I2
-func finished(reports ...*erasing.Report) error {
-	if slices.ContainsFunc(reports, func(r *erasing.Report) bool { return !r.Erased }) {
+func finished(reports ...*eraseclient.Report) error {
+	if slices.ContainsFunc(reports, func(r *eraseclient.Report) bool { return !r.Erased }) {
 		return errUnfinished
 	}
 	return nil

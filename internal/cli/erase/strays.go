@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quire-log/quire/internal/admin/erasing"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/erase/eraseclient"
 	"github.com/quire-log/quire/internal/replica/stray"
 )
 
@@ -55,7 +55,7 @@ func strays(env command.Env, args []string) int {
 	})
 }
 
-func unsearched(all []erasing.BrokerStrays) error {
+func unsearched(all []eraseclient.BrokerStrays) error {
 	var errs []error
 	for _, b := range all {
 		if b.Problem != "" {
@@ -66,7 +66,7 @@ func unsearched(all []erasing.BrokerStrays) error {
 }
 
 // printStrays gives the directories of deleted replicas one line for each broker, because a rebalance leaves many.
-func printStrays(out io.Writer, all []erasing.BrokerStrays) {
+func printStrays(out io.Writer, all []eraseclient.BrokerStrays) {
 	var rows [][]string
 	var summaries []string
 	for _, b := range all {
@@ -99,12 +99,12 @@ func printStrays(out io.Writer, all []erasing.BrokerStrays) {
 	}
 }
 
-func anyListed(all []erasing.BrokerStrays) bool {
-	return slices.ContainsFunc(all, func(b erasing.BrokerStrays) bool { return len(b.Directories) > 0 })
+func anyListed(all []eraseclient.BrokerStrays) bool {
+	return slices.ContainsFunc(all, func(b eraseclient.BrokerStrays) bool { return len(b.Directories) > 0 })
 }
 
 // removeStrays removes the kept directories among those that were shown, and no other.
-func (c *cluster) removeStrays(env command.Env, all []erasing.BrokerStrays, yes bool, timeout time.Duration) error {
+func (c *cluster) removeStrays(env command.Env, all []eraseclient.BrokerStrays, yes bool, timeout time.Duration) error {
 	paths := map[int32][]string{}
 	var count, bytes int64
 	for _, b := range all {
@@ -131,7 +131,7 @@ func (c *cluster) removeStrays(env command.Env, all []erasing.BrokerStrays, yes 
 	}
 	var errs []error
 	for _, after := range c.RemoveStrays(paths, timeout) {
-		b := all[slices.IndexFunc(all, func(b erasing.BrokerStrays) bool { return b.Broker == after.Broker })]
+		b := all[slices.IndexFunc(all, func(b eraseclient.BrokerStrays) bool { return b.Broker == after.Broker })]
 		stays := slices.ContainsFunc(after.Directories, func(d stray.Directory) bool { return slices.Contains(paths[b.Broker], d.Path) })
 		if stays || (after.Problem != "" && after.Problem != b.Problem) {
 			errs = append(errs, fmt.Errorf("broker %d has not confirmed the removal: %s", b.Broker, command.Printable(after.Problem)))

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/admin/erasing"
+	"github.com/quire-log/quire/internal/erase/eraseclient"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -59,7 +59,7 @@ func TestDeletedReplicasAreSummedUpWithoutTheirIndexes(t *testing.T) {
 }
 
 // silentBroker is a cluster whose broker 1 is not fenced and never answers.
-type silentBroker struct{ erasing.Client }
+type silentBroker struct{ eraseclient.Client }
 
 func (silentBroker) Describe() (*kmsg.DescribeClusterResponse, error) {
 	return &kmsg.DescribeClusterResponse{Brokers: []kmsg.DescribeClusterResponseBroker{{NodeID: 1}, {NodeID: 2}}}, nil
@@ -78,7 +78,7 @@ func (silentBroker) Ask(ctx context.Context, to kmsg.DescribeClusterResponseBrok
 
 func TestStraysWaitNoLongerThanTheTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, err := erasing.Connect(t.Context(), erasing.Options{Client: silentBroker{}})
+		c, err := eraseclient.Connect(t.Context(), eraseclient.Options{Client: silentBroker{}})
 		storagetest.Must(t, err)
 		began := time.Now()
 		all, err := c.Strays(nil, 10*time.Second)

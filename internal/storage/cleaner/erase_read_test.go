@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/quire-log/quire/internal/erase/erasure"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/erasure"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )

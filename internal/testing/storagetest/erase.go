@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/erase/erasure"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/erasure"
 )
 
 // EraseRequest returns a request to erase keys up to the end of a log.

@@ -14,12 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/admin/erasing"
+	"github.com/quire-log/quire/internal/erase"
+	"github.com/quire-log/quire/internal/erase/eraseclient"
+	"github.com/quire-log/quire/internal/erase/erasure"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/replica/erase"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/storage/erasure"
 )
 
 const (
@@ -32,17 +32,17 @@ const (
 // An eraseCall is a request about the erasures of a topic.
 type eraseCall struct {
 	*call
-	cluster *erasing.Cluster
+	cluster *eraseclient.Cluster
 	subject *metadata.Topic
 	gaps    Gaps
 	body    struct {
 		Key        []byte
 		Tombstones []int32
-		Resume     *erasing.Unfinished
+		Resume     *eraseclient.Unfinished
 	}
 }
 
-// erasureRoute makes a route of handle. With Local set, the request is a question of another broker's erasing.Cluster instead.
+// erasureRoute makes a route of handle. With Local set, the request is a question of another broker's eraseclient.Cluster instead.
 func erasureRoute(handle func(*eraseCall) (any, error)) func(*call) (any, error) {
 	return func(c *call) (_ any, err error) {
 		if c.request.Local {
@@ -57,7 +57,7 @@ func erasureRoute(handle func(*eraseCall) (any, error)) func(*call) (any, error)
 				return nil, err
 			}
 		}
-		e.cluster, err = erasing.Connect(c.ctx, erasing.Options{
+		e.cluster, err = eraseclient.Connect(c.ctx, eraseclient.Options{
 			Client: eraseClient{c}, Patience: submitPatience, Pause: time.Now().Add(scanSlice), Resume: e.body.Resume,
 			Progress: func(string) {}, Lost: func(text string) { e.gaps.Missing = append(e.gaps.Missing, strings.TrimSuffix(text, ".")) },
 		})
@@ -65,7 +65,7 @@ func erasureRoute(handle func(*eraseCall) (any, error)) func(*call) (any, error)
 			return nil, err
 		}
 		result, err := handle(e)
-		if paused, ok := errors.AsType[*erasing.Unfinished](err); ok {
+		if paused, ok := errors.AsType[*eraseclient.Unfinished](err); ok {
 			return map[string]any{"resume": paused}, nil
 		} else if k, ok := errors.AsType[*kerr.Error](err); ok {
 			return nil, kafkaError(k.Code, new(err.Error()))

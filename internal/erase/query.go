@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/erase/erasure"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/replica/stray"
-	"github.com/quire-log/quire/internal/storage/erasure"
 )
 
 // The operations of a Query.

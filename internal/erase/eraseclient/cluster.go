@@ -1,4 +1,4 @@
-package erasing
+package eraseclient
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/replica/erase"
+	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/wire/route"
 )
 

@@ -1,4 +1,4 @@
-package erasing
+package eraseclient
 
 import (
 	"cmp"
@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/replica/erase"
+	"github.com/quire-log/quire/internal/erase"
 )
 
 // A Report is what a scan found of a topic's erased keys.

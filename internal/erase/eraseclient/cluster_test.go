@@ -1,4 +1,4 @@
-package erasing
+package eraseclient
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/replica/erase"
-	"github.com/quire-log/quire/internal/storage/erasure"
+	"github.com/quire-log/quire/internal/erase"
+	"github.com/quire-log/quire/internal/erase/erasure"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 

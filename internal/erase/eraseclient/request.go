@@ -1,4 +1,4 @@
-package erasing
+package eraseclient
 
 import (
 	"cmp"
@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/erase"
+	"github.com/quire-log/quire/internal/erase/erasure"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/replica/erase"
-	"github.com/quire-log/quire/internal/storage/erasure"
 )
 
 // NewRequest returns a request for keys of a topic, once the controller has said that it would accept it. keeps I1

@@ -1,4 +1,4 @@
-package erasing
+package eraseclient
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/replica/erase"
+	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/replica/stray"
 )
 
