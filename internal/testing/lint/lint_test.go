@@ -34,7 +34,8 @@ func TestSyntaxRules(t *testing.T) {
 }
 
 func TestErrcheckOutput(t *testing.T) {
-	found := must.Get(parseErrcheck("a.go:3:9:\tf.Close()\na.go:4:9:\tdefer f.Close()\na.go:5:9:\tfmt.Fprintln(w)\na.go:6:9:\tdefer f.Sync()\n"))
+	out := "a.go:3:9:\tf.Close()\na.go:4:9:\tdefer f.Close()\na.go:5:9:\tfmt.Fprintln(w)\na.go:6:9:\tdefer f.Sync()\n"
+	found := must.Get(parseErrcheck(out))
 	if got := linesOf(found); !slices.Equal(got, []int{3, 6}) {
 		t.Errorf("found the lines %v", got)
 	}
@@ -42,7 +43,8 @@ func TestErrcheckOutput(t *testing.T) {
 
 func TestOlderLineMayMoveButNotChangeOrMultiply(t *testing.T) {
 	older := []string{finding{text: "f.Close()"}.digest(), finding{text: "gone()"}.digest()}
-	fresh, used := withoutOlder([]finding{{line: 1, text: "\t\tf.Close()"}, {line: 2, text: "g.Close()"}, {line: 3, text: "f.Close()"}}, older)
+	found := []finding{{line: 1, text: "\t\tf.Close()"}, {line: 2, text: "g.Close()"}, {line: 3, text: "f.Close()"}}
+	fresh, used := withoutOlder(found, older)
 	if !slices.Equal(linesOf(fresh), []int{2, 3}) || !slices.Equal(used, older[:1]) {
 		t.Errorf("the new findings are %v, and the digests %v are used", fresh, used)
 	}
