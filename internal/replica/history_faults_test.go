@@ -44,6 +44,7 @@ func TestPastFaults(t *testing.T) {
 	threeWithoutELR.elr = false
 	journaled := threeWithoutELR
 	journaled.flushes, journaled.reckless, journaled.fetchBytes, journaled.journalFileBytes = true, false, 1<<20, smallJournalFile
+	fourFlushing := settings{brokers: 4, replicas: 3, minISR: 2, elr: true, flushes: true, fetchBytes: 1 << 20, reckless: true}
 	safeMinOne := threeMinOne
 	safeMinOne.reckless = false
 	for name, c := range map[string]struct {
@@ -87,6 +88,9 @@ func TestPastFaults(t *testing.T) {
 			"diverge 2 3801929300, collapse 3 3077363111"},
 		"a follower truncates for a deposed leader what the present one has committed": {safeMinOne, "produce 3 652922005, " +
 			"fetch 3 1663973221, depose 2 3389215152, describe logs 2 1150932818, depose 2 3809593504, fetch 1 886616566"},
+		"a deposed leader's log has the length of the last leader's, and a later epoch": {fourFlushing, "diverge 4 2953605587, " +
+			"catch up 3 1289586338, depose 4 3721308789, catch up 2 4266056987, produce 2 900040841, depose 2 1626448227, " +
+			"fetch 3 4237321391, diverge 1 789574205"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

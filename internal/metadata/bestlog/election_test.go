@@ -46,6 +46,8 @@ func TestBestLog(t *testing.T) {
 		"not a later epoch that conflicts with the last leader's log": {logOf(0, 1, 1), logOf(0, 1, 2, 2), 1, []Drop{{2, 1, 3}}},
 		"what the last leader wrote before its disk was rolled back":  {logOf(1, 1, 1, 1, 1), logOf(1, 1, 5), 2, []Drop{{1, 1, 4}}},
 		"what the last leader wrote after an unclean election":        {logOf(0, 1, 5), logOf(3, 1, 1, 1), 1, []Drop{{2, 1, 3}}},
+		"not a later epoch after other records of that length":        {logOf(1, 1, 3), logOf(1, 1, 2, 4), 1, []Drop{{2, 1, 3}}},
+		"nor if the others are known to be committed":                 {logOf(1, 1, 2, 4), logOf(2, 1, 3), 2, []Drop{{1, 1, 3}}},
 		"not a leader that wrote nothing":                             {&wroteNothing, logOf(0, 1, 1), 2, nil},
 		"not a later epoch that conflicts with committed records":     {logOf(1, 1, 2, 2), logOf(2, 1, 1), 2, []Drop{{1, 1, 3}}},
 		"the later of two committed histories":                        {logOf(4, 1, 1, 1, 1), logOf(2, 1, 3), 2, []Drop{{1, 1, 4}}},
@@ -111,4 +113,36 @@ func TestExplanation(t *testing.T) {
 	if got := e.Status().Explanation; !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}
+}
+
+func TestEpochsThatAreLeftOutRuleNoLogOut(t *testing.T) {
+	var epochs []Epoch
+	for epoch := range Epoch(2 * epochsMax) {
+		epochs = append(epochs, epoch)
+	}
+	for n := 1; n <= len(epochs); n++ {
+		if prefix := logOf(0, epochs[:n]...); !logOf(0, epochs...).reaches(prefix.last()) {
+			t.Errorf("a log does not reach its own offset %d", n)
+		}
+	}
+}
+
+// All logs of up to five records in four epochs, against all positions. keeps I1
+func TestReachesMeansHasTheRecord(t *testing.T) {
+	const recordsMax, epochs = 5, 4
+	var grow func(records []Epoch)
+	grow = func(records []Epoch) {
+		for epoch := range Epoch(epochs) {
+			for end := 1; end <= recordsMax; end++ {
+				has := end <= len(records) && records[end-1] == epoch
+				if logOf(0, records...).reaches(position{epoch, Offset(end)}) != has {
+					t.Errorf("a log of the epochs %v reaches offset %d of epoch %d: %v", records, end, epoch, !has)
+				}
+			}
+			if len(records) < recordsMax && epoch >= records[len(records)-1] {
+				grow(append(slices.Clip(records), epoch))
+			}
+		}
+	}
+	grow([]Epoch{0})
 }

@@ -92,8 +92,20 @@ func (l *Log) committed() position {
 	return position{l.Epochs[0].Epoch, l.HighWatermark}
 }
 
-// reaches reports whether the log has the batch at p.
-func (l *Log) reaches(p position) bool { return l.LastEpoch() >= p.epoch && l.endOf(p.epoch) >= p.end }
+// reaches reports whether the log has the batch at p, or had it before its first listed epoch.
+func (l *Log) reaches(p position) bool {
+	if l.LastEpoch() < p.epoch || l.endOf(p.epoch) < p.end {
+		return false
+	}
+	// A log can also pass over p's epoch: it has an earlier one at those offsets, and goes on with a later one.
+	for i, e := range slices.Backward(l.Epochs) {
+		if e.Start < p.end {
+			laterOnesLeftOut := i == 0 && len(l.Epochs) == epochsMax
+			return e.Epoch == p.epoch || laterOnesLeftOut
+		}
+	}
+	return true
+}
 
 // best returns the logs that no other beats. Several are then equal. lastLeader is one of them or nil, and has led in lastEpoch. keeps I1
 //
