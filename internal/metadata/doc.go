@@ -5,6 +5,7 @@
 //	I3  records between BeginTransaction and EndTransaction show only once the End is replayed; Abort drops them
 //	I4  an image written as a snapshot and replayed is equal to itself
 //	I5  only state.go knows the formats of the state configs; they stay readable by earlier releases
+//	I6  a loss is stored once, and leaves only after it was acknowledged; beyond LossesMax, one LossUnlisted stands for the rest
 //
 // No disk, clock or socket is known here, and no policy: what may be written is the controller's decision.
 package metadata

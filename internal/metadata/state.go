@@ -31,6 +31,11 @@ const (
 	RestorePrefix = "backup.state.restore."
 	// ErasePrefix begins the configs that hold the erase requests. They are opaque here: the package of erase requests has their format.
 	ErasePrefix = "erase.state."
+	// LossPrefix and the id of a Loss make the key that holds it, as JSON.
+	LossPrefix = "controller.state.loss."
+	// AcknowledgedPrefix and the id of a Loss make a key that is set once an operator has seen the loss. It is a key of its own,
+	// so that a late report of the loss cannot undo it, whichever controller stores the report.
+	AcknowledgedPrefix = "controller.state.acknowledged."
 )
 
 // RestoreKey names the config that keeps a topic closed.
@@ -38,8 +43,8 @@ func RestoreKey(id UUID) string { return RestorePrefix + id.String() }
 
 // IsState reports whether a broker config holds state, and is no setting.
 func IsState(key string) bool {
-	return key == RecoveryKey || strings.HasPrefix(key, "balancer.state.") || strings.HasPrefix(key, "backup.state.") ||
-		strings.HasPrefix(key, ErasePrefix)
+	return strings.HasPrefix(key, "controller.state.") || strings.HasPrefix(key, "balancer.state.") ||
+		strings.HasPrefix(key, "backup.state.") || strings.HasPrefix(key, ErasePrefix)
 }
 
 // clusterState is the state configs of an image, parsed. Images share it until the cluster's default broker configs change.
@@ -49,6 +54,7 @@ type clusterState struct {
 	hasMoves     bool // MovesKey is set, even if to nothing that parses
 	former       []FormerBroker
 	recovery     Recovery
+	losses       []StoredLoss
 	lastBackupMs int64
 	hasBackup    bool
 }
@@ -67,6 +73,7 @@ func parseState(configs map[string]string) *clusterState {
 		operations: parseOperations(configs),
 		moves:      parseMoves(configs[MovesKey]),
 		former:     parseFormerBrokers(configs[DecommissionedKey]),
+		losses:     parseLosses(configs),
 	}
 	_, s.hasMoves = configs[MovesKey]
 	if text, ok := configs[RecoveryKey]; ok && json.Unmarshal([]byte(text), &s.recovery) != nil {
@@ -134,6 +141,25 @@ func parseFormerBrokers(text string) (all []FormerBroker) {
 		all = append(all, b)
 	}
 	return all
+}
+
+func parseLosses(configs map[string]string) (losses []StoredLoss) {
+	for key, text := range configs {
+		if l, ok := ParseLoss(key, text); ok {
+			_, l.Acknowledged = configs[AcknowledgedPrefix+l.ID]
+			losses = append(losses, l)
+		}
+	}
+	sortLosses(losses)
+	return losses
+}
+
+// ParseLoss reads a config that holds a loss. It returns false for any other.
+func ParseLoss(key, text string) (l StoredLoss, ok bool) {
+	if l.ID, ok = strings.CutPrefix(key, LossPrefix); !ok {
+		return StoredLoss{}, false
+	}
+	return l, json.Unmarshal([]byte(text), &l.Loss) == nil && l.Cause != ""
 }
 
 // StateItems splits the value of a state config that is a list.
@@ -215,6 +241,18 @@ func RecoveryConfig(r Recovery) (StateConfig, error) {
 // LastBackupConfig encodes the point in time that the last good backup holds.
 func LastBackupConfig(at time.Time) StateConfig {
 	return StateConfig{LastBackupKey, strconv.FormatInt(at.UnixMilli(), 10)}
+}
+
+func lossConfig(l Loss) StateConfig {
+	text, _ := json.Marshal(l) // a Loss has only numbers and strings
+	return StateConfig{LossPrefix + l.ID(), string(text)}
+}
+
+// AcknowledgeConfig says that an operator has seen the loss with that id.
+func AcknowledgeConfig(id string) StateConfig { return StateConfig{AcknowledgedPrefix + id, "true"} }
+
+func forgetLossConfigs(id string) []StateConfig {
+	return []StateConfig{{Key: LossPrefix + id}, {Key: AcknowledgedPrefix + id}}
 }
 
 func listConfig[T any](key string, items []T) StateConfig {

@@ -76,7 +76,7 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 		NodeID: n.id, Logs: n.logs, ConfigFor: n.logConfig, MinISR: n.minISR, Log: n.loggers.named(loggerReplica),
 		FollowDurability: []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic},
 		Controller:       n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.mayBeReplaced,
-		ReportLogs: n.toController.ReportLogs, Events: n.event,
+		ReportLogs: n.toController.ReportLogs, ReportLoss: n.losses.Report, Events: n.event,
 		RemoteStart: n.remoteStart, BalancerRate: func(img *metadata.Image) int64 { return n.balancerSettings(img).Throttle },
 		LagMax: n.cfg.Replica.LagMax, OpenThreads: n.cfg.Logs.RecoveryThreads, Deleted: n.deletions.HasReplica,
 		Fetch: replica.FetchOptions{

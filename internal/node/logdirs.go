@@ -109,6 +109,7 @@ func (n *Node) openLogs(ctx context.Context) error {
 // event records and logs a storage event.
 func (n *Node) event(e storage.Event) {
 	n.events.Add(e)
+	n.reportLossOf(e)
 	if e.Partition.Topic == "" { // package logdir logs the events of a directory itself, with more detail
 		return
 	}

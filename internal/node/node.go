@@ -31,6 +31,7 @@ import (
 	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/logmove"
+	"github.com/quire-log/quire/internal/replica/lossreport"
 	"github.com/quire-log/quire/internal/replica/scrub"
 	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -102,6 +103,7 @@ type Node struct {
 	balancer     *agent.Agent
 	eraser       *erase.Eraser
 	strays       *stray.Sweeper
+	losses       *lossreport.Reporter
 	deletions    stray.Deletions
 	scrubber     *scrub.Scrubber
 	holdOffsets  hold.Offsets
@@ -225,6 +227,9 @@ func (n *Node) startRoles(ctx context.Context) error {
 		if err := n.await(ctx, n.registerBroker); err != nil {
 			return err
 		}
+	}
+	if err := n.startLossReports(); err != nil {
+		return err
 	}
 	img := n.metadataLog.TakeDelta().After
 	n.newest.Store(img)

@@ -5,6 +5,7 @@ type Event struct {
 	Partition TopicPartition
 	Kind      EventKind
 	Offset    Offset
+	End       Offset     // only of an event of lost records: the offset after the last of them, or 0 if that is unknown
 	MovedBy   StartMover // only of an EventLogStart
 	// Cause is for people: the setting and its value, such as "segment.bytes 1048576 would be exceeded". No code reads it.
 	Cause string

@@ -92,6 +92,8 @@ func (c *Controller) alter(ctx context.Context, changes []configChange, validate
 	for i, ch := range changes {
 		if ch.changesErasure() {
 			changes[i].err = checkMayErase(session, ch.name)
+		} else if ch.reportsLosses() && session.Allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+			continue
 		} else if denied := session.CheckConfigs(acl.AlterConfigs, ch.resource, ch.name); denied != nil {
 			changes[i].err = denied
 		} else {
@@ -190,7 +192,8 @@ func (c *Controller) decideChange(img *metadata.Image, ch *configChange) ([]kmet
 	}
 	if ch.resource == metadata.BrokerResource {
 		keepState(ch, before, after)
-		if err := cmp.Or(checkOwnedState(before, after), c.checkRetentionChange(img, "", before, after)); err != nil {
+		err := cmp.Or(checkOwnedState(before, after), checkLosses(before, after), c.checkRetentionChange(img, "", before, after))
+		if err != nil {
 			return nil, err
 		}
 		now := c.Layers(img, c.options.NodeID)

@@ -1,0 +1,97 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
+)
+
+// A loss of records is a state config. The controller stores those that it causes in the batch that causes them. A broker stores
+// its own by IncrementalAlterConfigs, which the controllers of Kafka and of older releases accept too. See docs/decisions/0059.
+
+// lossRecords returns the records that store those of the losses that img lacks. It fills in their time.
+func lossRecords(img *metadata.Image, losses []metadata.Loss) (recs []kmeta.Record) {
+	losses = slices.Clone(losses)
+	for i := range losses {
+		losses[i].TimeMs = time.Now().UnixMilli()
+	}
+	for _, change := range img.LossConfigs(losses) {
+		recs = append(recs, change.Record())
+	}
+	return recs
+}
+
+// ReportLosses returns nil once the losses are committed. It tries until ctx ends.
+func (c *Client) ReportLosses(ctx context.Context, losses []metadata.Loss) error {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker}
+	for _, change := range c.quorum.Log().Image().LossConfigs(losses) {
+		op := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: change.Key, Value: change.Record().Value}
+		if op.Value == nil {
+			op.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		resource.Configs = append(resource.Configs, op)
+	}
+	if len(resource.Configs) == 0 {
+		return nil
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
+	resp := c.Forward(ctx, req, acl.Session{}).(*kmsg.IncrementalAlterConfigsResponse)
+	if len(resp.Resources) != 1 {
+		return fmt.Errorf("the controller answered for %d resources, not for one", len(resp.Resources))
+	}
+	result := resp.Resources[0]
+	err := kerr.ErrorForCode(result.ErrorCode)
+	if err != nil && result.ErrorMessage != nil {
+		return fmt.Errorf("%s: %w", *result.ErrorMessage, err)
+	}
+	return err
+}
+
+// reportsLosses reports whether the change is one that ReportLosses sends. For that a broker needs only ClusterAction.
+func (ch *configChange) reportsLosses() bool {
+	if ch.resource != metadata.BrokerResource || ch.name != "" || ch.whole || len(ch.ops) == 0 {
+		return false
+	}
+	for _, op := range ch.ops {
+		forgets := op.op == kmsg.IncrementalAlterConfigOpDelete && strings.HasPrefix(op.key, metadata.AcknowledgedPrefix)
+		if !forgets && !strings.HasPrefix(op.key, metadata.LossPrefix) {
+			return false
+		}
+	}
+	return true
+}
+
+// checkLosses keeps the stored losses well-formed and bounded. A broker whose image was too old for the bound tries again.
+func checkLosses(before, after map[string]string) error {
+	count, adds := 0, false
+	for key, value := range after {
+		isNew := before[key] != value
+		if id, ok := strings.CutPrefix(key, metadata.AcknowledgedPrefix); ok && isNew && after[metadata.LossPrefix+id] == "" {
+			return refuse(kerr.InvalidRequest, fmt.Sprintf("No loss has the id %.40q.", id))
+		}
+		if !strings.HasPrefix(key, metadata.LossPrefix) {
+			continue
+		}
+		count++
+		if !isNew {
+			continue
+		}
+		if l, ok := metadata.ParseLoss(key, value); !ok || l.ID != l.Loss.ID() {
+			return refuse(kerr.InvalidRequest, fmt.Sprintf("%.80q is written only by the nodes. Use quire cluster losses.", key))
+		}
+		adds = adds || before[key] == ""
+	}
+	if adds && count > metadata.LossesMax+1 {
+		return refuse(kerr.PolicyViolation, "The cluster holds too many losses. Acknowledge them with quire cluster losses.")
+	}
+	return nil
+}
