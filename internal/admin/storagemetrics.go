@@ -110,7 +110,7 @@ func (c storageMetrics) Collect(ch chan<- prometheus.Metric) {
 func (c storageMetrics) collectFuture(ch chan<- prometheus.Metric) {
 	taken, refused := map[string]int64{}, map[string]int64{}
 	for _, l := range c.server.node.Logs.Logs() {
-		t, r := l.Producers().FutureBatches()
+		t, r := l.FutureBatches()
 		if t > 0 {
 			taken[l.Partition().Topic] += t
 		}

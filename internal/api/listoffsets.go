@@ -161,7 +161,7 @@ func (h *Data) listOffset(
 	if log.Tiered() {
 		req.Waits()
 	}
-	deadline := log.Remote().LookupDeadline(received) // for all partitions together
+	deadline := log.RemoteLookupDeadline(received) // for all partitions together
 	if m.Version >= 10 && m.TimeoutMillis > 0 {
 		deadline = received.Add(time.Duration(m.TimeoutMillis) * time.Millisecond)
 	}

@@ -251,7 +251,7 @@ func (c *cluster) checkKafkaWouldElect(was *metadata.Partition) {
 	if len(was.ELR) > 0 || len(last) != 1 || !c.isCurrent(last[0], c.answers[last[0]], was) {
 		violated("bestlog I2: a leader is elected without the replica that Kafka would wait for")
 	}
-	if h := c.hosts[last[0]-1]; h.erased && h.serves() && h.process.partition().Log().Lifecycle().LossMarked() {
+	if h := c.hosts[last[0]-1]; h.erased && h.serves() && h.process.partition().Log().LossMarked() {
 		violated("bestlog I2: a leader is elected although the last one has lost flushed records, and a replica is away")
 	}
 }

@@ -344,7 +344,7 @@ func (c *cluster) remountDuring(h *host, meanwhile func(*process)) {
 	p, log := h.process, h.process.partition().Log()
 	segments := log.Segments()
 	active := segments[len(segments)-1]
-	log.Lifecycle().Fail(syscall.EIO)
+	log.Fail(syscall.EIO)
 	h.durableModel = durableModel{}
 	f, err := h.disk.OpenFile(fmt.Sprintf("data/t-0/%020d.log", active.BaseOffset), os.O_RDWR, 0)
 	must(err)
@@ -486,7 +486,7 @@ func (c *cluster) heldBack(id int32) bool {
 	// A replica cannot tell whether the records that it lost above its high watermark were committed.
 	otherHasMore := slices.ContainsFunc(c.meta().Replicas, func(other int32) bool { return c.hosts[other-1].end > h.end })
 	lost := c.firstMissing(h) >= 0 || (h.damaged && otherHasMore)
-	knowsLoss := part != nil && part.Log() != nil && part.Log().Lifecycle().LossMarked() && lost
+	knowsLoss := part != nil && part.Log() != nil && part.Log().LossMarked() && lost
 	return (h.suspect || c.forced) && (h.erased || h.end == h.start || knowsLoss) && c.meta().Directory(id) != c.Image().Broker(id).Directories[0]
 }
 

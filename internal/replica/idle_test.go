@@ -83,7 +83,7 @@ func TestAFailedLogEndsAnIdle(t *testing.T) {
 	c.create("t", 1)
 	p := c.m.Partition("t", 0)
 	set.Add(p, p.Changes(), -1, nil)
-	if p.Log().Lifecycle().Fail(io.ErrShortWrite); len(set.Ended()) != 1 {
+	if p.Log().Fail(io.ErrShortWrite); len(set.Ended()) != 1 {
 		t.Error("the failure wakes no consumer")
 	}
 	c.logs.Abort()

@@ -108,7 +108,7 @@ func (p *Partition) storeLossMark(log *storage.Log, marked bool) {
 	if log == nil {
 		return
 	}
-	if err := log.Lifecycle().SetLossMark(marked); err != nil && marked {
+	if err := log.SetLossMark(marked); err != nil && marked {
 		p.m.o.Log.Error("cannot record that a log lost records: after a restart it may be elected",
 			"partition", p.tp.String(), "error", err)
 	} else if err != nil {

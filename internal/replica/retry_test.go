@@ -75,7 +75,7 @@ func TestAReopenedLogHasTheLatestConfig(t *testing.T) {
 	c.create("t", 1)
 	p, cfg := c.m.Partition("t", 0), storage.DefaultConfig()
 	old := p.Log()
-	old.Lifecycle().Fail(syscall.EIO)
+	old.Fail(syscall.EIO)
 	must.Eventually(t, "the log is reopened", func() bool {
 		c.logs.Maintain(t.Context())
 		return c.logs.Log(p.tp) != old

@@ -39,7 +39,7 @@ func (f *fetcher) skipRemote(item *fetchItem) error {
 			if l.start.LocalStart <= l.asked.end {
 				return errOutdated
 			}
-			if err := log.Remote().StartAfter(l.start); err != nil {
+			if err := log.StartAfterRemote(l.start); err != nil {
 				return err
 			}
 			item.p.raiseHighWatermark(l.start.LocalStart)

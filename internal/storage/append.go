@@ -103,9 +103,7 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 			l.noteFutureTimestamp(a, ahead, dated, cfg, now)
 		}
 	}
-	if s := l.stream.Load(); s != nil {
-		s.Commit()
-	}
+	l.durable.commit()
 	// A duplicate waits too: the fsync of the original may still be running.
 	if err := l.flushIfDue(a.LastOffset + 1); err != nil {
 		return AppendInfo{}, err

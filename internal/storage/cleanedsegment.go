@@ -197,7 +197,7 @@ func (o *CleanedSegment) Discard() {
 	for _, suffix := range logfile.SegmentSuffixes {
 		// A .cleaned file that stayed would make the next OpenLog discard the .swap files of a later compaction.
 		if err := o.l.dir.Remove(o.s.name(suffix) + logfile.CleanedSuffix); err != nil {
-			o.l.Lifecycle().Fail(err)
+			o.l.Fail(err)
 		}
 	}
 }

@@ -105,7 +105,7 @@ func (w *workload) step() error {
 		if _, err := w.l.DeleteRecords(to); err != nil {
 			return err
 		}
-		_, err := w.l.Retention().DeleteOldSegments(w.l.EndOffset())
+		_, err := w.l.DeleteOldSegments(w.l.EndOffset())
 		return err
 	case 3:
 		if w.rng.IntN(4) > 0 || w.l.EndOffset() <= w.l.StartOffset() {
@@ -207,7 +207,7 @@ func TestCrashAnywhere(t *testing.T) {
 				tell(Event{Kind: "crash", Offset: l.EndOffset(), Cause: fmt.Sprintf("life %d, acknowledged %d: %v", life, w.acked, err)})
 				l.Abandon()
 				if seed%2 == 1 {
-					flushed, w.forgotten = l.Lifecycle().StoredRecoveryPoint(), w.start
+					flushed, w.forgotten = l.StoredRecoveryPoint(), w.start
 				}
 				if seed%4 > 1 {
 					start = l.StartOffset()

@@ -116,22 +116,15 @@ func (s *Segment) OldestTimestamp() (ms int64, err error) {
 
 // wasFiltered reports whether records were filtered from a log, or from one that it has copied. Other logs have an empty batch only
 // now and then, as in Kafka, so their reads are not searched beyond the first batch.
-func wasFiltered(l *Log) bool { return l.config.Load().Filter != nil || l.filterMark.Load() != nil }
+func wasFiltered(l *Log) bool { return l.config.Load().Filter != nil || l.filter.marked() }
 
 // markEmptyBatches makes wasFiltered true for good, before a follower or a restore writes an empty batch. The filter may have
 // been forgotten, or be of another cluster. mu is held.
 func markEmptyBatches(l *Log) error {
-	if l.filterMark.Load() != nil {
+	if l.filter.marked() {
 		return nil
 	}
-	if err := l.dir.Write(filterMarkName, nil, true); err != nil {
-		return err
-	}
-	if err := l.dir.Sync(); err != nil {
-		return err
-	}
-	l.filterMark.Store(new(""))
-	return nil
+	return l.filter.store("")
 }
 
 // mayHaveEmptyBatches is false for what this process has written after a segment's last empty batch.
@@ -204,11 +197,11 @@ func hasRecordFrom(f vfs.File, scan *batchfile.Scanner, offset Offset) (bool, er
 // below the limit.
 func findEmptyRun(l *Log, offset Offset, o ReadOptions) (run emptyRun, more bool, _ error) {
 	run = emptyRun{from: offset, to: offset, lastBatch: offset, truncations: l.truncations.Load()}
-	known := l.emptyRun.Load()
+	known := l.filter.emptyRun.Load()
 	if known != nil && known.truncations == run.truncations && known.from <= offset && offset < known.to && known.to <= o.Limit {
 		run = *known
 	}
-	defer func() { l.emptyRun.Store(new(run)) }() // also after ErrRemotePending, so that the next read gets further
+	defer func() { l.filter.emptyRun.Store(new(run)) }() // also after ErrRemotePending, so that the next read gets further
 	o.MaxBytes, o.MinOneBatch = skipReadBytes, true
 	for !more {
 		d, err := l.Read(run.to, o)

@@ -21,8 +21,8 @@ const ExactKey = "retention.exact"
 // Exact reports whether retention.exact is set and has something to delete.
 func (c *Config) Exact() bool { return c.RetentionExact && c.Delete && c.RetentionMs >= 0 }
 
-// Exact is Config.Exact for the log's config.
-func (r Retention) Exact() bool { return r.log.config.Load().Exact() }
+// ExactRetention is Config.Exact for the log's config.
+func (l *Log) ExactRetention() bool { return l.config.Load().Exact() }
 
 // ExactStepMs is a twentieth of retention.ms, and at least a second.
 func (c *Config) ExactStepMs() int64 { return max(c.RetentionMs/20, 1000) }
@@ -52,8 +52,7 @@ func exactRollCause(age, maxTime int64, cfg *Config) string {
 
 // FirstUnexpired returns the offset to which retention.exact raises the log start offset under cfg, as far as the local
 // segments show. It is at most hw. After an error, the records below the result have still expired.
-func (r Retention) FirstUnexpired(cfg *Config, hw Offset, now int64) (first Offset, err error) {
-	l := r.log
+func (l *Log) FirstUnexpired(cfg *Config, hw Offset, now int64) (first Offset, err error) {
 	start := l.StartOffset()
 	if first = start; !cfg.Exact() {
 		return start, nil
@@ -136,13 +135,12 @@ func FirstUnexpiredIn(e record.Entry, from Offset, cutoff int64) (Offset, error)
 
 // ExpireRecords applies retention.exact to the local records below hw. DeleteOldSegments then deletes the segments below the
 // log start offset.
-func (r Retention) ExpireRecords(hw Offset) error {
-	l := r.log
+func (l *Log) ExpireRecords(hw Offset) error {
 	cfg, truncations := l.config.Load(), l.truncations.Load()
 	if !cfg.Exact() {
 		return nil
 	}
-	first, searchErr := r.FirstUnexpired(cfg, hw, nowMs()) // reads the disk, so appends do not wait for it
+	first, searchErr := l.FirstUnexpired(cfg, hw, nowMs()) // reads the disk, so appends do not wait for it
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.usable(); err != nil || l.truncations.Load() != truncations {

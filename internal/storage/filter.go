@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -49,31 +48,15 @@ func (c *Config) Filtered(partition int32, batches []byte) []byte {
 	return batches
 }
 
-// filterMarkName holds the fingerprint of the BatchFilter whose records the log's files do not have.
-// It is empty if the log has only copied empty batches from another; see markEmptyBatches.
-const filterMarkName = ".quire-erased"
-
 // filteredReadMax bounds a read that has to be filtered in memory. A larger batch is read whole.
 const filteredReadMax = 1 << 20
 
 // FilterPending reports whether the log's files may still hold records that Config.Filter removes.
-func (l *Log) FilterPending() bool { return l.pending(l.config.Load().Filter) }
-
-func (l *Log) pending(filter BatchFilter) bool {
-	return filter != nil && *cmp.Or(l.filterMark.Load(), new("")) != filter.Fingerprint()
-}
-
-// loadFilterMark is called while the log opens.
-func (l *Log) loadFilterMark() error {
-	text, err := vfs.ReadFile(l.dir.FS, l.dir.Path(filterMarkName))
-	l.filterMark.Store(new(strings.TrimSpace(string(text))))
-	return err
-}
+func (l *Log) FilterPending() bool { return l.filter.pending(l.config.Load().Filter) }
 
 // DistrustFilterMark makes the filter pending again, because a scan has found one of its records.
 func (h Locked) DistrustFilterMark() error {
-	h.log.filterMark.Store(nil)
-	return h.log.diskError(h.log.dir.Remove(filterMarkName))
+	return h.log.diskError(h.log.filter.distrust())
 }
 
 // FinishFilter is called when no segment of the rewrite has a record that filter removes. It unlinks the deleted
@@ -107,16 +90,7 @@ func (r Rewrite) FinishFilter(filter BatchFilter) error {
 	if err != nil {
 		return err
 	}
-	return l.WithLock(func(Locked) error {
-		if err := l.dir.Write(filterMarkName, []byte(filter.Fingerprint()+"\n"), true); err != nil {
-			return err
-		}
-		if err := l.dir.Sync(); err != nil { // ReadRecords needs the mark once the filter is gone
-			return err
-		}
-		l.filterMark.Store(new(filter.Fingerprint()))
-		return nil
-	})
+	return l.WithLock(func(Locked) error { return l.filter.store(filter.Fingerprint()) })
 }
 
 // CheckRoom returns a *DiskFullError unless a temporary copy of size bytes leaves as much again for appends.

@@ -16,15 +16,15 @@ type Floor interface {
 }
 
 // DiskFilling reports whether the log's disk needs the space of segments that a floor keeps.
-func (r Retention) DiskFilling() bool {
-	filling := r.log.placement.Load().DiskFilling
+func (l *Log) DiskFilling() bool {
+	filling := l.placement.Load().DiskFilling
 	return filling != nil && filling.Load()
 }
 
 // floor returns nil if the log has none.
 func (l *Log) floor() Floor {
 	if rule := l.config.Load().Floor; rule != nil {
-		return rule.FloorOf(l, l.Retention().DiskFilling())
+		return rule.FloorOf(l, l.DiskFilling())
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -20,7 +19,7 @@ func (l *Log) flushIfDue(end Offset) error {
 	case cfg.Durable(), int64(end-l.RecoveryPoint()) >= cfg.FlushMessages:
 		return l.flushTo(end)
 	default:
-		l.scheduleFlush(cfg)
+		l.flushTimer.schedule()
 	}
 	return nil
 }
@@ -33,7 +32,7 @@ func (l *Log) flushTo(end Offset) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	if min(l.RecoveryPoint(), l.syncedEnd()) >= min(end, l.EndOffset()) {
+	if min(l.RecoveryPoint(), l.durable.syncedEnd()) >= min(end, l.EndOffset()) {
 		return nil
 	}
 	return l.syncs.Do(true, l.sync)
@@ -42,7 +41,7 @@ func (l *Log) flushTo(end Offset) error {
 // sync fsyncs the log and raises the recovery point: to the end offset if all is set, otherwise to the active segment's
 // base offset. Only one sync runs at a time.
 func (l *Log) sync(all bool) error {
-	defer l.notifySafe()
+	defer l.durable.notify()
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	l.mu.Lock()
@@ -63,7 +62,7 @@ func (l *Log) sync(all bool) error {
 		return l.diskError(err)
 	}
 	// The producer snapshots of the newly synced segments are fsynced too.
-	synced := l.syncedEnd()
+	synced := l.durable.syncedEnd()
 	var snaps []Offset
 	for _, o := range snapshots {
 		if o > synced && o <= segs[len(segs)-1].base {
@@ -118,7 +117,7 @@ func (l *Log) sync(all bool) error {
 	if newFiles {
 		l.syncedFirstBase.Store(int64(segs[0].base))
 	}
-	l.synced.Store(int64(max(l.syncedEnd(), end)))
+	l.durable.setSynced(max(l.durable.syncedEnd(), end))
 	if proven = min(proven, end); proven > l.RecoveryPoint() {
 		l.recoveryPoint.Store(int64(proven))
 	}
@@ -197,13 +196,6 @@ func (l *Log) activeBase() Offset {
 	return segs[len(segs)-1].base
 }
 
-const (
-	// flushMsNever is the flush.ms from which no timer runs: a Duration cannot hold it.
-	flushMsNever = math.MaxInt64 / int64(time.Millisecond)
-	// flushRetry is the pause after a timed flush that found no file descriptor.
-	flushRetry = 100 * time.Millisecond
-)
-
 // flushes reports whether flush.messages or flush.ms is set.
 func (c *Config) flushes() bool { return c.FlushMessages < math.MaxInt64 || c.FlushMs < flushMsNever }
 
@@ -215,45 +207,8 @@ func (c *Config) flushDelayMs() int64 {
 	return min(c.FlushMs, flushMsNever)
 }
 
-// scheduleFlush starts the timer of flushDelayMs for records that were just written, unless it is running.
-func (l *Log) scheduleFlush(cfg *Config) {
-	if cfg.flushDelayMs() < flushMsNever && l.dirtySince.Load() == nil {
-		now := time.Now()
-		l.dirtySince.CompareAndSwap(nil, &now)
-		l.background.Start("flush.ms", l.flushOnTime)
-	}
-}
-
-// flushOnTime is the goroutine that fsyncs the log flushDelayMs after its oldest unflushed append. It ends when there is none.
-func (l *Log) flushOnTime(quit <-chan struct{}) {
-	var pause time.Duration
-	for {
-		if l.background.Ended("flush.ms", func() bool { return l.dirtySince.Load() == nil }) {
-			return
-		}
-		since := l.dirtySince.Load()
-		interval := time.Duration(l.config.Load().flushDelayMs()) * time.Millisecond
-		select {
-		case <-quit:
-			return
-		case <-l.flushMsChanged:
-			continue
-		case <-time.After(max(pause, interval-time.Since(*since))):
-		}
-		select {
-		case <-quit:
-			return
-		case l.flushSlots <- struct{}{}:
-		}
-		l.dirtySince.Store(nil)
-		pause = 0
-		if err := l.Flush(); err != nil && l.Err() == nil { // any other error has failed the log
-			l.dirtySince.Store(since)
-			pause = flushRetry
-		}
-		<-l.flushSlots
-	}
-}
+// flushOnTime is the flush of the log's flushTimer. Only a lack of descriptors is retried: any other error has failed the log.
+func (l *Log) flushOnTime() (retry bool) { return l.Flush() != nil && l.Err() == nil }
 
 // filesUnsynced reports whether a sync has work to do even if every record is durable.
 func (l *Log) filesUnsynced() bool {

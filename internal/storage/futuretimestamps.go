@@ -55,6 +55,6 @@ func (f *futureTimestamps) noteRejected(err error, b record.Batch, cfg *Config, 
 
 // FutureBatches returns how many client batches with a timestamp in the future were accepted and rejected since the log
 // was opened.
-func (p Producers) FutureBatches() (accepted, rejected int64) {
-	return p.log.futureTimestamps.accepted.Load(), p.log.futureTimestamps.rejected.Load()
+func (l *Log) FutureBatches() (accepted, rejected int64) {
+	return l.futureTimestamps.accepted.Load(), l.futureTimestamps.rejected.Load()
 }

@@ -51,7 +51,7 @@ func TestFutureClock(t *testing.T) {
 				t.Errorf("%v ahead: %v", ahead, err)
 			}
 		}
-		if taken, refused := l.Producers().FutureBatches(); taken != 2 || refused != 0 || len(events) != 1 || !strings.Contains(events[0].Cause, "59s after now") {
+		if taken, refused := l.FutureBatches(); taken != 2 || refused != 0 || len(events) != 1 || !strings.Contains(events[0].Cause, "59s after now") {
 			t.Errorf("%d taken, %d refused, events %v", taken, refused, events)
 		}
 		var invalid *record.InvalidError
@@ -59,7 +59,7 @@ func TestFutureClock(t *testing.T) {
 			len(invalid.Records) != 2 || invalid.Records[0].Index != 1 || invalid.Records[1].Index != 3 {
 			t.Errorf("beyond the limit: %v", err)
 		}
-		if taken, refused := l.Producers().FutureBatches(); taken != 2 || refused != 1 {
+		if taken, refused := l.FutureBatches(); taken != 2 || refused != 1 {
 			t.Errorf("%d taken, %d refused", taken, refused)
 		}
 		for range 120 { // for an hour, each half minute
@@ -68,7 +68,7 @@ func TestFutureClock(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if taken, _ := l.Producers().FutureBatches(); taken != 122 || len(events) != 7 {
+		if taken, _ := l.FutureBatches(); taken != 122 || len(events) != 7 {
 			t.Errorf("%d taken, %d events in an hour", taken, len(events))
 		}
 		if _, err := l.Append(batch(1, nowMs()), AppendOptions{Origin: FromCoordinator}); err != nil {
@@ -142,7 +142,7 @@ func TestNoClientStampCounts(t *testing.T) {
 						_, err = l.Append(batch, AppendOptions{})
 						said[i] += fmt.Sprintln("append", err)
 					} else {
-						_, err := l.Retention().DeleteOldSegments(l.EndOffset())
+						_, err := l.DeleteOldSegments(l.EndOffset())
 						said[i] += fmt.Sprintln("delete", err)
 					}
 					said[i] += tell(t, l)
@@ -187,7 +187,7 @@ func tell(t *testing.T, l *Log) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	taken, refused := l.Producers().FutureBatches()
+	taken, refused := l.FutureBatches()
 	fmt.Fprintln(&b, string(text), taken, refused)
 	return b.String()
 }

@@ -102,7 +102,7 @@ func TestReadersBesideAppends(t *testing.T) {
 	}
 	wait.Go(func() {
 		for !done.Load() {
-			if _, err := l.Retention().DeleteOldSegments(l.EndOffset()); err != nil {
+			if _, err := l.DeleteOldSegments(l.EndOffset()); err != nil {
 				t.Error(err)
 			}
 			if _, err := l.OffsetForTime(rand.Int64N(batches)); err != nil {
@@ -143,7 +143,7 @@ func TestRegionOutlivesDeletion(t *testing.T) {
 	if _, err := l.DeleteRecords(l.EndOffset()); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := l.Retention().DeleteOldSegments(l.EndOffset()); err != nil || n == 0 {
+	if n, err := l.DeleteOldSegments(l.EndOffset()); err != nil || n == 0 {
 		t.Fatal(n, err)
 	}
 	deadline := time.Now().Add(patience)
@@ -268,7 +268,7 @@ func TestOpensOnFullDisk(t *testing.T) {
 	if _, err := l.DeleteRecords(200); err != nil {
 		t.Error(err)
 	}
-	if n, err := l.Retention().DeleteOldSegments(300); err != nil || n == 0 {
+	if n, err := l.DeleteOldSegments(300); err != nil || n == 0 {
 		t.Errorf("%d segments went: %v", n, err)
 	}
 	l.Abandon()

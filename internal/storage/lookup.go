@@ -22,7 +22,7 @@ var NoOffset = TimestampOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 
 // OffsetForTime finds the first record at or after ms, not below the log start. Transaction markers are records here.
 func (l *Log) OffsetForTime(ms int64) (TimestampOffset, error) {
-	return l.OffsetForTimeBy(l.Remote().LookupDeadline(time.Now()), ms)
+	return l.OffsetForTimeBy(l.RemoteLookupDeadline(time.Now()), ms)
 }
 
 // OffsetForTimeBy is OffsetForTime that waits for remote storage until a deadline.
@@ -30,7 +30,7 @@ func (l *Log) OffsetForTimeBy(deadline time.Time, ms int64) (TimestampOffset, er
 	return l.lookup(func(segs []*Segment) (TimestampOffset, error) {
 		start := l.StartOffset()
 		if start < segs[0].base && l.Tiered() {
-			tier, err := l.remoteTier(start)
+			tier, err := l.remote.tierFor(start)
 			if err != nil {
 				return NoOffset, err
 			}

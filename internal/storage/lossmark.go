@@ -8,15 +8,14 @@ const lossMarkName = ".quire-lost-records"
 
 // LostFlushed reports whether OpenLog found a loss that no power cut explains: of all segments, or of records below the
 // recovery point.
-func (c Lifecycle) LostFlushed() bool { return c.log.lostFlushed }
+func (l *Log) LostFlushed() bool { return l.lostFlushed }
 
 // LossMarked returns what SetLossMark last stored, also in an earlier run.
-func (c Lifecycle) LossMarked() bool { return c.log.lossMarked.Load() }
+func (l *Log) LossMarked() bool { return l.lossMarked.Load() }
 
 // SetLossMark durably records that the log lost committed records, or that this no longer matters.
-func (c Lifecycle) SetLossMark(marked bool) (err error) {
-	l := c.log
-	if c.LossMarked() == marked {
+func (l *Log) SetLossMark(marked bool) (err error) {
+	if l.LossMarked() == marked {
 		return nil
 	}
 	l.mu.Lock()

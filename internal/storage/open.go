@@ -27,10 +27,9 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.DiskFilling, o.Journal})
-	l.flushMsChanged, l.flushSlots = make(chan struct{}, 1), o.FlushSlots
-	if l.flushSlots == nil {
-		l.flushSlots = make(chan struct{}, 1)
-	}
+	l.durable = durability{partition: o.Partition, dir: dir, owner: journal.Owner{Flush: l.Flush, Changed: l.journalChanged}}
+	l.flushTimer = newFlushTimer(&l.config, &l.background, o.FlushSlots, l.flushOnTime)
+	l.filter.dir, l.remote.partition = dir, o.Partition
 	l.replicated.Store(math.MaxInt64)
 	l.config.Store(o.Config.shared())
 	l.segments.Store(nil)
@@ -68,7 +67,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		return nil, fmt.Errorf("%s: opening %s: %w", o.Partition, o.Dir, err)
 	}
 	if l.RecoveryPoint() < l.EndOffset() {
-		l.scheduleFlush(l.config.Load())
+		l.flushTimer.schedule()
 	}
 	return l, nil
 }
@@ -150,7 +149,7 @@ func (op *loader) run() error {
 		return err
 	}
 	if op.newDir && op.placement.Load().Journal != nil && op.config.Load().Durable() {
-		if err := op.createMark(); err != nil {
+		if err := op.durable.createMark(); err != nil {
 			return err
 		}
 	}
@@ -160,7 +159,7 @@ func (op *loader) run() error {
 		}
 	}
 	op.active.nameSynced = op.created || op.clean // a clean shutdown fsynced the directory
-	op.mark.synced = op.active.nameSynced
+	op.durable.mark.synced = op.active.nameSynced
 	if op.active.nameSynced {
 		op.syncedFirstBase.Store(int64(op.FirstBaseOffset()))
 	}
@@ -200,11 +199,11 @@ func (op *loader) listDir() error {
 		case name == lossMarkName:
 			op.lossMarked.Store(true)
 		case name == filterMarkName:
-			if err := op.loadFilterMark(); err != nil {
+			if err := op.filter.load(); err != nil {
 				return err
 			}
 		case journal.ParseMark(name) != 0:
-			op.mark.token = journal.ParseMark(name)
+			op.durable.mark.token = journal.ParseMark(name)
 		case name == failureMarkName:
 			op.files.failed = true
 		case name == logfile.PartitionMetadata:
@@ -432,7 +431,7 @@ func (op *loader) deriveState() error {
 	if op.clean {
 		rp = op.end
 	}
-	op.synced.Store(int64(rp))
+	op.durable.setSynced(rp)
 	op.Log.recoveryPoint.Store(int64(max(rp, start)))
 	if err := op.loadProducers(segs, start); err != nil {
 		return err

@@ -170,7 +170,7 @@ func TestDeletedFilesWait(t *testing.T) {
 		if _, err := l.DeleteRecords(1); err != nil {
 			t.Fatal(err)
 		}
-		if n, err := l.Retention().DeleteOldSegments(1); n != 1 || err != nil {
+		if n, err := l.DeleteOldSegments(1); n != 1 || err != nil {
 			t.Fatal(n, err)
 		}
 		time.Sleep(59 * time.Second)
@@ -206,12 +206,12 @@ func TestProducersExpire(t *testing.T) {
 			}
 		}
 		time.Sleep(24*time.Hour - time.Millisecond)
-		l.Producers().Expire()
+		l.ExpireProducers()
 		if got := len(l.Producers().All()); got != 2 {
 			t.Errorf("%d producers a moment before", got)
 		}
 		time.Sleep(time.Millisecond)
-		l.Producers().Expire()
+		l.ExpireProducers()
 		if got := infoStrings(l); len(got) != 1 || !strings.HasPrefix(got[0], "{1 ") {
 			t.Errorf("producers left: %v", got)
 		}

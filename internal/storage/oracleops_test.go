@@ -153,7 +153,7 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 		c, before := o.log.Config(), o.Int64N(o.ticks+2)*oracleTick-oracleTick/2
 		c.RetentionBytes, c.RetentionMs = max(o.Int64N(3000)-1000, -1), time.Now().UnixMilli()-before
 		o.log.SetConfig(c)
-		n, err := o.log.Retention().DeleteOldSegments(o.committed)
+		n, err := o.log.DeleteOldSegments(o.committed)
 		return fmt.Sprint("retain ", c.RetentionBytes, before), fmt.Sprint(n), err
 	case "reopen":
 		if start == end && o.log.Size() > 0 {

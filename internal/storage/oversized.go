@@ -15,7 +15,7 @@ type OversizedBatch struct {
 }
 
 // LastOversized returns the last batch that was refused as too large since the log was opened, or nil.
-func (p Producers) LastOversized() *OversizedBatch { return p.log.oversized.Load() }
+func (l *Log) LastOversized() *OversizedBatch { return l.oversized.Load() }
 
 func (l *Log) noteOversized(err error, b record.Batch, cfg *Config, now int64) {
 	if invalid, ok := errors.AsType[*record.InvalidError](err); ok && invalid.Fault == record.FaultTooLarge {

@@ -3,6 +3,7 @@ package storage
 import (
 	"math"
 
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/storage/producer"
 )
 
@@ -13,31 +14,31 @@ type (
 	Verification = producer.Verification
 )
 
-// Producers is what a log knows of those who write to it.
-type Producers struct{ log *Log }
+// Producers gives other packages a log's producer state, under the lock that appends hold.
+type Producers struct {
+	mu    *lock.Mutex
+	state *producer.State
+}
 
 // Producers returns the log's producer state.
-func (l *Log) Producers() Producers { return Producers{l} }
+func (l *Log) Producers() Producers { return Producers{&l.mu, l.producers} }
 
 // All lists the producers that have state, in no order.
 func (p Producers) All() []ProducerInfo {
-	l := p.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.producers.All()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.All()
 }
 
 // Get describes one producer, if the log knows it.
 func (p Producers) Get(id int64) (ProducerInfo, bool) {
-	l := p.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.producers.Producer(id)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.Producer(id)
 }
 
-// Expire forgets producers that wrote nothing for producer.id.expiration.ms.
-func (p Producers) Expire() {
-	l := p.log
+// ExpireProducers forgets producers that wrote nothing for producer.id.expiration.ms.
+func (l *Log) ExpireProducers() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.producers.Expire(l.expiryCutoff())
@@ -45,34 +46,30 @@ func (p Producers) Expire() {
 
 // BeginVerification is called before asking the transaction coordinator. Pass the result in AppendOptions.
 func (p Producers) BeginVerification(producerID int64, epoch int16, firstSequence int32) *Verification {
-	l := p.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.producers.BeginVerification(producerID, epoch, firstSequence)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.BeginVerification(producerID, epoch, firstSequence)
 }
 
 // Verified reports whether v still admits a transactional append. It is for appends with FromCoordinator.
 func (p Producers) Verified(v *Verification, producerID int64, epoch int16) bool {
-	l := p.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.producers.Verified(v, producerID, epoch)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.Verified(v, producerID, epoch)
 }
 
 // EndVerification drops a verification that failed permanently.
 func (p Producers) EndVerification(v *Verification) {
-	l := p.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.producers.EndVerification(v)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.state.EndVerification(v)
 }
 
 // RevokeVerification revokes a verification as a marker of that epoch would.
 func (p Producers) RevokeVerification(producerID int64, epoch int16, newEpochs bool) {
-	l := p.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.producers.RevokeVerification(producerID, epoch, newEpochs)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.state.RevokeVerification(producerID, epoch, newEpochs)
 }
 
 // expiryCutoff is the timestamp up to which idle producers expire now. Those of the metadata log never do.

@@ -62,7 +62,7 @@ const listRetries = 100
 // above the log end offset is an *OutOfRangeError.
 func (l *Log) Read(offset Offset, o ReadOptions) (d Data, err error) {
 	filter := l.config.Load().Filter
-	pending := l.pending(filter) // before the read, whose segment may be rewritten right after it
+	pending := l.filter.pending(filter) // before the read, whose segment may be rewritten right after it
 	err = l.WithSegments(func(segs []*Segment) error {
 		d, err = l.read(segs, offset, o)
 		return err
@@ -89,7 +89,7 @@ func (l *Log) read(segs []*Segment, offset Offset, o ReadOptions) (Data, error) 
 	}
 	limit := min(o.Limit, end)
 	if offset < segs[0].base && offset < limit && l.Tiered() {
-		tier, err := l.remoteTier(offset)
+		tier, err := l.remote.tierFor(offset)
 		if err != nil {
 			return Data{}, err
 		}
@@ -199,7 +199,7 @@ func (l *Log) AbortedTransactions(from, upperBound Offset) (all []AbortedTransac
 	segs := l.list()
 	if start, end := max(from, l.StartOffset()), min(upperBound, segs[0].base); start < end && l.Tiered() {
 		var tier RemoteTier
-		if tier, err = l.remoteTier(start); err == nil {
+		if tier, err = l.remote.tierFor(start); err == nil {
 			all, err = tier.AbortedTransactions(start, end)
 		}
 	}

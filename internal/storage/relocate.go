@@ -68,7 +68,7 @@ type Relocation struct {
 // Regions of the old files stay readable.
 func (r Rewrite) Relocate(to Relocation) error {
 	l := r.log
-	defer l.notifySafe()
+	defer l.durable.notify()
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	return l.WithLock(func(h Locked) error {
@@ -104,7 +104,7 @@ func (l *Log) switchDir(to Relocation) error {
 		return l.fail(err)
 	}
 	l.dir.SetName(to.Dir)
-	l.forgetJournal() // the copy has no mark
+	l.durable.forget(l.journal()) // the copy has no mark
 	l.placement.Store(&to.LogDir)
 	active := segs[len(segs)-1]
 	f, err := active.Acquire()
@@ -114,7 +114,7 @@ func (l *Log) switchDir(to Relocation) error {
 	l.releaseActive()
 	l.active.seg, l.active.file = active, f
 	l.segments.Store(segs)
-	l.synced.Store(l.end.Load())
+	l.durable.setSynced(l.EndOffset())
 	l.recoveryPoint.Store(l.end.Load())
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 )
 
@@ -53,27 +54,52 @@ func (e *RemoteError) Unwrap() error { return e.Err }
 // ErrRemoteNotLoaded is the cause of a *RemoteError while a log's remote segments are not known.
 var ErrRemoteNotLoaded = errors.New("__remote_log_metadata is not loaded yet")
 
-// Remote is a log's side of tiered storage.
-type Remote struct{ log *Log }
-
-// Remote returns the log's side of tiered storage.
-func (l *Log) Remote() Remote { return Remote{l} }
-
-// Attach returns the log's RemoteTier. The first call creates it, and it stays for the life of the log.
-func (r Remote) Attach(create func(*Log) RemoteTier) RemoteTier {
-	l := r.log
-	if l.remote.Load() == nil {
-		l.remote.CompareAndSwap(nil, new(create(l)))
-	}
-	return *l.remote.Load()
+// A remoteLink connects a log with its RemoteTier. It has none until the remote segments of the log are known.
+type remoteLink struct {
+	partition TopicPartition
+	tier      atomic.Pointer[RemoteTier]
 }
 
-// remoteTier returns the tier to ask for an offset. keeps I20
-func (l *Log) remoteTier(offset Offset) (RemoteTier, error) {
-	if tier := l.remote.Load(); tier != nil {
+// attach returns the tier. The first call creates it.
+func (r *remoteLink) attach(create func() RemoteTier) RemoteTier {
+	if r.tier.Load() == nil {
+		r.tier.CompareAndSwap(nil, new(create()))
+	}
+	return *r.tier.Load()
+}
+
+// tierFor returns the tier to ask for an offset. keeps I20
+func (r *remoteLink) tierFor(offset Offset) (RemoteTier, error) {
+	if tier := r.tier.Load(); tier != nil {
 		return *tier, nil
 	}
-	return nil, &RemoteError{l.partition, offset, ErrRemoteNotLoaded}
+	return nil, &RemoteError{r.partition, offset, ErrRemoteNotLoaded}
+}
+
+// confirmedEnd is RemoteTier.ConfirmedEnd. Without a tier, no copy of a local segment is confirmed.
+func (r *remoteLink) confirmedEnd(localStart Offset) Offset {
+	if tier := r.tier.Load(); tier != nil {
+		return (*tier).ConfirmedEnd()
+	}
+	return localStart
+}
+
+// unfenced is RemoteTier.Unfenced.
+func (r *remoteLink) unfenced() bool {
+	tier := r.tier.Load()
+	return tier != nil && (*tier).Unfenced()
+}
+
+// forget is RemoteTier.Forget.
+func (r *remoteLink) forget() {
+	if tier := r.tier.Load(); tier != nil {
+		(*tier).Forget()
+	}
+}
+
+// AttachRemote returns the log's RemoteTier. The first call creates it, and it stays for the life of the log.
+func (l *Log) AttachRemote(create func(*Log) RemoteTier) RemoteTier {
+	return l.remote.attach(func() RemoteTier { return create(l) })
 }
 
 // LocalStartOffset is the first offset on the local disk.
@@ -82,28 +108,19 @@ func (l *Log) LocalStartOffset() Offset { return max(l.StartOffset(), l.FirstBas
 // Tiered reports whether remote.storage.enable is set.
 func (l *Log) Tiered() bool { return l.config.Load().Tiered }
 
-// LookupDeadline is the default deadline of a lookup by time.
-func (r Remote) LookupDeadline(begin time.Time) time.Time {
-	l := r.log
+// RemoteLookupDeadline is the default deadline of a lookup by time.
+func (l *Log) RemoteLookupDeadline(begin time.Time) time.Time {
 	return begin.Add(time.Duration(min(l.config.Load().RemoteLookupMs, math.MaxInt32)) * time.Millisecond)
 }
 
-// ConfirmedEnd is the first local offset that local retention must keep, for lack of a confirmed copy.
-func (r Remote) ConfirmedEnd() Offset {
-	l := r.log
-	if tier := l.remote.Load(); tier != nil {
-		return (*tier).ConfirmedEnd()
-	}
-	return l.LocalStartOffset()
-}
+// RemoteConfirmedEnd is the first local offset that local retention must keep, for lack of a confirmed copy.
+func (l *Log) RemoteConfirmedEnd() Offset { return l.remote.confirmedEnd(l.LocalStartOffset()) }
 
 // leaveRemote makes the log start at its local segments.
 func (l *Log) leaveRemote() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if tier := l.remote.Load(); tier != nil {
-		(*tier).Forget()
-	}
+	l.remote.forget()
 	if l.usable() == nil {
 		_ = l.raiseStart(l.FirstBaseOffset(), MovedByRetention, "remote.storage.enable was turned off") // an error has failed the log
 	}
@@ -116,9 +133,8 @@ type RemoteStart struct {
 	ProducerSnapshot     []byte // at LocalStart; may be empty
 }
 
-// StartAfter discards the local segments. The log then ends at s.LocalStart.
-func (r Remote) StartAfter(s RemoteStart) error {
-	l := r.log
+// StartAfterRemote discards the local segments. The log then ends at s.LocalStart.
+func (l *Log) StartAfterRemote(s RemoteStart) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {

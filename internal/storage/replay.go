@@ -12,9 +12,9 @@ import (
 // replayJournal appends what the journal has beyond the end of a log that was just recovered, and makes it durable there.
 // The log was opened without its stored start offset, which may lie beyond that end.
 func (l *Log) replayJournal(o LogOptions) error {
-	if l.mark.token != 0 {
+	if l.durable.mark.token != 0 {
 		end := l.EndOffset()
-		whole, err := o.Journal.Replay(l.partition, l.mark.token, journal.Target{End: l.EndOffset, Append: l.appendReplayed})
+		whole, err := o.Journal.Replay(l.partition, l.durable.mark.token, journal.Target{End: l.EndOffset, Append: l.appendReplayed})
 		if err != nil {
 			return fmt.Errorf("replaying the journal: %w", err)
 		}
@@ -25,7 +25,7 @@ func (l *Log) replayJournal(o LogOptions) error {
 		if !whole {
 			l.event(EventJournalDamaged, l.EndOffset(), "acknowledged records from offset %d on may be lost: %v",
 				l.EndOffset(), cmp.Or(o.Journal.Damage(), errJournalDamaged))
-			if err := l.Lifecycle().SetLossMark(true); err != nil {
+			if err := l.SetLossMark(true); err != nil {
 				return err
 			}
 		}
@@ -35,7 +35,7 @@ func (l *Log) replayJournal(o LogOptions) error {
 	}
 	l.mu.Lock()
 	defer l.unlock()
-	if err := l.removeMark(); err != nil {
+	if err := l.durable.removeMark(o.Journal); err != nil {
 		return err
 	}
 	if o.LogStart > l.EndOffset() {

@@ -6,12 +6,6 @@ import (
 	"github.com/quire-log/quire/internal/base/units"
 )
 
-// Retention applies a log's retention settings.
-type Retention struct{ log *Log }
-
-// Retention returns the log's Retention.
-func (l *Log) Retention() Retention { return Retention{l} }
-
 // A retentionPolicy is one reason to delete segments. It is asked about each segment, oldest first, until it keeps one.
 type retentionPolicy struct {
 	name    string
@@ -114,12 +108,11 @@ func agePolicy(name string, local bool, limit func(*Config) int64) retentionPoli
 
 // DeleteOldSegments applies the log start offset and size and time retention to the segments that lie wholly below hw.
 // It returns how many it deleted.
-func (r Retention) DeleteOldSegments(hw Offset) (int, error) { return r.DeleteOldestSegments(hw, 0) }
+func (l *Log) DeleteOldSegments(hw Offset) (int, error) { return l.DeleteOldestSegments(hw, 0) }
 
 // DeleteOldestSegments is DeleteOldSegments, but deletes at least the oldest count segments if cleanup.policy includes
 // delete.
-func (r Retention) DeleteOldestSegments(hw Offset, count int) (int, error) {
-	l := r.log
+func (l *Log) DeleteOldestSegments(hw Offset, count int) (int, error) {
 	l.mu.Lock()
 	defer l.unlock()
 	total := 0
@@ -167,10 +160,10 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 	}
 	onlyCopies := p.local && v.cfg.Tiered
 	if onlyCopies && len(causes) > 0 {
-		if tier := l.remote.Load(); tier != nil && (*tier).Unfenced() {
+		if l.remote.unfenced() {
 			return 0, nil
 		}
-		copied := SegmentAt(v.segments, l.Remote().ConfirmedEnd()) // keeps I13
+		copied := SegmentAt(v.segments, l.RemoteConfirmedEnd()) // keeps I13
 		if len(causes) == len(v.segments) && copied == len(causes)-1 {
 			err := l.roll(l.EndOffset(), p.name+" is exceeded, and only a closed segment is uploaded")
 			if err != nil && (copied == 0 || l.Err() != nil) {

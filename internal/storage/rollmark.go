@@ -55,7 +55,7 @@ func (l *Log) markRoll(next Offset) error {
 // syncBeforeGap fsyncs the active segment before a roll whose mark gives no end, if the log relies on the journal. A replay could not
 // fill a gap before the next segment. mu is held.
 func (l *Log) syncBeforeGap() error {
-	if l.stream.Load() == nil {
+	if !l.durable.journaled() {
 		return nil
 	}
 	if err := l.active.seg.sync(false); err != nil {

@@ -140,7 +140,7 @@ func (s *script) command(d *datadriven.TestData, a map[string]string, out *strin
 		}
 		return err
 	case "retain":
-		n, err := s.l.Retention().DeleteOldSegments(Offset(s.number(a, "hw", int64(s.l.EndOffset()))))
+		n, err := s.l.DeleteOldSegments(Offset(s.number(a, "hw", int64(s.l.EndOffset()))))
 		fmt.Fprintf(out, "%d segments deleted; %d to %d\n", n, s.l.StartOffset(), s.l.EndOffset())
 		return err
 	case "restart":

@@ -47,7 +47,7 @@ func TestSegmentReaderAfterDeletionAndTruncation(t *testing.T) {
 	deleted, err1 := segs[0].Open()
 	truncated, err2 := segs[1].Open()
 	last, _, err3 := truncated.Locate(3)
-	storagetest.Must(t, err1, err2, err3, storagetest.ErrOf(l.DeleteRecords(2)), storagetest.ErrOf(l.Retention().DeleteOldSegments(4)))
+	storagetest.Must(t, err1, err2, err3, storagetest.ErrOf(l.DeleteRecords(2)), storagetest.ErrOf(l.DeleteOldSegments(4)))
 	storagetest.Must(t, l.Truncate(3), appendOne(l))
 	b := make([]byte, last.Size)
 	storagetest.Must(t, storagetest.ErrOf(deleted.ReadAt(b, last.Pos)), storagetest.ErrOf(truncated.ReadAt(b, 0)))
@@ -88,14 +88,14 @@ func TestTieredLogWithoutRemoteTier(t *testing.T) {
 	cfg.Tiered, cfg.LocalRetentionBytes = true, 0
 	l := storagetest.Open(t, storagetest.NewMem(t), cfg)
 	defer l.Abandon()
-	storagetest.Must(t, l.Remote().StartAfter(storage.RemoteStart{LocalStart: 5}), appendOne(l), l.Roll(), appendOne(l))
+	storagetest.Must(t, l.StartAfterRemote(storage.RemoteStart{LocalStart: 5}), appendOne(l), l.Roll(), appendOne(l))
 	_, readErr := l.Read(0, storage.ReadOptions{Limit: 7, MinOneBatch: true})
 	for _, err := range []error{readErr, storagetest.ErrOf(l.OffsetForTime(0)), storagetest.ErrOf(l.AbortedTransactions(0, 7))} {
 		if !errors.Is(err, storage.ErrRemoteNotLoaded) {
 			t.Errorf("below the local segments: %v", err)
 		}
 	}
-	if n, err := l.Retention().DeleteOldSegments(7); n != 0 || err != nil {
+	if n, err := l.DeleteOldSegments(7); n != 0 || err != nil {
 		t.Errorf("local retention deleted %d segments without a copy: %v", n, err)
 	}
 }

@@ -158,7 +158,7 @@ func TestNewReplicaGetsProducersAndEpochs(t *testing.T) {
 	must(t, leader.work())
 	s := leader.catalog.segments(leader.partitionID, func(s segment) bool { return s.End > first })[0]
 	start, err := b.stateAt(b.ctx, b.partitionID, s.Segment, s.End)
-	must(t, err, b.log.Remote().StartAfter(start))
+	must(t, err, b.log.StartAfterRemote(start))
 	b.disk = b.disk.AfterCrash(1)
 	b.start(w)
 	p, known := b.log.Producers().Get(producer)
@@ -197,12 +197,12 @@ func TestReplicaWithAnotherStoreKeepsItsSegments(t *testing.T) {
 	b.store = newWorld()
 	must(t, leader.work(), b.catalog.refresh(b.ctx))
 	err := b.inform()
-	must(t, storagetest.ErrOf(b.log.Retention().DeleteOldestSegments(b.log.EndOffset(), 100)))
+	must(t, storagetest.ErrOf(b.log.DeleteOldestSegments(b.log.EndOffset(), 100)))
 	if s := remotelog.Of(b.log).Status(); err == nil || objectstore.Damaged(err) || s.LocalStart != 0 || s.Unconfirmed == "" {
 		t.Errorf("%v, %+v", err, s)
 	}
 	b.store, w.reads = w, 0
-	must(t, b.inform(), b.inform(), storagetest.ErrOf(b.log.Retention().DeleteOldSegments(b.log.EndOffset())))
+	must(t, b.inform(), b.inform(), storagetest.ErrOf(b.log.DeleteOldSegments(b.log.EndOffset())))
 	if s := remotelog.Of(b.log).Status(); s.LocalStart != s.CopiedEnd || s.Unconfirmed != "" || w.reads != 2*s.Segments {
 		t.Errorf("%+v after %d reads", s, w.reads)
 	}

@@ -208,7 +208,7 @@ func (b *broker) work() (err error) {
 		if uploaded, err = b.lead(b.catalog, b.leadership); uploaded {
 			idle = -1
 		}
-		must(b, b.catalog.refresh(b.ctx), b.inform(), storagetest.ErrOf(b.log.Retention().DeleteOldSegments(b.log.EndOffset())))
+		must(b, b.catalog.refresh(b.ctx), b.inform(), storagetest.ErrOf(b.log.DeleteOldSegments(b.log.EndOffset())))
 	}
 	return err
 }

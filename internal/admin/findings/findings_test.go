@@ -74,7 +74,7 @@ func TestPartitionRules(t *testing.T) {
 		}
 		cfg.RetentionExact = tc.exact || tc.laterExact
 		p.Log.SetConfig(cfg)
-		storagetest.Must(t, p.Log.Retention().ExpireRecords(p.Log.EndOffset()))
+		storagetest.Must(t, p.Log.ExpireRecords(p.Log.EndOffset()))
 		p.Bounds = p.Log.Bounds(p.Log.EndOffset)
 		got, err := p.Check()
 		storagetest.Must(t, err)

@@ -95,7 +95,7 @@ func futureTimestamps(p *Partition, cfg *storage.Config) (text, fix string, err 
 		return "", "", nil
 	}
 	segments := p.Log.LogSegments()
-	if taken, _ := p.Log.Producers().FutureBatches(); taken == 0 { // avoids loading the indexes of every segment
+	if taken, _ := p.Log.FutureBatches(); taken == 0 { // avoids loading the indexes of every segment
 		segments = segments[:1]
 	}
 	for _, s := range segments {
@@ -133,7 +133,7 @@ func compactionStalled(p *Partition, cfg *storage.Config) (text, fix string, err
 }
 
 func recordsTooLarge(p *Partition, _ *storage.Config) (text, fix string, err error) {
-	b := p.Log.Producers().LastOversized()
+	b := p.Log.LastOversized()
 	if b == nil || p.Now-b.At > hourMs {
 		return "", "", nil
 	}

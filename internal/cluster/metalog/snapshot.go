@@ -277,6 +277,6 @@ func (l *Log) startAt(id SnapshotID) error {
 	if _, err := l.o.Log.DeleteRecords(id.End); err != nil {
 		return err
 	}
-	_, err := l.o.Log.Retention().DeleteOldSegments(id.End)
+	_, err := l.o.Log.DeleteOldSegments(id.End)
 	return err
 }

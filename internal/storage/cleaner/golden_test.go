@@ -97,7 +97,7 @@ func TestGoldenCompacted(t *testing.T) {
 					} else if now == 0 {
 						now = time.Date(2026, 11, 29, 23, 58, 0, 0, time.UTC).UnixMilli()
 					}
-					if _, err := l.Retention().DeleteOldSegments(l.EndOffset()); err != nil { // Kafka's cleaner begins with it
+					if _, err := l.DeleteOldSegments(l.EndOffset()); err != nil { // Kafka's cleaner begins with it
 						t.Fatal(err)
 					}
 					v, err := viewOf(l, cleanedTo, l.EndOffset())

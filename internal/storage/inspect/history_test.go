@@ -116,8 +116,8 @@ func (h *history) replicate() {
 func (h *history) retain(r *historyReplica) {
 	hw := r.EndOffset()
 	report := inspect.Retention(r.Log, nil, h.cfg, hw, 0)
-	storagetest.Must(h, r.Retention().ExpireRecords(hw))
-	deleted, err := r.Retention().DeleteOldSegments(hw)
+	storagetest.Must(h, r.ExpireRecords(hw))
+	deleted, err := r.DeleteOldSegments(hw)
 	storagetest.Must(h, err)
 	synctest.Wait()
 	explained := slices.IndexFunc(append(report.Segments, inspect.SegmentReport{}), func(s inspect.SegmentReport) bool { return s.DeletedBy == nil })

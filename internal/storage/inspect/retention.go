@@ -287,11 +287,11 @@ func AgeBoundsOf(c storage.Config, checkMs int64) AgeBounds { return ageBounds(&
 func Retention(l *storage.Log, tiers *Tiers, cfg storage.Config, hw Offset, checkMs int64) RetentionReport {
 	s := retentionState{
 		partition: l.Partition(), now: time.Now().UnixMilli(), cfg: cfg, start: l.StartOffset(), end: l.EndOffset(),
-		hw: hw, checkMs: checkMs, segments: l.Segments(), log: l, diskFilling: l.Retention().DiskFilling(),
+		hw: hw, checkMs: checkMs, segments: l.Segments(), log: l, diskFilling: l.DiskFilling(),
 	}
-	s.expired, s.searchErr = l.Retention().FirstUnexpired(&cfg, hw, s.now)
+	s.expired, s.searchErr = l.FirstUnexpired(&cfg, hw, s.now)
 	if tiers == nil {
 		return explainRetention(s)
 	}
-	return explainTiers(s, tiers, l.Remote().ConfirmedEnd())
+	return explainTiers(s, tiers, l.RemoteConfirmedEnd())
 }

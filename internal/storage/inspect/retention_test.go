@@ -96,7 +96,7 @@ func testExplainAgreesWithRetention(t *testing.T) {
 				want++
 			}
 		}
-		got, err := l.Retention().DeleteOldSegments(hw)
+		got, err := l.DeleteOldSegments(hw)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -136,7 +136,7 @@ func (m *Manager) logsOf(d *dataDir) func([]*managedLog) []*managedLog {
 }
 
 func recoveryPoint(h *managedLog) (Offset, bool) {
-	return h.log.Lifecycle().StoredRecoveryPoint(), true
+	return h.log.StoredRecoveryPoint(), true
 }
 
 func watermark(h *managedLog) (Offset, bool) {
@@ -147,7 +147,7 @@ func watermark(h *managedLog) (Offset, bool) {
 // logStart returns a log's entry for the log start offset checkpoint. A start that a file name shows needs none.
 func logStart(h *managedLog) (Offset, bool) {
 	start := h.log.StartOffset()
-	if start == 0 || h.log.Lifecycle().SegmentsShowStart() {
+	if start == 0 || h.log.SegmentsShowStart() {
 		return 0, false
 	}
 	return start, true
@@ -167,7 +167,7 @@ func (m *Manager) applyRetention(ctx context.Context) {
 		if h.expired.Swap(false) {
 			expired[h.dir] = append(expired[h.dir], h.tp)
 		}
-		if h.log.Retention().Exact() && h.dir.offline() == nil {
+		if h.log.ExactRetention() && h.dir.offline() == nil {
 			unsaved[h.dir] = true
 		}
 	}
@@ -189,7 +189,7 @@ func (m *Manager) retainLog(h *managedLog) {
 	if !ok || h.log.Err() != nil {
 		return
 	}
-	if err := h.log.Retention().ExpireRecords(hw); err != nil {
+	if err := h.log.ExpireRecords(hw); err != nil {
 		m.log.Error("could not apply retention.exact", "partition", h.tp.String(), "error", err)
 	}
 	if m.cleaner.Busy(h.tp) {
@@ -202,11 +202,11 @@ func (m *Manager) retainLog(h *managedLog) {
 			m.log.Error("checkpoint write failed", "directory", h.dir.path, "error", err)
 		}
 	}
-	deleted, err := h.log.Retention().DeleteOldSegments(hw)
+	deleted, err := h.log.DeleteOldSegments(hw)
 	if err != nil {
 		m.log.Error("could not delete old segments", "partition", h.tp.String(), "error", err)
 	}
-	if deleted > 0 && h.log.Retention().Exact() {
+	if deleted > 0 && h.log.ExactRetention() {
 		h.expired.Store(true)
 	}
 }
@@ -223,6 +223,6 @@ func (m *Manager) expireProducers(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		h.log.Producers().Expire()
+		h.log.ExpireProducers()
 	}
 }

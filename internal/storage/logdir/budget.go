@@ -46,7 +46,7 @@ func (m *Manager) enforceDiskPercent(ctx context.Context) {
 		}
 		for h, n := range m.chooseOldest(held, over) {
 			hw, _ := watermark(h)
-			if _, err := h.log.Retention().DeleteOldestSegments(hw, n); err != nil {
+			if _, err := h.log.DeleteOldestSegments(hw, n); err != nil {
 				m.log.Error("could not delete old segments", "partition", h.tp.String(), "error", err)
 			}
 		}
@@ -63,7 +63,7 @@ func (m *Manager) chooseOldest(held []*managedLog, bytes int64) map[*managedLog]
 			continue
 		}
 		if h.log.Tiered() {
-			hw = min(hw, h.log.Remote().ConfirmedEnd())
+			hw = min(hw, h.log.RemoteConfirmedEnd())
 		}
 		segs := h.log.LogSegments()
 		newest := int64(math.MinInt64)

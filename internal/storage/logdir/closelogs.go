@@ -50,7 +50,7 @@ func (m *Manager) closeLogs(d *dataDir, held []*managedLog) (err error) {
 // countWritten counts the logs that have files to make durable when they close.
 func countWritten(held []*managedLog) (count int) {
 	for _, h := range held {
-		if h.log.Lifecycle().Written() {
+		if h.log.Written() {
 			count++
 		}
 	}

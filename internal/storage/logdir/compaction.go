@@ -45,7 +45,7 @@ func (m *Manager) CleanerStatuses() []cleaner.Status { return m.cleaner.Statuses
 // compacted lists the idle logs whose cleanup.policy includes compact.
 func (m *Manager) compacted() (all []cleaner.Partition) {
 	for _, h := range m.logsIn(nil, nil) {
-		if h.log.Config().Compact && !h.log.Lifecycle().Rewriting() {
+		if h.log.Config().Compact && !h.log.Rewriting() {
 			all = append(all, cleanable{m, h})
 		}
 	}

@@ -416,7 +416,7 @@ func TestLogThatCannotOpenKeepsItsEntries(t *testing.T) {
 func TestFailedLogIsReplayedWhenItReopens(t *testing.T) {
 	durable(t, func(t *testing.T, w *world, l *storage.Log) {
 		w.produce(l, "first", "second")
-		l.Lifecycle().Fail(syscall.EIO)
+		l.Fail(syscall.EIO)
 		w.change(l.Dir()+"/00000000000000000000.log", func([]byte) []byte { return nil }) // the pages were evicted
 		if !w.manager.reopenFailed(w.manager.dirs[0], foundDir{"orders-0", l.Partition()}, nil) {
 			t.Fatal(w.said())
@@ -462,7 +462,7 @@ func TestFailedLogDoesNotFailItsDirectoryThroughAPurge(t *testing.T) {
 		defer m.Abort()
 		w.produce(l, "kept")
 		w.produce(deleted, "deleted")
-		l.Lifecycle().Fail(syscall.EIO)
+		l.Fail(syscall.EIO)
 		storagetest.Must(t, m.DeleteLog(deleted.Partition()))
 		time.Sleep(61 * time.Second)
 		if err := m.Dirs()[0].Err; err != nil || !w.journalHas("kept") {

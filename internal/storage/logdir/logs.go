@@ -398,7 +398,7 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 				return err
 			}
 		}
-		if err := held.log.Lifecycle().MarkDeleted(path.Join(d.path, name)); err != nil {
+		if err := held.log.MarkDeleted(path.Join(d.path, name)); err != nil {
 			return err
 		}
 	case failed.err != nil:

@@ -47,11 +47,11 @@ func (m *Manager) lossOf(l *storage.Log) Loss {
 	lacksCommitted := l.EndOffset() < loss.HighWatermark
 	stoppedCleanly := m.previousEpoch >= 0
 	switch {
-	case l.Lifecycle().LossMarked():
+	case l.LossMarked():
 		loss.Kind = LostFlushed
-	case stoppedCleanly && (lacksCommitted || l.Lifecycle().LostFlushed()):
+	case stoppedCleanly && (lacksCommitted || l.LostFlushed()):
 		loss.Kind = LostFlushed
-	case lacksCommitted && l.Lifecycle().LostFlushed(): // a crash during a truncation also leaves a log below its recovery point
+	case lacksCommitted && l.LostFlushed(): // a crash during a truncation also leaves a log below its recovery point
 		loss.Kind = LostFlushed
 	case lacksCommitted:
 		loss.Kind = LostUnflushed

@@ -45,7 +45,7 @@ func TestMoveLog(t *testing.T) {
 		if err := m.MoveLog(t.Context(), moved, "/b", nil); !errors.Is(err, ErrMoveInProgress) {
 			t.Errorf("second move: %v", err)
 		}
-		storagetest.Must(t, m.Truncate(moved, 3), storagetest.ErrOf(l.DeleteRecords(2)), storagetest.ErrOf(l.Retention().DeleteOldSegments(3)))
+		storagetest.Must(t, m.Truncate(moved, 3), storagetest.ErrOf(l.DeleteRecords(2)), storagetest.ErrOf(l.DeleteOldSegments(3)))
 		w.append(l, 4)
 		return nil
 	}))

@@ -235,7 +235,7 @@ func (m *Manager) failLogs(d *dataDir) {
 	held := m.logsIn(d, nil)
 	m.event(TopicPartition{}, storage.EventDirOffline, "%s: %v; %d partitions are offline", d.path, err, len(held))
 	for _, h := range held {
-		h.log.Lifecycle().Fail(fmt.Errorf("log directory %s is offline: %w", d.path, err))
+		h.log.Fail(fmt.Errorf("log directory %s is offline: %w", d.path, err))
 	}
 }
 
@@ -327,7 +327,7 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 		return nil
 	}
 	for _, h := range m.logsIn(d, nil) { // one may have been created since failLogs, and would keep the old journal
-		h.log.Lifecycle().Fail(fmt.Errorf("log directory %s is offline: %w", d.path, cause))
+		h.log.Fail(fmt.Errorf("log directory %s is offline: %w", d.path, cause))
 	}
 	if err := m.openJournal(d); err != nil {
 		return err
@@ -355,7 +355,7 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 	// If the volume vanished during the recovery, its logs must not be reported as lost: they return with it.
 	if err := d.checkMounted(); err != nil {
 		for _, h := range m.logsIn(d, nil) {
-			h.log.Lifecycle().Fail(fmt.Errorf("log directory %s is offline: %w", d.path, err))
+			h.log.Fail(fmt.Errorf("log directory %s is offline: %w", d.path, err))
 		}
 		return err
 	}

@@ -28,7 +28,7 @@ var historyMutations = []mutation{
 	{"an epoch keeps its start after an empty epoch", "storage/epochs.go", "(l[n-1].Epoch > e ||", "(l[n-1].Epoch > e || n < len(l) && l[n-1].Epoch == e ||"},
 	{"an empty replacement is not elected", "replica/completeness.go", "if place == setAside {", "if false {"},
 	{"a missing log is reported before it is recreated", "replica/loss.go", "return place != counted && place != candidate", "return place != newEpoch"},
-	{"a loss is remembered across a restart", "storage/logdir/loss.go", "case l.Lifecycle().LossMarked():", "case false:"},
+	{"a loss is remembered across a restart", "storage/logdir/loss.go", "case l.LossMarked():", "case false:"},
 	{"the high watermark waits for the ISR", "replica/isr.go", "hw = min(hw, f.LogEnd)", ""},
 	{"the high watermark stands below min.insync.replicas", "replica/isr.go", "if len(t.members) < s.requiredISR() {", "if false {"},
 	{"a follower joins the ISR only when it has caught up", "replica/isr.go", "f.LogEnd >= max(p.HighWatermark(), s.epochStart) &&", ""},

@@ -21,7 +21,7 @@ func (l *Log) ExpireRecords() error {
 		return err
 	}
 	first, now, local := l.local.StartOffset(), time.Now(), before.Segments[0].BaseOffset()
-	files, err := l.filesOf(first, local, l.local.Remote().LookupDeadline(now))
+	files, err := l.filesOf(first, local, l.local.RemoteLookupDeadline(now))
 	for _, f := range files {
 		if first, err = f.firstUnexpired(now.UnixMilli() - cfg.RetentionMs); err != nil {
 			err = l.errorAt(first, err)

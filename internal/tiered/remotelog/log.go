@@ -89,7 +89,7 @@ type Log struct {
 
 // Of returns the remote tier of a log. It has no segments until SetSegments.
 func Of(local *storage.Log) *Log {
-	return local.Remote().Attach(func(local *storage.Log) storage.RemoteTier { return &Log{local: local} }).(*Log)
+	return local.AttachRemote(func(local *storage.Log) storage.RemoteTier { return &Log{local: local} }).(*Log)
 }
 
 // Unfenced implements storage.RemoteTier.
