@@ -162,6 +162,7 @@ type span struct {
 // A page is the first records of a span.
 type page struct {
 	records []*kgo.Record
+	batches []batch
 	next    int64 // the offset after the page
 	gap     bool  // it has offsets from which a record was removed
 	memory  int   // the bytes that its records keep in use
@@ -228,6 +229,9 @@ func decode(s span, said *kmsg.FetchResponseTopicPartition) (p page, _ error) {
 			return p, fmt.Errorf("the batch at offset %d has the timestamp %d, which is after the year 2262 and cannot be copied", e.BaseOffset(), e.MaxTimestamp())
 		}
 		p.gap = p.gap || !isWhole(e, expected)
+		if e.Magic() == 2 {
+			p.batches = append(p.batches, batch{int64(e.BaseOffset()), mark{int64(e.LastOffset()) + 1, int32(e.Batch().LeaderEpoch())}})
+		}
 		expected, rest = int64(e.LastOffset())+1, rest[len(e):]
 	}
 	o := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: s.from, Partition: int32(s.partition), IsolationLevel: kgo.ReadCommitted()}

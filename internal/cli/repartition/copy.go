@@ -29,7 +29,7 @@ func (j *job) copyRound(ctx context.Context) error {
 		return err
 	}
 	for more := len(m.all) > 0; more; more = m.Len() > 0 {
-		entry := &state{counts: j.state.counts, Positions: map[int]int64{}}
+		entry := &state{counts: j.state.counts, Positions: map[int]int64{}, Marks: map[int]mark{}}
 		records, origins, err := j.collect(ctx, m, entry)
 		if err != nil {
 			return err
@@ -38,7 +38,7 @@ func (j *job) copyRound(ctx context.Context) error {
 		for _, c := range m.all {
 			left += c.to - c.position()
 			if c.position() != j.state.Positions[c.partition] {
-				entry.Positions[c.partition] = c.position()
+				entry.Positions[c.partition], entry.Marks[c.partition] = c.position(), c.lastMark()
 			}
 		}
 		if m.passedGap {
@@ -179,8 +179,11 @@ func (j *job) checkSource(ctx context.Context) ([]int64, error) {
 	ends, err := j.offsets(ctx, j.source, client.LastStable)
 	for p := 0; err == nil && p < len(ends); p++ {
 		if ends[p] < j.state.Positions[p] {
-			err = j.hopeless("%s-%d has lost records that were copied, as after an unclean election", j.Source, p)
+			err = j.truncated(p)
 		}
 	}
-	return ends, err
+	if err != nil {
+		return nil, err
+	}
+	return ends, j.checkMarks(ctx, j.state.Marks)
 }

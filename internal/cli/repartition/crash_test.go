@@ -3,6 +3,7 @@ package repartition
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -10,9 +11,11 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -125,6 +128,71 @@ func TestTargetIsAheadOfTheJournal(t *testing.T) {
 	must.Succeed(t, j.flush(ctx))
 	must.Get(j.create(ctx, j.Target, 4, 1, j.heldConfigs()))
 	w.check(4, w.run("-p 4 --finish --yes", 0, "Copied 10 records"))
+}
+
+type hookedConn struct {
+	net.Conn
+	before func(kmsg.Key)
+}
+
+func (c hookedConn) Write(request []byte) (int, error) {
+	c.before(kmsg.Key(binary.BigEndian.Uint16(request[4:])))
+	return c.Conn.Write(request)
+}
+
+// The same at the finish: the target has its final configs, and the entry that says so cannot be read yet.
+func TestReleaseIsAheadOfTheJournal(t *testing.T) {
+	w, ctx := newWorld(t, startCluster(t, 1).Addrs(), 1, 3), t.Context()
+	w.produce(w.random(10)...)
+	first := w.newJob(options{Partitions: 4}, io.Discard)
+	defer first.close()
+	must.Succeed(t, first.do(ctx), first.producer.BeginTransaction())
+	entry := must.Get(json.Marshal(state{Format: journalFormat, Run: first.run, Finished: true, Configs: first.finalConfigs()}))
+	first.produce(ctx, &kgo.Record{Topic: first.journal.name, Partition: statePartition, Value: entry})
+	must.Succeed(t, first.flush(ctx), first.release(ctx, first.finalConfigs(), false))
+
+	// To a reader, an open transaction looks like one whose marker is late.
+	writeMarker := sync.OnceFunc(func() {
+		if err := first.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
+			t.Error(err)
+		}
+	})
+	var out strings.Builder
+	next := w.newJob(options{Finish: true}, &out, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return hookedConn{conn, func(key kmsg.Key) {
+			if key == kmsg.InitProducerID {
+				writeMarker()
+			}
+		}}, err
+	}))
+	defer next.close()
+	must.Succeed(t, next.do(ctx))
+	w.check(4, out.String())
+}
+
+func TestSourceUsesOffsetsAgain(t *testing.T) {
+	c := startCluster(t, 3)
+	w, ctx := newWorld(t, c.Addrs(), 1, 1, "min.insync.replicas=1", "unclean.leader.election.enable=true"), t.Context()
+	await := func(what string, holds func(kadm.PartitionDetail) bool) {
+		must.Eventually(t, what, func() bool {
+			topics, err := w.admin.ListTopics(ctx, w.source)
+			return err == nil && holds(topics[w.source].Partitions[0])
+		})
+	}
+	must.Get(w.admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{w.source: {0: {2, 3}}}))
+	await("two replicas", func(p kadm.PartitionDetail) bool { return len(p.Replicas) == 2 && len(p.ISR) == 2 })
+	w.produce(w.random(10)...)
+	w.run("-p 2 --partitioner murmur2", 0, "Copied 10 records")
+	c.Stop(2)
+	w.produce(w.random(10)...)
+	w.run("", 0, "Copied 10 records")
+	c.Stop(3)
+	c.Restart(2)
+	await("the unclean election", func(p kadm.PartitionDetail) bool { return p.Leader == 2 })
+	c.Restart(3)
+	w.produce(w.random(15)...)
+	w.run("--finish --yes", 1, "has lost records that were copied")
 }
 
 func TestLeadersFail(t *testing.T) {

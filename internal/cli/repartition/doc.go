@@ -9,4 +9,5 @@
 //	I7  memory is readBytes, one transaction, one fetch, one record for each partition and removedPerCheck origins;
 //	    every wait ends after the job's patience
 //	I8  a target that is to have retention.exact is written in segments that keep its bound, or the finish warns
+//	I9  a source that was truncated below a position ends the copy, even if it has grown beyond that position again
 package repartition

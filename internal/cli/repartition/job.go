@@ -152,12 +152,18 @@ func (j *job) inspect(ctx context.Context) (err error) {
 	if j.state.Source != "" && j.state.TargetID == nil { // a run may have crashed after creating the target; begin decides
 		return nil
 	}
-	if j.state.Source == "" && j.journal != nil { // the same, if the marker of its entry is still on its way
-		if ends, err := j.offsets(ctx, j.journal, client.HighWatermark); err != nil || ends[statePartition] > j.journalRead {
-			return err
-		}
+	refusal := j.loadTarget(ctx)
+	if refusal == nil || j.journal == nil {
+		return refusal
 	}
-	return j.loadTarget(ctx)
+	// A run changes the target as soon as its commit returns, which is before the marker lets others read the entry. So the target
+	// can be ahead of the state that was read. Then begin decides. keeps I2
+	ends, err := j.offsets(ctx, j.journal, client.HighWatermark)
+	if err != nil || ends[statePartition] <= j.journalRead {
+		return refusal
+	}
+	j.target = nil
+	return nil
 }
 
 func (j *job) loadSource(ctx context.Context) (err error) {

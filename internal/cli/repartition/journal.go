@@ -43,6 +43,7 @@ type state struct {
 	MergeByTime      bool   `json:"merge_by_time,omitempty"`
 
 	Positions map[int]int64 `json:"positions,omitempty"` // in the source, of the first offset that is not copied
+	Marks     map[int]mark  `json:"marks,omitempty"`     // in the source, of the last batch before the position
 	Ends      map[int]int64 `json:"ends,omitempty"`      // in the target, after the last copied record
 	Bytes     map[int]int64 `json:"bytes,omitempty"`     // in the target, without compression
 	counts

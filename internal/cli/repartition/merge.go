@@ -18,6 +18,8 @@ const readBytes = 48 << 20
 type cursor struct {
 	span
 	records []*kgo.Record
+	batches []batch // of the last page, without those that lastMark has passed
+	passed  mark
 }
 
 // position is the first offset that has not been taken.
@@ -58,7 +60,7 @@ func (j *job) newMerge(ctx context.Context, ends []int64) (*merge, error) {
 	m := &merge{job: j}
 	for p, end := range ends {
 		if from := j.state.Positions[p]; from < end {
-			m.all = append(m.all, &cursor{span: span{topic: j.source, partition: p, from: from, to: end}})
+			m.all = append(m.all, &cursor{span: span{topic: j.source, partition: p, from: from, to: end}, passed: j.state.Marks[p]})
 		}
 	}
 	for _, c := range m.all {
@@ -112,7 +114,13 @@ func (m *merge) fill(ctx context.Context, c *cursor) error {
 			return err
 		}
 		m.passedGap = m.passedGap || p.gap
-		c.records, c.from = p.records, p.next
+		before := c.lastMark()
+		if n := len(p.batches); n > 0 && p.batches[n-1].Epoch != before.Epoch { // the page may be of a log that has diverged
+			if err := m.checkMarks(ctx, map[int]mark{c.partition: before}); err != nil {
+				return err
+			}
+		}
+		c.records, c.from, c.batches = p.records, p.next, p.batches
 		if p.memory > m.share {
 			c.shrink(m.share)
 		}
@@ -135,6 +143,7 @@ func (c *cursor) shrink(memory int) {
 		kept = append(kept, r)
 	}
 	c.records = kept
+	c.batches = slices.Clone(slices.DeleteFunc(c.batches, func(b batch) bool { return b.base >= c.from }))
 }
 
 // size is at least what a record adds to a batch.
