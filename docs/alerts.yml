@@ -80,12 +80,12 @@ groups:
           description: quire doctor names the file and the repair.
           runbook_url: docs/how-to/troubleshoot.md#a-segment-is-corrupt
       - alert: QuireRecordsLost
-        expr: max by (job, node, topic) (quire_finding{kind="records_lost"})
+        expr: max by (job, topic) (quire_unacknowledged_losses > 0 or quire_finding{kind="records_lost"})
         labels: {severity: critical}
         annotations:
-          summary: Topic {{ $labels.topic }} on broker {{ $labels.node }} may have lost acknowledged records
-          description: quire explain events names the offsets. Restore or produce them again, and reset the groups that had read them.
-          runbook_url: docs/how-to/backup.md#restore-a-topic
+          summary: '{{ with $labels.topic }}Topic {{ . }}{{ else }}The cluster{{ end }} may have lost acknowledged records'
+          description: quire cluster losses names the offsets and the cause. The alert ends with quire cluster losses --acknowledge.
+          runbook_url: docs/how-to/troubleshoot.md#records-were-lost
       - alert: QuireDiskUnavailable
         expr: max by (job, node, directory) (quire_finding{kind="disk_unavailable"})
         for: 2m

@@ -76,6 +76,7 @@ func commandsPage(t *testing.T) string {
 
 // routes holds the query parameters and the response of each HTTP route. It must match the routes in the code.
 var routes = map[string][2]string{
+	"GET /losses":             {"", "JSON: the stored losses of records, as `quire cluster losses --all --json` prints them."},
 	"GET /livez":              {"", "`ok` while the process serves HTTP."},
 	"GET /readyz":             {"", "`ok`, or 503 with the reason why the node cannot serve clients."},
 	"GET /metrics":            {"", "The metrics below, in the Prometheus format."},

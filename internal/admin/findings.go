@@ -16,7 +16,7 @@ func (a *Server) dataFindings() []Finding {
 	all, ok := a.findings.Get(func() []Finding {
 		img := a.node.Image()
 		return findings.Merge(slices.Concat(a.diskFindings(), a.logFindings(img), a.failedLogFindings(), a.holdFindings(), a.groupFindings(img),
-			a.lossFindings(img), findings.DeadLetterWrites(a.node.DeadLetters(), a.node.ID, time.Now())))
+			findings.DeadLetterWrites(a.node.DeadLetters(), a.node.ID, time.Now())))
 	})
 	if !ok {
 		text := fmt.Sprintf("broker %d is still checking its logs and groups", a.node.ID)

@@ -92,7 +92,7 @@ func (a *Server) allFindings(ctx context.Context, view *health.View, ofNodes []F
 func (a *Server) clusterFindings(ctx context.Context, view *health.View, ofNodes []Finding) []Finding {
 	img := view.Image
 	return slices.Concat(voterFindings(view, ofNodes), brokerFindings(view), a.partitionFindings(ctx, view), internalTopicFindings(img),
-		a.backupFindings(img), findings.DeadLetterTopics(img, a.node.Config(img)))
+		a.backupFindings(img), findings.DeadLetterTopics(img, a.node.Config(img)), findings.Losses(img.Losses()))
 }
 
 func (a *Server) ownFindings(ctx context.Context) []Finding {
@@ -153,6 +153,7 @@ func (a *Server) nodeFindings() []Finding {
 			"move its directory of the partition out of log.dirs, and start it"
 		all = append(all, findings.New(true, findings.Corruption, "replicas have diverged: "+abridge(diverged), fix).OnNode(a.node.ID))
 	}
+	all = append(all, findings.UnreportedLosses(a.node.ID, a.node.UnreportedLosses())...)
 	return append(all, a.dataFindings()...)
 }
 

@@ -32,6 +32,7 @@ func (a *Server) collectHealth(ch chan<- prometheus.Metric, view *health.View) {
 		all = append(all, a.clusterFindings(context.Background(), view, all)...)
 		collectTolerance(ch, view.Cluster(balancer.Settings{}, nil).Tolerance())
 	}
+	collectLosses(ch, view.Image)
 	byKind, bySubject := map[findings.Kind]int{}, map[[6]string]int{}
 	for _, f := range all {
 		byKind[f.Kind] += 1 + f.Omitted

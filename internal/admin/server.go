@@ -70,6 +70,8 @@ type Options struct {
 	Access        Access
 	// Durable reports whether this node fsyncs a topic's records before it acknowledges them.
 	Durable func(img *metadata.Image, topic string) bool
+	// UnreportedLosses returns the losses of records that this node has found, and the controller does not have yet.
+	UnreportedLosses func() []metadata.Loss
 	// Ready returns why the node cannot serve clients, or nil.
 	Ready func() error
 	Log   *slog.Logger
@@ -139,6 +141,7 @@ func (a *Server) handlers() map[string]http.HandlerFunc {
 		"/cluster/power-cut":  a.showPowerCut,
 		"/controllers":        a.showControllers,
 		"/elections":          a.showElections,
+		"/losses":             a.showLosses,
 		"/events":             a.showEvents,
 		"/explain/acl":        a.explainACL,
 		"/explain/compaction": a.explain(compactionKeys, a.compactionReport),

@@ -15,7 +15,7 @@ type LossCause string
 // The causes of a loss.
 const (
 	LossElection       LossCause = "election"        // a replica that may lack committed records was elected
-	LossTruncation     LossCause = "truncation"      // a follower removed committed records that its leader lacks
+	LossTruncation     LossCause = "truncation"      // a replica knows of committed records that the new leader lacks
 	LossLogShorter     LossCause = "log-shorter"     // the only replica lost the end of its log
 	LossLogMissing     LossCause = "log-missing"     // the only replica lost its whole log
 	LossJournalDamaged LossCause = "journal-damaged" // the journal of the only replica could not be replayed in full

@@ -16,7 +16,7 @@ func (n *Node) newAdmin() *admin.Server {
 	return admin.New(admin.Options{
 		Image: n.image, Config: n.layers, Logs: n.logs, Replicas: n.replicas, Groups: n.groups,
 		ShareProgress: n.shares.groups.AllProgress, ShareStats: n.shares.fetches.Stats, DeadLetters: n.shares.letters.Stats, Tiered: n.tiered,
-		Brokers: n.toBrokers, StorageEvents: &n.events, GroupEvents: &n.groupEvents,
+		Brokers: n.toBrokers, StorageEvents: &n.events, GroupEvents: &n.groupEvents, UnreportedLosses: n.losses.Waiting,
 		ID: n.id, Quorum: n.quorum, Controller: n.toController, History: n.history, Scrub: n.scrubber.Stats, MinISR: n.minISR,
 		Authorizer: n.authorizer, Quotas: n.quotas, Load: n.balancer.Load, Strays: n.strays.List, Balancer: n.balancerSettings,
 		Elections: n.toController.Elections, Durable: n.fsyncsBeforeAck,

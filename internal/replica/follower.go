@@ -135,8 +135,8 @@ func (p *Partition) truncate(log *storage.Log, offset Offset) error {
 		return errors.New("the leader reports a diverging log, but nothing is left to truncate")
 	}
 	if hw := p.HighWatermark(); offset < hw {
-		p.noteDropped(offset, log.EndOffset(), fmt.Sprintf("this replica is truncating committed records, at least up to offset %d, "+
-			"because its leader was elected without them", hw-1))
+		p.noteDropped(offset, hw, fmt.Sprintf("this replica is truncating committed records, because its leader was elected without them; "+
+			"its log ended at offset %d", log.EndOffset()-1))
 		p.highWatermark.Store(int64(offset))
 	}
 	err := p.m.o.Logs.Truncate(p.tp, offset)

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"fmt"
 	"path"
 	"slices"
 	"time"
@@ -87,12 +86,4 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answ
 	log.Lost = s.duties.marked
 	a.Log, a.Directory = &log, directories[path.Dir(s.log.Dir())]
 	return a, true
-}
-
-// noteDropped records that an election removed the offsets from from up to end.
-func (p *Partition) noteDropped(from, end Offset, cause string) {
-	p.m.o.Events(storage.Event{
-		Partition: p.tp, Kind: EventElectionDropped, Offset: from,
-		Cause: fmt.Sprintf("the offsets %d to %d are gone: %s", from, end-1, cause),
-	})
 }

@@ -192,6 +192,7 @@ func TestPermissionsOfAdminRoutes(t *testing.T) {
 		{"/livez", everyone},
 		{"/readyz", everyone},
 		{"/health", everyone},
+		{"/losses", everyone},
 		{"/absent", everyone},
 		{"/health/../cluster", everyone},
 		{"/cluster", "cluster.describe"},

@@ -97,6 +97,9 @@ func removeState(c metadata.StateConfig) StateChange {
 	return StateChange{Name: c.Key, Op: kmsg.IncrementalAlterConfigOpSubtract, Value: &c.Value}
 }
 
+// AcknowledgeLoss ends the finding of the loss with that id.
+func AcknowledgeLoss(id string) StateChange { return setState(metadata.AcknowledgeConfig(id)) }
+
 // StateRequest commits changes together.
 func StateRequest(changes ...StateChange) *kmsg.IncrementalAlterConfigsRequest {
 	return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, Configs: changes}}}

@@ -25,6 +25,7 @@ func Subcommands() []command.Command {
 			Name: "elect", Summary: "end the wait of partitions without a leader, after showing what that drops",
 			Run: Elect, Args: command.Several(command.Topic),
 		},
+		{Name: "losses", Summary: "list the records that were lost, and acknowledge that", Run: Losses},
 		{Name: "recover", Summary: "rebuild a quorum that has lost most of its voters", Run: Recover, Args: command.One(command.File)},
 	}
 }

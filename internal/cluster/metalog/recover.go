@@ -1,6 +1,7 @@
 package metalog
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -35,6 +36,11 @@ func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, fo
 	if err != nil {
 		return err
 	}
+	lossChanges := from.Image.LossConfigs([]metadata.Loss{recoveryLoss(from, id, voter.VoterID, now)})
+	replaced := map[string]bool{metadata.RecoveryKey: true}
+	for _, change := range lossChanges {
+		replaced[change.Key] = true
+	}
 	var records []kmeta.Record
 	elr := from.Image.Feature(metadata.ELRVersion) > 0
 	for _, r := range from.Image.Records() {
@@ -52,7 +58,7 @@ func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, fo
 		case *kmeta.ProducerIDsRecord:
 			continue
 		case *kmeta.ConfigRecord:
-			if r.ResourceType == metadata.BrokerResource && r.Name == metadata.RecoveryKey {
+			if r.ResourceType == metadata.BrokerResource && replaced[r.Name] {
 				continue
 			}
 		}
@@ -64,6 +70,11 @@ func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, fo
 		Records: append(records,
 			&kmeta.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: max(from.Image.NextProducerID()+producerIDsSkipped, producerID)},
 			marker.Record()),
+	}
+	for _, change := range lossChanges {
+		if change.Value != "" {
+			snapshot.Records = append(snapshot.Records, change.Record())
+		}
 	}
 	data, err := snapshot.AppendTo(nil, now.UnixMilli())
 	if err == nil {
@@ -85,6 +96,15 @@ func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, fo
 		err = vfs.WriteFile(fsys, path.Join(dir, logfile.Name(id.End, logfile.LogSuffix)), nil)
 	}
 	return err
+}
+
+// recoveryLoss says that nobody knows what the former quorum committed after the copy ended.
+func recoveryLoss(from Contents, id SnapshotID, voter int32, now time.Time) metadata.Loss {
+	return metadata.Loss{
+		From: from.End, To: metadata.UnknownOffset, Epoch: id.Epoch, Cause: metadata.LossRecovery, TimeMs: now.UnixMilli(),
+		Detail: fmt.Sprintf("node %d rebuilt the quorum from a metadata log that was last changed at %s; later topics are unknown, "+
+			"and a replica that fell behind later can be elected", voter, from.Written.UTC().Format(time.RFC3339)),
+	}
 }
 
 // setAside moves the files of the former log into a folder, where they are kept and no damage in them stops the start.

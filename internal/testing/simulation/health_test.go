@@ -418,13 +418,28 @@ func TestLossOfAnOnlyReplicaIsReported(t *testing.T) {
 			c.must(vfs.WriteFile(c.hosts[A].fs, "data/"+topic+"-0/00000000000000000000.log", nil))
 		}
 		c.start(A)
-		s := c.awaitReport(B, reportWithin, "the loss", names(findings.RecordsLost, A))
+		showsLoss := func(s admin.Status) bool {
+			isLoss := func(f admin.Finding) bool { return f.Kind == findings.RecordsLost && f.Topic == "lone" && f.Node == nil }
+			return s.Health.Level != health.OK && slices.ContainsFunc(s.Findings, isLoss)
+		}
+		s := c.awaitReport(B, reportWithin, "the loss", showsLoss)
 		if slices.ContainsFunc(s.Findings, func(f admin.Finding) bool { return f.Kind == findings.RecordsLost && f.Topic != "lone" }) {
 			c.t.Errorf("a topic with other replicas is said to have lost records: %+v", s.Findings)
 		}
 		c.stop(A)
+		c.start(A)
+		c.stop(B)
+		c.start(B)
+		c.awaitReport(B, reportWithin, "the loss, after restarts", showsLoss)
+		losses := c.hosts[B].node.Load().Image().Losses()
+		if len(losses) != 1 || losses[0].From != 0 || losses[0].To != 1 || !losses[0].Certain {
+			c.t.Fatalf("the metadata has %+v, want one certain loss of offset 0", losses)
+		}
+		c.stop(A)
 		c.wipe(A)
 		c.start(A)
-		c.awaitReport(B, reportWithin, "the lost disk", names(findings.RecordsLost, A))
+		c.awaitReport(B, reportWithin, "the lost disk", func(s admin.Status) bool {
+			return slices.ContainsFunc(s.Findings, func(f admin.Finding) bool { return strings.Contains(f.Text, "1 of 2 losses") })
+		})
 	})
 }

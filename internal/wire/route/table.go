@@ -63,6 +63,7 @@ var table = []Route{
 	{private.AdminKey, "/groups/events", explainGroup},
 	{private.AdminKey, "/groups/lag", explainGroup},
 	{private.AdminKey, "/groups/unread", alterCluster},
+	{private.AdminKey, "/losses", alterCluster},
 
 	{private.ConsoleKey, Any, relay},
 	{private.ConsoleKey, "GET /cluster", describeCluster},
