@@ -6,6 +6,7 @@
 //	I4  an image written as a snapshot and replayed is equal to itself
 //	I5  only state.go knows the formats of the state configs; they stay readable by earlier releases
 //	I6  a loss is stored once, and leaves only after it was acknowledged; beyond LossesMax, one LossUnlisted stands for the rest
+//	I7  a partition's LastISR claims no more than the records prove, whichever controller wrote them
 //
 // No disk, clock or socket is known here, and no policy: what may be written is the controller's decision.
 package metadata

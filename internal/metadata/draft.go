@@ -200,6 +200,9 @@ func (d *draft) setPartition(r *kmeta.PartitionRecord) error {
 		ELR: nilIfEmpty(r.EligibleLeaderReplicas), LastKnownELR: nilIfEmpty(r.LastKnownELR),
 		Directories: directories(r.Replicas, r.Directories, nil),
 	}
+	if l, stated := StatedLastISR(r.UnknownTags); stated {
+		t.Partitions[n].setLastISR(l)
+	}
 	return nil
 }
 
@@ -233,39 +236,49 @@ func (d *draft) changePartition(r *kmeta.PartitionChangeRecord) error {
 	if r.PartitionID < 0 || int(r.PartitionID) >= len(t.Partitions) || t.Partitions[r.PartitionID] == nil {
 		return fmt.Errorf("topic %s has no partition %d", t.Name, r.PartitionID)
 	}
-	before := t.Partitions[r.PartitionID]
-	p := *before
-	if r.Replicas != nil {
-		p.Replicas = r.Replicas
-	}
+	p := t.Partitions[r.PartitionID].changed(r)
 	if len(r.Directories) > 0 && len(r.Directories) != len(p.Replicas) {
 		return fmt.Errorf("%s-%d: %d directories for %d replicas", t.Name, r.PartitionID, len(r.Directories), len(p.Replicas))
 	}
-	p.Directories = directories(p.Replicas, r.Directories, before)
+	t.Partitions[r.PartitionID] = p
+	return nil
+}
+
+// changed returns the partition after a change.
+func (p *Partition) changed(r *kmeta.PartitionChangeRecord) *Partition {
+	next := *p
+	if r.Replicas != nil {
+		next.Replicas = r.Replicas
+	}
+	next.Directories = directories(next.Replicas, r.Directories, p)
 	for _, list := range []struct {
 		now  *[]int32
 		said []int32
 	}{
-		{&p.ISR, r.ISR},
-		{&p.Adding, r.AddingReplicas},
-		{&p.Removing, r.RemovingReplicas},
-		{&p.ELR, r.EligibleLeaderReplicas},
-		{&p.LastKnownELR, r.LastKnownELR},
+		{&next.ISR, r.ISR},
+		{&next.Adding, r.AddingReplicas},
+		{&next.Removing, r.RemovingReplicas},
+		{&next.ELR, r.EligibleLeaderReplicas},
+		{&next.LastKnownELR, r.LastKnownELR},
 	} {
 		if list.said != nil {
 			*list.now = nilIfEmpty(list.said)
 		}
 	}
 	if r.Leader != leaderUnchanged {
-		p.Leader = r.Leader
-		p.LeaderEpoch++
+		next.Leader = r.Leader
+		next.LeaderEpoch++
 	}
 	if r.LeaderRecoveryState != recoveryStateUnchanged {
-		p.LeaderRecoveryState = r.LeaderRecoveryState
+		next.LeaderRecoveryState = r.LeaderRecoveryState
 	}
-	p.PartitionEpoch++
-	t.Partitions[r.PartitionID] = &p
-	return nil
+	next.PartitionEpoch++
+	last, stated := StatedLastISR(r.UnknownTags)
+	if !stated {
+		last = next.derivedLastISR(p)
+	}
+	next.setLastISR(last)
+	return &next
 }
 
 func (d *draft) removeTopic(r *kmeta.RemoveTopicRecord) error {
@@ -310,16 +323,27 @@ func (d *draft) clearELR(r *kmeta.ClearELRRecord) error {
 
 func (d *draft) clearTopicELR(t *Topic) error {
 	for n, p := range t.Partitions {
-		if p == nil || len(p.ELR) == 0 && len(p.LastKnownELR) == 0 {
+		if p == nil {
+			continue
+		}
+		hadELR := len(p.ELR) > 0 || len(p.LastKnownELR) > 0
+		if !hadELR && p.lastISR == nil {
+			continue
+		}
+		cleared := *p
+		cleared.ELR, cleared.LastKnownELR = nil, nil
+		// Under a lower min.insync.replicas, a leader commits without the members of the last ISR that are out of sync.
+		last := cleared.derivedLastISR(p)
+		cleared.setLastISR(last)
+		if hadELR {
+			cleared.PartitionEpoch++
+		} else if last.Equal(p.LastISR()) {
 			continue
 		}
 		t, err := d.topic(t.ID)
 		if err != nil {
 			return err
 		}
-		cleared := *p
-		cleared.ELR, cleared.LastKnownELR = nil, nil
-		cleared.PartitionEpoch++
 		t.Partitions[n] = &cleared
 	}
 	return nil

@@ -122,6 +122,8 @@ type Partition struct {
 	Adding, Removing    []int32
 	ELR, LastKnownELR   []int32
 	Directories         []UUID // one for each of Replicas; zero where a record before 3.7-IV2 said nothing
+
+	lastISR *LastISR // nil if the fields above imply it
 }
 
 // A Broker is a registration.

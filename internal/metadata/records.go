@@ -75,12 +75,16 @@ func (c *Controller) record() *kmeta.RegisterControllerRecord {
 }
 
 func (p *Partition) record(topic UUID, id int32) *kmeta.PartitionRecord {
+	var tags []kmeta.Tag
+	if p.lastISR != nil {
+		tags = append(tags, p.lastISR.tag())
+	}
 	return &kmeta.PartitionRecord{
 		PartitionID: id, TopicID: topic, Replicas: p.Replicas, ISR: p.ISR,
 		RemovingReplicas: p.Removing, AddingReplicas: p.Adding,
 		Leader: p.Leader, LeaderRecoveryState: p.LeaderRecoveryState,
 		LeaderEpoch: int32(p.LeaderEpoch), PartitionEpoch: p.PartitionEpoch, Directories: p.Directories,
-		EligibleLeaderReplicas: nilIfEmpty(p.ELR), LastKnownELR: nilIfEmpty(p.LastKnownELR),
+		EligibleLeaderReplicas: nilIfEmpty(p.ELR), LastKnownELR: nilIfEmpty(p.LastKnownELR), UnknownTags: tags,
 	}
 }
 

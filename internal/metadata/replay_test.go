@@ -86,7 +86,8 @@ func TestPartitionChange(t *testing.T) {
 			t.Errorf("%s: %v", test.name, err)
 			continue
 		}
-		if got := img.Topic("t1").Partitions[0]; !reflect.DeepEqual(*got, want) {
+		got := img.Topic("t1").Partitions[0]
+		if want.lastISR = got.lastISR; !reflect.DeepEqual(*got, want) { // see TestLastISRIsDerived
 			t.Errorf("%s: %+v, want %+v", test.name, *got, want)
 		}
 		if len(delta.Changed) != 1 || delta.Changed[0] != (PartitionChange{img.Topic("t1"), 0}) {

@@ -57,6 +57,10 @@ func (w *world) record() kmeta.Record {
 			r.Leader = rapid.Int32Range(-2, 3).Draw(t, "leader")
 			r.ISR, r.Replicas, r.AddingReplicas = change("isr"), change("replicas"), change("adding")
 			r.EligibleLeaderReplicas, r.LastKnownELR = change("elr"), change("last")
+			r.LeaderRecoveryState = rapid.Int8Range(-1, 1).Draw(t, "recovery")
+			if members := change("last ISR"); members != nil {
+				r.UnknownTags = []kmeta.Tag{LastISR{Members: members, WaitedMs: 7}.tag()}
+			}
 		})
 	case 4:
 		n := topic()

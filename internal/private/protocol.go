@@ -25,7 +25,8 @@ const (
 	EraseKey int16 = 30121
 )
 
-// Tagged fields of Kafka's requests. Clients need not send them, and Kafka ignores them. A number is unique only within its request.
+// Tagged fields of Kafka's requests and records. Clients need not send them, and Kafka ignores them. A number is unique only within
+// its request or record.
 const (
 	// MarkerTag is on a marker of WriteTxnMarkers: the decision time in ms as an int64, then an int8 that is 1 if the marker may
 	// have been sent before.
@@ -37,6 +38,9 @@ const (
 	ReportEpochTag = 10000
 	// ForceTag is on an unclean ElectLeaders request, and is empty. It asks for a forced election.
 	ForceTag = 10000
+	// LastISRTag is on the metadata records PartitionRecord and PartitionChangeRecord: what the controller remembers for the
+	// partition's next election. Package metadata has the format.
+	LastISRTag = 10000
 	// ScramKeysTag is on an upsertion of AlterUserScramCredentials that has no salted password: the stored key, then the server key.
 	// Those are all that a cluster, and so its backup, has of a password.
 	ScramKeysTag = 30120
@@ -65,10 +69,12 @@ const (
 	EraseFeature Feature = "quire.erase.version"
 	// ElectionFeature says that the broker or controller takes part in the comparison of logs.
 	ElectionFeature Feature = "quire.election.version"
+	// LastISRFeature says that the broker or controller elects by the last ISR, and records a leader's loss at any metadata.version.
+	LastISRFeature Feature = "quire.last.isr.version"
 )
 
 // The features that each role announces.
 var (
-	BrokerFeatures     = []Feature{PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature}
-	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature}
+	BrokerFeatures     = []Feature{PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature, LastISRFeature}
+	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature}
 )

@@ -1,0 +1,163 @@
+package metadata
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
+)
+
+// LastISR is what the controller remembers of a partition for its next election. See docs/decisions/0054.
+//
+// Replay derives it from Kafka's own fields, cautiously, so it holds whichever controller wrote a record. Where Quire's controller
+// knows more than those fields say, it adds the whole value to the record as a tagged field.
+type LastISR struct {
+	// Members were in sync when the high watermark could last move, or have been since. Each has had every committed record.
+	// The last leader comes first, and the others follow by id.
+	Members []int32
+	// Unclean is the last election that may have dropped committed records. It is zero if there was none.
+	Unclean UncleanElection
+	// Deleted is a log start offset that a member may not know of.
+	Deleted Deletion
+	// WaitedMs is how much of its time limit the open election has used.
+	WaitedMs int64
+}
+
+// An UncleanElection begins a new history of a partition. What a replica knew to be committed before it no longer counts.
+// Each of its offsets may be UnknownOffset.
+type UncleanElection struct {
+	Epoch Epoch  // the leader epoch that it began
+	End   Offset // of the elected log
+	// LostFrom is the first committed offset that it may have dropped. LostTo is known only if the loss is certain.
+	LostFrom, LostTo Offset
+}
+
+// UncleanElectionIn returns an election of which only the leader epoch is known.
+func UncleanElectionIn(epoch Epoch) UncleanElection {
+	return UncleanElection{Epoch: epoch, End: UnknownOffset, LostFrom: UnknownOffset, LostTo: UnknownOffset}
+}
+
+// A Deletion says that the records below Start were deleted. It applies only to records of the leader epochs up to Epoch, because
+// an unclean election can give their offsets to new records.
+type Deletion struct {
+	Start Offset
+	Epoch Epoch
+}
+
+// Equal reports whether both say the same.
+func (l LastISR) Equal(other LastISR) bool {
+	return slices.Equal(l.Members, other.Members) && l.Unclean == other.Unclean && l.Deleted == other.Deleted &&
+		l.WaitedMs == other.WaitedMs
+}
+
+// WithMembers returns l with those of the brokers as members that have a replica. leader comes first if it is one of them.
+func (l LastISR) WithMembers(replicas []int32, leader int32, brokers ...[]int32) LastISR {
+	l.Members = nil
+	for _, id := range replicas {
+		if slices.ContainsFunc(brokers, func(ids []int32) bool { return slices.Contains(ids, id) }) {
+			l.Members = append(l.Members, id)
+		}
+	}
+	slices.Sort(l.Members)
+	if i := slices.Index(l.Members, leader); i > 0 {
+		copy(l.Members[1:], l.Members[:i])
+		l.Members[0] = leader
+	}
+	return l
+}
+
+// LastLeader returns the member that led last, or -1 if there are no members.
+func (l LastISR) LastLeader() int32 {
+	if len(l.Members) == 0 {
+		return -1
+	}
+	return l.Members[0]
+}
+
+// LastISR returns what the controller remembers. Do not change its Members.
+func (p *Partition) LastISR() LastISR {
+	if p.lastISR != nil {
+		return *p.lastISR
+	}
+	return p.impliedLastISR()
+}
+
+// impliedLastISR is what Kafka's fields say without the records before them, as in a snapshot of Kafka or of an earlier release.
+func (p *Partition) impliedLastISR() LastISR {
+	if p.Leader < 0 && len(p.LastKnownELR) == 1 {
+		return LastISR{}.WithMembers(p.Replicas, p.LastKnownELR[0], p.ISR, p.ELR, p.LastKnownELR)
+	}
+	return LastISR{}.WithMembers(p.Replicas, p.Leader, p.ISR, p.ELR)
+}
+
+// derivedLastISR is the value after a change that does not state it.
+func (p *Partition) derivedLastISR(before *Partition) LastISR {
+	l := before.LastISR()
+	if p.Leader < 0 { // the high watermark stands still
+		return l.WithMembers(p.Replicas, l.LastLeader(), l.Members)
+	}
+	const recovering = 1 // the leader recovery state after an unclean election
+	if p.Leader != before.Leader && p.LeaderRecoveryState == recovering && len(p.Replicas) > 1 {
+		l.Unclean = UncleanElectionIn(p.LeaderEpoch)
+	}
+	l.WaitedMs = 0
+	return l.WithMembers(p.Replicas, p.Leader, p.ISR, p.ELR)
+}
+
+// setLastISR is for a partition that no image has yet. Most partitions need no memory for the value.
+func (p *Partition) setLastISR(l LastISR) {
+	p.lastISR = nil
+	if !l.Equal(p.impliedLastISR()) {
+		p.lastISR = &l
+	}
+}
+
+// StateLastISR makes l the value after a change of the partition. It adds to r only what replay would not derive.
+func (p *Partition) StateLastISR(r *kmeta.PartitionChangeRecord, l LastISR) {
+	if !l.Equal(p.changed(r).LastISR()) {
+		r.UnknownTags = []kmeta.Tag{l.tag()}
+	}
+}
+
+// The tagged field is big-endian. Bytes after the members are ignored, so that a later release can add some.
+//
+//	unclean election  epoch int32, end int64, lost from int64, lost to int64
+//	deletion          start int64, epoch int32
+//	waited            ms int64
+//	members           count uint16, then an int32 for each
+type lastISRHead struct {
+	Unclean  UncleanElection
+	Deleted  Deletion
+	WaitedMs int64
+	Count    uint16
+}
+
+func (l LastISR) tag() kmeta.Tag {
+	data, err := binary.Append(nil, binary.BigEndian, lastISRHead{l.Unclean, l.Deleted, l.WaitedMs, uint16(len(l.Members))})
+	if err != nil {
+		panic(err) // the head has a fixed size
+	}
+	for _, id := range l.Members {
+		data = binary.BigEndian.AppendUint32(data, uint32(id))
+	}
+	return kmeta.Tag{Num: private.LastISRTag, Data: data}
+}
+
+// StatedLastISR returns the value in the tagged fields of a partition's record. It ignores a malformed one, as Kafka does.
+func StatedLastISR(tags []kmeta.Tag) (_ LastISR, stated bool) {
+	i := slices.IndexFunc(tags, func(t kmeta.Tag) bool { return t.Num == private.LastISRTag })
+	if i < 0 {
+		return LastISR{}, false
+	}
+	var head lastISRHead
+	n, err := binary.Decode(tags[i].Data, binary.BigEndian, &head)
+	if err != nil || len(tags[i].Data)-n < 4*int(head.Count) {
+		return LastISR{}, false
+	}
+	l := LastISR{Unclean: head.Unclean, Deleted: head.Deleted, WaitedMs: head.WaitedMs}
+	for member := range int(head.Count) {
+		l.Members = append(l.Members, int32(binary.BigEndian.Uint32(tags[i].Data[n+4*member:])))
+	}
+	return l, true
+}

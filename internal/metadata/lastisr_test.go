@@ -1,0 +1,72 @@
+package metadata
+
+import (
+	"encoding/hex"
+	"slices"
+	"testing"
+
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/private"
+)
+
+// Kafka's controller and those of earlier releases write no tagged field. keeps I7
+func TestLastISRIsDerived(t *testing.T) {
+	change := func(leader int32, isr, elr []int32) *kmeta.PartitionChangeRecord {
+		return partitionChange(1, 0, func(r *kmeta.PartitionChangeRecord) { r.Leader, r.ISR, r.EligibleLeaderReplicas = leader, isr, elr })
+	}
+	unclean := change(3, []int32{3}, []int32{})
+	unclean.LeaderRecoveryState = 1
+	stated := change(-2, []int32{1}, []int32{})
+	stated.UnknownTags = []kmeta.Tag{LastISR{Members: []int32{1, 2}, Deleted: Deletion{Start: 9}}.tag()}
+	moved := partitionChange(1, 0, func(r *kmeta.PartitionChangeRecord) { r.Replicas = []int32{2, 3} })
+	leaderless := change(-1, []int32{}, []int32{})
+	for name, c := range map[string]struct {
+		records []kmeta.Record
+		want    LastISR
+	}{
+		"a new partition":          {nil, LastISR{Members: []int32{1, 2, 3}}},
+		"a failover":               {[]kmeta.Record{change(3, []int32{2, 3}, nil)}, LastISR{Members: []int32{3, 2}}},
+		"the ELR counts":           {[]kmeta.Record{change(-2, []int32{1}, []int32{3})}, LastISR{Members: []int32{1, 3}}},
+		"no leader, so no commits": {[]kmeta.Record{change(2, nil, nil), leaderless}, LastISR{Members: []int32{2, 1, 3}}},
+		"a replica is moved away":  {[]kmeta.Record{leaderless, moved}, LastISR{Members: []int32{2, 3}}},
+		"an unclean election":      {[]kmeta.Record{leaderless, unclean}, LastISR{Members: []int32{3}, Unclean: UncleanElectionIn(2)}},
+		"a stated value":           {[]kmeta.Record{stated, leaderless}, LastISR{Members: []int32{1, 2}, Deleted: Deletion{Start: 9}}},
+		"another controller changes a stated value": {
+			[]kmeta.Record{stated, change(-2, []int32{1}, nil)}, LastISR{Members: []int32{1}, Deleted: Deletion{Start: 9}},
+		},
+		"min.insync.replicas changes under a leader": {
+			[]kmeta.Record{stated, &kmeta.ClearELRRecord{}}, LastISR{Members: []int32{1}, Deleted: Deletion{Start: 9}},
+		},
+		"min.insync.replicas changes without one": {
+			[]kmeta.Record{change(-1, []int32{}, []int32{2}), &kmeta.ClearELRRecord{}}, LastISR{Members: []int32{1, 2, 3}},
+		},
+	} {
+		created := &kmeta.PartitionRecord{TopicID: UUID{1}, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 1}
+		img := replayAll(t, slices.Concat([]kmeta.Record{topicRecord(1), created}, c.records)...)
+		for _, img := range []*Image{img, replayAll(t, img.Records()...)} {
+			if got := img.Topic("t1").Partitions[0].LastISR(); !got.Equal(c.want) {
+				t.Errorf("%s: %+v, want %+v", name, got, c.want)
+			}
+		}
+	}
+}
+
+func TestLastISRBytes(t *testing.T) {
+	l := LastISR{Members: []int32{3, 1}, Unclean: UncleanElection{4, 5, 6, -1}, Deleted: Deletion{7, 8}, WaitedMs: 9}
+	const want = "00000004" + "0000000000000005" + "0000000000000006" + "ffffffffffffffff" +
+		"0000000000000007" + "00000008" + "0000000000000009" + "0002" + "00000003" + "00000001"
+	if got := hex.EncodeToString(l.tag().Data); got != want {
+		t.Errorf("the tagged field is %s, want %s", got, want)
+	}
+}
+
+func FuzzLastISR(f *testing.F) {
+	f.Add(LastISR{Members: []int32{1, 2}, WaitedMs: 3}.tag().Data)
+	f.Add([]byte{1})
+	f.Fuzz(func(t *testing.T, data []byte) {
+		l, stated := StatedLastISR([]kmeta.Tag{{Num: private.LastISRTag, Data: data}})
+		if again := l.tag().Data; stated && !slices.Equal(again, data[:len(again)]) {
+			t.Errorf("%x is read as %+v, and written as %x", data, l, again)
+		}
+	})
+}
