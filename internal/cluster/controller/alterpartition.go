@@ -101,6 +101,7 @@ func (ch *partitionChange) accept(out *kmsg.AlterPartitionResponseTopicPartition
 		// A leader proposes the present ISR to raise the partition epoch, which voids its earlier proposals.
 		rec = ch.emptyRecord()
 		rec.ISR = p.ISR
+		p.StateLastISR(rec, p.LastISR())
 	}
 	newEpoch := rec.Leader >= -1
 	if newEpoch && rec.Leader != p.Leader {

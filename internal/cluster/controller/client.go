@@ -74,9 +74,6 @@ func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
 	return c.sendPrivate(ctx, s, private.LoadKey, body)
 }
 
-// ErrNoComparison means that the active controller is Kafka's, or of a release that does not compare logs.
-var ErrNoComparison = errors.New("the active controller does not compare logs: it runs Kafka or an earlier release of Quire")
-
 // ReportLogs tries once to give a broker's report to the active controller.
 func (c *Client) ReportLogs(ctx context.Context, report *bestlog.Report) error {
 	_, err := c.askElections(ctx, bestlog.Request{Report: report})
@@ -99,7 +96,7 @@ func (c *Client) askElections(ctx context.Context, req bestlog.Request) (*bestlo
 	case s.LeaderAddress == "":
 		err = errors.New("no controller is active")
 	case !c.quorum.Log().Image().NodeHas(s.Leader, private.ElectionFeature):
-		err = ErrNoComparison
+		err = bestlog.ErrNoComparison
 	default:
 		body, err = c.sendPrivate(ctx, s, private.ElectionKey, body)
 	}

@@ -17,8 +17,10 @@ import (
 	"github.com/quire-log/quire/internal/metadata/bestlog"
 )
 
-// ballots are the brokers' descriptions of their logs, by partition without a leader. They are not stored: brokers repeat them, so a
-// new controller starts over.
+// waitSteps is how often an election stores the part of its time limit that it has used, so that a new controller can go on from there.
+const waitSteps = 20
+
+// ballots are the brokers' descriptions of their logs, by partition without a leader. They are not stored, because brokers repeat them.
 type ballots struct {
 	mu   lock.Mutex
 	open map[partitionID]*ballot
@@ -35,7 +37,9 @@ type ballot struct {
 	answers     map[int32]ballotAnswer // by broker
 	// runningSince has the brokers that ran at the last answer, and since when each has been seen to.
 	runningSince map[int32]time.Time
-	waitingFrom  time.Time // zero unless the wait has a limit
+	// waited is how much of the time limit was used up to countedAt, which is zero while the limit does not run.
+	waited    time.Duration
+	countedAt time.Time
 }
 
 type ballotAnswer struct {
@@ -71,6 +75,7 @@ func (all *ballots) forgetBroker(id int32) {
 	for _, b := range all.open {
 		delete(b.answers, id)
 		delete(b.runningSince, id)
+		b.countedAt = time.Time{} // nobody may have been there to lead since then
 	}
 }
 
@@ -102,12 +107,17 @@ func (c *Controller) HandleElection(ctx context.Context, body []byte) ([]byte, e
 
 // compareLogs notes a broker's answers, and elects where they decide. Brokers repeat them, which also ends a wait in time.
 func (c *Controller) compareLogs(ctx context.Context, report *bestlog.Report) error {
-	var recs []kmeta.Record
+	elected := 0
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		if _, err := registered(d.img, report.Broker, report.BrokerEpoch); err != nil {
 			return nil, err
 		}
 		e, seen := c.election(d.img), map[*metadata.Partition]bool{}
+		e.heard(report.Broker)
+		recs, err := e.recordDeletions(report, seen)
+		if err != nil {
+			return nil, err
+		}
 		for _, a := range report.Answers {
 			ch, refused := e.changeByID(a.TopicID, a.Partition, seen)
 			if refused != nil || ch.before.Leader >= 0 || ch.before.LeaderEpoch != a.LeaderEpoch {
@@ -116,12 +126,15 @@ func (c *Controller) compareLogs(ctx context.Context, report *bestlog.Report) er
 			ch.noteAnswer(report.Broker, ballotAnswer{a, report.BrokerEpoch})
 			if rec := ch.record(); rec != nil {
 				recs = append(recs, rec)
+				if rec.Leader >= 0 {
+					elected++
+				}
 			}
 		}
 		return recs, nil
 	})
-	if err == nil && len(recs) > 0 {
-		c.logger.Info("elected leaders", "type", "best log", "partitions", len(recs))
+	if err == nil && elected > 0 {
+		c.logger.Info("elected leaders", "type", "best log", "partitions", elected)
 	}
 	return err
 }
@@ -138,16 +151,26 @@ func (ch *partitionChange) noteAnswer(broker int32, a ballotAnswer) {
 			all.open = map[partitionID]*ballot{}
 		}
 		b = &ballot{leaderEpoch: a.LeaderEpoch, answers: map[int32]ballotAnswer{}, runningSince: map[int32]time.Time{}}
+		b.waited = time.Duration(ch.last.WaitedMs) * time.Millisecond
 		all.open[ch.id()] = b
 	}
-	lastLeaderRestarted := broker == ch.lastLeader() && b.answers[broker].brokerEpoch != a.brokerEpoch
 	b.answers[broker] = a
 	v := ch.describe(b)
 	b.noteRunning(v.Replicas)
-	if !v.WaitHasLimit() {
-		b.waitingFrom = time.Time{}
-	} else if b.waitingFrom.IsZero() || lastLeaderRestarted {
-		b.waitingFrom = time.Now()
+	b.countWait(v.WaitHasLimit())
+	if unstored := b.waited.Milliseconds() - ch.last.WaitedMs; unstored > ch.e.waitLimit().Milliseconds()/waitSteps {
+		ch.last.WaitedMs = b.waited.Milliseconds()
+	}
+}
+
+// countWait adds the time since the last answer to the wait, if the time limit ran then and runs now.
+func (b *ballot) countWait(limited bool) {
+	if limited && !b.countedAt.IsZero() {
+		b.waited += time.Since(b.countedAt)
+	}
+	b.countedAt = time.Time{}
+	if limited {
+		b.countedAt = time.Now()
 	}
 }
 
@@ -180,11 +203,12 @@ func (ch *partitionChange) comparison() *bestlog.Election {
 // describe joins a ballot and the target state. ballots.mu is held.
 func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
 	v := &bestlog.Election{
-		Topic: ch.topic.Name, Partition: ch.number, LastLeader: ch.lastLeader(), LeaderEpoch: ch.before.LeaderEpoch, WaitLeftMs: -1,
+		Topic: ch.topic.Name, Partition: ch.number, LastLeader: ch.lastLeader(), LeaderEpoch: ch.before.LeaderEpoch,
+		UncleanEpoch: ch.last.Unclean.Epoch, UncleanEnd: ch.last.Unclean.End, WaitLeftMs: -1,
 	}
 	complete := ch.complete(ch.eligible())
 	for _, id := range slices.Concat(excluding(ch.replicas, ch.e.avoided), including(ch.replicas, ch.e.avoided)) {
-		r := bestlog.Replica{Broker: id, State: ch.e.brokerState(id), Complete: slices.Contains(complete, id)}
+		r := bestlog.Replica{Broker: id, Complete: slices.Contains(complete, id), InLastISR: slices.Contains(ch.last.Members, id)}
 		a, answered := b.answers[id]
 		if broker := ch.e.img.Broker(id); answered && broker != nil && broker.Epoch == a.brokerEpoch { // keeps I9
 			r.Answered = true
@@ -192,11 +216,16 @@ func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
 				r.Log, r.Directory = a.Log, a.Directory
 			}
 		}
+		r.State = ch.e.brokerState(id, r.Answered)
 		v.Replicas = append(v.Replicas, r)
 	}
+	// A change of min.insync.replicas clears LastKnownELR, and the ELR too. Any member that is away may have been in that.
+	if v.LastLeader < 0 && !slices.ContainsFunc(v.Replicas, func(r bestlog.Replica) bool { return r.InLastISR && !r.Answered }) {
+		v.LastLeader = ch.last.LastLeader()
+	}
 	v.AnswersOverdue = b.answersOverdue(v.Replicas)
-	if !b.waitingFrom.IsZero() && v.WaitHasLimit() {
-		v.WaitLeftMs = max(ch.e.waitLimit()-time.Since(b.waitingFrom), 0).Milliseconds()
+	if !b.countedAt.IsZero() && v.WaitHasLimit() {
+		v.WaitLeftMs = max(ch.e.waitLimit()-b.waited, 0).Milliseconds()
 	}
 	return v
 }
@@ -213,13 +242,19 @@ func (ch *partitionChange) useAnsweredDirectory(r bestlog.Replica) {
 	ch.moved[r.Broker] = r.Directory
 }
 
-func (e *election) brokerState(id int32) bestlog.BrokerState {
-	switch b := e.img.Broker(id); {
-	case b == nil:
+// brokerState judges a broker by the metadata and by its pings. answered says whether it has answered in this election.
+func (e *election) brokerState(id int32, answered bool) bestlog.BrokerState {
+	b := e.img.Broker(id)
+	if b == nil {
 		return bestlog.Unregistered
-	case e.active[id] != nil:
+	}
+	verdict := e.c.contacts().Verdict(b)
+	missing := verdict == liveness.Silent || verdict == liveness.Disconnected
+	justRegistered := verdict == liveness.Unknown && e.c.sessions.valid(b, e.c.sessionTimeout())
+	switch {
+	case e.active[id] != nil && (answered || !missing):
 		return bestlog.Live
-	case b.Fenced && !b.InControlledShutdown && e.c.options.Liveness.Verdict(b) == liveness.Alive:
+	case b.Fenced && !b.InControlledShutdown && (verdict == liveness.Alive || justRegistered):
 		return bestlog.Starting
 	}
 	return bestlog.Down

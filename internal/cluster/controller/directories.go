@@ -64,8 +64,8 @@ func ofAnotherEpoch(tags *kmsg.Tags, p *metadata.Partition) (other bool) {
 }
 
 func (ch *partitionChange) moveTo(b *metadata.Broker, directory kmeta.UUID) *kmeta.PartitionChangeRecord {
-	unrecorded := ch.e.img.MetadataVersion() < metadata.DirectoriesLevel
-	if directory == metadata.LostDirectory && ch.before.Leader == b.ID && (len(ch.replicas) == 1 || unrecorded && len(ch.isr) == 1) {
+	leadsAlone := ch.before.Leader == b.ID && len(ch.isr) == 1
+	if directory == metadata.LostDirectory && leadsAlone && !ch.e.img.RecordsLosses(ch.replicas) {
 		// No other replica can lead. A new leader epoch lets consumers detect that records are lost.
 		rec := ch.emptyRecord()
 		rec.Leader = b.ID

@@ -12,4 +12,7 @@
 //	I8  the balancer elects only cleanly, drops no replica that min.insync.replicas needs, and unregisters only an empty broker without a vote
 //	I9  where no replica is known to be complete, the best log leads; an answer counts only in its broker epoch and leader epoch
 //	I10 no request writes the balancer's moves, or adds a former broker, a recovery or a closed topic to the state configs
+//	I11 a replica leaves the last ISR as soon as the high watermark can move without it, or an election may have dropped records
+//	I12 a log start offset that an election or a leader has reported is in the metadata before another replica leads
+//	I13 an election that may drop committed records stores that loss in its own batch
 package controller

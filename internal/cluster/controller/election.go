@@ -17,6 +17,7 @@ type election struct {
 	// avoided are the brokers that become leaders only if no other can.
 	avoided []int32
 	moves   map[*metadata.Partition]bool // see balances
+	quiet   map[int32]bool               // see isQuiet
 
 	// The settings of the topic that was decided last. Partitions come topic by topic.
 	topic   *metadata.Topic
@@ -26,6 +27,7 @@ type election struct {
 
 func (c *Controller) election(img *metadata.Image) *election {
 	e := &election{c: c, img: img, active: map[int32]*metadata.Broker{}, elr: img.Feature(metadata.ELRVersion) > 0}
+	e.quiet = map[int32]bool{}
 	e.avoided = img.Operations().Maintenance
 	for b := range img.Brokers() {
 		if b.Active() {
@@ -59,14 +61,31 @@ func (e *election) leave(brokerID int32, lostRecords bool) []kmeta.Record {
 	delete(e.active, brokerID)
 	return e.changes(func(p *metadata.Partition) bool {
 		return p.Leader == brokerID || slices.Contains(p.ISR, brokerID) || lostRecords && slices.Contains(p.ELR, brokerID)
-	}, func(ch *partitionChange) { ch.remove(brokerID, lostRecords) })
+	}, func(ch *partitionChange) {
+		ch.departure = true
+		ch.remove(brokerID, lostRecords)
+	})
 }
 
 // join lets a broker lead those of its partitions that have no leader.
 func (e *election) join(b *metadata.Broker) []kmeta.Record {
 	e.active[b.ID] = b
+	e.heard(b.ID)
 	return e.changes(func(p *metadata.Partition) bool { return p.Leader < 0 && slices.Contains(p.Replicas, b.ID) }, nil)
 }
+
+// isQuiet reports whether the last pings of an active broker are missing. The answer is the same for all partitions.
+func (e *election) isQuiet(id int32) bool {
+	quiet, known := e.quiet[id]
+	if !known {
+		quiet = e.c.contacts().Quiet(e.active[id])
+		e.quiet[id] = quiet
+	}
+	return quiet
+}
+
+// heard notes that the decision is on a request of that broker, which is therefore not quiet.
+func (e *election) heard(id int32) { e.quiet[id] = false }
 
 // balances reports whether the balancer started a partition's reassignment.
 func (e *election) balances(p *metadata.Partition) bool {

@@ -25,6 +25,8 @@ type partitionChange struct {
 
 	replicas, isr, adding, removing []int32
 	recoveryState                   int8
+	last                            metadata.LastISR
+	departure                       bool                 // a broker is fenced, or has restarted
 	incomplete                      []int32              // replicas that may have lost records
 	moved                           map[int32]kmeta.UUID // new directories, by broker
 	preferred                       bool                 // the first replica leads if it can
@@ -41,6 +43,7 @@ func (e *election) change(t *metadata.Topic, n int32) *partitionChange {
 	ch := &partitionChange{
 		e: e, topic: t, number: n, before: p, minISR: e.minISR,
 		replicas: p.Replicas, isr: p.ISR, adding: p.Adding, removing: p.Removing, recoveryState: p.LeaderRecoveryState,
+		last: p.LastISR(),
 	}
 	if e.unclean {
 		ch.policy = bestlog.Unclean
@@ -135,9 +138,11 @@ func (ch *partitionChange) record() *kmeta.PartitionChangeRecord {
 	if level >= metadata.DirectoriesLevel && !slices.Equal(directories, p.Directories) {
 		r.Directories, changed = directories, true
 	}
-	if !changed {
+	last := ch.lastISRUnder(leader)
+	if !changed && last.Equal(p.LastISR()) {
 		return nil
 	}
+	p.StateLastISR(r, last)
 	return r
 }
 
@@ -234,15 +239,19 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 		}
 		candidates = append(excluding(candidates, avoided), including(candidates, avoided)...)
 	}
-	for _, id := range candidates {
-		if slices.Contains(complete, id) && ch.online(id) {
-			return id, true
+	online := slices.DeleteFunc(including(candidates, complete), func(id int32) bool { return !ch.online(id) })
+	switch last := ch.lastLeader(); {
+	case ch.mayAllHaveCrashed(online):
+		if ch.policy == bestlog.Unclean { // being quiet is too little to give up a complete replica
+			ch.policy = bestlog.Careful
 		}
-	}
-	if ch.e.img.ComparesLogs(ch.replicas) {
 		return ch.electBestLog(), false
-	}
-	if last := ch.lastLeader(); len(complete) == 0 && ch.online(last) {
+	case len(online) > 0:
+		return online[0], true
+	case ch.e.img.ComparesLogs(ch.replicas):
+		return ch.electBestLog(), false
+	case len(complete) == 0 && ch.online(last): // as in Kafka, which knows of no loss
+		ch.beginHistory(metadata.UncleanElectionIn(0))
 		return last, false
 	}
 	return ch.electFirstOnline(), false
@@ -254,6 +263,7 @@ func (ch *partitionChange) electBestLog() int32 {
 	v.AnswersOverdue = v.AnswersOverdue || ch.asked
 	if leader := v.Winner(ch.policy); leader >= 0 {
 		ch.useAnsweredDirectory(v.Replica(leader))
+		ch.noteWinner(v, v.Replica(leader))
 		return leader
 	}
 	// An unclean election needs no answers where it has no choice, and goes without those that do not come.
@@ -265,10 +275,12 @@ func (ch *partitionChange) electBestLog() int32 {
 
 // electFirstOnline is Kafka's unclean election. It returns -1 if the policy forbids it.
 func (ch *partitionChange) electFirstOnline() int32 {
-	if i := slices.IndexFunc(ch.replicas, ch.online); i >= 0 && ch.policy != bestlog.Careful {
-		return ch.replicas[i]
+	i := slices.IndexFunc(ch.replicas, ch.online)
+	if i < 0 || ch.policy == bestlog.Careful {
+		return -1
 	}
-	return -1
+	ch.beginHistory(metadata.UncleanElection{End: metadata.UnknownOffset, LostFrom: 0, LostTo: metadata.UnknownOffset})
+	return ch.replicas[i]
 }
 
 func containsAll(ids, wanted []int32) bool {

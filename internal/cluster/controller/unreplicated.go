@@ -2,12 +2,27 @@ package controller
 
 import (
 	"github.com/quire-log/quire/internal/base/watch"
+	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
-// A DirectLog is a metadata log that commits at once.
+// Contacts is what an election knows of the brokers' processes, beyond the metadata.
+type Contacts interface {
+	Verdict(*metadata.Broker) liveness.Verdict
+	Quiet(*metadata.Broker) bool
+}
+
+func (c *Controller) contacts() Contacts {
+	if c.direct != nil {
+		return c.direct
+	}
+	return c.options.Liveness
+}
+
+// A DirectLog is a metadata log that commits at once. It also stands in for the brokers' pings.
 type DirectLog interface {
+	Contacts
 	Image() *metadata.Image
 	Commit([]kmeta.Record) error
 }

@@ -42,6 +42,7 @@ func (c *Controller) write(ctx context.Context, decide func(draft) ([]kmeta.Reco
 	if c.refusal != nil {
 		return c.refusal
 	}
+	decide = withLosses(decide)
 	if c.direct != nil {
 		return c.writeDirect(decide)
 	}
@@ -55,6 +56,17 @@ func (c *Controller) write(ctx context.Context, decide func(draft) ([]kmeta.Reco
 		err = quorum.ErrNotLeader
 	}
 	return noteDeposed(ctx, err)
+}
+
+// withLosses adds to a decision the losses that its elections cause. keeps I13
+func withLosses(decide func(draft) ([]kmeta.Record, error)) func(draft) ([]kmeta.Record, error) {
+	return func(d draft) ([]kmeta.Record, error) {
+		recs, err := decide(d)
+		if losses := electionLosses(d.img, recs); len(losses) > 0 {
+			recs = slices.Concat(lossRecords(d.img, losses), recs) // first, in case a crash cuts a change of many batches
+		}
+		return recs, err
+	}
 }
 
 func (c *Controller) runWriter() {

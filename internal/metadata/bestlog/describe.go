@@ -2,6 +2,7 @@ package bestlog
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/units"
@@ -16,15 +17,17 @@ type Status struct {
 	Awaited []int32 `json:"awaited"`
 	// Drops are the records that electing Best would remove from the other replicas.
 	Drops []Drop `json:"drops"`
-	// Explanation says all of this in sentences: one for each replica, one on the wait, and one on an election now.
+	// Loss is what electing Best would do to the committed records. It is nil if there is no Best.
+	Loss *Loss `json:"loss,omitempty"`
+	// Explanation says all of this in sentences: one for each replica, one on the wait, and two on an election now.
 	Explanation []string `json:"explanation"`
 }
 
 // A Drop is the offsets that a replica would lose.
 type Drop struct {
 	Broker int32  `json:"broker"`
-	From   Offset `json:"from"`
-	End    Offset `json:"end"` // -1: unknown, because the replica has not described its log
+	From   Offset `json:"from"` // the lowest that it can be, if End is unknown
+	End    Offset `json:"end"`  // -1: unknown, because the replica has not described its log
 }
 
 // Name returns the partition as TOPIC-PARTITION.
@@ -32,23 +35,42 @@ func (e *Election) Name() string { return fmt.Sprintf("%s-%d", e.Topic, e.Partit
 
 // Status draws the conclusions.
 func (e *Election) Status() Status {
-	s := Status{Election: *e, Best: e.Best(), Awaited: []int32{}, Drops: []Drop{}}
-	for _, r := range e.Awaited() {
-		s.Awaited = append(s.Awaited, r.Broker)
-	}
-	leader := e.Replica(s.Best).Log
-	for _, r := range e.Replicas {
-		s.Explanation = append(s.Explanation, e.describeReplica(r))
-		switch {
-		case leader == nil || r.State == Unregistered:
-		case r.Log == nil:
-			s.Drops = append(s.Drops, Drop{r.Broker, leader.End, -1})
-		case r.Log.truncatedBy(leader) < r.Log.End:
-			s.Drops = append(s.Drops, Drop{r.Broker, r.Log.truncatedBy(leader), r.Log.End})
+	s := Status{Election: *e, Awaited: []int32{}, Drops: []Drop{}}
+	if !slices.ContainsFunc(s.Replicas, Replica.member) { // the controller of an earlier release names only the last leader
+		s.Replicas = slices.Clone(s.Replicas)
+		for i, r := range s.Replicas {
+			s.Replicas[i].InLastISR = r.Complete || r.Broker == s.LastLeader
 		}
 	}
-	s.Explanation = append(s.Explanation, s.describeWait(), s.describeDrops())
+	for _, r := range s.Election.Awaited() {
+		s.Awaited = append(s.Awaited, r.Broker)
+	}
+	for _, r := range s.Replicas {
+		s.Explanation = append(s.Explanation, s.describeReplica(r))
+	}
+	s.Best = s.Election.Best()
+	s.Explanation = append(s.Explanation, s.describeWait())
+	if s.Best < 0 {
+		s.Explanation = append(s.Explanation, "No replica can be elected now.")
+		return s
+	}
+	s.Drops, s.Loss = s.drops(), new(s.Election.Loss(s.Best))
+	s.Explanation = append(s.Explanation, s.describeDrops(), s.describeLoss())
 	return s
+}
+
+func (s *Status) drops() []Drop {
+	drops, leader := []Drop{}, s.Replica(s.Best)
+	for _, r := range s.Replicas {
+		switch {
+		case r.State == Unregistered:
+		case r.Log == nil: // its log can conflict with any record of the leader that is not known to be committed
+			drops = append(drops, Drop{r.Broker, s.knownCommitted(leader), -1})
+		case r.Log.truncatedBy(leader.Log) < r.Log.End:
+			drops = append(drops, Drop{r.Broker, r.Log.truncatedBy(leader.Log), r.Log.End})
+		}
+	}
+	return drops
 }
 
 func (e *Election) describeReplica(r Replica) string {
@@ -66,8 +88,18 @@ func (e *Election) describeReplica(r Replica) string {
 	if r.Log != nil && r.Log.Lost {
 		facts = append(facts, "has lost records")
 	}
-	if r.Complete {
+	if r.Log != nil && r.Log.Damaged {
+		facts = append(facts, "its log is damaged")
+	}
+	switch {
+	case r.intact():
+		facts = append(facts, "was in sync, and has fsynced what it acknowledged")
+	case r.Complete:
 		facts = append(facts, "has all acknowledged records unless it has crashed")
+	case r.member():
+		facts = append(facts, "was in sync")
+	default:
+		facts = append(facts, "was not in sync")
 	}
 	if r.Broker == e.LastLeader {
 		facts = append(facts, "the last leader")
@@ -76,30 +108,25 @@ func (e *Election) describeReplica(r Replica) string {
 }
 
 func (s *Status) describeWait() string {
-	var brokers []string
-	for _, id := range s.Awaited {
-		brokers = append(brokers, fmt.Sprint("broker ", id))
-	}
-	whom := strings.Join(brokers, " and ")
+	whom := nameBrokers(s.Election.Awaited())
 	switch {
 	case len(s.Awaited) == 0 && s.Best < 0:
 		return "No replica is on a registered broker."
 	case len(s.Awaited) == 0:
-		return "All replicas have answered, and the election is under way."
-	case s.WaitLeftMs < 0:
-		return fmt.Sprintf("The election waits for %s, without a time limit.", whom)
+		return "Enough replicas have answered, and the election is under way."
+	case s.WaitLeftMs >= 0:
+		return fmt.Sprintf("The election waits for %s, for another %s (%s).", whom, units.FormatAge(s.WaitLeftMs), TimeoutKey)
+	case s.AnswersDue():
+		return fmt.Sprintf("The election waits for %s. No time limit runs while one of them is opening its log.", whom)
 	}
-	return fmt.Sprintf("The election waits for %s, for another %s (%s).", whom, units.FormatAge(s.WaitLeftMs), TimeoutKey)
+	return fmt.Sprintf("The election waits for %s, without a time limit.", whom)
 }
 
 func (s *Status) describeDrops() string {
-	if s.Best < 0 {
-		return "No replica can be elected now."
-	}
 	var drops []string
 	for _, d := range s.Drops {
 		if d.End < 0 {
-			drops = append(drops, fmt.Sprintf("whatever broker %d has from offset %d on", d.Broker, d.From))
+			drops = append(drops, fmt.Sprintf("whatever else broker %d has from offset %d on", d.Broker, d.From))
 		} else {
 			drops = append(drops, fmt.Sprintf("the offsets %d to %d of broker %d", d.From, d.End-1, d.Broker))
 		}
@@ -108,4 +135,31 @@ func (s *Status) describeDrops() string {
 		drops = []string{"nothing"}
 	}
 	return fmt.Sprintf("Electing now would make broker %d the leader, and drop %s.", s.Best, strings.Join(drops, " and "))
+}
+
+func (s *Status) describeLoss() string {
+	absent := keep(s.Replicas, func(r Replica) bool { return !r.canLead() && r.State != Unregistered })
+	switch {
+	case s.Loss.Kind == NoLoss:
+		return "No loss: no replica has an acknowledged record that the new leader lacks."
+	case s.Loss.Kind == CertainLoss:
+		return fmt.Sprintf("Certain loss: acknowledged records at the offsets %d to %d would be lost, and perhaps later ones.",
+			s.Loss.From, s.Loss.To-1)
+	case s.liveIntact() > 0:
+		return fmt.Sprintf("Possible loss, but only if the disk of broker %d was rolled back: acknowledged records from offset %d on.",
+			s.Best, s.Loss.From)
+	case len(absent) > 0:
+		return fmt.Sprintf("Possible loss: %s may have acknowledged records from offset %d on, which would be lost.",
+			nameBrokers(prefer(absent, Replica.member)), s.Loss.From)
+	}
+	return fmt.Sprintf("Possible loss: no replica that was in sync has its whole log, so acknowledged records from offset %d on may be lost.",
+		s.Loss.From)
+}
+
+func nameBrokers(replicas []Replica) string {
+	var names []string
+	for _, r := range replicas {
+		names = append(names, fmt.Sprint("broker ", r.Broker))
+	}
+	return strings.Join(names, " and ")
 }

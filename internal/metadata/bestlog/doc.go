@@ -1,8 +1,15 @@
-// Package bestlog decides which replica leads a partition when none is known to be complete. Each broker describes its log in a
-// Report, and the controller compares them in an Election. Nothing here has state, or reads a disk or a clock.
+// Package bestlog decides which replica leads a partition when no replica that is known to be complete can. Each broker describes its
+// log in a Report, and the controller compares them in an Election. Nothing here has state, or reads a disk or a clock.
 //
-//	I1  the best log has every committed record that any of the compared logs has; docs/design/durability.md states the exceptions
-//	I2  without an unclean election, a leader is chosen only when all replicas have answered, or when the wait has ended and the
-//	    last leader, which Kafka would elect, has answered with a log that shows no loss
+// A member is a replica of the last ISR (metadata.LastISR). It has had every committed record. A member is intact if it has fsynced
+// all that it acknowledged and shows no damage. It then still has those records, unless its disk was rolled back.
+//
+//	I1  if a member's log has a committed record, the best log has it; so it does if any log has it, unless two logs beyond the
+//	    members' conflict (docs/decisions/0054)
+//	I2  without an unclean election, a leader is chosen only when all replicas have answered, when two live members are intact,
+//	    when one is and all members have answered, or when the time limit has ended
 //	I3  only an operator who has seen the loss elects a log that lost records while a replica has not answered
+//	I4  the time limit applies only while a live member is intact or Kafka would elect, and no awaited replica is starting
+//	I5  Loss says that nothing is lost only if that is so, and names every committed offset that may be
+//	I6  the new leader's log starts no lower than that of any undamaged member that has answered
 package bestlog

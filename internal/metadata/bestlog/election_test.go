@@ -16,15 +16,41 @@ func logOf(highWatermark Offset, epochs ...Epoch) *Log {
 	return new(Describe(0, highWatermark, Offset(len(epochs)), cache))
 }
 
+func emptiedAt(offset Offset) *Log { return new(Describe(offset, offset, offset, nil)) }
+
 func lost(l *Log) *Log {
 	l.Lost = true
 	return l
 }
 
-func live(l *Log) Replica { return Replica{State: Live, Answered: true, Log: l} }
+func damaged(l *Log) *Log {
+	l.Damaged = true
+	return l
+}
+
+// other is a live replica outside the last ISR, member is one in it, and intact is a member that has fsynced its log.
+func other(l *Log) Replica  { return Replica{State: Live, Answered: true, Log: l} }
+func member(l *Log) Replica { return Replica{State: Live, Answered: true, Log: l, InLastISR: true} }
+
+func intact(l *Log) Replica {
+	l.Fsynced = true
+	return member(l)
+}
+
+func in(state BrokerState, r Replica) Replica {
+	r.State = state
+	return r
+}
+
+var (
+	otherDown, memberDown       = Replica{State: Down}, Replica{State: Down, InLastISR: true}
+	completeDown                = Replica{State: Down, InLastISR: true, Complete: true}
+	otherOffline, memberOffline = other(nil), member(nil)
+)
 
 // electionOf numbers the replicas from 1. Broker 1 was the last leader, in epoch 5.
 func electionOf(replicas ...Replica) *Election {
+	replicas = slices.Clone(replicas)
 	for i := range replicas {
 		replicas[i].Broker = int32(i + 1)
 	}
@@ -34,63 +60,148 @@ func electionOf(replicas ...Replica) *Election {
 // keeps I1
 func TestBestLog(t *testing.T) {
 	wroteNothing := Describe(0, 0, 1, []EpochStart{{1, 0}, {5, 1}})
+	manyEpochs := []EpochStart{{0, 0}}
+	for i := range epochsMax {
+		manyEpochs = append(manyEpochs, EpochStart{Epoch(3 + i), Offset(10 + i)})
+	}
 	for name, c := range map[string]struct {
-		first, second *Log
-		want          int32
-		drops         []Drop
+		replicas []Replica
+		want     int32
+		drops    []Drop
 	}{
-		"the longer log":                                              {logOf(0, 1), logOf(0, 1, 1), 2, nil},
-		"the preferred of equal logs":                                 {logOf(0, 1, 1), logOf(2, 1, 1), 1, nil},
-		"not a deposed leader's long tail":                            {logOf(1, 1, 2), logOf(1, 1, 1, 1, 1), 1, []Drop{{2, 1, 4}}},
-		"a later epoch that continues the last leader's log":          {logOf(0, 1), logOf(0, 1, 2), 2, nil},
-		"not a later epoch that conflicts with the last leader's log": {logOf(0, 1, 1), logOf(0, 1, 2, 2), 1, []Drop{{2, 1, 3}}},
-		"what the last leader wrote before its disk was rolled back":  {logOf(1, 1, 1, 1, 1), logOf(1, 1, 5), 2, []Drop{{1, 1, 4}}},
-		"what the last leader wrote after an unclean election":        {logOf(0, 1, 5), logOf(3, 1, 1, 1), 1, []Drop{{2, 1, 3}}},
-		"not a later epoch after other records of that length":        {logOf(1, 1, 3), logOf(1, 1, 2, 4), 1, []Drop{{2, 1, 3}}},
-		"nor if the others are known to be committed":                 {logOf(1, 1, 2, 4), logOf(2, 1, 3), 2, []Drop{{1, 1, 3}}},
-		"not a leader that wrote nothing":                             {&wroteNothing, logOf(0, 1, 1), 2, nil},
-		"not a later epoch that conflicts with committed records":     {logOf(1, 1, 2, 2), logOf(2, 1, 1), 2, []Drop{{1, 1, 3}}},
-		"the later of two committed histories":                        {logOf(4, 1, 1, 1, 1), logOf(2, 1, 3), 2, []Drop{{1, 1, 4}}},
-		"not a replica that is behind a log which retention emptied":  {new(Describe(9, 9, 9, nil)), logOf(2, 1, 1), 1, nil},
-		"records beyond a log which retention emptied":                {new(Describe(1, 1, 1, nil)), logOf(1, 1, 1), 2, nil},
-		"the longer log of an old message format":                     {new(Describe(0, 1, 1, nil)), new(Describe(0, 1, 2, nil)), 2, nil},
+		"the longer log":              {[]Replica{member(logOf(0, 1)), other(logOf(0, 1, 1))}, 2, nil},
+		"the preferred of equal logs": {[]Replica{member(logOf(0, 1, 1)), member(logOf(2, 1, 1))}, 1, nil},
+		"a member among equal logs":   {[]Replica{other(logOf(2, 1, 1)), member(logOf(0, 1, 1))}, 2, nil},
+		"a sound one among equal logs": {
+			[]Replica{member(damaged(logOf(2, 1, 1))), member(lost(logOf(2, 1, 1))), other(logOf(2, 1, 1))}, 3, nil,
+		},
+		"not a deposed leader's long tail": {
+			[]Replica{member(logOf(1, 1, 2)), other(logOf(1, 1, 1, 1, 1))}, 1, []Drop{{2, 1, 4}},
+		},
+		"a later epoch that continues a member's log": {[]Replica{member(logOf(0, 1)), other(logOf(0, 1, 2))}, 2, nil},
+		"not a later epoch that conflicts with a member's log": {
+			[]Replica{member(logOf(0, 1, 1)), other(logOf(0, 1, 2, 2))}, 1, []Drop{{2, 1, 3}},
+		},
+		"nor if the last leader has lost its log": {
+			[]Replica{member(lost(logOf(0))), member(logOf(0, 1, 1)), other(logOf(0, 1, 2, 2))}, 2, []Drop{{3, 1, 3}},
+		},
+		"what the last leader wrote before its disk was rolled back": {
+			[]Replica{intact(logOf(1, 1, 1, 1, 1)), other(logOf(1, 1, 5))}, 2, []Drop{{1, 1, 4}},
+		},
+		"not a later epoch after other records of that length": {
+			[]Replica{member(logOf(1, 1, 3)), other(logOf(1, 1, 2, 4))}, 1, []Drop{{2, 1, 3}},
+		},
+		"not a leader that wrote nothing": {[]Replica{member(&wroteNothing), other(logOf(0, 1, 1))}, 2, nil},
+		"not a rolled-back member that conflicts with committed records": {
+			[]Replica{intact(logOf(1, 1, 2, 2)), other(logOf(2, 1, 1))}, 2, []Drop{{1, 1, 3}},
+		},
+		"not a flipped epoch against two members": {
+			[]Replica{intact(logOf(2, 1, 3)), intact(logOf(0, 1, 1)), intact(logOf(0, 1, 1))}, 2, []Drop{{1, 1, 2}},
+		},
+		"not a longer damaged log beside an intact member": {
+			[]Replica{member(damaged(logOf(1, 1, 1))), intact(logOf(1, 1))}, 2, []Drop{{1, 1, 2}},
+		},
+		"a longer damaged log beside a member that may have lost its tail": {
+			[]Replica{member(logOf(1, 1)), member(damaged(logOf(1, 1, 1)))}, 2, nil,
+		},
+		"not a replica that is behind an emptied log": {[]Replica{member(emptiedAt(9)), other(logOf(2, 1, 1))}, 1, nil},
+		"nor one that missed the deletion":            {[]Replica{other(logOf(2, 1, 1)), member(emptiedAt(2))}, 2, nil},
+		"records beyond an emptied log":               {[]Replica{member(emptiedAt(1)), other(logOf(1, 1, 1))}, 2, nil},
+		"not beyond one that is intact":               {[]Replica{intact(emptiedAt(1)), other(logOf(1, 1, 1))}, 1, []Drop{{2, 1, 2}}},
+		"the longer log of an old message format": {
+			[]Replica{member(new(Describe(0, 1, 1, nil))), other(new(Describe(0, 1, 2, nil)))}, 2, nil,
+		},
+		"not a log whose conflict is among the epochs that are left out": {
+			[]Replica{other(new(Describe(0, 5, 40, manyEpochs))), member(new(Describe(0, 10, 10, []EpochStart{{0, 0}, {2, 5}})))},
+			2, []Drop{{1, 5, 40}},
+		},
+		"a member that copied its log after compaction removed an epoch": {
+			[]Replica{
+				other(new(Describe(0, 110, 110, []EpochStart{{0, 0}, {1, 100}}))),
+				member(new(Describe(0, 50, 200, []EpochStart{{0, 0}, {2, 110}}))),
+			}, 2, []Drop{{1, 100, 110}},
+		},
 	} {
-		s := electionOf(live(c.first), live(c.second)).Status()
-		if s.Best != c.want || !slices.Equal(s.Drops, c.drops) {
+		e := electionOf(c.replicas...)
+		e.LeaderEpoch = max(e.LeaderEpoch, lastOf(e.Replicas).epoch+1)
+		if e.LeaderEpoch > 6 {
+			e.LeaderEpoch++ // the last leader wrote nothing
+		}
+		if s := e.Status(); s.Best != c.want || !slices.Equal(s.Drops, c.drops) {
 			t.Errorf("%s: broker %d wins and drops %v, want broker %d and %v", name, s.Best, s.Drops, c.want, c.drops)
 		}
 	}
 }
 
-// keeps I2, I3
+// An unclean election in epoch 3 chose a log of one record. keeps I1
+func TestBestLogAfterAnUncleanElection(t *testing.T) {
+	givenUp := func() Replica { return other(logOf(4, 1, 1, 1, 1)) }
+	for name, c := range map[string]struct {
+		replicas []Replica
+		want     int32
+	}{
+		"new records beat an old high watermark":        {[]Replica{givenUp(), member(logOf(1, 1, 3))}, 2},
+		"records that were given up do not return":      {[]Replica{givenUp(), member(logOf(1, 1))}, 2},
+		"unless they are the only copy of earlier ones": {[]Replica{member(lost(logOf(0))), givenUp()}, 2},
+		"a member's rolled-back disk":                   {[]Replica{intact(givenUp().Log), member(logOf(1, 1, 3))}, 2},
+	} {
+		e := electionOf(c.replicas...)
+		e.UncleanEpoch, e.UncleanEnd = 3, 1
+		if got := e.Best(); got != c.want {
+			t.Errorf("%s: broker %d wins, want broker %d", name, got, c.want)
+		}
+	}
+}
+
+// keeps I6
+func TestLogStartIsThatOfASoundMember(t *testing.T) {
+	from := func(start Offset) *Log { return new(Describe(start, 9, 9, []EpochStart{{1, start}})) }
+	if got := electionOf(member(from(2)), member(from(4)), member(damaged(from(6))), other(from(8))).LogStart(); got != 4 {
+		t.Errorf("the log starts at %d, want 4", got)
+	}
+}
+
+// keeps I2, I3, I4
 func TestWinner(t *testing.T) {
 	short, long := func() *Log { return logOf(0, 1) }, func() *Log { return logOf(0, 1, 1) }
-	down, offline := Replica{State: Down}, Replica{State: Live, Answered: true}
-	type winners struct{ careful, afterWait, unclean, uncleanOverdue, forced int32 }
+	starting := Replica{State: Starting}
+	type winners struct{ careful, overdue, afterWait, unclean, uncleanOverdue, forced int32 }
+	always := func(broker int32) winners { return winners{broker, broker, broker, broker, broker, broker} }
 	for name, c := range map[string]struct {
 		replicas []Replica
 		want     winners
 	}{
-		"all have answered":            {[]Replica{live(short()), live(long())}, winners{2, 2, 2, 2, 2}},
-		"all have lost records":        {[]Replica{live(lost(short())), live(lost(long()))}, winners{2, 2, 2, 2, 2}},
-		"one is unregistered":          {[]Replica{{State: Unregistered}, live(short())}, winners{2, 2, 2, 2, 2}},
-		"one is down":                  {[]Replica{live(short()), live(long()), down}, winners{-1, 2, 2, 2, 2}},
-		"one has an offline log":       {[]Replica{live(short()), offline}, winners{-1, 1, 1, 1, 1}},
-		"one is about to answer":       {[]Replica{live(short()), {State: Live}}, winners{-1, 1, -1, 1, 1}},
-		"the best is starting":         {[]Replica{live(short()), {State: Starting, Answered: true, Log: long()}}, winners{-1, 1, -1, 1, 1}},
-		"a worse one has gone":         {[]Replica{live(long()), {State: Down, Answered: true, Log: short()}}, winners{1, 1, 1, 1, 1}},
-		"a gone one rules out a tail":  {[]Replica{{State: Down, Answered: true, Log: long()}, live(logOf(0, 1, 2)), live(long())}, winners{3, 3, 3, 3, 3}},
-		"the last leader is down":      {[]Replica{down, live(long())}, winners{-1, -1, 2, 2, 2}},
-		"its log is offline":           {[]Replica{offline, live(long())}, winners{-1, -1, 2, 2, 2}},
-		"it has lost records":          {[]Replica{live(lost(long())), live(short()), down}, winners{-1, -1, 1, 1, 1}},
-		"only a damaged log is live":   {[]Replica{live(lost(short())), down}, winners{-1, -1, -1, -1, 1}},
-		"a complete replica is down":   {[]Replica{live(long()), {State: Down, Complete: true}}, winners{-1, -1, 1, 1, 1}},
-		"no live replica has answered": {[]Replica{down, offline}, winners{-1, -1, -1, -1, -1}},
+		"all have answered":      {[]Replica{member(short()), other(long())}, always(2)},
+		"all have lost records":  {[]Replica{member(lost(short())), other(lost(long()))}, always(2)},
+		"one is unregistered":    {[]Replica{in(Unregistered, memberDown), other(short())}, always(2)},
+		"one is down":            {[]Replica{member(short()), other(long()), otherDown}, winners{-1, -1, 2, 2, 2, 2}},
+		"one has an offline log": {[]Replica{member(short()), otherOffline}, winners{-1, -1, 1, 1, 1, 1}},
+		"one is opening its log": {[]Replica{member(short()), starting}, winners{-1, -1, -1, -1, 1, 1}},
+		"the best is starting":   {[]Replica{member(short()), in(Starting, other(long()))}, winners{-1, -1, -1, -1, 1, 1}},
+		"a worse one has gone":   {[]Replica{member(long()), in(Down, other(short()))}, always(1)},
+		"a gone one rules out a tail": {
+			[]Replica{in(Down, member(long())), other(logOf(0, 1, 2)), other(long())}, always(3),
+		},
+		"the last leader is down":      {[]Replica{memberDown, member(long())}, winners{-1, -1, -1, 2, 2, 2}},
+		"its log is offline":           {[]Replica{memberOffline, member(long())}, winners{-1, -1, -1, 2, 2, 2}},
+		"it has lost records":          {[]Replica{member(lost(long())), other(short()), otherDown}, winners{-1, -1, -1, 1, 1, 1}},
+		"only a damaged log is live":   {[]Replica{member(lost(short())), otherDown}, winners{-1, -1, -1, -1, -1, 1}},
+		"a complete replica is down":   {[]Replica{member(long()), completeDown}, winners{-1, -1, -1, 1, 1, 1}},
+		"no live replica has answered": {[]Replica{memberDown, memberOffline}, always(-1)},
+
+		"two members are intact":         {[]Replica{completeDown, intact(short()), intact(long())}, always(3)},
+		"the only member is intact":      {[]Replica{intact(short()), otherDown}, always(1)},
+		"the other member's log is gone": {[]Replica{member(lost(logOf(0))), intact(short()), otherDown}, always(2)},
+		"or cannot be opened":            {[]Replica{memberOffline, intact(short()), otherDown}, always(2)},
+		"the other member is down":       {[]Replica{completeDown, intact(short()), other(short())}, winners{-1, -1, 2, 2, 2, 2}},
+		"it has more, and has gone":      {[]Replica{in(Down, intact(long())), intact(short())}, winners{-1, -1, 2, 2, 2, 2}},
+		"a replica is about to answer":   {[]Replica{intact(short()), starting}, winners{-1, 1, 1, -1, 1, 1}},
+		"a member is about to answer":    {[]Replica{intact(short()), in(Starting, memberDown)}, winners{-1, -1, -1, -1, 1, 1}},
 	} {
 		e := electionOf(c.replicas...)
 		got := winners{careful: e.Winner(Careful), unclean: e.Winner(Unclean), forced: e.Winner(Forced)}
 		e.AnswersOverdue = true
-		got.uncleanOverdue = e.Winner(Unclean)
+		got.overdue, got.uncleanOverdue = e.Winner(Careful), e.Winner(Unclean)
 		if e.WaitHasLimit() {
 			e.WaitLeftMs = 0
 		}
@@ -100,29 +211,57 @@ func TestWinner(t *testing.T) {
 	}
 }
 
+// keeps I5
+func TestLoss(t *testing.T) {
+	cut := lost(logOf(1, 1))
+	cut.CommittedTo = 3
+	none := Loss{NoLoss, -1, -1}
+	for name, c := range map[string]struct {
+		replicas []Replica
+		want     Loss
+	}{
+		"all have answered":             {[]Replica{member(logOf(0, 1)), other(logOf(0, 1, 2))}, none},
+		"two members are intact":        {[]Replica{completeDown, intact(logOf(0, 1)), intact(logOf(0, 1))}, none},
+		"a member is away":              {[]Replica{memberDown, intact(logOf(1, 1, 1))}, Loss{PossibleLoss, 2, -1}},
+		"only a deposed leader is back": {[]Replica{other(logOf(1, 1, 1, 1)), memberDown}, Loss{PossibleLoss, 1, -1}},
+		"no member has its log":         {[]Replica{member(lost(logOf(0))), other(logOf(2, 1, 1))}, Loss{PossibleLoss, 2, -1}},
+		"a longer log is not live":      {[]Replica{in(Down, member(logOf(3, 1, 1, 1))), other(logOf(1, 1))}, Loss{CertainLoss, 1, 3}},
+		"a conflicting log is not live": {
+			[]Replica{in(Down, member(logOf(2, 1, 2))), other(logOf(1, 1, 1, 1))}, Loss{CertainLoss, 1, 2},
+		},
+		"every log has lost its tail": {[]Replica{member(cut), member(logOf(1, 1))}, Loss{CertainLoss, 1, 3}},
+	} {
+		if got := *electionOf(c.replicas...).Status().Loss; got != c.want {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
 func TestExplanation(t *testing.T) {
-	e := electionOf(live(logOf(1, 1, 1, 1)), live(logOf(1, 1, 5)), Replica{State: Down})
+	e := electionOf(member(logOf(1, 1, 1, 1)), other(logOf(1, 1, 5)), memberDown)
 	e.WaitLeftMs = 90_000
 	want := []string{
-		"Broker 1: live; last epoch 1, log end offset 3; the last leader.",
-		"Broker 2: live; last epoch 5, log end offset 2.",
-		"Broker 3: down; has not described its log.",
+		"Broker 1: live; last epoch 1, log end offset 3; was in sync; the last leader.",
+		"Broker 2: live; last epoch 5, log end offset 2; was not in sync.",
+		"Broker 3: down; has not described its log; was in sync.",
 		"The election waits for broker 3, for another 1m30s (unclean.recovery.timeout.ms).",
-		"Electing now would make broker 2 the leader, and drop the offsets 1 to 2 of broker 1 and whatever broker 3 has from offset 2 on.",
+		"Electing now would make broker 2 the leader, and drop the offsets 1 to 2 of broker 1 " +
+			"and whatever else broker 3 has from offset 1 on.",
+		"Possible loss: broker 3 may have acknowledged records from offset 2 on, which would be lost.",
 	}
 	if got := e.Status().Explanation; !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}
 }
 
-func TestEpochsThatAreLeftOutRuleNoLogOut(t *testing.T) {
+func TestALogReachesItsOwnPositions(t *testing.T) {
 	var epochs []Epoch
 	for epoch := range Epoch(2 * epochsMax) {
 		epochs = append(epochs, epoch)
 	}
-	for n := 1; n <= len(epochs); n++ {
-		if prefix := logOf(0, epochs[:n]...); !logOf(0, epochs...).reaches(prefix.last()) {
-			t.Errorf("a log does not reach its own offset %d", n)
+	for highWatermark := range Offset(len(epochs)) {
+		if l := logOf(highWatermark, epochs...); !l.reaches(l.committed()) || !l.reaches(l.last()) {
+			t.Errorf("a log with the high watermark %d does not reach that or its end", highWatermark)
 		}
 	}
 }

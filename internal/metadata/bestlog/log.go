@@ -22,6 +22,12 @@ type Log struct {
 	Epochs []EpochStart `json:"epochs"`
 	// Lost means that the replica knows of a loss that no unclean shutdown explains.
 	Lost bool `json:"lostRecords,omitempty"`
+	// Damaged means that it cannot serve all records between its start and its end.
+	Damaged bool `json:"damaged,omitempty"`
+	// Fsynced means that it has fsynced every record that it acknowledged, and has found no loss since it was last in sync.
+	Fsynced bool `json:"fsynced,omitempty"`
+	// CommittedTo is the high watermark that was stored beside a log which no longer reaches it, and otherwise 0.
+	CommittedTo Offset `json:"committedTo,omitempty"`
 }
 
 // An EpochStart is the first offset of a leader epoch.
@@ -30,7 +36,7 @@ type EpochStart struct {
 	Start Offset `json:"startOffset"`
 }
 
-// epochsMax bounds Log.Epochs. Leaving some out can only make a log seem to reach a position.
+// epochsMax bounds Log.Epochs. Those after the first are left out.
 const epochsMax = 16
 
 // Describe returns the Log of a replica with that leader epoch cache.
@@ -75,6 +81,9 @@ type position struct {
 	end   Offset
 }
 
+// nowhere is the position that every log has.
+var nowhere = position{-1, 0}
+
 func (p position) compare(other position) int {
 	return cmp.Or(cmp.Compare(p.epoch, other.epoch), cmp.Compare(p.end, other.end))
 }
@@ -85,69 +94,37 @@ func (l *Log) last() position { return position{l.LastEpoch(), l.End} }
 func (l *Log) committed() position {
 	switch {
 	case l.HighWatermark <= l.Start:
-		return position{-1, 0}
+		return nowhere
 	case len(l.Epochs) == 0 || l.Epochs[0].Start >= l.HighWatermark: // the old message formats have no epoch
 		return position{-1, l.HighWatermark}
 	}
 	return position{l.Epochs[0].Epoch, l.HighWatermark}
 }
 
-// reaches reports whether the log has the batch at p, or had it before its first listed epoch.
+// sound reports whether the replica knows of no loss and no damage.
+func (l *Log) sound() bool { return !l.Lost && !l.Damaged }
+
+// passes reports whether the log goes on to p or beyond, with no later epoch before p. It may still have other records there.
+func (l *Log) passes(p position) bool {
+	if p.epoch < 0 { // the end of an empty log, or of an old message format
+		return l.End >= p.end
+	}
+	return l.LastEpoch() >= p.epoch && l.endOf(p.epoch) >= p.end
+}
+
+// reaches reports whether the log shows that it has the batch at p, or had it before its first listed epoch.
 func (l *Log) reaches(p position) bool {
-	if l.LastEpoch() < p.epoch || l.endOf(p.epoch) < p.end {
+	if !l.passes(p) {
 		return false
 	}
 	// A log can also pass over p's epoch: it has an earlier one at those offsets, and goes on with a later one.
 	for i, e := range slices.Backward(l.Epochs) {
 		if e.Start < p.end {
-			laterOnesLeftOut := i == 0 && len(l.Epochs) == epochsMax
-			return e.Epoch == p.epoch || laterOnesLeftOut
+			mayBeLeftOut := i == 0 && len(l.Epochs) == epochsMax && p.end > l.HighWatermark
+			return p.epoch < 0 || (e.Epoch == p.epoch && !mayBeLeftOut)
 		}
 	}
 	return true
-}
-
-// best returns the logs that no other beats. Several are then equal. lastLeader is one of them or nil, and has led in lastEpoch. keeps I1
-//
-// The highest epoch of the last batch wins, and then the highest log end offset. Length alone would choose the uncommitted tail of a
-// deposed leader. But a leader can also commit records of an earlier epoch, and write none of its own. A deposed leader's tail then has
-// a higher epoch than they have. So unless a batch of lastEpoch is left, a log must first reach two positions.
-func best(logs []*Log, lastLeader *Log, lastEpoch Epoch) (winners []*Log) {
-	if lastLeader != nil {
-		// A log that retention has emptied has no last epoch, and would lose to any replica that is far behind.
-		logs = slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return l.End < lastLeader.Start })
-	}
-	if !slices.ContainsFunc(logs, func(l *Log) bool { return l.LastEpoch() >= lastEpoch }) {
-		logs = reaching(logs, lastCommitted(logs))
-		// The last leader had all committed records, so a batch that conflicts with its log is not one of them.
-		if slices.Contains(logs, lastLeader) && lastLeader.LastEpoch() >= 0 {
-			logs = reaching(logs, lastLeader.last())
-		}
-	}
-	for _, l := range logs {
-		switch {
-		case len(winners) == 0 || l.last().compare(winners[0].last()) > 0:
-			winners = []*Log{l}
-		case l.last() == winners[0].last():
-			winners = append(winners, l)
-		}
-	}
-	return winners
-}
-
-// lastCommitted returns the last position that any replica knows to be committed.
-func lastCommitted(logs []*Log) position {
-	committed := position{-1, 0}
-	for _, l := range logs {
-		if p := l.committed(); p.compare(committed) > 0 {
-			committed = p
-		}
-	}
-	return committed
-}
-
-func reaching(logs []*Log, p position) []*Log {
-	return slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.reaches(p) })
 }
 
 // truncatedBy returns the offset to which l is cut when it follows leader. It is l.End if nothing is cut. The offset may be too high

@@ -1,6 +1,13 @@
 package bestlog
 
-import "github.com/quire-log/quire/internal/metadata"
+import (
+	"errors"
+
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// ErrNoComparison means that the active controller is Kafka's, or of a release that does not compare logs.
+var ErrNoComparison = errors.New("the active controller does not compare logs: it runs Kafka or an earlier release of Quire")
 
 // TimeoutKey is the setting that limits the wait for replicas that have not answered.
 const TimeoutKey = "unclean.recovery.timeout.ms"
@@ -16,6 +23,16 @@ type Report struct {
 	Broker      int32    `json:"broker"`
 	BrokerEpoch int64    `json:"brokerEpoch"`
 	Answers     []Answer `json:"answers"`
+	// Deletions are of partitions that the broker leads.
+	Deletions []Deletion `json:"deletions,omitempty"`
+}
+
+// A Deletion asks the controller to remember a log start offset, because a replica that can be elected has missed it.
+type Deletion struct {
+	TopicID     metadata.UUID `json:"topicId"`
+	Partition   int32         `json:"partition"`
+	LeaderEpoch Epoch         `json:"leaderEpoch"`
+	Start       Offset        `json:"logStartOffset"`
 }
 
 // An Answer describes one replica. It holds only in its leader epoch, in which nobody writes to the log.

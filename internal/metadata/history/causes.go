@@ -82,14 +82,35 @@ func (c change) completesMove() bool {
 	return oldLeaderRuns && !slices.Contains(c.after.Replicas, old) && c.after.LeaderRecoveryState == 0
 }
 
+// choseUncertainLog reports whether the new leader was not known to be complete. Without an ELR, it can be in the ISR all the same.
+func (c change) choseUncertainLog() bool {
+	const recovering = 1
+	leader := c.after.Leader
+	markedInISR := c.before.Leader < 0 && c.before.LeaderRecoveryState == recovering && len(c.before.ISR) == 1
+	return leader >= 0 && (!c.before.KnownComplete(leader) || (markedInISR && len(c.after.Replicas) > 1))
+}
+
+// describeLoss says what an election by logs did to the acknowledged records.
+func (c change) describeLoss() string {
+	switch u := c.after.LastISR().Unclean; {
+	case u.Epoch != c.after.LeaderEpoch:
+		return "no loss: no replica had an acknowledged record that it lacked"
+	case u.LostTo >= 0:
+		return fmt.Sprintf("certain loss: acknowledged records at the offsets %d to %d are lost, and perhaps later ones", u.LostFrom, u.LostTo-1)
+	case u.LostFrom >= 0:
+		return fmt.Sprintf("possible loss: acknowledged records from offset %d on may be lost", u.LostFrom)
+	}
+	return "the controller did not record whether acknowledged records were lost"
+}
+
 func (c change) whyElected() string {
 	old, leader := c.before.Leader, c.after.Leader
 	switch {
 	case c.completesMove():
 		return fmt.Sprintf("a reassignment moved the partition from broker %d, after broker %d had caught up", old, leader)
-	case leader >= 0 && !c.before.KnownComplete(leader) && c.comparedLogs():
-		return "it had the best live log, and no live replica was known to have all committed records"
-	case leader >= 0 && !c.before.KnownComplete(leader):
+	case c.choseUncertainLog() && c.comparedLogs():
+		return "it had the best live log, and no live replica was known to have all committed records; " + c.describeLoss()
+	case c.choseUncertainLog():
 		return "unclean election: no replica was known to have all committed records"
 	case old < 0:
 		return "it was the first eligible replica to return"

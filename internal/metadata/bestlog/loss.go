@@ -1,0 +1,77 @@
+package bestlog
+
+import (
+	"slices"
+
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+// A Loss says what an election does to the committed records.
+type Loss struct {
+	Kind LossKind `json:"kind"`
+	// From is the first offset that may be lost. To is the end of those that are certainly lost. Both are -1 where there is none.
+	From Offset `json:"from"`
+	To   Offset `json:"to"`
+}
+
+// A LossKind says how sure a Loss is.
+type LossKind string
+
+const (
+	NoLoss       LossKind = "none"
+	PossibleLoss LossKind = "possible" // a replica that has not answered, or has lost its log, may have had more
+	CertainLoss  LossKind = "certain"  // a replica knows of committed records that the leader lacks
+)
+
+// Loss returns the result of electing a broker that has described its log. keeps I5
+func (e *Election) Loss(broker int32) Loss {
+	leader := e.Replica(broker)
+	from := e.agreedTo(leader)
+	if to := e.committedBeyond(leader); to > from {
+		return Loss{CertainLoss, from, to}
+	}
+	allDescribed := !slices.ContainsFunc(e.Replicas, func(r Replica) bool { return !r.described() })
+	memberWithoutLoss := slices.ContainsFunc(e.Replicas, func(r Replica) bool { return r.member() && r.described() && !r.Log.Lost })
+	vouchedFor := e.liveIntact() > 0 || (allDescribed && memberWithoutLoss)
+	if vouchedFor && len(e.mayHaveMore()) == 0 {
+		return Loss{NoLoss, metadata.UnknownOffset, metadata.UnknownOffset}
+	}
+	return Loss{PossibleLoss, from, metadata.UnknownOffset}
+}
+
+// agreedTo returns the offset below which a log has all committed records. A log that is not trusted can end with a deposed leader's.
+func (e *Election) agreedTo(r Replica) Offset {
+	continuesMember := func(member Replica) bool {
+		return member.described() && member.intact() && member.Log.LastEpoch() >= 0 && r.has(member.Log.last())
+	}
+	if e.trusted(r) || slices.ContainsFunc(e.Replicas, continuesMember) {
+		return r.Log.End
+	}
+	return e.knownCommitted(r)
+}
+
+// knownCommitted returns the offset below which a log has the records of the partition's present history, by its own knowledge.
+func (e *Election) knownCommitted(r Replica) Offset {
+	if r.member() || e.UncleanEpoch == 0 || r.Log.committed().epoch >= e.UncleanEpoch {
+		return r.Log.HighWatermark
+	}
+	return r.Log.Start
+}
+
+// committedBeyond returns the end of the records that some replica knows to be committed and that leader lacks, or 0.
+func (e *Election) committedBeyond(leader Replica) (end Offset) {
+	winners := e.winners()
+	for _, r := range keep(e.Replicas, Replica.described) {
+		if !r.member() && e.UncleanEpoch > 0 && r.Log.committed().epoch < e.UncleanEpoch {
+			continue
+		}
+		if to := max(r.Log.HighWatermark, r.Log.CommittedTo); to > leader.Log.End && to > r.Log.Start {
+			end = max(end, to)
+		}
+		// A log that conflicts with the best one is wrong itself.
+		if slices.Contains(winners, r) && !slices.Contains(winners, leader) && !leader.has(r.Log.committed()) {
+			end = max(end, r.Log.HighWatermark)
+		}
+	}
+	return end
+}

@@ -1,0 +1,127 @@
+package bestlog
+
+import "slices"
+
+// This file says which log is the best. wait.go says when it is elected.
+
+// best returns those of the replicas that no other beats, in their order. All must have described their logs. keeps I1
+//
+// The best log is the longest of those that continue the best log of a member. But a single disk can be wrong: a rollback brings
+// back records that were truncated, and no checksum covers a leader epoch. So two stronger proofs of the history come first.
+func (e *Election) best(replicas []Replica) []Replica {
+	replicas = e.inPresentHistory(replicas)
+	replicas = having(replicas, sharedByTwoMembers(replicas))
+	replicas = having(replicas, e.lastCommitted(replicas))
+	if slices.ContainsFunc(replicas, Replica.intact) { // a damaged log can only have more records that are not committed
+		replicas = keep(replicas, func(r Replica) bool { return !r.Log.Damaged })
+	}
+	replicas = e.continuingBestMember(replicas)
+	longest := lastOf(replicas)
+	replicas = keep(replicas, func(r Replica) bool { return r.Log.last() == longest })
+	return prefer(replicas, func(r Replica) bool { return !r.Log.Damaged })
+}
+
+// inPresentHistory leaves out the logs whose last records the partition has deleted or given up.
+func (e *Election) inPresentHistory(replicas []Replica) []Replica {
+	start := logStart(replicas)
+	replicas = keep(replicas, func(r Replica) bool { return r.Log.End > start || start == 0 || (r.member() && r.Log.End == start) })
+
+	current := func(r Replica) bool { return r.member() || r.Log.LastEpoch() >= e.UncleanEpoch }
+	hasElectedLog := func(r Replica) bool { return current(r) && r.Log.End >= e.UncleanEnd }
+	if e.UncleanEpoch > 0 && e.UncleanEnd >= 0 && slices.ContainsFunc(replicas, hasElectedLog) {
+		replicas = keep(replicas, current)
+	}
+	return replicas
+}
+
+// logStart returns the highest log start offset of a member. That of a damaged log may be the result of a missing file.
+func logStart(replicas []Replica) (start Offset) {
+	for _, r := range replicas {
+		if r.member() && r.Log != nil && r.Log.sound() {
+			start = max(start, r.Log.Start)
+		}
+	}
+	return start
+}
+
+// LogStart returns the offset below which the new leader must delete its records. keeps I6
+func (e *Election) LogStart() Offset { return logStart(e.Replicas) }
+
+// sharedByTwoMembers returns the last position at which one member's log ends and that another member has.
+func sharedByTwoMembers(replicas []Replica) position {
+	shared := nowhere
+	members := keep(replicas, Replica.member)
+	for _, r := range members {
+		last := r.Log.last()
+		if len(having(members, last)) > 1 && last.epoch >= 0 && last.compare(shared) > 0 {
+			shared = last
+		}
+	}
+	return shared
+}
+
+// lastCommitted returns the last position that a replica knows to be committed. A high watermark from before the last unclean
+// election proves nothing.
+func (e *Election) lastCommitted(replicas []Replica) position {
+	committed := nowhere
+	for _, r := range replicas {
+		if p := r.Log.committed(); p.epoch >= e.UncleanEpoch && p.end > committed.end {
+			committed = p
+		}
+	}
+	return committed
+}
+
+// continuingBestMember keeps the logs that have the last batch of the best member. A log that conflicts with that one has the
+// records of a deposed leader.
+func (e *Election) continuingBestMember(replicas []Replica) []Replica {
+	trusted := keep(replicas, e.trusted)
+	last := lastOf(trusted)
+	emptied := func(r Replica) bool { return r.intact() && r.Log.Start > 0 && r.Log.Start == r.Log.End }
+	if last.epoch < 0 && slices.ContainsFunc(trusted, emptied) { // no batch is left by which another log could show it
+		return trusted
+	}
+	return having(replicas, last)
+}
+
+// trusted reports whether a log cannot conflict with the committed records. That holds for a member, and for a log with a batch of
+// the last leader, because such a log is a part of that leader's.
+func (e *Election) trusted(r Replica) bool {
+	return r.member() || (r.Log.LastEpoch() >= 0 && r.Log.LastEpoch() >= e.LeaderEpoch-1)
+}
+
+// has reports whether the replica has the batch at p, or has deleted it. A member need not show the epoch of that batch, which
+// compaction can remove.
+func (r Replica) has(p position) bool {
+	if r.member() {
+		return p.end <= r.Log.Start || r.Log.passes(p)
+	}
+	return r.Log.reaches(p)
+}
+
+func having(replicas []Replica, p position) []Replica {
+	return keep(replicas, func(r Replica) bool { return r.has(p) })
+}
+
+// lastOf returns the highest end of a log: by the leader epoch of its last batch, and then by its offset.
+func lastOf(replicas []Replica) position {
+	last := nowhere
+	for _, r := range replicas {
+		if r.Log.last().compare(last) > 0 {
+			last = r.Log.last()
+		}
+	}
+	return last
+}
+
+func keep(replicas []Replica, wanted func(Replica) bool) []Replica {
+	return slices.DeleteFunc(slices.Clone(replicas), func(r Replica) bool { return !wanted(r) })
+}
+
+// prefer is keep, unless that leaves none.
+func prefer(replicas []Replica, wanted func(Replica) bool) []Replica {
+	if slices.ContainsFunc(replicas, wanted) {
+		return keep(replicas, wanted)
+	}
+	return replicas
+}

@@ -1,0 +1,87 @@
+package bestlog
+
+import (
+	"slices"
+	"time"
+)
+
+// AnswerWait is how long an election that could go without a running broker waits for its answer.
+const AnswerWait = 5 * time.Second
+
+// A Policy says how much an election may put at risk.
+type Policy uint8
+
+const (
+	// Careful is the default. It goes without a replica that may have more only when the time limit has ended.
+	Careful Policy = iota
+	// Unclean takes the best live log once the running brokers have answered.
+	Unclean
+	// Forced takes the best live log at once, even one that lost records.
+	Forced
+)
+
+// Winner returns the broker to elect now, or -1. keeps I2, I3
+func (e *Election) Winner(policy Policy) int32 {
+	nobodyAwaited := len(e.Awaited()) == 0
+	waitEnded := e.WaitLeftMs == 0
+	if nobodyAwaited || waitEnded || policy == Forced {
+		return e.Best()
+	}
+	answersDue := !e.AnswersOverdue && e.AnswersDue()
+	someWithoutLoss := slices.ContainsFunc(e.Replicas, func(r Replica) bool { return r.canLead() && !r.Log.Lost })
+	if policy == Unclean && someWithoutLoss && !answersDue {
+		return e.Best()
+	}
+	return -1
+}
+
+// Awaited returns the replicas that the election waits for.
+func (e *Election) Awaited() []Replica {
+	awaited := e.mayHaveMore()
+	if len(awaited) == 0 && e.liveIntact() == 1 && !e.AnswersOverdue {
+		// The only intact member may have been rolled back. A few seconds for a broker that is about to answer cost little.
+		return keep(e.Replicas, func(r Replica) bool { return r.Runs() && !r.Answered })
+	}
+	return awaited
+}
+
+// mayHaveMore returns the replicas that may have committed records which no live one has, if at most one disk is wrong. keeps I2
+func (e *Election) mayHaveMore() []Replica {
+	if e.liveIntact() >= 2 {
+		return nil
+	}
+	memberAway := func(r Replica) bool { return r.member() && r.State != Unregistered && !r.Answered }
+	membersSuffice := e.liveIntact() == 1 && !slices.ContainsFunc(e.Replicas, memberAway)
+	winners := e.winners()
+	liveWins := slices.ContainsFunc(winners, Replica.canLead)
+	return keep(e.Replicas, func(r Replica) bool {
+		switch {
+		case r.State == Unregistered:
+			return false
+		case !liveWins && slices.Contains(winners, r):
+			return true
+		}
+		return !membersSuffice && (r.Complete || r.Log == nil)
+	})
+}
+
+// liveIntact counts the intact members that can lead.
+func (e *Election) liveIntact() int {
+	return len(keep(e.Replicas, func(r Replica) bool { return r.canLead() && r.intact() }))
+}
+
+// AnswersDue reports whether a running broker is about to answer, or to become live with a log that is awaited.
+func (e *Election) AnswersDue() bool {
+	return slices.ContainsFunc(e.Awaited(), func(r Replica) bool {
+		logOffline := r.Answered && r.Log == nil
+		return r.Runs() && !logOffline
+	})
+}
+
+// WaitHasLimit reports whether the time limit is running. keeps I4
+func (e *Election) WaitHasLimit() bool {
+	last := e.Replica(e.LastLeader)
+	someComplete := slices.ContainsFunc(e.Replicas, func(r Replica) bool { return r.Complete })
+	kafkaWouldElect := !someComplete && last.canLead() && !last.Log.Lost
+	return (e.liveIntact() > 0 || kafkaWouldElect) && !e.AnswersDue()
+}
