@@ -8,19 +8,19 @@ package replica
 // The table shows the transitions of the method next. A dot keeps the state. The last five events are the replica's place
 // in the metadata, and one of them ends every sequence of events.
 //
-//	                  complete     overstated   lost             awaitingLeader   leftOver
-//	foundLoss         lost         .            .                lost             .
-//	foundLossInUse    overstated   .            overstated       overstated       .
-//	refilled          .            complete     .                .                .
-//	newEpoch          .            lost         .                .                .
-//	assignedAnew      leftOver     leftOver     leftOver         leftOver         .
-//	assignmentKept    .            .            .                .                complete
-//	emptied           .            .            .                .                complete
-//	counted           .            .            .                complete         .
-//	candidate         .            .            .                .                .
-//	setAside          .            .            awaitingLeader   .                .
-//	following         .            .            complete         complete         .
-//	soleLeader        .            .            complete         complete         .
+//	                  complete     overstated   lost             awaitingLeader   catchingUp   leftOver
+//	foundLoss         lost         .            .                lost             lost         .
+//	foundLossInUse    overstated   .            overstated       overstated       overstated   .
+//	refilled          .            catchingUp   .                .                .            .
+//	newEpoch          .            lost         .                .                .            .
+//	assignedAnew      leftOver     leftOver     leftOver         leftOver         leftOver     .
+//	assignmentKept    .            .            .                .                .            complete
+//	emptied           .            .            .                .                .            complete
+//	counted           .            .            .                complete         complete     .
+//	candidate         .            .            .                .                .            .
+//	setAside          .            .            awaitingLeader   .                .            .
+//	following         .            .            catchingUp       catchingUp       .            .
+//	soleLeader        .            .            complete         complete         complete     .
 //
 // A restart begins in complete. The loss mark is a file beside the log, and makes the start raise foundLoss again. A left-over log
 // needs no mark, because the metadata raises assignedAnew again.
@@ -36,6 +36,9 @@ const (
 	lost
 	// awaitingLeader means that the log lost records, that the controller knows it, and that the partition has no leader (I9).
 	awaitingLeader
+	// catchingUp means that the log lost records, and has not been in sync since. It may still be in the last ISR, where an election
+	// would take it for a witness of what was committed.
+	catchingUp
 	// leftOver means that the log is compacted and may be from an earlier assignment, so it may lack tombstones (I10).
 	leftOver
 )
@@ -75,7 +78,7 @@ func (c completeness) next(e event) completeness {
 	case overstated:
 		switch e {
 		case refilled:
-			return complete
+			return catchingUp
 		case newEpoch: // leaders and the controller refuse the messages of an earlier epoch
 			return lost
 		}
@@ -85,16 +88,20 @@ func (c completeness) next(e event) completeness {
 			return overstated
 		case setAside:
 			return awaitingLeader
-		case following, soleLeader:
+		case following:
+			return catchingUp
+		case soleLeader:
 			return complete
 		}
-	case awaitingLeader:
+	case awaitingLeader, catchingUp:
 		switch e {
 		case foundLoss:
 			return lost
 		case foundLossInUse:
 			return overstated
-		case counted, following, soleLeader: // it is counted only if it was elected
+		case following:
+			return catchingUp
+		case counted, soleLeader: // it is counted only if it was elected or has caught up
 			return complete
 		}
 	case leftOver:
@@ -123,6 +130,15 @@ const (
 )
 
 // duties returns the duties of state c. place is the replica's place in the metadata: one of the last five events.
+//
+// In the table, M keeps the loss mark, and O keeps the replica offline. The word is the directory that the broker reports.
+//
+//	             complete   overstated   lost        awaitingLeader   catchingUp   leftOver
+//	counted      real       M,O,lost     M,O,lost    M,real           M,real       nothing
+//	candidate    real       M,real       M,O,lost    M,real           M,real       nothing
+//	setAside     real       M,real       M,O,lost    M,afterSurvey    M,real       nothing
+//	following    real       M,lost       M,O,lost    M,real           M,real       nothing
+//	soleLeader   real       M,O,lost     M,O,lost    M,real           M,real       nothing
 func (c completeness) duties(place event) duties {
 	switch c {
 	case overstated:
@@ -139,6 +155,8 @@ func (c completeness) duties(place event) duties {
 		if place == setAside {
 			return duties{marked: true, directory: reportRealAfterSurvey}
 		}
+		return duties{marked: true}
+	case catchingUp:
 		return duties{marked: true}
 	case leftOver:
 		return duties{directory: reportNothing}

@@ -1,14 +1,15 @@
 package replica
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quire-log/quire/internal/testing/tables"
 )
 
 var (
-	stateNames = []string{"complete", "overstated", "lost", "awaitingLeader", "leftOver"}
+	stateNames = []string{"complete", "overstated", "lost", "awaitingLeader", "catchingUp", "leftOver"}
 	eventNames = []string{
 		"foundLoss", "foundLossInUse", "refilled", "newEpoch", "assignedAnew", "assignmentKept", "emptied",
 		"counted", "candidate", "setAside", "following", "soleLeader",
@@ -18,16 +19,7 @@ var (
 
 // The table that a reader checks is the comment, so the test reads it from there.
 func TestCompletenessFollowsItsTable(t *testing.T) {
-	source, err := os.ReadFile("completeness.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var rows [][]string
-	for line := range strings.Lines(string(source)) {
-		if row, ok := strings.CutPrefix(line, "//\t"); ok {
-			rows = append(rows, strings.Fields(row))
-		}
-	}
+	rows := tables.Read(t, "completeness.go", "completeness")
 	if !slices.Equal(rows[0], stateNames) || len(rows)-1 != int(soleLeader)+1 || len(stateNames) != int(leftOver)+1 {
 		t.Fatalf("the table does not have every state and event: %q", rows)
 	}
@@ -46,6 +38,49 @@ func TestCompletenessFollowsItsTable(t *testing.T) {
 	}
 }
 
+func TestDutiesFollowTheirTable(t *testing.T) {
+	rows := tables.Read(t, "completeness.go", "duties returns")
+	if !slices.Equal(rows[0], stateNames) || len(rows)-1 != len(places) {
+		t.Fatalf("the table does not have every state and place: %q", rows)
+	}
+	for i, place := range places {
+		got := []string{eventNames[place]}
+		for state := range leftOver + 1 {
+			d := state.duties(place)
+			cell := []string{"real", "lost", "afterSurvey", "nothing"}[d.directory]
+			if d.offline {
+				cell = "O," + cell
+			}
+			if d.marked {
+				cell = "M," + cell
+			}
+			got = append(got, cell)
+		}
+		if !slices.Equal(got, rows[1+i]) {
+			t.Errorf("the duties are %q, and %q by the table", got, rows[1+i])
+		}
+	}
+}
+
+func TestReviewFollowsItsTables(t *testing.T) {
+	names := func(events ...event) string {
+		var all []string
+		for _, e := range events {
+			all = append(all, eventNames[e])
+		}
+		return strings.Join(all, " ")
+	}
+	tables.Check(t, tables.Read(t, "review.go", "place"), 5, func(is map[string]bool) string {
+		return names(standing{is["withOthers"], is["leads"], is["hasLeader"], is["recordable"], is["recorded"]}.place())
+	})
+	tables.Check(t, tables.Read(t, "review.go", "events returns those of new"), 2, func(is map[string]bool) string {
+		return names(assignmentChange{is["newLeaderEpoch"], is["awaitsReport"]}.events()...)
+	})
+	tables.Check(t, tables.Read(t, "review.go", "events returns those of the"), 4, func(is map[string]bool) string {
+		return names(openedLog{is["shorter"], is["usedInEpoch"], is["lostOnDisk"], is["recreated"]}.events()...)
+	})
+}
+
 // restarted returns the state after a restart that finds the replica at the same place.
 func restarted(before completeness, place event) completeness {
 	c := complete.next(newEpoch)
@@ -60,7 +95,7 @@ func restarted(before completeness, place event) completeness {
 
 // A replica that lost records must not serve while the metadata counts it, or offer its directory to an election. keeps I6, I9
 func TestARestartForgetsNoLoss(t *testing.T) {
-	wantAfterLoss := map[event]completeness{counted: lost, candidate: lost, setAside: awaitingLeader, following: complete, soleLeader: complete}
+	wantAfterLoss := map[event]completeness{counted: lost, candidate: lost, setAside: awaitingLeader, following: catchingUp, soleLeader: complete}
 	for before := range leftOver + 1 {
 		for _, place := range places {
 			want := wantAfterLoss[place]
@@ -76,7 +111,7 @@ func TestARestartForgetsNoLoss(t *testing.T) {
 
 // keeps I6, I15
 func TestACountedReplicaThatLostRecordsIsOfflineAndReported(t *testing.T) {
-	for _, from := range []completeness{complete, overstated, lost, awaitingLeader} {
+	for _, from := range []completeness{complete, overstated, lost, awaitingLeader, catchingUp} {
 		for _, loss := range []event{foundLoss, foundLossInUse} {
 			want := duties{marked: true, offline: true, directory: reportLost}
 			if got := from.next(loss).next(counted).duties(counted); got != want {

@@ -117,8 +117,9 @@ func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 		switch {
 		case s.gone, s.duties.directory == reportNothing: // keeps I10
 		case p.unusable(s, now):
-			// Without directories in the metadata, the report only takes the replica out of the ISR, or begins a new leader epoch.
-			hasEffect := s.meta.KnownComplete(p.nodeID) && (len(s.meta.ISR) > 1 || s.duties.offline)
+			// Without directories in the metadata, the report only keeps the replica from a clean election, or begins a new leader epoch.
+			place := m.placeOf(s.meta)
+			hasEffect := place == counted || place == candidate || (place == soleLeader && s.duties.offline)
 			if recorded || hasEffect {
 				want.directory = metadata.LostDirectory
 			}

@@ -23,4 +23,7 @@
 //	    or its leader's, or the leader epoch changes; if it finds itself in the ISR or ELR by then, I6 applies again
 //	I16 a log is described to the controller only in a leader epoch without a leader, so that nothing is appended to it afterwards
 //	I17 a leader's high watermark, a follower's fetch offset and the end described in an election never pass the log's SafeEnd
+//	I18 a log with the fsync mark has on disk every record that it acknowledged since it was last in sync, and all before those
+//	I19 once DeleteRecords is acknowledged, no member of the last ISR leads with a lower log start offset
+//	I20 a batch with a leader epoch that the partition never had is truncated only if the leader has a sound one in its place
 package replica

@@ -366,17 +366,25 @@ func (f *fetcher) apply(ctx context.Context, item *fetchItem, r *kmsg.FetchRespo
 	} else if errors.Is(err, kerr.OffsetMovedToTieredStorage) {
 		err = f.skipRemote(item)
 	} else if errors.Is(err, kerr.OffsetOutOfRange) {
-		end, endErr := f.listOffset(ctx, item, latestOffset)
-		start, startErr := f.listOffset(ctx, item, earliestOffset)
-		if err = errors.Join(endErr, startErr); err == nil {
-			err = item.p.moveIntoRange(item.sent, start, end)
-		}
+		err = f.handleOutOfRange(ctx, item)
 	}
 	if err == nil {
 		item.failures = failures{}
 		return
 	}
 	f.pause(item, err)
+}
+
+func (f *fetcher) handleOutOfRange(ctx context.Context, item *fetchItem) error {
+	if replaced, err := f.replaceImpossibleEpoch(ctx, item); replaced || err != nil {
+		return err
+	}
+	end, endErr := f.listOffset(ctx, item, latestOffset)
+	start, startErr := f.listOffset(ctx, item, earliestOffset)
+	if err := errors.Join(endErr, startErr); err != nil {
+		return err
+	}
+	return item.p.moveIntoRange(item.sent, start, end)
 }
 
 func (f *fetcher) pause(item *fetchItem, err error) {

@@ -184,7 +184,9 @@ func (p *Partition) RecordFetch(fetch FollowerFetch) error {
 	if !f.InSync {
 		eligible := p.eligible(s, f)
 		f.joining = eligible && fetch.Time.Sub(f.LastCaughtUp) < joinWindow
-		if eligible && f.LogEnd >= max(p.HighWatermark(), s.epochStart) && t.mayPropose(fetch.Time) {
+		caughtUp := f.LogEnd >= max(p.HighWatermark(), s.epochStart)
+		knowsStart := f.LogStart >= s.log.StartOffset() // keeps I19
+		if eligible && caughtUp && knowsStart && t.mayPropose(fetch.Time) {
 			f.LastCaughtUp = fetch.Time
 			p.propose(s, append(slices.Clone(t.members), f.ID), f.ID)
 		}
@@ -271,6 +273,7 @@ func (m *Manager) checkPartitions(now time.Time) {
 		p.retry() // without a leader, no client or fetcher triggers the retry
 		s := p.state.Load()
 		settled := (s.isr == nil || p.checkISR(now)) && s.healthy() && s.completeness == complete && !p.refusedLately(now)
+		settled = p.retryFsyncMark() && settled
 		dir := s.meta.Directory(p.nodeID)
 		misreported := (dir == metadata.LostDirectory) != p.unusable(s, now) || dir == metadata.UnassignedDirectory
 		if misreported || s.duties.directory == reportRealAfterSurvey {

@@ -83,7 +83,11 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answ
 	}
 	start := s.log.StartOffset()
 	log := bestlog.Describe(start, max(p.HighWatermark(), start), s.log.EndOffset(), epochs)
-	log.Lost = s.duties.marked
+	log.Lost, log.Fsynced = s.duties.marked, s.log.FsyncMarked()
+	_, log.Damaged = impossibleEpochStart(s.log, s.leaderEpoch)
+	if s.committedTo > log.End {
+		log.CommittedTo = s.committedTo
+	}
 	a.Log, a.Directory = &log, directories[path.Dir(s.log.Dir())]
 	return a, true
 }

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
-// This file raises the events of completeness.go, and carries out its duties.
+// This file gathers the facts for review.go, and carries out the duties of completeness.go.
 
 var (
 	errLossUnrecorded = errors.New("its log lost records, and the controller has not recorded that yet")
@@ -20,20 +21,17 @@ var (
 // placeOf returns how the metadata sees this broker's replica: as one of the last five events.
 func (m *Manager) placeOf(meta *metadata.Partition) event {
 	img, self := m.image.Load(), m.o.NodeID
-	recordsLoss := len(meta.Replicas) > 1 && img.MetadataVersion() >= metadata.DirectoriesLevel
-	switch {
-	case meta.KnownComplete(self) && len(meta.ISR)+len(meta.ELR) > 1:
-		return counted
-	case meta.Leader == self && recordsLoss:
-		return counted
-	case meta.Leader == self:
-		return soleLeader
-	case meta.Leader >= 0:
-		return following
-	case recordsLoss && m.directoryOnline(meta):
-		return candidate
+	s := standing{
+		withOthers: meta.KnownComplete(self) && len(meta.ISR)+len(meta.ELR) > 1,
+		leads:      meta.Leader == self,
+		hasLeader:  meta.Leader >= 0,
+		recordable: img.RecordsLosses(meta.Replicas),
+		recorded:   !m.directoryOnline(meta),
 	}
-	return setAside
+	if img.MetadataVersion() < metadata.DirectoriesLevel { // the last member stays in the ISR, and the recovery state marks its loss
+		s.recorded = !meta.KnownComplete(self) || meta.LeaderRecoveryState != 0
+	}
+	return s.place()
 }
 
 // directoryOnline reports whether the metadata has this broker's replica in one of its present directories.
@@ -60,28 +58,21 @@ func (p *Partition) mayOpenLog(meta *metadata.Partition) bool {
 
 // review raises the events of s.meta and of log, which is nil, s.log or its successor. mu is held.
 func (p *Partition) review(s *state, log *storage.Log) {
-	raise := func(e event) { s.completeness = s.completeness.next(e) }
-	epochChanged := s.leaderEpoch != s.meta.LeaderEpoch
-	if epochChanged {
-		raise(newEpoch)
+	change := assignmentChange{newLeaderEpoch: s.leaderEpoch != s.meta.LeaderEpoch, awaitsReport: p.mayPredateAssignment(s.meta)}
+	events := change.events()
+	if change.newLeaderEpoch {
 		s.formerEnd = 0
 	}
-	if !p.mayPredateAssignment(s.meta) {
-		raise(assignmentKept)
-	} else if epochChanged {
-		raise(assignedAnew)
-	}
 	if log != nil && log != s.log {
-		shorter := s.log != nil && log.EndOffset() < s.log.EndOffset()
-		if shorter && s.usedIn == s.meta.LeaderEpoch {
-			raise(foundLossInUse)
-			s.formerEnd = max(s.formerEnd, s.log.EndOffset())
-		} else if shorter || p.lostOnDisk(s, log) {
-			raise(foundLoss)
-		}
+		events = append(events, p.examine(s, log).events()...)
+	}
+	if slices.Contains(events, foundLossInUse) {
+		s.formerEnd = max(s.formerEnd, s.log.EndOffset())
 	}
 	place := p.m.placeOf(s.meta)
-	raise(place)
+	for _, e := range append(events, place) {
+		s.completeness = s.completeness.next(e)
+	}
 
 	wasOffline := s.duties.offline
 	s.duties = s.completeness.duties(place)
@@ -90,17 +81,22 @@ func (p *Partition) review(s *state, log *storage.Log) {
 	}
 }
 
-// lostOnDisk reports whether the files of a log that was just opened show a loss of which the controller may not know.
-func (p *Partition) lostOnDisk(s *state, log *storage.Log) bool {
-	switch p.m.o.Logs.Loss(p.tp).Kind {
-	case logdir.LostFlushed, logdir.LostLog:
-		return true
-	case logdir.LostUnflushed: // the registration has told the controller of the unclean shutdown
-		return false
-	}
-	// An earlier run may have recreated the log, and crashed before it stored the mark.
+// examine returns what is known of a log that was just opened, and that is to replace s.log.
+func (p *Partition) examine(s *state, log *storage.Log) openedLog {
+	loss := p.m.o.Logs.Loss(p.tp).Kind // of LostUnflushed, the broker's registration has told the controller
+	_, impossibleEpoch := impossibleEpochStart(log, s.meta.LeaderEpoch)
 	empty := log.EndOffset() == log.StartOffset()
-	return s.log == nil && empty && !p.m.directoryOnline(s.meta)
+	return openedLog{
+		shorter:     s.log != nil && log.EndOffset() < s.log.EndOffset(),
+		usedInEpoch: s.usedIn == s.meta.LeaderEpoch,
+		lostOnDisk:  loss == logdir.LostFlushed || loss == logdir.LostLog || (impossibleEpoch && len(s.meta.Replicas) > 1),
+		recreated:   s.log == nil && empty && loss == logdir.NoLoss && !p.m.directoryOnline(s.meta),
+	}
+}
+
+// keepsFsyncMark reports whether a log that was just opened may keep the mark. keeps I18
+func (p *Partition) keepsFsyncMark(s *state, log *storage.Log) bool {
+	return log.Durable() && p.m.o.Logs.Loss(p.tp).Kind == logdir.NoLoss && len(p.examine(s, log).events()) == 0
 }
 
 // storeLossMark sets or removes the mark by which a start knows that log, which may be nil, lost records.
@@ -125,6 +121,9 @@ func (p *Partition) emptyLeftOver(s *state, log *storage.Log) error {
 		}
 		p.m.o.Log.Info("copying a compacted partition again: it was assigned to this broker anew, and the old log may lack tombstones",
 			"partition", p.tp.String(), "end", end)
+		if err := log.SetFsyncMark(false); err != nil {
+			return err
+		}
 		p.highWatermark.Store(0)
 		if err := p.m.o.Logs.TruncateFullyAndStartAt(p.tp, 0); err != nil {
 			return fmt.Errorf("emptying the log of an earlier assignment: %w", err)

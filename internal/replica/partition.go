@@ -69,6 +69,7 @@ type state struct {
 	formerEnd    Offset // the end that an overstated log had
 	// committedTo is the high watermark that was stored when log was opened, until the partition has a leader.
 	committedTo Offset
+	unsyncedTo  Offset // records below it may have been acknowledged without an fsync
 }
 
 func newPartition(m *Manager, tp TopicPartition, id kmeta.UUID) *Partition {
@@ -170,6 +171,7 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 		}
 	}
 	p.storeLossMark(log, s.duties.marked)
+	p.addFsyncMark(s)
 	if s.healthy() {
 		s.usedIn = s.leaderEpoch
 	}
@@ -196,7 +198,11 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 func (p *Partition) takeLeadership(s *state, epochChanged bool) error {
 	log := s.log
 	if !s.leading || epochChanged {
-		if err := log.AssignEpoch(s.leaderEpoch); err != nil {
+		err := p.applyRememberedLogStart(s)
+		if err == nil {
+			err = log.AssignEpoch(s.leaderEpoch)
+		}
+		if err != nil {
 			p.resign(s)
 			s.err = err
 			return err
@@ -229,7 +235,14 @@ func (p *Partition) resign(s *state) {
 
 // takeLog makes the partition serve from log, and clamps the high watermark to that log's range.
 func (p *Partition) takeLog(s *state, log *storage.Log) error {
-	if err := p.m.o.Logs.LowerCheckpoints(p.tp); err != nil {
+	var err error
+	if !p.keepsFsyncMark(s, log) {
+		err = log.SetFsyncMark(false)
+	}
+	if err == nil {
+		err = p.m.o.Logs.LowerCheckpoints(p.tp)
+	}
+	if err != nil {
 		if storage.IsTemporary(err) {
 			s.reopen = func() (*storage.Log, error) { return log, nil }
 		}
@@ -240,6 +253,7 @@ func (p *Partition) takeLog(s *state, log *storage.Log) error {
 		hw = p.m.o.Logs.CheckpointedHighWatermark(p.tp)
 	}
 	s.log = log
+	s.unsyncedTo = log.EndOffset()
 	s.reopen = nil
 	s.restoring = p.closedForRestore()
 	s.committedTo = max(s.committedTo, p.m.o.Logs.Loss(p.tp).HighWatermark)
@@ -335,7 +349,7 @@ func (p *Partition) configure(c storage.Config, minISR int) {
 	p.change(func(s *state) error {
 		s.minISR, s.restoring = minISR, p.closedForRestore()
 		if log := p.m.o.Logs.Log(p.tp); log != nil { // s.log, or one that was reopened and will replace it
-			log.SetConfig(c)
+			p.setConfig(s, log, c)
 		}
 		return nil
 	})

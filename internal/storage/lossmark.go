@@ -1,10 +1,19 @@
 package storage
 
-import "github.com/quire-log/quire/internal/storage/logfile"
+import (
+	"sync/atomic"
 
-// lossMarkName is an empty file that records that the log lost committed records. The checkpoints that showed the
-// loss are soon rewritten, and after a restart the log would pass for complete.
-const lossMarkName = ".quire-lost-records"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// These empty files keep what a replica knows of its log across a restart.
+const (
+	// lossMarkName records that the log lost committed records. The checkpoints that showed the loss are soon rewritten, and after a
+	// restart the log would pass for complete.
+	lossMarkName = ".quire-lost-records"
+	// fsyncMarkName records that the log has fsynced every record that it acknowledged.
+	fsyncMarkName = ".quire-fsynced"
+)
 
 // LostFlushed reports whether OpenLog found a loss that no power cut explains: of all segments, or of records below the
 // recovery point.
@@ -13,9 +22,24 @@ func (l *Log) LostFlushed() bool { return l.lostFlushed }
 // LossMarked returns what SetLossMark last stored, also in an earlier run.
 func (l *Log) LossMarked() bool { return l.lossMarked.Load() }
 
-// SetLossMark durably records that the log lost committed records, or that this no longer matters.
-func (l *Log) SetLossMark(marked bool) (err error) {
-	if l.LossMarked() == marked {
+// SetLossMark durably records that the log lost committed records, or that this no longer matters. A loss ends the fsync mark.
+func (l *Log) SetLossMark(marked bool) error {
+	if err := l.setMark(lossMarkName, &l.lossMarked, marked); err != nil || !marked {
+		return err
+	}
+	return l.SetFsyncMark(false)
+}
+
+// FsyncMarked returns what SetFsyncMark last stored, also in an earlier run.
+func (l *Log) FsyncMarked() bool { return l.fsyncMarked.Load() }
+
+// SetFsyncMark durably records whether the log has fsynced every record that it acknowledged.
+func (l *Log) SetFsyncMark(marked bool) error {
+	return l.setMark(fsyncMarkName, &l.fsyncMarked, marked)
+}
+
+func (l *Log) setMark(name string, exists *atomic.Bool, marked bool) (err error) {
+	if exists.Load() == marked {
 		return nil
 	}
 	l.mu.Lock()
@@ -24,9 +48,9 @@ func (l *Log) SetLossMark(marked bool) (err error) {
 		return err
 	}
 	if marked {
-		_, err = logfile.Touch(l.dir.FS, l.dir.Path(lossMarkName))
+		_, err = logfile.Touch(l.dir.FS, l.dir.Path(name))
 	} else {
-		err = l.dir.Remove(lossMarkName)
+		err = l.dir.Remove(name)
 	}
 	if err == nil {
 		err = l.dir.Sync()
@@ -34,6 +58,6 @@ func (l *Log) SetLossMark(marked bool) (err error) {
 	if err != nil {
 		return l.diskError(err)
 	}
-	l.lossMarked.Store(marked)
+	exists.Store(marked)
 	return nil
 }

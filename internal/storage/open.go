@@ -198,6 +198,8 @@ func (op *loader) listDir() error {
 			op.files.txnChecksums = true
 		case name == lossMarkName:
 			op.lossMarked.Store(true)
+		case name == fsyncMarkName:
+			op.fsyncMarked.Store(true)
 		case name == filterMarkName:
 			if err := op.filter.load(); err != nil {
 				return err

@@ -105,6 +105,7 @@ func (l *Log) switchDir(to Relocation) error {
 	}
 	l.dir.SetName(to.Dir)
 	l.durable.forget(l.journal()) // the copy has no mark
+	l.fsyncMarked.Store(false)
 	l.placement.Store(&to.LogDir)
 	active := segs[len(segs)-1]
 	f, err := active.Acquire()

@@ -43,20 +43,46 @@ func (m *Manager) storedWatermark(tp TopicPartition) Offset {
 
 // lossOf examines a log that was just opened. mu is held.
 func (m *Manager) lossOf(l *storage.Log) Loss {
-	loss := Loss{NoLoss, m.storedWatermark(l.Partition())}
-	lacksCommitted := l.EndOffset() < loss.HighWatermark
-	stoppedCleanly := m.previousEpoch >= 0
-	switch {
-	case l.LossMarked():
-		loss.Kind = LostFlushed
-	case stoppedCleanly && (lacksCommitted || l.LostFlushed()):
-		loss.Kind = LostFlushed
-	case lacksCommitted && l.LostFlushed(): // a crash during a truncation also leaves a log below its recovery point
-		loss.Kind = LostFlushed
-	case lacksCommitted:
-		loss.Kind = LostUnflushed
+	stored := m.storedWatermark(l.Partition())
+	signs := lossSigns{
+		marked:             l.LossMarked(),
+		stoppedCleanly:     m.previousEpoch >= 0,
+		belowHighWatermark: l.EndOffset() < stored,
+		belowRecoveryPoint: l.LostFlushed(),
 	}
-	return loss
+	return Loss{signs.kind(), stored}
+}
+
+// lossSigns are what a start finds of a log.
+type lossSigns struct {
+	marked             bool // it has the loss mark
+	stoppedCleanly     bool
+	belowHighWatermark bool // it ends before the one that was stored
+	belowRecoveryPoint bool // it ends before the one that was stored, or has no segment
+}
+
+// kind judges the signs. In the table a dot means either, and the first row that matches decides.
+//
+//	marked   stoppedCleanly   belowHighWatermark   belowRecoveryPoint   kind
+//	yes      .                .                    .                    LostFlushed
+//	no       .                yes                  yes                  LostFlushed
+//	no       yes              yes                  no                   LostFlushed
+//	no       yes              no                   yes                  LostFlushed
+//	no       no               yes                  no                   LostUnflushed
+//	no       no               no                   yes                  NoLoss
+//	no       .                no                   no                   NoLoss
+//
+// The last row but one is what a crash during a truncation leaves.
+func (s lossSigns) kind() LossKind {
+	switch {
+	case s.marked, s.belowHighWatermark && s.belowRecoveryPoint:
+		return LostFlushed
+	case s.stoppedCleanly && (s.belowHighWatermark || s.belowRecoveryPoint):
+		return LostFlushed
+	case s.belowHighWatermark:
+		return LostUnflushed
+	}
+	return NoLoss
 }
 
 // setLoss replaces the loss of an open log. The caller holds tp's stripe.

@@ -1,0 +1,63 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// A replica that is away misses a DeleteRecords. If it can still be elected, the controller remembers the log start offset for it.
+
+// rememberLogStart returns once each member of the last ISR has offset as its log start, or will learn it from the metadata.
+// The live ones must have it already. keeps I19
+func (p *Partition) rememberLogStart(ctx context.Context, offset Offset) error {
+	backoff := peer.Backoff{Max: time.Second}
+	for {
+		deletion, needed := p.missedDeletion(offset)
+		if err := p.CheckLeader(deletion.LeaderEpoch); err != nil || !needed {
+			return err
+		}
+		report := &bestlog.Report{Broker: p.nodeID, BrokerEpoch: p.m.o.BrokerEpoch(), Deletions: []bestlog.Deletion{deletion}}
+		err := p.m.o.ReportLogs(ctx, report)
+		if err == nil || errors.Is(err, bestlog.ErrNoComparison) {
+			return nil
+		}
+		if !backoff.Wait(ctx, nil) {
+			return errors.Join(ctx.Err(), err)
+		}
+	}
+}
+
+// missedDeletion reports whether a member of the last ISR may not know that the log starts at offset.
+func (p *Partition) missedDeletion(offset Offset) (_ bestlog.Deletion, missed bool) {
+	s := p.state.Load()
+	last := s.meta.LastISR()
+	missed = slices.ContainsFunc(p.Followers(), func(f Follower) bool {
+		return slices.Contains(last.Members, f.ID) && f.LogStart < offset
+	})
+	return bestlog.Deletion{TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch, Start: offset}, missed && offset > 0
+}
+
+// applyRememberedLogStart has a new leader delete the records that the partition deleted without it. mu is held. keeps I19
+func (p *Partition) applyRememberedLogStart(s *state) error {
+	deleted := s.meta.LastISR().Deleted
+	start := min(deleted.Start, s.log.EndOffset())
+	if start <= s.log.StartOffset() {
+		return nil
+	}
+	if err := s.log.CheckEpochs(); err != nil {
+		return err
+	}
+	epochs := s.log.Epochs()
+	if i := slices.IndexFunc(epochs, func(e storage.EpochEntry) bool { return e.Epoch > deleted.Epoch }); i >= 0 {
+		start = min(start, epochs[i].StartOffset) // an unclean election has given the other offsets to new records
+	}
+	p.raiseHighWatermark(start)
+	_, err := s.log.DeleteRecords(start)
+	return err
+}

@@ -1,0 +1,57 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// After a crash, a replica with the fsync mark still has every record that it acknowledged, so an election need not wait for the
+// other replicas. The topic's present settings cannot say that: fsync may have been turned on only after the crash. keeps I18
+
+// wantsFsyncMark reports whether the log lacks the mark, and should get it once it is fsynced up to s.unsyncedTo.
+func (p *Partition) wantsFsyncMark(s *state) bool {
+	if len(s.meta.Replicas) < 2 || !s.healthy() || s.gone || s.log.FsyncMarked() {
+		return false
+	}
+	inSync := s.meta.Leader >= 0 && slices.Contains(s.meta.ISR, p.nodeID)
+	return inSync && s.completeness == complete && s.log.Durable()
+}
+
+// addFsyncMark stores the mark if it is due. mu is held.
+func (p *Partition) addFsyncMark(s *state) {
+	if !p.wantsFsyncMark(s) || s.log.SafeEnd() < min(s.unsyncedTo, s.log.EndOffset()) {
+		return
+	}
+	if err := s.log.SetFsyncMark(true); err != nil { // checkPartitions tries again
+		p.m.o.Log.Debug("cannot mark a log as fsynced", "partition", p.tp.String(), "error", err)
+	}
+}
+
+// retryFsyncMark stores the mark if it has become due, and reports whether none is still wanted.
+func (p *Partition) retryFsyncMark() (done bool) {
+	if !p.wantsFsyncMark(p.state.Load()) {
+		return true
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	s := p.state.Load()
+	p.addFsyncMark(s)
+	return !p.wantsFsyncMark(s)
+}
+
+// setConfig changes a log's settings. The mark goes before the log can acknowledge a record without an fsync. mu is held.
+func (p *Partition) setConfig(s *state, log *storage.Log, c storage.Config) {
+	if !c.Durable() {
+		if err := log.SetFsyncMark(false); err != nil {
+			p.m.o.Log.Error("cannot turn fsync off for a partition", "partition", p.tp.String(), "error", err)
+			c.FlushMessages = 1
+		}
+	}
+	wasDurable := log.Durable()
+	log.SetConfig(c)
+	if !wasDurable {
+		s.unsyncedTo = log.EndOffset()
+	}
+	p.addFsyncMark(s)
+}
