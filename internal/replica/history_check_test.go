@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -21,7 +22,10 @@ type model struct {
 	checks    int
 	mayLose   bool // the faults have exceeded what min.insync.replicas covers
 	forced    bool // an operator has asked for an unclean election
+	// everCommittedTo is the highest offset that a high watermark has reached, in any history of the partition.
+	everCommittedTo storage.Offset
 	promise
+	startModel
 }
 
 type hostModel struct {
@@ -33,6 +37,7 @@ type hostModel struct {
 	unseen           bool // it changed in the step that the power cut ended, so its log is known only after the next start
 	movedOff         bool // the controller has taken its replica away, and it still has records from before
 	emptiesLeftOver  bool // a compacted replica was once added to it, so it may empty its log
+	rolledBack       bool // its disk was, and it has not been in sync since
 	cutAhead         bool // the power goes during one of its next disk operations
 
 	log           *storage.Log // batches is of this log, and these offsets
@@ -80,6 +85,11 @@ func summarize(b record.Batch) batch {
 	return batch{b.BaseOffset(), b.LastOffset(), b.LeaderEpoch(), record.Entry(b).CRC(), b.ProducerID(), b.LastSequence(), b.IsTransactional(), b.IsControl()}
 }
 
+// isModelled is false for a batch that the cleaner may remove or has emptied, and for one with a damaged header.
+func isModelled(b record.Batch) bool {
+	return b.Count() > 0 && !bytes.Contains(b, []byte(supersededKey)) && b.LeaderEpoch() < impossibleEpoch
+}
+
 func violated(format string, args ...any) { panic("SAFETY: " + fmt.Sprintf(format, args...)) }
 
 // risk reports whether a fault may hit h. Records are safe while none were lost anywhere, or while fewer replicas than
@@ -107,6 +117,7 @@ func (c *cluster) noteMetadata(before *metadata.Image) {
 	if was == nil {
 		return
 	}
+	defer c.noteMembers(was, now)
 	if own := c.checkBalancer(before); !own && len(now.Replicas) < len(was.Replicas) && len(now.ISR)+len(now.ELR) < c.minISR {
 		c.mayLose = true // as in Kafka, a reassignment may end with fewer complete replicas than min.insync.replicas
 	}
@@ -165,7 +176,6 @@ func (c *cluster) check() {
 		done, err := w.partition.Committed(w.batch.epoch, w.batch.last+1)
 		if done {
 			c.notePromise(w.batch, w.partition)
-			c.commit(w.process.id, w.batch)
 		}
 		return done || err != nil || w.process.ended
 	})
@@ -173,44 +183,47 @@ func (c *cluster) check() {
 	for _, h := range c.hosts {
 		part, inSync := h.process.partition(), slices.Contains(m.ISR, h.id)
 		leads := part != nil && part.CheckLeader(m.LeaderEpoch) == nil
+		c.checkFsyncMark(h)
+		if leads {
+			c.checkStart(h)
+		}
 		missing := c.firstMissing(h)
 		if missing >= 0 && !c.mayLose && (leads || !h.damaged && !h.unseen && (inSync || slices.Contains(m.ELR, h.id))) {
 			violated("controller I6: broker %d leads or may be elected, and lacks the committed offset %d", h.id, missing)
 		}
 		if inSync && part != nil && part.Metadata() == m && part.CheckReplica(-1) == nil && m.Leader > 0 && !h.failing && !h.cutAhead &&
 			c.Image().Broker(h.id).Active() && h.process.loops[reporting] == nil && !slices.ContainsFunc(c.delayed, isReport) {
-			h.suspect, h.damaged, h.erased = false, false, false
+			h.suspect, h.damaged, h.erased, h.rolledBack = false, false, false, false
 		}
 	}
+	c.endExemptions()
 }
 
 func isReport(m *call) bool { return m.to == nil && m.req.Key() == kmsg.AssignReplicasToDirs.Int16() }
 
 // firstMissing returns the first committed offset that h did not have when it last ran, or -1.
 func (c *cluster) firstMissing(h *host) storage.Offset {
-	next := c.deletedTo
-	for _, b := range h.batches {
-		if int(next) >= len(c.committed) || b.first > next || next > b.last {
-			continue
+	held := h.batches
+	for offset := c.deletedTo; int(offset) < len(c.committed); offset++ {
+		for len(held) > 0 && held[0].last < offset {
+			held = held[1:]
 		}
-		// The batch is still unknown if only a later write of an offline leader has been acknowledged.
-		if known := c.committed[next]; known == b || known == (batch{}) {
-			next = b.last + 1
+		// The batch is unknown if the model leaves it out, or if only a later write of an offline leader has been acknowledged.
+		known := c.committed[offset]
+		if (known == batch{} && offset >= h.end) || (known != batch{} && (len(held) == 0 || held[0] != known)) {
+			return offset
 		}
-	}
-	if int(next) < len(c.committed) {
-		return next
 	}
 	return -1
 }
 
-func (c *cluster) commit(broker int32, b batch) {
+func (c *cluster) commit(b batch) {
 	for offset := max(b.first, c.deletedTo); offset <= b.last && !c.mayLose; offset++ {
 		for len(c.committed) <= int(offset) {
 			c.committed = append(c.committed, batch{})
 		}
 		if was := c.committed[offset]; was != (batch{}) && was != b {
-			violated("broker %d counts %+v as committed, but offset %d was committed as %+v", broker, b, offset, was)
+			violated("a broker counts %+v as committed, but offset %d was committed as %+v", b, offset, was)
 		}
 		c.committed[offset] = b
 	}
@@ -228,8 +241,8 @@ func (c *cluster) observe(h *host) {
 	}
 	h.noteEmptied()
 	log, hw := part.Log(), part.HighWatermark()
-	h.unseen = false
-	if n := len(h.batches); log != h.log || log.StartOffset() != h.start || log.EndOffset() != h.end || n > 0 && h.batches[n-1].epoch != log.Epochs().At(h.end-1) {
+	h.unseen, c.everCommittedTo = false, max(c.everCommittedTo, hw)
+	if n := len(h.batches); log != h.log || log.StartOffset() != h.start || log.EndOffset() != h.end || n > 0 && h.batches[n-1].epoch != log.Epochs().At(h.batches[n-1].last) {
 		before, sameLog := h.batches, log == h.log
 		h.log, h.start, h.end, h.batches = log, log.StartOffset(), log.EndOffset(), readBatches(log)
 		if sameLog && !h.emptiesLeftOver {
@@ -248,7 +261,6 @@ func (c *cluster) observe(h *host) {
 		}
 		if b.last < hw {
 			c.notePromise(b, part)
-			c.commit(h.id, b)
 		}
 	}
 	c.acknowledge(h, h.batches, max(hw, log.SafeEnd()))
@@ -288,10 +300,13 @@ func tryReadBatches(log *storage.Log) (batches []batch, _ error) {
 		for len(rest) > 0 {
 			b, err := record.FirstBatch(rest)
 			must(err)
-			if b.BaseOffset() > next {
+			if cleaned := log.Config().MinCleanableDirtyRatio == 0; b.BaseOffset() > next && !cleaned {
 				violated("the log has a gap from offset %d to %d", next, b.BaseOffset())
 			}
-			batches, next, rest = append(batches, summarize(b)), b.LastOffset()+1, rest[len(b):]
+			if isModelled(b) {
+				batches = append(batches, summarize(b))
+			}
+			next, rest = b.LastOffset()+1, rest[len(b):]
 		}
 	}
 	return batches, nil

@@ -48,6 +48,10 @@ type cluster struct {
 	counter     int32   // makes ids and records unique
 	missingLogs int     // events that report a lost log
 	reassigning bool    // an operator's own reassignment is being decided
+
+	changingMinISR bool
+	detail         *strings.Builder // if not nil, it gets each new state within a step
+	lastDetail     string
 	model
 }
 
@@ -58,6 +62,9 @@ type host struct {
 	failing bool // the disk answers with I/O errors
 	process *process
 	hostModel
+
+	pingsLate   bool
+	earlierDisk *vfs.Mem // as it was after an earlier power cut, or nil
 
 	slowJournal atomic.Bool
 }
@@ -70,6 +77,7 @@ const (
 	reporting
 	describing
 	loopCount
+	deleting = loopCount // a DeleteRecords request, which no other step interrupts
 )
 
 type process struct {
@@ -80,7 +88,7 @@ type process struct {
 	replayer    *metadata.Replayer
 	image       *metadata.Image
 	applied     int // batches of records
-	loops       [loopCount]*actor
+	loops       [deleting + 1]*actor
 	fetchers    [fetchingToo + 1]*replica.Fetcher
 
 	reported, listening, ended bool
@@ -122,6 +130,7 @@ func (c *cluster) newID() kmeta.UUID {
 
 // failOver replaces the controller, which forgets the brokers' sessions.
 func (c *cluster) failOver() {
+	c.answers = map[int32]answer{}
 	c.controller = controller.Unreplicated(controller.Options{
 		ClusterID: clusterID, Logger: discard, Liveness: liveness.NewMonitor(liveness.MonitorOptions{Image: c.Image}),
 	}, c)
@@ -129,8 +138,13 @@ func (c *cluster) failOver() {
 
 func (c *cluster) create() {
 	c.replayer = metadata.NewReplayer(metadata.Empty())
-	c.committedIn, c.released, c.answers = map[batch]metadata.Epoch{}, map[batch]bool{}, map[int32]answer{}
-	first := slices.DeleteFunc(metadata.BootstrapRecords(), func(r kmeta.Record) bool {
+	c.committedIn, c.released, c.inherited = map[batch]metadata.Epoch{}, map[batch]bool{}, map[batch]bool{}
+	c.sent, c.tally = map[string]answer{}, map[string]bool{}
+	first := metadata.BootstrapRecords()
+	if c.oldMetadata {
+		first = metadata.BootstrapRecordsAt(metadata.DirectoriesLevel-1, nil)
+	}
+	first = slices.DeleteFunc(first, func(r kmeta.Record) bool {
 		f, ok := r.(*kmeta.FeatureLevelRecord)
 		return ok && f.Name == metadata.ELRVersion && !c.elr
 	})
@@ -145,7 +159,8 @@ func (c *cluster) create() {
 		c.unfence(h)
 		if i < c.replicas {
 			partition.Replicas, partition.ISR = append(partition.Replicas, h.id), append(partition.ISR, h.id)
-			partition.Directories = append(partition.Directories, c.Image().Broker(h.id).Directories[0])
+			partition.Directories = append(partition.Directories, c.Image().Broker(h.id).Directories...)
+			c.members = append(c.members, h.id)
 		}
 	}
 	must(c.Commit([]kmeta.Record{&kmeta.TopicRecord{Name: topic, TopicID: topicID}, partition}))
@@ -167,6 +182,9 @@ func (c *cluster) logConfig() storage.Config {
 	cfg := storage.DefaultConfig()
 	cfg.IndexInterval, cfg.FileDeleteDelayMs, cfg.RetentionMs = 100, 0, -1
 	cfg.Compact = c.compacted
+	if c.cleans {
+		cfg.MinCleanableDirtyRatio = 0
+	}
 	if c.smallSegments {
 		cfg.SegmentBytes = 300
 	}
@@ -208,7 +226,7 @@ func (c *cluster) start(h *host) {
 		ReportLogs:  c.sendLogReport,
 		BrokerEpoch: func() int64 { return p.brokerEpoch },
 		ConfigFor:   func(*metadata.Image, string) storage.Config { return cfg },
-		MinISR:      func(*metadata.Image, string) int { return c.minISR },
+		MinISR:      minISROf,
 		Fetch: replica.FetchOptions{
 			Fetchers: func(*metadata.Image) int { return 1 }, MaxWait: 10 * time.Millisecond, Backoff: 10 * time.Millisecond,
 			PartitionMaxBytes: c.fetchBytes, ResponseMaxBytes: 1 << 20,
@@ -221,7 +239,7 @@ func (c *cluster) start(h *host) {
 	}
 	features := metadata.SupportedFeatures()
 	if c.processCompares() {
-		features = append(features, metadata.RangeOf(private.ElectionFeature))
+		features = append(features, metadata.RangeOf(private.ElectionFeature), metadata.RangeOf(private.LastISRFeature))
 	}
 	for _, f := range features {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
@@ -363,7 +381,7 @@ func (c *cluster) deliver(m *call) {
 		return
 	}
 	if report, ok := m.req.(*private.Message); ok {
-		c.deliverLogReport(report.Body)
+		m.err = c.deliverLogReport(report.Body)
 		return
 	}
 	m.req.SetVersion(m.req.MaxVersion())
@@ -419,6 +437,10 @@ func (c *cluster) afterStep() {
 			h.unseen = true
 		}
 	}
+	if c.detail != nil && c.String() != c.lastDetail {
+		c.lastDetail = c.String()
+		fmt.Fprintf(c.detail, "\n%30s  %s", "", c.lastDetail)
+	}
 	c.check()
 }
 
@@ -437,6 +459,9 @@ func (h *host) powerIsGone() bool {
 
 func (c *cluster) cutPower(h *host, seed uint32) {
 	after := h.disk.AfterCrash(uint64(seed))
+	if c.rollsBack && !h.damaged && (h.earlierDisk == nil || seed%2 == 0) {
+		h.earlierDisk = h.disk.AfterCrash(uint64(seed))
+	}
 	c.end(h, false)
 	c.mount(h, after)
 	h.cutAhead = false
@@ -445,7 +470,8 @@ func (c *cluster) cutPower(h *host, seed uint32) {
 func (c *cluster) String() string {
 	m := c.meta()
 	var b strings.Builder
-	fmt.Fprintf(&b, "leader %d/e%d replicas %v isr %v elr %v committed %d", m.Leader, m.LeaderEpoch, m.Replicas, m.ISR, m.ELR, len(c.committed))
+	fmt.Fprintf(&b, "leader %d/e%d replicas %v isr %v elr %v last %v committed %d",
+		m.Leader, m.LeaderEpoch, m.Replicas, m.ISR, m.ELR, m.LastISR().Members, len(c.committed))
 	for _, h := range c.hosts {
 		fmt.Fprintf(&b, " | %d:", h.id)
 		if !c.Image().Broker(h.id).Active() {

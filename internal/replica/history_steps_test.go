@@ -84,7 +84,7 @@ var stepKinds = []*stepKind{
 		case arg%4 == 0:
 			c.electUnclean()
 		default:
-			c.electBestLive()
+			c.electBestLive(arg >> 2)
 		}
 	}},
 	{"describe logs", 3, func(c *cluster, _ *host, _ uint32) { c.describeLogs() }},
@@ -110,6 +110,16 @@ var stepKinds = []*stepKind{
 	{"replace disk", 1, (*cluster).replaceDisk},
 	{"remove log", 1, (*cluster).removeLog},
 	{"cut log", 1, (*cluster).cutLog},
+	{"await election", 2, (*cluster).awaitElection},
+	{"return without", 1, (*cluster).returnWithout},
+	{"give up and crash", 1, (*cluster).giveUpAndCrash},
+	{"toggle late pings", 1, func(_ *cluster, h *host, _ uint32) { h.pingsLate = !h.pingsLate }},
+	{"miss deletion", 1, (*cluster).missDeletion},
+	{"clean", 3, (*cluster).cleanLog},
+	{"change min isr", 1, (*cluster).changeMinISR},
+	{"roll back", 1, (*cluster).rollBack},
+	{"roll back in outage", 1, (*cluster).rollBackInOutage},
+	{"flip epoch", 1, (*cluster).flipEpoch},
 }
 
 func (c *cluster) kill(h *host, _ uint32) {
@@ -136,7 +146,7 @@ func (c *cluster) replaceDisk(h *host, _ uint32) {
 	if c.risk(h, true) {
 		c.end(h, false)
 		c.format(h)
-		h.cutAhead = false
+		h.cutAhead, h.earlierDisk, h.rolledBack = false, nil, false
 		h.erase(nil, 0)
 	}
 }
@@ -158,7 +168,7 @@ func (c *cluster) cutLog(h *host, arg uint32) {
 	}
 	segments, last := part.Log().Segments(), h.batches[len(h.batches)-1]
 	active := segments[len(segments)-1]
-	if active.Bytes == 0 || last.first < h.start || !c.risk(h, true) {
+	if active.Bytes == 0 || last.first < h.start || last.last+1 != h.end || !c.risk(h, true) {
 		return
 	}
 	c.end(h, true)
@@ -195,6 +205,9 @@ func (c *cluster) produce(h *host, arg uint32) {
 	c.counter++
 	b, o, now := record.NewBuilder(), storage.AppendOptions{}, time.Now().UnixMilli()
 	kind, producerID, acks := arg%8, int64(arg>>3%2), []int16{-1, 1}[arg>>4%2]
+	if c.cleans {
+		kind = min(kind, 5) // the cleaner would also remove aborted records and markers
+	}
 	if kind >= 5 {
 		if kind >= 6 {
 			b.Attributes, producerID = record.AttrTransactional, producerID+2
@@ -208,7 +221,12 @@ func (c *cluster) produce(h *host, arg uint32) {
 	if c.compacted {
 		key = []byte("k")
 	}
-	for range 1 + arg>>5%3 {
+	for i := range 1 + arg>>5%3 {
+		if c.cleans && kind < 2 {
+			key = []byte(supersededKey)
+		} else if c.cleans {
+			key = fmt.Appendf(nil, "%d.%d", c.counter, i)
+		}
 		b.Add(record.Record{Timestamp: now, Key: key, Value: fmt.Appendf(nil, "%04d", c.counter)})
 	}
 	batch, err := b.Batch(nil)
@@ -218,7 +236,7 @@ func (c *cluster) produce(h *host, arg uint32) {
 	}
 	_, err = part.Append(batch, acks, o)
 	synctest.Wait() // for the journal, unless it is slow
-	if err == nil {
+	if err == nil && isModelled(batch) {
 		c.waiting = append(c.waiting, write{p, part, summarize(batch), c.checks + int(arg>>12%2*(arg>>13%40))})
 	}
 }
@@ -416,11 +434,6 @@ func (c *cluster) elect(kind int8) {
 	c.controller.ElectLeaders(ctx, &kmsg.ElectLeadersRequest{Version: 2, ElectionType: kind})
 }
 
-func (c *cluster) electUnclean() {
-	c.mayLose, c.forced, c.waived = true, true, true
-	c.elect(1)
-}
-
 // reassign moves the partition to random brokers, or cancels that.
 func (c *cluster) reassign(_ *host, arg uint32) {
 	var target []int32
@@ -446,14 +459,6 @@ func (c *cluster) reassignTo(target []int32) {
 	c.controller.AlterPartitionReassignments(ctx, &kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
 		{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: target}}},
 	}})
-}
-
-func (c *cluster) deleteRecords(h *host, arg uint32) {
-	if p := c.leaderNear(h); p != nil {
-		offset := storage.Offset(arg) % (p.partition().HighWatermark() + 1)
-		c.deletedTo = max(c.deletedTo, offset)
-		_, _ = p.partition().DeleteRecords(offset) // if it fails, the records may be deleted or not
-	}
 }
 
 // settle gives every loop of every running broker a round.
@@ -487,7 +492,7 @@ func (c *cluster) heldBack(id int32) bool {
 	otherHasMore := slices.ContainsFunc(c.meta().Replicas, func(other int32) bool { return c.hosts[other-1].end > h.end })
 	lost := c.firstMissing(h) >= 0 || (h.damaged && otherHasMore)
 	knowsLoss := part != nil && part.Log() != nil && part.Log().LossMarked() && lost
-	return (h.suspect || c.forced) && (h.erased || h.end == h.start || knowsLoss) && c.meta().Directory(id) != c.Image().Broker(id).Directories[0]
+	return (h.suspect || c.forced) && (h.erased || h.end == h.start || knowsLoss) && !slices.Contains(c.Image().Broker(id).Directories, c.meta().Directory(id))
 }
 
 // healRounds bounds how often each loop may run until the partition is fully replicated. A small fetch takes one batch.
@@ -522,12 +527,13 @@ func (c *cluster) heal(trace *strings.Builder) {
 			if !written {
 				c.publish()
 				before := len(c.waiting)
-				c.produce(c.hosts[m.Leader-1], 0)
+				c.produce(c.hosts[m.Leader-1], 2)
 				written = len(c.waiting) > before
 			}
 		}
 		needsOperator := m.Leader < 0 && round > 8 && !c.Image().ComparesLogs(m.Replicas)
-		if needsOperator && slices.ContainsFunc(slices.Concat(m.ISR, m.ELR, m.LastKnownELR), c.heldBack) {
+		known := slices.Concat(m.ISR, m.ELR, m.LastKnownELR) // none after a change of min.insync.replicas, as in Kafka
+		if needsOperator && (len(known) == 0 || slices.ContainsFunc(known, c.heldBack)) {
 			c.electUnclean() // the operator has to decide (I9)
 		}
 		if round > 2 {

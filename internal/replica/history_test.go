@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
@@ -23,6 +24,7 @@ var (
 	seedCount = flag.Uint64("seeds", 0, "how many histories to run")
 	keepGoing = flag.Bool("keepgoing", false, "go on after a failing history")
 	noShrink  = flag.Bool("noshrink", false, "print a failing history whole")
+	inDetail  = flag.Bool("detail", false, "print the states within the steps of a failing history too")
 )
 
 // A history is a cluster's settings and what happens to it. A step that is not possible at its turn does nothing,
@@ -36,7 +38,11 @@ type settings struct {
 	brokers, replicas, minISR int
 	elr, flushes              bool
 	smallSegments             bool
-	compacted                 bool // the cleaner does not run
+	compacted                 bool
+	cleans                    bool // the cleaner runs, and nobody writes transactions
+	oldMetadata               bool // metadata.version is below metadata.DirectoriesLevel
+	noticesCrashes            bool // the controller misses the pings of a broker as soon as it ends
+	rollsBack                 bool // a disk can return to an earlier state
 	fetchBytes                int32
 	journalFileBytes          int64 // 0 is the default
 	comparison                comparisonMode
@@ -75,6 +81,13 @@ func generate(seed uint64) history {
 	if seed%7 == 0 { // so that replicas can move
 		h.brokers = 4
 	}
+	h.noticesCrashes = r.IntN(3) > 0
+	if h.cleans = h.compacted && r.IntN(2) == 0; h.cleans {
+		h.smallSegments = true
+	}
+	if !h.compacted && h.comparison == allCompare {
+		h.oldMetadata, h.rollsBack = !h.elr && r.IntN(2) == 0, r.IntN(2) == 0
+	}
 	// Each history leaves out some kinds of steps and favours others, which reaches states that an even mix rarely does.
 	var kinds []*stepKind
 	for _, kind := range stepKinds {
@@ -103,6 +116,9 @@ func (h history) runOn(c *cluster, trace *strings.Builder) (violation string) {
 			violation = describePanic(p)
 		}
 	}()
+	if *inDetail {
+		c.detail = trace
+	}
 	c.create()
 	for _, s := range h.steps {
 		if trace != nil {
@@ -154,12 +170,21 @@ func eachSeed(t *testing.T, first, count uint64, f func(t *testing.T, seed uint6
 }
 
 func TestHistories(t *testing.T) {
+	met := map[string]int{}
+	defer func() {
+		for _, what := range slices.Sorted(maps.Keys(met)) {
+			t.Logf("%7d histories: %s", met[what], what)
+		}
+	}()
 	eachSeed(t, *firstSeed, cmp.Or(*seedCount, golden.Scale[uint64](300, 10_000)), func(t *testing.T, seed uint64, pool *actorPool) bool {
 		h := generate(seed)
 		c := &cluster{settings: h.settings, pool: pool}
 		if h.runOn(c, nil) == "" {
-			if c.outvoted {
-				t.Logf("seed %d loses a committed record to a deposed leader's tail", seed)
+			met["clean"]++
+			for what, happened := range c.tally {
+				if happened {
+					met[what]++
+				}
 			}
 			return true
 		}

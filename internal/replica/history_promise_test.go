@@ -1,0 +1,413 @@
+package replica_test
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/storage"
+)
+
+// The promise of the election: if a replica still has an acknowledged record, the partition keeps it, or the election records which
+// offsets it may have lost. That holds through any number of faults, also in a reckless history. An election with such a loss begins
+// a new history of the partition, and the promise holds for the records of that one.
+
+// A promise is the model's part for elections.
+type promise struct {
+	// committedIn has each batch that was committed, with the earliest leader epoch in which a broker counted it so.
+	committedIn map[batch]metadata.Epoch
+	// released are those of them for which the promise has ended.
+	released map[batch]bool
+	// The present history has the batches of the leader epochs from historyFrom on, and those that elected logs had.
+	historyFrom metadata.Epoch
+	inherited   map[batch]bool
+	// members is the last ISR, as the model sees it.
+	members []int32
+
+	forcing         bool // an operator's election is being decided
+	leaderlessSince time.Time
+	sent            map[string]answer // by the request's body
+	answers         map[int32]answer  // as they arrived at the present controller
+
+	// excused means that an exception has dropped a record unnoticed. Replicas that still have it then vouch for two histories.
+	// It lasts until the partition is healthy again.
+	excused bool
+	tally   map[string]bool
+}
+
+// What a history has met. The exceptions are those of docs/decisions/0054.
+const (
+	metComparison      = "an election by logs"
+	metUnclean         = "an election with a recorded loss"
+	metComparisonAfter = "an election by logs after one with a recorded loss"
+	metMajority        = "an election by logs without a member of the last ISR"
+	metCleaning        = "a cleaning that removed records"
+	metRollback        = "an election by logs with a rolled-back disk"
+
+	exceptDeposedLeader = "exception: no member has the record, and a deposed leader's log conflicts with it"
+	exceptRolledBack    = "exception: the only intact member was rolled back"
+	exceptMovedAway     = "exception: a reassignment dropped a replica after the faults exceeded min.insync.replicas"
+)
+
+func (c *cluster) inHistory(b batch) bool { return b.epoch >= c.historyFrom || c.inherited[b] }
+
+// notePromise is called whenever a broker counts a batch as committed.
+func (c *cluster) notePromise(b batch, part *replica.Partition) {
+	_, epoch := part.Leader()
+	if !c.inHistory(b) || epoch < c.historyFrom {
+		return
+	}
+	if earlier, known := c.committedIn[b]; !known || epoch < earlier {
+		c.committedIn[b] = epoch
+	}
+	c.commit(b)
+}
+
+func (c *cluster) isPromised(b batch) bool {
+	_, committed := c.committedIn[b]
+	return committed && b.last >= c.deletedTo && !c.released[b] && !c.excused
+}
+
+// checkTruncation compares the batches of a log with those that it had at the last check. A replica that still follows an earlier
+// leader than the one that committed a batch has not acknowledged that batch, and may drop it.
+func (c *cluster) checkTruncation(h *host, before []batch) {
+	if c.comparison != allCompare {
+		return
+	}
+	_, epoch := h.process.partition().Leader()
+	for _, b := range before {
+		if c.isPromised(b) && epoch >= c.committedIn[b] && !slices.Contains(h.batches, b) {
+			violated("controller I9: broker %d has truncated the acknowledged offset %d", h.id, b.first)
+		}
+	}
+}
+
+// checkFsyncMark checks what an election relies on: a member with the mark has all committed records.
+func (c *cluster) checkFsyncMark(h *host) {
+	if !h.serves() || !h.process.partition().Log().FsyncMarked() {
+		return
+	}
+	if !c.flushes {
+		violated("replica I18: broker %d has the fsync mark on a topic without fsync", h.id)
+	}
+	if h.rolledBack || c.comparison != allCompare || !slices.Contains(c.meta().LastISR().Members, h.id) {
+		return
+	}
+	for b := range c.committedIn {
+		if c.isPromised(b) && !slices.Contains(h.batches, b) {
+			violated("replica I18: broker %d is in the last ISR, has the fsync mark, and lacks a committed record", h.id)
+		}
+	}
+}
+
+// noteMembers follows a decision of the controller. The controller must remember exactly these members.
+func (c *cluster) noteMembers(was, now *metadata.Partition) {
+	began := now.LastISR().Unclean != was.LastISR().Unclean
+	commits := !c.elr || len(now.ISR) >= min(c.minISR, len(now.Replicas))
+	switch {
+	case now.Leader < 0:
+	case commits || began || c.changingMinISR:
+		c.members = now.ISR
+	default:
+		c.members = slices.Concat(c.members, now.ISR)
+	}
+	c.members = slices.DeleteFunc(slices.Clone(now.Replicas), func(id int32) bool { return !slices.Contains(c.members, id) })
+	slices.Sort(c.members)
+	if got := slices.Sorted(slices.Values(now.LastISR().Members)); !slices.Equal(got, c.members) {
+		violated("controller I11: the last ISR is %v, and should be %v", got, c.members)
+	}
+}
+
+// noteElection looks at a decision of the controller that changed the leader epoch.
+func (c *cluster) noteElection(was, now *metadata.Partition) {
+	if now.Leader < 0 {
+		if was.Leader >= 0 {
+			c.leaderlessSince = time.Now()
+		}
+		return
+	}
+	unclean := now.LastISR().Unclean
+	recordsLoss := unclean.Epoch == now.LeaderEpoch
+	clean := !recordsLoss && (slices.Contains(was.ELR, now.Leader) || (slices.Contains(was.ISR, now.Leader) && now.LeaderRecoveryState == 0))
+	if clean || now.Leader == was.Leader || (was.Leader >= 0 && !recordsLoss) {
+		return
+	}
+	elected := c.hosts[now.Leader-1].presentBatches()
+	if a, answered := c.answerOf(now.Leader, was); answered && c.comparison == allCompare && unclean.End != metadata.UnknownOffset {
+		elected = a.batches
+	}
+	for _, b := range elected {
+		c.inherited[b] = true
+	}
+	if c.comparison == allCompare && len(now.Replicas) > 1 {
+		c.checkWait(was, now)
+		c.checkKept(was, now, elected)
+		c.noteElectedStart(was, now)
+	}
+	if recordsLoss || len(now.Replicas) == 1 {
+		c.beginHistory(now, elected)
+	}
+}
+
+// answerOf returns how a broker has described its log in the election that was open under meta.
+func (c *cluster) answerOf(id int32, meta *metadata.Partition) (answer, bool) {
+	a := c.answers[id]
+	return a, a.log != nil && c.isCurrent(id, a, meta)
+}
+
+// checkWait checks an election that goes without a replica.
+func (c *cluster) checkWait(was, now *metadata.Partition) {
+	c.tally[metComparison] = true
+	c.tally[metComparisonAfter] = c.tally[metComparisonAfter] || c.tally[metUnclean]
+	var intact int
+	var missing, memberMissing, starting bool
+	for _, id := range now.Replicas {
+		a, described := c.answerOf(id, was)
+		member, b := slices.Contains(c.members, id), c.Image().Broker(id)
+		answered := c.isCurrent(id, a, was)
+		if described && member && a.log.Fsynced && !a.log.Lost && b.Active() {
+			intact++
+		}
+		missing = missing || !described
+		memberMissing = memberMissing || (member && !answered)
+		starting = starting || (!answered && c.hosts[id-1].process != nil && c.hosts[id-1].process.brokerEpoch == b.Epoch && !b.InControlledShutdown)
+		c.tally[metRollback] = c.tally[metRollback] || (described && a.rolledBack)
+	}
+	c.tally[metMajority] = c.tally[metMajority] || (memberMissing && intact >= 2)
+	switch {
+	case c.forcing, !missing, intact >= 2, intact == 1 && !memberMissing:
+	case time.Since(c.leaderlessSince) < electionWait:
+		violated("bestlog I2: broker %d is elected before enough replicas have answered", now.Leader)
+	case starting:
+		violated("bestlog I4: the time limit ends while a replica is starting")
+	case intact == 0:
+		c.checkKafkaWouldElect(was)
+	}
+}
+
+// checkKafkaWouldElect checks the end of the time limit without an intact member. The last leader must have answered without a loss.
+func (c *cluster) checkKafkaWouldElect(was *metadata.Partition) {
+	last := slices.Concat(was.ISR, was.LastKnownELR, was.LastISR().Members)
+	if len(was.ELR) > 0 || len(was.ISR) > 1 || len(last) == 0 {
+		violated("bestlog I4: a leader is elected without a replica that is known to be complete")
+	}
+	if a, answered := c.answerOf(last[0], was); !answered || a.log.Lost {
+		violated("bestlog I4: a leader is elected without the replica that Kafka would wait for")
+	}
+}
+
+// checkKept checks each promised batch that the elected log lacks and another replica has.
+func (c *cluster) checkKept(was, now *metadata.Partition, elected []batch) {
+	unclean := now.LastISR().Unclean
+	recordsLoss := unclean.Epoch == now.LeaderEpoch
+	if recordsLoss {
+		c.checkRecordedLoss(unclean)
+	}
+	for _, id := range now.Replicas {
+		h := c.hosts[id-1]
+		a, compared := c.answerOf(id, was)
+		held := a.batches
+		if !compared && (h.damaged || h.unseen) {
+			continue // what it has is not known
+		} else if !compared {
+			held = h.batches
+		}
+		// Kafka's unclean election does not compare, and no election takes the log of a broker that is not live.
+		compared = compared && (!recordsLoss || (unclean.End != metadata.UnknownOffset && c.Image().Broker(id).Active()))
+		for _, b := range held {
+			switch {
+			case !c.isPromised(b) || slices.Contains(elected, b):
+			case !compared && recordsLoss && b.last >= unclean.LostFrom:
+			case c.reliesOnRollback(was, b):
+				c.excuse(exceptRolledBack)
+			case compared && c.lostToDeposedLeader(was, b, elected):
+				c.excuse(exceptDeposedLeader)
+			case compared:
+				violated("bestlog I1: broker %d is elected without the committed offset %d of broker %d", now.Leader, b.first, id)
+			default:
+				violated("bestlog I5: the election of broker %d drops offset %d of broker %d, and records %+v", now.Leader, b.first, id, unclean)
+			}
+		}
+	}
+	// A member vouches for the log that wins, so no other replica need have a record that is lost.
+	for b := range c.committedIn {
+		if c.isPromised(b) && !slices.Contains(elected, b) && !recordsLoss && c.reliesOnRollback(was, b) {
+			c.excuse(exceptRolledBack)
+		}
+	}
+}
+
+// checkRecordedLoss checks that the metadata has the loss of an election, and that a certain one is real.
+func (c *cluster) checkRecordedLoss(u metadata.UncleanElection) {
+	c.tally[metUnclean] = true
+	stored := func(l metadata.StoredLoss) bool {
+		return l.Epoch == u.Epoch && l.From == u.LostFrom && l.To == u.LostTo
+	}
+	if !slices.ContainsFunc(c.Image().Losses(), stored) {
+		violated("controller I13: the loss of the election %+v is not stored", u)
+	}
+	if u.LostTo > c.everCommittedTo {
+		violated("bestlog I5: the offsets up to %d are said to be lost, and only %d were ever committed", u.LostTo, c.everCommittedTo)
+	}
+}
+
+// reliesOnRollback reports whether a member has answered from a rolled-back disk, and no two other members have b.
+func (c *cluster) reliesOnRollback(was *metadata.Partition, b batch) bool {
+	rolledBack, holders := false, 0
+	for _, id := range c.members {
+		if a, answered := c.answerOf(id, was); answered && a.rolledBack {
+			rolledBack = true
+		} else if answered && slices.Contains(a.batches, b) {
+			holders++
+		}
+	}
+	return rolledBack && holders == 0
+}
+
+// lostToDeposedLeader reports whether no member has b, and the elected log ends with a batch of a leader that was deposed before b was
+// committed. The same answers can come from a history in which that leader's batch was the committed one.
+func (c *cluster) lostToDeposedLeader(was *metadata.Partition, b batch, elected []batch) bool {
+	for _, id := range c.members {
+		if a, answered := c.answerOf(id, was); answered && slices.Contains(a.batches, b) {
+			return false
+		}
+	}
+	if len(elected) == 0 {
+		return false
+	}
+	rival := elected[len(elected)-1].epoch
+	return b.epoch < rival && rival < c.committedIn[b]
+}
+
+func (c *cluster) excuse(exception string) {
+	c.tally[exception], c.excused, c.mayLose = true, true, true
+}
+
+// beginHistory ends the promise for the batches that an elected log lacks. Unless an operator has asked for that, or the faults have
+// exceeded min.insync.replicas, the check of the committed offsets goes on, and fails if there are any.
+func (c *cluster) beginHistory(now *metadata.Partition, elected []batch) {
+	c.historyFrom, c.inherited = now.LeaderEpoch, map[batch]bool{}
+	for _, b := range elected {
+		c.inherited[b] = true
+	}
+	for b := range c.committedIn {
+		if !c.inherited[b] {
+			delete(c.committedIn, b)
+		}
+	}
+	c.confirmedStart = 0 // the members that knew it may be away
+	if !c.forcing {
+		return
+	}
+	leader := c.hosts[now.Leader-1]
+	c.mayLose = c.mayLose || !leader.serves() || leader.powerIsGone()
+	if first := slices.IndexFunc(c.committed, func(b batch) bool { return b != (batch{}) && b.last >= c.deletedTo && !c.inherited[b] }); first >= 0 {
+		c.committed = c.committed[:first]
+	}
+	c.committed = c.committed[:min(len(c.committed), int(leader.end))]
+	c.suspectOutsideISR(now)
+}
+
+// suspectOutsideISR is called when the controller has ceased to count any replica outside the ISR as complete.
+func (c *cluster) suspectOutsideISR(m *metadata.Partition) {
+	for _, h := range c.hosts {
+		h.suspect = h.suspect || (slices.Contains(m.Replicas, h.id) && !slices.Contains(m.ISR, h.id))
+	}
+}
+
+// forgetMovedAway ends the promise for the batches of a replica that a reassignment drops, where a fault may have left no other copy.
+func (c *cluster) forgetMovedAway(h *host) {
+	if !c.mayLose {
+		return
+	}
+	for _, b := range h.batches {
+		elsewhere := func(id int32) bool {
+			other := c.hosts[id-1]
+			return slices.Contains(c.meta().ISR, id) && !other.damaged && !other.unseen && slices.Contains(other.batches, b)
+		}
+		if c.isPromised(b) && !slices.ContainsFunc(c.meta().Replicas, elsewhere) {
+			c.released[b], c.tally[exceptMovedAway] = true, true
+		}
+	}
+}
+
+// isHealthy reports whether every replica is in sync, has the leader's log and the newest metadata, and has no fault.
+func (c *cluster) isHealthy() bool {
+	m := c.meta()
+	if m.Leader < 0 || len(m.ISR) < len(m.Replicas) {
+		return false
+	}
+	faulty := func(id int32) bool {
+		h := c.hosts[id-1]
+		return h.suspect || h.failing || h.cutAhead || !h.serves() || h.process.applied < len(c.records)
+	}
+	if slices.ContainsFunc(m.Replicas, faulty) {
+		return false
+	}
+	leader := c.hosts[m.Leader-1].process.partition().Log()
+	return !slices.ContainsFunc(m.Replicas, func(id int32) bool {
+		part, end := c.hosts[id-1].process.partition(), leader.EndOffset()
+		sameEnd := part.Log().EndOffset() == end && part.Log().Epochs().At(end-1) == leader.Epochs().At(end-1)
+		return !sameEnd || part.HighWatermark() != end
+	})
+}
+
+// endExemptions checks all promises again once the faults that exceeded them are over.
+func (c *cluster) endExemptions() {
+	if !c.mayLose || !c.isHealthy() {
+		return
+	}
+	m := c.meta()
+	leader := c.hosts[m.Leader-1]
+	c.mayLose, c.excused, c.committed = false, false, nil
+	c.deletedTo = 0
+	for _, id := range m.Replicas {
+		c.deletedTo = max(c.deletedTo, c.hosts[id-1].start)
+	}
+	c.deletedTo = max(c.deletedTo, min(m.LastISR().Deleted.Start, leader.end))
+	c.historyFrom, c.inherited = m.LeaderEpoch, map[batch]bool{}
+	for _, b := range leader.batches {
+		c.inherited[b] = true
+	}
+	for b := range c.committedIn {
+		if !c.inherited[b] {
+			delete(c.committedIn, b)
+		}
+	}
+	c.confirmedStart = min(c.confirmedStart, leader.start)
+}
+
+// A startModel is what was promised of the log start offset.
+type startModel struct {
+	// confirmedStart is the highest offset of a DeleteRecords that was acknowledged.
+	confirmedStart storage.Offset
+	// electedStart is the highest start that a member has described in the election of the leader epoch electedIn.
+	electedStart storage.Offset
+	electedIn    metadata.Epoch
+}
+
+func (c *cluster) noteElectedStart(was, now *metadata.Partition) {
+	c.electedStart, c.electedIn = 0, now.LeaderEpoch
+	if now.LastISR().Unclean.Epoch == now.LeaderEpoch && now.LastISR().Unclean.End == metadata.UnknownOffset {
+		return // Kafka's unclean election
+	}
+	for _, id := range c.members {
+		if a, answered := c.answerOf(id, was); answered && !a.log.Lost && !a.log.Damaged {
+			c.electedStart = max(c.electedStart, a.log.Start)
+		}
+	}
+}
+
+// checkStart checks the log start offset of the present leader. Without fsync, a crash can undo DeleteRecords, as in Kafka.
+func (c *cluster) checkStart(leader *host) {
+	if c.comparison != allCompare {
+		return
+	}
+	if c.meta().LeaderEpoch == c.electedIn && leader.start < min(c.electedStart, leader.end) && !leader.damaged && c.historyFrom != c.electedIn {
+		violated("bestlog I6: the log of leader %d starts at %d, and that of a member started at %d", leader.id, leader.start, c.electedStart)
+	}
+	if c.flushes && !c.mayLose && leader.start < c.confirmedStart {
+		violated("replica I19: the log of leader %d starts at %d, after the records below %d were deleted", leader.id, leader.start, c.confirmedStart)
+	}
+}
