@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,8 +25,9 @@ const electAbout = `Example:
 Usage: quire cluster elect (TOPIC | TOPIC-PARTITION)... [--dry-run] [--yes]
        quire cluster elect --all [--dry-run] [--yes]
 
-Ends the wait of partitions that have no leader, and elects the live replica with the best log. It first shows each replica's
-log and what the election drops. Acknowledged records that only a replica which is away has are lost for good.
+Ends the wait of partitions that have no leader, and elects the live replica with the best log. It first shows each replica's log,
+and says whether the election means no loss, a possible loss or a certain loss of acknowledged records. A loss cannot be undone.
+If a name is both a topic and a partition, write orders:1 for partition 1 of orders, or --topic orders-1 for the topic.
 With ACLs, the plan needs Describe on the cluster and on the named topics, and the election needs Alter on the cluster.
 Exit code: 0 the partitions have leaders, or --dry-run found that they can get them; 1 they do not; 2 usage error.
 `
@@ -36,11 +36,12 @@ Exit code: 0 the partitions have leaders, or --dry-run found that they can get t
 func Elect(env command.Env, args []string) int {
 	c := newClusterCommand(env, "quire cluster elect", electAbout)
 	all := c.Flags.Bool("all", false, "elect in all partitions that have no leader")
+	topics := c.Flags.StringArray("topic", nil, "elect in this `TOPIC`, even if a partition has the same name; can be repeated")
 	names, ok, code := c.Parse(args)
 	if !ok {
 		return code
 	}
-	if *all == (len(names) > 0) {
+	if *all == (len(names)+len(*topics) > 0) {
 		return c.UsageError("expected topics or partitions, or else --all")
 	}
 	return c.run(func(context.Context) error {
@@ -48,15 +49,23 @@ func Elect(env command.Env, args []string) int {
 		if err != nil {
 			return err
 		}
-		if err := c.checkExist(names); err != nil {
+		if *all {
+			return c.elect(s, nil)
+		}
+		resp, err := client.Call[*kmsg.MetadataResponse](c.admin, "listTopics", kmsg.NewPtrMetadataRequest())
+		if err != nil {
 			return err
 		}
-		return c.elect(s, names)
+		chosen, err := choosePartitions(resp.Topics, names, *topics)
+		if err != nil {
+			return err
+		}
+		return c.elect(s, chosen)
 	})
 }
 
-func (c *clusterCommand) elect(s *session, names []string) error {
-	plan, err := s.planElections(names)
+func (c *clusterCommand) elect(s *session, chosen partitionSet) error {
+	plan, err := s.planElections(chosen)
 	if err != nil {
 		return err
 	}
@@ -73,10 +82,10 @@ func (c *clusterCommand) elect(s *session, names []string) error {
 		c.say("Dry run: nothing was changed.")
 		return plan.left
 	}
-	if err := command.Confirm(c.Env, "Elect now, and drop those records for good?", *c.yes); err != nil {
+	if err := command.Confirm(c.Env, plan.question(), *c.yes); err != nil {
 		return err
 	}
-	now, err := s.planElections(names)
+	now, err := s.planElections(chosen)
 	if err != nil {
 		return err
 	}
@@ -86,7 +95,10 @@ func (c *clusterCommand) elect(s *session, names []string) error {
 	if err := c.force(plan.possible); err != nil {
 		return errors.Join(client.Needs(err, "Alter on the cluster"), plan.left)
 	}
-	c.say("A group that had read dropped records would skip new ones. Before producers resume, check it with quire group describe.")
+	if plan.mayLose() {
+		c.say("A group that had read dropped records would skip new ones. Before producers resume, check it with quire group describe.")
+		c.say("quire cluster losses lists what may be lost, until you acknowledge it.")
+	}
 	return plan.left
 }
 
@@ -100,13 +112,28 @@ type electionPlan struct {
 // outcomes returns what the operator has agreed to.
 func (p electionPlan) outcomes() (all []any) {
 	for _, e := range p.possible {
-		all = append(all, e.Name(), e.Best, e.Drops)
+		all = append(all, e.Name(), e.Best, e.Drops, e.Loss)
 	}
 	return all
 }
 
-// planElections takes no names for all partitions.
-func (s *session) planElections(names []string) (plan electionPlan, err error) {
+// mayLose reports whether an election may drop acknowledged records. An earlier release does not say.
+func (p electionPlan) mayLose() bool {
+	return slices.ContainsFunc(p.possible, func(e bestlog.Status) bool { return e.Loss == nil || e.Loss.Kind != bestlog.NoLoss })
+}
+
+func (p electionPlan) question() string {
+	switch {
+	case slices.ContainsFunc(p.possible, func(e bestlog.Status) bool { return e.Loss != nil && e.Loss.Kind == bestlog.CertainLoss }):
+		return "Elect now, and lose acknowledged records for good?"
+	case p.mayLose():
+		return "Elect now, and perhaps lose acknowledged records for good?"
+	}
+	return "Elect now? No acknowledged record is lost."
+}
+
+// planElections takes nil for all partitions.
+func (s *session) planElections(chosen partitionSet) (plan electionPlan, err error) {
 	var report admin.ElectionsReport
 	if err := s.get("/elections", nil, &report); err != nil {
 		return plan, err
@@ -114,10 +141,7 @@ func (s *session) planElections(names []string) (plan electionPlan, err error) {
 	if report.Unknown != "" {
 		return plan, fmt.Errorf("the replicas' logs are unknown: %s", report.Unknown)
 	}
-	named := func(partition string) bool {
-		topic := partition[:max(0, strings.LastIndex(partition, "-"))]
-		return len(names) == 0 || slices.Contains(names, partition) || slices.Contains(names, topic)
-	}
+	named := func(partition string) bool { return chosen == nil || chosen[partition] }
 	for _, e := range report.Elections {
 		if !named(e.Name()) {
 			continue
@@ -138,25 +162,46 @@ func (s *session) planElections(names []string) (plan electionPlan, err error) {
 	return plan, nil
 }
 
-// checkExist fails for a name that is neither a topic nor a partition.
-func (c *clusterCommand) checkExist(names []string) error {
-	resp, err := client.Call[*kmsg.MetadataResponse](c.admin, "listTopics", kmsg.NewPtrMetadataRequest())
-	if err != nil {
-		return err
-	}
-	known := map[string]bool{}
-	for _, t := range resp.Topics {
-		known[*t.Topic] = true
+// A partitionSet has partitions as TOPIC-PARTITION, which no two share.
+type partitionSet map[string]bool
+
+// choosePartitions returns the partitions that the arguments and the flag --topic name. It fails for a name with no meaning, or two.
+func choosePartitions(existing []kmsg.MetadataResponseTopic, names, topics []string) (partitionSet, error) {
+	ofTopic := map[string][]string{}
+	withColon := map[string]string{} // TOPIC:PARTITION, by TOPIC-PARTITION
+	byColon := map[string]string{}
+	for _, t := range existing {
 		for _, p := range t.Partitions {
-			known[fmt.Sprintf("%s-%d", *t.Topic, p.Partition)] = true
+			name, exact := fmt.Sprintf("%s-%d", *t.Topic, p.Partition), fmt.Sprintf("%s:%d", *t.Topic, p.Partition)
+			ofTopic[*t.Topic] = append(ofTopic[*t.Topic], name)
+			withColon[name], byColon[exact] = exact, name
 		}
 	}
+	chosen := partitionSet{}
 	for _, name := range names {
-		if !known[name] {
-			return fmt.Errorf("there is no topic or partition %q that this user may describe", name)
+		switch isTopic, isPartition := ofTopic[name] != nil, withColon[name] != ""; {
+		case isTopic && isPartition:
+			return nil, fmt.Errorf("%q is both a partition and a topic, and nothing was elected: write %s for the partition, "+
+				"or --topic %s for the topic", name, withColon[name], name)
+		case isTopic:
+			topics = append(topics, name)
+		case isPartition:
+			chosen[name] = true
+		case byColon[name] != "":
+			chosen[byColon[name]] = true
+		default:
+			return nil, fmt.Errorf("there is no topic or partition %q that this user may describe", name)
 		}
 	}
-	return nil
+	for _, topic := range topics {
+		if ofTopic[topic] == nil {
+			return nil, fmt.Errorf("there is no topic %q that this user may describe", topic)
+		}
+		for _, name := range ofTopic[topic] {
+			chosen[name] = true
+		}
+	}
+	return chosen, nil
 }
 
 func (c *clusterCommand) force(elections []bestlog.Status) (failed error) {
