@@ -123,6 +123,7 @@ func (l *Log) deleteLater(names []string) {
 	if cfg.Exact() {
 		delay = 0
 	}
+	l.expireJournal()
 	l.deletions.add(deletion{time.Now().Add(delay), names})
 	l.background.Start("delete", l.unlinkLater)
 }

@@ -55,7 +55,7 @@
 // # Durable logs
 //
 //	I28 no power cut loses a record below the SafeEnd of a durable log; SafeEnd reaches the end offset without further appends
-//	I29 the journal's entries under the log's mark are a part of the log as it is now: the mark is gone before a record is truncated
+//	I29 the journal's entries under the log's mark are a part of the log as it is now: the mark changes before a record is truncated
 //
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //

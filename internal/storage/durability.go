@@ -1,8 +1,11 @@
 package storage
 
 import (
+	"errors"
+	"io/fs"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -19,12 +22,22 @@ type durability struct {
 	stream atomic.Pointer[journal.Stream] // nil unless the journal may have entries under mark
 	mark   journalMark
 	onSafe atomic.Pointer[func()] // see Log.OnSafe
+
+	// While inPlace is true, the log's appends are so many that they are left to fsyncs of its segment, and are written only once.
+	inPlace    bool
+	roundBytes int // appended since the last flush began
 }
+
+// inPlaceBytesMin is the size of a flush below which a log returns to the journal.
+const inPlaceBytesMin = journal.LargeRoundBytes / 2
 
 // A journalMark is the log's file that gives its journal entries their token.
 type journalMark struct {
-	token  journal.Token // zero if there is no such file
-	synced bool          // its name is known to be durable
+	name   string // empty if there is no such file
+	token  journal.Token
+	synced bool // its name was durable when the stream began
+	// syncedWith is the offset whose flush makes the name durable otherwise.
+	syncedWith Offset
 }
 
 func (d *durability) syncedEnd() Offset    { return Offset(d.synced.Load()) }
@@ -57,23 +70,33 @@ func (d *durability) notify() {
 }
 
 // add gives an append to j. If j is nil, the append is left to an fsync of its segment. newMark means that the next flush must also
-// fsync the directory. The following appends wait for that flush.
+// fsync the directory. The journal gets no entry before that flush: one without a mark would count as a loss (J9).
 func (d *durability) add(j *journal.Journal, from, end Offset, batches []byte) (newMark bool) {
 	s := d.stream.Load()
 	if s == nil && j != nil {
-		if d.mark.token == 0 && d.createMark() != nil {
+		if d.mark.name != d.mark.token.Mark() && d.renewMark() != nil { // it is missing, or has the name that 0.4.0 used
 			return false // the append is flushed instead, and that reports a failing disk
 		}
 		s, newMark = j.Stream(d.partition, d.mark.token, d.owner), !d.mark.synced
 		d.stream.Store(s)
 	}
+	if newMark {
+		d.mark.syncedWith = end
+	}
+	d.roundBytes += len(batches)
 	switch {
-	case j != nil && !newMark:
-		s.Add(from, end, batches)
+	case j != nil && d.syncedEnd() >= d.mark.syncedWith && !d.inPlace:
+		d.inPlace = s.Add(from, end, batches)
 	case s != nil:
 		s.LeaveOut(end)
 	}
 	return newMark
+}
+
+// beginFlush is called when an fsync of all segments begins.
+func (d *durability) beginFlush() {
+	d.inPlace = d.inPlace && d.roundBytes >= inPlaceBytesMin
+	d.roundBytes = 0
 }
 
 // commit has the log's entries fsynced in the background.
@@ -97,27 +120,57 @@ func (d *durability) awaitRoom() {
 	}
 }
 
-// createMark gives the log a new token.
-func (d *durability) createMark() error {
+// foundMark takes the mark that the log's directory has when it opens.
+func (d *durability) foundMark(name string) {
+	d.mark = journalMark{name: name, token: journal.ParseMark(name)}
+}
+
+// renewMark gives the log a new token. It renames the old mark, so that a crash leaves exactly one.
+func (d *durability) renewMark() error {
 	token := journal.NewToken()
-	created, err := logfile.Touch(d.dir.FS, d.dir.Path(token.Mark()))
-	if created {
-		d.mark = journalMark{token: token}
+	err := fs.ErrNotExist
+	if d.mark.name != "" {
+		err = d.dir.FS.Rename(d.dir.Path(d.mark.name), d.dir.Path(token.Mark()))
+	}
+	exists := err == nil
+	if errors.Is(err, fs.ErrNotExist) {
+		exists, err = logfile.Touch(d.dir.FS, d.dir.Path(token.Mark()))
+	}
+	if exists {
+		d.mark = journalMark{name: token.Mark(), token: token}
 	}
 	return err
 }
 
-// removeMark durably ends the log's entries in j, which may be nil. The segments must have their records.
-func (d *durability) removeMark(j *journal.Journal) error {
-	if d.mark.token != 0 {
-		if err := d.dir.Remove(d.mark.token.Mark()); err != nil {
+// restoreMark creates the mark again if someone has deleted it, and reports whether that was so. The directory then needs an fsync.
+func (d *durability) restoreMark() (restored bool, _ error) {
+	if d.mark.name == "" {
+		return false, nil
+	}
+	if _, err := d.dir.FS.Stat(d.dir.Path(d.mark.name)); !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
+	return logfile.Touch(d.dir.FS, d.dir.Path(d.mark.name))
+}
+
+// withdraw durably ends the log's entries in j, which may be nil. The segments must have their records.
+func (d *durability) withdraw(j *journal.Journal) error {
+	var mark journalMark
+	if d.mark.name != "" {
+		err := d.renewMark()
+		if mark = d.mark; vfs.Exhausted(err) { // a full disk must not keep a log from being truncated
+			mark, err = journalMark{}, d.dir.Remove(d.mark.name)
+		}
+		if err == nil {
+			err = d.dir.Sync()
+		}
+		if err != nil {
 			return err
 		}
-		if err := d.dir.Sync(); err != nil {
-			return err
-		}
+		mark.synced = mark.name != ""
 	}
 	d.forget(j)
+	d.mark = mark
 	return nil
 }
 

@@ -1,6 +1,9 @@
 package storage
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/quire-log/quire/internal/storage/journal"
 )
 
@@ -68,7 +71,7 @@ func (l *Log) flushUnjournaled() {
 	}
 }
 
-// leaveJournal fsyncs the segments, and then durably removes the mark. It precedes whatever lowers the end offset (I29). mu is held.
+// leaveJournal fsyncs the segments, and then withdraws the log's entries. It precedes whatever lowers the end offset (I29). mu is held.
 func (l *Log) leaveJournal() error {
 	if !l.durable.journaled() {
 		return nil
@@ -84,16 +87,62 @@ func (l *Log) leaveJournal() error {
 			return l.dirSyncError(err)
 		}
 	}
-	if err := l.durable.removeMark(l.journal()); err != nil {
+	if err := l.durable.withdraw(l.journal()); err != nil {
 		return l.fail(err)
 	}
 	return nil
 }
 
-// purgeJournal removes the log's records from the journal's files.
-func (l *Log) purgeJournal() error {
-	if j := l.journal(); j != nil {
-		return j.Purge(l.partition)
+// flushForJournal is the flush of the journal's checkpoint.
+func (l *Log) flushForJournal() error {
+	err := l.keepMark()
+	if err == nil {
+		err = l.Flush()
 	}
-	return nil
+	if errors.As(err, new(*FailedError)) {
+		return fmt.Errorf("%w: %w", journal.ErrLogFailed, err)
+	}
+	return err
+}
+
+// keepMark restores a mark that was deleted under the running log. Without it, no later entry would be replayed.
+func (l *Log) keepMark() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.usable() != nil {
+		return nil // the flush decides whether the log needs its entries
+	}
+	restored, err := l.durable.restoreMark()
+	if restored {
+		l.event(EventRecover, -1, "%s was deleted, and is created again: a power cut loses records without it", l.durable.mark.name)
+		l.renamesUnsynced = true // in case this fsync finds no descriptor
+		err = errors.Join(err, l.dir.Sync())
+	}
+	return l.diskError(err)
+}
+
+// expireJournal follows the deletion of records, which the journal may still have.
+func (l *Log) expireJournal() {
+	if j := l.journal(); j != nil {
+		j.Expire(l.partition)
+	}
+}
+
+// noteFilter remembers the journal's position after a new filter was set. No later entry has a record that it removes (I24).
+func (l *Log) noteFilter() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if j := l.journal(); j != nil {
+		l.filter.begun.Store(&filterStart{l.config.Load().Filter, j.After(l.partition)})
+	}
+}
+
+// purgeJournal removes the records that filter removes from the journal's files. The logs of a topic get their filter together, so one
+// purge serves them all.
+func (l *Log) purgeJournal(filter BatchFilter) error {
+	j := l.journal()
+	if j == nil {
+		return nil
+	}
+	return j.Purge(l.filter.journaledBefore(filter, j, l.partition))
 }

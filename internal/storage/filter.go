@@ -85,7 +85,7 @@ func (r Rewrite) FinishFilter(filter BatchFilter) error {
 		err = l.dir.Sync()
 	}
 	if err == nil {
-		err = l.purgeJournal()
+		err = l.purgeJournal(filter)
 	}
 	if err != nil {
 		return err

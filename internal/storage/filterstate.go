@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -15,8 +16,24 @@ const filterMarkName = ".quire-erased"
 // A filterState knows which BatchFilter has been applied to the files of a log. Its caller serializes load, store and distrust.
 type filterState struct {
 	dir      *logfile.Dir
-	mark     atomic.Pointer[string]   // the content of filterMarkName; nil without that file
-	emptyRun atomic.Pointer[emptyRun] // the last one that ReadRecords found
+	mark     atomic.Pointer[string]      // the content of filterMarkName; nil without that file
+	begun    atomic.Pointer[filterStart] // of the latest filter; nil if it is not known
+	emptyRun atomic.Pointer[emptyRun]    // the last one that ReadRecords found
+}
+
+// A filterStart is where the journal was when a filter was set.
+type filterStart struct {
+	filter  BatchFilter
+	journal journal.Position
+}
+
+// journaledBefore returns a position of j after which the log has added no record that filter removes.
+func (f *filterState) journaledBefore(filter BatchFilter, j *journal.Journal, tp TopicPartition) journal.Position {
+	begun := f.begun.Load()
+	if begun != nil && begun.filter != nil && begun.filter.Fingerprint() == filter.Fingerprint() && begun.journal.In(j) {
+		return begun.journal
+	}
+	return j.After(tp)
 }
 
 // load reads the mark, which must exist.
@@ -57,5 +74,6 @@ func (f *filterState) store(fingerprint string) error {
 // distrust makes every filter pending again.
 func (f *filterState) distrust() error {
 	f.mark.Store(nil)
+	f.begun.Store(nil)
 	return f.dir.Remove(filterMarkName)
 }

@@ -53,6 +53,9 @@ func (l *Log) sync(all bool) error {
 	renamed, marks := l.renamesUnsynced, l.rollMarks
 	newFiles, snapshots := !l.active.nameSynced || renamed, l.producers.Snapshots()
 	l.renamesUnsynced = false
+	if all {
+		l.durable.beginFlush()
+	}
 	// The recovery point must not pass a leader epoch that a full disk keeps out of the checkpoint (I8).
 	proven := end
 	if err := l.epochs.save(end); vfs.Exhausted(err) {

@@ -27,7 +27,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.DiskFilling, o.Journal})
-	l.durable = durability{partition: o.Partition, dir: dir, owner: journal.Owner{Flush: l.Flush, Changed: l.journalChanged}}
+	l.durable = durability{partition: o.Partition, dir: dir, owner: journal.Owner{Flush: l.flushForJournal, Changed: l.journalChanged}}
 	l.flushTimer = newFlushTimer(&l.config, &l.background, o.FlushSlots, l.flushOnTime)
 	l.filter.dir, l.remote.partition = dir, o.Partition
 	l.replicated.Store(math.MaxInt64)
@@ -35,7 +35,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	l.segments.Store(nil)
 	op := &loader{
 		Log: l, clean: o.Clean && !o.Metadata, logStart: max(o.LogStart, 0), recoveryPoint: o.RecoveryPoint,
-		wantID: o.TopicID, idRead: o.TopicIDRead,
+		wantID: o.TopicID, idRead: o.TopicIDRead, recoverySlots: o.RecoverySlots,
 	}
 	if o.Metadata {
 		op.recoveryPoint = 0
@@ -66,6 +66,9 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.Abandon()
 		return nil, fmt.Errorf("%s: opening %s: %w", o.Partition, o.Dir, err)
 	}
+	if o.Config.Filter != nil {
+		l.noteFilter()
+	}
 	if l.RecoveryPoint() < l.EndOffset() {
 		l.flushTimer.schedule()
 	}
@@ -84,7 +87,8 @@ type loader struct {
 	logStart      Offset
 	recoveryPoint Offset
 	wantID        TopicID
-	idRead        bool // wantID was read from partition.metadata
+	idRead        bool          // wantID was read from partition.metadata
+	recoverySlots chan struct{} // see LogOptions
 
 	files    listing
 	created  bool // files were created, so the directory needs an fsync
@@ -120,6 +124,7 @@ func (op *loader) run() error {
 	if err := op.listDir(); err != nil {
 		return err
 	}
+	defer op.awaitRecoverySlot()()
 	if err := op.resolveLeftovers(); err != nil {
 		return err
 	}
@@ -149,7 +154,7 @@ func (op *loader) run() error {
 		return err
 	}
 	if op.newDir && op.placement.Load().Journal != nil && op.config.Load().Durable() {
-		if err := op.durable.createMark(); err != nil {
+		if err := op.durable.renewMark(); err != nil {
 			return err
 		}
 	}
@@ -205,7 +210,7 @@ func (op *loader) listDir() error {
 				return err
 			}
 		case journal.ParseMark(name) != 0:
-			op.durable.mark.token = journal.ParseMark(name)
+			op.durable.foundMark(name)
 		case name == failureMarkName:
 			op.files.failed = true
 		case name == logfile.PartitionMetadata:

@@ -1,9 +1,8 @@
 package storage
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/journal"
@@ -12,30 +11,29 @@ import (
 // replayJournal appends what the journal has beyond the end of a log that was just recovered, and makes it durable there.
 // The log was opened without its stored start offset, which may lie beyond that end.
 func (l *Log) replayJournal(o LogOptions) error {
+	end := l.EndOffset()
+	loss, err := o.Journal.Replay(l.partition, l.durable.mark.token, journal.Target{End: l.EndOffset, Append: l.appendReplayed})
+	if err != nil {
+		return fmt.Errorf("replaying the journal: %w", err)
+	}
+	if l.EndOffset() > end {
+		l.event(EventRecover, end, "offsets %d to %d were restored from the journal", end, l.EndOffset()-1)
+		l.lostFlushed = l.lostFlushed && l.EndOffset() < o.RecoveryPoint
+	}
+	if loss != nil {
+		l.event(EventJournalDamaged, l.EndOffset(), "acknowledged records from offset %d on may be lost: %v", l.EndOffset(), loss)
+		if err := l.SetLossMark(true); err != nil {
+			return err
+		}
+	}
 	if l.durable.mark.token != 0 {
-		end := l.EndOffset()
-		whole, err := o.Journal.Replay(l.partition, l.durable.mark.token, journal.Target{End: l.EndOffset, Append: l.appendReplayed})
-		if err != nil {
-			return fmt.Errorf("replaying the journal: %w", err)
-		}
-		if l.EndOffset() > end {
-			l.event(EventRecover, end, "offsets %d to %d were restored from the journal", end, l.EndOffset()-1)
-			l.lostFlushed = l.lostFlushed && l.EndOffset() < o.RecoveryPoint
-		}
-		if !whole {
-			l.event(EventJournalDamaged, l.EndOffset(), "acknowledged records from offset %d on may be lost: %v",
-				l.EndOffset(), cmp.Or(o.Journal.Damage(), errJournalDamaged))
-			if err := l.SetLossMark(true); err != nil {
-				return err
-			}
-		}
 		if err := l.syncs.Do(true, l.sync); err != nil {
 			return err
 		}
 	}
 	l.mu.Lock()
 	defer l.unlock()
-	if err := l.durable.removeMark(o.Journal); err != nil {
+	if err := l.durable.withdraw(o.Journal); err != nil {
 		return err
 	}
 	if o.LogStart > l.EndOffset() {
@@ -43,8 +41,6 @@ func (l *Log) replayJournal(o LogOptions) error {
 	}
 	return l.raiseStart(o.LogStart, MovedByRetention, "stored before the restart")
 }
-
-var errJournalDamaged = errors.New("the journal is damaged")
 
 // appendReplayed appends the batches that lie beyond the log's end.
 func (l *Log) appendReplayed(batches []byte) error {
@@ -67,4 +63,22 @@ func batchesFrom(batches []byte, offset Offset) []byte {
 		}
 		batches = batches[len(e):]
 	}
+}
+
+// recoverySlotBytes is the size of a log's unflushed segments from which reading them costs more than waiting for their fsyncs.
+const recoverySlotBytes = 1 << 20
+
+// awaitRecoverySlot waits for one of slots, if the log has much to read. Many small logs open at once, so that they share their fsyncs.
+func (op *loader) awaitRecoverySlot() (release func()) {
+	var bytes int64
+	for _, s := range slices.Backward(op.files.segments) {
+		if bytes += s.size; s.base <= op.recoveryPoint {
+			break
+		}
+	}
+	if op.recoverySlots == nil || op.clean || bytes < recoverySlotBytes {
+		return func() {}
+	}
+	op.recoverySlots <- struct{}{}
+	return func() { <-op.recoverySlots }
 }

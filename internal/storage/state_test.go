@@ -43,19 +43,33 @@ func TestDurabilityJoinsSegmentsAndJournal(t *testing.T) {
 	if newMark := d.add(j, 0, 1, []byte("a")); !newMark {
 		t.Fatal("the first append did not ask for an fsync of the directory")
 	}
-	d.add(j, 1, 2, []byte("b"))
-	expect("before the mark is durable", 2, 0, true)
+	expect("before the mark is durable", 1, 0, true)
 	d.setSynced(1)
+	d.add(j, 1, 2, []byte("b"))
 	expect("after the first flush", 2, 2, false)
 	d.add(nil, 2, 3, []byte("c"))
 	d.add(j, 3, 4, []byte("d"))
 	expect("after an append that was left out", 4, 1, true)
 	d.setSynced(3)
 	expect("after the segments have that append", 4, 4, false)
-	if err := d.removeMark(j); err != nil {
+	if err := d.withdraw(j); err != nil {
 		t.Fatal(err)
 	}
-	expect("without the mark", 4, 3, true)
+	expect("after the withdrawal", 4, 3, true)
+
+	d.setSynced(4)
+	flush := func(end Offset) {
+		d.beginFlush()
+		d.setSynced(end)
+	}
+	d.add(j, 4, 5, make([]byte, journal.LargeRoundBytes+1))
+	expect("after a large append", 5, 4, true)
+	flush(5)
+	d.add(j, 5, 6, []byte("e"))
+	expect("after a large flush", 6, 5, true)
+	flush(6)
+	d.add(j, 6, 7, []byte("f"))
+	expect("after a small flush", 7, 7, false)
 }
 
 func TestFlushTimerCountsFromTheOldestAppend(t *testing.T) {

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path"
@@ -14,14 +15,18 @@ func Check(fsys vfs.FS, dir string) (damage, err error) {
 	if err != nil {
 		return nil, err
 	}
-	scan := scanner{each: func(*file, int64, entry) {}}
+	ignore := func(*file, int64, entry) {}
+	groups := &scanner{each: ignore}
 	for _, e := range entries { // sorted, so the oldest comes first
-		if !isWaiting(e.Name()) {
-			continue
+		kind, id, err := parseName(e.Name())
+		if err != nil {
+			return nil, err
 		}
-		id, ok := parseFileName(e.Name())
-		if !ok {
-			return nil, &VersionError{e.Name()}
+		scan := groups
+		if kind == parkedFile {
+			scan = &scanner{each: ignore}
+		} else if kind != groupsFile {
+			continue
 		}
 		f := &file{id: id, path: path.Join(dir, e.Name())}
 		if f.File, err = fsys.OpenFile(f.path, os.O_RDONLY, 0); err != nil {
@@ -30,6 +35,7 @@ func Check(fsys vfs.FS, dir string) (damage, err error) {
 		if err := errors.Join(scan.scan(f), f.Close()); err != nil {
 			return nil, err
 		}
+		damage = cmp.Or(damage, scan.damage)
 	}
-	return scan.damage, nil
+	return damage, nil
 }

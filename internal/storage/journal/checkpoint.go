@@ -1,157 +1,194 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
-	"io/fs"
-	"maps"
+	"math"
 	"slices"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 )
 
+// The checkpoint flushes each log that has entries once in a cycle. A cycle advances with time and with the bytes that are written.
+// Each log has a fixed phase in it, so the flushes are spread evenly. A burst of them would delay the journal's own fsyncs.
 const (
-	// checkpointAt is the number of sealed files at which a checkpoint begins. The other files take the appends meanwhile.
-	checkpointAt = filesMax / 2
-	// flushesMax bounds the logs that a checkpoint flushes at once.
+	// cycleTime is the length of a cycle without writes, and expiryCycleTime its length while a file has expired records.
+	cycleTime       = 30 * time.Second
+	expiryCycleTime = 4 * time.Second
+	// cycleFiles is how many files are written in a cycle at most. The other files are a reserve for late flushes.
+	cycleFiles = filesMax / 2
+	// flushesMax bounds the logs that are flushed at once. One at a time is enough until flushes are late.
 	flushesMax = 16
-	// checkpointPause follows a failed checkpoint.
-	checkpointPause = 5 * time.Second
+	// lateMax is the delay at which flushesMax is reached.
+	lateMax cycles = 0.25
+	// retryPause follows a failed flush or release.
+	retryPause = 5 * time.Second
+
+	// AgeMax bounds the time for which the journal's files keep a record (J8). A file is written for one cycle and waits another for
+	// its logs. If it is reused, it is spare for one more, and the record can last through the two cycles of its next use.
+	AgeMax = 6 * cycleTime
+	// ExpiryMax bounds that time after Expire.
+	ExpiryMax = 2*expiryCycleTime + 2*time.Second
 )
 
-// checkpointIfDue starts a checkpoint in the background. mu is held.
-func (j *Journal) checkpointIfDue() {
-	due := len(j.sealed) >= checkpointAt || j.tainted
-	if !due || j.releasing || j.closed || time.Now().Before(j.retryAt) {
+// cycles is a point in the checkpoint's progress.
+type cycles float64
+
+// A schedule says when each log is flushed. It does no I/O, and is guarded by Journal.mu.
+type schedule struct {
+	now       cycles
+	updated   time.Time
+	cycleTime time.Duration
+	lastPhase cycles
+	queue     []*Stream // by Stream.due, the earliest first
+}
+
+// advance accounts for the time since its last call. From now on a cycle takes cycleTime.
+func (c *schedule) advance(now time.Time, cycleTime time.Duration) {
+	if c.cycleTime > 0 {
+		c.now += cycles(now.Sub(c.updated)) / cycles(c.cycleTime)
+	}
+	c.updated, c.cycleTime = now, cycleTime
+}
+
+// timeOf returns when due is reached if nothing is written.
+func (c *schedule) timeOf(due cycles) time.Time {
+	return c.updated.Add(time.Duration(float64(due-c.now)*float64(c.cycleTime)) + time.Millisecond)
+}
+
+// nextPhase steps by the golden ratio, which spreads any number of consecutive phases evenly.
+func (c *schedule) nextPhase() cycles {
+	c.lastPhase = cycles(math.Mod(float64(c.lastPhase)+math.Phi, 1))
+	return c.lastPhase
+}
+
+// add queues a stream for the next time that its phase is reached, unless it is queued.
+func (c *schedule) add(s *Stream) { c.addAt(s, cycles(math.Floor(float64(c.now-s.phase)))+1+s.phase) }
+
+func (c *schedule) addAt(s *Stream, due cycles) {
+	if s.queued {
 		return
 	}
-	j.releasing = true
-	j.background.Go(func() {
-		j.checkpointing.Lock()
-		err := j.checkpoint()
-		j.checkpointing.Unlock()
-		j.mu.Lock()
-		j.releasing = false
-		if err != nil {
-			j.retryAt = time.Now().Add(checkpointPause)
-		}
-		j.mu.Unlock()
-		if err != nil {
-			j.o.Log.Warn("cannot free space in the journal: once it is full, durable logs are slower", "directory", j.o.Dir, "error", err)
-			return
-		}
-		j.o.Checkpointed()
-	})
+	s.queued, s.due = true, due
+	at, _ := slices.BinarySearchFunc(c.queue, due, func(s *Stream, due cycles) int { return cmp.Compare(s.due, due) })
+	c.queue = slices.Insert(c.queue, at, s)
 }
 
-// checkpoint turns the sealed files into spare ones, and removes those if they are tainted. checkpointing is held. keeps J3
-func (j *Journal) checkpoint() error {
-	j.mu.Lock()
-	files, streams := slices.Clone(j.sealed), map[*Stream]bool{}
-	for _, f := range files {
-		maps.Copy(streams, f.streams)
-	}
-	j.mu.Unlock()
-	var flushes errgroup.Group
-	flushes.SetLimit(flushesMax)
-	for s := range streams {
-		flushes.Go(s.flush)
-	}
-	if err := flushes.Wait(); err != nil {
-		return err
-	}
-	for _, f := range files {
-		if err := j.retire(f); err != nil {
-			return err
-		}
-		j.mu.Lock()
-		j.sealed, j.spares, f.streams = j.sealed[1:], append(j.spares, f), nil
-		j.pausedUntil = time.Time{}
-		j.mu.Unlock()
-	}
-	return j.removeTainted()
-}
-
-// flush returns nil once the log needs none of the entries that the stream has now.
-func (s *Stream) flush() error {
-	if s.isForgotten() {
+// take returns the next stream to flush beside those that are running, or nil.
+func (c *schedule) take(running int) *Stream {
+	if len(c.queue) == 0 || running >= flushesMax {
 		return nil
 	}
-	if s.owner.Flush == nil {
-		return fmt.Errorf("the journal has records of %s, whose log is not open", s.partition)
+	s := c.queue[0]
+	if late := c.now - s.due; late < lateMax*cycles(running)/flushesMax {
+		return nil
 	}
-	if err := s.owner.Flush(); err != nil && !s.isForgotten() {
+	c.queue[0], c.queue, s.queued = nil, c.queue[1:], false
+	return s
+}
+
+// advanceCycle brings the schedule up to date. mu is held.
+func (j *Journal) advanceCycle() {
+	length := cycleTime
+	if j.oldestGroup() <= j.expired {
+		length = expiryCycleTime
+	}
+	j.schedule.advance(time.Now(), length)
+}
+
+// countWritten advances the schedule for bytes of a file that were used up. mu is held.
+func (j *Journal) countWritten(bytes int) {
+	j.schedule.now += cycles(bytes) / cycles(cycleFiles*j.o.FileBytes)
+}
+
+// checkpoint starts the flushes and the releases that are due, and sets the timer for the next. It follows every change that can make
+// one due. mu is held.
+func (j *Journal) checkpoint() {
+	if j.closed || !j.recovered {
+		return
+	}
+	j.advanceCycle()
+	for s := j.schedule.take(j.flushes); s != nil; s = j.schedule.take(j.flushes) {
+		j.flushes++
+		j.background.Go(func() { j.flushOnSchedule(s) })
+	}
+	if !j.releaseStarted && !time.Now().Before(j.retryAt) && j.releaseDue() {
+		j.releaseStarted = true
+		j.background.Go(j.releaseOnSchedule)
+	}
+	j.setTimer()
+}
+
+// setTimer arranges the next call of checkpoint. A running flush or release makes its own when it ends. mu is held.
+func (j *Journal) setTimer() {
+	var next time.Time
+	consider := func(at time.Time) {
+		if at.After(j.schedule.updated) && (next.IsZero() || at.Before(next)) {
+			next = at
+		}
+	}
+	consider(j.retryAt)
+	if queue := j.schedule.queue; len(queue) > 0 {
+		consider(j.schedule.timeOf(queue[0].due + lateMax*cycles(j.flushes)/flushesMax))
+	}
+	if j.current != nil {
+		consider(j.schedule.timeOf(j.current.due))
+	}
+	for _, f := range j.spares {
+		consider(j.schedule.timeOf(f.due))
+	}
+	switch {
+	case next.IsZero():
+	case j.timer == nil:
+		j.timer = time.AfterFunc(time.Until(next), func() {
+			j.mu.Lock()
+			defer j.mu.Unlock()
+			j.checkpoint()
+		})
+	default:
+		j.timer.Reset(time.Until(next))
+	}
+}
+
+func (j *Journal) flushOnSchedule(s *Stream) {
+	err := s.flush()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if err != nil {
+		j.schedule.addAt(s, j.schedule.now+cycles(retryPause)/cycles(cycleTime))
+	}
+	j.flushes--
+	j.checkpoint()
+}
+
+// flush returns nil once no file waits for the entries that the stream has now, or they are left to park. keeps J3
+func (s *Stream) flush() error {
+	j := s.j
+	j.mu.Lock()
+	state, covered := s.state, j.taken
+	j.mu.Unlock()
+	if state != streamOpen {
+		return nil
+	}
+	err := s.owner.Flush()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	switch {
+	case s.state != streamOpen:
+	case errors.Is(err, ErrLogFailed):
+		s.state = streamStuck
+	case err != nil:
 		return err
+	default:
+		j.stopWaiting(s, covered)
 	}
 	return nil
 }
 
-func (s *Stream) isForgotten() bool {
-	s.j.mu.Lock()
-	defer s.j.mu.Unlock()
-	return s.forgotten
-}
-
-// Purge removes all files if one can have a byte of these logs, or if an earlier call has failed. It first flushes the logs that have
-// entries, so an error may be that of any log. keeps J7
-func (j *Journal) Purge(logs ...TopicPartition) error {
-	j.checkpointing.Lock()
-	defer j.checkpointing.Unlock()
-	j.mu.Lock()
-	g, closed := j.pending, j.closed
-	j.mu.Unlock()
-	if closed {
-		return errClosed
-	}
-	if g != nil {
-		j.await(g)
-	}
-	j.turn <- struct{}{} // no group is being written
-	j.mu.Lock()
-	found := j.tainted || slices.ContainsFunc(logs, func(tp TopicPartition) bool { return j.added[tp] })
-	j.mu.Unlock()
-	<-j.turn
-	if !found {
-		return nil
-	}
-	return j.removeAll()
-}
-
-// removeAll durably removes the files that exist now. checkpointing is held.
-func (j *Journal) removeAll() error {
-	j.turn <- struct{}{}
-	j.seal()
-	j.mu.Lock()
-	j.added, j.tainted = map[TopicPartition]bool{}, true
-	j.mu.Unlock()
-	<-j.turn
-	return j.checkpoint()
-}
-
-// removeTainted durably removes the spare files if they are tainted. All tainted files must be spare. checkpointing is held.
-func (j *Journal) removeTainted() error {
-	j.mu.Lock()
-	spares, tainted := j.spares, j.tainted
-	j.tainted = tainted && len(spares) > 0
-	j.mu.Unlock()
-	if !tainted || len(spares) == 0 {
-		return nil
-	}
-	for _, f := range spares {
-		if err := j.o.FS.Remove(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
+// stopWaiting tells the files that a log needs none of its entries up to the group with this serial number. mu is held.
+func (j *Journal) stopWaiting(s *Stream, covered serial) {
+	for f := range j.filesInUse {
+		if last, waits := f.waiting[s]; waits && last <= covered {
+			delete(f.waiting, s)
 		}
 	}
-	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
-		return err
-	}
-	j.mu.Lock()
-	j.spares, j.files, j.tainted = nil, j.files-len(spares), false
-	j.mu.Unlock()
-	var err error
-	for _, f := range spares {
-		err = errors.Join(err, f.Close())
-	}
-	return err
 }

@@ -2,10 +2,11 @@ package journal
 
 import (
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"path"
+	"slices"
+	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 )
@@ -21,9 +22,28 @@ type file struct {
 	path string
 	end  int // of the last group
 	size int
+	// filled means that it was sealed because the next group did not fit.
+	filled bool
 
-	// streams are those with entries here. Guarded by Journal.mu.
-	streams map[*Stream]bool
+	// These are guarded by Journal.mu.
+	used    int                // bytes that were given to groups
+	began   time.Time          // of this use
+	first   serial             // the first group of this use; 0 if that was in the last run
+	oldest  serial             // the oldest group of which it may have bytes, also from an earlier use
+	due     cycles             // when the current file is sealed, and a spare one removed
+	waiting map[*Stream]serial // the logs that need its entries, with the last group of each
+}
+
+// filesInUse yields the sealed files and the current one. mu is held.
+func (j *Journal) filesInUse(yield func(*file) bool) {
+	for _, f := range j.sealed {
+		if !yield(f) {
+			return
+		}
+	}
+	if j.current != nil {
+		yield(j.current)
+	}
 }
 
 var errFull = errors.New("the journal is full")
@@ -50,82 +70,89 @@ func (f *file) append(group []byte, limit int) error {
 }
 
 // fileFor returns a file with room for a group. The caller has the turn.
-func (j *Journal) fileFor(size int) (*file, error) {
-	if j.current != nil && j.current.end+size <= j.o.FileBytes {
-		return j.current, nil
+func (j *Journal) fileFor(g *group) (*file, error) {
+	if f := j.current; f != nil {
+		if f.end+padded(len(*g.bytes)) <= j.o.FileBytes {
+			return f, nil
+		}
+		f.filled = true
+		j.sealEarly()
 	}
-	j.seal()
 	spare, err := j.reserveFile()
 	if err != nil {
 		return nil, err
 	}
 	j.sequence++
-	f := &file{id: fileID{j.sequence, rand.Uint64()}, streams: map[*Stream]bool{}} // keeps J5
+	f := &file{id: fileID{j.sequence, rand.Uint64()}, first: g.serial, oldest: g.serial, waiting: map[*Stream]serial{}} // keeps J5
 	f.path = path.Join(j.o.Dir, f.id.name())
 	if spare != nil {
-		f.File, f.size = spare.File, spare.size
+		f.File, f.size, f.oldest = spare.File, spare.size, spare.oldest
 		err = j.o.FS.Rename(spare.path, f.path)
 	} else {
 		f.File, err = j.o.FS.OpenFile(f.path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
 	}
+	j.settleFile(f, spare, err)
 	if err != nil {
-		j.returnFile(spare)
 		return nil, err
 	}
-	j.current = f
 	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
-		j.seal()
+		j.sealEarly()
 		return nil, err
 	}
 	return f, nil
 }
 
-// reserveFile takes a spare file, or returns nil if a new one may be created. keeps J6
+// reserveFile returns a spare file, or nil if a new one may be created. The spare file stays listed until settleFile, so that its
+// bytes are accounted for. keeps J6
 func (j *Journal) reserveFile() (*file, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	switch {
-	case j.closed:
+	if j.closed {
 		return nil, errClosed
-	case len(j.spares) > 0 && !j.tainted:
-		spare := j.spares[0]
-		j.spares = j.spares[1:]
-		return spare, nil
-	case j.files >= filesMax:
+	}
+	for _, spare := range slices.Backward(j.spares) {
+		if !j.outdated(spare) {
+			j.reusing = spare
+			return spare, nil
+		}
+	}
+	if j.files >= filesMax {
 		return nil, errFull
 	}
 	j.files++
 	return nil, nil
 }
 
-// returnFile undoes reserveFile.
-func (j *Journal) returnFile(spare *file) {
+// settleFile follows reserveFile. It makes f the current file, unless creating or renaming it has failed with err.
+func (j *Journal) settleFile(f, spare *file, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if spare != nil {
-		j.spares = append(j.spares, spare)
-	} else {
+	j.reusing = nil
+	switch {
+	case err == nil:
+		j.spares = slices.DeleteFunc(j.spares, func(other *file) bool { return other == spare })
+		j.advanceCycle()
+		j.current, f.began, f.due = f, time.Now(), j.schedule.now+1
+	case spare != nil:
+		spare.due = 0 // it is removed, so that the next group tries another file
+	default:
 		j.files--
 	}
 }
 
 // seal ends the current file, if there is one. The caller has the turn.
 func (j *Journal) seal() {
-	if j.current == nil {
-		return
-	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.sealed, j.current = append(j.sealed, j.current), nil
+	if j.current != nil {
+		j.sealed, j.current = append(j.sealed, j.current), nil
+	}
 }
 
-// retire durably renames a file to a spare one, which no start reads. After an error it can be called again.
-func (j *Journal) retire(f *file) error {
-	if spare := path.Join(j.o.Dir, fmt.Sprintf("%s%016x", sparePrefix, f.id.salt)); f.path != spare {
-		if err := j.o.FS.Rename(f.path, spare); err != nil {
-			return err
-		}
-		f.path = spare
-	}
-	return j.o.FS.SyncDir(j.o.Dir)
+// sealEarly is seal before the file's cycle has ended. Its unused part counts as written, so that the checkpoint keeps up.
+func (j *Journal) sealEarly() {
+	j.mu.Lock()
+	j.countWritten(j.o.FileBytes - j.current.used)
+	j.mu.Unlock()
+	j.seal()
 }

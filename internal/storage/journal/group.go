@@ -9,8 +9,12 @@ import (
 // failurePause is how long the logs fsync their own segments after a group has failed, unless a checkpoint makes room sooner.
 const failurePause = time.Second
 
+// A serial numbers the groups of one run from 1, also those that fail.
+type serial uint64
+
 // A group is the entries that one fsync covers.
 type group struct {
+	serial  serial
 	bytes   *[]byte // begins with room for the header
 	members []member
 	waiters int           // calls of Stream.Sync; guarded by Journal.mu
@@ -24,14 +28,15 @@ type group struct {
 type member struct {
 	stream *Stream
 	end    Offset // of the last one
+	bytes  int    // of their batches
 }
 
 var groupBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-func newGroup() *group {
+func newGroup(n serial) *group {
 	b := groupBuffers.Get().(*[]byte)
 	*b = append((*b)[:0], make([]byte, groupHeaderBytes)...)
-	return &group{bytes: b, taken: make(chan struct{}), done: make(chan struct{})}
+	return &group{serial: n, bytes: b, taken: make(chan struct{}), done: make(chan struct{})}
 }
 
 // commitAll is the goroutine that writes groups until none is pending.
@@ -63,7 +68,7 @@ func (j *Journal) await(g *group) {
 	}
 	j.gather()
 	j.mu.Lock()
-	j.pending = nil
+	j.pending, j.taken = nil, g.serial
 	j.mu.Unlock()
 	close(g.taken)
 	began := time.Now()
@@ -77,18 +82,24 @@ func (j *Journal) await(g *group) {
 
 // write writes and fsyncs a group. The caller has the turn.
 func (j *Journal) write(g *group) error {
-	f, err := j.fileFor(padded(len(*g.bytes)))
+	f, err := j.fileFor(g)
 	if err != nil {
 		return err
 	}
 	j.mu.Lock()
+	j.advanceCycle()
 	for _, m := range g.members {
-		f.streams[m.stream], j.added[m.stream.partition] = true, true
+		if m.stream.state != streamForgotten {
+			f.waiting[m.stream] = g.serial
+			j.schedule.add(m.stream)
+		}
 	}
+	f.used += padded(len(*g.bytes))
+	j.countWritten(padded(len(*g.bytes)))
 	j.mu.Unlock()
 	*g.bytes = sealGroup(*g.bytes, f.id.salt, j.number+1)
 	if err := f.append(*g.bytes, j.o.FileBytes); err != nil {
-		j.seal() // keeps J2
+		j.sealEarly() // keeps J2
 		return err
 	}
 	j.number++
@@ -117,8 +128,12 @@ func (j *Journal) finish(g *group, took time.Duration, err error) {
 	if err != nil {
 		j.pausedUntil = time.Now().Add(failurePause)
 	}
+	if !errors.Is(err, errFull) {
+		j.syncs.add(took)
+	}
 	j.expectWaiters(g, took)
-	j.checkpointIfDue()
+	j.finished = g.serial
+	j.checkpoint()
 	groupBuffers.Put(g.bytes)
 	close(g.done)
 }

@@ -3,6 +3,7 @@ package journal
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -13,12 +14,12 @@ import (
 
 const (
 	// FileBytesMax is the largest and the default size of a file.
-	FileBytesMax = 64 << 20
-	filesMax     = 4
+	FileBytesMax = 32 << 20
+	filesMax     = 8
 	// groupBytesMax bounds the memory of a group.
 	groupBytesMax = 8 << 20
-	// appendBytesMax is the size above which an fsync of the segment costs less than writing an append twice.
-	appendBytesMax = 512 << 10
+	// LargeRoundBytes is the size of a log's appends in one group above which an fsync of its segment costs less than writing them twice.
+	LargeRoundBytes = 128 << 10
 )
 
 // Options configure Open.
@@ -27,23 +28,25 @@ type Options struct {
 	Dir       string // the log directory
 	FileBytes int    // 0 means FileBytesMax
 	Log       *slog.Logger
-	// Checkpointed is called after files were released to make room. May be nil.
+	// Checkpointed is called after files were released, at most once in a cycle of the checkpoint. May be nil.
 	Checkpointed func()
+	// Usable returns an error while the directory is offline. No entries are parked then. May be nil.
+	Usable func() error
 }
 
 // A Journal is the journal of one log directory. It has no file, buffer or goroutine until a log adds an entry.
 //
-// The lock order is checkpointing, turn, mu. Logs are flushed under checkpointing alone, and call Add with their own lock held.
+// The lock order is releasing, turn, mu. Logs are flushed under releasing at most, and call Add with their own lock held.
 type Journal struct {
 	o       Options
 	damage  error // see Damage
 	damages int   // how many Open has found
 
-	checkpointing lock.Mutex // held while files are released
+	releasing lock.RWMutex // held while files are released, and for reading during a replay
 
 	// turn holds a token while a group is written. It guards the fields below.
 	turn      chan struct{}
-	current   *file  // nil until a group needs one
+	current   *file  // nil until a group needs one; it changes under mu too
 	sequence  uint64 // of the newest file
 	number    uint64 // of the last group that was fsynced
 	gathering gathering
@@ -51,20 +54,32 @@ type Journal struct {
 	joined chan struct{} // holds a token after a group has got a waiter
 
 	mu      lock.Mutex // guards the fields below, and those of streams
-	pending *group     // nil if no entry waits
 	streams map[TopicPartition]*Stream
-	sealed  []*file                 // they get no more groups; the oldest first
-	spares  []*file                 // released, for reuse
-	files   int                     // current, sealed and spare
-	added   map[TopicPartition]bool // the logs of which a file or a group may have bytes; see Purge
-	// tainted means that the sealed and spare files may have bytes of any log, and must be removed instead of reused.
-	tainted     bool
-	retryAt     time.Time // no checkpoint starts in the background before
+	former  map[TopicPartition]serial // the last group of each forgotten stream, while a file may have it
+
+	pending     *group    // nil if no entry waits
+	taken       serial    // the last group that gets no more entries
+	finished    serial    // the last group that was fsynced or has failed
 	pausedUntil time.Time // after a failed group, Add leaves everything out
 	committing  bool      // the goroutine of Commit runs
-	releasing   bool      // the goroutine of checkpoints runs
-	recovered   bool      // Recovered was called
-	closed      bool
+	syncs       SyncStats
+
+	sealed   []*file  // they get no more groups; the oldest first
+	spares   []*file  // released; they are reused or removed
+	reusing  *file    // the spare file that is being renamed, or nil
+	files    int      // current, sealed and spare
+	obsolete []string // the paths of parked files that no log needs
+	expired  serial   // a file with bytes of this group or an earlier one is removed soon
+
+	schedule       schedule
+	timer          *time.Timer // calls checkpoint
+	flushes        int         // running calls of flushOnSchedule
+	releaseStarted bool        // releaseOnSchedule runs
+	retryAt        time.Time   // of a failed release; zero after one that succeeded
+	reportAt       cycles      // the earliest next call of Options.Checkpointed
+
+	recovered bool // the logs have had their chance to replay the files of the last run
+	closed    bool
 
 	background sync.WaitGroup
 }
@@ -78,9 +93,12 @@ func Open(o Options) (*Journal, error) {
 	if o.Checkpointed == nil {
 		o.Checkpointed = func() {}
 	}
+	if o.Usable == nil {
+		o.Usable = func() error { return nil }
+	}
 	j := &Journal{
 		o: o, turn: make(chan struct{}, 1), joined: make(chan struct{}, 1),
-		streams: map[TopicPartition]*Stream{}, added: map[TopicPartition]bool{},
+		streams: map[TopicPartition]*Stream{}, former: map[TopicPartition]serial{},
 	}
 	if err := j.load(); err != nil {
 		return nil, errors.Join(err, j.Abandon())
@@ -91,17 +109,31 @@ func Open(o Options) (*Journal, error) {
 // Close flushes the logs and removes all files. After an error, the next Open finds those that are still needed.
 func (j *Journal) Close() error {
 	j.stop()
-	j.checkpointing.Lock()
-	err := j.removeAll()
-	j.checkpointing.Unlock()
+	j.releasing.Lock()
+	err := errNotReplayed
+	if j.isRecovered() {
+		err = j.removeAll()
+	}
+	j.releasing.Unlock()
+	if parked := j.Stats().ParkedLogs; err == nil && parked > 0 {
+		err = fmt.Errorf("the journal has records of %d partitions whose logs are not open", parked)
+	}
 	return errors.Join(err, j.Abandon())
+}
+
+var errNotReplayed = errors.New("the journal of the last run was not replayed")
+
+func (j *Journal) isRecovered() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.recovered
 }
 
 // Abandon closes the files and leaves them as they are.
 func (j *Journal) Abandon() error {
 	j.stop()
-	j.checkpointing.Lock()
-	defer j.checkpointing.Unlock()
+	j.releasing.Lock()
+	defer j.releasing.Unlock()
 	j.mu.Lock()
 	open := append(j.sealed, j.spares...)
 	j.sealed, j.spares = nil, nil
@@ -117,6 +149,9 @@ func (j *Journal) Abandon() error {
 func (j *Journal) stop() {
 	j.mu.Lock()
 	j.closed = true
+	if j.timer != nil {
+		j.timer.Stop()
+	}
 	j.mu.Unlock()
 	j.background.Wait()
 	j.turn <- struct{}{}

@@ -1,10 +1,13 @@
 package journal
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"os"
 	"path"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -39,32 +42,30 @@ func (j *Journal) load() error {
 	if err != nil {
 		return err
 	}
+	var parked []fileID
 	var scan scanner
 	scan.each = func(f *file, pos int64, e entry) {
-		s := j.streams[e.partition]
-		if s == nil {
-			s = &Stream{j: j, partition: e.partition, found: &found{}}
-			j.streams[e.partition] = s
-		}
-		f.streams[s] = true
+		s := j.streamOfLastRun(e.partition)
+		f.waiting[s] = 0
 		s.found.add(f, pos, e, scan.damages)
 	}
 	for _, e := range names { // sorted, so the oldest comes first
-		if !strings.HasPrefix(e.Name(), prefix) {
+		kind, id, err := parseName(e.Name())
+		if err != nil {
+			return err
+		}
+		if kind == parkedFile {
+			parked = append(parked, id)
+		}
+		if kind == parkedFile || kind == otherFile {
 			continue
 		}
-		id, ok := parseFileName(e.Name())
-		spare := strings.HasPrefix(e.Name(), sparePrefix)
-		if !ok && !spare {
-			return &VersionError{e.Name()}
-		}
-		f := &file{id: id, path: path.Join(j.o.Dir, e.Name()), streams: map[*Stream]bool{}}
+		f := &file{id: id, path: path.Join(j.o.Dir, e.Name()), waiting: map[*Stream]serial{}, began: time.Now()}
 		if f.File, err = j.o.FS.OpenFile(f.path, os.O_RDWR, 0); err != nil {
 			return err
 		}
 		j.files++
-		j.tainted = true // a torn group may have bytes of any log
-		if spare {
+		if kind == spareFile {
 			j.spares = append(j.spares, f)
 			continue
 		}
@@ -74,10 +75,25 @@ func (j *Journal) load() error {
 		}
 	}
 	j.number, j.damage, j.damages = scan.number, scan.damage, scan.damages
+	for _, id := range parked {
+		j.sequence = max(j.sequence, id.sequence)
+		if err := j.loadParked(id); err != nil {
+			return err
+		}
+	}
+	j.recovered = j.files == 0 && len(parked) == 0
 	if len(j.sealed) == 0 {
 		return nil
 	}
 	return vfs.SyncData(j.sealed[len(j.sealed)-1].File) // if its last group vanished later, the next would look like damage
+}
+
+// streamOfLastRun returns the stream that holds a log's entries until the log is open.
+func (j *Journal) streamOfLastRun(tp TopicPartition) *Stream {
+	if j.streams[tp] == nil {
+		j.streams[tp] = &Stream{j: j, partition: tp, state: streamStuck, found: &found{}}
+	}
+	return j.streams[tp]
 }
 
 // Damage describes the first damage that Open found, or is nil. A torn last group is none.
@@ -87,7 +103,7 @@ func (j *Journal) Damage() error { return j.damage }
 func (j *Journal) Concerns(tp TopicPartition) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.streams[tp] != nil || j.damages > 0 && !j.recovered
+	return j.streams[tp] != nil || (j.damages > 0 && !j.recovered)
 }
 
 // A Target is the log that Replay appends to.
@@ -98,103 +114,154 @@ type Target struct {
 }
 
 // Replay appends the entries under token that continue a log. It leaves out those after a hole: nobody was told that they are
-// durable, unless the journal is damaged. whole is false if damage may have taken entries that the log needs.
-// The entries stay until Forget.
-func (j *Journal) Replay(tp TopicPartition, token Token, to Target) (whole bool, _ error) {
-	d, damages, err := j.find(tp)
-	if err != nil {
-		return false, err
-	}
-	var batches []byte
-	end, connected := to.End(), false
-	for _, e := range d.entries {
-		connected = e.token == token && e.from <= end
-		if !connected || e.end <= end {
-			continue
+// durable, unless the journal is damaged. token is zero if the log has no mark. loss is nil unless the log may lack records that were
+// acknowledged. The entries stay until Forget. keeps J9
+func (j *Journal) Replay(tp TopicPartition, token Token, to Target) (loss, err error) {
+	j.sealEntriesOf(tp)
+	j.releasing.RLock()
+	defer j.releasing.RUnlock()
+	r := replay{token: token, to: to, end: to.End()}
+	j.mu.Lock()
+	s := cmp.Or(j.streams[tp], &Stream{found: &found{}})
+	d, parked, files := s.found, s.parked, slices.Clone(j.sealed)
+	j.mu.Unlock()
+	for _, id := range parked {
+		f, err := j.openParked(id)
+		if err != nil {
+			return nil, err
 		}
-		n := len(batches)
-		batches = slices.Grow(batches, int(e.size))[:n+int(e.size)]
-		if err := logfile.ReadFull(e.file, batches[n:], int64(e.pos)); err != nil {
-			return false, err
-		}
-		if end = e.end; len(batches) >= replayBytes {
-			if err := to.Append(batches); err != nil {
-				return false, err
-			}
-			batches = batches[:0]
+		if err := errors.Join(r.scanAndApply(tp, f), f.Close()); err != nil {
+			return nil, err
 		}
 	}
-	if len(batches) > 0 {
-		err = to.Append(batches)
+	if d != nil {
+		err = r.apply(d, j.damages, j.damage)
+	} else {
+		err = r.scanAndApply(tp, files...)
 	}
-	return damages == 0 || connected && d.damages == damages, err
+	return r.loss, err
 }
 
-// find returns the entries of a log, and the number of damages in the files that were read for them.
-func (j *Journal) find(tp TopicPartition) (_ *found, damages int, _ error) {
+// sealEntriesOf seals the current file if it has entries of a log that has failed in this run, so that they can be read.
+func (j *Journal) sealEntriesOf(tp TopicPartition) {
 	j.mu.Lock()
-	s := j.streams[tp]
-	var d *found
+	s, last := j.streams[tp], serial(0)
 	if s != nil {
-		d = s.found
+		s.state, last = streamStuck, s.last
 	}
 	j.mu.Unlock()
-	switch {
-	case s == nil:
-		return &found{}, j.damages, nil
-	case d != nil:
-		return d, j.damages, nil
+	if last == 0 {
+		return
 	}
-	return j.rescan(s)
+	s.Sync()
+	j.turn <- struct{}{}
+	defer func() { <-j.turn }()
+	if j.current != nil && j.current.first <= last {
+		j.sealEarly()
+	}
 }
 
-// rescan reads the entries of a log that has failed in this run.
-func (j *Journal) rescan(s *Stream) (_ *found, damages int, _ error) {
-	j.checkpointing.Lock()
-	defer j.checkpointing.Unlock()
-	j.turn <- struct{}{}
-	j.mu.Lock()
-	inCurrent := j.current != nil && j.current.streams[s]
-	j.mu.Unlock()
-	if inCurrent {
-		j.seal()
-	}
-	<-j.turn
-	j.mu.Lock()
-	s.owner.Flush = nil // from here on the files stay until Forget
-	files := slices.Clone(j.sealed)
-	j.mu.Unlock()
+// A replay applies the entries of one log, in order.
+type replay struct {
+	token Token
+	to    Target
+	end   Offset // of the log, with the batches that were read
+	loss  error
+}
+
+var errDamaged = errors.New("the journal was damaged while the log was not open")
+
+// scanAndApply applies the entries that consecutive files have of a log.
+func (r *replay) scanAndApply(tp TopicPartition, files ...*file) error {
 	var d found
 	var scan scanner
 	scan.each = func(f *file, pos int64, e entry) {
-		if e.partition == s.partition {
+		if e.partition == tp {
 			d.add(f, pos, e, scan.damages)
 		}
 	}
 	for _, f := range files {
 		if err := scan.scan(f); err != nil {
-			return nil, 0, err
+			return err
 		}
 	}
-	return &d, scan.damages, nil
+	return r.apply(&d, scan.damages, scan.damage)
 }
 
-// Recovered is called after all logs of the directory were tried. It forgets the entries that Open has read, except those of the logs
-// for which waits is true. If there is no such log, it removes the files of the last run.
-func (j *Journal) Recovered(waits func(TopicPartition) bool) error {
-	var unclaimed []TopicPartition
-	j.mu.Lock()
-	for tp, s := range j.streams {
-		if s.found != nil {
-			unclaimed = append(unclaimed, tp)
+// apply applies entries from files in which a scan has found this many damages. damage is the first.
+func (r *replay) apply(d *found, damages int, damage error) error {
+	if r.token == 0 {
+		r.noteUnclaimed(d)
+		return nil
+	}
+	var batches []byte
+	connected := false
+	for _, e := range d.entries {
+		if e.token == damageToken {
+			r.loss = errDamaged
+		}
+		connected = e.token == r.token && e.from <= r.end
+		if !connected || e.end <= r.end {
+			continue
+		}
+		n := len(batches)
+		batches = slices.Grow(batches, int(e.size))[:n+int(e.size)]
+		if err := logfile.ReadFull(e.file, batches[n:], int64(e.pos)); unreadable(err) {
+			batches, r.loss = batches[:n], err
+			continue
+		} else if err != nil {
+			return err
+		}
+		if r.end = e.end; len(batches) >= replayBytes {
+			if err := r.to.Append(batches); err != nil {
+				return err
+			}
+			batches = batches[:0]
 		}
 	}
-	j.recovered = true
-	j.mu.Unlock()
-	for _, tp := range slices.DeleteFunc(unclaimed, waits) {
-		j.Forget(tp)
+	// An entry that continues the log after the last damage shows that the damage took nothing from it.
+	if unharmed := connected && d.damages == damages; damages > 0 && !unharmed {
+		r.loss = damage
 	}
-	j.checkpointing.Lock()
-	defer j.checkpointing.Unlock()
-	return j.checkpoint()
+	if len(batches) == 0 {
+		return nil
+	}
+	return r.to.Append(batches)
+}
+
+// noteUnclaimed is apply for a log without a mark. A log that withdraws its entries keeps a mark with another token, so someone else
+// has removed it, and may have changed the log too.
+func (r *replay) noteUnclaimed(d *found) {
+	if len(d.entries) == 0 {
+		return
+	}
+	if last := d.entries[len(d.entries)-1]; last.end > r.end {
+		r.loss = fmt.Errorf("the journal has offsets up to %d, but they were not restored because the partition's directory lacks the file %s: "+
+			"it was deleted, or another broker has run here since the crash", last.end-1, last.token.Mark())
+	}
+}
+
+// Recovered is called after all logs of the directory were tried. unopened are those that may open later: their entries are parked. It
+// forgets the other entries that Open has read, and removes the files of the last run. After an error that is retried in the background.
+func (j *Journal) Recovered(unopened []TopicPartition) error {
+	j.mu.Lock()
+	waits := map[TopicPartition]bool{}
+	for _, tp := range unopened {
+		waits[tp] = true
+		if j.damages > 0 && len(j.sealed) > 0 { // it must learn of the damage, even if that took all its entries
+			j.sealed[0].waiting[j.streamOfLastRun(tp)] = 0
+		}
+	}
+	for tp, s := range j.streams {
+		if s.last == 0 && s.state == streamStuck && !waits[tp] {
+			j.forget(s)
+		}
+	}
+	j.mu.Unlock()
+	err := j.Purge(Position{j: j})
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.recovered = true
+	j.checkpoint()
+	return err
 }

@@ -10,22 +10,25 @@ import (
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
-// writeBurst adds three groups' worth of appends, and makes room after each. It returns the end offset.
-func writeBurst(s *Stream) (end Offset) {
-	batch := make([]byte, appendBytesMax)
-	for ; end < 3*groupBytesMax/appendBytesMax; end++ {
-		s.Add(end, end+1, batch)
+// writeBurst adds three groups' worth of appends, one to each of many logs, and makes room after each.
+func writeBurst(j *Journal) (streams []*Stream) {
+	batch := make([]byte, LargeRoundBytes)
+	for partition := range int32(3 * groupBytesMax / LargeRoundBytes) {
+		s := j.Stream(TopicPartition{Topic: "t", Partition: partition}, NewToken(), Owner{Flush: func() error { return nil }, Changed: func() {}})
+		s.Add(0, 1, batch)
 		s.AwaitRoom()
+		streams = append(streams, s)
 	}
-	return end
+	return streams
 }
 
 func TestBurstFitsTheJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j, s := openSlow(t)
-		end := writeBurst(s)
-		if s.Sync(); s.Gap() != 0 || s.Durable(0) != end {
-			t.Errorf("of %d appends %d are durable, and the log must fsync up to %d", end, s.Durable(0), s.Gap())
+		j := openSlow(t)
+		for i, s := range writeBurst(j) {
+			if s.Sync(); s.Gap() != 0 || s.Durable(0) != 1 {
+				t.Fatalf("log %d is durable below %d, and must fsync up to %d", i, s.Durable(0), s.Gap())
+			}
 		}
 		must.Succeed(t, j.Close())
 	})
@@ -34,21 +37,21 @@ func TestBurstFitsTheJournal(t *testing.T) {
 // keeps J6
 func TestHungFsyncHoldsUpAWriterOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j, s := openSlow(t)
+		j := openSlow(t)
 		j.turn <- struct{}{}
 		began := time.Now()
-		if end := writeBurst(s); time.Since(began) != roomWaitMax || s.Gap() != end {
-			t.Errorf("the burst took %v, and the log must fsync %d of %d appends", time.Since(began), s.Gap(), end)
+		if streams := writeBurst(j); time.Since(began) != roomWaitMax || streams[len(streams)-1].Gap() != 1 {
+			t.Errorf("the burst took %v, and its last log must fsync up to %d", time.Since(began), streams[len(streams)-1].Gap())
 		}
 		<-j.turn
 		must.Succeed(t, j.Close())
 	})
 }
 
-func openSlow(t *testing.T) (*Journal, *Stream) {
+func openSlow(t *testing.T) *Journal {
 	disk := vfs.NewMem()
 	must.Succeed(t, disk.MkdirAll("/a", 0o755))
 	j, err := Open(Options{FS: slowFS{disk}, Dir: "/a", Log: slog.New(slog.DiscardHandler)})
 	must.Succeed(t, err)
-	return j, j.Stream(TopicPartition{Topic: "t"}, NewToken(), Owner{Flush: func() error { return nil }, Changed: func() {}})
+	return j
 }

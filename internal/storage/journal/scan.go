@@ -21,13 +21,14 @@ type scanner struct {
 }
 
 // scan reads one file. Invalid bytes at its end are a torn group, zeros or the remains of an earlier use. Invalid bytes before an
-// intact group are damage (J4).
+// intact group are damage (J4), and so are unreadable bytes after the last one.
 func (s *scanner) scan(f *file) error {
 	size, err := f.Size()
 	if err != nil {
 		return err
 	}
-	r := bufio.NewReaderSize(io.NewSectionReader(f, 0, size), scanBufferBytes)
+	disk := &sectorReader{file: f}
+	r := bufio.NewReaderSize(io.NewSectionReader(disk, 0, size), scanBufferBytes)
 	expected := int64(0) // where the next group belongs
 	for pos := int64(0); pos+groupHeaderBytes <= size; {
 		head, err := r.Peek(groupHeaderBytes)
@@ -37,7 +38,7 @@ func (s *scanner) scan(f *file) error {
 		h, step := groupHeader(head), int64(sectorBytes)
 		if h.salt() == f.id.salt && h.size() <= min(size-pos, groupBytesMax) {
 			s.group = slices.Grow(s.group[:0], int(h.size()))[:h.size()]
-			if err := s.read(f, r, pos); err != nil {
+			if err := s.read(disk, r, pos); err != nil {
 				return err
 			}
 			if intact(s.group) {
@@ -47,16 +48,19 @@ func (s *scanner) scan(f *file) error {
 			}
 		}
 		if pos += step; step > int64(r.Buffered()) {
-			r.Reset(io.NewSectionReader(f, pos, size-pos))
+			r.Reset(io.NewSectionReader(disk, pos, size-pos))
 		} else if _, err := r.Discard(int(step)); err != nil {
 			return err
 		}
+	}
+	if disk.unreadableEnd > expected {
+		s.damaged("%s cannot be read after byte %d: %w", f.path, expected, disk.err)
 	}
 	return nil
 }
 
 // read fills s.group from pos, where r is, without advancing r.
-func (s *scanner) read(f *file, r *bufio.Reader, pos int64) error {
+func (s *scanner) read(f io.ReaderAt, r *bufio.Reader, pos int64) error {
 	buffered, err := r.Peek(min(len(s.group), r.Buffered()))
 	if n := copy(s.group, buffered); err == nil && n < len(s.group) {
 		_, err = io.ReadFull(io.NewSectionReader(f, pos+int64(n), int64(len(s.group)-n)), s.group[n:])

@@ -38,7 +38,13 @@ func TestFormat(t *testing.T) {
 	if name := (fileID{1, 255}).name(); name != ".quire-journal-v1-00000000000000000001-00000000000000ff" {
 		t.Errorf("the file is named %s", name)
 	}
-	if mark := Token(255).Mark(); mark != ".quire-journal-00000000000000ff.deleted" || ParseMark(mark) != 255 {
+	if mark := Token(255).Mark(); mark != "09223372036854775807.journal-00000000000000ff.cleaned" || ParseMark(mark) != 255 {
 		t.Errorf("the mark %s has the token %d", mark, ParseMark(mark))
+	}
+	if token := ParseMark(".quire-journal-00000000000000ff.deleted"); token != 255 {
+		t.Errorf("the mark of Quire 0.4.0 has the token %d", token)
+	}
+	if name := (fileID{1, 255}).parkedName(); name != ".quire-journal-parked-00000000000000000001-00000000000000ff" {
+		t.Errorf("the parked file is named %s", name)
 	}
 }

@@ -1,17 +1,31 @@
 package journal
 
 import (
+	"errors"
+	"math"
 	"sync/atomic"
 	"time"
 )
 
 // An Owner is the log of a Stream. The journal holds no lock that Add needs while it calls these.
 type Owner struct {
-	// Flush fsyncs all that the log has.
+	// Flush fsyncs all that the log has. Its error wraps ErrLogFailed if no later call can succeed.
 	Flush func() error
 	// Changed is called after a group has changed the result of Durable or Gap. It must not block.
 	Changed func()
 }
+
+// ErrLogFailed says that a log cannot be flushed until it is opened again.
+var ErrLogFailed = errors.New("the log has failed or is closed")
+
+// A streamState says what a file with entries of the stream waits for. It only moves down this list.
+type streamState uint8
+
+const (
+	streamOpen      streamState = iota // for a flush of its log
+	streamStuck                        // for the entries to be parked: the log has failed, or was not opened yet
+	streamForgotten                    // for nothing
+)
 
 // A Stream is the entries of one log under one token.
 //
@@ -26,57 +40,79 @@ type Stream struct {
 	synced atomic.Int64 // the end of the last entry in an fsynced group
 
 	// These are guarded by Journal.mu.
-	added     Offset
-	group     *group // the last one with an entry of the stream, until it is finished
-	member    int    // its index in group.members
-	forgotten bool
-	found     *found // what Open has read of it
+	state  streamState
+	added  Offset
+	group  *group // the last one with an entry of the stream, until it is finished
+	member int    // its index in group.members
+	last   serial // of that group, also afterwards
+	found  *found // what Open has read of it, until an entry is parked
+	parked []fileID
+
+	phase, due cycles // see schedule
+	queued     bool
 }
 
 // Stream begins the stream of a log, and forgets any earlier one of that name.
 func (j *Journal) Stream(tp TopicPartition, token Token, owner Owner) *Stream {
 	j.Forget(tp)
-	s := &Stream{j: j, partition: tp, token: token, owner: owner, added: -1}
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	s := &Stream{j: j, partition: tp, token: token, owner: owner, added: -1, phase: j.schedule.nextPhase()}
 	j.streams[tp] = s
 	return s
 }
 
-// Forget says that a log needs none of its entries: its segments have them, or it was deleted.
+// Forget says that a log needs none of its entries: its segments have them, or it was deleted. It includes Expire.
 func (j *Journal) Forget(tp TopicPartition) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if s := j.streams[tp]; s != nil {
-		s.forgotten, s.found = true, nil
-		delete(j.streams, tp)
+		j.forget(s)
 	}
 }
 
+// forget is Forget with mu held.
+func (j *Journal) forget(s *Stream) {
+	for _, id := range s.parked {
+		j.obsolete = append(j.obsolete, j.parkedPath(id))
+	}
+	s.state, s.found, s.parked = streamForgotten, nil, nil
+	delete(j.streams, s.partition)
+	j.former[s.partition] = max(j.former[s.partition], s.last)
+	j.stopWaiting(s, math.MaxUint64)
+	j.expire(s.last)
+}
+
 // Add copies an append that took the log's end offset from from to end into the next group. Commit or Sync writes that group.
-// An append that is left out raises Gap. The log calls Add in the order of its appends. keeps J6
-func (s *Stream) Add(from, end Offset, batches []byte) {
+// An append that is left out raises Gap. large means that it was left out because the log's part of the group would exceed
+// LargeRoundBytes. The log calls Add in the order of its appends. keeps J6
+func (s *Stream) Add(from, end Offset, batches []byte) (large bool) {
 	j, e := s.j, entry{s.partition, s.token, from, end, batches}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if s.forgotten || !j.admits(e) {
+	roundBytes := len(batches)
+	if s.group != nil && s.group == j.pending {
+		roundBytes += s.group.members[s.member].bytes
+	}
+	if large = roundBytes > LargeRoundBytes; large || s.state != streamOpen || !j.admits(e) {
 		s.gap.Store(int64(end))
-		return
+		return large
 	}
 	if j.pending == nil {
-		j.pending = newGroup()
+		j.pending = newGroup(j.taken + 1)
 	}
 	g := j.pending
 	if s.group != g {
-		s.group, s.member = g, len(g.members)
+		s.group, s.member, s.last = g, len(g.members), g.serial
 		g.members = append(g.members, member{stream: s})
 	}
-	g.members[s.member].end = end
+	g.members[s.member].end, g.members[s.member].bytes = end, roundBytes
 	*g.bytes = e.appendTo(*g.bytes)
 	if s.added != from {
 		s.gap.Store(int64(from))
 	}
 	s.added = end
+	return false
 }
 
 // LeaveOut is Add for an append that the log keeps from the journal.
@@ -88,7 +124,7 @@ func (s *Stream) LeaveOut(end Offset) {
 
 // admits reports whether the next group takes e. mu is held.
 func (j *Journal) admits(e entry) bool {
-	if j.closed || len(e.batches) > appendBytesMax {
+	if j.closed {
 		return false
 	}
 	if !j.pausedUntil.IsZero() && time.Now().Before(j.pausedUntil) {

@@ -10,30 +10,51 @@ import (
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
-// Closing a written log takes about six fsyncs, one after another. So many logs close at once, and share their fsyncs.
+// Closing a written log takes about six fsyncs, one after another, and recovering one takes up to five. So many logs do that at once, and
+// share their fsyncs.
 const (
-	// sharedSyncLogsMin is the number of written logs from which the whole volume is synced. That also waits for the
+	// sharedSyncLogsMin is the number of such logs from which the whole volume is synced. That also waits for the
 	// writes of other programs.
 	sharedSyncLogsMin = 64
-	// closesMax bounds the logs that close at once if each fsync blocks a thread, and sharedClosesMax if they share fsyncs.
-	closesMax       = 32
-	sharedClosesMax = 1024
-	// descriptorsPerClose is what a closing log holds while it waits: its segment and one more file.
-	descriptorsPerClose = 2
+	// syncingLogsMax bounds the logs that work at once if each fsync blocks a thread, and sharingLogsMax if they share fsyncs.
+	syncingLogsMax = 32
+	sharingLogsMax = 1024
+	// descriptorsPerLog is what a log holds while it waits: its segment and one more file.
+	descriptorsPerLog = 2
 )
+
+// shareSyncs prepares a directory for this many logs that need fsyncs. It returns how many may work at once. The caller calls end.
+func (m *Manager) shareSyncs(d *dataDir, logs int) (atOnce int, end func() error) {
+	atOnce, end = syncingLogsMax, func() error { return nil }
+	if logs >= sharedSyncLogsMin {
+		if endSharing := segments.ShareSyncs(m.o.FS, d.path); endSharing != nil {
+			atOnce, end = sharingLogsMax, endSharing
+		}
+	}
+	affordable := vfs.ProcessBudget().Files / descriptorsPerLog / len(m.dirs)
+	return max(1, m.o.RecoveryThreads, min(atOnce, affordable)), end
+}
+
+// loadConcurrency is shareSyncs for opening this many logs at the start. num.recovery.threads.per.data.dir still bounds the reading of
+// large ones.
+func (m *Manager) loadConcurrency(d *dataDir, logs int) (atOnce int, end func()) {
+	if d.clean || logs < sharedSyncLogsMin {
+		return max(1, m.o.RecoveryThreads), func() {}
+	}
+	atOnce, endSharing := m.shareSyncs(d, logs)
+	return atOnce, func() {
+		if err := endSharing(); err != nil {
+			m.log.Warn("could not sync the volume, so each log was fsynced by itself", "directory", d.path, "error", err)
+		}
+	}
+}
 
 // closeLogs closes the logs of a directory. The failure of one does not keep the others from closing.
 func (m *Manager) closeLogs(d *dataDir, held []*managedLog) (err error) {
-	atOnce := closesMax
-	if countWritten(held) >= sharedSyncLogsMin {
-		if end := segments.ShareSyncs(m.o.FS, d.path); end != nil {
-			defer func() { err = errors.Join(err, end()) }()
-			atOnce = sharedClosesMax
-		}
-	}
-	affordable := vfs.ProcessBudget().Files / descriptorsPerClose / len(m.dirs)
+	atOnce, end := m.shareSyncs(d, countWritten(held))
+	defer func() { err = errors.Join(err, end()) }()
 	var group errgroup.Group
-	group.SetLimit(max(1, m.o.RecoveryThreads, min(atOnce, affordable)))
+	group.SetLimit(atOnce)
 	errs := make([]error, len(held))
 	for i, h := range held {
 		group.Go(func() error {

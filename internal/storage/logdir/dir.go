@@ -27,9 +27,10 @@ type dataDir struct {
 	path string
 	lock io.Closer // nil until it is taken; owned by the start, then by the prober
 
-	found  dirContents // at the start
-	disk   diskWatch
-	growth growth
+	found         dirContents // at the start
+	disk          diskWatch
+	growth        growth
+	recoverySlots chan struct{} // see storage.LogOptions
 	// journal is nil while the directory was never online, and in one that holds only the metadata log.
 	journal atomic.Pointer[journal.Journal]
 

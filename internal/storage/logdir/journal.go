@@ -1,28 +1,31 @@
 package logdir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/journal"
 )
 
 // journalFileMin keeps the journal of a tiny volume useful.
-const journalFileMin = 64 << 10
+const journalFileMin = 32 << 10
 
 // openJournal reads the journal of a directory whose logs are not open, and replaces the one that it had.
 func (m *Manager) openJournal(d *dataDir) error {
 	m.abandonJournal(d)
 	fileBytes := int64(journal.FileBytesMax)
 	if usage, err := m.o.FS.Usage(d.path); err == nil { // all files together take at most 4% of the volume
-		fileBytes = min(fileBytes, max(usage.Total/100, journalFileMin))
+		fileBytes = min(fileBytes, max(usage.Total/200, journalFileMin))
 	}
 	if m.o.JournalFileBytes > 0 {
 		fileBytes = m.o.JournalFileBytes
 	}
 	j, err := journal.Open(journal.Options{
 		FS: m.o.FS, Dir: d.path, FileBytes: int(fileBytes), Log: m.log,
+		Usable: func() error { return cmp.Or(d.offline(), d.checkMounted()) },
 		Checkpointed: func() { // so that a recovery writes no more again than the journal holds
 			if err := m.writeRecoveryPoints(d); err != nil {
 				m.log.Error("checkpoint write failed", "directory", d.path, "error", err)
@@ -63,11 +66,15 @@ func (m *Manager) openJournals() error {
 
 // journalRecovered ends the recovery of a directory whose logs were all tried. keeps M7
 func (m *Manager) journalRecovered(d *dataDir) {
-	err := d.journal.Load().Recovered(func(tp TopicPartition) bool {
-		_, failed, _ := m.lookup(tp)
-		return failed.dir == d
-	})
-	if err != nil {
+	var unopened []TopicPartition
+	m.mu.RLock()
+	for tp, failed := range m.failed {
+		if failed.dir == d {
+			unopened = append(unopened, tp)
+		}
+	}
+	m.mu.RUnlock()
+	if err := d.journal.Load().Recovered(unopened); err != nil {
 		m.log.Warn("the journal of the last run is kept", "directory", d.path, "error", err)
 	}
 }
@@ -89,12 +96,49 @@ func (m *Manager) replayStray(d *dataDir, tp TopicPartition) error {
 // purgeJournal removes the records of these partitions from the journal's files. An error does not wrap its cause, which may be the
 // failure of one other log, and must not pass for one of the directory.
 func (d *dataDir) purgeJournal(logs ...TopicPartition) error {
-	if j := d.journal.Load(); j != nil {
-		if err := j.Purge(logs...); err != nil {
+	if j := d.journal.Load(); j != nil && len(logs) > 0 {
+		if err := j.Purge(j.After(logs...)); err != nil {
 			return fmt.Errorf("removing records from the journal: %v", err)
 		}
 	}
 	return nil
+}
+
+// purgeEarlierLog precedes the arrival of a log in d. It has no mark yet, so after a crash the entries of an earlier log of its name
+// would be reported as lost.
+func (m *Manager) purgeEarlierLog(d *dataDir, tp TopicPartition) {
+	if err := d.purgeJournal(tp); err != nil {
+		m.log.Warn("the journal keeps records of an earlier log of this name", "partition", tp.String(), "directory", d.path, "error", err)
+	}
+}
+
+// PurgeFormerLogs removes a topic's records from the journals of the directories that no longer have their logs.
+func (m *Manager) PurgeFormerLogs(topic string) (err error) {
+	for _, d := range m.dirs {
+		j := d.journal.Load()
+		if j == nil || d.offline() != nil {
+			continue
+		}
+		former := slices.DeleteFunc(j.Logs(), func(tp TopicPartition) bool {
+			h, failed, _ := m.lookup(tp)
+			return tp.Topic != topic || failed.dir == d || (h != nil && h.dir == d)
+		})
+		if failed := d.purgeJournal(former...); failed != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", d.path, failed))
+		}
+	}
+	return err
+}
+
+// JournalStats describes the journal of each directory that has one, by path.
+func (m *Manager) JournalStats() map[string]journal.Stats {
+	stats := map[string]journal.Stats{}
+	for _, d := range m.dirs {
+		if j := d.journal.Load(); j != nil {
+			stats[d.path] = j.Stats()
+		}
+	}
+	return stats
 }
 
 // closeJournal removes the journal of an online directory whose logs are closed. It fails if a log may still need it.

@@ -228,7 +228,7 @@ func TestReusedFilesAreBoundedAndNotReplayed(t *testing.T) {
 		for i := range 101 {
 			values = append(values, fmt.Sprint("value ", i))
 			w.produce(l, values[i])
-			if files := w.journalFiles("/a"); len(files) > 4 {
+			if files := w.journalFiles("/a"); len(files) > 8 {
 				t.Fatalf("the journal has the files %v", files)
 			}
 		}
@@ -375,20 +375,27 @@ func TestCleanStopLeavesNoJournal(t *testing.T) {
 	}, smallJournal)
 }
 
-// Kafka and older releases remove the files that end in .deleted when they open a log.
+// Kafka and older releases remove the files that end in .cleaned when they open a log.
 func TestJournalIsNotReplayedAfterAnotherBroker(t *testing.T) {
 	durable(t, func(t *testing.T, w *world, l *storage.Log) {
 		w.produce(l, "old 0", "old 1", "old 2")
 		w.cutPower(l)
-		for _, name := range storagetest.FileNames(w.fs, l.Dir()) {
-			if strings.HasSuffix(name, ".deleted") {
-				storagetest.Must(t, w.fs.Remove(l.Dir()+"/"+name))
-			}
-		}
+		w.removeFiles(l, ".cleaned")
 		w.change(l.Dir()+"/00000000000000000000.log", func([]byte) []byte { return batchOf("new 0") })
 		w.start()
 		w.wantValues(l, "new 0")
+		if causes := w.causes(storage.EventJournalDamaged); len(causes) != 1 || !strings.Contains(causes[0], "offsets up to 2") {
+			t.Errorf("the entries that were not replayed are reported as %q", causes)
+		}
 	})
+}
+
+func (w *world) removeFiles(l *storage.Log, suffix string) {
+	for _, name := range storagetest.FileNames(w.fs, l.Dir()) {
+		if strings.HasSuffix(name, suffix) {
+			storagetest.Must(w.t, w.fs.Remove(l.Dir()+"/"+name), w.fs.SyncDir(l.Dir()))
+		}
+	}
 }
 
 func TestLogThatCannotOpenKeepsItsEntries(t *testing.T) {
@@ -400,16 +407,19 @@ func TestLogThatCannotOpenKeepsItsEntries(t *testing.T) {
 		w.breakDir(l.Dir(), syscall.EACCES).Store(true)
 		m := w.start()
 		storagetest.Must(t, m.Truncate(other.Partition(), 0))
-		values := slices.Repeat([]string{"beside a full journal"}, 30)
+		values := slices.Repeat([]string{"beside a log that is not open"}, 30)
 		w.produce(m.Log(other.Partition()), values...)
-		if files := w.journalFiles("/a"); len(files) > 4 {
-			t.Errorf("the journal has the files %v", files)
+		if time.Sleep(journal.AgeMax); w.journalHas("beside") || m.JournalStats()["/a"].ParkedLogs != 1 {
+			t.Errorf("the journal must have only the parked entries of one log: %v", w.journalFiles("/a"))
 		}
 		w.close(m, 7)
 		w.cutPower()
 		w.start()
 		w.wantValues(l, "waiting")
 		w.wantValues(other, values...)
+		if files := w.journalFiles("/a"); len(files) > 0 {
+			t.Errorf("%v are left after the replay", files)
+		}
 	}, smallJournal)
 }
 

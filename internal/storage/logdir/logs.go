@@ -44,8 +44,9 @@ func (m *Manager) loadDir(ctx context.Context, d *dataDir, keep keepFunc) error 
 	begun := time.Now()
 	m.log.Info("loading logs", "directory", d.path, "logs", len(d.found.live), "clean", d.clean)
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(max(1, m.o.RecoveryThreads))
 	now := m.deferLogs(d)
+	atOnce, endSharing := m.loadConcurrency(d, len(now))
+	group.SetLimit(atOnce)
 	for _, f := range now {
 		group.Go(func() error {
 			if err := ctx.Err(); err != nil {
@@ -55,7 +56,9 @@ func (m *Manager) loadDir(ctx context.Context, d *dataDir, keep keepFunc) error 
 			return nil
 		})
 	}
-	if err := group.Wait(); err != nil {
+	err := group.Wait()
+	endSharing()
+	if err != nil {
 		return err
 	}
 	if err := d.checkMounted(); err != nil { // the volume vanished meanwhile; the prober loads it again
@@ -196,6 +199,7 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 		DiskFilling:   &d.disk.low,
 		Events:        m.o.Events,
 		FlushSlots:    m.flushSlots,
+		RecoverySlots: d.recoverySlots,
 		Failed:        func() { m.prober.logFailed(tp) },
 		CompactionDue: m.cleaner.Wake,
 		Outdated:      m.o.Outdated,
@@ -363,6 +367,7 @@ func (m *Manager) createIn(d *dataDir, tp TopicPartition, id storage.TopicID) er
 			return err
 		}
 	}
+	m.purgeEarlierLog(d, tp)
 	dir := path.Join(d.path, tp.String())
 	_, statErr := m.o.FS.Stat(dir)
 	err := m.open(d, tp, id, false, true, false)

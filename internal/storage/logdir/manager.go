@@ -93,7 +93,7 @@ type Manager struct {
 	openAllDeferred func(context.Context)
 
 	// stripes serialise the creation and deletion of each partition.
-	stripes [64]lock.Mutex
+	stripes [1024]lock.Mutex
 	seed    maphash.Seed
 
 	mu       lock.RWMutex // guards the fields below
@@ -243,6 +243,7 @@ func (m *Manager) openDirs() error {
 			return err
 		}
 		d.onFailure = m.prober.notify
+		d.recoverySlots = make(chan struct{}, max(1, m.o.RecoveryThreads))
 		if i >= len(m.o.Dirs) {
 			d.metadataOnly = true
 			d.found.live = slices.DeleteFunc(d.found.live, func(f foundDir) bool {

@@ -92,6 +92,7 @@ func (m *Manager) MoveLog(
 		delete(m.moves, tp)
 		m.loops.Done()
 	}()
+	m.purgeEarlierLog(v.to, tp)
 	if err := v.createFuture(); err != nil {
 		return err
 	}
