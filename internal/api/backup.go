@@ -158,7 +158,7 @@ func (h *Backup) restore(
 			errs[i] = partitions[i].AwaitCommit(ctx, written[i].Epoch, written[i].End)
 		}
 		if errs[i] == nil && w.Seal && w.Start > 0 {
-			_, errs[i] = partitions[i].DeleteRecords(replica.Offset(w.Start))
+			_, errs[i] = partitions[i].RaiseLogStart(replica.Offset(w.Start))
 		}
 	}
 	results := make([]private.BackupResult, len(writes))

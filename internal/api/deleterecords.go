@@ -82,7 +82,7 @@ func (h *Data) deleteRecords(img *metadata.Image, topic string, partition int32,
 	if c := log.Config(); (c.Compact && !c.Delete) || p.Restoring() {
 		return invalidOffset, codePolicyViolation
 	}
-	low, err := p.DeleteRecords(replica.Offset(offset))
+	low, err := p.RaiseLogStart(replica.Offset(offset))
 	if err != nil {
 		code, _ := errorCode(err)
 		return invalidOffset, code

@@ -37,6 +37,8 @@ const warnAfter = 5 * time.Second
 type fetcherKey struct {
 	leader int32
 	n      int
+	// durable separates the partitions that wait for an fsync in each round, so that a slow disk does not delay the others.
+	durable bool
 }
 
 // A fetcher replicates partitions from one leader, over one connection and one fetch session.
@@ -119,7 +121,8 @@ func (m *Manager) assignFetchers(partitions ...*Partition) {
 			continue
 		}
 		if p.fetcher == nil {
-			p.fetcher = m.fetcherFor(fetcherKey{leader, (int(p.id[15]) + int(p.tp.Partition)) % count})
+			log := p.Log()
+			p.fetcher = m.fetcherFor(fetcherKey{leader, (int(p.id[15]) + int(p.tp.Partition)) % count, log != nil && log.Durable()})
 		}
 		if before, ok := p.fetcher.assigned[p]; !ok || before != epoch {
 			p.fetcher.assigned[p] = epoch
@@ -134,6 +137,37 @@ func (m *Manager) assignFetchers(partitions ...*Partition) {
 			f.change(changed)
 		}
 	}
+}
+
+// handOver gives the partitions whose flush settings have changed to another fetcher. It runs between two requests, so no two fetchers
+// serve a partition at once.
+func (f *fetcher) handOver() {
+	var moved []*Partition
+	for _, item := range f.due {
+		if log := item.p.Log(); log != nil && log.Durable() != f.key.durable && f.release(item.p) {
+			moved = append(moved, item.p)
+		}
+	}
+	if len(moved) > 0 {
+		f.m.assignFetchers(moved...)
+	}
+}
+
+// release takes a partition from f, unless a new leader has done so. A fetcher without partitions ends.
+func (f *fetcher) release(p *Partition) bool {
+	f.m.fetchersMu.Lock()
+	defer f.m.fetchersMu.Unlock()
+	if p.fetcher != f {
+		return false
+	}
+	p.fetcher = nil
+	delete(f.assigned, p)
+	f.change(map[*Partition]bool{p: false})
+	if len(f.assigned) == 0 {
+		f.stop()
+		delete(f.m.fetchers, f.key)
+	}
+	return true
 }
 
 func (m *Manager) fetcherFor(key fetcherKey) *fetcher {
@@ -269,6 +303,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 			f.pause(item, err)
 		}
 	}
+	f.handOver()
 	return nil
 }
 

@@ -419,7 +419,9 @@ func TestLossOfAnOnlyReplicaIsReported(t *testing.T) {
 		}
 		c.start(A)
 		showsLoss := func(s admin.Status) bool {
-			isLoss := func(f admin.Finding) bool { return f.Kind == findings.RecordsLost && f.Topic == "lone" && f.Node == nil }
+			isLoss := func(f admin.Finding) bool {
+				return f.Kind == findings.RecordsLost && f.Topic == "lone" && f.Node == nil
+			}
 			return s.Health.Level != health.OK && slices.ContainsFunc(s.Findings, isLoss)
 		}
 		s := c.awaitReport(B, reportWithin, "the loss", showsLoss)
