@@ -17,7 +17,7 @@ import (
 // journalFiles returns the files of a log directory's journal, and the marks of its partitions.
 func journalFiles(dir string) (files, marks []string) {
 	files = must.Get(filepath.Glob(filepath.Join(dir, ".quire-journal-*")))
-	marks = must.Get(filepath.Glob(filepath.Join(dir, "*", ".quire-journal-*")))
+	marks = must.Get(filepath.Glob(filepath.Join(dir, "*", "*.journal-*.cleaned")))
 	return files, marks
 }
 

@@ -5,4 +5,5 @@
 //	I2  a log that fails is retried with a growing pause, and delays no other log
 //	I3  a scan reads the files again; it never relies on the mark of a finished erasure, and withdraws a wrong one
 //	I4  scans are few, and end when nobody asks for their result
+//	I5  a scan calls no replica clean while a journal may have its erased records
 package erase

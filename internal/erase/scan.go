@@ -198,7 +198,7 @@ func (e *Eraser) Verify(ctx context.Context, name, topic string, topicID kmeta.U
 		for _, p := range e.replicas(topicID) {
 			n := p.TopicPartition().Partition
 			check(n, PlaceReplica, func(f *erasure.Filter) (int64, bool, error) {
-				found, err := countReplica(p, f)
+				found, err := e.countReplica(p, f)
 				return found, true, err
 			})
 			leads := p.CheckLeader(-1) == nil
@@ -218,6 +218,9 @@ func (e *Eraser) Verify(ctx context.Context, name, topic string, topicID kmeta.U
 func (e *Eraser) verifyOthers(topic string, topicID kmeta.UUID, set *erasure.Set, pace func(int) error) (copies []Copy) {
 	leftovers, err := e.o.Strays.OfTopic(topic, topicID)
 	if err != nil {
+		copies = append(copies, Copy{Partition: -1, Place: PlaceLogDirs, Error: err.Error()})
+	}
+	if err := e.o.Logs.PurgeFormerLogs(topic); err != nil {
 		copies = append(copies, Copy{Partition: -1, Place: PlaceLogDirs, Error: err.Error()})
 	}
 	// The positions of a request say nothing about an earlier topic, or about a log that has diverged.
@@ -245,7 +248,7 @@ func (e *Eraser) verifyOthers(topic string, topicID kmeta.UUID, set *erasure.Set
 	return copies
 }
 
-func countReplica(p *replica.Partition, f *erasure.Filter) (int64, error) {
+func (e *Eraser) countReplica(p *replica.Partition, f *erasure.Filter) (int64, error) {
 	log := p.Log()
 	if err := p.CheckReplica(-1); err != nil || log == nil {
 		return 0, cmp.Or(err, errors.New("its log is not open"))
@@ -256,6 +259,10 @@ func countReplica(p *replica.Partition, f *erasure.Filter) (int64, error) {
 	deleted, deletedErr := countFiles(log.Files(), f, isDeleted)
 	if n += deleted; n > 0 && !pending {
 		err = errors.Join(err, log.WithLock(storage.Locked.DistrustFilterMark))
+	}
+	if n == 0 && pending && log.FilterPending() { // the journal is not scanned: the end of the erasure removes its files
+		unfinished := cmp.Or(e.failure(log).err, errors.New("it is still erasing"))
+		err = cmp.Or(err, fmt.Errorf("the journal may still have the keys: %w", unfinished))
 	}
 	return n, cmp.Or(err, deletedErr)
 }

@@ -130,11 +130,13 @@ func (l *Log) expireJournal() {
 
 // noteFilter remembers the journal's position after a new filter was set. No later entry has a record that it removes (I24).
 func (l *Log) noteFilter() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if j := l.journal(); j != nil {
-		l.filter.begun.Store(&filterStart{l.config.Load().Filter, j.After(l.partition)})
+	j := l.journal()
+	if j == nil {
+		return
 	}
+	l.mu.Lock() // an append that began with the old filter ends first
+	defer l.mu.Unlock()
+	l.filter.begun.Store(&filterStart{l.config.Load().Filter, j.After(l.partition)})
 }
 
 // purgeJournal removes the records that filter removes from the journal's files. The logs of a topic get their filter together, so one

@@ -1,0 +1,34 @@
+package erase
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/quiretest"
+)
+
+func TestAKeyInTheJournalIsNotCalledErased(t *testing.T) {
+	s := newSite(t, 1, quiretest.WithTopic("t", 1), quiretest.With("log.flush.interval.messages", "1"))
+	record := &kgo.Record{Topic: "t", Key: []byte("alice"), Value: []byte("private")}
+	must.Succeed(t, s.connect().ProduceSync(s.ctx, record).FirstErr())
+
+	// A journal file is renamed to a spare one before it is removed. A directory of that name prevents it.
+	const saltDigits = 16
+	file := must.Get(filepath.Glob(s.dir + "/nodes/*/.quire-journal-v1-*"))[0]
+	obstacle := filepath.Dir(file) + "/.quire-journal-spare-" + file[len(file)-saltDigits:]
+	must.Succeed(t, os.Mkdir(obstacle, 0o755))
+	s.run("--topic t --key alice --yes --timeout 2s", "", 1, "the journal may still have the keys")
+	if left := s.filesWith("nodes", "private"); len(left) != 1 || left[0] != file {
+		t.Fatalf("the value is in %v, want only the journal", left)
+	}
+
+	must.Succeed(t, os.Remove(obstacle))
+	s.run("--topic t --key alice --yes", "", 0, "No copy is left")
+	if left := s.filesWith("nodes", "private"); len(left) > 0 {
+		t.Errorf("the value is still in %v", left)
+	}
+}
