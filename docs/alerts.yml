@@ -102,6 +102,14 @@ groups:
           summary: '{{ $labels.directory }} on broker {{ $labels.node }} will be full within 6 hours'
           description: quire doctor names the topic that grows fastest, or says that another program fills the disk.
           runbook_url: docs/how-to/disks.md#a-full-disk
+      - alert: QuireJournalBehind
+        expr: quire_journal_fill_ratio > 0.9 or quire_journal_oldest_entry_seconds > 180
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The journal in {{ $labels.dir }} on {{ $labels.instance }} is full, or keeps records for too long
+          description: Durable writes are slower, and deleted records stay on the disk. The disk is too slow, full or failing.
+          runbook_url: docs/how-to/troubleshoot.md#the-journal-is-behind
       - alert: QuireGroupLagging
         expr: max by (job, group, topic) (quire_group_topic_lag_seconds) > 600
         for: 5m

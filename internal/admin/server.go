@@ -34,6 +34,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/storage/inspect"
+	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/tiered"
 )
@@ -81,6 +82,7 @@ type Options struct {
 type Logs interface {
 	Dirs() []logdir.DirInfo
 	DiskStates() []logdir.DiskState
+	JournalStats() map[string]journal.Stats
 	Logs() []*storage.Log
 	FastestTopics(n int) []logdir.TopicGrowth
 	CleanerStatuses() []cleaner.Status

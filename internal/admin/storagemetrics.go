@@ -20,6 +20,8 @@ type storageDescs struct {
 	held, capIn, capInBytes                    *prometheus.Desc
 	uncleanable, cleaning, cleanedAge, shrunk  *prometheus.Desc
 	cleanSeconds, cleanRead, cleanKept, cleanN *prometheus.Desc
+
+	journal journalDescs
 }
 
 func newStorageDescs() (d storageDescs) {
@@ -44,6 +46,7 @@ func newStorageDescs() (d storageDescs) {
 	d.cleanRead = desc("quire_cleaner_last_bytes_before", "Size before each partition's last compaction, summed.")
 	d.cleanKept = desc("quire_cleaner_last_bytes_after", "Size after each partition's last compaction, summed.")
 	d.shrunk = desc("quire_cleaner_last_full_maps", "Partitions whose last compaction filled the offset map, so that they need several rounds.")
+	d.journal = newJournalDescs()
 	return d
 }
 
@@ -67,6 +70,7 @@ func (c storageMetrics) Collect(ch chan<- prometheus.Metric) {
 			gauge(c.fullIn, s.FullIn.Seconds(), s.Path)
 		}
 	}
+	c.journal.collect(ch, c.server.node.Logs.JournalStats())
 	c.collectStrays(ch)
 	c.collectFuture(ch)
 	c.collectHolds(ch)

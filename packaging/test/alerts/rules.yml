@@ -62,6 +62,20 @@ tests:
           - {labels: '{alertname="QuireQuorumLost", job="lost"}', value: 1}
           - {labels: '{alertname="QuirePartitionsRefuseWrites", job="lost"}', value: 1}
 
+  - name: a journal that stays full or old is behind, and a busy one is not
+    interval: 1m
+    input_series:
+      - {series: 'quire_journal_fill_ratio{job="q", instance="a", dir="/full"}', values: 1+0x10}
+      - {series: 'quire_journal_oldest_entry_seconds{job="q", instance="a", dir="/old"}', values: 0+60x10}
+      - {series: 'quire_journal_fill_ratio{job="q", instance="a", dir="/busy"}', values: 0.7+0x10}
+      - {series: 'quire_journal_oldest_entry_seconds{job="q", instance="a", dir="/busy"}', values: 60+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, dir) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="QuireJournalBehind", dir="/full"}', value: 1}
+          - {labels: '{alertname="QuireJournalBehind", dir="/old"}', value: 1}
+
   - name: maintenance is not critical
     interval: 1m
     input_series:
