@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"flag"
 	"fmt"
 	"slices"
 	"strconv"
@@ -99,31 +100,85 @@ func (c *cluster) warmProducer(topic string) *kgo.Client {
 	return cl
 }
 
-// pacedRound writes 2,000 keyed records a second for three seconds, and times each up to its acknowledgement.
-func (c *cluster) pacedRound(cl *kgo.Client, topic string) []figure {
-	const perSecond, seconds = 2000, 3
-	o := outcome{latencies: make([]time.Duration, perSecond*seconds)}
+// paced writes keyed records at a fixed rate, and returns the time from when each was due to its acknowledgement, in the order of writing.
+func (c *cluster) paced(cl *kgo.Client, topic string, perSecond int, duration time.Duration) []time.Duration {
+	latencies := make([]time.Duration, int(duration.Seconds())*perSecond)
 	acks, began := kgo.AbortingFirstErrPromise(cl), time.Now()
-	for n := range o.latencies {
-		time.Sleep(time.Until(began.Add(time.Duration(n) * time.Second / perSecond)))
-		sent, acknowledged := time.Now(), acks.Promise()
+	for n := range latencies {
+		due := began.Add(time.Duration(n) * time.Second / time.Duration(perSecond))
+		if time.Until(due) > 0 { // the timer's own delay does not count
+			time.Sleep(time.Until(due))
+			due = time.Now()
+		}
+		acknowledged := acks.Promise()
 		cl.Produce(c.b.Context(), numbered(topic, n, true), func(r *kgo.Record, err error) {
-			o.latencies[n] = time.Since(sent)
+			latencies[n] = time.Since(due)
 			acknowledged(r, err)
 		})
 	}
 	c.must(acks.Err())
+	return latencies
+}
+
+// pacedRound writes 2,000 records a second for three seconds.
+func (c *cluster) pacedRound(cl *kgo.Client, topic string) []figure {
+	o := outcome{latencies: c.paced(cl, topic, 2000, 3*time.Second)}
 	slices.Sort(o.latencies)
 	return []figure{o.p50(), o.p99()}
 }
 
-// BenchmarkDurableLatency writes at a fixed rate to three nodes.
+// BenchmarkDurableLatency writes at a low, fixed rate to three nodes.
 func BenchmarkDurableLatency(b *testing.B) {
 	eachFlush(b, func(b *testing.B, configs []string) {
 		c := startCluster(b, "quire", 3)
 		c.createWritten("t", durablePartitions, configs)
 		cl := c.warmProducer("t")
 		reportRounds(b, func() []figure { return c.pacedRound(cl, "t") })
+	})
+}
+
+var steadyTime = flag.Duration("steady-time", time.Minute, "the length of a round of DurableSteady and DurableDisk/steady")
+
+// steadyRecords is the rate of BenchmarkDurableSteady: about 20 MB/s, so that a round spans many cycles of the checkpoint.
+const steadyRecords = 20_000
+
+// BenchmarkDurableSteady writes 20 MB/s to three nodes. DurableDisk/steady is its floor.
+func BenchmarkDurableSteady(b *testing.B) {
+	eachFlush(b, func(b *testing.B, configs []string) {
+		c := startCluster(b, "quire", 3)
+		reportRounds(b, func() []figure {
+			topic, remove := c.scratchTopic(durablePartitions, configs...)
+			defer remove()
+			c.writeEach(topic, durablePartitions)
+			cl := c.warmProducer(topic)
+			defer cl.Close()
+			c.warmPageCache(3 * steadyRecords * valueBytes * int(steadyTime.Seconds()))
+			return steadyFigures(c.paced(cl, topic, steadyRecords, *steadyTime))
+		})
+	})
+}
+
+// steadyFigures describes latencies that are in the order of writing. A stall that follows the checkpoints shows as many slow seconds.
+func steadyFigures(latencies []time.Duration) []figure {
+	const slow = 50 * time.Millisecond
+	slowSeconds := 0
+	for second := range slices.Chunk(latencies, len(latencies)/int(steadyTime.Seconds())) {
+		if slices.Max(second) > slow {
+			slowSeconds++
+		}
+	}
+	slices.Sort(latencies)
+	o, p95 := outcome{latencies: latencies}, latencies[len(latencies)*95/100]
+	return []figure{o.p50(), {"p95 ms", p95.Seconds() * 1000}, o.p99(), {"seconds above 50 ms", float64(slowSeconds)}}
+}
+
+// BenchmarkDurableFewPartitions writes to six partitions of one node as fast as franz-go can. DurableDisk/append is its floor.
+func BenchmarkDurableFewPartitions(b *testing.B) {
+	eachKeying(b, func(b *testing.B, keyed bool) {
+		eachFlush(b, func(b *testing.B, configs []string) {
+			c := startCluster(b, "quire", 1)
+			reportRounds(b, func() []figure { return c.fullRateRound(6, keyed, configs) })
+		})
 	})
 }
 
@@ -134,17 +189,17 @@ func BenchmarkDurableRate(b *testing.B) {
 			eachKeying(b, func(b *testing.B, keyed bool) {
 				eachFlush(b, func(b *testing.B, configs []string) {
 					c := startCluster(b, "quire", size)
-					reportRounds(b, func() []figure { return c.fullRateRound(keyed, configs) })
+					reportRounds(b, func() []figure { return c.fullRateRound(durablePartitions, keyed, configs) })
 				})
 			})
 		})
 	}
 }
 
-func (c *cluster) fullRateRound(keyed bool, configs []string) []figure {
-	topic, remove := c.scratchTopic(durablePartitions, configs...)
+func (c *cluster) fullRateRound(partitions int, keyed bool, configs []string) []figure {
+	topic, remove := c.scratchTopic(partitions, configs...)
 	defer remove()
-	c.writeEach(topic, durablePartitions)
+	c.writeEach(topic, partitions)
 	cl := c.warmProducer(topic)
 	defer cl.Close()
 	c.warmPageCache(fullRateBytes)

@@ -13,9 +13,9 @@ import (
 )
 
 // addIdle creates topics of 1,000 partitions until there are that many, and waits until all replicas are in sync.
-func (c *cluster) addIdle(have, want int) {
+func (c *cluster) addIdle(have, want int, configs ...string) {
 	for ; have < want; have += 1000 {
-		c.create(fmt.Sprint("idle", have), 1000, 0)
+		c.create(fmt.Sprint("idle", have), 1000, 0, configs...)
 	}
 	c.await(func(ctx context.Context) bool {
 		meta, err := (&kmsg.MetadataRequest{}).RequestWith(ctx, c.nodes[0])
