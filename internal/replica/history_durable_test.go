@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"encoding/binary"
 	"math/rand/v2"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 // The promise of a durable topic holds for each replica by itself: it keeps what it has acknowledged through any crash, and does not
@@ -21,6 +23,8 @@ type durableModel struct {
 	// described in an election, each with the index of the image that the broker had then.
 	acknowledged map[batch]int
 	truncated    []batch
+	// checkedSafeEnd is the last SafeEnd that was compared with the disk.
+	checkedSafeEnd storage.Offset
 }
 
 // acknowledge notes that h has vouched for the batches below end.
@@ -30,6 +34,10 @@ func (c *cluster) acknowledge(h *host, batches []batch, end storage.Offset) {
 	}
 	if h.acknowledged == nil {
 		h.acknowledged = map[batch]int{}
+	}
+	if safe := h.process.partition().Log().SafeEnd(); safe != h.checkedSafeEnd && !h.powerIsGone() {
+		h.checkSynced(batches, safe)
+		h.checkedSafeEnd = safe
 	}
 	for _, b := range batches {
 		if b.last < end {
@@ -50,7 +58,26 @@ func (c *cluster) noteFetchRequest(p *process, m *call) {
 // noteStatedEnd is called when h tells its leader or the controller where its log ends.
 func (c *cluster) noteStatedEnd(h *host, end storage.Offset) {
 	if c.flushes && h.serves() && !h.powerIsGone() {
-		c.acknowledge(h, readBatches(h.process.partition().Log()), end)
+		batches := readBatches(h.process.partition().Log())
+		h.checkSynced(batches, end)
+		c.acknowledge(h, batches, end)
+	}
+}
+
+// checkSynced checks a promise when it is made: the disk has synced the last batch below end. A later power cut would notice an early
+// promise only if it came before the fsync.
+func (h *host) checkSynced(batches []batch, end storage.Offset) {
+	for _, b := range slices.Backward(batches) {
+		if b.last >= end {
+			continue
+		}
+		const magic = 2
+		header := binary.BigEndian.AppendUint32(append(binary.BigEndian.AppendUint32(nil, uint32(b.epoch)), magic), b.crc)
+		synced, err := storagetest.IsSynced(h.disk, "data", header)
+		if must(err); !synced {
+			violated("the durable replica of broker %d vouches for offset %d, which its disk has not synced", h.id, b.last)
+		}
+		return
 	}
 }
 

@@ -15,11 +15,20 @@ func (m *Mem) AfterCrash(seed uint64) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.crashed = true
-	c := crash{
-		rng:   rand.New(rand.NewPCG(seed, 0x7175697265)),
-		names: map[*node]map[string]*node{},
-		at:    map[*node]dirEntry{},
-	}
+	return m.survivor(&crash{rng: rand.New(rand.NewPCG(seed, 0x7175697265))})
+}
+
+// Synced returns what a power cut at this moment would leave if it lost every unsynced change. m goes on working, so a test can check
+// a promise of durability when it is made.
+func (m *Mem) Synced() *Mem {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.survivor(&crash{rng: rand.New(rand.NewPCG(0, 0)), losesAll: true})
+}
+
+// survivor returns one outcome of a power cut. mu is held.
+func (m *Mem) survivor(c *crash) *Mem {
+	c.names, c.at = map[*node]map[string]*node{}, map[*node]dirEntry{}
 	after := NewMem()
 	after.capacity = m.capacity
 
@@ -45,7 +54,8 @@ func (m *Mem) AfterCrash(seed uint64) *Mem {
 
 // A crash is one outcome of a power cut.
 type crash struct {
-	rng *rand.Rand
+	rng      *rand.Rand
+	losesAll bool
 	// names holds the surviving entries of each directory that has been looked at.
 	names map[*node]map[string]*node
 	// at is each node's current entry, as far as the operations show it. If an earlier rename of a node is lost and a
@@ -70,7 +80,12 @@ const (
 	firstKept    // the changes before a random one survive and that one is torn, as on a disk that writes in order
 )
 
-func (c *crash) lossMode() lossMode { return lossMode(c.rng.IntN(4)) }
+func (c *crash) lossMode() lossMode {
+	if c.losesAll {
+		return allLost
+	}
+	return lossMode(c.rng.IntN(4))
+}
 
 // keeps decides whether a change of names survives. beforeCut says whether it is one that firstKept keeps.
 func (c *crash) keeps(mode lossMode, beforeCut bool) bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/segments"
+	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 const recordsBeforeStop = 3
@@ -129,5 +130,41 @@ func TestStopReportsErrorsOfSharedFsyncs(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestStartAfterACrashSharesFsyncs(t *testing.T) {
+	w := durableWorld(t, "/a")
+	m := w.startWritten(sharedSyncLogsMin)
+	for _, l := range m.Logs() {
+		storagetest.Must(t, l.MakeDurable())
+	}
+	w.fs = w.fs.Synced()
+	m.Abort()
+	var volumeSyncs, logDirSyncs int
+	w.fs.FailEvery(nil, func(op, name string) bool {
+		if op == "syncfs" {
+			volumeSyncs++
+		}
+		if op == "syncdir" && name != "/a" {
+			logDirSyncs++
+		}
+		return false
+	})
+	w.o.FS = vfs.NewCache(w.fs, sharedSyncLogsMin)
+	m, err := OpenManager(w.o)
+	storagetest.Must(t, err)
+	defer m.Abort()
+	if storagetest.Must(t, m.LoadLogs(t.Context(), nil)); volumeSyncs == 0 || logDirSyncs > 0 {
+		t.Errorf("%d syncs of the volume, and %d of a log's directory", volumeSyncs, logDirSyncs)
+	}
+	w.fs = w.fs.Synced()
+	if files := w.journalFiles("/a"); len(files) > 0 {
+		t.Errorf("%v are left", files)
+	}
+	for _, l := range w.start().Logs() {
+		if l.EndOffset() != recordsBeforeStop {
+			t.Errorf("SAFETY: after a second power cut, %s ends at %d", l.Partition(), l.EndOffset())
+		}
 	}
 }

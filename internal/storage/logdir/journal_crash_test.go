@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
@@ -49,6 +50,8 @@ type durableLife struct {
 	values  int
 	steps   []string
 	failing atomic.Bool // the fsyncs of the journal fail
+	// wrap, if not nil, lies between the disk and a restarted Manager.
+	wrap func(vfs.FS) vfs.FS
 }
 
 type durableLog struct {
@@ -160,13 +163,40 @@ func (d *durableLife) step() error {
 		if _, err := l.AppendAsFollower(batches); err != nil {
 			return err
 		}
-		return l.MakeDurable()
+		if err := l.MakeDurable(); err != nil {
+			return err
+		}
+		known.safe = l.EndOffset()
+		return nil
+	case n == 18:
+		do("wait for the checkpoint")
+		time.Sleep(time.Duration(d.random.IntN(40)) * time.Second)
+		return nil
+	case n == 19 && len(known.values) > 0:
+		do("fail, park and reopen")
+		return d.failAndReopen(l, known)
 	default:
 		do("append")
 	}
 	b := d.nextBatch(known)
 	b.SetBaseOffset(0)
 	return storagetest.ErrOf(l.Append(b, storage.AppendOptions{}))
+}
+
+// failAndReopen fails a log, has its entries parked, and opens it again.
+func (d *durableLife) failAndReopen(l *storage.Log, known *durableLog) error {
+	tp, dir := l.Partition(), d.manager.managed(l.Partition()).dir
+	l.Fail(syscall.EIO)
+	if err := dir.purgeJournal(tp); err != nil {
+		return err
+	}
+	if !d.manager.reopenFailed(dir, foundDir{tp.String(), tp}, nil) {
+		return fmt.Errorf("%s does not open again", tp)
+	}
+	if end := d.manager.Log(tp).EndOffset(); end != Offset(len(known.values)) {
+		return fmt.Errorf("%s ends at %d after it was opened again", tp, end)
+	}
+	return nil
 }
 
 func (d *durableLife) nextBatch(known *durableLog) record.Batch {
@@ -179,7 +209,9 @@ func (d *durableLife) nextBatch(known *durableLog) record.Batch {
 }
 
 func (d *durableLife) restart() error {
-	d.o.FS = d.fs
+	if d.o.FS = d.fs; d.wrap != nil {
+		d.o.FS = d.wrap(d.fs)
+	}
 	m, err := OpenManager(d.o)
 	if err != nil {
 		return err

@@ -69,7 +69,23 @@ var historyMutations = []mutation{
 	{"the journal is fsynced", "storage/journal/file.go", "return vfs.SyncData(f.File)", "return nil"},
 	{"a truncation ends the log's journal entries", "storage/truncate.go",
 		"l.leaveJournal(); err != nil {\n\t\treturn err\n\t}\n\tdefer", "error(nil); err != nil {\nreturn err\n}\ndefer"},
-	{"a checkpoint of the journal flushes its logs", "storage/journal/checkpoint.go", "flushes.Go(s.flush)", "_ = s"},
+	{"a checkpoint of the journal flushes its logs", "storage/journal/checkpoint.go", "err := s.owner.Flush()", "var err error"},
+}
+
+// journalMutations must be noticed by the journal histories.
+var journalMutations = []mutation{
+	{"a group that finds the journal full counts for nothing", "storage/journal/group.go",
+		"if err == nil {\n\t\t\ts.synced", "if err == nil || errors.Is(err, errFull) {\ns.synced"},
+	{"MakeDurable flushes what the journal lacks", "storage/durable.go", "if l.durable.end() >= end {", "if l.durable.journaled() {"},
+	{"the entries of a failed log are parked", "storage/journal/park.go", "if len(stuck) == 0 {", "if true {"},
+	{"the journal waits for a durable mark", "storage/durability.go", "d.syncedEnd() >= d.mark.syncedWith &&", ""},
+	{"an earlier log of the same name leaves the journal", "storage/logdir/move.go", "m.purgeEarlierLog(v.to, tp)", ""},
+}
+
+// markerMutations must be noticed by the marker histories.
+var markerMutations = []mutation{
+	{"a repeated marker waits for the ISR", "coordinator/markers.go", "if errs[i] == nil {", "if errs[i] == nil && !m.resent {"},
+	{"an abort marker is synced", "coordinator/markers.go", "if errs[i] == nil && !m.commit {", "if false {"},
 }
 
 // quorumMutations must be noticed by the quorum histories.
@@ -147,6 +163,16 @@ func TestMutations(t *testing.T) {
 			m.try(t, "./internal/replica", "-run", "TestHistories$", "-seeds", "50000", "-noshrink")
 		})
 	}
+	for _, m := range journalMutations {
+		t.Run(m.rule, func(t *testing.T) {
+			m.try(t, "./internal/storage/logdir", "-run", "TestJournalHistories", "-seeds", "2000", "-failfast", "-v")
+		})
+	}
+	for _, m := range markerMutations {
+		t.Run(m.rule, func(t *testing.T) {
+			m.try(t, "./internal/coordinator", "-run", "TestMarkerHistories", "-seeds", "500", "-failfast", "-v")
+		})
+	}
 	for _, m := range quorumMutations {
 		t.Run(m.rule, func(t *testing.T) {
 			m.try(t, "./internal/cluster/quorum", "-run", "TestHistories$", "-seeds", "5000", "-noshrink")
@@ -171,7 +197,7 @@ func TestMutations(t *testing.T) {
 
 var (
 	violationLine = regexp.MustCompile(`(SAFETY|LIVENESS): .{0,100}`)
-	seedLine      = regexp.MustCompile(`(?:=== RUN   Test(?:Seeds|Histories)/|history_test.go:\d+: seed )(\d+)`)
+	seedLine      = regexp.MustCompile(`(?:=== RUN   Test(?:Seeds|\w*Histories)/|history_test.go:\d+: seed )(\d+)`)
 )
 
 func (m mutation) try(t *testing.T, testArgs ...string) {

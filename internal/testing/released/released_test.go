@@ -122,6 +122,9 @@ func TestReleasedData(t *testing.T) {
 			}
 			t.Run(filepath.Base(name)+"/"+dir, func(t *testing.T) { check(newReleasedTest(t), filepath.Join(root, dir)) })
 		}
+		if filepath.Base(name) >= "quire-0.4.0" { // the first with a journal
+			t.Run(filepath.Base(name)+"/journal", func(t *testing.T) { newReleasedTest(t).checkJournal(filepath.Join(root, "journal")) })
+		}
 	}
 }
 
@@ -130,6 +133,14 @@ func (t releasedTest) checkNode(dir string) {
 	t.must(err)
 	t.Cleanup(func() { t.must(n.Close(context.Background())) })
 	t.checkTopics(n.Addr())
+}
+
+// checkJournal empties segments of a killed node, as a power cut can. Their records must come back from the journal.
+func (t releasedTest) checkJournal(dir string) {
+	for _, partition := range []string{"payments-0", "__consumer_offsets-0", "__transaction_state-0"} {
+		t.must(os.Truncate(filepath.Join(dir, partition, "00000000000000000000.log"), 0))
+	}
+	t.checkNode(dir)
 }
 
 // checkTopics finds what writeTopics left.
@@ -185,6 +196,7 @@ func (t releasedTest) writeArchive() {
 	root := t.TempDir()
 	t.writeNode(filepath.Join(root, "stopped"), syscall.SIGTERM)
 	t.writeNode(filepath.Join(root, "killed"), syscall.SIGKILL)
+	t.writeNode(filepath.Join(root, "journal"), syscall.SIGKILL, "log.flush.interval.messages=1")
 	t.writeCluster(filepath.Join(root, "cluster"))
 	for _, codec := range []string{"none", "gzip", "snappy"} {
 		cmd := exec.Command(*releasedBinary, "classic", "append", filepath.Join(root, "classic_0"), "--codec", codec, "--segment-bytes", "40")
@@ -197,13 +209,14 @@ func (t releasedTest) writeArchive() {
 	t.must(os.WriteFile(golden.Root(t, "testdata", "released", filepath.Base(*releasedBinary)+".zip"), b.Bytes(), 0o644))
 }
 
-func (t releasedTest) writeNode(dir string, stop os.Signal) {
+func (t releasedTest) writeNode(dir string, stop os.Signal, settings ...string) {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	t.must(err)
 	addr, file, properties := free.Addr().String(), filepath.Join(t.TempDir(), "server.properties"), "disk.reserve.bytes=0\n"
 	for key, value := range releasedProperties(dir, addr) {
 		properties += key + "=" + value + "\n"
 	}
+	properties += strings.Join(settings, "\n")
 	node := exec.CommandContext(t.ctx, *releasedBinary, "serve", file)
 	t.must(free.Close(), os.WriteFile(file, []byte(properties), 0o644), node.Start())
 	c := t.client(addr)

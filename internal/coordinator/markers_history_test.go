@@ -1,0 +1,130 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/coordinator/txn"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/golden"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/testing/storagetest"
+)
+
+var markerSeeds = flag.Uint64("seeds", 0, "the seeds of TestMarkerHistories")
+
+// Each seed ends transactions on a leader with a slow disk and a slow follower, and sends a marker again whenever its request has timed
+// out. When a marker is confirmed, the follower has it. An abort marker, and any marker of a durable log, is also synced by then.
+func TestMarkerHistories(t *testing.T) {
+	if !invariants.Enabled {
+		t.Skip("slow fsyncs on a fake clock need the tag invariants")
+	}
+	repeated := 0
+	for seed := range cmp.Or(*markerSeeds, golden.Scale[uint64](20, 500)) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newMarkerHistory(t, seed)
+				for producer := range int64(10) {
+					repeated += h.endTransaction(producer)
+				}
+			})
+		})
+	}
+	if !t.Failed() && repeated == 0 {
+		t.Error("no marker was sent again")
+	}
+}
+
+type markerHistory struct {
+	*broker
+	random      *rand.Rand
+	disk        *vfs.Mem
+	coordinator *Transactions
+	partition   *replica.Partition
+}
+
+func newMarkerHistory(t *testing.T, seed uint64) *markerHistory {
+	h, config := &markerHistory{random: rand.New(rand.NewPCG(seed, 61)), disk: vfs.NewMem()}, storage.DefaultConfig()
+	if seed%2 == 0 {
+		config.FlushMessages = 1
+	}
+	syncTime := time.Duration(h.random.IntN(8)) * time.Millisecond
+	h.broker = newBroker(t, storagetest.SlowSyncFS{FS: h.disk, Delay: func(string) time.Duration { return syncTime }}, "data", config)
+	h.createTopic("t", 1, 2)
+	groups := StartGroups(h.options(), nil)
+	t.Cleanup(groups.Close)
+	h.coordinator = StartTransactions(h.options(), groups, func(context.Context) (int64, int32, error) { return 0, 10, nil })
+	t.Cleanup(h.coordinator.Close)
+	h.partition = h.replicas.Partition("t", 0)
+	return h
+}
+
+// endTransaction writes a transaction, and sends its marker until that is confirmed. It returns how often it sent it again.
+func (h *markerHistory) endTransaction(producer int64) (repeated int) {
+	builder := record.NewBuilder()
+	builder.ProducerID, builder.ProducerEpoch, builder.BaseSequence, builder.Attributes = producer, 0, 0, record.AttrTransactional
+	builder.Add(record.Record{Timestamp: time.Now().UnixMilli()})
+	batch, err := builder.Batch(nil)
+	must.Succeed(h.t, err)
+	_, err = h.partition.AppendInEpoch(-1, batch, 1, storage.AppendOptions{Origin: storage.FromCoordinator})
+	must.Succeed(h.t, err)
+	m := marker{producer: coordProducer{id: producer}, commit: h.random.IntN(2) == 0, version: txn.V1}
+	if h.random.IntN(2) == 0 {
+		m.producer.epoch, m.version = 1, txn.V2
+	}
+	for ; !h.send(m, record.Batch(batch).LastOffset()+1); m.resent = true {
+		repeated++
+	}
+	return repeated
+}
+
+// send reports whether the marker was confirmed, and then checks the one at this offset. The follower fetches at a random time.
+func (h *markerHistory) send(m marker, offset storage.Offset) (confirmed bool) {
+	log, lag := h.partition.Log(), time.Duration(h.random.IntN(30))*time.Millisecond
+	follower := time.AfterFunc(lag, func() {
+		_, epoch := h.partition.Leader()
+		fetch := replica.FollowerFetch{BrokerID: 2, BrokerEpoch: -1, LeaderEpoch: epoch, Offset: log.EndOffset(), Time: time.Now()}
+		if err := h.partition.RecordFetch(fetch); err != nil {
+			h.t.Error(err)
+		}
+	})
+	defer follower.Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(1+h.random.IntN(30))*time.Millisecond)
+	defer cancel()
+	request := m.encode([]storage.TopicPartition{log.Partition()})
+	if err := h.coordinator.WriteMarkers(ctx, &request)[0]; err != nil {
+		if ctx.Err() == nil {
+			h.t.Fatal(err)
+		}
+		return false
+	}
+	if hw := h.partition.HighWatermark(); hw <= offset {
+		h.t.Fatalf("SAFETY: the marker at offset %d is confirmed, but the high watermark is %d: %+v", offset, hw, m)
+	}
+	synced, err := storagetest.IsSynced(h.disk, "data", h.batchAt(offset))
+	if must.Succeed(h.t, err); !synced && (log.Durable() || !m.commit) {
+		h.t.Fatalf("SAFETY: the marker at offset %d is confirmed, but not synced: %+v", offset, m)
+	}
+	return true
+}
+
+func (h *markerHistory) batchAt(offset storage.Offset) []byte {
+	data, err := h.partition.Log().Read(offset, storage.ReadOptions{MaxBytes: 1 << 20, Limit: offset + 1, MinOneBatch: true})
+	must.Succeed(h.t, err)
+	defer data.Release()
+	region := data.Regions[0]
+	batch := make([]byte, region.Len)
+	_, err = region.File.ReadAt(batch, region.Pos)
+	must.Succeed(h.t, err)
+	return batch
+}
