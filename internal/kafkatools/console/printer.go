@@ -25,11 +25,12 @@ type consolePrinter struct {
 	timeout   time.Duration // between messages
 	fatal     func(kgo.Fetches) error
 	taken     func(fetches kgo.Fetches)         // called before they are printed
-	done      func(r *kgo.Record, refused bool) // called after each record; refused: it could not be formatted
+	done      func(r *kgo.Record, refused bool) // called once a record is written, or refused by the formatter
 	// Logged when a record that cannot be formatted is skipped; "": such a record ends the tool.
-	goOn  string
-	out   *bufio.Writer
-	count int64
+	goOn     string
+	out      *bufio.Writer
+	buffered []*kgo.Record // formatted, and not known to be written
+	count    int64
 }
 
 // run polls and prints. It returns the error of a record that cannot be formatted, and logs any other reason for ending.
@@ -80,23 +81,37 @@ func (c *consolePrinter) print(fetches kgo.Fetches) (stop bool, err error) {
 	for r := range fetches.RecordsAll() {
 		c.count++
 		err := c.formatter.write(c.out, r)
-		e, refused := err.(*javacompat.Exception)
-		c.done(r, refused)
-		switch {
-		case err == nil:
-		case !refused: // writing has failed, not formatting
-			return c.closed(), nil
-		case c.goOn == "":
-			return true, e
-		default:
-			c.out.Flush()
-			javacompat.LogLine(c.env.Stderr, "ERROR", "Error processing message, "+c.goOn+" this message: ", c.logger, e)
+		if err == nil {
+			c.buffered = append(c.buffered, r)
+			continue
 		}
+		e, refused := err.(*javacompat.Exception)
+		if !refused || !c.flush() { // writing has failed, not formatting
+			return c.closed(), nil
+		}
+		c.done(r, true)
+		if c.goOn == "" {
+			return true, e
+		}
+		javacompat.LogLine(c.env.Stderr, "ERROR", "Error processing message, "+c.goOn+" this message: ", c.logger, e)
 	}
-	if c.out.Flush() != nil {
+	if !c.flush() {
 		return c.closed(), nil
 	}
 	return false, nil
+}
+
+// flush reports whether the output took the buffered records. Only then are they done, so that none is committed unwritten.
+func (c *consolePrinter) flush() bool {
+	if c.out.Flush() != nil {
+		return false
+	}
+	for _, r := range c.buffered {
+		c.done(r, false)
+	}
+	clear(c.buffered)
+	c.buffered = c.buffered[:0]
+	return true
 }
 
 func (c *consolePrinter) closed() bool {
