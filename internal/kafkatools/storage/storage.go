@@ -129,6 +129,7 @@ func loadStorageConfig(file string) (*storageConfig, error) {
 			return nil, javacompat.Throw(javacompat.ConfigException, err.Error())
 		}
 	}
+	adoptSingleNode(props)
 	node := props["node.id"]
 	if node == "" {
 		node = props["broker.id"]
@@ -161,6 +162,25 @@ func loadStorageConfig(file string) (*storageConfig, error) {
 	slices.Sort(c.dirs)
 	c.dirs = slices.Compact(c.dirs)
 	return c, nil
+}
+
+// adoptSingleNode completes the file of a node that runs without process.roles, which quire serve allows, if one of its directories
+// is formatted. Its other directories hold no voters, so they are formatted as a broker's. Any other such file fails as in Kafka.
+func adoptSingleNode(props map[string]string) {
+	if props["process.roles"] != "" {
+		return
+	}
+	for _, dir := range (config.Layers{Static: props}).LogDirs() {
+		meta, formatted, err := logdir.Formatted(vfs.OS(), dir)
+		if err != nil || !formatted || meta.NodeID < 0 {
+			continue
+		}
+		props["process.roles"] = "broker"
+		if props["node.id"] == "" && props["broker.id"] == "" {
+			props["node.id"] = strconv.Itoa(int(meta.NodeID))
+		}
+		return
+	}
 }
 
 func (c *storageConfig) controller() bool { return slices.Contains(c.roles, "controller") }
