@@ -122,8 +122,10 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 			online = 0
 		}
 		gauge(m.desc.dirOnline, online, d.Path)
-		gauge(m.desc.dirTotal, float64(d.Usage.Total), d.Path)
-		gauge(m.desc.dirUsable, float64(d.Usage.Usable), d.Path)
+		if d.Err != nil || d.Usage.Known() {
+			gauge(m.desc.dirTotal, float64(d.Usage.Total), d.Path)
+			gauge(m.desc.dirUsable, float64(d.Usage.Usable), d.Path)
+		}
 	}
 	replicas, detailed := 0, a.detailedPartitions()
 	for t := range img.Topics() {

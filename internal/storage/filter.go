@@ -96,7 +96,7 @@ func (r Rewrite) FinishFilter(filter BatchFilter) error {
 // CheckRoom returns a *DiskFullError unless a temporary copy of size bytes leaves as much again for appends.
 func CheckRoom(l *Log, size int64) error {
 	usage, err := l.dir.FS.Usage(l.Dir())
-	if err == nil && usage.Usable < 2*size {
+	if err == nil && usage.Known() && usage.Usable < 2*size {
 		cause := fmt.Errorf("rewriting a segment needs %d free bytes, and %d are free: %w", 2*size, usage.Usable, syscall.ENOSPC)
 		return &DiskFullError{l.partition, cause}
 	}

@@ -36,6 +36,9 @@ type Usage struct {
 	Volume        uint64 // the same for all directories of a volume; 0 if the system does not say
 }
 
+// Known is false for a volume that reports a size of 0, as some FUSE file systems and tmpfs without a limit do. It is not full.
+func (u Usage) Known() bool { return u.Total > 0 }
+
 // A File is an open file. Reads and writes take a position, so many goroutines can share one File.
 type File interface {
 	io.ReaderAt

@@ -113,7 +113,9 @@ func (d *doctor) directories(l config.Layers) (running bool) {
 		if used {
 			state += ", in use by a running node"
 		}
-		if usage, err := fsys.Usage(existing); err == nil {
+		if usage, err := fsys.Usage(existing); err == nil && !usage.Known() {
+			state += ", on a volume that reports no size, so disk.watermark.bytes and retention.disk.percent do not apply"
+		} else if err == nil {
 			state += fmt.Sprintf(", %s free of %s", units.FormatSize(usage.Usable), units.FormatSize(usage.Total))
 			d.freeSpace(dir, usage.Usable, usage.Total, l.Of("disk.watermark.bytes").Int64())
 		}

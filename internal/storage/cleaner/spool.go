@@ -55,7 +55,10 @@ func newSpool(at *logfile.Dir, base Offset, chunks int, limit int64) (*spool, er
 	if limit == 0 {
 		limit = spoolBytesMax
 	}
-	return &spool{f: f, limit: min(limit, usage.Usable/spoolShare), blocks: make([]spoolBlock, chunks)}, nil
+	if usage.Known() {
+		limit = min(limit, usage.Usable/spoolShare)
+	}
+	return &spool{f: f, limit: limit, blocks: make([]spoolBlock, chunks)}, nil
 }
 
 // close frees the spool's disk space. A nil spool is empty.

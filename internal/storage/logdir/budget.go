@@ -36,6 +36,10 @@ func (m *Manager) enforceDiskPercent(ctx context.Context) {
 		if err != nil {
 			continue // Dirs logs the error
 		}
+		if !usage.Known() {
+			m.log.Warn("retention.disk.percent does not apply to a directory whose volume reports no size", "directory", d.path)
+			continue
+		}
 		held := m.logsIn(d, nil)
 		over := -int64(float64(usage.Total) / 100 * percent)
 		for _, h := range held {

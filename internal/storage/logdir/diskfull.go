@@ -106,7 +106,7 @@ func (m *Manager) overrideFloors(d *dataDir) {
 func (m *Manager) watchDisk(d *dataDir, makeReserve bool) {
 	o := m.o.Disk
 	usage, err := m.o.FS.Usage(d.path)
-	if err != nil || o.WatermarkBytes <= 0 {
+	if err != nil || !usage.Known() || o.WatermarkBytes <= 0 {
 		return
 	}
 	watermark, reserve := min(o.WatermarkBytes, usage.Total/20), min(o.ReserveBytes, usage.Total/100)

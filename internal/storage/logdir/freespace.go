@@ -14,7 +14,7 @@ func (m *Manager) freeSpace() map[*dataDir]int64 {
 	free := map[*dataDir]int64{}
 	for _, d := range m.dirs[:len(m.o.Dirs)] {
 		if d.offline() == nil {
-			if usage, err := m.o.FS.Usage(d.path); err == nil { // Dirs logs the error
+			if usage, err := m.o.FS.Usage(d.path); err == nil && usage.Known() { // Dirs logs the error
 				free[d] = usage.Usable
 			}
 		}
