@@ -78,7 +78,7 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 		Controller:       n.toController, Brokers: n.toBrokers, BrokerEpoch: n.broker.Epoch, Isolated: n.mayBeReplaced,
 		ReportLogs: n.toController.ReportLogs, ReportLoss: n.losses.Report, Events: n.event,
 		RemoteStart: n.remoteStart, BalancerRate: func(img *metadata.Image) int64 { return n.balancerSettings(img).Throttle },
-		LagMax: n.cfg.Replica.LagMax, OpenThreads: n.cfg.Logs.RecoveryThreads, Deleted: n.deletions.HasReplica,
+		LagMax: n.cfg.Replica.LagMax, OpenThreads: n.cfg.Logs.RecoveryThreads, Deleted: n.deletions.Disposable,
 		Fetch: replica.FetchOptions{
 			Fetchers: func(img *metadata.Image) int { return n.dynamic(img).ReplicaFetchers },
 			MaxWait:  n.cfg.Replica.FetchWaitMax, Backoff: n.cfg.Replica.FetchBackoff, Timeout: n.cfg.Replica.SocketTimeout,

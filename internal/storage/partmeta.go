@@ -17,6 +17,9 @@ import (
 // partMetaBytesMax bounds how much of the file is read.
 const partMetaBytesMax = 4096
 
+// ErrPartitionMetadata means that a partition.metadata was read, and is malformed.
+var ErrPartitionMetadata = errors.New("the file is damaged")
+
 // ReadPartitionMetadata reads the topic id in a partition.metadata. A missing file is an fs.ErrNotExist.
 func ReadPartitionMetadata(fsys vfs.FS, name string) (TopicID, error) {
 	b, err := logfile.ReadAtMost(fsys, name, partMetaBytesMax)
@@ -25,7 +28,7 @@ func ReadPartitionMetadata(fsys vfs.FS, name string) (TopicID, error) {
 	}
 	id, err := parsePartitionMetadata(string(b))
 	if err != nil {
-		return TopicID{}, fmt.Errorf("%s: %w", name, err)
+		return TopicID{}, fmt.Errorf("%s: %w: %w", name, ErrPartitionMetadata, err)
 	}
 	return id, nil
 }

@@ -18,12 +18,27 @@ type deletion struct {
 	partition int32
 }
 
+// A removal describes how this node's replica was taken from a partition.
+type removal struct {
+	epoch  metadata.Epoch // the last leader epoch in which this node had the replica
+	inSync bool
+	// spare means that damage to one of the remaining replicas cannot make this one the only intact copy.
+	spare bool
+}
+
+// isSpare holds if two replicas in sync remain. It also holds for a new copy whose move was cancelled, and for the only source of the
+// remaining replicas, which checked every batch as they copied it.
+func isSpare(node int32, was, is *metadata.Partition) bool {
+	sources := slices.DeleteFunc(slices.Clone(was.Replicas), func(id int32) bool { return slices.Contains(was.Adding, id) })
+	return len(is.ISR) > 1 || slices.Contains(was.Adding, node) || slices.Equal(sources, []int32{node})
+}
+
 // Deletions are the deletions of topics, and of its own replicas, that this node has replayed from the metadata log. What is only
 // missing from a snapshot is not among them: the snapshot may be from before its creation. The zero value is ready.
 type Deletions struct {
-	mu     lock.Mutex
-	epochs map[deletion]metadata.Epoch // the last leader epoch in which this node had the replica
-	order  []deletion                  // oldest first
+	mu       lock.Mutex
+	removals map[deletion]removal
+	order    []deletion // oldest first
 }
 
 // Replayed takes the change of one committed batch.
@@ -31,7 +46,7 @@ func (d *Deletions) Replayed(node int32, delta *metadata.Delta) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, t := range delta.Deleted {
-		d.add(deletion{t.ID, wholeTopic}, 0)
+		d.add(deletion{t.ID, wholeTopic}, removal{})
 	}
 	for _, c := range delta.Changed {
 		before := delta.Before.TopicByID(c.Topic.ID)
@@ -40,21 +55,22 @@ func (d *Deletions) Replayed(node int32, delta *metadata.Delta) {
 		}
 		was, is := before.Partitions[c.Partition], c.Topic.Partitions[c.Partition]
 		if slices.Contains(was.Replicas, node) && !slices.Contains(is.Replicas, node) {
-			d.add(deletion{c.Topic.ID, c.Partition}, was.LeaderEpoch)
+			r := removal{epoch: was.LeaderEpoch, inSync: slices.Contains(was.ISR, node), spare: isSpare(node, was, is)}
+			d.add(deletion{c.Topic.ID, c.Partition}, r)
 		}
 	}
 }
 
-func (d *Deletions) add(key deletion, epoch metadata.Epoch) {
-	if d.epochs == nil {
-		d.epochs = map[deletion]metadata.Epoch{}
+func (d *Deletions) add(key deletion, r removal) {
+	if d.removals == nil {
+		d.removals = map[deletion]removal{}
 	}
-	if _, known := d.epochs[key]; !known {
+	if _, known := d.removals[key]; !known {
 		d.order = append(d.order, key)
 	}
-	d.epochs[key] = epoch
+	d.removals[key] = r
 	if len(d.order) > deletionsMax {
-		delete(d.epochs, d.order[0])
+		delete(d.removals, d.order[0])
 		d.order = d.order[1:]
 	}
 }
@@ -62,17 +78,21 @@ func (d *Deletions) add(key deletion, epoch metadata.Epoch) {
 func (d *Deletions) hasTopic(topic metadata.UUID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_, deleted := d.epochs[deletion{topic, wholeTopic}]
+	_, deleted := d.removals[deletion{topic, wholeTopic}]
 	return deleted
 }
 
-// HasReplica reports whether the replica that this node had in a leader epoch was deleted, alone or with its topic.
-func (d *Deletions) HasReplica(topic metadata.UUID, partition int32, epoch metadata.Epoch) bool {
-	if d.hasTopic(topic) {
-		return true
-	}
+// removalOf returns the removal of the replica that this node had in a leader epoch, if there was one.
+func (d *Deletions) removalOf(topic metadata.UUID, partition int32, epoch metadata.Epoch) (removal, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	last, deleted := d.epochs[deletion{topic, partition}]
-	return deleted && epoch <= last
+	r, removed := d.removals[deletion{topic, partition}]
+	return r, removed && epoch <= r.epoch
+}
+
+// Disposable reports whether the replica that this node had in a leader epoch can be deleted without a comparison: its topic
+// was deleted, or it was removed as a spare. keeps I5
+func (d *Deletions) Disposable(topic metadata.UUID, partition int32, epoch metadata.Epoch) bool {
+	r, removed := d.removalOf(topic, partition, epoch)
+	return d.hasTopic(topic) || (removed && r.spare)
 }

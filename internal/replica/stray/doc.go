@@ -3,10 +3,12 @@
 //
 //	I1  each of them is listed with its size and the reason why it stays, until it is gone
 //	I2  a broker removes one by itself only on evidence that no record is lost: it has none; the broker has replayed the deletion
-//	    of its topic, or of its replica while it ran; the partition's leader has committed its last batch; or the leader has deleted
+//	    of its topic, or of its replica while it ran; the partition's leader has committed its last batch (both with I5); or it has deleted
 //	    up to its end, and the broker has replayed the deletion of its replica or its records are older than retention.ms.
 //	    That the metadata does not assign it is no evidence, also to a running broker, since the metadata may have been rolled back
 //	I3  one that has such evidence is removed by the next sweep, which starts within pauseMax, or after its delay if it is a -delete
 //	    directory; that delay is skipped under retention.exact, for an erasure, and on a broker that is being decommissioned
 //	I4  under retention.exact, a segment of one that stays is removed once all its records have expired
+//	I5  a copy is deleted only if two replicas in sync remain, or the remaining one was copied from it, or the leader has sent each of
+//	    its committed batches with a valid checksum; the last does not count while the partition has a loss that is not acknowledged
 package stray

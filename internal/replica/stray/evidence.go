@@ -21,32 +21,42 @@ import (
 const leaderTimeout = 5 * time.Second
 
 // whyKept returns why a -stray or -future directory may be the only copy of its records, or nil if it is not. keeps I2
-func (s *Sweeper) whyKept(ctx context.Context, img *metadata.Image, l logdir.Leftover, segments []segment) error {
-	last, err := lastBatch(segments)
+func (s *Sweeper) whyKept(ctx context.Context, img *metadata.Image, l logdir.Leftover, d *content) error {
+	last, err := lastBatch(d.segments)
 	if err != nil || last == nil {
 		return err
 	}
+	partition := l.Partition.Partition
 	t := img.TopicByID(metadata.UUID(l.TopicID))
-	if t == nil || int(l.Partition.Partition) >= len(t.Partitions) {
+	if l.IDDamaged { // then only its batches can show whose it is
+		t = img.Topic(l.Partition.Topic)
+	}
+	if t == nil || int(partition) >= len(t.Partitions) {
 		return errors.New("the metadata does not know its partition, " +
 			"which was deleted while this broker was away, or lost with newer metadata")
 	}
-	p := t.Partitions[l.Partition.Partition]
+	p := t.Partitions[partition]
 	if p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
 		return errors.New("not all replicas of its partition are in sync")
 	}
-	err = s.compareWithLeader(ctx, t, l.Partition.Partition, last)
-	if !errors.Is(err, errBelowLogStart) {
+	if hasNewLoss(img, t, partition) {
+		return errors.New("its partition has lost records, which it may have: see quire cluster losses")
+	}
+	epoch := epochOf(last)
+	removal, removed := s.o.Deletions.removalOf(t.ID, partition, epoch)
+	removed = removed && !l.IDDamaged
+	// A replica that was in sync when it was removed can end in batches that were never committed.
+	if removed && removal.inSync && !removal.spare && epoch == removal.epoch {
+		return s.compareAll(ctx, img, t, partition, d, epoch)
+	}
+	switch err := s.compareWithLeader(ctx, t, partition, last); {
+	case err == nil:
+		return s.compareAll(ctx, img, t, partition, d, noEpoch)
+	case errors.Is(err, errBelowLogStart) && !l.IDDamaged && (removed || expired(s.o.ConfigFor(img, t.Name), d.segments)):
+		return nil
+	default:
 		return err
 	}
-	epoch := metadata.Epoch(-1) // old message formats have none
-	if last.Magic() >= 2 {
-		epoch = last.Batch().LeaderEpoch()
-	}
-	if s.o.Deletions.HasReplica(t.ID, l.Partition.Partition, epoch) || expired(s.o.ConfigFor(img, t.Name), segments) {
-		return nil
-	}
-	return err
 }
 
 // errBelowLogStart alone is no evidence, because a partition reuses offsets after a rollback of the metadata.
@@ -62,16 +72,16 @@ func expired(c storage.Config, segments []segment) bool {
 // compareWithLeader returns nil if the leader has committed a batch, and errBelowLogStart if it has deleted all records up to it.
 func (s *Sweeper) compareWithLeader(ctx context.Context, t *metadata.Topic, partition int32, last record.Entry) error {
 	p := t.Partitions[partition]
-	got, err := s.fetch(ctx, t, partition, int64(last.LastOffset()))
+	got, err := s.fetch(ctx, t, partition, int64(last.LastOffset()), 1)
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		var start int64
-		start, err = s.logStart(ctx, t, partition)
+		start, err = s.listOffset(ctx, t, partition, earliestOffset)
 		if err == nil && start > int64(last.LastOffset()) {
 			return errBelowLogStart
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("broker %d, the leader of its partition, was not compared with it: %w", p.Leader, err)
+		return notCompared(t, partition, err)
 	}
 	leaders, err := record.FirstEntry(got.RecordBatches)
 	if err != nil || got.HighWatermark <= int64(last.LastOffset()) || !sameBatch(last, leaders) {
@@ -81,15 +91,17 @@ func (s *Sweeper) compareWithLeader(ctx context.Context, t *metadata.Topic, part
 	return nil
 }
 
-// fetch asks the leader for the batch at an offset.
-func (s *Sweeper) fetch(ctx context.Context, t *metadata.Topic, partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+// fetch asks the leader for the batch at an offset, and for later ones up to maxBytes.
+func (s *Sweeper) fetch(
+	ctx context.Context, t *metadata.Topic, partition int32, offset int64, maxBytes int32,
+) (*kmsg.FetchResponseTopicPartition, error) {
 	p := t.Partitions[partition]
 	req, ask := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.ReplicaID, req.ReplicaState.ID = replica.DebuggingReplica, replica.DebuggingReplica
 	ask.Partition = partition
 	ask.CurrentLeaderEpoch = int32(p.LeaderEpoch)
 	ask.FetchOffset = offset
-	ask.PartitionMaxBytes = 1
+	ask.PartitionMaxBytes = maxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{ask}}}
 	raw, err := s.request(ctx, p.Leader, req)
 	if err != nil {
@@ -103,15 +115,20 @@ func (s *Sweeper) fetch(ctx context.Context, t *metadata.Topic, partition int32,
 	return got, kerr.ErrorForCode(got.ErrorCode)
 }
 
-// logStart asks the leader for its log start offset.
-func (s *Sweeper) logStart(ctx context.Context, t *metadata.Topic, partition int32) (int64, error) {
-	const earliest = -2
+// Timestamps of ListOffsets.
+const (
+	earliestOffset      = -2
+	earliestLocalOffset = -4
+)
+
+// listOffset asks the leader for the offset of a timestamp.
+func (s *Sweeper) listOffset(ctx context.Context, t *metadata.Topic, partition int32, timestamp int64) (int64, error) {
 	p := t.Partitions[partition]
 	req, ask := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
 	req.ReplicaID = replica.DebuggingReplica // a consumer would need Describe on the topic
 	ask.Partition = partition
 	ask.CurrentLeaderEpoch = int32(p.LeaderEpoch)
-	ask.Timestamp = earliest
+	ask.Timestamp = timestamp
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{ask}}}
 	raw, err := s.request(ctx, p.Leader, req)
 	if err != nil {

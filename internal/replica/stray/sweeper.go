@@ -48,8 +48,8 @@ type Options struct {
 type Sweeper struct {
 	o Options
 
-	sweeping chan struct{}        // holds a token during Sweep
-	segments map[string][]segment // by directory; guarded by sweeping
+	sweeping chan struct{}       // holds a token during Sweep
+	contents map[string]*content // by directory; guarded by sweeping
 
 	mu   lock.Mutex
 	kept map[string]error // why the last sweep kept each directory
@@ -57,7 +57,7 @@ type Sweeper struct {
 
 // New returns a Sweeper that does nothing until it is called.
 func New(o Options) *Sweeper {
-	return &Sweeper{o: o, sweeping: make(chan struct{}, 1), segments: map[string][]segment{}}
+	return &Sweeper{o: o, sweeping: make(chan struct{}, 1), contents: map[string]*content{}}
 }
 
 // Run sweeps until ctx ends. keeps I3
@@ -90,7 +90,7 @@ func (s *Sweeper) Sweep(ctx context.Context) {
 			kept[l.Dir.Name()] = err
 		}
 	}
-	maps.DeleteFunc(s.segments, func(dir string, _ []segment) bool { return kept[dir] == nil })
+	maps.DeleteFunc(s.contents, func(dir string, _ *content) bool { return kept[dir] == nil })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.kept = kept
@@ -114,11 +114,11 @@ func (s *Sweeper) sweep(ctx context.Context, l logdir.Leftover) error {
 	case s.o.Deletions.hasTopic(topic):
 		return s.remove(l, "its topic was deleted")
 	}
-	segments, err := s.unexpiredSegments(ctx, img, l)
+	d, err := s.unexpiredContent(ctx, img, l)
 	if err != nil {
 		return err
 	}
-	if err := s.whyKept(ctx, img, l, segments); err != nil {
+	if err := s.whyKept(ctx, img, l, d); err != nil {
 		return err
 	}
 	return s.remove(l, "it has no record that its partition lacks")
@@ -140,34 +140,36 @@ func (s *Sweeper) exact(img *metadata.Image, l logdir.Leftover) bool {
 	return config.Exact()
 }
 
-// unexpiredSegments returns a directory's segments, after it has removed those that retention.exact no longer keeps. keeps I4
-func (s *Sweeper) unexpiredSegments(ctx context.Context, img *metadata.Image, l logdir.Leftover) (_ []segment, err error) {
-	segments := s.segments[l.Dir.Name()]
-	if segments == nil {
-		if segments, err = readSegments(ctx, l.Dir); err != nil {
+// unexpiredContent returns a directory's content, after it has removed the segments that retention.exact no longer keeps. keeps I4
+func (s *Sweeper) unexpiredContent(ctx context.Context, img *metadata.Image, l logdir.Leftover) (*content, error) {
+	d := s.contents[l.Dir.Name()]
+	if d == nil {
+		segments, err := readSegments(ctx, l.Dir)
+		if err != nil {
 			return nil, err
 		}
-		s.segments[l.Dir.Name()] = segments
+		d = &content{dir: l.Dir, segments: segments}
+		s.contents[l.Dir.Name()] = d
 	}
 	if !s.exact(img, l) {
-		return segments, nil
+		return d, nil
 	}
 	oldestKept := time.Now().UnixMilli() - s.o.ConfigFor(img, img.TopicByID(metadata.UUID(l.TopicID)).Name).RetentionMs
-	unexpired := []segment{}
-	for _, segment := range segments {
+	var unexpired []segment
+	for _, segment := range d.segments {
 		if segment.newest >= oldestKept {
 			unexpired = append(unexpired, segment)
 		} else if err := l.Dir.Remove(segment.name); err != nil {
 			return nil, err
 		}
 	}
-	if len(unexpired) < len(segments) {
+	if len(unexpired) < len(d.segments) {
 		if err := l.Dir.Sync(); err != nil {
 			return nil, err
 		}
-		s.segments[l.Dir.Name()] = unexpired
+		d.segments = unexpired
 	}
-	return unexpired, nil
+	return d, nil
 }
 
 func (s *Sweeper) remove(l logdir.Leftover, cause string) error {

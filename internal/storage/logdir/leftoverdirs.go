@@ -21,6 +21,8 @@ type Leftover struct {
 	Kind      logfile.DirKind
 	Dir       *logfile.Dir
 	Bytes     int64 // of its segments, like the size of a log; index files may be sparse
+	// IDDamaged means that TopicID is zero because its partition.metadata is malformed.
+	IDDamaged bool
 	// InUse means that a running move writes to it, or that it stands in for its partition's log; see holdFuture.
 	InUse bool
 	// Err is why it could not be read, so that TopicID may be zero and Bytes too low, or why it could not be removed.
@@ -84,7 +86,8 @@ func (l *Leftover) read() error {
 		}
 	}
 	l.TopicID, err = storage.ReadPartitionMetadata(l.Dir.FS, l.Dir.Path(logfile.PartitionMetadata))
-	if errors.Is(err, fs.ErrNotExist) {
+	l.IDDamaged = errors.Is(err, storage.ErrPartitionMetadata)
+	if l.IDDamaged || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err

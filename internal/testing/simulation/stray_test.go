@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,6 +21,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/must"
 )
 
 // severalSweeps is long enough for a broker to have removed what it would.
@@ -159,6 +161,50 @@ func TestStrayThatMayBeTheOnlyCopyWaitsForAnOperator(t *testing.T) {
 			c.t.Fatalf("after one removal, the broker lists %+v", left)
 		}
 		c.expect("a")
+	})
+}
+
+// Only the end offset of the remaining replica says that it has the records.
+func TestRemovedReplicaOutlivesACorruptCopy(t *testing.T) {
+	for name, wasDown := range map[string]bool{"while it runs": false, "while it is down": true} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
+				c.must(c.reassign("t", A, B))
+				c.awaitISR(A, A, B)
+				c.put("a")
+				c.put("b")
+				c.await("the spare replica is deleted", func() bool { return !slices.ContainsFunc(c.strays(C), isKept) })
+				if wasDown {
+					c.stop(B)
+				}
+				f := must.Get(c.hosts[A].fs.OpenFile("data/t-0/"+logfile.Name(0, logfile.LogSuffix), os.O_RDWR, 0))
+				must.Get(f.WriteAt([]byte{0xff}, record.HeaderSize+2))
+				c.must(f.Close())
+				c.must(c.reassign("t", A))
+				c.awaitISR(A, A)
+				if wasDown {
+					c.start(B)
+				}
+				time.Sleep(severalSweeps)
+				if left := c.strays(B); len(left) != 1 || !isKept(left[0]) {
+					c.t.Fatalf("broker %d had the only intact copy, and now lists %+v", B, left)
+				}
+			})
+		})
+	}
+}
+
+func isKept(d stray.Directory) bool { return d.Kept }
+
+func TestRemovedLeaderIsDeletedAfterAComparison(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
+		c.put("a", "b")
+		c.must(c.reassign("t", B))
+		c.awaitISR(B, B)
+		c.await("the removed replicas are gone", func() bool { return len(c.leftovers(A))+len(c.leftovers(C)) == 0 })
+		c.expect("a", "b")
 	})
 }
 
