@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/operate"
 	"github.com/quire-log/quire/internal/cli/profiles"
 	"github.com/quire-log/quire/internal/cli/quotas"
+	"github.com/quire-log/quire/internal/cli/repair"
 	"github.com/quire-log/quire/internal/cli/repartition"
 	"github.com/quire-log/quire/internal/cli/serve"
 	"github.com/quire-log/quire/internal/cli/setup"
@@ -119,6 +120,10 @@ func tree() []section {
 			{
 				Name: "config", Summary: "check a server.properties, or show every setting with its source",
 				Run: serve.Config, Words: []string{"check", "show"}, Args: command.One(command.File),
+			},
+			{
+				Name: "repair", Summary: "rewrite a damaged meta.properties or partition.metadata, or cut a damaged metadata log",
+				Run: repair.Run, Args: command.Several(command.Directory),
 			},
 			{Name: "verify", Summary: "check a log directory for corruption", Run: verify.Run, Args: command.Several(command.Directory)},
 			{

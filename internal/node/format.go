@@ -201,7 +201,8 @@ func empty(fsys vfs.FS, dir string) error {
 	}
 	for _, e := range entries {
 		if e.IsDir() && strings.Contains(e.Name(), "-") {
-			return fmt.Errorf("%s: no meta.properties, but the directory holds %s: restore meta.properties, or move the contents away", dir, path.Join(dir, e.Name()))
+			return fmt.Errorf("%s: no meta.properties, but the directory holds %s: restore meta.properties with `quire repair %s`, "+
+				"or move the contents away", dir, path.Join(dir, e.Name()), dir)
 		}
 	}
 	return nil

@@ -43,6 +43,9 @@ func (n *Node) openLogs(ctx context.Context) error {
 	if id := n.cfg.NodeID; id != nil {
 		nodeID = *id
 	}
+	if err := logdir.RestoreMetas(n.options.FS, all, n.log); err != nil {
+		return err
+	}
 	joining, err := n.findCluster(ctx, all, nodeID)
 	if err == nil && joining == nil {
 		err = n.checkMissingDirs(n.options.FS, all, nodeID)
@@ -88,11 +91,12 @@ func (n *Node) openLogs(ctx context.Context) error {
 		Disk: logdir.DiskOptions{
 			WatermarkBytes: n.cfg.Disk.WatermarkBytes, ReserveBytes: n.cfg.Disk.ReserveBytes, CheckMs: n.cfg.Disk.CheckMs,
 		},
-		ConfigFor:  func(topic string) storage.Config { return n.logConfig(n.newest.Load(), topic) },
-		Events:     n.event,
-		BackOnline: n.takeBack,
-		Outdated:   n.metadataMayBeOutdated,
-		Log:        n.loggers.named(loggerStorage),
+		ConfigFor:    func(topic string) storage.Config { return n.logConfig(n.newest.Load(), topic) },
+		Events:       n.event,
+		BackOnline:   n.takeBack,
+		LedElsewhere: n.ledElsewhere,
+		Outdated:     n.metadataMayBeOutdated,
+		Log:          n.loggers.named(loggerStorage),
 		HighWatermark: func(tp storage.TopicPartition) (storage.Offset, bool) {
 			if n.replicas == nil { // a start that failed, before there were any
 				return 0, false
@@ -100,7 +104,7 @@ func (n *Node) openLogs(ctx context.Context) error {
 			return n.replicas.HighWatermark(tp)
 		},
 	})
-	if corrupt, ok := errors.AsType[*storage.CorruptError](err); ok && corrupt.Partition == storage.MetadataPartition {
+	if dirErr, ok := errors.AsType[*logdir.DirError](err); ok && path.Base(dirErr.Dir) == storage.MetadataPartition.String() {
 		return n.adviseOnMetadata(err)
 	}
 	return err

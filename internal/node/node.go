@@ -148,7 +148,18 @@ type Node struct {
 var errSlowStart = errors.New("the start took longer than server.max.startup.time.ms")
 
 // Start returns a node that serves. A broker of a cluster waits for a majority of the controllers.
-func Start(ctx context.Context, o Options) (_ *Node, err error) {
+func Start(ctx context.Context, o Options) (*Node, error) {
+	n, err := start(ctx, o)
+	if damage, ok := errors.AsType[*metadataDamage](err); ok {
+		if err := damage.setAside(ctx); err != nil {
+			return nil, err
+		}
+		return start(ctx, o)
+	}
+	return n, err
+}
+
+func start(ctx context.Context, o Options) (_ *Node, err error) {
 	if o.FS == nil {
 		o.FS = vfs.OS()
 	}

@@ -39,7 +39,7 @@ func (n *Node) preflight(ctx context.Context, metadataDir string) error {
 		}
 	}
 	if err := quorum.CheckState(n.options.FS, dir); err != nil || !n.replicatesMetadata() {
-		return err
+		return n.adviseOnMetadata(err)
 	}
 	if n.clusterID == "" {
 		return nil // OpenManager refuses it, with advice

@@ -95,7 +95,7 @@ func (n *Node) openMetadataLog() error {
 	c.RetentionMs, c.RetentionBytes = -1, -1 // its start moves with snapshots alone
 	log, err := n.logs.MetadataLog(c)
 	if err != nil {
-		return err
+		return n.adviseOnMetadata(err)
 	}
 	n.history = history.New(n.id)
 	n.metadataLog, err = metalog.Open(metalog.Options{
@@ -106,15 +106,6 @@ func (n *Node) openMetadataLog() error {
 		Retention:        n.cfg.Metadata.Retention,
 	})
 	return n.adviseOnMetadata(err)
-}
-
-// adviseOnMetadata adds the remedy that a cluster has for a damaged metadata log.
-func (n *Node) adviseOnMetadata(err error) error {
-	if err == nil || !n.replicatesMetadata() {
-		return err
-	}
-	return fmt.Errorf("%w. If another node is the active controller, it has all committed metadata: move the directory %s away, and this node "+
-		"copies it. Without an active controller, keep the directory, because it may be the newest copy", err, storage.MetadataPartition)
 }
 
 // checkOwnMetadata compares a sole voter's metadata, which is up to date, with its node id and its directories.

@@ -65,6 +65,9 @@ func TestRefusedStartLeavesDirectoriesAlone(t *testing.T) {
 	if err := errors.Join(fs.MkdirAll("b/t-0", 0o755), vfs.WriteFile(fs, "b/meta.properties", []byte("junk"))); err != nil {
 		t.Fatal(err)
 	}
+	if err := fs.Remove("b/.quire-meta-copy"); err != nil { // from which it would be restored
+		t.Fatal(err)
+	}
 	refusal = start("a,b")
 	if text, err := vfs.ReadFile(fs, "b/meta.properties"); refusal == nil || string(text) != "junk" {
 		t.Errorf("a corrupt meta.properties: start: %v, file: %q, %v", refusal, text, err)

@@ -30,8 +30,7 @@ import (
 // nothing is lost.
 
 const (
-	damageAdvice = "nothing was changed: restore the file from a backup, " +
-		"or save a copy and truncate it at that position to continue without the later metadata"
+	damageAdvice = "Nothing was changed"
 	// afterDamageMax bounds how far beyond the damage valid batches are searched for.
 	afterDamageMax = 64 << 20
 )

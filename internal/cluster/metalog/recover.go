@@ -71,6 +71,9 @@ func Recover(fsys vfs.FS, dir string, from Contents, voter kmeta.QuorumVoter, fo
 			&kmeta.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: max(from.Image.NextProducerID()+producerIDsSkipped, producerID)},
 			marker.Record()),
 	}
+	if len(voter.Endpoints) == 0 { // a single node without a controller listener stays a static quorum
+		snapshot.KRaftVersion, snapshot.Voters = nil, nil
+	}
 	for _, change := range lossChanges {
 		if change.Value != "" {
 			snapshot.Records = append(snapshot.Records, change.Record())

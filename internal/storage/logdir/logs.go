@@ -110,6 +110,10 @@ func (m *Manager) loadAs(d *dataDir, f foundDir, keep keepFunc, clean, afterFail
 	dir := path.Join(d.path, f.name)
 	id, err := m.topicIDIn(d, dir)
 	switch {
+	case errors.Is(err, storage.ErrPartitionMetadata):
+		if err = m.replaceUnidentified(d, f, err); err == nil {
+			return
+		}
 	case err != nil:
 	case keep != nil && !keep(f.tp, id):
 		err = m.makeStray(d, f, id)
@@ -429,7 +433,7 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 	m.cleaner.Abort(tp, "the partition was deleted")
 	d.forget(tp)
 	if kind == logfile.DirStray {
-		const cause = "a snapshot of the metadata no longer has it on this node"
+		const cause = "the metadata no longer has it on this node, and it has not been compared with the remaining replicas"
 		m.log.Warn("stray partition: its directory is renamed and kept", "directory", path.Join(d.path, name), "cause", cause)
 		m.event(tp, storage.EventStray, cause)
 		if held != nil {

@@ -68,6 +68,8 @@ type ManagerOptions struct {
 	// BackOnline is called after failed logs or directories are online again, so that the replicas get their new logs.
 	// May be nil. The Manager holds no lock while it runs, and waits for it when closing.
 	BackOnline func()
+	// LedElsewhere reports whether another broker leads a partition, so that this one can copy it again. It may be nil.
+	LedElsewhere func(TopicPartition) bool
 	// HighWatermark returns a partition's high watermark, for retention and the checkpoint. If it is nil or returns
 	// false, the checkpointed value is used. The Manager holds no lock while it runs.
 	HighWatermark func(TopicPartition) (Offset, bool)
@@ -226,6 +228,8 @@ func OpenManager(o ManagerOptions) (_ *Manager, err error) {
 	if err := m.recoverMoves(); err != nil {
 		return nil, err
 	}
+	m.adoptLogStarts()
+	m.copyMetas()
 	return m, nil
 }
 
@@ -568,6 +572,7 @@ func (m *Manager) closeDir(d *dataDir, brokerEpoch int64) error {
 		m.refreshWatermark(h)
 	}
 	errs := []error{m.closeLogs(d, held)}
+	m.markLogStarts(held)
 	m.mu.RLock()
 	metadata, unrecovered := m.metadataLog, !d.loaded && !d.clean
 	for _, f := range m.failed {

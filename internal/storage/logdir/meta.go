@@ -44,6 +44,8 @@ const (
 	wrongClusterHint = "check log.dirs, metadata.log.dir and the mounted volumes"
 )
 
+var errMetaVersion = errors.New("unknown version")
+
 var metaLoader = properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}
 
 // A Meta is the content of meta.properties.
@@ -77,7 +79,7 @@ func Formatted(fsys vfs.FS, dir string) (Meta, bool, error) {
 	}
 	meta, err := parseMeta(b)
 	if err != nil {
-		return Meta{}, true, dirErrorf(dir, "%s: %w", metaFile, err)
+		return Meta{}, true, dirErrorf(dir, "%s: %w; if the file is damaged, run `quire repair %s`", metaFile, err, dir)
 	}
 	return meta, true, nil
 }
@@ -97,7 +99,7 @@ func parseMeta(b []byte) (Meta, error) {
 	case "0":
 		nodeKey, needed = keyBrokerID, false
 	default:
-		return Meta{}, fmt.Errorf("unknown version %.40q", version)
+		return Meta{}, fmt.Errorf("%w %.40q", errMetaVersion, version)
 	}
 	get := func(key string) (string, bool, error) {
 		v, ok := props.Get(key)
@@ -291,8 +293,8 @@ func (d *dataDir) checkOwner() error {
 		return nil
 	}
 	return dirErrorf(d.path,
-		"%s is empty or corrupt, but the directory holds %s: restore the file, or write it with version=1, "+
-			"cluster.id, node.id and, if known, the former directory.id", metaFile, d.found.live[0].name)
+		"%s is empty or corrupt, but the directory holds %s: restore the file, or run `quire repair %s`",
+		metaFile, d.found.live[0].name, d.path)
 }
 
 // leftByZooKeeper reports whether the directory has a ZooKeeper broker's meta.properties and no metadata log.

@@ -321,8 +321,8 @@ func TestScenario09MinorityCorruption(t *testing.T) {
 		"snapshot": func(c *cluster) { c.damage(1, dir, ".checkpoint", flipBit) },
 		"metadata log": func(c *cluster) {
 			c.damage(1, dir, ".log", flipBit)
-			c.refused(1, "corrupt", "move the directory "+dir+" away")
-			c.must(c.hosts[1].fs.RemoveAll("data/" + dir))
+			c.refused(1, "corrupt", "may be the newest")
+			c.must(c.hosts[1].fs.RemoveAll("data/" + dir)) // against that advice
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

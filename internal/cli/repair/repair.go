@@ -1,0 +1,99 @@
+package repair
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/storage/logdir"
+)
+
+const about = `Example:
+  quire repair data
+
+Usage: quire repair DIR... [--cluster-id ID] [--node-id N] [--dry-run] [--yes]
+
+Repairs the log directories of a stopped node that cannot repair itself. One of them must hold the metadata log.
+It writes a missing or damaged meta.properties or partition.metadata again, from the metadata log and the other directories.
+On a single node, it cuts a damaged metadata log before the damage. The command shows what it would change, and asks.
+Exit code: 0 done, 1 refused or failed, 2 usage error.
+`
+
+// A step is one change.
+type step struct {
+	description string
+	apply       func() error
+}
+
+// A plan finds the steps for the directories of one node.
+type plan struct {
+	fs    vfs.FS
+	out   io.Writer
+	dirs  []string
+	given logdir.Meta // by flags
+	steps []step
+}
+
+func (p *plan) add(apply func() error, format string, args ...any) {
+	p.steps = append(p.steps, step{fmt.Sprintf(format, args...), apply})
+}
+
+// Run is `quire repair`.
+func Run(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire repair", about)
+	clusterID := c.Flags.String("cluster-id", "", "the cluster's `ID`, if no directory has it any longer")
+	nodeID := c.Flags.Int32("node-id", -1, "the node's id `N`, if no directory has it any longer")
+	dryRun := c.Flags.Bool("dry-run", false, "show the changes, and make none")
+	yes := c.Flags.BoolP("yes", "y", false, "do not ask")
+	dirs, ok, code := c.Parse(args)
+	if !ok {
+		return code
+	}
+	if len(dirs) == 0 {
+		return c.UsageError("expected a directory")
+	}
+	p := &plan{fs: vfs.OS(), out: env.Stdout, given: logdir.Meta{ClusterID: *clusterID, NodeID: *nodeID}}
+	for _, dir := range dirs {
+		p.dirs = append(p.dirs, filepath.ToSlash(filepath.Clean(dir)))
+	}
+	return c.Exit(p.run(env, *dryRun, *yes))
+}
+
+func (p *plan) run(env command.Env, dryRun, yes bool) (err error) {
+	metadataLog, err := p.findMetadataLog()
+	if err != nil {
+		return err
+	}
+	held, err := logdir.LockDirs(p.fs, p.dirs)
+	if err != nil {
+		return fmt.Errorf("stop the node first: %w", err)
+	}
+	defer func() { err = errors.Join(err, held.Close()) }()
+	if err := p.find(metadataLog); err != nil {
+		return err
+	}
+	if len(p.steps) == 0 {
+		fmt.Fprintln(env.Stdout, "Nothing to repair. quire verify checks the records.")
+		return nil
+	}
+	for _, s := range p.steps {
+		fmt.Fprintln(env.Stdout, command.Printable(s.description))
+	}
+	if dryRun {
+		fmt.Fprintln(env.Stdout, "Dry run: nothing was changed.")
+		return nil
+	}
+	if err := command.Confirm(env, "Make these changes?", yes); err != nil {
+		return err
+	}
+	for _, s := range p.steps {
+		if err := s.apply(); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(env.Stdout, "Repaired. Start the node.")
+	return nil
+}

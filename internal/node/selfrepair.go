@@ -1,0 +1,104 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/cluster/metalog"
+	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logdir"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+const (
+	// leaderWait is how long a node with a damaged metadata log gives the other controllers to elect a leader.
+	leaderWait = 15 * time.Second
+	leaderPoll = 500 * time.Millisecond
+)
+
+// ledElsewhere reports whether another broker leads a partition, and does not rely on this broker's replica.
+func (n *Node) ledElsewhere(tp storage.TopicPartition) bool {
+	t := n.newest.Load().Topic(tp.Topic)
+	if t == nil || int(tp.Partition) >= len(t.Partitions) {
+		return false
+	}
+	p := t.Partitions[tp.Partition]
+	return p.Leader >= 0 && !slices.Contains(p.ISR, n.id)
+}
+
+// A metadataDamage ends the start of a node whose metadata log is damaged, and which can copy it from other nodes.
+type metadataDamage struct {
+	cause error
+	node  *Node
+}
+
+func (d *metadataDamage) Error() string { return d.cause.Error() }
+func (d *metadataDamage) Unwrap() error { return d.cause }
+
+// adviseOnMetadata gives an error about the content of the metadata log its remedy. An error of the operating system has none.
+func (n *Node) adviseOnMetadata(err error) error {
+	if _, ofSystem := errors.AsType[*fs.PathError](err); err == nil || ofSystem || vfs.Exhausted(err) {
+		return err
+	}
+	if n.replicatesMetadata() {
+		return &metadataDamage{err, n}
+	}
+	_, corrupt := errors.AsType[*storage.CorruptError](err)
+	if _, dir, dirErr := n.directories(); dirErr == nil && (corrupt || errors.Is(err, storage.ErrPartitionMetadata)) {
+		return fmt.Errorf("%w. Restore the file from a backup, or run `quire repair %s`", err, dir)
+	}
+	return err
+}
+
+// setAside empties the metadata log, if an active controller has all that was committed. The next start then copies it, and does
+// not vote until it has caught up. Without an active controller, the damaged log may be the newest that is left.
+func (d *metadataDamage) setAside(ctx context.Context) (err error) {
+	n := d.node
+	_, metadataDir, err := n.directories()
+	if err != nil {
+		return err
+	}
+	n.log.Warn("the metadata log is damaged: looking for an active controller to copy it from", "error", d.cause)
+	leader, err := n.awaitOtherLeader(ctx)
+	if leader == "" {
+		return errors.Join(fmt.Errorf("%w. No other node is the active controller, so this copy may be the newest, and is kept. "+
+			"Start the other controllers and then this node, which copies their log. If most of them are lost, run "+
+			"`quire cluster recover FILE --dry-run` on each node that is left", d.cause), err)
+	}
+	held, err := logdir.LockDirs(n.options.FS, []string{metadataDir})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, held.Close()) }()
+	kept, err := metalog.SetAsideDamaged(n.options.FS, path.Join(metadataDir, storage.MetadataPartition.String()))
+	if err != nil {
+		return fmt.Errorf("%w; setting it aside: %w", d.cause, err)
+	}
+	n.log.Warn("the damaged metadata log is set aside, and copied from the active controller", "kept", kept, "controller", leader)
+	return nil
+}
+
+// awaitOtherLeader returns the address of the active controller, or "" if the other controllers name none that answers.
+func (n *Node) awaitOtherLeader(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, min(leaderWait, n.cfg.Broker.RegistrationTimeout))
+	defer cancel()
+	others := n.otherControllers(&metalog.Voters{})
+	for {
+		named, err := quorum.FindLeader(ctx, &n.controllerDialer, others, n.clusterID)
+		if named != "" { // the others may still name this node, which does not listen
+			if own, _ := quorum.FindLeader(ctx, &n.controllerDialer, []string{named}, n.clusterID); own == named {
+				return named, nil
+			}
+		}
+		if !peer.Sleep(ctx, leaderPoll, nil) {
+			return "", err
+		}
+	}
+}

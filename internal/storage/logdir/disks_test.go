@@ -1,0 +1,60 @@
+package logdir
+
+import (
+	"path"
+	"testing"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+// A sizelessFS is a volume without statfs.
+type sizelessFS struct{ vfs.FS }
+
+func (sizelessFS) Usage(string) (vfs.Usage, error) { return vfs.Usage{}, nil }
+
+func TestVolumeWithoutASizeIsNotFull(t *testing.T) {
+	w := newWorld(t, "/data")
+	w.o.FS, w.o.DiskPercent = sizelessFS{w.fs}, 85
+	w.watermarks()
+	m := must.Get(OpenManager(w.o))
+	w.manager = m
+	defer m.Abort()
+	must.Succeed(t, m.LoadLogs(t.Context(), nil))
+	l := created(t, m, "a")
+	fill(t, l, 20)
+	fill(t, l, 20)
+	m.fakeWatermarks()
+	m.enforceDiskPercent(t.Context())
+	if l.StartOffset() != 0 {
+		t.Errorf("retention.disk.percent deleted up to offset %d", l.StartOffset())
+	}
+	w.wantSaid("reports no size")
+	must.Succeed(t, storage.CheckRoom(l, l.Size()))
+}
+
+func TestMovedPartitionKeepsItsLogStart(t *testing.T) {
+	w := newWorld(t, "/a", "/b")
+	m := w.start()
+	w.create(m, "t", 0)
+	l := w.create(m, "t", 1)
+	if path.Dir(l.Dir()) != "/b" {
+		t.Fatalf("the second log is in %s", l.Dir())
+	}
+	for range 10 {
+		w.append(l, 1)
+	}
+	must.Get(l.DeleteRecords(6))
+	w.close(m, 1)
+
+	must.Succeed(t, w.fs.Rename("/b/t-1", "/a/t-1"), w.fs.SyncDir("/a"), w.fs.RemoveAll("/b"))
+	w.o.Dirs = []string{"/a"}
+	for _, when := range []string{"the move", "a kill"} {
+		m = w.start()
+		if start := m.Log(l.Partition()).StartOffset(); start != 6 {
+			t.Errorf("after %s, the log starts at %d, want 6", when, start)
+		}
+		m.Abort()
+	}
+}

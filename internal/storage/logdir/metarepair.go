@@ -1,0 +1,128 @@
+package logdir
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"log/slog"
+	"path"
+	"slices"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// This file repairs the two files that say whose records a directory holds.
+
+// metaCopyFile is the meta.properties of the last start, after a line with its CRC-32 in hexadecimal.
+const metaCopyFile = ".quire-meta-copy"
+
+func withChecksum(content []byte) []byte {
+	return append(fmt.Appendf(nil, "#%08x\n", crc32.ChecksumIEEE(content)), content...)
+}
+
+// readMetaCopy returns nil if there is no intact copy.
+func readMetaCopy(fsys vfs.FS, dir string) []byte {
+	stored, err := logfile.ReadAtMost(fsys, path.Join(dir, metaCopyFile), 2*metaBytesMax)
+	_, content, _ := bytes.Cut(stored, []byte("\n"))
+	if err != nil || !bytes.Equal(stored, withChecksum(content)) {
+		return nil
+	}
+	return content
+}
+
+// copyMetas brings the copies up to date, after the start has accepted the originals.
+func (m *Manager) copyMetas() {
+	for _, d := range m.dirs {
+		if d.offline() != nil {
+			continue
+		}
+		content, err := vfs.ReadFile(d.fs, path.Join(d.path, metaFile))
+		if err == nil && !bytes.Equal(content, readMetaCopy(d.fs, d.path)) {
+			err = vfs.WriteFile(d.fs, path.Join(d.path, metaCopyFile), withChecksum(content))
+		}
+		if err != nil {
+			m.log.Warn("cannot keep a copy of meta.properties", "directory", d.path, "error", err)
+		}
+	}
+}
+
+// RestoreMetas restores each damaged meta.properties from its copy, if the directory holds a log. Without one, a missing file
+// means that an operator wants the directory formatted again. What cannot be read is left to the start.
+func RestoreMetas(fsys vfs.FS, dirs []string, log *slog.Logger) error {
+	for _, dir := range dirs {
+		copied := readMetaCopy(fsys, dir)
+		if copied == nil {
+			continue
+		}
+		content, err := logfile.ReadAtMost(fsys, path.Join(dir, metaFile), metaBytesMax+1)
+		unreadable := err != nil && !errors.Is(err, fs.ErrNotExist)
+		if unreadable || !isDamagedMeta(content, copied) || !holdsLog(fsys, dir) {
+			continue
+		}
+		held, err := LockDirs(fsys, []string{dir})
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(vfs.WriteFile(fsys, path.Join(dir, metaFile), copied), held.Close()); err != nil {
+			return dirErrorf(dir, "restoring %s from %s: %w", metaFile, metaCopyFile, err)
+		}
+		log.Warn("meta.properties was missing or damaged, and is restored from its copy", "directory", dir)
+	}
+	return nil
+}
+
+// isDamagedMeta tells damage from an operator's edit, which leaves a valid file. The only edit of a single byte is that of the node id.
+func isDamagedMeta(content, copied []byte) bool {
+	was, err := parseMeta(copied)
+	if err != nil || bytes.Equal(content, copied) {
+		return false
+	}
+	is, err := parseMeta(content)
+	if errors.Is(err, errMetaVersion) && len(content) >= len(copied) { // a later release may have written it
+		return false
+	}
+	if err != nil || (is.ClusterID == "" && was.ClusterID != "") {
+		return true
+	}
+	if len(content) != len(copied) {
+		cutInsideLine := bytes.HasPrefix(copied, content) && !bytes.HasSuffix(content, []byte("\n"))
+		return cutInsideLine && is != was
+	}
+	differing := 0
+	for i := range content {
+		if content[i] != copied[i] {
+			differing++
+		}
+	}
+	newNodeID := is.NodeID != was.NodeID && is.NodeID >= 0
+	return differing == 1 && !newNodeID
+}
+
+func holdsLog(fsys vfs.FS, dir string) bool {
+	entries, _ := fsys.ReadDir(dir)
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		_, _, ok := logfile.ParseDirName(e.Name())
+		return ok
+	})
+}
+
+// ReplaceMeta writes a directory's meta.properties, whatever is there. The node must be stopped.
+func ReplaceMeta(fsys vfs.FS, dir string, meta Meta) error { return writeMeta(fsys, dir, meta) }
+
+// replaceUnidentified sets a directory aside whose partition.metadata is damaged, so that the partition is copied again. Its name is
+// no proof, since the topic may have been deleted and created again. If no other broker leads, it may be the best copy, and stays.
+func (m *Manager) replaceUnidentified(d *dataDir, f foundDir, damage error) error {
+	if m.o.LedElsewhere != nil && m.o.LedElsewhere(f.tp) {
+		m.log.Warn("a partition's directory has no topic id, so the partition is copied from its leader", "error", damage)
+		return m.makeStray(d, f, storage.TopicID{})
+	}
+	dirs := d.path
+	if d != m.metadataDir {
+		dirs += " " + m.metadataDir.path
+	}
+	return fmt.Errorf("%w; stop the node, and run `quire repair %s`", damage, dirs)
+}

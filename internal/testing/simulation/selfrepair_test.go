@@ -1,0 +1,59 @@
+package simulation
+
+import "testing"
+
+func TestNodeRepairsItsOwnFiles(t *testing.T) {
+	for _, file := range [][2]string{
+		{".", "meta.properties"},
+		{"t-0", "partition.metadata"},
+		{"__cluster_metadata-0", "partition.metadata"},
+		{"__cluster_metadata-0", "quorum-state"},
+		{"__cluster_metadata-0", ".log"},
+	} {
+		t.Run(file[0]+" "+file[1], func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				c.put("a", "b")
+				c.stop(C)
+				c.damage(C, file[0], file[1], func(data []byte) []byte { return append(cutInHalf(data), 0, 0, 0) })
+				c.start(C)
+				c.awaitISR(A, A, B, C)
+				c.await("nothing is left over", func() bool { return len(c.leftovers(C)) == 0 })
+				c.stop(A)
+				c.put("c")
+				c.expect("a", "b", "c")
+			})
+		})
+	}
+}
+
+func TestDamagedMetadataLogStaysWithoutAnActiveController(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("a")
+		c.stop(C)
+		c.stop(1)
+		c.damage(C, "__cluster_metadata-0", ".log", flipBit)
+		c.refused(C, "corrupt", "may be the newest")
+		if _, err := c.hosts[C].fs.Stat("data/__cluster_metadata-0/quorum-state"); err != nil {
+			c.t.Errorf("the metadata log was set aside: %v", err)
+		}
+	})
+}
+
+func TestVoterCopiesItsDamagedMetadataLog(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.voters = 3
+		for id := int32(1); id <= 3; id++ {
+			c.add(id)
+		}
+		c.heal()
+		c.must(c.create("t", []int32{1, 2, 3}))
+		c.put("a")
+		c.stop(2)
+		c.damage(2, "__cluster_metadata-0", ".log", flipBit)
+		c.start(2)
+		c.awaitISR(1, 1, 2, 3)
+		c.stop(3) // the quorum now needs the repaired voter
+		c.must(c.create("later", []int32{1, 2}))
+		c.expect("a")
+	})
+}
