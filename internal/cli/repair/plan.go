@@ -71,7 +71,8 @@ func (p *plan) findMetas(contents metalog.Contents) (int32, error) {
 			damaged = append(damaged, dir)
 			continue
 		case owner.ClusterID != "" && owner.ClusterID != meta.ClusterID, owner.NodeID >= 0 && owner.NodeID != meta.NodeID:
-			return 0, fmt.Errorf("%s belongs to node %d of cluster %s, which contradicts the other arguments", dir, meta.NodeID, meta.ClusterID)
+			return 0, fmt.Errorf("%s belongs to node %d of cluster %s, which contradicts the other arguments",
+				dir, meta.NodeID, meta.ClusterID)
 		}
 		owner = meta
 	}

@@ -3,7 +3,7 @@
 //
 //	I1  each of them is listed with its size and the reason why it stays, until it is gone
 //	I2  a broker removes one by itself only on evidence that no record is lost: it has none; the broker has replayed the deletion
-//	    of its topic, or of its replica while it ran; the partition's leader has committed its last batch (both with I5); or it has deleted
+//	    of its topic, or of its replica while it ran; the partition's leader has committed its last batch (both with I5); or it deleted
 //	    up to its end, and the broker has replayed the deletion of its replica or its records are older than retention.ms.
 //	    That the metadata does not assign it is no evidence, also to a running broker, since the metadata may have been rolled back
 //	I3  one that has such evidence is removed by the next sweep, which starts within pauseMax, or after its delay if it is a -delete
