@@ -27,7 +27,10 @@ func (n *Node) registerBroker(ctx context.Context) (err error) {
 	r.PreviousBrokerEpoch = n.logs.PreviousBrokerEpoch()
 	n.broker, err = lifecycle.Register(ctx, lifecycle.Options{
 		Registration: r, Controller: n.toController, Quorum: n.quorum.Status(), Published: n.published,
-		Pings:     liveness.PingerOptions{Dialer: &n.controllerDialer, BrokerID: n.id, Incarnation: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(), Disk: &n.dataDisks},
+		Pings: liveness.PingerOptions{
+			Dialer: &n.controllerDialer, BrokerID: n.id, Incarnation: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(),
+			Disk: &n.dataDisks, Clocks: &n.clocks,
+		},
 		Bootstrap: n.fileLayers().BootstrapServers(),
 		Interval:  n.cfg.Broker.HeartbeatInterval, Failed: n.fail, Log: n.log,
 	})

@@ -93,6 +93,7 @@ type Node struct {
 	controllerDialer        peer.Dialer
 	toController            *controller.Client
 	dataDisks, metadataDisk liveness.DiskCheck
+	clocks                  liveness.Clocks
 
 	broker       *lifecycle.Broker // nil without the broker role
 	brokerDialer peer.Dialer

@@ -129,7 +129,9 @@ func (n *Node) startController() (err error) {
 			return err
 		}
 	}
-	monitor := liveness.NewMonitor(liveness.MonitorOptions{Image: n.metadataLog.Image, Local: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(), Disk: &n.dataDisks})
+	monitor := liveness.NewMonitor(liveness.MonitorOptions{
+		Image: n.metadataLog.Image, Local: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(), Disk: &n.dataDisks, Clocks: &n.clocks,
+	})
 	n.controller = controller.Start(controller.Options{
 		NodeID: n.id, ClusterID: n.clusterID, Quorum: n.quorum, Liveness: monitor, Quotas: n.quotas,
 		Bootstrap: bootstrap, Static: n.static, Logger: n.loggers.named(loggerController),

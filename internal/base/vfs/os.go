@@ -20,10 +20,35 @@ type osFS struct{}
 type osFile struct{ *os.File }
 
 func (osFS) MkdirAll(name string, perm fs.FileMode) error { return os.MkdirAll(name, perm) }
-func (osFS) ReadDir(name string) ([]fs.DirEntry, error)   { return os.ReadDir(name) }
 func (osFS) Stat(name string) (fs.FileInfo, error)        { return os.Stat(name) }
 func (osFS) Remove(name string) error                     { return os.Remove(name) }
 func (osFS) RemoveAll(name string) error                  { return os.RemoveAll(name) }
+
+func (osFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := os.ReadDir(name)
+	for i, e := range entries {
+		if e.Type()&fs.ModeSymlink == 0 {
+			continue
+		}
+		if info, err := os.Stat(path.Join(name, e.Name())); err == nil {
+			entries[i] = fs.FileInfoToDirEntry(info)
+		} else {
+			entries[i] = brokenLink{e, err}
+		}
+	}
+	return entries, err
+}
+
+// A brokenLink is a symbolic link whose target cannot be reached.
+type brokenLink struct {
+	fs.DirEntry
+	err error
+}
+
+// Info does not wrap the cause. The target may be on a disk that is not mounted, so no caller may take it for deleted.
+func (l brokenLink) Info() (fs.FileInfo, error) {
+	return nil, fmt.Errorf("%s is a symbolic link whose target cannot be reached: %v", l.Name(), l.err)
+}
 
 func (osFS) Rename(oldname, newname string) error {
 	err := os.Rename(oldname, newname)

@@ -12,7 +12,8 @@ type FS interface {
 	// OpenFile opens name with the flags of package os (O_RDONLY, O_RDWR, O_CREATE, O_EXCL, O_TRUNC).
 	OpenFile(name string, flag int, perm fs.FileMode) (File, error)
 	MkdirAll(name string, perm fs.FileMode) error
-	// ReadDir lists a directory, sorted by name.
+	// ReadDir lists a directory, sorted by name. The entry of a symbolic link describes its target. Only a link whose
+	// target cannot be reached has the type fs.ModeSymlink, and its Info fails.
 	ReadDir(name string) ([]fs.DirEntry, error)
 	Stat(name string) (fs.FileInfo, error)
 	// Rename replaces newname if it exists. The rename is durable only after SyncDir of the directories involved.

@@ -8,6 +8,7 @@
 //	I4  a broker knows that it is isolated before a controller suspects it of silence
 //	I5  a broker that a witness reaches is not declared dead
 //	I6  while most brokers are missing, one is declared dead only if its address refuses another broker
+//	I7  Clocks.Now is at most a second ahead of the clock of another node, once one has sent its time
 //
 // Data safety never depends on these timers: a leader that was wrongly replaced cannot commit.
 package liveness

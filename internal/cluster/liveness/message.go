@@ -11,24 +11,28 @@ import (
 // suspectsMax bounds the brokers that one pong asks about.
 const suspectsMax = 32
 
-// A ping is the body of a private.PingKey request. The first release sends and reads only the first line:
+// A ping is the body of a private.PingKey request. The first release sends and reads only the first line, and those before
+// 0.5.0 lack the last:
 //
 //	broker id int32 | incarnation id uuid |
-//	count int8 | count times: broker id int32, outcome int8 | disk state int8
+//	count int8 | count times: broker id int32, outcome int8 | disk state int8 |
+//	wall clock int64
 type ping struct {
 	broker      int32
 	incarnation kmeta.UUID
 	witness     bool // it has the second line
 	reports     []report
 	disk        DiskState
+	clockMs     int64 // 0 if it was not sent
 }
 
-// A pong is the body of the response. The first release sends and reads only the first field:
+// A pong is the body of the response. The first release sends and reads only the first field, and those before 0.5.0 lack the last:
 //
-//	fenced bool | count int8 | count times: broker id int32
+//	fenced bool | count int8 | count times: broker id int32 | wall clock int64
 type pong struct {
 	fenced   bool
 	suspects []int32 // to be probed
+	clockMs  int64   // 0 if it was not sent
 }
 
 func (p ping) encode() []byte {
@@ -36,7 +40,7 @@ func (p ping) encode() []byte {
 	for _, r := range p.reports {
 		b = kbin.AppendInt8(kbin.AppendInt32(b, r.broker), int8(r.outcome))
 	}
-	return kbin.AppendInt8(b, int8(p.disk))
+	return kbin.AppendInt64(kbin.AppendInt8(b, int8(p.disk)), p.clockMs)
 }
 
 func decodePing(body []byte) (ping, error) {
@@ -47,6 +51,9 @@ func decodePing(body []byte) (ping, error) {
 			p.reports = append(p.reports, report{r.Int32(), outcome(r.Int8())})
 		}
 		p.disk = DiskState(r.Int8())
+	}
+	if len(r.Src) > 0 {
+		p.clockMs = r.Int64()
 	}
 	if !r.Ok() {
 		return ping{}, errors.New("malformed ping")
@@ -59,7 +66,7 @@ func (p pong) encode() []byte {
 	for _, id := range p.suspects {
 		b = kbin.AppendInt32(b, id)
 	}
-	return b
+	return kbin.AppendInt64(b, p.clockMs)
 }
 
 func decodePong(body []byte) (pong, error) {
@@ -69,6 +76,9 @@ func decodePong(body []byte) (pong, error) {
 		for range min(r.Int8(), suspectsMax) {
 			p.suspects = append(p.suspects, r.Int32())
 		}
+	}
+	if len(r.Src) > 0 {
+		p.clockMs = r.Int64()
 	}
 	if !r.Ok() {
 		return pong{}, errors.New("malformed answer to a ping")

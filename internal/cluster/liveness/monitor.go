@@ -3,6 +3,7 @@ package liveness
 import (
 	"context"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
@@ -40,6 +41,7 @@ type MonitorOptions struct {
 	Timeout Timeout
 	Probe   Probe
 	Disk    *DiskCheck // of this process
+	Clocks  *Clocks    // may be nil
 }
 
 // A Monitor is the controller's side. It is safe for concurrent use.
@@ -82,7 +84,10 @@ func (m *Monitor) Ping(conn context.Context, body []byte) ([]byte, error) {
 	img := m.o.Image()
 	b := img.Broker(p.broker)
 	if b == nil || b.IncarnationID != p.incarnation {
-		return pong{fenced: true}.encode(), nil
+		return pong{fenced: true, clockMs: time.Now().UnixMilli()}.encode(), nil
+	}
+	if p.incarnation != m.o.Local {
+		m.o.Clocks.observe(strconv.Itoa(int(p.broker)), p.clockMs)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -94,7 +99,7 @@ func (m *Monitor) Ping(conn context.Context, body []byte) ([]byte, error) {
 	c.conn, c.witness, c.disk = conn, p.witness, p.disk
 	m.heard(c)
 	m.note(b.ID, p.reports)
-	answer := pong{fenced: b.Fenced}
+	answer := pong{fenced: b.Fenced, clockMs: time.Now().UnixMilli()}
 	if slices.Contains(m.witnesses, b.ID) {
 		answer.suspects = m.suspects(img)
 	}

@@ -32,6 +32,7 @@ type PingerOptions struct {
 	Timeout     Timeout
 	Probe       Probe
 	Disk        *DiskCheck
+	Clocks      *Clocks // may be nil
 }
 
 // A Pinger is the broker's side. It is safe for concurrent use.
@@ -140,7 +141,9 @@ func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *w
 			return nil, errors.Is(err, syscall.ECONNREFUSED) // a voter that does not run fences nobody
 		}
 	}
-	body := ping{broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports, disk: p.o.Disk.State()}.encode()
+	body := ping{
+		broker: p.o.BrokerID, incarnation: p.o.Incarnation, reports: reports, disk: p.o.Disk.State(), clockMs: time.Now().UnixMilli(),
+	}.encode()
 	var req kmsg.Request = &private.Message{APIKey: private.PingKey, Body: body}
 	if conn.Serves(kmsg.Vote) { // a Java controller does not know pings
 		req = &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire", ClientSoftwareVersion: "1", NodeID: -1}
@@ -159,6 +162,7 @@ func (p *Pinger) ping(ctx context.Context, address string, conn *peer.Conn, w *w
 		conn.Close()
 		return nil, false
 	}
+	p.o.Clocks.observe(address, answer.clockMs)
 	if !slices.ContainsFunc(reports, func(r report) bool { return r.outcome != reached }) { // else a refusal would be probed again without a pause
 		w.ask(ctx, answer.suspects, min(p.o.Timeout.probeWait()+connectRoundTrips*time.Since(sent), 2*p.o.Timeout.silence()))
 	}

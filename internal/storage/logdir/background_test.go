@@ -200,7 +200,7 @@ func TestCheckpointLoops(t *testing.T) {
 			return hw, true
 		}
 		w.fs.FailNth(1<<30, errors.New("never"), func(op, name string) bool {
-			if op == "rename" && path.Dir(name) == "/data" {
+			if op == "rename" && path.Dir(name) == "/data" && path.Base(name) != checkpoint.LogStartDraft { // its copy counts
 				mu.Lock()
 				defer mu.Unlock()
 				writes[path.Base(name)]++
@@ -219,7 +219,7 @@ func TestCheckpointLoops(t *testing.T) {
 			defer mu.Unlock()
 			var got []string
 			for _, name := range slices.Sorted(maps.Keys(writes)) {
-				got = append(got, fmt.Sprintf("%s×%d", strings.TrimSuffix(name, "-offset-checkpoint.tmp"), writes[name]))
+				got = append(got, fmt.Sprintf("%s×%d", name[:strings.Index(name, "-offset-")], writes[name]))
 			}
 			clear(writes)
 			if s := strings.Join(got, " "); s != want {

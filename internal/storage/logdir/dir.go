@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -107,8 +108,8 @@ type foundDir struct {
 
 // ownLeftovers are the temporary files that a crash can leave in a data directory.
 var ownLeftovers = []string{
-	checkpoint.RecoveryPointFile, checkpoint.LogStartFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile,
-	metaFile, bootstrapFile, cleanMarkFile, probeFile,
+	checkpoint.RecoveryPointFile, checkpoint.LogStartCopy, checkpoint.HighWatermarkFile, checkpoint.CleanerFile,
+	strings.TrimSuffix(checkpoint.LogStartDraft, ".tmp"), metaFile, bootstrapFile, cleanMarkFile, probeFile,
 }
 
 // openDir locks and reads a directory without changing it. An error of the operating system takes the directory
@@ -169,6 +170,9 @@ func (d *dataDir) read() error {
 			return err
 		}
 	}
+	if err := d.checkLogStarts(); err != nil {
+		return err
+	}
 	if d.cleaner.entries, _, err = d.readCheckpoint(checkpoint.CleanerFile); err != nil {
 		return err
 	}
@@ -197,6 +201,23 @@ func (d *dataDir) readCheckpoint(name string) (_ map[TopicPartition]Offset, miss
 	return map[TopicPartition]Offset{}, missing, nil
 }
 
+// checkLogStarts replaces the stored log start offsets by those of their checksummed copy, if there is one. keeps M8
+func (d *dataDir) checkLogStarts() error {
+	c := &d.checkpoints[logStarts]
+	copied, err := checkpoint.ReadLogStartCopy(d.fs, d.path)
+	if err != nil {
+		return err
+	}
+	if copied == nil {
+		c.missing = true
+	} else if !maps.Equal(copied, c.entries) {
+		d.log.Warn("checkpoint file differs from its checksummed copy, and is restored from it",
+			"file", path.Join(d.path, checkpoint.LogStartFile))
+		c.entries, c.missing = copied, true
+	}
+	return nil
+}
+
 // list fills d.found. It logs foreign directories and leaves them alone.
 func (d *dataDir) list() error {
 	entries, err := d.fs.ReadDir(d.path)
@@ -205,10 +226,11 @@ func (d *dataDir) list() error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if !e.IsDir() || name == logfile.RemoteIndexCacheDir {
+		tp, kind, ok := logfile.ParseDirName(name)
+		brokenLink := ok && e.Type()&fs.ModeSymlink != 0 // its log fails to open, and so is not replaced by an empty one
+		if (!e.IsDir() && !brokenLink) || name == logfile.RemoteIndexCacheDir {
 			continue
 		}
-		tp, kind, ok := logfile.ParseDirName(name)
 		switch {
 		case !ok:
 			d.log.Warn("ignoring a foreign directory in a log directory", "directory", path.Join(d.path, name),
@@ -376,7 +398,12 @@ func (d *dataDir) writeFile(name string, offsets map[TopicPartition]Offset) erro
 		d.fail(err)
 		return err
 	}
-	err := vfs.WriteFile(d.fs, path.Join(d.path, name), checkpoint.AppendOffsets(nil, offsets))
+	var err error
+	if name == checkpoint.LogStartFile {
+		err = checkpoint.WriteLogStarts(d.fs, d.path, offsets)
+	} else {
+		err = vfs.WriteFile(d.fs, path.Join(d.path, name), checkpoint.AppendOffsets(nil, offsets))
+	}
 	if err != nil && !vfs.Exhausted(err) {
 		d.fail(err)
 	}

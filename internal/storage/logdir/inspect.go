@@ -2,8 +2,10 @@ package logdir
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"path"
 
@@ -19,7 +21,9 @@ func CheckTextFile(fsys vfs.FS, name string) (known bool, err error) {
 	switch path.Base(name) {
 	case logfile.LeaderEpochs:
 		_, err = checkpoint.ReadEpochs(fsys, name)
-	case checkpoint.RecoveryPointFile, checkpoint.LogStartFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile:
+	case checkpoint.LogStartFile:
+		err = checkLogStartFile(fsys, name)
+	case checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile:
 		_, err = checkpoint.ReadOffsets(fsys, name)
 	case logfile.PartitionMetadata:
 		_, err = storage.ReadPartitionMetadata(fsys, name)
@@ -27,6 +31,18 @@ func CheckTextFile(fsys vfs.FS, name string) (known bool, err error) {
 		return false, nil
 	}
 	return true, err
+}
+
+func checkLogStartFile(fsys vfs.FS, name string) error {
+	stored, err := checkpoint.ReadOffsets(fsys, name)
+	if err != nil {
+		return err
+	}
+	copied, err := checkpoint.ReadLogStartCopy(fsys, path.Dir(name))
+	if copied != nil && !maps.Equal(stored, copied) {
+		return fmt.Errorf("%s: it differs from its checksummed copy, from which the next start restores it", name)
+	}
+	return err
 }
 
 // PartitionDirectory reports whether name is that of a partition's directory, and whether it is marked for deletion.
@@ -37,6 +53,10 @@ func PartitionDirectory(name string) (partition, deleted bool) {
 
 // CheckpointedLogStart returns the log start offset that is stored for the partition in dir, or 0 if there is none.
 func CheckpointedLogStart(fsys vfs.FS, dir string) (Offset, error) {
+	if copied, err := checkpoint.ReadLogStartCopy(fsys, path.Join(dir, "..")); copied != nil || err != nil {
+		tp, _, _ := logfile.ParseDirName(path.Base(dir))
+		return copied[tp], err
+	}
 	return checkpointed(fsys, dir, checkpoint.LogStartFile)
 }
 

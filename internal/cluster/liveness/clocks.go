@@ -1,0 +1,79 @@
+package liveness
+
+import (
+	"time"
+
+	"github.com/quire-log/quire/internal/base/lock"
+)
+
+const (
+	// clockTolerance is how far this node's clock may be ahead of all others, and still be used.
+	clockTolerance = time.Second
+	// readingAgeMax is how much older than the newest reading another may be. A node that is gone can no longer correct its own.
+	readingAgeMax = 10 * time.Second
+)
+
+// Clocks knows the wall clocks of the nodes with which this one exchanges pings. The zero value knows none, and a nil *Clocks
+// ignores readings. It is safe for concurrent use.
+type Clocks struct {
+	mu       lock.Mutex
+	readings map[string]reading // by the address of a voter, or the id of a broker
+}
+
+// A reading is what another node's clock showed.
+type reading struct {
+	wall     time.Time
+	received time.Time // only its monotonic part is used, so a step of this node's clock changes no reading
+}
+
+// observe records a node's clock. wallMs is 0 if its release does not send one.
+func (c *Clocks) observe(node string, wallMs int64) {
+	if c == nil || wallMs == 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.readings == nil {
+		c.readings = map[string]reading{}
+	}
+	now := time.Now()
+	if _, known := c.readings[node]; !known {
+		c.dropOutdated(now)
+	}
+	c.readings[node] = reading{time.UnixMilli(wallMs), now}
+}
+
+func (c *Clocks) dropOutdated(newest time.Time) {
+	for node, r := range c.readings {
+		if newest.Sub(r.received) > readingAgeMax {
+			delete(c.readings, node)
+		}
+	}
+}
+
+// Now returns a time that two nodes have reached: this node's, unless that is ahead of all others. So one wrong clock expires nothing
+// early. Without any reading, as on a single node, it is this node's time. keeps I7
+func (c *Clocks) Now() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	own := time.Now()
+	if len(c.readings) == 0 {
+		return own
+	}
+	var newest, furthest time.Time
+	for _, r := range c.readings {
+		if r.received.After(newest) {
+			newest = r.received
+		}
+	}
+	c.dropOutdated(newest)
+	for _, r := range c.readings {
+		if theirs := r.wall.Add(own.Sub(r.received)); theirs.After(furthest) {
+			furthest = theirs
+		}
+	}
+	if own.Sub(furthest) > clockTolerance {
+		return furthest
+	}
+	return own
+}
