@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/node/settings"
@@ -91,12 +92,13 @@ func (n *Node) openLogs(ctx context.Context) error {
 		Disk: logdir.DiskOptions{
 			WatermarkBytes: n.cfg.Disk.WatermarkBytes, ReserveBytes: n.cfg.Disk.ReserveBytes, CheckMs: n.cfg.Disk.CheckMs,
 		},
-		ConfigFor:    func(topic string) storage.Config { return n.logConfig(n.newest.Load(), topic) },
-		Events:       n.event,
-		BackOnline:   n.takeBack,
-		LedElsewhere: n.ledElsewhere,
-		Outdated:     n.metadataMayBeOutdated,
-		Log:          n.loggers.named(loggerStorage),
+		ConfigFor:     func(topic string) storage.Config { return n.logConfig(n.newest.Load(), topic) },
+		Events:        n.event,
+		BackOnline:    n.takeBack,
+		LedElsewhere:  n.ledElsewhere,
+		Outdated:      n.metadataMayBeOutdated,
+		Log:           n.loggers.named(loggerStorage),
+		RetentionTime: n.retentionTime,
 		HighWatermark: func(tp storage.TopicPartition) (storage.Offset, bool) {
 			if n.replicas == nil { // a start that failed, before there were any
 				return 0, false
@@ -110,6 +112,17 @@ func (n *Node) openLogs(ctx context.Context) error {
 	return err
 }
 
+// retentionTime lets only the leader expire records, and only by a time that another node has reached too.
+func (n *Node) retentionTime(tp storage.TopicPartition) (nowMs int64, decides bool) {
+	now := n.clocks.Now()
+	const worthAWarning = time.Minute
+	ahead := time.Since(now)
+	if isAhead := ahead > worthAWarning; n.clockAhead.Swap(isAhead) != isAhead && isAhead {
+		n.log.Warn("this node's clock is ahead of those of all other nodes, so retention goes by theirs", "ahead", ahead.Round(time.Second))
+	}
+	return now.UnixMilli(), n.replicas != nil && n.replicas.Leads(tp)
+}
+
 // event records and logs a storage event.
 func (n *Node) event(e storage.Event) {
 	n.events.Add(e)
@@ -121,7 +134,7 @@ func (n *Node) event(e storage.Event) {
 	switch e.Kind {
 	case storage.EventRoll, storage.EventScan: // routine, and frequent at every start after a kill
 		level = slog.LevelDebug
-	case scrub.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed, storage.EventLogShorter,
+	case storage.EventCorrupt, scrub.EventRepairFailed, scrub.EventDiverged, logmove.EventFailed, storage.EventLogShorter,
 		replica.EventElectionDropped, storage.EventJournalDamaged:
 		level = slog.LevelError
 	case storage.EventFutureTimestamp, storage.EventHoldOverridden, storage.EventEpochsRebuilt:

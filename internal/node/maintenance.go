@@ -32,7 +32,7 @@ func (n *Node) startMaintenance() {
 		n.background.Go(func() { n.mover.Work(n.running) })
 	}
 	n.scrubber = scrub.New(scrub.Options{
-		NodeID: n.id, Partitions: n.replicas.Partitions, Image: n.image, Brokers: n.toBrokers, Events: n.event, Log: n.loggers.named(loggerStorage),
+		NodeID: n.id, Replicas: n.replicas, Image: n.image, Brokers: n.toBrokers, Events: n.event, Log: n.loggers.named(loggerStorage),
 		BytesPerSecond: func() int64 { return n.dynamic(n.image()).Logs.ScrubBytesPerSecond }, Interval: n.cfg.Logs.ScrubInterval,
 	})
 	if n.broker != nil {
@@ -40,6 +40,7 @@ func (n *Node) startMaintenance() {
 			Offsets: &n.holdOffsets, NodeID: n.id, RetentionCheckMs: n.cfg.Logs.RetentionCheckMs, Image: n.published,
 			ConfigFor: n.logConfig, Replicas: n.replicas, Groups: n.groups, Brokers: n.toBrokers,
 		}
+		n.background.Go(func() { n.scrubber.RunRepairs(n.running) })
 		n.background.Go(func() { holds.Run(n.running) })
 		n.background.Go(func() { n.balancer.Run(n.running) })
 		n.background.Go(n.stopIfDecommissioned)

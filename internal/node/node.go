@@ -94,6 +94,7 @@ type Node struct {
 	toController            *controller.Client
 	dataDisks, metadataDisk liveness.DiskCheck
 	clocks                  liveness.Clocks
+	clockAhead              atomic.Bool // see retentionTime
 
 	broker       *lifecycle.Broker // nil without the broker role
 	brokerDialer peer.Dialer

@@ -273,7 +273,7 @@ func (m *Manager) checkPartitions(now time.Time) {
 		p.retry() // without a leader, no client or fetcher triggers the retry
 		s := p.state.Load()
 		settled := (s.isr == nil || p.checkISR(now)) && s.healthy() && s.completeness == complete && !p.refusedLately(now)
-		settled = p.retryFsyncMark() && settled
+		settled = p.retryFsyncMark() && settled && s.log.Whole()
 		dir := s.meta.Directory(p.nodeID)
 		misreported := (dir == metadata.LostDirectory) != p.unusable(s, now) || dir == metadata.UnassignedDirectory
 		if misreported || s.duties.directory == reportRealAfterSurvey {

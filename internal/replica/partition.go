@@ -114,6 +114,7 @@ func (p *Partition) wakeAll() {
 	p.waiters.wake()
 	p.followers.wake()
 	p.writers.wake()
+	p.announceDamage()
 }
 
 // checkInvariants checks a new state. mu is held, so no append runs.

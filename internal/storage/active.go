@@ -177,6 +177,7 @@ func (op *loader) tailFromIndex(s *Segment, x *index.Set) (fault, err error) {
 			return fmt.Errorf("offset %d after %d at byte %d", scan.First, op.end-1, scan.Pos), nil
 		}
 		op.end = scan.Last + 1
+		s.observe(scan.Header.MaxTimestamp(), scan.Last) // see checkLargest
 	}
 	return scan.Fault, scan.Err
 }

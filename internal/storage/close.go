@@ -25,6 +25,9 @@ func (l *Log) Close() error {
 	if err == nil && l.filesUnsynced() {
 		err = l.syncs.Do(true, l.sync)
 	}
+	if err == nil {
+		err = l.updateCatalog()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {

@@ -25,6 +25,7 @@ type Cursor struct {
 	taken bool // Regions refers to data
 	held  []Data
 	scan  batchfile.Scanner
+	sound int64 // the batches of data below this position are verified or trusted
 }
 
 // cursorStepsMax is how many batches Seek passes before it prefers the index.
@@ -44,20 +45,41 @@ func (c *Cursor) Seek(offset Offset) (header record.Entry, size int64, err error
 			break
 		}
 		if c.scan.Last >= offset {
-			return c.scan.Header, c.scan.Size, nil
+			return c.current(offset)
 		}
 	}
-	if err := c.scanError(offset); err != nil || c.HoldsRemote() {
-		return nil, 0, err
+	if c.scan.Err != nil || c.data.Remote() { // the read below reports local damage
+		if err := c.scanError(offset); err != nil || c.HoldsRemote() {
+			return nil, 0, err
+		}
 	}
 	c.leaveSegment()
-	o := ReadOptions{MaxBytes: math.MaxInt64, Limit: c.limit, MinOneBatch: true, RemoteDeadline: c.RemoteDeadline}
+	o := ReadOptions{MaxBytes: math.MaxInt64, Limit: c.limit, MinOneBatch: true, RemoteDeadline: c.RemoteDeadline, unverified: true}
 	if c.data, err = c.log.Read(offset, o); err != nil || c.data.Size == 0 {
 		return nil, 0, err
 	}
 	c.scan = scanRegion(c.data.Regions[0])
 	if !nextHeader(&c.scan) {
 		return nil, 0, c.scanError(offset)
+	}
+	return c.current(offset)
+}
+
+// cursorVerifyBytes is how much a cursor verifies at once.
+const cursorVerifyBytes = 128 << 10
+
+// current returns the batch that the scan has found for offset, once a read has verified it. keeps I33
+func (c *Cursor) current(offset Offset) (header record.Entry, size int64, _ error) {
+	if s := c.data.held; s != nil && c.scan.Pos+c.scan.Size > c.sound && !c.log.trusts(s, c.scan.Pos, ReadOptions{}) {
+		d, err := c.log.Read(offset, ReadOptions{MaxBytes: cursorVerifyBytes, Limit: c.limit, MinOneBatch: true})
+		if err != nil {
+			return nil, 0, err
+		}
+		if d.held == s { // otherwise it was just replaced, which has read it too
+			last := d.Regions[len(d.Regions)-1]
+			c.sound = last.Pos + last.Len
+		}
+		d.Release()
 	}
 	return c.scan.Header, c.scan.Size, nil
 }
@@ -91,7 +113,7 @@ func (c *Cursor) leaveSegment() {
 		c.data.Release()
 	}
 	c.scan.Close()
-	c.data, c.scan, c.taken = Data{}, batchfile.Scanner{}, false
+	c.data, c.scan, c.taken, c.sound = Data{}, batchfile.Scanner{}, false, 0
 }
 
 // Release releases the files.

@@ -57,6 +57,14 @@
 //	I28 no power cut loses a record below the SafeEnd of a durable log; SafeEnd reaches the end offset without further appends
 //	I29 the journal's entries under the log's mark are a part of the log as it is now: the mark changes before a record is truncated
 //
+// # Damage
+//
+//	I31 the list of segments has only closed segments that are fsynced; one leaves it durably before it is deleted, replaced or cut
+//	I32 a listed segment that is missing or short moves neither the log start offset nor any later segment; it is damaged until a
+//	    Rewrite replaces it, also after a restart
+//	I33 a read skips no damage, and returns no batch unverified unless it was appended within two seconds or the reader trusts it
+//	I34 retention.ms and retention.bytes raise the log start offset only where LogOptions.RetentionTime decides
+//
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //
 // One goroutine at a time appends or truncates; any number read. The package knows nothing of sockets or Kafka's

@@ -140,7 +140,11 @@ func (l *Log) ExpireRecords(hw Offset) error {
 	if !cfg.Exact() {
 		return nil
 	}
-	first, searchErr := l.FirstUnexpired(cfg, hw, nowMs()) // reads the disk, so appends do not wait for it
+	now, decides := l.RetentionTime()
+	if !decides { // keeps I34
+		hw = min(hw, l.StartOffset())
+	}
+	first, searchErr := l.FirstUnexpired(cfg, hw, now) // reads the disk, so appends do not wait for it
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.usable(); err != nil || l.truncations.Load() != truncations {

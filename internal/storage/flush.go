@@ -187,6 +187,9 @@ func (l *Log) flushRolled(quit <-chan struct{}) {
 		// An error fails the log, and the next append reports it.
 		active := l.activeBase()
 		err := l.syncs.Do(false, l.sync)
+		if err == nil {
+			err = l.updateCatalog()
+		}
 		if l.background.Ended("flush", func() bool { return err != nil || l.activeBase() == active }) {
 			return
 		}

@@ -39,6 +39,9 @@ func (l *Log) OffsetForTimeBy(deadline time.Time, ms int64) (TimestampOffset, er
 			}
 		}
 		for _, s := range segs {
+			if s.Damaged() { // it may have the record
+				return NoOffset, &CorruptError{l.partition, s.FileName(), 0, s.base - 1, errAwaitsRepair}
+			}
 			t, err := s.LargestTimestamp()
 			if err != nil {
 				return NoOffset, err

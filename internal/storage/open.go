@@ -23,7 +23,8 @@ func OpenLog(o LogOptions) (*Log, error) {
 	dir := logfile.NewDir(o.FS, path.Clean(o.Dir))
 	l := &Log{
 		partition: o.Partition, name: o.Partition.String(), metadata: o.Metadata, events: o.Events, onFailure: o.Failed,
-		onCompactionDue: o.CompactionDue, outdated: o.Outdated, rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir),
+		onCompactionDue: o.CompactionDue, outdated: o.Outdated, retentionTime: o.RetentionTime,
+		rewriting: make(chan struct{}, 1), dir: dir, epochs: newEpochCache(dir),
 	}
 	l.shared = segmentContext{dir: dir, config: &l.config, event: l.event}
 	l.placement.Store(&LogDir{o.SyncParent, o.DiskFull, o.DiskFilling, o.Journal})
@@ -78,6 +79,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 // A loader opens a log, in these steps:
 //
 //	resolveLeftovers  completes or undoes an interrupted deletion or compaction
+//	restoreListed     fills the listed segments that are missing or short with zeros
 //	loadSegments      creates the segments from the file names
 //	recoverSegment    reads each segment that may be damaged, and truncates it before its first invalid batch
 //	deriveState       derives the log start offset, the epochs, the producer state and the active segment
@@ -90,16 +92,19 @@ type loader struct {
 	idRead        bool          // wantID was read from partition.metadata
 	recoverySlots chan struct{} // see LogOptions
 
-	files    listing
-	created  bool // files were created, so the directory needs an fsync
-	newDir   bool
-	end      Offset
-	endKnown bool // end is known, because the last segment was recovered
-	intact   bool // the active segment and its indexes are as a clean shutdown left them
+	files      listing
+	faults     []logfile.FileFault // of the listed segments, before restoreListed
+	lostActive bool                // the last segment was missing
+	created    bool                // files were created, so the directory needs an fsync
+	newDir     bool
+	end        Offset
+	endKnown   bool // end is known, because the last segment was recovered
+	intact     bool // the active segment and its indexes are as a clean shutdown left them
 }
 
 // A listing is the files of a partition's directory.
 type listing struct {
+	logfile.Inventory
 	segments  []listedSegment // ascending
 	snapshots []Offset        // ascending
 	windows   []Offset
@@ -113,9 +118,7 @@ type listing struct {
 }
 
 type listedSegment struct {
-	base     Offset
-	size     int64
-	modified int64
+	logfile.SegmentFile
 	index    bool
 	txnIndex bool
 }
@@ -129,6 +132,9 @@ func (op *loader) run() error {
 		return err
 	}
 	if err := op.checkTopicID(); err != nil {
+		return err
+	}
+	if err := op.restoreListed(); err != nil {
 		return err
 	}
 	err := op.loadSegments()
@@ -171,12 +177,12 @@ func (op *loader) run() error {
 	if op.newDir {
 		return op.syncParent()
 	}
-	return nil
+	return op.saveCatalog()
 }
 
 // listDir lists the directory, which it creates if it is missing.
 func (op *loader) listDir() error {
-	entries, err := op.dir.FS.ReadDir(op.Dir())
+	inv, err := logfile.TakeInventory(op.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		op.newDir, op.created = true, true
 		return op.dir.FS.MkdirAll(op.Dir(), 0o755)
@@ -184,14 +190,19 @@ func (op *loader) listDir() error {
 	if err != nil {
 		return err
 	}
-	op.files, op.rollMarks = listing{}, nil
+	op.files, op.rollMarks = listing{Inventory: inv}, nil
 	type indexFile struct {
 		base Offset
 		name string
 	}
 	var indexes []indexFile
-	logs := make([]fs.DirEntry, 0, len(entries)/3)
-	for _, e := range entries {
+	for i, s := range inv.Segments {
+		if s.Size > segmentBytesLimit && i < len(inv.Segments)-1 {
+			return fmt.Errorf("%s has %d bytes, more than any segment", logfile.Name(s.Base, logfile.LogSuffix), s.Size)
+		}
+		op.files.segments = append(op.files.segments, listedSegment{SegmentFile: s})
+	}
+	for _, e := range inv.Entries {
 		name := e.Name()
 		base, suffix, ok := logfile.ParseName(name)
 		switch {
@@ -220,9 +231,6 @@ func (op *loader) listDir() error {
 				!strings.HasSuffix(name, ".checkpoint"+logfile.DeletedSuffix):
 			op.files.leftovers = append(op.files.leftovers, name)
 		case !ok || e.IsDir():
-		case suffix == logfile.LogSuffix:
-			op.files.segments = append(op.files.segments, listedSegment{base: base})
-			logs = append(logs, e)
 		case suffix == logfile.SnapshotSuffix:
 			op.files.snapshots = append(op.files.snapshots, base)
 		case suffix == logfile.WindowSuffix:
@@ -233,24 +241,14 @@ func (op *loader) listDir() error {
 	}
 	segs := op.files.segments
 	for _, x := range indexes {
-		i := sort.Search(len(segs), func(i int) bool { return segs[i].base >= x.base })
+		i := sort.Search(len(segs), func(i int) bool { return segs[i].Base >= x.base })
 		switch {
-		case i == len(segs) || segs[i].base != x.base:
+		case i == len(segs) || segs[i].Base != x.base:
 			op.files.orphans = append(op.files.orphans, x.name)
 		case strings.HasSuffix(x.name, logfile.TxnIndexSuffix):
 			segs[i].txnIndex = true
 		case strings.HasSuffix(x.name, logfile.IndexSuffix) && !strings.HasSuffix(x.name, logfile.TimeIndexSuffix):
 			segs[i].index = true
-		}
-	}
-	for i, e := range logs {
-		info, err := e.Info()
-		if err != nil {
-			return err
-		}
-		segs[i].size, segs[i].modified = info.Size(), info.ModTime().UnixMilli()
-		if segs[i].size > segmentBytesLimit && i < len(logs)-1 {
-			return fmt.Errorf("%s has %d bytes, more than any segment", e.Name(), info.Size())
 		}
 	}
 	return nil
@@ -290,8 +288,9 @@ func (op *loader) checkTopicID() error {
 func (op *loader) loadSegments() error {
 	segs := make([]*Segment, len(op.files.segments))
 	for i, s := range op.files.segments {
-		segs[i] = newSegment(&op.shared, s.base, s.size)
-		segs[i].modified = s.modified
+		segs[i] = newSegment(&op.shared, s.Base, s.Size)
+		segs[i].modified = s.Modified
+		op.adoptListed(segs[i], s.SegmentFile)
 	}
 	op.segments.Store(segs)
 	op.producers = producer.New(op.dir, op.files.snapshots, op.files.windows)
@@ -318,6 +317,8 @@ func (op *loader) loadSegments() error {
 			op.anyAborted.Store(true)
 		}
 		switch {
+		case s.Damaged() && i < from:
+			continue
 		case i >= from && op.metadata:
 			why = "the metadata log is always scanned in full"
 		case i >= from:
@@ -401,9 +402,16 @@ func (op *loader) deriveState() error {
 		}
 	}
 	op.lostFlushed = len(segs) == 0 && !op.newDir || len(segs) > 0 && op.end < op.recoveryPoint
+	if op.lostActive && !op.clean { // after a clean shutdown, the recovery point shows whether it had records
+		op.lostFlushed = true
+		op.event(EventLogShorter, op.end, "its last segment was missing, with the offsets from %d on", op.end)
+	}
 	if len(segs) > 0 && op.end < op.logStart {
 		op.event(EventRecover, op.logStart, "all segments removed: the log ends at %d, and its start was %d",
 			op.end, op.logStart)
+		if err := op.catalog.remove(op.dir, segs); err != nil {
+			return err
+		}
 		op.releaseActive()
 		op.active, op.intact = activeSegment{}, false
 		for _, s := range segs {

@@ -136,6 +136,9 @@ func TestLeftovers(t *testing.T) {
 				}
 				for _, e := range entries {
 					n := e.Name()
+					if n == logfile.SegmentList {
+						continue
+					}
 					if strings.HasSuffix(n, logfile.CleanedSuffix) || strings.HasSuffix(n, logfile.SwapSuffix) || strings.HasSuffix(n, logfile.DeletedSuffix) || strings.HasPrefix(n, logfile.Name(15, "")) || n == logfile.Name(7, logfile.SnapshotSuffix) {
 						t.Errorf("%s is still there", n)
 					}

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"fmt"
 	"iter"
 	"sort"
 	"time"
@@ -52,6 +51,10 @@ type ReadOptions struct {
 	RemoteDeadline time.Time
 	// NoEmptyBatch makes ReadRecords search for empty batches also in a log that is not known to have been erased.
 	NoEmptyBatch bool
+	// TrustWritten returns the batches that this process wrote without verifying them, however old they are.
+	TrustWritten bool
+
+	unverified bool // the caller verifies what it uses
 }
 
 // listRetries bounds how often a read restarts because its segment was deleted or replaced.
@@ -59,7 +62,7 @@ const listRetries = 100
 
 // Read returns batches from the one that holds offset, or from the next one. MaxBytes may cut the last batch short. A
 // batch that reaches Limit is left out whole, so a read at Limit is empty. An offset below the log start offset or
-// above the log end offset is an *OutOfRangeError.
+// above the log end offset is an *OutOfRangeError. A read ends before damage, and one that begins there is a *CorruptError.
 func (l *Log) Read(offset Offset, o ReadOptions) (d Data, err error) {
 	filter := l.config.Load().Filter
 	pending := l.filter.pending(filter) // before the read, whose segment may be rewritten right after it
@@ -100,11 +103,13 @@ func (l *Log) read(segs []*Segment, offset Offset, o ReadOptions) (Data, error) 
 		if offset >= limit || segs[i].base >= limit {
 			break
 		}
-		next := Offset(-1)
-		if i+1 < len(segs) {
-			next = segs[i+1].base
+		d, ok, err := l.readSegment(segs[i], nextBase(segs, i), offset, limit, o)
+		if err != nil {
+			err = l.readFailed(segs[i], err, func(next Offset) (err error) {
+				d, ok, err = l.readSegment(segs[i], next, offset, min(limit, l.EndOffset()), o)
+				return err
+			})
 		}
-		d, ok, err := l.readSegment(segs[i], next, offset, limit, o)
 		if ok || err != nil {
 			return d, err
 		}
@@ -128,20 +133,27 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 	// Load the size before the end offset, so that every batch within the size is below that end (see Log).
 	size := s.size.Load()
 	end := l.EndOffset()
+	if next >= 0 {
+		end = next
+	}
 	first, ok, err := s.locate(f, offset, size)
-	if err != nil || !ok {
+	if err != nil {
+		return d, false, err
+	}
+	// Compaction leaves gaps, but so does damage that hides a batch from the search.
+	want := span{offset: offset, from: first.Pos, size: size, end: end, afterGap: !ok || first.First > offset}
+	if !ok {
+		want.from, want.to = size, size
+		_, err = l.verify(s, f, want)
 		return d, false, err
 	}
 	if first.Last >= limit {
-		if first.Last >= end {
-			err = l.checkEnd(s, f, offset)
+		if want.to = first.Pos + first.Size; want.afterGap || first.Last >= end { // a consumer would wait at such a batch forever
+			_, err = l.verify(s, f, want)
 		}
 		return Data{First: offset, UpperBound: offset}, true, err
 	}
-	stop, bound := size, next
-	if next < 0 {
-		bound = end
-	}
+	stop, bound := size, end
 	if bound > limit {
 		b, beyond, err := s.locate(f, limit, size)
 		if err != nil {
@@ -167,25 +179,31 @@ func (l *Log) readSegment(s *Segment, next, offset, limit Offset, o ReadOptions)
 			}
 		}
 	}
+	if want.to = first.Pos + n; o.unverified {
+		want.to = first.Pos + first.Size
+	}
+	if want.afterGap || (!o.unverified && !l.trusts(s, first.Pos, o)) {
+		sound, err := l.verify(s, f, want)
+		if err != nil {
+			return d, false, err
+		}
+		if sound < want.to {
+			n = sound - first.Pos
+		}
+	}
 	return Data{
 		Regions: []vfs.Region{{File: view, Pos: first.Pos, Len: n}}, Size: n,
 		First: first.First, UpperBound: bound, held: s,
 	}, true, nil
 }
 
-// checkEnd reports corruption if the batch at offset claims to reach the log end offset. A clean start does not check
-// that, and a consumer would wait at such a batch forever. It locks the log, because a running truncation can look the
-// same.
-func (l *Log) checkEnd(s *Segment, f vfs.File, offset Offset) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	b, ok, err := s.locate(f, offset, s.size.Load())
-	if end := l.EndOffset(); err == nil && ok && b.Last >= end {
-		l.RequestScrub()
-		fault := fmt.Errorf("a batch claims the offsets %d to %d of a log that ends at %d", b.First, b.Last, end)
-		return &CorruptError{l.partition, s.FileName(), b.Pos, offset - 1, fault}
+// ReadRemote reads the copy that remote storage has of an offset, also if a local segment has it too. Its errors are *RemoteError.
+func (l *Log) ReadRemote(offset Offset, o ReadOptions) (Data, error) {
+	tier, err := l.remote.tierFor(offset)
+	if err != nil {
+		return Data{}, err
 	}
-	return err
+	return tier.Read(offset, o)
 }
 
 // An AbortedTransaction is a producer's transaction that ended in abort.

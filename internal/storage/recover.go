@@ -81,6 +81,12 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 	if tooFar > s.base {
 		return op.split(s, f, valid, tooFar)
 	}
+	if flushedAndClosed := !unflushed && i+1 < len(segs); flushedAndClosed && valid < size && !overlaps && expect < limit {
+		// No crash explains this. The batches after the fault stay, because another replica may lack them.
+		op.noteDamage(s, logfile.Damaged, fmt.Errorf("corrupt at byte %d: %w", valid, fault))
+		op.producers.Reset(s.base)
+		return nil
+	}
 	x, largest := builder.Finish()
 	s.setLargest(largest)
 	op.event(EventScan, s.base, "%s: %d batches read, offsets end at %d (%s)", s.FileName(), batches, expect, why)
@@ -214,6 +220,9 @@ func (l *Log) replayProducers(segs []*Segment, end Offset) error {
 // replaySegment is replayProducers for one segment.
 func (l *Log) replaySegment(s *Segment, end Offset) error {
 	ps := l.producers
+	if s.Damaged() {
+		l.noteDamage(s, logfile.Skipped, nil)
+	}
 	f, err := s.Acquire()
 	if err != nil {
 		return err
@@ -248,6 +257,9 @@ func (l *Log) replaySegment(s *Segment, end Offset) error {
 			}
 		}
 		ps.SetEndOffset(scan.Last + 1)
+	}
+	if scan.Fault != nil && !l.metadata {
+		l.noteDamage(s, logfile.Skipped, fmt.Errorf("corrupt at byte %d: %w", scan.NextPos, scan.Fault))
 	}
 	return scan.Err
 }

@@ -96,6 +96,8 @@ func (l *Log) switchDir(to Relocation) error {
 		s := newSegment(&l.shared, old.base, old.Size())
 		s.largest, s.largestKnown = old.largestSoFar()
 		s.txns = old.AbortedTxns()
+		s.listed.Store(old.listed.Load())
+		s.damage.Store(old.damage.Load())
 		s.idx.Store(old.idx.Load())
 		s.ring.Store(old.ring.Load())
 		segs = append(segs, s)

@@ -51,6 +51,9 @@ func (e *RemoteError) Error() string {
 
 func (e *RemoteError) Unwrap() error { return e.Err }
 
+// ErrNotRemote is the cause of a *RemoteError for an offset that no remote segment holds.
+var ErrNotRemote = errors.New("__remote_log_metadata lists no segment for it that Quire can read")
+
 // ErrRemoteNotLoaded is the cause of a *RemoteError while a log's remote segments are not known.
 var ErrRemoteNotLoaded = errors.New("__remote_log_metadata is not loaded yet")
 

@@ -10,7 +10,8 @@ import (
 type retentionPolicy struct {
 	name    string
 	applies func(v *retentionView) bool
-	// local means that, in a tiered log, it deletes only local copies of remote segments.
+	// local means that it bounds the local disk, so that every replica applies it. In a tiered log, it deletes only local copies
+	// of remote segments.
 	local bool
 	// waits means that it leaves the segments that a Floor keeps.
 	waits bool
@@ -106,6 +107,14 @@ func agePolicy(name string, local bool, limit func(*Config) int64) retentionPoli
 	}}
 }
 
+// RetentionTime is LogOptions.RetentionTime for this log.
+func (l *Log) RetentionTime() (ms int64, decides bool) {
+	if l.retentionTime == nil || l.metadata {
+		return nowMs(), true
+	}
+	return l.retentionTime(l.partition)
+}
+
 // DeleteOldSegments applies the log start offset and size and time retention to the segments that lie wholly below hw.
 // It returns how many it deleted.
 func (l *Log) DeleteOldSegments(hw Offset) (int, error) { return l.DeleteOldestSegments(hw, 0) }
@@ -116,15 +125,20 @@ func (l *Log) DeleteOldestSegments(hw Offset, count int) (int, error) {
 	l.mu.Lock()
 	defer l.unlock()
 	total := 0
+	now, decides := l.RetentionTime()
 	for _, p := range retentionPolicies {
 		if err := l.usable(); err != nil {
 			return total, err
 		}
-		v := retentionView{l, l.config.Load(), l.list(), l.StartOffset(), nowMs(), max(0, count-total)}
+		v := retentionView{l, l.config.Load(), l.list(), l.StartOffset(), now, max(0, count-total)}
 		if !p.applies(&v) {
 			continue
 		}
-		n, err := l.applyPolicy(p, &v, hw)
+		limit := hw
+		if !decides && !p.local { // keeps I34
+			limit = min(hw, v.start)
+		}
+		n, err := l.applyPolicy(p, &v, limit)
 		total += n
 		if err != nil {
 			return total, err
@@ -185,6 +199,9 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		}
 	}
 	segs := l.list()
+	if err := l.unlist(segs[:n]); err != nil {
+		return 0, err
+	}
 	if onlyCopies {
 		// Recovery cannot read the epochs from batches that are gone.
 		if err := l.epochs.save(segs[n].base); err != nil {

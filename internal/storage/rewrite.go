@@ -27,7 +27,10 @@ func (l *Log) BeginRewrite(ctx context.Context) (Rewrite, error) {
 func (l *Log) endRewrite() { <-l.rewriting }
 
 // End lets the next rewrite begin.
-func (r Rewrite) End() { r.log.endRewrite() }
+func (r Rewrite) End() {
+	_ = r.log.updateCatalog() // an error has failed the log, or it is closed
+	r.log.endRewrite()
+}
 
 // Dir is the log's directory, for temporary files.
 func (r Rewrite) Dir() *logfile.Dir { return r.log.dir }

@@ -27,6 +27,7 @@ type segmentContext struct {
 	indexMu lock.Mutex
 
 	scrubRequested atomic.Bool // see RequestScrub
+	everDamaged    atomic.Bool // some segment is, or was, damaged
 }
 
 // A Segment is a .log file with its indexes. The file is open while it is in use, and for a while after that (see
@@ -39,6 +40,11 @@ type Segment struct {
 	needsSync atomic.Bool              // it was trimmed or closed since its last fsync
 	ring      atomic.Pointer[tailRing] // the latest batches; nil unless the segment is active
 	memo      atomic.Pointer[any]      // see SetMemo
+	listed    atomic.Bool              // see catalog
+	damage    atomic.Int32             // a logfile.Health; changed under the log's mu
+
+	// writtenFrom is a position from which on this process wrote every byte.
+	writtenFrom int64
 
 	// emptyBelow is a position from which on every batch has records. Only the batches that this process wrote are known.
 	emptyBelow atomic.Int64
@@ -64,7 +70,7 @@ type Segment struct {
 }
 
 func newSegment(shared *segmentContext, base Offset, size int64) *Segment {
-	s := &Segment{segmentContext: shared, base: base, largest: index.TimeEntry{Timestamp: -1, Offset: base}}
+	s := &Segment{segmentContext: shared, base: base, writtenFrom: size, largest: index.TimeEntry{Timestamp: -1, Offset: base}}
 	s.size.Store(size)
 	s.emptyBelow.Store(size)
 	return s
@@ -167,12 +173,14 @@ const tailSlots = 8
 type tailRing struct {
 	n           atomic.Uint64 // batches so far
 	ends, heads [tailSlots]atomic.Uint64
+	fresh       freshBytes
 }
 
 // noBatches is the ring of the active segments that are not open for appends. It never changes.
 var noBatches tailRing
 
 func (r *tailRing) add(first, last, pos, size int64) {
+	r.fresh.appended(pos)
 	n := r.n.Load()
 	r.heads[n%tailSlots].Store(uint64(first)<<32 | uint64(size))
 	r.ends[n%tailSlots].Store(uint64(last)<<32 | uint64(pos))

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"syscall"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage/batchfile"
@@ -38,6 +39,8 @@ func (s *Segment) indexes() (*index.Set, error) {
 	x, err := s.loadIndexes()
 	if logfile.NeedsRebuild(err) {
 		x, _, err = s.rebuildIndexes(f, math.MaxInt64, err)
+	} else if err == nil {
+		err = s.checkLargest(x, f)
 	}
 	if err != nil {
 		return nil, err
@@ -56,6 +59,22 @@ func (s *Segment) loadIndexes() (*index.Set, error) {
 	largest, _ := x.LastTime()
 	s.setLargest(largest)
 	return x, nil
+}
+
+// checkLargest raises the largest timestamp to that of the last batches. A time index that has lost its end is well-formed, and
+// would let retention delete the segment early.
+func (s *Segment) checkLargest(x *index.Set, f vfs.File) error {
+	last, _ := x.LastOffset()
+	scan := batchfile.ScanHeaders(f, int64(last.Pos), s.size.Load(), batchfile.LocateChunk)
+	defer scan.Close()
+	for scan.Next() {
+		s.observe(scan.Header.MaxTimestamp(), scan.Last)
+	}
+	if errors.Is(scan.Err, io.ErrUnexpectedEOF) || errors.Is(scan.Err, syscall.EIO) { // a damaged segment must still roll
+		s.scrubRequested.Store(true)
+		return nil
+	}
+	return scan.Err
 }
 
 func newIndexBuilder(s *Segment, cfg *Config) *index.Builder {
@@ -148,28 +167,25 @@ func (s *Segment) locate(f vfs.File, target Offset, size int64) (b batchfile.Loc
 			}
 		}
 	}
-	rebuilt := false
-	for {
-		x, err := s.indexes()
-		if err != nil {
-			return batchfile.Location{}, false, err
-		}
-		b, ok, err = s.locateByIndex(x, f, target, size)
-		if !logfile.NeedsRebuild(err) || rebuilt {
-			return b, ok, err
-		}
-		if err := s.replaceIndexes(x, f, err); err != nil {
-			return batchfile.Location{}, false, err
-		}
-		rebuilt = true
-	}
-}
-
-func (s *Segment) locateByIndex(x *index.Set, f vfs.File, target Offset, size int64) (batchfile.Location, bool, error) {
-	last, indexed, err := x.Lookup(target)
+	x, err := s.indexes()
 	if err != nil {
 		return batchfile.Location{}, false, err
 	}
+	entry, indexed, err := x.Lookup(target)
+	if err == nil {
+		b, ok, err = s.locateFrom(entry, indexed, f, target, size)
+	}
+	if !logfile.NeedsRebuild(err) {
+		return b, ok, err
+	}
+	if err := s.replaceIndexes(x, f, err); err != nil {
+		return batchfile.Location{}, false, err
+	}
+	return s.locateFrom(index.OffsetEntry{}, false, f, target, size)
+}
+
+// locateFrom scans from an entry of the index, or from the beginning of the file.
+func (s *Segment) locateFrom(last index.OffsetEntry, indexed bool, f vfs.File, target Offset, size int64) (batchfile.Location, bool, error) {
 	from := int64(last.Pos)
 	scan := batchfile.ScanHeaders(f, from, size, batchfile.LocateChunk)
 	defer scan.Close()
@@ -192,7 +208,8 @@ func (s *Segment) locateByIndex(x *index.Set, f vfs.File, target Offset, size in
 	return batchfile.Location{}, false, scan.Err
 }
 
-// replaceIndexes rebuilds the indexes x of a closed segment, after a lookup found them wrong.
+// replaceIndexes rebuilds the indexes x of a closed segment, after a lookup found them wrong. If the batches may be what is
+// wrong, the indexes stay: only they can find the batches after the damage.
 func (s *Segment) replaceIndexes(x *index.Set, f vfs.File, cause error) error {
 	s.indexMu.Lock()
 	defer s.indexMu.Unlock()
@@ -202,8 +219,16 @@ func (s *Segment) replaceIndexes(x *index.Set, f vfs.File, cause error) error {
 	if s.Gone() { // its file names may belong to a compacted segment by now
 		return ErrSegmentGone
 	}
-	if s.ring.Load() != nil {
-		return cause // the active segment's indexes were built by this process
+	if s.ring.Load() != nil || s.Damaged() { // appends extend the active segment's indexes
+		return nil
+	}
+	ordered, next := true, s.base
+	fault, err := eachHeader(s, logfile.ScanChunk, func(scan *batchfile.Scanner) bool {
+		ordered, next = scan.First >= next, scan.Last+1
+		return ordered
+	})
+	if err != nil || fault != nil || !ordered {
+		return err
 	}
 	fresh, _, err := s.rebuildIndexes(f, math.MaxInt64, cause)
 	if err == nil {

@@ -45,6 +45,9 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 	case l.truncations.Load() != truncations:
 		return abortf("the log was truncated meanwhile")
 	}
+	if err := l.unlist(inputs); err != nil {
+		return err
+	}
 	dir := l.Dir()
 	for _, o := range slices.Backward(outputs) {
 		if err := o.rename(logfile.CleanedSuffix, logfile.SwapSuffix); err != nil {
@@ -66,6 +69,23 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 			l.anyAborted.Store(true)
 		}
 	}
+	if err := l.publishSwap(list, inputs, outputs); err != nil {
+		return l.fail(err)
+	}
+	if slices.ContainsFunc(inputs, (*Segment).Damaged) {
+		defer l.notifyChange()
+	}
+	if slices.ContainsFunc(inputs, func(s *Segment) bool { return s.health() == logfile.Skipped }) {
+		if err := l.rederiveProducers(inputs[0].base); err != nil {
+			return l.fail(err)
+		}
+	}
+	return nil
+}
+
+// publishSwap makes list the log's segments, and does steps 2 to 4 of swap. mu is held.
+func (l *Log) publishSwap(list, inputs []*Segment, outputs []*CleanedSegment) error {
+	dir := l.Dir()
 	// No index may be loaded or rebuilt by name during the renames.
 	l.shared.indexMu.Lock()
 	defer l.shared.indexMu.Unlock()
@@ -87,11 +107,10 @@ func (l *Log) swap(inputs []*Segment, outputs []*CleanedSegment, truncations uin
 		o.builder.Close()
 		o.s.Release()
 	}
-	if err != nil {
-		return l.fail(err)
+	if err == nil {
+		l.deleteLater(names)
 	}
-	l.deleteLater(names)
-	return nil
+	return err
 }
 
 // renameReplaced renames the inputs' files to .deleted, with the producer snapshots whose base offset no output has. mu

@@ -121,7 +121,11 @@ func (s *Segment) scanTransactions(checker *producer.TxnIndexChecker) (fault, er
 		return nil, err
 	}
 	defer s.Release()
-	scan := batchfile.ScanHeaders(f, 0, s.Size(), logfile.ScanChunk)
+	return scanTransactions(f, s.Size(), checker)
+}
+
+func scanTransactions(f vfs.File, size int64, checker *producer.TxnIndexChecker) (fault, err error) {
+	scan := batchfile.ScanHeaders(f, 0, size, logfile.ScanChunk)
 	defer scan.Close()
 	for scan.Next() {
 		if h := scan.Header; h.Magic() != 2 || !h.Batch().IsControl() {
@@ -138,4 +142,22 @@ func (s *Segment) scanTransactions(checker *producer.TxnIndexChecker) (fault, er
 		logfile.PutBuffer(buf)
 	}
 	return scan.Fault, scan.Err
+}
+
+// IndexTransactions gives out, which is to replace s, the transaction index that its batches and those of the earlier segments
+// need. Call it after the last batch, if the index of s may be lost.
+func (r Rewrite) IndexTransactions(s *Segment, out *CleanedSegment) error {
+	checker := producer.TxnIndexChecker{LogStart: r.log.LocalStartOffset()}
+	for _, earlier := range r.Segments[:SegmentAt(r.Segments, s.base)] {
+		if _, err := earlier.scanTransactions(&checker); err != nil && !errors.Is(err, ErrSegmentGone) {
+			return err
+		}
+		_, _ = checker.EndSegment(nil) // only the transactions that it leaves open matter
+	}
+	if err := out.Flush(); err != nil {
+		return err
+	}
+	fault, err := scanTransactions(out.f, out.size, &checker)
+	out.txns = checker.Entries()
+	return errors.Join(fault, err)
 }

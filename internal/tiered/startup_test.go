@@ -14,6 +14,7 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered"
 )

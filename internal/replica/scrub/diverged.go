@@ -34,7 +34,7 @@ func (s *Scrubber) runComparisons(ctx context.Context) {
 		}
 		agreedIn = img
 		next := make(map[*replica.Partition]time.Time, len(due))
-		for _, p := range s.o.Partitions() {
+		for _, p := range s.o.Replicas.Partitions() {
 			at, tried := due[p]
 			retryDue := tried && !at.IsZero() && time.Now().After(at)
 			if (!tried || retryDue) && s.followsInSync(p) && p.CheckReplica(-1) == nil && s.o.BytesPerSecond() > 0 {

@@ -10,124 +10,178 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// Kinds of the events that a Scrubber reports.
+// Kinds of the events that a Scrubber reports. The log itself reports the damage, as storage.EventCorrupt.
 const (
-	EventCorrupt      storage.EventKind = "corrupt"
 	EventRepaired     storage.EventKind = "repaired"
 	EventRepairFailed storage.EventKind = "repair-failed"
 )
 
 const (
-	retryPauseMax = time.Hour
-	fetchBytes    = 1 << 20
+	retryPauseMax = time.Minute
+	// salvageAfter is how long a leader tries to get exact copies before it makes do with less. By then a whole replica that is running
+	// has joined the ISR, and leads in its place.
+	salvageAfter = 10 * time.Second
 )
 
-type segment struct {
-	partition *replica.Partition
-	base      storage.Offset
-}
-
-// A repair is a corrupt segment with its first damage. Only runRepairs changes it.
+// A repair is a damaged segment. Only RunRepairs changes it.
 type repair struct {
-	segment
-	damage CorruptRange
-	due    time.Time
-	pause  time.Duration       // 0 before the first failure
-	tried  *metadata.Partition // a new leader or ISR ends the pause
+	partition *replica.Partition
+	segment   *storage.Segment
+	found     time.Time
+	due       time.Time
+	pause     time.Duration       // 0 before the first failure
+	tried     *metadata.Partition // a new leader or ISR ends the pause
 }
 
 func (s *Scrubber) report(r *repair, kind storage.EventKind, cause string) {
-	s.o.Events(storage.Event{Partition: r.partition.TopicPartition(), Kind: kind, Offset: r.damage.From, Cause: cause})
+	s.o.Events(storage.Event{Partition: r.partition.TopicPartition(), Kind: kind, Offset: r.segment.BaseOffset(), Cause: cause})
 }
 
-func (s *Scrubber) schedule(p *replica.Partition, d CorruptRange) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r := (&repair{segment: segment{p, d.Segment}, damage: d}); s.damaged[r.segment] == nil {
-		s.damaged[r.segment] = r
-		s.found.Add(1)
-		s.report(r, EventCorrupt, d.String())
-	}
-}
-
+// pending lists the repairs, those of a partition by offset.
 func (s *Scrubber) pending() []*repair {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Collect(maps.Values(s.damaged))
+	return slices.SortedFunc(maps.Values(s.damaged), func(a, b *repair) int {
+		return cmp.Compare(a.segment.BaseOffset(), b.segment.BaseOffset())
+	})
 }
 
-func (s *Scrubber) runRepairs(ctx context.Context) {
-	for peer.Sleep(ctx, tick, nil) {
-		for _, r := range s.pending() {
-			if r.partition.Gone() || s.attempt(ctx, r) {
-				s.mu.Lock()
-				delete(s.damaged, r.segment)
-				s.mu.Unlock()
+// collectDamage makes the repairs those of the segments that are damaged now.
+func (s *Scrubber) collectDamage() {
+	now := map[*storage.Segment]*repair{}
+	partitions := s.o.Replicas.Damaged()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range partitions {
+		for _, segment := range p.Log().LogSegments() {
+			if !segment.Damaged() || segment.Gone() {
+				continue
+			}
+			if now[segment] = s.damaged[segment]; now[segment] == nil {
+				now[segment] = &repair{partition: p, segment: segment, found: time.Now()}
+				s.found.Add(1)
 			}
 		}
 	}
+	s.damaged = now
 }
 
-// attempt tries each other in-sync replica, if the repair is due. It reports whether the damage is gone. keeps I1, I3
+// RunRepairs repairs the damaged segments until ctx ends, whoever has found them. It sleeps while there are none.
+func (s *Scrubber) RunRepairs(ctx context.Context) {
+	for {
+		s.collectDamage()
+		var retry <-chan time.Time
+		for _, r := range s.pending() {
+			retry = time.After(tick / 4)
+			if s.attempt(ctx, r) {
+				s.collectDamage()
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-retry:
+		case <-s.o.Replicas.DamageFound():
+		}
+	}
+}
+
+// attempt repairs a segment if that is due, and reports whether it did. keeps I3
 func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
-	log, meta := r.partition.Log(), r.partition.Metadata()
-	if log == nil || (meta == r.tried && time.Now().Before(r.due)) {
+	meta := r.partition.Metadata()
+	if r.segment.Gone() || (meta == r.tried && time.Now().Before(r.due)) {
 		return false
 	}
-	var failures []string
-	for _, source := range meta.ISR {
-		if source == s.o.NodeID {
-			continue
-		}
-		outcome := "the damaged batches were deleted meanwhile"
-		err := Repair(ctx, log, r.damage, func(ctx context.Context, from storage.Offset) ([]byte, error) {
-			outcome = fmt.Sprintf("copied the damaged batches from broker %d", source)
-			return s.fetch(ctx, source, r.partition, meta.LeaderEpoch, from, fetchBytes)
-		})
-		if err == nil {
-			s.repaired.Add(1)
-			s.report(r, EventRepaired, outcome)
-			return true
-		}
-		failures = append(failures, fmt.Sprintf("broker %d: %v", source, err))
+	outcome, err := s.repair(ctx, r, meta)
+	if err == nil {
+		s.repaired.Add(1)
+		s.report(r, EventRepaired, r.segment.FileName()+": "+outcome)
+		return true
 	}
 	if r.pause == 0 && ctx.Err() == nil {
-		s.report(r, EventRepairFailed, cmp.Or(strings.Join(failures, "; "), "no other replica is in sync")+"; the repair is retried")
+		s.report(r, EventRepairFailed, strings.ReplaceAll(err.Error(), "\n", "; ")+"; the repair is retried")
 	}
-	r.pause = min(2*max(r.pause, tick), retryPauseMax)
+	r.pause = min(max(2*r.pause, tick/2), retryPauseMax)
 	r.due, r.tried = time.Now().Add(r.pause), meta
 	return false
 }
 
-func (s *Scrubber) fetch(
-	ctx context.Context, source int32, p *replica.Partition, epoch storage.Epoch, from storage.Offset, maxBytes int32,
-) ([]byte, error) {
-	req := kmsg.NewPtrFetchRequest()
-	part := kmsg.NewFetchRequestTopicPartition()
-	tp := p.TopicPartition()
-	req.ReplicaID, req.ReplicaState.ID = replica.DebuggingReplica, replica.DebuggingReplica
-	part.Partition = tp.Partition
-	part.CurrentLeaderEpoch = int32(epoch)
-	part.FetchOffset = int64(from)
-	part.PartitionMaxBytes = maxBytes
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: tp.Topic, TopicID: p.TopicID(), Partitions: []kmsg.FetchRequestTopicPartition{part}}}
-	raw, err := s.o.Brokers.Request(ctx, source, req)
+// repair tries the ways to repair a segment, from the one that changes least. keeps I1
+func (s *Scrubber) repair(ctx context.Context, r *repair, meta *metadata.Partition) (outcome string, _ error) {
+	log, base := r.partition.Log(), r.segment.BaseOffset()
+	sources := s.sources(r.partition, meta)
+	var failures []error
+	for _, source := range sources {
+		outcome = "written again: nothing had to be copied"
+		err := Repair(ctx, log, base, func(ctx context.Context, from storage.Offset) ([]byte, error) {
+			outcome = "copied the damaged batches from " + source.Name
+			return source.Fetch(ctx, from)
+		})
+		if err == nil {
+			return outcome, nil
+		}
+		failures = append(failures, fmt.Errorf("%s: %w", source.Name, err))
+	}
+
+	leads, compacted := meta.Leader == s.o.NodeID, log.Config().Compact
+	var err error
+	switch {
+	case leads && (len(sources) == 0 || (len(meta.ISR) == 1 && time.Since(r.found) >= salvageAfter)):
+		outcome, err = s.salvage(ctx, r, sources)
+	case leads, meta.Leader < 0:
+		return "", errors.Join(failures...)
+	case compacted: // batches from another stage of compaction could bring back a deleted key
+		outcome, err = s.copyAgain(ctx, r.partition, meta)
+	default:
+		outcome = "copied the damaged batches from several replicas"
+		err = Salvage(ctx, log, base, sources, func(Loss) error { return errLeaderDecides })
+		if errors.Is(err, errReplicaDiffers) { // this log's epochs are wrong too
+			outcome, err = s.copyAgain(ctx, r.partition, meta)
+		}
+	}
 	if err != nil {
-		return nil, err
+		return "", errors.Join(append(failures, err)...)
 	}
-	resp := raw.(*kmsg.FetchResponse)
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the fetch response lacks the partition"))
+	return outcome, nil
+}
+
+var errLeaderDecides = errors.New("no replica has some of the records, and only the leader gives them up")
+
+// salvage repairs the leader's segment with whatever is left anywhere, and records the rest as lost. keeps I7
+func (s *Scrubber) salvage(ctx context.Context, r *repair, sources []Source) (outcome string, _ error) {
+	outcome = "written again from the batches that are left; nothing is lost"
+	err := Salvage(ctx, r.partition.Log(), r.segment.BaseOffset(), sources, func(l Loss) error {
+		if err := r.partition.CheckCurrentLeader(-1); err != nil {
+			return err
+		}
+		cause := metadata.LossCorruption
+		if l.Missing {
+			cause = metadata.LossGap
+		}
+		outcome = fmt.Sprintf("written again without the offsets %d to %d, which no replica has", l.From, l.To-1)
+		return r.partition.ReportLoss(metadata.Loss{
+			From: l.From, To: l.To, Cause: cause, Certain: true,
+			Detail: fmt.Sprintf("%s on broker %d was damaged, and no other replica has these records", r.segment.FileName(), s.o.NodeID),
+		})
+	})
+	return outcome, err
+}
+
+// copyAgain has a follower replace its log by its leader's, once that has been read to its end without a fault. keeps I8
+func (s *Scrubber) copyAgain(ctx context.Context, p *replica.Partition, meta *metadata.Partition) (outcome string, _ error) {
+	if meta.KnownComplete(s.o.NodeID) {
+		return "", errors.New("the replica has not left the ISR yet")
 	}
-	got := resp.Topics[0].Partitions[0]
-	return got.RecordBatches, kerr.ErrorForCode(got.ErrorCode)
+	log := p.Log()
+	leader := s.brokerSource(p, meta, meta.Leader)
+	if err := readToEnd(ctx, leader.Fetch, log.LocalStartOffset(), log.EndOffset()); err != nil {
+		return "", fmt.Errorf("the log of the leader, broker %d, is not known to be whole: %w", meta.Leader, err)
+	}
+	return fmt.Sprintf("no replica has the same batches, so the whole log is copied again from broker %d", meta.Leader),
+		p.CopyAgain(meta.LeaderEpoch)
 }

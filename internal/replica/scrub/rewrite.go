@@ -13,147 +13,177 @@ import (
 )
 
 // errReplicaDiffers means that a replica's batches cannot replace the damaged ones: it lacks them, has diverged, or has
-// compacted them differently. Try another replica, or truncate to CorruptRange.From and fetch from there as a follower.
+// compacted them differently.
 var errReplicaDiffers = errors.New("the replica does not hold the damaged batches")
 
-// A Fetcher returns another replica's batches from an offset on, as a Fetch response does.
-type Fetcher func(ctx context.Context, from storage.Offset) ([]byte, error)
+// Repair replaces the damaged batches of the segment at base by those of another replica. It calls fetch without the log's lock, as
+// often as needed, and verifies each batch before it uses it.
+func Repair(ctx context.Context, l *storage.Log, base storage.Offset, fetch Fetcher) error {
+	return rewriteSegment(ctx, l, base, func(w *repairWriter, d CorruptRange) error { return w.copyExactly(d, fetch) })
+}
 
-// Repair replaces damaged batches by those of another replica. It calls fetch without the log's lock, as often as needed,
-// and verifies each batch before it uses it.
-//
-// Repair checks d's segment again and fixes all of its damage, so a second call for the same segment, or one for a deleted
-// segment, does nothing. It writes a copy of the segment with new indexes and swaps it in as compaction does, which needs
-// free space for that copy. An active segment is rolled first. Damaged batches below the log start offset are dropped.
-func Repair(ctx context.Context, l *storage.Log, d CorruptRange, fetch Fetcher) error {
+// rewriteSegment checks the segment at base again, and calls fill for each damaged range. It does nothing if the segment is sound or
+// deleted. It writes a copy with new indexes and swaps it in as compaction does, which needs free space for that copy. An active segment
+// is rolled first. Damaged batches below the log start offset are dropped. keeps I6
+func rewriteSegment(ctx context.Context, l *storage.Log, base storage.Offset, fill func(*repairWriter, CorruptRange) error) error {
 	rewrite, err := l.BeginRewrite(ctx)
 	if err != nil {
 		return err
 	}
 	defer rewrite.End()
-	s := rewrite.Segments[storage.SegmentAt(rewrite.Segments, d.Segment)]
+	s := rewrite.Segments[storage.SegmentAt(rewrite.Segments, base)]
 	damage, err := verifySegment(ctx, l, s, nil)
-	if err != nil || len(damage) == 0 {
+	if err != nil || (len(damage) == 0 && !s.Damaged()) {
 		return err
 	}
 	if err := rewrite.CloseSegment(s, "the active segment needs a repair"); err != nil {
 		return err
 	}
-	out, err := rewrite.NewSegment(s.BaseOffset(), make([]byte, 0, scrubChunk))
-	if err != nil {
+	w := repairWriter{l: l, ctx: ctx}
+	if w.file, err = s.Open(); err != nil {
 		return err
 	}
-	defer out.Discard()
-	r := repairWriter{l, ctx, fetch, out}
-	if err = r.write(s, damage); err == nil {
-		err = rewrite.Replace([]*storage.Segment{s}, []*storage.CleanedSegment{out})
+	defer w.file.Close()
+	if w.out, err = rewrite.NewSegment(s.BaseOffset(), make([]byte, 0, batchfile.CheckChunk)); err != nil {
+		return err
+	}
+	defer w.out.Discard()
+	if err = w.write(s, damage, fill); err == nil {
+		err = w.seal(rewrite, s)
+	}
+	if err == nil {
+		err = rewrite.Replace([]*storage.Segment{s}, []*storage.CleanedSegment{w.out})
 	}
 	if err != nil {
 		return fmt.Errorf("%s: repairing %s: %w", l.Partition(), s.FileName(), err)
 	}
 	for _, d := range damage {
-		rewrite.Report("recover", d.From, fmt.Sprintf("repaired from another replica: %v", d))
+		rewrite.Report(storage.EventRecover, d.From, fmt.Sprintf("repaired: %v", d))
 	}
 	return nil
 }
 
 // A repairWriter writes the repaired copy of one segment.
 type repairWriter struct {
-	l     *storage.Log
-	ctx   context.Context
-	fetch Fetcher
-	out   *storage.CleanedSegment
+	l          *storage.Log
+	ctx        context.Context
+	file       storage.SegmentReader // of the damaged segment
+	out        *storage.CleanedSegment
+	hasMarkers bool // out has a transaction marker
 }
 
-func (r *repairWriter) write(s *storage.Segment, damage []CorruptRange) error {
-	f, err := s.Open()
-	if err != nil {
-		return err
-	}
-	defer f.Close()
+func (w *repairWriter) write(s *storage.Segment, damage []CorruptRange, fill func(*repairWriter, CorruptRange) error) error {
 	pos := int64(0)
 	for _, d := range damage {
-		if err := r.keep(f, pos, d.Pos); err != nil {
+		if err := w.keep(pos, d.Pos); err != nil {
 			return err
 		}
-		if err := r.replace(d); err != nil {
+		if err := fill(w, d); err != nil {
 			return fmt.Errorf("offsets %d to %d: %w", d.From, d.To-1, err)
 		}
 		pos = d.Pos + d.Len
 	}
-	if err := r.keep(f, pos, s.Size()); err != nil {
-		return err
+	return w.keep(pos, s.Size())
+}
+
+// seal gives the copy its transaction index and its time.
+func (w *repairWriter) seal(rewrite storage.Rewrite, s *storage.Segment) error {
+	for _, a := range s.AbortedTxns() { // also those whose marker is lost, so that their records stay hidden
+		if a.LastOffset >= w.l.StartOffset() {
+			w.out.AppendAborted(a)
+		}
 	}
-	for _, a := range s.AbortedTxns() { // the same batches are back, so the same transactions were aborted
-		if a.LastOffset >= r.l.StartOffset() {
-			r.out.AppendAborted(a)
+	if w.hasMarkers && len(s.AbortedTxns()) == 0 { // the index may be lost with the segment
+		if err := rewrite.IndexTransactions(s, w.out); err != nil {
+			return err
 		}
 	}
 	modified, err := s.LastModified()
 	if err != nil {
 		return err
 	}
-	return r.out.Seal(modified, false)
+	// A file that was filled with zeros has the time of that, by which retention would keep an empty segment and all after it.
+	segs := w.l.LogSegments()
+	if next := storage.SegmentAt(segs, s.BaseOffset()) + 1; w.out.Size() == 0 && next < len(segs) {
+		ms, err := segs[next].FirstBatchTimestamp()
+		if err != nil {
+			return err
+		}
+		modified = min(modified, max(ms, 1))
+	}
+	return w.out.Seal(modified, false)
 }
 
 // keep copies the valid batches between two positions.
-func (r *repairWriter) keep(f io.ReaderAt, from, to int64) error {
-	_, fault, err := batchfile.Walk(io.NewSectionReader(f, from, to-from), to-from, func(_ int64, e record.Entry) error {
-		return r.add(e)
+func (w *repairWriter) keep(from, to int64) error {
+	_, fault, err := batchfile.Walk(io.NewSectionReader(w.file, from, to-from), to-from, func(_ int64, e record.Entry) error {
+		return w.add(e)
 	})
 	return errors.Join(fault, err)
 }
 
 // add verifies a batch and appends it to the copy.
-func (r *repairWriter) add(e record.Entry) error {
-	if err := cmp.Or(r.ctx.Err(), e.Check()); err != nil {
+func (w *repairWriter) add(e record.Entry) error {
+	if err := cmp.Or(w.ctx.Err(), e.Check()); err != nil {
 		return err
 	}
-	if next := r.out.EndOffset(); e.BaseOffset() < next || !r.out.Fits(len(e), e.LastOffset()) {
+	if next := w.out.EndOffset(); e.BaseOffset() < next || !w.out.Fits(len(e), e.LastOffset()) {
 		return fmt.Errorf("%w: offsets %d to %d do not fit after %d",
 			errReplicaDiffers, e.BaseOffset(), e.LastOffset(), next-1)
 	}
-	return r.out.Append(e)
+	w.hasMarkers = w.hasMarkers || (e.Magic() == 2 && e.Batch().IsControl())
+	return w.out.Append(e)
 }
 
-// replace appends the other replica's batches for d.
-func (r *repairWriter) replace(d CorruptRange) error {
-	from := max(d.From, r.l.StartOffset())
+// addFetched is add for a batch of another replica, which may not know of the log's filter yet.
+func (w *repairWriter) addFetched(e record.Entry) error {
+	cfg := w.l.Config()
+	return w.add(cfg.Filtered(w.l.Partition().Partition, e))
+}
+
+// checkFits returns an error unless another replica's batch can be one of those in d. Two logs that have an offset in the same
+// leader epoch have the same record there.
+func (w *repairWriter) checkFits(e record.Entry, d CorruptRange) error {
+	err := w.l.CheckEpochOf(e)
+	if err == nil && (e.BaseOffset() < d.From || e.LastOffset() >= d.To) {
+		err = fmt.Errorf("its batch has the offsets %d to %d", e.BaseOffset(), e.LastOffset())
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errReplicaDiffers, err)
+	}
+	return nil
+}
+
+// copyExactly appends another replica's batches for d, if they are all that d had.
+func (w *repairWriter) copyExactly(d CorruptRange, fetch Fetcher) error {
+	from := max(d.From, w.l.StartOffset())
+	source := batchReader{fetch: fetch}
 	n := int64(0)
 	gaps := false
-	var fetched []byte
 	for next := from; next < d.To; {
-		e, err := record.FirstEntry(fetched)
-		if errors.Is(err, io.ErrUnexpectedEOF) {
-			if fetched, err = r.fetch(r.ctx, next); err != nil {
-				return err
-			}
-			e, err = record.FirstEntry(fetched)
+		e, err := source.at(w.ctx, next)
+		if errors.Is(err, ErrLacks) {
+			return fmt.Errorf("%w: %w", errReplicaDiffers, err)
 		}
-		if err == nil && e.BaseOffset() >= d.To {
+		if err != nil {
+			return err
+		}
+		if e.BaseOffset() >= d.To {
 			gaps = true
 			break
 		}
-		if err == nil {
-			err = cmp.Or(e.Check(), checkEpoch(r.l, e))
+		if err := w.checkFits(e, d); err != nil {
+			return err
 		}
-		if err == nil && (e.LastOffset() < next || e.LastOffset() >= d.To) {
-			err = fmt.Errorf("its batch ends at offset %d", e.LastOffset())
-		}
-		if err != nil {
-			return fmt.Errorf("%w: at offset %d: %w", errReplicaDiffers, next, err)
-		}
-		cfg := r.l.Config() // the other replica may not know of its filter yet
-		if err := r.add(cfg.Filtered(r.l.Partition().Partition, e)); err != nil {
+		if err := w.addFetched(e); err != nil {
 			return err
 		}
 		gaps = gaps || e.BaseOffset() > next
 		next = e.LastOffset() + 1
-		fetched = fetched[len(e):]
 		n += int64(len(e))
 	}
 	// Batches from another stage of compaction could lack a tombstone that this replica needs, or bring back a deleted key.
-	if from < d.To && n != d.Len && (gaps || r.l.Config().Compact) {
+	if from < d.To && n != d.Len && (gaps || w.l.Config().Compact) {
 		return fmt.Errorf("%w: it has %d bytes there, not %d", errReplicaDiffers, n, d.Len)
 	}
 	return nil

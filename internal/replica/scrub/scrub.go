@@ -2,6 +2,7 @@ package scrub
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -26,10 +27,10 @@ const (
 
 // Options of a Scrubber.
 type Options struct {
-	NodeID     int32
-	Partitions func() []*replica.Partition
-	Image      func() *metadata.Image // the one that the partitions follow
-	Brokers    *peer.Brokers
+	NodeID   int32
+	Replicas *replica.Manager
+	Image    func() *metadata.Image // the one that the partitions follow
+	Brokers  *peer.Brokers
 	// BytesPerSecond limits the scans. At 0 they pause.
 	BytesPerSecond func() int64
 	// Interval is the pause between two passes.
@@ -54,24 +55,23 @@ type Scrubber struct {
 	bytes, passes, found, repaired atomic.Int64
 
 	mu       lock.Mutex // guards the maps
-	damaged  map[segment]*repair
+	damaged  map[*storage.Segment]*repair
 	diverged map[*replica.Partition]string
 }
 
 // New returns a Scrubber that does not run yet.
 func New(o Options) *Scrubber {
 	return &Scrubber{
-		o: o, limiter: ratelimit.New(o.BytesPerSecond), damaged: map[segment]*repair{},
+		o: o, limiter: ratelimit.New(o.BytesPerSecond),
 		diverged: map[*replica.Partition]string{},
 	}
 }
 
-// Run scans and repairs until ctx ends.
+// Run scans until ctx ends. RunRepairs repairs what it finds.
 func (s *Scrubber) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { s.runPasses(ctx) })
 	loops.Go(func() { s.runSuspects(ctx) })
-	loops.Go(func() { s.runRepairs(ctx) })
 	loops.Go(func() { s.runComparisons(ctx) })
 	loops.Wait()
 }
@@ -80,7 +80,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 func (s *Scrubber) Stats() Stats {
 	stats := Stats{Bytes: s.bytes.Load(), Passes: s.passes.Load(), Found: s.found.Load(), Repaired: s.repaired.Load()}
 	for _, r := range s.pending() {
-		stats.Unrepaired = append(stats.Unrepaired, fmt.Sprintf("%s: %s", r.partition.TopicPartition(), r.damage))
+		stats.Unrepaired = append(stats.Unrepaired, fmt.Sprintf("%s: %s", r.partition.TopicPartition(), r.segment.FileName()))
 	}
 	slices.Sort(stats.Unrepaired)
 	stats.Diverged = s.describeDiverged()
@@ -92,7 +92,7 @@ func (s *Scrubber) runPasses(ctx context.Context) {
 		if s.o.BytesPerSecond() == 0 || (!ended.IsZero() && time.Since(ended) < s.o.Interval) {
 			continue
 		}
-		for _, p := range s.o.Partitions() {
+		for _, p := range s.o.Replicas.Partitions() {
 			s.scan(ctx, p)
 		}
 		ended = time.Now()
@@ -116,7 +116,7 @@ func (s *Scrubber) runSuspects(ctx context.Context) {
 	for peer.Sleep(ctx, tick, nil) {
 		next := map[*replica.Partition]suspicion{}
 		paused, now := s.o.BytesPerSecond() == 0, time.Now()
-		for _, p := range s.o.Partitions() {
+		for _, p := range s.o.Replicas.Partitions() {
 			log := p.Log()
 			if log == nil || paused {
 				continue
@@ -161,6 +161,9 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 	if log == nil || ctx.Err() != nil || len(p.Metadata().Replicas) < 2 { // keeps I4
 		return
 	}
+	if log.CheckFiles() != nil { // the log has failed, or its disk is full
+		return
+	}
 	damage, err := Verify(ctx, log, func(n int) error {
 		s.bytes.Add(int64(n))
 		return s.limiter.Wait(ctx, n)
@@ -170,7 +173,9 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 		log.RequestScrub()
 	}
 	for _, d := range damage {
-		s.schedule(p, d)
+		if err := log.MarkDamaged(d.segment, errors.New(d.describe())); err != nil && !p.Gone() {
+			s.o.Log.Warn("cannot record the damage of a segment", "partition", p.TopicPartition().String(), "error", err)
+		}
 	}
 }
 

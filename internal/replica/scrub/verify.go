@@ -1,15 +1,10 @@
 package scrub
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
-	"syscall"
 
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/batchfile"
@@ -25,17 +20,17 @@ type CorruptRange struct {
 	Segment  storage.Offset // the segment's base offset
 	Pos, Len int64          // the bytes in its .log file
 	Err      error          // the first fault found
+
+	segment *storage.Segment
 }
 
 func (d CorruptRange) String() string {
-	return fmt.Sprintf("%s: %d damaged bytes at position %d, offsets %d to %d: %v",
-		logfile.Name(d.Segment, logfile.LogSuffix), d.Len, d.Pos, d.From, d.To-1, d.Err)
+	return logfile.Name(d.Segment, logfile.LogSuffix) + ": " + d.describe()
 }
 
-// scrubChunk is read at once. It bounds a scrub's memory, whatever a length field claims.
-const scrubChunk = 256 << 10
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+func (d CorruptRange) describe() string {
+	return fmt.Sprintf("%d damaged bytes at position %d, offsets %d to %d: %v", d.Len, d.Pos, d.From, d.To-1, d.Err)
+}
 
 // Verify reads every batch of a log and returns the damage it finds, in offset order. It checks the CRC and the header
 // fields outside it: length, magic, base offset and leader epoch. An unreadable sector (EIO) is damage too. A base
@@ -61,17 +56,12 @@ func Verify(ctx context.Context, l *storage.Log, throttle func(bytes int) error)
 
 // A verifier checks one segment.
 type verifier struct {
-	ctx      context.Context
-	log      *storage.Log
-	file     storage.SegmentReader
-	base     storage.Offset
-	size     int64
-	limit    storage.Offset        // all offsets are below it
-	throttle func(bytes int) error // may be nil
-
-	window []byte // the bytes read last
-	at     int64  // their position
-	err    error  // an error that ends the scrub and does not indicate damage
+	batchfile.Checker
+	log   *storage.Log
+	file  storage.SegmentReader
+	base  storage.Offset
+	size  int64
+	limit storage.Offset // all offsets are below it
 }
 
 func verifySegment(
@@ -81,18 +71,26 @@ func verifySegment(
 	if err != nil {
 		return nil, err
 	}
-	c := verifier{ctx: ctx, log: l, base: s.BaseOffset(), throttle: throttle}
+	c := verifier{log: l, base: s.BaseOffset()}
 	c.size, c.limit = view.Extent(s)
 	if c.file, err = s.Open(); err != nil {
 		return nil, err
 	}
 	defer c.file.Close()
-	buf := logfile.GetBuffer(scrubChunk)
-	defer logfile.PutBuffer(buf)
-	c.window = (*buf)[:0]
+	c.Checker = batchfile.NewChecker(c.file, c.size)
+	defer c.Close()
+	c.BeforeRead = func(n int) error {
+		if err := ctx.Err(); err != nil || throttle == nil {
+			return err
+		}
+		return throttle(n)
+	}
 	damage := c.run()
-	if c.err != nil {
-		return nil, c.err
+	for i := range damage {
+		damage[i].segment = s
+	}
+	if c.Err != nil {
+		return nil, c.Err
 	}
 	if s.Gone() || view.Truncated() {
 		return nil, storage.ErrSegmentGone
@@ -103,7 +101,7 @@ func verifySegment(
 func (c *verifier) run() (all []CorruptRange) {
 	next := c.base
 	var afterGap *CorruptRange // begins at the previous batch, if offsets were skipped before that
-	for pos := int64(0); pos < c.size && c.err == nil; {
+	for pos := int64(0); pos < c.size && c.Err == nil; {
 		b, fault := c.check(pos)
 		if fault == nil && b.First >= next {
 			afterGap = nil
@@ -135,7 +133,7 @@ func (c *verifier) run() (all []CorruptRange) {
 func (c *verifier) resume(pos, size int64, from storage.Offset) (int64, storage.Offset) {
 	if size > 0 && pos+size < c.size {
 		b, fault := c.check(pos + size)
-		damaged, err := c.read(pos, min(size, record.HeaderSize))
+		damaged, err := c.Read(pos, min(size, record.HeaderSize))
 		if fault == nil && err == nil && size >= record.HeaderSize {
 			next := from + storage.Offset(record.Batch(damaged).LastOffsetDelta()) + 1
 			if b.First > from && b.First == next {
@@ -144,7 +142,7 @@ func (c *verifier) resume(pos, size int64, from storage.Offset) (int64, storage.
 		}
 	}
 	x, err := c.file.Index()
-	for err == nil && c.err == nil {
+	for err == nil && c.Err == nil {
 		var e index.OffsetEntry
 		if e.Offset, err = x.UpperBound(pos+1, c.limit); err == nil {
 			e, _, err = x.Lookup(e.Offset)
@@ -162,74 +160,15 @@ func (c *verifier) resume(pos, size int64, from storage.Offset) (int64, storage.
 
 // check verifies the batch at pos by itself. b is set if its header could be parsed.
 func (c *verifier) check(pos int64) (b batchfile.Location, fault error) {
-	head, err := c.read(pos, min(c.size-pos, record.HeaderSize))
-	if err != nil {
-		return b, err
+	h, b, fault := c.Header(pos)
+	if fault != nil {
+		return b, fault
 	}
-	h, size, err := batchfile.ParseHeader(head, c.size-pos)
-	if err != nil {
-		return b, err
-	}
-	b = batchfile.Location{Pos: pos, Size: size, First: h.BaseOffset(), Last: h.LastOffset()}
 	if b.Last >= c.limit {
 		return b, fmt.Errorf("offset %d is beyond the segment's end %d", b.Last, c.limit)
 	}
-	if err := checkEpoch(c.log, h); err != nil {
+	if err := c.log.CheckEpochOf(h); err != nil {
 		return b, err
 	}
-	// The CRC covers what follows it: from the attributes of a batch, from the magic of an older message.
-	want := h.CRC()
-	got := uint32(0)
-	table := castagnoli
-	done := int64(21)
-	if h.Magic() < 2 {
-		table, done = crc32.IEEETable, 16
-	}
-	for done < size {
-		piece, err := c.read(pos+done, min(size-done, scrubChunk))
-		if err != nil {
-			return b, err
-		}
-		got, done = crc32.Update(got, table, piece), done+int64(len(piece))
-	}
-	if got != want {
-		return b, fmt.Errorf("crc %08x, want %08x", got, want)
-	}
-	return b, nil
-}
-
-// read returns n bytes at pos, valid until the next read.
-func (c *verifier) read(pos, n int64) ([]byte, error) {
-	if pos < c.at || pos+n > c.at+int64(len(c.window)) {
-		kept := 0
-		if pos >= c.at && pos < c.at+int64(len(c.window)) {
-			kept = copy(c.window, c.window[pos-c.at:])
-		}
-		c.at, c.window = pos, c.window[:min(c.size-pos, scrubChunk)]
-		if c.err = cmp.Or(c.err, c.ctx.Err()); c.err == nil && c.throttle != nil {
-			c.err = c.throttle(len(c.window) - kept)
-		}
-		err := c.err
-		if err == nil && logfile.ReadFull(c.file, c.window[kept:], pos+int64(kept)) != nil {
-			c.window = c.window[:n] // the fault may lie in the read-ahead
-			err = logfile.ReadFull(c.file, c.window, pos)
-		}
-		if err != nil {
-			c.window = c.window[:0]
-			if !errors.Is(err, syscall.EIO) && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, vfs.ErrTruncated) {
-				c.err = err
-			}
-			return nil, err
-		}
-	}
-	return c.window[pos-c.at:][:n], nil
-}
-
-// checkEpoch compares a batch's leader epoch with the leader epoch cache. Converted messages of magic 0 and 1 have
-// epoch -1.
-func checkEpoch(l *storage.Log, e record.Entry) error {
-	if got, want := e.LeaderEpoch(), l.Epochs().At(e.LastOffset()); got != want && got != -1 && want != -1 {
-		return fmt.Errorf("leader epoch %d at offset %d, want %d", got, e.BaseOffset(), want)
-	}
-	return nil
+	return b, c.CheckCRC(h, b)
 }

@@ -78,7 +78,7 @@ func TestScrubAndRepairEveryByte(t *testing.T) {
 				if err != nil || len(found) != 1 || found[0].Segment != s.BaseOffset() || pos < found[0].Pos || pos >= found[0].Pos+found[0].Len {
 					t.Fatalf("segment %d, byte %d ^ %d: %v, %v", i, pos, mask, found, err)
 				}
-				err = errors.Join(Repair(t.Context(), l, found[0], fetchFrom(good)), m.Check(l, m.Acked))
+				err = errors.Join(Repair(t.Context(), l, found[0].Segment, fetchFrom(good)), m.Check(l, m.Acked))
 				if err != nil || segmentBytes(t, l) != segmentBytes(t, good) {
 					t.Fatalf("%v: not repaired: %v", found, err)
 				}
@@ -98,7 +98,7 @@ func TestScrubRangesAndThrottle(t *testing.T) {
 	if err != nil || len(found) != 2 || fmt.Sprint(found[0].From, found[0].To, found[1].From, found[1].To) != "0 1 6 7" || read != l.Size() {
 		t.Fatalf("%v, %v, read %d of %d bytes", found, err, read, l.Size())
 	}
-	storagetest.Must(t, Repair(t.Context(), l, found[0], fetchFrom(good)), Repair(t.Context(), l, found[1], nil), m.Append(l, 'p'), m.Check(l, m.Acked))
+	storagetest.Must(t, Repair(t.Context(), l, found[0].Segment, fetchFrom(good)), Repair(t.Context(), l, found[1].Segment, nil), m.Append(l, 'p'), m.Check(l, m.Acked))
 	if _, err := Verify(t.Context(), l, func(int) error { return io.EOF }); err != io.EOF {
 		t.Errorf("the throttle's error: %v", err)
 	}
@@ -123,7 +123,7 @@ func TestRepairRefusesOtherBatches(t *testing.T) {
 		"nothing": nil, "damaged too": []byte(before), "another epoch": diverged, "a later offset": later,
 		"other boundaries": storagetest.Records(2, 1000), "compacted further": record.AppendEmpty(nil, storagetest.Records(1, 1000)),
 	} {
-		err := Repair(t.Context(), l, found[0], func(context.Context, storage.Offset) ([]byte, error) { return b, nil })
+		err := Repair(t.Context(), l, found[0].Segment, func(context.Context, storage.Offset) ([]byte, error) { return b, nil })
 		if !errors.Is(err, errReplicaDiffers) || segmentBytes(t, l) != before {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -139,7 +139,7 @@ func TestRepairCrash(t *testing.T) {
 		found, err := Verify(t.Context(), l, nil)
 		storagetest.Must(t, err)
 		mem.CrashAfter(n)
-		done = Repair(t.Context(), l, found[0], fetchFrom(good)) == nil
+		done = Repair(t.Context(), l, found[0].Segment, fetchFrom(good)) == nil
 		l.Abandon()
 		for seed := range golden.Scale[uint64](4, 100) {
 			o := storagetest.Options(mem.AfterCrash(seed), storagetest.Config())
@@ -147,7 +147,7 @@ func TestRepairCrash(t *testing.T) {
 			after, err := storage.OpenLog(o)
 			storagetest.Must(t, err)
 			if !done {
-				err = Repair(t.Context(), after, found[0], fetchFrom(good))
+				err = Repair(t.Context(), after, found[0].Segment, fetchFrom(good))
 			}
 			if err := errors.Join(err, m.Check(after, m.Acked)); err != nil {
 				t.Fatalf("step %d, seed %d: %v", n, seed, err)

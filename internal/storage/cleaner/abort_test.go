@@ -32,6 +32,9 @@ func TestCleanerAborted(t *testing.T) {
 			t.Error("the log has changed")
 		}
 		for _, n := range storagetest.FileNames(k.mem, "/data/orders-3") {
+			if n == logfile.SegmentList {
+				continue
+			}
 			if strings.HasSuffix(n, logfile.CleanedSuffix) || strings.HasSuffix(n, logfile.SwapSuffix) {
 				t.Errorf("%s is left", n)
 			}

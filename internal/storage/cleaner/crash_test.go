@@ -385,6 +385,9 @@ func TestCleanFaults(t *testing.T) {
 		k.check(l, fmt.Sprintf("opened after operation %d failed", n))
 		entries, _ := k.mem.ReadDir("/data/orders-3")
 		for _, e := range entries {
+			if e.Name() == logfile.SegmentList {
+				continue
+			}
 			if strings.HasSuffix(e.Name(), logfile.CleanedSuffix) || strings.HasSuffix(e.Name(), logfile.SwapSuffix) {
 				t.Errorf("operation %d: %s is left", n, e.Name())
 			}

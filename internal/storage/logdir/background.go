@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/segments"
 )
 
@@ -14,6 +15,7 @@ import (
 //
 //	checkpoints  one loop for each file; it writes only if the content has changed or the file is missing
 //	retention    deletes the segments that each topic's settings no longer keep
+//	files        notices segment files that were removed or shortened
 //	cleaners     compact one log each at a time: see package cleaner
 //	expiry       drops idle producers
 //	disks        checks free space: see diskWatch
@@ -41,6 +43,7 @@ func (m *Manager) Start() {
 	loop(delay, m.o.LogStartCheckpointMs, m.eachDir(m.writeLogStarts))
 	loop(0, m.o.HighWatermarkCheckpointMs, m.eachDir(m.refreshAndWriteWatermarks))
 	loop(delay, m.o.RetentionCheckMs, m.applyRetention)
+	loop(millis(fileCheckMs), fileCheckMs, m.checkFiles)
 	// The first check waits, so that the producers restored with a log have time to continue.
 	loop(millis(m.o.ProducerExpirationCheckMs), m.o.ProducerExpirationCheckMs, m.expireProducers)
 
@@ -216,6 +219,20 @@ func (d *dataDir) savedStart(h *managedLog) Offset {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return h.saved[logStarts].offset
+}
+
+// fileCheckMs is the pause between two checks of the segment files. A check costs one stat for each.
+const fileCheckMs = 30_000
+
+func (m *Manager) checkFiles(ctx context.Context) {
+	for _, h := range m.logsIn(nil, nil) {
+		if ctx.Err() != nil {
+			return
+		}
+		if err := h.log.CheckFiles(); storage.IsTemporary(err) { // any other error has failed the log, which the prober reports
+			m.log.Warn("could not check the segment files", "partition", h.tp.String(), "error", err)
+		}
+	}
 }
 
 func (m *Manager) expireProducers(ctx context.Context) {

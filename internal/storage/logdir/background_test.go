@@ -219,7 +219,7 @@ func TestCheckpointLoops(t *testing.T) {
 			defer mu.Unlock()
 			var got []string
 			for _, name := range slices.Sorted(maps.Keys(writes)) {
-				got = append(got, fmt.Sprintf("%s×%d", name[:strings.Index(name, "-offset-")], writes[name]))
+				got = append(got, fmt.Sprintf("%s×%d", strings.Split(name, "-offset-")[0], writes[name]))
 			}
 			clear(writes)
 			if s := strings.Join(got, " "); s != want {

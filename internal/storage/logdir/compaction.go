@@ -42,10 +42,10 @@ func (m *Manager) SetCleaner(cfg cleaner.Settings) { m.cleaner.Reconfigure(cfg) 
 // CleanerStatuses lists the partitions that the cleaner has tried, in no order.
 func (m *Manager) CleanerStatuses() []cleaner.Status { return m.cleaner.Statuses() }
 
-// compacted lists the idle logs whose cleanup.policy includes compact.
+// compacted lists the idle and whole logs whose cleanup.policy includes compact.
 func (m *Manager) compacted() (all []cleaner.Partition) {
 	for _, h := range m.logsIn(nil, nil) {
-		if h.log.Config().Compact && !h.log.Rewriting() {
+		if h.log.Config().Compact && !h.log.Rewriting() && h.log.Whole() {
 			all = append(all, cleanable{m, h})
 		}
 	}

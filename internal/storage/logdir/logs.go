@@ -207,6 +207,7 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 		Failed:        func() { m.prober.logFailed(tp) },
 		CompactionDue: m.cleaner.Wake,
 		Outdated:      m.o.Outdated,
+		RetentionTime: m.o.RetentionTime,
 	}
 }
 

@@ -70,6 +70,8 @@ type ManagerOptions struct {
 	BackOnline func()
 	// LedElsewhere reports whether another broker leads a partition, so that this one can copy it again. It may be nil.
 	LedElsewhere func(TopicPartition) bool
+	// RetentionTime is storage.LogOptions.RetentionTime.
+	RetentionTime func(TopicPartition) (nowMs int64, decides bool)
 	// HighWatermark returns a partition's high watermark, for retention and the checkpoint. If it is nil or returns
 	// false, the checkpointed value is used. The Manager holds no lock while it runs.
 	HighWatermark func(TopicPartition) (Offset, bool)

@@ -128,6 +128,9 @@ func sums(t testing.TB, root, dir string) map[string]string {
 	}
 	all := map[string]string{}
 	for _, e := range entries {
+		if e.Name() == logfile.SegmentList { // Kafka has none
+			continue
+		}
 		b, err := os.ReadFile(filepath.Join(dir, e.Name()))
 		if err != nil {
 			t.Fatal(err)

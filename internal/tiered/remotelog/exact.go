@@ -13,7 +13,8 @@ import (
 // leader calls it, and followers take the log start offset from there.
 func (l *Log) ExpireRecords() error {
 	cfg := l.local.Config()
-	if !cfg.Exact() {
+	nowMs, decides := l.local.RetentionTime()
+	if !cfg.Exact() || !decides {
 		return nil
 	}
 	before, err := l.local.View()
@@ -23,7 +24,7 @@ func (l *Log) ExpireRecords() error {
 	first, now, local := l.local.StartOffset(), time.Now(), before.Segments[0].BaseOffset()
 	files, err := l.filesOf(first, local, l.local.RemoteLookupDeadline(now))
 	for _, f := range files {
-		if first, err = f.firstUnexpired(now.UnixMilli() - cfg.RetentionMs); err != nil {
+		if first, err = f.firstUnexpired(nowMs - cfg.RetentionMs); err != nil {
 			err = l.errorAt(first, err)
 		}
 		if first < f.to {

@@ -3,7 +3,6 @@ package remotelog
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"io"
 	"math"
 	"sort"
@@ -65,7 +64,7 @@ func (l *Log) notRemote(offset Offset) error {
 	if l.segments.Load() == nil {
 		return l.errorAt(offset, storage.ErrRemoteNotLoaded)
 	}
-	return l.errorAt(offset, errors.New("__remote_log_metadata lists no segment for it that Quire can read"))
+	return l.errorAt(offset, storage.ErrNotRemote)
 }
 
 // A segmentFile is a remote segment for one read.

@@ -22,7 +22,8 @@ func (l *Log) remoteOnly() (infos []storage.SegmentInfo, end Offset) {
 // expire raises the log start offset past the remote segments that exceed retention.bytes or retention.ms, and are not held.
 func (l *Log) expire(locked storage.Locked) error {
 	cfg := l.local.Config()
-	if !cfg.Tiered || !cfg.Delete {
+	now, decides := l.local.RetentionTime()
+	if !cfg.Tiered || !cfg.Delete || !decides {
 		return nil
 	}
 	infos, start := l.remoteOnly()
@@ -37,7 +38,7 @@ func (l *Log) expire(locked storage.Locked) error {
 	override := ""
 	for i, s := range infos {
 		size -= s.Bytes
-		age, end := time.Now().UnixMilli()-s.LargestTimestamp, start
+		age, end := now-s.LargestTimestamp, start
 		if i+1 < len(infos) {
 			end = infos[i+1].BaseOffset
 		}

@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+)
+
+// A log with a damaged segment shows nothing wrong, because reads of the damage fail. But it cannot serve everything, so its replica
+// leaves the ISR while another one is in it (I21). Package scrub repairs it.
+
+// Whole reports whether the replica has an open log without known damage. It may still be behind its leader.
+func (p *Partition) Whole() bool {
+	log := p.Log()
+	return log != nil && log.Whole()
+}
+
+func (p *Partition) damaged() bool {
+	log := p.Log()
+	return log != nil && !log.Whole()
+}
+
+// announceDamage signals DamageFound if the log is damaged.
+func (p *Partition) announceDamage() {
+	if p.damaged() {
+		signal(p.m.damageFound)
+		signal(p.m.directoriesDue)
+	}
+}
+
+// DamageFound has a value whenever Damaged may have a new partition. It serves one receiver.
+func (m *Manager) DamageFound() <-chan struct{} { return m.damageFound }
+
+// Damaged lists the partitions whose logs have a damaged segment. It opens no deferred log.
+func (m *Manager) Damaged() (all []*Partition) {
+	for _, p := range m.known() {
+		if p.damaged() && !p.Gone() {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// Leads reports whether this broker leads the partition, as far as it knows. It opens no deferred log.
+func (m *Manager) Leads(tp TopicPartition) bool {
+	p := m.topicByName(tp.Topic).partition(tp.Partition)
+	return p != nil && p.state.Load().leading
+}
+
+var errStillCounted = errors.New("the controller still counts this replica as complete")
+
+// CopyAgain empties a damaged follower, which then fetches its leader's whole log. The caller has read all of that log without a
+// fault in this leader epoch. keeps I22
+func (p *Partition) CopyAgain(epoch Epoch) error {
+	return p.change(func(s *state) error {
+		switch {
+		case !s.healthy() || s.gone || s.leaderEpoch != epoch:
+			return errOutdated
+		case p.m.placeOf(s.meta) != following || slices.Contains(s.meta.ISR, p.nodeID):
+			return errStillCounted
+		}
+		// The leader may still get a fetch that names the old end.
+		s.formerEnd = max(s.formerEnd, s.log.EndOffset())
+		p.settle(s, foundLossInUse)
+		if err := s.log.SetLossMark(true); err != nil {
+			return err
+		}
+		start := s.log.StartOffset()
+		p.highWatermark.Store(int64(start))
+		return p.m.o.Logs.TruncateFullyAndStartAt(p.tp, start)
+	})
+}

@@ -1,0 +1,200 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// All damage to a segment takes one form: bytes that are no valid batches. A file that is missing or too short is filled with zeros
+// up to its former size, so that its offsets stay a part of the log, and a read of them fails (I32). The log remembers which segments
+// are damaged until a Rewrite replaces them. Package scrub does that.
+
+// EventCorrupt is the kind of the event for a segment that was found damaged.
+const EventCorrupt EventKind = "corrupt"
+
+var errAwaitsRepair = errors.New("the segment is damaged, and not repaired yet")
+
+func (s *Segment) health() logfile.Health { return logfile.Health(s.damage.Load()) }
+
+// Damaged reports whether some of the segment's bytes are known to be missing, unreadable or corrupt.
+func (s *Segment) Damaged() bool { return s.health() != logfile.Sound }
+
+// Whole reports whether no segment is known to be damaged. Damage that nothing has read yet is not known.
+func (l *Log) Whole() bool {
+	return !l.shared.everDamaged.Load() || !slices.ContainsFunc(l.list(), (*Segment).Damaged)
+}
+
+// noteDamage raises the health of a segment in memory. mu is held.
+func (l *Log) noteDamage(s *Segment, health logfile.Health, cause error) {
+	if !s.Damaged() {
+		l.event(EventCorrupt, s.base, "%s: %v", s.FileName(), cause)
+	}
+	l.shared.everDamaged.Store(true)
+	s.damage.Store(int32(max(s.health(), health)))
+}
+
+// markDamaged is noteDamage for a log that is in use. mu is held.
+func (l *Log) markDamaged(s *Segment, cause error) error {
+	if s.Damaged() || s.Gone() {
+		return nil
+	}
+	l.noteDamage(s, logfile.Damaged, cause)
+	l.notifyChange()
+	return l.saveCatalog()
+}
+
+// MarkDamaged records what a scrub has found.
+func (l *Log) MarkDamaged(s *Segment, cause error) error {
+	return l.WithLock(func(Locked) error { return l.markDamaged(s, cause) })
+}
+
+// CheckFiles finds the segments whose files were removed or shortened while the log was open. It reads none of them.
+func (l *Log) CheckFiles() error {
+	for _, s := range l.list() {
+		if err := l.checkSize(s); err != nil {
+			return err
+		}
+	}
+	return l.updateCatalog()
+}
+
+// checkSize is CheckFiles for one segment.
+func (l *Log) checkSize(s *Segment) error {
+	if fault, err := l.checkFile(s); (fault == nil && err == nil) || l.metadata {
+		return nil
+	}
+	// A deletion, a truncation or a swap looks the same until it has ended.
+	return l.WithLock(func(Locked) error { return l.restoreSize(s) })
+}
+
+func (l *Log) checkFile(s *Segment) (fault, err error) {
+	want := s.Size()
+	info, err := l.dir.FS.Stat(l.dir.Path(s.FileName()))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return errors.New("the file was removed while the node ran"), nil
+	case err == nil && info.Size() < want:
+		return fmt.Errorf("the file was shortened from %d to %d bytes while the node ran", want, info.Size()), nil
+	}
+	return nil, err
+}
+
+// restoreSize fills the file of s with zeros if it is missing or too short. A descriptor of a removed file still reads its
+// bytes, and a repair copies them from there. mu is held.
+func (l *Log) restoreSize(s *Segment) error {
+	if s.Gone() {
+		return nil
+	}
+	fault, err := l.checkFile(s)
+	if fault == nil {
+		return l.diskError(err)
+	}
+	if _, err := l.dir.FS.Stat(l.Dir()); err != nil { // the directory or its volume is gone, which its owner handles
+		return l.fail(err)
+	}
+	if err := l.markDamaged(s, fault); err != nil {
+		return err
+	}
+	return l.diskError(fillWithZeros(l.dir, s.FileName(), s.Size()))
+}
+
+// fillWithZeros creates or lengthens a file. The zeros take no disk space.
+func fillWithZeros(dir *logfile.Dir, name string, size int64) error {
+	f, err := dir.FS.OpenFile(dir.Path(name), os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		// O_EXCL refuses a broken link, whose target may be on a disk that is not mounted.
+		f, err = dir.FS.OpenFile(dir.Path(name), logfile.CreateFlags|os.O_EXCL, 0o644)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(size), f.Close())
+}
+
+// restoreListed gives each listed segment a file of at least its listed size, and the log a segment after them. keeps I32
+func (op *loader) restoreListed() error {
+	inv := &op.files.Inventory
+	if inv.ListFault != nil {
+		op.event(EventRecover, -1, "the segments are taken as they are: %v", inv.ListFault)
+	}
+	op.catalog.unknown = inv.ListFault != nil
+	var short []*logfile.SegmentFile
+	for i := range inv.Segments {
+		s := &inv.Segments[i]
+		if s.Listed == nil {
+			continue
+		}
+		op.catalog.stored = append(op.catalog.stored, *s.Listed)
+		if s.Missing || s.Size < s.Listed.Size {
+			short = append(short, s)
+		}
+	}
+	op.faults = inv.Faults()
+	if len(op.faults) == 0 {
+		return nil
+	}
+	if err := op.catalog.markFaulty(op.dir, inv); err != nil { // first, because the zeros hide the fault from the next start
+		return err
+	}
+	for _, s := range short {
+		if err := fillWithZeros(op.dir, logfile.Name(s.Base, logfile.LogSuffix), s.Listed.Size); err != nil {
+			return err
+		}
+	}
+	if base, missing := inv.MissingActive(); missing {
+		if err := fillWithZeros(op.dir, logfile.Name(base, logfile.LogSuffix), 0); err != nil {
+			return err
+		}
+		op.lostActive = true
+	}
+	op.created = true
+	return op.listDir()
+}
+
+// markFaulty stores that the listed segments with a fault are damaged.
+func (c *catalog) markFaulty(dir *logfile.Dir, inv *logfile.Inventory) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var entries []logfile.ListedSegment
+	for _, s := range inv.Segments {
+		if s.Listed == nil {
+			continue
+		}
+		entry := *s.Listed
+		if s.Fault() != nil {
+			entry.Health = max(entry.Health, logfile.Damaged)
+		}
+		entries = append(entries, entry)
+	}
+	return c.write(dir, entries)
+}
+
+// adoptListed gives a segment what the list says of it.
+func (op *loader) adoptListed(s *Segment, file logfile.SegmentFile) {
+	if file.Listed == nil {
+		return
+	}
+	s.listed.Store(true)
+	op.recoveryPoint = max(op.recoveryPoint, file.Listed.End) // the checkpoint may be older, or lost
+	if at := slices.IndexFunc(op.faults, func(f logfile.FileFault) bool { return f.Name == s.FileName() }); at >= 0 {
+		op.noteDamage(s, file.Listed.Health, op.faults[at].Err)
+	}
+}
+
+// rederiveProducers rebuilds the producer state from a segment on, now that its damaged batches are back. mu is held.
+func (l *Log) rederiveProducers(from Offset) error {
+	if err := l.producers.RemoveSnapshots(func(o Offset) bool { return o > from }); err != nil {
+		return err
+	}
+	// A recovery may have derived later transaction indexes from the wrong state. Without the checksums, the next start checks them.
+	l.txnsUnchecked = true
+	if err := l.dir.Remove(logfile.TxnChecksums); err != nil {
+		return err
+	}
+	return l.rewindProducers(l.EndOffset())
+}
