@@ -84,7 +84,7 @@ func errorCode(err error) (code int16, message string) {
 	switch {
 	case errors.Is(err, storage.ErrRemotePending):
 		return codeRequestTimedOut, ""
-	case errors.As(err, new(*storage.RemoteError)):
+	case errors.As(err, new(*storage.RemoteError)), errors.As(err, &corrupt): // clients retry this, and not CORRUPT_MESSAGE
 		return codeKafkaStorageError, ""
 	case errors.As(err, &invalid):
 		return faultCode(invalid.Fault), invalid.Message
@@ -96,7 +96,7 @@ func errorCode(err error) (code int16, message string) {
 		return sequenceCode(sequence.Fault), sequence.Message
 	case errors.As(err, &tooLarge):
 		return codeRecordListTooLarge, tooLarge.Error()
-	case errors.As(err, &offline), errors.As(err, &failed), errors.As(err, &corrupt):
+	case errors.As(err, &offline), errors.As(err, &failed):
 		return codeKafkaStorageError, ""
 	case errors.As(err, &full):
 		if full.NoDescriptor() {

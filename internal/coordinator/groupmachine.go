@@ -58,7 +58,7 @@ func (m *groupMachine) replayMarker(producerID int64, producerEpoch int16, commi
 
 // loaded reads the configuration again, because the state machine gets no metadata changes during a load.
 func (m *groupMachine) loaded(now time.Time) {
-	m.SetConfig(GroupConfig(m.options.Config(m.options.Image())))
+	m.SetConfig(m.options.groupConfig(m.options.Image()))
 	m.Loaded(now)
 	if events := m.OffsetsBeyondEnd(m.logEnds); len(events) > 0 {
 		m.options.Log.Warn("committed offsets are beyond the log end: reset them, or the group skips new records",
@@ -85,7 +85,7 @@ func (m *groupMachine) tick(now time.Time) effect    { return m.effect(m.Tick(no
 
 func (m *groupMachine) onImage(now time.Time, d *metadata.Delta) {
 	if slices.ContainsFunc(d.Configs, func(r metadata.ConfigResource) bool { return r.Type == metadata.BrokerResource }) {
-		m.SetConfig(GroupConfig(m.options.Config(d.After)))
+		m.SetConfig(m.options.groupConfig(d.After))
 	}
 	m.OnImage(now, d)
 }
@@ -103,4 +103,10 @@ func (m *groupMachine) effect(e group.Effect) effect {
 		out.producer = &coordProducer{e.Producer.ID, e.Producer.Epoch}
 	}
 	return out
+}
+
+func (o *Options) groupConfig(img *metadata.Image) group.Config {
+	c := GroupConfig(o.Config(img))
+	c.Offsets.AgreedTime = o.AgreedTime
+	return c
 }

@@ -30,7 +30,7 @@ func StartGroups(o Options, onEvent func(group.Event)) *Groups {
 		topic: OffsetsTopic, node: o.NodeID,
 		make: func(*shard[*groupMachine]) *groupMachine {
 			return &groupMachine{options: &g.options, Shard: group.NewShard(group.Options{
-				Config: GroupConfig(o.Config(o.Image())), Image: o.Image, OnEvent: onEvent,
+				Config: o.groupConfig(o.Image()), Image: o.Image, OnEvent: onEvent,
 			})}
 		},
 		find:          func(partition int32) *replica.Partition { return o.Replicas.Partition(OffsetsTopic, partition) },

@@ -33,6 +33,8 @@ type Options struct {
 	Config   func(*metadata.Image) config.Layers
 	Replicas Replicas
 	Brokers  Brokers // nil: no other broker can be reached
+	// AgreedTime is offsets.Config.AgreedTime.
+	AgreedTime func() time.Time
 	// CleanStart is set if the broker was shut down cleanly before this start.
 	CleanStart bool
 	Log        *slog.Logger

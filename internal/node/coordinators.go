@@ -8,6 +8,7 @@ import (
 // startCoordinators starts the group, share and transaction coordinators. The replicas are loaded by then.
 func (n *Node) startCoordinators() {
 	o := coordinator.Options{NodeID: n.id, Image: n.newest.Load, Config: n.layers, Replicas: n.replicas, Brokers: n.toBrokers, Log: n.loggers.named(loggerGroup)}
+	o.AgreedTime = n.clocks.Now
 	n.groups = coordinator.StartGroups(o, n.groupEvents.Add)
 	n.startShares(o)
 	o.CleanStart = n.logs.PreviousBrokerEpoch() >= 0

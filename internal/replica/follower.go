@@ -89,17 +89,22 @@ func (p *Partition) applyFetch(asked position, r *kmsg.FetchResponseTopicPartiti
 		}
 		if len(batches) > 0 {
 			if _, err := log.AppendAsFollower(batches); err != nil {
-				return err
+				return errors.Join(err, p.followStart(log, r)) // only that frees a full disk
 			}
 			p.m.followerThrottle.record(p.tp, int64(len(batches)))
 			p.m.movesIn.record(p, p.m.o.NodeID, int64(len(batches)), asked.end, Offset(r.HighWatermark))
 		}
 		p.raiseHighWatermark(min(Offset(r.HighWatermark), log.EndOffset()))
-		if start := min(Offset(r.LogStartOffset), p.HighWatermark()); start > log.StartOffset() {
-			return log.FollowStart(start)
-		}
-		return nil
+		return p.followStart(log, r)
 	})
+}
+
+// followStart deletes what the leader has deleted. A follower applies no retention.ms or retention.bytes of its own.
+func (p *Partition) followStart(log *storage.Log, r *kmsg.FetchResponseTopicPartition) error {
+	if start := min(Offset(r.LogStartOffset), p.HighWatermark()); start > log.StartOffset() {
+		return log.FollowStart(start)
+	}
+	return nil
 }
 
 // dropUnverified durably removes a log that lies wholly below the leader's start, where the leader has no epochs to

@@ -84,7 +84,8 @@ func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answ
 	start := s.log.StartOffset()
 	log := bestlog.Describe(start, max(p.HighWatermark(), start), s.log.EndOffset(), epochs)
 	log.Lost, log.Fsynced = s.duties.marked, s.log.FsyncMarked()
-	_, log.Damaged = impossibleEpochStart(s.log, s.leaderEpoch)
+	_, impossibleEpoch := impossibleEpochStart(s.log, s.leaderEpoch)
+	log.Damaged = impossibleEpoch || !s.log.Whole()
 	if s.committedTo > log.End {
 		log.CommittedTo = s.committedTo
 	}

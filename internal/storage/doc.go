@@ -63,7 +63,7 @@
 //	I32 a listed segment that is missing or short moves neither the log start offset nor any later segment; it is damaged until a
 //	    Rewrite replaces it, also after a restart
 //	I33 a read skips no damage, and returns no batch unverified unless it was appended within two seconds or the reader trusts it
-//	I34 retention.ms and retention.bytes raise the log start offset only where LogOptions.RetentionTime decides
+//	I34 retention.ms and retention.bytes raise the log start offset only where LogOptions.RetentionTime decides, or a Floor lets go
 //
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //

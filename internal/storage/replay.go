@@ -72,7 +72,7 @@ const recoverySlotBytes = 1 << 20
 func (op *loader) awaitRecoverySlot() (release func()) {
 	var bytes int64
 	for _, s := range slices.Backward(op.files.segments) {
-		if bytes += s.size; s.base <= op.recoveryPoint {
+		if bytes += s.Size; s.Base <= op.recoveryPoint {
 			break
 		}
 	}

@@ -135,7 +135,7 @@ func (l *Log) DeleteOldestSegments(hw Offset, count int) (int, error) {
 			continue
 		}
 		limit := hw
-		if !decides && !p.local { // keeps I34
+		if !decides && !p.local && v.cfg.Floor == nil { // a follower's floor keeps everything, until its disk is filling; keeps I34
 			limit = min(hw, v.start)
 		}
 		n, err := l.applyPolicy(p, &v, limit)

@@ -55,6 +55,28 @@ func (r Rewrite) CloseSegment(s *Segment, cause string) error {
 	return l.syncs.Do(false, l.sync)
 }
 
+// RenewEmpty gives the active segment new files if it is s and has no records, because then it cannot be closed.
+func (r Rewrite) RenewEmpty(s *Segment) (renewed bool, _ error) {
+	l := r.log
+	err := l.WithLock(func(Locked) error {
+		if renewed = l.active.seg == s && s.Size() == 0; !renewed {
+			return nil
+		}
+		l.releaseActive()
+		s.retire()
+		next, err := l.createSegment(s.base, l.config.Load())
+		if err != nil {
+			return l.fail(err)
+		}
+		l.becomeActive(next)
+		segs := l.list()
+		l.segments.Store(append(segs[:len(segs)-1:len(segs)-1], next.seg))
+		l.notifyChange()
+		return nil
+	})
+	return renewed, err
+}
+
 // NewSegment creates an empty segment that buffers its writes in buf. The caller passes it to Replace or discards it.
 func (r Rewrite) NewSegment(base Offset, buf []byte) (*CleanedSegment, error) {
 	return newCleanedSegment(r.log, base, r.log.config.Load(), buf)

@@ -239,6 +239,7 @@ func (d *doctor) node(file *serverconfig.File, clients []clientSizes) (address s
 	d.ok("config", "%s: %s", file.Name, command.Count(int64(len(file.Values)), "setting"))
 	running := d.directories(layers)
 	d.droppedDirectories(layers)
+	d.segmentFiles(layers)
 	d.ports(static, running)
 	for _, key := range config.HTTPListeners {
 		d.httpPort(key, r.Resolved[key], running)

@@ -52,6 +52,20 @@ func (d *doctor) droppedDirectories(l config.Layers) {
 	}
 }
 
+// segmentFiles looks for segments that are missing, short or behind a broken link.
+func (d *doctor) segmentFiles(l config.Layers) {
+	const advice = "put the file back while the node is stopped, or start the node: it copies the records from another replica, " +
+		"and reports those that none has as lost"
+	for _, dir := range serverconfig.LogDirs(l) {
+		faults, _ := logdir.SegmentFaults(vfs.OS(), dir) // directories reports a directory that cannot be read
+		if len(faults) > 1 {
+			d.problem("directory", advice, "%s; quire verify lists %d more", faults[0], len(faults)-1)
+		} else if len(faults) == 1 {
+			d.problem("directory", advice, "%s", faults[0])
+		}
+	}
+}
+
 func samePath(a, b string) bool {
 	a, errA := filepath.Abs(a)
 	b, errB := filepath.Abs(b)
@@ -60,7 +74,7 @@ func samePath(a, b string) bool {
 
 // holdsPartitions reports whether a partition can be seen in a log directory.
 func holdsPartitions(dir string) bool {
-	entries, err := os.ReadDir(dir)
+	entries, err := vfs.OS().ReadDir(dir)
 	return err == nil && slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		partition, deleted := logdir.PartitionDirectory(e.Name())
 		return e.IsDir() && partition && !deleted

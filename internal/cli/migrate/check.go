@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/serverconfig"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
@@ -19,6 +19,7 @@ import (
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
 const about = `Example:
@@ -266,9 +267,12 @@ func (r *report) checkData(found node.Inspection, l config.Layers) {
 			"Restore the complete metadata log, or move the directories away if their topics were deleted", command.Count(int64(n), "partition"), strings.Join(found.Strays[:min(n, 3)], ", "))
 	}
 	for _, dir := range serverconfig.LogDirs(l) {
-		entries, err := os.ReadDir(dir)
+		entries, err := vfs.OS().ReadDir(dir)
 		if err != nil {
 			r.block("%v", err)
+		}
+		if faults, _ := logdir.SegmentFaults(vfs.OS(), dir); len(faults) > 0 { // an unreadable directory blocks already
+			r.block("%s cannot be read in full, such as %s", command.Count(int64(len(faults)), "segment file"), faults[0])
 		}
 		if waiting, _ := serverconfig.JournalWaiting(dir); waiting { // an unreadable directory blocks already
 			r.block("%s: a journal is waiting: %s", dir, serverconfig.JournalAdvice)

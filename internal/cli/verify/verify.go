@@ -20,6 +20,7 @@ import (
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logdir"
+	partitionfile "github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/storage/producer"
 )
 
@@ -109,11 +110,13 @@ func (v *verifier) bad(file string, pos int64, why string) {
 
 // plan locks a directory and lists the files to read. An error means that the directory cannot be checked.
 func (v *verifier) plan(dir string) error {
-	entries, err := os.ReadDir(dir)
+	entries, err := vfs.OS().ReadDir(dir)
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) == ".log" }) {
+	if slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		return filepath.Ext(e.Name()) == ".log" || e.Name() == partitionfile.SegmentList
+	}) {
 		if err := v.enter(filepath.Join(dir, "..")); err != nil {
 			return err
 		}
@@ -203,10 +206,9 @@ func (v *verifier) lock(dir string) error {
 // planFile lists a file that is neither log nor index.
 func (v *verifier) planFile(name string, e os.DirEntry) {
 	info, err := e.Info()
-	if err != nil {
-		return
-	}
 	switch {
+	case err != nil:
+		v.jobs = append(v.jobs, func() { v.bad(name, -1, err.Error()) })
 	case filepath.Ext(name) == ".checkpoint":
 		v.bar.Total += info.Size()
 		v.jobs = append(v.jobs, func() { v.snapshotOfMetadata(name) })
@@ -226,15 +228,26 @@ func (v *verifier) planFile(name string, e os.DirEntry) {
 
 // planPartition lists the segments of a partition, in order, and its other files.
 func (v *verifier) planPartition(dir string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
+	inventory, err := partitionfile.TakeInventory(partitionfile.NewDir(vfs.OS(), dir))
+	if errors.As(err, new(*fs.PathError)) {
 		return err
+	}
+	if err != nil { // a broken link, for which a start takes the partition offline
+		v.jobs = append(v.jobs, func() { v.bad(dir, -1, err.Error()) })
+		return nil
+	}
+	faults := inventory.Faults()
+	if inventory.ListFault != nil {
+		faults = append(faults, partitionfile.FileFault{Name: partitionfile.SegmentList, Err: inventory.ListFault})
+	}
+	for _, f := range faults {
+		v.jobs = append(v.jobs, func() { v.bad(filepath.Join(dir, f.Name), -1, f.Err.Error()) })
 	}
 	p := &verifiedPartition{v: v, dir: dir, end: -1}
 	p.txns.LogStart, _ = logdir.CheckpointedLogStart(vfs.OS(), dir) // planFile reports a bad checkpoint
 	p.epochs = newEpochCheck(dir, p.txns.LogStart)
 	v.partitions++
-	for _, e := range entries {
+	for _, e := range inventory.Entries {
 		name := filepath.Join(dir, e.Name())
 		switch filepath.Ext(name) {
 		case ".log":
@@ -246,7 +259,9 @@ func (v *verifier) planPartition(dir string) error {
 			p.logs = append(p.logs, name)
 			v.jobs = append(v.jobs, func() { p.segment(name) })
 		case ".index", ".timeindex", ".txnindex":
-			if log := strings.TrimSuffix(name, filepath.Ext(name)) + ".log"; !exists(log) {
+			log := strings.TrimSuffix(name, filepath.Ext(name)) + ".log"
+			reported := slices.ContainsFunc(faults, func(f partitionfile.FileFault) bool { return f.Name == filepath.Base(log) })
+			if !exists(log) && !reported {
 				v.jobs = append(v.jobs, func() { v.bad(name, -1, "its segment's "+filepath.Base(log)+" is missing") })
 			}
 		default:

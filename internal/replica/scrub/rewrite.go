@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -33,7 +34,13 @@ func rewriteSegment(ctx context.Context, l *storage.Log, base storage.Offset, fi
 	defer rewrite.End()
 	s := rewrite.Segments[storage.SegmentAt(rewrite.Segments, base)]
 	damage, err := verifySegment(ctx, l, s, nil)
+	if !s.Damaged() {
+		damage = slices.DeleteFunc(damage, CorruptRange.isGap)
+	}
 	if err != nil || (len(damage) == 0 && !s.Damaged()) {
+		return err
+	}
+	if renewed, err := rewrite.RenewEmpty(s); renewed || err != nil {
 		return err
 	}
 	if err := rewrite.CloseSegment(s, "the active segment needs a repair"); err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -56,7 +57,7 @@ func (m *merger) run() error {
 		switch {
 		case e != nil:
 			next, err = e.LastOffset()+1, m.addFetched(e)
-		case skips: // compaction or an earlier loss has removed the rest
+		case skips, m.damage.isGap(): // compaction or an earlier loss has removed the rest
 			return nil
 		default:
 			next, err = m.giveUp(next)
@@ -92,7 +93,8 @@ func (m *merger) batchAt(next storage.Offset) (first record.Entry, skips bool, _
 			}
 		}
 	}
-	if compactedThere := skips && m.l.Config().Compact; unanswered != nil && !compactedThere {
+	explained := m.damage.isGap() || (skips && m.l.Config().Compact)
+	if unanswered != nil && !explained {
 		return nil, false, unanswered
 	}
 	if skips && found && (first == nil || own.First < first.BaseOffset()) {
@@ -145,7 +147,14 @@ func (m *merger) giveUp(next storage.Offset) (storage.Offset, error) {
 			}
 		}
 	}
-	return end, m.lose(Loss{next, end, m.intact.hasZeros})
+	if err := m.lose(Loss{next, end, m.intact.hasZeros}); err != nil || end < m.l.EndOffset() {
+		return end, err
+	}
+	// Consumers and followers reach the end of a log only by a batch, so one without records takes its last offset.
+	last := record.Batch(record.AppendGap(nil, time.Now().UnixMilli()))
+	last.SetBaseOffset(end - 1)
+	last.SetLeaderEpoch(m.l.Epochs().At(end - 1))
+	return end, m.add(record.Entry(last))
 }
 
 // readIntact returns a batch of the damaged bytes, with the header fields that the CRC does not cover set right.
@@ -178,21 +187,21 @@ func (x intactBatches) from(offset storage.Offset) (batchfile.Location, bool) {
 	return x.batches[i], true
 }
 
-// findIntact searches the bytes of d. A record's value may look like a batch, so a batch counts only if it lies at the beginning of d
-// or right after another one, or if the headers from it on lead to the end of d or to zeros.
+// findIntact searches the bytes of d. A record's value may look like a batch, so a batch counts only if it continues the batch before
+// it, or if the headers from it on lead to the end of d or to zeros.
 func findIntact(f storage.SegmentReader, d CorruptRange) (x intactBatches, _ error) {
 	const magicAt = 16
 	end := d.Pos + d.Len
 	c := batchfile.NewChecker(f, end)
 	defer c.Close()
+	if x.batches = renumber(&c, d); x.batches != nil {
+		return x, nil
+	}
 	next, expected := d.From, d.Pos
 	for pos := d.Pos; pos+record.MinEntry <= end && c.Err == nil; {
 		h, b, fault := c.Header(pos)
-		if fillsAll := fault == nil && b.Size == d.Len && b.Last-b.First == d.To-1-d.From; fillsAll {
-			b.First, b.Last = d.From, d.To-1 // whatever its base offset says
-		}
 		inOrder := fault == nil && b.First >= next && b.Last < d.To
-		if inOrder && c.CheckCRC(h, b) == nil && (pos == expected || leadsOn(&c, b, end)) {
+		if inOrder && c.CheckCRC(h, b) == nil && ((pos == expected && b.First == next) || leadsOn(&c, b, end)) {
 			x.batches = append(x.batches, b)
 			pos, next, expected = pos+b.Size, b.Last+1, pos+b.Size
 			continue
@@ -211,6 +220,25 @@ func findIntact(f storage.SegmentReader, d CorruptRange) (x intactBatches, _ err
 		x.hasZeros = err == nil && allZero(last)
 	}
 	return x, c.Err
+}
+
+// renumber returns the batches of d with consecutive offsets, if their CRCs are valid and they have as many offsets as d.
+// Then only a base offset or a leader epoch is wrong.
+func renumber(c *batchfile.Checker, d CorruptRange) (batches []batchfile.Location) {
+	next := d.From
+	for pos := d.Pos; pos < d.Pos+d.Len; {
+		h, b, fault := c.Header(pos)
+		if fault != nil || h.Magic() != 2 || c.CheckCRC(h, b) != nil {
+			return nil
+		}
+		b.First, b.Last = next, next+b.Last-b.First
+		batches = append(batches, b)
+		pos, next = pos+b.Size, b.Last+1
+	}
+	if next != d.To {
+		return nil
+	}
+	return batches
 }
 
 // leadsOn reports whether the headers after b continue in order up to end, or into a batch that damage has cut.

@@ -164,7 +164,7 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 	if log.CheckFiles() != nil { // the log has failed, or its disk is full
 		return
 	}
-	damage, err := Verify(ctx, log, func(n int) error {
+	damage, gaps, err := verifyLog(ctx, log, func(n int) error {
 		s.bytes.Add(int64(n))
 		return s.limiter.Wait(ctx, n)
 	})
@@ -172,11 +172,31 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 		s.o.Log.Warn("the scrub of a partition failed and is retried", "partition", p.TopicPartition().String(), "error", err)
 		log.RequestScrub()
 	}
+	for _, gap := range gaps {
+		if s.anotherHas(ctx, p, gap) {
+			damage = append(damage, gap)
+		}
+	}
 	for _, d := range damage {
 		if err := log.MarkDamaged(d.segment, errors.New(d.describe())); err != nil && !p.Gone() {
 			s.o.Log.Warn("cannot record the damage of a segment", "partition", p.TopicPartition().String(), "error", err)
 		}
 	}
+}
+
+// anotherHas reports whether a replica in the ISR has records in a gap of p's log.
+func (s *Scrubber) anotherHas(ctx context.Context, p *replica.Partition, gap CorruptRange) bool {
+	log := p.Log()
+	for _, source := range s.sources(p, p.Metadata()) {
+		if !source.InSync {
+			continue
+		}
+		e, err := (&batchReader{fetch: source.Fetch}).at(ctx, max(gap.From, log.StartOffset()))
+		if err == nil && e.BaseOffset() >= gap.From && e.LastOffset() < gap.To && log.CheckEpochOf(e) == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // Rate is the limit in effect, in bytes per second.

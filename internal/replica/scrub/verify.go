@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -24,6 +25,15 @@ type CorruptRange struct {
 	segment *storage.Segment
 }
 
+// isGap means that no bytes are damaged, but that a log which is not compacted skips these offsets. It may have been compacted
+// earlier, or it may have lost a segment at a time when it had no list of them.
+func (d CorruptRange) isGap() bool { return d.Len == 0 }
+
+var errGap = errors.New("the log skips these offsets")
+
+// gapsMax bounds the gaps that are kept of one segment.
+const gapsMax = 1024
+
 func (d CorruptRange) String() string {
 	return logfile.Name(d.Segment, logfile.LogSuffix) + ": " + d.describe()
 }
@@ -39,19 +49,27 @@ func (d CorruptRange) describe() string {
 // throttle, if not nil, is called before each read; its error ends the scrub. Appends and reads continue meanwhile. A
 // segment that is deleted, compacted or truncated during its turn is skipped.
 func Verify(ctx context.Context, l *storage.Log, throttle func(bytes int) error) ([]CorruptRange, error) {
-	var all []CorruptRange
+	damage, _, err := verifyLog(ctx, l, throttle)
+	return damage, err
+}
+
+// verifyLog is Verify, and also returns the first gap of each segment that has one.
+func verifyLog(ctx context.Context, l *storage.Log, throttle func(bytes int) error) (damage, gaps []CorruptRange, _ error) {
 	epochsErr := l.CheckEpochs() // otherwise a wrong cache would make sound batches look corrupt
 	for _, s := range l.LogSegments() {
-		damage, err := verifySegment(ctx, l, s, throttle)
+		found, err := verifySegment(ctx, l, s, throttle)
 		if err != nil && !errors.Is(err, storage.ErrSegmentGone) {
-			return all, err
+			return damage, gaps, err
 		}
-		all = append(all, damage...)
+		if at := slices.IndexFunc(found, CorruptRange.isGap); at >= 0 {
+			gaps = append(gaps, found[at])
+		}
+		damage = append(damage, slices.DeleteFunc(found, CorruptRange.isGap)...)
 	}
-	if len(all) == 0 {
-		return nil, epochsErr
+	if len(damage) == 0 {
+		return nil, gaps, epochsErr
 	}
-	return all, nil
+	return damage, gaps, nil
 }
 
 // A verifier checks one segment.
@@ -107,6 +125,7 @@ func (c *verifier) run() (all []CorruptRange) {
 			afterGap = nil
 			if b.First > next {
 				afterGap = &CorruptRange{From: next, Pos: pos}
+				all = c.appendGap(all, pos, next, b.First)
 			}
 			pos, next = pos+b.Size, b.Last+1
 			continue
@@ -116,6 +135,7 @@ func (c *verifier) run() (all []CorruptRange) {
 			fault = fmt.Errorf("base offset %d follows offset %d", b.First, next-1)
 			if afterGap != nil { // either of the two base offsets may be wrong
 				d = *afterGap
+				all = slices.DeleteFunc(all, func(gap CorruptRange) bool { return gap.Pos == d.Pos })
 			}
 		}
 		pos, next = c.resume(pos, b.Size, d.From)
@@ -125,7 +145,14 @@ func (c *verifier) run() (all []CorruptRange) {
 		d.Err = fault
 		all, afterGap = append(all, d), nil
 	}
-	return all
+	return c.appendGap(all, c.size, next, c.limit)
+}
+
+func (c *verifier) appendGap(all []CorruptRange, pos int64, from, to storage.Offset) []CorruptRange {
+	if max(from, c.log.StartOffset()) >= to || len(all) >= gapsMax || c.log.Config().Compact {
+		return all
+	}
+	return append(all, CorruptRange{From: from, To: to, Segment: c.base, Pos: pos, Err: errGap})
 }
 
 // resume finds a trustworthy batch after the damaged one at pos: by that one's size, or else by the index. It never

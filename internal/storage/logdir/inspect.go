@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"path"
+	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
@@ -43,6 +44,36 @@ func checkLogStartFile(fsys vfs.FS, name string) error {
 		return fmt.Errorf("%s: it differs from its checksummed copy, from which the next start restores it", name)
 	}
 	return err
+}
+
+// SegmentFaults returns what a start would find wrong with the segment files of a log directory: those that are missing, have
+// another size than they had, or cannot be reached. It reads no segment, and a node may be running.
+func SegmentFaults(fsys vfs.FS, logDir string) (faults []string, _ error) {
+	entries, err := fsys.ReadDir(logDir)
+	for _, e := range entries {
+		if _, kind, ok := logfile.ParseDirName(e.Name()); !ok || kind != logfile.DirLive || e.Type().IsRegular() {
+			continue
+		}
+		dir := logfile.NewDir(fsys, path.Join(logDir, e.Name()))
+		if _, err := e.Info(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			faults = append(faults, fmt.Sprintf("%s: %v", logDir, err))
+		} else if found := faultsIn(dir); len(found) > 0 {
+			again := faultsIn(dir) // a running node may have been changing the files
+			faults = append(faults, slices.DeleteFunc(found, func(fault string) bool { return !slices.Contains(again, fault) })...)
+		}
+	}
+	return faults, err
+}
+
+func faultsIn(dir *logfile.Dir) (faults []string) {
+	inventory, err := logfile.TakeInventory(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the partition was just deleted
+		return []string{fmt.Sprintf("%s: %v", dir.Name(), err)}
+	}
+	for _, f := range inventory.Faults() {
+		faults = append(faults, fmt.Sprintf("%s: %v", dir.Path(f.Name), f.Err))
+	}
+	return faults
 }
 
 // PartitionDirectory reports whether name is that of a partition's directory, and whether it is marked for deletion.

@@ -17,8 +17,7 @@ type Inventory struct {
 	Entries []fs.DirEntry
 	// Segments are those that exist or are listed, ascending.
 	Segments []SegmentFile
-	// HasList means that the SegmentList exists. ListFault is set if it is damaged, and was therefore ignored.
-	HasList   bool
+	// ListFault is set if the SegmentList is damaged, and was therefore ignored.
 	ListFault error
 }
 
@@ -61,7 +60,7 @@ func TakeInventory(d *Dir) (inv Inventory, err error) {
 		}
 	}
 	at := slices.IndexFunc(inv.Entries, func(e fs.DirEntry) bool { return e.Name() == SegmentList })
-	if inv.HasList = at >= 0; !inv.HasList {
+	if at < 0 {
 		return inv, nil
 	}
 	inv.Entries = slices.Delete(inv.Entries, at, at+1)

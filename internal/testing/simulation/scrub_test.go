@@ -57,7 +57,7 @@ func TestScenario09BitFlipAfterCleanStop(t *testing.T) {
 				c.awaitISR(A, A)
 				time.Sleep(10 * time.Second) // the first repairs find no other replica
 				if victim == A {
-					c.shows(A, "/events?kind=repair-failed", "no other replica is in sync")
+					c.shows(A, "/events?kind=repair-failed", "it is not running")
 					c.shows(A, "/health", "broker 2 has not repaired t-0")
 				}
 				c.heal()

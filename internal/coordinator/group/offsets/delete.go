@@ -24,6 +24,9 @@ type Retention func(topic string) (keep bool, sinceMs int64)
 // Expire returns tombstones for the offsets that have expired or whose topics are gone. orphans counts the latter. all reports that
 // the tombstones leave no offset, and that no transaction is open.
 func (g *Group) Expire(now time.Time, retention Retention) (recs []core.Record, orphans int, all bool) {
+	if agreed := g.s.config.AgreedTime; agreed != nil {
+		now = time.UnixMilli(min(now.UnixMilli(), agreed().UnixMilli()))
+	}
 	all = len(g.pending) == 0
 	image := g.s.Image()
 	g.offsets.each(func(topic string, partition int32, o *committed) bool {

@@ -14,6 +14,8 @@ type Config struct {
 	MaxMetadataBytes int
 	Retention        time.Duration
 	CheckInterval    time.Duration
+	// AgreedTime, if not nil, returns a time that another node has reached too. No offset expires by a later one.
+	AgreedTime func() time.Time
 }
 
 // A Store holds the state that the offsets of all groups of a shard share.

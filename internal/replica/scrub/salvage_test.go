@@ -1,0 +1,122 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"testing"
+
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/testing/storagetest"
+)
+
+// zeroBatches overwrites the batches [from, to) of the first segment, which have one offset each.
+func zeroBatches(t *testing.T, l *storage.Log, from, to storage.Offset) {
+	s, pos := l.LogSegments()[0], int64(0)
+	f, err := s.Acquire()
+	storagetest.Must(t, err)
+	defer s.Release()
+	var zeros []byte
+	storagetest.EachEntry(t, s, func(e record.Entry) error {
+		if e.BaseOffset() < from {
+			pos += int64(len(e))
+		} else if e.BaseOffset() < to {
+			zeros = append(zeros, make([]byte, len(e))...)
+		}
+		return nil
+	})
+	storagetest.Must(t, storagetest.ErrOf(f.WriteAt(zeros, pos)), l.MarkDamaged(s, io.ErrUnexpectedEOF))
+}
+
+// sourceLacking is a replica without the offsets [from, to).
+func sourceLacking(t *testing.T, from, to storage.Offset) Source {
+	good, _, _ := scrubbedLog(t)
+	return Source{Fetch: func(ctx context.Context, at storage.Offset) ([]byte, error) {
+		if from <= at && at < to {
+			return nil, ErrLacks
+		}
+		batches, err := fetchFrom(good)(ctx, at)
+		first, _ := record.FirstEntry(batches)
+		return first, err
+	}}
+}
+
+// keeps I7, I8
+func TestSalvageLosesOnlyWhatNobodyHas(t *testing.T) {
+	silent := Source{Fetch: func(context.Context, storage.Offset) ([]byte, error) { return nil, io.EOF }}
+	for name, c := range map[string]struct {
+		sources []Source
+		want    string
+	}{
+		"alone":                 {nil, "[{1 6 false}]"},
+		"different holes":       {[]Source{sourceLacking(t, 0, 3), sourceLacking(t, 3, 7)}, "[]"},
+		"overlapping holes":     {[]Source{sourceLacking(t, 0, 4), sourceLacking(t, 2, 7)}, "[{2 4 false}]"},
+		"a needless silent one": {[]Source{silent, sourceLacking(t, 0, 1)}, "[]"},
+		"a silent one":          {[]Source{silent, sourceLacking(t, 2, 3)}, "refused"},
+	} {
+		l, _, _ := scrubbedLog(t)
+		zeroBatches(t, l, 1, 6)
+		before := segmentBytes(t, l)
+		losses := []Loss{}
+		err := Salvage(t.Context(), l, 0, c.sources, func(loss Loss) error {
+			losses = append(losses, Loss{From: loss.From, To: loss.To})
+			return nil
+		})
+		got := fmt.Sprint(losses)
+		if err != nil && segmentBytes(t, l) == before && len(losses) == 0 {
+			got = "refused"
+		}
+		if got != c.want || l.Whole() != (err == nil) {
+			t.Errorf("%s: %s, want %s: %v", name, got, c.want, err)
+		}
+		if err != nil {
+			continue
+		}
+		left := storage.Offset(0)
+		storagetest.EachEntry(t, l.LogSegments()[0], func(record.Entry) error { left++; return nil })
+		for _, loss := range losses {
+			left += loss.To - loss.From
+		}
+		if left != 7 {
+			t.Errorf("%s: %d of 7 batches are kept or reported", name, left)
+		}
+	}
+}
+
+// A flipped bit costs a log without other replicas one batch at most, and none if it lies in the base offset or the leader epoch.
+func TestSalvageKeepsEveryIntactBatch(t *testing.T) {
+	good, _, _ := scrubbedLog(t)
+	var starts []int64
+	size := int64(0)
+	storagetest.EachEntry(t, good.LogSegments()[0], func(e record.Entry) error {
+		starts, size = append(starts, size), size+int64(len(e))
+		return nil
+	})
+	for n, start := range starts {
+		for at := range int64(record.HeaderSize + 1) {
+			l, _, _ := scrubbedLog(t)
+			flipBits(t, l.LogSegments()[0], start+at, 1)
+			var losses []Loss
+			storagetest.Must(t, Salvage(t.Context(), l, 0, nil, func(loss Loss) error { losses = append(losses, loss); return nil }))
+			if restorable := at < 8 || (12 <= at && at < 16); restorable {
+				if len(losses) > 0 || segmentBytes(t, l) != segmentBytes(t, good) {
+					t.Errorf("batch %d, byte %d: not restored: %v", n, at, losses)
+				}
+			} else if len(losses) != 1 || losses[0].From != storage.Offset(n) || losses[0].To != storage.Offset(n+1) {
+				t.Errorf("batch %d, byte %d: lost %v", n, at, losses)
+			}
+			l.Abandon()
+		}
+	}
+}
+
+func TestSalvageChangesNothingBeforeTheLossIsRecorded(t *testing.T) {
+	l, _, _ := scrubbedLog(t)
+	zeroBatches(t, l, 1, 2)
+	before := segmentBytes(t, l)
+	if err := Salvage(t.Context(), l, 0, nil, func(Loss) error { return io.EOF }); !errors.Is(err, io.EOF) || segmentBytes(t, l) != before {
+		t.Errorf("the segment was changed, or the error is %v", err)
+	}
+}

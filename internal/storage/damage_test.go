@@ -1,0 +1,258 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/logfile"
+	"github.com/quire-log/quire/internal/testing/must"
+)
+
+// fourSegments returns an open log with the segments 0, 6, 12 and 18, of three batches each.
+func fourSegments(t *testing.T, o LogOptions) *Log {
+	l := must.Get(OpenLog(o))
+	for i := range 12 {
+		if i > 0 && i%3 == 0 {
+			must.Succeed(t, l.Roll())
+		}
+		must.Succeed(t, errOf(l.Append(batch(2, int64(1000*(i+1))), AppendOptions{})))
+	}
+	must.Succeed(t, errors.Join(l.Flush(), l.CheckFiles()))
+	t.Cleanup(l.Abandon)
+	return l
+}
+
+func segmentPath(o LogOptions, base Offset) string {
+	return o.Dir + "/" + logfile.Name(base, logfile.LogSuffix)
+}
+
+func editFile(t *testing.T, fsys vfs.FS, name string, edit func([]byte) []byte) {
+	content := edit(must.Get(vfs.ReadFile(fsys, name)))
+	f := must.Get(fsys.OpenFile(name, os.O_RDWR, 0))
+	must.Succeed(t, errors.Join(f.Truncate(int64(len(content))), errOf(f.WriteAt(content, 0)), f.Sync(), f.Close()))
+}
+
+// readable returns a dot for each batch that a read returns, and an x for each whose read reports damage.
+func readable(t *testing.T, l *Log) (marks string) {
+	for offset := l.StartOffset(); offset < l.EndOffset(); offset += 2 {
+		d, err := l.Read(offset, ReadOptions{MaxBytes: 1, Limit: l.EndOffset(), MinOneBatch: true})
+		switch {
+		case errors.As(err, new(*CorruptError)):
+			marks += "x"
+		case err != nil || d.First != offset || d.Size == 0:
+			t.Fatalf("a read at %d returns %d bytes from %d on: %v", offset, d.Size, d.First, err)
+		default:
+			marks += "."
+		}
+		d.Release()
+	}
+	return marks
+}
+
+// keeps I32
+func TestLostBytesMoveNoOffset(t *testing.T) {
+	for name, c := range map[string]struct {
+		base Offset
+		keep int // thirds of the file; -1 removes it
+		want string
+	}{
+		"first removed":  {0, -1, "xxx........."},
+		"middle removed": {6, -1, "...xxx......"},
+		"emptied":        {12, 0, "......xxx..."},
+		"shortened":      {6, 2, ".....x......"},
+	} {
+		for _, when := range []string{"stopped", "killed", "running"} {
+			t.Run(name+"/"+when, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					o := testOptions(newMem(t), testConfig())
+					l := fourSegments(t, o)
+					if o.Clean = when != "killed"; o.Clean {
+						must.Succeed(t, l.Close())
+					}
+					if when == "running" {
+						l = must.Get(OpenLog(o))
+					}
+					if c.keep < 0 {
+						must.Succeed(t, o.FS.Remove(segmentPath(o, c.base)))
+					} else {
+						editFile(t, o.FS, segmentPath(o, c.base), func(b []byte) []byte { return b[:len(b)/3*c.keep] })
+					}
+					if when == "running" {
+						must.Succeed(t, l.CheckFiles())
+					}
+					for range 2 { // the damage is remembered, although the file has its size again
+						l.Abandon()
+						l = must.Get(OpenLog(o))
+						if l.Whole() || l.StartOffset() != 0 || l.EndOffset() != 24 || readable(t, l) != c.want {
+							t.Fatalf("whole %v, offsets %d to %d, batches %s", l.Whole(), l.StartOffset(), l.EndOffset(), readable(t, l))
+						}
+					}
+					l.Abandon()
+				})
+			})
+		}
+	}
+}
+
+// keeps I33
+func TestNoReadReturnsOrSkipsAFlippedBit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		intact := testOptions(newMem(t), testConfig())
+		size := int(fourSegments(t, intact).list()[1].Size())
+		for pos := range size {
+			o := testOptions(newMem(t), testConfig())
+			l := fourSegments(t, o)
+			time.Sleep(2 * time.Second)
+			editFile(t, o.FS, segmentPath(o, 6), func(b []byte) []byte { b[pos] ^= 1 << (pos % 3); return b })
+			damaged := 3 + pos/(size/3)
+			if got := readable(t, l); got[damaged] != 'x' || got[:3] != "..." || got[6:] != "......" || l.Whole() {
+				t.Fatalf("after a flip in byte %d, the batches are %s", pos, got)
+			}
+			if d, err := l.Read(6, ReadOptions{MaxBytes: 1 << 20, Limit: 24}); d.Size > int64((damaged-3)*size/3) {
+				t.Fatalf("after a flip in byte %d, a long read returns %d bytes: %v", pos, d.Size, err)
+			}
+			cursor := NewCursor(l, 24)
+			var err error
+			for offset := Offset(0); offset <= Offset(2*damaged) && err == nil; offset += 2 {
+				_, _, err = cursor.Seek(offset)
+			}
+			if cursor.Release(); !errors.As(err, new(*CorruptError)) {
+				t.Fatalf("after a flip in byte %d, a cursor passes the batch: %v", pos, err)
+			}
+			l.Abandon()
+		}
+	})
+}
+
+func TestTheTailIsNotRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := newMem(t)
+		l := fourSegments(t, testOptions(mem, testConfig()))
+		mem.FailEvery(syscall.EACCES, func(op, _ string) bool { return op == "read" })
+		read := func(o ReadOptions) error {
+			o.MaxBytes, o.Limit = 1<<20, l.EndOffset()
+			d, err := l.Read(20, o)
+			d.Release()
+			return err
+		}
+		must.Succeed(t, read(ReadOptions{}))
+		time.Sleep(2 * time.Second)
+		must.Succeed(t, read(ReadOptions{TrustWritten: true}))
+		if read(ReadOptions{}) == nil {
+			t.Error("older batches are returned without being read")
+		}
+	})
+}
+
+// What the log does itself is no damage, wherever a power cut interrupts it. keeps I31
+func TestOwnChangesAreNoDamage(t *testing.T) {
+	for name, change := range map[string]func(*Log) error{
+		"retention":  func(l *Log) error { return errors.Join(errOf(l.DeleteRecords(13)), errOf(l.DeleteOldSegments(24))) },
+		"truncation": func(l *Log) error { return l.Truncate(8) },
+		"emptying":   func(l *Log) error { return l.TruncateFullyAndStartAt(100) },
+	} {
+		for n, done := 1, false; !done; n++ {
+			mem := newMem(t)
+			l := fourSegments(t, testOptions(mem, testConfig()))
+			mem.CrashAfter(n)
+			done = change(l) == nil
+			l.Abandon()
+			for seed := range uint64(4) {
+				after := must.Get(OpenLog(testOptions(mem.AfterCrash(seed), testConfig())))
+				if after.Abandon(); !after.Whole() || after.LostFlushed() && name != "emptying" {
+					t.Fatalf("%s, cut after %d steps, seed %d: the log counts as damaged", name, n, seed)
+				}
+			}
+		}
+	}
+}
+
+func TestRetentionGoesOnWhenTheListCannotBeWritten(t *testing.T) {
+	mem := newMem(t)
+	o := testOptions(mem, testConfig())
+	l := fourSegments(t, o)
+	mem.FailEvery(syscall.ENOSPC, func(op, _ string) bool { return op == "write" })
+	must.Succeed(t, errOf(l.DeleteRecords(6)))
+	if n, err := l.DeleteOldSegments(24); n != 1 || err != nil {
+		t.Fatalf("deleted %d segments: %v", n, err)
+	}
+	if _, err := mem.Stat(o.Dir + "/" + logfile.SegmentList); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the list still names the segment: %v", err)
+	}
+}
+
+// keeps I34
+func TestOnlyALeaderExpiresRecords(t *testing.T) {
+	for _, exact := range []bool{false, true} {
+		o := testOptions(newMem(t), testConfig())
+		now, decides := int64(1<<50), false
+		o.RetentionTime = func(TopicPartition) (int64, bool) { return now, decides }
+		l := fourSegments(t, o)
+		cfg := l.Config()
+		cfg.RetentionMs, cfg.RetentionExact = 1000, exact
+		l.SetConfig(cfg)
+		check := func(want string) {
+			t.Helper()
+			must.Succeed(t, errors.Join(l.ExpireRecords(24), errOf(l.DeleteOldSegments(24))))
+			if got := fmt.Sprint(l.FirstBaseOffset(), l.StartOffset()); got != want {
+				t.Errorf("exact %v: the first segment and the log start at %s, want %s", exact, got, want)
+			}
+		}
+		check("0 0")
+		must.Succeed(t, l.FollowStart(8))
+		check("6 8")
+		now, decides = 7500, true
+		check("12 12")
+		decides = false
+		must.Succeed(t, l.FollowStart(24))
+		now = 1 << 50
+		check("24 24")
+	}
+}
+
+func TestAShortTimeIndexExpiresNothingEarly(t *testing.T) {
+	o := testOptions(newMem(t), testConfig())
+	o.Config.IndexInterval = 0
+	must.Succeed(t, fourSegments(t, o).Close())
+	editFile(t, o.FS, o.Dir+"/"+logfile.Name(0, logfile.TimeIndexSuffix), func(b []byte) []byte { return b[:12] })
+	o.Clean = true
+	l := must.Get(OpenLog(o))
+	defer l.Abandon()
+	if ms := must.Get(l.list()[0].LargestTimestamp()); ms != 3000 {
+		t.Errorf("the segment is dated %d, want 3000", ms)
+	}
+}
+
+func TestLinkedSegments(t *testing.T) {
+	o, elsewhere := testOptions(vfs.OS(), testConfig()), filepath.Join(t.TempDir(), "moved")
+	o.Dir = filepath.Join(t.TempDir(), "orders-3")
+	must.Succeed(t, fourSegments(t, o).Close())
+	must.Succeed(t, os.Rename(segmentPath(o, 6), elsewhere))
+	if err := os.Symlink(elsewhere, segmentPath(o, 6)); err != nil {
+		t.Skip(err)
+	}
+	must.Succeed(t, os.Remove(o.Dir+"/"+logfile.Name(6, logfile.IndexSuffix)))
+	o.Clean = true
+	l := must.Get(OpenLog(o))
+	if got := readable(t, l); got != "............" || !l.Whole() {
+		t.Errorf("the batches are %s", got)
+	}
+	must.Succeed(t, errors.Join(l.Close(), os.Rename(elsewhere, elsewhere+".unmounted")))
+	if _, err := OpenLog(o); err == nil {
+		t.Error("a log opens although the target of a link cannot be reached")
+	}
+	must.Succeed(t, os.Rename(elsewhere+".unmounted", elsewhere))
+	l = must.Get(OpenLog(o))
+	defer l.Abandon()
+	if got := readable(t, l); got != "............" || !l.Whole() {
+		t.Errorf("with the target back, the batches are %s", got)
+	}
+}

@@ -1,0 +1,459 @@
+package simulation
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage/checkpoint"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// TestDamageSeeds checks both halves of a promise. Whatever happens to the files or the clock of one node, a replicated topic loses
+// nothing, shows nothing wrong, and repairs itself. When records are lost all the same, the cluster says which.
+func TestDamageSeeds(t *testing.T) {
+	count := uint64(3)
+	if os.Getenv("QUIRE_TEST_LONG") == "1" {
+		count = 100
+	}
+	for seed := *firstSeed; seed < *firstSeed+cmp.Or(*seedCount, count); seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, runDamageSchedule) })
+	}
+}
+
+// Further topics of the damage schedule, beside compactedTopic and tieredTopic. soloTopic has one replica.
+const transactionalTopic, plainTopic, soloTopic = "transactional", "plain", "solo"
+
+var replicatedTopics = []string{transactionalTopic, compactedTopic, tieredTopic, plainTopic}
+
+// A damageSchedule writes only between its faults, so it knows exactly what each topic must hold.
+type damageSchedule struct {
+	*cluster
+	want     map[string][]stored // what a read_committed consumer gets; only offset, key and value are set
+	logStart map[string]int64
+	written  int
+	offset   int64 // that the group has committed
+}
+
+func runDamageSchedule(c *cluster) {
+	s := &damageSchedule{cluster: c, want: map[string][]stored{}, logStart: map[string]int64{}}
+	settings := slices.Concat(shrinkingSettings[tieredTopic], []string{
+		"log.cleaner.enable=true", "log.cleaner.backoff.ms=3000", "leader.imbalance.check.interval.seconds=5",
+		"log.index.interval.bytes=200", "log.scrub.interval.ms=30000", "log.flush.start.offset.checkpoint.interval.ms=1000",
+	})
+	if c.random.IntN(2) == 0 {
+		settings = append(settings, "log.flush.interval.messages=1")
+	}
+	c.must(c.remote.MkdirAll("/store", 0o755))
+	c.launch(3, settings...)
+	c.heal()
+	c.createCoordinators()
+	for topic, configs := range map[string][]string{
+		compactedTopic: {"cleanup.policy=compact", "delete.retention.ms=1000", "min.cleanable.dirty.ratio=0.01"},
+		tieredTopic:    {"remote.storage.enable=true", "local.retention.ms=15000"}, transactionalTopic: nil, plainTopic: nil,
+	} {
+		c.must(c.create(topic, []int32{2, 3, 1}, configs...))
+	}
+	c.must(c.create(soloTopic, []int32{2}))
+	c.heal()
+	s.write()
+	for range 4 {
+		s.write()
+		if *clockSteps {
+			s.runClockAhead(s.anyBrokerID())
+		}
+		s.damageOneNode()
+	}
+	s.damageEveryReplica()
+	s.cutEveryReplica()
+}
+
+func (s *damageSchedule) anyBrokerID() int32 { return []int32{1, 2, 2, 3}[s.random.IntN(4)] }
+
+// write adds some segments to each topic, which the replicas do not all begin at the same offsets.
+func (s *damageSchedule) write() {
+	for range 3 {
+		s.transact()
+		for _, topic := range []string{compactedTopic, tieredTopic, plainTopic, soloTopic} {
+			for range 2 + s.random.IntN(4) {
+				s.written++
+				key, value := fmt.Sprint("k", s.random.IntN(12)), strings.Repeat(fmt.Sprint(s.written, "."), 1+s.random.IntN(60))
+				if topic == compactedTopic && s.random.IntN(4) == 0 {
+					value = ""
+				}
+				s.want[topic] = append(s.want[topic], s.produceOnce(topic, plain, key, value))
+			}
+		}
+		s.offset++
+		s.await("the group has committed", func() bool { return s.commit(s.leader(coordinator.OffsetsTopic), "g", plainTopic, s.offset) == nil })
+		for _, id := range s.ids() {
+			for _, topic := range s.topicsOn(id) {
+				if s.random.IntN(4) > 0 {
+					s.must(s.replica(id, topic).Log().Roll())
+				}
+			}
+		}
+	}
+	s.transact()
+	if topic := []string{transactionalTopic, plainTopic, ""}[s.random.IntN(3)]; len(s.want[topic]) > 3 {
+		s.logStart[topic], s.want[topic] = s.want[topic][2].offset, s.want[topic][2:]
+		s.deleteRecords(topic, s.logStart[topic])
+	}
+	time.Sleep(3 * time.Second) // bytes that were just written are sent unread
+}
+
+func (s *damageSchedule) topicsOn(id int32) []string {
+	topics := append([]string{coordinator.OffsetsTopic, coordinator.TransactionsTopic}, replicatedTopics...)
+	if s.replica(id, soloTopic) != nil {
+		topics = append(topics, soloTopic)
+	}
+	return topics
+}
+
+// produceOnce retries only while leadership moves, when nothing was written.
+func (s *damageSchedule) produceOnce(topic string, p producer, key, value string) stored {
+	var offset int64
+	s.await(topic+" takes a write", func() bool {
+		leader, err := s.leader(topic), error(nil)
+		end := s.replica(leader, topic).Log().EndOffset()
+		if offset, err = s.produce(leader, topic, p, key+"="+value); err != nil && s.replica(leader, topic).Log().EndOffset() != end {
+			s.t.Skipf("a write to %s has an unknown outcome: %v", topic, err)
+		}
+		return err == nil
+	})
+	return stored{offset: offset, key: key, value: value}
+}
+
+func (s *damageSchedule) transact() {
+	var p producer
+	s.await("a transaction begins", func() bool {
+		var err error
+		p, err = s.initProducer(s.leader(coordinator.TransactionsTopic), new("t"))
+		return err == nil
+	})
+	var records []stored
+	for ; p.sequence < 3; p.sequence++ {
+		s.written++
+		records = append(records, s.produceOnce(transactionalTopic, p, "k", strings.Repeat(fmt.Sprint(s.written, "."), 30)))
+		if id := s.anyBrokerID(); s.random.IntN(6) == 0 { // so that a transaction spans segments
+			s.must(s.replica(id, transactionalTopic).Log().Roll())
+		}
+	}
+	commit := s.random.IntN(2) == 0
+	s.await("the transaction ends", func() bool {
+		ending := p
+		return s.endTransaction(s.leader(coordinator.TransactionsTopic), &ending, commit) == nil
+	})
+	if commit {
+		s.want[transactionalTopic] = append(s.want[transactionalTopic], records...)
+	}
+}
+
+// runClockAhead sets one clock beyond the retention of records and of committed offsets, for a while.
+func (s *damageSchedule) runClockAhead(id int32) {
+	s.log.Info("SIMULATION: the wall clock is a month ahead", "node", id)
+	s.hosts[id].clockOffset.Store(int64(30 * 24 * time.Hour))
+	time.Sleep([]time.Duration{5 * time.Second, 11 * time.Minute}[s.random.IntN(8)/7])
+	s.hosts[id].clockOffset.Store(0)
+	time.Sleep(time.Second)
+	s.awaitRepair()
+}
+
+// damageOneNode damages files of a node that runs, was stopped or was killed.
+func (s *damageSchedule) damageOneNode() {
+	id := s.anyBrokerID()
+	topics := s.topicsOn(id)
+	switch s.random.IntN(3) {
+	case 0:
+		s.stop(id)
+	case 1:
+		s.kill(id)
+	}
+	if s.random.IntN(5) == 0 { // these two say what the others should be, so each is damaged alone
+		topic := topics[s.random.IntN(len(topics))]
+		names := []string{"data/" + topic + "-0/" + logfile.SegmentList, "data/" + checkpoint.LogStartCopy}
+		s.damageFile(id, names[s.random.IntN(len(names))])
+	} else {
+		for range 1 + s.random.IntN(4) {
+			if name := s.chooseFile(id, topics[s.random.IntN(len(topics))]); name != "" {
+				s.damageFile(id, name)
+			}
+		}
+	}
+	if s.node(id) != nil && s.random.IntN(2) == 0 {
+		s.awaitRepair()
+		s.stop(id) // what it has served from an open descriptor must be on its disk
+	}
+	s.start(id)
+	s.awaitRepair()
+	for _, l := range s.image().Losses() {
+		if l.Topic != soloTopic {
+			s.t.Fatalf("SAFETY: damage on one node is reported as a loss: %+v", l)
+		}
+	}
+}
+
+// chooseFile returns a file of a topic or of the log directory, most often a segment.
+func (s *damageSchedule) chooseFile(id int32, topic string) string {
+	dir := "data/" + topic + "-0"
+	inventory, err := logfile.TakeInventory(logfile.NewDir(s.hosts[id].fs, dir))
+	s.must(err)
+	segments := inventory.Segments
+	if topic == soloTopic { // a crash explains the loss of its end, and what a running node wrote there is sent unread
+		if segments = slices.DeleteFunc(segments, func(f logfile.SegmentFile) bool { return f.Listed == nil }); s.node(id) != nil {
+			return ""
+		}
+	}
+	switch kind := s.random.IntN(10); {
+	case kind == 0:
+		files := []string{checkpoint.LogStartFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerFile}
+		return "data/" + files[s.random.IntN(len(files))]
+	case kind < 4:
+		if name := inventory.Entries[s.random.IntN(len(inventory.Entries))].Name(); name != logfile.PartitionMetadata &&
+			!strings.HasSuffix(name, logfile.LogSuffix) {
+			return dir + "/" + name
+		}
+	}
+	if len(segments) == 0 {
+		return ""
+	}
+	return dir + "/" + logfile.Name(segments[s.random.IntN(len(segments))].Base, logfile.LogSuffix)
+}
+
+// damageFile changes a file in place, so that a running node sees it.
+func (s *damageSchedule) damageFile(id int32, name string) {
+	files := s.hosts[id].fs
+	content, err := vfs.ReadFile(files, name)
+	if errors.Is(err, os.ErrNotExist) {
+		return
+	}
+	s.must(err)
+	at := s.random.IntN(max(len(content), 1))
+	kinds := []string{"remove", "remove with its indexes", "empty", "cut", "cut between batches", "zero", "flip", "flip a header", "append"}
+	kind := kinds[s.random.IntN(len(kinds))]
+	s.log.Info("SIMULATION: damage", "node", id, "file", name, "kind", kind, "position", at, "size", len(content))
+	boundary := 0
+	for e, err := record.FirstEntry(content); err == nil && boundary+len(e) <= at; e, err = record.FirstEntry(content[boundary:]) {
+		boundary += len(e)
+	}
+	switch {
+	case kind == "remove with its indexes" && strings.HasSuffix(name, logfile.LogSuffix):
+		for _, suffix := range append(logfile.SegmentSuffixes[:], logfile.SnapshotSuffix) {
+			s.must(files.RemoveAll(strings.TrimSuffix(name, logfile.LogSuffix) + suffix))
+		}
+		return
+	case strings.HasPrefix(kind, "remove"), len(content) == 0:
+		s.must(files.Remove(name))
+		return
+	case kind == "empty":
+		content = nil
+	case kind == "cut":
+		content = content[:at]
+	case kind == "cut between batches":
+		content = content[:boundary]
+	case kind == "zero":
+		clear(content[at:min(at+1+s.random.IntN(600), len(content))])
+	case kind == "flip":
+		content[at] ^= 1 << s.random.IntN(8)
+	case kind == "flip a header":
+		const outsideTheCRC = 17
+		content[min(boundary+s.random.IntN(outsideTheCRC), len(content)-1)] ^= 1 << s.random.IntN(7)
+	case kind == "append":
+		content = append(content, bytes.Repeat([]byte{0x5a}, 1+s.random.IntN(100))...)
+	}
+	s.overwrite(id, name, content)
+}
+
+func (s *damageSchedule) overwrite(id int32, name string, content []byte) {
+	f, err := s.hosts[id].fs.OpenFile(name, os.O_RDWR, 0)
+	s.must(err)
+	s.must(errors.Join(f.Truncate(int64(len(content))), errorOf(f.WriteAt(content, 0)), f.Close()))
+}
+
+// awaitRepair reads from every replica until each has returned everything, and checks every answer on the way.
+func (s *damageSchedule) awaitRepair() {
+	s.t.Helper()
+	var why error
+	defer func() {
+		if s.t.Failed() {
+			s.t.Log("the last obstacle:", why)
+		}
+	}()
+	s.awaitWithin(3*time.Minute, "every replica serves every record", func() bool {
+		why = nil
+		for _, topic := range append([]string{soloTopic}, replicatedTopics...) {
+			for _, id := range s.partition(topic).Replicas {
+				why = errors.Join(why, s.readAll(id, topic))
+			}
+		}
+		offset, err := s.committed(s.leader(coordinator.OffsetsTopic), "g", plainTopic)
+		if err == nil && offset != s.offset {
+			s.t.Fatalf("SAFETY: the group has committed %d, and is told %d", s.offset, offset)
+		}
+		if why = errors.Join(why, err, s.checkFiles()); why != nil {
+			time.Sleep(500 * time.Millisecond)
+		}
+		return why == nil && s.healthy()
+	})
+}
+
+// checkFiles returns an error while a log has a segment that is known to be damaged, or whose file is not as it should be.
+func (s *damageSchedule) checkFiles() error {
+	for _, id := range s.ids() {
+		for _, topic := range s.topicsOn(id) {
+			p := s.replica(id, topic)
+			if !p.Whole() {
+				return fmt.Errorf("broker %d has not repaired %s", id, topic)
+			}
+			if topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic {
+				if _, err := readLog(p.Log(), p.Log().StartOffset()); err != nil {
+					return err
+				}
+			}
+			for _, segment := range p.Log().LogSegments() {
+				info, err := s.hosts[id].fs.Stat(path.Join(p.Log().Dir(), segment.FileName()))
+				if err != nil || info.Size() < segment.Size() {
+					return fmt.Errorf("broker %d lacks bytes of %s of %s", id, segment.FileName(), topic)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// readAll reads a topic from one replica as a read_committed consumer. An error of the broker is no fault; wrong records are.
+func (s *damageSchedule) readAll(id int32, topic string) error {
+	s.t.Helper()
+	want := s.want[topic]
+	var got []stored
+	for offset, end := s.logStart[topic], int64(-1); offset != end; {
+		r, err := s.fetch(id, topic, offset, func(req *kmsg.FetchRequest) {
+			req.IsolationLevel, req.Topics[0].Partitions[0].PartitionMaxBytes = 1, 1+s.random.Int32N(3000)
+		})
+		if errors.Is(err, kerr.CorruptMessage) {
+			s.t.Fatalf("SAFETY: broker %d answers a consumer of %s with an error that it does not retry", id, topic)
+		}
+		if err != nil {
+			return fmt.Errorf("%s at %d on broker %d: %w", topic, offset, id, err)
+		}
+		records, next, err := decode(r.RecordBatches)
+		if err != nil || r.LogStartOffset > s.logStart[topic] {
+			s.t.Fatalf("SAFETY: broker %d has %s from %d on, not %d, or sends damaged bytes: %v", id, topic, r.LogStartOffset, s.logStart[topic], err)
+		}
+		for _, r := range withoutAborted(records, r.AbortedTransactions) {
+			if r.offset >= offset {
+				got = append(got, stored{offset: r.offset, key: r.key, value: r.value})
+			}
+		}
+		if end = r.HighWatermark; next <= offset && offset != end {
+			return fmt.Errorf("%s on broker %d has nothing at %d yet", topic, id, offset)
+		}
+		offset = max(offset, next)
+		if leader := s.leader(topic); offset == end && (leader < 0 || r.HighWatermark < int64(s.replica(leader, topic).Log().EndOffset())) {
+			return fmt.Errorf("%s on broker %d is behind", topic, id)
+		}
+	}
+	for _, r := range got {
+		if !slices.Contains(want, r) {
+			s.t.Fatalf("SAFETY: broker %d shows %+v in %s, which was not written or was aborted", id, r, topic)
+		}
+	}
+	if topic == compactedTopic {
+		if !maps.Equal(table(got), table(want)) {
+			s.t.Fatalf("SAFETY: broker %d shows the table %v, want %v", id, table(got), table(want))
+		}
+		return nil
+	}
+	for _, r := range want {
+		switch has, reported := slices.Contains(got, r), s.reportedLost(topic, r.offset); {
+		case has && reported:
+			s.t.Fatalf("SAFETY: offset %d of %s is reported as lost, but broker %d has it", r.offset, topic, id)
+		case !has && !reported && topic != soloTopic && topic != plainTopic:
+			s.t.Fatalf("SAFETY: broker %d skips offset %d of %s", id, r.offset, topic)
+		case !has && !reported:
+			time.Sleep(2 * time.Second) // the report is on its way to the controller
+			if !s.reportedLost(topic, r.offset) {
+				s.t.Fatalf("SAFETY: broker %d skips offset %d of %s, and no loss is reported", id, r.offset, topic)
+			}
+		}
+	}
+	return nil
+}
+
+func table(records []stored) map[string]string {
+	values := map[string]string{}
+	for _, r := range records {
+		values[r.key] = r.value
+	}
+	maps.DeleteFunc(values, func(_, value string) bool { return value == "" })
+	return values
+}
+
+func (s *damageSchedule) reportedLost(topic string, offset int64) bool {
+	return slices.ContainsFunc(s.image().Losses(), func(l metadata.StoredLoss) bool {
+		return l.Topic == topic && int64(l.From) <= offset && offset < int64(l.To)
+	})
+}
+
+// damageEveryReplica removes a closed segment from each replica. Only the offsets that all three had there may be lost.
+func (s *damageSchedule) damageEveryReplica() {
+	s.stop(s.ids()...)
+	want := s.want[plainTopic]
+	target := record.Offset(want[s.random.IntN(len(want))].offset)
+	from, to := record.Offset(0), record.Offset(1<<62)
+	for _, id := range s.ids() {
+		inventory, err := logfile.TakeInventory(logfile.NewDir(s.hosts[id].fs, "data/"+plainTopic+"-0"))
+		s.must(err)
+		near := target + record.Offset(s.random.IntN(3))
+		holds := func(f logfile.SegmentFile) bool { return f.Listed != nil && f.Base <= near && near < f.Listed.End }
+		at := slices.IndexFunc(inventory.Segments, holds)
+		if at < 0 {
+			to = 0
+			continue
+		}
+		gone := inventory.Segments[at].Listed
+		from, to = max(from, gone.Base), min(to, gone.End)
+		s.log.Info("SIMULATION: remove a segment", "node", id, "from", gone.Base, "to", gone.End)
+		s.must(s.hosts[id].fs.Remove("data/" + plainTopic + "-0/" + logfile.Name(gone.Base, logfile.LogSuffix)))
+	}
+	s.start(s.ids()...)
+	s.awaitRepair()
+	for _, r := range want {
+		if lost := from <= record.Offset(r.offset) && record.Offset(r.offset) < to; lost != s.reportedLost(plainTopic, r.offset) {
+			s.t.Fatalf("SAFETY: no replica has the offsets [%d, %d), but the losses are %+v", from, to, s.image().Losses())
+		}
+	}
+}
+
+// cutEveryReplica removes the last committed record of a topic from all replicas, which the status must then say.
+func (s *damageSchedule) cutEveryReplica() {
+	s.produceOnce(tieredTopic, plain, "k", "the last")
+	time.Sleep(time.Second)
+	s.stop(s.ids()...)
+	for _, id := range s.ids() {
+		s.damage(id, tieredTopic+"-0", logfile.LogSuffix, func(content []byte) []byte { return content[:max(len(content)-1, 0)] })
+	}
+	s.heal()
+	time.Sleep(reportWithin)
+	isLoss := func(f admin.Finding) bool { return f.Kind == findings.RecordsLost && f.Topic == tieredTopic }
+	if status := s.status(1); !slices.ContainsFunc(status.Findings, isLoss) {
+		s.t.Fatalf("SAFETY: an election has dropped a committed record, and the findings are %+v", status.Findings)
+	}
+}
