@@ -145,6 +145,9 @@ func (c *cluster) returnWithout(absent *host, arg uint32) {
 	}
 	c.describeLogs()
 	c.afterStep()
+	time.Sleep(bestlog.AnswerWait)
+	c.describeLogs()
+	c.afterStep()
 	if leader := c.meta().Leader; healthy && returned >= 2 && (leader < 0 || leader == absent.id) {
 		waitsTooLong("two replicas of a healthy durable partition are back from a power cut")
 	}

@@ -114,10 +114,12 @@ func (s *Status) describeWait() string {
 		return "No replica is on a registered broker."
 	case len(s.Awaited) == 0:
 		return "Enough replicas have answered, and the election is under way."
+	case len(s.mayHaveMore()) == 0:
+		return fmt.Sprintf("Enough replicas have answered, and the election waits a few more seconds for %s.", whom)
 	case s.WaitLeftMs >= 0:
 		return fmt.Sprintf("The election waits for %s, for another %s (%s).", whom, units.FormatAge(s.WaitLeftMs), TimeoutKey)
 	case s.AnswersDue():
-		return fmt.Sprintf("The election waits for %s. No time limit runs while one of them is opening its log.", whom)
+		return fmt.Sprintf("The election waits for %s. No time limit runs while a broker is opening its log.", whom)
 	}
 	return fmt.Sprintf("The election waits for %s, without a time limit.", whom)
 }

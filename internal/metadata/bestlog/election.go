@@ -19,6 +19,8 @@ type Election struct {
 	WaitLeftMs int64 `json:"waitLeftMs"`
 	// AnswersOverdue means that each running broker has had AnswerWait to answer.
 	AnswersOverdue bool `json:"-"`
+	// MembersOverdue means that MemberWait has passed.
+	MembersOverdue bool `json:"-"`
 }
 
 // A Replica is one candidate.

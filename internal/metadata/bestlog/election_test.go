@@ -189,7 +189,7 @@ func TestWinner(t *testing.T) {
 		"a complete replica is down":   {[]Replica{member(long()), completeDown}, winners{-1, -1, -1, 1, 1, 1}},
 		"no live replica has answered": {[]Replica{memberDown, memberOffline}, always(-1)},
 
-		"two members are intact":         {[]Replica{completeDown, intact(short()), intact(long())}, always(3)},
+		"two members are intact":         {[]Replica{completeDown, intact(short()), intact(long())}, winners{-1, 3, 3, 3, 3, 3}},
 		"the only member is intact":      {[]Replica{intact(short()), otherDown}, always(1)},
 		"the other member's log is gone": {[]Replica{member(lost(logOf(0))), intact(short()), otherDown}, always(2)},
 		"or cannot be opened":            {[]Replica{memberOffline, intact(short()), otherDown}, always(2)},
@@ -200,7 +200,7 @@ func TestWinner(t *testing.T) {
 	} {
 		e := electionOf(c.replicas...)
 		got := winners{careful: e.Winner(Careful), unclean: e.Winner(Unclean), forced: e.Winner(Forced)}
-		e.AnswersOverdue = true
+		e.AnswersOverdue, e.MembersOverdue = true, true
 		got.overdue, got.uncleanOverdue = e.Winner(Careful), e.Winner(Unclean)
 		if e.WaitHasLimit() {
 			e.WaitLeftMs = 0

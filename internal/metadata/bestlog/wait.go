@@ -5,8 +5,11 @@ import (
 	"time"
 )
 
-// AnswerWait is how long an election that could go without a running broker waits for its answer.
-const AnswerWait = 5 * time.Second
+// These bound the wait of an election that could go without a replica.
+const (
+	AnswerWait = 5 * time.Second // for the answer of a running broker
+	MemberWait = 3 * time.Second // from the first answer, for a member of the last ISR to start
+)
 
 // A Policy says how much an election may put at risk.
 type Policy uint8
@@ -36,13 +39,18 @@ func (e *Election) Winner(policy Policy) int32 {
 }
 
 // Awaited returns the replicas that the election waits for.
+//
+// Once enough have answered, it still gives the others a few seconds. Nodes return from a power cut at about the same time, and each
+// further log protects against a disk that was rolled back or that lied about an fsync.
 func (e *Election) Awaited() []Replica {
-	awaited := e.mayHaveMore()
-	if len(awaited) == 0 && e.liveIntact() == 1 && !e.AnswersOverdue {
-		// The only intact member may have been rolled back. A few seconds for a broker that is about to answer cost little.
-		return keep(e.Replicas, func(r Replica) bool { return r.Runs() && !r.Answered })
+	if awaited := e.mayHaveMore(); len(awaited) > 0 {
+		return awaited
 	}
-	return awaited
+	return keep(e.Replicas, func(r Replica) bool {
+		aboutToAnswer := r.Runs() && !e.AnswersOverdue
+		aboutToStart := r.member() && r.State == Down && !e.MembersOverdue
+		return !r.Answered && (aboutToAnswer || aboutToStart)
+	})
 }
 
 // mayHaveMore returns the replicas that may have committed records which no live one has, if at most one disk is wrong. keeps I2

@@ -159,8 +159,6 @@ func TestDamagedLeaderEpochWinsNoElection(t *testing.T) {
 		if c.leader("t") == C {
 			c.t.Fatal("SAFETY: the damaged replica is elected without y")
 		}
-		c.stop(C) // it cannot follow until its log is replaced
-		c.must(c.hosts[C].fs.RemoveAll("data/t-0"))
 		c.expect("x", "y")
 	})
 }

@@ -1,0 +1,107 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/metadata/bestlog"
+)
+
+const fsyncOn = "log.flush.interval.messages=1"
+
+// leadsSoon waits until one of the brokers leads t.
+func (c *cluster) leadsSoon(ids ...int32) {
+	c.t.Helper()
+	if took := c.await("t has a leader", func() bool { return slices.Contains(ids, c.leader("t")) }); took > 10*time.Second {
+		c.t.Fatalf("LIVENESS: the election took %v", took)
+	}
+}
+
+func TestAMajorityOfADurablePartitionServesAfterAPowerCut(t *testing.T) {
+	for _, minISR := range []string{"1", "2"} {
+		for _, withController := range []bool{false, true} {
+			for _, back := range [][]int32{{A, B}, {A, C}, {B, C}} {
+				t.Run(fmt.Sprint("min.insync.replicas=", minISR, " controller=", withController, " ", back), func(t *testing.T) {
+					scenario(t, func(c *cluster) {
+						c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", minISR))
+						c.put("x")
+						if withController {
+							c.cutPower(1, A, B, C)
+							c.start(1)
+						} else {
+							c.cutPower(A, B, C)
+							time.Sleep(15 * time.Second)
+						}
+						c.start(back...)
+						c.leadsSoon(back...)
+						c.awaitISR(c.leader("t"), back...)
+						c.put("y")
+						c.shows(back[0], "/explain/leader?topic=t", "no loss")
+						c.expect("x", "y")
+					}, fsyncOn)
+				})
+			}
+		}
+	}
+}
+
+func TestADurablePartitionDoesNotWaitForAReplicaThatLeft(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.kill(C)
+		c.awaitISR(A, A, B)
+		c.put("x")
+		c.cutPower(A, B)
+		c.start(A, B)
+		c.leadsSoon(A, B)
+		c.expect("x")
+	}, fsyncOn)
+}
+
+func TestFsyncThatIsTurnedOnAfterThePowerCutCountsForNothing(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x")
+		c.kill(A, B, C)
+		c.start(A, B)
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "flush.messages", "1"))
+		c.kill(A, B)
+		c.start(A, B)
+		c.staysLeaderless(time.Minute)
+		c.expect("x")
+	})
+}
+
+func TestOneIntactMemberLeadsAfterTheTimeLimitUnderAnyController(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.setDefault(bestlog.TimeoutKey, 60_000))
+		c.put("x")
+		c.cutPower(A, B, C)
+		c.start(B)
+		c.staysLeaderless(50 * time.Second)
+		c.shows(B, "/elections", "Possible loss, but only if the disk of broker 3 was rolled back")
+		c.kill(1)
+		c.start(1)
+		time.Sleep(8 * time.Second)
+		c.leadsSoon(B)
+		c.shows(B, "/explain/leader?topic=t", "possible loss: acknowledged records from offset 1 on")
+		c.expect("x")
+	}, fsyncOn)
+}
+
+// B is in the ELR, so it is elected without a comparison of logs.
+func TestAnEligibleReplicaThatMissedDeleteRecordsAppliesIt(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x", "y")
+		c.stop(C)
+		c.stop(B)
+		c.awaitISR(A, A)
+		c.deleteRecords("t", 1)
+		c.kill(A)
+		c.start(B)
+		c.awaitISR(B, B)
+		c.await("B has deleted the record", func() bool { return c.replica(B, "t").Log().StartOffset() == 1 })
+	})
+}
