@@ -261,16 +261,18 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 func (ch *partitionChange) electBestLog() int32 {
 	v := ch.comparison()
 	v.AnswersOverdue = v.AnswersOverdue || ch.asked
-	if leader := v.Winner(ch.policy); leader >= 0 {
+	leader := v.Winner(ch.policy)
+	// An unclean election needs no answers where it has no choice, and goes without those that do not come.
+	if leader < 0 && ch.policy != bestlog.Careful && (v.Running() == 1 || v.AnswersOverdue) {
+		if leader = v.Best(); !ch.online(leader) {
+			return ch.electFirstOnline()
+		}
+	}
+	if leader >= 0 {
 		ch.useAnsweredDirectory(v.Replica(leader))
 		ch.noteWinner(v, v.Replica(leader))
-		return leader
 	}
-	// An unclean election needs no answers where it has no choice, and goes without those that do not come.
-	if v.Running() == 1 || v.AnswersOverdue {
-		return ch.electFirstOnline()
-	}
-	return -1
+	return leader
 }
 
 // electFirstOnline is Kafka's unclean election. It returns -1 if the policy forbids it.

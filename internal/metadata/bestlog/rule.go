@@ -27,8 +27,8 @@ func (e *Election) inPresentHistory(replicas []Replica) []Replica {
 	replicas = keep(replicas, func(r Replica) bool { return r.Log.End > start || start == 0 || (r.member() && r.Log.End == start) })
 
 	current := func(r Replica) bool { return r.member() || r.Log.LastEpoch() >= e.UncleanEpoch }
-	hasElectedLog := func(r Replica) bool { return current(r) && r.Log.End >= e.UncleanEnd }
-	if e.UncleanEpoch > 0 && e.UncleanEnd >= 0 && slices.ContainsFunc(replicas, hasElectedLog) {
+	hasElectedLog := func(r Replica) bool { return r.intact() || (current(r) && e.UncleanEnd >= 0 && r.Log.End >= e.UncleanEnd) }
+	if e.UncleanEpoch > 0 && slices.ContainsFunc(replicas, hasElectedLog) {
 		replicas = keep(replicas, current)
 	}
 	return replicas
