@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/api"
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/wire"
@@ -48,11 +49,17 @@ type actorPool struct {
 
 var discard = slog.New(slog.DiscardHandler)
 
+type noObserver struct{}
+
+func (noObserver) Produced(*metadata.Topic, int64)                          {}
+func (noObserver) Fetched(*metadata.Topic, int64)                           {}
+func (noObserver) OffsetOutOfRange(group.Client, *replica.Partition, int64) {}
+
 func newActorPool() *actorPool {
 	// Without fetch sessions the handlers keep no state, so one set serves every broker.
 	layers := config.Layers{Static: map[string]string{"max.incremental.fetch.session.cache.slots": "0"}}
 	node := &api.Node{Log: discard, Image: metadata.Empty, Config: func(*metadata.Image) config.Layers { return layers }}
-	data := &api.Data{Node: node}
+	data := &api.Data{Node: node, Observer: noObserver{}}
 	table := api.Broker{Data: data, Metadata: &api.Metadata{Node: node}, Groups: &api.Groups{}, Transactions: &api.Transactions{}, Shares: &api.Shares{}}.Table()
 	return &actorPool{server: wire.NewServer(table, wire.Limits{}, discard), node: node, data: data}
 }

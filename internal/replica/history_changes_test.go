@@ -169,9 +169,15 @@ func (c *cluster) rollBackInOutage(h *host, arg uint32) {
 // impossibleEpoch is a bit that no leader epoch of a history has. The model leaves out a batch that has it.
 const impossibleEpoch = 1 << 20
 
-// flipEpoch kills h and raises the leader epoch of its last batch, which is committed and which another replica will keep.
-func (c *cluster) flipEpoch(h *host, _ uint32) {
-	if c.reckless || c.mayLose || c.comparison != allCompare || !c.isHealthy() || !h.serves() || len(h.batches) == 0 {
+// flipEpoch stops h and raises the leader epoch of its last batch, which is committed and which another replica will keep.
+func (c *cluster) flipEpoch(h *host, arg uint32) {
+	if c.reckless || c.comparison != allCompare {
+		return
+	}
+	c.writeAsLeader(1, rand.New(rand.NewPCG(uint64(arg), 11)))
+	c.settle()
+	c.replicate()
+	if c.mayLose || !c.isHealthy() || !h.serves() || len(h.batches) == 0 {
 		return
 	}
 	segments, last := h.process.partition().Log().Segments(), h.batches[len(h.batches)-1]
@@ -195,4 +201,8 @@ func (c *cluster) flipEpoch(h *host, _ uint32) {
 	_, err = f.WriteAt(binary.BigEndian.AppendUint32(nil, uint32(last.epoch|impossibleEpoch)), int64(at+epochAt))
 	must(errors.Join(err, f.Sync(), f.Close()))
 	h.erase(h.batches[:len(h.batches)-1], last.first)
+	if c.tally[metFlippedEpoch] = true; arg%2 == 0 {
+		c.cutAllPower(h, arg>>1)
+		c.describeLogs()
+	}
 }

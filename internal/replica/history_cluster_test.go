@@ -472,6 +472,9 @@ func (c *cluster) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "leader %d/e%d replicas %v isr %v elr %v last %v committed %d",
 		m.Leader, m.LeaderEpoch, m.Replicas, m.ISR, m.ELR, m.LastISR().Members, len(c.committed))
+	if u := m.LastISR().Unclean; u.Epoch > 0 {
+		fmt.Fprintf(&b, " unclean e%d end %d", u.Epoch, u.End)
+	}
 	for _, h := range c.hosts {
 		fmt.Fprintf(&b, " | %d:", h.id)
 		if !c.Image().Broker(h.id).Active() {

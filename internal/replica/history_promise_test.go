@@ -43,6 +43,7 @@ const (
 	metComparisonAfter = "an election by logs after one with a recorded loss"
 	metMajority        = "an election by logs without a member of the last ISR"
 	metCleaning        = "a cleaning that removed records"
+	metFlippedEpoch    = "a batch with an impossible leader epoch"
 	metRollback        = "an election by logs with a rolled-back disk"
 
 	exceptDeposedLeader = "exception: no member has the record, and a deposed leader's log conflicts with it"

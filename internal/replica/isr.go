@@ -88,6 +88,10 @@ func (t *isrTracker) follower(id int32) *Follower {
 	return nil
 }
 
+func (t *isrTracker) hasAll(ids []int32) bool {
+	return !slices.ContainsFunc(ids, func(id int32) bool { return !slices.Contains(t.members, id) })
+}
+
 func (t *isrTracker) hasSilentMember(since time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -105,6 +109,10 @@ func (t *isrTracker) countIdleFetches() {
 func (p *Partition) advanceLocked(s *state) {
 	t := s.isr
 	if len(t.members) < s.requiredISR() {
+		return
+	}
+	// The answer to AlterPartition can overtake the metadata, in which min.insync.replicas may have risen before the ISR shrank.
+	if t.partitionEpoch > s.meta.PartitionEpoch && !t.hasAll(s.meta.ISR) {
 		return
 	}
 	hw := t.appended

@@ -28,31 +28,22 @@ var historyMutations = []mutation{
 	{"an epoch keeps its start after an empty epoch", "storage/epochs.go", "(l[n-1].Epoch > e ||", "(l[n-1].Epoch > e || n < len(l) && l[n-1].Epoch == e ||"},
 	{"an empty replacement is not elected", "replica/completeness.go", "if place == setAside {", "if false {"},
 	{"a missing log is reported before it is recreated", "replica/loss.go", "return place != counted && place != candidate", "return place != newEpoch"},
-	{"a loss is remembered across a restart", "storage/logdir/loss.go", "case l.LossMarked():", "case false:"},
+	{"a loss is remembered across a restart", "storage/logdir/loss.go", "case s.marked, ", "case "},
 	{"the high watermark waits for the ISR", "replica/isr.go", "hw = min(hw, f.LogEnd)", ""},
 	{"the high watermark stands below min.insync.replicas", "replica/isr.go", "if len(t.members) < s.requiredISR() {", "if false {"},
-	{"a follower joins the ISR only when it has caught up", "replica/isr.go", "f.LogEnd >= max(p.HighWatermark(), s.epochStart) &&", ""},
+	{"a follower joins the ISR only when it has caught up", "replica/isr.go", "f.LogEnd >= max(p.HighWatermark(), s.epochStart)", "true"},
 	{"followers truncate by leader epoch", "replica/follower.go", "at.lastEpoch = s.log.Epochs().At(at.end - 1)", ""},
 	{"a follower truncates to its own end of the epoch", "replica/follower.go", "offset = min(offset, end)", ""},
 	{"a follower restarts below the leader's start", "replica/follower.go", "if Offset(r.LogStartOffset) >= asked.end &&", "if false &&"},
-	{"a compacted log of an earlier assignment is emptied", "replica/loss.go", "raise(assignedAnew)", ""},
+	{"a compacted log of an earlier assignment is emptied", "replica/review.go", "return append(events, assignedAnew)", "return events"},
 	{"an added replica has no directory yet", "cluster/controller/partitionchange.go", "return metadata.UnassignedDirectory", "return defaultDirectory(ch.e.img.Broker(brokerID))"},
 	{"a replica that may be elected is not emptied", "metadata/directories.go", "!p.KnownComplete(brokerID) && ", ""},
 	{"a left-over log reports no directory", "replica/completeness.go", "duties{directory: reportNothing}", "duties{}"},
-	{"a fetch from before a loss joins no ISR", "replica/loss.go", "raise(foundLossInUse)", "raise(foundLoss)"},
+	{"a fetch from before a loss joins no ISR", "replica/review.go", "[]event{foundLossInUse}", "[]event{foundLoss}"},
 	{"a deposed leader acknowledges nothing more", "replica/leader.go", "hw = s.committed", ""},
 	{"a leader notices an epoch that it lacks", "api/fetchread.go", "int32(epoch) < ask.lastEpoch ||", ""},
 	{"a truncation rewinds the producer state", "storage/truncate.go", "ps.LoadSnapshot(l.StartOffset(), end, l.expiryCutoff())", "0, error(nil)"},
-	{"only a complete replica is elected", "cluster/controller/partitionchange.go", "i >= 0 && ch.policy != bestlog.Careful", "i >= 0"},
-	{"the last epoch counts before the length", "metadata/bestlog/log.go", "position{l.LastEpoch(), l.End}", "position{0, l.End}"},
-	{"the longer log of an epoch wins", "metadata/bestlog/log.go", "position{l.LastEpoch(), l.End}", "position{l.LastEpoch(), 0}"},
-	{"an epoch without batches does not count", "metadata/bestlog/log.go", "case start == end, e.Start >= end:", "case false:"},
-	{"the best log has the committed records", "metadata/bestlog/log.go", "logs = reaching(logs, lastCommitted(logs))", ""},
-	{"the best log continues the last leader's", "metadata/bestlog/log.go", "logs = reaching(logs, lastLeader.last())", ""},
-	{"an election waits for all replicas", "metadata/bestlog/election.go", "r.Complete || r.Log == nil || winsAlone", "r.Complete || winsAlone"},
-	{"an election waits for a better log that is not live", "metadata/bestlog/election.go", "!liveWins && slices", "!liveWins && false && slices"},
-	{"the wait for a complete replica has no limit", "metadata/bestlog/election.go", "return !someComplete &&", "return (true || someComplete) &&"},
-	{"the wait has no limit if the last leader lost records", "metadata/bestlog/election.go", " && !last.Log.Lost", ""},
+	{"only a complete replica is elected", "cluster/controller/partitionchange.go", "i < 0 || ch.policy == bestlog.Careful", "i < 0"},
 	{"an answer holds in its leader epoch", "cluster/controller/comparison.go", "p.Leader < 0 && b.leaderEpoch == p.LeaderEpoch", "p.Leader < 0"},
 	{"an answer holds in its broker epoch", "cluster/controller/registration.go", "c.ballots.forgetBroker(r.BrokerID)", ""},
 	{"the last ISR member can be incomplete", "cluster/controller/partitionchange.go", "ch.incomplete = e.incomplete(p)", ""},
@@ -158,7 +149,7 @@ var clockMutations = []mutation{
 // TestMutations shows that the random tests can fail. It builds them again with one rule removed from the
 // production code. Without -mutations it only checks that the rules are still where it looks for them.
 func TestMutations(t *testing.T) {
-	for _, m := range historyMutations {
+	for _, m := range slices.Concat(historyMutations, electionMutations) {
 		t.Run(m.rule, func(t *testing.T) {
 			m.try(t, "./internal/replica", "-run", "TestHistories$", "-seeds", "50000", "-noshrink")
 		})
