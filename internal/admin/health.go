@@ -149,8 +149,8 @@ func (a *Server) nodeFindings() []Finding {
 			"bring another replica into the ISR; quire explain events shows why the repair failed").OnNode(a.node.ID))
 	}
 	if diverged := a.node.Scrub().Diverged; len(diverged) > 0 {
-		const fix = "the higher epoch has the acknowledged records: stop the broker with the lower epoch, " +
-			"move its directory of the partition out of log.dirs, and start it"
+		const fix = "replace one replica only: the one that differs from two others, or else the one with the lower epoch. " +
+			"Stop its broker, move its directory of the partition out of log.dirs, and start it"
 		all = append(all, findings.New(true, findings.Corruption, "replicas have diverged: "+abridge(diverged), fix).OnNode(a.node.ID))
 	}
 	all = append(all, findings.UnreportedLosses(a.node.ID, a.node.UnreportedLosses())...)

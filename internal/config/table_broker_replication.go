@@ -57,5 +57,5 @@ var brokerReplication = []Option{
 	{Key: "unclean.leader.election.interval.ms", Type: Long, Default: "300000", Check: atLeast(1), Internal: true,
 		Doc: "Interval between checks for leaderless partitions that allow an unclean election."},
 	{Key: "unclean.recovery.timeout.ms", Type: Long, Default: "300000", Check: between(0, math.MaxInt32), Mode: ClusterWide, Own: true,
-		Doc: "Where no replica is known to be complete, how long an election waits for one that may have a better log than the last leader."},
+		Doc: "How long an election waits for an absent replica, once a replica that probably has all acknowledged records is back."},
 }
