@@ -28,7 +28,7 @@ type LastISR struct {
 // Each of its offsets may be UnknownOffset.
 type UncleanElection struct {
 	Epoch Epoch  // the leader epoch that it began
-	End   Offset // of the elected log
+	End   Offset // of the elected log, or of a longer one from before Epoch that was elected later
 	// LostFrom is the first committed offset that it may have dropped. LostTo is known only if the loss is certain.
 	LostFrom, LostTo Offset
 }

@@ -104,7 +104,7 @@ func (c *cluster) checkFsyncMark(h *host) {
 
 // noteMembers follows a decision of the controller. The controller must remember exactly these members.
 func (c *cluster) noteMembers(was, now *metadata.Partition) {
-	began := now.LastISR().Unclean != was.LastISR().Unclean
+	began := now.LastISR().Unclean.Epoch != was.LastISR().Unclean.Epoch
 	commits := !c.elr || len(now.ISR) >= min(c.minISR, len(now.Replicas))
 	switch {
 	case now.Leader < 0:

@@ -54,6 +54,9 @@ func (ch *partitionChange) beginHistory(u metadata.UncleanElection) {
 // noteWinner notes what the election of a broker by its log means for the records.
 func (ch *partitionChange) noteWinner(v *bestlog.Election, winner bestlog.Replica) {
 	ch.noteDeleted(v.LogStart())
+	if u := &ch.last.Unclean; winner.Log.LastEpoch() < u.Epoch && u.Epoch > 0 { // records that were given up count again if they return
+		u.End = max(u.End, winner.Log.End)
+	}
 	if loss := v.Loss(winner.Broker); loss.Kind != bestlog.NoLoss {
 		ch.beginHistory(metadata.UncleanElection{End: winner.Log.End, LostFrom: loss.From, LostTo: loss.To})
 	}
@@ -95,7 +98,7 @@ func electionLosses(img *metadata.Image, recs []kmeta.Record) (losses []metadata
 		}
 		l, stated := metadata.StatedLastISR(r.UnknownTags)
 		t := img.TopicByID(r.TopicID)
-		if !stated || t == nil || l.Unclean.LostFrom < 0 || l.Unclean == t.Partitions[r.PartitionID].LastISR().Unclean {
+		if !stated || t == nil || l.Unclean.LostFrom < 0 || l.Unclean.Epoch <= t.Partitions[r.PartitionID].LeaderEpoch {
 			continue
 		}
 		losses = append(losses, metadata.Loss{
