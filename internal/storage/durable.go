@@ -99,10 +99,13 @@ func (l *Log) flushForJournal() error {
 	if err == nil {
 		err = l.Flush()
 	}
-	if errors.As(err, new(*FailedError)) {
-		return fmt.Errorf("%w: %w", journal.ErrLogFailed, err)
+	switch {
+	case !errors.As(err, new(*FailedError)):
+		return err
+	case l.durable.syncedEnd() >= l.EndOffset(): // such as after a Close that has overtaken this flush
+		return nil
 	}
-	return err
+	return fmt.Errorf("%w: %w", journal.ErrLogFailed, err)
 }
 
 // keepMark restores a mark that was deleted under the running log. Without it, no later entry would be replayed.

@@ -52,6 +52,8 @@ type durableLife struct {
 	failing atomic.Bool // the fsyncs of the journal fail
 	// wrap, if not nil, lies between the disk and a restarted Manager.
 	wrap func(vfs.FS) vfs.FS
+	// whileFailed, if not nil, is called while the entries of a log are parked.
+	whileFailed func()
 }
 
 type durableLog struct {
@@ -189,6 +191,9 @@ func (d *durableLife) failAndReopen(l *storage.Log, known *durableLog) error {
 	l.Fail(syscall.EIO)
 	if err := dir.purgeJournal(tp); err != nil {
 		return err
+	}
+	if d.whileFailed != nil {
+		d.whileFailed()
 	}
 	if !d.manager.reopenFailed(dir, foundDir{tp.String(), tp}, nil) {
 		return fmt.Errorf("%s does not open again", tp)

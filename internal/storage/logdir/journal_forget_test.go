@@ -180,3 +180,30 @@ func TestUnreadablePageOfTheJournalIsDamage(t *testing.T) {
 		})
 	}
 }
+
+// A new log may have no mark. The entries of its predecessor must not pass for records that it has lost.
+func TestEntriesOfAnEarlierLogAreNoLoss(t *testing.T) {
+	for name, replace := range map[string]func(w *world, l *storage.Log){
+		"recreated without fsync": func(w *world, l *storage.Log) {
+			storagetest.Must(w.t, w.manager.DeleteLog(l.Partition()))
+			w.manager.o.ConfigFor = func(string) storage.Config { return storage.DefaultConfig() }
+			storagetest.Must(w.t, storagetest.ErrOf(w.manager.create(l.Partition(), topicIDOf("orders"), true, false)))
+		},
+		"truncated in another directory": func(w *world, l *storage.Log) {
+			m, tp := w.manager, l.Partition()
+			storagetest.Must(w.t, m.MoveLog(w.t.Context(), tp, "/b", nil), m.Truncate(tp, 0), m.MoveLog(w.t.Context(), tp, "/a", nil))
+		},
+	} {
+		w := durableWorld(t, "/a", "/b")
+		w.bubble(func(t *testing.T) {
+			l := w.create(w.start(), "orders", 0)
+			w.produce(l, "first", "second")
+			replace(w, l)
+			w.cutPower()
+			w.start()
+			if w.wantValues(l); len(w.causes(storage.EventJournalDamaged)) > 0 {
+				t.Errorf("%s: %q", name, w.causes(storage.EventJournalDamaged))
+			}
+		})
+	}
+}

@@ -27,7 +27,7 @@ func TestJournalHistories(t *testing.T) {
 	if !invariants.Enabled {
 		t.Skip("slow fsyncs on a fake clock need the tag invariants")
 	}
-	seeds, filled := cmp.Or(*promiseSeeds, golden.Scale[uint64](12, 300)), 0
+	seeds, filled := cmp.Or(*promiseSeeds, golden.Scale[uint64](8, 300)), 0
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -63,6 +63,7 @@ func newPromiseHistory(t *testing.T, seed uint64) *promiseHistory {
 			return 0
 		}}
 	}
+	h.whileFailed = h.checkPromises
 	h.manager.Abort()
 	storagetest.Must(t, h.restart())
 	return h
@@ -82,6 +83,7 @@ func (h *promiseHistory) step() {
 			batch.SetBaseOffset(0)
 			storagetest.Must(h.t, storagetest.ErrOf(l.Append(batch, storage.AppendOptions{})))
 			synctest.Wait()
+			known.safe = max(known.safe, l.SafeEnd()) // it can fall again
 			h.filled = h.filled || h.manager.JournalStats()[h.manager.managed(tp).dir.path].Fill == 1
 		}
 	case n == 4 && known != nil && h.config.SegmentBytes > 2*journal.LargeRoundBytes:

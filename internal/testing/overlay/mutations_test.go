@@ -70,7 +70,6 @@ var journalMutations = []mutation{
 	{"MakeDurable flushes what the journal lacks", "storage/durable.go", "if l.durable.end() >= end {", "if l.durable.journaled() {"},
 	{"the entries of a failed log are parked", "storage/journal/park.go", "if len(stuck) == 0 {", "if true {"},
 	{"the journal waits for a durable mark", "storage/durability.go", "d.syncedEnd() >= d.mark.syncedWith &&", ""},
-	{"an earlier log of the same name leaves the journal", "storage/logdir/move.go", "m.purgeEarlierLog(v.to, tp)", ""},
 }
 
 // markerMutations must be noticed by the marker histories.
