@@ -14,10 +14,7 @@ func (l *Log) Close() error {
 		l.mu.Unlock()
 		return err
 	}
-	var err error
-	if len(l.list()) == 1 && !l.Tiered() { // the batches of compacted or remote segments do not give all epochs
-		err = l.epochs.extendInPlace(l.EndOffset())
-	}
+	err := l.extendEpochs(l.EndOffset())
 	l.mu.Unlock()
 	if err == nil {
 		err = l.Flush()
@@ -38,6 +35,15 @@ func (l *Log) Close() error {
 	}
 	l.closeFiles()
 	return l.diskError(err)
+}
+
+// extendEpochs saves new leader epochs the cheap way, if the batches could give them all again. Those of compacted or remote segments
+// cannot. It is for a start or a stop, where thousands of logs do so at once. mu is held.
+func (l *Log) extendEpochs(end Offset) error {
+	if len(l.list()) > 1 || l.Tiered() {
+		return nil
+	}
+	return l.epochs.extendInPlace(end)
 }
 
 // finishClose writes the files that a start after a clean shutdown relies on. mu is held.

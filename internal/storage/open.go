@@ -437,6 +437,9 @@ func (op *loader) deriveState() error {
 	}
 	op.epochs.truncateFromEnd(op.end)
 	op.epochs.truncateFromStart(start)
+	if err := op.extendEpochs(op.end); err != nil {
+		return err
+	}
 	if err := op.epochs.saveUnlessFull(op.end); err != nil {
 		return err
 	}

@@ -261,8 +261,8 @@ func (l *Log) raiseStart(start Offset, by StartMover, cause string) error {
 	}
 	defer l.notifyChange() // the last stable offset may move too
 	l.producers.AdvanceLogStart(start)
-	l.epochs.truncateFromStart(start)
-	return l.diskError(l.epochs.saveUnlessFull(start + 1))
+	l.epochs.truncateFromStart(start) // the next flush saves that, and OpenLog repeats it
+	return nil
 }
 
 // DeleteRecords raises the log start offset to offset, never lowers it, and returns the result. DeleteOldSegments later
