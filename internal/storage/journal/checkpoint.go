@@ -18,8 +18,9 @@ const (
 	cycleFiles = filesMax / 2
 	// flushesMax bounds the logs that are flushed at once. One at a time is enough until flushes are late.
 	flushesMax = 16
-	// lateMax is the delay at which flushesMax is reached.
-	lateMax cycles = 0.25
+	// More logs are flushed at once from a delay of lateMin on, and flushesMax at lateMax. A short stall of the disk must not start a
+	// burst, which would prolong it.
+	lateMin, lateMax cycles = 0.125, 0.25
 	// retryPause follows a failed flush or release.
 	retryPause = 5 * time.Second
 
@@ -73,13 +74,21 @@ func (c *schedule) addAt(s *Stream, due cycles) {
 	c.queue = slices.Insert(c.queue, at, s)
 }
 
+// delayBeside is how late a flush must be to begin beside those that are running.
+func delayBeside(running int) cycles {
+	if running == 0 {
+		return 0
+	}
+	return lateMin + (lateMax-lateMin)*cycles(running)/flushesMax
+}
+
 // take returns the next stream to flush beside those that are running, or nil.
 func (c *schedule) take(running int) *Stream {
 	if len(c.queue) == 0 || running >= flushesMax {
 		return nil
 	}
 	s := c.queue[0]
-	if late := c.now - s.due; late < lateMax*cycles(running)/flushesMax {
+	if c.now < s.due+delayBeside(running) {
 		return nil
 	}
 	c.queue[0], c.queue, s.queued = nil, c.queue[1:], false
@@ -128,7 +137,7 @@ func (j *Journal) setTimer() {
 	}
 	consider(j.retryAt)
 	if queue := j.schedule.queue; len(queue) > 0 {
-		consider(j.schedule.timeOf(queue[0].due + lateMax*cycles(j.flushes)/flushesMax))
+		consider(j.schedule.timeOf(queue[0].due + delayBeside(j.flushes)))
 	}
 	if j.current != nil {
 		consider(j.schedule.timeOf(j.current.due))

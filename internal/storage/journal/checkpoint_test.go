@@ -17,12 +17,12 @@ import (
 // A rig is a journal whose logs only record their flushes.
 type rig struct {
 	*Journal
-	t         *testing.T
-	disk      *vfs.Mem
-	streams   []*Stream
-	flushTime time.Duration
+	t       *testing.T
+	disk    *vfs.Mem
+	streams []*Stream
 
 	mu              sync.Mutex
+	flushTime       time.Duration
 	flushed         []time.Time
 	running, atOnce int
 }
@@ -46,8 +46,9 @@ func (r *rig) flush() error {
 	r.mu.Lock()
 	r.running++
 	r.flushed, r.atOnce = append(r.flushed, time.Now()), max(r.atOnce, r.running)
+	takes := r.flushTime
 	r.mu.Unlock()
-	time.Sleep(r.flushTime)
+	time.Sleep(takes)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.running--
@@ -95,6 +96,26 @@ func TestCheckpointIsEven(t *testing.T) {
 			if took := at.Sub(r.flushed[i]); took < 150*time.Millisecond || took > 350*time.Millisecond {
 				t.Fatalf("flushes %d to %d took %v; a tenth of a cycle is about 240 ms", i, i+10, took)
 			}
+		}
+	})
+}
+
+func TestShortStallStartsNoBurst(t *testing.T) {
+	withRig(t, 100, 256<<10, func(t *testing.T, r *rig) {
+		for group := range 500 {
+			r.mu.Lock()
+			r.flushTime = time.Millisecond
+			if group/10 == 30 {
+				r.flushTime = 200 * time.Millisecond // a twelfth of a cycle
+			}
+			r.mu.Unlock()
+			r.write("12345")
+			time.Sleep(10 * time.Millisecond)
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.atOnce != 1 {
+			t.Errorf("%d logs were flushed at once", r.atOnce)
 		}
 	})
 }
