@@ -261,8 +261,11 @@ func (l *Log) raiseStart(start Offset, by StartMover, cause string) error {
 	}
 	defer l.notifyChange() // the last stable offset may move too
 	l.producers.AdvanceLogStart(start)
-	l.epochs.truncateFromStart(start) // the next flush saves that, and OpenLog repeats it
-	return nil
+	l.epochs.truncateFromStart(start)
+	if !l.Tiered() {
+		return nil // the next flush saves the epochs, and OpenLog repeats the cut
+	}
+	return l.diskError(l.epochs.saveUnlessFull(start + 1)) // after a crash, the first epoch bounds the start of a tiered log
 }
 
 // DeleteRecords raises the log start offset to offset, never lowers it, and returns the result. DeleteOldSegments later
