@@ -87,6 +87,7 @@ func TestMetadataTopicThatStartsAboveZero(t *testing.T) {
 		twoSegments(cl, tiered.MetadataTopic)
 	})
 	must(t, os.Remove(dir+"/"+tiered.MetadataTopic+"-0/00000000000000000000.log"))
+	must(t, os.Remove(dir+"/"+tiered.MetadataTopic+"-0/"+logfile.SegmentList)) // as Kafka leaves it
 	run(func(cl *kgo.Client, adm *kadm.Client) {
 		must(t, storagetest.ErrOf(adm.CreateTopic(ctx, 1, 1, map[string]*string{"remote.storage.enable": new("true")}, "t")))
 		for twoSegments(cl, "t"); ; time.Sleep(10 * time.Millisecond) {
