@@ -182,7 +182,7 @@ func (c *cluster) flipEpoch(h *host, arg uint32) {
 	}
 	segments, last := h.process.partition().Log().Segments(), h.batches[len(h.batches)-1]
 	active := segments[len(segments)-1]
-	if last.first < max(active.BaseOffset, h.start) || last.last+1 != h.end || !c.risk(h, true) {
+	if last.first < max(active.BaseOffset, h.start) || last.last+1 != h.end || last.producerID >= 0 || !c.risk(h, true) {
 		return
 	}
 	c.end(h, true)
