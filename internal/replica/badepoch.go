@@ -24,9 +24,9 @@ func impossibleEpochStart(log *storage.Log, leaderEpoch Epoch) (_ Offset, found 
 	return 0, false
 }
 
-// replaceImpossibleEpoch truncates such batches if the leader has a sound one in their place, and reports whether it did.
+// replaceImpossibleEpoch truncates such batches if the leader has deleted them or has a sound one, and reports whether it did.
 // If the leader has the same epoch there, it is the metadata that is too old, and the batches stay. keeps I20
-func (f *fetcher) replaceImpossibleEpoch(ctx context.Context, item *fetchItem) (replaced bool, _ error) {
+func (f *fetcher) replaceImpossibleEpoch(ctx context.Context, item *fetchItem, leaderStart Offset) (replaced bool, _ error) {
 	p, log := item.p, item.p.Log()
 	if log == nil {
 		return false, nil
@@ -35,9 +35,11 @@ func (f *fetcher) replaceImpossibleEpoch(ctx context.Context, item *fetchItem) (
 	if !found {
 		return false, nil
 	}
-	theirs, err := f.leadersBatchAt(ctx, item, start)
-	if err != nil || theirs == nil || theirs.LeaderEpoch() > item.sent.leaderEpoch {
-		return false, err
+	if leaderStart < item.sent.end {
+		theirs, err := f.leadersBatchAt(ctx, item, max(start, leaderStart))
+		if err != nil || theirs == nil || theirs.LeaderEpoch() > item.sent.leaderEpoch {
+			return false, err
+		}
 	}
 	return true, p.asFollower(item.sent, func(log *storage.Log) error {
 		if err := log.SetFsyncMark(false); err != nil {

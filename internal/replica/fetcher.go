@@ -411,12 +411,12 @@ func (f *fetcher) apply(ctx context.Context, item *fetchItem, r *kmsg.FetchRespo
 }
 
 func (f *fetcher) handleOutOfRange(ctx context.Context, item *fetchItem) error {
-	if replaced, err := f.replaceImpossibleEpoch(ctx, item); replaced || err != nil {
-		return err
-	}
 	end, endErr := f.listOffset(ctx, item, latestOffset)
 	start, startErr := f.listOffset(ctx, item, earliestOffset)
 	if err := errors.Join(endErr, startErr); err != nil {
+		return err
+	}
+	if replaced, err := f.replaceImpossibleEpoch(ctx, item, start); replaced || err != nil {
 		return err
 	}
 	return item.p.moveIntoRange(item.sent, start, end)

@@ -42,6 +42,7 @@ type hostModel struct {
 
 	log           *storage.Log // batches is of this log, and these offsets
 	start, end    storage.Offset
+	lastEpoch     storage.Epoch
 	batches       []batch
 	led           *replica.Partition // at the last check, up to highWatermark
 	highWatermark storage.Offset
@@ -242,7 +243,9 @@ func (c *cluster) observe(h *host) {
 	h.noteEmptied()
 	log, hw := part.Log(), part.HighWatermark()
 	h.unseen, c.everCommittedTo = false, max(c.everCommittedTo, hw)
-	if n := len(h.batches); log != h.log || log.StartOffset() != h.start || log.EndOffset() != h.end || n > 0 && h.batches[n-1].epoch != log.Epochs().At(h.batches[n-1].last) {
+	lastEpoch := log.Epochs().At(log.EndOffset() - 1)
+	if log != h.log || log.StartOffset() != h.start || log.EndOffset() != h.end || lastEpoch != h.lastEpoch {
+		h.lastEpoch = lastEpoch
 		before, sameLog := h.batches, log == h.log
 		h.log, h.start, h.end, h.batches = log, log.StartOffset(), log.EndOffset(), readBatches(log)
 		if sameLog && !h.emptiesLeftOver {
@@ -287,6 +290,10 @@ func tryReadBatches(log *storage.Log) (batches []batch, _ error) {
 		if err != nil {
 			return nil, err
 		}
+		cleaned := log.Config().MinCleanableDirtyRatio == 0
+		if data.Size == 0 && cleaned { // a truncation has left the log's end in a gap
+			break
+		}
 		if data.Size == 0 {
 			violated("offset %d cannot be read from a log that ends at %d", next, log.EndOffset())
 		}
@@ -300,7 +307,7 @@ func tryReadBatches(log *storage.Log) (batches []batch, _ error) {
 		for len(rest) > 0 {
 			b, err := record.FirstBatch(rest)
 			must(err)
-			if cleaned := log.Config().MinCleanableDirtyRatio == 0; b.BaseOffset() > next && !cleaned {
+			if b.BaseOffset() > next && !cleaned {
 				violated("the log has a gap from offset %d to %d", next, b.BaseOffset())
 			}
 			if isModelled(b) {

@@ -302,7 +302,7 @@ func (c *cluster) beginHistory(now *metadata.Partition, elected []batch) {
 		return
 	}
 	leader := c.hosts[now.Leader-1]
-	c.mayLose = c.mayLose || !leader.serves() || leader.powerIsGone()
+	c.mayLose = c.mayLose || !leader.serves() || leader.powerIsGone() || leader.process.partition().Log().SafeEnd() < leader.end
 	if first := slices.IndexFunc(c.committed, func(b batch) bool { return b != (batch{}) && b.last >= c.deletedTo && !c.inherited[b] }); first >= 0 {
 		c.committed = c.committed[:first]
 	}
@@ -383,7 +383,7 @@ func (c *cluster) endExemptions() {
 type startModel struct {
 	// confirmedStart is the highest offset of a DeleteRecords that was acknowledged.
 	confirmedStart storage.Offset
-	// electedStart is the highest start that a member has described in the election of the leader epoch electedIn.
+	// electedStart is the highest start that the members have vouched for in the election of the leader epoch electedIn.
 	electedStart storage.Offset
 	electedIn    metadata.Epoch
 }
@@ -393,10 +393,16 @@ func (c *cluster) noteElectedStart(was, now *metadata.Partition) {
 	if now.LastISR().Unclean.Epoch == now.LeaderEpoch && now.LastISR().Unclean.End == metadata.UnknownOffset {
 		return // Kafka's unclean election
 	}
+	var starts []storage.Offset
 	for _, id := range c.members {
 		if a, answered := c.answerOf(id, was); answered && !a.log.Lost && !a.log.Damaged {
-			c.electedStart = max(c.electedStart, a.log.Start)
+			if starts = append(starts, a.log.Start); a.log.Fsynced {
+				c.electedStart = max(c.electedStart, a.log.Start)
+			}
 		}
+	}
+	if slices.Sort(starts); len(starts) > 0 {
+		c.electedStart = max(c.electedStart, starts[max(len(starts)-2, 0)])
 	}
 }
 

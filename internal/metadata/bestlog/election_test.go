@@ -154,10 +154,22 @@ func TestBestLogAfterAnUncleanElection(t *testing.T) {
 }
 
 // keeps I6
-func TestLogStartIsThatOfASoundMember(t *testing.T) {
+func TestLogStart(t *testing.T) {
 	from := func(start Offset) *Log { return new(Describe(start, 9, 9, []EpochStart{{1, start}})) }
-	if got := electionOf(member(from(2)), member(from(4)), member(damaged(from(6))), other(from(8))).LogStart(); got != 4 {
-		t.Errorf("the log starts at %d, want 4", got)
+	for name, c := range map[string]struct {
+		replicas []Replica
+		start    Offset
+		leader   int32
+	}{
+		"an intact member's":                 {[]Replica{member(from(2)), intact(from(4)), other(from(8))}, 4, 1},
+		"that of two members":                {[]Replica{member(from(2)), member(from(4)), member(from(5))}, 4, 1},
+		"that of the only member":            {[]Replica{other(from(0)), member(from(4))}, 4, 2},
+		"not that of a damaged log":          {[]Replica{member(damaged(from(6))), member(from(2))}, 2, 2},
+		"not one that a missing file raised": {[]Replica{member(from(6)), member(from(0))}, 0, 2},
+	} {
+		if e := electionOf(c.replicas...); e.LogStart() != c.start || e.Best() != c.leader {
+			t.Errorf("%s: broker %d leads from offset %d, want broker %d from %d", name, e.Best(), e.LogStart(), c.leader, c.start)
+		}
 	}
 }
 

@@ -27,17 +27,22 @@ func (e *Election) inPresentHistory(replicas []Replica) []Replica {
 	replicas = keep(replicas, func(r Replica) bool { return r.Log.End > start || start == 0 || (r.member() && r.Log.End == start) })
 
 	current := func(r Replica) bool { return r.member() || r.Log.LastEpoch() >= e.UncleanEpoch }
-	hasElectedLog := func(r Replica) bool { return r.intact() || (current(r) && e.UncleanEnd >= 0 && r.Log.End >= e.UncleanEnd) }
+	hasElectedLog := func(r Replica) bool {
+		return r.intact() || (current(r) && e.UncleanEnd >= 0 && r.Log.End >= e.UncleanEnd)
+	}
 	if e.UncleanEpoch > 0 && slices.ContainsFunc(replicas, hasElectedLog) {
 		replicas = keep(replicas, current)
 	}
 	return replicas
 }
 
-// logStart returns the highest log start offset of a member. That of a damaged log may be the result of a missing file.
+// logStart returns the highest log start offset that the members can vouch for. One log's start may be the result of a missing
+// file, which only an intact member is sure to have noticed. So any other needs a second member that starts no lower.
 func logStart(replicas []Replica) (start Offset) {
-	for _, r := range replicas {
-		if r.member() && r.Log != nil && r.Log.sound() {
+	members := keep(replicas, func(r Replica) bool { return r.member() && r.Log != nil && r.Log.sound() })
+	for _, r := range members {
+		agreeing := keep(members, func(other Replica) bool { return other.Log.Start >= r.Log.Start })
+		if r.intact() || len(agreeing) > 1 || len(members) == 1 {
 			start = max(start, r.Log.Start)
 		}
 	}
