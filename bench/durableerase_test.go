@@ -32,7 +32,8 @@ func BenchmarkDurableErase(b *testing.B) {
 			writer.Go(func() error {
 				acks := kgo.AbortingFirstErrPromise(cl)
 				for n := 0; !erased.Load(); n++ {
-					cl.Produce(b.Context(), &kgo.Record{Topic: topic, Key: strconv.AppendInt([]byte("other"), int64(n), 10)}, acks.Promise())
+					key := strconv.AppendInt([]byte("other"), int64(n), 10)
+					cl.Produce(b.Context(), &kgo.Record{Topic: topic, Key: key}, acks.Promise())
 					if n%10 == 0 {
 						time.Sleep(time.Millisecond)
 					}

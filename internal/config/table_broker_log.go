@@ -127,7 +127,8 @@ var brokerLog = []Option{
 	{Key: "num.partitions", Type: Int, Default: "1", Check: atLeast(1),
 		Doc: "Default partition count of new topics."},
 	{Key: "num.recovery.threads.per.data.dir", Type: Int, Default: "2", Check: atLeast(1), Mode: ClusterWide,
-		Doc: "Logs opened or recovered at once in each log directory, at start. After a crash, more small logs open at once to share fsyncs."},
+		Doc: "Logs opened or recovered at once in each log directory, at start. " +
+			"After a crash, more small logs open at once to share fsyncs."},
 	{Key: "producer.id.expiration.check.interval.ms", Type: Int, Default: "600000", Check: atLeast(1), Internal: true,
 		Doc: "Interval between checks for expired producer ids."},
 	{Key: "producer.id.expiration.ms", Type: Int, Default: "86400000", Check: atLeast(1), Mode: ClusterWide,

@@ -31,7 +31,8 @@ func TestLocalSegmentsDecideOnAResentMarker(t *testing.T) {
 		begin(producer, 1)
 	}
 	must(t, remotelog.Of(log).SetSegments(&remotelog.Segments{List: []*remotelog.Segment{{End: 2, Epochs: []storage.EpochEntry{{}}}}, Fenced: func() bool { return true }}))
-	must(t, remotelog.Of(log).ConfirmCopies(func(*remotelog.Segment) error { return nil }), storagetest.ErrOf(log.DeleteOldSegments(log.EndOffset())))
+	must(t, remotelog.Of(log).ConfirmCopies(func(*remotelog.Segment) error { return nil }),
+		storagetest.ErrOf(log.DeleteOldSegments(log.EndOffset())))
 	if remotelog.Of(log).SetSegments(&remotelog.Segments{}) == nil {
 		t.Fatal("no offset is missing")
 	}

@@ -51,7 +51,8 @@ func TestFutureClock(t *testing.T) {
 				t.Errorf("%v ahead: %v", ahead, err)
 			}
 		}
-		if taken, refused := l.FutureBatches(); taken != 2 || refused != 0 || len(events) != 1 || !strings.Contains(events[0].Cause, "59s after now") {
+		taken, refused := l.FutureBatches()
+		if taken != 2 || refused != 0 || len(events) != 1 || !strings.Contains(events[0].Cause, "59s after now") {
 			t.Errorf("%d taken, %d refused, events %v", taken, refused, events)
 		}
 		var invalid *record.InvalidError

@@ -26,7 +26,8 @@ func (r Rewrite) Files() (names []string, _ error) {
 	entries, err := r.log.dir.FS.ReadDir(r.log.Dir())
 	for _, e := range entries {
 		name := e.Name()
-		if !e.IsDir() && !strings.HasSuffix(name, logfile.DeletedSuffix) && !strings.Contains(name, rollMarkInfix) && journal.ParseMark(name) == 0 {
+		isMark := strings.Contains(name, rollMarkInfix) || journal.ParseMark(name) != 0
+		if !e.IsDir() && !strings.HasSuffix(name, logfile.DeletedSuffix) && !isMark {
 			names = append(names, name)
 		}
 	}

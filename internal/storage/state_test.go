@@ -31,7 +31,11 @@ func TestDurabilityJoinsSegmentsAndJournal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer j.Abandon()
+	defer func() {
+		if err := j.Close(); err != nil {
+			t.Error(err)
+		}
+	}()
 	d := &durability{dir: dir, owner: journal.Owner{Flush: func() error { return nil }, Changed: func() {}}}
 	expect := func(when string, logEnd, end Offset, needsFlush bool) {
 		t.Helper()

@@ -47,7 +47,8 @@ func (j *Journal) releaseOnSchedule() {
 	}
 	j.mu.Unlock()
 	if warn {
-		j.o.Log.Warn("cannot remove old records from the journal; once it is full, durable logs are slower", "directory", j.o.Dir, "error", err)
+		j.o.Log.Warn("cannot remove old records from the journal; once it is full, durable logs are slower",
+			"directory", j.o.Dir, "error", err)
 	}
 	if report {
 		j.o.Checkpointed()

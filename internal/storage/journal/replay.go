@@ -236,8 +236,8 @@ func (r *replay) noteUnclaimed(d *found) {
 		return
 	}
 	if last := d.entries[len(d.entries)-1]; last.end > r.end {
-		r.loss = fmt.Errorf("the journal has offsets up to %d, but they were not restored because the partition's directory lacks the file %s: "+
-			"it was deleted, or another broker has run here since the crash", last.end-1, last.token.Mark())
+		r.loss = fmt.Errorf("the journal has offsets up to %d, but they were not restored because the partition's directory "+
+			"lacks the file %s: it was deleted, or another broker has run here since the crash", last.end-1, last.token.Mark())
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 
 // writeBurst adds three groups' worth of appends, one to each of many logs, and makes room after each.
 func writeBurst(j *Journal) (streams []*Stream) {
-	batch := make([]byte, LargeRoundBytes)
+	batch, owner := make([]byte, LargeRoundBytes), Owner{Flush: func() error { return nil }, Changed: func() {}}
 	for partition := range int32(3 * groupBytesMax / LargeRoundBytes) {
-		s := j.Stream(TopicPartition{Topic: "t", Partition: partition}, NewToken(), Owner{Flush: func() error { return nil }, Changed: func() {}})
+		s := j.Stream(TopicPartition{Topic: "t", Partition: partition}, NewToken(), owner)
 		s.Add(0, 1, batch)
 		s.AwaitRoom()
 		streams = append(streams, s)
