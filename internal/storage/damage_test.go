@@ -167,7 +167,7 @@ func TestOwnChangesAreNoDamage(t *testing.T) {
 			l.Abandon()
 			for seed := range uint64(4) {
 				after := must.Get(OpenLog(testOptions(mem.AfterCrash(seed), testConfig())))
-				if after.Abandon(); !after.Whole() || after.LostFlushed() && name != "emptying" {
+				if after.Abandon(); !after.Whole() || (after.LostFlushed() && name != "emptying") {
 					t.Fatalf("%s, cut after %d steps, seed %d: the log counts as damaged", name, n, seed)
 				}
 			}

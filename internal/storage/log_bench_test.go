@@ -142,3 +142,24 @@ func BenchmarkOpen10000Segments(b *testing.B) {
 		l.Abandon()
 	}
 }
+
+// BenchmarkReadVerified is what a read of 1 MiB pays for verifying batches that are no longer fresh.
+func BenchmarkReadVerified(b *testing.B) {
+	l := openDisk(b, DefaultConfig())
+	for l.Size() < 64<<20 {
+		if _, err := l.Append(batch(1000, nowMs()), AppendOptions{}); err != nil {
+			b.Fatal(err)
+		}
+	}
+	if err := l.Roll(); err != nil {
+		b.Fatal(err)
+	}
+	b.SetBytes(1 << 20)
+	for offset := Offset(0); b.Loop(); offset = (offset + 50_000) % (l.EndOffset() - 100_000) {
+		d, err := l.Read(offset, ReadOptions{MaxBytes: 1 << 20, Limit: l.EndOffset()})
+		if err != nil || d.Size != 1<<20 {
+			b.Fatal(d.Size, err)
+		}
+		d.Release()
+	}
+}

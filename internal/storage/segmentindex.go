@@ -185,7 +185,9 @@ func (s *Segment) locate(f vfs.File, target Offset, size int64) (b batchfile.Loc
 }
 
 // locateFrom scans from an entry of the index, or from the beginning of the file.
-func (s *Segment) locateFrom(last index.OffsetEntry, indexed bool, f vfs.File, target Offset, size int64) (batchfile.Location, bool, error) {
+func (s *Segment) locateFrom(
+	last index.OffsetEntry, indexed bool, f vfs.File, target Offset, size int64,
+) (batchfile.Location, bool, error) {
 	from := int64(last.Pos)
 	scan := batchfile.ScanHeaders(f, from, size, batchfile.LocateChunk)
 	defer scan.Close()

@@ -98,7 +98,8 @@ func TestScrubRangesAndThrottle(t *testing.T) {
 	if err != nil || len(found) != 2 || fmt.Sprint(found[0].From, found[0].To, found[1].From, found[1].To) != "0 1 6 7" || read != l.Size() {
 		t.Fatalf("%v, %v, read %d of %d bytes", found, err, read, l.Size())
 	}
-	storagetest.Must(t, Repair(t.Context(), l, found[0].Segment, fetchFrom(good)), Repair(t.Context(), l, found[1].Segment, nil), m.Append(l, 'p'), m.Check(l, m.Acked))
+	storagetest.Must(t, Repair(t.Context(), l, found[0].Segment, fetchFrom(good)), Repair(t.Context(), l, found[1].Segment, nil))
+	storagetest.Must(t, m.Append(l, 'p'), m.Check(l, m.Acked))
 	if _, err := Verify(t.Context(), l, func(int) error { return io.EOF }); err != io.EOF {
 		t.Errorf("the throttle's error: %v", err)
 	}

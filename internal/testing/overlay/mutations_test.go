@@ -113,6 +113,7 @@ var simulationMutations = []mutation{
 	{"remote segments are erased", "tiered/erase.go", "if err != nil || n == 0 {\n\t\treturn err\n\t}\n\tif err := storage.CheckRoom", "if true || n == 0 {\n\t\treturn err\n\t}\n\tif err := storage.CheckRoom"},
 	{"an erasure unlinks the segments that it replaced", "storage/filter.go", "err = l.dir.Remove(name)", "_ = name"},
 	{"a stray is compared with the leader", "replica/stray/evidence.go", "!sameBatch(last, leaders)", "leaders == nil"},
+	{"a stray is compared by its last segment", "replica/stray/content.go", "s.last.LastOffset() > last.", "s.last.LastOffset() < last."},
 	{"a dead letter is retried", "share/sharefetch/archive.go", "if end == due[0].First {", "if end = 1 << 62; false {"},
 	{"a dead letter is on all in-sync replicas", "share/deadletter/produce.go", "Acks: -1,", "Acks: 1,"},
 	{"a new leader keeps the dead letters that are due", "share/sharepartition/partition.go", "r.rejected = r.DeliveryCount < c.DeliveryLimit", "r.state = share.Archived"},
@@ -138,6 +139,15 @@ var simulationMutations = []mutation{
 	{"a heartbeat without tasks revokes none", "coordinator/group/streams/draft.go", "(d.owned == nil || d.owned.", "(d.owned."},
 	{"coordinator topics follow a durable topic", "node/logconfig.go", "&& anyDurableTopic(img)", "&& false"},
 	{"a durable write with acks=1 waits for the journal", "api/produce.go", "log != nil && log.Durable()", "log != nil && false"},
+}
+
+// damageMutations must be noticed by the damage histories of the cluster simulation.
+var damageMutations = []mutation{
+	{"records that an election dropped are a finding", "admin/findings/loss.go", "if !l.Acknowledged {",
+		"if !l.Acknowledged && l.Cause != metadata.LossElection && l.Cause != metadata.LossTruncation {"},
+	{"a start compares the segments with their list", "storage/logfile/inventory.go", "inv.merge(listed)", "_ = listed"},
+	{"a read verifies older batches", "storage/verifiedread.go", "return ring != nil && ring.fresh.includes(pos)", "return true || ring != nil"},
+	{"a gap that nobody can fill is reported", "replica/scrub/salvage.go", "m.lose(Loss{next, end, m.intact.hasZeros})", "error(nil)"},
 }
 
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.
@@ -176,6 +186,11 @@ func TestMutations(t *testing.T) {
 	for _, m := range simulationMutations {
 		t.Run(m.rule, func(t *testing.T) {
 			m.try(t, "./internal/testing/simulation", "-run", "Seeds", "-seeds", "300", "-failfast", "-v")
+		})
+	}
+	for _, m := range damageMutations {
+		t.Run(m.rule, func(t *testing.T) {
+			m.try(t, "./internal/testing/simulation", "-run", "TestDamageHistories", "-seeds", "100", "-failfast", "-v")
 		})
 	}
 	for _, m := range clockMutations {

@@ -26,9 +26,9 @@ import (
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
-// TestDamageSeeds checks both halves of a promise. Whatever happens to the files or the clock of one node, a replicated topic loses
+// TestDamageHistories checks both halves of a promise. Whatever happens to the files or the clock of one node, a replicated topic loses
 // nothing, shows nothing wrong, and repairs itself. When records are lost all the same, the cluster says which.
-func TestDamageSeeds(t *testing.T) {
+func TestDamageHistories(t *testing.T) {
 	count := uint64(3)
 	if os.Getenv("QUIRE_TEST_LONG") == "1" {
 		count = 100
@@ -102,7 +102,9 @@ func (s *damageSchedule) write() {
 			}
 		}
 		s.offset++
-		s.await("the group has committed", func() bool { return s.commit(s.leader(coordinator.OffsetsTopic), "g", plainTopic, s.offset) == nil })
+		s.await("the group has committed", func() bool {
+			return s.commit(s.leader(coordinator.OffsetsTopic), "g", plainTopic, s.offset) == nil
+		})
 		for _, id := range s.ids() {
 			for _, topic := range s.topicsOn(id) {
 				if s.random.IntN(4) > 0 {
@@ -355,7 +357,8 @@ func (s *damageSchedule) readAll(id int32, topic string) error {
 		}
 		records, next, err := decode(r.RecordBatches)
 		if err != nil || r.LogStartOffset > s.logStart[topic] {
-			s.t.Fatalf("SAFETY: broker %d has %s from %d on, not %d, or sends damaged bytes: %v", id, topic, r.LogStartOffset, s.logStart[topic], err)
+			s.t.Fatalf("SAFETY: broker %d has %s from %d on, not %d, or sends damaged bytes: %v",
+				id, topic, r.LogStartOffset, s.logStart[topic], err)
 		}
 		for _, r := range withoutAborted(records, r.AbortedTransactions) {
 			if r.offset >= offset {

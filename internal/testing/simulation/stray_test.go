@@ -92,15 +92,18 @@ func (c *cluster) otherBatch(offset record.Offset, epoch record.Epoch, at time.T
 	return batch
 }
 
-// plantStrays gives a broker a copy of a replica, and the only copy of other records at the same offset and leader epoch.
+// plantStrays gives a broker a copy of a replica, the only copy of other records at the same offset and leader epoch,
+// and a copy with later records of its own.
 // The function that it returns checks I1 to I3 of package stray, in a healthy cluster.
 func (s *schedule) plantStrays() (check func()) {
 	id, first := s.brokers[len(s.brokers)-1], s.firstBatch("a")
 	copied := s.plantStray(id, "a", first)
 	only := s.plantStray(id, "a", s.otherBatch(0, first.LeaderEpoch(), time.Now()))
+	const beyondEveryLog = 1 << 30
+	longer := s.plantStray(id, "a", first, s.otherBatch(beyondEveryLog, first.LeaderEpoch(), time.Now()))
 	return func() {
 		s.await("a stray copy of a replica is removed", func() bool { return !slices.Contains(s.leftovers(id), copied) })
-		if !slices.Contains(s.leftovers(id), only) {
+		if left := s.leftovers(id); !slices.Contains(left, only) || !slices.Contains(left, longer) {
 			s.t.Fatalf("SAFETY: stray I2: broker %d has removed the only copy of a record", id)
 		}
 		for _, id := range s.brokers {
