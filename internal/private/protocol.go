@@ -75,6 +75,8 @@ const (
 
 // The features that each role announces.
 var (
-	BrokerFeatures     = []Feature{PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature, LastISRFeature}
+	BrokerFeatures = []Feature{
+		PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature, LastISRFeature,
+	}
 	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature}
 )

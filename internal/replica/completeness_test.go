@@ -95,7 +95,9 @@ func restarted(before completeness, place event) completeness {
 
 // A replica that lost records must not serve while the metadata counts it, or offer its directory to an election. keeps I6, I9
 func TestARestartForgetsNoLoss(t *testing.T) {
-	wantAfterLoss := map[event]completeness{counted: lost, candidate: lost, setAside: awaitingLeader, following: catchingUp, soleLeader: complete}
+	wantAfterLoss := map[event]completeness{
+		counted: lost, candidate: lost, setAside: awaitingLeader, following: catchingUp, soleLeader: complete,
+	}
 	for before := range leftOver + 1 {
 		for _, place := range places {
 			want := wantAfterLoss[place]

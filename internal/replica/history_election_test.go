@@ -169,7 +169,7 @@ func (c *cluster) awaitElection(*host, uint32) {
 			waitsTooLong("all replicas have answered")
 		case intact >= 2:
 			waitsTooLong("two members are intact")
-		case intact == 1 && !membersAway && !c.absentAnswered():
+		case intact == 1 && !membersAway && !c.absentAnswered() && c.knowsMembers():
 			waitsTooLong("a member is intact, and all members have answered")
 		}
 	}

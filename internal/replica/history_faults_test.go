@@ -91,8 +91,9 @@ func TestPastFaults(t *testing.T) {
 		"a deposed leader's log has the length of the last leader's, and a later epoch": {fourFlushing, "diverge 4 2953605587, " +
 			"catch up 3 1289586338, depose 4 3721308789, catch up 2 4266056987, produce 2 900040841, depose 2 1626448227, " +
 			"fetch 3 4237321391, diverge 1 789574205"},
-		"min.insync.replicas rises while the leader shrinks the ISR": {three, "produce 1 0, catch up 2 0, change min isr 3 2, lag 2 0"},
-		"logs diverge below the leader's start":                      {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
+		"min.insync.replicas rises while the leader shrinks the ISR": {three, "produce 1 0, catch up 2 0, " +
+			"change min isr 3 2, lag 2 0"},
+		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {
 			for _, c.comparison = range []comparisonMode{allCompare, noneCompare} {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -46,9 +47,10 @@ const (
 	metFlippedEpoch    = "a batch with an impossible leader epoch"
 	metRollback        = "an election by logs with a rolled-back disk"
 
-	exceptDeposedLeader = "exception: no member has the record, and a deposed leader's log conflicts with it"
-	exceptRolledBack    = "exception: the only intact member was rolled back"
-	exceptMovedAway     = "exception: a reassignment dropped a replica after the faults exceeded min.insync.replicas"
+	exceptDeposedLeader   = "exception: no member has the record, and a deposed leader's log conflicts with it"
+	exceptRolledBack      = "exception: the only intact member was rolled back"
+	exceptRolledBackStart = "exception: deleted records may return, because a member was rolled back and no two others answered"
+	exceptMovedAway       = "exception: a reassignment dropped a replica after the faults exceeded min.insync.replicas"
 )
 
 func (c *cluster) inHistory(b batch) bool { return b.epoch >= c.historyFrom || c.inherited[b] }
@@ -130,7 +132,8 @@ func (c *cluster) noteElection(was, now *metadata.Partition) {
 	}
 	unclean := now.LastISR().Unclean
 	recordsLoss := unclean.Epoch == now.LeaderEpoch
-	clean := !recordsLoss && (slices.Contains(was.ELR, now.Leader) || (slices.Contains(was.ISR, now.Leader) && now.LeaderRecoveryState == 0))
+	completeInISR := slices.Contains(was.ISR, now.Leader) && now.LeaderRecoveryState == 0
+	clean := !recordsLoss && (completeInISR || slices.Contains(was.ELR, now.Leader))
 	if clean || now.Leader == was.Leader || (was.Leader >= 0 && !recordsLoss) {
 		return
 	}
@@ -172,12 +175,12 @@ func (c *cluster) checkWait(was, now *metadata.Partition) {
 		}
 		missing = missing || !described
 		memberMissing = memberMissing || (member && !answered)
-		starting = starting || (!answered && c.hosts[id-1].process != nil && c.hosts[id-1].process.brokerEpoch == b.Epoch && !b.InControlledShutdown)
+		starting = starting || (!answered && c.Verdict(b) == liveness.Alive && !b.InControlledShutdown)
 		c.tally[metRollback] = c.tally[metRollback] || (described && a.rolledBack)
 	}
 	c.tally[metMajority] = c.tally[metMajority] || (memberMissing && intact >= 2)
 	switch {
-	case c.forcing, !missing, intact >= 2, intact == 1 && !memberMissing:
+	case c.forcing, !missing, intact >= 2, intact == 1 && !memberMissing && c.knowsMembers():
 	case time.Since(c.leaderlessSince) < electionWait:
 		violated("bestlog I2: broker %d is elected before enough replicas have answered", now.Leader)
 	case starting:
@@ -185,6 +188,11 @@ func (c *cluster) checkWait(was, now *metadata.Partition) {
 	case intact == 0:
 		c.checkKafkaWouldElect(was)
 	}
+}
+
+// knowsMembers is false where replicas have left the last ISR although nothing could be committed without them.
+func (c *cluster) knowsMembers() bool {
+	return c.elr || len(c.members) >= min(c.minISR, len(c.meta().Replicas))
 }
 
 // checkKafkaWouldElect checks the end of the time limit without an intact member. The last leader must have answered without a loss.
@@ -227,7 +235,7 @@ func (c *cluster) checkKept(was, now *metadata.Partition, elected []batch) {
 			case compared:
 				violated("bestlog I1: broker %d is elected without the committed offset %d of broker %d", now.Leader, b.first, id)
 			default:
-				violated("bestlog I5: the election of broker %d drops offset %d of broker %d, and records %+v", now.Leader, b.first, id, unclean)
+				violated("bestlog I5: the election drops offset %d of broker %d, and records %+v", b.first, id, unclean)
 			}
 		}
 	}
@@ -303,7 +311,8 @@ func (c *cluster) beginHistory(now *metadata.Partition, elected []batch) {
 	}
 	leader := c.hosts[now.Leader-1]
 	c.mayLose = c.mayLose || !leader.serves() || leader.powerIsGone() || leader.process.partition().Log().SafeEnd() < leader.end
-	if first := slices.IndexFunc(c.committed, func(b batch) bool { return b != (batch{}) && b.last >= c.deletedTo && !c.inherited[b] }); first >= 0 {
+	dropped := func(b batch) bool { return b != (batch{}) && b.last >= c.deletedTo && !c.inherited[b] }
+	if first := slices.IndexFunc(c.committed, dropped); first >= 0 {
 		c.committed = c.committed[:first]
 	}
 	c.committed = c.committed[:min(len(c.committed), int(leader.end))]
@@ -394,15 +403,21 @@ func (c *cluster) noteElectedStart(was, now *metadata.Partition) {
 		return // Kafka's unclean election
 	}
 	var starts []storage.Offset
+	rolledBack := false
 	for _, id := range c.members {
-		if a, answered := c.answerOf(id, was); answered && !a.log.Lost && !a.log.Damaged {
-			if starts = append(starts, a.log.Start); a.log.Fsynced {
-				c.electedStart = max(c.electedStart, a.log.Start)
-			}
+		a, answered := c.answerOf(id, was)
+		if answered && !a.log.Lost && !a.log.Damaged && !a.rolledBack {
+			starts = append(starts, a.log.Start)
 		}
+		rolledBack = rolledBack || (answered && a.rolledBack)
 	}
-	if slices.Sort(starts); len(starts) > 0 {
-		c.electedStart = max(c.electedStart, starts[max(len(starts)-2, 0)])
+	slices.Sort(starts)
+	if rolledBack && len(starts) < 2 {
+		if c.confirmedStart > 0 {
+			c.tally[exceptRolledBackStart], c.confirmedStart = true, 0
+		}
+	} else if len(starts) > 0 {
+		c.electedStart = starts[max(len(starts)-2, 0)]
 	}
 }
 
@@ -411,10 +426,11 @@ func (c *cluster) checkStart(leader *host) {
 	if c.comparison != allCompare {
 		return
 	}
-	if c.meta().LeaderEpoch == c.electedIn && leader.start < min(c.electedStart, leader.end) && !leader.damaged && c.historyFrom != c.electedIn {
-		violated("bestlog I6: the log of leader %d starts at %d, and that of a member started at %d", leader.id, leader.start, c.electedStart)
+	justElected := c.meta().LeaderEpoch == c.electedIn && c.historyFrom != c.electedIn && !leader.damaged
+	if justElected && leader.start < min(c.electedStart, leader.end) {
+		violated("bestlog I6: leader %d starts at offset %d, and the members started at %d", leader.id, leader.start, c.electedStart)
 	}
 	if c.flushes && !c.mayLose && leader.start < c.confirmedStart {
-		violated("replica I19: the log of leader %d starts at %d, after the records below %d were deleted", leader.id, leader.start, c.confirmedStart)
+		violated("replica I19: leader %d starts at offset %d, after a deletion below %d", leader.id, leader.start, c.confirmedStart)
 	}
 }

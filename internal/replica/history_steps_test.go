@@ -492,7 +492,8 @@ func (c *cluster) heldBack(id int32) bool {
 	otherHasMore := slices.ContainsFunc(c.meta().Replicas, func(other int32) bool { return c.hosts[other-1].end > h.end })
 	lost := c.firstMissing(h) >= 0 || (h.damaged && otherHasMore)
 	knowsLoss := part != nil && part.Log() != nil && part.Log().LossMarked() && lost
-	return (h.suspect || c.forced) && (h.erased || h.end == h.start || knowsLoss) && !slices.Contains(c.Image().Broker(id).Directories, c.meta().Directory(id))
+	offline := !slices.Contains(c.Image().Broker(id).Directories, c.meta().Directory(id))
+	return (h.suspect || c.forced) && (h.erased || h.end == h.start || knowsLoss) && offline
 }
 
 // healRounds bounds how often each loop may run until the partition is fully replicated. A small fetch takes one batch.

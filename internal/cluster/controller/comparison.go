@@ -207,6 +207,8 @@ func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
 		Topic: ch.topic.Name, Partition: ch.number, LastLeader: ch.lastLeader(), LeaderEpoch: ch.before.LeaderEpoch,
 		UncleanEpoch: ch.last.Unclean.Epoch, UncleanEnd: ch.last.Unclean.End, WaitLeftMs: -1,
 	}
+	// Without an ELR, the last ISR has followed the ISR even below min.insync.replicas.
+	v.MembersUnknown = !ch.e.elr && len(ch.last.Members) < min(ch.minISR, len(ch.replicas))
 	complete := ch.complete(ch.eligible())
 	for _, id := range slices.Concat(excluding(ch.replicas, ch.e.avoided), including(ch.replicas, ch.e.avoided)) {
 		r := bestlog.Replica{Broker: id, Complete: slices.Contains(complete, id), InLastISR: slices.Contains(ch.last.Members, id)}

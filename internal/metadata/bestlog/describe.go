@@ -154,8 +154,8 @@ func (s *Status) describeLoss() string {
 		return fmt.Sprintf("Possible loss: %s may have acknowledged records from offset %d on, which would be lost.",
 			nameBrokers(prefer(absent, Replica.member)), s.Loss.From)
 	}
-	return fmt.Sprintf("Possible loss: no replica that was in sync has its whole log, so acknowledged records from offset %d on may be lost.",
-		s.Loss.From)
+	return fmt.Sprintf("Possible loss: no replica that was in sync has its whole log, "+
+		"so acknowledged records from offset %d on may be lost.", s.Loss.From)
 }
 
 func nameBrokers(replicas []Replica) string {

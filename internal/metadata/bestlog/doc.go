@@ -11,5 +11,5 @@
 //	I3  only an operator who has seen the loss elects a log that lost records while a replica has not answered
 //	I4  the time limit applies only while a live member is intact or Kafka would elect, and no awaited replica is starting
 //	I5  Loss says that nothing is lost only if that is so, and names every committed offset that may be
-//	I6  the new leader's log starts no lower than that of an intact member, or of two undamaged ones
+//	I6  the new leader's log starts no lower than those of two undamaged members, or of the only one
 package bestlog

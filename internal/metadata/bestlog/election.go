@@ -15,6 +15,8 @@ type Election struct {
 	// UncleanEpoch and UncleanEnd are those of the partition's last metadata.UncleanElection, or 0.
 	UncleanEpoch Epoch  `json:"uncleanEpoch,omitempty"`
 	UncleanEnd   Offset `json:"uncleanEnd,omitempty"`
+	// MembersUnknown means that other replicas than the members probably have all committed records too.
+	MembersUnknown bool `json:"membersUnknown,omitempty"`
 	// WaitLeftMs is how much longer the election waits for replicas that have not answered. It is -1 unless WaitHasLimit.
 	WaitLeftMs int64 `json:"waitLeftMs"`
 	// AnswersOverdue means that each running broker has had AnswerWait to answer.

@@ -144,6 +144,9 @@ func TestBestLogAfterAnUncleanElection(t *testing.T) {
 		"records that were given up do not return":      {[]Replica{givenUp(), member(logOf(1, 1))}, 2},
 		"unless they are the only copy of earlier ones": {[]Replica{member(lost(logOf(0))), givenUp()}, 2},
 		"a member's rolled-back disk":                   {[]Replica{intact(givenUp().Log), member(logOf(1, 1, 3))}, 2},
+		"with a later log start offset": {
+			[]Replica{intact(new(Describe(3, 4, 4, []EpochStart{{1, 3}}))), member(lost(logOf(1, 1, 3)))}, 2,
+		},
 	} {
 		e := electionOf(c.replicas...)
 		e.UncleanEpoch, e.UncleanEnd = 3, 1
@@ -161,11 +164,11 @@ func TestLogStart(t *testing.T) {
 		start    Offset
 		leader   int32
 	}{
-		"an intact member's":                 {[]Replica{member(from(2)), intact(from(4)), other(from(8))}, 4, 1},
+		"not one outside the last ISR":       {[]Replica{member(from(4)), member(from(4)), other(from(8))}, 4, 1},
 		"that of two members":                {[]Replica{member(from(2)), member(from(4)), member(from(5))}, 4, 1},
 		"that of the only member":            {[]Replica{other(from(0)), member(from(4))}, 4, 2},
 		"not that of a damaged log":          {[]Replica{member(damaged(from(6))), member(from(2))}, 2, 2},
-		"not one that a missing file raised": {[]Replica{member(from(6)), member(from(0))}, 0, 2},
+		"not one that a missing file raised": {[]Replica{intact(from(6)), intact(from(0))}, 0, 2},
 	} {
 		if e := electionOf(c.replicas...); e.LogStart() != c.start || e.Best() != c.leader {
 			t.Errorf("%s: broker %d leads from offset %d, want broker %d from %d", name, e.Best(), e.LogStart(), c.leader, c.start)
@@ -179,6 +182,7 @@ func TestWinner(t *testing.T) {
 	starting := Replica{State: Starting}
 	type winners struct{ careful, overdue, afterWait, unclean, uncleanOverdue, forced int32 }
 	always := func(broker int32) winners { return winners{broker, broker, broker, broker, broker, broker} }
+	soon := func(broker int32) winners { return winners{-1, broker, broker, broker, broker, broker} }
 	for name, c := range map[string]struct {
 		replicas []Replica
 		want     winners
@@ -201,10 +205,11 @@ func TestWinner(t *testing.T) {
 		"a complete replica is down":   {[]Replica{member(long()), completeDown}, winners{-1, -1, -1, 1, 1, 1}},
 		"no live replica has answered": {[]Replica{memberDown, memberOffline}, always(-1)},
 
-		"two members are intact":         {[]Replica{completeDown, intact(short()), intact(long())}, winners{-1, 3, 3, 3, 3, 3}},
-		"the only member is intact":      {[]Replica{intact(short()), otherDown}, always(1)},
-		"the other member's log is gone": {[]Replica{member(lost(logOf(0))), intact(short()), otherDown}, always(2)},
-		"or cannot be opened":            {[]Replica{memberOffline, intact(short()), otherDown}, always(2)},
+		"an outdated one is down":        {[]Replica{intact(short()), intact(long()), otherDown}, always(2)},
+		"two members are intact":         {[]Replica{completeDown, intact(short()), intact(long())}, soon(3)},
+		"the only member is intact":      {[]Replica{intact(short()), otherDown}, soon(1)},
+		"the other member's log is gone": {[]Replica{member(lost(logOf(0))), intact(short()), otherDown}, soon(2)},
+		"or cannot be opened":            {[]Replica{memberOffline, intact(short()), otherDown}, soon(2)},
 		"the other member is down":       {[]Replica{completeDown, intact(short()), other(short())}, winners{-1, -1, 2, 2, 2, 2}},
 		"it has more, and has gone":      {[]Replica{in(Down, intact(long())), intact(short())}, winners{-1, -1, 2, 2, 2, 2}},
 		"a replica is about to answer":   {[]Replica{intact(short()), starting}, winners{-1, 1, 1, -1, 1, 1}},
@@ -220,6 +225,14 @@ func TestWinner(t *testing.T) {
 		if got.afterWait = e.Winner(Careful); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+func TestOneMemberWaitsIfOthersMayHaveLeftForNothing(t *testing.T) {
+	e := electionOf(intact(logOf(0, 1)), otherDown)
+	e.AnswersOverdue, e.MembersOverdue, e.MembersUnknown = true, true, true
+	if leader := e.Winner(Careful); leader >= 0 || !e.WaitHasLimit() {
+		t.Errorf("broker %d is elected, and the wait has a limit: %v", leader, e.WaitHasLimit())
 	}
 }
 

@@ -9,7 +9,7 @@ import "slices"
 // The best log is the longest of those that continue the best log of a member. But a single disk can be wrong: a rollback brings
 // back records that were truncated, and no checksum covers a leader epoch. So two stronger proofs of the history come first.
 func (e *Election) best(replicas []Replica) []Replica {
-	replicas = e.inPresentHistory(replicas)
+	replicas = beyondLogStart(e.inPresentHistory(replicas))
 	replicas = having(replicas, sharedByTwoMembers(replicas))
 	replicas = having(replicas, e.lastCommitted(replicas))
 	if slices.ContainsFunc(replicas, Replica.intact) { // a damaged log can only have more records that are not committed
@@ -21,36 +21,48 @@ func (e *Election) best(replicas []Replica) []Replica {
 	return prefer(replicas, func(r Replica) bool { return !r.Log.Damaged })
 }
 
-// inPresentHistory leaves out the logs whose last records the partition has deleted or given up.
+// inPresentHistory leaves out the logs that end with records which an unclean election gave up, unless the others have lost
+// records from before it. A member has such a log if its disk was rolled back.
 func (e *Election) inPresentHistory(replicas []Replica) []Replica {
-	start := logStart(replicas)
-	replicas = keep(replicas, func(r Replica) bool { return r.Log.End > start || start == 0 || (r.member() && r.Log.End == start) })
-
-	current := func(r Replica) bool { return r.member() || r.Log.LastEpoch() >= e.UncleanEpoch }
+	current := func(r Replica) bool {
+		withinElectedLog := e.UncleanEnd < 0 || r.Log.End <= e.UncleanEnd || r.Log.LastEpoch() < 0
+		return r.Log.LastEpoch() >= e.UncleanEpoch || (r.member() && withinElectedLog)
+	}
 	hasElectedLog := func(r Replica) bool {
-		return r.intact() || (current(r) && e.UncleanEnd >= 0 && r.Log.End >= e.UncleanEnd)
+		return current(r) && (r.intact() || (e.UncleanEnd >= 0 && r.Log.End >= e.UncleanEnd))
 	}
 	if e.UncleanEpoch > 0 && slices.ContainsFunc(replicas, hasElectedLog) {
-		replicas = keep(replicas, current)
+		return keep(replicas, current)
 	}
 	return replicas
 }
 
-// logStart returns the highest log start offset that the members can vouch for. One log's start may be the result of a missing
-// file, which only an intact member is sure to have noticed. So any other needs a second member that starts no lower.
-func logStart(replicas []Replica) (start Offset) {
-	members := keep(replicas, func(r Replica) bool { return r.member() && r.Log != nil && r.Log.sound() })
-	for _, r := range members {
-		agreeing := keep(members, func(other Replica) bool { return other.Log.Start >= r.Log.Start })
-		if r.intact() || len(agreeing) > 1 || len(members) == 1 {
-			start = max(start, r.Log.Start)
+// beyondLogStart leaves out the logs whose records have all been deleted, apart from those of members.
+func beyondLogStart(replicas []Replica) []Replica {
+	start := logStart(replicas)
+	return keep(replicas, func(r Replica) bool { return start == 0 || r.Log.End > start || (r.member() && r.Log.End == start) })
+}
+
+// logStart returns the highest log start offset that two undamaged members have reached, or that of the only one.
+// A single start may be the result of a missing file, and would delete those records on every replica.
+func logStart(replicas []Replica) Offset {
+	var starts []Offset
+	for _, r := range replicas {
+		if r.member() && r.Log.sound() {
+			starts = append(starts, r.Log.Start)
 		}
 	}
-	return start
+	if len(starts) == 0 {
+		return 0
+	}
+	slices.Sort(starts)
+	return starts[max(len(starts)-2, 0)]
 }
 
 // LogStart returns the offset below which the new leader must delete its records. keeps I6
-func (e *Election) LogStart() Offset { return logStart(e.Replicas) }
+func (e *Election) LogStart() Offset {
+	return logStart(e.inPresentHistory(keep(e.Replicas, Replica.described)))
+}
 
 // sharedByTwoMembers returns the last position at which one member's log ends and that another member has.
 func sharedByTwoMembers(replicas []Replica) position {

@@ -8,7 +8,7 @@ import (
 // These bound the wait of an election that could go without a replica.
 const (
 	AnswerWait = 5 * time.Second // for the answer of a running broker
-	MemberWait = 3 * time.Second // from the first answer, for a member of the last ISR to start
+	MemberWait = 3 * time.Second // from the first answer, for a broker to start
 )
 
 // A Policy says how much an election may put at risk.
@@ -48,7 +48,7 @@ func (e *Election) Awaited() []Replica {
 	}
 	return keep(e.Replicas, func(r Replica) bool {
 		aboutToAnswer := r.Runs() && !e.AnswersOverdue
-		aboutToStart := r.member() && r.State == Down && !e.MembersOverdue
+		aboutToStart := r.State == Down && !e.MembersOverdue && (r.member() || e.liveIntact() < 2)
 		return !r.Answered && (aboutToAnswer || aboutToStart)
 	})
 }
@@ -59,7 +59,7 @@ func (e *Election) mayHaveMore() []Replica {
 		return nil
 	}
 	memberAway := func(r Replica) bool { return r.member() && r.State != Unregistered && !r.Answered }
-	membersSuffice := e.liveIntact() == 1 && !slices.ContainsFunc(e.Replicas, memberAway)
+	membersSuffice := e.liveIntact() == 1 && !e.MembersUnknown && !slices.ContainsFunc(e.Replicas, memberAway)
 	winners := e.winners()
 	liveWins := slices.ContainsFunc(winners, Replica.canLead)
 	return keep(e.Replicas, func(r Replica) bool {

@@ -96,7 +96,8 @@ func (c change) describeLoss() string {
 	case u.Epoch != c.after.LeaderEpoch:
 		return "no loss: no replica had an acknowledged record that it lacked"
 	case u.LostTo >= 0:
-		return fmt.Sprintf("certain loss: acknowledged records at the offsets %d to %d are lost, and perhaps later ones", u.LostFrom, u.LostTo-1)
+		return fmt.Sprintf("certain loss: acknowledged records at the offsets %d to %d are lost, and perhaps later ones",
+			u.LostFrom, u.LostTo-1)
 	case u.LostFrom >= 0:
 		return fmt.Sprintf("possible loss: acknowledged records from offset %d on may be lost", u.LostFrom)
 	}
