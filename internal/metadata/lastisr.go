@@ -18,7 +18,7 @@ type LastISR struct {
 	Members []int32
 	// Unclean is the last election that may have dropped committed records. It is zero if there was none.
 	Unclean UncleanElection
-	// Deleted is a log start offset that a member may not know of.
+	// Deleted is a log start offset that a replica may not know of.
 	Deleted Deletion
 	// WaitedMs is how much of its time limit the open election has used.
 	WaitedMs int64

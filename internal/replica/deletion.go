@@ -11,9 +11,9 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// A replica that is away misses a DeleteRecords. If it can still be elected, the controller remembers the log start offset for it.
+// A replica that is away misses a DeleteRecords. It can still be elected, so the controller remembers the log start offset for it.
 
-// rememberLogStart returns once each member of the last ISR has offset as its log start, or will learn it from the metadata.
+// rememberLogStart returns once each replica has offset as its log start, or will learn it from the metadata.
 // The live ones must have it already. keeps I19
 func (p *Partition) rememberLogStart(ctx context.Context, offset Offset) error {
 	backoff := peer.Backoff{Max: time.Second}
@@ -33,13 +33,10 @@ func (p *Partition) rememberLogStart(ctx context.Context, offset Offset) error {
 	}
 }
 
-// missedDeletion reports whether a member of the last ISR may not know that the log starts at offset.
+// missedDeletion reports whether a replica may not know that the log starts at offset.
 func (p *Partition) missedDeletion(offset Offset) (_ bestlog.Deletion, missed bool) {
 	s := p.state.Load()
-	last := s.meta.LastISR()
-	missed = slices.ContainsFunc(p.Followers(), func(f Follower) bool {
-		return slices.Contains(last.Members, f.ID) && f.LogStart < offset
-	})
+	missed = slices.ContainsFunc(p.Followers(), func(f Follower) bool { return f.LogStart < offset })
 	return bestlog.Deletion{TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch, Start: offset}, missed && offset > 0
 }
 

@@ -305,7 +305,7 @@ func (c *cluster) beginHistory(now *metadata.Partition, elected []batch) {
 			delete(c.committedIn, b)
 		}
 	}
-	c.confirmedStart = 0 // the members that knew it may be away
+	c.confirmedStart = min(c.confirmedStart, max(now.LastISR().Unclean.End, 0)) // later offsets are used again
 	if !c.forcing {
 		return
 	}

@@ -11,8 +11,9 @@ const (
 	// lossMarkName records that the log lost committed records. The checkpoints that showed the loss are soon rewritten, and after a
 	// restart the log would pass for complete.
 	lossMarkName = ".quire-lost-records"
-	// fsyncMarkName records that the log has fsynced every record that it acknowledged.
-	fsyncMarkName = ".quire-fsynced"
+	// fsyncMarkName records that the log has fsynced every record that it acknowledged. Kafka and older releases may run
+	// without fsync, so it has a name that they remove, as logfile.SegmentList has.
+	fsyncMarkName = "09223372036854775807.fsynced" + logfile.CleanedSuffix
 )
 
 // LostFlushed reports whether OpenLog found a loss that no power cut explains: of all segments, or of records below the

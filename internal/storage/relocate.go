@@ -21,12 +21,12 @@ type LogDir struct {
 	Journal     *journal.Journal
 }
 
-// Files lists the files that a copy of the log needs. Deleted segments, roll marks and the journal mark are left out.
+// Files lists the files that a copy of the log needs. It leaves out deleted segments, and the marks of rolls, journal and fsync.
 func (r Rewrite) Files() (names []string, _ error) {
 	entries, err := r.log.dir.FS.ReadDir(r.log.Dir())
 	for _, e := range entries {
 		name := e.Name()
-		isMark := strings.Contains(name, rollMarkInfix) || journal.ParseMark(name) != 0
+		isMark := strings.Contains(name, rollMarkInfix) || journal.ParseMark(name) != 0 || name == fsyncMarkName
 		if !e.IsDir() && !strings.HasSuffix(name, logfile.DeletedSuffix) && !isMark {
 			names = append(names, name)
 		}

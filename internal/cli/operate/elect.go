@@ -97,7 +97,9 @@ func (c *clusterCommand) elect(s *session, chosen partitionSet) error {
 	}
 	if plan.mayLose() {
 		c.say("A group that had read dropped records would skip new ones. Before producers resume, check it with quire group describe.")
-		c.say("quire cluster losses lists what may be lost, until you acknowledge it.")
+		if plan.possible[0].Loss != nil { // an earlier release stores none
+			c.say("quire cluster losses lists what may be lost, until you acknowledge it.")
+		}
 	}
 	return plan.left
 }

@@ -95,6 +95,12 @@ func TestBestLog(t *testing.T) {
 		"not a rolled-back member that conflicts with committed records": {
 			[]Replica{intact(logOf(1, 1, 2, 2)), other(logOf(2, 1, 1))}, 2, []Drop{{1, 1, 3}},
 		},
+		"what the last leader wrote after an unclean election of an older release": {
+			[]Replica{intact(logOf(0, 1, 5)), other(logOf(3, 1, 1, 1))}, 1, []Drop{{2, 1, 3}},
+		},
+		"what an earlier one committed after it": {
+			[]Replica{intact(logOf(2, 1, 3)), other(logOf(3, 1, 1, 1))}, 1, []Drop{{2, 1, 3}},
+		},
 		"not a flipped epoch against two members": {
 			[]Replica{intact(logOf(2, 1, 3)), intact(logOf(0, 1, 1)), intact(logOf(0, 1, 1))}, 2, []Drop{{1, 1, 2}},
 		},

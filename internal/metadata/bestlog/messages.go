@@ -27,7 +27,7 @@ type Report struct {
 	Deletions []Deletion `json:"deletions,omitempty"`
 }
 
-// A Deletion asks the controller to remember a log start offset, because a replica that can be elected has missed it.
+// A Deletion asks the controller to remember a log start offset, because a replica has missed it.
 type Deletion struct {
 	TopicID     metadata.UUID `json:"topicId"`
 	Partition   int32         `json:"partition"`

@@ -77,12 +77,21 @@ func sharedByTwoMembers(replicas []Replica) position {
 	return shared
 }
 
-// lastCommitted returns the last position that a replica knows to be committed. A high watermark from before the last unclean
-// election proves nothing.
+// lastCommitted returns the last position that a replica knows to be committed. A high watermark from before an unclean election
+// proves nothing, and an older release does not say when its last one was. So none counts that is older than a leader epoch which
+// a member shows to be part of the history.
 func (e *Election) lastCommitted(replicas []Replica) position {
+	since := e.UncleanEpoch
+	for _, r := range keep(replicas, Replica.member) {
+		since = max(since, r.Log.committed().epoch)
+		if r.Log.LastEpoch() == e.LeaderEpoch-1 {
+			since = r.Log.LastEpoch()
+			break
+		}
+	}
 	committed := nowhere
 	for _, r := range replicas {
-		if p := r.Log.committed(); p.epoch >= e.UncleanEpoch && p.end > committed.end {
+		if p := r.Log.committed(); p.epoch >= since && p.end > committed.end {
 			committed = p
 		}
 	}

@@ -146,7 +146,8 @@ var damageMutations = []mutation{
 	{"records that an election dropped are a finding", "admin/findings/loss.go", "if !l.Acknowledged {",
 		"if !l.Acknowledged && l.Cause != metadata.LossElection && l.Cause != metadata.LossTruncation {"},
 	{"a start compares the segments with their list", "storage/logfile/inventory.go", "inv.merge(listed)", "_ = listed"},
-	{"a read verifies older batches", "storage/verifiedread.go", "return ring != nil && ring.fresh.includes(pos)", "return true || ring != nil"},
+	{"a read verifies older batches", "storage/verifiedread.go",
+		"return ring != nil && ring.fresh.includes(pos)", "return true || ring != nil"},
 	{"a gap that nobody can fill is reported", "replica/scrub/salvage.go", "m.lose(Loss{next, end, m.intact.hasZeros})", "error(nil)"},
 }
 

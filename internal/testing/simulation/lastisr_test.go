@@ -91,6 +91,20 @@ func TestOneIntactMemberLeadsAfterTheTimeLimitUnderAnyController(t *testing.T) {
 	}, fsyncOn)
 }
 
+func TestAForcedElectionBringsBackNoDeletedRecord(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("x", "y")
+		c.stop(C)
+		c.deleteRecords("t", 1)
+		c.kill(A, B)
+		c.start(C)
+		c.awaitLeaderless()
+		c.electUnclean()
+		c.awaitISR(C, C)
+		c.await("C has deleted the record", func() bool { return c.replica(C, "t").Log().StartOffset() == 1 })
+	})
+}
+
 // B is in the ELR, so it is elected without a comparison of logs.
 func TestAnEligibleReplicaThatMissedDeleteRecordsAppliesIt(t *testing.T) {
 	scenario(t, func(c *cluster) {
