@@ -12,8 +12,11 @@ import (
 const (
 	prefix      = ".quire-journal-"
 	sparePrefix = prefix + "spare-"
-	// fileFormat has the version of the format, the file's sequence number and its salt.
-	fileFormat = prefix + "v1-%020d-%016x"
+	// fileFormat has the version of the groups' format, the file's sequence number, the revision of the marks and the salt. Quire 0.4.0
+	// refuses to start on that name. It does not know these marks, and would discard the entries.
+	fileFormat = prefix + "v1-%020d-r2-%016x"
+	// oldFileFormat is that of Quire 0.4.0.
+	oldFileFormat = prefix + "v1-%020d-%016x"
 	// parkedFormat has the sequence number of the file that the entries came from, and a salt.
 	parkedFormat = prefix + "parked-%020d-%016x"
 	// markFormat ends in .cleaned, because Kafka and every release of Quire remove such files before they change a log. Kafka reads the
@@ -77,7 +80,7 @@ func parseName(name string) (_ fileKind, id fileID, _ error) {
 		return otherFile, id, nil
 	case strings.HasPrefix(name, sparePrefix):
 		return spareFile, id, nil
-	case matches(fileFormat):
+	case matches(fileFormat), matches(oldFileFormat):
 		return groupsFile, id, nil
 	case matches(parkedFormat):
 		return parkedFile, id, nil

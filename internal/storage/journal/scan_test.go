@@ -35,8 +35,11 @@ func TestFormat(t *testing.T) {
 	if len(got) != sectorBytes || string(got[4:4+len(want)]) != want || !intact(got[:4+len(want)]) {
 		t.Errorf("the group is %q", got)
 	}
-	if name := (fileID{1, 255}).name(); name != ".quire-journal-v1-00000000000000000001-00000000000000ff" {
-		t.Errorf("the file is named %s", name)
+	if name := (fileID{1, 255}).name(); name != ".quire-journal-v1-00000000000000000001-r2-00000000000000ff" {
+		t.Errorf("the file is named %s, and Quire 0.4.0 must not know that name", name)
+	}
+	if kind, id, err := parseName(".quire-journal-v1-00000000000000000001-00000000000000ff"); kind != groupsFile || id != (fileID{1, 255}) {
+		t.Errorf("a file of Quire 0.4.0 is of kind %d and has the id %v: %v", kind, id, err)
 	}
 	if mark := Token(255).Mark(); mark != "09223372036854775807.journal-00000000000000ff.cleaned" || ParseMark(mark) != 255 {
 		t.Errorf("the mark %s has the token %d", mark, ParseMark(mark))
