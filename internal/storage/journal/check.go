@@ -28,7 +28,7 @@ func Check(fsys vfs.FS, dir string) (damage, err error) {
 		} else if kind != groupsFile {
 			continue
 		}
-		f := &file{id: id, path: path.Join(dir, e.Name())}
+		f := &file{id: id, path: path.Join(dir, e.Name()), parked: kind == parkedFile}
 		if f.File, err = fsys.OpenFile(f.path, os.O_RDONLY, 0); err != nil {
 			return nil, err
 		}

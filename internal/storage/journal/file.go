@@ -24,6 +24,8 @@ type file struct {
 	size int
 	// filled means that it was sealed because the next group did not fit.
 	filled bool
+	// parked means that it was complete before it got its name, so its last group cannot be torn.
+	parked bool
 
 	// These are guarded by Journal.mu.
 	used    int                // bytes that were given to groups

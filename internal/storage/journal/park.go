@@ -98,7 +98,7 @@ func (j *Journal) writeParked(id fileID, entries []entry) error {
 
 // openParked opens a parked file, which the caller closes.
 func (j *Journal) openParked(id fileID) (f *file, err error) {
-	f = &file{id: id, path: j.parkedPath(id)}
+	f = &file{id: id, path: j.parkedPath(id), parked: true}
 	f.File, err = j.o.FS.OpenFile(f.path, os.O_RDONLY, 0)
 	return f, err
 }

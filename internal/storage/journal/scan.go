@@ -21,7 +21,7 @@ type scanner struct {
 }
 
 // scan reads one file. Invalid bytes at its end are a torn group, zeros or the remains of an earlier use. Invalid bytes before an
-// intact group are damage (J4), and so are unreadable bytes after the last one.
+// intact group are damage (J4), and so are unreadable bytes after the last one, and any invalid bytes of a parked file.
 func (s *scanner) scan(f *file) error {
 	size, err := f.Size()
 	if err != nil {
@@ -53,8 +53,11 @@ func (s *scanner) scan(f *file) error {
 			return err
 		}
 	}
-	if disk.unreadableEnd > expected {
+	switch {
+	case disk.unreadableEnd > expected:
 		s.damaged("%s cannot be read after byte %d: %w", f.path, expected, disk.err)
+	case f.parked && size > expected:
+		s.damaged("%s is damaged after byte %d", f.path, expected)
 	}
 	return nil
 }

@@ -8,9 +8,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
@@ -96,4 +100,26 @@ func (d *durableLife) damageJournal(dir string) (noticeable bool) {
 	intactBefore := i > 0 || from >= groupBytesMax
 	intactAfter := d.journalHasIn(dir, lastValue) && (lastAt < 0 || to <= lastAt/sector*sector)
 	return intactBefore && intactAfter
+}
+
+// A parked file is complete before it gets its name, so an invalid last group is no torn write.
+func TestDamagedEndOfAParkedFileIsALoss(t *testing.T) {
+	durable(t, func(t *testing.T, w *world, l *storage.Log) {
+		w.produce(l, slices.Repeat([]string{strings.Repeat("x", 100<<10)}, 12)...) // more than one group of a parked file
+		w.produce(l, "spoiled")
+		l.Fail(syscall.EIO)
+		time.Sleep(journal.AgeMax)
+		w.cutPower(l)
+		files := w.journalFiles("/a")
+		if len(files) != 1 || isJournalFile(files[0]) || !w.journalHas("spoiled") {
+			t.Fatalf("the records must be parked: %v", files)
+		}
+		w.change(files[0], func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("spoiled"), []byte("XXXXXXX")) })
+		if damage, err := journal.Check(w.fs, "/a"); damage == nil || err != nil {
+			t.Errorf("Check = %v, %v", damage, err)
+		}
+		if loss := w.start().Loss(l.Partition()); loss.Kind != LostFlushed {
+			t.Errorf("the loss is %+v", loss)
+		}
+	})
 }
