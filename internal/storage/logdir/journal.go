@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/quire-log/quire/internal/storage"
@@ -91,6 +92,21 @@ func (m *Manager) replayStray(d *dataDir, tp TopicPartition) error {
 		return err
 	}
 	return l.Close()
+}
+
+// replayFailedStray is replayStray for a log that has failed or was never opened. It is set aside even if that fails again. keeps M7
+func (m *Manager) replayFailedStray(d *dataDir, tp TopicPartition) {
+	err := d.offline()
+	if err == nil {
+		_, err = m.o.FS.Stat(path.Join(d.path, tp.String())) // a missing directory must not be created
+	}
+	if err == nil {
+		err = m.replayStray(d, tp)
+	}
+	if err != nil {
+		m.log.Error("a stray partition may lack its last records, because the journal cannot be replayed into it",
+			"partition", tp.String(), "directory", d.path, "error", err)
+	}
 }
 
 // purgeJournal removes the records of these partitions from the journal's files. An error does not wrap its cause, which may be the

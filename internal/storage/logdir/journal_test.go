@@ -440,13 +440,41 @@ func TestStrayGetsItsJournalEntries(t *testing.T) {
 		w.produce(l, "only copy")
 		w.cutPower(l)
 		storagetest.Must(t, w.open().LoadLogs(t.Context(), func(TopicPartition, storage.TopicID) bool { return false }))
-		for _, name := range storagetest.FileNames(w.fs, "/a") {
-			if strings.HasSuffix(name, "-stray") && strings.Contains(storagetest.Get(t, w.fs, "/a/"+name+"/00000000000000000000.log"), "only copy") {
-				return
-			}
-		}
-		t.Errorf("no stray has the record: %v", storagetest.FileNames(w.fs, "/a"))
+		w.wantInStray("only copy")
 	})
+}
+
+func TestFailedLogGetsItsJournalEntriesWhenItIsSetAside(t *testing.T) {
+	for _, fail := range []func(*world, *storage.Log){
+		func(w *world, l *storage.Log) {
+			l.Fail(syscall.EIO)
+			w.change(l.Dir()+"/00000000000000000000.log", func([]byte) []byte { return nil }) // the pages were evicted
+		},
+		func(w *world, l *storage.Log) {
+			w.cutPower(l)
+			broken := w.breakDir(l.Dir(), syscall.EACCES)
+			broken.Store(true)
+			w.start()
+			broken.Store(false)
+		},
+	} {
+		durable(t, func(t *testing.T, w *world, l *storage.Log) {
+			w.produce(l, "only copy")
+			fail(w, l)
+			storagetest.Must(t, w.manager.SetAside(l.Partition()))
+			w.wantInStray("only copy")
+		})
+	}
+}
+
+func (w *world) wantInStray(value string) {
+	w.t.Helper()
+	for _, name := range storagetest.FileNames(w.fs, "/a") {
+		if strings.HasSuffix(name, "-stray") && strings.Contains(storagetest.Get(w.t, w.fs, "/a/"+name+"/00000000000000000000.log"), value) {
+			return
+		}
+	}
+	w.t.Errorf("no stray has %q: %v", value, storagetest.FileNames(w.fs, "/a"))
 }
 
 func TestJournalOfALaterVersionStopsTheStart(t *testing.T) {

@@ -407,12 +407,19 @@ func (m *Manager) release(tp TopicPartition, kind logfile.DirKind) error {
 			if err := held.log.Flush(); err != nil {
 				return err
 			}
+		} else if kind == logfile.DirStray {
+			m.cleaner.Abort(tp, "its log failed")
+			held.log.Abandon()
+			m.replayFailedStray(d, tp)
 		}
 		if err := held.log.MarkDeleted(path.Join(d.path, name)); err != nil {
 			return err
 		}
 	case failed.err != nil:
 		d = failed.dir
+		if kind == logfile.DirStray {
+			m.replayFailedStray(d, tp)
+		}
 		if err := m.rename(d, failed.name, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err // a missing directory is no error: see markMissing
 		}
