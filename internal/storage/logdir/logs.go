@@ -226,7 +226,13 @@ func (m *Manager) makeStray(d *dataDir, f foundDir, id storage.TopicID) error {
 		"partition", f.tp.String(), "directory", path.Join(d.path, f.name),
 		"renamed", path.Join(d.path, name), "cause", cause)
 	m.event(f.tp, storage.EventStray, "%s", cause)
-	return m.rename(d, f.name, name)
+	if err := m.rename(d, f.name, name); err != nil {
+		return err
+	}
+	if id != (storage.TopicID{}) { // without an id, it may be the log of the present topic
+		m.forgetWatermark(d, f.tp)
+	}
+	return nil
 }
 
 func (m *Manager) rename(d *dataDir, name, newName string) error {

@@ -41,6 +41,18 @@ func (m *Manager) storedWatermark(tp TopicPartition) Offset {
 	return -1
 }
 
+// forgetWatermark drops the high watermark that d has stored for a stray. The next log of that name has not lost those records.
+func (m *Manager) forgetWatermark(d *dataDir, tp TopicPartition) {
+	d.mu.Lock()
+	hw, listed := d.checkpoints[highWatermarks].entries[tp]
+	d.mu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if listed && m.logs[tp] == nil && m.storedWatermarks[tp] == hw { // otherwise it is that of a log in another directory
+		delete(m.storedWatermarks, tp)
+	}
+}
+
 // lossOf examines a log that was just opened. mu is held.
 func (m *Manager) lossOf(l *storage.Log) Loss {
 	stored := m.storedWatermark(l.Partition())
