@@ -64,6 +64,7 @@ type host struct {
 	hostModel
 
 	pingsLate   bool
+	opensLog    bool     // it has registered, and describes nothing yet
 	earlierDisk *vfs.Mem // as it was after an earlier power cut, or nil
 
 	slowJournal atomic.Bool

@@ -93,7 +93,7 @@ func (c *cluster) isCurrent(broker int32, a answer, meta *metadata.Partition) bo
 func (c *cluster) describeLogs() {
 	c.publish()
 	for _, h := range c.hosts {
-		if p := h.process; p != nil {
+		if p := h.process; p != nil && !h.opensLog {
 			c.finish(p, describing)
 			c.round(p, describing)
 		}
@@ -176,9 +176,16 @@ func (c *cluster) awaitElection(*host, uint32) {
 }
 
 // waitOut lets the time pass for which an election waits for a replica. Half-way, the controller may be replaced.
+// A broker that was away may spend all that time on opening its log.
 func (c *cluster) waitOut(_ *host, arg uint32) {
 	if c.meta().Leader >= 0 {
 		return
+	}
+	if away := slices.IndexFunc(c.meta().Replicas, c.isAway); away >= 0 && arg%3 == 1 {
+		h := c.hosts[c.meta().Replicas[away]-1]
+		c.start(h)
+		h.opensLog = true
+		defer func() { h.opensLog = false }()
 	}
 	c.describeLogs()
 	c.afterStep()

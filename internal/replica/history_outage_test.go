@@ -68,7 +68,7 @@ func (c *cluster) collapse(_ *host, arg uint32) {
 		c.unfence(h)
 		c.afterStep()
 		sometimes(2, c.describeLogs)
-		sometimes(3, func() { c.waitOut(h, 0) })
+		sometimes(3, func() { c.waitOut(h, r.Uint32()) })
 		sometimes(3, func() { c.fence(h) })
 	}
 	c.describeLogs()
