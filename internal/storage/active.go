@@ -150,6 +150,11 @@ func (op *loader) findCleanEnd(s *Segment) error {
 	if err != nil {
 		return err
 	}
+	// The file was cut between two batches. Such an entry would abort the transaction that its producer writes next.
+	if txns := s.AbortedTxns(); len(txns) > 0 && txns[len(txns)-1].LastOffset >= op.end {
+		op.intact = false
+		return op.recoverActive(s.name(logfile.TxnIndexSuffix) + " names a marker beyond the end")
+	}
 	s.idx.Store(x)
 	return nil
 }
@@ -168,6 +173,7 @@ func (op *loader) tailFromIndex(s *Segment, x *index.Set) (fault, err error) {
 	scan := batchfile.ScanHeaders(op.active.file, from, s.size.Load(), batchfile.LocateChunk)
 	defer scan.Close()
 	op.end = s.base
+	newest := int64(-1)
 	for scan.Next() {
 		if scan.Pos == from && indexed && scan.Last != last.Offset {
 			return nil, logfile.Malformed("%s: last entry (%d, %d) points to the batch of offset %d",
@@ -178,6 +184,11 @@ func (op *loader) tailFromIndex(s *Segment, x *index.Set) (fault, err error) {
 		}
 		op.end = scan.Last + 1
 		s.observe(scan.Header.MaxTimestamp(), scan.Last) // see checkLargest
+		newest = max(newest, scan.Header.MaxTimestamp())
+	}
+	// Mostly the tail has the newest record, and the start needs no further read.
+	if e, _ := x.LastTime(); e.Timestamp > newest && scan.Fault == nil && scan.Err == nil {
+		return nil, s.checkLastTime(x, op.active.file)
 	}
 	return scan.Fault, scan.Err
 }

@@ -116,6 +116,43 @@ func fillWithZeros(dir *logfile.Dir, name string, size int64) error {
 	return errors.Join(f.Truncate(size), f.Close())
 }
 
+// overlappingSuffix is appended to the name of a .log file that setAsideOverlapping takes out of the log.
+const overlappingSuffix = ".overlapping"
+
+// setAsideOverlapping renames the unlisted files that begin among the batches of a listed segment, as one does that an operator has put
+// back after a compaction. Such a file would hide the later batches of that segment, and a repair would drop them. keeps I32
+func (op *loader) setAsideOverlapping() error {
+	var listed logfile.SegmentFile
+	renamed := false
+	for _, s := range op.files.Segments {
+		if s.Listed != nil {
+			listed = s
+		}
+		if s.Listed != nil || listed.Listed == nil || listed.Fault() != nil || s.Base >= listed.Listed.End {
+			continue
+		}
+		name, covering := logfile.Name(s.Base, logfile.LogSuffix), logfile.Name(listed.Base, logfile.LogSuffix)
+		end, err := op.endOfFile(covering, listed.Base)
+		if err != nil {
+			return err
+		}
+		if end <= s.Base { // it fills a gap
+			continue
+		}
+		if err := op.dir.FS.Rename(op.dir.Path(name), op.dir.Path(name+overlappingSuffix)); err != nil {
+			return err
+		}
+		op.event(EventRecover, s.Base, "%s is not used, because %s has the offsets up to %d: it is renamed to %s, which you may remove",
+			name, covering, end-1, name+overlappingSuffix)
+		renamed = true
+	}
+	if !renamed {
+		return nil
+	}
+	op.created = true
+	return op.listDir()
+}
+
 // restoreListed gives each listed segment a file of at least its listed size, and the log a segment after them. keeps I32
 func (op *loader) restoreListed() error {
 	inv := &op.files.Inventory

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -254,5 +256,59 @@ func TestLinkedSegments(t *testing.T) {
 	defer l.Abandon()
 	if got := readable(t, l); got != "............" || !l.Whole() {
 		t.Errorf("with the target back, the batches are %s", got)
+	}
+}
+
+// An operator puts a lost file back, after compaction has merged its neighbours. keeps I32
+func TestAFileInsideAListedSegmentHidesNothing(t *testing.T) {
+	o := testOptions(newMem(t), testConfig())
+	l := fourSegments(t, o)
+	lost := must.Get(vfs.ReadFile(o.FS, segmentPath(o, 6)))
+	rewrite := must.Get(l.BeginRewrite(t.Context()))
+	merged := must.Get(rewrite.NewSegment(0, make([]byte, 0, 4096)))
+	for _, base := range []Offset{0, 6, 12} {
+		damage, err := WalkBatches(o.FS, segmentPath(o, base), func(b record.Batch) error { return merged.Append(record.Entry(b)) })
+		must.Succeed(t, errors.Join(damage, err))
+	}
+	must.Succeed(t, errors.Join(merged.Seal(1, false), rewrite.Replace(rewrite.Segments[:3], []*CleanedSegment{merged})))
+	rewrite.End()
+	must.Succeed(t, errors.Join(l.Close(), vfs.WriteFile(o.FS, segmentPath(o, 6), lost)))
+	o.Clean = true
+	l = must.Get(OpenLog(o))
+	defer l.Abandon()
+	if got := readable(t, l); got != "............" || !l.Whole() {
+		t.Errorf("the batches are %s", got)
+	}
+	if kept, err := vfs.ReadFile(o.FS, segmentPath(o, 6)+overlappingSuffix); !bytes.Equal(kept, lost) {
+		t.Errorf("the file was not kept: %v", err)
+	}
+}
+
+func TestAFileThatFillsAGapIsTakenBack(t *testing.T) {
+	o := testOptions(newMem(t), testConfig())
+	must.Succeed(t, fourSegments(t, o).Close())
+	lost := must.Get(vfs.ReadFile(o.FS, segmentPath(o, 6)))
+	must.Succeed(t, errors.Join(o.FS.Remove(segmentPath(o, 6)), o.FS.Remove(o.Dir+"/"+logfile.SegmentList))) // lost under an older release
+	o.Clean = true
+	must.Succeed(t, errors.Join(must.Get(OpenLog(o)).Close(), vfs.WriteFile(o.FS, segmentPath(o, 6), lost)))
+	l := must.Get(OpenLog(o))
+	defer l.Abandon()
+	if got := readable(t, l); got != "............" || !l.Whole() {
+		t.Errorf("the batches are %s", got)
+	}
+}
+
+// Only the leader expires records, so its time index decides for every replica.
+func TestAWrongTimeIndexEntryDatesNoSegment(t *testing.T) {
+	for _, base := range []Offset{0, 18} {
+		o := testOptions(newMem(t), testConfig())
+		must.Succeed(t, fourSegments(t, o).Close())
+		editFile(t, o.FS, o.Dir+"/"+logfile.Name(base, logfile.TimeIndexSuffix), func(b []byte) []byte { b[len(b)-11] ^= 1; return b })
+		o.Clean = true
+		l := must.Get(OpenLog(o))
+		if ms, want := must.Get(l.list()[base/6].LargestTimestamp()), 3000+500*int64(base); ms != want {
+			t.Errorf("segment %d is dated %d, want %d", base, ms, want)
+		}
+		l.Abandon()
 	}
 }

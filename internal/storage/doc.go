@@ -61,7 +61,7 @@
 //
 //	I31 the list of segments has only closed segments that are fsynced; one leaves it durably before it is deleted, replaced or cut
 //	I32 a listed segment that is missing or short moves neither the log start offset nor any later segment; it is damaged until a
-//	    Rewrite replaces it, also after a restart
+//	    Rewrite replaces it, also after a restart; no unlisted file hides the batches of a sound one
 //	I33 a read skips no damage, and returns no batch unverified unless it was appended within two seconds or the reader trusts it
 //	I34 retention.ms and retention.bytes raise the log start offset only where LogOptions.RetentionTime decides, or a Floor lets go
 //

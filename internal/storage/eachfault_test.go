@@ -3,6 +3,7 @@ package storage_test
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -128,4 +129,32 @@ func TestEachFileOperationFails(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A cut between two batches leaves a valid file, and a transaction index that names markers which are gone.
+func TestLostAbortMarkerAbortsNoLaterTransaction(t *testing.T) {
+	const steps = "paAaA"
+	for kept := range len(steps) {
+		mem, m := storagetest.NewMem(t), new(storagetest.Model)
+		l := storagetest.Open(t, mem, storagetest.Config())
+		var sizes []int64
+		for _, step := range []byte(steps) {
+			sizes = append(sizes, l.Size())
+			storagetest.Must(t, m.Append(l, step))
+		}
+		o := storagetest.Options(mem, storagetest.Config())
+		storagetest.Must(t, l.Close())
+		f, err := mem.OpenFile(o.Dir+"/00000000000000000000.log", os.O_RDWR, 0)
+		storagetest.Must(t, err)
+		storagetest.Must(t, f.Truncate(sizes[kept]), f.Close())
+
+		o.Clean, o.RecoveryPoint, m.Steps = true, storage.Offset(len(steps)), steps[:kept]
+		l, err = storage.OpenLog(o)
+		storagetest.Must(t, err)
+		storagetest.Must(t, m.Append(l, 'a'), m.Append(l, 'C'))
+		if err := m.Check(l, kept+2); err != nil {
+			t.Errorf("%d batches kept: %v", kept, err)
+		}
+		l.Abandon()
+	}
 }

@@ -89,21 +89,8 @@ func (op *loader) completeSwaps(swaps []string) error {
 		if suffix != logfile.LogSuffix+logfile.SwapSuffix {
 			continue
 		}
-		f, err := op.dir.FS.OpenFile(op.dir.Path(name), 0, 0)
+		next, err := op.endOfFile(name, base)
 		if err != nil {
-			return err
-		}
-		size, err := f.Size()
-		if err != nil {
-			return errors.Join(err, f.Close())
-		}
-		next := base
-		scan := batchfile.ScanHeaders(f, 0, size, logfile.ScanChunk)
-		for scan.Next() {
-			next = scan.Last + 1
-		}
-		scan.Close()
-		if err := errors.Join(scan.Err, f.Close()); err != nil {
 			return err
 		}
 		if from < 0 || base < from {
@@ -158,6 +145,25 @@ func (op *loader) completeSwaps(swaps []string) error {
 		}
 	}
 	return nil
+}
+
+// endOfFile returns the offset after the last batch of a file whose offsets begin at base. It reads all batch headers.
+func (op *loader) endOfFile(name string, base Offset) (Offset, error) {
+	f, err := op.dir.FS.OpenFile(op.dir.Path(name), 0, 0)
+	if err != nil {
+		return 0, err
+	}
+	size, err := f.Size()
+	if err != nil {
+		return 0, errors.Join(err, f.Close())
+	}
+	next := base
+	scan := batchfile.ScanHeaders(f, 0, size, logfile.ScanChunk)
+	for scan.Next() {
+		next = scan.Last + 1
+	}
+	scan.Close()
+	return next, errors.Join(scan.Err, f.Close())
 }
 
 // belongsToSwap reports whether an index file that has its final name belongs to the compaction output at base, whose

@@ -78,11 +78,12 @@ func OpenLog(o LogOptions) (*Log, error) {
 
 // A loader opens a log, in these steps:
 //
-//	resolveLeftovers  completes or undoes an interrupted deletion or compaction
-//	restoreListed     fills the listed segments that are missing or short with zeros
-//	loadSegments      creates the segments from the file names
-//	recoverSegment    reads each segment that may be damaged, and truncates it before its first invalid batch
-//	deriveState       derives the log start offset, the epochs, the producer state and the active segment
+//	setAsideOverlapping  renames the files that would hide a part of a listed segment
+//	resolveLeftovers     completes or undoes an interrupted deletion or compaction
+//	restoreListed        fills the listed segments that are missing or short with zeros
+//	loadSegments         creates the segments from the file names
+//	recoverSegment       reads each segment that may be damaged, and truncates it before its first invalid batch
+//	deriveState          derives the log start offset, the epochs, the producer state and the active segment
 type loader struct {
 	*Log
 	clean         bool
@@ -128,6 +129,9 @@ func (op *loader) run() error {
 		return err
 	}
 	defer op.awaitRecoverySlot()()
+	if err := op.setAsideOverlapping(); err != nil {
+		return err
+	}
 	if err := op.resolveLeftovers(); err != nil {
 		return err
 	}

@@ -37,6 +37,9 @@ func (s *Segment) indexes() (*index.Set, error) {
 	}
 	defer s.Release()
 	x, err := s.loadIndexes()
+	if err == nil {
+		err = s.checkLastTime(x, f)
+	}
 	if logfile.NeedsRebuild(err) {
 		x, _, err = s.rebuildIndexes(f, math.MaxInt64, err)
 	} else if err == nil {
@@ -59,6 +62,37 @@ func (s *Segment) loadIndexes() (*index.Set, error) {
 	largest, _ := x.LastTime()
 	s.setLargest(largest)
 	return x, nil
+}
+
+// checkLastTime compares the last entry of the time index with its batch. That entry dates the segment, and on a leader it decides
+// when all replicas delete the records. A batch that is damaged itself says nothing.
+func (s *Segment) checkLastTime(x *index.Set, f vfs.File) error {
+	last, exists := x.LastTime()
+	if !exists {
+		return nil
+	}
+	from, _, err := x.Lookup(last.Offset)
+	if err != nil {
+		return err
+	}
+	c := batchfile.NewChecker(f, s.Size())
+	defer c.Close()
+	c.ReadAheadTo = int64(from.Pos) + batchfile.LocateChunk
+	for pos := int64(from.Pos); pos < s.Size(); {
+		h, b, fault := c.Header(pos)
+		if fault != nil {
+			break
+		}
+		if pos += b.Size; b.Last < last.Offset {
+			continue
+		}
+		if ms := h.MaxTimestamp(); ms != last.Timestamp && c.CheckCRC(h, b) == nil && c.Err == nil {
+			return logfile.Malformed("%s: the last entry has the time %d, and its batch has %d",
+				s.name(logfile.TimeIndexSuffix), last.Timestamp, ms)
+		}
+		break
+	}
+	return c.Err
 }
 
 // checkLargest raises the largest timestamp to that of the last batches. A time index that has lost its end is well-formed, and
