@@ -74,6 +74,7 @@ func (s *script) number(a map[string]string, key string, otherwise int64) int64 
 func (s *script) run(d *datadriven.TestData) string {
 	var out strings.Builder
 	err := s.command(d, args(d), &out)
+	synctest.Wait() // for the flush that a roll starts, which saves the leader epochs
 	for _, e := range s.events {
 		fmt.Fprintln(&out, e)
 	}
