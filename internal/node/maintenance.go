@@ -34,6 +34,7 @@ func (n *Node) startMaintenance() {
 	n.scrubber = scrub.New(scrub.Options{
 		NodeID: n.id, Replicas: n.replicas, Image: n.image, Brokers: n.toBrokers, Events: n.event, Log: n.loggers.named(loggerStorage),
 		BytesPerSecond: func() int64 { return n.dynamic(n.image()).Logs.ScrubBytesPerSecond }, Interval: n.cfg.Logs.ScrubInterval,
+		CleanedTo: n.logs.CleanedTo,
 	})
 	if n.broker != nil {
 		holds := &hold.Tracker{

@@ -31,6 +31,8 @@ type Options struct {
 	Replicas *replica.Manager
 	Image    func() *metadata.Image // the one that the partitions follow
 	Brokers  *peer.Brokers
+	// CleanedTo returns the offset below which compaction may have left gaps in a log, whatever its cleanup.policy is now.
+	CleanedTo func(storage.TopicPartition) storage.Offset
 	// BytesPerSecond limits the scans. At 0 they pause.
 	BytesPerSecond func() int64
 	// Interval is the pause between two passes.
@@ -173,7 +175,7 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 		log.RequestScrub()
 	}
 	for _, gap := range gaps {
-		if s.anotherHas(ctx, p, gap) {
+		if gap.From >= s.o.CleanedTo(p.TopicPartition()) && s.anotherHas(ctx, p, gap) {
 			damage = append(damage, gap)
 		}
 	}

@@ -18,6 +18,14 @@ func (d *dataDir) cleanedTo(tp TopicPartition) Offset {
 	return -1
 }
 
+// CleanedTo returns the offset below which a log has been compacted, or -1. It outlasts a change of cleanup.policy.
+func (m *Manager) CleanedTo(tp TopicPartition) Offset {
+	if h := m.managed(tp); h != nil {
+		return h.dir.cleanedTo(tp)
+	}
+	return -1
+}
+
 // setCleaned stores a log's first dirty offset, unless the log was deleted.
 func (m *Manager) setCleaned(h *managedLog, to Offset) error {
 	d := h.dir

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 const firstSegment = "data/t-0/00000000000000000000.log"
@@ -136,4 +138,42 @@ func TestReadersBringTheScrubForward(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each replica compacts on its own, so their gaps differ when the topic ceases to be compacted.
+func TestGapsOfAnEarlierCompactionAreNoDamage(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		set := func(key, value string) { c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", key, value)) }
+		set("segment.ms", "1000")
+		for range 4 {
+			c.put("key=value")
+			time.Sleep(2 * time.Second)
+		}
+		c.stop(C)
+		set("cleanup.policy", "compact")
+		c.await("A and B have compacted", func() bool { return len(c.logOf(A, "t")) == 2 && len(c.logOf(B, "t")) == 2 })
+		set("cleanup.policy", "delete")
+		c.start(C)
+		c.awaitISR(A, A, B, C)
+		time.Sleep(30 * time.Second)
+		c.shows(A, "/events?kind=corrupt", "[]")
+		if onA, onC := len(c.logOf(A, "t")), len(c.logOf(C, "t")); onA != 2 || onC != 4 {
+			t.Errorf("A has %d records and C has %d, want 2 and 4", onA, onC)
+		}
+	}, scrubOften, "log.cleaner.enable=true", "log.cleaner.backoff.ms=3000")
+}
+
+func TestScrubFillsAHoleThatNoListShows(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "segment.ms", "1000"))
+		for _, text := range []string{"a", "b", "c", "d"} {
+			c.put(text)
+			time.Sleep(2 * time.Second)
+		}
+		c.stop(C)
+		c.must(c.hosts[C].fs.Remove("data/t-0/" + logfile.SegmentList))
+		c.must(c.hosts[C].fs.Remove("data/t-0/" + logfile.Name(1, logfile.LogSuffix)))
+		c.start(C)
+		c.await("C has every record", func() bool { return len(c.logOf(C, "t")) == 4 })
+	}, scrubOften)
 }
