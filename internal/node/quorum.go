@@ -124,9 +124,10 @@ func (n *Node) checkOwnMetadata() error {
 
 func (n *Node) startController() (err error) {
 	var bootstrap []kmeta.Record
-	if n.metadataLog.Image().MetadataVersion() <= 0 {
+	if n.metadataLog.Image().MetadataVersion() <= 0 { // also in a later start, until the node knows what is committed
+		// The preflight has refused an unreadable file, unless the log has a metadata version.
 		if bootstrap, err = n.readBootstrap(path.Dir(n.metadataLog.Dir())); err != nil {
-			return err
+			n.log.Warn("cannot read the records for the first start of the cluster, which are no longer needed", "error", err)
 		}
 	}
 	monitor := liveness.NewMonitor(liveness.MonitorOptions{

@@ -57,3 +57,16 @@ func TestVoterCopiesItsDamagedMetadataLog(t *testing.T) {
 		c.expect("a")
 	})
 }
+
+// The file is needed only for a cluster's first start.
+func TestDamagedBootstrapCheckpointStopsNoVoter(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launch(3)
+		c.heal()
+		c.must(c.create("t", []int32{1, 2, 3}))
+		c.stop(2)
+		c.damage(2, ".", "bootstrap.checkpoint", cutInHalf)
+		c.start(2)
+		c.awaitISR(1, 1, 2, 3)
+	})
+}
