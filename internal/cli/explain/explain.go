@@ -163,9 +163,9 @@ func explainMisuse(words []string) error {
 	return errors.New("expected retention TOPIC, compaction TOPIC, leader TOPIC, config TOPIC KEY or events")
 }
 
-// cutPartition cuts a partition's name into topic and number.
+// cutPartition cuts a partition's name into topic and number. No topic has a colon, so TOPIC:PARTITION has only one meaning.
 func cutPartition(name string) (topic, partition string, ok bool) {
-	i := strings.LastIndexByte(name, '-')
+	i := strings.LastIndexAny(name, "-:")
 	if i <= 0 {
 		return "", "", false
 	}

@@ -255,6 +255,9 @@ func (d *dataDir) checkMountedAs(known storage.TopicID) error {
 		return err
 	case !formatted:
 		return fmt.Errorf("%s is missing: is the volume mounted?: %w", metaFile, fs.ErrNotExist)
+	case known != (storage.TopicID{}) && meta.DirectoryID == (storage.TopicID{}):
+		return fmt.Errorf("%s has no directory.id; if the file is damaged, restart the node to restore it, and otherwise %w",
+			metaFile, errOtherVolume)
 	case known != (storage.TopicID{}) && known != meta.DirectoryID:
 		return fmt.Errorf("%s gives directory.id %v, which was %v: %w", metaFile, meta.DirectoryID, known, errOtherVolume)
 	}
