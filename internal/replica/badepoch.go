@@ -64,16 +64,16 @@ func (f *fetcher) leadersBatchAt(ctx context.Context, item *fetchItem, offset Of
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range resp.(*kmsg.FetchResponse).Topics {
-		for _, r := range t.Partitions {
-			if r.ErrorCode == kerr.OffsetOutOfRange.Code || (r.ErrorCode == 0 && len(r.RecordBatches) == 0) {
-				return nil, nil
-			}
-			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-				return nil, err
-			}
-			return record.FirstEntry(r.RecordBatches)
-		}
+	topics := resp.(*kmsg.FetchResponse).Topics
+	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
+		return nil, fmt.Errorf("broker %d answered Fetch without the partition", f.key.leader)
 	}
-	return nil, fmt.Errorf("broker %d answered Fetch without the partition", f.key.leader)
+	r := topics[0].Partitions[0]
+	if r.ErrorCode == kerr.OffsetOutOfRange.Code || (r.ErrorCode == 0 && len(r.RecordBatches) == 0) {
+		return nil, nil
+	}
+	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+		return nil, err
+	}
+	return record.FirstEntry(r.RecordBatches)
 }

@@ -470,7 +470,8 @@ func TestFailedLogGetsItsJournalEntriesWhenItIsSetAside(t *testing.T) {
 func (w *world) wantInStray(value string) {
 	w.t.Helper()
 	for _, name := range storagetest.FileNames(w.fs, "/a") {
-		if strings.HasSuffix(name, "-stray") && strings.Contains(storagetest.Get(w.t, w.fs, "/a/"+name+"/00000000000000000000.log"), value) {
+		if strings.HasSuffix(name, "-stray") &&
+			strings.Contains(storagetest.Get(w.t, w.fs, "/a/"+name+"/00000000000000000000.log"), value) {
 			return
 		}
 	}
