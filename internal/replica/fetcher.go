@@ -297,7 +297,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	for _, item := range f.due { // the first fsync covers the rest of the response
 		err := item.p.syncAppends()
 		if log := item.p.Log(); err == nil && log != nil && log.StartOffset() > item.sent.start {
-			err = f.m.o.Logs.StoreDurableStart(item.p.tp)
+			err = item.p.storeFollowedStart()
 		}
 		if err != nil {
 			f.pause(item, err)

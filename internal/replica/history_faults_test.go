@@ -34,6 +34,8 @@ func TestPastFaults(t *testing.T) {
 	threeMinOne.replicas = 3
 	threeFlushing := threeMinOne
 	threeFlushing.flushes = true
+	safeFlushing := flushing
+	safeFlushing.reckless, safeFlushing.noticesCrashes = false, true
 	compacted := threeMinOne
 	compacted.compacted = true
 	bothNeeded := two
@@ -93,6 +95,10 @@ func TestPastFaults(t *testing.T) {
 			"fetch 3 4237321391, diverge 1 789574205"},
 		"min.insync.replicas rises while the leader shrinks the ISR": {three, "produce 1 0, catch up 2 0, " +
 			"change min isr 3 2, lag 2 0"},
+		"a follower cannot store its log start offset": {safeFlushing, "produce 1 0, catch up 2 0, toggle io errors 2 0, " +
+			"delete records 1 257, kill 1 0, cut power 2 0, start 2 0, start 1 0, describe logs 1 0, publish 1 0"},
+		"the ISR grows and shrinks before the leader learns of a higher minimum": {safeMinOne, "fence 2 0, fence 3 0, start 2 0, " +
+			"publish 1 0, fetch 2 0, change isr 1 0, produce 1 0, change min isr 1 1, lag 3 0"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

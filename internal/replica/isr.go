@@ -26,6 +26,7 @@ type isrTracker struct {
 	mu             lock.Mutex // guards the fields below
 	members        []int32    // the ISR that the controller has committed; replaced, never changed
 	partitionEpoch int32
+	shrunkIn       int32      // the partition epoch in which a member last left
 	pending        *isrChange // the change that the controller has been asked for
 	holdUntil      time.Time  // no change is proposed before this time
 	followers      []Follower
@@ -69,6 +70,9 @@ func (t *isrTracker) update(self int32, meta *metadata.Partition) {
 // commit takes an ISR from the controller. A pending change names an older partition epoch, so the
 // controller can no longer accept it.
 func (t *isrTracker) commit(members []int32, partitionEpoch int32) {
+	if slices.ContainsFunc(t.members, func(id int32) bool { return !slices.Contains(members, id) }) {
+		t.shrunkIn = partitionEpoch
+	}
 	t.members = members
 	t.partitionEpoch = partitionEpoch
 	t.pending = nil
@@ -86,10 +90,6 @@ func (t *isrTracker) follower(id int32) *Follower {
 		}
 	}
 	return nil
-}
-
-func (t *isrTracker) hasAll(ids []int32) bool {
-	return !slices.ContainsFunc(ids, func(id int32) bool { return !slices.Contains(t.members, id) })
 }
 
 func (t *isrTracker) hasSilentMember(since time.Time) bool {
@@ -112,7 +112,7 @@ func (p *Partition) advanceLocked(s *state) {
 		return
 	}
 	// The answer to AlterPartition can overtake the metadata, in which min.insync.replicas may have risen before the ISR shrank.
-	if t.partitionEpoch > s.meta.PartitionEpoch && !t.hasAll(s.meta.ISR) {
+	if t.shrunkIn > s.meta.PartitionEpoch {
 		return
 	}
 	hw := t.appended

@@ -28,6 +28,7 @@ type Partition struct {
 	restoring lock.Mutex // orders the writes of a restore; taken before mu
 
 	highWatermark atomic.Int64
+	startUnstored atomic.Bool               // see storeFollowedStart
 	refusedAt     atomic.Pointer[time.Time] // when an append last found the disk full
 
 	waiters   waiterList // woken by the high watermark

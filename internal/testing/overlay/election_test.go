@@ -37,6 +37,6 @@ var electionMutations = []mutation{
 	{"election: a leader's loss is recorded at an old metadata.version", "metadata/elections.go",
 		"if len(replicas) < 2 {", "if len(replicas) < 2 || i.MetadataVersion() < DirectoriesLevel {"},
 	{"election: a smaller ISR commits only under the metadata's min.insync.replicas", "replica/isr.go",
-		"&& !t.hasAll(s.meta.ISR)", "&& false"},
+		"t.shrunkIn = partitionEpoch", ""},
 	{"election: an impossible epoch is replaced", "replica/badepoch.go", "if !found {", "if true || !found {"},
 }
