@@ -69,7 +69,7 @@ type span struct {
 	afterGap bool   // no batch was found that holds offset
 }
 
-// verify checks the whole batches of a span, and returns how far they are sound. It returns a *CorruptError if the first one is not,
+// verify checks the batches of a span, and returns how far they are sound. It returns a *CorruptError if the first one is not,
 // or if a batch with the offset may be hidden by damage before it.
 //
 // The base offset lies outside the CRC. It counts as right if the batch continues its predecessor, or fits before its successor.
@@ -93,7 +93,7 @@ func (l *Log) verify(s *Segment, f vfs.File, want span) (sound int64, _ error) {
 		if sound = pos; fault != nil || pos >= want.to {
 			break
 		}
-		returned := pos >= want.from && pos+b.Size <= want.to
+		returned := pos >= want.from // also a batch of which only the beginning fits
 		if b.Last >= want.end {
 			fault = fmt.Errorf("a batch claims the offsets %d to %d of a segment that ends at %d", b.First, b.Last, want.end)
 		} else if returned {

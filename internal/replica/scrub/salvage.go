@@ -200,7 +200,8 @@ func findIntact(f storage.SegmentReader, d CorruptRange) (x intactBatches, _ err
 	next, expected := d.From, d.Pos
 	for pos := d.Pos; pos+record.MinEntry <= end && c.Err == nil; {
 		h, b, fault := c.Header(pos)
-		inOrder := fault == nil && b.First >= next && b.Last < d.To
+		skipsBytesOnly := pos > expected && b.First == next // the bytes before it had offsets too, so its base offset was overwritten
+		inOrder := fault == nil && b.First >= next && b.Last < d.To && !skipsBytesOnly
 		if inOrder && c.CheckCRC(h, b) == nil && ((pos == expected && b.First == next) || leadsOn(&c, b, end)) {
 			x.batches = append(x.batches, b)
 			pos, next, expected = pos+b.Size, b.Last+1, pos+b.Size
