@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"context"
 	"net/http"
+	"time"
 
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/health"
@@ -24,9 +26,12 @@ type Status struct {
 	PowerCut      PowerCutReport   `json:"powerCut"`
 }
 
+// These bound the questions that a status asks after it has taken its view.
+const statusWithin, laterQuestionsMin = 2900 * time.Millisecond, 400 * time.Millisecond
+
 // status derives all its parts from one view, so that they agree and a silent node is waited for once.
 func (a *Server) status(r *http.Request) (*Status, error) {
-	s := &Status{}
+	s, began := &Status{}, time.Now()
 	var ofNodes func() []Finding
 	if denial := lacks(r, "/health"); denial != nil {
 		s.FindingsError = denial.String()
@@ -41,11 +46,14 @@ func (a *Server) status(r *http.Request) (*Status, error) {
 		found = s.Findings
 	}
 	s.Health = new(view.Report(found))
-	s.Elections = new(a.electionsIn(r.Context(), view, "", ElectionsInStatus))
+	// A node can fall silent after the view was taken, so the later questions share what is left of the time.
+	ctx, cancel := context.WithTimeout(r.Context(), max(statusWithin-time.Since(began), laterQuestionsMin))
+	defer cancel()
+	s.Elections = new(a.electionsIn(ctx, view, "", ElectionsInStatus))
 	if denial := lacks(r, "/cluster/power-cut"); denial != nil {
 		s.PowerCut = PowerCutReport{Loses: LosesUnknown, Unknown: []string{denial.String()}}
 	} else {
-		s.PowerCut = a.powerCut(r, view)
+		s.PowerCut = a.powerCut(r.WithContext(ctx), view)
 	}
 	var err error
 	s.ClusterReport, err = a.clusterReport(r, view)
