@@ -102,7 +102,7 @@ func (c *cluster) risk(h *host, losesRecords bool) bool {
 			suspects++
 		}
 	}
-	if damage && (!c.elr || suspects >= c.minISR) {
+	if damage && (!c.elr || suspects >= min(c.minISR, len(c.meta().Replicas))) {
 		if !c.reckless {
 			return false
 		}
