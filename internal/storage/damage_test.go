@@ -238,9 +238,7 @@ func TestLinkedSegments(t *testing.T) {
 	o.Dir = filepath.Join(t.TempDir(), "orders-3")
 	must.Succeed(t, fourSegments(t, o).Close())
 	must.Succeed(t, os.Rename(segmentPath(o, 6), elsewhere))
-	if err := os.Symlink(elsewhere, segmentPath(o, 6)); err != nil {
-		t.Skip(err)
-	}
+	must.Succeed(t, os.Symlink(elsewhere, segmentPath(o, 6)))
 	must.Succeed(t, os.Remove(o.Dir+"/"+logfile.Name(6, logfile.IndexSuffix)))
 	o.Clean = true
 	l := must.Get(OpenLog(o))
