@@ -63,11 +63,22 @@ func (c *cluster) sendLogReport(_ context.Context, report *bestlog.Report) error
 		if a.Log != nil {
 			c.noteStatedEnd(h, a.Log.End)
 			sent.batches, sent.rolledBack = h.presentBatches(), h.rolledBack
+			checkLastEpoch(h, sent)
 		}
 		c.sent[string(body)] = sent
 	}
 	_, err = c.pool.send(nil, &private.Message{APIKey: private.ElectionKey, Body: body})
 	return err
+}
+
+// checkLastEpoch checks that an answer names the leader epoch of the last batch, and none in which its broker led and wrote nothing.
+func checkLastEpoch(h *host, a answer) {
+	if len(a.batches) == 0 || a.log.Damaged || h.cutAhead {
+		return
+	}
+	if last := a.batches[len(a.batches)-1]; last.last+1 == a.log.End && last.epoch != a.log.LastEpoch() {
+		violated("bestlog I1: broker %d names the last epoch %d, and its last batch has %d", h.id, a.log.LastEpoch(), last.epoch)
+	}
 }
 
 // deliverLogReport returns the controller's error.
@@ -117,7 +128,8 @@ func (c *cluster) cutAllPower(first *host, arg uint32) {
 	}
 }
 
-// returnWithout cuts the power of a healthy durable partition, and starts all brokers but one. If two replicas return, one must lead.
+// returnWithout cuts the power of a healthy durable partition, and starts all brokers but one. If two replicas return, one must lead,
+// unless the absent one could commit by itself.
 func (c *cluster) returnWithout(absent *host, arg uint32) {
 	if !c.flushes || !c.noticesCrashes || c.comparison != allCompare {
 		return
@@ -125,10 +137,8 @@ func (c *cluster) returnWithout(absent *host, arg uint32) {
 	c.settle()
 	m := c.meta()
 	healthy := c.isHealthy() && !slices.ContainsFunc(c.hosts, func(h *host) bool { return h.slowJournal.Load() })
-	for i, h := range c.hosts {
-		c.losePower(h, arg+uint32(i))
-	}
-	healthy = healthy && !slices.ContainsFunc(c.hosts, func(h *host) bool { return h.process != nil })
+	needsAbsent := c.cutPowerInTurn(rand.New(rand.NewPCG(uint64(arg), 12))) == absent
+	healthy = healthy && !needsAbsent && !slices.ContainsFunc(c.hosts, func(h *host) bool { return h.process != nil })
 	if arg%2 == 0 {
 		c.failOver()
 	}
@@ -153,6 +163,27 @@ func (c *cluster) returnWithout(absent *host, arg uint32) {
 	}
 }
 
+// cutPowerInTurn cuts the power of the brokers in any order. The controller fences the first few, and the others write on.
+// It returns the broker that could then commit by itself, or nil.
+func (c *cluster) cutPowerInTurn(r *rand.Rand) (alone *host) {
+	noticed := r.IntN(len(c.hosts) + 1)
+	for turn, i := range r.Perm(len(c.hosts)) {
+		if c.losePower(c.hosts[i], r.Uint32()); turn >= noticed {
+			continue
+		}
+		c.fence(c.hosts[i])
+		c.publish()
+		c.afterStep()
+		if m := c.meta(); len(m.ISR) == 1 && m.Leader >= 0 && (c.minISR == 1 || !c.elr) {
+			alone = c.hosts[m.Leader-1]
+		}
+		if c.writeAsLeader(r.IntN(3), r); r.IntN(3) > 0 {
+			c.replicate()
+		}
+	}
+	return alone
+}
+
 // awaitElection gives an election all that it needs but the time limit. It must not wait for a replica that cannot have more.
 func (c *cluster) awaitElection(*host, uint32) {
 	if c.meta().Leader >= 0 || c.comparison != allCompare {
@@ -163,13 +194,18 @@ func (c *cluster) awaitElection(*host, uint32) {
 	time.Sleep(bestlog.AnswerWait)
 	c.settle()
 	if m := c.meta(); m.Leader < 0 && c.isSteady() {
-		intact, membersAway := c.countIntact(), slices.ContainsFunc(c.members, c.isAway)
+		intact, membersAway := c.countIntact(c.members), slices.ContainsFunc(c.members, c.isAway)
+		// A replica may know that another has lost committed records, or may have gone away with the best log.
+		disputed := c.absentAnswered() || slices.ContainsFunc(c.hosts, func(h *host) bool { return h.rolledBack })
 		switch {
 		case !slices.ContainsFunc(m.Replicas, func(id int32) bool { return !c.hosts[id-1].serves() }) && len(m.Replicas) > 1:
 			waitsTooLong("all replicas have answered")
 		case intact >= 2:
 			waitsTooLong("two members are intact")
-		case intact == 1 && !membersAway && !c.absentAnswered() && c.knowsMembers():
+		case intact == 0 || disputed:
+		case c.countIntact(m.Replicas) >= 2:
+			waitsTooLong("a member and another replica are intact")
+		case !membersAway && c.knowsMembers():
 			waitsTooLong("a member is intact, and all members have answered")
 		}
 	}
@@ -190,7 +226,7 @@ func (c *cluster) waitOut(_ *host, arg uint32) {
 	c.describeLogs()
 	c.afterStep()
 	c.describeLogs()
-	limited := c.comparison == allCompare && c.isSteady() && c.countIntact() > 0
+	limited := c.comparison == allCompare && c.isSteady() && c.countIntact(c.members) > 0
 	for half := range 2 {
 		time.Sleep(electionWait / 2)
 		c.describeLogs()
@@ -228,9 +264,9 @@ func (c *cluster) absentAnswered() bool {
 	return slices.ContainsFunc(c.meta().Replicas, func(id int32) bool { return c.isAway(id) && c.isCurrent(id, c.answers[id], c.meta()) })
 }
 
-// countIntact counts the running members whose logs have the fsync mark.
-func (c *cluster) countIntact() (n int) {
-	for _, id := range c.members {
+// countIntact counts those of the brokers that run and whose logs have the fsync mark.
+func (c *cluster) countIntact(ids []int32) (n int) {
+	for _, id := range ids {
 		if h := c.hosts[id-1]; h.serves() && h.process.partition().Log().FsyncMarked() {
 			n++
 		}

@@ -43,6 +43,7 @@ const (
 	metUnclean         = "an election with a recorded loss"
 	metComparisonAfter = "an election by logs after one with a recorded loss"
 	metMajority        = "an election by logs without a member of the last ISR"
+	metOneMember       = "an election by logs with one intact member, another intact replica, and a member away"
 	metCleaning        = "a cleaning that removed records"
 	metFlippedEpoch    = "a batch with an impossible leader epoch"
 	metRollback        = "an election by logs with a rolled-back disk"
@@ -164,30 +165,49 @@ func (c *cluster) answerOf(id int32, meta *metadata.Partition) (answer, bool) {
 func (c *cluster) checkWait(was, now *metadata.Partition) {
 	c.tally[metComparison] = true
 	c.tally[metComparisonAfter] = c.tally[metComparisonAfter] || c.tally[metUnclean]
+	var intactMembers []answer
 	var intact int
-	var missing, memberMissing, starting bool
+	var missing, memberMissing, starting, memberStarting bool
 	for _, id := range now.Replicas {
 		a, described := c.answerOf(id, was)
 		member, b := slices.Contains(c.members, id), c.Image().Broker(id)
-		answered := c.isCurrent(id, a, was)
-		if described && member && a.log.Fsynced && !a.log.Lost && b.Active() {
-			intact++
+		silent := !c.isCurrent(id, a, was)
+		if described && a.log.Fsynced && !a.log.Lost && b.Active() {
+			if intact++; member {
+				intactMembers = append(intactMembers, a)
+			}
 		}
-		missing = missing || !described
-		memberMissing = memberMissing || (member && !answered)
-		starting = starting || (!answered && c.Verdict(b) == liveness.Alive && !b.InControlledShutdown)
+		starts := silent && c.Verdict(b) == liveness.Alive && !b.InControlledShutdown
+		awaitedAsMember := silent && (member || !c.knowsMembers())
+		missing, memberMissing = missing || !described, memberMissing || awaitedAsMember
+		starting, memberStarting = starting || starts, memberStarting || (starts && b.Fenced && awaitedAsMember)
 		c.tally[metRollback] = c.tally[metRollback] || (described && a.rolledBack)
 	}
-	c.tally[metMajority] = c.tally[metMajority] || (memberMissing && intact >= 2)
+	reliable := len(intactMembers) == 1 && !c.shownRolledBack(was, intactMembers[0])
 	switch {
-	case c.forcing, !missing, intact >= 2, intact == 1 && !memberMissing && c.knowsMembers():
+	case c.forcing, !missing, reliable && !memberMissing:
+	case len(intactMembers) >= 2:
+		c.tally[metMajority] = c.tally[metMajority] || memberMissing
+	case reliable && intact >= 2 && !memberStarting:
+		c.tally[metOneMember] = true
 	case time.Since(c.leaderlessSince) < electionWait:
 		violated("bestlog I2: broker %d is elected before enough replicas have answered", now.Leader)
 	case starting:
 		violated("bestlog I4: the time limit ends while a replica is starting")
-	case intact == 0:
+	case len(intactMembers) == 0:
 		c.checkKafkaWouldElect(was)
 	}
+}
+
+// shownRolledBack reports whether an answer has a record of the present history below its high watermark, and beyond a member's log.
+func (c *cluster) shownRolledBack(was *metadata.Partition, member answer) bool {
+	return slices.ContainsFunc(was.Replicas, func(id int32) bool {
+		a, described := c.answerOf(id, was)
+		return described && slices.ContainsFunc(a.batches, func(b batch) bool {
+			ofPresentHistory := c.isPromised(b) && b.epoch >= max(was.LastISR().Unclean.Epoch, member.log.LastEpoch())
+			return ofPresentHistory && b.last >= member.log.End && b.last < a.log.HighWatermark
+		})
+	})
 }
 
 // knowsMembers is false where replicas have left the last ISR although nothing could be committed without them.
@@ -211,7 +231,7 @@ func (c *cluster) checkKept(was, now *metadata.Partition, elected []batch) {
 	unclean := now.LastISR().Unclean
 	recordsLoss := unclean.Epoch == now.LeaderEpoch
 	if recordsLoss {
-		c.checkRecordedLoss(unclean)
+		c.checkRecordedLoss(unclean, elected)
 	}
 	for _, id := range now.Replicas {
 		h := c.hosts[id-1]
@@ -247,8 +267,8 @@ func (c *cluster) checkKept(was, now *metadata.Partition, elected []batch) {
 	}
 }
 
-// checkRecordedLoss checks that the metadata has the loss of an election, and that a certain one is real.
-func (c *cluster) checkRecordedLoss(u metadata.UncleanElection) {
+// checkRecordedLoss checks that the metadata has the loss of an election, and that a certain one is real and new.
+func (c *cluster) checkRecordedLoss(u metadata.UncleanElection, elected []batch) {
 	c.tally[metUnclean] = true
 	stored := func(l metadata.StoredLoss) bool {
 		return l.Epoch == u.Epoch && l.From == u.LostFrom && l.To == u.LostTo
@@ -259,6 +279,15 @@ func (c *cluster) checkRecordedLoss(u metadata.UncleanElection) {
 	if u.LostTo > c.everCommittedTo {
 		violated("bestlog I5: the offsets up to %d are said to be lost, and only %d were ever committed", u.LostTo, c.everCommittedTo)
 	}
+	if u.LostTo < 0 || c.cleans || c.excused { // the model lacks some committed batches
+		return
+	}
+	for b := range c.committedIn {
+		if b.last >= u.LostFrom && !slices.Contains(elected, b) {
+			return
+		}
+	}
+	violated("bestlog I5: the offsets %d to %d are said to be lost, and the present history has committed none", u.LostFrom, u.LostTo-1)
 }
 
 // reliesOnRollback reports whether a member has answered from a rolled-back disk, and no two other members have b.

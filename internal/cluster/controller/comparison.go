@@ -34,7 +34,6 @@ type partitionID struct {
 // A ballot has the answers of one leader epoch.
 type ballot struct {
 	leaderEpoch metadata.Epoch
-	opened      time.Time              // at the first answer
 	answers     map[int32]ballotAnswer // by broker
 	// runningSince has the brokers that ran at the last answer, and since when each has been seen to.
 	runningSince map[int32]time.Time
@@ -152,7 +151,7 @@ func (ch *partitionChange) noteAnswer(broker int32, a ballotAnswer) {
 			all.open = map[partitionID]*ballot{}
 		}
 		b = &ballot{leaderEpoch: a.LeaderEpoch, answers: map[int32]ballotAnswer{}, runningSince: map[int32]time.Time{}}
-		b.opened, b.waited = time.Now(), time.Duration(ch.last.WaitedMs)*time.Millisecond
+		b.waited = time.Duration(ch.last.WaitedMs) * time.Millisecond
 		all.open[ch.id()] = b
 	}
 	b.answers[broker] = a
@@ -227,7 +226,6 @@ func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
 		v.LastLeader = ch.last.LastLeader()
 	}
 	v.AnswersOverdue = b.answersOverdue(v.Replicas)
-	v.MembersOverdue = time.Since(b.opened) >= bestlog.MemberWait
 	if !b.countedAt.IsZero() && v.WaitHasLimit() {
 		v.WaitLeftMs = max(ch.e.waitLimit()-b.waited, 0).Milliseconds()
 	}

@@ -92,7 +92,7 @@ func (e *Election) describeReplica(r Replica) string {
 		facts = append(facts, "its log is damaged")
 	}
 	switch {
-	case r.intact():
+	case r.intactMember():
 		facts = append(facts, "was in sync, and has fsynced what it acknowledged")
 	case r.Complete:
 		facts = append(facts, "has all acknowledged records unless it has crashed")
@@ -147,7 +147,7 @@ func (s *Status) describeLoss() string {
 	case s.Loss.Kind == CertainLoss:
 		return fmt.Sprintf("Certain loss: acknowledged records at the offsets %d to %d would be lost, and perhaps later ones.",
 			s.Loss.From, s.Loss.To-1)
-	case s.liveIntact() > 0:
+	case len(s.liveIntactMembers()) > 0:
 		return fmt.Sprintf("Possible loss, but only if the disk of broker %d was rolled back: acknowledged records from offset %d on.",
 			s.Best, s.Loss.From)
 	case len(absent) > 0:

@@ -15,14 +15,12 @@ type Election struct {
 	// UncleanEpoch and UncleanEnd are those of the partition's last metadata.UncleanElection, or 0.
 	UncleanEpoch Epoch  `json:"uncleanEpoch,omitempty"`
 	UncleanEnd   Offset `json:"uncleanEnd,omitempty"`
-	// MembersUnknown means that other replicas than the members probably have all committed records too.
+	// MembersUnknown means that the last ISR may be too small, so the election waits for every replica as it does for a member.
 	MembersUnknown bool `json:"membersUnknown,omitempty"`
 	// WaitLeftMs is how much longer the election waits for replicas that have not answered. It is -1 unless WaitHasLimit.
 	WaitLeftMs int64 `json:"waitLeftMs"`
-	// AnswersOverdue means that each running broker has had AnswerWait to answer.
+	// AnswersOverdue means that AnswerWait has passed since the election first saw each of the brokers that run.
 	AnswersOverdue bool `json:"-"`
-	// MembersOverdue means that MemberWait has passed.
-	MembersOverdue bool `json:"-"`
 }
 
 // A Replica is one candidate.
@@ -54,9 +52,14 @@ const (
 func (r Replica) member() bool    { return r.InLastISR }
 func (r Replica) described() bool { return r.State != Unregistered && r.Log != nil }
 func (r Replica) canLead() bool   { return r.State == Live && r.Log != nil }
+func (r Replica) silent() bool    { return r.State != Unregistered && !r.Answered }
+func (r Replica) whole() bool     { return !r.Log.Damaged }
 
-// intact reports whether the replica has every committed record, unless its disk was rolled back.
-func (r Replica) intact() bool { return r.member() && r.Log != nil && r.Log.Fsynced && r.Log.sound() }
+// intact reports whether the replica has every record that it acknowledged, unless its disk was rolled back.
+func (r Replica) intact() bool { return r.Log != nil && r.Log.Fsynced && r.Log.sound() }
+
+// intactMember reports whether it has every committed record, unless its disk was rolled back.
+func (r Replica) intactMember() bool { return r.member() && r.intact() }
 
 // Runs reports whether its broker is live or starting.
 func (r Replica) Runs() bool { return r.State == Live || r.State == Starting }

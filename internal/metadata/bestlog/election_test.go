@@ -37,6 +37,12 @@ func intact(l *Log) Replica {
 	return member(l)
 }
 
+// leftEarlier is a replica that has fsynced its log and is no member, such as the first to fail in a power cut.
+func leftEarlier(l *Log) Replica {
+	l.Fsynced = true
+	return other(l)
+}
+
 func in(state BrokerState, r Replica) Replica {
 	r.State = state
 	return r
@@ -211,19 +217,30 @@ func TestWinner(t *testing.T) {
 		"a complete replica is down":   {[]Replica{member(long()), completeDown}, winners{-1, -1, -1, 1, 1, 1}},
 		"no live replica has answered": {[]Replica{memberDown, memberOffline}, always(-1)},
 
-		"an outdated one is down":        {[]Replica{intact(short()), intact(long()), otherDown}, always(2)},
+		"an outdated one is down":        {[]Replica{intact(short()), intact(long()), otherDown}, soon(2)},
 		"two members are intact":         {[]Replica{completeDown, intact(short()), intact(long())}, soon(3)},
 		"the only member is intact":      {[]Replica{intact(short()), otherDown}, soon(1)},
 		"the other member's log is gone": {[]Replica{member(lost(logOf(0))), intact(short()), otherDown}, soon(2)},
 		"or cannot be opened":            {[]Replica{memberOffline, intact(short()), otherDown}, soon(2)},
 		"the other member is down":       {[]Replica{completeDown, intact(short()), other(short())}, winners{-1, -1, 2, 2, 2, 2}},
-		"it has more, and has gone":      {[]Replica{in(Down, intact(long())), intact(short())}, winners{-1, -1, 2, 2, 2, 2}},
-		"a replica is about to answer":   {[]Replica{intact(short()), starting}, winners{-1, 1, 1, -1, 1, 1}},
-		"a member is about to answer":    {[]Replica{intact(short()), in(Starting, memberDown)}, winners{-1, -1, -1, -1, 1, 1}},
+		"one that left earlier is back":  {[]Replica{completeDown, intact(long()), leftEarlier(short())}, soon(2)},
+		"it has lost records since":      {[]Replica{completeDown, intact(long()), leftEarlier(lost(short()))}, winners{-1, -1, 2, 2, 2, 2}},
+		"it shows that the member was rolled back": {
+			[]Replica{completeDown, intact(short()), leftEarlier(logOf(2, 1, 1))}, winners{-1, -1, 3, 3, 3, 3},
+		},
+		"the other member is opening its log": {
+			[]Replica{in(Starting, memberDown), intact(long()), leftEarlier(short())}, winners{-1, -1, -1, -1, 2, 2},
+		},
+		"only two that left earlier are back": {
+			[]Replica{memberDown, leftEarlier(long()), leftEarlier(short())}, winners{-1, -1, -1, 2, 2, 2},
+		},
+		"it has more, and has gone":    {[]Replica{in(Down, intact(long())), intact(short())}, winners{-1, -1, 2, 2, 2, 2}},
+		"a replica is about to answer": {[]Replica{intact(short()), starting}, winners{-1, 1, 1, -1, 1, 1}},
+		"a member is about to answer":  {[]Replica{intact(short()), in(Starting, memberDown)}, winners{-1, -1, -1, -1, 1, 1}},
 	} {
 		e := electionOf(c.replicas...)
 		got := winners{careful: e.Winner(Careful), unclean: e.Winner(Unclean), forced: e.Winner(Forced)}
-		e.AnswersOverdue, e.MembersOverdue = true, true
+		e.AnswersOverdue = true
 		got.overdue, got.uncleanOverdue = e.Winner(Careful), e.Winner(Unclean)
 		if e.WaitHasLimit() {
 			e.WaitLeftMs = 0
@@ -236,7 +253,7 @@ func TestWinner(t *testing.T) {
 
 func TestOneMemberWaitsIfOthersMayHaveLeftForNothing(t *testing.T) {
 	e := electionOf(intact(logOf(0, 1)), otherDown)
-	e.AnswersOverdue, e.MembersOverdue, e.MembersUnknown = true, true, true
+	e.AnswersOverdue, e.MembersUnknown = true, true
 	if leader := e.Winner(Careful); leader >= 0 || !e.WaitHasLimit() {
 		t.Errorf("broker %d is elected, and the wait has a limit: %v", leader, e.WaitHasLimit())
 	}
@@ -260,11 +277,21 @@ func TestLoss(t *testing.T) {
 		"a conflicting log is not live": {
 			[]Replica{in(Down, member(logOf(2, 1, 2))), other(logOf(1, 1, 1, 1))}, Loss{CertainLoss, 1, 2},
 		},
-		"every log has lost its tail": {[]Replica{member(cut), member(logOf(1, 1))}, Loss{CertainLoss, 1, 3}},
+		"a log that an older release gave up": {[]Replica{member(logOf(2, 1, 3)), other(logOf(4, 1, 1, 1, 1))}, none},
+		"every log has lost its tail":         {[]Replica{member(cut), member(logOf(1, 1))}, Loss{CertainLoss, 1, 3}},
 	} {
 		if got := *electionOf(c.replicas...).Status().Loss; got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+// An unclean election in epoch 3 chose a log of one record, and has recorded the loss of the others. keeps I5
+func TestARestoredDiskReportsNoLossAgain(t *testing.T) {
+	e := electionOf(intact(logOf(4, 1, 1, 1, 1)), intact(logOf(1, 1, 3)), intact(logOf(1, 1, 3)))
+	e.UncleanEpoch, e.UncleanEnd = 3, 1
+	if s := e.Status(); s.Best != 2 || s.Loss.Kind != NoLoss {
+		t.Errorf("broker %d wins with the loss %+v", s.Best, s.Loss)
 	}
 }
 

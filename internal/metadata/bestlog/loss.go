@@ -32,7 +32,7 @@ func (e *Election) Loss(broker int32) Loss {
 	}
 	allDescribed := !slices.ContainsFunc(e.Replicas, func(r Replica) bool { return !r.described() })
 	memberWithoutLoss := slices.ContainsFunc(e.Replicas, func(r Replica) bool { return r.member() && r.described() && !r.Log.Lost })
-	vouchedFor := e.liveIntact() > 0 || (allDescribed && memberWithoutLoss)
+	vouchedFor := len(e.liveIntactMembers()) > 0 || (allDescribed && memberWithoutLoss)
 	if vouchedFor && len(e.mayHaveMore()) == 0 {
 		return Loss{NoLoss, metadata.UnknownOffset, metadata.UnknownOffset}
 	}
@@ -42,7 +42,7 @@ func (e *Election) Loss(broker int32) Loss {
 // agreedTo returns the offset below which a log has all committed records. A log that is not trusted can end with a deposed leader's.
 func (e *Election) agreedTo(r Replica) Offset {
 	continuesMember := func(member Replica) bool {
-		return member.described() && member.intact() && member.Log.LastEpoch() >= 0 && r.has(member.Log.last())
+		return member.described() && member.intactMember() && member.Log.LastEpoch() >= 0 && r.has(member.Log.last())
 	}
 	if e.trusted(r) || slices.ContainsFunc(e.Replicas, continuesMember) {
 		return r.Log.End
@@ -52,24 +52,26 @@ func (e *Election) agreedTo(r Replica) Offset {
 
 // knownCommitted returns the offset below which a log has the records of the partition's present history, by its own knowledge.
 func (e *Election) knownCommitted(r Replica) Offset {
-	if r.member() || e.UncleanEpoch == 0 || r.Log.committed().epoch >= e.UncleanEpoch {
-		return r.Log.HighWatermark
+	if e.givenUp(r) {
+		return r.Log.Start
 	}
-	return r.Log.Start
+	return r.Log.HighWatermark
 }
 
 // committedBeyond returns the end of the records that some replica knows to be committed and that leader lacks, or 0.
+//
+// A high watermark that the best log does not reach has been overruled: an earlier unclean election has dropped those records,
+// perhaps under a release that did not record it, or the disk is wrong.
 func (e *Election) committedBeyond(leader Replica) (end Offset) {
 	winners := e.winners()
 	for _, r := range keep(e.Replicas, Replica.described) {
-		if !r.member() && e.UncleanEpoch > 0 && r.Log.committed().epoch < e.UncleanEpoch {
+		if e.givenUp(r) || len(having(winners, r.Log.committed())) == 0 {
 			continue
 		}
 		if to := max(r.Log.HighWatermark, r.Log.CommittedTo); to > leader.Log.End && to > r.Log.Start {
 			end = max(end, to)
 		}
-		// A log that conflicts with the best one is wrong itself.
-		if slices.Contains(winners, r) && !slices.Contains(winners, leader) && !leader.has(r.Log.committed()) {
+		if slices.Contains(winners, r) && !slices.Contains(winners, leader) && !leader.has(r.Log.committed()) { // the logs conflict
 			end = max(end, r.Log.HighWatermark)
 		}
 	}

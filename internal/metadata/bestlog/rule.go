@@ -6,33 +6,36 @@ import "slices"
 
 // best returns those of the replicas that no other beats, in their order. All must have described their logs. keeps I1
 //
-// The best log is the longest of those that continue the best log of a member. But a single disk can be wrong: a rollback brings
-// back records that were truncated, and no checksum covers a leader epoch. So two stronger proofs of the history come first.
+// A member has had every committed record, and has none that conflicts with them. So a log that continues the best member's has all
+// committed records that any member still has, and the longest such log has the most. But one disk can be wrong: a rollback brings
+// back records that were truncated, and no checksum covers a leader epoch. So what two disks show, and what a replica knows to be
+// committed, counts before the word of one member.
 func (e *Election) best(replicas []Replica) []Replica {
 	replicas = beyondLogStart(e.inPresentHistory(replicas))
 	replicas = having(replicas, sharedByTwoMembers(replicas))
 	replicas = having(replicas, e.lastCommitted(replicas))
-	if slices.ContainsFunc(replicas, Replica.intact) { // a damaged log can only have more records that are not committed
-		replicas = keep(replicas, func(r Replica) bool { return !r.Log.Damaged })
-	}
 	replicas = e.continuingBestMember(replicas)
 	longest := lastOf(replicas)
 	replicas = keep(replicas, func(r Replica) bool { return r.Log.last() == longest })
-	return prefer(replicas, func(r Replica) bool { return !r.Log.Damaged })
+	return prefer(replicas, Replica.whole)
 }
 
-// inPresentHistory leaves out the logs that end with records which an unclean election gave up, unless the others have lost
-// records from before it. A member has such a log if its disk was rolled back.
+// givenUp reports whether a log ends with records that the last unclean election may have dropped. A member has such a log only if
+// its disk was rolled back.
+func (e *Election) givenUp(r Replica) bool {
+	if e.UncleanEpoch == 0 || r.Log.LastEpoch() >= e.UncleanEpoch {
+		return false
+	}
+	beyondElectedLog := e.UncleanEnd >= 0 && r.Log.End > e.UncleanEnd && r.Log.LastEpoch() >= 0
+	return !r.member() || beyondElectedLog
+}
+
+// inPresentHistory leaves out the logs that were given up, unless all others have lost records of the log that was elected then.
 func (e *Election) inPresentHistory(replicas []Replica) []Replica {
-	current := func(r Replica) bool {
-		withinElectedLog := e.UncleanEnd < 0 || r.Log.End <= e.UncleanEnd || r.Log.LastEpoch() < 0
-		return r.Log.LastEpoch() >= e.UncleanEpoch || (r.member() && withinElectedLog)
-	}
-	hasElectedLog := func(r Replica) bool {
-		return current(r) && (r.intact() || (e.UncleanEnd >= 0 && r.Log.End >= e.UncleanEnd))
-	}
-	if e.UncleanEpoch > 0 && slices.ContainsFunc(replicas, hasElectedLog) {
-		return keep(replicas, current)
+	present := slices.DeleteFunc(slices.Clone(replicas), e.givenUp)
+	hasElectedLog := func(r Replica) bool { return r.intactMember() || (e.UncleanEnd >= 0 && r.Log.End >= e.UncleanEnd) }
+	if slices.ContainsFunc(present, hasElectedLog) {
+		return present
 	}
 	return replicas
 }
@@ -84,9 +87,8 @@ func (e *Election) lastCommitted(replicas []Replica) position {
 	since := e.UncleanEpoch
 	for _, r := range keep(replicas, Replica.member) {
 		since = max(since, r.Log.committed().epoch)
-		if r.Log.LastEpoch() == e.LeaderEpoch-1 {
-			since = r.Log.LastEpoch()
-			break
+		if e.followedLastLeader(r) {
+			since = max(since, r.Log.LastEpoch())
 		}
 	}
 	committed := nowhere
@@ -101,19 +103,24 @@ func (e *Election) lastCommitted(replicas []Replica) position {
 // continuingBestMember keeps the logs that have the last batch of the best member. A log that conflicts with that one has the
 // records of a deposed leader.
 func (e *Election) continuingBestMember(replicas []Replica) []Replica {
+	if slices.ContainsFunc(replicas, Replica.intactMember) { // a damaged log can only have more records that are not committed
+		replicas = keep(replicas, Replica.whole)
+	}
 	trusted := keep(replicas, e.trusted)
 	last := lastOf(trusted)
-	emptied := func(r Replica) bool { return r.intact() && r.Log.Start > 0 && r.Log.Start == r.Log.End }
+	emptied := func(r Replica) bool { return r.intactMember() && r.Log.Start > 0 && r.Log.Start == r.Log.End }
 	if last.epoch < 0 && slices.ContainsFunc(trusted, emptied) { // no batch is left by which another log could show it
 		return trusted
 	}
 	return having(replicas, last)
 }
 
-// trusted reports whether a log cannot conflict with the committed records. That holds for a member, and for a log with a batch of
-// the last leader, because such a log is a part of that leader's.
-func (e *Election) trusted(r Replica) bool {
-	return r.member() || (r.Log.LastEpoch() >= 0 && r.Log.LastEpoch() >= e.LeaderEpoch-1)
+// trusted reports whether a log cannot conflict with the committed records.
+func (e *Election) trusted(r Replica) bool { return r.member() || e.followedLastLeader(r) }
+
+// followedLastLeader reports whether a log has a batch of the last leader, and so is a part of that leader's log.
+func (e *Election) followedLastLeader(r Replica) bool {
+	return r.Log.LastEpoch() >= max(e.LeaderEpoch-1, 0)
 }
 
 // has reports whether the replica has the batch at p, or has deleted it. A member need not show the epoch of that batch, which

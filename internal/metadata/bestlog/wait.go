@@ -5,11 +5,8 @@ import (
 	"time"
 )
 
-// These bound the wait of an election that could go without a replica.
-const (
-	AnswerWait = 5 * time.Second // for the answer of a running broker
-	MemberWait = 3 * time.Second // from the first answer, for a broker to start
-)
+// AnswerWait is how long an election that could go without a replica still waits for its answer.
+const AnswerWait = 4 * time.Second
 
 // A Policy says how much an election may put at risk.
 type Policy uint8
@@ -46,36 +43,42 @@ func (e *Election) Awaited() []Replica {
 	if awaited := e.mayHaveMore(); len(awaited) > 0 {
 		return awaited
 	}
-	return keep(e.Replicas, func(r Replica) bool {
-		aboutToAnswer := r.Runs() && !e.AnswersOverdue
-		aboutToStart := r.State == Down && !e.MembersOverdue && (r.member() || e.liveIntact() < 2)
-		return !r.Answered && (aboutToAnswer || aboutToStart)
-	})
+	return keep(e.Replicas, func(r Replica) bool { return r.silent() && !e.AnswersOverdue })
 }
 
-// mayHaveMore returns the replicas that may have committed records which no live one has, if at most one disk is wrong. keeps I2
+// mayHaveMore returns the replicas that may have committed records which no live one has. keeps I2
+//
+// An intact member has them all, unless its disk was rolled back, which looks like a crash. Of two, at least one is right.
 func (e *Election) mayHaveMore() []Replica {
-	if e.liveIntact() >= 2 {
+	if len(e.liveIntactMembers()) >= 2 {
 		return nil
 	}
-	memberAway := func(r Replica) bool { return r.member() && r.State != Unregistered && !r.Answered }
-	membersSuffice := e.liveIntact() == 1 && !e.MembersUnknown && !slices.ContainsFunc(e.Replicas, memberAway)
-	winners := e.winners()
+	confirmed, winners := e.memberIsConfirmed(), e.winners()
 	liveWins := slices.ContainsFunc(winners, Replica.canLead)
 	return keep(e.Replicas, func(r Replica) bool {
-		switch {
-		case r.State == Unregistered:
-			return false
-		case !liveWins && slices.Contains(winners, r):
-			return true
-		}
-		return !membersSuffice && (r.Complete || r.Log == nil)
+		hasBestLog := !liveWins && slices.Contains(winners, r)
+		unknown := r.State != Unregistered && (r.Complete || r.Log == nil)
+		return hasBestLog || (unknown && !confirmed)
 	})
 }
 
-// liveIntact counts the intact members that can lead.
-func (e *Election) liveIntact() int {
-	return len(keep(e.Replicas, func(r Replica) bool { return r.canLead() && r.intact() }))
+// memberIsConfirmed reports whether the election relies on one intact member. No replica may know of a committed record that it
+// lacks, and the other members must have answered. A second intact replica stands in for those that are not about to, because the
+// nodes of a power cut fail one after another, and the first of them is then no member.
+func (e *Election) memberIsConfirmed() bool {
+	committed := e.lastCommitted(e.inPresentHistory(keep(e.Replicas, Replica.described)))
+	if len(having(e.liveIntactMembers(), committed)) == 0 {
+		return false
+	}
+	twoIntact := len(keep(keep(e.Replicas, Replica.canLead), Replica.intact)) >= 2
+	return !slices.ContainsFunc(e.Replicas, func(r Replica) bool {
+		return (r.member() || e.MembersUnknown) && r.silent() && (r.State == Starting || !twoIntact)
+	})
+}
+
+// liveIntactMembers returns the intact members that can lead.
+func (e *Election) liveIntactMembers() []Replica {
+	return keep(keep(e.Replicas, Replica.canLead), Replica.intactMember)
 }
 
 // AnswersDue reports whether a running broker is about to answer, or to become live with a log that is awaited.
@@ -91,5 +94,5 @@ func (e *Election) WaitHasLimit() bool {
 	last := e.Replica(e.LastLeader)
 	someComplete := slices.ContainsFunc(e.Replicas, func(r Replica) bool { return r.Complete })
 	kafkaWouldElect := !someComplete && last.canLead() && !last.Log.Lost
-	return (e.liveIntact() > 0 || kafkaWouldElect) && !e.AnswersDue()
+	return (len(e.liveIntactMembers()) > 0 || kafkaWouldElect) && !e.AnswersDue()
 }

@@ -49,6 +49,35 @@ func TestAMajorityOfADurablePartitionServesAfterAPowerCut(t *testing.T) {
 	}
 }
 
+// The controller survives, and takes each broker out of the ISR before the next one fails.
+func TestAMajorityServesAfterAPowerCutThatReachesTheNodesInTurn(t *testing.T) {
+	for _, minISR := range []string{"1", "2"} {
+		for _, back := range [][]int32{{A, B}, {A, C}, {B, C}} {
+			t.Run(fmt.Sprint("min.insync.replicas=", minISR, " ", back), func(t *testing.T) {
+				scenario(t, func(c *cluster) {
+					c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", minISR))
+					c.put("x")
+					c.cutPower(A)
+					c.awaitISR(B, B, C)
+					c.put("y")
+					c.cutPower(B)
+					c.awaitISR(C, C)
+					c.cutPower(C)
+					c.start(back...)
+					if minISR == "1" && !slices.Contains(back, C) { // C could acknowledge records by itself
+						c.awaitLeaderless()
+						c.staysLeaderless(10 * time.Minute)
+					} else {
+						c.leadsSoon(back...)
+						c.shows(back[0], "/explain/leader?topic=t", "no loss")
+					}
+					c.expect("x", "y")
+				}, fsyncOn)
+			})
+		}
+	}
+}
+
 func TestADurablePartitionDoesNotWaitForAReplicaThatLeft(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		c.kill(C)
