@@ -18,6 +18,8 @@ type LastISR struct {
 	Members []int32
 	// Unclean is the last election that may have dropped committed records. It is zero if there was none.
 	Unclean UncleanElection
+	// Unheard are the former members without which that election recorded a possible loss, for as long as they can still rule it out.
+	Unheard []int32
 	// Deleted is a log start offset that a replica may not know of.
 	Deleted Deletion
 	// WaitedMs is how much of its time limit the open election has used.
@@ -47,8 +49,8 @@ type Deletion struct {
 
 // Equal reports whether both say the same.
 func (l LastISR) Equal(other LastISR) bool {
-	return slices.Equal(l.Members, other.Members) && l.Unclean == other.Unclean && l.Deleted == other.Deleted &&
-		l.WaitedMs == other.WaitedMs
+	return slices.Equal(l.Members, other.Members) && l.Unclean == other.Unclean && slices.Equal(l.Unheard, other.Unheard) &&
+		l.Deleted == other.Deleted && l.WaitedMs == other.WaitedMs
 }
 
 // WithMembers returns l with those of the brokers as members that have a replica. leader comes first if it is one of them.
@@ -94,6 +96,7 @@ func (p *Partition) impliedLastISR() LastISR {
 // derivedLastISR is the value after a change that does not state it.
 func (p *Partition) derivedLastISR(before *Partition) LastISR {
 	l := before.LastISR()
+	l.Unheard = nil   // another controller may have let them truncate
 	if p.Leader < 0 { // the high watermark stands still
 		return l.WithMembers(p.Replicas, l.LastLeader(), l.Members)
 	}
@@ -120,25 +123,27 @@ func (p *Partition) StateLastISR(r *kmeta.PartitionChangeRecord, l LastISR) {
 	}
 }
 
-// The tagged field is big-endian. Bytes after the members are ignored, so that a later release can add some.
+// The tagged field is big-endian. Bytes after the last list are ignored, so that a later release can add some.
 //
 //	unclean election  epoch int32, end int64, lost from int64, lost to int64
 //	deletion          start int64, epoch int32
 //	waited            ms int64
-//	members           count uint16, then an int32 for each
+//	counts            members uint16, unheard uint16
+//	lists             an int32 for each of the members, and then for each of the unheard
 type lastISRHead struct {
-	Unclean  UncleanElection
-	Deleted  Deletion
-	WaitedMs int64
-	Count    uint16
+	Unclean          UncleanElection
+	Deleted          Deletion
+	WaitedMs         int64
+	Members, Unheard uint16
 }
 
 func (l LastISR) tag() kmeta.Tag {
-	data, err := binary.Append(nil, binary.BigEndian, lastISRHead{l.Unclean, l.Deleted, l.WaitedMs, uint16(len(l.Members))})
+	head := lastISRHead{l.Unclean, l.Deleted, l.WaitedMs, uint16(len(l.Members)), uint16(len(l.Unheard))}
+	data, err := binary.Append(nil, binary.BigEndian, head)
 	if err != nil {
 		panic(err) // the head has a fixed size
 	}
-	for _, id := range l.Members {
+	for _, id := range slices.Concat(l.Members, l.Unheard) {
 		data = binary.BigEndian.AppendUint32(data, uint32(id))
 	}
 	return kmeta.Tag{Num: private.LastISRTag, Data: data}
@@ -152,12 +157,15 @@ func StatedLastISR(tags []kmeta.Tag) (_ LastISR, stated bool) {
 	}
 	var head lastISRHead
 	n, err := binary.Decode(tags[i].Data, binary.BigEndian, &head)
-	if err != nil || len(tags[i].Data)-n < 4*int(head.Count) {
+	if err != nil {
+		return LastISR{}, false
+	}
+	ids := make([]int32, int(head.Members)+int(head.Unheard))
+	if _, err := binary.Decode(tags[i].Data[n:], binary.BigEndian, ids); err != nil {
 		return LastISR{}, false
 	}
 	l := LastISR{Unclean: head.Unclean, Deleted: head.Deleted, WaitedMs: head.WaitedMs}
-	for member := range int(head.Count) {
-		l.Members = append(l.Members, int32(binary.BigEndian.Uint32(tags[i].Data[n+4*member:])))
-	}
+	l.Members = append(l.Members, ids[:head.Members]...)
+	l.Unheard = append(l.Unheard, ids[head.Members:]...)
 	return l, true
 }

@@ -17,7 +17,7 @@ func TestLastISRIsDerived(t *testing.T) {
 	unclean := change(3, []int32{3}, []int32{})
 	unclean.LeaderRecoveryState = 1
 	stated := change(-2, []int32{1}, []int32{})
-	stated.UnknownTags = []kmeta.Tag{LastISR{Members: []int32{1, 2}, Deleted: Deletion{Start: 9}}.tag()}
+	stated.UnknownTags = []kmeta.Tag{LastISR{Members: []int32{1, 2}, Unheard: []int32{3}, Deleted: Deletion{Start: 9}}.tag()}
 	moved := partitionChange(1, 0, func(r *kmeta.PartitionChangeRecord) { r.Replicas = []int32{2, 3} })
 	leaderless := change(-1, []int32{}, []int32{})
 	for name, c := range map[string]struct {
@@ -52,9 +52,9 @@ func TestLastISRIsDerived(t *testing.T) {
 }
 
 func TestLastISRBytes(t *testing.T) {
-	l := LastISR{Members: []int32{3, 1}, Unclean: UncleanElection{4, 5, 6, -1}, Deleted: Deletion{7, 8}, WaitedMs: 9}
+	l := LastISR{Members: []int32{3, 1}, Unclean: UncleanElection{4, 5, 6, -1}, Unheard: []int32{2}, Deleted: Deletion{7, 8}, WaitedMs: 9}
 	const want = "00000004" + "0000000000000005" + "0000000000000006" + "ffffffffffffffff" +
-		"0000000000000007" + "00000008" + "0000000000000009" + "0002" + "00000003" + "00000001"
+		"0000000000000007" + "00000008" + "0000000000000009" + "0002" + "0001" + "00000003" + "00000001" + "00000002"
 	if got := hex.EncodeToString(l.tag().Data); got != want {
 		t.Errorf("the tagged field is %s, want %s", got, want)
 	}

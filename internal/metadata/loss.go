@@ -43,8 +43,8 @@ type Loss struct {
 	// From is the first lost offset, and To the one after the last. Either may be UnknownOffset.
 	From Offset `json:"from"`
 	To   Offset `json:"to"`
-	// Epoch tells apart two losses of the same offsets. For an event, such as an election, it is the leader epoch. For damage that
-	// stays and will be found again, such as a gap, it is 0.
+	// Epoch tells apart two losses of the same offsets. For an event, such as an election, it is the leader epoch. For truncated
+	// records, it is theirs. For damage that stays and will be found again, such as a gap, it is 0.
 	Epoch Epoch     `json:"epoch"`
 	Cause LossCause `json:"cause"`
 	// Certain is false if the records may have been unacknowledged, or may never have existed.
@@ -128,6 +128,14 @@ func (i *Image) LossConfigs(losses []Loss) (changes []StateConfig) {
 		count++
 	}
 	return changes
+}
+
+// WithdrawLossConfigs returns the changes that remove a possible loss which has turned out to be none.
+func (i *Image) WithdrawLossConfigs(l Loss) []StateConfig {
+	if !i.HasLoss(l.ID()) {
+		return nil
+	}
+	return forgetLossConfigs(l.ID())
 }
 
 func sortLosses(losses []StoredLoss) {

@@ -21,7 +21,7 @@
 //	I14 the ISR check and the fetchers skip a partition only until it wakes its waiters, and for at most checkAllInterval
 //	I15 a follower whose log lost records while the broker ran stays in the LOST directory until it has reached its former end
 //	    or its leader's, or the leader epoch changes; if it finds itself in the ISR or ELR by then, I6 applies again
-//	I16 a log is described to the controller only in a leader epoch without a leader, so that nothing is appended to it afterwards
+//	I16 a log is described to the controller only while it follows no leader, so that it does not change before the answer counts
 //	I17 a leader's high watermark, a follower's fetch offset and the end described in an election never pass the log's SafeEnd
 //	I18 a log with the fsync mark has on disk every record that it acknowledged since it was last in sync, and all before those
 //	I19 once DeleteRecords is acknowledged, no replica leads with those records

@@ -23,7 +23,7 @@ type position struct {
 func (p *Partition) position(leader int32) (position, bool) {
 	p.retry()
 	s := p.state.Load()
-	if s.leader != leader || !s.healthy() {
+	if s.leader != leader || !s.healthy() || p.owesAnswer(s) {
 		return position{}, false
 	}
 	if p.syncAppends() != nil { // the fetch offset acknowledges the records below it
@@ -150,8 +150,9 @@ func (p *Partition) truncate(log *storage.Log, offset Offset) error {
 		return errors.New("the leader reports a diverging log, but nothing is left to truncate")
 	}
 	if hw := p.HighWatermark(); offset < hw {
-		p.noteDropped(offset, hw, fmt.Sprintf("this replica is truncating committed records, because its leader was elected without them; "+
-			"its log ended at offset %d", log.EndOffset()-1))
+		epoch := log.Epochs().At(hw - 1) // so that another copy of these records reports the same loss
+		p.noteDropped(offset, hw, epoch, fmt.Sprintf("this replica is truncating committed records, because its leader was elected "+
+			"without them; its log ended at offset %d", log.EndOffset()-1))
 		p.highWatermark.Store(int64(offset))
 	}
 	err := p.m.o.Logs.Truncate(p.tp, offset)

@@ -197,6 +197,7 @@ func (c *cluster) check() {
 			h.suspect, h.damaged, h.erased, h.rolledBack = false, false, false, false
 		}
 	}
+	c.checkWithdrawal()
 	c.endExemptions()
 }
 

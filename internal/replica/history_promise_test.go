@@ -26,6 +26,11 @@ type promise struct {
 	// members is the last ISR, as the model sees it.
 	members []int32
 
+	// lossIn is the leader epoch of the last election with a recorded loss, until that is withdrawn. lossIsReal means that it dropped
+	// a promised batch.
+	lossIn     metadata.Epoch
+	lossIsReal bool
+
 	forcing         bool // an operator's election is being decided
 	leaderlessSince time.Time
 	sent            map[string]answer // by the request's body
@@ -44,6 +49,7 @@ const (
 	metComparisonAfter = "an election by logs after one with a recorded loss"
 	metMajority        = "an election by logs without a member of the last ISR"
 	metOneMember       = "an election by logs with one intact member, another intact replica, and a member away"
+	metWithdrawal      = "a possible loss that was withdrawn"
 	metCleaning        = "a cleaning that removed records"
 	metFlippedEpoch    = "a batch with an impossible leader epoch"
 	metRollback        = "an election by logs with a rolled-back disk"
@@ -51,6 +57,7 @@ const (
 	exceptDeposedLeader   = "exception: no member has the record, and a deposed leader's log conflicts with it"
 	exceptRolledBack      = "exception: the only intact member was rolled back"
 	exceptRolledBackStart = "exception: deleted records may return, because a member was rolled back and no two others answered"
+	exceptRolledBackLoss  = "exception: a loss is withdrawn on the word of a rolled-back disk"
 	exceptMovedAway       = "exception: a reassignment dropped a replica after the faults exceeded min.insync.replicas"
 )
 
@@ -276,6 +283,10 @@ func (c *cluster) checkRecordedLoss(u metadata.UncleanElection, elected []batch)
 	if !slices.ContainsFunc(c.Image().Losses(), stored) {
 		violated("controller I13: the loss of the election %+v is not stored", u)
 	}
+	c.lossIn, c.lossIsReal = u.Epoch, false
+	for b := range c.committedIn {
+		c.lossIsReal = c.lossIsReal || (c.isPromised(b) && !slices.Contains(elected, b))
+	}
 	if u.LostTo > c.everCommittedTo {
 		violated("bestlog I5: the offsets up to %d are said to be lost, and only %d were ever committed", u.LostTo, c.everCommittedTo)
 	}
@@ -288,6 +299,22 @@ func (c *cluster) checkRecordedLoss(u metadata.UncleanElection, elected []batch)
 		}
 	}
 	violated("bestlog I5: the offsets %d to %d are said to be lost, and the present history has committed none", u.LostFrom, u.LostTo-1)
+}
+
+// checkWithdrawal checks that the loss of an election stays stored if it is real.
+func (c *cluster) checkWithdrawal() {
+	if c.lossIn == 0 || slices.ContainsFunc(c.Image().Losses(), func(l metadata.StoredLoss) bool { return l.Epoch == c.lossIn }) {
+		return
+	}
+	switch {
+	case !c.lossIsReal:
+		c.tally[metWithdrawal] = true
+	case slices.ContainsFunc(c.hosts, func(h *host) bool { return h.rolledBack }):
+		c.tally[exceptRolledBackLoss] = true
+	default:
+		violated("controller I13: the loss of the election in epoch %d is withdrawn, and records were lost", c.lossIn)
+	}
+	c.lossIn = 0
 }
 
 // reliesOnRollback reports whether a member has answered from a rolled-back disk, and no two other members have b.

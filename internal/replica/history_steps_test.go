@@ -251,6 +251,9 @@ func (c *cluster) catchUp(h *host) {
 		c.apply(c.hosts[id-1], len(c.records))
 		leader = c.hosts[id-1].process
 	}
+	if slices.Contains(c.meta().LastISR().Unheard, h.id) {
+		c.round(h.process, describing)
+	}
 	for range 3 {
 		c.round(h.process, h.process.fetchLoop())
 		if c.afterStep(); h.process == nil {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"path"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 )
 
 // While a partition has no leader, each broker describes its log to the controller, which may have to elect the best one.
+// A replica that an election went without describes its log before it follows the winner, because that may rule out a loss.
 
 const (
 	// logReportInterval is the pause before a report is repeated. The controller does not store it, and may be replaced.
@@ -38,13 +40,13 @@ func (m *Manager) runLogReports() {
 	}
 }
 
-// reportLogs describes the logs of the partitions without a leader, and reports whether there are any.
-func (m *Manager) reportLogs() (leaderless bool) {
+// reportLogs describes the logs that the controller needs, and reports whether there are any.
+func (m *Manager) reportLogs() (needed bool) {
 	var answers []bestlog.Answer
 	directories := m.directoryIDs()
 	for _, p := range m.known() {
-		if p.state.Load().awaitsElection() {
-			leaderless = true
+		if p.owesAnswer(p.state.Load()) {
+			needed = true
 			if a, ok := p.describeLog(directories); ok {
 				answers = append(answers, a)
 			}
@@ -53,24 +55,42 @@ func (m *Manager) reportLogs() (leaderless bool) {
 	ctx, cancel := context.WithTimeout(m.ctx, logReportTimeout)
 	defer cancel()
 	for chunk := range slices.Chunk(answers, partitionsPerRequest) {
-		if err := m.o.ReportLogs(ctx, &bestlog.Report{Broker: m.o.NodeID, BrokerEpoch: m.o.BrokerEpoch(), Answers: chunk}); err != nil {
-			m.o.Log.Debug("cannot describe the logs of partitions without a leader to the controller", "error", err)
+		err := m.o.ReportLogs(ctx, &bestlog.Report{Broker: m.o.NodeID, BrokerEpoch: m.o.BrokerEpoch(), Answers: chunk})
+		if err != nil && !errors.Is(err, bestlog.ErrNoComparison) {
+			m.o.Log.Debug("cannot describe logs to the controller", "error", err)
 			break
 		}
+		for _, a := range chunk {
+			if p := m.PartitionByID(a.TopicID, a.Partition); p != nil && a.Log != nil {
+				p.describedIn.Store(int32(a.LeaderEpoch))
+			}
+		}
 	}
-	return leaderless
+	return needed
 }
 
-func (s *state) awaitsElection() bool { return !s.gone && s.leader < 0 && len(s.meta.Replicas) > 1 }
+// owesAnswer reports whether the controller needs a description of the log. Meanwhile the replica follows no leader. keeps I16
+func (p *Partition) owesAnswer(s *state) bool {
+	switch {
+	case s.gone || len(s.meta.Replicas) < 2:
+		return false
+	case s.leader < 0:
+		return true
+	case slices.Contains(s.meta.ISR, p.nodeID):
+		return false
+	}
+	last := s.meta.LastISR()
+	return slices.Contains(last.Unheard, p.nodeID) && Epoch(p.describedIn.Load()) < last.Unclean.Epoch
+}
 
-// describeLog returns false if the partition has a leader by now, or if a durable log waits for an fsync. keeps I16, I17
+// describeLog returns false if no answer is needed by now, or if a durable log waits for an fsync. keeps I16, I17
 func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answer, bool) {
 	p.mu.RLock() // so that no new leader epoch begins meanwhile
 	defer p.mu.RUnlock()
 	s := p.state.Load()
 	a := bestlog.Answer{TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch}
-	if !s.awaitsElection() || !s.healthy() {
-		return a, s.awaitsElection()
+	if owes := p.owesAnswer(s); !owes || !s.healthy() {
+		return a, owes
 	}
 	if s.log.SafeEnd() < s.log.EndOffset() { // it could be elected for records that a power loss then removes
 		return a, false

@@ -29,6 +29,7 @@ type Partition struct {
 
 	highWatermark atomic.Int64
 	startUnstored atomic.Bool               // see storeFollowedStart
+	describedIn   atomic.Int32              // the last leader epoch in which the controller got a description of the log
 	refusedAt     atomic.Pointer[time.Time] // when an append last found the disk full
 
 	waiters   waiterList // woken by the high watermark
@@ -179,7 +180,7 @@ func (p *Partition) takeRole(s *state, log *storage.Log) error {
 	}
 	end := log.EndOffset()
 	if s.leader == p.nodeID && end < s.committedTo && len(s.meta.Replicas) > 1 {
-		p.noteDropped(end, s.committedTo, "they were committed, and this replica was elected although it has lost them")
+		p.noteDropped(end, s.committedTo, s.leaderEpoch, "they were committed, and this replica was elected although it has lost them")
 	}
 	if s.leader >= 0 {
 		s.committedTo = 0

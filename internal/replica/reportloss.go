@@ -14,14 +14,15 @@ func (p *Partition) ReportLoss(l metadata.Loss) error {
 	return p.m.o.ReportLoss(l)
 }
 
-// noteDropped records that an election removed the committed offsets from from up to end.
-func (p *Partition) noteDropped(from, end Offset, cause string) {
+// noteDropped records that an election removed the committed offsets from from up to end. epoch tells them from other records
+// at those offsets.
+func (p *Partition) noteDropped(from, end Offset, epoch Epoch, cause string) {
 	p.m.o.Events(storage.Event{
 		Partition: p.tp, Kind: EventElectionDropped, Offset: from, End: end,
 		Cause: fmt.Sprintf("the offsets %d to %d are gone: %s", from, end-1, cause),
 	})
 	err := p.ReportLoss(metadata.Loss{
-		From: from, To: end, Epoch: p.state.Load().leaderEpoch, Cause: metadata.LossTruncation, Certain: true,
+		From: from, To: end, Epoch: epoch, Cause: metadata.LossTruncation, Certain: true,
 		Detail: fmt.Sprintf("on broker %d: %s", p.nodeID, cause),
 	})
 	if err != nil {

@@ -120,10 +120,15 @@ func (c *Controller) compareLogs(ctx context.Context, report *bestlog.Report) er
 		}
 		for _, a := range report.Answers {
 			ch, refused := e.changeByID(a.TopicID, a.Partition, seen)
-			if refused != nil || ch.before.Leader >= 0 || ch.before.LeaderEpoch != a.LeaderEpoch {
+			if refused != nil {
 				continue
 			}
-			ch.noteAnswer(report.Broker, ballotAnswer{a, report.BrokerEpoch})
+			recs = append(recs, ch.noteLateAnswer(report.Broker, a)...)
+			if ch.before.Leader < 0 && ch.before.LeaderEpoch == a.LeaderEpoch {
+				ch.noteAnswer(report.Broker, ballotAnswer{a, report.BrokerEpoch})
+			} else if ch.last.Equal(ch.before.LastISR()) {
+				continue
+			}
 			if rec := ch.record(); rec != nil {
 				recs = append(recs, rec)
 				if rec.Leader >= 0 {

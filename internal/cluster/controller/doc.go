@@ -14,5 +14,5 @@
 //	I10 no request writes the balancer's moves, or adds a former broker, a recovery or a closed topic to the state configs
 //	I11 a replica leaves the last ISR as soon as the high watermark can move without it, or an election may have dropped records
 //	I12 a log start offset that an election or a leader has reported is in the metadata before another replica leads
-//	I13 an election that may drop committed records stores that loss in its own batch
+//	I13 an election that may drop committed records stores that loss in its own batch; only the absent members' logs withdraw it
 package controller

@@ -22,6 +22,9 @@ func (ch *partitionChange) lastISRUnder(leader int32) metadata.LastISR {
 		return l.WithMembers(ch.replicas, l.LastLeader(), l.Members)
 	}
 	l.WaitedMs = 0
+	if !containsAll(excluding(ch.replicas, ch.isr), l.Unheard) { // one of them no longer has the log that it had
+		l.Unheard = nil
+	}
 	// Without an ELR, a leader may have a lower min.insync.replicas than the controller.
 	commitsStop := ch.e.elr && len(ch.isr) < min(ch.minISR, len(ch.replicas))
 	if commitsStop {
@@ -47,7 +50,7 @@ func (ch *partitionChange) mayAllHaveCrashed(online []int32) bool {
 func (ch *partitionChange) beginHistory(u metadata.UncleanElection) {
 	if len(ch.replicas) > 1 {
 		u.Epoch = ch.before.LeaderEpoch + 1
-		ch.last.Unclean, ch.last.Members = u, nil
+		ch.last.Unclean, ch.last.Members, ch.last.Unheard = u, nil, nil
 	}
 }
 
@@ -57,9 +60,33 @@ func (ch *partitionChange) noteWinner(v *bestlog.Election, winner bestlog.Replic
 	if u := &ch.last.Unclean; winner.Log.LastEpoch() < u.Epoch && u.Epoch > 0 { // records that were given up count again if they return
 		u.End = max(u.End, winner.Log.End)
 	}
-	if loss := v.Loss(winner.Broker); loss.Kind != bestlog.NoLoss {
+	loss := v.Loss(winner.Broker)
+	if loss.Kind != bestlog.NoLoss {
 		ch.beginHistory(metadata.UncleanElection{End: winner.Log.End, LostFrom: loss.From, LostTo: loss.To})
 	}
+	if loss.Kind == bestlog.PossibleLoss {
+		ch.last.Unheard = v.Unheard()
+	}
+}
+
+// noteLateAnswer takes the answer of a member that the last unclean election went without. Once all of them have ruled out its
+// possible loss, it returns the records that withdraw that. keeps I13
+func (ch *partitionChange) noteLateAnswer(broker int32, a bestlog.Answer) (recs []kmeta.Record) {
+	l := &ch.last
+	if a.Log == nil || a.LeaderEpoch < l.Unclean.Epoch || !slices.Contains(l.Unheard, broker) {
+		return nil
+	}
+	if !a.Log.RulesOutLossFrom(l.Unclean.LostFrom) {
+		l.Unheard = nil
+		return nil
+	}
+	if l.Unheard = excluding(l.Unheard, []int32{broker}); len(l.Unheard) > 0 {
+		return nil
+	}
+	for _, change := range ch.e.img.WithdrawLossConfigs(electionLoss(ch.topic, ch.number, l.Unclean)) {
+		recs = append(recs, change.Record())
+	}
+	return recs
 }
 
 // noteDeleted remembers that the partition's records below start are deleted. keeps I12
@@ -101,14 +128,19 @@ func electionLosses(img *metadata.Image, recs []kmeta.Record) (losses []metadata
 		if !stated || t == nil || l.Unclean.LostFrom < 0 || l.Unclean.Epoch <= t.Partitions[r.PartitionID].LeaderEpoch {
 			continue
 		}
-		losses = append(losses, metadata.Loss{
-			Topic: t.Name, TopicID: t.ID.String(), Partition: r.PartitionID, From: l.Unclean.LostFrom, To: l.Unclean.LostTo,
-			Epoch: l.Unclean.Epoch, Cause: metadata.LossElection, Certain: l.Unclean.LostTo >= 0,
-			Detail: fmt.Sprintf("broker %d was elected, and the last ISR was %s",
-				r.Leader, joinIDs(t.Partitions[r.PartitionID].LastISR().Members)),
-		})
+		loss := electionLoss(t, r.PartitionID, l.Unclean)
+		loss.Detail = fmt.Sprintf("broker %d was elected, and the last ISR was %s",
+			r.Leader, joinIDs(t.Partitions[r.PartitionID].LastISR().Members))
+		losses = append(losses, loss)
 	}
 	return losses
+}
+
+func electionLoss(t *metadata.Topic, partition int32, u metadata.UncleanElection) metadata.Loss {
+	return metadata.Loss{
+		Topic: t.Name, TopicID: t.ID.String(), Partition: partition, From: u.LostFrom, To: u.LostTo,
+		Epoch: u.Epoch, Cause: metadata.LossElection, Certain: u.LostTo >= 0,
+	}
 }
 
 func joinIDs(ids []int32) string {

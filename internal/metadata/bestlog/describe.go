@@ -141,15 +141,16 @@ func (s *Status) describeDrops() string {
 
 func (s *Status) describeLoss() string {
 	absent := keep(s.Replicas, func(r Replica) bool { return !r.canLead() && r.State != Unregistered })
+	reliedOn := s.undisputed(s.liveIntactMembers())
 	switch {
 	case s.Loss.Kind == NoLoss:
 		return "No loss: no replica has an acknowledged record that the new leader lacks."
 	case s.Loss.Kind == CertainLoss:
 		return fmt.Sprintf("Certain loss: acknowledged records at the offsets %d to %d would be lost, and perhaps later ones.",
 			s.Loss.From, s.Loss.To-1)
-	case len(s.liveIntactMembers()) > 0:
+	case len(reliedOn) > 0:
 		return fmt.Sprintf("Possible loss, but only if the disk of broker %d was rolled back: acknowledged records from offset %d on.",
-			s.Best, s.Loss.From)
+			reliedOn[0].Broker, s.Loss.From)
 	case len(absent) > 0:
 		return fmt.Sprintf("Possible loss: %s may have acknowledged records from offset %d on, which would be lost.",
 			nameBrokers(prefer(absent, Replica.member)), s.Loss.From)

@@ -278,6 +278,7 @@ func TestLoss(t *testing.T) {
 			[]Replica{in(Down, member(logOf(2, 1, 2))), other(logOf(1, 1, 1, 1))}, Loss{CertainLoss, 1, 2},
 		},
 		"a log that an older release gave up": {[]Replica{member(logOf(2, 1, 3)), other(logOf(4, 1, 1, 1, 1))}, none},
+		"the only member was rolled back":     {[]Replica{intact(logOf(1, 1)), other(logOf(2, 1, 1, 1))}, Loss{PossibleLoss, 2, -1}},
 		"every log has lost its tail":         {[]Replica{member(cut), member(logOf(1, 1))}, Loss{CertainLoss, 1, 3}},
 	} {
 		if got := *electionOf(c.replicas...).Status().Loss; got != c.want {

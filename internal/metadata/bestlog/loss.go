@@ -31,20 +31,38 @@ func (e *Election) Loss(broker int32) Loss {
 		return Loss{CertainLoss, from, to}
 	}
 	allDescribed := !slices.ContainsFunc(e.Replicas, func(r Replica) bool { return !r.described() })
-	memberWithoutLoss := slices.ContainsFunc(e.Replicas, func(r Replica) bool { return r.member() && r.described() && !r.Log.Lost })
-	vouchedFor := len(e.liveIntactMembers()) > 0 || (allDescribed && memberWithoutLoss)
+	vouches := func(r Replica) bool { return (r.canLead() && r.intact()) || (allDescribed && !r.Log.Lost) }
+	vouchedFor := slices.ContainsFunc(e.undisputedMembers(), vouches)
 	if vouchedFor && len(e.mayHaveMore()) == 0 {
 		return Loss{NoLoss, metadata.UnknownOffset, metadata.UnknownOffset}
 	}
 	return Loss{PossibleLoss, from, metadata.UnknownOffset}
 }
 
+// Unheard returns the members that an election now goes without. Each can still say that a possible loss was none.
+func (e *Election) Unheard() (brokers []int32) {
+	for _, r := range e.Replicas {
+		if r.member() && r.State != Unregistered && !r.canLead() {
+			brokers = append(brokers, r.Broker)
+		}
+	}
+	return brokers
+}
+
+// RulesOutLossFrom reports whether the log of such a member shows that nothing was committed from an offset on. It must not have
+// followed the new leader yet. A shorter log does not count, because it may be from a restored disk. keeps I5
+func (l *Log) RulesOutLossFrom(offset Offset) bool { return l.Fsynced && l.sound() && l.End == offset }
+
+func (e *Election) undisputedMembers() []Replica {
+	return e.undisputed(keep(keep(e.Replicas, Replica.described), Replica.member))
+}
+
 // agreedTo returns the offset below which a log has all committed records. A log that is not trusted can end with a deposed leader's.
 func (e *Election) agreedTo(r Replica) Offset {
 	continuesMember := func(member Replica) bool {
-		return member.described() && member.intactMember() && member.Log.LastEpoch() >= 0 && r.has(member.Log.last())
+		return member.intact() && member.Log.LastEpoch() >= 0 && r.has(member.Log.last())
 	}
-	if e.trusted(r) || slices.ContainsFunc(e.Replicas, continuesMember) {
+	if e.trusted(r) || slices.ContainsFunc(e.undisputedMembers(), continuesMember) {
 		return r.Log.End
 	}
 	return e.knownCommitted(r)

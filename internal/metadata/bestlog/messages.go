@@ -19,6 +19,7 @@ type Request struct {
 }
 
 // A Report describes a broker's replicas of partitions without a leader. The broker repeats it until they have one.
+// It also describes, once, a replica that the metadata names as unheard.
 type Report struct {
 	Broker      int32    `json:"broker"`
 	BrokerEpoch int64    `json:"brokerEpoch"`

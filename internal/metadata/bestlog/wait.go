@@ -62,18 +62,22 @@ func (e *Election) mayHaveMore() []Replica {
 	})
 }
 
-// memberIsConfirmed reports whether the election relies on one intact member. No replica may know of a committed record that it
-// lacks, and the other members must have answered. A second intact replica stands in for those that are not about to, because the
-// nodes of a power cut fail one after another, and the first of them is then no member.
+// memberIsConfirmed reports whether the election relies on one intact member. The other members must have answered. A second
+// intact replica stands in for those that are not starting, because the nodes of a power cut fail one after another, and the first
+// of them is then no member.
 func (e *Election) memberIsConfirmed() bool {
-	committed := e.lastCommitted(e.inPresentHistory(keep(e.Replicas, Replica.described)))
-	if len(having(e.liveIntactMembers(), committed)) == 0 {
+	if len(e.undisputed(e.liveIntactMembers())) == 0 {
 		return false
 	}
 	twoIntact := len(keep(keep(e.Replicas, Replica.canLead), Replica.intact)) >= 2
 	return !slices.ContainsFunc(e.Replicas, func(r Replica) bool {
 		return (r.member() || e.MembersUnknown) && r.silent() && (r.State == Starting || !twoIntact)
 	})
+}
+
+// undisputed leaves out the members that lack a record which some replica knows to be committed.
+func (e *Election) undisputed(members []Replica) []Replica {
+	return having(members, e.lastCommitted(e.inPresentHistory(keep(e.Replicas, Replica.described))))
 }
 
 // liveIntactMembers returns the intact members that can lead.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/metadata/bestlog"
 )
 
@@ -118,6 +119,40 @@ func TestOneIntactMemberLeadsAfterTheTimeLimitUnderAnyController(t *testing.T) {
 		c.shows(B, "/explain/leader?topic=t", "possible loss: acknowledged records from offset 1 on")
 		c.expect("x")
 	}, fsyncOn)
+}
+
+func TestAPossibleLossIsWithdrawnIfThereWasNone(t *testing.T) {
+	for _, missed := range []bool{false, true} {
+		t.Run(fmt.Sprint("missed=", missed), func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				c.put("x")
+				time.Sleep(10 * time.Second) // for the checkpoint of the high watermark
+				c.cutPower(C)
+				c.awaitISR(A, A, B)
+				if missed {
+					c.put("y")
+				}
+				c.cutPower(A, B)
+				c.start(C)
+				c.awaitLeaderless()
+				c.electUnclean()
+				c.awaitISR(C, C)
+				listed := func() bool {
+					return slices.ContainsFunc(c.image().Losses(), func(l metadata.StoredLoss) bool { return l.Topic == "t" && !l.Certain })
+				}
+				c.start(A)
+				c.awaitISR(C, A, C)
+				if !listed() {
+					c.t.Fatal("the possible loss is not listed while a member is away")
+				}
+				c.start(B)
+				c.awaitISR(C, A, B, C)
+				if listed() != missed {
+					c.t.Fatalf("the possible loss is listed: %v", listed())
+				}
+			}, fsyncOn)
+		})
+	}
 }
 
 func TestAForcedElectionBringsBackNoDeletedRecord(t *testing.T) {
