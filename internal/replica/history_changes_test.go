@@ -116,10 +116,18 @@ func minISROf(img *metadata.Image, _ string) int {
 
 // changeMinISR changes the cluster's min.insync.replicas, which clears the ELR. Only a reckless history does so while a replica
 // has lost records, because the faults so far were chosen for the former value.
-func (c *cluster) changeMinISR(_ *host, arg uint32) {
+// The leader may then drop all followers but h from the ISR, before it learns of the change.
+func (c *cluster) changeMinISR(h *host, arg uint32) {
 	n := 1 + int(arg%3)
 	if n == c.minISR || n > c.replicas {
 		return
+	}
+	shrinksUnaware := arg>>8%2 == 1
+	if shrinksUnaware {
+		c.settle()
+		c.writeAsLeader(1, rand.New(rand.NewPCG(uint64(arg), 13)))
+		c.catchUp(h)
+		c.afterStep()
 	}
 	if slices.ContainsFunc(c.hosts, func(h *host) bool { return h.damaged }) {
 		if !c.reckless {
@@ -131,6 +139,9 @@ func (c *cluster) changeMinISR(_ *host, arg uint32) {
 	c.setState(minISRKey, strconv.Itoa(n))
 	c.changingMinISR = false
 	c.suspectOutsideISR(c.meta())
+	if shrinksUnaware {
+		c.lag(h, 0)
+	}
 }
 
 // rollBack gives h the disk that it had after an earlier power cut. No file shows that. It hits one disk at a time.
