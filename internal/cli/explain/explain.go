@@ -37,6 +37,7 @@ Usage: quire explain retention TOPIC[-PARTITION] [--wait [--timeout DURATION]]
 Explains why data is retained or deleted: the rule, its value, the value's source, and what happens next.
 "leader" explains who leads a partition, since when and why, and why each replica left the ISR.
 "acl" names the ACL or setting that allows or denies an operation. RESOURCE is TYPE:NAME, or Cluster.
+If a name is both a topic and a partition, it means the topic: write orders:1 for partition 1 of orders.
 Any node answers for the whole cluster.
 `
 
@@ -99,10 +100,18 @@ func Run(env command.Env, args []string) int {
 		query.Set("topic", words[1])
 		body, status, err = ask()
 		topic, partition, found := cutPartition(words[1])
-		if err == nil && found && status == http.StatusNotFound {
+		switch {
+		case err != nil || !found:
+		case status == http.StatusNotFound:
 			query.Set("topic", topic)
 			query.Set("partition", partition)
 			body, status, err = ask()
+		case status == http.StatusOK:
+			_, exists, failed := target.Get("/explain/leader", url.Values{"topic": {topic}, "partition": {partition}})
+			if err = failed; exists == http.StatusOK {
+				fmt.Fprintf(env.Stderr, "quire explain: %q is both a partition and a topic. This is the topic; write %s:%s for the partition.\n",
+					words[1], topic, partition)
+			}
 		}
 	} else {
 		body, status, err = ask()

@@ -24,7 +24,9 @@ func TestLikeKey(t *testing.T) {
 
 func TestExplain(t *testing.T) {
 	admin := clitest.FakeAdminHTTP(t, map[string]string{
-		"/explain/retention?topic=quiet": `[]`,
+		"/explain/retention?topic=quiet":      `[]`,
+		"/explain/leader?topic=b-1":           `[]`,
+		"/explain/leader?partition=1&topic=b": `[]`,
 		"/explain/retention?partition=3&topic=a-b": `[{"report":{"partition":"a-b-3","cleanupPolicy":"delete","logStartOffset":0,"logEndOffset":30,"bytes":200,"clock":"the producers'","age":{"says":"a while"},
 			"segments":[{"baseOffset":0,"endOffset":20,"bytes":100,"largestTimestamp":1000,"earliest":5000,"keptBy":null,"goesBy":{"setting":"retention.ms","value":"5","says":"it is old"}},
 			{"baseOffset":20,"endOffset":30,"bytes":100,"active":true,"largestTimestamp":1000,"earliest":86401000,"keptBy":[{"setting":"retention.ms","value":"86400000","says":"it is young"}]}]},
@@ -50,6 +52,7 @@ func TestExplain(t *testing.T) {
 			"    kept: retention.ms=86400000 (set on the topic): it is young",
 			"    expires at 1970-01-02 00:00:01 UTC or soon after"}},
 		{"compaction c-1", 0, []string{"c-1-0: due: it is dirty", "  FAILED 2 times, next retry at 1970-01-01 00:01:01 UTC: corrupt"}},
+		{"leader b-1", 0, []string{`quire explain: "b-1" is both a partition and a topic. This is the topic; write b:1 for the partition.`}},
 		{"config t k", 0, []string{"k=v, from server.properties", "  * log.k=v, from server.properties", "    k=d, the default"}},
 		{"events", 0, []string{"1970-01-01 00:00:01 UTC a-0 roll at 7: asked for", "1970-01-01 00:00:02 UTC disk-full: there is no room",
 			"1970-01-01 00:00:03 UTC a-0 delete-log: asked for"}},
