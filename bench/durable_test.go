@@ -100,8 +100,8 @@ func (c *cluster) warmProducer(topic string) *kgo.Client {
 	return cl
 }
 
-// paced writes keyed records at a fixed rate, and returns the time from when each was due to its acknowledgement, in the order of writing.
-func (c *cluster) paced(cl *kgo.Client, topic string, perSecond int, duration time.Duration) []time.Duration {
+// paced writes records at a fixed rate, and returns the time from when each was due to its acknowledgement, in the order of writing.
+func (c *cluster) paced(cl *kgo.Client, topic string, keyed bool, perSecond int, duration time.Duration) []time.Duration {
 	latencies := make([]time.Duration, int(duration.Seconds())*perSecond)
 	acks, began := kgo.AbortingFirstErrPromise(cl), time.Now()
 	for n := range latencies {
@@ -111,7 +111,7 @@ func (c *cluster) paced(cl *kgo.Client, topic string, perSecond int, duration ti
 			due = time.Now()
 		}
 		acknowledged := acks.Promise()
-		cl.Produce(c.b.Context(), numbered(topic, n, true), func(r *kgo.Record, err error) {
+		cl.Produce(c.b.Context(), numbered(topic, n, keyed), func(r *kgo.Record, err error) {
 			latencies[n] = time.Since(due)
 			acknowledged(r, err)
 		})
@@ -122,7 +122,7 @@ func (c *cluster) paced(cl *kgo.Client, topic string, perSecond int, duration ti
 
 // pacedRound writes 2,000 records a second for three seconds.
 func (c *cluster) pacedRound(cl *kgo.Client, topic string) []figure {
-	o := outcome{latencies: c.paced(cl, topic, 2000, 3*time.Second)}
+	o := outcome{latencies: c.paced(cl, topic, true, 2000, 3*time.Second)}
 	slices.Sort(o.latencies)
 	return []figure{o.p50(), o.p99()}
 }
@@ -142,20 +142,25 @@ var steadyTime = flag.Duration("steady-time", time.Minute, "the length of a roun
 // steadyRecords is the rate of BenchmarkDurableSteady: about 20 MB/s, so that a round spans many cycles of the checkpoint.
 const steadyRecords = 20_000
 
-// BenchmarkDurableSteady writes 20 MB/s to three nodes. DurableDisk/steady is its floor.
+// BenchmarkDurableSteady writes 20 MB/s to three nodes. DurableDisk/steady is its floor. With keys, nearly every record is a batch of its
+// own, and two cores are then fully used even without flush.
 func BenchmarkDurableSteady(b *testing.B) {
-	eachFlush(b, func(b *testing.B, configs []string) {
-		c := startCluster(b, "quire", 3)
-		reportRounds(b, func() []figure {
-			topic, remove := c.scratchTopic(durablePartitions, configs...)
-			defer remove()
-			c.writeEach(topic, durablePartitions)
-			cl := c.warmProducer(topic)
-			defer cl.Close()
-			c.warmPageCache(3 * steadyRecords * valueBytes * int(steadyTime.Seconds()))
-			return steadyFigures(c.paced(cl, topic, steadyRecords, *steadyTime))
+	eachKeying(b, func(b *testing.B, keyed bool) {
+		eachFlush(b, func(b *testing.B, configs []string) {
+			c := startCluster(b, "quire", 3)
+			reportRounds(b, func() []figure { return c.steadyRound(keyed, configs) })
 		})
 	})
+}
+
+func (c *cluster) steadyRound(keyed bool, configs []string) []figure {
+	topic, remove := c.scratchTopic(durablePartitions, configs...)
+	defer remove()
+	c.writeEach(topic, durablePartitions)
+	cl := c.warmProducer(topic)
+	defer cl.Close()
+	c.warmPageCache(3 * steadyRecords * valueBytes * int(steadyTime.Seconds()))
+	return steadyFigures(c.paced(cl, topic, keyed, steadyRecords, *steadyTime))
 }
 
 // steadyFigures describes latencies that are in the order of writing. A stall that follows the checkpoints shows as many slow seconds.

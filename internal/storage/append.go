@@ -181,6 +181,7 @@ func (l *Log) rollIfDue(first Offset, n, maxTime int64, last Offset, cfg *Config
 func (l *Log) write(b []byte, pos int64) error {
 	n, err := l.active.file.WriteAt(b, pos)
 	if err == nil && n == len(b) {
+		l.startWriteback(pos, pos+int64(n))
 		return nil
 	}
 	if vfs.NoDescriptor(err) { // the file cache could not reopen the file

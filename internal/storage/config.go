@@ -44,7 +44,7 @@ type Config struct {
 
 	ProducerExpirationMs int64 // producer.id.expiration.ms, of the broker
 
-	// EarlyWriteback has the kernel write a follower's appends at once, because an fsync of all of them is going to follow.
+	// EarlyWriteback has the kernel write appends soon, because an fsync of all of them is going to follow.
 	EarlyWriteback bool
 
 	Filter BatchFilter // nil if no record is removed

@@ -46,6 +46,9 @@ func (d *durability) setSynced(end Offset) { d.synced.Store(int64(end)) }
 // journaled reports whether the journal may have entries of the log.
 func (d *durability) journaled() bool { return d.stream.Load() != nil }
 
+// awaitsCheckpoint reports whether the log's appends go to the journal, so that only its checkpoint fsyncs them. It needs the log's lock.
+func (d *durability) awaitsCheckpoint() bool { return d.journaled() && !d.inPlace }
+
 // end is the offset below which no power cut loses a record.
 func (d *durability) end() Offset {
 	if s := d.stream.Load(); s != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
@@ -43,11 +42,6 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 		if err = l.appendSet(sets[i], cfg); err == nil {
 			l.addToJournal(min(from, sets[i].first), sets[i].bytes)
 		}
-	}
-	if err == nil && cfg.EarlyWriteback {
-		size := l.active.seg.size.Load()
-		n := min(size, int64(len(batches)))
-		vfs.StartWriteback(l.active.file, size-n, n)
 	}
 	end := l.EndOffset()
 	l.unlock()

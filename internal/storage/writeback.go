@@ -1,0 +1,28 @@
+package storage
+
+import "github.com/quire-log/quire/internal/base/vfs"
+
+// A log that uses the journal has the kernel write its active segment in small steps, long before the checkpoint fsyncs it. Otherwise
+// a busy node has some 60 MB of dirty pages. Whatever writes those at once, such as another program's sync(2), stalls the journal.
+const (
+	writebackStep = 64 << 10
+	pageBytes     = 4 << 10
+)
+
+// startWriteback follows a write that made the active segment grow from one size to another. mu is held.
+func (l *Log) startWriteback(from, to int64) {
+	if !l.durable.awaitsCheckpoint() && !l.config.Load().EarlyWriteback {
+		return
+	}
+	begin, end := stepStart(l.partition.Partition, from), stepStart(l.partition.Partition, to)
+	if begin < end {
+		vfs.StartWriteback(l.active.file, begin, end-begin)
+	}
+}
+
+// stepStart returns where the step that contains pos begins. The steps of each partition are shifted by some pages, so that
+// partitions that grow at the same rate do not complete theirs together.
+func stepStart(partition int32, pos int64) int64 {
+	shift := int64(partition) * pageBytes % writebackStep
+	return max(0, pos-(pos+shift)%writebackStep)
+}
