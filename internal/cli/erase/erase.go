@@ -289,6 +289,7 @@ func (e *eraseCommand) writeTombstones(tombstones []*kgo.Record) error {
 	if err := producer.ProduceSync(ctx, tombstones...).FirstErr(); err != nil {
 		return fmt.Errorf("not all tombstones were written, and a second run finds no key: write them with quire produce --tombstone: %w", client.Needs(err, "Write on topic "+e.topic))
 	}
-	fmt.Fprintf(e.out, "Wrote %s.\n", command.Count(int64(len(tombstones)), "tombstone"))
+	fmt.Fprintf(e.out, "Wrote %s. A tombstone holds its key until delete.retention.ms has passed, and the report does not count it.\n",
+		command.Count(int64(len(tombstones)), "tombstone"))
 	return nil
 }

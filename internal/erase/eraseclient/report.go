@@ -124,7 +124,10 @@ func (c *Cluster) reportOnce(requests []erase.Summary, deadline time.Time) (_ *R
 		for _, found := range answers[b.id].Copies {
 			row := Copy{Broker: b.id, Place: found.Place, Problem: found.Error}
 			if found.Partition >= 0 {
-				row.Partition, row.Records = &found.Partition, &found.Records
+				row.Partition = &found.Partition
+			}
+			if found.Partition >= 0 && (found.Error == "" || found.Records > 0) { // a scan that failed has not found zero records
+				row.Records = &found.Records
 			}
 			switch id := (replicaID{b.id, found.Partition}); {
 			case found.Place == erase.PlaceReplica || found.Place == erase.PlaceRemote:
