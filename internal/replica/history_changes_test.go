@@ -157,6 +157,7 @@ func (c *cluster) rollBack(h *host, _ uint32) {
 }
 
 // rollBackInOutage takes a copy of h's disk and lets the partition go on. Then all brokers crash, and h returns with the copy.
+// Sometimes only one other broker returns, which has left the ISR before the crash.
 func (c *cluster) rollBackInOutage(h *host, arg uint32) {
 	if !c.rollsBack {
 		return
@@ -171,10 +172,26 @@ func (c *cluster) rollBackInOutage(h *host, arg uint32) {
 		c.writeAsLeader(r.IntN(3), r)
 		c.replicate()
 	}
+	witness, leavesEarlier := c.hosts[int(h.id)%len(c.hosts)], r.IntN(2) == 0
+	if leavesEarlier {
+		c.stop(witness, 0)
+		c.publish()
+		c.afterStep()
+	}
 	c.rollBack(h, 0)
 	c.afterStep()
-	c.cutAllPower(h, r.Uint32())
-	c.describeLogs()
+	if !leavesEarlier {
+		c.cutAllPower(h, r.Uint32())
+		c.describeLogs()
+		return
+	}
+	c.cutAllPower(h, 0) // nobody returns
+	for _, other := range c.hosts {
+		c.fence(other)
+	}
+	c.start(h)
+	c.start(witness)
+	c.awaitElection(h, 0)
 }
 
 // impossibleEpoch is a bit that no leader epoch of a history has. The model leaves out a batch that has it.

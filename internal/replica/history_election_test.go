@@ -298,6 +298,7 @@ func (c *cluster) electByOperator(req *kmsg.ElectLeadersRequest) {
 }
 
 // giveUpAndCrash has an operator elect h while it is behind. The partition takes new records, and then all brokers crash and return.
+// One of them may return with a copy of its disk from before that election.
 func (c *cluster) giveUpAndCrash(h *host, arg uint32) {
 	if !c.reckless {
 		return
@@ -315,6 +316,7 @@ func (c *cluster) giveUpAndCrash(h *host, arg uint32) {
 		c.afterStep()
 		if other != h {
 			c.kill(other, 0)
+			c.losePower(other, 0)
 			c.fence(other)
 		}
 	}
@@ -322,10 +324,15 @@ func (c *cluster) giveUpAndCrash(h *host, arg uint32) {
 	c.electBestLive(r.Uint32())
 	c.publish()
 	c.afterStep()
-	c.catchUp(c.hosts[r.IntN(len(c.hosts))])
+	follower := c.hosts[r.IntN(len(c.hosts))]
+	c.catchUp(follower)
 	c.afterStep()
 	c.writeAsLeader(r.IntN(3), r)
 	c.replicate()
+	if c.rollsBack && r.IntN(2) == 0 {
+		c.rollBack(follower, 0)
+		c.afterStep()
+	}
 	c.cutAllPower(h, r.Uint32())
 	c.describeLogs()
 }
