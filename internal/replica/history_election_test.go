@@ -153,6 +153,11 @@ func (c *cluster) returnWithout(absent *host, arg uint32) {
 			}
 		}
 	}
+	if c.countIntact(c.members) >= 2 && absent.process == nil && arg>>4%2 == 0 { // they need not wait while it opens its log
+		c.start(absent)
+		absent.opensLog = true
+		defer func() { absent.opensLog = false }()
+	}
 	c.describeLogs()
 	c.afterStep()
 	time.Sleep(bestlog.AnswerWait)
