@@ -159,17 +159,26 @@ func (s *Scrubber) salvage(ctx context.Context, r *repair, sources []Source) (ou
 		if err := r.partition.CheckCurrentLeader(-1); err != nil {
 			return err
 		}
-		cause := metadata.LossCorruption
-		if l.Missing {
-			cause = metadata.LossGap
-		}
-		outcome = fmt.Sprintf("written again without the offsets %d to %d, which no replica has", l.From, l.To-1)
-		return r.partition.ReportLoss(metadata.Loss{
-			From: l.From, To: l.To, Cause: cause, Certain: true,
-			Detail: fmt.Sprintf("%s on broker %d was damaged, and no other replica has these records", r.segment.FileName(), s.o.NodeID),
-		})
+		outcome = fmt.Sprintf("written again, but no replica has the offsets %d to %d as they were", l.From, l.To-1)
+		return r.partition.ReportLoss(s.describeLoss(r, l))
 	})
 	return outcome, err
+}
+
+func (s *Scrubber) describeLoss(r *repair, l Loss) metadata.Loss {
+	loss := metadata.Loss{From: l.From, To: l.To, Cause: metadata.LossCorruption, Certain: l.Kind != LossMixed}
+	copies := "no other replica has these records"
+	switch l.Kind {
+	case LossMissing:
+		loss.Cause = metadata.LossGap
+	case LossMixed:
+		copies = "these records were copied from replicas that are damaged too and have compacted them differently"
+	}
+	loss.Detail = fmt.Sprintf("%s on broker %d was damaged, and %s", r.segment.FileName(), s.o.NodeID, copies)
+	if r.partition.Log().Config().Compact {
+		loss.Detail += "; a key that was deleted or overwritten may have an earlier value again"
+	}
+	return loss
 }
 
 // copyAgain has a follower replace its log by its leader's, once that has been read to its end without a fault. keeps I8

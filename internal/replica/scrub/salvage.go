@@ -14,12 +14,24 @@ import (
 	"github.com/quire-log/quire/internal/storage/batchfile"
 )
 
-// A Loss is the offsets [From, To) of a log, which no copy has.
+// A Loss is the offsets [From, To) of a log, which no copy has as they were.
 type Loss struct {
 	From, To storage.Offset
-	// Missing means that the bytes were gone or zero, rather than changed.
-	Missing bool
+	Kind     LossKind
 }
+
+// A LossKind says what happened to the offsets of a Loss.
+type LossKind string
+
+const (
+	// LossChanged means that their bytes were changed.
+	LossChanged LossKind = "changed"
+	// LossMissing means that their bytes were gone or zero.
+	LossMissing LossKind = "missing"
+	// LossMixed means that they are now as another stage of compaction left them. That may lack a tombstone which this log needs,
+	// or have a record whose tombstone this log has removed.
+	LossMixed LossKind = "mixed"
+)
 
 // Salvage is Repair for damage that no single source can replace. It takes each batch from whichever source has it, or from the
 // damaged bytes if it is still intact there. It fails unless every source has answered for the offsets that it leaves out. Before
@@ -34,7 +46,14 @@ func Salvage(ctx context.Context, l *storage.Log, base storage.Offset, sources [
 		for _, source := range sources {
 			m.readers = append(m.readers, batchReader{fetch: source.Fetch})
 		}
-		return m.run()
+		before := w.out.Size()
+		if err := m.run(); err != nil {
+			return err
+		}
+		if m.usedSource && l.Config().Compact && w.out.Size()-before != d.Len {
+			return m.acceptMixed()
+		}
+		return nil
 	})
 }
 
@@ -46,6 +65,30 @@ type merger struct {
 	sources []Source
 	readers []batchReader // of sources
 	lose    func(Loss) error
+
+	usedSource bool // a source has supplied a batch, or shown a gap
+}
+
+// acceptMixed reports a LossMixed, unless a source may be whole. Such a replica catches up, and leads in this one's place. keeps I9
+func (m *merger) acceptMixed() error {
+	view, err := m.l.View()
+	if err != nil {
+		return err
+	}
+	_, segmentEnd := view.Extent(m.damage.segment)
+	for _, source := range m.sources {
+		err := readToEnd(m.ctx, source.Fetch, m.l.StartOffset(), segmentEnd)
+		if err == nil {
+			err = readToEnd(m.ctx, source.Fetch, segmentEnd, m.l.EndOffset())
+			if err == nil || errors.Is(err, errLogEnds) {
+				return fmt.Errorf("%s has compacted these offsets differently, and leads once it has caught up", source.Name)
+			}
+		}
+		if !errors.Is(err, ErrLacks) {
+			return fmt.Errorf("%s may have a whole copy: %w", source.Name, err)
+		}
+	}
+	return m.lose(Loss{max(m.damage.From, m.l.StartOffset()), m.damage.To, LossMixed})
 }
 
 func (m *merger) run() error {
@@ -85,16 +128,16 @@ func (m *merger) batchAt(next storage.Offset) (first record.Entry, skips bool, _
 		case err != nil:
 			unanswered = errors.Join(unanswered, err)
 		case e.BaseOffset() <= next:
+			m.usedSource = true
 			return e, false, nil
 		default:
-			skips = true
+			m.usedSource, skips = true, true
 			if e.BaseOffset() < m.damage.To && (first == nil || e.BaseOffset() < first.BaseOffset()) {
 				first = e
 			}
 		}
 	}
-	explained := m.damage.isGap() || (skips && m.l.Config().Compact)
-	if unanswered != nil && !explained {
+	if unanswered != nil && !m.damage.isGap() {
 		return nil, false, unanswered
 	}
 	if skips && found && (first == nil || own.First < first.BaseOffset()) {
@@ -147,7 +190,11 @@ func (m *merger) giveUp(next storage.Offset) (storage.Offset, error) {
 			}
 		}
 	}
-	if err := m.lose(Loss{next, end, m.intact.hasZeros}); err != nil || end < m.l.EndOffset() {
+	kind := LossChanged
+	if m.intact.hasZeros {
+		kind = LossMissing
+	}
+	if err := m.lose(Loss{next, end, kind}); err != nil || end < m.l.EndOffset() {
 		return end, err
 	}
 	// Consumers and followers reach the end of a log only by a batch, so one without records takes its last offset.

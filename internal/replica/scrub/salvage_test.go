@@ -50,9 +50,9 @@ func TestSalvageLosesOnlyWhatNobodyHas(t *testing.T) {
 		sources []Source
 		want    string
 	}{
-		"alone":                 {nil, "[{1 6 false}]"},
+		"alone":                 {nil, "[{1 6 missing}]"},
 		"different holes":       {[]Source{sourceLacking(t, 0, 3), sourceLacking(t, 3, 7)}, "[]"},
-		"overlapping holes":     {[]Source{sourceLacking(t, 0, 4), sourceLacking(t, 2, 7)}, "[{2 4 false}]"},
+		"overlapping holes":     {[]Source{sourceLacking(t, 0, 4), sourceLacking(t, 2, 7)}, "[{2 4 missing}]"},
 		"a needless silent one": {[]Source{silent, sourceLacking(t, 0, 1)}, "[]"},
 		"a silent one":          {[]Source{silent, sourceLacking(t, 2, 3)}, "refused"},
 	} {
@@ -61,7 +61,7 @@ func TestSalvageLosesOnlyWhatNobodyHas(t *testing.T) {
 		before := segmentBytes(t, l)
 		losses := []Loss{}
 		err := Salvage(t.Context(), l, 0, c.sources, func(loss Loss) error {
-			losses = append(losses, Loss{From: loss.From, To: loss.To})
+			losses = append(losses, loss)
 			return nil
 		})
 		got := fmt.Sprint(losses)
@@ -118,5 +118,62 @@ func TestSalvageChangesNothingBeforeTheLossIsRecorded(t *testing.T) {
 	before := segmentBytes(t, l)
 	if err := Salvage(t.Context(), l, 0, nil, func(Loss) error { return io.EOF }); !errors.Is(err, io.EOF) || segmentBytes(t, l) != before {
 		t.Errorf("the segment was changed, or the error is %v", err)
+	}
+}
+
+// Zeros that end inside a base offset leave a batch with a valid CRC, which claims to be the first.
+func TestSalvageKeepsNoBatchWithAZeroedBaseOffset(t *testing.T) {
+	l, _, _ := scrubbedLog(t)
+	s := l.LogSegments()[0]
+	first, err := record.FirstEntry([]byte(segmentBytes(t, l)))
+	storagetest.Must(t, err)
+	f, err := s.Acquire()
+	storagetest.Must(t, err)
+	const baseOffsetBytes = 8
+	storagetest.Must(t, storagetest.ErrOf(f.WriteAt(make([]byte, len(first)+baseOffsetBytes), 0)))
+	s.Release()
+	storagetest.Must(t, Salvage(t.Context(), l, 0, nil, func(Loss) error { return nil }))
+	if kept, err := record.FirstEntry([]byte(segmentBytes(t, l))); err != nil || kept.BaseOffset() != 2 {
+		t.Errorf("the log begins with the batch %x, want that of offset 2: %v", kept, err)
+	}
+}
+
+// sourceWithout is a replica whose cleaner has removed the batch at an offset, and that is damaged from another offset on.
+func sourceWithout(t *testing.T, removed, damagedFrom storage.Offset) Source {
+	source := sourceLacking(t, damagedFrom, 100)
+	return Source{Fetch: func(ctx context.Context, at storage.Offset) ([]byte, error) {
+		if at == removed {
+			at++
+		}
+		return source.Fetch(ctx, at)
+	}}
+}
+
+// The batch that the source has removed may be the tombstone of a key that this log still has. keeps I9
+func TestSalvageMixesStagesOfCompactionOnlyAsALastResort(t *testing.T) {
+	silent := Source{Fetch: func(context.Context, storage.Offset) ([]byte, error) { return nil, io.EOF }}
+	for name, c := range map[string]struct {
+		sources []Source
+		want    string
+	}{
+		"a whole replica":  {[]Source{sourceWithout(t, 3, 100)}, "refused"},
+		"a silent replica": {[]Source{sourceWithout(t, 3, 8), silent}, "refused"},
+		"no whole replica": {[]Source{sourceWithout(t, 3, 8)}, "1 reported"},
+		"the same batches": {[]Source{sourceLacking(t, 0, 3), sourceLacking(t, 3, 7)}, "0 reported"},
+	} {
+		l, _, _ := scrubbedLog(t)
+		cfg := l.Config()
+		cfg.Compact = true
+		l.SetConfig(cfg)
+		zeroBatches(t, l, 1, 6)
+		reported := 0
+		err := Salvage(t.Context(), l, 0, c.sources, func(Loss) error { reported++; return nil })
+		got := fmt.Sprint(reported, " reported")
+		if err != nil && reported == 0 && !l.Whole() {
+			got = "refused"
+		}
+		if got != c.want {
+			t.Errorf("%s: %s, want %s: %v", name, got, c.want, err)
+		}
 	}
 }

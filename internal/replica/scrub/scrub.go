@@ -95,7 +95,9 @@ func (s *Scrubber) runPasses(ctx context.Context) {
 			continue
 		}
 		for _, p := range s.o.Replicas.Partitions() {
-			s.scan(ctx, p)
+			if len(p.Metadata().Replicas) > 1 { // keeps I4
+				s.scan(ctx, p)
+			}
 		}
 		ended = time.Now()
 		s.passes.Add(1)
@@ -160,7 +162,7 @@ func slowestFollower(p *replica.Partition, end storage.Offset) storage.Offset {
 
 func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 	log := p.Log()
-	if log == nil || ctx.Err() != nil || len(p.Metadata().Replicas) < 2 { // keeps I4
+	if log == nil || ctx.Err() != nil {
 		return
 	}
 	if log.CheckFiles() != nil { // the log has failed, or its disk is full
@@ -175,7 +177,7 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 		log.RequestScrub()
 	}
 	for _, gap := range gaps {
-		if gap.From >= s.o.CleanedTo(p.TopicPartition()) && s.anotherHas(ctx, p, gap) {
+		if gap.From >= s.o.CleanedTo(p.TopicPartition()) && s.isHole(ctx, p, gap) {
 			damage = append(damage, gap)
 		}
 	}
@@ -186,19 +188,22 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 	}
 }
 
-// anotherHas reports whether a replica in the ISR has records in a gap of p's log.
-func (s *Scrubber) anotherHas(ctx context.Context, p *replica.Partition, gap CorruptRange) bool {
+// isHole reports whether a replica in the ISR has records in a gap of p's log, and no other copy has that gap too. A follower copies
+// the gaps of its leader's compaction, of which its own cleaner knows nothing.
+func (s *Scrubber) isHole(ctx context.Context, p *replica.Partition, gap CorruptRange) (hole bool) {
 	log := p.Log()
+	from := max(gap.From, log.StartOffset())
 	for _, source := range s.sources(p, p.Metadata()) {
-		if !source.InSync {
-			continue
-		}
-		e, err := (&batchReader{fetch: source.Fetch}).at(ctx, max(gap.From, log.StartOffset()))
-		if err == nil && e.BaseOffset() >= gap.From && e.LastOffset() < gap.To && log.CheckEpochOf(e) == nil {
-			return true
+		e, err := (&batchReader{fetch: source.Fetch}).at(ctx, from)
+		switch {
+		case err != nil:
+		case e.BaseOffset() >= gap.To:
+			return false
+		case source.InSync && e.BaseOffset() >= gap.From && e.LastOffset() < gap.To && log.CheckEpochOf(e) == nil:
+			hole = true
 		}
 	}
-	return false
+	return hole
 }
 
 // Rate is the limit in effect, in bytes per second.

@@ -27,6 +27,8 @@ const (
 // ErrLacks is the answer of a source that certainly has no sound batch at an offset. Any other error leaves that open.
 var ErrLacks = errors.New("it lacks the batch")
 
+var errLogEnds = errors.New("its log ends there")
+
 // A Fetcher returns the batches of another copy of the log from an offset on, as a Fetch response does.
 type Fetcher func(ctx context.Context, from storage.Offset) ([]byte, error)
 
@@ -137,7 +139,7 @@ func (r *batchReader) at(ctx context.Context, offset storage.Offset) (record.Ent
 	}
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		err = errors.New("its log ends there")
+		err = errLogEnds
 	case err == nil && e.LastOffset() < offset:
 		err = fmt.Errorf("its batch ends at offset %d", e.LastOffset())
 	case err == nil:

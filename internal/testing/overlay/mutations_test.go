@@ -148,7 +148,7 @@ var damageMutations = []mutation{
 	{"a start compares the segments with their list", "storage/logfile/inventory.go", "inv.merge(listed)", "_ = listed"},
 	{"a read verifies older batches", "storage/verifiedread.go",
 		"return ring != nil && ring.fresh.includes(pos)", "return true || ring != nil"},
-	{"a gap that nobody can fill is reported", "replica/scrub/salvage.go", "m.lose(Loss{next, end, m.intact.hasZeros})", "error(nil)"},
+	{"a gap that nobody can fill is reported", "replica/scrub/salvage.go", "m.lose(Loss{next, end, kind})", "func(LossKind) error { return nil }(kind)"},
 }
 
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.
