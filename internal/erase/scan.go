@@ -8,6 +8,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -17,7 +19,6 @@ import (
 	"github.com/quire-log/quire/internal/erasure"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/replica"
-	"github.com/quire-log/quire/internal/replica/stray"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/cleaner"
@@ -232,7 +233,7 @@ func (e *Eraser) verifyOthers(topic string, topicID kmeta.UUID, set *erasure.Set
 			f = set.Filter(partition)
 		}
 		f.Pace = pace
-		n, err := countFiles(l.Dir, f, stray.HasRecords)
+		n, err := countFiles(l.Dir, f, logfile.HasRecords)
 		copies = append(copies, Copy{
 			Partition: partition, Place: l.Dir.Name(), Records: n, Error: text(cmp.Or(err, f.Fault, l.Err)), Whole: !l.InUse,
 		})
@@ -255,16 +256,33 @@ func (e *Eraser) countReplica(p *replica.Partition, f *erasure.Filter) (int64, e
 	}
 	pending := log.FilterPending()
 	n, err := cleaner.CountFiltered(log, f)
-	isDeleted := func(name string) bool { return strings.HasSuffix(name, logfile.LogSuffix+logfile.DeletedSuffix) }
-	deleted, deletedErr := countFiles(log.Files(), f, isDeleted)
-	if n += deleted; n > 0 && !pending {
+	unused, unusedErr := countFiles(log.Files(), f, logfile.IsUnused)
+	if n += unused; n > 0 && !pending {
 		err = errors.Join(err, log.WithLock(storage.Locked.DistrustFilterMark))
 	}
 	if n == 0 && pending && log.FilterPending() { // the journal is not scanned: the end of the erasure removes its files
 		unfinished := cmp.Or(e.failure(log).err, errors.New("it is still erasing"))
 		err = cmp.Or(err, fmt.Errorf("the journal may still have the keys: %w", unfinished))
 	}
-	return n, cmp.Or(err, deletedErr)
+	foreign, foreignErr := countForeign(log.Files(), f)
+	return n + foreign, cmp.Or(err, unusedErr, foreignErr)
+}
+
+// countForeign counts in the copies of segments that an operator has left in a replica's directory. No erasure changes them.
+func countForeign(dir *logfile.Dir, f *erasure.Filter) (int64, error) {
+	var names []string
+	n, err := countFiles(dir, f, func(name string) bool {
+		own := []string{logfile.LogSuffix, logfile.CleanedSuffix, logfile.SwapSuffix}
+		foreign := logfile.HasRecords(name) && !logfile.IsUnused(name) && !slices.Contains(own, path.Ext(name))
+		if foreign {
+			names = append(names, name)
+		}
+		return foreign
+	})
+	if n > 0 {
+		err = fmt.Errorf("%s has copies that are no part of the log: remove %s", dir.Name(), strings.Join(names, ", "))
+	}
+	return n, err
 }
 
 // countFiles counts in the files of a directory that pick accepts. They may be deleted meanwhile.

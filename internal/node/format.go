@@ -201,8 +201,8 @@ func empty(fsys vfs.FS, dir string) error {
 	}
 	for _, e := range entries {
 		if e.IsDir() && strings.Contains(e.Name(), "-") {
-			return fmt.Errorf("%s: no meta.properties, but the directory holds %s: restore meta.properties with `quire repair %s`, "+
-				"or move the contents away", dir, path.Join(dir, e.Name()), dir)
+			return fmt.Errorf("%s: no meta.properties, but the directory holds %s: move the contents away if they are not this node's; %w",
+				dir, path.Join(dir, e.Name()), logdir.ErrMetaDamaged)
 		}
 	}
 	return nil

@@ -30,16 +30,20 @@ func (n *Node) directories() (dirs []string, metadataDir string, err error) {
 	return dirs, path.Clean(cmp.Or(n.cfg.Metadata.Dir, dirs[0])), nil
 }
 
+func withMetadataDir(dirs []string, metadataDir string) []string {
+	if slices.Contains(dirs, metadataDir) {
+		return dirs
+	}
+	return append(slices.Clone(dirs), metadataDir)
+}
+
 // openLogs locks the data directories, formats what is empty, and reads them.
 func (n *Node) openLogs(ctx context.Context) error {
 	dirs, metadataDir, err := n.directories()
 	if err != nil {
 		return err
 	}
-	all := dirs
-	if !slices.Contains(dirs, metadataDir) {
-		all = append(slices.Clone(dirs), metadataDir)
-	}
+	all := withMetadataDir(dirs, metadataDir)
 	nodeID := int32(-1)
 	if id := n.cfg.NodeID; id != nil {
 		nodeID = *id

@@ -213,7 +213,7 @@ func start(ctx context.Context, o Options) (_ *Node, err error) {
 		return nil, err
 	}
 	if err := n.openLogs(ctx); err != nil {
-		return nil, err
+		return nil, n.adviseOnMeta(err)
 	}
 	if err := n.joinQuorum(ctx); err != nil {
 		return nil, err

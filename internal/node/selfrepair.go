@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
@@ -33,6 +34,33 @@ func (n *Node) ledElsewhere(tp storage.TopicPartition) bool {
 	return p.Leader >= 0 && !slices.Contains(p.ISR, n.id)
 }
 
+// adviseOnMeta gives an error about a damaged meta.properties the command that repairs it, with every argument that the node knows.
+func (n *Node) adviseOnMeta(err error) error {
+	dirs, metadataDir, dirErr := n.directories()
+	if dirErr != nil || !errors.Is(err, logdir.ErrMetaDamaged) {
+		return err
+	}
+	dirs = withMetadataDir(dirs, metadataDir)
+	command := logdir.RepairCommand(dirs...)
+	for _, dir := range dirs {
+		if meta, _, unreadable := logdir.Formatted(n.options.FS, dir); unreadable == nil && meta.ClusterID != "" && meta.NodeID >= 0 {
+			return fmt.Errorf("%w, or run `%s`", err, command)
+		}
+	}
+	nodeID, clusterID, hints := "N", "ID", ""
+	if id := n.cfg.NodeID; id != nil && *id >= 0 {
+		nodeID = itoa(int(*id))
+	} else {
+		hints += ". Replace N by the node id in this node's earlier log output"
+	}
+	if id := n.options.ClusterID; id != "" {
+		clusterID = textfile.ShellQuote(id)
+	} else {
+		hints += ". Replace ID by the cluster.id in another node's meta.properties, or in this node's earlier log output"
+	}
+	return fmt.Errorf("%w, or run `%s --node-id=%s --cluster-id=%s`%s", err, command, nodeID, clusterID, hints)
+}
+
 // A metadataDamage ends the start of a node whose metadata log is damaged, and which can copy it from other nodes.
 type metadataDamage struct {
 	cause error
@@ -52,7 +80,7 @@ func (n *Node) adviseOnMetadata(err error) error {
 	}
 	_, corrupt := errors.AsType[*storage.CorruptError](err)
 	if _, dir, dirErr := n.directories(); dirErr == nil && (corrupt || errors.Is(err, storage.ErrPartitionMetadata)) {
-		return fmt.Errorf("%w. Restore the file from a backup, or run `quire repair %s`", err, dir)
+		return fmt.Errorf("%w. Restore the file from a backup, or run `%s`", err, logdir.RepairCommand(dir))
 	}
 	return err
 }

@@ -150,6 +150,12 @@ func (op *loader) findCleanEnd(s *Segment) error {
 	if err != nil {
 		return err
 	}
+	if moved, err := op.lastBatchMoved(s); err != nil {
+		return err
+	} else if moved {
+		op.intact = false
+		return op.recoverActive(fmt.Sprintf("no batch ends at its recovery point %d", op.recoveryPoint))
+	}
 	// The file was cut between two batches. Such an entry would abort the transaction that its producer writes next.
 	if txns := s.AbortedTxns(); len(txns) > 0 && txns[len(txns)-1].LastOffset >= op.end {
 		op.intact = false
@@ -157,6 +163,19 @@ func (op *loader) findCleanEnd(s *Segment) error {
 	}
 	s.idx.Store(x)
 	return nil
+}
+
+// lastBatchMoved is skipsRecoveryPoint for a log that was closed cleanly. It reads nothing if the log ends where it did.
+func (op *loader) lastBatchMoved(s *Segment) (moved bool, _ error) {
+	if op.recoveryPoint <= s.base || op.end <= op.recoveryPoint {
+		return false, nil
+	}
+	scan := batchfile.ScanHeaders(op.active.file, 0, s.size.Load(), logfile.ScanChunk)
+	defer scan.Close()
+	for expect := s.base; scan.Next(); expect = scan.Last + 1 {
+		moved = op.skipsRecoveryPoint(expect, scan.Location)
+	}
+	return moved, scan.Err
 }
 
 // recoverActive recovers the last segment although the shutdown was clean.

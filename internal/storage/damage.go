@@ -116,9 +116,6 @@ func fillWithZeros(dir *logfile.Dir, name string, size int64) error {
 	return errors.Join(f.Truncate(size), f.Close())
 }
 
-// overlappingSuffix is appended to the name of a .log file that setAsideOverlapping takes out of the log.
-const overlappingSuffix = ".overlapping"
-
 // setAsideOverlapping renames the unlisted files that begin among the batches of a listed segment, as one does that an operator has put
 // back after a compaction. Such a file would hide the later batches of that segment, and a repair would drop them. keeps I32
 func (op *loader) setAsideOverlapping() error {
@@ -139,11 +136,11 @@ func (op *loader) setAsideOverlapping() error {
 		if end <= s.Base { // it fills a gap
 			continue
 		}
-		if err := op.dir.FS.Rename(op.dir.Path(name), op.dir.Path(name+overlappingSuffix)); err != nil {
+		if err := op.dir.FS.Rename(op.dir.Path(name), op.dir.Path(name+logfile.OverlappingSuffix)); err != nil {
 			return err
 		}
 		op.event(EventRecover, s.Base, "%s is not used, because %s has the offsets up to %d: it is renamed to %s, which you may remove",
-			name, covering, end-1, name+overlappingSuffix)
+			name, covering, end-1, name+logfile.OverlappingSuffix)
 		renamed = true
 	}
 	if !renamed {
@@ -151,6 +148,17 @@ func (op *loader) setAsideOverlapping() error {
 	}
 	op.created = true
 	return op.listDir()
+}
+
+// expireOverlapping removes the files that were set aside and begin below the log start offset. mu is held.
+func (l *Log) expireOverlapping() error {
+	for len(l.overlapping) > 0 && l.overlapping[0] < l.StartOffset() {
+		if err := l.dir.Remove(logfile.Name(l.overlapping[0], logfile.LogSuffix+logfile.OverlappingSuffix)); err != nil {
+			return l.diskError(err)
+		}
+		l.overlapping = l.overlapping[1:]
+	}
+	return nil
 }
 
 // restoreListed gives each listed segment a file of at least its listed size, and the log a segment after them. keeps I32

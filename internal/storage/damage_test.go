@@ -154,9 +154,12 @@ func TestTheTailIsNotRead(t *testing.T) {
 	})
 }
 
-// What the log does itself is no damage, wherever a power cut interrupts it. keeps I31
+// What the log does itself is no damage, wherever a power cut interrupts it. keeps I31, I35
 func TestOwnChangesAreNoDamage(t *testing.T) {
 	for name, change := range map[string]func(*Log) error{
+		"retention of all but one segment": func(l *Log) error {
+			return errors.Join(errOf(l.DeleteRecords(18)), errOf(l.DeleteOldSegments(24)), l.dir.Sync())
+		},
 		"retention":  func(l *Log) error { return errors.Join(errOf(l.DeleteRecords(13)), errOf(l.DeleteOldSegments(24))) },
 		"truncation": func(l *Log) error { return l.Truncate(8) },
 		"emptying":   func(l *Log) error { return l.TruncateFullyAndStartAt(100) },
@@ -277,7 +280,7 @@ func TestAFileInsideAListedSegmentHidesNothing(t *testing.T) {
 	if got := readable(t, l); got != "............" || !l.Whole() {
 		t.Errorf("the batches are %s", got)
 	}
-	if kept, err := vfs.ReadFile(o.FS, segmentPath(o, 6)+overlappingSuffix); !bytes.Equal(kept, lost) {
+	if kept, err := vfs.ReadFile(o.FS, segmentPath(o, 6)+logfile.OverlappingSuffix); !bytes.Equal(kept, lost) {
 		t.Errorf("the file was not kept: %v", err)
 	}
 }
@@ -308,5 +311,70 @@ func TestAWrongTimeIndexEntryDatesNoSegment(t *testing.T) {
 			t.Errorf("segment %d is dated %d, want %d", base, ms, want)
 		}
 		l.Abandon()
+	}
+}
+
+// keeps I33
+func TestABatchThatIsReturnedInPartIsVerified(t *testing.T) {
+	o := testOptions(newMem(t), testConfig())
+	must.Succeed(t, fourSegments(t, o).Close())
+	var batchBytes int
+	editFile(t, o.FS, segmentPath(o, 6), func(b []byte) []byte {
+		batchBytes = len(b) / 3
+		b[batchBytes+record.HeaderSize] ^= 1
+		return b
+	})
+	o.Clean = true
+	l := must.Get(OpenLog(o))
+	defer l.Abandon()
+	d := must.Get(l.Read(6, ReadOptions{MaxBytes: int64(2*batchBytes - 1), Limit: 24}))
+	defer d.Release()
+	if d.Size != int64(batchBytes) {
+		t.Errorf("the read returns %d bytes, but only the first %d are sound", d.Size, batchBytes)
+	}
+}
+
+// No CRC covers the base offset, and no later batch contradicts that of the last one.
+func TestTheLastBatchKeepsItsOffsets(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		for _, interval := range []int32{0, 4096} { // with and without an index entry for the batch
+			o := testOptions(newMem(t), testConfig())
+			o.Config.IndexInterval = interval
+			must.Succeed(t, fourSegments(t, o).Close())
+			editFile(t, o.FS, segmentPath(o, 18), func(b []byte) []byte { b[len(b)/3*2+6] ^= 1; return b })
+			o.Clean, o.RecoveryPoint = clean, 24
+			l := must.Get(OpenLog(o))
+			if l.EndOffset() != 22 || !l.LostFlushed() {
+				t.Errorf("clean %v, index interval %d: the log ends at %d, want 22 and a loss", clean, interval, l.EndOffset())
+			}
+			l.Abandon()
+		}
+	}
+}
+
+func TestRetentionRemovesAnOverlappingFile(t *testing.T) {
+	o := testOptions(newMem(t), testConfig())
+	o.Config.FileDeleteDelayMs = 0
+	name := segmentPath(o, 8) + logfile.OverlappingSuffix
+	must.Succeed(t, fourSegments(t, o).Close(), vfs.WriteFile(o.FS, name, batch(2, 1)))
+	l := must.Get(OpenLog(o))
+	defer l.Abandon()
+	for _, start := range []Offset{6, 12} {
+		must.Succeed(t, errOf(l.DeleteRecords(start)), errOf(l.DeleteOldSegments(24)))
+		if _, err := o.FS.Stat(name); (err == nil) != (start < 8) {
+			t.Errorf("the log starts at %d, and Stat of the file returns %v", start, err)
+		}
+	}
+}
+
+func TestRetentionRemovesTheTargetOfALink(t *testing.T) {
+	o, elsewhere := testOptions(vfs.OS(), testConfig()), filepath.Join(t.TempDir(), "moved")
+	o.Dir = filepath.Join(t.TempDir(), "orders-3")
+	must.Succeed(t, fourSegments(t, o).Close(), os.Rename(segmentPath(o, 6), elsewhere), os.Symlink(elsewhere, segmentPath(o, 6)))
+	l := must.Get(OpenLog(o))
+	must.Succeed(t, errOf(l.DeleteRecords(12)), errOf(l.DeleteOldSegments(24)), l.Close())
+	must.Get(OpenLog(o)).Abandon() // it removes the .deleted files
+	if _, err := os.Stat(elsewhere); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the records are still in the target: %v", err)
 	}
 }

@@ -77,6 +77,9 @@ type deletedFiles struct {
 
 // rename adds the .deleted suffix to a file, if it exists. If the disk has no room for the new name, it removes the file at once.
 func (d *deletedFiles) rename(name string) {
+	if logfile.HasRecords(name) { // the rename may replace a link, of an earlier segment with this base offset
+		d.err = errors.Join(d.err, d.dir.RemoveTarget(name+logfile.DeletedSuffix))
+	}
 	err := d.dir.FS.Rename(d.dir.Path(name), d.dir.Path(name+logfile.DeletedSuffix))
 	switch {
 	case err == nil:

@@ -64,6 +64,8 @@
 //	    Rewrite replaces it, also after a restart; no unlisted file hides the batches of a sound one
 //	I33 a read skips no damage, and returns no batch unverified unless it was appended within two seconds or the reader trusts it
 //	I34 retention.ms and retention.bytes raise the log start offset only where LogOptions.RetentionTime decides, or a Floor lets go
+//	I35 unless the log is tiered, its stored leader epochs begin no earlier than its first segment; so a start notices lost first
+//	    segments also without the list
 //
 // A log that was closed cleanly keeps no file open: whatever changes its active segment calls openActive first.
 //

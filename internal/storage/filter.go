@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"syscall"
 
 	"github.com/quire-log/quire/internal/base/vfs"
@@ -59,7 +58,7 @@ func (h Locked) DistrustFilterMark() error {
 	return h.log.diskError(h.log.filter.distrust())
 }
 
-// FinishFilter is called when no segment of the rewrite has a record that filter removes. It unlinks the deleted
+// FinishFilter is called when no segment of the rewrite has a record that filter removes. It unlinks the unused
 // segments and the journal's files, which may have some, and then durably ends FilterPending. keeps I25
 func (r Rewrite) FinishFilter(filter BatchFilter) error {
 	l := r.log
@@ -67,7 +66,7 @@ func (r Rewrite) FinishFilter(filter BatchFilter) error {
 	err := l.WithLock(func(Locked) error {
 		entries, err := l.dir.FS.ReadDir(l.Dir())
 		for _, e := range entries {
-			if strings.HasSuffix(e.Name(), logfile.LogSuffix+logfile.DeletedSuffix) {
+			if logfile.IsUnused(e.Name()) {
 				files = append(files, e.Name())
 			}
 		}

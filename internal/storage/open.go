@@ -37,6 +37,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	op := &loader{
 		Log: l, clean: o.Clean && !o.Metadata, logStart: max(o.LogStart, 0), recoveryPoint: o.RecoveryPoint,
 		wantID: o.TopicID, idRead: o.TopicIDRead, recoverySlots: o.RecoverySlots,
+		maintained: o.Maintained, storedStart: o.LogStart,
 	}
 	if o.Metadata {
 		op.recoveryPoint = 0
@@ -80,6 +81,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 //
 //	setAsideOverlapping  renames the files that would hide a part of a listed segment
 //	resolveLeftovers     completes or undoes an interrupted deletion or compaction
+//	listLostBeginning    stands in for the list of segments, if that was lost together with the first segments
 //	restoreListed        fills the listed segments that are missing or short with zeros
 //	loadSegments         creates the segments from the file names
 //	recoverSegment       reads each segment that may be damaged, and truncates it before its first invalid batch
@@ -92,6 +94,8 @@ type loader struct {
 	wantID        TopicID
 	idRead        bool          // wantID was read from partition.metadata
 	recoverySlots chan struct{} // see LogOptions
+	maintained    bool          // see LogOptions
+	storedStart   Offset        // LogOptions.LogStart; logStart is 0 until a journal is replayed
 
 	files      listing
 	faults     []logfile.FileFault // of the listed segments, before restoreListed
@@ -136,6 +140,9 @@ func (op *loader) run() error {
 		return err
 	}
 	if err := op.checkTopicID(); err != nil {
+		return err
+	}
+	if err := op.listLostBeginning(); err != nil {
 		return err
 	}
 	if err := op.restoreListed(); err != nil {
@@ -194,7 +201,7 @@ func (op *loader) listDir() error {
 	if err != nil {
 		return err
 	}
-	op.files, op.rollMarks = listing{Inventory: inv}, nil
+	op.files, op.rollMarks, op.overlapping = listing{Inventory: inv}, nil, nil
 	type indexFile struct {
 		base Offset
 		name string
@@ -237,6 +244,8 @@ func (op *loader) listDir() error {
 		case !ok || e.IsDir():
 		case suffix == logfile.SnapshotSuffix:
 			op.files.snapshots = append(op.files.snapshots, base)
+		case suffix == logfile.LogSuffix+logfile.OverlappingSuffix:
+			op.overlapping = append(op.overlapping, base)
 		case suffix == logfile.WindowSuffix:
 			op.files.windows = append(op.files.windows, base)
 		case suffix == logfile.IndexSuffix, suffix == logfile.TimeIndexSuffix, suffix == logfile.TxnIndexSuffix:

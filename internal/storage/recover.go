@@ -45,6 +45,8 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 		case b.First-expect >= index.DeltaLimit, op.metadata && b.First != expect:
 			// No log has such a gap. The base offset lies outside the CRC, so its bytes were probably never written.
 			return formatErrorf("offset %d follows %d", b.First, expect-1)
+		case i == len(segs)-1 && pos+b.Size == size && op.skipsRecoveryPoint(expect, b):
+			return formatErrorf("offset %d follows %d, but the log ended at %d", b.First, expect-1, op.recoveryPoint-1)
 		case b.Last >= limit && limit-s.base < index.DeltaLimit:
 			// The log was truncated here and continued in the next segment, but a crash undid this file's truncation.
 			overlaps = true
@@ -137,6 +139,13 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 		op.end, op.endKnown = expect, true
 	}
 	return nil
+}
+
+// skipsRecoveryPoint reports whether the base offset of the log's last batch must be wrong: a batch ended at the recovery point, and
+// none does now. No CRC covers that field. After a crash, a compacted follower's recovery point may lie in a gap, where it truncated.
+func (op *loader) skipsRecoveryPoint(expect Offset, last batchfile.Location) bool {
+	exact := op.clean || !op.config.Load().Compact
+	return exact && last.First > expect && expect < op.recoveryPoint && op.recoveryPoint <= last.Last
 }
 
 func formatErrorf(format string, args ...any) error {

@@ -144,7 +144,7 @@ func (l *Log) DeleteOldestSegments(hw Offset, count int) (int, error) {
 			return total, err
 		}
 	}
-	return total, nil
+	return total, l.expireOverlapping()
 }
 
 // applyPolicy deletes the segments that one policy selects. mu is held.
@@ -211,6 +211,9 @@ func (l *Log) applyPolicy(p retentionPolicy, v *retentionView, hw Offset) (int, 
 		l.reportOverride(floor, segs[n].base, override)
 		if err := l.raiseStart(segs[n].base, MovedByRetention, p.name); err != nil {
 			return 0, err
+		}
+		if err := l.saveFirstEpoch(); err != nil {
+			return 0, l.diskError(err)
 		}
 	}
 	for i, cause := range causes {

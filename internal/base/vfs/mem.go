@@ -572,3 +572,6 @@ func (i memInfo) Mode() fs.FileMode  { return i.mode }
 func (i memInfo) ModTime() time.Time { return i.mtime }
 func (i memInfo) IsDir() bool        { return i.mode.IsDir() }
 func (i memInfo) Sys() any           { return nil }
+
+// LinkTarget returns "", because a Mem has no links.
+func (m *Mem) LinkTarget(string) (string, error) { return "", nil }

@@ -16,6 +16,8 @@ type FS interface {
 	// target cannot be reached has the type fs.ModeSymlink, and its Info fails.
 	ReadDir(name string) ([]fs.DirEntry, error)
 	Stat(name string) (fs.FileInfo, error)
+	// LinkTarget returns the path to which a symbolic link leads in the end. It returns "" if name is no link, or leads nowhere.
+	LinkTarget(name string) (string, error)
 	// Rename replaces newname if it exists. The rename is durable only after SyncDir of the directories involved.
 	Rename(oldname, newname string) error
 	Remove(name string) error

@@ -11,6 +11,7 @@ import (
 	"github.com/quire-log/quire/internal/cli/console"
 	"github.com/quire-log/quire/internal/cli/operate"
 	"github.com/quire-log/quire/internal/cli/topics"
+	"github.com/quire-log/quire/internal/cli/verify"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage/logdir"
@@ -74,14 +75,14 @@ func (m *machine) damage(name string, change func([]byte) []byte) {
 	must.Succeed(m.T, os.WriteFile(name, change(must.Get(os.ReadFile(name))), 0o644))
 }
 
-func (m *machine) expectRefusal() {
+func (m *machine) expectRefusal(flags string) {
 	m.Helper()
 	err := m.start()
 	if err == nil {
 		m.stop()
 		m.Fatal("the node started")
 	}
-	m.expectText(err.Error(), "`quire repair "+m.dir+"`")
+	m.expectText(err.Error(), "`quire repair "+m.dir+flags+"`")
 }
 
 func (m *machine) meta() logdir.Meta {
@@ -102,6 +103,9 @@ func TestMetaPropertiesComeBackFromTheirCopy(t *testing.T) {
 		"flipped": func(b []byte) []byte { b[len(b)-3] ^= 1; return b },
 	} {
 		m.damage("meta.properties", change)
+		if code, out, _ := clitest.Run(verify.Run, "", m.dir); code != command.ExitFailure || !strings.Contains(out, "meta.properties: ") {
+			t.Errorf("%s: quire verify exits with %d:\n%s", name, code, out)
+		}
 		must.Succeed(t, m.start())
 		m.stop()
 		if got := m.meta(); got != want {
@@ -114,10 +118,11 @@ func TestMetaPropertiesWithoutACopy(t *testing.T) {
 	m := newStoppedMachine(t)
 	want := m.meta()
 	must.Succeed(t, os.Remove(m.dir+"/meta.properties"), os.Remove(m.dir+"/.quire-meta-copy"))
-	m.expectRefusal()
+	const flags = " --node-id=N --cluster-id=ID"
+	m.expectRefusal(flags)
 	m.expectText(m.repair(1, "--yes"), "add --cluster-id")
 	m.expectText(m.repair(0, "--dry-run", "--cluster-id="+want.ClusterID), "nothing was changed")
-	m.expectRefusal()
+	m.expectRefusal(flags)
 	m.repair(0, "--yes", "--cluster-id="+want.ClusterID)
 	if got := m.meta(); got != want {
 		t.Errorf("meta.properties is %+v, want %+v", got, want)
@@ -151,7 +156,7 @@ func TestCutMetadataLogIsALossUntilItIsAcknowledged(t *testing.T) {
 		b[strings.Index(string(b), "later")] ^= 1
 		return b
 	})
-	m.expectRefusal()
+	m.expectRefusal("")
 	m.expectText(m.repair(0, "--yes"), "Cut ", "is lost")
 	must.Succeed(t, m.start())
 	m.ask(console.Produce, "e\n", "orders")

@@ -14,6 +14,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/config"
@@ -102,7 +103,8 @@ func Init(env command.Env, args []string) int {
 
 The password is in client.properties. It also opens https://localhost:%d.
 Give clients ca.pem. Move ca-key.pem to a safe place: you need it to renew server.pem within %d days.
-`, p.dir, p.user, shellQuote(p.path("server.properties")), shellQuote(p.path("client.properties")), p.adminPort, serverDays)
+`, p.dir, p.user, textfile.ShellQuote(p.path("server.properties")),
+		textfile.ShellQuote(p.path("client.properties")), p.adminPort, serverDays)
 	return 0
 }
 
@@ -134,7 +136,7 @@ Connect as %s:
 
 The password is in client.properties. It also opens the web console, at https://localhost:%d on the first node.
 Give clients ca.pem. Keep ca-key.pem off the nodes: you need it to add a node, and to renew each server.pem within %d days.
-`, p.user, shellQuote(p.path("client.properties")), all[0].consolePort, serverDays)
+`, p.user, textfile.ShellQuote(p.path("client.properties")), all[0].consolePort, serverDays)
 	return command.ExitOK
 }
 
@@ -146,7 +148,7 @@ Then check it:
   quire cluster status --wait --brokers %d --command-config %s
 
 Clients connect to %s. On the first node, the web console is at http://localhost:%d, and metrics are at http://localhost:%d/metrics.
-`, len(all), shellQuote(p.path("client.properties")), clientAddresses(all), all[0].consolePort, all[0].adminPort)
+`, len(all), textfile.ShellQuote(p.path("client.properties")), clientAddresses(all), all[0].consolePort, all[0].adminPort)
 	if !config.IsLoopback(all[0].host) {
 		fmt.Fprintln(c.Env.Stderr, "Warning: without --secure, anyone who reaches these hosts can read and change everything.")
 	}
@@ -161,12 +163,12 @@ func (p plan) initMember(c *command.Parser) int {
 
 %s
   quire cluster add-voter %[1]d --command-config %[3]s
-`, m.id, p.startLine(m), shellQuote(p.path("client.properties")))
+`, m.id, p.startLine(m), textfile.ShellQuote(p.path("client.properties")))
 	return command.ExitOK
 }
 
 func (p plan) startLine(m member) string {
-	line := "  quire serve " + shellQuote(p.path(m.name()+"/server.properties"))
+	line := "  quire serve " + textfile.ShellQuote(p.path(m.name()+"/server.properties"))
 	if !config.IsLoopback(m.host) {
 		line += fmt.Sprintf("   # on %s, after copying %s to the same path there", m.host, m.name())
 	}
@@ -256,11 +258,4 @@ func (p plan) create(dirs []string, files map[string]string, format func() error
 		}
 	}
 	return format()
-}
-
-func shellQuote(word string) string {
-	if regexp.MustCompile(`^[\w./:-]+$`).MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -132,6 +132,11 @@ func (v *verifier) plan(dir string) error {
 	if err := v.enter(dir); err != nil {
 		return err
 	}
+	v.jobs = append(v.jobs, func() {
+		if err := logdir.CheckMeta(vfs.OS(), dir); err != nil {
+			v.bad(filepath.Join(dir, "meta.properties"), -1, err.Error())
+		}
+	})
 	for _, e := range entries {
 		name := filepath.Join(dir, e.Name())
 		partition, deleted := logdir.PartitionDirectory(e.Name())
@@ -141,12 +146,6 @@ func (v *verifier) plan(dir string) error {
 				return err
 			}
 		case e.IsDir():
-		case e.Name() == "meta.properties":
-			v.jobs = append(v.jobs, func() {
-				if _, _, err := logdir.Formatted(vfs.OS(), dir); err != nil {
-					v.bad(name, -1, err.Error())
-				}
-			})
 		default:
 			v.planFile(name, e)
 		}

@@ -15,7 +15,7 @@ import (
 //
 //	checkpoints  one loop for each file; it writes only if the content has changed or the file is missing
 //	retention    deletes the segments that each topic's settings no longer keep
-//	files        notices segment files that were removed or shortened
+//	files        notices segment files that were removed or shortened, and restores meta.properties
 //	cleaners     compact one log each at a time: see package cleaner
 //	expiry       drops idle producers
 //	disks        checks free space: see diskWatch
@@ -225,6 +225,14 @@ func (d *dataDir) savedStart(h *managedLog) Offset {
 const fileCheckMs = 30_000
 
 func (m *Manager) checkFiles(ctx context.Context) {
+	for _, d := range m.dirs {
+		if d.offline() != nil {
+			continue
+		}
+		if err := d.restoreMeta(); err != nil {
+			m.log.Error("cannot restore meta.properties; it is retried", "directory", d.path, "error", err)
+		}
+	}
 	for _, h := range m.logsIn(nil, nil) {
 		if ctx.Err() != nil {
 			return

@@ -42,9 +42,9 @@ type dataDir struct {
 	metadataOnly bool
 	// partitions counts the logs here, open or failed, to place new ones; guarded by Manager.mu.
 	partitions int
-	// creating counts the logs being created here, so that concurrent creations spread over the directories. Guarded by
-	// Manager.mu.
-	creating  int
+	// creating has the logs being created here that partitions does not count yet, so that concurrent creations spread over the
+	// directories. Guarded by Manager.mu.
+	creating  []TopicPartition
 	nameSyncs segments.SyncGroup
 	// loaded means that LoadLogs has gone through the whole directory. Guarded by Manager.mu.
 	loaded bool
@@ -56,6 +56,7 @@ type dataDir struct {
 	// clean is whether the directory had a clean shutdown file, and brokerEpoch the epoch in that file.
 	clean       bool
 	brokerEpoch int64
+	maintained  bool // it had a checkpoint.LogStartCopy, which no run of Kafka or of an older release leaves
 	checkpoints [checkpointKinds]checkpointState
 	cleaner     checkpointState
 	scratch     []*managedLog // reused by each call of write
@@ -208,6 +209,7 @@ func (d *dataDir) checkLogStarts() error {
 	if err != nil {
 		return err
 	}
+	d.maintained = copied != nil
 	if copied == nil {
 		c.missing = true
 	} else if !maps.Equal(copied, c.entries) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -181,6 +182,7 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 		defer m.mu.Unlock()
 		m.logs[tp] = h
 		d.partitions++
+		d.endCreation(tp)
 	})
 	return nil
 }
@@ -189,6 +191,7 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 	d.mu.Lock()
 	recovery, start := d.checkpoints[recoveryPoints].entries[tp], d.checkpoints[logStarts].entries[tp]
+	maintained := d.maintained
 	d.mu.Unlock()
 	return storage.LogOptions{
 		FS:            m.o.FS,
@@ -197,6 +200,7 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 		Config:        m.o.ConfigFor(tp.Topic),
 		RecoveryPoint: recovery,
 		LogStart:      start,
+		Maintained:    maintained,
 		SyncParent:    d.syncNames,
 		Journal:       d.journal.Load(),
 		DiskFull:      &d.disk.full,
@@ -291,14 +295,14 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected 
 	var tried []*dataDir
 	var errs []error
 	for {
-		d := m.pickDir(tried)
+		d := m.pickDir(tp, tried)
 		if d == nil {
 			errs = append(errs, errors.New("no log directory is online"))
 			return nil, &storage.FailedError{Partition: tp, Err: errors.Join(errs...)}
 		}
 		err := m.createIn(d, tp, id)
 		m.mu.Lock()
-		d.creating--
+		d.endCreation(tp)
 		m.mu.Unlock()
 		if err == nil {
 			if !isNew {
@@ -315,6 +319,11 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected 
 		d.fail(err)
 		tried, errs = append(tried, d), append(errs, err)
 	}
+}
+
+// endCreation is called with Manager.mu held.
+func (d *dataDir) endCreation(tp TopicPartition) {
+	d.creating = slices.DeleteFunc(d.creating, func(other TopicPartition) bool { return other == tp })
 }
 
 // reportRecreated reports that the log of an existing partition was missing and is now empty.

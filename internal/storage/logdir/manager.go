@@ -658,7 +658,7 @@ func (m *Manager) Cordon(paths []string) (ids [][16]byte) {
 
 // pickDir chooses the directory for a new log, and counts the log in its creating field. It returns nil if every
 // directory outside avoid is offline.
-func (m *Manager) pickDir(avoid []*dataDir) *dataDir {
+func (m *Manager) pickDir(tp TopicPartition, avoid []*dataDir) *dataDir {
 	free := m.freeSpace()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -666,7 +666,7 @@ func (m *Manager) pickDir(avoid []*dataDir) *dataDir {
 	// A replica that was assigned just before the last directory was cordoned still needs one.
 	d := cmp.Or(m.fewestPartitions(slices.Concat(closed, fuller(free, closed))), m.fewestPartitions(closed), m.fewestPartitions(avoid))
 	if d != nil {
-		d.creating++
+		d.creating = append(d.creating, tp)
 	}
 	return d
 }
@@ -681,7 +681,7 @@ func (m *Manager) fewestPartitions(avoid []*dataDir) *dataDir {
 		return nil
 	}
 	return slices.MinFunc(usable, func(a, b *dataDir) int {
-		return cmp.Compare(a.partitions+a.creating, b.partitions+b.creating)
+		return cmp.Compare(a.partitions+len(a.creating), b.partitions+len(b.creating))
 	})
 }
 

@@ -79,7 +79,7 @@ func Formatted(fsys vfs.FS, dir string) (Meta, bool, error) {
 	}
 	meta, err := parseMeta(b)
 	if err != nil {
-		return Meta{}, true, dirErrorf(dir, "%s: %w; if the file is damaged, run `quire repair %s`", metaFile, err, dir)
+		return Meta{}, true, dirErrorf(dir, "%s: %w; %w", metaFile, err, ErrMetaDamaged)
 	}
 	return meta, true, nil
 }
@@ -292,9 +292,7 @@ func (d *dataDir) checkOwner() error {
 	if d.meta != (Meta{NodeID: -1}) || len(d.found.live) == 0 {
 		return nil
 	}
-	return dirErrorf(d.path,
-		"%s is empty or corrupt, but the directory holds %s: restore the file, or run `quire repair %s`",
-		metaFile, d.found.live[0].name, d.path)
+	return dirErrorf(d.path, "%s is empty or corrupt, but the directory holds %s; %w", metaFile, d.found.live[0].name, ErrMetaDamaged)
 }
 
 // leftByZooKeeper reports whether the directory has a ZooKeeper broker's meta.properties and no metadata log.

@@ -7,9 +7,11 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"path"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -19,6 +21,18 @@ import (
 
 // metaCopyFile is the meta.properties of the last start, after a line with its CRC-32 in hexadecimal.
 const metaCopyFile = ".quire-meta-copy"
+
+// ErrMetaDamaged marks an error about a meta.properties that is missing or malformed. Its text is the first remedy.
+var ErrMetaDamaged = errors.New("if meta.properties is damaged, restore it from a backup")
+
+// RepairCommand is the command line that repairs the directories of a node.
+func RepairCommand(dirs ...string) string {
+	command := "quire repair"
+	for _, dir := range dirs {
+		command += " " + textfile.ShellQuote(dir)
+	}
+	return command
+}
 
 func withChecksum(content []byte) []byte {
 	return append(fmt.Appendf(nil, "#%08x\n", crc32.ChecksumIEEE(content)), content...)
@@ -54,23 +68,75 @@ func (m *Manager) copyMetas() {
 // means that an operator wants the directory formatted again. What cannot be read is left to the start.
 func RestoreMetas(fsys vfs.FS, dirs []string, log *slog.Logger) error {
 	for _, dir := range dirs {
-		copied := readMetaCopy(fsys, dir)
+		copied := metaReplacement(fsys, dir)
 		if copied == nil {
-			continue
-		}
-		content, err := logfile.ReadAtMost(fsys, path.Join(dir, metaFile), metaBytesMax+1)
-		unreadable := err != nil && !errors.Is(err, fs.ErrNotExist)
-		if unreadable || !isDamagedMeta(content, copied) || !holdsLog(fsys, dir) {
 			continue
 		}
 		held, err := LockDirs(fsys, []string{dir})
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(vfs.WriteFile(fsys, path.Join(dir, metaFile), copied), held.Close()); err != nil {
-			return dirErrorf(dir, "restoring %s from %s: %w", metaFile, metaCopyFile, err)
+		if err := errors.Join(restoreMeta(fsys, dir, copied, log), held.Close()); err != nil {
+			return err
 		}
-		log.Warn("meta.properties was missing or damaged, and is restored from its copy", "directory", dir)
+	}
+	return nil
+}
+
+// metaReplacement returns the copy of a directory's meta.properties if that file is to be restored from it, and otherwise nil.
+func metaReplacement(fsys vfs.FS, dir string) []byte {
+	copied := readMetaCopy(fsys, dir)
+	if copied == nil {
+		return nil
+	}
+	content, err := logfile.ReadAtMost(fsys, path.Join(dir, metaFile), metaBytesMax+1)
+	unreadable := err != nil && !errors.Is(err, fs.ErrNotExist)
+	if unreadable || !isDamagedMeta(content, copied) || !holdsLog(fsys, dir) {
+		return nil
+	}
+	return copied
+}
+
+func restoreMeta(fsys vfs.FS, dir string, copied []byte, log *slog.Logger) error {
+	if err := vfs.WriteFile(fsys, path.Join(dir, metaFile), copied); err != nil {
+		return dirErrorf(dir, "restoring %s from %s: %w", metaFile, metaCopyFile, err)
+	}
+	log.Warn("meta.properties was missing or damaged, and is restored from its copy", "directory", dir)
+	return nil
+}
+
+// ownMetaReplacement is metaReplacement, if the copy shows that the volume is the one with that directory id.
+func (d *dataDir) ownMetaReplacement(id storage.TopicID) []byte {
+	copied := metaReplacement(d.fs, d.path)
+	if meta, err := parseMeta(copied); err != nil || meta.DirectoryID != id {
+		return nil
+	}
+	return copied
+}
+
+// restoreMeta restores a meta.properties that was damaged while the node ran.
+func (d *dataDir) restoreMeta() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if copied := d.ownMetaReplacement(d.meta.DirectoryID); copied != nil {
+		return restoreMeta(d.fs, d.path, copied, d.log)
+	}
+	return nil
+}
+
+// CheckMeta returns what is wrong with the meta.properties of a log directory, or nil. Copies of partitions need no such file.
+func CheckMeta(fsys vfs.FS, dir string) error {
+	if metaReplacement(fsys, dir) != nil {
+		return errors.New("it is missing or damaged; the node restores it from its copy when it starts")
+	}
+	meta, exists, err := Formatted(fsys, dir)
+	if err != nil {
+		return err
+	}
+	_, err = fsys.Stat(path.Join(dir, storage.MetadataPartition.String()))
+	holdsMetadataLog := err == nil
+	if meta == (Meta{NodeID: -1}) || (!exists && holdsMetadataLog) {
+		return fmt.Errorf("it is missing or has no id; %w", ErrMetaDamaged)
 	}
 	return nil
 }
@@ -120,9 +186,36 @@ func (m *Manager) replaceUnidentified(d *dataDir, f foundDir, damage error) erro
 		m.log.Warn("a partition's directory has no topic id, so the partition is copied from its leader", "error", damage)
 		return m.makeStray(d, f, storage.TopicID{})
 	}
-	dirs := d.path
-	if d != m.metadataDir {
-		dirs += " " + m.metadataDir.path
+	command := RepairCommand(slices.Compact([]string{d.path, m.metadataDir.path})...)
+	return fmt.Errorf("%w; unless another broker can lead the partition, stop the node, and run `%s`", damage, command)
+}
+
+// retryUnidentified sets aside the directories that replaceUnidentified has kept, once another broker leads. It reports whether it did.
+func (m *Manager) retryUnidentified() (replaced bool) {
+	m.mu.RLock()
+	failed := maps.Clone(m.failed)
+	m.mu.RUnlock()
+	for tp, f := range failed {
+		if errors.Is(f.err, storage.ErrPartitionMetadata) && f.dir.offline() == nil && m.o.LedElsewhere != nil && m.o.LedElsewhere(tp) {
+			replaced = m.setAsideUnidentified(tp) || replaced
+		}
 	}
-	return fmt.Errorf("%w; stop the node, and run `quire repair %s`", damage, dirs)
+	return replaced
+}
+
+func (m *Manager) setAsideUnidentified(tp TopicPartition) bool {
+	stripe := m.stripe(tp)
+	stripe.Lock()
+	defer stripe.Unlock()
+	_, failed, closed := m.lookup(tp)
+	if closed || !errors.Is(failed.err, storage.ErrPartitionMetadata) {
+		return false
+	}
+	if err := m.replaceUnidentified(failed.dir, foundDir{failed.name, tp}, failed.err); err != nil {
+		m.log.Error("cannot set aside a partition's directory that has no topic id", "partition", tp.String(), "error", err)
+		return false
+	}
+	m.dropFailed(tp)
+	failed.dir.forget(tp)
+	return true
 }

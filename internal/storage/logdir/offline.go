@@ -137,6 +137,7 @@ func (p *prober) check(ctx context.Context, m *Manager, every time.Duration) (re
 	for _, tp := range p.failedPartitions() {
 		recovered = p.checkLog(m, tp, every) || recovered
 	}
+	recovered = m.retryUnidentified() || recovered
 	for tp, retry := range p.logs {
 		if !retry.reported && time.Since(retry.next) > 2*reopenPauseMax {
 			delete(p.logs, tp) // its pause would reset anyway
@@ -244,6 +245,14 @@ func (m *Manager) failLogs(d *dataDir) {
 func (d *dataDir) checkMounted() error { return d.checkMountedAs(d.id()) }
 
 func (d *dataDir) checkMountedAs(known storage.TopicID) error {
+	err := d.checkDirectoryID(known)
+	if err != nil && d.ownMetaReplacement(known) != nil { // only the file is damaged, and restoreMeta follows
+		return nil
+	}
+	return err
+}
+
+func (d *dataDir) checkDirectoryID(known storage.TopicID) error {
 	meta, formatted, err := Formatted(d.fs, d.path)
 	var damaged *DirError
 	switch {
@@ -256,8 +265,7 @@ func (d *dataDir) checkMountedAs(known storage.TopicID) error {
 	case !formatted:
 		return fmt.Errorf("%s is missing: is the volume mounted?: %w", metaFile, fs.ErrNotExist)
 	case known != (storage.TopicID{}) && meta.DirectoryID == (storage.TopicID{}):
-		return fmt.Errorf("%s has no directory.id; if the file is damaged, restart the node to restore it, and otherwise %w",
-			metaFile, errOtherVolume)
+		return fmt.Errorf("%s has no directory.id: the file is damaged, or %w", metaFile, errOtherVolume)
 	case known != (storage.TopicID{}) && known != meta.DirectoryID:
 		return fmt.Errorf("%s gives directory.id %v, which was %v: %w", metaFile, meta.DirectoryID, known, errOtherVolume)
 	}
@@ -319,6 +327,9 @@ func (m *Manager) bringOnline(ctx context.Context, d *dataDir) error {
 	}
 	var err error
 	if d.lock, err = lockDir(m.o.FS, d.path); err != nil {
+		return err
+	}
+	if err := d.restoreMeta(); err != nil {
 		return err
 	}
 	found, err := m.rescan(d)
@@ -413,7 +424,7 @@ func (m *Manager) rescan(d *dataDir) ([]foundDir, error) {
 	}
 	d.mu.Lock()
 	d.meta, d.clean, d.brokerEpoch = now.meta, now.clean, now.brokerEpoch
-	d.checkpoints, d.cleaner = now.checkpoints, now.cleaner
+	d.checkpoints, d.cleaner, d.maintained = now.checkpoints, now.cleaner, now.maintained
 	d.mu.Unlock()
 	m.mu.Lock()
 	first := !d.loaded

@@ -307,7 +307,9 @@ func TestAnotherVolumeIsNotTakenBack(t *testing.T) {
 		name, says string
 		put        func(w *world)
 	}{
-		{"none mounted", "is the volume mounted", func(w *world) { _ = w.fs.Remove("/b/meta.properties") }},
+		{"none mounted", "is the volume mounted", func(w *world) {
+			storagetest.Must(w.t, w.fs.RemoveAll("/b"), w.fs.MkdirAll("/b", 0o755))
+		}},
 		{"another one", "another volume", func(w *world) {
 			_ = w.fs.RemoveAll("/b")
 			if err := Format(w.fs, "/b", Meta{"test-cluster", 1, storage.TopicID{9}}, nil); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // A removal is a -delete directory that waits to be removed.
@@ -134,7 +135,7 @@ func (r removal) do(m *Manager) error {
 		r.log.Abandon()
 	}
 	dir := path.Join(r.dir.path, r.name)
-	err := m.o.FS.RemoveAll(dir)
+	err := logfile.RemoveDir(m.o.FS, dir)
 	if err == nil {
 		err = r.dir.purgeJournal(r.tp)
 	}

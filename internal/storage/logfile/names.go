@@ -44,3 +44,16 @@ func ParseName(name string) (offset Offset, suffix string, ok bool) {
 
 // TxnChecksums is the file with the checksums of a partition's transaction indexes. Kafka ignores it.
 const TxnChecksums = ".quire-txn-checksums"
+
+// OverlappingSuffix is appended to the name of a .log file that is not used, because it begins among the batches of another.
+const OverlappingSuffix = ".overlapping"
+
+// HasRecords reports whether a file is a .log file, or one with a further suffix.
+func HasRecords(name string) bool {
+	return strings.HasSuffix(name, LogSuffix) || strings.Contains(name, LogSuffix+".")
+}
+
+// IsUnused reports whether a file has records that a log has deleted or set aside. An erasure removes such files.
+func IsUnused(name string) bool {
+	return strings.HasSuffix(name, LogSuffix+DeletedSuffix) || strings.HasSuffix(name, LogSuffix+OverlappingSuffix)
+}

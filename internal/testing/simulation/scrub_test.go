@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -165,15 +166,74 @@ func TestGapsOfAnEarlierCompactionAreNoDamage(t *testing.T) {
 
 func TestScrubFillsAHoleThatNoListShows(t *testing.T) {
 	scenario(t, func(c *cluster) {
-		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "segment.ms", "1000"))
-		for _, text := range []string{"a", "b", "c", "d"} {
-			c.put(text)
-			time.Sleep(2 * time.Second)
-		}
+		c.putSegments("a", "b", "c", "d")
 		c.stop(C)
 		c.must(c.hosts[C].fs.Remove("data/t-0/" + logfile.SegmentList))
 		c.must(c.hosts[C].fs.Remove("data/t-0/" + logfile.Name(1, logfile.LogSuffix)))
 		c.start(C)
 		c.await("C has every record", func() bool { return len(c.logOf(C, "t")) == 4 })
 	}, scrubOften)
+}
+
+// putSegments writes each text to a segment of its own.
+func (c *cluster) putSegments(texts ...string) {
+	c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "segment.ms", "1000"))
+	for _, text := range texts {
+		c.put(text)
+		time.Sleep(2 * time.Second)
+	}
+}
+
+// B has copied the gaps from A, so its own cleaner has no checkpoint.
+func TestGapsThatAFollowerHasCopiedAreNoDamage(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
+		c.stop(B)
+		c.putSegments("key=1", "key=2", "key=3", "key=4")
+		c.stop(C)
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "compact"))
+		c.await("A has compacted", func() bool { return len(c.logOf(A, "t")) == 2 })
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "delete"))
+		c.heal()
+		time.Sleep(30 * time.Second)
+		c.shows(B, "/events?kind=corrupt", "[]")
+	}, scrubOften, "log.cleaner.enable=true", "log.cleaner.backoff.ms=3000")
+}
+
+func TestALostListAndFirstSegmentHideNothing(t *testing.T) {
+	for name, end := range map[string]func(*cluster, ...int32){"stopped": (*cluster).stop, "killed": (*cluster).kill} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				c.putSegments("a", "b", "c")
+				c.stop(C, B)
+				end(c, A)
+				c.must(c.hosts[A].fs.RemoveAll("data/t-0/" + logfile.SegmentList))
+				for _, suffix := range logfile.SegmentSuffixes {
+					c.must(c.hosts[A].fs.RemoveAll("data/t-0/" + logfile.Name(0, suffix)))
+				}
+				c.start(A)
+				time.Sleep(20 * time.Second)
+				c.heal()
+				c.expect("a", "b", "c")
+			})
+		})
+	}
+}
+
+func TestCorruptionThatOnlyTheCleanerMeetsIsRepaired(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
+		c.must(c.reassign("t", A))
+		c.awaitISR(A, A)
+		c.putSegments("key="+strings.Repeat("x", 100), "key=2", "key=3", "key=4")
+		c.rot(A, inValue)
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "compact"))
+		c.awaitWithin(5*time.Minute, "A has compacted", func() bool {
+			time.Sleep(time.Second)
+			return c.replica(A, "t").Log().Size() < 3*record.HeaderSize
+		})
+		if losses := c.image().Losses(); len(losses) != 1 {
+			t.Errorf("the losses are %+v", losses)
+		}
+	}, "log.cleaner.enable=true", "log.cleaner.backoff.ms=3000")
 }

@@ -1,6 +1,13 @@
 package simulation
 
-import "testing"
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/must"
+)
 
 func TestNodeRepairsItsOwnFiles(t *testing.T) {
 	for _, file := range [][2]string{
@@ -69,4 +76,41 @@ func TestDamagedBootstrapCheckpointStopsNoVoter(t *testing.T) {
 		c.start(2)
 		c.awaitISR(1, 1, 2, 3)
 	})
+}
+
+func TestPartitionWithoutATopicIDIsCopiedOnceAnotherBrokerLeads(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("a")
+		c.stop(C, B, A)
+		c.damage(B, "t-0", "partition.metadata", cutInHalf)
+		c.start(B)
+		time.Sleep(10 * time.Second)
+		if left := c.leftovers(B); len(left) > 0 {
+			t.Fatalf("nobody leads, but the copy is set aside: %v", left)
+		}
+		c.expect("a")
+	})
+}
+
+func TestRunningNodeRestoresItsMetaProperties(t *testing.T) {
+	const name = "data/meta.properties"
+	for kind, damage := range map[string]func(*cluster){
+		"removed": func(c *cluster) { c.must(c.hosts[A].fs.Remove(name)) },
+		"emptied": func(c *cluster) { c.damage(A, ".", "meta.properties", func([]byte) []byte { return nil }) },
+		"halved":  func(c *cluster) { c.damage(A, ".", "meta.properties", cutInHalf) },
+	} {
+		t.Run(kind, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				want := must.Get(vfs.ReadFile(c.hosts[A].fs, name))
+				damage(c)
+				c.put("a")
+				time.Sleep(time.Minute)
+				if got, err := vfs.ReadFile(c.hosts[A].fs, name); !bytes.Equal(got, want) {
+					t.Errorf("the file has %q, want %q: %v", got, want, err)
+				}
+				c.shows(A, "/events?kind=dir-offline", "[]")
+				c.expect("a")
+			})
+		})
+	}
 }

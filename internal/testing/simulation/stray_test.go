@@ -219,7 +219,7 @@ func TestExactRetentionCoversStrays(t *testing.T) {
 		time.Sleep(severalSweeps)
 		entries, err := c.hosts[A].fs.ReadDir(dir)
 		c.must(err)
-		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !stray.HasRecords(e.Name()) })
+		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !logfile.HasRecords(e.Name()) })
 		if len(entries) != 1 || entries[0].Name() != logfile.Name(1, logfile.LogSuffix) {
 			c.t.Fatalf("the stray has %v, want only its young segment", entries)
 		}

@@ -25,7 +25,9 @@ func Config() storage.Config {
 }
 
 func Options(fsys vfs.FS, cfg storage.Config) storage.LogOptions {
-	return storage.LogOptions{FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: storage.TopicID{15: 200}, Config: cfg}
+	return storage.LogOptions{
+		FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: storage.TopicID{15: 200}, Config: cfg, Maintained: true,
+	}
 }
 
 // NewMem is a memory file system with a durable directory /data.

@@ -1,0 +1,62 @@
+package storage
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage/checkpoint"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// The first leader epoch begins at the log start offset. So leader-epoch-checkpoint is a second witness of where a log begins, for the
+// case that the list of segments is lost together with the first ones (I35).
+
+// saveFirstEpoch must succeed before the first segment changes to a later one. If the disk is full, it removes the checkpoint, because
+// retention must go on. A start then reads the epochs from the batches. mu is held. keeps I35
+func (l *Log) saveFirstEpoch() error {
+	err := l.epochs.save(l.StartOffset() + 1)
+	if !vfs.Exhausted(err) {
+		return err
+	}
+	if l.Tiered() { // it needs the epochs of its remote segments
+		return nil
+	}
+	if err := l.dir.Remove(logfile.LeaderEpochs); err != nil {
+		return err
+	}
+	return l.dir.Sync()
+}
+
+// batchOffsetsMax is more than the offsets of any usual batch.
+const batchOffsetsMax = 1 << 20
+
+// listLostBeginning adds a missing segment to the inventory, if the log began before its first file. keeps I35
+func (op *loader) listLostBeginning() error {
+	inv := &op.files.Inventory
+	if !op.maintained || op.config.Load().Tiered || len(inv.Segments) == 0 {
+		return nil
+	}
+	first := inv.Segments[0]
+	if first.Listed != nil || first.Base <= op.storedStart {
+		return nil
+	}
+	err := op.epochs.load()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.As(err, new(*checkpoint.Error)) {
+		return err
+	}
+	epochs := op.epochs.list()
+	if err != nil || len(epochs) == 0 || epochs[0].StartOffset >= first.Base {
+		return nil
+	}
+	base := epochs[0].StartOffset
+	if base <= op.storedStart { // DeleteRecords may have put the start inside a batch, which the segment must have room for
+		base = max(op.storedStart-batchOffsetsMax, 0)
+	}
+	op.event(EventRecover, base, "the segments before %s are missing, although no list of segments says so",
+		logfile.Name(first.Base, logfile.LogSuffix))
+	lost := &logfile.ListedSegment{Base: base, End: first.Base, Size: 1} // any zeros make a read fail
+	inv.Segments = slices.Insert(inv.Segments, 0, logfile.SegmentFile{Base: base, Missing: true, Listed: lost})
+	return nil
+}
