@@ -4,9 +4,10 @@
 //	I2  all scans share one rate limit; a suspect partition does not wait for the periodic pass
 //	I3  damage that cannot be repaired is reported once, and retried with a growing pause
 //	I4  a partition with one replica is scanned only when it is suspect
-//	I5  replicas with different committed records are reported, and neither is changed
+//	I5  replicas whose committed records differ in their leader epochs are reported, and neither is changed
 //	I6  a repair swaps in a whole verified copy of a segment through storage.Rewrite; a crash leaves the old one or the new one
 //	I7  only a leader gives up records, once every other copy has answered that it lacks them, and after it has recorded the loss
 //	I8  a repair removes no intact batch, unless the leader's whole log has just been read without a fault
 //	I9  a compacted log takes batches from another stage of compaction only if no copy is whole, and after recording a possible loss
+//	I10 a segment whose first batch the other replicas contradict is not kept; unless it is damaged anyway, that takes two in the ISR
 package scrub

@@ -115,6 +115,13 @@ func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 func (s *Scrubber) repair(ctx context.Context, r *repair, meta *metadata.Partition) (outcome string, _ error) {
 	log, base := r.partition.Log(), r.segment.BaseOffset()
 	sources := s.sources(r.partition, meta)
+	leads, compacted := meta.Leader == s.o.NodeID, log.Config().Compact
+	if isForeign(ctx, log, r.segment, sources, 1) { // the other ways keep its valid batches
+		if leads || meta.Leader < 0 {
+			return "", errForeign
+		}
+		return s.copyAgain(ctx, r.partition, meta)
+	}
 	var failures []error
 	for _, source := range sources {
 		outcome = "written again: nothing had to be copied"
@@ -128,7 +135,6 @@ func (s *Scrubber) repair(ctx context.Context, r *repair, meta *metadata.Partiti
 		failures = append(failures, fmt.Errorf("%s: %w", source.Name, err))
 	}
 
-	leads, compacted := meta.Leader == s.o.NodeID, log.Config().Compact
 	var err error
 	switch {
 	case leads && (len(sources) == 0 || (len(meta.ISR) == 1 && time.Since(r.found) >= salvageAfter)):

@@ -17,9 +17,19 @@ import (
 // compacted them differently.
 var errReplicaDiffers = errors.New("the replica does not hold the damaged batches")
 
+// errMayBeOlder is the error for a compacted segment that was found damaged, although all its batches are valid.
+var errMayBeOlder = errors.New("the file may be from before a compaction, which has removed tombstones since")
+
 // Repair replaces the damaged batches of the segment at base by those of another replica. It calls fetch without the log's lock, as
 // often as needed, and verifies each batch before it uses it.
 func Repair(ctx context.Context, l *storage.Log, base storage.Offset, fetch Fetcher) error {
+	if l.Config().Compact {
+		segments := l.LogSegments()
+		s := segments[storage.SegmentAt(segments, base)]
+		if damage, err := verifySegment(ctx, l, s, nil); err == nil && len(damage) == 0 && s.Damaged() && s.Size() > 0 {
+			return errMayBeOlder
+		}
+	}
 	return rewriteSegment(ctx, l, base, func(w *repairWriter, d CorruptRange) error { return w.copyExactly(d, fetch) })
 }
 

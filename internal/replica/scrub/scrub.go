@@ -182,9 +182,19 @@ func (s *Scrubber) scan(ctx context.Context, p *replica.Partition) {
 		}
 	}
 	for _, d := range damage {
-		if err := log.MarkDamaged(d.segment, errors.New(d.describe())); err != nil && !p.Gone() {
-			s.o.Log.Warn("cannot record the damage of a segment", "partition", p.TopicPartition().String(), "error", err)
+		s.markDamaged(p, log, d.segment, errors.New(d.describe()))
+	}
+	inSync := slices.DeleteFunc(s.sources(p, p.Metadata()), func(source Source) bool { return !source.InSync })
+	for _, segment := range log.LogSegments() {
+		if isForeign(ctx, log, segment, inSync, 2) {
+			s.markDamaged(p, log, segment, errForeign)
 		}
+	}
+}
+
+func (s *Scrubber) markDamaged(p *replica.Partition, log *storage.Log, segment *storage.Segment, cause error) {
+	if err := log.MarkDamaged(segment, cause); err != nil && !p.Gone() {
+		s.o.Log.Warn("cannot record the damage of a segment", "partition", p.TopicPartition().String(), "error", err)
 	}
 }
 

@@ -146,9 +146,12 @@ var damageMutations = []mutation{
 	{"records that an election dropped are a finding", "admin/findings/loss.go", "if !l.Acknowledged {",
 		"if !l.Acknowledged && l.Cause != metadata.LossElection && l.Cause != metadata.LossTruncation {"},
 	{"a start compares the segments with their list", "storage/logfile/inventory.go", "inv.merge(listed)", "_ = listed"},
+	{"a start compares the first segment with the first epoch", "storage/beginning.go", "if !op.maintained ||", "if true ||"},
+	{"a stray outlives a corrupt original", "replica/stray/compare.go", "err := e.Check(); err != nil", "err := e.Check(); false"},
 	{"a read verifies older batches", "storage/verifiedread.go",
 		"return ring != nil && ring.fresh.includes(pos)", "return true || ring != nil"},
-	{"a gap that nobody can fill is reported", "replica/scrub/salvage.go", "m.lose(Loss{next, end, kind})", "func(LossKind) error { return nil }(kind)"},
+	{"a gap that nobody can fill is reported", "replica/scrub/salvage.go",
+		"m.lose(Loss{next, end, kind})", "func(LossKind) error { return nil }(kind)"},
 }
 
 // clockMutations must be noticed by the cluster simulation when it steps wall clocks.
@@ -190,7 +193,7 @@ func TestMutations(t *testing.T) {
 		})
 	}
 	for _, m := range damageMutations {
-		t.Run(m.rule, func(t *testing.T) {
+		t.Run("damage: "+m.rule, func(t *testing.T) {
 			m.try(t, "./internal/testing/simulation", "-run", "TestDamageHistories", "-seeds", "100", "-failfast", "-v")
 		})
 	}

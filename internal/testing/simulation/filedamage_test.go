@@ -47,13 +47,14 @@ var replicatedTopics = []string{transactionalTopic, compactedTopic, tieredTopic,
 type damageSchedule struct {
 	*cluster
 	want     map[string][]stored // what a read_committed consumer gets; only offset, key and value are set
+	possible map[string][]stored // what it may get too, because a write with an unknown outcome was repeated
 	logStart map[string]int64
 	written  int
 	offset   int64 // that the group has committed
 }
 
 func runDamageSchedule(c *cluster) {
-	s := &damageSchedule{cluster: c, want: map[string][]stored{}, logStart: map[string]int64{}}
+	s := &damageSchedule{cluster: c, want: map[string][]stored{}, possible: map[string][]stored{}, logStart: map[string]int64{}}
 	settings := slices.Concat(shrinkingSettings[tieredTopic], []string{
 		"log.cleaner.enable=true", "log.cleaner.backoff.ms=3000", "leader.imbalance.check.interval.seconds=5",
 		"log.index.interval.bytes=200", "log.scrub.interval.ms=30000", "log.flush.start.offset.checkpoint.interval.ms=1000",
@@ -81,6 +82,7 @@ func runDamageSchedule(c *cluster) {
 		}
 		s.damageOneNode()
 	}
+	s.damageTheOriginalOfAStray()
 	s.damageEveryReplica()
 	s.cutEveryReplica()
 }
@@ -98,7 +100,7 @@ func (s *damageSchedule) write() {
 				if topic == compactedTopic && s.random.IntN(4) == 0 {
 					value = ""
 				}
-				s.want[topic] = append(s.want[topic], s.produceOnce(topic, plain, key, value))
+				s.want[topic] = append(s.want[topic], s.produceUntilAcknowledged(topic, plain, key, value))
 			}
 		}
 		s.offset++
@@ -129,17 +131,19 @@ func (s *damageSchedule) topicsOn(id int32) []string {
 	return topics
 }
 
-// produceOnce retries only while leadership moves, when nothing was written.
-func (s *damageSchedule) produceOnce(topic string, p producer, key, value string) stored {
-	var offset int64
+// produceUntilAcknowledged repeats a write that fails. Without a producer id, each attempt may leave a record before the last one's.
+func (s *damageSchedule) produceUntilAcknowledged(topic string, p producer, key, value string) stored {
+	var offset, attempts int64
 	s.await(topic+" takes a write", func() bool {
-		leader, err := s.leader(topic), error(nil)
-		end := s.replica(leader, topic).Log().EndOffset()
-		if offset, err = s.produce(leader, topic, p, key+"="+value); err != nil && s.replica(leader, topic).Log().EndOffset() != end {
-			s.t.Skipf("a write to %s has an unknown outcome: %v", topic, err)
-		}
-		return err == nil
+		var err error
+		offset, err = s.produce(s.leader(topic), topic, p, key+"="+value)
+		attempts++
+		responseLost := s.random.IntN(40) == 0
+		return err == nil && !responseLost
 	})
+	for earlier := int64(1); earlier < attempts && p.id < 0; earlier++ {
+		s.possible[topic] = append(s.possible[topic], stored{offset: offset - earlier, key: key, value: value})
+	}
 	return stored{offset: offset, key: key, value: value}
 }
 
@@ -153,7 +157,8 @@ func (s *damageSchedule) transact() {
 	var records []stored
 	for ; p.sequence < 3; p.sequence++ {
 		s.written++
-		records = append(records, s.produceOnce(transactionalTopic, p, "k", strings.Repeat(fmt.Sprint(s.written, "."), 30)))
+		value := strings.Repeat(fmt.Sprint(s.written, "."), 30)
+		records = append(records, s.produceUntilAcknowledged(transactionalTopic, p, "k", value))
 		if id := s.anyBrokerID(); s.random.IntN(6) == 0 { // so that a transaction spans segments
 			s.must(s.replica(id, transactionalTopic).Log().Roll())
 		}
@@ -188,11 +193,13 @@ func (s *damageSchedule) damageOneNode() {
 	case 1:
 		s.kill(id)
 	}
-	if s.random.IntN(5) == 0 { // these two say what the others should be, so each is damaged alone
-		topic := topics[s.random.IntN(len(topics))]
+	switch topic := topics[s.random.IntN(len(topics))]; s.random.IntN(8) {
+	case 0: // these two say what the others should be, so each is damaged alone
 		names := []string{"data/" + topic + "-0/" + logfile.SegmentList, "data/" + checkpoint.LogStartCopy}
 		s.damageFile(id, names[s.random.IntN(len(names))])
-	} else {
+	case 1:
+		s.removeListAndFirstSegment(id, []string{transactionalTopic, compactedTopic, plainTopic}[s.random.IntN(3)])
+	default:
 		for range 1 + s.random.IntN(4) {
 			if name := s.chooseFile(id, topics[s.random.IntN(len(topics))]); name != "" {
 				s.damageFile(id, name)
@@ -210,6 +217,49 @@ func (s *damageSchedule) damageOneNode() {
 			s.t.Fatalf("SAFETY: damage on one node is reported as a loss: %+v", l)
 		}
 	}
+}
+
+func (s *damageSchedule) removeListAndFirstSegment(id int32, topic string) {
+	dir := logfile.NewDir(s.hosts[id].fs, "data/"+topic+"-0")
+	inventory, err := logfile.TakeInventory(dir)
+	s.must(err)
+	if len(inventory.Segments) > 1 {
+		s.log.Info("SIMULATION: remove the list and the first segment", "node", id, "topic", topic)
+		s.must(errors.Join(dir.Remove(logfile.SegmentList), dir.Remove(logfile.Name(inventory.Segments[0].Base, logfile.LogSuffix))))
+	}
+}
+
+// damageTheOriginalOfAStray gives a broker a stray copy of a topic with one replica, in which a batch is corrupt.
+// The stray must stay until that batch is intact again.
+func (s *damageSchedule) damageTheOriginalOfAStray() {
+	const topic, leader, other = "original", 2, 3
+	s.must(s.create(topic, []int32{leader}))
+	name := "data/" + topic + "-0/" + logfile.Name(0, logfile.LogSuffix)
+	for range 3 {
+		s.produceUntilAcknowledged(topic, plain, "k", "in a stray too")
+	}
+	intact, err := vfs.ReadFile(s.hosts[leader].fs, name)
+	s.must(err)
+	var batches []record.Batch
+	for rest := intact; len(rest) > 0; rest = rest[len(batches[len(batches)-1]):] {
+		b, err := record.FirstBatch(rest)
+		s.must(err)
+		batches = append(batches, b)
+	}
+	size, corrupt := len(batches[0]), slices.Clone(intact)
+	corrupt[size*s.random.IntN(len(batches))+record.HeaderSize+s.random.IntN(size-record.HeaderSize)] ^= 1
+	s.overwrite(leader, name, corrupt)
+	dir := s.plantStray(other, topic, batches...)
+	s.strays(other)
+	time.Sleep(severalSweeps)
+	if !slices.Contains(s.leftovers(other), dir) {
+		s.t.Fatalf("SAFETY: stray I5: broker %d has removed the only intact copy of a batch", other)
+	}
+	s.overwrite(leader, name, intact)
+	s.awaitWithin(10*time.Minute, "the stray is removed", func() bool {
+		time.Sleep(time.Second)
+		return !slices.Contains(s.leftovers(other), dir)
+	})
 }
 
 // chooseFile returns a file of a topic or of the log directory, most often a segment.
@@ -374,7 +424,7 @@ func (s *damageSchedule) readAll(id int32, topic string) error {
 		}
 	}
 	for _, r := range got {
-		if !slices.Contains(want, r) {
+		if !slices.Contains(want, r) && !slices.Contains(s.possible[topic], r) {
 			s.t.Fatalf("SAFETY: broker %d shows %+v in %s, which was not written or was aborted", id, r, topic)
 		}
 	}
@@ -447,7 +497,7 @@ func (s *damageSchedule) damageEveryReplica() {
 
 // cutEveryReplica removes the last committed record of a topic from all replicas, which the status must then say.
 func (s *damageSchedule) cutEveryReplica() {
-	s.produceOnce(tieredTopic, plain, "k", "the last")
+	s.produceUntilAcknowledged(tieredTopic, plain, "k", "the last")
 	time.Sleep(time.Second)
 	s.stop(s.ids()...)
 	for _, id := range s.ids() {

@@ -2,7 +2,9 @@ package simulation
 
 import (
 	"bytes"
+	"errors"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -234,6 +236,57 @@ func TestCorruptionThatOnlyTheCleanerMeetsIsRepaired(t *testing.T) {
 		})
 		if losses := c.image().Losses(); len(losses) != 1 {
 			t.Errorf("the losses are %+v", losses)
+		}
+	}, "log.cleaner.enable=true", "log.cleaner.backoff.ms=3000")
+}
+
+func TestAFileOfAnotherPartitionIsReplaced(t *testing.T) {
+	for name, c := range map[string]struct {
+		base   record.Offset
+		values []string // of the other partition
+	}{
+		"a longer segment":   {0, []string{"longer", "y", "z"}},
+		"one of equal size":  {1, []string{"x", "y", "z"}},
+		"the active segment": {2, []string{"x", "y", "z"}},
+	} {
+		file, values := logfile.Name(c.base, logfile.LogSuffix), c.values
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				c.putSegments("a", "b", "c")
+				c.must(c.create("other", []int32{A}, "segment.ms=1000", "min.insync.replicas=1"))
+				for _, value := range values {
+					time.Sleep(2 * time.Second)
+					c.must(errorOf(c.produce(A, "other", plain, value)))
+				}
+				c.stop(A)
+				content, err := vfs.ReadFile(c.hosts[A].fs, "data/other-0/"+file)
+				c.must(errors.Join(err, vfs.WriteFile(c.hosts[A].fs, "data/t-0/"+file, content)))
+				c.start(A)
+				time.Sleep(10 * time.Second)
+				c.expect("a", "b", "c")
+			})
+		})
+	}
+}
+
+func TestASegmentFromBeforeACompactionBringsBackNoKey(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.put("gone=" + strings.Repeat("1", 1000))
+		older := c.segment(A)
+		c.putSegments("kept=1", "gone=", "kept=2")
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "delete.retention.ms", "1000"))
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.cleanable.dirty.ratio", "0.01"))
+		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "compact"))
+		isGone := func(r stored) bool { return r.key == "gone" }
+		c.await("A has removed the tombstone", func() bool {
+			c.putSegments("kept=3") // only new records start a cleaning
+			return !slices.ContainsFunc(c.logOf(A, "t"), isGone)
+		})
+		c.stop(A)
+		c.must(vfs.WriteFile(c.hosts[A].fs, firstSegment, older))
+		c.heal()
+		if got := table(c.logOf(A, "t")); len(got) != 1 || got["kept"] != "3" {
+			t.Errorf("SAFETY: the table is %v", got)
 		}
 	}, "log.cleaner.enable=true", "log.cleaner.backoff.ms=3000")
 }

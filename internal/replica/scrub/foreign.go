@@ -1,0 +1,63 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+
+	"github.com/quire-log/quire/internal/record"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logfile"
+)
+
+// A file of another partition has valid batches, and may have the right offsets. Only other replicas can show that they are wrong.
+
+var errForeign = errors.New("other replicas have other records at its offsets: the file may be of another partition")
+
+// isForeign reports whether a number of sources contradict the first batch of a segment, and none has that batch. keeps I10
+func isForeign(ctx context.Context, log *storage.Log, segment *storage.Segment, sources []Source, needed int) bool {
+	if len(sources) < needed || segment.Size() == 0 {
+		return false
+	}
+	own := firstHeader(log, segment)
+	if own == nil {
+		return false
+	}
+	for _, source := range sources {
+		e, err := (&batchReader{fetch: source.Fetch}).at(ctx, max(own.BaseOffset(), log.StartOffset()))
+		if err != nil || e.Magic() < 2 || e.LeaderEpoch() != own.LeaderEpoch() || e.BaseOffset() > own.LastOffset() {
+			continue
+		}
+		if !contradicts(own, e.Batch()) {
+			return false
+		}
+		needed--
+	}
+	return needed <= 0
+}
+
+// firstHeader returns the header of a segment's first batch that is not deleted, or nil if it cannot be read. A scan reports why.
+func firstHeader(log *storage.Log, segment *storage.Segment) record.Batch {
+	from := max(segment.BaseOffset(), log.StartOffset())
+	d, err := log.Read(from, storage.ReadOptions{MaxBytes: record.HeaderSize, Limit: log.EndOffset(), MinOneBatch: true})
+	defer d.Release()
+	if err != nil || d.Segment() != segment || d.Size < record.HeaderSize {
+		return nil
+	}
+	header := make(record.Batch, record.HeaderSize)
+	if logfile.ReadFull(d.Regions[0].File, header, d.Regions[0].Pos) != nil || header.Magic() < 2 {
+		return nil
+	}
+	return header
+}
+
+// contradicts reports whether two batches that share an offset and a leader epoch differ by more than compaction explains.
+func contradicts(a, b record.Batch) bool {
+	switch {
+	case a.Count() == 0 || b.Count() == 0: // it may stand for lost records
+		return false
+	case a.BaseOffset() != b.BaseOffset(), a.LastOffset() != b.LastOffset(), a.ProducerID() != b.ProducerID():
+		return true
+	}
+	rewritten := a.Count() != b.Count() || a.HasDeleteHorizon() || b.HasDeleteHorizon()
+	return !rewritten && a.CRC() != b.CRC()
+}
