@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -156,10 +157,18 @@ func (o *ownership) check(c claim, topic *metadata.Topic) error {
 			return err
 		}
 	}
-	if !journal.hasToken(c.Token, c.Offset) {
+	if !journal.hasToken(c.Token, c.Offset) && !o.tokenWasLost(c) {
 		return foreignError{"a cluster with the same id, of which this one is a copy or an older backup", c.Token}
 	}
 	return nil
+}
+
+// tokenWasLost reports whether damage has taken the record of a claim's token. That is no sign of a copy.
+func (o *ownership) tokenWasLost(c claim) bool {
+	return slices.ContainsFunc(o.image().Losses(), func(l metadata.StoredLoss) bool {
+		damage := l.Cause == metadata.LossGap || l.Cause == metadata.LossCorruption
+		return damage && l.TopicID == c.TopicID && l.Partition == 0 && l.From <= c.Offset && c.Offset < l.To
+	})
 }
 
 // renew makes this broker the holder, with a new token. All copies of the cluster that exist by now are refused from then on.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/tiered"
@@ -61,6 +62,12 @@ func TestRecordsThatOnlyAPluginCanReadAreRefused(t *testing.T) {
 
 // Under Kafka, remote.log.metadata.topic.retention.ms may have deleted the first records.
 func TestMetadataTopicThatStartsAboveZero(t *testing.T) {
+	tierWithoutFirstMetadataSegment(t, tiered.MetadataTopic+"-0/"+logfile.SegmentList, checkpoint.LogStartCopy) // as Kafka leaves it
+}
+
+func TestTieringGoesOnAfterALossInTheMetadataTopic(t *testing.T) { tierWithoutFirstMetadataSegment(t) }
+
+func tierWithoutFirstMetadataSegment(t *testing.T, alsoRemoved ...string) {
 	dir, store, must := t.TempDir(), t.TempDir(), storagetest.Must
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -87,7 +94,9 @@ func TestMetadataTopicThatStartsAboveZero(t *testing.T) {
 		twoSegments(cl, tiered.MetadataTopic)
 	})
 	must(t, os.Remove(dir+"/"+tiered.MetadataTopic+"-0/00000000000000000000.log"))
-	must(t, os.Remove(dir+"/"+tiered.MetadataTopic+"-0/"+logfile.SegmentList)) // as Kafka leaves it
+	for _, name := range alsoRemoved {
+		must(t, os.Remove(dir+"/"+name))
+	}
 	run(func(cl *kgo.Client, adm *kadm.Client) {
 		must(t, storagetest.ErrOf(adm.CreateTopic(ctx, 1, 1, map[string]*string{"remote.storage.enable": new("true")}, "t")))
 		for twoSegments(cl, "t"); ; time.Sleep(10 * time.Millisecond) {

@@ -94,7 +94,8 @@ func (s *Scrubber) RunRepairs(ctx context.Context) {
 // attempt repairs a segment if that is due, and reports whether it did. keeps I3
 func (s *Scrubber) attempt(ctx context.Context, r *repair) bool {
 	meta := r.partition.Metadata()
-	if r.segment.Gone() || (meta == r.tried && time.Now().Before(r.due)) {
+	awaitsElection := meta.Leader < 0 && len(meta.Replicas) == 1 // only its leader can salvage it
+	if r.segment.Gone() || awaitsElection || (meta == r.tried && time.Now().Before(r.due)) {
 		return false
 	}
 	outcome, err := s.repair(ctx, r, meta)

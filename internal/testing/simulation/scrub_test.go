@@ -240,6 +240,20 @@ func TestCorruptionThatOnlyTheCleanerMeetsIsRepaired(t *testing.T) {
 	}, "log.cleaner.enable=true", "log.cleaner.backoff.ms=3000")
 }
 
+func TestASingleReplicaReportsOneRepair(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launch(1)
+		c.heal()
+		c.must(c.create("t", []int32{1}, "min.insync.replicas=1"))
+		c.putSegments("a", "b")
+		c.stop(1)
+		c.must(c.hosts[1].fs.Remove(firstSegment))
+		c.start(1)
+		time.Sleep(10 * time.Second)
+		c.shows(1, "/metrics", "quire_scrub_repaired_segments_total 1\n")
+	})
+}
+
 func TestAFileOfAnotherPartitionIsReplaced(t *testing.T) {
 	for name, c := range map[string]struct {
 		base   record.Offset
