@@ -257,7 +257,7 @@ func (c *cluster) observe(h *host) {
 		}
 		c.checkDurable(h, h.batches)
 		c.checkWritten(h)
-		checkProducers(h, log)
+		c.checkProducers(h, log)
 	}
 	for _, b := range h.batches {
 		if got := log.Epochs().At(max(b.first, h.start)); got != b.epoch || log.Epochs().At(b.last) != b.epoch {
@@ -335,8 +335,9 @@ func (c *cluster) checkWritten(h *host) {
 }
 
 // checkProducers compares the producer state and the last stable offset with a replay of the batches.
-func checkProducers(h *host, log *storage.Log) {
+func (c *cluster) checkProducers(h *host, log *storage.Log) {
 	var sequences [4]int32 // the next one, by producer id
+	var deleted [4]bool    // its last batch was, and a crash without fsync has brought that back
 	open := [4]storage.Offset{h.end, h.end, h.end, h.end}
 	for _, b := range h.batches {
 		switch {
@@ -346,12 +347,15 @@ func checkProducers(h *host, log *storage.Log) {
 			open[b.producerID] = min(open[b.producerID], b.first)
 			fallthrough
 		case b.producerID >= 0:
-			sequences[b.producerID] = b.lastSequence + 1
+			sequences[b.producerID], deleted[b.producerID] = b.lastSequence+1, !c.flushes && b.last < c.deletedTo
 		}
 	}
 	whole := h.start == 0 // otherwise deleted batches count too
 	for id, next := range sequences {
 		known, ok := log.Producers().Get(int64(id))
+		if !ok && deleted[id] {
+			continue
+		}
 		if next > 0 && (!ok || known.LastSequence+1 != next) || next == 0 && whole && ok && known.LastSequence >= 0 {
 			violated("broker %d has %+v for producer %d, whose next sequence is %d by the batches", h.id, known, id, next)
 		}

@@ -47,6 +47,8 @@ func TestPastFaults(t *testing.T) {
 	journaled := threeWithoutELR
 	journaled.flushes, journaled.reckless, journaled.fetchBytes, journaled.journalFileBytes = true, false, 1<<20, smallJournalFile
 	fourFlushing := settings{brokers: 4, replicas: 3, minISR: 2, elr: true, flushes: true, fetchBytes: 1 << 20, reckless: true}
+	durable := fourFlushing
+	durable.brokers, durable.noticesCrashes, durable.journalFileBytes = 3, true, smallJournalFile
 	safeMinOne := threeMinOne
 	safeMinOne.reckless = false
 	for name, c := range map[string]struct {
@@ -99,6 +101,8 @@ func TestPastFaults(t *testing.T) {
 			"delete records 1 257, kill 1 0, cut power 2 0, start 2 0, start 1 0, describe logs 1 0, publish 1 0"},
 		"the ISR grows and shrinks before the leader learns of a higher minimum": {safeMinOne, "fence 2 0, fence 3 0, start 2 0, " +
 			"publish 1 0, fetch 2 0, change isr 1 0, produce 1 0, change min isr 1 1, lag 3 0"},
+		"a second election follows before the winner has applied a deletion": {durable, "produce 3 3992903524, " +
+			"miss deletion 3 1428461049, depose 1 2555211243, miss deletion 2 686304065, give up and crash 2 1521547297"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

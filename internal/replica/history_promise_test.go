@@ -58,6 +58,7 @@ const (
 	exceptRolledBack      = "exception: the only intact member was rolled back"
 	exceptRolledBackStart = "exception: deleted records may return, because a member was rolled back and no two others answered"
 	exceptRolledBackLoss  = "exception: a loss is withdrawn on the word of a rolled-back disk"
+	exceptRepeatedLoss    = "exception: a loss is recorded again, because a high watermark has outlived its given-up log"
 	exceptMovedAway       = "exception: a reassignment dropped a replica after the faults exceeded min.insync.replicas"
 )
 
@@ -238,7 +239,7 @@ func (c *cluster) checkKept(was, now *metadata.Partition, elected []batch) {
 	unclean := now.LastISR().Unclean
 	recordsLoss := unclean.Epoch == now.LeaderEpoch
 	if recordsLoss {
-		c.checkRecordedLoss(unclean, elected)
+		c.checkRecordedLoss(was, unclean, elected)
 	}
 	for _, id := range now.Replicas {
 		h := c.hosts[id-1]
@@ -275,7 +276,7 @@ func (c *cluster) checkKept(was, now *metadata.Partition, elected []batch) {
 }
 
 // checkRecordedLoss checks that the metadata has the loss of an election, and that a certain one is real and new.
-func (c *cluster) checkRecordedLoss(u metadata.UncleanElection, elected []batch) {
+func (c *cluster) checkRecordedLoss(was *metadata.Partition, u metadata.UncleanElection, elected []batch) {
 	c.tally[metUnclean] = true
 	stored := func(l metadata.StoredLoss) bool {
 		return l.Epoch == u.Epoch && l.From == u.LostFrom && l.To == u.LostTo
@@ -297,6 +298,14 @@ func (c *cluster) checkRecordedLoss(u metadata.UncleanElection, elected []batch)
 		if b.last >= u.LostFrom && !slices.Contains(elected, b) {
 			return
 		}
+	}
+	storedBesideLostLog := func(id int32) bool {
+		a, described := c.answerOf(id, was)
+		return described && a.log.CommittedTo == u.LostTo
+	}
+	if slices.ContainsFunc(was.Replicas, storedBesideLostLog) {
+		c.tally[exceptRepeatedLoss] = true
+		return
 	}
 	violated("bestlog I5: the offsets %d to %d are said to be lost, and the present history has committed none", u.LostFrom, u.LostTo-1)
 }

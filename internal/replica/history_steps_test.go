@@ -493,8 +493,7 @@ func (c *cluster) heldBack(id int32) bool {
 	part := h.process.partition()
 	// A replica cannot tell whether the records that it lost above its high watermark were committed.
 	otherHasMore := slices.ContainsFunc(c.meta().Replicas, func(other int32) bool { return c.hosts[other-1].end > h.end })
-	lost := c.firstMissing(h) >= 0 || (h.damaged && otherHasMore)
-	knowsLoss := part != nil && part.Log() != nil && part.Log().LossMarked() && lost
+	knowsLoss := part != nil && part.Log() != nil && part.Log().LossMarked() && (c.firstMissing(h) >= 0 || otherHasMore)
 	offline := !slices.Contains(c.Image().Broker(id).Directories, c.meta().Directory(id))
 	return (h.suspect || c.forced) && (h.erased || h.end == h.start || knowsLoss) && offline
 }

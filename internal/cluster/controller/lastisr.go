@@ -56,7 +56,10 @@ func (ch *partitionChange) beginHistory(u metadata.UncleanElection) {
 
 // noteWinner notes what the election of a broker by its log means for the records.
 func (ch *partitionChange) noteWinner(v *bestlog.Election, winner bestlog.Replica) {
-	ch.noteDeleted(v.LogStart())
+	// A start that the winner has already must not displace a higher one, which a crash may have kept it from applying.
+	if start := v.LogStart(); start > min(winner.Log.Start, ch.last.Deleted.Start) {
+		ch.noteDeleted(start)
+	}
 	if u := &ch.last.Unclean; winner.Log.LastEpoch() < u.Epoch && u.Epoch > 0 { // records that were given up count again if they return
 		u.End = max(u.End, winner.Log.End)
 	}

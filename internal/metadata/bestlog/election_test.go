@@ -296,6 +296,15 @@ func TestARestoredDiskReportsNoLossAgain(t *testing.T) {
 	}
 }
 
+// Below metadata.DirectoriesLevel, a replica on a new disk does not know that it has lost its log. keeps I5
+func TestAMemberWithoutTheElectedLogDoesNotVouch(t *testing.T) {
+	e := electionOf(member(logOf(0)), other(logOf(1, 1)))
+	e.UncleanEpoch, e.UncleanEnd = 3, 2
+	if s := e.Status(); s.Best != 2 || s.Loss.Kind != PossibleLoss {
+		t.Errorf("broker %d wins with the loss %+v", s.Best, s.Loss)
+	}
+}
+
 func TestExplanation(t *testing.T) {
 	e := electionOf(member(logOf(1, 1, 1, 1)), other(logOf(1, 1, 5)), memberDown)
 	e.WaitLeftMs = 90_000

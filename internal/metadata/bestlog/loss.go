@@ -31,7 +31,10 @@ func (e *Election) Loss(broker int32) Loss {
 		return Loss{CertainLoss, from, to}
 	}
 	allDescribed := !slices.ContainsFunc(e.Replicas, func(r Replica) bool { return !r.described() })
-	vouches := func(r Replica) bool { return (r.canLead() && r.intact()) || (allDescribed && !r.Log.Lost) }
+	vouches := func(r Replica) bool {
+		lostRecords := r.Log.Lost || r.Log.End < e.UncleanEnd // each member has had the log of the last unclean election
+		return (r.canLead() && r.intact()) || (allDescribed && !lostRecords)
+	}
 	vouchedFor := slices.ContainsFunc(e.undisputedMembers(), vouches)
 	if vouchedFor && len(e.mayHaveMore()) == 0 {
 		return Loss{NoLoss, metadata.UnknownOffset, metadata.UnknownOffset}
