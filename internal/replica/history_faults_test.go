@@ -49,6 +49,8 @@ func TestPastFaults(t *testing.T) {
 	fourFlushing := settings{brokers: 4, replicas: 3, minISR: 2, elr: true, flushes: true, fetchBytes: 1 << 20, reckless: true}
 	durable := fourFlushing
 	durable.brokers, durable.noticesCrashes, durable.journalFileBytes = 3, true, smallJournalFile
+	cleaned := three
+	cleaned.compacted, cleaned.cleans, cleaned.smallSegments, cleaned.noticesCrashes, cleaned.fetchBytes = true, true, true, true, 1<<20
 	safeMinOne := threeMinOne
 	safeMinOne.reckless = false
 	for name, c := range map[string]struct {
@@ -103,6 +105,8 @@ func TestPastFaults(t *testing.T) {
 			"publish 1 0, fetch 2 0, change isr 1 0, produce 1 0, change min isr 1 1, lag 3 0"},
 		"a second election follows before the winner has applied a deletion": {durable, "produce 3 3992903524, " +
 			"miss deletion 3 1428461049, depose 1 2555211243, miss deletion 2 686304065, give up and crash 2 1521547297"},
+		"the last leader is moved off and back while there is no leader": {cleaned, "outrun by restart 1 3200955603, " +
+			"lose last leader 1 529815533, catch up 2 1417473011, cut all power 2 1495731203, move off and back 3 2507932057"},
 		"logs diverge below the leader's start": {two, "produce 1 32, stop 1 0, publish 2 0, produce 2 64, delete records 2 2"},
 	} {
 		eachSeed(t, 0, 1, func(t *testing.T, _ uint64, pool *actorPool) bool {

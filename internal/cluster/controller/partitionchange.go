@@ -88,7 +88,7 @@ const levelQuietShrink = 12
 func (ch *partitionChange) record() *kmeta.PartitionChangeRecord {
 	p, level := ch.before, ch.e.img.MetadataVersion()
 	ch.completeReassignment()
-	elr, lastKnown := ch.eligible(), p.LastKnownELR
+	elr, lastKnown := ch.eligible(), including(p.LastKnownELR, ch.replicas)
 	leader, clean := ch.elect(elr)
 	switch {
 	case leader < 0 && len(ch.isr) == 0 && !ch.e.elr:
