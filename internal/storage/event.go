@@ -36,7 +36,7 @@ const (
 	EventLogFailed   EventKind = "log-failed"
 	EventLogOnline   EventKind = "log-online"
 	EventLogMissing  EventKind = "log-missing"
-	EventLogShorter  EventKind = "log-shorter" // a cleanly closed log has lost records since
+	EventLogShorter  EventKind = "log-shorter" // a log lacks its last records, which were committed or closed cleanly
 	EventStray       EventKind = "stray"
 	EventDeleteLog   EventKind = "delete-log"
 )

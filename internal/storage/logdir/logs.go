@@ -162,12 +162,7 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 	if err != nil {
 		return err
 	}
-	recovery := o.RecoveryPoint
-	if end := l.EndOffset(); clean && end < recovery {
-		cause := fmt.Sprintf("its files lack the offsets %d to %d, "+
-			"which they had at the last shutdown. These are copied from another replica if there is one; otherwise they are lost", end, recovery-1)
-		m.o.Events(storage.Event{Partition: tp, Kind: storage.EventLogShorter, Offset: end, End: recovery, Cause: cause})
-	}
+	m.reportIfShorter(l, clean, o.RecoveryPoint)
 	h := &managedLog{tp: tp, log: l, dir: d}
 	h.watermark.Store(-1)
 	m.mu.Lock()

@@ -1,6 +1,10 @@
 package logdir
 
-import "github.com/quire-log/quire/internal/storage"
+import (
+	"fmt"
+
+	"github.com/quire-log/quire/internal/storage"
+)
 
 // A Loss is what a partition's files lacked when its log was opened.
 type Loss struct {
@@ -50,6 +54,22 @@ func (m *Manager) forgetWatermark(d *dataDir, tp TopicPartition) {
 	defer m.mu.Unlock()
 	if listed && m.logs[tp] == nil && m.storedWatermarks[tp] == hw { // otherwise it is that of a log in another directory
 		delete(m.storedWatermarks, tp)
+	}
+}
+
+// reportIfShorter raises an event if a log that was just opened ends before records that it is known to have had. After a crash, only the
+// stored high watermark shows that: a truncation may have been under way, which leaves the recovery point too high.
+func (m *Manager) reportIfShorter(l *storage.Log, stoppedCleanly bool, recoveryPoint Offset) {
+	m.mu.RLock()
+	formerEnd, when := m.storedWatermark(l.Partition()), "which were committed before the node stopped"
+	m.mu.RUnlock()
+	if stoppedCleanly {
+		formerEnd, when = recoveryPoint, "which they had at the last shutdown"
+	}
+	if end := l.EndOffset(); end < formerEnd {
+		cause := fmt.Sprintf("its files lack the offsets %d to %d, %s. "+
+			"These are copied from another replica if there is one; otherwise they are lost", end, formerEnd-1, when)
+		m.o.Events(storage.Event{Partition: l.Partition(), Kind: storage.EventLogShorter, Offset: end, End: formerEnd, Cause: cause})
 	}
 }
 

@@ -407,6 +407,28 @@ func TestEveryGroupHasATotalAndAMarkerIsNoLag(t *testing.T) {
 	}, "log.initial.task.delay.ms=0", "log.retention.check.interval.ms=500")
 }
 
+// A power cut leaves such a log if its topic has no fsync, or if the journal's files were removed.
+func TestLossOfAnOnlyReplicaInACrashIsReported(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.must(c.create("lone", []int32{A}))
+		c.heal()
+		c.must(errorOf(c.produce(A, "lone", plain, "x")))
+		c.await("the high watermark is stored", func() bool {
+			stored, err := vfs.ReadFile(c.hosts[A].fs.Synced(), "data/replication-offset-checkpoint")
+			return err == nil && strings.Contains(string(stored), "lone 0 1\n")
+		})
+		c.kill(A)
+		c.must(vfs.WriteFile(c.hosts[A].fs, "data/lone-0/00000000000000000000.log", nil))
+		c.start(A)
+		c.awaitReport(B, reportWithin, "the loss", func(s admin.Status) bool {
+			return slices.ContainsFunc(s.Findings, func(f admin.Finding) bool { return f.Kind == findings.RecordsLost && f.Topic == "lone" })
+		})
+		if losses := c.hosts[B].node.Load().Image().Losses(); len(losses) != 1 || losses[0].To != 1 || !losses[0].Certain {
+			c.t.Fatalf("the metadata has %+v, want one certain loss of offset 0", losses)
+		}
+	})
+}
+
 func TestLossOfAnOnlyReplicaIsReported(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		c.must(c.create("lone", []int32{A}))
