@@ -242,6 +242,7 @@ func TestCorruptionThatOnlyTheCleanerMeetsIsRepaired(t *testing.T) {
 
 func TestASingleReplicaReportsOneRepair(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
+		c.voters = 1
 		c.launch(1)
 		c.heal()
 		c.must(c.create("t", []int32{1}, "min.insync.replicas=1"))
