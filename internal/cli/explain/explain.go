@@ -109,8 +109,8 @@ func Run(env command.Env, args []string) int {
 		case status == http.StatusOK:
 			_, exists, failed := target.Get("/explain/leader", url.Values{"topic": {topic}, "partition": {partition}})
 			if err = failed; exists == http.StatusOK {
-				fmt.Fprintf(env.Stderr, "quire explain: %q is both a partition and a topic. This is the topic; write %s:%s for the partition.\n",
-					words[1], topic, partition)
+				fmt.Fprintf(env.Stderr, "quire explain: %q is both a partition and a topic. This is the topic; "+
+					"write %s:%s for the partition.\n", words[1], topic, partition)
 			}
 		}
 	} else {

@@ -52,7 +52,8 @@ func TestExplain(t *testing.T) {
 			"    kept: retention.ms=86400000 (set on the topic): it is young",
 			"    expires at 1970-01-02 00:00:01 UTC or soon after"}},
 		{"compaction c-1", 0, []string{"c-1-0: due: it is dirty", "  FAILED 2 times, next retry at 1970-01-01 00:01:01 UTC: corrupt"}},
-		{"leader b-1", 0, []string{`quire explain: "b-1" is both a partition and a topic. This is the topic; write b:1 for the partition.`}},
+		{"leader b-1", 0, []string{
+			`quire explain: "b-1" is both a partition and a topic. This is the topic; write b:1 for the partition.`}},
 		{"config t k", 0, []string{"k=v, from server.properties", "  * log.k=v, from server.properties", "    k=d, the default"}},
 		{"events", 0, []string{"1970-01-01 00:00:01 UTC a-0 roll at 7: asked for", "1970-01-01 00:00:02 UTC disk-full: there is no room",
 			"1970-01-01 00:00:03 UTC a-0 delete-log: asked for"}},
