@@ -224,7 +224,9 @@ func TestWinner(t *testing.T) {
 		"or cannot be opened":            {[]Replica{memberOffline, intact(short()), otherDown}, soon(2)},
 		"the other member is down":       {[]Replica{completeDown, intact(short()), other(short())}, winners{-1, -1, 2, 2, 2, 2}},
 		"one that left earlier is back":  {[]Replica{completeDown, intact(long()), leftEarlier(short())}, soon(2)},
-		"it has lost records since":      {[]Replica{completeDown, intact(long()), leftEarlier(lost(short()))}, winners{-1, -1, 2, 2, 2, 2}},
+		"it has lost records since": {
+			[]Replica{completeDown, intact(long()), leftEarlier(lost(short()))}, winners{-1, -1, 2, 2, 2, 2},
+		},
 		"it shows that the member was rolled back": {
 			[]Replica{completeDown, intact(short()), leftEarlier(logOf(2, 1, 1))}, winners{-1, -1, 3, 3, 3, 3},
 		},
