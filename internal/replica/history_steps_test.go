@@ -252,6 +252,7 @@ func (c *cluster) catchUp(h *host) {
 		leader = c.hosts[id-1].process
 	}
 	if slices.Contains(c.meta().LastISR().Unheard, h.id) {
+		c.round(h.process, h.process.fetchLoop()) // too early, so it must not truncate
 		c.round(h.process, describing)
 	}
 	for range 3 {
