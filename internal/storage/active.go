@@ -150,11 +150,18 @@ func (op *loader) findCleanEnd(s *Segment) error {
 	if err != nil {
 		return err
 	}
-	if moved, err := op.lastBatchMoved(s); err != nil {
-		return err
-	} else if moved {
-		op.intact = false
-		return op.recoverActive(fmt.Sprintf("no batch ends at its recovery point %d", op.recoveryPoint))
+	if s.base < op.recoveryPoint && op.recoveryPoint < op.end {
+		moved, err := op.lastBatchMoved(s)
+		if err != nil {
+			return err
+		}
+		if moved {
+			op.intact = false
+			return op.recoverActive(fmt.Sprintf("no batch ends at its recovery point %d", op.recoveryPoint))
+		}
+		if op.maintained { // it may be a file of another partition, which a repair finds out
+			op.noteDamage(s, logfile.Damaged, fmt.Errorf("it ends at offset %d, but at %d when it was closed", op.end, op.recoveryPoint))
+		}
 	}
 	// The file was cut between two batches. Such an entry would abort the transaction that its producer writes next.
 	if txns := s.AbortedTxns(); len(txns) > 0 && txns[len(txns)-1].LastOffset >= op.end {
@@ -165,11 +172,8 @@ func (op *loader) findCleanEnd(s *Segment) error {
 	return nil
 }
 
-// lastBatchMoved is skipsRecoveryPoint for a log that was closed cleanly. It reads nothing if the log ends where it did.
+// lastBatchMoved is skipsRecoveryPoint for a log that was closed cleanly.
 func (op *loader) lastBatchMoved(s *Segment) (moved bool, _ error) {
-	if op.recoveryPoint <= s.base || op.end <= op.recoveryPoint {
-		return false, nil
-	}
 	scan := batchfile.ScanHeaders(op.active.file, 0, s.size.Load(), logfile.ScanChunk)
 	defer scan.Close()
 	for expect := s.base; scan.Next(); expect = scan.Last + 1 {
