@@ -1,10 +1,11 @@
 // Package vfs is Quire's interface to files. OS is the operating system's file system. Mem is an in-memory one for
-// tests that can crash, tear writes, fill up and fail. Cache bounds the descriptors of either.
+// tests that can crash, tear writes, fill up and fail. Cache bounds the descriptors of either, and Watched its threads.
 //
 //	I1  bytes survive a crash once File.Sync has returned without error
 //	I2  a created, renamed or removed name survives a crash once SyncDir of its directory has returned
 //	I3  unsynced bytes and names may survive wholly, partly or not at all
 //	I4  a Region reads the file it was made from, even after an unlink, or fails; it never reads another file
+//	I5  a Disk that stalls holds a bounded number of threads, and holds up neither reads nor another Disk
 //
 // Paths are slash-separated. With Mem, use only absolute paths or only relative ones.
 package vfs

@@ -79,6 +79,7 @@ func (osFS) Chtimes(name string, mtime time.Time) error {
 // StartWriteback asks the kernel to begin writing n bytes of f to disk, so that a later Sync has less to wait for. It
 // is only a hint, and some systems ignore it. It makes nothing durable, and a disk error is reported by Sync.
 func StartWriteback(f File, pos, n int64) {
+	f, disk := unwatch(f)
 	if c, ok := f.(*cachedFile); ok {
 		var err error
 		if f, err = c.acquire(reading); err != nil {
@@ -87,7 +88,7 @@ func StartWriteback(f File, pos, n int64) {
 		defer c.release(reading)
 	}
 	if f, ok := f.(*osFile); ok {
-		startWriteback(f, pos, n)
+		disk.hint(func() { startWriteback(f, pos, n) })
 	}
 }
 
@@ -107,6 +108,7 @@ func Allocate(f File, size int64) error {
 }
 
 func allocateUnwritten(f File, size int64) (done bool, err error) {
+	f, _ = unwatch(f)
 	if c, ok := f.(*cachedFile); ok {
 		if f, err = c.acquire(reading); err != nil {
 			return false, err

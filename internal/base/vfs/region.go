@@ -68,6 +68,7 @@ func (r Region) send(conn *net.TCPConn) (n int64, ok bool, err error) {
 	if v, ok := file.(*View); ok {
 		file = v.File
 	}
+	file, _ = unwatch(file)
 	if f, ok := file.(*cachedFile); ok {
 		if !f.cache.pin() { // slow clients must not hold every descriptor
 			return 0, false, nil
