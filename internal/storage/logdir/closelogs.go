@@ -7,7 +7,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage/segments"
 )
 
 // Closing a written log takes about six fsyncs, one after another, and recovering one takes up to five. So many logs do that at once, and
@@ -27,7 +26,7 @@ const (
 func (m *Manager) shareSyncs(d *dataDir, logs int) (atOnce int, end func() error) {
 	atOnce, end = syncingLogsMax, func() error { return nil }
 	if logs >= sharedSyncLogsMin {
-		if endSharing := segments.ShareSyncs(m.o.FS, d.path); endSharing != nil {
+		if endSharing := m.watched.ShareSyncs(d.path); endSharing != nil {
 			atOnce, end = sharingLogsMax, endSharing
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
-	"github.com/quire-log/quire/internal/storage/segments"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
@@ -73,7 +72,7 @@ func TestStopCrashesAtEachOperation(t *testing.T) {
 			for operation, stopped := 1, false; !stopped; operation++ {
 				w := newWorld(t, "/a")
 				m := w.startWritten(logs)
-				if shared && segments.ShareSyncs(m.o.FS, "/a") == nil {
+				if shared && m.watched.ShareSyncs("/a") == nil {
 					t.Fatal("fsyncs cannot be shared")
 				}
 				w.fs.CrashAfter(operation)

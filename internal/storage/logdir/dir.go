@@ -35,6 +35,9 @@ type dataDir struct {
 	// journal is nil while the directory was never online, and in one that holds only the metadata log.
 	journal atomic.Pointer[journal.Journal]
 
+	// knownID is meta.DirectoryID for those who must not wait for the disk, as the holder of mu may.
+	knownID atomic.Pointer[storage.TopicID]
+
 	// failure is why the directory is offline, or nil. onFailure is called when it is set.
 	failure   atomic.Pointer[error]
 	onFailure func()
@@ -110,7 +113,7 @@ type foundDir struct {
 // ownLeftovers are the temporary files that a crash can leave in a data directory.
 var ownLeftovers = []string{
 	checkpoint.RecoveryPointFile, checkpoint.LogStartCopy, checkpoint.HighWatermarkFile, checkpoint.CleanerFile,
-	strings.TrimSuffix(checkpoint.LogStartDraft, ".tmp"), metaFile, bootstrapFile, cleanMarkFile, probeFile,
+	strings.TrimSuffix(checkpoint.LogStartDraft, ".tmp"), metaFile, bootstrapFile, cleanMarkFile, probeFile, retestFile,
 }
 
 // openDir locks and reads a directory without changing it. An error of the operating system takes the directory
@@ -161,7 +164,7 @@ func (d *dataDir) read() error {
 	if !formatted {
 		return dirErrorf(d.path, "no `%s` found in %s (%s)", metaFile, d.path, formatHint)
 	}
-	d.meta = meta
+	d.setMeta(meta)
 	if d.brokerEpoch, d.clean, err = readCleanMark(d.fs, d.path); err != nil {
 		return err
 	}
@@ -286,9 +289,16 @@ func (d *dataDir) fail(err error) {
 
 // id returns the directory.id, or zero if it is not known yet.
 func (d *dataDir) id() storage.TopicID {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.meta.DirectoryID
+	if id := d.knownID.Load(); id != nil {
+		return *id
+	}
+	return storage.TopicID{}
+}
+
+// setMeta needs mu, unless the directory is not in use yet.
+func (d *dataDir) setMeta(meta Meta) {
+	d.meta = meta
+	d.knownID.Store(&meta.DirectoryID)
 }
 
 // isDirFault reports whether err is a failure of the disk or the mount. Other errors, such as a full disk, can pass or

@@ -59,19 +59,24 @@ var reserveFiles = [...]string{reserveFile, startReserveFile}
 type diskWatch struct {
 	full atomic.Bool // clients' appends are refused
 	low  atomic.Bool // holds are overridden
+	// forecast is nil before the first check.
+	forecast atomic.Pointer[diskForecast]
 
-	// mu guards the fields below. It is held while a reserve is written, so DiskStates may wait that long. Only
-	// growth.mu is taken under it.
+	// mu guards the fields below. It is held while a reserve is written. Only growth.mu is taken under it.
 	mu            lock.Mutex
 	reserved      bool
 	unwritable    bool         // writing a reserve failed, and that was logged
 	startReserved int64        // the size of the start reserve, as far as this run knows
 	releaseFailed bool         // releasing the reserve failed, and that was logged
 	samples       []diskSample // of the last forecastSpan, the oldest first
-	fullIn        time.Duration
-	filling       bool // fullIn is known
-	foreign       bool // most of that growth is outside the logs
 	warned        time.Time
+}
+
+// A diskForecast says when a directory will be full.
+type diskForecast struct {
+	fullIn  time.Duration
+	filling bool // fullIn is known
+	foreign bool // most of that growth is outside the logs
 }
 
 type diskSample struct {
@@ -86,6 +91,7 @@ func (m *Manager) watchDisks(context.Context) {
 			m.sampleGrowth(d)
 			m.watchDisk(d, true)
 			m.overrideFloors(d)
+			m.retestRefusal(d)
 		}
 	}
 }
@@ -246,12 +252,14 @@ func (m *Manager) forecast(d *dataDir, free int64) {
 	}
 	w.samples = append(w.samples, diskSample{now, free})
 	first := w.samples[0]
-	w.fullIn, w.filling = fullIn(now.Sub(first.at), first.usable-free, free)
-	w.foreign = w.filling && d.growth.isBelow(float64(first.usable-free)/now.Sub(first.at).Seconds()/2)
-	if w.filling && w.fullIn < forecastWarnBelow && free > 0 && now.Sub(w.warned) >= time.Hour {
+	var f diskForecast
+	f.fullIn, f.filling = fullIn(now.Sub(first.at), first.usable-free, free)
+	f.foreign = f.filling && d.growth.isBelow(float64(first.usable-free)/now.Sub(first.at).Seconds()/2)
+	w.forecast.Store(&f)
+	if f.filling && f.fullIn < forecastWarnBelow && free > 0 && now.Sub(w.warned) >= time.Hour {
 		w.warned = now
-		m.log.Warn("a log directory is filling up", "directory", d.path, "full_in", w.fullIn.Round(time.Minute),
-			"bytes_left", free, "filled_by", d.growth.describe(float64(free)/w.fullIn.Seconds()))
+		m.log.Warn("a log directory is filling up", "directory", d.path, "full_in", f.fullIn.Round(time.Minute),
+			"bytes_left", free, "filled_by", d.growth.describe(float64(free)/f.fullIn.Seconds()))
 	}
 }
 
@@ -266,27 +274,6 @@ func fullIn(span time.Duration, used, free int64) (time.Duration, bool) {
 		return 0, false
 	}
 	return time.Duration(seconds * float64(time.Second)), true
-}
-
-// A DiskState is whether a data directory is full, or when it will be.
-type DiskState struct {
-	Path    string
-	Full    bool
-	FullIn  time.Duration // at the rate of the last minutes
-	Filling bool          // FullIn is known
-	Foreign bool          // most of the growth is outside the logs
-}
-
-// DiskStates describes the data directories, in the order of log.dirs.
-func (m *Manager) DiskStates() []DiskState {
-	states := make([]DiskState, 0, len(m.o.Dirs))
-	for _, d := range m.dirs[:len(m.o.Dirs)] {
-		w := &d.disk
-		w.mu.Lock()
-		states = append(states, DiskState{d.path, w.full.Load(), w.fullIn, w.filling, w.foreign})
-		w.mu.Unlock()
-	}
-	return states
 }
 
 // reserveFailed reports once that a reserve could not be written, and returns false. The next check retries. disk.mu is

@@ -85,7 +85,8 @@ type ManagerOptions struct {
 type Manager struct {
 	o             ManagerOptions
 	log           *slog.Logger
-	dirs          []*dataDir // those of o.Dirs and, last, a metadata directory that is not among them
+	watched       *vfs.Watched // behind o.FS
+	dirs          []*dataDir   // those of o.Dirs and, last, a metadata directory that is not among them
 	metadataDir   *dataDir
 	meta          Meta
 	previousEpoch int64
@@ -192,9 +193,11 @@ func OpenManager(o ManagerOptions) (_ *Manager, err error) {
 	if o.Events == nil {
 		o.Events = func(storage.Event) {}
 	}
-	o.FS = segments.CachedFS(o.FS)
+	watched := vfs.Watch(vfs.Cached(o.FS), append(slices.Clone(o.Dirs), o.MetadataDir)...)
+	o.FS = segments.CachedFS(watched)
 	m := &Manager{
 		o:                o,
+		watched:          watched,
 		log:              o.Log,
 		seed:             maphash.MakeSeed(),
 		logs:             map[TopicPartition]*managedLog{},
@@ -321,7 +324,7 @@ func (m *Manager) markDirsInUse() error {
 		if err == nil && d.meta.DirectoryID == (storage.TopicID{}) {
 			meta := Meta{ClusterID: m.meta.ClusterID, NodeID: m.meta.NodeID, DirectoryID: storage.RandomID()}
 			if err = writeMeta(m.o.FS, d.path, meta); err == nil {
-				d.meta = meta
+				d.setMeta(meta)
 			}
 		}
 		if err != nil {
@@ -478,6 +481,7 @@ type DirInfo struct {
 	Path   string
 	ID     storage.TopicID // directory.id
 	Usage  vfs.Usage
+	Disk   DiskState
 	Err    error // why it is offline, or nil
 	Logs   []*storage.Log
 	Failed map[TopicPartition]error // partitions whose log could not be opened, and why
@@ -490,6 +494,7 @@ func (m *Manager) Dirs() []DirInfo {
 	infos := make([]DirInfo, 0, len(m.o.Dirs))
 	for _, d := range m.dirs[:len(m.o.Dirs)] {
 		info := DirInfo{Path: d.path, ID: d.id(), Err: d.offline(), Freeing: m.remover.bytesIn(d), Failed: map[TopicPartition]error{}}
+		info.Disk = m.diskState(d)
 		if info.Err == nil {
 			if usage, err := m.o.FS.Usage(d.path); err != nil {
 				m.log.Warn("size of a log directory's volume is unknown", "directory", d.path, "error", err)

@@ -423,7 +423,8 @@ func (m *Manager) rescan(d *dataDir) ([]foundDir, error) {
 		}
 	}
 	d.mu.Lock()
-	d.meta, d.clean, d.brokerEpoch = now.meta, now.clean, now.brokerEpoch
+	d.setMeta(now.meta)
+	d.clean, d.brokerEpoch = now.clean, now.brokerEpoch
 	d.checkpoints, d.cleaner, d.maintained = now.checkpoints, now.cleaner, now.maintained
 	d.mu.Unlock()
 	m.mu.Lock()

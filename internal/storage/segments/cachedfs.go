@@ -42,15 +42,6 @@ func (s cachedFS) SyncDir(name string) error {
 	return withDescriptor(func() error { return s.FS.SyncDir(name) })
 }
 
-// ShareSyncs is vfs.Cache.ShareSyncs for a result of CachedFS. It returns nil if that has no Cache.
-func ShareSyncs(fsys vfs.FS, dir string) (end func() error) {
-	cached, _ := fsys.(cachedFS)
-	if cache, ok := cached.FS.(*vfs.Cache); ok {
-		return cache.ShareSyncs(dir)
-	}
-	return nil
-}
-
 // withDescriptor retries do while it fails for lack of a descriptor and idle files can be closed.
 func withDescriptor(do func() error) error {
 	for {
