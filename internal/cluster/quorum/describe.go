@@ -91,7 +91,7 @@ func (q *Quorum) Describe(req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumR
 }
 
 func (q *Quorum) describe(resp *kmsg.DescribeQuorumResponse, r *kmsg.DescribeQuorumResponseTopicPartition) *kerr.Error {
-	if !q.mu.lockUnlessHung() {
+	if !q.mu.lockWithin(slowDiskMax) {
 		return kerr.RequestTimedOut
 	}
 	defer q.mu.Unlock()

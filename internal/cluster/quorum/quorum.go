@@ -124,7 +124,7 @@ type Quorum struct {
 // Open reads quorum-state and finds the voters. A sole voter's log is replayed when it returns.
 func Open(ctx context.Context, o Options) (*Quorum, error) {
 	q := &Quorum{o: o, log: o.Log, pool: peer.NewPool(o.Dialer), writes: make(chan struct{}, 1), peers: map[int32]*peerState{}}
-	q.mu = make(diskLock, 1)
+	q.mu.held = make(chan struct{}, 1)
 	q.inbox, q.refusals.Interval = make(chan func(), inboxLength), 10*time.Second
 	q.observers.progress = map[replicaKey]progress{}
 	q.formerVoters, q.notices = make(chan *message, 1), make(chan *message, 1)

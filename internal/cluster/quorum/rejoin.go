@@ -117,8 +117,8 @@ func (q *Quorum) maySupport(candidate logPosition, candidateVoters []int32) bool
 
 // Problem says what is wrong with this node's part in the quorum and what to do, or is nil.
 func (q *Quorum) Problem() error {
-	if !q.mu.lockUnlessHung() {
-		return fmt.Errorf("a write to %s has not finished within %v: check the disk", q.log.Dir(), slowDiskMax)
+	if !q.mu.lockWithin(reportWaitMax) {
+		return q.problemWhileWriting()
 	}
 	defer q.mu.Unlock()
 	former, listed := q.voters.find(q.o.NodeID)

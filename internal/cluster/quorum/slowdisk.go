@@ -2,6 +2,8 @@ package quorum
 
 import (
 	"context"
+	"fmt"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -12,20 +14,53 @@ import (
 // slowDiskMax is how long a leader waits for its disk if a voter with a healthy disk can take over.
 const slowDiskMax = 5 * time.Second
 
+// reportWaitMax is how long a report waits for the disk.
+const reportWaitMax = 200 * time.Millisecond
+
 // A diskLock is a mutex whose holder may wait for the disk.
-type diskLock chan struct{}
+type diskLock struct {
+	held  chan struct{}
+	since atomic.Pointer[time.Time] // nil while nobody holds it
+}
 
-func (l diskLock) Lock()   { l <- struct{}{} }
-func (l diskLock) Unlock() { <-l }
+func (l *diskLock) Lock() {
+	l.held <- struct{}{}
+	l.since.Store(new(time.Now()))
+}
 
-// lockUnlessHung is Lock, but gives up after slowDiskMax. Requests and health checks use it.
-func (l diskLock) lockUnlessHung() bool {
+func (l *diskLock) Unlock() {
+	l.since.Store(nil)
+	<-l.held
+}
+
+// lockWithin is Lock, but gives up after a time.
+func (l *diskLock) lockWithin(limit time.Duration) bool {
 	select {
-	case l <- struct{}{}:
+	case l.held <- struct{}{}:
+		l.since.Store(new(time.Now()))
 		return true
-	case <-time.After(slowDiskMax):
+	case <-time.After(limit):
 		return false
 	}
+}
+
+// hung reports whether the holder has had the lock for slowDiskMax.
+func (l *diskLock) hung() bool {
+	since := l.since.Load()
+	return since != nil && time.Since(*since) >= slowDiskMax
+}
+
+// problemWhileWriting is Problem from what is known without the lock.
+func (q *Quorum) problemWhileWriting() error {
+	switch s := q.status.Load(); {
+	case q.mu.hung():
+		return fmt.Errorf("a write to %s has not finished within %v: check the disk", q.log.Dir(), slowDiskMax)
+	case s.Err != nil:
+		return s.Err
+	case s.Leader < 0:
+		return fmt.Errorf("%s, and this node waits for a write to %s", noLeader, q.log.Dir())
+	}
+	return nil
 }
 
 // A successor is the voter that last answered a heartbeat with a healthy disk. It is read without Quorum.mu.
