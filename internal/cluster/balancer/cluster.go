@@ -48,6 +48,7 @@ type Broker struct {
 	Up         bool
 	Cordoned   bool  // none of its directories takes new replicas
 	Dead       bool  // it has been down for so long that its replicas are replaced
+	Unwritable bool  // one of its disks takes no writes; its replicas stay in the ISR until a write waits for them
 	Load       *Load // nil if it has not said
 }
 
@@ -98,8 +99,11 @@ func Observe(img *metadata.Image, s Settings, loads map[int32]*Load, minISR func
 		}
 	}
 	slices.SortFunc(c.Brokers, func(a, b *Broker) int { return cmp.Compare(a.ID, b.ID) })
-	for _, load := range loads {
+	for id, load := range loads {
 		for _, d := range load.Directories {
+			if b := c.Broker(id); b != nil && d.Unwritable {
+				b.Unwritable = true
+			}
 			for name, sizes := range d.Sizes {
 				t := img.Topic(name)
 				for n, size := range sizes {

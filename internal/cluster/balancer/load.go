@@ -29,6 +29,8 @@ type Directory struct {
 	Freeing int64 `json:"freeing"`
 	// Closed means that it takes no replicas.
 	Closed bool `json:"closed"`
+	// Unwritable means that its disk is full, stalled or refuses writes.
+	Unwritable bool `json:"unwritable,omitempty"`
 	// Sizes are the bytes of its replicas, by topic and partition.
 	Sizes map[string]map[int32]int64 `json:"sizes"`
 }

@@ -72,9 +72,9 @@ func (plan Plan) targets() func(*Partition) []int32 {
 // A broker that is not up stays in the ISR until a controller removes it, and counts as missing.
 func (c *Cluster) tolerance(removed, stopped []int32, state func(*Partition) (isr []int32, replicas int)) Tolerance {
 	t := Tolerance{Quorum: c.Quorum.Spare(removed, stopped)}
-	up, votes := map[int32]bool{}, map[int32]bool{}
+	up, writes, votes := map[int32]bool{}, map[int32]bool{}, map[int32]bool{}
 	for _, b := range c.Brokers {
-		up[b.ID] = b.Up
+		up[b.ID], writes[b.ID] = b.Up, b.Up && !b.Unwritable
 	}
 	for _, v := range c.Quorum.Voters {
 		votes[v.ID] = v.Up && !slices.Contains(removed, v.ID)
@@ -87,11 +87,14 @@ func (c *Cluster) tolerance(removed, stopped []int32, state func(*Partition) (is
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
 		isr, replicas := state(p)
-		inSync, hasVoter := 0, false
+		inSync, writers, hasVoter := 0, 0, false
 		for _, id := range isr {
 			if up[id] {
 				inSync++
 				hasVoter = hasVoter || votes[id]
+			}
+			if writes[id] {
+				writers++
 			}
 		}
 		// Writes also stop when the quorum and a member of the ISR have both failed, because nobody can then shrink the ISR.
@@ -105,7 +108,7 @@ func (c *Cluster) tolerance(removed, stopped []int32, state func(*Partition) (is
 			withQuorum = t.Quorum
 		}
 		lower(&t.Records, inSync-1, p)
-		lower(&t.Writes, min(inSync-p.required(replicas), withQuorum), p)
+		lower(&t.Writes, min(writers-p.required(replicas), withQuorum), p)
 	}
 	return t
 }
@@ -129,17 +132,26 @@ func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
 		note(&obstacles, nil, "too few other voters are up and not in maintenance", fix)
 	}
 	absent := slices.Clone(stopped)
+	var unwritable []int32
 	for _, b := range c.Brokers {
 		if !b.Up { // it stays in the ISR until its failure is noticed
 			absent = append(absent, b.ID)
+		}
+		if b.Unwritable {
+			unwritable = append(unwritable, b.ID)
 		}
 	}
 	bears := func(p *Partition, replicas, isr []int32) bool {
 		// An earlier node may stop as soon as this one has caught up.
 		reliedOn := slices.Contains(isr, id) || slices.Contains(replicas, id) && len(without(isr, earlier)) < len(isr)
-		switch required := p.required(len(replicas)); {
-		case !reliedOn || len(without(isr, absent)) >= required:
+		required, staying := p.required(len(replicas)), without(isr, absent)
+		// Where writes fail already, a node may stop. Otherwise a cluster whose disks are all full could not get larger ones.
+		endsWrites := len(without(isr, unwritable)) >= required && len(without(staying, unwritable)) < required
+		switch {
+		case !reliedOn || len(staying) >= required && !endsWrites:
 			return true
+		case len(staying) >= required:
+			note(&obstacles, p, "the disk of another replica takes no writes", "repair that disk first; quire doctor names it")
 		case len(replicas) == 1:
 			note(&risks, p, fmt.Sprintf("broker %d has the only replica", id), "add replicas with quire topic set-replication")
 		case len(replicas) == required:

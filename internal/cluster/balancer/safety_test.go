@@ -30,6 +30,24 @@ func TestTolerance(t *testing.T) {
 	}
 }
 
+func TestADiskThatTakesNoWritesIsNotReliedOn(t *testing.T) {
+	m := newModel(1, "", "", "")
+	m.Quorum = quorumOf("uuu")
+	m.add(&metadata.Topic{Name: "t"}, 0, 1, 2, 3).MinISR = 2
+	waits := func(id int32) bool {
+		obstacles, _ := m.CanStop(id)
+		return len(obstacles) > 0
+	}
+	m.Broker(2).Unwritable = true
+	if got := m.Tolerance(); got.Writes.Failures != 0 || got.Records.Failures != 2 || !waits(3) || waits(2) {
+		t.Errorf("one full disk: %+v %+v; node 3 waits: %v; node 2 waits: %v", got.Writes, got.Records, waits(3), waits(2))
+	}
+	m.Broker(1).Unwritable = true
+	if got := m.Tolerance(); got.Writes.Failures != -1 || waits(1) {
+		t.Errorf("two full disks: %+v; node 1 waits: %v", got.Writes, waits(1))
+	}
+}
+
 func TestTheSecondNodeInMaintenanceWaitsForTheFirst(t *testing.T) {
 	m := newModel(1, "", "", "")
 	m.Quorum, m.Operations.Maintenance = quorumOf("uuu"), []int32{2, 3}

@@ -79,7 +79,7 @@ func (a *Agent) describe(img *metadata.Image, info logdir.DirInfo) balancer.Dire
 	_, refused := a.refused.Load(info.Path)
 	d := balancer.Directory{
 		Path: info.Path, Volume: info.Usage.Volume, Total: info.Usage.Total, Free: info.Usage.Usable, Freeing: info.Freeing,
-		Sizes: map[string]map[int32]int64{}, Closed: refused || cordoned,
+		Sizes: map[string]map[int32]int64{}, Closed: refused || cordoned, Unwritable: !info.Disk.TakesWrites(),
 	}
 	for _, log := range info.Logs {
 		tp := log.Partition()
