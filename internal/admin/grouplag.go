@@ -33,8 +33,8 @@ type Unread struct {
 	LogStart   int64 `json:"logStartOffset"`
 	LastStable int64 `json:"lastStableOffset"`
 	LogEnd     int64 `json:"logEndOffset"`
-	// Records are those that a read_committed consumer gets. Unless Exact is set, it is an upper bound: offsets were counted, of
-	// which some may be transaction markers, aborted or compacted away.
+	// Records are those that a read_committed consumer gets if the open transactions commit. Unless Exact is set, it is an upper bound:
+	// offsets were counted, of which some may be transaction markers, aborted or compacted away.
 	Records int64 `json:"records"`
 	Exact   bool  `json:"exact"`
 	// Seconds is the age of the first of these records, or 0 if there is none.
@@ -173,20 +173,20 @@ func unreadIn(log *storage.Log, b storage.Bounds, offset int64, budget *int64) U
 	u := Unread{LogStart: int64(b.Start), LastStable: int64(b.Stable), LogEnd: int64(b.HighWatermark), Exact: true}
 	u.BeyondEnd = storage.Offset(offset) > log.EndOffset()
 	from := max(storage.Offset(offset), b.Start)
-	if from >= b.Stable {
+	if from >= b.HighWatermark {
 		return u
 	}
-	next, readErr := inspect.NextRecord(log, from, b.Stable)
-	if next.Offset >= b.Stable {
+	next, readErr := inspect.NextRecord(log, from, b.HighWatermark)
+	if next.Offset >= b.HighWatermark {
 		return u
 	}
 	// A remote record counts as the newest of its segment, so that a scrape never waits for remote storage.
 	if ms, ok := remotelog.Of(log).MaxTimestampAt(next.Offset); ok {
 		next.Timestamp = ms
 	}
-	u.Records, u.Exact = int64(b.Stable-next.Offset), false
-	if n, exact, scanned, err := inspect.CountRecords(log, next.Offset, b.Stable, *budget); err == nil {
-		u.Records, u.Exact = n, n == 0 || (exact && readErr == nil && !next.Transactional)
+	u.Records, u.Exact = int64(b.HighWatermark-next.Offset), false
+	if n, exact, scanned, err := inspect.CountRecords(log, next.Offset, b.HighWatermark, *budget); err == nil {
+		u.Records, u.Exact = n, n == 0 || (exact && readErr == nil && !next.Transactional && b.Stable == b.HighWatermark)
 		*budget -= scanned
 	}
 	if u.Records > 0 {

@@ -61,6 +61,14 @@ func TestLagIsTheAgeOfARecordThatExists(t *testing.T) {
 	}
 }
 
+func TestRecordsBehindAnOpenTransactionAreLag(t *testing.T) {
+	l := erasedLog(t, time.Now(), "a b c x")
+	lag := unreadIn(l, storage.Bounds{Stable: 1, HighWatermark: 3}, 1, new(int64(lagBytesMax)))
+	if lag.Records != 2 || lag.Exact || math.Round(lag.Seconds/3600) != 9 {
+		t.Errorf("%+v", lag)
+	}
+}
+
 func TestARecordWithoutTimestampHasNoAge(t *testing.T) {
 	l := storagetest.Open(t, storagetest.NewMem(t), storagetest.Config())
 	b := record.NewBuilder()

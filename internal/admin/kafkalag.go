@@ -36,7 +36,7 @@ func (a *Server) unreadByKafkaRequests(ctx context.Context, leader int32, places
 		stable, ok2 := stables[p.topicPartition()]
 		end, ok3 := ends[p.topicPartition()]
 		if ok1 && ok2 && ok3 {
-			records := max(0, stable-max(start, p.Offset))
+			records := max(0, end-max(start, p.Offset))
 			all[i] = &Unread{LogStart: start, LastStable: stable, LogEnd: end, Records: records, Exact: records == 0}
 			all[i].BeyondEnd = p.Offset > end
 		}
@@ -95,7 +95,7 @@ func (a *Server) fetchAges(ctx context.Context, leader int32, places []Place, al
 				break
 			}
 			p.Offset = int64(b.LastOffset()) + 1
-			u.Records = max(0, u.LastStable-p.Offset)
+			u.Records = max(0, u.LogEnd-p.Offset)
 			u.Exact = u.Records == 0
 		}
 	}
