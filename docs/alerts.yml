@@ -92,8 +92,16 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ or $labels.directory "A disk" }} on broker {{ $labels.node }} takes no writes'
-          description: Free disk space, or replace the disk. quire doctor says whether it is full or has failed.
+          description: quire doctor says whether the disk is full, refuses writes, is stalled or has failed.
           runbook_url: docs/how-to/disks.md#a-full-disk
+      - alert: QuireDiskSlow
+        expr: max by (job, node, directory) (quire_finding{kind="disk_slow"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Each fsync in {{ $labels.directory }} on broker {{ $labels.node }} takes seconds
+          description: Durable writes wait for it. Check the device with dmesg and iostat -x.
+          runbook_url: docs/how-to/disks.md#a-stalled-or-slow-disk
       - alert: QuireDiskFilling
         expr: max by (job, node, directory) (quire_finding{kind="disk_filling"})
         for: 5m
@@ -253,6 +261,14 @@ groups:
         annotations:
           summary: A certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 30 days
           description: Replace the file of the {{ $labels.store }}. The node reloads it.
+          runbook_url: docs/reference/security.md
+      - alert: QuireCertificateExpired
+        expr: max by (job, node) (quire_finding{kind="certificate",level="problem"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A certificate of node {{ $labels.node }} of {{ $labels.job }} has expired
+          description: New connections fail. quire doctor names the listener. Replace its keystore, which the node reloads.
           runbook_url: docs/reference/security.md
       - alert: QuireChecksIncomplete
         expr: quire_findings_complete == 0

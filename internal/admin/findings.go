@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 func (a *Server) dataFindings() []Finding {
 	all, ok := a.findings.Get(func() []Finding {
 		img := a.node.Image()
-		return findings.Merge(slices.Concat(a.diskFindings(), a.logFindings(img), a.failedLogFindings(), a.holdFindings(), a.groupFindings(img),
+		return findings.Merge(slices.Concat(a.strayFindings(), a.logFindings(img), a.failedLogFindings(), a.holdFindings(), a.groupFindings(img),
 			findings.DeadLetterWrites(a.node.DeadLetters(), a.node.ID, time.Now())))
 	})
 	if !ok {
@@ -25,16 +26,30 @@ func (a *Server) dataFindings() []Finding {
 	return all
 }
 
+// diskFindings never waits for a disk. So it is not among the dataFindings, which are old while a disk hangs.
 func (a *Server) diskFindings() (all []Finding) {
-	states := a.node.Logs.DiskStates()
-	for i, dir := range a.node.Logs.Dirs() {
-		all = append(all, findings.Disk{DiskState: states[i], Broker: a.node.ID, Offline: dir.Err, Fastest: a.node.Logs.FastestTopics(1)}.Check()...)
+	offline := a.node.Logs.OfflineCauses()
+	for i, state := range a.node.Logs.DiskStates() {
+		disk := findings.Disk{DiskState: state, Broker: a.node.ID, Offline: offline[i], Fastest: a.node.Logs.FastestTopics(1)}
+		all = append(all, disk.Check()...)
 	}
+	return all
+}
+
+func (a *Server) certificateFindings() (all []Finding) {
+	for _, listener := range slices.Sorted(maps.Keys(a.node.TLS)) {
+		own, trusted := a.node.TLS[listener].Config().FirstToExpire()
+		all = append(all, findings.Certificates(a.node.ID, listener, own, trusted, time.Now())...)
+	}
+	return all
+}
+
+func (a *Server) strayFindings() []Finding {
 	strays, err := a.node.Strays()
 	if err != nil { // an offline directory has its own finding
 		a.node.Log.Debug("failed to search a log directory for stray directories", "error", err)
 	}
-	return append(all, findings.Strays(a.node.ID, strays)...)
+	return findings.Strays(a.node.ID, strays)
 }
 
 // failedLogFindings runs after logFindings, which has tried the deferred logs.

@@ -154,7 +154,7 @@ func (a *Server) nodeFindings() []Finding {
 		all = append(all, findings.New(true, findings.Corruption, "replicas have diverged: "+abridge(diverged), fix).OnNode(a.node.ID))
 	}
 	all = append(all, findings.UnreportedLosses(a.node.ID, a.node.UnreportedLosses())...)
-	return append(all, a.dataFindings()...)
+	return append(all, slices.Concat(a.diskFindings(), a.certificateFindings(), a.dataFindings())...)
 }
 
 // voterFindings leaves a missing leader to the nodes, which know its cause. They may have checked themselves while it still led.

@@ -82,6 +82,7 @@ type Options struct {
 type Logs interface {
 	Dirs() []logdir.DirInfo
 	DiskStates() []logdir.DiskState
+	OfflineCauses() []error
 	JournalStats() map[string]journal.Stats
 	Logs() []*storage.Log
 	FastestTopics(n int) []logdir.TopicGrowth

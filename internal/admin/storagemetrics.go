@@ -15,7 +15,7 @@ type storageMetrics struct {
 }
 
 type storageDescs struct {
-	full, fullIn, stray                        *prometheus.Desc
+	full, fullIn, waiting, stray               *prometheus.Desc
 	future, futureRefused, growth              *prometheus.Desc
 	held, capIn, capInBytes                    *prometheus.Desc
 	uncleanable, cleaning, cleanedAge, shrunk  *prometheus.Desc
@@ -30,6 +30,8 @@ func newStorageDescs() (d storageDescs) {
 	}
 	d.full = desc("quire_dir_full", "1 while produce to a log directory is refused because its disk is full.", "dir")
 	d.fullIn = desc("quire_dir_full_in_seconds", "Time until a log directory is full at its recent growth rate; absent if it is not filling.", "dir")
+	d.waiting = desc("quire_dir_oldest_write_seconds",
+		"Age of the oldest write or fsync in a log directory that has not returned; 0 if there is none.", "dir")
 	d.stray = desc("quire_stray_bytes",
 		"Size of the directories that hold records and are no replica, by `kind`: stray, future or delete.", "kind")
 	d.future = desc("quire_future_batches_total", "Accepted batches whose largest timestamp is more than a second ahead of this node's clock, by topic; absent if there are none.", "topic")
@@ -66,6 +68,7 @@ func (c storageMetrics) Collect(ch chan<- prometheus.Metric) {
 			full = 1
 		}
 		gauge(c.full, full, s.Path)
+		gauge(c.waiting, s.Waiting.Seconds(), s.Path)
 		if s.Filling {
 			gauge(c.fullIn, s.FullIn.Seconds(), s.Path)
 		}

@@ -45,7 +45,7 @@ func (n *Node) readiness() error {
 	case n.broker.Isolated() && n.cutOff():
 		return errors.New("the broker has lost contact with the controllers and with its followers, and may be fenced")
 	}
-	return nil
+	return n.logs.CheckServes()
 }
 
 // cutOff reports whether the broker refuses writes on all the replicated partitions that it leads. Without a controller

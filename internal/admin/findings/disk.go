@@ -13,6 +13,8 @@ import (
 // fillingWithin is how soon a disk must be full for a finding.
 const fillingWithin = 6 * time.Hour
 
+const checkDevice = "check the device with dmesg and iostat -x, and whether a snapshot has frozen the volume"
+
 // A Disk is a log directory.
 type Disk struct {
 	logdir.DiskState
@@ -21,16 +23,25 @@ type Disk struct {
 	Fastest []logdir.TopicGrowth
 }
 
-// Check reports a disk that is offline, full or filling.
+// Check reports a disk that is offline, takes no writes, is slow or is filling.
 func (d Disk) Check() []Finding {
 	f := Finding{Problem: true, Kind: DiskUnavailable, Subject: "directory", Text: fmt.Sprintf("%s on broker %d ", d.Path, d.Broker),
-		Node: &d.Broker, Directory: d.Path,
+		Node: &d.Broker, Directory: d.Path, StopsWrites: d.Offline == nil && !d.TakesWrites(),
 		Fix: "free disk space, lower retention.bytes or retention.ms, or set retention.disk.percent"}
 	switch {
 	case d.Offline != nil:
 		f.Text, f.Fix = f.Text+"is offline: "+d.Offline.Error(), "repair or replace the disk"
+	case d.Stalled():
+		f.Text += "is stalled: a write or an fsync has not returned for " + units.FormatAge(d.Waiting.Milliseconds())
+		f.Fix = checkDevice
 	case d.Full:
 		f.Text += "is full, so produce requests are refused"
+	case d.Refused != nil:
+		f.Text += "refuses writes: " + d.Refused.Err.Error()
+		f.Fix = "check the volume's space with df, its inodes with df -i, and the quotas and limits of the broker's user"
+	case d.SlowSyncs > 0:
+		f.Problem, f.Kind, f.Fix = false, DiskSlow, checkDevice
+		f.Text += "is slow: each of its last fsyncs took " + units.FormatAge(d.SlowSyncs.Milliseconds()) + " or more"
 	case d.Filling && d.FullIn < fillingWithin:
 		f.Problem, f.Kind = false, DiskFilling
 		f.Text += "will be full in " + units.FormatAge(d.FullIn.Milliseconds()) + " at the current rate"

@@ -16,6 +16,8 @@ const (
 	Corruption         Kind = "corruption"
 	RecordsLost        Kind = "records_lost"
 	DiskUnavailable    Kind = "disk_unavailable"
+	DiskSlow           Kind = "disk_slow"
+	Certificate        Kind = "certificate"
 	DiskFilling        Kind = "disk_filling"
 	RetentionOverdue   Kind = "retention_overdue"
 	RetentionHeld      Kind = "retention_held"
@@ -41,7 +43,7 @@ const (
 var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, FutureTimestamps,
 	GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, InternalReplicas, Backup,
-	DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd,
+	DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.
@@ -56,6 +58,8 @@ type Finding struct {
 	Group     string `json:"group,omitempty"`
 	Node      *int32 `json:"node,omitempty"`
 	Directory string `json:"directory,omitempty"`
+	// StopsWrites means that the node takes no writes in Directory, although its replicas there may still count as in sync.
+	StopsWrites bool `json:"stopsWrites,omitempty"`
 	// Omitted counts further findings of its kind that a broker has left out.
 	Omitted int `json:"omitted,omitempty"`
 	// NoLeader lets the asking node merge what all nodes report while the quorum has no leader. Only the answer to a local query has it.

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/metadata/history"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -99,6 +101,11 @@ func TestGroupRule(t *testing.T) {
 
 func TestDiskRule(t *testing.T) {
 	for s, want := range map[logdir.DiskState]Kind{
+		{DiskActivity: vfs.DiskActivity{Waiting: time.Minute}}:                       DiskUnavailable,
+		{DiskActivity: vfs.DiskActivity{Refused: &vfs.Refusal{Err: syscall.EDQUOT}}}: DiskUnavailable,
+		{DiskActivity: vfs.DiskActivity{SlowSyncs: 3 * time.Second}}:                 DiskSlow,
+		{DiskActivity: vfs.DiskActivity{Waiting: time.Second}}:                       "",
+
 		{}: "", {Full: true}: DiskUnavailable, {Filling: true, FullIn: time.Hour}: DiskFilling, {Filling: true, FullIn: 99 * time.Hour}: "",
 	} {
 		wantKind(t, s, Disk{DiskState: s}.Check(), want)

@@ -66,6 +66,11 @@ const (
 // Report sums up the view and the findings. A findings.Pending among them stands for what was not checked.
 func (v *View) Report(found []findings.Finding) Report {
 	cluster := v.Cluster(balancer.Settings{}, nil)
+	for _, f := range found {
+		if f.StopsWrites && f.Node != nil && cluster.Broker(*f.Node) != nil {
+			cluster.Broker(*f.Node).Unwritable = true
+		}
+	}
 	r := Report{Level: OK, Outages: []string{}, Unchecked: []string{}, Survives: cluster.Tolerance()}
 	r.Voters = v.VoterStates(cluster.Quorum)
 	for t := range v.Image.Topics() {

@@ -23,6 +23,8 @@ const kinds = {
   corruption: ['A segment is corrupt'],
   records_lost: ['Acknowledged records may be lost', ''],
   disk_unavailable: ['A disk takes no writes'],
+  disk_slow: ['A disk is slow'],
+  certificate: ['A certificate expires'],
   disk_filling: ['A disk is filling'],
   retention_overdue: ['Data outlives its retention', '/retention'],
   retention_held: ['Retention waits for a group', '/retention'],

@@ -1,0 +1,36 @@
+package findings
+
+import (
+	"crypto/x509"
+	"fmt"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/units"
+)
+
+// expiresWithin is how soon a certificate must expire for a finding. Automatic renewals usually come earlier.
+const expiresWithin = 14 * 24 * time.Hour
+
+// Certificates checks the certificate of a listener's keystore and that of its truststore which expire first. Either may be nil.
+// A trusted certificate that has expired is left out, because bundles of authorities often have one that nobody uses.
+func Certificates(node int32, listener string, own, trusted *x509.Certificate, now time.Time) (all []Finding) {
+	add := func(problem bool, store string, cert *x509.Certificate, state string) {
+		text := fmt.Sprintf("the certificate %q in the %s of listener %s on node %d %s", cert.Subject, store, listener, node, state)
+		all = append(all, New(problem, Certificate, text, "replace the file of the "+store+"; the node reloads it").OnNode(node))
+	}
+	check := func(store string, cert *x509.Certificate) {
+		if left := cert.NotAfter.Sub(now); left >= 0 && left < expiresWithin {
+			add(false, store, cert, "expires in "+units.FormatAge(left.Milliseconds()))
+		}
+	}
+	if own != nil {
+		if now.After(own.NotAfter) {
+			add(true, "keystore", own, "has expired, so new connections fail")
+		}
+		check("keystore", own)
+	}
+	if trusted != nil {
+		check("truststore", trusted)
+	}
+	return all
+}
