@@ -51,6 +51,7 @@ func (n *Node) newServer(apis []wire.API) *wire.Server {
 	return wire.NewServer(apis, wire.Limits{
 		RequestBytesMax: n.cfg.Network.RequestBytesMax,
 		OnLogin:         n.auditLogin,
+		SurvivesPanic:   panicLeftNoState,
 		QueuedBytesMax:  n.queuedBytesMax(),
 		IdleMax:         n.cfg.Network.IdleMax,
 	}, n.loggers.named(loggerWire))

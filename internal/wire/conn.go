@@ -183,10 +183,18 @@ func (c *Conn) next(done bool) error {
 	return c.handle(frame)
 }
 
+// panicked takes what a deferred function has recovered from the handler of a request. keeps I3
+func (c *Conn) panicked(key int16, p any) {
+	if survives := c.server.limits.SurvivesPanic; survives != nil && !survives() {
+		panic(p)
+	}
+	c.server.faults.panicked(c, key, p, debug.Stack())
+}
+
 // end closes the connection and frees its resources, unless another goroutine takes it over. keeps I3, I6
 func (c *Conn) end(handOver *bool) {
 	if p := recover(); p != nil {
-		c.server.faults.panicked(c, c.request.Key, p, debug.Stack())
+		c.panicked(c.request.Key, p)
 	} else if *handOver {
 		return
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,7 +67,7 @@ func (c *Conn) drain() {
 func (c *Conn) sendDeferred(d deferred) (err error) {
 	defer func() { // keeps I3
 		if p := recover(); p != nil {
-			c.server.faults.panicked(c, d.key, p, debug.Stack())
+			c.panicked(d.key, p)
 			err = errSend
 		}
 	}()
