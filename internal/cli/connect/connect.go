@@ -32,6 +32,9 @@ func (c *Connection) Admin() (*client.Admin, error) {
 	a, err := client.NewAdmin(client.Unobserved, props, "quire")
 	if errors.Is(err, client.ErrSetup) {
 		err = client.AsError(err).Cause
+		if !errors.Is(err, client.ErrUnresolvable) {
+			return nil, fmt.Errorf("the client's settings cannot be used: %w", err)
+		}
 	}
 	if err != nil {
 		return nil, t.unreachable(err)

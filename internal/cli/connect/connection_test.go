@@ -97,6 +97,16 @@ func TestConnectionSaysWhatItTried(t *testing.T) {
 	}
 }
 
+func TestABadPropertyIsNotAMissingNode(t *testing.T) {
+	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
+	file := filepath.Join(t.TempDir(), "client.properties")
+	must.Succeed(t, os.WriteFile(file, []byte("security.protocol=SASL-SSL\n"), 0o600))
+	_, err := connection(t, "--command-config", file).Admin()
+	if err == nil || !strings.Contains(err.Error(), "security.protocol") || strings.Contains(err.Error(), "cannot connect") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // Without a named cluster, a query goes to the default admin listener, and to the default broker if that is not there.
 func TestConnectionNeedsOnlyOneBootstrapServer(t *testing.T) {
 	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
