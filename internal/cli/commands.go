@@ -104,6 +104,9 @@ func (w *errorRecorder) failure() error {
 
 func interrupted() <-chan os.Signal {
 	ch := make(chan os.Signal, 2)
-	signal.Notify(ch, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	signal.Notify(ch, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // nohup has it ignored, and Notify would undo that
+		signal.Notify(ch, syscall.SIGHUP)
+	}
 	return ch
 }

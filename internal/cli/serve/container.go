@@ -163,6 +163,7 @@ func runContainer(env command.Env, root string, environ []string, settings strin
 	if len(report.Errors) > 0 {
 		return command.ExitFailure
 	}
+	env = withImpatientOutput(env)
 	log := slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: level}))
 	for _, key := range c.Ignored {
 		delete(report.Properties, key) // or the node would warn again

@@ -62,6 +62,7 @@ func Node(env command.Env, path string, overrides []string) int {
 }
 
 func serveFile(env command.Env, file *serverconfig.File) int {
+	env = withImpatientOutput(env)
 	log := slog.New(slog.NewTextHandler(env.Stderr, nil))
 	report := file.Validate()
 	for _, w := range slices.Concat(file.Warnings, report.Unmet) {
