@@ -16,8 +16,8 @@ import (
 func (a *Server) dataFindings() []Finding {
 	all, ok := a.findings.Get(func() []Finding {
 		img := a.node.Image()
-		return findings.Merge(slices.Concat(a.strayFindings(), a.logFindings(img), a.failedLogFindings(), a.holdFindings(), a.groupFindings(img),
-			findings.DeadLetterWrites(a.node.DeadLetters(), a.node.ID, time.Now())))
+		return findings.Merge(slices.Concat(a.strayFindings(), a.logFindings(img), a.failedLogFindings(), a.holdFindings(),
+			a.groupFindings(img), findings.DeadLetterWrites(a.node.DeadLetters(), a.node.ID, time.Now())))
 	})
 	if !ok {
 		text := fmt.Sprintf("broker %d is still checking its logs and groups", a.node.ID)

@@ -70,7 +70,9 @@ func TestTwoSlowSyncsMakeASlowDisk(t *testing.T) {
 		var takes time.Duration
 		w := Watch(stallingFS{NewMem(), func() { time.Sleep(takes) }}, "/a")
 		const s = time.Second
-		for i, step := range []struct{ takes, want time.Duration }{{9 * s, 0}, {0, 0}, {4 * s, 0}, {3 * s, 3 * s}, {0, 0}, {3 * s, 0}, {3 * s, 3 * s}} {
+		for i, step := range []struct{ takes, want time.Duration }{
+			{9 * s, 0}, {0, 0}, {4 * s, 0}, {3 * s, 3 * s}, {0, 0}, {3 * s, 0}, {3 * s, 3 * s},
+		} {
 			takes = step.takes
 			if err := w.SyncDir("/a/p"); err != nil || w.Disk("/a").Activity().SlowSyncs != step.want {
 				t.Errorf("fsync %d: %v, %+v; want %v", i, err, w.Disk("/a").Activity(), step.want)

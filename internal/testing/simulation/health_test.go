@@ -421,7 +421,8 @@ func TestLossOfAnOnlyReplicaInACrashIsReported(t *testing.T) {
 		c.must(vfs.WriteFile(c.hosts[A].fs, "data/lone-0/00000000000000000000.log", nil))
 		c.start(A)
 		c.awaitReport(B, reportWithin, "the loss", func(s admin.Status) bool {
-			return slices.ContainsFunc(s.Findings, func(f admin.Finding) bool { return f.Kind == findings.RecordsLost && f.Topic == "lone" })
+			isLoss := func(f admin.Finding) bool { return f.Kind == findings.RecordsLost && f.Topic == "lone" }
+			return slices.ContainsFunc(s.Findings, isLoss)
 		})
 		if losses := c.hosts[B].node.Load().Image().Losses(); len(losses) != 1 || losses[0].To != 1 || !losses[0].Certain {
 			c.t.Fatalf("the metadata has %+v, want one certain loss of offset 0", losses)
