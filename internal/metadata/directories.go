@@ -19,9 +19,12 @@ func (p *Partition) Directory(brokerID int32) UUID {
 	return UUID{}
 }
 
-// NewlyAssigned reports whether the broker has yet to report a directory for its replica, and no clean election can choose it.
+// NewlyAssigned reports whether the broker has yet to report a directory for its replica, and no election relies on its log.
 func (p *Partition) NewlyAssigned(brokerID int32) bool {
-	return p.Directory(brokerID) == UnassignedDirectory && !p.KnownComplete(brokerID) && !slices.Contains(p.LastKnownELR, brokerID)
+	if p.Directory(brokerID) != UnassignedDirectory {
+		return false
+	}
+	return !p.KnownComplete(brokerID) && !slices.Contains(p.LastKnownELR, brokerID) && !slices.Contains(p.LastISR().Members, brokerID)
 }
 
 // KnownComplete reports whether a broker's replica is in the ISR or the ELR.
