@@ -58,6 +58,7 @@ func contradicts(a, b record.Batch) bool {
 	case a.BaseOffset() != b.BaseOffset(), a.LastOffset() != b.LastOffset(), a.ProducerID() != b.ProducerID():
 		return true
 	}
-	rewritten := a.Count() != b.Count() || a.HasDeleteHorizon() || b.HasDeleteHorizon()
+	compacted := int64(a.Count()) <= int64(a.LastOffset()-a.BaseOffset()) // each replica compresses such a batch in its own way
+	rewritten := compacted || a.Count() != b.Count() || a.HasDeleteHorizon() || b.HasDeleteHorizon()
 	return !rewritten && a.CRC() != b.CRC()
 }
