@@ -34,6 +34,30 @@ func TestVolumeWithoutASizeIsNotFull(t *testing.T) {
 	must.Succeed(t, storage.CheckRoom(l, l.Size()))
 }
 
+func TestATopicRecreatedInAnotherDirectoryHasLostNothing(t *testing.T) {
+	w := newWorld(t, "/a", "/b")
+	w.watermarks()
+	m := w.start()
+	other := w.create(m, "other", 0)
+	old := w.create(m, "t", 0)
+	w.append(old, 5)
+	m.fakeWatermarks()
+	must.Succeed(t, m.writeHighWatermarks(m.dirs[1]), m.DeleteLog(other.Partition()), m.DeleteLog(old.Partition()))
+	if l := w.create(m, "t", 0); path.Dir(l.Dir()) != "/a" {
+		t.Fatalf("the new log is in %s", l.Dir())
+	}
+	m.Abort()
+	if stored := w.offsets("/b/replication-offset-checkpoint")[old.Partition()]; stored == 0 {
+		t.Fatal("the other directory has no high watermark of the old log")
+	}
+	w.start()
+	for _, e := range w.events {
+		if e.Kind == storage.EventLogShorter {
+			t.Errorf("a loss is reported: %s", e.Cause)
+		}
+	}
+}
+
 func TestMovedPartitionKeepsItsLogStart(t *testing.T) {
 	w := newWorld(t, "/a", "/b")
 	m := w.start()

@@ -162,7 +162,7 @@ func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead
 	if err != nil {
 		return err
 	}
-	m.reportIfShorter(l, clean, o.RecoveryPoint)
+	m.reportIfShorter(d, l, clean, o.RecoveryPoint)
 	h := &managedLog{tp: tp, log: l, dir: d}
 	h.watermark.Store(-1)
 	m.mu.Lock()

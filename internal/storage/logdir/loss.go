@@ -59,10 +59,11 @@ func (m *Manager) forgetWatermark(d *dataDir, tp TopicPartition) {
 
 // reportIfShorter raises an event if a log that was just opened ends before records that it is known to have had. After a crash, only the
 // stored high watermark shows that: a truncation may have been under way, which leaves the recovery point too high.
-func (m *Manager) reportIfShorter(l *storage.Log, stoppedCleanly bool, recoveryPoint Offset) {
-	m.mu.RLock()
-	formerEnd, when := m.storedWatermark(l.Partition()), "which were committed before the node stopped"
-	m.mu.RUnlock()
+// It must be that of the log's own directory, because another may still have that of a deleted topic with the same name.
+func (m *Manager) reportIfShorter(d *dataDir, l *storage.Log, stoppedCleanly bool, recoveryPoint Offset) {
+	d.mu.Lock()
+	formerEnd, when := d.checkpoints[highWatermarks].entries[l.Partition()], "which were committed before the node stopped"
+	d.mu.Unlock()
 	if stoppedCleanly {
 		formerEnd, when = recoveryPoint, "which they had at the last shutdown"
 	}
