@@ -124,8 +124,11 @@ func (l *Log) leaveRemote() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.remote.forget()
-	if l.usable() == nil {
-		_ = l.raiseStart(l.FirstBaseOffset(), MovedByRetention, "remote.storage.enable was turned off") // an error has failed the log
+	if l.usable() != nil || l.raiseStart(l.FirstBaseOffset(), MovedByRetention, "remote.storage.enable was turned off") != nil {
+		return // an error has failed the log
+	}
+	if err := l.saveFirstEpoch(); err != nil {
+		l.event(EventRecover, -1, "the leader epochs could not be stored: %v", l.diskError(err))
 	}
 }
 
