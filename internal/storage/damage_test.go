@@ -367,15 +367,16 @@ func TestRetentionRemovesAnOverlappingFile(t *testing.T) {
 	}
 }
 
-func TestRetentionRemovesTheTargetOfALink(t *testing.T) {
+// Another link may lead to the same file, or its volume may be read-only.
+func TestRetentionKeepsTheTargetOfALink(t *testing.T) {
 	o, elsewhere := testOptions(vfs.OS(), testConfig()), filepath.Join(t.TempDir(), "moved")
 	o.Dir = filepath.Join(t.TempDir(), "orders-3")
 	must.Succeed(t, fourSegments(t, o).Close(), os.Rename(segmentPath(o, 6), elsewhere), os.Symlink(elsewhere, segmentPath(o, 6)))
 	l := must.Get(OpenLog(o))
 	must.Succeed(t, errOf(l.DeleteRecords(12)), errOf(l.DeleteOldSegments(24)), l.Close())
 	must.Get(OpenLog(o)).Abandon() // it removes the .deleted files
-	if _, err := os.Stat(elsewhere); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the records are still in the target: %v", err)
+	if _, err := os.Stat(elsewhere); err != nil {
+		t.Errorf("the target is gone: %v", err)
 	}
 }
 

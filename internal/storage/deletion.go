@@ -77,9 +77,6 @@ type deletedFiles struct {
 
 // rename adds the .deleted suffix to a file, if it exists. If the disk has no room for the new name, it removes the file at once.
 func (d *deletedFiles) rename(name string) {
-	if logfile.HasRecords(name) { // the rename may replace a link, of an earlier segment with this base offset
-		d.err = errors.Join(d.err, d.dir.RemoveTarget(name+logfile.DeletedSuffix))
-	}
 	err := d.dir.FS.Rename(d.dir.Path(name), d.dir.Path(name+logfile.DeletedSuffix))
 	switch {
 	case err == nil:
@@ -107,12 +104,22 @@ func (l *Log) unlinkLater(quit <-chan struct{}) {
 		case <-time.After(time.Until(d.at)):
 		}
 		for _, name := range d.names {
-			if err := l.dir.Remove(name); err != nil {
+			if err := l.removeUnused(name); err != nil {
 				l.event(EventDeleteSegment, -1, "%s could not be removed and stays until the next start: %v", name, err)
 			}
 		}
 		l.deletions.pop()
 	}
+}
+
+// removeUnused removes a file that is no segment any longer. During an erasure, the target of a link goes first.
+func (l *Log) removeUnused(name string) error {
+	if logfile.HasRecords(name) && l.FilterPending() {
+		if err := l.dir.RemoveTarget(name); err != nil {
+			return err
+		}
+	}
+	return l.dir.Remove(name)
 }
 
 // deleteDelayMsMax caps file.delete.delay.ms at a year, so that it fits a time.Duration.

@@ -77,7 +77,7 @@ func (r Rewrite) FinishFilter(filter BatchFilter) error {
 	}
 	for _, name := range files {
 		if err == nil {
-			err = l.dir.Remove(name)
+			err = l.removeUnused(name)
 		}
 	}
 	if err == nil {

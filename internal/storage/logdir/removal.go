@@ -10,7 +10,6 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // A removal is a -delete directory that waits to be removed.
@@ -135,7 +134,7 @@ func (r removal) do(m *Manager) error {
 		r.log.Abandon()
 	}
 	dir := path.Join(r.dir.path, r.name)
-	err := logfile.RemoveDir(m.o.FS, dir)
+	err := m.o.FS.RemoveAll(dir)
 	if err == nil {
 		err = r.dir.purgeJournal(r.tp)
 	}

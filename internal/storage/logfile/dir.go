@@ -49,15 +49,8 @@ func (d *Dir) Write(file string, content []byte, sync bool) error {
 	return errors.Join(err, f.Close())
 }
 
-// Remove removes a file if it exists. If it is a link to records, it removes the target too.
+// Remove removes a file if it exists.
 func (d *Dir) Remove(file string) error {
-	if HasRecords(file) {
-		return d.removeRecords(file)
-	}
-	return d.unlink(file)
-}
-
-func (d *Dir) unlink(file string) error {
 	if err := d.FS.Remove(d.Path(file)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
