@@ -31,7 +31,7 @@ func (w *Watched) Disk(name string) (disk *Disk) {
 	name = path.Clean(name)
 	for _, d := range w.disks {
 		rest, holds := strings.CutPrefix(name, d.dir)
-		holds = holds && (rest == "" || rest[0] == '/') || d.dir == "." || d.dir == "/"
+		holds = (holds && (rest == "" || rest[0] == '/')) || d.dir == "." || d.dir == "/"
 		if holds && (disk == nil || len(d.dir) > len(disk.dir)) {
 			disk = d
 		}

@@ -25,7 +25,9 @@ func TestOutputThatNobodyReadsHoldsUpOneWrite(t *testing.T) {
 		}()
 		synctest.Wait()
 		fmt.Fprintln(w, "later")
-		pipe.Close()
+		if err := pipe.Close(); err != nil {
+			t.Fatal(err)
+		}
 		if got, want := <-read, "line 0\nquire: 2 messages were dropped, because nothing read this output\nlater\n<nil>"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -148,7 +148,7 @@ func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
 		// Where writes fail already, a node may stop. Otherwise a cluster whose disks are all full could not get larger ones.
 		endsWrites := len(without(isr, unwritable)) >= required && len(without(staying, unwritable)) < required
 		switch {
-		case !reliedOn || len(staying) >= required && !endsWrites:
+		case !reliedOn || (len(staying) >= required && !endsWrites):
 			return true
 		case len(staying) >= required:
 			note(&obstacles, p, "the disk of another replica takes no writes", "repair that disk first; quire doctor names it")
