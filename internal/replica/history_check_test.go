@@ -360,7 +360,10 @@ func (c *cluster) checkProducers(h *host, log *storage.Log) {
 			violated("broker %d has %+v for producer %d, whose next sequence is %d by the batches", h.id, known, id, next)
 		}
 	}
-	if got, want := log.LastStableOffset(h.end), max(slices.Min(open[:]), h.start); got > want || whole && got != want {
+	got, want := log.LastStableOffset(h.end), max(slices.Min(open[:]), h.start)
+	if got > want && !c.flushes && want < c.deletedTo {
+		c.tally[exceptReturnedTransaction] = true
+	} else if got > want || (whole && got != want) {
 		violated("broker %d has last stable offset %d, and %d by the batches", h.id, got, want)
 	}
 }

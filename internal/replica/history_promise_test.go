@@ -60,6 +60,8 @@ const (
 	exceptRolledBackLoss  = "exception: a loss is withdrawn on the word of a rolled-back disk"
 	exceptRepeatedLoss    = "exception: a loss is recorded again, because a high watermark has outlived its given-up log"
 	exceptMovedAway       = "exception: a reassignment dropped a replica after the faults exceeded min.insync.replicas"
+
+	exceptReturnedTransaction = "exception: a crash without fsync has brought back deleted records, but not their open transaction"
 )
 
 func (c *cluster) inHistory(b batch) bool { return b.epoch >= c.historyFrom || c.inherited[b] }
@@ -147,7 +149,8 @@ func (c *cluster) noteElection(was, now *metadata.Partition) {
 		return
 	}
 	elected := c.hosts[now.Leader-1].presentBatches()
-	if a, answered := c.answerOf(now.Leader, was); answered && c.comparison == allCompare && unclean.End != metadata.UnknownOffset {
+	withoutComparison := recordsLoss && unclean.End == metadata.UnknownOffset // Kafka's unclean election
+	if a, answered := c.answerOf(now.Leader, was); answered && c.comparison == allCompare && !withoutComparison {
 		elected = a.batches
 	}
 	for _, b := range elected {
