@@ -111,7 +111,7 @@ var simulationMutations = []mutation{
 	{"a follower keeps what its leader holds", "hold/rule.go", "case f.diskFilling:", "case f.diskFilling || !f.leads:"},
 	{"a read leaves erased records out", "storage/read.go", "(pending || (filter != nil && d.Remote()))", "(false && pending)"},
 	{"remote segments are erased", "tiered/erase.go", "if err != nil || n == 0 {\n\t\treturn err\n\t}\n\tif err := storage.CheckRoom", "if true || n == 0 {\n\t\treturn err\n\t}\n\tif err := storage.CheckRoom"},
-	{"an erasure unlinks the segments that it replaced", "storage/filter.go", "err = l.dir.Remove(name)", "_ = name"},
+	{"an erasure unlinks the segments that it replaced", "storage/filter.go", "err = l.removeUnused(name)", "_ = name"},
 	{"a stray is compared with the leader", "replica/stray/evidence.go", "!sameBatch(last, leaders)", "leaders == nil"},
 	{"a stray is compared by its last segment", "replica/stray/content.go", "s.last.LastOffset() > last.", "s.last.LastOffset() < last."},
 	{"a dead letter is retried", "share/sharefetch/archive.go", "if end == due[0].First {", "if end = 1 << 62; false {"},
