@@ -14,8 +14,10 @@ import (
 // sickWithin bounds the time from when a disk hangs or slows down to its finding.
 const sickWithin = 30 * time.Second
 
+// The brokers are no controllers. A voter whose disk hangs may be fenced, and is then reported as down.
 func TestSickDisksAreReportedByEveryBroker(t *testing.T) {
-	forEachReportedCluster(t, func(r reportedCluster) {
+	scenario(t, func(c *cluster) {
+		r := reportedCluster{cluster: c, brokers: []int32{A, B, C}, topics: []string{"t"}}
 		expect := func(fault string, victim int32, kind findings.Kind, text string) {
 			about := func(f admin.Finding) bool {
 				return f.Kind == kind && f.Node != nil && *f.Node == victim && strings.Contains(f.Text, text)
