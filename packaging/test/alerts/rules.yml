@@ -107,7 +107,7 @@ tests:
           - exp_labels: {job: q, node: "1", directory: /data, severity: critical}
             exp_annotations:
               summary: /data on broker 1 takes no writes
-              description: Free disk space, or replace the disk. quire doctor says whether it is full or has failed.
+              description: quire doctor says whether the disk is full, refuses writes, is stalled or has failed.
               runbook_url: docs/how-to/disks.md#a-full-disk
       - eval_time: 20m
         alertname: QuireGroupLagging
