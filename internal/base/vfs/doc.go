@@ -5,7 +5,7 @@
 //	I2  a created, renamed or removed name survives a crash once SyncDir of its directory has returned
 //	I3  unsynced bytes and names may survive wholly, partly or not at all
 //	I4  a Region reads the file it was made from, even after an unlink, or fails; it never reads another file
-//	I5  a Disk that stalls holds a bounded number of threads, and holds up neither reads nor another Disk
+//	I5  the writes and fsyncs of a stalled Disk hold a bounded number of threads; reads and other Disks do not count towards that
 //
 // Paths are slash-separated. With Mem, use only absolute paths or only relative ones.
 package vfs
