@@ -50,6 +50,7 @@ func (n *Node) findCluster(ctx context.Context, dirs []string, nodeID int32) (*j
 	}
 	n.id = max(nodeID, 0)
 	n.prepareDialers()
+	n.options.Joining()
 	return join.Find(ctx, join.Options{
 		NodeID: nodeID, Dir: bare[0], LostDirs: splitList(n.cfg.Logs.LostDirs),
 		Addresses: addresses, Dialer: &n.controllerDialer, ControllerListener: l.ControllerListener(), IsController: n.isController(),

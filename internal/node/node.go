@@ -65,6 +65,8 @@ type Options struct {
 	// records, and the controllers of a dynamic quorum.
 	Bootstrap []kmeta.Record
 	Voters    []kmeta.QuorumVoter
+	// Joining, if not nil, is called before each wait of the start for other nodes. The settings and ports have been checked by then.
+	Joining func()
 
 	Hooks TestHooks
 }
@@ -174,6 +176,9 @@ func start(ctx context.Context, o Options) (_ *Node, err error) {
 	if network := o.Hooks.Network; network != nil {
 		o.Listen, o.Dial = network.Listen, network.DialContext
 	}
+	if o.Joining == nil {
+		o.Joining = func() {}
+	}
 	if o.Listen == nil {
 		o.Listen = net.Listen
 	}
@@ -235,6 +240,8 @@ func (n *Node) startRoles(ctx context.Context) error {
 		if err := n.await(ctx, n.registerController); err != nil {
 			return err
 		}
+	} else {
+		n.options.Joining()
 	}
 	if n.fileLayers().HasRole("broker") {
 		if err := n.await(ctx, n.registerBroker); err != nil {

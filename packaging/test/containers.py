@@ -1,4 +1,4 @@
-"""The checks of the image, on a Docker engine. Each runs in a thread of its own."""
+"""The checks of the image and of the systemd service, on a Docker engine. Each runs in a thread of its own."""
 
 import json
 import os
@@ -13,6 +13,7 @@ from pathlib import Path
 
 import yaml
 
+import service
 from docker import IMAGE, Compose, Container, Stack, docker, made, network, stop, unique, volume_path
 from shell import PATIENCE, REPO, contains, directory, eventually, round_trip, run, selected
 
@@ -320,8 +321,12 @@ def kubernetes():
     eventually(scrape)
 
 
+def systemd():
+    service.trial()
+
+
 CHECKS = {f.__name__: f for f in (lab, tutorial, faults, defaults, tools_are_scripts, shared_network, testcontainers, bad_input,
-                                  confluent, bitnami, swarm, kubernetes)}
+                                  confluent, bitnami, swarm, kubernetes, systemd)}
 
 
 def run_check(name):

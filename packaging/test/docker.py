@@ -34,11 +34,11 @@ class Container:
         self.id = id
 
     @classmethod
-    def start(cls, *flags, env=None, volumes=None, command=()):
+    def start(cls, *flags, env=None, volumes=None, image=IMAGE, command=()):
         self = cls(unique())
         made.things.append(self)
         docker("run", "--detach", "--name", self.id, *flags, *(f"--env={k}={v}" for k, v in (env or {}).items()),
-               *(f"--volume={source}:{target}" for target, source in (volumes or {}).items()), IMAGE, *command)
+               *(f"--volume={source}:{target}" for target, source in (volumes or {}).items()), image, *command)
         return self
 
     def inspect(self):

@@ -37,40 +37,43 @@ The file is Kafka's server.properties. Without one, the node stores data in ./da
 record before it acknowledges it. To turn that off, add --override log.flush.interval.messages=9223372036854775807.
 With --join, a node with empty log directories becomes a part of the cluster of those controllers. Unless settings say otherwise,
 it takes a free node.id, and listens on ports 9092 and 9093 of every interface (of 127.0.0.1, if the controllers are there).
+As a systemd service of Type=notify, it reports its start, and exits with 78 if its flags or settings are invalid.
 `
 
 // stopTimeout bounds the wait for requests in progress when the node stops. The work that makes the shutdown clean has no bound.
 const stopTimeout = 30 * time.Second
 
 // Run is `quire serve`. It returns 0 after a clean stop, 1 when the node cannot start or could not stop cleanly, 2 for a wrong
-// command line, and 128 + n when a second signal n cut the stop short.
+// command line, and 128 + n when a second signal n cut the stop short. Under systemd, see configExit.
 func Run(env command.Env, args []string) int {
+	env, log := nodeOutput(env)
 	file, code := serveProperties(env, args)
 	if file == nil {
-		return code
+		return configExit(code)
 	}
-	return serveFile(env, file)
+	return serveFile(env, log, file, configExit(command.ExitFailure))
 }
 
-// Node runs a node with a properties file and overrides of the form key=value. Its output and exit code are those of Run.
+// Node runs a node with a properties file and overrides of the form key=value. Its output and exit code are those of Run,
+// but an invalid configuration gives 1 under systemd too, as in Kafka.
 func Node(env command.Env, path string, overrides []string) int {
+	env, log := nodeOutput(env)
 	file, code := readProperties(env, path, overrides, nil)
 	if file == nil {
 		return code
 	}
-	return serveFile(env, file)
+	return serveFile(env, log, file, command.ExitFailure)
 }
 
-func serveFile(env command.Env, file *serverconfig.File) int {
-	env = withImpatientOutput(env)
-	log := slog.New(slog.NewTextHandler(env.Stderr, nil))
+// serveFile returns invalidCode if quire config check would refuse the file.
+func serveFile(env command.Env, log *slog.Logger, file *serverconfig.File, invalidCode int) int {
 	report := file.Validate()
 	for _, w := range slices.Concat(file.Warnings, report.Unmet) {
 		log.Warn(w)
 	}
 	if len(report.Errors) > 0 {
 		fmt.Fprintf(env.Stderr, "quire: %v\nquire config check FILE lists every error in a file.\n", report.Errors[0])
-		return 1
+		return invalidCode
 	}
 	return launch{report: report, log: log}.run(env)
 }
@@ -89,6 +92,8 @@ func (l launch) run(env command.Env) int {
 	report, log := l.report, l.log
 	options := l.options
 	options.Log, options.Console = log, true
+	// If systemctl start waited for a quorum, the first node of a cluster would keep its operator from starting the second.
+	options.Joining = func() { notifyStarted(log, "Joining the cluster") }
 	signals := env.Signals()
 	starting, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -125,6 +130,7 @@ func (l launch) run(env command.Env) int {
 		return 1
 	}
 	if starting.Err() == nil {
+		notifyStarted(log, "Serving")
 		warnOfFewFiles(log)
 		fmt.Fprintln(env.Stdout, l.greeting(s.node.Addr()))
 		if admin := s.node.AdminAddr(); admin != "" {
