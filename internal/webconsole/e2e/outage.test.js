@@ -13,11 +13,15 @@ const directory = mkdtempSync(join(tmpdir(), 'quire-outage-'));
 const nodes = new Map();
 let voters;
 
+/** The ports are below the ephemeral range, so no connection and no listener on port 0 takes one before its node starts. */
 async function freeAddresses(count) {
-  const probes = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(probes.map((probe) => once(probe, 'listening')));
-  const addresses = probes.map((probe) => `127.0.0.1:${probe.address().port}`);
-  await Promise.all(probes.map((probe) => once(probe.close(), 'close')));
+  const addresses = [];
+  for (let port = 10_000 + process.pid % 5000; addresses.length < count; port++) {
+    const probe = createServer().listen(port, '127.0.0.1');
+    if (!await once(probe, 'listening').catch(() => false)) continue;
+    await once(probe.close(), 'close');
+    addresses.push(`127.0.0.1:${port}`);
+  }
   return addresses;
 }
 
@@ -84,10 +88,16 @@ test('a dead broker is the headline', async () => {
 });
 
 test('without a quorum, nothing is green or zero', async () => {
+  // The page polls two routes. The answer with the quorum and its observer, broker 4, may be the older one.
+  let release;
+  const released = new Promise((resolve) => { release = resolve; });
+  await page.route('**/api/v1/cluster', (route) => released.then(() => route.continue()));
   await kill(2);
   await see('The cluster has no active controller.', headline('bad'));
   await see('down', rows('Controller quorum').nth(1));
   assert.equal(await rows('Controller quorum').count(), 3);
+  release();
+  await page.unrouteAll({ behavior: 'wait' });
   await assertNoDialError();
   await audit('outage-quorum');
 

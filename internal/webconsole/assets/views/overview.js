@@ -183,8 +183,11 @@ function quorumCard(voters, q) {
 /** @param {{cluster: Api.Cluster, health?: Api.Health}} props */
 function Dashboard({ cluster, health }) {
   const points = useRates(cluster.brokers);
+  // The two answers are polled apart, so the cluster's may still have a controller that is gone.
+  const controllerGone = health?.voters.length && !health.voters.some((v) => v.state === 'active');
+  const quorum = controllerGone ? null : cluster.quorum;
   /** Without a controller, a fault may be missing from the metadata. @param {number} n */
-  const alarm = (n) => n === 0 && !cluster.quorum ? muted('unknown') : html`<span class=${n > 0 ? 'bad' : ''}>${count(n)}</span>`;
+  const alarm = (n) => n === 0 && !quorum ? muted('unknown') : html`<span class=${n > 0 ? 'bad' : ''}>${count(n)}</span>`;
   const up = cluster.brokers.filter((b) => b.state === 'running').length;
   return html`
     ${stats({
@@ -195,7 +198,7 @@ function Dashboard({ cluster, health }) {
     <div class="columns">
       ${health?.findings && findingCard(health.findings)}
       <div class="stack">
-        ${quorumCard(health?.voters ?? [], cluster.quorum)}
+        ${quorumCard(health?.voters ?? [], quorum)}
         ${hasCounters(cluster.brokers) && card('Throughput', h(Chart, { label: 'Bytes produced and fetched per second', series: ['Produced', 'Fetched'], points, steps: byteSteps, format: perSecond }), muted('Since this page opened'))}
       </div>
     </div>
