@@ -352,6 +352,36 @@ func TestTheLastBatchKeepsItsOffsets(t *testing.T) {
 	}
 }
 
+// raisedBaseOffset opens a log after a crash. Of its batches at 18, 20 and 22, none is flushed, and the nth begins 256 offsets too late.
+func raisedBaseOffset(t *testing.T, n int) *Log {
+	o := testOptions(newMem(t), testConfig())
+	must.Succeed(t, fourSegments(t, o).Close())
+	editFile(t, o.FS, segmentPath(o, 18), func(b []byte) []byte { b[len(b)/3*n+6] ^= 1; return b })
+	o.RecoveryPoint = 18
+	l := must.Get(OpenLog(o))
+	t.Cleanup(func() { l.Abandon() })
+	return l
+}
+
+func TestRecoveryDropsABaseOffsetThatTheNextBatchContradicts(t *testing.T) {
+	for n, want := range []Offset{18, 20} {
+		if end := raisedBaseOffset(t, n).EndOffset(); end != want {
+			t.Errorf("batch %d is damaged: the log ends at %d, want %d", n, end, want)
+		}
+	}
+}
+
+// Nothing contradicts the last batch, but the leader has a follower truncate it. The follower must then fetch its real offsets.
+func TestTruncationLeavesNoGapAtTheEnd(t *testing.T) {
+	for _, offset := range []Offset{22, 23, 24, 278, 279} {
+		l := raisedBaseOffset(t, 2)
+		must.Succeed(t, l.Truncate(offset))
+		if l.EndOffset() != 22 {
+			t.Errorf("truncated to %d, the log ends at %d, want 22", offset, l.EndOffset())
+		}
+	}
+}
+
 func TestRetentionRemovesAnOverlappingFile(t *testing.T) {
 	o := testOptions(newMem(t), testConfig())
 	o.Config.FileDeleteDelayMs = 0

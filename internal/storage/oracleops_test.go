@@ -99,6 +99,23 @@ func (o *oracleRun) boundary(offset storage.Offset) storage.Offset {
 	return offset
 }
 
+// keptEnd moves an offset of the log back to the end of the batch before it, but not out of its segment.
+func (o *oracleRun) keptEnd(offset storage.Offset) storage.Offset {
+	if offset >= o.log.EndOffset() {
+		return offset
+	}
+	segments := o.log.LogSegments()
+	s := segments[storage.SegmentAt(segments, offset)]
+	end := max(s.BaseOffset(), o.log.StartOffset())
+	storagetest.EachEntry(o.T, s, func(e record.Entry) error {
+		if e.LastOffset() < offset {
+			end = max(end, e.LastOffset()+1)
+		}
+		return nil
+	})
+	return min(end, offset)
+}
+
 func (o *oracleRun) open() {
 	var err error
 	o.log, err = storage.OpenLog(o.options)
@@ -137,8 +154,9 @@ func (o *oracleRun) apply(kind string) (command, result string, err error) {
 		if o.retriable = nil; o.boundary(to) < start { // a documented difference: Kafka may keep the segment
 			return fmt.Sprint("restart-at ", min(to, start)), "", o.log.Truncate(to)
 		}
-		// A documented difference: inside a batch, Kafka leaves a gap up to the offset.
-		return fmt.Sprint("truncate ", o.boundary(to)), "", o.log.Truncate(to)
+		// A documented difference: inside a batch or a gap, Kafka leaves a gap up to the offset.
+		kafkaTo := o.keptEnd(o.boundary(to))
+		return fmt.Sprint("truncate ", kafkaTo), "", o.log.Truncate(to)
 	case "restart-at":
 		if to := o.between(max(start-2, 0), end+5); o.IntN(3) == 0 {
 			o.committed = to

@@ -47,6 +47,8 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 			return formatErrorf("offset %d follows %d", b.First, expect-1)
 		case i == len(segs)-1 && pos+b.Size == size && op.skipsRecoveryPoint(expect, b):
 			return formatErrorf("offset %d follows %d, but the log ended at %d", b.First, expect-1, op.recoveryPoint-1)
+		case b.First > expect && nextBatchDeniesGap(f, size, expect, b):
+			return formatErrorf("offset %d follows %d, but the next batch continues without that gap", b.First, expect-1)
 		case b.Last >= limit && limit-s.base < index.DeltaLimit:
 			// The log was truncated here and continued in the next segment, but a crash undid this file's truncation.
 			overlaps = true
@@ -146,6 +148,14 @@ func (op *loader) recoverSegment(segs []*Segment, i int, unflushed bool, why str
 func (op *loader) skipsRecoveryPoint(expect Offset, last batchfile.Location) bool {
 	exact := op.clean || !op.config.Load().Compact
 	return exact && last.First > expect && expect < op.recoveryPoint && op.recoveryPoint <= last.Last
+}
+
+// nextBatchDeniesGap reports whether the batch after b begins where it would if b began at expect. Then b has the wrong base offset,
+// and not the next one. A batch that cannot be read denies nothing: the caller reads it next, and gets the error.
+func nextBatchDeniesGap(f vfs.File, size int64, expect Offset, b batchfile.Location) bool {
+	next := batchfile.ScanHeaders(f, b.Pos+b.Size, size, record.HeaderSize)
+	defer next.Close()
+	return next.Next() && next.First == expect+(b.Last-b.First)+1
 }
 
 func formatErrorf(format string, args ...any) error {

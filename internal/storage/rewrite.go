@@ -55,11 +55,11 @@ func (r Rewrite) CloseSegment(s *Segment, cause string) error {
 	return l.syncs.Do(false, l.sync)
 }
 
-// RenewEmpty gives the active segment new files if it is s and has no records, because then it cannot be closed.
+// RenewEmpty gives the active segment new files if it is s and has no offsets, because then it cannot be closed.
 func (r Rewrite) RenewEmpty(s *Segment) (renewed bool, _ error) {
 	l := r.log
 	err := l.WithLock(func(Locked) error {
-		if renewed = l.active.seg == s && s.Size() == 0; !renewed {
+		if renewed = l.active.seg == s && l.EndOffset() == s.base; !renewed {
 			return nil
 		}
 		l.releaseActive()
