@@ -50,7 +50,9 @@ func TestATopicRecreatedInAnotherDirectoryHasLostNothing(t *testing.T) {
 	if stored := w.offsets("/b/replication-offset-checkpoint")[old.Partition()]; stored == 0 {
 		t.Fatal("the other directory has no high watermark of the old log")
 	}
-	w.start()
+	if loss := w.start().Loss(old.Partition()); loss.HighWatermark > 0 {
+		t.Errorf("an election would take the new log for a short one: %+v", loss)
+	}
 	for _, e := range w.events {
 		if e.Kind == storage.EventLogShorter {
 			t.Errorf("a loss is reported: %s", e.Cause)

@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -35,6 +36,24 @@ func (m *Manager) Loss(tp TopicPartition) Loss {
 		return h.loss
 	}
 	return Loss{LostLog, m.storedWatermark(tp)}
+}
+
+// mergeWatermarks returns the high watermarks that directories have stored. A partition that one of them holds gets that directory's or
+// none, because another may still have that of a deleted topic with the same name.
+func mergeWatermarks(dirs []*dataDir) map[TopicPartition]Offset {
+	merged := map[TopicPartition]Offset{}
+	for _, d := range dirs {
+		maps.Copy(merged, d.checkpoints[highWatermarks].entries)
+	}
+	for _, d := range dirs {
+		for _, f := range d.found.live {
+			delete(merged, f.tp)
+			if hw, ok := d.checkpoints[highWatermarks].entries[f.tp]; ok {
+				merged[f.tp] = hw
+			}
+		}
+	}
+	return merged
 }
 
 // storedWatermark returns -1 if there is none. mu is held.

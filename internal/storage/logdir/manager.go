@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
-	"maps"
 	"math"
 	"path"
 	"slices"
@@ -315,6 +314,7 @@ func (m *Manager) checkDirs() (err error) {
 func (m *Manager) markDirsInUse() error {
 	m.previousEpoch = -1
 	first := true
+	var usable []*dataDir
 	for _, d := range m.dirs {
 		if d.offline() != nil {
 			continue
@@ -342,8 +342,9 @@ func (m *Manager) markDirsInUse() error {
 		} else if d.brokerEpoch != m.previousEpoch {
 			m.previousEpoch = -1
 		}
-		maps.Copy(m.storedWatermarks, d.checkpoints[highWatermarks].entries)
+		usable = append(usable, d)
 	}
+	m.storedWatermarks = mergeWatermarks(usable)
 	m.meta.DirectoryID = m.metadataDir.meta.DirectoryID
 	return nil
 }
