@@ -135,7 +135,7 @@ func (n *Node) startController() (err error) {
 	})
 	n.controller = controller.Start(controller.Options{
 		NodeID: n.id, ClusterID: n.clusterID, Quorum: n.quorum, Liveness: monitor, Quotas: n.quotas,
-		Bootstrap: bootstrap, Static: n.static, Logger: n.loggers.named(loggerController),
+		Bootstrap: bootstrap, Static: n.static, Logger: n.loggers.named(loggerController), Certificate: n.controllerCertificate,
 	})
 	handlers := &api.Controller{
 		Metadata:   &api.Metadata{Node: n.apiNode(n.metadataLog.Image), Loggers: n.loggers},

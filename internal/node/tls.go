@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/x509"
 	"fmt"
 	"maps"
 	"slices"
@@ -126,6 +127,16 @@ func (n *Node) reloadTLS() {
 			n.log.Info("reloaded TLS settings", "listener", name)
 		}
 	}
+}
+
+// controllerCertificate is the first to expire of the controller listener's chain, or nil without TLS.
+func (n *Node) controllerCertificate() *x509.Certificate {
+	r := n.tls[n.fileLayers().ControllerListener()]
+	if r == nil {
+		return nil
+	}
+	own, _ := r.Config().FirstToExpire()
+	return own
 }
 
 func (n *Node) checkTLS(next config.Layers) error {

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -27,6 +28,8 @@ type Options struct {
 	Bootstrap []kmeta.Record
 	Static    map[string]string // server.properties
 	Logger    *slog.Logger
+	// Certificate, if not nil, returns the certificate of the controller listener that expires first, or nil.
+	Certificate func() *x509.Certificate
 }
 
 // A Controller acts while its node leads the quorum. It is safe for concurrent use.

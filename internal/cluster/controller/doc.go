@@ -15,4 +15,5 @@
 //	I11 a replica leaves the last ISR as soon as the high watermark can move without it, or an election may have dropped records
 //	I12 a log start offset that an election or a leader has reported is in the metadata before another replica leads
 //	I13 an election that may drop committed records stores that loss in its own batch; only the absent members' logs withdraw it
+//	I14 a controller that most brokers do not reach hands over before it ends a session, if they ping a voter that has not just yielded
 package controller

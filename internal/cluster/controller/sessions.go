@@ -112,8 +112,10 @@ func (c *Controller) pause(d time.Duration) bool {
 func (c *Controller) runSessions() {
 	defer c.options.Liveness.Wait()
 	timeout := c.sessionTimeout()
+	reach := &reachability{c: c, timeout: timeout}
 	for ticks := 0; c.pause(peer.UntilTick(c.options.NodeID, liveness.Tick)); ticks++ {
 		if ticks%10 == 0 {
+			reach.review()
 			c.relieveStalled()
 			c.ballots.forgetDecided(c.Image())
 		}
@@ -122,6 +124,9 @@ func (c *Controller) runSessions() {
 		for c.active() {
 			dead, why := c.findDead(c.Image(), timeout)
 			if dead == nil {
+				break
+			}
+			if !c.sessions.valid(dead, timeout) && reach.yieldsBeforeFencing() {
 				break
 			}
 			err := c.write(c.ctx, func(d draft) ([]kmeta.Record, error) {

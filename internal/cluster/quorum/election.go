@@ -94,12 +94,17 @@ func (q *Quorum) enterEpoch(epoch Epoch) error {
 
 // transferLeadership asks the live voter with the longest log to take over. It reports whether there is one. mu is held.
 func (q *Quorum) transferLeadership(except int32) bool {
+	return q.transferTo(func(id int32) bool { return id != except })
+}
+
+// transferTo is transferLeadership among the eligible voters.
+func (q *Quorum) transferTo(eligible func(id int32) bool) bool {
 	if !q.leads() {
 		return false
 	}
 	var best, match uint64
 	q.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if p := q.peers[nodeID(id)]; p != nil && nodeID(id) != except && time.Since(p.heardAt) < q.o.Timers.fetch() && pr.Match > match {
+		if p := q.peers[nodeID(id)]; p != nil && eligible(nodeID(id)) && time.Since(p.heardAt) < q.o.Timers.fetch() && pr.Match > match {
 			best, match = id, pr.Match
 		}
 	})

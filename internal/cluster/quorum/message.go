@@ -19,7 +19,8 @@ import (
 //	kind int8 | cluster id string | from int32, uuid | to int32, uuid | sender's address string |
 //	sender's last epoch int32, log end int64 | raft message without entries, bytes | record batches
 //
-// In place of batches, the answer to a heartbeat has one byte if the sender's disk is slow. The first release ignores it.
+// In place of batches, the answer to a heartbeat has one byte of flags, unless none is set. The first release ignores it,
+// and the others before 0.5.0 take any such byte for flagSlowDisk.
 // In place of batches, a request for a vote or a pre-vote has the ids of the sender's voters, int32 each.
 // After the log end, kindSuperseded has the epoch and the end of the copy that was recovered.
 // Older releases neither send nor read these two.
@@ -34,6 +35,23 @@ type message struct {
 	slowDisk  bool
 	voters    []int32     // of a candidate; nil if it does not say
 	copied    logPosition // for kindSuperseded; zero if the sender does not say
+
+	unreachable bool // brokers may be unable to reach the sender
+}
+
+const (
+	flagSlowDisk byte = 1 << iota
+	flagUnreachable
+)
+
+func (m *message) flags() (flags byte) {
+	if m.slowDisk {
+		flags |= flagSlowDisk
+	}
+	if m.unreachable {
+		flags |= flagUnreachable
+	}
+	return flags
 }
 
 type messageKind int8
@@ -78,8 +96,8 @@ func (m *message) encode() ([]byte, error) {
 	for _, id := range m.voters {
 		b = kbin.AppendInt32(b, id)
 	}
-	if m.slowDisk && r.GetType() == pb.MsgHeartbeatResp {
-		b = append(b, 1)
+	if flags := m.flags(); flags != 0 && r.GetType() == pb.MsgHeartbeatResp {
+		b = append(b, flags)
 	}
 	return b, err
 }
@@ -117,7 +135,9 @@ func decodeMessage(data []byte) (*message, error) {
 	case pb.MsgApp:
 		return m, addEntries(m.raft, r.Src)
 	case pb.MsgHeartbeat, pb.MsgHeartbeatResp:
-		m.slowDisk = len(r.Src) > 0
+		if len(r.Src) > 0 {
+			m.slowDisk, m.unreachable = r.Src[0]&flagSlowDisk != 0, r.Src[0]&flagUnreachable != 0
+		}
 		m.raft.Context = nil // only ReadIndex uses it
 	case pb.MsgVote, pb.MsgPreVote:
 		for len(r.Src) >= 4 {

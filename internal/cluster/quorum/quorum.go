@@ -92,6 +92,8 @@ type Quorum struct {
 	answers   atomic.Uint64 // counts the voters' answers to heartbeats
 	refusals  rate.Sometimes
 
+	unreachable atomic.Bool // see SetUnreachable
+
 	ctx        context.Context
 	cancel     context.CancelFunc
 	background sync.WaitGroup
@@ -184,22 +186,6 @@ func (q *Quorum) Status() *watch.Value[Status] { return q.status }
 
 // Log is this node's copy of the metadata log.
 func (q *Quorum) Log() *metalog.Log { return q.log }
-
-// Resign hands leadership to the voter with the longest log, and waits briefly for it to take over.
-func (q *Quorum) Resign(ctx context.Context) {
-	if ctx.Err() != nil {
-		return
-	}
-	var handedOver bool
-	if err := q.drive(func() error { handedOver = q.transferLeadership(-1); return nil }); err != nil || !handedOver {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, q.o.Timers.fetch())
-	defer cancel()
-	if _, err := q.status.Await(ctx, func(s Status) bool { return s.Leader >= 0 && s.Leader != q.o.NodeID }); err != nil {
-		q.o.Logger.Warn("no other voter has taken over the leadership of the quorum")
-	}
-}
 
 // Close leaves the quorum. It does not close the log.
 func (q *Quorum) Close() {

@@ -144,6 +144,11 @@ func (q *Quorum) step(p *peerState, m *message) error {
 		if !r.GetReject() {
 			p.granted = epoch
 		}
+	case pb.MsgHeartbeatResp:
+		p.fitAt = p.heardAt
+		if m.slowDisk || m.unreachable {
+			p.fitAt = time.Time{}
+		}
 	case pb.MsgAppResp:
 		if epoch != q.election.LeaderEpoch || !q.leads() || r.GetReject() {
 			break

@@ -29,6 +29,8 @@ type peerState struct {
 	position            logPosition
 	heardAt, caughtUpAt time.Time
 	granted             Epoch // in which it last voted for this node
+	// fitAt is when it last answered a heartbeat, or zero if it then reported a slow disk or that brokers do not reach it.
+	fitAt time.Time
 
 	conn    context.Context // of its latest message
 	unwatch func() bool
@@ -137,6 +139,7 @@ func (q *Quorum) send(to int32, m *message) {
 		m.to.directory = p.directory // of who asked, who may have replaced the voter that this node knows
 	}
 	m.slowDisk, _ = q.disk()
+	m.unreachable = q.unreachable.Load()
 	body, err := m.encode()
 	if err != nil {
 		q.o.Logger.Error("cannot encode a raft message", "error", err)
