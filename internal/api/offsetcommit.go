@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
@@ -44,7 +45,11 @@ const commitWalkedMax = 16 << 10
 func (h *Groups) handleOffsetCommit(_ context.Context, req *wire.Request) wire.Response {
 	c := h.takeCommitCall()
 	release := c.release
-	if len(req.Body) > commitWalkedMax || !c.walk(req) {
+	walked := false
+	if err := panics.Contain(func() error { walked = len(req.Body) <= commitWalkedMax && c.walk(req); return nil }); err != nil {
+		return wire.Close(err)
+	}
+	if !walked {
 		release = nil // not pooled, because the next request cannot reuse what kmsg allocates
 		c.Request = kmsg.OffsetCommitRequest{}
 		if err := req.Decode(&c.Request); err != nil {

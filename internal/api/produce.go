@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -167,7 +168,12 @@ func (h *Data) handleProduce(ctx context.Context, req *wire.Request) wire.Respon
 	if req.Version < produceMin {
 		return wire.Close(fmt.Errorf("produce v%d is not supported", req.Version))
 	}
-	requestCode, transactional, err := surveyProduce(req)
+	var requestCode int16
+	var transactional bool
+	err := panics.Contain(func() (err error) {
+		requestCode, transactional, err = surveyProduce(req)
+		return err
+	})
 	if err != nil {
 		return wire.Close(fmt.Errorf("produce v%d: %w", req.Version, err))
 	}

@@ -268,7 +268,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 	n.admin = n.newAdmin()
 	n.served = n.apiTable()
 	n.consoleAPI = n.newConsoleAPI()
-	n.wire = n.newServer(append(n.served, n.admin.QueryAPI(), n.consoleAPI.RelayAPI(), n.backupAPI(), n.eraseAPI()))
+	n.wire = n.newServer(append(n.served, asReport(n.admin.QueryAPI()), asReport(n.consoleAPI.RelayAPI()), n.backupAPI(), n.eraseAPI()))
 	n.limitConnections(img)
 	n.reloadTLS()
 	n.background.Go(n.runPublisher)

@@ -1,27 +1,110 @@
 package node
 
 import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"strings"
 	"testing"
+	"time"
 
-	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/testing/must"
+	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-func TestOnlyAPanicOutsideStateIsSurvived(t *testing.T) {
-	survives := func(panics func()) (ok bool) {
-		defer func() {
-			if recover() == nil {
-				t.Error("it did not panic")
+const (
+	panicCaseVariable = "QUIRE_TEST_PANIC"
+	plantedBug        = "a planted bug"
+)
+
+// A buggyRequest panics when it is decoded.
+type buggyRequest struct{ kmsg.ListGroupsRequest }
+
+func (*buggyRequest) UnsafeReadFrom([]byte) error { panic(plantedBug) }
+
+func buggyHandler(context.Context, *wire.Request) wire.Response { panic(plantedBug) }
+
+// panicCases replace the handler of ListGroups.
+var panicCases = map[string]struct {
+	handle     wire.Handler
+	overHTTP   bool // as the console sends its requests
+	endsItself bool
+}{
+	"handler": {handle: buggyHandler, endsItself: true},
+	"console": {handle: buggyHandler, overHTTP: true, endsItself: true},
+	"deferred response": {endsItself: true, handle: func(context.Context, *wire.Request) wire.Response {
+		return wire.Deferred(func(context.Context) wire.Response { panic(plantedBug) })
+	}},
+	"decoding": {handle: func(_ context.Context, req *wire.Request) wire.Response {
+		return wire.Close(req.Decode(&buggyRequest{}))
+	}},
+	"report": {handle: asReport(wire.API{Handle: buggyHandler}).Handle},
+}
+
+// Each case runs a node in a process of its own.
+func TestPanicEndsTheProcessUnlessItOnlyRead(t *testing.T) {
+	if name := os.Getenv(panicCaseVariable); name != "" {
+		provokePanic(t, name)
+		return
+	}
+	for name, c := range panicCases {
+		t.Run(name, func(t *testing.T) {
+			child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^TestPanicEndsTheProcessUnlessItOnlyRead$")
+			child.Env = append(os.Environ(), panicCaseVariable+"="+name, "GOTRACEBACK=single")
+			out, err := child.CombinedOutput()
+			exit, failed := errors.AsType[*exec.ExitError](err)
+			crashed := failed && exit.ExitCode() == 2
+			if crashed != c.endsItself || (!crashed && err != nil) {
+				t.Errorf("the process ended with %v:\n%s", err, out)
 			}
-			ok = panicLeftNoState()
-		}()
-		panics()
-		return false
+			if !bytes.Contains(out, []byte(plantedBug)) || !bytes.Contains(out, []byte("panics_test.go")) {
+				t.Errorf("the output lacks the panic or its stack:\n%s", out)
+			}
+		})
 	}
-	if !survives(func() { t.Log(record.Batch{}.LastOffset()) }) {
-		t.Error("a panic while a request is decoded ends the node")
+}
+
+// provokePanic returns if the node outlives the panic, and still answers.
+func provokePanic(t *testing.T, name string) {
+	c := panicCases[name]
+	o := Options{FS: vfs.NewMem(), Properties: local(), Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+	o.Hooks.Interceptors = append(o.Hooks.Interceptors, func(_ *Node, next wire.Handler) wire.Handler {
+		return func(ctx context.Context, req *wire.Request) wire.Response {
+			if req.Key == kmsg.ListGroups.Int16() {
+				return c.handle(ctx, req)
+			}
+			return next(ctx, req)
+		}
+	})
+	n := startWith(t, o)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	pool := peer.NewPool(&peer.Dialer{Silence: time.Minute})
+	defer pool.Close()
+
+	var err error
+	if c.overHTTP {
+		server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			_, err := wire.LocalClient{Server: n.wire}.Request(ctx, kmsg.NewPtrListGroupsRequest())
+			t.Errorf("the request returned with %v", err)
+		}))
+		defer server.Close()
+		_, err = server.Client().Post(server.URL, "", strings.NewReader(""))
+	} else {
+		_, err = pool.Request(ctx, n.Addr(), kmsg.NewPtrListGroupsRequest())
 	}
-	if survives(func() { t.Log((*storage.Log)(nil).Flush()) }) {
-		t.Error("the node goes on after a panic inside a log")
+	if err == nil {
+		t.Error("the request was answered")
 	}
+	_, err = pool.Request(ctx, n.Addr(), kmsg.NewPtrMetadataRequest())
+	must.Succeed(t, err)
 }

@@ -1,9 +1,11 @@
 package node
 
 import (
+	"context"
 	"net"
 	"slices"
 
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/wire"
 )
 
@@ -51,10 +53,21 @@ func (n *Node) newServer(apis []wire.API) *wire.Server {
 	return wire.NewServer(apis, wire.Limits{
 		RequestBytesMax: n.cfg.Network.RequestBytesMax,
 		OnLogin:         n.auditLogin,
-		SurvivesPanic:   panicLeftNoState,
 		QueuedBytesMax:  n.queuedBytesMax(),
 		IdleMax:         n.cfg.Network.IdleMax,
 	}, n.loggers.named(loggerWire))
+}
+
+// asReport is for an API that carries the requests of an HTTP server. A panic closes only its connection, as it does there.
+func asReport(api wire.API) wire.API {
+	handle := api.Handle
+	api.Handle = func(ctx context.Context, req *wire.Request) (resp wire.Response) {
+		if err := panics.Contain(func() error { resp = handle(ctx, req); return nil }); err != nil {
+			return wire.Close(err)
+		}
+		return resp
+	}
+	return api
 }
 
 // listen opens the controller listeners or the broker listeners.

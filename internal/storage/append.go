@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
@@ -71,7 +72,7 @@ func (l *Log) Append(batch record.Batch, o AppendOptions) (AppendInfo, error) {
 		// Validation needs no state of the log, so it runs outside the lock, concurrently for all producers.
 		buf := reencodeBuffers.Get().(*[]byte)
 		defer reencodeBuffers.Put(buf)
-		v, err := record.Validate(batch, cfg.rules(now, l.name), (*buf)[:0])
+		v, err := validateBatch(batch, cfg.rules(now, l.name), (*buf)[:0])
 		if err != nil {
 			l.futureTimestamps.noteRejected(err, batch, cfg, now)
 			l.noteOversized(err, batch, cfg, now)
@@ -241,4 +242,16 @@ func (l *Log) publish(end Offset, size int64) {
 	l.producers.SetEndOffset(end)
 	l.end.Store(int64(end))
 	l.active.seg.size.Store(size)
+}
+
+// validateBatch is record.Validate, in which a panic refuses only the batch. A client chooses what the decompressors read.
+func validateBatch(batch record.Batch, rules record.Rules, buf []byte) (v record.Verdict, err error) {
+	err = panics.Contain(func() (err error) {
+		v, err = record.Validate(batch, rules, buf)
+		return err
+	})
+	if bug, ok := errors.AsType[*panics.Error](err); ok {
+		return v, &record.InvalidError{Fault: record.FaultInvalid, Message: fmt.Sprint("Reading the batch caused a panic: ", bug.Value)}
+	}
+	return v, err
 }

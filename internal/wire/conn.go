@@ -7,12 +7,12 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsio"
 )
@@ -142,6 +142,7 @@ func (c *Conn) serve() {
 // busy, or the response is a Later.
 func (c *Conn) run() (handOver bool) {
 	defer c.end(&handOver)
+	defer panics.EndProcess() // end may wait for a lock that the panic has left held. keeps I3
 	done := c.later != nil && c.later.await(c.ctx)
 	for {
 		err := c.next(done)
@@ -183,19 +184,9 @@ func (c *Conn) next(done bool) error {
 	return c.handle(frame)
 }
 
-// panicked takes what a deferred function has recovered from the handler of a request. keeps I3
-func (c *Conn) panicked(key int16, p any) {
-	if survives := c.server.limits.SurvivesPanic; survives != nil && !survives() {
-		panic(p)
-	}
-	c.server.faults.panicked(c, key, p, debug.Stack())
-}
-
-// end closes the connection and frees its resources, unless another goroutine takes it over. keeps I3, I6
+// end closes the connection and frees its resources, unless another goroutine takes it over. keeps I6
 func (c *Conn) end(handOver *bool) {
-	if p := recover(); p != nil {
-		c.panicked(c.request.Key, p)
-	} else if *handOver {
+	if *handOver {
 		return
 	}
 	c.drain()
@@ -218,7 +209,7 @@ func (c *Conn) handle(frame []byte) error {
 	}
 	req := &c.request
 	req.Conn = c
-	if err := req.parseHeader(frame, c.server.headerFlexibleFrom); err != nil {
+	if err := panics.Contain(func() error { return req.parseHeader(frame, c.server.headerFlexibleFrom) }); err != nil {
 		return fmt.Errorf("bad request: %w", err)
 	}
 	if c.session != nil {

@@ -5,7 +5,7 @@
 //	    earlier responses are ready
 //	I2  a frame's buffer is at most four times the bytes received so far (or 16 KiB), or the size of the connection's largest
 //	    complete frame (up to preallocateBytesMax), whatever length the client announces
-//	I3  a panic in a handler is logged and closes only its connection, unless Limits.SurvivesPanic lets it end the process
+//	I3  a panic in a TLS handshake, a SASL exchange or Request.Decode closes only its connection; one in a handler ends the process
 //	I4  a connection that waits for its next request holds no buffers
 //	I5  buffered responses are sent before their connection waits for anything
 //	I6  Shutdown returns after all goroutines of connections have ended

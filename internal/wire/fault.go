@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -27,14 +26,6 @@ func (f *faultLog) report(message string, args ...any) {
 		return
 	}
 	f.log.Warn(message, args...)
-}
-
-// panicked logs a handler's panic. It is not rate-limited, because it is a bug in the server.
-func (f *faultLog) panicked(c *Conn, key int16, p any, stack []byte) {
-	if f.log != nil {
-		f.log.Error("a handler panicked, its connection is closed", "client", c.nc.RemoteAddr(), "key", key,
-			"panic", fmt.Sprint(p), "stack", string(stack))
-	}
 }
 
 func (f *faultLog) allow(args *[]any) bool {

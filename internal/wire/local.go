@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/security/acl"
 )
 
@@ -18,6 +19,7 @@ type LocalClient struct {
 
 // Request runs the handler at the highest common version, and waits out the throttle time of its response.
 func (c LocalClient) Request(ctx context.Context, m kmsg.Request) (kmsg.Response, error) {
+	defer panics.EndProcess() // the caller may be a handler of net/http. keeps I3
 	api := c.Server.apis[m.Key()]
 	if api == nil {
 		return nil, fmt.Errorf("this node does not serve %s", kmsg.NameForKey(m.Key()))

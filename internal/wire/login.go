@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/security/auth"
 )
 
@@ -140,7 +141,7 @@ func (c *Conn) Login(token []byte) (answer []byte, lifetime time.Duration, err e
 	if s.refusal != nil {
 		return nil, 0, s.refusal
 	}
-	answer, done, err := s.exchange.Step(token)
+	answer, done, err := s.step(token)
 	if err == nil && !done {
 		return answer, 0, nil
 	}
@@ -171,6 +172,18 @@ func (c *Conn) Login(token []byte) (answer []byte, lifetime time.Duration, err e
 		lifetime = min(max(time.Until(s.ends), time.Millisecond), lifetimeMax)
 	}
 	return answer, lifetime, nil
+}
+
+// step is Exchange.Step, in which a panic fails only the login. keeps I3
+func (s *session) step(token []byte) (answer []byte, done bool, err error) {
+	err = panics.Contain(func() (err error) {
+		answer, done, err = s.exchange.Step(token)
+		return err
+	})
+	if bug, ok := errors.AsType[*panics.Error](err); ok {
+		return nil, false, auth.Refuse(s.mechanism, bug.Error())
+	}
+	return answer, done, err
 }
 
 // lifetimeMax keeps a session's lifetime from overflowing a client's nanosecond clock.

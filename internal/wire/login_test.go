@@ -119,6 +119,27 @@ const (
 	wrong = "\x00alice\x00mistaken"
 )
 
+// A buggyMechanism panics at every token.
+type buggyMechanism struct{}
+
+func (buggyMechanism) Name() string                      { return "PLAIN" }
+func (m buggyMechanism) Begin() auth.Exchange            { return m }
+func (buggyMechanism) Step([]byte) ([]byte, bool, error) { panic("a planted bug") }
+func (buggyMechanism) Result() auth.Result               { return auth.Result{} }
+
+// keeps I3
+func TestPanicInAMechanismFailsOnlyTheLogin(t *testing.T) {
+	nc, log := loginPipe(t, &Login{Mechanisms: []auth.Mechanism{buggyMechanism{}}, TokenBytesMax: 1000})
+	talk[*kmsg.SASLHandshakeResponse](t, nc, handshake(1, "PLAIN"))
+	if resp := talk[*kmsg.SASLAuthenticateResponse](t, nc, token(right)); resp.ErrorCode != 58 {
+		t.Errorf("error code %d", resp.ErrorCode)
+	}
+	wantClosed(t, nc, "after a panic in a mechanism")
+	if s := log.String(); !strings.Contains(s, "a planted bug") || !strings.Contains(s, "login_test.go") {
+		t.Errorf("the log says %q", s)
+	}
+}
+
 // keeps I7: what may be asked, and when.
 func TestLoginOrder(t *testing.T) {
 	const closed = "closed"

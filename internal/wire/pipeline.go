@@ -64,13 +64,7 @@ func (c *Conn) drain() {
 	}
 }
 
-func (c *Conn) sendDeferred(d deferred) (err error) {
-	defer func() { // keeps I3
-		if p := recover(); p != nil {
-			c.panicked(d.key, p)
-			err = errSend
-		}
-	}()
+func (c *Conn) sendDeferred(d deferred) error {
 	resp := d.wait(c.ctx)
 	defer resp.done()
 	if resp.kind != kindStream || len(resp.body.regions) > 0 {
@@ -84,6 +78,6 @@ func (c *Conn) sendDeferred(d deferred) (err error) {
 	if err := c.nc.SetWriteDeadline(time.Now().Add(c.server.limits.IdleMax)); err != nil {
 		return err
 	}
-	_, err = c.stream.Write(out)
+	_, err := c.stream.Write(out)
 	return cmp.Or(err, c.nc.SetWriteDeadline(time.Time{}))
 }

@@ -3,6 +3,7 @@ package wire
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"sync/atomic"
 	"testing"
 
@@ -52,13 +53,13 @@ func TestPipelineFailure(t *testing.T) {
 	queued, released := make(chan struct{}), make(chan struct{})
 	_, address, _ := serve(t, []API{{Key: 0, Pipelined: true, Handle: func(_ context.Context, req *Request) Response {
 		if req.CorrelationID == 0 {
-			return Deferred(func(context.Context) Response { <-queued; panic("test") })
+			return Deferred(func(context.Context) Response { <-queued; return Close(errors.New("test")) })
 		}
 		close(queued)
 		return Deferred(func(context.Context) Response { return Stream(nil, &Body{}, func() { close(released) }) })
 	}}}, Limits{})
 	nc := dial(t, address)
 	nc.Write(append(frame(kmsg.NewPtrProduceRequest(), 0), frame(kmsg.NewPtrProduceRequest(), 1)...))
-	wantClosed(t, nc, "after a panic")
+	wantClosed(t, nc, "after a failure")
 	<-released
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
 )
@@ -58,7 +59,7 @@ func (r *Request) Waits() {
 // Keep copies the request out of the connection's buffer, which is released unless it holds more requests. A handler
 // calls it before a long wait. A body that Decode would refuse is not copied.
 func (r *Request) Keep() {
-	if r.boundBody() != nil {
+	if panics.Contain(r.boundBody) != nil {
 		return
 	}
 	r.Body = bytes.Clone(r.Body)
@@ -92,6 +93,10 @@ var errShort = errors.New("the request is truncated")
 // Decode decodes the body into m without copying, and ignores trailing bytes, as Kafka does. It corrects two of kmsg's
 // defaults: AllowAutoTopicCreation in Metadata v0 to v3, and UpgradeType in UpdateFeatures v0.
 func (r *Request) Decode(m kmsg.Request) error {
+	return panics.Contain(func() error { return r.decode(m) }) // keeps I3
+}
+
+func (r *Request) decode(m kmsg.Request) error {
 	fail := func(err error) error {
 		return fmt.Errorf("%s v%d: %w", kmsg.NameForKey(r.Key), r.Version, err)
 	}

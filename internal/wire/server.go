@@ -28,8 +28,6 @@ type Limits struct {
 	// OnLogin, if not nil, gets the outcome of each SASL login and TLS handshake (mechanism "SSL"), on the connection's goroutine.
 	// After a failure, user is the name that the client claimed, if any.
 	OnLogin func(c *Conn, mechanism, user string, err error)
-	// SurvivesPanic, if not nil, is called on the stack of a handler's panic. If it returns false, the panic ends the process.
-	SurvivesPanic func() bool
 }
 
 func (l *Limits) setDefaults() {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/security/auth"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
@@ -35,7 +36,7 @@ func (c *Conn) serveTLS(config *tlsconfig.Config) {
 
 func (c *Conn) secure(config *tlsconfig.Config) (ok bool) {
 	defer c.end(&ok)
-	switch err := c.handshake(config); {
+	switch err := panics.Contain(func() error { return c.handshake(config) }); { // keeps I3
 	case err == nil:
 		if c.session == nil { // with SASL, the login is still to come
 			c.reportLogin("SSL", c.principal.Name, nil)
@@ -48,7 +49,7 @@ func (c *Conn) secure(config *tlsconfig.Config) (ok bool) {
 			subject = fmt.Sprintf("%.*s", claimedMax, e.UnverifiedCertificates[0].Subject)
 		}
 		c.reportLogin("SSL", subject, err)
-		c.server.faults.report("TLS handshake failed", "listener", c.listener, "client", c.nc.RemoteAddr(), "certificate", subject, "reason", fmt.Sprintf("%.500v", err))
+		c.server.faults.report("TLS handshake failed", "listener", c.listener, "client", c.nc.RemoteAddr(), "certificate", subject, "reason", fmt.Sprintf("%.2000v", err))
 		c.linger()
 	}
 	return false

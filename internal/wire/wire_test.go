@@ -317,20 +317,6 @@ func waitFor(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-func TestPanicsCostTheirConnection(t *testing.T) {
-	apis := append([]API{{Key: 19, Min: 0, Max: 7, Handle: func(context.Context, *Request) Response { panic("oh") }}}, echoAPIs...)
-	_, address, log := serve(t, apis, Limits{})
-	other := dial(t, address)
-	nc := dial(t, address)
-	nc.Write(frame(at(kmsg.NewPtrCreateTopicsRequest(), 2), 1))
-	wantClosed(t, nc, "a handler that panics")
-	if s := log.String(); !strings.Contains(s, "panic=oh") || !strings.Contains(s, "wire_test.go") {
-		t.Errorf("the log says %q", s)
-	}
-	other.Write(frame(metadata("t"), 1))
-	readFrame(t, other)
-}
-
 func TestCloseAndNoResponse(t *testing.T) {
 	var next atomic.Pointer[Response]
 	answer := func(r Response) { next.Store(&r) }
