@@ -1,6 +1,7 @@
 """Breaks a cluster that a real Prometheus scrapes, and expects an alert for each fault. The rules fire without their delay."""
 
 import json
+import os
 import re
 import shutil
 import socket
@@ -9,15 +10,25 @@ import sys
 import tempfile
 import time
 import urllib.request
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 QUIRE = Path(sys.argv[1]).resolve()
 RULES = Path(__file__).resolve().parents[3] / "docs" / "alerts.yml"
 NODES = (1, 2, 3)
 PATIENCE_SECONDS = 120
-ON_A_SMALL_DISK = """
+# Only root can mount a file system that fsfreeze can stall.
+STALLING_NODE = 2 if os.geteuid() == 0 else None
+SMALL_DISK = """
 mount -t tmpfs -o size=128m none "$1"
+"""
+LOOP_DISK = """
+mount -t tmpfs none "$1"
+truncate -s 256m "$1/image"
+mkfs.ext4 -q "$1/image"
+mount -o loop "$1/image" "$1"
+"""
+SERVE = """
 "$0" kafka-storage format -t AAAAAAAAAAAAAAAAAAAAAg -c "$2"
 exec "$0" serve "$2"
 """
@@ -60,10 +71,23 @@ class Scene:
         ]
         file.write_text("\n".join(lines))
         (self.directory / f"data{node}").mkdir()
-        self.spawn(node, "unshare", "--mount", "--map-root-user", "sh", "-ec", ON_A_SMALL_DISK, QUIRE, f"data{node}", file)
+        user, disk = ([], LOOP_DISK) if node == STALLING_NODE else (["--map-root-user"], SMALL_DISK)
+        self.spawn(node, "unshare", "--mount", *user, "sh", "-ec", disk + SERVE, QUIRE, f"data{node}", file)
 
     def file_on_disk(self, node):
         return Path(f"/proc/{self.processes[node].pid}/cwd/data{node}/filler")
+
+    @contextmanager
+    def stalled_disk(self, node):
+        """The shell thaws the disk when its input ends, so also if this process is killed. Until then not even SIGKILL ends the node."""
+        disk = self.file_on_disk(node).parent
+        assert disk.stat().st_dev != self.directory.stat().st_dev, f"{disk} is not a file system of its own"
+        script = "fsfreeze --freeze . && { echo frozen; cat; fsfreeze --unfreeze .; }"
+        with subprocess.Popen(["sh", "-c", "trap '' INT TERM PIPE; " + script], cwd=disk, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              start_new_session=True) as shell:
+            assert shell.stdout.readline(), "fsfreeze failed"
+            yield
+        assert shell.returncode == 0, "the disk is still frozen"
 
     def start_prometheus(self):
         (self.directory / "alerts.yml").write_text(re.sub(r"(?m)^( +for:) .*", r"\1 0s", RULES.read_text()))
@@ -133,6 +157,13 @@ def run(scene):
     scene.expect("QuireDiskUnavailable", "data3 on broker 3")
     filler.unlink()
     scene.expect_none("QuireDiskUnavailable")
+
+    if STALLING_NODE:
+        with scene.stalled_disk(STALLING_NODE):
+            scene.expect("QuireDiskUnavailable", f"data{STALLING_NODE} on broker {STALLING_NODE}")
+        scene.expect_none("QuireDiskUnavailable")
+    else:
+        print("skipped: a stalled disk, which needs root", flush=True)
 
     scene.kill(3)
     scene.expect("QuireNodeDown", scene.admins[3])
