@@ -49,7 +49,8 @@ func (c *Conn) secure(config *tlsconfig.Config) (ok bool) {
 			subject = fmt.Sprintf("%.*s", claimedMax, e.UnverifiedCertificates[0].Subject)
 		}
 		c.reportLogin("SSL", subject, err)
-		c.server.faults.report("TLS handshake failed", "listener", c.listener, "client", c.nc.RemoteAddr(), "certificate", subject, "reason", fmt.Sprintf("%.2000v", err))
+		c.server.faults.report("TLS handshake failed", "listener", c.listener, "client", c.nc.RemoteAddr(), "certificate", subject,
+			"reason", fmt.Sprintf("%.2000v", err))
 		c.linger()
 	}
 	return false

@@ -12,7 +12,7 @@ import (
 // exitConfig is EX_CONFIG of sysexits.h, after which the unit does not restart the node. ExitUsage cannot serve: a panic exits with 2 too.
 const exitConfig = 78
 
-// configExit is the exit code after a bad command line or configuration. It differs from code only under systemd, because scripts rely on it.
+// configExit is the exit code after bad flags or settings. It differs from code only under systemd, because scripts rely on code.
 func configExit(code int) int {
 	if code != command.ExitOK && os.Getenv("NOTIFY_SOCKET") != "" {
 		return exitConfig

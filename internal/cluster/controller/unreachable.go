@@ -66,7 +66,7 @@ func (r *reachability) certificateExpiresWithin(d time.Duration) bool {
 	return certificate != nil && time.Until(certificate.NotAfter) < d
 }
 
-// yield reports whether another voter has taken over. The quorum takes no writes during a transfer, so one that failed is not repeated at once.
+// yield reports whether another voter has taken over. A transfer blocks writes, so one that failed is not repeated at once.
 func (r *reachability) yield(cause string) bool {
 	if time.Since(r.failedAt) < r.timeout {
 		return false

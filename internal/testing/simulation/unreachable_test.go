@@ -16,7 +16,8 @@ import (
 // severalSessions is long enough for each of three controllers to let a broker's session expire in turn.
 const severalSessions = 30 * time.Second
 
-// launchWithCertificates starts a combined node for each lifetime, with mutual TLS on the controller listener. Node 1 is the active controller.
+// launchWithCertificates starts a combined node for each lifetime, with mutual TLS on the controller listener.
+// Node 1 is the active controller.
 func (c *cluster) launchWithCertificates(lifetimes ...time.Duration) {
 	ca, err := certgen.NewAuthority("authority", slices.Max(lifetimes)+time.Hour)
 	c.must(err)
