@@ -119,7 +119,7 @@ groups:
           description: Durable writes are slower, and deleted records stay on the disk. The disk is too slow, full or failing.
           runbook_url: docs/how-to/troubleshoot.md#the-journal-is-behind
       - alert: QuireGroupLagging
-        expr: max by (job, group, topic) (quire_group_topic_lag_seconds) > 600
+        expr: max by (job, group, topic) (quire_group_topic_wait_seconds or quire_group_topic_lag_seconds) > 600
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -270,6 +270,22 @@ groups:
           summary: A certificate of node {{ $labels.node }} of {{ $labels.job }} has expired
           description: New connections fail. quire doctor names the listener. Replace its keystore, which the node reloads.
           runbook_url: docs/reference/security.md
+      - alert: QuireClockWrong
+        expr: max by (job, node) (quire_finding{kind="clock"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of node {{ $labels.node }} of {{ $labels.job }} differs from the others
+          description: quire doctor says by how much. Check the time synchronization of its host.
+          runbook_url: docs/how-to/troubleshoot.md#a-clock-is-wrong
+      - alert: QuireNodeRestarting
+        expr: max by (job, node) (quire_finding{kind="restarting"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} of {{ $labels.job }} keeps restarting
+          description: Read the end of its log before each start, and check its memory limit and its liveness probe.
+          runbook_url: docs/how-to/troubleshoot.md#a-node-keeps-restarting
       - alert: QuireChecksIncomplete
         expr: quire_findings_complete == 0
         for: 15m

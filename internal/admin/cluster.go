@@ -26,6 +26,8 @@ type ClusterReport struct {
 	Unsupported []int32 `json:"unsupported,omitempty"`
 	// Unstoppable are the brokers in maintenance that run and must not stop now.
 	Unstoppable []int32 `json:"unstoppable,omitempty"`
+	// Fenced are the brokers that are not up although they run.
+	Fenced []int32 `json:"fenced,omitempty"`
 	// Stop is set if the query names a node for maintenance.
 	Stop *StopReport `json:"stop,omitempty"`
 }
@@ -36,6 +38,8 @@ type StopReport struct {
 	Risks     []balancer.Obstacle `json:"risks"`
 	// Leads counts the leaderships that it has yet to hand over.
 	Leads int `json:"leads"`
+	// Unchecked are the other nodes that have not said whether their disks take writes.
+	Unchecked []int32 `json:"unchecked,omitempty"`
 }
 
 func (a *Server) showLoad(w http.ResponseWriter, _ *http.Request) { writeJSON(w, a.node.Load()) }
@@ -46,7 +50,7 @@ func (a *Server) showCluster(w http.ResponseWriter, r *http.Request) {
 	if r.FormValue("status") == "true" {
 		report, err = a.status(r)
 	} else {
-		report, err = a.clusterReport(r, a.awaitView(r.Context(), a.peers(r)))
+		report, err = a.clusterReport(r, a.awaitView(r.Context(), isLocal(r)))
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -62,7 +66,7 @@ func (a *Server) Cluster(ctx context.Context, query url.Values) (*ClusterReport,
 
 // clusterReport reports on the cluster as if the operations in the query had been started. Operations is what really runs.
 func (a *Server) clusterReport(r *http.Request, view *health.View) (*ClusterReport, error) {
-	report := &ClusterReport{Decommissioned: map[int32]string{}}
+	report := &ClusterReport{Decommissioned: map[int32]string{}, Fenced: view.FencedButRunning()}
 	img := view.Image
 	cluster := view.Cluster(a.node.Balancer(img), a.loads(r, view))
 	if view.Outdated != nil {
@@ -75,6 +79,7 @@ func (a *Server) clusterReport(r *http.Request, view *health.View) (*ClusterRepo
 	if query.Has("maintenance") {
 		id := cluster.Operations.Maintenance[slices.IndexFunc(cluster.Operations.Maintenance, func(id int32) bool { return fmt.Sprint(id) == query.Get("maintenance") })]
 		report.Stop = &StopReport{Leads: cluster.Leads(id)}
+		report.Stop.Unchecked = slices.DeleteFunc(view.Unreported(), func(other int32) bool { return other == id })
 		report.Stop.Obstacles, report.Stop.Risks = cluster.CanStop(id)
 	}
 	for _, id := range running.Maintenance {

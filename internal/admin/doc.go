@@ -6,6 +6,7 @@
 //	I3  a client that stalls does not keep others from being served
 //	I4  the JSON routes cover the cluster by asking other brokers with local=true, which is never passed on again
 //	I5  a node that does not answer delays a route by answerTimeout, and is named in its answer
+//	I6  no route waits for a disk that hangs, or for a lock that is held across its I/O; the answer says what it lacks
 //
 // Kafka's request handlers and the controller are not known here.
 package admin

@@ -15,6 +15,8 @@ import (
 	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/cleaner"
+	"github.com/quire-log/quire/internal/storage/inspect"
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
@@ -56,18 +58,26 @@ var (
 const eventsShownMax = 1000
 
 func (a *Server) retentionReport(tp storage.TopicPartition) (any, error) {
-	if r := a.node.Logs.ExplainRetention(tp, remotelog.Tiers); r != nil {
-		return r, nil
+	r, err := UnlessDiskHangs(a.diskWait, func() *inspect.RetentionReport { return a.node.Logs.ExplainRetention(tp, remotelog.Tiers) })
+	if r == nil {
+		return nil, cmp.Or(err, errNoLog)
 	}
-	return nil, errNoLog
+	return r, nil
 }
 
 func (a *Server) compactionReport(tp storage.TopicPartition) (any, error) {
-	r, err := a.node.Logs.ExplainCompaction(tp)
-	if r == nil && err == nil {
-		err = errNoLog
+	type result struct {
+		report *cleaner.Report
+		err    error
 	}
-	return r, err
+	r, err := UnlessDiskHangs(a.diskWait, func() (r result) {
+		r.report, r.err = a.node.Logs.ExplainCompaction(tp)
+		return r
+	})
+	if r.report == nil {
+		return nil, cmp.Or(err, r.err, errNoLog)
+	}
+	return r.report, r.err
 }
 
 var errNoLog = errors.New("this node has no replica of the partition")
@@ -110,13 +120,17 @@ func (a *Server) explainWithNotes(
 		}
 		remote, failures := a.askLeaders(r, t, asked)
 		all := []explanation{}
+		hung := false // so that many partitions wait for the disk once
 		for _, p := range asked {
 			if e, ok := remote[p]; ok {
 				all = append(all, e)
 				continue
 			}
 			a.node.Replicas.Partition(topic, p) // opens a deferred log
-			one, err := report(storage.TopicPartition{Topic: topic, Partition: p})
+			one, err := any(nil), errDiskHangs
+			if !hung {
+				one, err = report(storage.TopicPartition{Topic: topic, Partition: p})
+			}
 			e := explanation{Report: one, Settings: settings, Partition: p, Node: a.node.ID}
 			if failure := failures[t.Partitions[p].Leader]; failure != nil {
 				e.Note = "no report from the leader: " + failure.Error()
@@ -126,6 +140,9 @@ func (a *Server) explainWithNotes(
 				continue
 			case errors.Is(err, errNoLog):
 				e.Note = cmp.Or(e.Note, "no report: the partition is offline")
+			case errors.Is(err, errDiskHangs):
+				hung = true
+				e.Note = cmp.Or(e.Note, fmt.Sprintf("no report: broker %d waits for a disk", a.node.ID))
 			case err != nil:
 				http.Error(w, err.Error(), http.StatusInternalServerError)
 				return

@@ -1,8 +1,10 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -10,14 +12,15 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 )
 
 func (a *Server) dataFindings() []Finding {
-	all, ok := a.findings.Get(func() []Finding {
+	all, ok := a.findings.Get(a.diskDelayed(), func() []Finding {
 		img := a.node.Image()
-		return findings.Merge(slices.Concat(a.strayFindings(), a.logFindings(img), a.failedLogFindings(), a.holdFindings(),
-			a.groupFindings(img), findings.DeadLetterWrites(a.node.DeadLetters(), a.node.ID, time.Now())))
+		return findings.Merge(slices.Concat(a.strayFindings(), a.logFindings(img), a.failedLogFindings(), a.writeFindings(),
+			a.holdFindings(), a.groupFindings(img), findings.DeadLetterWrites(a.node.DeadLetters(), a.node.ID, time.Now())))
 	})
 	if !ok {
 		text := fmt.Sprintf("broker %d is still checking its logs and groups", a.node.ID)
@@ -28,10 +31,37 @@ func (a *Server) dataFindings() []Finding {
 
 // diskFindings never waits for a disk. So it is not among the dataFindings, which are old while a disk hangs.
 func (a *Server) diskFindings() (all []Finding) {
-	offline := a.node.Logs.OfflineCauses()
+	offline, ofMetadata := a.node.Logs.OfflineCauses(), a.node.Logs.MetadataDiskState()
+	separate := true
 	for i, state := range a.node.Logs.DiskStates() {
-		disk := findings.Disk{DiskState: state, Broker: a.node.ID, Offline: offline[i], Fastest: a.node.Logs.FastestTopics(1)}
+		disk := findings.Disk{
+			DiskState: state, Broker: a.node.ID, Offline: offline[i], Fastest: a.node.Logs.FastestTopics(1),
+			Data: a.node.IsBroker, Metadata: state.Path == ofMetadata.Path,
+		}
+		separate = separate && !disk.Metadata
 		all = append(all, disk.Check()...)
+	}
+	if separate {
+		all = append(all, findings.Disk{DiskState: ofMetadata, Broker: a.node.ID, Metadata: true}.Check()...)
+	}
+	return all
+}
+
+// writeFindings reports the partitions that this broker leads and that take no writes, unless another finding has the cause.
+func (a *Server) writeFindings() (all []Finding) {
+	dirs := a.node.Logs.Dirs()
+	for _, r := range a.node.Replicas.Partitions() {
+		if leader, _ := r.Leader(); leader != a.node.ID {
+			continue
+		}
+		w := findings.Writes{Partition: r.TopicPartition(), Broker: a.node.ID, Refused: r.LastRefusal(), Dirs: dirs}
+		if offline, ok := errors.AsType[*replica.OfflineError](r.CheckLeader(-1)); ok {
+			w.Offline = offline
+		}
+		if log := r.Log(); log != nil {
+			w.LogDir = path.Dir(log.Dir())
+		}
+		all = append(all, w.Check(time.Now())...)
 	}
 	return all
 }
@@ -57,7 +87,11 @@ func (a *Server) failedLogFindings() (all []Finding) {
 	for _, dir := range a.node.Logs.Dirs() {
 		for tp, err := range dir.Failed {
 			if dir.Err == nil { // else the directory has a finding
-				all = append(all, findings.FailedLog(tp, a.node.ID, err))
+				f := findings.FailedLog(tp, a.node.ID, err)
+				if r := a.node.Replicas.Partition(tp.Topic, tp.Partition); r != nil {
+					f.StopsWrites = r.Metadata().Leader == a.node.ID
+				}
+				all = append(all, f)
 			}
 		}
 	}
@@ -89,7 +123,7 @@ func (a *Server) logFindings(img *metadata.Image) (all []Finding) {
 			if p.Log, p.Bounds, p.CleanerErr = r.Log(), bounds, cleanerErrs[r.TopicPartition()]; notLeader != nil || p.Log == nil {
 				continue
 			}
-			p.OlderReplicas = a.olderReplicas(img, t.Partitions[n])
+			p.OlderReplicas, p.StoredFor = a.olderReplicas(img, t.Partitions[n]), r.StoredFor
 			found, err := p.Check()
 			if all = append(all, found...); err != nil {
 				a.node.Log.Debug("failed to check a partition", "partition", r.TopicPartition().String(), "error", err)
@@ -102,7 +136,8 @@ func (a *Server) logFindings(img *metadata.Image) (all []Finding) {
 func (a *Server) groupFindings(img *metadata.Image) (all []Finding) {
 	lags := a.measureLags(unlimited, "")
 	if lags.loading {
-		all = append(all, findings.NotChecked(fmt.Sprint("some groups of broker ", a.node.ID), "they are still loading").OnNode(a.node.ID))
+		f := findings.NotChecked(fmt.Sprint("some groups of broker ", a.node.ID), "they are still loading, or wait for a disk")
+		all = append(all, f.OnNode(a.node.ID))
 	}
 	layers := a.node.Config(img)
 	for _, l := range lags.known {

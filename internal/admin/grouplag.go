@@ -2,11 +2,15 @@ package admin
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"net/http"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -37,11 +41,16 @@ type Unread struct {
 	// offsets were counted, of which some may be transaction markers, aborted or compacted away.
 	Records int64 `json:"records"`
 	Exact   bool  `json:"exact"`
-	// Seconds is the age of the first of these records, or 0 if there is none.
+	// Seconds is the age of the first of these records by its timestamp, or 0 if there is none. Retention goes by that.
 	Seconds float64 `json:"seconds"`
+	// WaitSeconds is how long that record has been in the log. It is nil without a record, and from Kafka and earlier releases.
+	WaitSeconds *float64 `json:"waitSeconds,omitempty"`
 	// BeyondEnd means that the log has not reached the offset. LogEnd is the high watermark, which can lag after a change of the leader.
 	BeyondEnd bool `json:"beyondEnd,omitempty"`
 }
+
+// Waited is how long the first unread record has waited, in seconds. If the leader does not say, its timestamp stands in.
+func (u Unread) Waited() float64 { return *cmp.Or(u.WaitSeconds, &u.Seconds) }
 
 // A Place is an offset in a partition.
 type Place struct {
@@ -70,13 +79,49 @@ type lagMeasurement struct {
 // complete is false if there are more, if groups are still loading, or if a partition's leader did not answer.
 func (a *Server) GroupLags(limit int, only string) (lags []GroupLag, complete bool) {
 	m := a.measureLags(limit, only)
-	return m.known, len(m.unknown) == 0 && !m.cut && !m.loading
+	return m.known, m.complete()
+}
+
+func (m lagMeasurement) complete() bool { return len(m.unknown) == 0 && !m.cut && !m.loading }
+
+// explainGaps names the brokers whose answers a measurement lacks. It names no topic, which the caller may not be allowed to see.
+func (a *Server) explainGaps(m lagMeasurement) (causes []string) {
+	if m.loading {
+		causes = append(causes, fmt.Sprintf("some groups of broker %d are still loading, or wait for a disk", a.node.ID))
+	}
+	img, leaders := a.node.Image(), map[int32]bool{}
+	for _, l := range m.unknown {
+		if t := img.Topic(l.Topic); t != nil && int(l.Partition) < len(t.Partitions) {
+			leaders[t.Partitions[l.Partition].Leader] = true
+		}
+	}
+	for id := range leaders {
+		if id < 0 {
+			causes = append(causes, "some partitions have no leader")
+		} else {
+			causes = append(causes, fmt.Sprintf("broker %d did not report the offsets of the partitions that it leads", id))
+		}
+	}
+	return causes
+}
+
+// groupPositions are those of the groups that this broker coordinates.
+type groupPositions struct {
+	offsets  []kmsg.OffsetFetchResponseGroup
+	shares   []coordinator.ShareProgress
+	complete bool
+}
+
+// groupPositions waits for the coordinators, which write to their logs.
+func (a *Server) groupPositions(limit int, only string) groupPositions {
+	offsets, hasOffsets := a.node.Groups.CommittedOffsets(only, limit)
+	shares, hasShares := a.shareProgress(only, limit)
+	return groupPositions{offsets, shares, hasOffsets && hasShares}
 }
 
 func (a *Server) measureLags(limit int, only string) lagMeasurement {
-	offsets, hasOffsets := a.node.Groups.CommittedOffsets(only, limit)
-	shares, hasShares := a.shareProgress(only, limit)
-	m := lagMeasurement{known: []GroupLag{}, loading: !hasOffsets || !hasShares}
+	stored, err := UnlessDiskHangs(a.diskWait, func() groupPositions { return a.groupPositions(limit, only) })
+	m := lagMeasurement{known: []GroupLag{}, loading: err != nil || !stored.complete}
 	img := a.node.Image()
 	var lags []GroupLag
 	var places []Place
@@ -90,14 +135,14 @@ func (a *Server) measureLags(limit int, only string) lagMeasurement {
 			lags, places = append(lags, l), append(places, Place{topic, l.Partition, l.Committed})
 		}
 	}
-	for _, g := range offsets {
+	for _, g := range stored.offsets {
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				add(img.TopicByID(t.TopicID), GroupLag{Group: g.Group, Partition: p.Partition, Committed: p.Offset})
 			}
 		}
 	}
-	for _, s := range shares {
+	for _, s := range stored.shares {
 		l := GroupLag{Group: s.GroupID, Partition: s.Partition, Committed: s.StartOffset, Share: true, Completed: int64(s.Complete)}
 		add(img.TopicByID(s.TopicID), l)
 	}
@@ -151,8 +196,16 @@ func (a *Server) UnreadAt(places []Place) map[Place]Unread {
 	return all
 }
 
-// ownUnread has nil for each place that this broker does not lead.
+// ownUnread has nil for each place that this broker does not lead, and for all while a disk keeps it from reading them.
 func (a *Server) ownUnread(places []Place) []*Unread {
+	all, err := UnlessDiskHangs(a.diskWait, func() []*Unread { return a.readUnread(places) })
+	if err != nil {
+		return make([]*Unread, len(places))
+	}
+	return all
+}
+
+func (a *Server) readUnread(places []Place) []*Unread {
 	all, budget := make([]*Unread, len(places)), int64(lagBytesMax)
 	for i, p := range places {
 		if p.Topic == nil {
@@ -161,7 +214,7 @@ func (a *Server) ownUnread(places []Place) []*Unread {
 		if r := a.node.Replicas.Partition(p.Topic.Name, p.Partition); r != nil && r.TopicID() == p.Topic.ID {
 			log := r.Log()
 			if bounds, err := r.Bounds(); log != nil && err == nil {
-				all[i] = new(unreadIn(log, bounds, p.Offset, &budget))
+				all[i] = new(unreadIn(log, bounds, p.Offset, r.StoredFor, &budget))
 			}
 		}
 	}
@@ -169,7 +222,7 @@ func (a *Server) ownUnread(places []Place) []*Unread {
 }
 
 // unreadIn does not count what was deleted, since it cannot be read any more.
-func unreadIn(log *storage.Log, b storage.Bounds, offset int64, budget *int64) Unread {
+func unreadIn(log *storage.Log, b storage.Bounds, offset int64, storedFor findings.StoredFor, budget *int64) Unread {
 	u := Unread{LogStart: int64(b.Start), LastStable: int64(b.Stable), LogEnd: int64(b.HighWatermark), Exact: true}
 	u.BeyondEnd = storage.Offset(offset) > log.EndOffset()
 	from := max(storage.Offset(offset), b.Start)
@@ -191,6 +244,8 @@ func unreadIn(log *storage.Log, b storage.Bounds, offset int64, budget *int64) U
 	}
 	if u.Records > 0 {
 		u.Seconds = ageSeconds(next.Timestamp)
+		least, most := storedFor(next.Offset)
+		u.WaitSeconds = new(min(max(u.Seconds, least.Seconds()), most.Seconds()))
 	}
 	return u
 }
@@ -208,15 +263,17 @@ const lagsShownMax = 100_000
 
 // showLags answers GET /groups/lag[?group=G] on the admin listener.
 func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
-	lags, complete := a.GroupLags(lagsShownMax, r.FormValue("group"))
+	m := a.measureLags(lagsShownMax, r.FormValue("group"))
+	lags, complete := m.known, m.complete()
 	type response struct {
 		Complete   bool       `json:"complete"`
 		Partitions []GroupLag `json:"partitions"`
-		Missing    []string   `json:"missing,omitempty"` // why coordinators were not asked
+		Missing    []string   `json:"missing,omitempty"` // why coordinators or leaders have not answered
 	}
-	var missing []string
+	missing := a.explainGaps(m)
 	for _, got := range ask[response](a, r, a.peers(r), nil) {
 		lags = append(lags, got.Value.Partitions...)
+		missing = append(missing, got.Value.Missing...)
 		complete = complete && got.Err == nil && got.Value.Complete
 		if got.Err != nil {
 			missing = append(missing, got.Err.Error())
@@ -227,6 +284,8 @@ func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
 	}
 	lags = slices.DeleteFunc(lags, func(l GroupLag) bool { return hiddenLag(r, l) })
 	sortLags(lags)
+	slices.Sort(missing)
+	missing = slices.Compact(missing)
 	writeJSON(w, response{complete && len(lags) <= lagsShownMax, lags[:min(len(lags), lagsShownMax)], missing})
 }
 

@@ -35,9 +35,12 @@ func erasedLog(t *testing.T, now time.Time, batches string) *storage.Log {
 	return l
 }
 
+// storedBefore is for records of which the leader does not know when they arrived.
+func storedBefore(storage.Offset) (least, most time.Duration) { return 0, math.MaxInt64 }
+
 func lagAt(l *storage.Log, committed int64) Unread {
 	bounds := storage.Bounds{Stable: l.EndOffset(), HighWatermark: l.EndOffset()}
-	return unreadIn(l, bounds, committed, new(int64(lagBytesMax)))
+	return unreadIn(l, bounds, committed, storedBefore, new(int64(lagBytesMax)))
 }
 
 func TestLagIsTheAgeOfARecordThatExists(t *testing.T) {
@@ -63,7 +66,7 @@ func TestLagIsTheAgeOfARecordThatExists(t *testing.T) {
 
 func TestRecordsBehindAnOpenTransactionAreLag(t *testing.T) {
 	l := erasedLog(t, time.Now(), "a b c x")
-	lag := unreadIn(l, storage.Bounds{Stable: 1, HighWatermark: 3}, 1, new(int64(lagBytesMax)))
+	lag := unreadIn(l, storage.Bounds{Stable: 1, HighWatermark: 3}, 1, storedBefore, new(int64(lagBytesMax)))
 	if lag.Records != 2 || lag.Exact || math.Round(lag.Seconds/3600) != 9 {
 		t.Errorf("%+v", lag)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -20,6 +21,7 @@ import (
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
 	"github.com/quire-log/quire/internal/wire/route"
 )
@@ -58,30 +60,47 @@ func (a *Server) Findings(ctx context.Context) []Finding {
 	return all
 }
 
-// startNodeChecks has this node and the other brokers check themselves. The caller must call the result, which waits for them.
-func (a *Server) startNodeChecks(r *http.Request) func() []Finding {
-	var own []Finding
+// nodeChecks are the results of the nodes that checked themselves in full.
+type nodeChecks struct {
+	findings []Finding
+	complete map[int32]bool // by each node that was asked
+}
+
+// startNodeChecks has this node and the unfenced brokers check themselves. The caller must call the result, which waits for them.
+func (a *Server) startNodeChecks(r *http.Request) func() nodeChecks {
+	checks := nodeChecks{complete: map[int32]bool{a.node.ID: true}}
 	var others []route.Answer[int32, []Finding]
 	var checking sync.WaitGroup
-	checking.Go(func() { own = a.ownFindings(r.Context()) })
+	checking.Go(func() { checks.findings = a.ownFindings(r.Context()) })
 	checking.Go(func() { others = ask[[]Finding](a, routeRequest(r.Context(), "/health", nil), a.peers(r), nil) })
-	return func() []Finding {
+	return func() nodeChecks {
 		checking.Wait()
 		for _, got := range others {
-			own = append(own, got.Value...)
+			checks.findings = append(checks.findings, got.Value...)
+			checks.complete[got.From] = got.Err == nil
 			if got.Err != nil {
 				f := findings.NotChecked(fmt.Sprint("the logs, disks and groups of broker ", got.From), got.Err.Error())
-				own = append(own, f.OnNode(got.From))
+				checks.findings = append(checks.findings, f.OnNode(got.From))
 			}
 		}
-		return own
+		return checks
 	}
 }
 
 // allFindings adds the findings about the cluster to those of its nodes.
-func (a *Server) allFindings(ctx context.Context, view *health.View, ofNodes []Finding) []Finding {
+func (a *Server) allFindings(ctx context.Context, view *health.View, checks nodeChecks) []Finding {
 	hasBrokerFinding := func(f Finding) bool { return f.Kind == findings.Pending && f.Node != nil && view.Silent(*f.Node) }
-	all := slices.DeleteFunc(ofNodes, hasBrokerFinding)
+	all := slices.DeleteFunc(checks.findings, hasBrokerFinding)
+	for _, id := range slices.Sorted(maps.Keys(view.Reports)) {
+		if !checks.complete[id] { // a fenced broker, or a controller
+			all = append(all, view.Reports[id].Findings...)
+		}
+	}
+	for _, id := range view.Unreported() {
+		if complete, asked := checks.complete[id]; complete || !asked { // else a finding says that nothing of it was checked
+			all = append(all, unreportedFinding(view.Image, id))
+		}
+	}
 	all = append(all, a.clusterFindings(ctx, view, all)...)
 	if a.node.Brokers == nil && view.Image.Broker(a.node.ID) == nil {
 		all = append(all, findings.NotChecked("the logs, disks and groups", "this controller has no settings to reach the brokers"))
@@ -89,10 +108,27 @@ func (a *Server) allFindings(ctx context.Context, view *health.View, ofNodes []F
 	return oneWithoutLeader(all)
 }
 
+func unreportedFinding(img *metadata.Image, node int32) Finding {
+	cause := "it did not report them"
+	if !img.NodeHas(node, private.HealthFeature) {
+		cause = "it runs Kafka or an earlier release of Quire"
+	}
+	return findings.NotChecked(fmt.Sprint("the disk writes and the clock of node ", node), cause).OnNode(node)
+}
+
 func (a *Server) clusterFindings(ctx context.Context, view *health.View, ofNodes []Finding) []Finding {
 	img := view.Image
 	return slices.Concat(voterFindings(view, ofNodes), brokerFindings(view), a.partitionFindings(ctx, view), internalTopicFindings(img),
-		a.backupFindings(img), findings.DeadLetterTopics(img, a.node.Config(img)), findings.Losses(img.Losses()))
+		a.backupFindings(img), findings.DeadLetterTopics(img, a.node.Config(img)), findings.Losses(img.Losses()),
+		clockFindings(view), findings.Restarts(a.node.History.Restarts()))
+}
+
+func clockFindings(view *health.View) []Finding {
+	ahead := map[int32]time.Duration{}
+	for id, report := range view.Reports {
+		ahead[id] = report.ClockAhead
+	}
+	return findings.Clocks(ahead)
 }
 
 func (a *Server) ownFindings(ctx context.Context) []Finding {
@@ -140,6 +176,12 @@ func abridge(names []string) string {
 }
 
 func (a *Server) nodeFindings() []Finding {
+	ofData := a.dataFindings() // first, because it may wait
+	return append(a.immediateFindings(), ofData...)
+}
+
+// immediateFindings need no disk, and no lock that is held across I/O. keeps I6
+func (a *Server) immediateFindings() []Finding {
 	all := []Finding{}
 	if err := a.node.Quorum.Problem(); err != nil {
 		all = append(all, quorumProblem(a.node.ID, err))
@@ -154,23 +196,28 @@ func (a *Server) nodeFindings() []Finding {
 		all = append(all, findings.New(true, findings.Corruption, "replicas have diverged: "+abridge(diverged), fix).OnNode(a.node.ID))
 	}
 	all = append(all, findings.UnreportedLosses(a.node.ID, a.node.UnreportedLosses())...)
-	return append(all, slices.Concat(a.diskFindings(), a.certificateFindings(), a.dataFindings())...)
+	return append(all, slices.Concat(a.diskFindings(), a.certificateFindings())...)
 }
 
 // voterFindings leaves a missing leader to the nodes, which know its cause. They may have checked themselves while it still led.
 func voterFindings(view *health.View, ofNodes []Finding) []Finding {
 	reported := slices.ContainsFunc(ofNodes, func(f Finding) bool { return f.Kind == findings.Quorum && f.Problem })
 	switch {
+	case view.Behind:
+		return []Finding{findings.NotChecked("the controllers", view.Outdated.Error())}
 	case reported && errors.Is(view.Outdated, errNoLeader):
 		return nil
 	case view.Outdated != nil:
 		return []Finding{findings.New(true, findings.Quorum, describeOutdated(view),
-			"start a majority of the controllers, and check the network to their listeners")}
+			"start a majority of the controllers if they have stopped, and check their disks and the network to their listeners")}
 	}
-	return append(quorumFindings(view.Quorum, view.Image.Operations().Maintenance), toleranceFindings(view.Image, view.Quorum)...)
+	return append(quorumFindings(view), toleranceFindings(view.Image, view.Quorum)...)
 }
 
 func describeOutdated(view *health.View) string {
+	if view.Behind {
+		return view.Outdated.Error() + ": ask another node"
+	}
 	return "the active controller does not answer: " + peer.Explain(view.Outdated)
 }
 
@@ -228,50 +275,31 @@ func internalTopicFindings(img *metadata.Image) (all []Finding) {
 	return all
 }
 
-func quorumFindings(q *kmsg.DescribeQuorumResponseTopicPartition, maintenance []int32) (all []Finding) {
+func quorumFindings(view *health.View) (all []Finding) {
+	q, maintenance := view.Quorum, view.Image.Operations().Maintenance
 	var now int64 // by the leader's clock
 	for _, v := range q.CurrentVoters {
 		now = max(now, v.LastFetchTimestamp)
 	}
+	majority := fmt.Sprintf("the quorum needs %d of its %d voters", len(q.CurrentVoters)/2+1, len(q.CurrentVoters))
 	for _, v := range q.CurrentVoters {
 		add := func(problem bool, text, fix string) {
 			all = append(all, findings.New(problem, findings.Quorum, fmt.Sprint("voter ", v.ReplicaID, " ", text), fix).OnNode(v.ReplicaID))
 		}
+		silent := now-v.LastFetchTimestamp > voterPatience.Milliseconds()
 		switch {
 		case balancer.Replaced(q, v):
 			add(true, "runs with a new metadata directory, so it is an observer and cannot vote",
 				fmt.Sprint("run quire cluster add-voter ", v.ReplicaID))
-		case now-v.LastFetchTimestamp > voterPatience.Milliseconds():
+		case silent && view.Runs(v.ReplicaID):
+			add(true, fmt.Sprintf("runs, but does not answer the active controller %d; %s", q.LeaderID, majority),
+				"check its metadata disk, and the network between the controller listeners; stop no other voter meanwhile")
+		case silent:
 			planned := slices.Contains(maintenance, v.ReplicaID)
-			add(!planned, fmt.Sprintf("does not answer the active controller %d; the quorum needs %d of its %d voters",
-				q.LeaderID, len(q.CurrentVoters)/2+1, len(q.CurrentVoters)),
-				"start it, or check its controller listener; stop no other voter meanwhile")
+			add(!planned, "is down; "+majority, reviveFix(view, "voter", v.ReplicaID)+"; stop no other voter meanwhile")
 		case v.LogEndOffset < q.HighWatermark && now-v.LastCaughtUpTimestamp > voterPatience.Milliseconds():
 			add(false, fmt.Sprintf("is %d metadata records behind", q.HighWatermark-v.LogEndOffset),
 				"check its network, and the free space and latency of its metadata disk")
-		}
-	}
-	return all
-}
-
-func brokerFindings(view *health.View) (all []Finding) {
-	maintenance := view.Image.Operations().Maintenance
-	for b := range view.Image.Brokers() {
-		add := func(problem bool, text, fix string) {
-			all = append(all, findings.New(problem, findings.Broker, fmt.Sprint("broker ", b.ID, " ", text), fix).OnNode(b.ID))
-		}
-		restart := fmt.Sprint("start it and read its log; if it will not return, replace it, or run quire cluster decommission ", b.ID)
-		switch state := view.BrokerState(b); {
-		case state == health.Running || state == health.Stopping:
-		case slices.Contains(maintenance, b.ID):
-			add(false, "is down for maintenance", fmt.Sprintf("start it, and run quire cluster maintenance %d --end", b.ID))
-		case state == health.Unreachable:
-			add(true, fmt.Sprintf("does not answer node %d: %s", view.Node, peer.Explain(view.Answers[b.ID])),
-				fmt.Sprintf("check that it runs, and that node %d reaches its inter-broker listener", view.Node))
-		case b.InControlledShutdown:
-			add(true, "is fenced: it was shut down", restart)
-		default:
-			add(true, "is fenced: it is down, still starting, or cannot reach the controllers", restart)
 		}
 	}
 	return all

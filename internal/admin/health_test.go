@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,11 +18,13 @@ import (
 
 func TestVoterWithReplacedDisk(t *testing.T) {
 	type states = []kmsg.DescribeQuorumResponseTopicPartitionReplicaState
-	got := quorumFindings(&kmsg.DescribeQuorumResponseTopicPartition{
+	view := &health.View{Node: 1, Image: metadata.Empty(), Answers: map[int32]error{3: syscall.ECONNREFUSED}}
+	view.Quorum = &kmsg.DescribeQuorumResponseTopicPartition{
 		CurrentVoters: states{{ReplicaID: 1, LastFetchTimestamp: 9000}, {ReplicaID: 2, ReplicaDirectoryID: [16]byte{4}}, {ReplicaID: 3}},
 		Observers:     states{{ReplicaID: 2, ReplicaDirectoryID: [16]byte{8}, LastFetchTimestamp: 9000}},
-	}, nil)
-	if len(got) != 2 || !strings.Contains(got[0].Fix, "add-voter 2") || !strings.HasPrefix(got[1].Fix, "start it") {
+	}
+	got := quorumFindings(view)
+	if len(got) != 2 || !strings.Contains(got[0].Fix, "add-voter 2") || !strings.HasPrefix(got[1].Fix, "start voter 3") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -34,7 +37,7 @@ func TestObserverWithTwoDisksIsNamedOnce(t *testing.T) {
 		CurrentVoters: states{{ReplicaID: 1}},
 		Observers:     states{{ReplicaID: 2, ReplicaDirectoryID: [16]byte{4}}, {ReplicaID: 2, ReplicaDirectoryID: [16]byte{8}}},
 	})
-	if len(got) != 1 || !strings.Contains(got[0].Text, "controllers [2] are") {
+	if len(got) != 1 || !strings.HasPrefix(got[0].Text, "controller 2 is an observer") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -58,7 +61,21 @@ func TestFindingsWithoutALeaderAreMerged(t *testing.T) {
 		quorumProblem(2, &quorum.NoLeaderError{Silent: []int32{3}}),
 		quorumProblem(5, &quorum.NoLeaderError{}),
 	})
-	if len(got) != 2 || !strings.Contains(got[0].Text, "the voters [3] do not answer") || got[0].NoLeader != 0 || got[1] != other {
+	if len(got) != 2 || !strings.Contains(got[0].Text, "no answer from voter 3;") || got[0].NoLeader != 0 || got[1] != other {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestABrokerOfAnEarlierReleaseIsNotCalledHealthy(t *testing.T) {
+	registrations := []kmeta.Record{&kmeta.RegisterBrokerRecord{BrokerID: 1}, &kmeta.RegisterBrokerRecord{BrokerID: 2}}
+	img, _, err := metadata.NewReplayer(metadata.Empty()).Replay(registrations, 1, 1)
+	must.Succeed(t, err)
+	view := &health.View{Node: 1, Image: img, Answers: map[int32]error{2: nil}, Reports: map[int32]health.NodeReport{1: {}}}
+	if got := view.Unreported(); len(got) != 1 || got[0] != 2 {
+		t.Fatalf("without a report are %v, want broker 2", got)
+	}
+	report := view.Report([]Finding{unreportedFinding(img, 2)})
+	if report.Level != health.Unknown || !strings.Contains(report.Unchecked[0], "node 2 were not checked: it runs Kafka or an earlier") {
+		t.Errorf("%+v", report)
 	}
 }

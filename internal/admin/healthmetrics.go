@@ -23,6 +23,9 @@ var (
 	survivesDesc = prometheus.NewDesc("quire_survivable_failures",
 		"Node failures that the `quorum`, `writes` and `records` survive; negative if unavailable. Served with the cluster's findings.",
 		[]string{"of"}, nil)
+	unreportedDesc = prometheus.NewDesc("quire_unreported_nodes",
+		"Nodes in service that did not report their disks, so that `quire_survivable_failures` assumes that those work. Served with it.",
+		nil, nil)
 )
 
 // collectHealth counts the entries of /health. While there is a controller, their sum over all nodes is the cluster's.
@@ -30,7 +33,10 @@ func (a *Server) collectHealth(ch chan<- prometheus.Metric, view *health.View) {
 	all := a.nodeFindings()
 	if view.Quorum != nil || view.Outdated != nil {
 		all = append(all, a.clusterFindings(context.Background(), view, all)...)
-		collectTolerance(ch, view.Cluster(balancer.Settings{}, nil).Tolerance())
+		if !view.Behind {
+			collectTolerance(ch, view.Tolerance(all))
+			ch <- constMetric(unreportedDesc, prometheus.GaugeValue, float64(len(view.Unreported())))
+		}
 	}
 	collectLosses(ch, view.Image)
 	byKind, bySubject := map[findings.Kind]int{}, map[[6]string]int{}

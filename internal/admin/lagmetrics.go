@@ -11,6 +11,7 @@ type lagMetrics struct {
 	server                  *Server
 	committed, records, age *prometheus.Desc
 	totalRecords, totalAge  *prometheus.Desc
+	totalWait               *prometheus.Desc
 	unknown, omitted        *prometheus.Desc
 	complete, beyondEnd     *prometheus.Desc
 }
@@ -25,12 +26,17 @@ func newLagMetrics(a *Server) *lagMetrics {
 		committed: desc("quire_group_committed_offset", "Offset that a group has committed.", of...),
 		records: desc("quire_group_lag_records",
 			"Readable records after a group's committed offset, or after the log start offset if that is higher.", of...),
-		age: desc("quire_group_lag_seconds", "Age of the first record that a group has not consumed; 0 if there is none.", of...),
+		age: desc("quire_group_lag_seconds",
+			"Age of the first record that a group has not consumed, by its timestamp; 0 if there is none.", of...),
 		totalRecords: desc("quire_group_topic_lag_records",
 			"A group's lag, summed over a topic's partitions. Absent instead of 0 while the lag of a partition is unknown.",
 			"group", "topic"),
 		totalAge: desc("quire_group_topic_lag_seconds",
-			"Age of the oldest record of a topic that a group has not consumed. Absent whenever the sum of records is.", "group", "topic"),
+			"Age of the oldest record of a topic that a group has not consumed, by its timestamp. Absent whenever the sum of records is.",
+			"group", "topic"),
+		totalWait: desc("quire_group_topic_wait_seconds",
+			"Longest time that a record which a group has not consumed has been in the topic. Absent whenever the sum of records is.",
+			"group", "topic"),
 		unknown: desc("quire_group_topic_lag_unknown_partitions",
 			"Partitions whose leader did not say a group's lag; absent if there are none.", "group", "topic"),
 		omitted: desc("quire_group_series_omitted_partitions",
@@ -56,6 +62,7 @@ func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
 		if total.unknown == 0 || total.records > 0 {
 			gauge(m.totalRecords, float64(total.records), subject.group, subject.topic)
 			gauge(m.totalAge, total.seconds, subject.group, subject.topic)
+			gauge(m.totalWait, total.waited, subject.group, subject.topic)
 		}
 	}
 	shown := min(len(lags.known), m.server.detailedPartitions())
@@ -78,7 +85,7 @@ type groupTopic struct{ group, topic string }
 
 type lagTotal struct {
 	records, unknown int64
-	seconds          float64
+	seconds, waited  float64
 }
 
 func (m lagMeasurement) totals() map[groupTopic]lagTotal {
@@ -87,6 +94,7 @@ func (m lagMeasurement) totals() map[groupTopic]lagTotal {
 		t := totals[groupTopic{l.Group, l.Topic}]
 		t.records += l.Records
 		t.seconds = max(t.seconds, l.Seconds)
+		t.waited = max(t.waited, l.Waited())
 		totals[groupTopic{l.Group, l.Topic}] = t
 	}
 	for _, l := range m.unknown {

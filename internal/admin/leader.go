@@ -73,9 +73,9 @@ func (a *Server) LeaderReport(img *metadata.Image, t *metadata.Topic, tp storage
 
 // progress returns the followers and the log end offset of a partition that this broker leads, or else -1. p may be nil.
 func progress(p *replica.Partition) ([]replica.Follower, storage.Offset) {
-	if p != nil && p.CheckLeader(-1) == nil {
-		if log := p.Log(); log != nil {
-			return p.Followers(), log.EndOffset()
+	if p != nil {
+		if bounds, notLeader := p.Bounds(); notLeader == nil {
+			return p.Followers(), bounds.End
 		}
 	}
 	return nil, -1

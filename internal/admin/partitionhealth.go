@@ -13,12 +13,15 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// stateSilent is the state of a replica whose broker is not fenced yet.
-const stateSilent = "it does not answer"
+// States of a replica whose broker is out of service.
+const (
+	stateDown   = "down"
+	stateFenced = "running, but fenced"
+)
 
 const electFix = "if the partition stays without a leader, quire cluster elect can elect broker %d or a better one, but may lose records"
 
-// replicaFixes are by replicaState. Any other state needs the broker to be started.
+// replicaFixes are by replicaState. Any other state needs the broker back in service.
 var replicaFixes = map[string]string{
 	history.Disk:    "the log of broker %d names the error: add the directory again if it was removed from log.dirs, otherwise free or replace the disk",
 	stateBehind:     "check the disk, network and replication throttle of broker %d",
@@ -36,8 +39,17 @@ type replicaFault struct {
 	fix    string
 }
 
-func newReplicaFault(broker int32, state string) replicaFault {
-	return replicaFault{broker, state, fmt.Sprintf(cmp.Or(replicaFixes[state], "start broker %d"), broker)}
+func newReplicaFault(view *health.View, broker int32, state string) replicaFault {
+	switch b := view.Image.Broker(broker); {
+	case b != nil && view.Down(b):
+		state = stateDown
+	case state == history.Fenced:
+		state = stateFenced
+	}
+	if fix, ok := replicaFixes[state]; ok {
+		return replicaFault{broker, state, fmt.Sprintf(fix, broker)}
+	}
+	return replicaFault{broker, state, reviveFix(view, "broker", broker)}
 }
 
 // conditionTexts are for the conditions that are faults.
@@ -65,9 +77,9 @@ func (a *Server) partitionFindings(ctx context.Context, view *health.View) (all 
 			switch {
 			case conditionTexts[condition] == "":
 			case p.Leader < 0:
-				faults = leaderlessFaults(img, p, tp, open)
+				faults = leaderlessFaults(view, p, tp, open)
 			case condition == health.Offline:
-				faults = []replicaFault{newReplicaFault(p.Leader, stateSilent)}
+				faults = []replicaFault{newReplicaFault(view, p.Leader, stateDown)}
 			case condition == health.Blocked:
 				faults = slices.DeleteFunc(outOfSyncFaults(view, p), func(f replicaFault) bool { return !slices.Contains(p.ISR, f.broker) })
 			default:
@@ -91,26 +103,26 @@ func outOfSyncFaults(view *health.View, p *metadata.Partition) (faults []replica
 	for _, id := range p.Replicas {
 		switch {
 		case view.Silent(id):
-			faults = append(faults, newReplicaFault(id, stateSilent))
+			faults = append(faults, newReplicaFault(view, id, stateDown))
 		case !slices.Contains(p.ISR, id):
-			faults = append(faults, newReplicaFault(id, replicaState(view.Image, p, id)))
+			faults = append(faults, newReplicaFault(view, id, replicaState(view.Image, p, id)))
 		}
 	}
 	return faults
 }
 
 // leaderlessFaults returns the replicas that are unavailable, since the running ones only wait for them. If there are none, it returns all.
-func leaderlessFaults(img *metadata.Image, p *metadata.Partition, tp storage.TopicPartition, open func() openElections) []replicaFault {
+func leaderlessFaults(view *health.View, p *metadata.Partition, tp storage.TopicPartition, open func() openElections) []replicaFault {
 	var running, unavailable []replicaFault
 	for _, id := range p.Replicas {
-		state := replicaState(img, p, id)
+		state := replicaState(view.Image, p, id)
 		if state == history.Disk {
 			state = open().offlineState(tp, id)
 		}
 		if state == stateIneligible || state == stateHeldBack {
-			running = append(running, newReplicaFault(id, state))
+			running = append(running, newReplicaFault(view, id, state))
 		} else {
-			unavailable = append(unavailable, newReplicaFault(id, state))
+			unavailable = append(unavailable, newReplicaFault(view, id, state))
 		}
 	}
 	if len(unavailable) == 0 {

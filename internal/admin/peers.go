@@ -137,7 +137,15 @@ func (a *Server) requestUnlessSilent(ctx context.Context, broker int32, req kmsg
 
 // query decodes a broker's JSON response into value.
 func (a *Server) query(ctx context.Context, broker int32, req *private.Message, value any) error {
-	body, status, err := private.ReadAdminResponse(a.requestUnlessSilent(ctx, broker, req))
+	resp, err := a.requestUnlessSilent(ctx, broker, req)
+	if err != nil {
+		return err
+	}
+	return decodeAnswer(resp, value)
+}
+
+func decodeAnswer(resp kmsg.Response, value any) error {
+	body, status, err := private.ReadAdminResponse(resp, nil)
 	if err != nil {
 		return err
 	}

@@ -80,7 +80,7 @@ func (a *Server) showFlush(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	writeJSON(w, a.flushReport(a.node.Image()))
+	writeJSON(w, a.flushReport(a.reportImage()))
 }
 
 // flushReports returns the reports of the brokers that answer.
@@ -118,7 +118,7 @@ func silentBrokers(img *metadata.Image, reports map[int32]flushReport) []int32 {
 }
 
 func (a *Server) showPowerCut(w http.ResponseWriter, r *http.Request) {
-	writeJSON(w, a.powerCut(r, a.awaitView(r.Context(), a.peers(r))))
+	writeJSON(w, a.powerCut(r, a.awaitView(r.Context(), isLocal(r))))
 }
 
 func (a *Server) powerCut(r *http.Request, view *health.View) PowerCutReport {
@@ -127,7 +127,11 @@ func (a *Server) powerCut(r *http.Request, view *health.View) PowerCutReport {
 	mayRead := func(topic string) bool { return seesAll || session.Has(acl.DescribeConfigs, acl.Topic, topic) }
 	report := powerCutReport(view.Image, a.flushReports(r, view), mayRead)
 	if view.Outdated != nil {
-		report.Unknown = append(report.Unknown, "the active controller does not answer")
+		cause := "the active controller does not answer"
+		if view.Behind {
+			cause = view.Outdated.Error()
+		}
+		report.Unknown = append(report.Unknown, cause)
 		if report.Loses == LosesNothing {
 			report.Loses = LosesUnknown
 		}

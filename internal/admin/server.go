@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
@@ -69,6 +70,9 @@ type Options struct {
 	MinISR        func(img *metadata.Image, topic string) int
 	TLS           map[string]*tlsconfig.Reloader // by listener name
 	Access        Access
+	// Controllers sends a request to any one controller.
+	Controllers func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
+	IsBroker    bool
 	// Durable reports whether this node fsyncs a topic's records before it acknowledges them.
 	Durable func(img *metadata.Image, topic string) bool
 	// UnreportedLosses returns the losses of records that this node has found, and the controller does not have yet.
@@ -82,6 +86,9 @@ type Options struct {
 type Logs interface {
 	Dirs() []logdir.DirInfo
 	DiskStates() []logdir.DiskState
+	MetadataDiskState() logdir.DiskState
+	DataSpeed() vfs.Speed
+	MetadataSpeed() vfs.Speed
 	OfflineCauses() []error
 	JournalStats() map[string]journal.Stats
 	Logs() []*storage.Log
@@ -112,6 +119,7 @@ type Server struct {
 	http     *http.Server
 	serving  sync.WaitGroup
 	findings findings.Cache
+	diskWait *DiskWait
 }
 
 const (
@@ -125,6 +133,7 @@ const (
 // New returns a Server that does not listen yet.
 func New(o Options) *Server {
 	a := &Server{node: o}
+	a.diskWait = a.NewDiskWait(diskPatience)
 	a.traffic.image = o.Image
 	a.metrics = newMetrics(a)
 	a.handler = a.routes()
@@ -166,9 +175,12 @@ func (a *Server) routes() http.Handler {
 	// Requests that wait for other brokers must not use up the slots for those brokers' own requests, or for scrapes.
 	local, cluster := atMost(requestsMax, mux), atMost(requestsMax, mux)
 	root.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/metrics" || len(a.peers(r)) == 0 {
+		switch {
+		case r.Method == http.MethodGet && r.URL.RequestURI() == nodeReportTarget: // it waits for nothing, so it needs no slot
+			a.showNodeReport(w)
+		case r.URL.Path == "/metrics" || len(a.peers(r)) == 0:
 			local.ServeHTTP(w, r)
-		} else {
+		default:
 			cluster.ServeHTTP(w, r)
 		}
 	})

@@ -32,13 +32,13 @@ const statusWithin, laterQuestionsMin = 2900 * time.Millisecond, 400 * time.Mill
 // status derives all its parts from one view, so that they agree and a silent node is waited for once.
 func (a *Server) status(r *http.Request) (*Status, error) {
 	s, began := &Status{}, time.Now()
-	var ofNodes func() []Finding
+	var ofNodes func() nodeChecks
 	if denial := lacks(r, "/health"); denial != nil {
 		s.FindingsError = denial.String()
 	} else {
 		ofNodes = a.startNodeChecks(r)
 	}
-	view := a.awaitView(r.Context(), a.peers(r))
+	view := a.awaitView(r.Context(), isLocal(r))
 
 	found := []Finding{findings.NotChecked("the logs, disks and groups", s.FindingsError)}
 	if ofNodes != nil {
@@ -56,7 +56,9 @@ func (a *Server) status(r *http.Request) (*Status, error) {
 		s.PowerCut = a.powerCut(r.WithContext(ctx), view)
 	}
 	var err error
-	s.ClusterReport, err = a.clusterReport(r, view)
+	if s.ClusterReport, err = a.clusterReport(r, view); err == nil {
+		s.Survives = s.Health.Survives // which also knows of single partitions that take no writes
+	}
 	return s, err
 }
 

@@ -74,9 +74,11 @@ func (c storageMetrics) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	c.journal.collect(ch, c.server.node.Logs.JournalStats())
-	c.collectStrays(ch)
 	c.collectFuture(ch)
-	c.collectHolds(ch)
+	c.server.collectUnlessDiskHangs(ch, func(ch chan<- prometheus.Metric) {
+		c.collectStrays(ch)
+		c.collectHolds(ch)
+	})
 	for _, t := range c.server.node.Logs.FastestTopics(topicGrowthMax) {
 		gauge(c.growth, t.BytesPerSecond, t.Topic)
 	}

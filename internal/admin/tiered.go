@@ -52,6 +52,10 @@ func (a tieredMetrics) Collect(ch chan<- prometheus.Metric) {
 	count("quire_remote_fetch_bytes_total", s.FetchedBytes, "Bytes of segments read from remote storage.")
 	count("quire_remote_deleted_segments_total", s.DeletedSegments, "Segments deleted from remote storage.")
 	count("quire_remote_errors_total", s.Failures, "Failed operations of tiered storage.")
+	a.collectUnlessDiskHangs(ch, a.collectPartitions)
+}
+
+func (a tieredMetrics) collectPartitions(ch chan<- prometheus.Metric) {
 	for _, p := range a.node.Replicas.Partitions() {
 		if log := p.Log(); log != nil && p.CheckLeader(-1) == nil {
 			if status := remotelog.Of(log).Status(); status != nil {

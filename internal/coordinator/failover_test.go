@@ -273,7 +273,10 @@ func TestLagOnAnotherBroker(t *testing.T) {
 	}
 	c.check(json.NewDecoder(resp.Body).Decode(&got))
 	if !got.Complete || len(got.Partitions) != 1 || got.Partitions[0].Records != 2 || got.Partitions[0].Seconds < 3600 {
-		t.Errorf("%+v", got)
+		t.Fatalf("%+v", got)
+	}
+	if waited := got.Partitions[0].Waited(); waited <= 0 || waited >= 3600 {
+		t.Errorf("a record that was dated an hour back has waited for %v seconds", waited)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/wire"
 )
 
 func (n *Node) newAdmin() *admin.Server {
@@ -19,8 +20,18 @@ func (n *Node) newAdmin() *admin.Server {
 		Brokers: n.toBrokers, StorageEvents: &n.events, GroupEvents: &n.groupEvents, UnreportedLosses: n.losses.Waiting,
 		ID: n.id, Quorum: n.quorum, Controller: n.toController, History: n.history, Scrub: n.scrubber.Stats, MinISR: n.minISR,
 		Authorizer: n.authorizer, Quotas: n.quotas, Load: n.balancer.Load, Strays: n.strays.List, Balancer: n.balancerSettings,
-		Elections: n.toController.Elections, Durable: n.fsyncsBeforeAck,
+		Elections: n.toController.Elections, Durable: n.fsyncsBeforeAck, Controllers: n.toController.RequestNode, IsBroker: n.broker != nil,
 		Connections: func() int { return n.wire.Connections() }, Ready: n.readiness, TLS: n.tls, Access: n.adminAccess, Log: n.log,
+	})
+}
+
+// nodeReportAPI is for the controller listeners, which open before the node has an admin server.
+func (n *Node) nodeReportAPI() wire.API {
+	return admin.NodeReportAPI(func() *admin.Server {
+		if !n.ready.Load() {
+			return nil
+		}
+		return n.admin
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/lifecycle"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/metalog"
@@ -29,7 +30,7 @@ func (n *Node) registerBroker(ctx context.Context) (err error) {
 		Registration: r, Controller: n.toController, Quorum: n.quorum.Status(), Published: n.published,
 		Pings: liveness.PingerOptions{
 			Dialer: &n.controllerDialer, BrokerID: n.id, Incarnation: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(),
-			Disk: &n.dataDisks, Clocks: &n.clocks,
+			Disk: n.logs.DataSpeed, Clocks: &n.clocks,
 		},
 		Bootstrap: n.fileLayers().BootstrapServers(),
 		Interval:  n.cfg.Broker.HeartbeatInterval, Failed: n.fail, Log: n.log,
@@ -126,7 +127,7 @@ func (n *Node) deferLogs(img *metadata.Image) {
 
 // mayBeReplaced reports whether other brokers may have taken over without this one's knowing. A stalled disk can keep the news from it.
 func (n *Node) mayBeReplaced() bool {
-	return n.broker.Isolated() || n.dataDisks.State() == liveness.DiskStalled
+	return n.broker.Isolated() || n.logs.DataSpeed() >= vfs.Slow
 }
 
 // hosts reports whether img gives this broker a replica of the partition.

@@ -87,16 +87,15 @@ type Node struct {
 	logs        *logdir.Manager
 	events      storage.EventRing
 
-	metadataLog             *metalog.Log
-	history                 *history.History
-	quorum                  *quorum.Quorum
-	controller              *controller.Controller // nil without the controller role
-	controllerWire          *wire.Server           // likewise
-	controllerDialer        peer.Dialer
-	toController            *controller.Client
-	dataDisks, metadataDisk liveness.DiskCheck
-	clocks                  liveness.Clocks
-	clockAhead              atomic.Bool // see retentionTime
+	metadataLog      *metalog.Log
+	history          *history.History
+	quorum           *quorum.Quorum
+	controller       *controller.Controller // nil without the controller role
+	controllerWire   *wire.Server           // likewise
+	controllerDialer peer.Dialer
+	toController     *controller.Client
+	clocks           liveness.Clocks
+	clockAhead       atomic.Bool // see retentionTime
 
 	broker       *lifecycle.Broker // nil without the broker role
 	brokerDialer peer.Dialer

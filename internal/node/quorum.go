@@ -50,7 +50,7 @@ func (n *Node) joinQuorum(ctx context.Context) (err error) {
 	o.Timers = n.quorumTimers()
 	o.HostGuessed = slices.ContainsFunc(n.listeners, func(l *listener) bool { return l.name == o.Listener && l.advertisedHost == "" })
 	o.Disk = func() (slow, stalled bool) {
-		state := n.metadataDisk.State()
+		state := liveness.DiskSpeed(n.logs.MetadataSpeed).State()
 		return state != liveness.DiskHealthy, state == liveness.DiskStalled
 	}
 	if settings.Clustered() {
@@ -76,9 +76,7 @@ func (n *Node) joinQuorum(ctx context.Context) (err error) {
 		}
 	}
 	n.toController = controller.NewClient(n.quorum, n.controller, &n.controllerDialer)
-	if err := n.watchDisks(); err != nil {
-		return err
-	}
+	n.background.Go(n.probeDisks)
 	n.background.Go(n.watchQuorum)
 	n.background.Go(n.watchMetadataLog)
 	if n.isController() && n.cfg.Quorum.AutoJoin {
@@ -131,7 +129,8 @@ func (n *Node) startController() (err error) {
 		}
 	}
 	monitor := liveness.NewMonitor(liveness.MonitorOptions{
-		Image: n.metadataLog.Image, Local: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(), Disk: &n.dataDisks, Clocks: &n.clocks,
+		Image: n.metadataLog.Image, Local: n.incarnation, Timeout: n.pingTimeout(), Probe: n.probe(),
+		Disk: n.logs.DataSpeed, Clocks: &n.clocks,
 	})
 	n.controller = controller.Start(controller.Options{
 		NodeID: n.id, ClusterID: n.clusterID, Quorum: n.quorum, Liveness: monitor, Quotas: n.quotas,
@@ -141,7 +140,7 @@ func (n *Node) startController() (err error) {
 		Metadata:   &api.Metadata{Node: n.apiNode(n.metadataLog.Image), Loggers: n.loggers},
 		Controller: n.controller, Quorum: n.quorum, Liveness: monitor,
 	}
-	n.controllerWire = wire.NewServer(handlers.Table(), wire.Limits{
+	n.controllerWire = wire.NewServer(append(handlers.Table(), n.nodeReportAPI()), wire.Limits{
 		// Whatever clients may send, voters must be able to exchange the largest batch.
 		RequestBytesMax: max(n.cfg.Network.RequestBytesMax, 2*metalog.BatchBytesMax),
 		OnLogin:         n.auditLogin,
@@ -151,28 +150,9 @@ func (n *Node) startController() (err error) {
 	return n.listen(n.controllerWire, true)
 }
 
-// watchDisks times the disks, once there is another node that could take over.
-func (n *Node) watchDisks() error {
-	dirs, metadataDir, err := n.directories()
-	if err != nil {
-		return err
-	}
-	watch := func(check *liveness.DiskCheck, dir string) {
-		n.background.Go(func() {
-			if _, err := n.metadataLog.State().Await(n.running, func(s metalog.State) bool { return n.hasPeers(s.Image) }); err == nil {
-				check.Watch(n.running, n.options.FS, dir)
-			}
-		})
-	}
-	if n.isController() {
-		watch(&n.metadataDisk, path.Join(metadataDir, storage.MetadataPartition.String()))
-	}
-	if n.fileLayers().HasRole("broker") {
-		for _, dir := range dirs {
-			watch(&n.dataDisks, dir)
-		}
-	}
-	return nil
+// probeDisks also times idle disks, once there is another node that could take over.
+func (n *Node) probeDisks() {
+	n.logs.ProbeDisks(n.running, n.options.FS, func() bool { return n.hasPeers(n.metadataLog.Image()) })
 }
 
 func (n *Node) hasPeers(img *metadata.Image) bool {

@@ -15,6 +15,7 @@ const (
 // API keys of broker listeners.
 const (
 	// AdminKey runs a GET of an admin route. The request is the path and query. The response is a two-byte HTTP status and the body.
+	// A controller listener serves it too, but only for the node's own report.
 	AdminKey int16 = 30100
 	// ConsoleKey relays a request of the web console, with its caller, as JSON. The response is encoded like that of AdminKey.
 	ConsoleKey int16 = 30110
@@ -71,12 +72,14 @@ const (
 	ElectionFeature Feature = "quire.election.version"
 	// LastISRFeature says that the broker or controller elects by the last ISR, and records a leader's loss at any metadata.version.
 	LastISRFeature Feature = "quire.last.isr.version"
+	// HealthFeature says that the broker or controller reports the state of its disks and its clock to other nodes.
+	HealthFeature Feature = "quire.health.version"
 )
 
 // The features that each role announces.
 var (
 	BrokerFeatures = []Feature{
-		PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature, LastISRFeature,
+		PingFeature, BalancerFeature, RestoreFeature, RetentionFeature, EraseFeature, ElectionFeature, LastISRFeature, HealthFeature,
 	}
-	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature}
+	ControllerFeatures = []Feature{BalancerFeature, ElectionFeature, LastISRFeature, HealthFeature}
 )

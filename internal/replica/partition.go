@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
@@ -28,9 +29,10 @@ type Partition struct {
 	restoring lock.Mutex // orders the writes of a restore; taken before mu
 
 	highWatermark atomic.Int64
-	startUnstored atomic.Bool               // see storeFollowedStart
-	describedIn   atomic.Int32              // the last leader epoch in which the controller got a description of the log
-	refusedAt     atomic.Pointer[time.Time] // when an append last found the disk full
+	startUnstored atomic.Bool                 // see storeFollowedStart
+	describedIn   atomic.Int32                // the last leader epoch in which the controller got a description of the log
+	refusedAt     atomic.Pointer[time.Time]   // when an append last found the disk full
+	lastRefusal   atomic.Pointer[vfs.Refusal] // see LastRefusal
 
 	waiters   waiterList // woken by the high watermark
 	followers waiterList // woken by appends
@@ -60,6 +62,7 @@ type state struct {
 	leading    bool        // this broker leads and has an open log
 	epochStart Offset      // the log end offset when the current leader epoch began here
 	isr        *isrTracker // nil unless it leads a partition with other replicas
+	arrivals   *arrivals   // of the current leadership
 	// This broker led the same log without a break from epoch ledFrom on. If it no longer leads,
 	// committed is the high watermark that it had reached.
 	ledFrom   Epoch
@@ -212,6 +215,8 @@ func (p *Partition) takeLeadership(s *state, epochChanged bool) error {
 		}
 		if !s.leading {
 			s.leading, s.ledFrom = true, s.leaderEpoch
+			s.arrivals = &arrivals{began: time.Now()}
+			p.lastRefusal.Store(nil)
 		}
 		s.epochStart, s.isr = log.EndOffset(), nil
 		if len(s.meta.Replicas) == 1 {
@@ -431,13 +436,15 @@ func (p *Partition) LastStableOffset() Offset {
 }
 
 // Bounds returns a consistent view of a leader's log start offset, last stable offset, high watermark and log end offset.
-// The error is that of CheckLeader.
+// The error is that of CheckLeader. It takes no lock, so it never waits for a write.
 func (p *Partition) Bounds() (storage.Bounds, error) {
-	p.mu.RLock() // so that the log is not replaced meanwhile
-	defer p.mu.RUnlock()
-	s := p.state.Load()
-	if err := p.check(s, -1); err != nil {
-		return storage.Bounds{}, err
+	for {
+		s := p.state.Load()
+		if err := p.check(s, -1); err != nil {
+			return storage.Bounds{}, err
+		}
+		if b := s.log.Bounds(p.HighWatermark); p.state.Load() == s { // else the log may have been replaced or truncated meanwhile
+			return b, nil
+		}
 	}
-	return s.log.Bounds(p.HighWatermark), nil
 }

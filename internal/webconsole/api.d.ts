@@ -13,15 +13,15 @@ declare namespace Api {
   interface Permissions { cluster: Operation[]; createTopics: boolean; authorizer: boolean; openWithoutAcls: boolean }
 
   interface Cluster extends Gaps, Replication { id: string; topics: number; internalTopics: number; partitions: number; brokers: Broker[]; quorum: Quorum | null }
-  interface Broker { id: number; state: string; rack: string | null; endpoints: string[]; usage: Usage | null }
+  interface Broker { id: number; state: string; down?: boolean; rack: string | null; endpoints: string[]; usage: Usage | null }
   interface Usage { at: number; bytesIn: number; bytesOut: number; connections: number; leaders: number; disks: Disk[] }
   interface Disk { path: string; online: boolean; totalBytes: number; usableBytes: number; logBytes: number }
   interface Quorum { leader: number; epoch: number; highWatermark: number; replicas: { id: number; voter: boolean; logEndOffset: number; lastFetch: number }[] }
-  interface Finding { kind: string; problem: boolean; text: string; fix?: string; topic?: string; partition?: number; group?: string }
-  interface Voter { id: number; state: 'active' | 'up' | 'down' | 'unknown' }
+  interface Finding { kind: string; problem: boolean; text: string; fix?: string; topic?: string; partition?: number; group?: string; node?: number }
+  interface Voter { id: number; state: 'active' | 'up' | 'down' | 'unknown' | 'stalled' | 'behind' }
   /** findings is null without the permission. */
   interface Health {
-    level: 'ok' | 'unknown' | 'warning' | 'problem'; headline: string; outages: string[]; unchecked: string[]; voters: Voter[]; tolerance: string;
+    level: 'ok' | 'unknown' | 'warning' | 'problem'; headline: string; outages: string[]; unchecked: string[]; voters: Voter[]; behind?: boolean; tolerance: string;
     survives: { quorum: number; writes: { failures: number } | null }; findings: Finding[] | null;
   }
   interface Event { at: number; partition: string; kind: string; cause: string; node?: number }
@@ -88,10 +88,10 @@ declare namespace Api {
 
   interface GroupRow { id: string; type: string; state: string }
   interface Groups extends Gaps { total: number; groups: GroupRow[] }
-  interface GroupSummary extends GroupRow { memberCount: number; topics: string[]; lagRecords: number; lagSeconds: number; lagComplete: boolean; uncommittedPartitions: number; uncommittedRecords: number }
+  interface GroupSummary extends GroupRow { memberCount: number; topics: string[]; lagRecords: number; lagSeconds: number; waitSeconds: number; lagComplete: boolean; uncommittedPartitions: number; uncommittedRecords: number }
   interface Group extends Gaps, GroupSummary, Allowed { coordinator: number; assignor: string; members: Member[]; offsets: Lag[]; deadLetterTopic?: string }
   interface Member { id: string; instanceId: string | null; clientId: string; host: string; assignment: Record<string, number[] | null> }
-  interface Lag { topic: string; partition: number; committed: number; logStartOffset: number; lastStableOffset: number; logEndOffset: number; records: number; exact: boolean; seconds: number; beyondEnd?: boolean }
+  interface Lag { topic: string; partition: number; committed: number; logStartOffset: number; lastStableOffset: number; logEndOffset: number; records: number; exact: boolean; seconds: number; waitSeconds?: number; beyondEnd?: boolean }
   interface GroupEvent { time: string; kind: string; generation: number; member?: string; client?: string; cause?: string }
   interface OffsetChange { topic: string; partition: number; current: number; offset: number }
 }

@@ -158,7 +158,7 @@ func TestALostQuorumIsOneFindingThatNamesTheVoters(t *testing.T) {
 	cluster.Kill(3)
 	c.await("GET /timeline", 200, `"kind":"broker-down","partition":"","partitions":0,"brokers":[3]`)
 	cluster.Kill(2)
-	c.await("GET /findings", 200, "so topics, configs and partition leaders cannot change: the voters [2 3] do not answer")
+	c.await("GET /findings", 200, "so topics, configs and partition leaders cannot change: there is no answer from voters 2 and 3")
 	cluster.Kill(1)
 }
 

@@ -30,11 +30,11 @@ type Cache struct {
 	closed    bool
 }
 
-// Get returns a recent result of compute, or false if there is none yet.
-func (c *Cache) Get(compute func() []Finding) ([]Finding, bool) {
+// Get returns a recent result of compute, or false if there is none yet. hurry means that compute may hang, as on a stalled disk.
+func (c *Cache) Get(hurry bool, compute func() []Finding) ([]Finding, bool) {
 	if done := c.refresh(compute); done != nil {
 		wait := longWait
-		if _, ok := c.recent(); ok {
+		if _, ok := c.recent(); ok || hurry {
 			wait = briefWait
 		}
 		select {

@@ -15,33 +15,42 @@ const fillingWithin = 6 * time.Hour
 
 const checkDevice = "check the device with dmesg and iostat -x, and whether a snapshot has frozen the volume"
 
-// A Disk is a log directory.
+// A Disk is a log directory, or the metadata directory.
 type Disk struct {
 	logdir.DiskState
 	Broker  int32
 	Offline error
-	Fastest []logdir.TopicGrowth
+	// Data means that it is among the log.dirs of a broker, and Metadata that it has the metadata log.
+	Data, Metadata bool
+	Fastest        []logdir.TopicGrowth
 }
 
 // Check reports a disk that is offline, takes no writes, is slow or is filling.
 func (d Disk) Check() []Finding {
-	f := Finding{Problem: true, Kind: DiskUnavailable, Subject: "directory", Text: fmt.Sprintf("%s on broker %d ", d.Path, d.Broker),
-		Node: &d.Broker, Directory: d.Path, StopsWrites: d.Offline == nil && !d.TakesWrites(),
-		Fix: "free disk space, lower retention.bytes or retention.ms, or set retention.disk.percent"}
+	role := "broker"
+	if !d.Data {
+		role = "node"
+	}
+	f := Finding{Problem: true, Kind: DiskUnavailable, Subject: "directory", Text: fmt.Sprintf("%s on %s %d ", d.Path, role, d.Broker),
+		Node: &d.Broker, Directory: d.Path, StopsWrites: d.Data && d.Offline == nil && !d.TakesWrites(),
+		StopsMetadata: d.Metadata && d.Stalled(),
+		Fix:           "free disk space, lower retention.bytes or retention.ms, or set retention.disk.percent"}
 	switch {
 	case d.Offline != nil:
 		f.Text, f.Fix = f.Text+"is offline: "+d.Offline.Error(), "repair or replace the disk"
 	case d.Stalled():
 		f.Text += "is stalled: a write or an fsync has not returned for " + units.FormatAge(d.Waiting.Milliseconds())
 		f.Fix = checkDevice
+	case d.Full && !d.Data:
+		f.Text, f.Fix = f.Text+"is nearly full, and the metadata log needs space", "free disk space"
 	case d.Full:
 		f.Text += "is full, so produce requests are refused"
 	case d.Refused != nil:
 		f.Text += "refuses writes: " + d.Refused.Err.Error()
 		f.Fix = "check the volume's space with df, its inodes with df -i, and the quotas and limits of the broker's user"
-	case d.SlowSyncs > 0:
+	case d.Speed == vfs.Slow:
 		f.Problem, f.Kind, f.Fix = false, DiskSlow, checkDevice
-		f.Text += "is slow: each of its last fsyncs took " + units.FormatAge(d.SlowSyncs.Milliseconds()) + " or more"
+		f.Text += "is slow: for " + units.FormatAge(d.SlowFor.Milliseconds()) + ", no fsync of one byte has finished within a second"
 	case d.Filling && d.FullIn < fillingWithin:
 		f.Problem, f.Kind = false, DiskFilling
 		f.Text += "will be full in " + units.FormatAge(d.FullIn.Milliseconds()) + " at the current rate"

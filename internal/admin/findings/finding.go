@@ -18,6 +18,8 @@ const (
 	DiskUnavailable    Kind = "disk_unavailable"
 	DiskSlow           Kind = "disk_slow"
 	Certificate        Kind = "certificate"
+	Clock              Kind = "clock"
+	Restarting         Kind = "restarting"
 	DiskFilling        Kind = "disk_filling"
 	RetentionOverdue   Kind = "retention_overdue"
 	RetentionHeld      Kind = "retention_held"
@@ -43,7 +45,7 @@ const (
 var Kinds = []Kind{
 	Quorum, Broker, Partitions, Corruption, DiskUnavailable, DiskFilling, RetentionOverdue, RetentionHeld, RetentionIgnored, FutureTimestamps,
 	GroupNearRetention, CompactionStalled, RecordsTooLarge, KeysMoved, HangingTransaction, RemoteStorage, InternalReplicas, Backup,
-	DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate,
+	DeadLetters, StrayDirectories, RecordsLost, GroupBeyondEnd, DiskSlow, Certificate, Clock, Restarting,
 }
 
 // A Finding is something that is wrong, with its cause and its fix.
@@ -58,8 +60,10 @@ type Finding struct {
 	Group     string `json:"group,omitempty"`
 	Node      *int32 `json:"node,omitempty"`
 	Directory string `json:"directory,omitempty"`
-	// StopsWrites means that the node takes no writes in Directory, although its replicas there may still count as in sync.
+	// StopsWrites means that the node takes no writes in Directory, or to Partition, although its replicas may still count as in sync.
 	StopsWrites bool `json:"stopsWrites,omitempty"`
+	// StopsMetadata means that the node cannot store metadata. If it is a voter, the quorum cannot rely on it.
+	StopsMetadata bool `json:"stopsMetadata,omitempty"`
 	// Omitted counts further findings of its kind that a broker has left out.
 	Omitted int `json:"omitted,omitempty"`
 	// NoLeader lets the asking node merge what all nodes report while the quorum has no leader. Only the answer to a local query has it.

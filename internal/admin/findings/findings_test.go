@@ -1,8 +1,10 @@
 package findings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"strings"
 	"syscall"
@@ -34,6 +36,7 @@ func TestPartitionRules(t *testing.T) {
 		bytes                                              int
 		compact, keyless, transactional, exact, laterExact bool
 		state                                              Partition
+		stored                                             time.Duration // how long the records have been in the log; 0 if that is unknown
 		want                                               Kind
 	}{
 		"empty":                   {},
@@ -53,7 +56,10 @@ func TestPartitionRules(t *testing.T) {
 		"grown with keys":         {minutesOld: []int64{1}, state: grown, want: KeysMoved},
 		"grown without keys":      {minutesOld: []int64{1}, state: grown, keyless: true},
 		"transaction in progress": {minutesOld: []int64{10}, transactional: true},
-		"transaction hangs":       {minutesOld: []int64{20}, transactional: true, want: HangingTransaction},
+		"transaction hangs":       {minutesOld: []int64{20}, stored: 20 * time.Minute, transactional: true, want: HangingTransaction},
+		"it hangs, dated now":     {minutesOld: []int64{0}, stored: 20 * time.Minute, transactional: true, want: HangingTransaction},
+		"it copies old records":   {minutesOld: []int64{20}, stored: time.Second, transactional: true},
+		"segment of old records":  {minutesOld: []int64{2000, 0}, stored: time.Minute, bytes: 600 << 10, compact: true},
 	} {
 		cfg, p := storage.DefaultConfig(), tc.state
 		cfg.RetentionMs, cfg.Compact, cfg.Delete, cfg.IndexBytesMax = hourMs, tc.compact, !tc.compact, 1200
@@ -78,6 +84,7 @@ func TestPartitionRules(t *testing.T) {
 		p.Log.SetConfig(cfg)
 		storagetest.Must(t, p.Log.ExpireRecords(p.Log.EndOffset()))
 		p.Bounds = p.Log.Bounds(p.Log.EndOffset)
+		p.StoredFor = func(storage.Offset) (least, most time.Duration) { return tc.stored, cmp.Or(tc.stored, math.MaxInt64) }
 		got, err := p.Check()
 		storagetest.Must(t, err)
 		wantKind(t, name, got, tc.want)
@@ -101,10 +108,10 @@ func TestGroupRule(t *testing.T) {
 
 func TestDiskRule(t *testing.T) {
 	for s, want := range map[logdir.DiskState]Kind{
-		{DiskActivity: vfs.DiskActivity{Waiting: time.Minute}}:                       DiskUnavailable,
+		{DiskActivity: vfs.DiskActivity{Speed: vfs.Stalled}}:                         DiskUnavailable,
 		{DiskActivity: vfs.DiskActivity{Refused: &vfs.Refusal{Err: syscall.EDQUOT}}}: DiskUnavailable,
-		{DiskActivity: vfs.DiskActivity{SlowSyncs: 3 * time.Second}}:                 DiskSlow,
-		{DiskActivity: vfs.DiskActivity{Waiting: time.Second}}:                       "",
+		{DiskActivity: vfs.DiskActivity{Speed: vfs.Slow}}:                            DiskSlow,
+		{DiskActivity: vfs.DiskActivity{Speed: vfs.Delayed}}:                         "",
 
 		{}: "", {Full: true}: DiskUnavailable, {Filling: true, FullIn: time.Hour}: DiskFilling, {Filling: true, FullIn: 99 * time.Hour}: "",
 	} {
@@ -150,7 +157,7 @@ func TestSlowChecksHoldUpNobody(t *testing.T) {
 		}{{0, longWait, 0}, {0, longWait, 0}, {10 * time.Second, 0, 1}, {reuseMax, briefWait, 1}, {20 * time.Second, 0, 2}} {
 			time.Sleep(step.after)
 			began := time.Now()
-			if got, ok := c.Get(slow); len(got) != step.run || ok != (step.run > 0) || time.Since(began) != step.wait {
+			if got, ok := c.Get(false, slow); len(got) != step.run || ok != (step.run > 0) || time.Since(began) != step.wait {
 				t.Errorf("step %d: run %d, %v after %v", i, len(got), ok, time.Since(began))
 			}
 		}

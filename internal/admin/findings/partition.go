@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/metadata/history"
@@ -31,7 +32,11 @@ type Partition struct {
 	CleanerErr       error // of the last cleaning
 	Growth           history.Growth
 	OlderReplicas    []int32 // on brokers that ignore retention.exact and holds
+	StoredFor        StoredFor
 }
+
+// A StoredFor bounds how long the record at an offset has been in a log. Its timestamp does not tell, because the producer chooses it.
+type StoredFor func(storage.Offset) (least, most time.Duration)
 
 // A rule returns an empty text if it finds nothing.
 type rule func(*Partition, *storage.Config) (text, fix string, err error)
@@ -125,10 +130,15 @@ func compactionStalled(p *Partition, cfg *storage.Config) (text, fix string, err
 		return "", "", nil
 	}
 	first, err := active.FirstBatchTimestamp()
-	if err != nil || first <= 0 || p.Now-first < 24*hourMs {
+	least, most := p.StoredFor(active.BaseOffset())
+	open := least.Milliseconds()
+	if first > 0 {
+		open = min(max(p.Now-first, open), most.Milliseconds())
+	}
+	if err != nil || open < 24*hourMs {
 		return "", "", err
 	}
-	return fmt.Sprintf("most of the log is in the active segment, which is never compacted and has been open for %s", units.FormatAge(p.Now-first)),
+	return "most of the log is in the active segment, which is never compacted and has been open for " + units.FormatAge(open),
 		"lower max.compaction.lag.ms or segment.ms; the next record then closes the segment", nil
 }
 
@@ -171,9 +181,15 @@ func hangingTransaction(p *Partition, _ *storage.Config) (text, fix string, err 
 	}
 	tp := p.Log.Partition()
 	for _, producer := range p.Log.Producers().All() {
-		if idle := p.Now - producer.LastTimestamp; producer.CurrentTxnStart >= 0 && idle > p.TransactionMaxMs {
-			return fmt.Sprintf("a transaction of producer %d has been open for %s, longer than transaction.max.timeout.ms, and holds read_committed consumers at offset %d", producer.ProducerID, units.FormatAge(idle), producer.CurrentTxnStart),
-				fmt.Sprintf("confirm it with kafka-transactions find-hanging, then run kafka-transactions abort --topic %s --partition %d --start-offset %d", tp.Topic, tp.Partition, producer.CurrentTxnStart), nil
+		start := producer.CurrentTxnStart
+		if start < 0 {
+			continue
+		}
+		if open, _ := p.StoredFor(start); open.Milliseconds() > p.TransactionMaxMs {
+			text = fmt.Sprintf("a transaction of producer %d has been open for %s, longer than transaction.max.timeout.ms, "+
+				"and holds read_committed consumers at offset %d", producer.ProducerID, units.FormatAge(open.Milliseconds()), start)
+			return text, fmt.Sprintf("confirm it with kafka-transactions find-hanging, "+
+				"then run kafka-transactions abort --topic %s --partition %d --start-offset %d", tp.Topic, tp.Partition, start), nil
 		}
 	}
 	return "", "", nil

@@ -3,6 +3,7 @@ package findings
 import (
 	"fmt"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -23,8 +24,13 @@ func InternalTopic(name string, replicas, brokers int) []Finding {
 func Voters(voters int, observers []int32, hosts map[string]int) []Finding {
 	switch {
 	case voters < 3 && len(observers) > 0:
-		return []Finding{New(false, Quorum, fmt.Sprintf("the controllers %v are observers, and the quorum of %d survives no voter's failure", observers, voters),
-			"run quire cluster add-voter for each of them; if they have controller.quorum.auto.join.enable=true, their logs say why they have not joined")}
+		are := "are observers"
+		if len(observers) == 1 {
+			are = "is an observer"
+		}
+		text := fmt.Sprintf("%s %s, and the quorum of %d survives no voter's failure", units.Nodes("controller", observers), are, voters)
+		return []Finding{New(false, Quorum, text, "run quire cluster add-voter for each of them; "+
+			"if they have controller.quorum.auto.join.enable=true, their logs say why they have not joined")}
 	case voters == 2:
 		return []Finding{New(false, Quorum, "the quorum has two voters and needs both, so it survives no failure", "start a third controller and run quire cluster add-voter; stop no voter until then")}
 	}

@@ -18,7 +18,7 @@ func TestRedundancy(t *testing.T) {
 		{Voters(1, nil, map[string]int{"a": 1}), "[]"},
 		{Voters(3, []int32{4}, map[string]int{"a": 1, "b": 1, "c": 1}), "[]"},
 		{Voters(2, nil, nil), "two voters"},
-		{Voters(1, []int32{2, 3}, nil), "[2 3] are observers"},
+		{Voters(1, []int32{2, 3}, nil), "2 and 3 are observers"},
 		{Voters(3, nil, map[string]int{"a": 2, "b": 1}), "are on a"},
 	} {
 		if !strings.Contains(fmt.Sprint(q.got), q.want) {

@@ -5,6 +5,7 @@
 //	I1  a replica on a broker that does not answer counts as missing, whatever the ISR says
 //	I2  without an active controller the metadata may be old, so no partition is InSync
 //	I3  a Report is OK only if everything was checked and nothing was found
+//	I4  a node that has answered is never called down
 //
 // The package does no I/O and reads no clock. Package admin makes the views.
 package health

@@ -43,6 +43,8 @@ type Report struct {
 	Voters     []Voter            `json:"voters"`
 	Partitions Counts             `json:"partitions"`
 	Survives   balancer.Tolerance `json:"survives"`
+	// Behind means that the node's own metadata may be old, so that Voters and Survives say nothing of the cluster.
+	Behind bool `json:"behind,omitempty"`
 	// Unchecked says what the report leaves out.
 	Unchecked []string `json:"unchecked"`
 }
@@ -61,18 +63,15 @@ const (
 	VoterUp      VoterState = "up"
 	VoterDown    VoterState = "down"
 	VoterUnknown VoterState = "unknown"
+	// VoterStalled runs, but its metadata disk hangs. VoterBehind runs, but does not keep up with the active controller, or is fenced.
+	VoterStalled VoterState = "stalled"
+	VoterBehind  VoterState = "behind"
 )
 
 // Report sums up the view and the findings. A findings.Pending among them stands for what was not checked.
 func (v *View) Report(found []findings.Finding) Report {
-	cluster := v.Cluster(balancer.Settings{}, nil)
-	for _, f := range found {
-		if f.StopsWrites && f.Node != nil && cluster.Broker(*f.Node) != nil {
-			cluster.Broker(*f.Node).Unwritable = true
-		}
-	}
-	r := Report{Level: OK, Outages: []string{}, Unchecked: []string{}, Survives: cluster.Tolerance()}
-	r.Voters = v.VoterStates(cluster.Quorum)
+	r := Report{Level: OK, Outages: []string{}, Unchecked: []string{}, Survives: v.Tolerance(found), Behind: v.Behind}
+	r.Voters = v.VoterStates(v.quorum())
 	for t := range v.Image.Topics() {
 		v.Count(&r.Partitions, t)
 	}
@@ -132,22 +131,29 @@ func (v *View) VoterStates(q balancer.Quorum) []Voter {
 }
 
 func (v *View) voterState(voter balancer.Voter, leader int32) VoterState {
-	failure, asked := v.Answers[voter.ID]
+	runs := v.Runs(voter.ID)
 	switch {
 	case voter.ID == leader:
 		return VoterActive
-	case failure != nil || slices.Contains(v.SilentVoters, voter.ID):
+	case voter.Stalled:
+		return VoterStalled
+	case runs && leader >= 0 && !voter.Up: // keeps I4
+		return VoterBehind
+	case runs:
+		return VoterUp
+	case v.Silent(voter.ID) || slices.Contains(v.SilentVoters, voter.ID) || (leader >= 0 && !voter.Up):
 		return VoterDown
-	case leader >= 0 && !voter.Up:
-		return VoterDown
-	case leader >= 0 || asked || voter.ID == v.Node:
+	case leader >= 0:
 		return VoterUp
 	}
 	return VoterUnknown
 }
 
 func (v *View) noteOutages(r *Report) {
-	if v.Outdated != nil {
+	switch {
+	case v.Behind:
+		r.outage(Unknown, fmt.Sprintf("Node %d is behind with its metadata, so ask another node", v.Node))
+	case v.Outdated != nil:
 		r.outage(Problem, "The cluster has no active controller")
 	}
 	if n := r.Partitions.Offline; n > 0 {
@@ -157,23 +163,20 @@ func (v *View) noteOutages(r *Report) {
 		r.outage(Problem, partitions(n, "takes", "take")+" no writes with acks=all")
 	}
 
-	var down, silent, planned []int32
+	var down, planned []int32
 	maintenance := v.Image.Operations().Maintenance
 	for b := range v.Image.Brokers() {
-		switch state := v.BrokerState(b); {
-		case state == Running || state == Stopping:
-		case slices.Contains(maintenance, b.ID):
+		switch {
+		case v.Down(b) && slices.Contains(maintenance, b.ID):
 			planned = append(planned, b.ID)
-		case state == Fenced:
+		case v.Down(b):
 			down = append(down, b.ID)
-		default:
-			silent = append(silent, b.ID)
 		}
 	}
 	var voters []int32 // that are not named as brokers
 	for _, voter := range r.Voters {
 		switch {
-		case voter.State != VoterDown || slices.Contains(slices.Concat(down, silent, planned), voter.ID):
+		case voter.State != VoterDown || slices.Contains(slices.Concat(down, planned), voter.ID):
 		case slices.Contains(maintenance, voter.ID):
 			planned = append(planned, voter.ID)
 		default:
@@ -183,8 +186,8 @@ func (v *View) noteOutages(r *Report) {
 	if len(down) > 0 {
 		r.outage(Problem, nodes("Broker", down, "is", "are")+" down")
 	}
-	if len(silent) > 0 {
-		r.outage(Problem, fmt.Sprintf("%s not answer node %d", nodes("Broker", silent, "does", "do"), v.Node))
+	if fenced := v.FencedButRunning(); len(fenced) > 0 {
+		r.outage(Problem, nodes("Broker", fenced, "runs, but is", "run, but are")+" fenced")
 	}
 	if len(voters) > 0 {
 		r.outage(Problem, nodes("Voter", voters, "is", "are")+" down")
@@ -207,9 +210,8 @@ func partitions(n int, singular, plural string) string {
 
 // nodes is the subject and the verb of a sentence.
 func nodes(role string, ids []int32, singular, plural string) string {
-	last := len(ids) - 1
-	if last == 0 {
-		return fmt.Sprintf("%s %d %s", role, ids[0], singular)
+	if len(ids) == 1 {
+		return units.Nodes(role, ids) + " " + singular
 	}
-	return fmt.Sprintf("%ss %s and %d %s", role, units.JoinIDs(ids[:last], ", "), ids[last], plural)
+	return units.Nodes(role, ids) + " " + plural
 }

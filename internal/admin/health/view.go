@@ -1,10 +1,13 @@
 package health
 
 import (
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/metadata"
 )
@@ -15,8 +18,12 @@ type View struct {
 	Image *metadata.Image
 	// Outdated says why no active controller has confirmed Image, and is nil if one has.
 	Outdated error
-	// Answers has the result of each broker that was asked: nil, or why it did not answer.
+	// Behind means that the cause of Outdated is on this node, such as its disk. The cluster may well have a controller.
+	Behind bool
+	// Answers has the result of each node that was asked: nil, or why it did not answer.
 	Answers map[int32]error
+	// Reports are those of the nodes that have sent one, and this node's.
+	Reports map[int32]NodeReport
 	// Quorum is the active controller's description of the quorum, or nil if it did not answer or was not asked.
 	Quorum *kmsg.DescribeQuorumResponseTopicPartition
 	// Voters are those that this node knows, and SilentVoters those of them that do not answer its requests for votes.
@@ -25,8 +32,57 @@ type View struct {
 	MinISR               func(topic string) int
 }
 
-// Silent reports whether a broker was asked and did not answer.
-func (v *View) Silent(broker int32) bool { return v.Answers[broker] != nil }
+// A NodeReport is what a node knows of itself without waiting for anything.
+type NodeReport struct {
+	Findings []findings.Finding
+	// ClockAhead is how far its wall clock is ahead of that of the view's node.
+	ClockAhead time.Duration
+}
+
+// Silent reports whether a node was asked and did not answer.
+func (v *View) Silent(node int32) bool { return v.Answers[node] != nil }
+
+// Runs reports whether a node has answered. A fenced broker may have.
+func (v *View) Runs(node int32) bool {
+	failure, asked := v.Answers[node]
+	return node == v.Node || (asked && failure == nil)
+}
+
+// Down reports whether a broker is out of service, and not known to run. Whether it is fenced yet makes no difference to an operator.
+func (v *View) Down(b *metadata.Broker) bool { return v.Silent(b.ID) || (b.Fenced && !v.Runs(b.ID)) }
+
+// FencedButRunning returns the brokers that are fenced, answer, and are not shutting down. keeps I4
+func (v *View) FencedButRunning() (ids []int32) {
+	for b := range v.Image.Brokers() {
+		if b.Fenced && !b.InControlledShutdown && v.Runs(b.ID) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+// has reports whether a node's own report has such a finding.
+func (v *View) has(node int32, such func(findings.Finding) bool) bool {
+	return slices.ContainsFunc(v.Reports[node].Findings, such)
+}
+
+// Unreported returns the nodes that the cluster relies on, and that have not said whether their disks work. keeps I3
+func (v *View) Unreported() (ids []int32) {
+	for b := range v.Image.Brokers() {
+		if !v.Down(b) {
+			ids = append(ids, b.ID)
+		}
+	}
+	for _, voter := range v.VoterStates(v.quorum()) {
+		if v.Image.Broker(voter.ID) == nil && voter.State != VoterDown && voter.State != VoterUnknown {
+			ids = append(ids, voter.ID)
+		}
+	}
+	return slices.DeleteFunc(ids, func(id int32) bool {
+		_, reported := v.Reports[id]
+		return reported
+	})
+}
 
 // A BrokerState is what is known of a registered broker.
 type BrokerState string
@@ -131,14 +187,34 @@ func (v *View) Cluster(settings balancer.Settings, loads map[int32]*balancer.Loa
 	c := balancer.Observe(v.Image, settings, loads, v.MinISR)
 	for _, b := range c.Brokers {
 		b.Up = b.Up && !v.Silent(b.ID)
+		b.Unwritable = b.Unwritable || v.has(b.ID, func(f findings.Finding) bool { return f.StopsWrites })
 	}
-	if v.Quorum != nil {
-		c.Quorum = balancer.QuorumOf(v.Image, v.Quorum, v.DynamicQuorum)
-		return c
-	}
-	c.Quorum = balancer.Quorum{Leader: -1, Dynamic: v.DynamicQuorum}
-	for _, id := range v.Voters {
-		c.Quorum.Voters = append(c.Quorum.Voters, balancer.Voter{ID: id})
-	}
+	c.Quorum = v.quorum()
 	return c
+}
+
+func (v *View) quorum() balancer.Quorum {
+	q := balancer.Quorum{Leader: -1, Dynamic: v.DynamicQuorum}
+	if v.Quorum != nil {
+		q = balancer.QuorumOf(v.Image, v.Quorum, v.DynamicQuorum)
+	} else {
+		for _, id := range v.Voters {
+			q.Voters = append(q.Voters, balancer.Voter{ID: id})
+		}
+	}
+	for i, voter := range q.Voters {
+		q.Voters[i].Stalled = v.has(voter.ID, func(f findings.Finding) bool { return f.StopsMetadata })
+	}
+	return q
+}
+
+// Tolerance is what the cluster survives. found may name partitions that take no writes although their disks do.
+func (v *View) Tolerance(found []findings.Finding) balancer.Tolerance {
+	t := v.Cluster(balancer.Settings{}, nil).Tolerance()
+	for _, f := range found {
+		if f.StopsWrites && f.Partition != nil && t.Writes != nil {
+			t.Writes = &balancer.Limit{Failures: -1, Partition: fmt.Sprintf("%s-%d", f.Topic, *f.Partition)}
+		}
+	}
+	return t
 }

@@ -54,8 +54,12 @@ func Absence(id int32, r *admin.ClusterReport) []balancer.Obstacle {
 	down := r.Quorum.Votes(id) && !slices.ContainsFunc(r.Quorum.Voters, func(v balancer.Voter) bool { return v.ID == id && v.Up })
 	i := slices.IndexFunc(r.Brokers, func(b balancer.BrokerReport) bool { return b.ID == id })
 	switch {
-	case down || i >= 0 && !r.Brokers[i].Up:
-		return []balancer.Obstacle{{Cause: fmt.Sprintf("node %d is down", id), Fix: "start it"}}
+	case slices.Contains(r.Fenced, id):
+		return []balancer.Obstacle{{Cause: fmt.Sprintf("broker %d runs, but is fenced", id), Fix: "quire cluster status says why"}}
+	case (i < 0 && down) || (i >= 0 && !r.Brokers[i].Up):
+		return []balancer.Obstacle{{Cause: fmt.Sprintf("node %d is down", id), Fix: "start it if it has stopped"}}
+	case down:
+		return []balancer.Obstacle{{Cause: fmt.Sprintf("voter %d is not in sync yet", id), Fix: "let it catch up"}}
 	case i >= 0 && r.Brokers[i].OutOfSync > 0:
 		return []balancer.Obstacle{{Cause: fmt.Sprintf("broker %d is not in sync yet", id), Fix: "let it catch up"}}
 	}

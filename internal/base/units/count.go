@@ -25,3 +25,12 @@ func Count(n int64, thing string) string {
 	}
 	return fmt.Sprintf("%d %s", n, thing)
 }
+
+// Nodes names one or more nodes by their role: voter 2, voters 1, 2 and 3.
+func Nodes(role string, ids []int32) string {
+	last := len(ids) - 1
+	if last <= 0 {
+		return role + " " + JoinIDs(ids, "")
+	}
+	return fmt.Sprintf("%ss %s and %d", role, JoinIDs(ids[:last], ", "), ids[last])
+}

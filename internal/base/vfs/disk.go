@@ -10,11 +10,12 @@ const callsMax = 32
 
 // A Disk bounds the calls that change the files below one directory, and knows how they fare. keeps I5
 type Disk struct {
-	dir           string
-	writes, syncs calls
-	sharesSyncs   atomic.Bool // see Watched.ShareSyncs
-	refusal       atomic.Pointer[Refusal]
-	lastSyncs     atomic.Pointer[[2]syncTime] // the newest first; nil if the last one was quick
+	dir                    string
+	writes, syncs, queries calls
+	sharesSyncs            atomic.Bool // see Watched.ShareSyncs
+	refusal                atomic.Pointer[Refusal]
+	probe                  atomic.Pointer[probeState] // nil after a quick probe
+	usage                  usageQuery
 }
 
 // A Refusal is a write that failed for lack of space, inodes or quota.
@@ -23,34 +24,56 @@ type Refusal struct {
 	At  time.Time
 }
 
-// A syncTime is how long an fsync took, and when it ended.
-type syncTime struct {
-	took  time.Duration
-	ended time.Time
-}
+const (
+	// slowCall is the duration from which a write, or an fsync of one byte, is slow.
+	slowCall = time.Second
+	// slowAfter is how long the probes of a disk must have been slow for the disk to count as slow.
+	slowAfter = 4 * time.Second
+	// stalledAfter is how long one call must have waited for its disk to count as stalled. A large fsync takes seconds on a healthy disk.
+	stalledAfter = 10 * time.Second
+)
+
+// A Speed says how a disk answers. Leadership, readiness and all reports go by it.
+type Speed int8
 
 const (
-	// slowSync is the duration from which an fsync counts as slow.
-	slowSync = 2 * time.Second
-	// slowSyncAgeMax is how long a slow fsync counts if no other follows.
-	slowSyncAgeMax = time.Minute
+	Quick Speed = iota
+	// Delayed is a disk that keeps a write or a probe waiting now. One sample is no fault yet.
+	Delayed
+	// Slow is a disk whose probes have been slow for slowAfter.
+	Slow
+	// Stalled is a disk that has not finished a call for stalledAfter.
+	Stalled
 )
 
 // A DiskActivity is what the recent calls say of a disk.
 type DiskActivity struct {
-	// Waiting is the age of the oldest write or fsync that has not returned, or 0.
+	Speed Speed
+	// Waiting is the age of the oldest call that has not returned, or 0.
 	Waiting time.Duration
-	// SlowSyncs is the duration of the shorter of the last two fsyncs if both were slow, or 0. One alone may have had much to write.
-	SlowSyncs time.Duration
+	// SlowFor is the time since the start of the first probe after the last quick one, or 0.
+	SlowFor time.Duration
 	// Refused is the last refusal that ForgetRefusal has not ended, or nil.
 	Refused *Refusal
 }
 
 // Activity never waits for the disk.
 func (d *Disk) Activity() DiskActivity {
-	a := DiskActivity{Waiting: max(d.writes.oldest(), d.syncs.oldest()), Refused: d.refusal.Load()}
-	if last := d.lastSyncs.Load(); last != nil && time.Since(last[0].ended) < slowSyncAgeMax {
-		a.SlowSyncs = min(last[0].took, last[1].took)
+	shortCalls := max(d.writes.oldest(), d.queries.oldest())
+	a := DiskActivity{Waiting: max(shortCalls, d.syncs.oldest()), Refused: d.refusal.Load()}
+	if p := d.probe.Load(); p != nil {
+		a.SlowFor = time.Since(p.slowSince)
+		if !p.runsSince.IsZero() {
+			a.Waiting = max(a.Waiting, time.Since(p.runsSince))
+		}
+	}
+	switch {
+	case a.Waiting >= stalledAfter:
+		a.Speed = Stalled
+	case a.SlowFor >= slowAfter:
+		a.Speed = Slow
+	case max(a.SlowFor, shortCalls) >= slowCall:
+		a.Speed = Delayed
 	}
 	return a
 }
@@ -63,8 +86,7 @@ func (d *Disk) write(call func() error) error {
 	if d == nil {
 		return call()
 	}
-	_, err := d.writes.run(call)
-	return d.noteOutcome(err)
+	return d.noteOutcome(d.writes.run(call))
 }
 
 // hint is write for a call that may be left out. It is left out if it would have to wait for a slot.
@@ -86,16 +108,7 @@ func (d *Disk) sync(call func() error) error {
 	if d == nil || d.sharesSyncs.Load() {
 		return call()
 	}
-	took, err := d.syncs.run(call)
-	var last *[2]syncTime
-	if took >= slowSync {
-		last = &[2]syncTime{{took, time.Now()}}
-		if before := d.lastSyncs.Load(); before != nil {
-			last[1] = before[0]
-		}
-	}
-	d.lastSyncs.Store(last)
-	return d.noteOutcome(err)
+	return d.noteOutcome(d.syncs.run(call))
 }
 
 func (d *Disk) noteOutcome(err error) error {
@@ -120,16 +133,14 @@ func (c *calls) init() {
 	}
 }
 
-func (c *calls) run(call func() error) (took time.Duration, _ error) {
+func (c *calls) run(call func() error) error {
 	slot := <-c.free
-	began := time.Since(c.epoch)
-	slot.Store(int64(began))
+	slot.Store(int64(time.Since(c.epoch)))
 	defer func() {
 		slot.Store(0)
 		c.free <- slot
 	}()
-	err := call()
-	return time.Since(c.epoch) - began, err
+	return call()
 }
 
 func (c *calls) oldest() (age time.Duration) {

@@ -21,6 +21,8 @@ func Watch(fsys FS, dirs ...string) *Watched {
 		d := &Disk{dir: path.Clean(dir)}
 		d.writes.init()
 		d.syncs.init()
+		d.queries.init()
+		d.usage.lastErr = errNoUsageYet
 		w.disks = append(w.disks, d)
 	}
 	return w

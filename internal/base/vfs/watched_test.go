@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -65,23 +66,90 @@ func TestAStalledDiskHoldsABoundedNumberOfCalls(t *testing.T) {
 	})
 }
 
-func TestTwoSlowSyncsMakeASlowDisk(t *testing.T) {
+// A delayingFS delays the creation of files, and statfs.
+type delayingFS struct {
+	FS
+	delay, creations atomic.Int64
+}
+
+func (d *delayingFS) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
+	d.creations.Add(1)
+	time.Sleep(time.Duration(d.delay.Load()))
+	return d.FS.OpenFile(name, flag, perm)
+}
+
+func (d *delayingFS) Usage(string) (Usage, error) {
+	time.Sleep(time.Duration(d.delay.Load()))
+	return Usage{Total: 100, Usable: d.delay.Load() / int64(time.Second)}, nil
+}
+
+func TestProbesTellASlowDiskFromALargeFsync(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		fsync, probe time.Duration
+		always       bool
+		want         Speed
+	}{
+		{name: "idle, and nobody asks", probe: time.Minute, want: Quick},
+		{name: "idle and slow", probe: 2 * time.Second, always: true, want: Slow},
+		{name: "idle and hung", probe: time.Minute, always: true, want: Stalled},
+		{name: "a large fsync", fsync: 9 * time.Second, want: Quick},
+		{name: "a slow fsync starts the probes", fsync: 2 * time.Second, probe: 2 * time.Second, want: Slow},
+		{name: "one file hangs", fsync: time.Minute, want: Stalled},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			raw := &delayingFS{FS: NewMem()}
+			raw.delay.Store(int64(c.probe))
+			w := Watch(stallingFS{raw, func() { time.Sleep(c.fsync) }}, "/a")
+			ctx, cancel := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			defer running.Wait()
+			defer cancel()
+			running.Go(func() { w.Disk("/a").Probe(ctx, raw, func() bool { return c.always }) })
+			running.Go(func() {
+				if err := errors.Join(w.MkdirAll("/a", 0o755), w.SyncDir("/a/p")); err != nil {
+					t.Error(err)
+				}
+			})
+			worst := Quick
+			for range 15 {
+				time.Sleep(time.Second)
+				worst = max(worst, w.Disk("/a").Activity().Speed)
+			}
+			if probed := raw.creations.Load() > 0; worst != c.want || probed != (c.always || c.fsync > 0) {
+				t.Errorf("%s: speed %d, want %d; probed: %v", c.name, worst, c.want, probed)
+			}
+			raw.delay.Store(0)
+			time.Sleep(time.Minute)
+			if got := w.Disk("/a").Activity(); got.Speed != Quick {
+				t.Errorf("%s: after the repair: %+v", c.name, got)
+			}
+		})
+	}
+}
+
+func TestAHungStatfsIsAStallAndHoldsUpNoReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var takes time.Duration
-		w := Watch(stallingFS{NewMem(), func() { time.Sleep(takes) }}, "/a")
-		const s = time.Second
-		for i, step := range []struct{ takes, want time.Duration }{
-			{9 * s, 0}, {0, 0}, {4 * s, 0}, {3 * s, 3 * s}, {0, 0}, {3 * s, 0}, {3 * s, 3 * s},
-		} {
-			takes = step.takes
-			if err := w.SyncDir("/a/p"); err != nil || w.Disk("/a").Activity().SlowSyncs != step.want {
-				t.Errorf("fsync %d: %v, %+v; want %v", i, err, w.Disk("/a").Activity(), step.want)
+		raw := &delayingFS{FS: NewMem()}
+		w := Watch(raw, "/a")
+		expect := func(usable int64, within time.Duration) {
+			t.Helper()
+			began := time.Now()
+			if got, err := w.RecentUsage("/a"); err != nil || got != (Usage{Total: 100, Usable: usable}) || time.Since(began) > within {
+				t.Errorf("%+v, %v after %v; want %d within %v", got, err, time.Since(began), usable, within)
 			}
 		}
-		time.Sleep(slowSyncAgeMax)
-		if got := w.Disk("/a").Activity(); got.SlowSyncs != 0 {
-			t.Errorf("an idle disk stays slow: %+v", got)
+		expect(0, 0)
+		raw.delay.Store(int64(time.Minute))
+		expect(0, slowCall)
+		expect(0, 0)
+		time.Sleep(stalledAfter)
+		if got := w.Disk("/a").Activity(); got.Speed != Stalled {
+			t.Errorf("%+v", got)
 		}
+		time.Sleep(time.Minute)
+		expect(60, slowCall)
+		time.Sleep(time.Minute)
 	})
 }
 

@@ -27,7 +27,10 @@ func (d *doctor) health(login client.Properties) {
 		d.unchecked("cluster", "run doctor again", "%s: the health query failed: %.200q", skipped, body)
 		return
 	}
-	if !slices.ContainsFunc(all, func(f admin.Finding) bool { return f.Kind == findings.Quorum || f.Kind == findings.Broker }) {
+	doubtsNodes := func(f admin.Finding) bool {
+		return f.Kind == findings.Quorum || f.Kind == findings.Broker || (f.Kind == findings.Pending && f.Node == nil)
+	}
+	if !slices.ContainsFunc(all, doubtsNodes) {
 		d.ok("cluster", "the quorum has a leader, its voters are in sync, and no broker is fenced")
 	}
 	d.hasFindings, d.reportedDirs = true, map[string]bool{}

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,7 +23,7 @@ const groupLagAbout = `Example:
 
 Usage: quire group lag [GROUP]
 
-Shows consumer lag: the number of readable records after the committed offset, and the age of the oldest of them.
+Shows consumer lag: the number of readable records after the committed offset, and how long the oldest of them has waited.
 For a share group, COMMITTED is the start offset, and records that are acknowledged after it do not count.
 "~" marks a difference of offsets, shown where counting the records would take too long.
 "beyond-end" marks a committed offset beyond the end of the log.
@@ -140,6 +141,7 @@ func groupLag(env command.Env, args []string) int {
 				Records                                     int64
 				Exact                                       bool
 				Seconds                                     float64
+				WaitSeconds                                 *float64 // nil from an earlier release
 			}
 		}
 		if err := json.Unmarshal(body, &answer); err != nil {
@@ -154,7 +156,7 @@ func groupLag(env command.Env, args []string) int {
 			if p.LogEndOffset != nil && p.Committed > *p.LogEndOffset {
 				lag = beyondEndCell
 			}
-			behind := time.Duration(p.Seconds * float64(time.Second)).Round(time.Millisecond)
+			behind := time.Duration(*cmp.Or(p.WaitSeconds, &p.Seconds) * float64(time.Second)).Round(time.Millisecond)
 			table = append(table, []string{p.Group, p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.Committed, 10),
 				strconv.FormatInt(p.LogStartOffset, 10), strconv.FormatInt(p.LastStableOffset, 10), lag, behind.String()})
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -55,6 +56,9 @@ func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.
 		c.say("Node %d cannot stop now:\n%s", id, describeObstacles(r.Stop.Obstacles))
 	case len(r.Stop.Risks) == 0:
 		c.say("Node %d can stop safely. While it is stopped, the cluster %s.", id, manage.DescribeTolerance(r.Plan.Survives))
+		if len(r.Stop.Unchecked) > 0 {
+			c.say("That assumes working disks on %s, which did not report them.", units.Nodes("node", r.Stop.Unchecked))
+		}
 	}
 	if slices.Contains(r.Operations.Maintenance, id) {
 		c.say("It is in maintenance already.")

@@ -63,7 +63,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	must.Succeed(t, c.nodes[3].Close(context.Background()))
 	c.expect(Decommission, "3 --yes --force", 1, "No broker that runs has all the records", "(single-")
 	c.expect(Rebalance, "--yes", 1, "Broker 3 is down")
-	c.expect(Status, "", 0, "has partitions without a leader", "broker 3 is fenced", "quire cluster decommission 3")
+	c.expect(Status, "", 0, "has partitions without a leader", "broker 3 is down", "quire cluster decommission 3")
 }
 
 func TestMaintenanceTakesTurns(t *testing.T) {

@@ -99,7 +99,11 @@ func votersOf(st *admin.Status) []health.Voter {
 	return new(health.View{Node: -1}).VoterStates(st.Quorum)
 }
 
-func (c *clusterCommand) showStatus(st *admin.Status) {
+func (c *clusterCommand) showTolerance(st *admin.Status) {
+	if st.Health != nil && st.Health.Behind {
+		c.say("%s", strings.Join(st.Health.Outages, "\n"))
+		return
+	}
 	t := st.Survives
 	sentences := []string{"The cluster " + manage.DescribeTolerance(t) + "."}
 	if st.Health != nil {
@@ -121,9 +125,13 @@ func (c *clusterCommand) showStatus(st *admin.Status) {
 			[]string{"  Acknowledged records:", survives(t.Records.Failures), "least: " + t.Records.Partition})
 	}
 	command.WriteTable(c.Env.Stdout, nil, rows)
+}
+
+func (c *clusterCommand) showStatus(st *admin.Status) {
+	c.showTolerance(st)
 	c.say("%s", command.Printable(describePowerCut(st.PowerCut)))
 
-	rows = nil
+	var rows [][]string
 	for _, b := range st.Brokers {
 		size, free := "-", "-"
 		if b.Up {
@@ -167,6 +175,9 @@ func survives(n int) string {
 func state(b balancer.BrokerReport, r *admin.ClusterReport) string {
 	o := r.Operations
 	text := map[bool]string{true: "up", false: "down"}[b.Up]
+	if slices.Contains(r.Fenced, b.ID) {
+		text = "fenced"
+	}
 	if slices.Contains(o.Maintenance, b.ID) {
 		text += ", maintenance"
 	}

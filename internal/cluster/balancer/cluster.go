@@ -164,6 +164,8 @@ type Voter struct {
 	ID        int32         `json:"id"`
 	Up        bool          `json:"up"`
 	Directory metadata.UUID `json:"-"`
+	// Stalled means that its metadata disk hangs. It still counts as up until a write waits for it, but no majority can rely on it.
+	Stalled bool `json:"stalled,omitempty"`
 }
 
 // voterSilenceMax is how long a voter may be silent or behind, and still count as up.
@@ -181,7 +183,7 @@ func QuorumOf(img *metadata.Image, r *kmsg.DescribeQuorumResponseTopicPartition,
 		b := img.Broker(v.ReplicaID)
 		up := recent(v.LastFetchTimestamp) && (v.LogEndOffset >= r.HighWatermark || recent(v.LastCaughtUpTimestamp)) && (b == nil || !b.Fenced)
 		up = up && !Replaced(r, v)
-		q.Voters = append(q.Voters, Voter{v.ReplicaID, up || v.ReplicaID == r.LeaderID, v.ReplicaDirectoryID})
+		q.Voters = append(q.Voters, Voter{ID: v.ReplicaID, Up: up || v.ReplicaID == r.LeaderID, Directory: v.ReplicaDirectoryID})
 	}
 	slices.SortFunc(q.Voters, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
 	return q
@@ -204,7 +206,7 @@ func (q Quorum) Spare(removed, stopped []int32) int {
 	voters, up := 0, 0
 	for _, v := range q.Voters {
 		if !slices.Contains(removed, v.ID) {
-			if voters++; v.Up && !slices.Contains(stopped, v.ID) {
+			if voters++; v.Up && !v.Stalled && !slices.Contains(stopped, v.ID) {
 				up++
 			}
 		}

@@ -126,7 +126,8 @@ func (p *planner) noteAbsent(part *Partition, b *Broker) {
 	if slices.Contains(p.Operations.Maintenance, b.ID) {
 		note(&p.Obstacles, part, fmt.Sprintf("broker %d is in maintenance", b.ID), fmt.Sprintf("run quire cluster maintenance %d --end", b.ID))
 	} else {
-		note(&p.Obstacles, part, fmt.Sprintf("broker %d is down or does not answer", b.ID), fmt.Sprintf("start it, or run quire cluster decommission %d", b.ID))
+		note(&p.Obstacles, part, fmt.Sprintf("broker %d is down or does not answer", b.ID),
+			fmt.Sprintf("bring it back, or run quire cluster decommission %d", b.ID))
 	}
 }
 

@@ -77,7 +77,7 @@ func (c *Cluster) tolerance(removed, stopped []int32, state func(*Partition) (is
 		up[b.ID], writes[b.ID] = b.Up, b.Up && !b.Unwritable
 	}
 	for _, v := range c.Quorum.Voters {
-		votes[v.ID] = v.Up && !slices.Contains(removed, v.ID)
+		votes[v.ID] = v.Up && !v.Stalled && !slices.Contains(removed, v.ID)
 	}
 	lower := func(l **Limit, failures int, p *Partition) {
 		if *l == nil || failures < (*l).Failures {
@@ -113,6 +113,8 @@ func (c *Cluster) tolerance(removed, stopped []int32, state func(*Partition) (is
 	return t
 }
 
+const repairDisk = "repair that disk first; quire doctor names it"
+
 // CanStop says what keeps a node from stopping now. Obstacles pass by themselves or with a repair; risks stay until the
 // cluster has more replicas or voters. Nodes that asked for maintenance before it count as stopped, so two never wait for each other.
 func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
@@ -120,7 +122,7 @@ func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
 	if i := slices.Index(earlier, id); i >= 0 {
 		earlier = earlier[:i]
 	}
-	stopped, fix := append(slices.Clone(earlier), id), "start the nodes that are down, and let them catch up"
+	stopped, fix := append(slices.Clone(earlier), id), "bring the other nodes back, and let them catch up; quire cluster status says what each needs"
 	if len(earlier) > 0 {
 		fix = fmt.Sprintf("finish with node %d first, and run quire cluster maintenance %[1]d --end", earlier[0])
 	}
@@ -128,6 +130,8 @@ func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
 	case !q.Votes(id) || q.Spare(nil, stopped) >= 0:
 	case len(q.Voters) < 3:
 		note(&risks, nil, fmt.Sprintf("the controller quorum has no majority without node %d", id), "add voters with quire cluster add-voter until there are three")
+	case slices.ContainsFunc(q.Voters, func(v Voter) bool { return v.Stalled && v.ID != id }):
+		note(&obstacles, nil, "the metadata disk of another voter is stalled", repairDisk)
 	default:
 		note(&obstacles, nil, "too few other voters are up and not in maintenance", fix)
 	}
@@ -151,7 +155,7 @@ func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
 		case !reliedOn || (len(staying) >= required && !endsWrites):
 			return true
 		case len(staying) >= required:
-			note(&obstacles, p, "the disk of another replica takes no writes", "repair that disk first; quire doctor names it")
+			note(&obstacles, p, "the disk of another replica takes no writes", repairDisk)
 		case len(replicas) == 1:
 			note(&risks, p, fmt.Sprintf("broker %d has the only replica", id), "add replicas with quire topic set-replication")
 		case len(replicas) == required:
@@ -184,7 +188,8 @@ func (c *Cluster) VoterChange() (obstacles, risks []Obstacle) {
 		note(&obstacles, nil, "the broker is a voter, and the voters of a static quorum cannot change",
 			"run kafka-features upgrade --feature kraft.version=1, and replace controller.quorum.voters by controller.quorum.bootstrap.servers")
 	case down >= 0:
-		note(&obstacles, nil, fmt.Sprintf("voter %d is down, so the remaining quorum would survive no failure", staying[down].ID), "start it, or replace it with quire cluster add-voter and remove-voter")
+		note(&obstacles, nil, fmt.Sprintf("voter %d is down, so the remaining quorum would survive no failure", staying[down].ID),
+			"bring it back, or replace it with quire cluster add-voter and remove-voter")
 	default:
 		note(&risks, nil, fmt.Sprintf("the controller quorum would have %d of its %d voters left, and survive no failure", len(staying), len(q.Voters)), addFirst)
 	}

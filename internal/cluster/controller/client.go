@@ -62,6 +62,18 @@ func (c *Client) Forward(ctx context.Context, req kmsg.Request, from acl.Session
 	return resp
 }
 
+// RequestNode sends req once to a controller, which need not be the active one.
+func (c *Client) RequestNode(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
+	address := c.quorum.Status().Load().Voters.Address(id)
+	if registered := c.quorum.Log().Image().Controller(id); address == "" && registered != nil && len(registered.Endpoints) > 0 {
+		address = peer.Address(registered.Endpoints[0].Host, registered.Endpoints[0].Port)
+	}
+	if address == "" {
+		return nil, fmt.Errorf("the address of controller %d is unknown", id)
+	}
+	return c.pool.Request(ctx, address, req)
+}
+
 // ReportLoad tries once to give the body of a private.LoadKey request to the active controller, and returns the response's.
 func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
 	s := c.quorum.Status().Load()

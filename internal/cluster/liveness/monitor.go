@@ -40,8 +40,8 @@ type MonitorOptions struct {
 	Local   kmeta.UUID
 	Timeout Timeout
 	Probe   Probe
-	Disk    *DiskCheck // of this process
-	Clocks  *Clocks    // may be nil
+	Disk    DiskSpeed // of this process
+	Clocks  *Clocks   // may be nil
 }
 
 // A Monitor is the controller's side. It is safe for concurrent use.

@@ -31,7 +31,7 @@ type PingerOptions struct {
 	Incarnation kmeta.UUID
 	Timeout     Timeout
 	Probe       Probe
-	Disk        *DiskCheck
+	Disk        DiskSpeed
 	Clocks      *Clocks // may be nil
 }
 

@@ -68,7 +68,7 @@ func (p progress) describe(key replicaKey) replicaState {
 	}
 }
 
-// Describe answers DescribeQuorum. Only the leader knows the answer.
+// Describe answers DescribeQuorum. Only the leader knows the answer. It never waits for the disk.
 func (q *Quorum) Describe(req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	known := len(req.Topics) == 1 && req.Topics[0].Topic == metadataTopic && len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
@@ -91,24 +91,20 @@ func (q *Quorum) Describe(req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumR
 }
 
 func (q *Quorum) describe(resp *kmsg.DescribeQuorumResponse, r *kmsg.DescribeQuorumResponseTopicPartition) *kerr.Error {
-	if !q.mu.lockWithin(slowDiskMax) {
-		return kerr.RequestTimedOut
-	}
-	defer q.mu.Unlock()
-	s := q.status.Load()
-	if s.Leader != q.o.NodeID {
+	now, report := q.reportTime(), q.report.Load()
+	s := report.status
+	if s.Leader != q.o.NodeID || q.status.Load().Leader != q.o.NodeID { // see disown
 		return kerr.NotLeaderForPartition
 	}
 	r.LeaderID, r.LeaderEpoch, r.HighWatermark = s.Leader, int32(s.Epoch), int64(s.HighWatermark)
-	matched := q.raft.Status().Progress
-	for _, v := range q.voters.Members {
+	for _, v := range s.Voters.Members {
 		key, p := replicaKey{v.VoterID, v.VoterDirectoryID}, progress{end: -1}
-		if other, match := q.peers[key.id], Offset(matched[raftID(key.id)].Match); key.id == q.o.NodeID {
-			p = progress{end: s.End, fetchedAt: time.Now(), caughtUpAt: time.Now()}
-		} else if other != nil && match > 0 {
-			p = progress{end: match, fetchedAt: other.heardAt, caughtUpAt: other.caughtUpAt}
+		if follower, ok := report.followers[key.id]; key.id == q.o.NodeID {
+			p = progress{end: s.End, fetchedAt: now, caughtUpAt: now}
+		} else if ok {
+			p = follower
 		}
-		if q.sole() { // shown like Kafka's standalone node, though a static voter has no directory id
+		if q.soleIn(s.Voters) { // shown like Kafka's standalone node, though a static voter has no directory id
 			key = q.self()
 		}
 		r.CurrentVoters = append(r.CurrentVoters, p.describe(key))
@@ -119,7 +115,7 @@ func (q *Quorum) describe(resp *kmsg.DescribeQuorumResponse, r *kmsg.DescribeQuo
 		resp.Nodes = append(resp.Nodes, node)
 	}
 	for key, p := range q.observers.all() {
-		if !q.voters.has(key) {
+		if !s.Voters.has(key) {
 			r.Observers = append(r.Observers, p.describe(key))
 		}
 	}

@@ -87,6 +87,7 @@ type Quorum struct {
 	// startedSole means that this node was the only voter at its start, and has committed its log by itself.
 	startedSole bool
 
+	report    atomic.Pointer[report]
 	observers observerTable
 	successor atomic.Pointer[successor]
 	answers   atomic.Uint64 // counts the voters' answers to heartbeats
@@ -156,6 +157,7 @@ func Open(ctx context.Context, o Options) (*Quorum, error) {
 		return nil, err
 	}
 	q.status = watch.New(Status{Epoch: q.election.LeaderEpoch, Leader: -1, Voters: q.voters})
+	q.publishReport(q.status.Load())
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	return q, q.restartRaft()
 }
@@ -215,6 +217,7 @@ func (q *Quorum) publish() {
 		s.LeaderAddress = q.address(s.Leader)
 		s.Active = s.Leader == q.o.NodeID && q.log.EpochBefore(s.HighWatermark) == s.Epoch
 	}
+	q.publishReport(s)
 	before := q.status.Load()
 	if s == before {
 		return

@@ -6,8 +6,10 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -115,14 +117,10 @@ func (q *Quorum) maySupport(candidate logPosition, candidateVoters []int32) bool
 	return len(voters) > 0
 }
 
-// Problem says what is wrong with this node's part in the quorum and what to do, or is nil.
-func (q *Quorum) Problem() error {
-	if !q.mu.lockWithin(reportWaitMax) {
-		return q.problemWhileWriting()
-	}
-	defer q.mu.Unlock()
+// findProblem is Problem under a status. mu is held.
+func (q *Quorum) findProblem(s Status) error {
 	former, listed := q.voters.find(q.o.NodeID)
-	switch s := q.status.Load(); {
+	switch {
 	case s.Err != nil:
 		return s.Err
 	case s.Stalled:
@@ -133,8 +131,8 @@ func (q *Quorum) Problem() error {
 	case s.Leader >= 0:
 		return nil
 	case q.rejoin != nil && listed && q.clusterExists():
-		return fmt.Errorf("%s, and this voter does not vote because its metadata log is new or incomplete: start all of the voters %v",
-			noLeader, q.voters.IDs())
+		return fmt.Errorf("%s, and this voter does not vote because its metadata log is new or incomplete: start %s",
+			noLeader, units.Nodes("voter", q.voters.IDs()))
 	}
 	return &NoLeaderError{Silent: q.silentVoters(), seeds: q.seeds(), lastTry: q.problem}
 }
@@ -142,8 +140,8 @@ func (q *Quorum) Problem() error {
 // MissingVote is not nil on a controller that only observes. The quorum works, but survives fewer failures than it seems to.
 func (q *Quorum) MissingVote() error {
 	if v := q.status.Load().Voters; q.o.Controller && len(v.Members) > 0 && !q.votesIn(v) {
-		return fmt.Errorf("this node has the controller role, but only the voters %v can elect a controller: "+
-			"run `quire cluster add-voter %d`, or set process.roles=broker", v.IDs(), q.o.NodeID)
+		return fmt.Errorf("this node has the controller role, but only %s can elect a controller: "+
+			"run `quire cluster add-voter %d`, or set process.roles=broker", units.Nodes("voter", v.IDs()), q.o.NodeID)
 	}
 	return nil
 }
@@ -159,10 +157,11 @@ type NoLeaderError struct {
 
 func (e *NoLeaderError) Error() string {
 	const effect = noLeader + ", so topics, configs and partition leaders cannot change"
-	fix := fmt.Sprintf("start a majority of the controllers, and check that this node reaches %v", e.seeds)
+	fix := fmt.Sprintf("start a majority of the controllers if they have stopped, and check that this node reaches %s",
+		strings.Join(e.seeds, ", "))
 	switch {
 	case len(e.Silent) > 0:
-		return fmt.Sprintf("%s: the voters %v do not answer; %s", effect, e.Silent, fix)
+		return fmt.Sprintf("%s: there is no answer from %s; %s", effect, units.Nodes("voter", e.Silent), fix)
 	case e.lastTry != nil:
 		return fmt.Sprintf("%s: %s (last try: %s)", effect, fix, peer.Explain(e.lastTry))
 	}

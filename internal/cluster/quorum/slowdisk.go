@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"context"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -13,9 +12,6 @@ import (
 
 // slowDiskMax is how long a leader waits for its disk if a voter with a healthy disk can take over.
 const slowDiskMax = 5 * time.Second
-
-// reportWaitMax is how long a report waits for the disk.
-const reportWaitMax = 200 * time.Millisecond
 
 // A diskLock is a mutex whose holder may wait for the disk.
 type diskLock struct {
@@ -33,34 +29,10 @@ func (l *diskLock) Unlock() {
 	<-l.held
 }
 
-// lockWithin is Lock, but gives up after a time.
-func (l *diskLock) lockWithin(limit time.Duration) bool {
-	select {
-	case l.held <- struct{}{}:
-		l.since.Store(new(time.Now()))
-		return true
-	case <-time.After(limit):
-		return false
-	}
-}
-
 // hung reports whether the holder has had the lock for slowDiskMax.
 func (l *diskLock) hung() bool {
 	since := l.since.Load()
 	return since != nil && time.Since(*since) >= slowDiskMax
-}
-
-// problemWhileWriting is Problem from what is known without the lock.
-func (q *Quorum) problemWhileWriting() error {
-	switch s := q.status.Load(); {
-	case q.mu.hung():
-		return fmt.Errorf("a write to %s has not finished within %v: check the disk", q.log.Dir(), slowDiskMax)
-	case s.Err != nil:
-		return s.Err
-	case s.Leader < 0:
-		return fmt.Errorf("%s, and this node waits for a write to %s", noLeader, q.log.Dir())
-	}
-	return nil
 }
 
 // A successor is the voter that last answered a heartbeat with a healthy disk. It is read without Quorum.mu.

@@ -10,7 +10,7 @@ import (
 
 // Why a replica is out of the ISR.
 const (
-	Fenced             = "fenced: the controller lost contact with it"
+	Fenced             = "the controller lost contact with it"
 	ControlledShutdown = "controlled shutdown"
 	UncleanRestart     = "unclean restart: it had stopped without a controlled shutdown"
 	Lag                = "lag: it did not catch up within replica.lag.time.max.ms"

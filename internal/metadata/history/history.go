@@ -84,12 +84,16 @@ type History struct {
 	extended         map[extension]*Events   // by the last delta
 	growth           map[metadata.UUID]Growth
 	changes          []Change
+	streaks          map[int32]streak // by node
 	shrinks, expands int64
 }
 
 // New returns an empty History.
 func New(nodeID int32) *History {
-	return &History{nodeID: nodeID, started: time.Now().Truncate(time.Millisecond), events: map[partitionID]*Events{}, growth: map[metadata.UUID]Growth{}}
+	return &History{
+		nodeID: nodeID, started: time.Now().Truncate(time.Millisecond),
+		events: map[partitionID]*Events{}, growth: map[metadata.UUID]Growth{}, streaks: map[int32]streak{},
+	}
 }
 
 // Of returns the events of a partition of img.
@@ -131,6 +135,7 @@ func (h *History) Replayed(d *metadata.Delta, at time.Time) {
 		clear(h.growth)
 	}
 	h.replayed, h.extended = d.After.Offset(), nil
+	h.noteRestarts(d, at)
 	for _, id := range d.Brokers {
 		h.brokerChanged(d, id, at)
 	}

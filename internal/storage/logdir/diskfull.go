@@ -59,6 +59,8 @@ var reserveFiles = [...]string{reserveFile, startReserveFile}
 type diskWatch struct {
 	full atomic.Bool // clients' appends are refused
 	low  atomic.Bool // holds are overridden
+	// refusedAt is when a check last found the disk full, or could not write a file for lack of space.
+	refusedAt atomic.Pointer[time.Time]
 	// forecast is nil before the first check.
 	forecast atomic.Pointer[diskForecast]
 

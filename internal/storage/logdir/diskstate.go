@@ -1,17 +1,16 @@
 package logdir
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
+	"sync"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
 )
-
-// stalledAfter is how long a write or an fsync must have waited for its disk to count as stalled.
-const stalledAfter = 10 * time.Second
 
 // A DiskState says whether a data directory takes writes, and when it will be full.
 type DiskState struct {
@@ -20,11 +19,13 @@ type DiskState struct {
 	FullIn  time.Duration // at the rate of the last minutes
 	Filling bool          // FullIn is known
 	Foreign bool          // most of the growth is outside the logs
+	// RefusedUntil is the time up to which the whole directory was seen to refuse writes. A log's later refusal has a cause of its own.
+	RefusedUntil time.Time
 	vfs.DiskActivity
 }
 
 // Stalled reports whether the disk has stopped answering.
-func (s DiskState) Stalled() bool { return s.Waiting >= stalledAfter }
+func (s DiskState) Stalled() bool { return s.Speed == vfs.Stalled }
 
 // TakesWrites reports whether the disk is neither full nor stalled, and has not refused a write lately.
 func (s DiskState) TakesWrites() bool { return !s.Full && !s.Stalled() && s.Refused == nil }
@@ -38,10 +39,38 @@ func (m *Manager) DiskStates() []DiskState {
 	return states
 }
 
+// MetadataDiskState describes the directory of the metadata log, which may be a data directory too. It never waits for a disk.
+func (m *Manager) MetadataDiskState() DiskState { return m.diskState(m.metadataDir) }
+
+// MetadataSpeed is the speed of that directory.
+func (m *Manager) MetadataSpeed() vfs.Speed {
+	return m.watched.Disk(m.metadataDir.path).Activity().Speed
+}
+
+// DataSpeed is the speed of the slowest data directory.
+func (m *Manager) DataSpeed() (slowest vfs.Speed) {
+	for _, d := range m.dirs[:len(m.o.Dirs)] {
+		slowest = max(slowest, m.watched.Disk(d.path).Activity().Speed)
+	}
+	return slowest
+}
+
+// ProbeDisks runs vfs.Disk.Probe for each directory, until ctx ends. fsys is ManagerOptions.FS as the caller gave it.
+func (m *Manager) ProbeDisks(ctx context.Context, fsys vfs.FS, always func() bool) {
+	var probes sync.WaitGroup
+	for _, d := range m.dirs {
+		probes.Go(func() { m.watched.Disk(d.path).Probe(ctx, fsys, always) })
+	}
+	probes.Wait()
+}
+
 func (m *Manager) diskState(d *dataDir) DiskState {
 	s := DiskState{Path: d.path, Full: d.disk.full.Load(), DiskActivity: m.watched.Disk(d.path).Activity()}
 	if f := d.disk.forecast.Load(); f != nil {
 		s.FullIn, s.Filling, s.Foreign = f.fullIn, f.filling, f.foreign
+	}
+	if at := d.disk.refusedAt.Load(); at != nil {
+		s.RefusedUntil = at.Add(millis(m.o.Disk.CheckMs)) // the next check found it working
 	}
 	return s
 }
@@ -70,11 +99,14 @@ func (m *Manager) CheckServes() error {
 	return errors.Join(causes...)
 }
 
-// retestRefusal ends the refusal of a disk once no other has followed it for one check, and a new file can be written.
+// retestRefusal ends the refusal of a disk once a new file can be written, and no other refusal has followed it for one check.
 func (m *Manager) retestRefusal(d *dataDir) {
+	if d.disk.full.Load() {
+		d.disk.refusedAt.Store(new(time.Now()))
+	}
 	disk := m.watched.Disk(d.path)
 	refusal := disk.Activity().Refused
-	if refusal == nil || time.Since(refusal.At) < millis(m.o.Disk.CheckMs) {
+	if refusal == nil {
 		return
 	}
 	name := path.Join(d.path, retestFile+".tmp")
@@ -82,10 +114,13 @@ func (m *Manager) retestRefusal(d *dataDir) {
 	if removeErr := d.fs.Remove(name); !errors.Is(removeErr, fs.ErrNotExist) {
 		err = errors.Join(err, removeErr)
 	}
-	if err == nil {
-		disk.ForgetRefusal(refusal)
-	} else if !vfs.Exhausted(err) {
+	switch {
+	case vfs.Exhausted(err):
+		d.disk.refusedAt.Store(new(time.Now()))
+	case err != nil:
 		m.log.Warn("cannot write a test file to a log directory that has refused a write", "directory", d.path, "error", err)
+	case time.Since(refusal.At) >= millis(m.o.Disk.CheckMs):
+		disk.ForgetRefusal(refusal)
 	}
 }
 

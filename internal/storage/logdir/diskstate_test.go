@@ -41,7 +41,7 @@ func TestAHungCheckpointIsReportedAndHoldsUpNoReport(t *testing.T) {
 		disk.hang.Store(&hang)
 		var writing sync.WaitGroup
 		writing.Go(func() { must.Succeed(t, m.writeRecoveryPoints(m.dirs[0])) })
-		time.Sleep(stalledAfter + time.Second)
+		time.Sleep(time.Minute)
 		if dir := m.Dirs()[0]; !dir.Disk.Stalled() || dir.Disk.TakesWrites() || m.CheckServes() == nil {
 			t.Errorf("during the stall: %+v, %v", dir.Disk, m.CheckServes())
 		}

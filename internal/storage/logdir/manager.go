@@ -497,7 +497,7 @@ func (m *Manager) Dirs() []DirInfo {
 		info := DirInfo{Path: d.path, ID: d.id(), Err: d.offline(), Freeing: m.remover.bytesIn(d), Failed: map[TopicPartition]error{}}
 		info.Disk = m.diskState(d)
 		if info.Err == nil {
-			if usage, err := m.o.FS.Usage(d.path); err != nil {
+			if usage, err := m.watched.RecentUsage(d.path); err != nil {
 				m.log.Warn("size of a log directory's volume is unknown", "directory", d.path, "error", err)
 			} else {
 				info.Usage = usage

@@ -69,7 +69,7 @@ func TestClockSteps(t *testing.T) {
 	}
 	original, replacement := steppedClocks(t)
 	out, err := goTestWith(t, map[string][]byte{original: replacement}, "./internal/testing/simulation",
-		"-count=1", "-timeout", "0", "-run", "Seeds|DamageHistories",
+		"-count=1", "-timeout", "0", "-run", "Seeds|DamageHistories|LastingFaults",
 		"-first", *clockFirst, "-seeds", *clockSeeds, "-clock-steps")
 	if err != nil {
 		t.Fatalf("%v:\n%s", err, out)

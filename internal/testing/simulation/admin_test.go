@@ -80,14 +80,15 @@ func TestHealthAsTheClusterFails(t *testing.T) {
 		c.kill(3)
 		time.Sleep(15 * time.Second)
 		for _, id := range []int32{1, 2} {
-			c.shows(id, "/health", "broker 3 is fenced", "voter 3 does not answer", "under-replicated (broker 3: fenced", "below min.insync.replicas", "offline, without", "start broker 3")
+			c.shows(id, "/health", "broker 3 is down", "voter 3 is down", "under-replicated (broker 3: down)",
+				"below min.insync.replicas", "offline, without", "start broker 3")
 		}
 		c.shows(1, "/metrics", "quire_fenced_brokers 1", "quire_offline_partitions 1", "quire_under_min_isr_partitions 1", "quire_leader_partitions 2")
 		c.shows(c.controller(), "/metrics", "quire_active_controller 1")
 		c.shows(2, "/explain/retention?topic=lone", "the partition is offline")
 		c.kill(1)
 		time.Sleep(15 * time.Second)
-		c.shows(2, "/health", "start a majority", "broker 1 does not answer node 2")
+		c.shows(2, "/health", "start a majority", "broker 1 is down: it does not answer node 2")
 		c.shows(2, "/explain/leader?topic=t", "no report from the leader", history.Fenced)
 		c.shows(2, "/groups/lag", `"complete": false`)
 		c.shows(2, "/readyz", "status 200") // no controller is left that could fence it

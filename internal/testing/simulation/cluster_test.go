@@ -59,6 +59,8 @@ type host struct {
 	cancel      context.CancelFunc
 	powerOn     func()
 	latency     atomic.Int64 // of an fsync
+	delayed     atomic.Int64 // counts the calls that waited for latency
+	starts      int          // of its process
 	clockOffset atomic.Int64 // how far its wall clock is ahead
 }
 
@@ -165,7 +167,11 @@ func (c *cluster) boot(ids ...int32) {
 		ctx, cancel := context.WithCancel(context.Background())
 		h.clients.Store(peer.NewPool(c.dialer))
 		h.started, h.cancel = make(chan error, 1), cancel
-		o := node.Options{Properties: h.properties, FS: slowDisk{h.fs, &h.latency}, Log: c.log.With("node", id), Listen: c.net.listen, Dial: c.net.dialer(id)}
+		h.starts++
+		o := node.Options{
+			Properties: h.properties, FS: slowDisk{h.fs, &h.latency, &h.delayed}, Log: c.log.With("node", id),
+			Listen: c.net.listen, Dial: c.net.dialer(id),
+		}
 		o.Hooks.OpenRemoteStore = c.openRemoteStore
 		go func(started chan error) {
 			c.useClockOf(h)

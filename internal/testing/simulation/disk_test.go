@@ -20,11 +20,14 @@ const latencyPoll = 250 * time.Millisecond
 // A slowDisk delays every fsync.
 type slowDisk struct {
 	vfs.FS
-	latency *atomic.Int64
+	latency, delayed *atomic.Int64
 }
 
 // wait returns after the disk's latency, or soon after that was lowered.
 func (d slowDisk) wait() {
+	if d.latency.Load() > 0 {
+		d.delayed.Add(1)
+	}
 	for began := time.Now(); time.Since(began) < time.Duration(d.latency.Load()); {
 		time.Sleep(latencyPoll)
 	}

@@ -99,6 +99,9 @@ test('without a quorum, nothing is green or zero', async () => {
   release();
   await page.unrouteAll({ behavior: 'wait' });
   await assertNoDialError();
+  await see('The controller quorum is lost');
+  await see('down', rows('Brokers').nth(1));
+  assert.doesNotMatch(await page.getByRole('main').innerText(), /degraded|unreachable|fenced|\[2 3\]/);
   await audit('outage-quorum');
 
   await open('/topics');

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
@@ -79,11 +80,12 @@ type API struct {
 	mux  func() *http.ServeMux
 	// previewing has one slot, because a cleaner preview builds an offset map.
 	previewing chan struct{}
+	diskWait   *admin.DiskWait
 }
 
 // New returns an API. It builds nothing until the first request.
 func New(n Node) *API {
-	return &API{node: n, mux: sync.OnceValue(newMux), previewing: make(chan struct{}, 1)}
+	return &API{node: n, mux: sync.OnceValue(newMux), previewing: make(chan struct{}, 1), diskWait: n.Admin.NewDiskWait(diskPatience)}
 }
 
 // An endpoint binds a route of package route, which has its permission, to the broker that serves it and to its handler.
@@ -141,18 +143,18 @@ func endpoints() []endpoint {
 		{"POST", topic + "/encode", anyBroker, encodeRecord},
 		{"GET", topic + "/subjects", anyBroker, listSubjects},
 		{"GET", topic + "/template", anyBroker, showTemplate},
-		{"GET", partition, leader, describePartition},
+		{"GET", partition, leader, fromDisk(describePartition)},
 		{"POST", partition + "/records", leader, produce},
 		{"GET", partition + "/records/{offset}", leader, readRecord},
 		{"GET", partition + "/records/{offset}/schema", leader, describeSchema},
 		{"GET", partition + "/find", leader, traceLookup},
-		{"GET", partition + "/retention", leader, explainRetention},
-		{"GET", partition + "/cleaner", leader, explainCleaner},
+		{"GET", partition + "/retention", leader, fromDisk(explainRetention)},
+		{"GET", partition + "/cleaner", leader, fromDisk(explainCleaner)},
 		{"POST", partition + "/cleaner", leader, runCleaner},
 		{"GET", partition + "/cleaner/preview", leader, previewCleaner},
 		{"GET", "/groups", anyBroker, listGroups},
 		{"GET", "/group-summaries", anyBroker, summarizeGroups},
-		{"GET", group, groupCoordinator, describeGroup},
+		{"GET", group, groupCoordinator, fromDisk(describeGroup)},
 		{"DELETE", group, groupCoordinator, deleteGroup},
 		{"GET", group + "/events", groupCoordinator, listGroupEvents},
 		{"GET", group + "/reset", groupCoordinator, previewReset},
@@ -203,7 +205,7 @@ func (a *API) run(ctx context.Context, r Request) (any, error) {
 		return nil, Errorf(max(m.status, http.StatusNotFound), "there is no route %s %s", r.Method, parsed.URL.Path)
 	}
 	c := &call{API: a, ctx: ctx, request: r, path: parsed.PathValue, img: a.node.Image()}
-	c.view = sync.OnceValue(func() *health.View { return a.node.Admin.View(ctx) })
+	c.view = a.viewOnce(ctx)
 	if !a.node.IsBroker {
 		return c.relayToBroker()
 	}
@@ -223,6 +225,20 @@ func (a *API) run(ctx context.Context, r Request) (any, error) {
 	}
 	r.Relayed = true
 	return c.relay(ctx, owner, r)
+}
+
+// viewOnce is sync.OnceValue, whose mutex would halt a test's simulated clock while a view waits for a node.
+func (a *API) viewOnce(ctx context.Context) func() *health.View {
+	var mu lock.Mutex
+	var view *health.View
+	return func() *health.View {
+		mu.Lock()
+		defer mu.Unlock()
+		if view == nil {
+			view = a.node.Admin.View(ctx)
+		}
+		return view
+	}
 }
 
 // serve runs a route on the broker that owns its subject. keeps I2

@@ -28,11 +28,13 @@ type cluster struct {
 }
 
 type broker struct {
-	ID        int32              `json:"id"`
-	State     health.BrokerState `json:"state"`
-	Rack      *string            `json:"rack"`
-	Endpoints []string           `json:"endpoints"`
-	Usage     *usage             `json:"usage"`
+	ID    int32              `json:"id"`
+	State health.BrokerState `json:"state"`
+	// Down means that it is fenced or unreachable, and has not answered.
+	Down      bool     `json:"down"`
+	Rack      *string  `json:"rack"`
+	Endpoints []string `json:"endpoints"`
+	Usage     *usage   `json:"usage"`
 }
 
 // A usage holds counters. The browser derives rates from them, so that a node samples nothing while nobody looks.
@@ -76,7 +78,10 @@ func describeCluster(c *call) (any, error) {
 				v.Internal++
 			}
 		}
-		if v.Quorum = quorumOf(c.view().Quorum); v.Quorum == nil {
+		switch v.Quorum = quorumOf(c.view().Quorum); {
+		case c.view().Behind:
+			v.Missing = append(v.Missing, c.view().Outdated.Error())
+		case v.Quorum == nil:
 			v.Missing = append(v.Missing, "no active controller answers, so this is the last known state") // a finding has the cause
 		}
 		return v, nil
@@ -85,7 +90,7 @@ func describeCluster(c *call) (any, error) {
 
 func (c *call) brokers(usages []usage) (all []broker) {
 	for b := range c.img.Brokers() {
-		v := broker{ID: b.ID, Rack: b.Rack, State: c.view().BrokerState(b)}
+		v := broker{ID: b.ID, Rack: b.Rack, State: c.view().BrokerState(b), Down: c.view().Down(b)}
 		if i := slices.IndexFunc(usages, func(u usage) bool { return u.Broker == b.ID }); i >= 0 {
 			v.Usage = &usages[i]
 		}

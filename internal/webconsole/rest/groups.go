@@ -57,17 +57,17 @@ func (c *call) coordinated(want func(id string) bool) (all []groupRow, _ error) 
 }
 
 func listGroups(c *call) (any, error) {
-	by := c.choice("sort", "id", "state", "type", "memberCount", "lagRecords", "lagSeconds")
+	by := c.choice("sort", "id", "state", "type", "memberCount", "lagRecords", "lagSeconds", "waitSeconds")
 	share := func() ([]groupSummary, error) {
 		rows, err := c.coordinated(c.searched())
-		measures := by == "memberCount" || by == "lagRecords" || by == "lagSeconds"
+		measures := by == "memberCount" || by == "lagRecords" || by == "lagSeconds" || by == "waitSeconds"
 		if measures && len(rows) > measuredMax {
 			measures, err = false, fmt.Errorf("broker %d has more than %d groups, so its groups are not sorted: narrow the search", c.node.ID, measuredMax)
 		}
 		all, failed := c.summaries(rows, measures)
 		return all, cmp.Or(err, failed)
 	}
-	return gather(c, c.img.Topic(coordinator.OffsetsTopic), share, func(all []groupSummary, gaps Gaps) (any, error) {
+	return gatherGroups(c, share, func(all []groupSummary, gaps Gaps) (any, error) {
 		slices.SortFunc(all, func(a, b groupSummary) int { return cmp.Compare(a.ID, b.ID) })
 		order(c, all, func(a, b groupSummary) int { return compareGroups(by, &a, &b) })
 		list := groupList{gaps, len(all), []groupRow{}}
@@ -91,6 +91,8 @@ func compareGroups(by string, a, b *groupSummary) int {
 		return cmp.Compare(b.LagRecords, a.LagRecords)
 	case "lagSeconds":
 		return cmp.Compare(b.LagSeconds, a.LagSeconds)
+	case "waitSeconds":
+		return cmp.Compare(b.WaitSeconds, a.WaitSeconds)
 	}
 	return cmp.Compare(a.ID, b.ID)
 }
@@ -122,6 +124,7 @@ type groupSummary struct {
 	Topics      []string `json:"topics"`
 	LagRecords  int64    `json:"lagRecords"`
 	LagSeconds  float64  `json:"lagSeconds"`
+	WaitSeconds float64  `json:"waitSeconds"`
 	LagComplete bool     `json:"lagComplete"`
 	// Uncommitted counts the assigned partitions without a committed offset, whose lag is unknown. They hold UncommittedRecords,
 	// which is -1 if a leader did not say.
@@ -154,6 +157,7 @@ func (c *call) detail(row groupRow) *groupDetail {
 	g.Offsets = slices.DeleteFunc(g.Offsets, func(l admin.GroupLag) bool { return l.Group != g.ID || !c.seesTopic(l.Topic) })
 	for _, l := range g.Offsets {
 		g.LagRecords, g.LagSeconds, g.Topics = g.LagRecords+l.Records, max(g.LagSeconds, l.Seconds), append(g.Topics, l.Topic)
+		g.WaitSeconds = max(g.WaitSeconds, l.Waited())
 	}
 	c.addUncommitted(g)
 	slices.Sort(g.Topics)
@@ -222,7 +226,7 @@ func summarizeGroups(c *call) (any, error) {
 		all, failed := c.summaries(rows, true)
 		return all, cmp.Or(failed, err)
 	}
-	return gather(c, c.img.Topic(coordinator.OffsetsTopic), share, groupsOf)
+	return gatherGroups(c, share, groupsOf)
 }
 
 func groupsOf[T any](all []T, gaps Gaps) (any, error) {
@@ -243,7 +247,7 @@ func listCommits(c *call) (any, error) {
 			return only >= 0 && p.Partition != only || !c.session.Has(acl.Describe, acl.Group, p.Group)
 		}), nil
 	}
-	return gather(c, c.img.Topic(coordinator.OffsetsTopic), share, func(all []admin.Position, gaps Gaps) (any, error) {
+	return gatherGroups(c, share, func(all []admin.Position, gaps Gaps) (any, error) {
 		slices.SortFunc(all, func(a, b admin.Position) int {
 			return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Partition, b.Partition))
 		})
@@ -263,4 +267,9 @@ func deleteGroup(c *call) (any, error) {
 		return nil, err
 	}
 	return done{}, kafkaError(resp.Groups[0].ErrorCode, nil)
+}
+
+// gatherGroups is gather for the coordinators, which answer only between their writes.
+func gatherGroups[T any](c *call, share func() ([]T, error), join func([]T, Gaps) (any, error)) (any, error) {
+	return gather(c, c.img.Topic(coordinator.OffsetsTopic), unlessDiskHangs(c, share), join)
 }

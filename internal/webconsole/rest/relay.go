@@ -96,8 +96,8 @@ func namedBroker(c *call) (int32, error) {
 	id, err := strconv.ParseInt(c.path("broker"), 10, 32)
 	if b := c.img.Broker(int32(id)); err != nil || b == nil {
 		return 0, notFound("there is no broker %.40q; it may have been decommissioned", c.path("broker"))
-	} else if b.Fenced && b.ID != c.node.ID {
-		return 0, unavailable("broker %d is down: start it to see its configs", id)
+	} else if b.Fenced && !c.view().Runs(b.ID) {
+		return 0, unavailable("broker %d is down, so its configs cannot be read", id)
 	}
 	return int32(id), nil
 }

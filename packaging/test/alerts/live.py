@@ -90,7 +90,8 @@ class Scene:
         assert shell.returncode == 0, "the disk is still frozen"
 
     def start_prometheus(self):
-        (self.directory / "alerts.yml").write_text(re.sub(r"(?m)^( +for:) .*", r"\1 0s", RULES.read_text()))
+        rules = RULES.read_text().replace("lag_seconds) > 600", "lag_seconds) > 2")
+        (self.directory / "alerts.yml").write_text(re.sub(r"(?m)^( +for:) .*", r"\1 0s", rules))
         config = {
             "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
             "rule_files": ["alerts.yml"],
@@ -139,8 +140,8 @@ def run(scene):
     scene.wait("scrape of all nodes", lambda: len(scene.ask("query?query=quire_active_controller")["result"]) == len(NODES))
     scene.wait("healthy cluster without alerts", lambda: not scene.firing())
 
-    an_hour_ago = int((time.time() - 3600) * 1000)
-    scene.quire("produce", "orders", "--json", text=json.dumps({"value": "old", "timestamp": an_hour_ago}) + "\n")
+    ahead = int((time.time() + 50) * 1000)  # a timestamp must not hide that the record waits
+    scene.quire("produce", "orders", "--json", text=json.dumps({"value": "unread", "timestamp": ahead}) + "\n")
     scene.quire("group", "reset", "--group", "billing", "--topic", "orders", "--to-earliest", "--execute")
     scene.expect("QuireGroupLagging", "billing")
     scene.check_metric_names()

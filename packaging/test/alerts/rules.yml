@@ -92,6 +92,11 @@ tests:
       - {series: 'quire_finding{job="q", instance="b", kind="broker", level="problem", node="3"}', values: 1+0x40}
       - {series: 'quire_finding{job="q", instance="a", kind="backup", level="warning"}', values: 1+0x40}
       - {series: 'quire_group_topic_lag_seconds{job="q", instance="a", group="billing", topic="orders"}', values: 0+60x40}
+      # A group that keeps up with a copy of old records.
+      - {series: 'quire_group_topic_lag_seconds{job="q", instance="a", group="copy", topic="orders"}', values: 86400+0x40}
+      - {series: 'quire_group_topic_wait_seconds{job="q", instance="a", group="copy", topic="orders"}', values: 1+0x40}
+      - {series: 'quire_finding{job="q", instance="a", kind="clock", level="warning", node="2"}', values: 1+0x40}
+      - {series: 'quire_finding{job="q", instance="a", kind="restarting", level="warning", node="4"}', values: 1+0x40}
     promql_expr_test:
       - expr: count by (alertname, node) (ALERTS{alertstate="firing"})
         eval_time: 35m
@@ -100,6 +105,8 @@ tests:
           - {labels: '{alertname="QuireBrokerUnavailable", node="3"}', value: 1}
           - {labels: '{alertname="QuireBackupNeedsAttention"}', value: 1}
           - {labels: '{alertname="QuireGroupLagging"}', value: 1}
+          - {labels: '{alertname="QuireClockWrong", node="2"}', value: 1}
+          - {labels: '{alertname="QuireNodeRestarting", node="4"}', value: 1}
     alert_rule_test:
       - eval_time: 5m
         alertname: QuireDiskUnavailable

@@ -6,7 +6,7 @@ import { count, size, sum, unknown } from '../lib/format.js';
 import { badge, bar, card, code, empty, heading, html, link, loaded, muted, stats, table, tabs } from '../lib/widgets.js';
 import { ConfigTable } from './configs.js';
 import { decommissionButton, Maintenance, maintenanceButton, mayOperate, rebalanceButton, UnderWay } from './operations.js';
-import { perSecond } from './overview.js';
+import { perSecond, stateBadge } from './overview.js';
 
 /** @import { Resource } from '../lib/api.js' */
 /** @typedef {Api.Broker & {share?: Api.BrokerShare, kinds: string[], produced?: number, fetched?: number}} Row */
@@ -38,7 +38,7 @@ function useBrokers() {
 
 /** @param {Row} b */
 const state = (b) => [
-  badge(b.state, b.state === 'running' ? 'ok' : 'bad'), b.kinds.map((kind) => badge(kind === 'decommission' ? 'leaving' : kind, 'warn')),
+  stateBadge(b), b.kinds.map((kind) => badge(kind === 'decommission' ? 'leaving' : kind, 'warn')),
   Boolean(b.share?.outOfSync) && badge(`${count(b.share?.outOfSync)} out of sync`, 'warn'),
 ];
 

@@ -26,7 +26,7 @@ function Lag({ offsets, members, lagRecords, type, uncommittedPartitions, uncomm
     card('Lag by partition', table('Lag by partition', offsets, [
       ['Partition', (l) => link(partitionPath(l.topic, l.partition), `${l.topic}-${l.partition}`), 'name', (l) => `${l.topic}-${l.partition}`],
       ['Lag in records', (l) => [!l.exact && muted('at most '), count(l.records), bar(l.records, l.logEndOffset - l.logStartOffset, 'warn')], 'num', (l) => l.records],
-      ['Lag in time', (l) => duration(l.seconds * 1000), 'num', (l) => l.seconds],
+      ['Lag in time', (l) => duration((l.waitSeconds ?? l.seconds) * 1000), 'num', (l) => l.waitSeconds ?? l.seconds],
       [type === 'share' ? 'Start offset' : 'Committed', (l) => [l.committed >= 0 && l.committed < l.logStartOffset && badge('deleted', 'bad'), l.beyondEnd && badge('beyond the end', 'bad'), count(l.committed)], 'num', (l) => l.committed],
       ['Last stable offset', (l) => count(l.lastStableOffset), 'num minor', (l) => l.lastStableOffset], ['Assigned to', (l) => owners(l) || muted('–'), '', owners],
     ], { none: 'The group has no committed offsets.', paged: true })),

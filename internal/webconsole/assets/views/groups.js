@@ -19,7 +19,7 @@ export function totalLag(g) {
 }
 
 /** @param {Api.GroupSummary} g */
-export const lagInTime = (g) => g.lagComplete || g.lagRecords > 0 ? duration(g.lagSeconds * 1000) : unknown;
+export const lagInTime = (g) => g.lagComplete || g.lagRecords > 0 ? duration((g.waitSeconds || g.lagSeconds) * 1000) : unknown;
 
 export function Groups() {
   /** @type {Resource<Api.Groups>} */
@@ -33,7 +33,7 @@ export function Groups() {
       ${!list.error && !list.data?.missing && gaps(summaries.error ? [summaries.error.message] : summaries.data?.missing)}
       ${loaded(list, ({ groups, total }) => [table('Groups', groups, [
     ['Group', (g) => link(groupPath(g.id), g.id || '(empty id)'), 'name', 'id'], ['Lag in records', summary(totalLag), 'num', 'lagRecords'],
-    ['Lag in time', summary(lagInTime), 'num', 'lagSeconds'], ['State', stateBadge, '', 'state'], ['Type', (g) => g.type, '', 'type'],
+    ['Lag in time', summary(lagInTime), 'num', 'waitSeconds'], ['State', stateBadge, '', 'state'], ['Type', (g) => g.type, '', 'type'],
     ['Members', summary((g) => count(g.memberCount)), 'num', 'memberCount'],
     ['Topics', summary(({ topics }) => topics.slice(0, topicsShown).join(', ') + (topics.length > topicsShown ? ` and ${topics.length - topicsShown} more` : ''))],
   ], { key: (g) => g.id, none: list.data?.missing ? 'The groups are unknown.' : param('search') ? 'No group matches.' : 'No groups yet. One appears when a consumer joins or commits an offset.' }), pager(total)])}

@@ -15,8 +15,8 @@ const findingsShown = 4;
 /** The title of each kind of finding, and the partition view that explains it. @type {Record<string, [string, string?]>} */
 const kinds = {
   pending: ['Not everything was checked'],
-  quorum: ['The controller quorum is degraded'],
-  broker: ['A broker is unavailable'],
+  quorum: ['The controller quorum needs attention'],
+  broker: ['A broker is out of service'],
   partitions: ['Replicas are out of sync'],
   backup: ['A backup is overdue, or a restore is not complete'],
   internal_replicas: ['An internal topic has too few replicas'],
@@ -25,6 +25,8 @@ const kinds = {
   disk_unavailable: ['A disk takes no writes'],
   disk_slow: ['A disk is slow'],
   certificate: ['A certificate expires'],
+  clock: ['A clock is wrong'],
+  restarting: ['A node keeps restarting'],
   disk_filling: ['A disk is filling'],
   retention_overdue: ['Data outlives its retention', '/retention'],
   retention_held: ['Retention waits for a group', '/retention'],
@@ -51,9 +53,16 @@ function levelBadge(f) {
   return f.problem ? badge('Problem', 'bad') : badge('Warning', 'warn');
 }
 
+/** Some kinds have a graver case with a title of its own. @param {Api.Finding} f @returns {[string, string?]} */
+function titleOf(f) {
+  if (f.kind === 'quorum' && f.problem && f.node === undefined) return ['The controller quorum is lost'];
+  if (f.kind === 'disk_unavailable' && f.topic) return ['A partition takes no writes', ''];
+  return kinds[f.kind] ?? [f.kind];
+}
+
 /** @param {Api.Finding[]} alike */
 function finding([f, ...others]) {
-  const [title, view] = kinds[f.kind] ?? [f.kind];
+  const [title, view] = titleOf(f);
   const topicView = f.topic && (view === undefined ? `${topicPath(f.topic)}/configs` : partitionPath(f.topic, f.partition ?? 0) + view);
   const path = f.group ? groupPath(f.group) : topicView;
   return html`<li>
@@ -157,17 +166,22 @@ const disk = (d) => html`<div class="disk">
   ${d.online && `${size(d.usableBytes)} free of ${size(d.totalBytes)}`}<small>${d.path} · ${size(d.logBytes)} of logs</small>
 </div>`;
 
+/** A broker that does not answer is down, whether it is fenced yet or not. @param {Api.Broker} b */
+export const stateBadge = (b) => badge(b.down ? 'down' : b.state, b.state === 'running' ? 'ok' : 'bad');
+
 /** @param {Api.Broker[]} brokers */
 const brokerCard = (brokers) => card('Brokers', table('Brokers', brokers, [
-  ['Broker', (b) => html`<b>${link(`/brokers/${b.id}`, b.id)}</b> ${b.rack && muted(b.rack)}`], ['State', (b) => badge(b.state, b.state === 'running' ? 'ok' : 'bad')],
+  ['Broker', (b) => html`<b>${link(`/brokers/${b.id}`, b.id)}</b> ${b.rack && muted(b.rack)}`], ['State', stateBadge],
   ['Listeners', (b) => b.endpoints.map((e) => html`<div>${code(e)}</div>`)],
   ['Leads', (b) => count(b.usage?.leaders), 'num'], ['Connections', (b) => count(b.usage?.connections), 'num'], ['Disks', (b) => b.usage?.disks.map(disk)],
 ]));
 
-const voterTones = { active: 'info', up: 'ok', down: 'bad', unknown: '' };
+const voterTones = { active: 'info', up: 'ok', down: 'bad', stalled: 'bad', behind: 'warn', unknown: '' };
 
-/** Has a row for each voter, also without a controller, and for the observers. @param {Api.Voter[]} voters @param {Api.Quorum | null} q */
-function quorumCard(voters, q) {
+/** Has a row for each voter, also without a controller, and for the observers. @param {Api.Health | undefined} health @param {Api.Quorum | null} q */
+function quorumCard(health, q) {
+  const voters = health?.voters ?? [];
+  const withoutLeader = health?.behind ? badge('Unknown') : badge('No active controller', 'bad');
   const replicas = q?.replicas ?? [];
   const rows = [
     ...voters.map(({ id, state }) => ({ id, role: 'voter', state: badge(state, voterTones[state]), replica: replicas.find((r) => r.voter && r.id === id) })),
@@ -177,7 +191,7 @@ function quorumCard(voters, q) {
     ['Node', (r) => html`<b>${r.id}</b>`], ['Role', (r) => r.role], ['State', (r) => r.state],
     ['Lag', ({ replica }) => q && replica && replica.logEndOffset >= 0 ? count(Math.max(0, q.highWatermark - replica.logEndOffset)) : unknown, 'num'],
     ['Last fetch', ({ replica }) => replica && replica.lastFetch > 0 ? relative(replica.lastFetch) : unknown, 'num'],
-  ], { none: 'Loading…' }), q ? muted(`Epoch ${q.epoch} · offset ${count(q.highWatermark)}`) : badge('No active controller', 'bad'));
+  ], { none: 'Loading…' }), q ? muted(`Epoch ${q.epoch} · offset ${count(q.highWatermark)}`) : withoutLeader);
 }
 
 /** @param {{cluster: Api.Cluster, health?: Api.Health}} props */
@@ -198,7 +212,7 @@ function Dashboard({ cluster, health }) {
     <div class="columns">
       ${health?.findings && findingCard(health.findings)}
       <div class="stack">
-        ${quorumCard(health?.voters ?? [], quorum)}
+        ${quorumCard(health, quorum)}
         ${hasCounters(cluster.brokers) && card('Throughput', h(Chart, { label: 'Bytes produced and fetched per second', series: ['Produced', 'Fetched'], points, steps: byteSteps, format: perSecond }), muted('Since this page opened'))}
       </div>
     </div>

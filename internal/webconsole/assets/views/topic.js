@@ -38,7 +38,7 @@ const deleteButton = ({ name, partitions, offsets }) => ask('Delete topic', {
 
 /** @param {Api.PartitionRow} p @param {number} id @param {boolean} current whether a controller vouches for the ISR */
 function replicaBadge(p, id, current) {
-  if (p.silent?.includes(id)) return badge(`${id} does not answer`, 'bad');
+  if (p.silent?.includes(id)) return badge(`${id} is down`, 'bad');
   return p.isr.includes(id) ? badge(id, current ? 'ok' : '') : badge(`${id} out of sync`, 'warn');
 }
 

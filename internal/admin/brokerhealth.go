@@ -1,0 +1,69 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+
+	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+func brokerFindings(view *health.View) (all []Finding) {
+	maintenance := view.Image.Operations().Maintenance
+	for b := range view.Image.Brokers() {
+		add := func(problem bool, text, fix string) {
+			all = append(all, findings.New(problem, findings.Broker, fmt.Sprint("broker ", b.ID, " ", text), fix).OnNode(b.ID))
+		}
+		revive := reviveFix(view, "broker", b.ID)
+		orRemove := fmt.Sprint("; if it will not return, replace it, or run quire cluster decommission ", b.ID)
+		switch {
+		case !view.Down(b) && (!b.Fenced || b.InControlledShutdown):
+		case !view.Down(b):
+			add(true, "runs, but is fenced", revive)
+		case slices.Contains(maintenance, b.ID):
+			add(false, "is down for maintenance", fmt.Sprintf("%s; then run quire cluster maintenance %d --end", revive, b.ID))
+		case b.InControlledShutdown:
+			add(true, "is down: it was shut down", revive+orRemove)
+		case view.Silent(b.ID):
+			add(true, fmt.Sprintf("is down: it does not answer node %d: %s", view.Node, peer.Explain(view.Answers[b.ID])), revive+orRemove)
+		default:
+			add(true, "is down: the controller has lost contact with it", revive+orRemove)
+		}
+	}
+	return all
+}
+
+// reviveFix says how to get a node back into service. It says to start only one that is known not to run.
+func reviveFix(view *health.View, role string, id int32) string {
+	node, own := fmt.Sprint(role, " ", id), view.Reports[id].Findings
+	sickDisk := slices.IndexFunc(own, func(f Finding) bool { return f.Kind == findings.DiskUnavailable || f.Kind == findings.DiskSlow })
+	switch {
+	case sickDisk >= 0:
+		return fmt.Sprintf("repair the disk of %s on %s", own[sickDisk].Directory, node)
+	case view.Runs(id):
+		return fmt.Sprintf("read the log of %s, and check that it reaches the controllers", node)
+	case !errors.Is(view.Answers[id], syscall.ECONNREFUSED):
+		return fmt.Sprintf("check the host and the process of %s, and that node %d reaches it", node, view.Node)
+	case fetchesMetadata(view, id): // its listeners open last
+		return fmt.Sprintf("read the log of %s, which is starting or has only just stopped", node)
+	}
+	return fmt.Sprintf("start %s and read its log", node)
+}
+
+// fetchesMetadata reports whether the active controller has heard from a node lately.
+func fetchesMetadata(view *health.View, id int32) bool {
+	if view.Quorum == nil {
+		return false
+	}
+	var now, heard int64 // by the leader's clock
+	for _, r := range slices.Concat(view.Quorum.CurrentVoters, view.Quorum.Observers) {
+		now = max(now, r.LastFetchTimestamp)
+		if r.ReplicaID == id {
+			heard = max(heard, r.LastFetchTimestamp)
+		}
+	}
+	return now-heard <= voterPatience.Milliseconds()
+}

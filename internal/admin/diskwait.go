@@ -1,0 +1,80 @@
+package admin
+
+import (
+	"errors"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+)
+
+const (
+	// diskPatience is how long an admin route waits for work that needs a disk, while a disk keeps calls waiting.
+	diskPatience = 200 * time.Millisecond
+	// diskWorkMax bounds the goroutines of one DiskWait. Those that a report has given up on stay until the disk answers.
+	diskWorkMax = 16
+)
+
+var errDiskHangs = errors.New("the node waits for a disk")
+
+func (a *Server) diskDelayed() bool {
+	return max(a.node.Logs.DataSpeed(), a.node.Logs.MetadataSpeed()) >= vfs.Delayed
+}
+
+// A DiskWait runs the parts of reports that read files, or take a lock that is held across I/O. Such work must not use its own DiskWait.
+type DiskWait struct {
+	patience time.Duration
+	delayed  func() bool
+	slots    chan struct{}
+}
+
+// NewDiskWait returns one that gives work at least that much time.
+func (a *Server) NewDiskWait(patience time.Duration) *DiskWait {
+	return &DiskWait{patience, a.diskDelayed, make(chan struct{}, diskWorkMax)}
+}
+
+// UnlessDiskHangs returns the result of work. It waits as long as the disks answer, and otherwise fails.
+// work then goes on, so it must change no variable of the caller. keeps I6
+func UnlessDiskHangs[T any](w *DiskWait, work func() T) (none T, _ error) {
+	done, slot := make(chan T, 1), w.slots
+	check := time.NewTicker(w.patience)
+	defer check.Stop()
+	for {
+		select {
+		case slot <- struct{}{}:
+			slot = nil
+			go func() {
+				defer func() { <-w.slots }()
+				done <- work()
+			}()
+		case result := <-done:
+			return result, nil
+		case <-check.C:
+			if w.delayed() {
+				return none, errDiskHangs
+			}
+		}
+	}
+}
+
+// collectUnlessDiskHangs leaves out the series of collect while a disk hangs. quire_dir_oldest_write_seconds then shows why.
+func (a *Server) collectUnlessDiskHangs(ch chan<- prometheus.Metric, collect func(chan<- prometheus.Metric)) {
+	all, err := UnlessDiskHangs(a.diskWait, func() (all []prometheus.Metric) {
+		collected := make(chan prometheus.Metric)
+		go func() {
+			defer close(collected)
+			collect(collected)
+		}()
+		for m := range collected {
+			all = append(all, m)
+		}
+		return all
+	})
+	if err != nil {
+		a.node.Log.Debug("left out some metrics", "error", err)
+	}
+	for _, m := range all {
+		ch <- m
+	}
+}

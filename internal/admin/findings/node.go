@@ -1,0 +1,58 @@
+package findings
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/metadata/history"
+)
+
+// clockTolerance is how far two clocks may differ and still agree. It is well above the error of measuring them over a network.
+const clockTolerance = 5 * time.Second
+
+// Clocks reports each node whose clock agrees with no majority. ahead is how far each node's clock is ahead of any one clock.
+func Clocks(ahead map[int32]time.Duration) (all []Finding) {
+	for _, id := range slices.Sorted(maps.Keys(ahead)) {
+		var differences []time.Duration // to the clocks that do not agree with it
+		for _, other := range ahead {
+			if d := ahead[id] - other; d.Abs() > clockTolerance {
+				differences = append(differences, d)
+			}
+		}
+		if 2*len(differences) < len(ahead) {
+			continue
+		}
+		slices.Sort(differences)
+		median, direction := differences[len(differences)/2], "ahead of"
+		if median < 0 {
+			direction = "behind"
+		}
+		text := fmt.Sprintf("the clock of node %d is %s %s that of %s", id, units.FormatAge(median.Abs().Milliseconds()), direction,
+			units.Count(int64(len(differences)), "other node"))
+		const fix = "check the time synchronization of its host with timedatectl; timestamps, retention, tokens and certificates go by it"
+		all = append(all, New(false, Clock, text, fix).OnNode(id))
+	}
+	return all
+}
+
+// A node keeps restarting from this many crashes, or restarts of any kind, in a row. An operator may well restart it a few times.
+const crashesMin, restartsMin = 3, 5
+
+// Restarts reports the nodes that keep restarting. Between two starts such a node looks healthy.
+func Restarts(streaks []history.RestartStreak) (all []Finding) {
+	for _, s := range streaks {
+		if s.Crashes < crashesMin && s.Restarts < restartsMin {
+			continue
+		}
+		text := fmt.Sprintf("node %d has restarted %d times in %s", s.Node, s.Restarts, units.FormatAge(s.Span.Milliseconds()))
+		if s.Crashes > 0 {
+			text += fmt.Sprintf(", %d of them without a controlled shutdown", s.Crashes)
+		}
+		const fix = "read the end of its log before each start, and check its memory limit, its liveness probe and dmesg"
+		all = append(all, New(false, Restarting, text, fix).OnNode(s.Node))
+	}
+	return all
+}

@@ -1,0 +1,60 @@
+package findings
+
+import (
+	"fmt"
+	"path"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/storage/logdir"
+)
+
+// refusalAgeMax is how long a refused write counts if no other follows it. Only a write can show whether its cause has ended.
+const refusalAgeMax = time.Minute
+
+// Writes is what the leader of a partition knows of its writes.
+type Writes struct {
+	Partition storage.TopicPartition
+	Broker    int32
+	Offline   error        // why its log is not in use, or nil
+	Refused   *vfs.Refusal // of its last write, or nil
+	LogDir    string       // the log directory that has it; empty without a log
+	Dirs      []logdir.DirInfo
+}
+
+// Check reports a partition that takes no writes although its directory does. Without other replicas it keeps its leader, so nothing
+// else shows that.
+func (w Writes) Check(now time.Time) []Finding {
+	if (w.Offline == nil && w.Refused == nil) || w.explainedByDirectory() {
+		return nil
+	}
+	f := Finding{
+		Problem: true, Kind: DiskUnavailable, Subject: "log", StopsWrites: true,
+		Topic: w.Partition.Topic, Partition: &w.Partition.Partition, Node: &w.Broker,
+		Fix: "check the partition's files and their permissions, and the quotas and limits of the broker's user; the broker retries by itself",
+	}
+	switch {
+	case w.Offline != nil:
+		f.Text = fmt.Sprintf("%s takes no writes on broker %d: %v", w.Partition, w.Broker, w.Offline)
+	case now.Sub(w.Refused.At) < refusalAgeMax:
+		ago := units.FormatAge(now.Sub(w.Refused.At).Milliseconds())
+		f.Text = fmt.Sprintf("%s refused its last write on broker %d, %s ago: %v", w.Partition, w.Broker, ago, w.Refused.Err)
+	default:
+		return nil
+	}
+	return []Finding{f}
+}
+
+// explainedByDirectory reports whether Disk.Check or FailedLog has the cause, or had it until its repair.
+func (w Writes) explainedByDirectory() bool {
+	for _, d := range w.Dirs {
+		mayHoldIt := w.LogDir == "" || path.Clean(d.Path) == w.LogDir
+		withDirectory := w.Offline == nil && (d.Disk.Full || w.Refused.At.Before(d.Disk.RefusedUntil))
+		if d.Failed[w.Partition] != nil || (mayHoldIt && (d.Err != nil || withDirectory)) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,133 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/wire/route"
+)
+
+// nodeReportTarget is the query by which a view asks a node for its nodeReport. Only nodes with private.HealthFeature know it.
+const nodeReportTarget = "/health?brief=true&local=true"
+
+// A dead host may stay registered for weeks, and each view waits for it. So these nodes get less than answerTimeout.
+const (
+	fencedTimeout     = answerTimeout / 4
+	controllerTimeout = answerTimeout / 2
+)
+
+// A nodeReport is what a node knows of itself without waiting for anything.
+type nodeReport struct {
+	Node     int32     `json:"node"`
+	ClockMs  int64     `json:"clockMs"`
+	Findings []Finding `json:"findings"`
+}
+
+func (a *Server) showNodeReport(w http.ResponseWriter) {
+	writeJSON(w, nodeReport{a.node.ID, time.Now().UnixMilli(), a.immediateFindings()})
+}
+
+// NodeReportAPI serves a node's report, and no other route, on controller listeners. server returns nil until the node has started.
+func NodeReportAPI(server func() *Server) wire.API {
+	return wire.API{Key: private.AdminKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
+		switch a := server(); {
+		case string(req.Body) != nodeReportTarget:
+			return wire.Reply(private.AdminResponse(http.StatusNotFound, []byte("this is a controller listener: ask a broker")))
+		case a == nil:
+			return wire.Reply(private.AdminResponse(http.StatusServiceUnavailable, []byte("the node is starting or stopping")))
+		default:
+			return a.QueryAPI().Handle(ctx, req)
+		}
+	}}
+}
+
+// nodeAnswers has nil for a node that answers without a report.
+type nodeAnswers = []route.Answer[int32, *health.NodeReport]
+
+// askNodes asks the other brokers, fenced or not, and the voters that are no brokers. It asks nobody for a local request.
+func (a *Server) askNodes(ctx context.Context, local bool) *route.Pending[int32, *health.NodeReport] {
+	img := a.reportImage()
+	var ids []int32
+	if !local {
+		ids = slices.DeleteFunc(a.nodesToAsk(img), func(id int32) bool { return id == a.node.ID })
+	}
+	return route.Scatter(ids, len(ids), func(id int32) (*health.NodeReport, error) {
+		if b := img.Broker(id); b != nil {
+			return a.askBroker(ctx, b)
+		}
+		return a.askController(ctx, id)
+	})
+}
+
+func (a *Server) nodesToAsk(img *metadata.Image) (ids []int32) {
+	for b := range img.Brokers() {
+		if a.node.Brokers != nil {
+			ids = append(ids, b.ID)
+		}
+	}
+	voters := a.node.Quorum.Status().Load().Voters.IDs() // empty if a static quorum was found through its bootstrap servers
+	for c := range img.Controllers() {
+		mayVote := len(voters) == 0 || slices.Contains(voters, c.ID)
+		if mayVote && img.Broker(c.ID) == nil && img.NodeHas(c.ID, private.HealthFeature) {
+			ids = append(ids, c.ID)
+		}
+	}
+	return ids
+}
+
+func (a *Server) askBroker(ctx context.Context, b *metadata.Broker) (*health.NodeReport, error) {
+	timeout := answerTimeout
+	if b.Fenced {
+		timeout = fencedTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if !b.Has(private.HealthFeature) {
+		return nil, a.ping(ctx, b.ID)
+	}
+	return askForReport(ctx, b.ID, a.node.Brokers.Request)
+}
+
+// errUndecided is the result of a controller that did not answer in its short time. The active controller knows whether it is down.
+var errUndecided = errors.New("no answer yet")
+
+func (a *Server) askController(ctx context.Context, id int32) (*health.NodeReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
+	defer cancel()
+	report, err := askForReport(ctx, id, a.node.Controllers)
+	if err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
+		return nil, errUndecided
+	}
+	return report, err
+}
+
+func askForReport(ctx context.Context, id int32, send sender) (*health.NodeReport, error) {
+	var r nodeReport
+	sent := time.Now()
+	resp, err := send(ctx, id, &private.Message{APIKey: private.AdminKey, Body: []byte(nodeReportTarget)})
+	halfway := sent.Add(time.Since(sent) / 2)
+	if err != nil {
+		return nil, err
+	}
+	if decodeAnswer(resp, &r) != nil {
+		return nil, nil // it runs, and health.View.Unreported names it
+	}
+	if r.Node != id {
+		return nil, fmt.Errorf("node %d has taken its address", r.Node)
+	}
+	return &health.NodeReport{Findings: r.Findings, ClockAhead: time.UnixMilli(r.ClockMs).Sub(halfway)}, nil
+}
+
+// A sender sends a request to a node.
+type sender func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
