@@ -33,7 +33,7 @@ func (w Writes) Check(now time.Time) []Finding {
 	f := Finding{
 		Problem: true, Kind: DiskUnavailable, Subject: "log", StopsWrites: true,
 		Topic: w.Partition.Topic, Partition: &w.Partition.Partition, Node: &w.Broker,
-		Fix: "check the partition's files and their permissions, and the quotas and limits of the broker's user; the broker retries by itself",
+		Fix: "check the partition's files and their permissions, and the quotas and limits of the broker's user",
 	}
 	switch {
 	case w.Offline != nil:

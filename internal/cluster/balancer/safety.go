@@ -122,7 +122,7 @@ func (c *Cluster) CanStop(id int32) (obstacles, risks []Obstacle) {
 	if i := slices.Index(earlier, id); i >= 0 {
 		earlier = earlier[:i]
 	}
-	stopped, fix := append(slices.Clone(earlier), id), "bring the other nodes back, and let them catch up; quire cluster status says what each needs"
+	stopped, fix := append(slices.Clone(earlier), id), "bring the other nodes back, and let them catch up"
 	if len(earlier) > 0 {
 		fix = fmt.Sprintf("finish with node %d first, and run quire cluster maintenance %[1]d --end", earlier[0])
 	}

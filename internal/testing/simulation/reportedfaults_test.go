@@ -219,7 +219,8 @@ func (r reportedCluster) expectShown(faults ...lastingFault) {
 			has := func(of string, failures int) bool {
 				return strings.Contains(metrics, fmt.Sprintf("quire_survivable_failures{of=%q} %d\n", of, failures))
 			}
-			return r.controller() != id || s.Health.Behind || (has("quorum", s.Survives.Quorum) && has("writes", s.Survives.Writes.Failures))
+			agrees := has("quorum", s.Survives.Quorum) && has("writes", s.Survives.Writes.Failures)
+			return agrees || r.controller() != id || s.Health.Behind
 		})
 	}
 	for _, f := range faults {
@@ -245,7 +246,8 @@ func (r reportedCluster) checkBlame(asked int32, s admin.Status, faults []lastin
 			continue
 		}
 		has := func(such func(lastingFault) bool) bool { return slices.Contains(victims(faults, such), *f.Node) }
-		wronglyDown := strings.Contains(f.Text, "down") && f.Kind != findings.Restarting && !has(func(f lastingFault) bool { return f.silent })
+		calledDown := strings.Contains(f.Text, "down") && f.Kind != findings.Restarting
+		wronglyDown := calledDown && !has(func(f lastingFault) bool { return f.silent })
 		wrongFix := strings.HasPrefix(f.Fix, "start ") && !has(func(f lastingFault) bool { return f.stopped })
 		wrongDisk := f.Directory != "" && !has(func(f lastingFault) bool { return f.sickDisk })
 		if wronglyDown || wrongFix || wrongDisk {
