@@ -35,7 +35,7 @@ func BenchmarkBesidePlainCopy(b *testing.B) {
 	defer client.Close()
 	pool := peer.NewPool(&peer.Dialer{Silence: time.Minute})
 	defer pool.Close()
-	cluster, value := &Cluster{Pool: pool, Seeds: seeds}, make([]byte, valueBytes)
+	cluster, value := NewCluster(pool, seeds), make([]byte, valueBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it never fails
 	fill := func(n int) {
 		first := kgo.AbortingFirstErrPromise(client)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,18 +24,16 @@ const (
 	itemsPerRequest = 1000
 )
 
-// A Cluster is the source of a backup or the target of a restore. It sends each request once, to a broker of its choice, and repeats
-// whole steps: a consistent point must know which broker answered, and whether an answer was lost. franz-go would hide both.
+// A Cluster is the source of a backup or the target of a restore. Each request is sent once, and whole steps are repeated:
+// a consistent point must know which broker answered, and whether an answer was lost.
 type Cluster struct {
-	// Pool sends a request to an address, at the highest version that both sides know. It bounds the wait.
-	Pool interface {
-		Request(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error)
-	}
-	Seeds    []string
-	Patience time.Duration // 0 is a minute
+	*client.Direct
+	Patience time.Duration // how long a step may fail without progress; 0 is a minute
+}
 
-	known      []string     // the brokers' addresses, as last seen
-	unanswered atomic.Int64 // counts the requests that got no response
+// NewCluster returns the cluster that a pool reaches at some addresses.
+func NewCluster(pool client.Pool, seeds []string) *Cluster {
+	return &Cluster{Direct: &client.Direct{Pool: pool, Seeds: seeds}}
 }
 
 // refusal is failure for an error code of a response. message may be nil.
@@ -67,65 +64,10 @@ func (c *Cluster) retry(ctx context.Context, progress func() int64, try func() e
 	return err
 }
 
+// sleep waits as long as a broker's quota asks for.
 func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// upTo limits the version of a request.
-type upTo struct {
-	kmsg.Request
-	version int16
-}
-
-func (r upTo) MaxVersion() int16 { return r.version }
-
-func ask[R kmsg.Response](ctx context.Context, c *Cluster, address string, req kmsg.Request) (resp R, _ error) {
-	got, err := c.Pool.Request(ctx, address, req)
-	if err != nil {
-		c.unanswered.Add(1)
-		return resp, client.Transient(err)
-	}
-	return got.(R), nil
-}
-
-// askAny asks the first broker that answers.
-func askAny[R kmsg.Response](ctx context.Context, c *Cluster, req kmsg.Request) (resp R, err error) {
-	for i, address := range slices.Concat(c.known, c.Seeds) {
-		if resp, err = ask[R](ctx, c, address, req); err == nil {
-			if i > 0 { // so that a broker which hangs costs one wait
-				c.known = slices.Insert(slices.DeleteFunc(c.known, func(a string) bool { return a == address }), 0, address)
-			}
-			break
-		}
-	}
-	return resp, err
-}
-
-// at sends the client's requests to one broker.
-func (c *Cluster) at(ctx context.Context, address string) client.Requests {
-	return func(_ string, req kmsg.Request) (kmsg.Response, error) {
-		return ask[kmsg.Response](ctx, c, address, withoutHandshake(req))
-	}
-}
-
-// anyBroker sends the client's requests to the first broker that answers.
-func (c *Cluster) anyBroker(ctx context.Context) client.Requests {
-	return func(_ string, req kmsg.Request) (kmsg.Response, error) {
-		return askAny[kmsg.Response](ctx, c, withoutHandshake(req))
-	}
-}
-
-// withoutHandshake limits ApiVersions to version 0, which every broker knows and which needs no name of the client's software.
-func withoutHandshake(req kmsg.Request) kmsg.Request {
-	if req.Key() == kmsg.ApiVersions.Int16() {
-		return upTo{req, 0}
-	}
-	return req
+	client.Pause(ctx, d)
+	return context.Cause(ctx)
 }
 
 // private sends one of Quire's own requests.
@@ -136,7 +78,7 @@ func (c *Cluster) private(
 	if err != nil {
 		return nil, err
 	}
-	got, err := ask[*private.Message](ctx, c, address, req)
+	got, err := client.Ask[*private.Message](ctx, c.Direct, address, req)
 	if err != nil {
 		return nil, err
 	}
@@ -148,22 +90,20 @@ func (c *Cluster) private(
 }
 
 // view returns the metadata of all topics.
-func (c *Cluster) view(ctx context.Context) (*client.View, error) { return c.viewBy(c.anyBroker(ctx)) }
+func (c *Cluster) view(ctx context.Context) (*client.View, error) {
+	return c.viewBy(ctx, c.AnyBroker())
+}
 
 // viewBy is view from a certain broker. It remembers the brokers' addresses.
-func (c *Cluster) viewBy(broker client.Requests) (*client.View, error) {
-	v, err := broker.View()
+func (c *Cluster) viewBy(ctx context.Context, broker client.Requests) (*client.View, error) {
+	v, err := broker.View(ctx)
 	if err != nil {
 		return nil, failure(err, "reading the metadata")
 	}
 	if len(v.Brokers) == 0 {
 		return nil, client.Transientf("the cluster has no live broker")
 	}
-	for _, address := range v.Addresses() {
-		if !slices.Contains(c.known, address) {
-			c.known = append(c.known, address)
-		}
-	}
+	c.Remember(v)
 	return v, nil
 }
 
@@ -178,7 +118,7 @@ func (c *Cluster) foreignBroker(ctx context.Context, v *client.View) (string, er
 			} else if !client.IsTransient(err) {
 				return "", err
 			}
-			if _, err := c.at(ctx, address).APIs("apiVersions"); err != nil {
+			if _, err := c.At(address).APIs(ctx, "apiVersions"); err != nil {
 				return "", failure(err, "listing the APIs")
 			}
 			if refusals++; refusals == 2 {
@@ -208,7 +148,7 @@ func (c *Cluster) setState(ctx context.Context, values map[string]*string) error
 	for key, value := range values {
 		changes.Add(kmsg.ConfigResourceTypeBroker, "", key, value)
 	}
-	return failure(c.anyBroker(ctx).AlterConfigs(changes), "changing the cluster's configs, which needs Alter and AlterConfigs on it")
+	return failure(c.AnyBroker().AlterConfigs(ctx, changes), "changing the cluster's configs, which needs Alter and AlterConfigs on it")
 }
 
 // fetch reads from one leader into buffer.
@@ -221,7 +161,8 @@ func (c *Cluster) fetch(
 	if slices.ContainsFunc(positions, func(p client.FetchPosition) bool { return p.TopicID == [16]byte{} }) {
 		version = topicNamesMax
 	}
-	resp, err := ask[*kmsg.FetchResponse](peer.WithBuffer(ctx, buffer), c, address, upTo{req, version})
+	limited := client.UpTo{Request: req, Version: version}
+	resp, err := client.Ask[*kmsg.FetchResponse](peer.WithBuffer(ctx, buffer), c.Direct, address, limited)
 	if err != nil {
 		return nil, err
 	}

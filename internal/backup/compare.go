@@ -45,7 +45,7 @@ func (s Store) Compare(ctx context.Context, cluster *Cluster, m *Manifest, t Tra
 	for _, topic := range m.Topics {
 		for n := range max(len(topic.Partitions), c.livePartitions(topic)) {
 			var result Comparison
-			unanswered := cluster.unanswered.Load()
+			unanswered := cluster.Unanswered()
 			try := func() (err error) {
 				result, err = c.partition(ctx, topic, int32(n))
 				if client.IsTransient(err) && !failed {
@@ -65,7 +65,7 @@ func (s Store) Compare(ctx context.Context, cluster *Cluster, m *Manifest, t Tra
 			if err != nil {
 				result, failed = Comparison{Verdict: Unknown, Detail: err.Error()}, true
 			}
-			if err != nil && cluster.unanswered.Load() != unanswered {
+			if err != nil && cluster.Unanswered() != unanswered {
 				address, _, _ := c.view.Leader(topic.Name, int32(n)) // "" if it has none
 				c.silent[address] = true
 			}

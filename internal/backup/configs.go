@@ -58,7 +58,7 @@ func (c *Cluster) describeResources(ctx context.Context, address string, resourc
 			one := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceType(r.Type), ResourceName: r.Name}
 			req.Resources = append(req.Resources, one)
 		}
-		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, c, address, req)
+		resp, err := client.Ask[*kmsg.DescribeConfigsResponse](ctx, c.Direct, address, req)
 		if err != nil {
 			return nil, err
 		}
@@ -90,12 +90,12 @@ func (c *Cluster) describeResources(ctx context.Context, address string, resourc
 
 // listResources returns the resources of one type that have configs. Before Kafka 4.1 they cannot be listed.
 func (c *Cluster) listResources(ctx context.Context, address string, kind int8) (all []Resource, _ error) {
-	apis, err := c.at(ctx, address).APIs("apiVersions")
+	apis, err := c.At(address).APIs(ctx, "apiVersions")
 	if err != nil || apis[kmsg.ListConfigResources] < 1 { // version 0 lists only client metrics
 		return nil, failure(err, "listing the APIs")
 	}
 	req := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{kind}}
-	resp, err := ask[*kmsg.ListConfigResourcesResponse](ctx, c, address, req)
+	resp, err := client.Ask[*kmsg.ListConfigResourcesResponse](ctx, c.Direct, address, req)
 	if err != nil {
 		return nil, err
 	}
@@ -241,5 +241,5 @@ func (c *Cluster) setConfigs(ctx context.Context, r Resource, keys ...string) er
 	for _, key := range keys {
 		changes.Add(kmsg.ConfigResourceType(r.Type), r.Name, key, new(r.Configs[key]))
 	}
-	return failure(c.anyBroker(ctx).AlterConfigs(changes), "setting the configs of %s", r)
+	return failure(c.AnyBroker().AlterConfigs(ctx, changes), "setting the configs of %s", r)
 }

@@ -104,9 +104,9 @@ func Create(ctx context.Context, cluster *Cluster, store Store, o CreateOptions)
 	rounds := 0
 	progress := func() int64 { return c.copied + c.Compared }
 	err = cluster.retry(ctx, progress, func() error {
-		before, unanswered := progress(), cluster.unanswered.Load()
+		before, unanswered := progress(), cluster.Unanswered()
 		err := c.round(ctx)
-		if cluster.unanswered.Load() != unanswered { // a broker may have returned with another log in the same leader epoch
+		if cluster.Unanswered() != unanswered { // a broker may have returned with another log in the same leader epoch
 			c.forgetUnrevised()
 		}
 		if progress() > before && client.IsTransient(err) {

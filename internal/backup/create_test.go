@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -214,17 +215,17 @@ func TestSourceChanges(t *testing.T) {
 // likeOldKafka hides topic ids and Quire's own API, and takes one group in an OffsetFetch.
 func likeOldKafka(c *Cluster) *Cluster {
 	pool := c.Pool
-	return &Cluster{Seeds: c.Seeds, Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+	return NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
 		switch req.Key() {
 		case private.BackupKey:
 			return nil, errors.New("EOF")
 		case kmsg.Metadata.Int16():
-			req = upTo{req, 9}
+			req = client.UpTo{Request: req, Version: 9}
 		case kmsg.OffsetFetch.Int16():
-			req = upTo{req, 7}
+			req = client.UpTo{Request: req, Version: 7}
 		}
 		return pool.Request(ctx, address, req)
-	})}
+	}), c.Seeds)
 }
 
 func TestSourceThatCannotPause(t *testing.T) {

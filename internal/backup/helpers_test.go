@@ -176,7 +176,7 @@ func (s *site) newClient(options ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-func (s *site) cluster() *Cluster { return &Cluster{Pool: s.pool, Seeds: s.Addrs()} }
+func (s *site) cluster() *Cluster { return NewCluster(s.pool, s.Addrs()) }
 
 // requestName names a request by its API, or by its operation if it is private.
 func requestName(req kmsg.Request) string {
@@ -193,19 +193,19 @@ func requestName(req kmsg.Request) string {
 
 // withoutRevisions answers as the brokers of release 0.3.0 do.
 func withoutRevisions(c *Cluster) *Cluster {
-	return &Cluster{Seeds: c.Seeds, Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+	return NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
 		if requestName(req) == private.BackupRevisions {
 			return &private.Message{Body: fmt.Appendf(nil, `{"code":%d}`, kerr.InvalidRequest.Code)}, nil
 		}
 		return c.Pool.Request(ctx, address, req)
-	})}
+	}), c.Seeds)
 }
 
 func (s *site) hooked(h hook) *Cluster {
-	return &Cluster{Seeds: s.Addrs(), Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (resp kmsg.Response, err error) {
+	return NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (resp kmsg.Response, err error) {
 		err = h(requestName(req), func() error { resp, err = s.pool.Request(ctx, address, req); return err })
 		return resp, err
-	})}
+	}), s.Addrs())
 }
 
 // before returns a hook that calls do before the nth call whose name begins with prefix.
@@ -321,7 +321,7 @@ func (s *site) read(topic string) (all []contents) {
 				req.Topics = []kmsg.FetchRequestTopic{
 					{TopicID: v.Topics[topic].TopicID, Partitions: []kmsg.FetchRequestTopicPartition{part}},
 				}
-				resp, err := ask[*kmsg.FetchResponse](s.t.Context(), c, address, req)
+				resp, err := client.Ask[*kmsg.FetchResponse](s.t.Context(), c.Direct, address, req)
 				if err != nil {
 					return err
 				}
@@ -367,7 +367,7 @@ func (s *site) checkClosed(topic string) {
 	part := kmsg.NewFetchRequestTopicPartition()
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Topics = []kmsg.FetchRequestTopic{{TopicID: v.Topics[topic].TopicID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
-	fetched, err := ask[*kmsg.FetchResponse](ctx, c, address, fetch)
+	fetched, err := client.Ask[*kmsg.FetchResponse](ctx, c.Direct, address, fetch)
 	ok(s.t, err)
 	same(s.t, "the code of a fetch", fetched.Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition.Code)
 	first := &source{topic: &sourceTopic{Topic: &Topic{Name: topic}}, epoch: -1}
@@ -376,7 +376,7 @@ func (s *site) checkClosed(topic string) {
 	writer := s.newClient(kgo.DisableIdempotentWrite(), kgo.RecordRetries(1))
 	defer writer.Close()
 	fails(s.t, writer.ProduceSync(ctx, &kgo.Record{Topic: topic, Key: []byte("k")}).FirstErr(), "NOT_LEADER")
-	trimmed, err := ask[*kmsg.DeleteRecordsResponse](ctx, c, address, &kmsg.DeleteRecordsRequest{
+	trimmed, err := client.Ask[*kmsg.DeleteRecordsResponse](ctx, c.Direct, address, &kmsg.DeleteRecordsRequest{
 		Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}},
 	})
 	ok(s.t, err)

@@ -361,7 +361,7 @@ func (p *Plan) checkConfigs(ctx context.Context) error {
 	}
 	return p.creations(trials, func(req *kmsg.CreateTopicsRequest) error {
 		req.ValidateOnly = true
-		resp, err := askAny[*kmsg.CreateTopicsResponse](ctx, p.cluster, req)
+		resp, err := client.AskAny[*kmsg.CreateTopicsResponse](ctx, p.cluster.Direct, req)
 		if err != nil {
 			return err
 		}

@@ -50,7 +50,8 @@ func (p *Plan) deleteStale(ctx context.Context) error {
 		} else if e.Origin == nil {
 			return fmt.Errorf("topic %s was opened meanwhile", t.Name)
 		}
-		resp, err := askAny[*kmsg.DeleteTopicsResponse](ctx, p.cluster, &kmsg.DeleteTopicsRequest{TimeoutMillis: 20000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.old}}})
+		req := &kmsg.DeleteTopicsRequest{TimeoutMillis: 20000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.old}}}
+		resp, err := client.AskAny[*kmsg.DeleteTopicsResponse](ctx, p.cluster.Direct, req)
 		for i := 0; err == nil && i < len(resp.Topics); i++ {
 			err = refusal(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage, "deleting the unfinished copy of topic %s", t.Name)
 		}
@@ -91,7 +92,7 @@ func (p *Plan) createTopics(ctx context.Context) error {
 	}
 	targets := slices.SortedFunc(maps.Values(missing), func(a, b *Target) int { return cmp.Compare(a.Name, b.Name) })
 	err := p.creations(targets, func(req *kmsg.CreateTopicsRequest) error {
-		resp, err := askAny[*kmsg.CreateTopicsResponse](ctx, p.cluster, req)
+		resp, err := client.AskAny[*kmsg.CreateTopicsResponse](ctx, p.cluster.Direct, req)
 		if err != nil {
 			return err
 		}
@@ -164,7 +165,7 @@ func (p *Plan) updateConfigs(ctx context.Context) error {
 			}
 			req.Resources = append(req.Resources, r)
 		}
-		resp, err := askAny[*kmsg.AlterConfigsResponse](ctx, p.cluster, req)
+		resp, err := client.AskAny[*kmsg.AlterConfigsResponse](ctx, p.cluster.Direct, req)
 		for i := 0; err == nil && i < len(resp.Resources); i++ {
 			r := resp.Resources[i]
 			err = refusal(r.ErrorCode, r.ErrorMessage, "setting the configs of topic %s", r.ResourceName)
@@ -206,7 +207,7 @@ func (p *Plan) commitOffsets(ctx context.Context) error {
 	const topicNamesMax = 9
 	for ; p.committed < len(p.Groups); p.committed++ {
 		g := p.Groups[p.committed]
-		coordinator, err := p.cluster.anyBroker(ctx).FindCoordinator("findCoordinator", g.Name)
+		coordinator, err := p.cluster.AnyBroker().FindCoordinator(ctx, "findCoordinator", g.Name)
 		if err != nil {
 			return failure(err, "finding the coordinator of group %q", g.Name)
 		}
@@ -225,7 +226,8 @@ func (p *Plan) commitOffsets(ctx context.Context) error {
 				t := &req.Topics[len(req.Topics)-1]
 				t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: -1, Metadata: &o.Metadata})
 			}
-			resp, err := ask[*kmsg.OffsetCommitResponse](ctx, p.cluster, coordinator.Address(), upTo{req, topicNamesMax})
+			limited := client.UpTo{Request: req, Version: topicNamesMax}
+			resp, err := client.Ask[*kmsg.OffsetCommitResponse](ctx, p.cluster.Direct, coordinator.Address(), limited)
 			if err != nil {
 				return err
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
@@ -331,7 +332,7 @@ func TestNetworksInACLsAreRestored(t *testing.T) {
 			quiretest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), quiretest.With("super.users", "User:ANONYMOUS"),
 		}
 		upgrade := func(s *site) {
-			_, err := askAny[*kmsg.UpdateFeaturesResponse](t.Context(), s.cluster(), &kmsg.UpdateFeaturesRequest{
+			_, err := client.AskAny[*kmsg.UpdateFeaturesResponse](t.Context(), s.cluster().Direct, &kmsg.UpdateFeaturesRequest{
 				TimeoutMillis: 5000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "metadata.version", MaxVersionLevel: 32, UpgradeType: 1}},
 			})
 			ok(t, err)
@@ -413,12 +414,12 @@ func TestAShareGroupsOtherTopicMayBeOffline(t *testing.T) {
 		ok(t, c.retry(t.Context(), nil, func() error { return c.setStartOffsets(t.Context(), s.Addr(int(coordinator.NodeID)), "queue", offsets) }))
 		s.Stop(3)
 		// Another broker may look for the lag in any version of the request.
-		withLag := &Cluster{Seeds: c.Seeds, Pool: poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
-			if r, ok := req.(upTo); ok && r.Key() == kmsg.DescribeShareGroupOffsets.Int16() {
+		withLag := NewCluster(poolFunc(func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+			if r, ok := req.(client.UpTo); ok && r.Key() == kmsg.DescribeShareGroupOffsets.Int16() {
 				req = r.Request
 			}
 			return s.pool.Request(ctx, address, req)
-		})}
+		}), c.Seeds)
 		for _, c := range []*Cluster{c, withLag} {
 			b, err := Create(t.Context(), c, Store{newMemory()}, CreateOptions{Topics: []string{"t"}})
 			ok(t, err)

@@ -65,7 +65,7 @@ func (c *creation) choose(ctx context.Context, v *client.View, address string) (
 
 // checkVisible says why the metadata lacked a topic. A backup of all topics must not leave one out in silence.
 func (c *creation) checkVisible(ctx context.Context, name string) error {
-	v, err := c.cluster.anyBroker(ctx).View(name)
+	v, err := c.cluster.AnyBroker().View(ctx, name)
 	if err == nil && v.Topics[name] != nil {
 		err = client.BrokerError(v.Topics[name].ErrorCode, new(""))
 	}
@@ -189,7 +189,7 @@ func (s *source) trim(start int64) {
 // coordinator that sent markers to its successor knows better. keeps I4
 func (c *creation) checkChoice(ctx context.Context, before *client.View) error {
 	for _, address := range before.Addresses() { // in turn, since each response may be large
-		now, err := c.cluster.viewBy(c.cluster.at(ctx, address))
+		now, err := c.cluster.viewBy(ctx, c.cluster.At(address))
 		if err != nil {
 			return err
 		}

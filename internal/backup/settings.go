@@ -30,7 +30,7 @@ func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopi
 		for _, name := range names {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 		}
-		resp, err := askAny[*kmsg.DescribeConfigsResponse](ctx, c, req)
+		resp, err := client.AskAny[*kmsg.DescribeConfigsResponse](ctx, c.Direct, req)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (c *Cluster) readConfigs(ctx context.Context, topics map[string]*sourceTopi
 
 // readSecurity adds the ACLs, the quotas and the SCRAM users to a manifest. A source that is not Quire may withhold each.
 func (c *Cluster) readSecurity(ctx context.Context, m *Manifest, v *client.View, quire bool, warn func(string, ...any)) error {
-	apis, err := c.anyBroker(ctx).APIs("apiVersions")
+	apis, err := c.AnyBroker().APIs(ctx, "apiVersions")
 	if err != nil {
 		return failure(err, "listing the APIs")
 	}
@@ -107,7 +107,7 @@ func ignore(err, expected error) error {
 }
 
 func (c *Cluster) acls(ctx context.Context) (all []ACL, _ error) {
-	rules, err := c.anyBroker(ctx).DescribeACLs(nil)
+	rules, err := c.AnyBroker().DescribeACLs(ctx, nil)
 	for _, r := range rules {
 		all = append(all, ACL{int8(r.Type), r.Name, int8(r.Pattern), r.Principal, r.Host, int8(r.Operation), int8(r.Permission)})
 	}
@@ -115,7 +115,7 @@ func (c *Cluster) acls(ctx context.Context) (all []ACL, _ error) {
 }
 
 func (c *Cluster) quotas(ctx context.Context) (all []Quota, _ error) {
-	resp, err := askAny[*kmsg.DescribeClientQuotasResponse](ctx, c, &kmsg.DescribeClientQuotasRequest{})
+	resp, err := client.AskAny[*kmsg.DescribeClientQuotasResponse](ctx, c.Direct, &kmsg.DescribeClientQuotasRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ type credential struct {
 }
 
 func (c *Cluster) users(ctx context.Context) (map[credential]bool, error) {
-	resp, err := askAny[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, c, &kmsg.DescribeUserSCRAMCredentialsRequest{})
+	resp, err := client.AskAny[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, c.Direct, &kmsg.DescribeUserSCRAMCredentialsRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,8 @@ func (p *Plan) checkHosts(ctx context.Context) error {
 	if i < 0 {
 		return nil
 	}
-	resp, err := askAny[*kmsg.ApiVersionsResponse](ctx, p.cluster, &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire-restore", ClientSoftwareVersion: "1", NodeID: -1})
+	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "quire-restore", ClientSoftwareVersion: "1", NodeID: -1}
+	resp, err := client.AskAny[*kmsg.ApiVersionsResponse](ctx, p.cluster.Direct, req)
 	if err == nil {
 		err = refusal(resp.ErrorCode, nil, "reading the feature levels")
 	}
@@ -231,7 +232,7 @@ func (p *Plan) restoreSecurity(ctx context.Context) error {
 		upsert := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: u.User, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt}
 		upsert.UnknownTags.Set(private.ScramKeysTag, slices.Concat(u.StoredKey, u.ServerKey))
 		req := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsert}}
-		if err := p.cluster.anyBroker(ctx).AlterCredentials(req); err != nil {
+		if err := p.cluster.AnyBroker().AlterCredentials(ctx, req); err != nil {
 			return failure(err, "restoring user %q", u.User)
 		}
 	}
@@ -247,7 +248,7 @@ func (p *Plan) restoreSecurity(ctx context.Context) error {
 			}
 			req.Entries = append(req.Entries, entry)
 		}
-		resp, err := askAny[*kmsg.AlterClientQuotasResponse](ctx, p.cluster, req)
+		resp, err := client.AskAny[*kmsg.AlterClientQuotasResponse](ctx, p.cluster.Direct, req)
 		for i := 0; err == nil && i < len(resp.Entries); i++ {
 			err = refusal(resp.Entries[i].ErrorCode, resp.Entries[i].ErrorMessage, "restoring a quota (--no-security leaves them out)")
 		}
@@ -265,7 +266,7 @@ func (p *Plan) restoreSecurity(ctx context.Context) error {
 			r.Operation, r.Permission = kmsg.ACLOperation(a.Operation), kmsg.ACLPermissionType(a.Permission)
 			rules = append(rules, r)
 		}
-		if err := p.cluster.anyBroker(ctx).CreateACLs(rules); err != nil {
+		if err := p.cluster.AnyBroker().CreateACLs(ctx, rules); err != nil {
 			return failure(err, "restoring an ACL (--no-security leaves them out)")
 		}
 	}

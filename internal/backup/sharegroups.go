@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/client"
 )
 
 // A backup has the start offsets of a share group. Records after them that were acknowledged already are delivered again.
@@ -18,7 +20,8 @@ func (c *Cluster) fetchStartOffsets(ctx context.Context, address string, names [
 			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 		}
 		const withoutLag = 0 // commits are paused, and the lag would wait for the leader of each partition
-		resp, err := ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, c, address, upTo{req, withoutLag})
+		limited := client.UpTo{Request: req, Version: withoutLag}
+		resp, err := client.Ask[*kmsg.DescribeShareGroupOffsetsResponse](ctx, c.Direct, address, limited)
 		if err != nil {
 			return nil, err
 		}
@@ -55,7 +58,7 @@ func (c *Cluster) setStartOffsets(ctx context.Context, address, group string, of
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.Offset})
 	}
-	resp, err := ask[*kmsg.AlterShareGroupOffsetsResponse](ctx, c, address, req)
+	resp, err := client.Ask[*kmsg.AlterShareGroupOffsetsResponse](ctx, c.Direct, address, req)
 	if err != nil {
 		return err
 	}

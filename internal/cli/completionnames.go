@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,8 +21,8 @@ import (
 const completionTimeout = 1500 * time.Millisecond
 
 // nameListers ask a cluster for the names of a kind.
-var nameListers = map[command.Kind]func(*client.Admin) ([]string, error){
-	command.Topic: (*client.Admin).TopicNames,
+var nameListers = map[command.Kind]func(context.Context, *client.Admin) ([]string, error){
+	command.Topic: func(ctx context.Context, a *client.Admin) ([]string, error) { return a.TopicNames(ctx) },
 	command.Group: groups.Names,
 	command.User:  users.Names,
 }
@@ -51,18 +52,20 @@ func namesOf(kind command.Kind, line []string) (names []string) {
 			return nil
 		}
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
+	defer cancel()
 	found := make(chan []string, 1)
-	go func() { // ends with the process if it is late
+	go func() { // the lookup of a host name does not end with ctx
 		var names []string
-		if a, err := conn.Admin(); err == nil {
-			names, _ = list(a)
+		if a, err := conn.Admin(ctx); err == nil {
+			names, _ = list(ctx, a)
 			a.Close()
 		}
 		found <- names
 	}()
 	select {
 	case names = <-found:
-	case <-time.After(completionTimeout):
+	case <-ctx.Done():
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return command.Printable(name) != name })
 }

@@ -23,7 +23,7 @@ func TestExplainRetentionWaitsForTheCheck(t *testing.T) {
 	u.run("explain retention exact-0 --wait --timeout 1ms", 1, "exact-0 still waits for a retention check")
 	u.run("explain retention missing --wait", 1, "missing")
 	u.run("explain leader whole --wait", 2, "--wait is only for retention")
-	u.run("explain retention whole --timeout 1s", 2, "--timeout needs --wait")
+	u.run("explain retention whole --timeout 1m", 0, "log start offset 0")
 }
 
 func TestExplainRetentionWaitsForAHold(t *testing.T) {

@@ -1,6 +1,10 @@
 package client
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // An ACLPattern says which resources a rule is for.
 type ACLPattern struct {
@@ -26,7 +30,7 @@ type ACL struct {
 }
 
 // CreateACLs adds rules, and returns the first refusal.
-func (r Requests) CreateACLs(all []ACL) error {
+func (r Requests) CreateACLs(ctx context.Context, all []ACL) error {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, one := range all {
 		creation := kmsg.NewCreateACLsRequestCreation()
@@ -35,7 +39,7 @@ func (r Requests) CreateACLs(all []ACL) error {
 		creation.Operation, creation.PermissionType = one.Operation, one.Permission
 		req.Creations = append(req.Creations, creation)
 	}
-	resp, err := Call[*kmsg.CreateACLsResponse](r, "createAcls", req)
+	resp, err := Call[*kmsg.CreateACLsResponse](ctx, r, "createAcls", req)
 	if err != nil {
 		return err
 	}
@@ -48,7 +52,7 @@ func (r Requests) CreateACLs(all []ACL) error {
 }
 
 // DescribeACLs returns the rules of some resources, or of all if patterns is nil. A rule that several patterns match is repeated.
-func (r Requests) DescribeACLs(patterns []ACLPattern) ([]ACL, error) {
+func (r Requests) DescribeACLs(ctx context.Context, patterns []ACLPattern) ([]ACL, error) {
 	if patterns == nil {
 		patterns = []ACLPattern{{Type: kmsg.ACLResourceTypeAny, Pattern: kmsg.ACLResourcePatternTypeAny}}
 	}
@@ -60,7 +64,7 @@ func (r Requests) DescribeACLs(patterns []ACLPattern) ([]ACL, error) {
 			req.ResourceName = &p.Name
 		}
 		req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-		resp, err := Call[*kmsg.DescribeACLsResponse](r, "describeAcls", req)
+		resp, err := Call[*kmsg.DescribeACLsResponse](ctx, r, "describeAcls", req)
 		if err != nil {
 			return nil, err
 		}
@@ -78,7 +82,7 @@ func (r Requests) DescribeACLs(patterns []ACLPattern) ([]ACL, error) {
 }
 
 // DeleteACLs removes some rules of a resource, or all of them if entries is nil.
-func (a *Admin) DeleteACLs(p ACLPattern, entries []ACLEntry) error {
+func (a *Admin) DeleteACLs(ctx context.Context, p ACLPattern, entries []ACLEntry) error {
 	all := kmsg.NewDeleteACLsRequestFilter()
 	all.ResourceType, all.ResourceName, all.ResourcePatternType = p.Type, &p.Name, p.Pattern
 	all.Operation, all.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
@@ -92,7 +96,7 @@ func (a *Admin) DeleteACLs(p ACLPattern, entries []ACLEntry) error {
 	if entries == nil {
 		req.Filters = append(req.Filters, all)
 	}
-	resp, err := Call[*kmsg.DeleteACLsResponse](a, "deleteAcls", req)
+	resp, err := Call[*kmsg.DeleteACLsResponse](ctx, a, "deleteAcls", req)
 	if err != nil {
 		return err
 	}

@@ -20,19 +20,21 @@ import (
 type Admin struct {
 	Requests
 	Client     *kgo.Client
-	Properties Properties    // as the user gave them; set by package connect, for producers and consumers of the same cluster
+	Properties Properties    // for producers and consumers of the same cluster
 	APITimeout time.Duration // of one call, retries included
 	reqTimeout time.Duration
 	dial       *dialWatch
 	apis       map[kmsg.Key]int16 // nil until asked
 
 	controllers  *controllerRoute // nil: brokers are asked
-	avoidsSilent bool
+	usesQuickest bool
 
-	probed      map[int32]string // the addresses of the brokers that Probe learned of
-	useAllSeeds func()           // undoes Probe's choice of one bootstrap server
-	deadline    time.Time        // of all calls together; zero unless BeginReport has set it
-	silent      []int32          // the unfenced brokers that did not answer BeginReport
+	// Dial opens a connection to a broker. Other clients of the same command use it, and so share what is known of silent brokers.
+	Dial        DialFunc
+	silence     *silence
+	servers     []string // those that QueryAdmin asks, in order
+	useAllSeeds func()   // undoes Probe's choice of one bootstrap server
+	silent      []int32  // the unfenced brokers that did not answer BeginReport
 }
 
 const (
@@ -58,17 +60,19 @@ func NewAdmin(observer Observer, c Properties, clientID string) (*Admin, error) 
 		return nil, err
 	}
 	opts, dial, err := c.ConnectionOptions(observer, clientID)
+	a := &Admin{Properties: c, APITimeout: api, reqTimeout: request, dial: dial, silence: newSilence(), useAllSeeds: func() {}}
 	if err == nil {
+		a.Dial = a.silence.watch(dial.open)
 		// A broker that waits for a controller names the cause only after franz-go's default read timeout.
-		opts = append(opts, kgo.RequestTimeoutOverhead(min(max(request, readTimeoutMin), readTimeoutMax)))
-		var cl *kgo.Client
-		if cl, err = kgo.NewClient(append(opts, kgo.RetryTimeout(api))...); err == nil {
-			a := &Admin{Client: cl, APITimeout: api, reqTimeout: request, dial: dial, useAllSeeds: func() {}}
-			a.Requests = a.call
-			return a, nil
-		}
+		overhead := kgo.RequestTimeoutOverhead(min(max(request, readTimeoutMin), readTimeoutMax))
+		a.Client, err = kgo.NewClient(append(opts, overhead, kgo.RetryTimeout(api), kgo.Dialer(a.Dial))...)
 	}
-	return nil, &Error{Kind: ErrSetup, Message: "Failed to create new KafkaAdminClient", Cause: err}
+	if err != nil {
+		return nil, &Error{Kind: ErrSetup, Message: "Failed to create new KafkaAdminClient", Cause: err}
+	}
+	a.Requests = a.call
+	a.servers = slices.Clone(a.Client.OptValue(kgo.SeedBrokers).([]string))
+	return a, nil
 }
 
 func (a *Admin) Close() {
@@ -80,16 +84,13 @@ func (a *Admin) Close() {
 
 // request sends a request to whom it is for.
 func (a *Admin) request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if a.controllers != nil {
-		return a.controllers.request(ctx, a, req)
-	}
 	if r, ok := req.(*BrokerRequest); ok {
 		return a.Client.Broker(int(r.Broker)).RetriableRequest(ctx, r.Request)
 	}
 	if group, ok := groupRoutedHere(req); ok {
 		return a.requestCoordinator(ctx, group, req)
 	}
-	if _, forLeaders := req.(*kmsg.ListOffsetsRequest); a.avoidsSilent && !forLeaders {
+	if _, forLeaders := req.(*kmsg.ListOffsetsRequest); a.usesQuickest && !forLeaders {
 		return a.askWhoAnswers(ctx, req)
 	}
 	return a.Client.Request(ctx, req)
@@ -116,14 +117,15 @@ func (c Properties) ConnectionOptions(observer Observer, clientID string) ([]kgo
 	if err != nil {
 		return nil, nil, err
 	}
-	watch := &dialWatch{observer: observer, clientID: clientID, encrypts: encrypts, remote: !slices.ContainsFunc(seeds, IsLoopbackAddress)}
+	remote := !slices.ContainsFunc(seeds, IsLoopbackAddress)
+	watch := &dialWatch{open: dial, observer: observer, clientID: clientID, encrypts: encrypts, remote: remote}
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(clientID),
 		kgo.SoftwareNameAndVersion("quire-tools", KafkaVersion),
 		kgo.DisableClientMetrics(),
 		kgo.WithHooks(watch),
-		kgo.Dialer(watch.silent.refuse(dial)),
+		kgo.Dialer(dial),
 	}
 	if logsIn {
 		login, err := c.login()
@@ -141,14 +143,15 @@ func IsLoopbackAddress(address string) bool {
 	return err == nil && config.IsLoopback(host)
 }
 
-// call sends a request until it is answered, or default.api.timeout.ms is over. name identifies the call in a timeout.
-func (a *Admin) call(name string, req kmsg.Request) (resp kmsg.Response, _ error) {
-	ctx, cancel := context.WithTimeout(context.Background(), a.TimeLeft())
+// call sends a request until it is answered, default.api.timeout.ms is over, or the caller's context ends.
+// name identifies the call in a timeout.
+func (a *Admin) call(caller context.Context, name string, req kmsg.Request) (resp kmsg.Response, _ error) {
+	ctx, cancel := context.WithTimeout(caller, a.APITimeout)
 	defer cancel()
 	timeout := &TimeoutError{Call: name, After: a.APITimeout}
 	err := Retry{}.Do(ctx, func() (err error) {
 		resp, err = a.requestInTime(ctx, req)
-		refusal := loginFailure(a.Client, err)
+		refusal := loginFailure(ctx, a.Client, err)
 		_, unreachable := errors.AsType[*net.OpError](err)
 		noCoordinator := errors.Is(err, kerr.CoordinatorNotAvailable) || (err == nil && coordinatorPending(resp))
 		switch {
@@ -175,14 +178,38 @@ func (a *Admin) call(name string, req kmsg.Request) (resp kmsg.Response, _ error
 		return nil, err
 	case !a.HasConnected():
 		return nil, NoBrokerError(name)
+	case caller.Err() != nil && timeout.Last != "":
+		return nil, NewError(kerr.RequestTimedOut, "%v: %s", context.Cause(caller), timeout.Last)
+	case caller.Err() != nil:
+		return nil, NewError(kerr.RequestTimedOut, "%v", context.Cause(caller))
 	}
 	return nil, timeout
 }
 
+// requestInTime returns when ctx ends, although franz-go makes some lookups without the caller's context.
+func (a *Admin) requestInTime(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if a.controllers != nil { // it makes no such lookups
+		return a.controllers.request(ctx, a, req)
+	}
+	var resp kmsg.Response
+	ended := make(chan error, 1)
+	go func() { // if it is late, it ends with Close
+		var err error
+		resp, err = a.request(ctx, req)
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return resp, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
 // Call sends a request and returns its response in its own type.
-func Call[R kmsg.Response](s Sender, name string, req kmsg.Request) (R, error) {
+func Call[R kmsg.Response](ctx context.Context, s Sender, name string, req kmsg.Request) (R, error) {
 	var zero R
-	resp, err := s.requests()(name, req)
+	resp, err := s.requests()(ctx, name, req)
 	if err != nil {
 		return zero, err
 	}
@@ -194,9 +221,9 @@ func Call[R kmsg.Response](s Sender, name string, req kmsg.Request) (R, error) {
 }
 
 // Supports reports whether the broker knows an API.
-func (a *Admin) Supports(name string, key int16) (bool, error) {
+func (a *Admin) Supports(ctx context.Context, name string, key int16) (bool, error) {
 	if a.apis == nil {
-		apis, err := a.APIs(name)
+		apis, err := a.APIs(ctx, name)
 		if err != nil {
 			return false, err
 		}
@@ -206,28 +233,13 @@ func (a *Admin) Supports(name string, key int16) (bool, error) {
 	return known, nil
 }
 
-// Metadata asks about topics; nil asks about all.
-func (r Requests) Metadata(callName string, topics []string) (*kmsg.MetadataResponse, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.AllowAutoTopicCreation = false
-	for _, topic := range topics {
-		if topic == "" {
-			return nil, NewError(kerr.InvalidTopicException, "The given topic name '' cannot be represented in a request.")
-		}
-		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = &topic
-		req.Topics = append(req.Topics, t)
-	}
-	return Call[*kmsg.MetadataResponse](r, callName, req)
-}
-
 // HasNode reports whether a broker is in the cluster.
-func (a *Admin) HasNode(id int32) (bool, error) {
+func (a *Admin) HasNode(ctx context.Context, id int32) (bool, error) {
 	endpoints := BrokerEndpoints
 	if a.controllers != nil {
 		endpoints = ControllerEndpoints
 	}
-	resp, err := a.DescribeCluster(endpoints, false)
+	resp, err := a.DescribeCluster(ctx, endpoints, false)
 	if err != nil {
 		return false, err
 	}
@@ -259,8 +271,8 @@ func (a *Admin) HasConnected() bool { return a.dial.reached.Load() }
 func (a *Admin) UsesControllers() bool { return a.controllers != nil }
 
 // CallBroker is call for a request that one broker must answer.
-func CallBroker[R kmsg.Response](a *Admin, name string, broker int32, req kmsg.Request) (R, error) {
-	return Call[R](a, name, &BrokerRequest{req, broker})
+func CallBroker[R kmsg.Response](ctx context.Context, a *Admin, name string, broker int32, req kmsg.Request) (R, error) {
+	return Call[R](ctx, a, name, &BrokerRequest{req, broker})
 }
 
 // A BrokerRequest goes to a broker of the caller's choice.
@@ -282,8 +294,8 @@ const KafkaVersion = "4.4.0"
 func (a *Admin) Address() string { return a.Properties["bootstrap.servers"] }
 
 // RequireAPI refuses what the broker does not serve, in the words of Java's admin client.
-func (a *Admin) RequireAPI(call string, key kmsg.Key, name string) error {
-	known, err := a.Supports(call, int16(key))
+func (a *Admin) RequireAPI(ctx context.Context, call string, key kmsg.Key, name string) error {
+	known, err := a.Supports(ctx, call, int16(key))
 	if err == nil && !known {
 		err = NewError(kerr.UnsupportedVersion, "The node does not support %s", name)
 	}

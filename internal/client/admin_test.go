@@ -59,7 +59,7 @@ func TestCallWaitsForLoadingCoordinator(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Close()
-	resp, err := CallBroker[*kmsg.ListTransactionsResponse](a, "listTransactions", 1, kmsg.NewPtrListTransactionsRequest())
+	resp, err := CallBroker[*kmsg.ListTransactionsResponse](t.Context(), a, "listTransactions", 1, kmsg.NewPtrListTransactionsRequest())
 	if err != nil || resp.ErrorCode != 0 {
 		t.Errorf("%+v, %v", resp, err)
 	}
@@ -101,7 +101,7 @@ func TestOffsetChangesFollowTheCoordinator(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		resp, err := a.call(key.Name(), key.Request())
+		resp, err := a.call(t.Context(), key.Name(), key.Request())
 		if err != nil || errorCode(resp).Int() != 0 || lookups.Load() != 3 {
 			t.Errorf("%s: %+v, %v after %d lookups", key.Name(), resp, err, lookups.Load())
 		}

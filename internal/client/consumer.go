@@ -50,7 +50,7 @@ func (config *ConsumerConfig) open(more []kgo.Opt) (*Consumer, error) {
 func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
 	fetches := c.Client.PollRecords(ctx, most)
 	if fetches.NumRecords() == 0 && fetches.Err() != nil {
-		defer pause(ctx, idleAfterError)
+		defer Pause(ctx, idleAfterError)
 	}
 	for _, f := range fetches {
 		for _, t := range f.Topics {
@@ -72,9 +72,7 @@ func topicGone(err error) bool {
 
 // followRecreated starts a topic over by auto.offset.reset if its id is no longer old.
 func (c *Consumer) followRecreated(ctx context.Context, topic string, old [16]byte) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	resp, err := req.RequestWith(ctx, c)
+	resp, err := NewMetadataRequest([]string{topic}).RequestWith(ctx, c)
 	if err != nil || len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != 0 || resp.Topics[0].TopicID == old || old == [16]byte{} {
 		return // the next failed fetch asks again
 	}
@@ -130,7 +128,7 @@ const (
 // delivered anew.
 func LeaveShareGroup(cl *Consumer) {
 	if cl.dial.reached.Load() {
-		ctx, cancel := context.WithTimeout(context.Background(), CloseTimeout)
+		ctx, cancel := context.WithTimeout(cl.Context(), CloseTimeout)
 		_ = cl.LeaveGroupContext(ctx)
 		cancel()
 	}
@@ -152,9 +150,9 @@ func (c *Consumer) lacksShareGroups(err error) bool {
 	if pollEnded || MayPass(err) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), dialTimeout)
 	defer cancel()
-	apis, err := Once(ctx, c.Client).APIs("apiVersions")
+	apis, err := Once(c.Client).APIs(ctx, "apiVersions")
 	_, served := apis[kmsg.ShareGroupHeartbeat]
 	return err == nil && !served // without an answer, the next failed poll asks again
 }

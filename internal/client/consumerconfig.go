@@ -124,8 +124,9 @@ func WithoutMetadata(ctx context.Context) context.Context {
 }
 
 // CommitOffsets commits as Java's consumer does, and returns the first refusal, of the whole or of a partition.
-func CommitOffsets(cl *kgo.Client, offsets map[string]map[int32]kgo.EpochOffset) error {
-	ctx, cancel := context.WithTimeout(context.Background(), CloseTimeout)
+// It goes on for CloseTimeout if ctx has ended, because a consumer commits when it is told to stop.
+func CommitOffsets(ctx context.Context, cl *kgo.Client, offsets map[string]map[int32]kgo.EpochOffset) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), CloseTimeout)
 	defer cancel()
 	var refused error
 	cl.CommitOffsetsSync(WithoutMetadata(ctx), offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -46,27 +47,27 @@ func (g *ConsumerGroup) Rebalancing() bool {
 }
 
 // DescribeConsumerGroup asks for one group: as a consumer group, then as a classic one.
-func (a *Admin) DescribeConsumerGroup(id string) (*ConsumerGroup, error) {
-	g, err := a.describeConsumerProtocolGroup(id)
+func (a *Admin) DescribeConsumerGroup(ctx context.Context, id string) (*ConsumerGroup, error) {
+	g, err := a.describeConsumerProtocolGroup(ctx, id)
 	if g == nil && err == nil {
-		g, err = a.describeClassicGroup(id)
+		g, err = a.describeClassicGroup(ctx, id)
 	}
 	if err != nil {
 		return nil, err
 	}
-	g.Coordinator, err = a.FindCoordinator("findCoordinator", id)
+	g.Coordinator, err = a.FindCoordinator(ctx, "findCoordinator", id)
 	return g, err
 }
 
 // describeConsumerProtocolGroup returns nil if there is no such group.
-func (a *Admin) describeConsumerProtocolGroup(id string) (*ConsumerGroup, error) {
-	known, err := a.Supports("describeConsumerGroups", int16(kmsg.ConsumerGroupDescribe))
+func (a *Admin) describeConsumerProtocolGroup(ctx context.Context, id string) (*ConsumerGroup, error) {
+	known, err := a.Supports(ctx, "describeConsumerGroups", int16(kmsg.ConsumerGroupDescribe))
 	if err != nil || !known {
 		return nil, err
 	}
 	req := kmsg.NewPtrConsumerGroupDescribeRequest()
 	req.Groups = []string{id}
-	resp, err := Call[*kmsg.ConsumerGroupDescribeResponse](a, "describeConsumerGroups", req)
+	resp, err := Call[*kmsg.ConsumerGroupDescribeResponse](ctx, a, "describeConsumerGroups", req)
 	if err != nil {
 		return nil, err
 	}
@@ -108,10 +109,10 @@ func partitionsOf(assignment kmsg.Assignment) []TopicPartition {
 	return all
 }
 
-func (a *Admin) describeClassicGroup(id string) (*ConsumerGroup, error) {
+func (a *Admin) describeClassicGroup(ctx context.Context, id string) (*ConsumerGroup, error) {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = []string{id}
-	resp, err := Call[*kmsg.DescribeGroupsResponse](a, "describeConsumerGroups", req)
+	resp, err := Call[*kmsg.DescribeGroupsResponse](ctx, a, "describeConsumerGroups", req)
 	if err != nil {
 		return nil, err
 	}
@@ -157,12 +158,12 @@ type CommittedOffset struct {
 }
 
 // CommittedOffsets lists what a group has committed, sorted.
-func (a *Admin) CommittedOffsets(group string) ([]CommittedOffset, error) {
+func (a *Admin) CommittedOffsets(ctx context.Context, group string) ([]CommittedOffset, error) {
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group = group
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Groups = append(req.Groups, g)
-	resp, err := Call[*kmsg.OffsetFetchResponse](a, "listConsumerGroupOffsets", req)
+	resp, err := Call[*kmsg.OffsetFetchResponse](ctx, a, "listConsumerGroupOffsets", req)
 	if err != nil {
 		return nil, err
 	}
@@ -187,13 +188,13 @@ func (a *Admin) CommittedOffsets(group string) ([]CommittedOffset, error) {
 }
 
 // CommitGroupOffsets writes offsets for a group without members. Newer brokers want topics by id.
-func (a *Admin) CommitGroupOffsets(id string, rows []PartitionOffset) error {
+func (a *Admin) CommitGroupOffsets(ctx context.Context, id string, rows []PartitionOffset) error {
 	var partitions []TopicPartition
 	for _, r := range rows {
 		partitions = append(partitions, r.TopicPartition)
 	}
 	topics := TopicsOf(partitions)
-	meta, err := a.Metadata("describeTopics", topics)
+	meta, err := a.Metadata(ctx, "describeTopics", topics)
 	if err != nil {
 		return err
 	}
@@ -218,7 +219,7 @@ func (a *Admin) CommitGroupOffsets(id string, rows []PartitionOffset) error {
 		p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = r.Partition, r.Offset, -1, new(string)
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
-	resp, err := Call[*kmsg.OffsetCommitResponse](a, "alterConsumerGroupOffsets", req)
+	resp, err := Call[*kmsg.OffsetCommitResponse](ctx, a, "alterConsumerGroupOffsets", req)
 	if err != nil {
 		return err
 	}

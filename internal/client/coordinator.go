@@ -74,10 +74,10 @@ type Coordinator struct {
 func (c Coordinator) Address() string { return joinHostPort(c.Host, c.Port) }
 
 // FindCoordinator finds the coordinator of a group; name identifies the call in a timeout.
-func (r Requests) FindCoordinator(name, group string) (Coordinator, error) {
+func (r Requests) FindCoordinator(ctx context.Context, name, group string) (Coordinator, error) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorKeys = []string{group}
-	resp, err := Call[*kmsg.FindCoordinatorResponse](r, name, req)
+	resp, err := Call[*kmsg.FindCoordinatorResponse](ctx, r, name, req)
 	if err != nil {
 		return Coordinator{}, err
 	}

@@ -5,4 +5,7 @@
 //	I2  an error wraps the kerr.Error of a broker's code, and its text has neither a password nor a Java class
 //	I3  a Producer or Consumer continues when its topic is deleted and recreated
 //	I4  ListOffsets returns an answer that lacks partitions together with a *PartialError
+//	I5  a connection is closed for silence only before its first response, so that never repeats a request that changes something
+//	I6  a broker is avoided as silent only while another one is not
+//	I7  every request ends with its context
 package client

@@ -19,7 +19,7 @@ const offsetsTopic = "__consumer_offsets"
 // AllGroups lists the groups that the user may describe, or fails. ListGroups alone leaves out the groups of a coordinator
 // that is down, and says nothing. The error of a missing coordinator wraps kerr.CoordinatorNotAvailable.
 func AllGroups(ctx context.Context, cl *kgo.Client) ([]kmsg.ListGroupsResponseGroup, error) {
-	before, err := coordinatorEpochs(Once(ctx, cl))
+	before, err := coordinatorEpochs(ctx, Once(cl))
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func AllGroups(ctx context.Context, cl *kgo.Client) ([]kmsg.ListGroupsResponseGr
 		}
 		groups = append(groups, resp.Groups...)
 	}
-	after, err := coordinatorEpochs(Once(ctx, cl))
+	after, err := coordinatorEpochs(ctx, Once(cl))
 	if err != nil {
 		return nil, err
 	}
@@ -47,8 +47,8 @@ func AllGroups(ctx context.Context, cl *kgo.Client) ([]kmsg.ListGroupsResponseGr
 }
 
 // coordinatorEpochs returns the leader epochs of the offsets topic. They are nil if it does not exist, or may not be described.
-func coordinatorEpochs(r Requests) ([]int32, error) {
-	v, err := r.View(offsetsTopic)
+func coordinatorEpochs(ctx context.Context, r Requests) ([]int32, error) {
+	v, err := r.View(ctx, offsetsTopic)
 	if err != nil {
 		return nil, err
 	}
@@ -88,12 +88,12 @@ func (o offlineCoordinators) Error() string {
 var GroupTypes = []string{"Classic", "Consumer", "Share", "Streams"}
 
 // ListGroups asks all brokers for their groups. A type that is not among GroupTypes becomes "Unknown".
-func (a *Admin) ListGroups(req *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, error) {
-	return a.listGroups(req)
+func (a *Admin) ListGroups(ctx context.Context, req *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, error) {
+	return a.listGroups(ctx, req)
 }
 
-func (a *Admin) listGroups(req kmsg.Request) ([]kmsg.ListGroupsResponseGroup, error) {
-	resp, err := Call[*kmsg.ListGroupsResponse](a, "listGroups", req)
+func (a *Admin) listGroups(ctx context.Context, req kmsg.Request) ([]kmsg.ListGroupsResponseGroup, error) {
+	resp, err := Call[*kmsg.ListGroupsResponse](ctx, a, "listGroups", req)
 	if err != nil {
 		return nil, err
 	}
@@ -115,10 +115,10 @@ func groupTypeName(typ string) string {
 }
 
 // DeleteGroups deletes groups, and returns the refusals by group. name identifies the call in a timeout.
-func (a *Admin) DeleteGroups(name string, ids []string) (refused map[string]error, _ error) {
+func (a *Admin) DeleteGroups(ctx context.Context, name string, ids []string) (refused map[string]error, _ error) {
 	req := kmsg.NewPtrDeleteGroupsRequest()
 	req.Groups = ids
-	resp, err := Call[*kmsg.DeleteGroupsResponse](a, name, req)
+	resp, err := Call[*kmsg.DeleteGroupsResponse](ctx, a, name, req)
 	if err != nil {
 		return nil, err
 	}

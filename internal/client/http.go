@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +16,7 @@ import (
 const explainAnswerMax = 64 << 20
 
 // GetAdminHTTP gets a route from an admin listener, with the properties ssl.*, admin.username and admin.password.
-func (c Properties) GetAdminHTTP(base, path string, query url.Values) ([]byte, int, error) {
+func (c Properties) GetAdminHTTP(ctx context.Context, base, path string, query url.Values) ([]byte, int, error) {
 	if !strings.Contains(base, "://") {
 		base = "http://" + base
 	}
@@ -23,7 +24,7 @@ func (c Properties) GetAdminHTTP(base, path string, query url.Values) ([]byte, i
 	if err != nil {
 		return nil, 0, err
 	}
-	req, err := http.NewRequest(http.MethodGet, strings.TrimSuffix(base, "/")+path+"?"+query.Encode(), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(base, "/")+path+"?"+query.Encode(), nil)
 	if err != nil {
 		return nil, 0, errors.New("--admin-url is not a valid URL") // which may hold a password
 	}

@@ -15,9 +15,9 @@ import (
 )
 
 // loginFailure is what a broker said of a login that it refused, or why there was no handshake; nil if err is anything else.
-func loginFailure(cl *kgo.Client, err error) error {
+func loginFailure(ctx context.Context, cl *kgo.Client, err error) error {
 	if errors.Is(err, kerr.UnsupportedSaslMechanism) {
-		if e := unsupportedMechanism(cl); e != nil {
+		if e := unsupportedMechanism(ctx, cl); e != nil {
 			return e
 		}
 	}
@@ -33,7 +33,7 @@ func loginFailure(cl *kgo.Client, err error) error {
 }
 
 // unsupportedMechanism asks again for the broker's mechanisms, which franz-go leaves out of its error. It returns nil if that fails.
-func unsupportedMechanism(cl *kgo.Client) error {
+func unsupportedMechanism(ctx context.Context, cl *kgo.Client) error {
 	mechanisms, _ := cl.OptValue(kgo.SASL).([]sasl.Mechanism)
 	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
 	dial, _ := cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
@@ -42,7 +42,7 @@ func unsupportedMechanism(cl *kgo.Client) error {
 		return nil
 	}
 	defer anonymous.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	for _, seed := range anonymous.SeedBrokers() {
 		for _, m := range mechanisms {
@@ -58,7 +58,7 @@ func unsupportedMechanism(cl *kgo.Client) error {
 
 // CheckLogin is the failure of a client's login or handshake, nil if it succeeds, or if there is none, or nobody to log in at. franz-go's
 // consumers log in for ever, without a word; Java's end with the first refusal.
-func CheckLogin(cl *kgo.Client) error {
+func CheckLogin(ctx context.Context, cl *kgo.Client) error {
 	mechanisms, _ := cl.OptValue(kgo.SASL).([]sasl.Mechanism)
 	hooks, _ := cl.OptValue(kgo.WithHooks).([]kgo.Hook)
 	encrypts := slices.ContainsFunc(hooks, func(h kgo.Hook) bool {
@@ -69,7 +69,7 @@ func CheckLogin(cl *kgo.Client) error {
 	if len(mechanisms) == 0 && !encrypts {
 		timeout = time.Second // only to notice a TLS listener
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return loginFailure(cl, cl.Ping(ctx))
+	return loginFailure(ctx, cl, cl.Ping(ctx))
 }

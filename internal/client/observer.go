@@ -50,8 +50,7 @@ const LoopbackAdvice = "The broker advertises a loopback address, which works on
 
 // dialWatch notes whether any broker was reached, and reports the first that was not.
 type dialWatch struct {
-	silent silentAddresses
-
+	open     DialFunc
 	observer Observer
 	clientID string
 	encrypts bool

@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -28,14 +29,16 @@ var (
 )
 
 // ListOffsets returns the offsets of partitions at a timestamp. If only some fail, it returns the others and a *PartialError.
-func (r Requests) ListOffsets(partitions []TopicPartition, timestamp int64) (map[TopicPartition]int64, error) {
-	return r.listOffsets(partitions, Bound{timestamp: timestamp}, nil)
+func (r Requests) ListOffsets(ctx context.Context, partitions []TopicPartition, timestamp int64) (map[TopicPartition]int64, error) {
+	return r.listOffsets(ctx, partitions, Bound{timestamp: timestamp}, nil)
 }
 
 // Bounds returns one offset for each partition, in their order, or fails. A partition in leaderEpochs is answered only by the leader
 // of that epoch.
-func (r Requests) Bounds(partitions []TopicPartition, b Bound, leaderEpochs map[TopicPartition]int32) ([]int64, error) {
-	found, err := r.listOffsets(partitions, b, leaderEpochs)
+func (r Requests) Bounds(
+	ctx context.Context, partitions []TopicPartition, b Bound, leaderEpochs map[TopicPartition]int32,
+) ([]int64, error) {
+	found, err := r.listOffsets(ctx, partitions, b, leaderEpochs)
 	if partial, ok := errors.AsType[*PartialError](err); ok {
 		return nil, fmt.Errorf("%s: %w", partial.Missing[0], AsError(partial.First).Kind)
 	}
@@ -53,7 +56,9 @@ func (r Requests) Bounds(partitions []TopicPartition, b Bound, leaderEpochs map[
 	return offsets, nil
 }
 
-func (r Requests) listOffsets(partitions []TopicPartition, b Bound, epochs map[TopicPartition]int32) (map[TopicPartition]int64, error) {
+func (r Requests) listOffsets(
+	ctx context.Context, partitions []TopicPartition, b Bound, epochs map[TopicPartition]int32,
+) (map[TopicPartition]int64, error) {
 	found := make(map[TopicPartition]int64, len(partitions))
 	if len(partitions) == 0 {
 		return found, nil
@@ -72,7 +77,7 @@ func (r Requests) listOffsets(partitions []TopicPartition, b Bound, epochs map[T
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := Call[*kmsg.ListOffsetsResponse](r, "listOffsets", req)
+	resp, err := Call[*kmsg.ListOffsetsResponse](ctx, r, "listOffsets", req)
 	if err != nil {
 		return nil, err
 	}

@@ -13,31 +13,51 @@ import (
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// Peers returns connections for requests that a Kafka client library refuses to send, and the bootstrap servers.
-// The caller closes the pool.
-func (a *Admin) Peers() (*peer.Pool, []string, error) {
-	dialer, servers, err := a.Properties.PeerDialer()
-	if err != nil {
-		return nil, nil, err
-	}
-	dialer.Silence = 30 * time.Second // the default is for the nodes of one cluster
-	return peer.NewPool(dialer), servers, nil
-}
-
 // adminQueryTimeout bounds a query of an admin route. The node may wait for other nodes first.
 const adminQueryTimeout = 30 * time.Second
 
 // QueryAdmin gets an admin route from the first of bootstrap.servers that answers.
-func (c Properties) QueryAdmin(path string, query url.Values) ([]byte, int, error) {
+func (c Properties) QueryAdmin(ctx context.Context, path string, query url.Values) ([]byte, int, error) {
 	dialer, servers, err := c.PeerDialer()
 	if err != nil {
 		return nil, 0, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), adminQueryTimeout)
+	return queryAdmin(ctx, dialer, servers, path, query)
+}
+
+// queriedMax bounds the servers that one query of an Admin tries. Each broker of Apache Kafka would refuse it, and log that.
+const queriedMax = 5
+
+// QueryAdmin gets an admin route from the first of the bootstrap servers and the brokers that answers.
+func (a *Admin) QueryAdmin(ctx context.Context, path string, query url.Values) ([]byte, int, error) {
+	dialer, err := a.peerDialer()
+	if err != nil {
+		return nil, 0, err
+	}
+	return queryAdmin(ctx, dialer, a.servers[:min(len(a.servers), queriedMax)], path, query)
+}
+
+// QueryAnotherBroker makes QueryAdmin begin with the next server, because the answer of the last one was of no use.
+func (a *Admin) QueryAnotherBroker() { a.servers = append(a.servers[1:], a.servers[0]) }
+
+func (a *Admin) peerDialer() (*peer.Dialer, error) {
+	dialer, _, err := a.Properties.PeerDialer()
+	if err != nil {
+		return nil, err
+	}
+	dialer.Dial = a.Dial
+	return dialer, nil
+}
+
+func queryAdmin(ctx context.Context, dialer *peer.Dialer, servers []string, path string, query url.Values) ([]byte, int, error) {
+	ctx, cancel := context.WithTimeout(ctx, adminQueryTimeout)
 	defer cancel()
 	var failures []error
 	for attempt := range connectInTurn(ctx, dialer, servers) {
 		address, conn := attempt.address, attempt.conn
+		if attempt.err != nil && ctx.Err() != nil {
+			return nil, 0, errors.Join(append(failures, fmt.Errorf("%w: waiting for %s", context.Cause(ctx), address))...)
+		}
 		if attempt.err != nil {
 			failures = append(failures, fmt.Errorf("cannot connect to %s: %w", address, attempt.err))
 			continue
@@ -46,6 +66,9 @@ func (c Properties) QueryAdmin(path string, query url.Values) ([]byte, int, erro
 		conn.Close()
 		if err == nil {
 			return body, status, nil
+		}
+		if ctx.Err() != nil {
+			return nil, 0, errors.Join(append(failures, fmt.Errorf("%w: waiting for %s", context.Cause(ctx), address))...)
 		}
 		failures = append(failures, fmt.Errorf("%s did not answer the query; "+
 			"it must be a Quire broker, and a SASL listener needs --command-config: %w", address, err))

@@ -40,30 +40,39 @@ func (e *AdvertisedError) Unwrap() error { return e.Err }
 
 // Probe checks that a bootstrap server answers within timeout, and one of the brokers that it names.
 // The client then uses only that bootstrap server while it can be reached, because another one may hang.
-func (a *Admin) Probe(timeout time.Duration) error {
+func (a *Admin) Probe(ctx context.Context, timeout time.Duration) error {
 	cl := a.Client
 	seeds := cl.OptValue(kgo.SeedBrokers).([]string)
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{}
-	meta, from, err := firstAnswer(cl.SeedBrokers(), *req, timeout)
-	for began := time.Now(); errors.Is(err, syscall.ECONNREFUSED) && time.Since(began) < startGrace; {
-		time.Sleep(startPoll)
-		meta, from, err = firstAnswer(cl.SeedBrokers(), *req, timeout)
-	}
+	var meta *kmsg.MetadataResponse
+	var from *kgo.Broker
+	var err error
+	_ = Retry{Every: startPoll, Until: time.Now().Add(startGrace)}.Do(ctx, func() error { // err has the outcome, without the mark
+		if meta, from, err = firstAnswer(ctx, cl.SeedBrokers(), timeout); errors.Is(err, syscall.ECONNREFUSED) {
+			return Transient(err)
+		}
+		return nil
+	})
 	if err != nil {
-		return cmp.Or(loginFailure(cl, err), err)
+		return cmp.Or(loginFailure(ctx, cl, err), err)
 	}
 	answering := seeds[slices.IndexFunc(cl.SeedBrokers(), func(b *kgo.Broker) bool { return *b == *from })]
 	var advertised []string
-	a.probed = map[int32]string{}
+	brokers := map[int32]string{}
 	for _, b := range meta.Brokers {
-		a.probed[b.NodeID] = joinHostPort(b.Host, b.Port)
-		advertised = append(advertised, a.probed[b.NodeID])
+		brokers[b.NodeID] = joinHostPort(b.Host, b.Port)
+		advertised = append(advertised, brokers[b.NodeID])
+	}
+	a.silence.learn(brokers)
+	a.servers = []string{answering}
+	for _, address := range slices.Concat(seeds, advertised) { // the bootstrap server may be the one that stops
+		if !slices.Contains(a.servers, address) {
+			a.servers = append(a.servers, address)
+		}
 	}
 	if len(advertised) == 0 {
 		return nil
 	}
-	if err := learnBrokers(cl, advertised, *req, timeout); err != nil {
+	if err := learnBrokers(ctx, cl, advertised, timeout); err != nil {
 		return &AdvertisedError{Addresses: advertised[:min(len(advertised), probedMax)], Err: err}
 	}
 	if len(seeds) > 1 {
@@ -74,19 +83,19 @@ func (a *Admin) Probe(timeout time.Duration) error {
 
 // learnBrokers has the client load the metadata from one of the addresses that answers, which becomes its only seed. By itself
 // it would ask the bootstrap servers in turn, and give up after a few that are down.
-func learnBrokers(cl *kgo.Client, addresses []string, req kmsg.MetadataRequest, timeout time.Duration) error {
+func learnBrokers(ctx context.Context, cl *kgo.Client, addresses []string, timeout time.Duration) error {
 	if err := cl.UpdateSeedBrokers(addresses...); err != nil {
 		return err
 	}
 	seeds := cl.SeedBrokers()
-	_, from, err := firstAnswer(seeds, req, timeout)
+	_, from, err := firstAnswer(ctx, seeds, timeout)
 	if err == nil {
 		err = cl.UpdateSeedBrokers(addresses[slices.Index(seeds, from)])
 	}
 	if err == nil {
-		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		_, err = req.RequestWith(ctx, cl)
+		_, err = brokersRequest().RequestWith(ctx, cl)
 	}
 	return err
 }
@@ -96,8 +105,8 @@ const probedMax = 3
 
 // firstAnswer asks some brokers at a time, so that one that is down costs no wait. It returns the first answer, or else the
 // most telling error.
-func firstAnswer(brokers []*kgo.Broker, req kmsg.MetadataRequest, timeout time.Duration) (*kmsg.MetadataResponse, *kgo.Broker, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+func firstAnswer(ctx context.Context, brokers []*kgo.Broker, timeout time.Duration) (*kmsg.MetadataResponse, *kgo.Broker, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	type answer struct {
 		resp *kmsg.MetadataResponse
@@ -106,43 +115,53 @@ func firstAnswer(brokers []*kgo.Broker, req kmsg.MetadataRequest, timeout time.D
 	}
 	answers, turns := make(chan answer, len(brokers)), make(chan struct{}, probedMax)
 	for _, b := range brokers {
-		go func(req kmsg.MetadataRequest) {
+		go func() {
 			turns <- struct{}{}
-			resp, err := req.RequestWith(ctx, b)
+			resp, err := brokersRequest().RequestWith(ctx, b)
 			answers <- answer{resp, b, err}
 			<-turns
-		}(req)
+		}()
 	}
 	var failure error
+	late := fmt.Errorf("no answer within %s", units.FormatDuration(timeout))
 	for range brokers {
 		select {
 		case a := <-answers:
 			if a.err == nil {
 				return a.resp, a.from, nil
 			}
-			if _, dialed := errors.AsType[*net.OpError](a.err); failure == nil || (!dialed && ctx.Err() == nil) {
+			if ctx.Err() != nil {
+				return nil, nil, late
+			}
+			if _, dialed := errors.AsType[*net.OpError](a.err); failure == nil || !dialed {
 				failure = a.err
 			}
 		case <-ctx.Done():
-			return nil, nil, fmt.Errorf("no answer within %s", units.FormatDuration(timeout))
+			return nil, nil, late
 		}
 	}
 	return nil, nil, failure
 }
 
-// AvoidSilentBrokers sends each later request to a broker that has just answered. Any broker must be able to serve those requests,
-// apart from ListOffsets.
-// A broker that hangs stays in the metadata for a while, and a request that is sent to it waits for its whole timeout.
-func (a *Admin) AvoidSilentBrokers() { a.avoidsSilent = true }
+// UseQuickestBroker sends each later request to a broker that has just answered, which saves the wait until another is found silent.
+// Any broker must be able to serve those requests, apart from ListOffsets.
+func (a *Admin) UseQuickestBroker() { a.usesQuickest = true }
 
 func (a *Admin) askWhoAnswers(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	probe := kmsg.NewMetadataRequest()
-	probe.Topics = []kmsg.MetadataRequestTopic{}
-	if _, b, _ := firstAnswer(append(a.Client.DiscoveredBrokers(), a.Client.SeedBrokers()...), probe, ConnectTimeout); b != nil {
+	if _, b, _ := firstAnswer(ctx, append(a.Client.DiscoveredBrokers(), a.Client.SeedBrokers()...), ConnectTimeout); b != nil {
 		if resp, err := b.Request(ctx, req); err == nil {
 			return resp, nil
 		}
 	}
 	a.useAllSeeds()
 	return a.Client.Request(ctx, req) // it retries, and reports a failure that lasts
+}
+
+// FirstBrokers returns the brokers that the quickest bootstrap server names. Unlike Probe, it does not need to reach them.
+func (a *Admin) FirstBrokers(ctx context.Context, timeout time.Duration) ([]kmsg.MetadataResponseBroker, error) {
+	meta, _, err := firstAnswer(ctx, a.Client.SeedBrokers(), timeout)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", a.Address(), err)
+	}
+	return meta.Brokers, nil
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A Producer writes to one topic as Java's producer does: it waits for the topic, checks record sizes, and
@@ -182,14 +181,11 @@ func (p *Producer) requestID() error {
 func (p *Producer) awaitTopic(topic string) error {
 	ctx, cancel := context.WithTimeout(p.Client.Context(), p.Config.MaxBlock)
 	defer cancel()
-	req := kmsg.NewPtrMetadataRequest()
+	req := NewMetadataRequest([]string{topic})
 	req.AllowAutoTopicCreation = true
-	t := kmsg.NewMetadataRequestTopic()
-	t.Topic = &topic
-	req.Topics = append(req.Topics, t)
-	for {
+	err := Retry{Every: min(max(p.Config.RetryBackoff, time.Millisecond), time.Second)}.Do(ctx, func() error {
 		resp, err := req.RequestWith(ctx, p.Client)
-		if e := loginFailure(p.Client, err); e != nil {
+		if e := loginFailure(ctx, p.Client, err); e != nil {
 			return e
 		}
 		if err == nil && len(resp.Topics) == 1 {
@@ -205,12 +201,12 @@ func (p *Producer) awaitTopic(topic string) error {
 				return NewError(kerr.TopicAuthorizationFailed, "Not authorized to access topics: [%s]", topic)
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return NewError(kerr.RequestTimedOut, "Topic %s not present in metadata after %d ms.", topic, p.Config.MaxBlock.Milliseconds())
-		case <-time.After(min(max(p.Config.RetryBackoff, time.Millisecond), time.Second)):
-		}
+		return Transient(kerr.UnknownTopicOrPartition)
+	})
+	if IsTransient(err) {
+		return NewError(kerr.RequestTimedOut, "Topic %s not present in metadata after %d ms.", topic, p.Config.MaxBlock.Milliseconds())
 	}
+	return err
 }
 
 // describe adds to an error of franz-go's producer the partition and the limit that was reached.

@@ -129,7 +129,7 @@ func (c Properties) bootstrap(observer Observer) ([]string, error) {
 		if port, err := strconv.Atoi(m[2]); err != nil || port > 65535 {
 			return nil, NewError(ErrConfig, "Invalid port in bootstrap.servers: %s", address)
 		}
-		if net.ParseIP(m[1]) == nil {
+		if net.ParseIP(m[1]) == nil && testNetwork.Load() == nil {
 			if _, err := net.LookupHost(m[1]); err != nil {
 				observer.Unresolved(address, m[1])
 				continue

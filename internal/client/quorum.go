@@ -1,6 +1,10 @@
 package client
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // A Quorum is what its leader says of the metadata log.
 type Quorum struct {
@@ -9,14 +13,18 @@ type Quorum struct {
 	Leader kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 }
 
-// DescribeQuorum asks the active controller.
-func (a *Admin) DescribeQuorum() (*Quorum, error) {
+func quorumRequest() *kmsg.DescribeQuorumRequest {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	topic := kmsg.NewDescribeQuorumRequestTopic()
 	topic.Topic = "__cluster_metadata"
 	topic.Partitions = append(topic.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 	req.Topics = append(req.Topics, topic)
-	resp, err := Call[*kmsg.DescribeQuorumResponse](a, "describeMetadataQuorum", req)
+	return req
+}
+
+// DescribeQuorum asks the active controller.
+func (a *Admin) DescribeQuorum(ctx context.Context) (*Quorum, error) {
+	resp, err := Call[*kmsg.DescribeQuorumResponse](ctx, a, "describeMetadataQuorum", quorumRequest())
 	if err != nil {
 		return nil, err
 	}
@@ -39,10 +47,10 @@ func (a *Admin) DescribeQuorum() (*Quorum, error) {
 }
 
 // AddVoter makes a controller a voter.
-func (a *Admin) AddVoter(id int32, directory [16]byte, listeners []kmsg.AddRaftVoterRequestListener) error {
+func (a *Admin) AddVoter(ctx context.Context, id int32, directory [16]byte, listeners []kmsg.AddRaftVoterRequestListener) error {
 	req := kmsg.NewPtrAddRaftVoterRequest()
 	req.TimeoutMillis, req.VoterID, req.VoterDirectoryID, req.Listeners = a.TimeoutMillis(), id, directory, listeners
-	resp, err := Call[*kmsg.AddRaftVoterResponse](a, "addRaftVoter", req)
+	resp, err := Call[*kmsg.AddRaftVoterResponse](ctx, a, "addRaftVoter", req)
 	if err != nil {
 		return err
 	}
@@ -50,10 +58,10 @@ func (a *Admin) AddVoter(id int32, directory [16]byte, listeners []kmsg.AddRaftV
 }
 
 // RemoveVoter makes a voter an observer.
-func (a *Admin) RemoveVoter(id int32, directory [16]byte) error {
+func (a *Admin) RemoveVoter(ctx context.Context, id int32, directory [16]byte) error {
 	req := kmsg.NewPtrRemoveRaftVoterRequest()
 	req.VoterID, req.VoterDirectoryID = id, directory
-	resp, err := Call[*kmsg.RemoveRaftVoterResponse](a, "removeRaftVoter", req)
+	resp, err := Call[*kmsg.RemoveRaftVoterResponse](ctx, a, "removeRaftVoter", req)
 	if err != nil {
 		return err
 	}

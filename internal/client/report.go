@@ -5,126 +5,88 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/deadline"
 )
 
-// silentAddresses are not dialed, so that franz-go turns to another broker at once.
-type silentAddresses struct{ set sync.Map }
-
-func (s *silentAddresses) refuse(dial DialFunc) DialFunc {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		if _, silent := s.set.Load(address); silent {
-			return nil, &net.OpError{Op: "dial", Net: network, Err: fmt.Errorf("the broker at %s does not answer", address)}
-		}
-		return dial(ctx, network, address)
-	}
-}
-
 // BeginReport follows Probe in a short command that only reads, and that prefers a partial answer to a wait.
-// All later calls share one APITimeout, and none is sent to a broker that does not answer now.
-func (a *Admin) BeginReport() error {
-	a.deadline = time.Now().Add(a.APITimeout)
-	silent, err := a.pingBrokers(min(silenceMax, a.APITimeout/3))
-	if err != nil || len(silent) == 0 || len(silent) == len(a.probed) { // one has just answered Probe, so they are only slow
-		return err
+// It finds the brokers that do not answer, which the methods in this file then leave out.
+func (a *Admin) BeginReport(ctx context.Context) error {
+	known := a.silence.known()
+	if len(known) < 2 {
+		return nil
 	}
-	for _, id := range silent {
-		a.dial.silent.set.Store(a.probed[id], true)
+	silent := a.SilentBrokers(ctx, slices.Collect(maps.Keys(known)))
+	if len(silent) == 0 || len(silent) == len(known) { // one has just answered Probe, so they are only slow
+		return nil
 	}
-	meta, err := Call[*kmsg.MetadataResponse](a, "listNodes", &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
-	if err != nil {
-		return err
-	}
-	for _, b := range meta.Brokers { // a broker that was fenced meanwhile leads nothing
+	brokers, err := a.Brokers(ctx)
+	for _, b := range brokers { // a broker that was fenced meanwhile leads nothing
 		if slices.Contains(silent, b.NodeID) {
 			a.silent = append(a.silent, b.NodeID)
 		}
 	}
 	slices.Sort(a.silent)
-	return nil
+	return err
 }
 
-// pingBrokers returns the brokers that do not answer in time. It has its own client, in which a connection may stay stuck.
-func (a *Admin) pingBrokers(timeout time.Duration) ([]int32, error) {
-	if len(a.probed) < 2 {
-		return nil, nil
-	}
-	ids := slices.Sorted(maps.Keys(a.probed))
-	var addresses []string
-	for _, id := range ids {
-		addresses = append(addresses, a.probed[id])
-	}
-	cl, err := kgo.NewClient(append(slices.Clone(a.Client.Opts()), kgo.SeedBrokers(addresses...))...)
+// An Outage is what makes a cluster's metadata untrue.
+type Outage struct {
+	// Silent are brokers that do not answer. Until a controller fences them, they stay leaders and members of ISRs.
+	Silent []int32
+	// NoController is false also if the user may not ask.
+	NoController bool
+}
+
+// FindOutage asks some brokers, and the active controller, whether they answer. It does not retry.
+func (a *Admin) FindOutage(ctx context.Context, brokers []int32) (o Outage) {
+	var asking sync.WaitGroup
+	asking.Go(func() { o.Silent = a.SilentBrokers(ctx, brokers) })
+	asking.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, min(silenceMax, deadline.Left(ctx)/2))
+		defer cancel()
+		err := a.askController(ctx)
+		o.NoController = errors.Is(err, kerr.RequestTimedOut) || (err != nil && ctx.Err() != nil)
+	})
+	asking.Wait()
+	return o
+}
+
+// askController has its own client, because a request that waits for a controller holds up all later ones on its connection.
+func (a *Admin) askController(ctx context.Context) error {
+	cl, err := kgo.NewClient(a.Client.Opts()...)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer cl.Close()
-	answered := make([]bool, len(ids))
-	var asking sync.WaitGroup
-	for i, b := range cl.SeedBrokers() {
-		asking.Go(func() {
-			_, _, err := firstAnswer([]*kgo.Broker{b}, kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}, timeout)
-			answered[i] = err == nil
-		})
+	_, broker, err := firstAnswer(ctx, cl.SeedBrokers(), ConnectTimeout)
+	if err != nil {
+		return err
 	}
-	asking.Wait()
-	var silent []int32
-	for i, id := range ids {
-		if !answered[i] {
-			silent = append(silent, id)
-		}
+	resp, err := quorumRequest().RequestWith(ctx, broker)
+	if err != nil {
+		return err
 	}
-	return silent, nil
+	return kerr.ErrorForCode(resp.ErrorCode)
 }
-
-// TimeLeft is how long the next call may take.
-func (a *Admin) TimeLeft() time.Duration {
-	if a.deadline.IsZero() {
-		return a.APITimeout
-	}
-	return time.Until(a.deadline)
-}
-
-// requestInTime keeps to the deadline of a report. franz-go makes some lookups without the caller's context.
-func (a *Admin) requestInTime(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if a.deadline.IsZero() {
-		return a.request(ctx, req)
-	}
-	var resp kmsg.Response
-	ended := make(chan error, 1)
-	go func() { // if it is late, it ends with Close
-		var err error
-		resp, err = a.request(ctx, req)
-		ended <- err
-	}()
-	select {
-	case err := <-ended:
-		return resp, err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-func (a *Admin) brokerName(id int32) string { return fmt.Sprintf("broker %d (%s)", id, a.probed[id]) }
 
 // ReachableGroups lists the groups of the brokers that answered BeginReport. missing says why there may be others.
-func (a *Admin) ReachableGroups() (groups []kmsg.ListGroupsResponseGroup, missing, err error) {
+func (a *Admin) ReachableGroups(ctx context.Context) (groups []kmsg.ListGroupsResponseGroup, missing, err error) {
 	if len(a.silent) == 0 {
-		if groups, err = a.ListGroups(kmsg.NewPtrListGroupsRequest()); err != nil {
+		if groups, err = a.ListGroups(ctx, kmsg.NewPtrListGroupsRequest()); err != nil {
 			return nil, nil, err
 		}
-		_, missing = coordinatorEpochs(a.Requests)
+		_, missing = coordinatorEpochs(ctx, a.Requests)
 		return groups, missing, nil
 	}
-	v, err := a.View(offsetsTopic)
+	v, err := a.View(ctx, offsetsTopic)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -135,7 +97,7 @@ func (a *Admin) ReachableGroups() (groups []kmsg.ListGroupsResponseGroup, missin
 		if slices.Contains(a.silent, id) {
 			continue
 		}
-		own, err := a.listGroups(&BrokerRequest{kmsg.NewPtrListGroupsRequest(), id})
+		own, err := a.listGroups(ctx, &BrokerRequest{kmsg.NewPtrListGroupsRequest(), id})
 		if err != nil {
 			missing = errors.Join(missing, fmt.Errorf("the groups of broker %d are unknown: %w", id, err))
 		}
@@ -145,11 +107,11 @@ func (a *Admin) ReachableGroups() (groups []kmsg.ListGroupsResponseGroup, missin
 }
 
 // CheckCoordinator fails at once if a group has no coordinator, or one that did not answer BeginReport.
-func (a *Admin) CheckCoordinator(group string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), a.TimeLeft())
-	defer cancel()
-	once := Requests(func(_ string, req kmsg.Request) (kmsg.Response, error) { return a.askWhoAnswers(ctx, req) })
-	c, err := once.FindCoordinator("findCoordinator", group)
+func (a *Admin) CheckCoordinator(ctx context.Context, group string) error {
+	once := Requests(func(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
+		return a.askWhoAnswers(ctx, req)
+	})
+	c, err := once.FindCoordinator(ctx, "findCoordinator", group)
 	switch {
 	case Is(err, kerr.CoordinatorNotAvailable):
 		return NewError(err, "group %s has no coordinator; start the brokers that are down", group)
@@ -164,11 +126,11 @@ const namedMax = 10
 
 // ReachablePartitions returns the partitions whose leader can be asked. Its error names the others, apart from those of
 // topics that do not exist or that the user may not describe.
-func (a *Admin) ReachablePartitions(all []TopicPartition) (reachable []TopicPartition, _ error) {
+func (a *Admin) ReachablePartitions(ctx context.Context, all []TopicPartition) (reachable []TopicPartition, _ error) {
 	if len(all) == 0 {
 		return nil, nil
 	}
-	v, err := a.View(TopicsOf(all)...)
+	v, err := a.View(ctx, TopicsOf(all)...)
 	if err != nil {
 		return nil, err
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 // Requests is a way to send a request; its methods build requests and read their responses. name identifies the call in a timeout.
-// An Admin routes and repeats each request. Backups and repartitioning send each once, and repeat a whole step with Retry.
-type Requests func(name string, req kmsg.Request) (kmsg.Response, error)
+// An Admin routes and repeats each request. Once and Direct send each once, and their callers repeat a whole step with Retry.
+type Requests func(ctx context.Context, name string, req kmsg.Request) (kmsg.Response, error)
 
 // A Sender is Requests, or what embeds them.
 type Sender interface{ requests() Requests }
@@ -19,13 +19,15 @@ type Sender interface{ requests() Requests }
 func (r Requests) requests() Requests { return r }
 
 // Once sends each request once through a client of franz-go.
-func Once(ctx context.Context, cl kmsg.Requestor) Requests {
-	return func(_ string, req kmsg.Request) (kmsg.Response, error) { return cl.Request(ctx, req) }
+func Once(cl kmsg.Requestor) Requests {
+	return func(ctx context.Context, _ string, req kmsg.Request) (kmsg.Response, error) {
+		return cl.Request(ctx, req)
+	}
 }
 
 // APIs returns the highest version of each API that a broker serves.
-func (r Requests) APIs(name string) (map[kmsg.Key]int16, error) {
-	resp, err := Call[*kmsg.ApiVersionsResponse](r, name, kmsg.NewPtrApiVersionsRequest())
+func (r Requests) APIs(ctx context.Context, name string) (map[kmsg.Key]int16, error) {
+	resp, err := Call[*kmsg.ApiVersionsResponse](ctx, r, name, kmsg.NewPtrApiVersionsRequest())
 	if err != nil {
 		return nil, err
 	}
@@ -37,10 +39,10 @@ func (r Requests) APIs(name string) (map[kmsg.Key]int16, error) {
 }
 
 // DescribeCluster describes the cluster. With a client of controllers, its nodes are those.
-func (a *Admin) DescribeCluster(endpoints int8, fenced bool) (*kmsg.DescribeClusterResponse, error) {
+func (a *Admin) DescribeCluster(ctx context.Context, endpoints int8, fenced bool) (*kmsg.DescribeClusterResponse, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.EndpointType, req.IncludeFencedBrokers = endpoints, fenced
-	resp, err := Call[*kmsg.DescribeClusterResponse](a, "listNodes", req)
+	resp, err := Call[*kmsg.DescribeClusterResponse](ctx, a, "listNodes", req)
 	if err != nil {
 		return nil, err
 	}
@@ -93,13 +95,13 @@ func (c *ConfigChanges) Add(typ kmsg.ConfigResourceType, name, key string, value
 }
 
 // AlterConfigs makes changes, and returns the first refusal.
-func (r Requests) AlterConfigs(c ConfigChanges) error {
+func (r Requests) AlterConfigs(ctx context.Context, c ConfigChanges) error {
 	if len(c.resources) == 0 {
 		return nil
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = c.resources
-	resp, err := Call[*kmsg.IncrementalAlterConfigsResponse](r, "incrementalAlterConfigs", req)
+	resp, err := Call[*kmsg.IncrementalAlterConfigsResponse](ctx, r, "incrementalAlterConfigs", req)
 	if err != nil {
 		return err
 	}
@@ -126,7 +128,7 @@ type TopicError struct {
 }
 
 // DeleteTopics deletes topics, and returns those that are still there.
-func (a *Admin) DeleteTopics(names []string) ([]TopicError, error) {
+func (a *Admin) DeleteTopics(ctx context.Context, names []string) ([]TopicError, error) {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.TimeoutMillis = a.TimeoutMillis()
 	req.TopicNames = names
@@ -135,7 +137,7 @@ func (a *Admin) DeleteTopics(names []string) ([]TopicError, error) {
 		topic.Topic = &name
 		req.Topics = append(req.Topics, topic)
 	}
-	resp, err := Call[*kmsg.DeleteTopicsResponse](a, "deleteTopics", req)
+	resp, err := Call[*kmsg.DeleteTopicsResponse](ctx, a, "deleteTopics", req)
 	if err != nil {
 		return nil, err
 	}
@@ -149,8 +151,8 @@ func (a *Admin) DeleteTopics(names []string) ([]TopicError, error) {
 }
 
 // AlterCredentials changes SCRAM credentials, and returns the first refusal.
-func (r Requests) AlterCredentials(req *kmsg.AlterUserSCRAMCredentialsRequest) error {
-	resp, err := Call[*kmsg.AlterUserSCRAMCredentialsResponse](r, "alterUserScramCredentials", req)
+func (r Requests) AlterCredentials(ctx context.Context, req *kmsg.AlterUserSCRAMCredentialsRequest) error {
+	resp, err := Call[*kmsg.AlterUserSCRAMCredentialsResponse](ctx, r, "alterUserScramCredentials", req)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,12 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/wire/peer"
 )
 
-// The pause between two attempts doubles from BackoffMin to BackoffMax.
+// The pause between two attempts doubles from backoffMin to backoffMax.
 const (
-	BackoffMin = 10 * time.Millisecond
-	BackoffMax = time.Second
+	backoffMin = 10 * time.Millisecond
+	backoffMax = time.Second
 )
 
 // A transient is a failure that Retry repeats.
@@ -25,8 +29,13 @@ type transient struct{ error }
 
 func (t transient) Unwrap() error { return t.error }
 
-// Transient marks a failure that may pass, without changing its text.
-func Transient(err error) error { return transient{err} }
+// Transient marks a failure that may pass, without changing its text. It returns nil for nil.
+func Transient(err error) error {
+	if err == nil {
+		return nil
+	}
+	return transient{err}
+}
 
 // Transientf is Transient of a new error.
 func Transientf(format string, args ...any) error { return transient{fmt.Errorf(format, args...)} }
@@ -47,25 +56,36 @@ func MayPass(err error) bool {
 }
 
 // A Retry repeats an attempt while its failure is marked as Transient. The zero value does so until the context ends.
+// It is also how a command waits for a state: the attempt then returns what is still missing as a transient error.
 type Retry struct {
+	// Every, unless it is 0, replaces the growing pause between two attempts.
+	Every time.Duration
+	// Until, unless it is zero, is when the last attempt begins. The first one is made in any case.
+	Until time.Time
 	// Patience, unless it is 0, is how long the attempts may fail.
 	Patience time.Duration
 	// Progress, unless it is nil, counts the work that is done. When the count changes, the patience starts again.
 	Progress func() int64
 }
 
-// Do returns the error of the last attempt. That is still transient only if ctx has ended.
+// Do returns the error of the last attempt. That is still transient only if ctx has ended or Until has passed.
+// If the end of ctx has cut an attempt short, the transient failure of the one before says more, and is returned instead.
 func (r Retry) Do(ctx context.Context, attempt func() error) error {
 	var failingSince time.Time
 	var done int64
-	for backoff := BackoffMin; ; backoff = min(2*backoff, BackoffMax) {
+	var previous error
+	for backoff := backoffMin; ; backoff = min(2*backoff, backoffMax) {
 		err := attempt()
-		if !IsTransient(err) || ctx.Err() != nil {
+		switch {
+		case !IsTransient(err):
 			return err
+		case ctx.Err() != nil:
+			return cmp.Or(previous, err)
 		}
+		previous = err
 		if r.Progress != nil && r.Progress() != done {
 			done = r.Progress()
-			failingSince, backoff = time.Now(), BackoffMin
+			failingSince, backoff = time.Now(), backoffMin
 		}
 		if failingSince.IsZero() {
 			failingSince = time.Now()
@@ -73,17 +93,36 @@ func (r Retry) Do(ctx context.Context, attempt func() error) error {
 		if r.Patience > 0 && time.Since(failingSince) >= r.Patience {
 			return fmt.Errorf("no progress for %v: %v", r.Patience, err) // not wrapped, so that an outer Retry ends too
 		}
-		pause(ctx, backoff)
-		if ctx.Err() != nil {
+		pause := cmp.Or(r.Every, backoff)
+		if !r.Until.IsZero() {
+			pause = min(pause, time.Until(r.Until))
+		}
+		if pause <= 0 || !Pause(ctx, pause) {
 			return err
 		}
 	}
 }
 
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+// Step repeats requests of franz-go or kadm while their failure may pass, and ends them after limit, even within a request.
+// what names the step in its error, such as "creating topic orders".
+func Step(ctx context.Context, limit time.Duration, what string, attempt func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := Retry{}.Do(ctx, func() error {
+		err := attempt(ctx)
+		if err != nil && (ctx.Err() != nil || MayPass(err)) {
+			return Transient(err)
+		}
+		return err
+	})
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("%s did not succeed within %s: %w", what, units.FormatDuration(limit), err)
 	}
+	return fmt.Errorf("%s: %w", what, err)
 }
+
+// Pause waits for d, or until ctx ends. It reports whether ctx is still alive.
+func Pause(ctx context.Context, d time.Duration) bool { return peer.Sleep(ctx, d, nil) }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -8,13 +9,13 @@ import (
 )
 
 // DescribeShareGroup asks for one group.
-func (a *Admin) DescribeShareGroup(id string) (*kmsg.ShareGroupDescribeResponseGroup, error) {
-	if err := a.RequireAPI("describeShareGroups", kmsg.ShareGroupDescribe, "SHARE_GROUP_DESCRIBE"); err != nil {
+func (a *Admin) DescribeShareGroup(ctx context.Context, id string) (*kmsg.ShareGroupDescribeResponseGroup, error) {
+	if err := a.RequireAPI(ctx, "describeShareGroups", kmsg.ShareGroupDescribe, "SHARE_GROUP_DESCRIBE"); err != nil {
 		return nil, err
 	}
 	req := kmsg.NewPtrShareGroupDescribeRequest()
 	req.GroupIDs = []string{id}
-	resp, err := Call[*kmsg.ShareGroupDescribeResponse](a, "describeShareGroups", req)
+	resp, err := Call[*kmsg.ShareGroupDescribeResponse](ctx, a, "describeShareGroups", req)
 	if err != nil {
 		return nil, err
 	}
@@ -28,15 +29,15 @@ func (a *Admin) DescribeShareGroup(id string) (*kmsg.ShareGroupDescribeResponseG
 }
 
 // ShareOffsets asks where a group begins in each partition that it has read.
-func (a *Admin) ShareOffsets(id string) ([]ShareOffset, error) {
-	if err := a.RequireAPI("listShareGroupOffsets", kmsg.DescribeShareGroupOffsets, "DESCRIBE_SHARE_GROUP_OFFSETS"); err != nil {
+func (a *Admin) ShareOffsets(ctx context.Context, id string) ([]ShareOffset, error) {
+	if err := a.RequireAPI(ctx, "listShareGroupOffsets", kmsg.DescribeShareGroupOffsets, "DESCRIBE_SHARE_GROUP_OFFSETS"); err != nil {
 		return nil, err
 	}
 	g := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
 	g.GroupID, g.Topics = id, nil
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = append(req.Groups, g)
-	resp, err := Call[*kmsg.DescribeShareGroupOffsetsResponse](a, "listShareGroupOffsets", req)
+	resp, err := Call[*kmsg.DescribeShareGroupOffsetsResponse](ctx, a, "listShareGroupOffsets", req)
 	if err != nil {
 		return nil, err
 	}

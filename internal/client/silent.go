@@ -2,72 +2,253 @@ package client
 
 import (
 	"context"
-	"errors"
+	"fmt"
+	"maps"
+	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/quire-log/quire/internal/storage"
 )
 
-// silenceMax is how long a node may take over a trivial request.
-const silenceMax = 5 * time.Second
+// A broker is silent if a new connection to it brings no byte within a third of the command's timeout, but within these bounds.
+const (
+	silenceMin = time.Second
+	silenceMax = 5 * time.Second
+)
 
-// An Outage is what makes a cluster's metadata untrue.
-type Outage struct {
-	// Silent are brokers that do not answer. Until a controller fences them, they stay leaders and members of ISRs.
-	Silent []int32
-	// NoController is false also if the user may not ask.
-	NoController bool
+// A silence watches the connections of one command for brokers that do not answer. Such a broker stays in the metadata until it
+// is fenced, and each request that franz-go sends to it would wait for its whole timeout. keeps I5, I6
+type silence struct {
+	limit time.Duration // 0: nothing is watched; it is set before the first connection
+
+	mu        sync.Mutex
+	brokers   map[int32]string           // their addresses, as Probe found them
+	heard     map[string]bool            // the addresses that have sent a byte
+	silent    map[string]time.Time       // when each was found silent
+	waiting   map[*watchedConn]time.Time // since when each has waited for a response
+	abandoned map[string]time.Time       // when a long wait for an address was last given up
 }
 
-// FindOutage asks some brokers, and the active controller, whether they answer. It does not retry.
-func (a *Admin) FindOutage(brokers []int32) (o Outage) {
-	ctx, cancel := context.WithTimeout(context.Background(), min(silenceMax, a.TimeLeft()/2))
-	defer cancel()
-	silent := make([]bool, len(brokers))
-	var asking sync.WaitGroup
-	for i, id := range brokers {
-		asking.Go(func() {
-			_, err := a.Client.Broker(int(id)).Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
-			silent[i] = err != nil
-		})
+func newSilence() *silence {
+	return &silence{
+		heard: map[string]bool{}, silent: map[string]time.Time{}, waiting: map[*watchedConn]time.Time{}, abandoned: map[string]time.Time{},
 	}
-	asking.Go(func() {
-		err := a.askController(ctx)
-		o.NoController = errors.Is(err, kerr.RequestTimedOut) || (err != nil && ctx.Err() != nil)
-	})
-	asking.Wait()
-	for i, id := range brokers {
-		if silent[i] {
-			o.Silent = append(o.Silent, id)
+}
+
+// holds reports whether something that was found at a time still counts. Afterwards a silent broker is tried again.
+func (s *silence) holds(found time.Time) bool { return time.Since(found) < 3*s.limit }
+
+func silentError(address string) error {
+	return &net.OpError{Op: "dial", Net: "tcp", Err: fmt.Errorf("the broker at %s does not answer", address)}
+}
+
+// watch makes connections to a silent broker fail as those to a dead one do, so that their client turns to another broker.
+func (s *silence) watch(dial DialFunc) DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if s.limit == 0 {
+			return dial(ctx, network, address)
+		}
+		if s.isSilent(address) {
+			return nil, silentError(address)
+		}
+		greeting, giveUp := context.WithCancel(context.WithoutCancel(ctx))
+		timer := time.AfterFunc(s.limit, func() {
+			if s.declareSilent(address) {
+				giveUp()
+			}
+		})
+		dialing, cancel := context.WithCancel(ctx)
+		defer cancel()
+		context.AfterFunc(greeting, cancel)
+		conn, err := dial(dialing, network, address)
+		c := &watchedConn{Conn: conn, silence: s, address: address, greeting: greeting, timer: timer}
+		if err != nil {
+			timer.Stop()
+			return nil, c.explain(err)
+		}
+		context.AfterFunc(greeting, func() { _ = c.Close() }) // its reader reports the failure
+		return c, nil
+	}
+}
+
+func (s *silence) isSilent(address string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.holds(s.silent[address])
+}
+
+// declareSilent refuses unless another broker answers. Otherwise there is none to turn to, and the client itself may be slow.
+func (s *silence) declareSilent(address string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, other := range s.brokers {
+		if other != address && s.heard[other] && !s.holds(s.silent[other]) {
+			s.silent[address] = time.Now()
+			return true
 		}
 	}
-	slices.Sort(o.Silent)
-	return o
+	return false
 }
 
-// askController has its own client, because a request that waits for a controller holds up all later ones on its connection.
-func (a *Admin) askController(ctx context.Context) error {
-	cl, err := kgo.NewClient(a.Client.Opts()...)
-	if err != nil {
+// overdue returns the addresses from which a response has been awaited for long.
+func (s *silence) overdue() (addresses []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c, since := range s.waiting {
+		if s.isLong(since) {
+			addresses = append(addresses, c.address)
+		}
+	}
+	return addresses
+}
+
+func (s *silence) isLong(since time.Time) bool { return time.Since(since) > max(s.limit/2, silenceMin) }
+
+// known returns the addresses of the brokers, by id. The caller does not change the map.
+func (s *silence) known() map[int32]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.brokers
+}
+
+func (s *silence) learn(brokers map[int32]string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.brokers = brokers
+}
+
+// causes says for each address that has lately failed to answer how it did so.
+func (s *silence) causes() map[string]string {
+	const unanswered = "has left a request unanswered"
+	causes := map[string]string{}
+	for _, address := range s.overdue() {
+		causes[address] = unanswered
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for address, found := range s.abandoned {
+		if s.holds(found) {
+			causes[address] = unanswered
+		}
+	}
+	for address, found := range s.silent {
+		if s.holds(found) {
+			causes[address] = "does not answer"
+		}
+	}
+	return causes
+}
+
+// A watchedConn tells a silence when it waits for a response.
+type watchedConn struct {
+	net.Conn
+	silence  *silence
+	address  string
+	greeting context.Context // ends if the broker is declared silent before its first byte
+	timer    *time.Timer     // runs until that byte
+}
+
+func (c *watchedConn) Write(p []byte) (int, error) {
+	s := c.silence
+	s.mu.Lock()
+	if _, waits := s.waiting[c]; !waits {
+		s.waiting[c] = time.Now()
+	}
+	s.mu.Unlock()
+	n, err := c.Conn.Write(p)
+	return n, c.explain(err)
+}
+
+func (c *watchedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.timer.Stop()
+		s := c.silence
+		s.mu.Lock()
+		s.heard[c.address] = true
+		delete(s.waiting, c)
+		s.mu.Unlock()
+	}
+	return n, c.explain(err)
+}
+
+func (c *watchedConn) Close() error {
+	c.timer.Stop()
+	s := c.silence
+	s.mu.Lock()
+	if since, waits := s.waiting[c]; waits && s.isLong(since) {
+		s.abandoned[c.address] = time.Now()
+	}
+	delete(s.waiting, c)
+	s.mu.Unlock()
+	return c.Conn.Close()
+}
+
+func (c *watchedConn) explain(err error) error {
+	if err != nil && c.greeting.Err() != nil {
+		return silentError(c.address)
+	}
+	return err
+}
+
+// WatchSilence makes a client that has not connected yet avoid silent brokers. timeout is that of the command.
+// Until ctx ends, it also checks all brokers while a response is overdue, because the one that was asked may wait for another.
+func (a *Admin) WatchSilence(ctx context.Context, timeout time.Duration) {
+	a.silence.limit = min(max(timeout/3, silenceMin), silenceMax)
+	go func() {
+		for Pause(ctx, a.silence.limit/2) && a.Client.Context().Err() == nil {
+			if len(a.silence.overdue()) > 0 {
+				a.SilentBrokers(ctx, slices.Collect(maps.Keys(a.silence.known())))
+			}
+		}
+	}()
+}
+
+// SilentBrokers asks some brokers at once, and returns in order those that are silent or cannot be reached. It follows WatchSilence.
+func (a *Admin) SilentBrokers(ctx context.Context, ids []int32) (silent []int32) {
+	// The watch judges a new connection. This timeout is for one that was open before its broker fell silent.
+	ctx, cancel := context.WithTimeout(ctx, a.silence.limit*11/10)
+	defer cancel()
+	failures := make([]error, len(ids))
+	var asking sync.WaitGroup
+	for i, id := range ids {
+		asking.Go(func() { _, failures[i] = a.Client.Broker(int(id)).Request(ctx, brokersRequest()) })
+	}
+	asking.Wait()
+	for i, id := range ids {
+		if failures[i] != nil {
+			silent = append(silent, id)
+		}
+	}
+	slices.Sort(silent)
+	return silent
+}
+
+// NameSilentBrokers adds to the error of a command the brokers that have lately not answered, unless it names them already.
+func (a *Admin) NameSilentBrokers(err error) error {
+	var sentences []string
+	for address, cause := range a.silence.causes() {
+		if !strings.Contains(err.Error(), address) {
+			sentences = append(sentences, fmt.Sprintf("%s %s.", a.nameOfAddress(address), cause))
+		}
+	}
+	if len(sentences) == 0 {
 		return err
 	}
-	defer cl.Close()
-	_, broker, err := firstAnswer(cl.SeedBrokers(), kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}, ConnectTimeout)
-	if err != nil {
-		return err
+	slices.Sort(sentences)
+	return fmt.Errorf("%w\n%s See quire cluster status", err, strings.Join(sentences, " "))
+}
+
+func (a *Admin) nameOfAddress(address string) string {
+	for id, own := range a.silence.known() {
+		if own == address {
+			return fmt.Sprintf("Broker %d (%s)", id, address)
+		}
 	}
-	req := kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
-		{Topic: storage.MetadataPartition.Topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
-	}}
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(resp.ErrorCode)
+	return "The broker at " + address
+}
+
+func (a *Admin) brokerName(id int32) string {
+	return fmt.Sprintf("broker %d (%s)", id, a.silence.known()[id])
 }

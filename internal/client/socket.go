@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net"
+	"sync/atomic"
 )
 
 // netDialer returns how to open a connection, with the buffers of its socket of the sizes that send.buffer.bytes and
@@ -17,6 +18,9 @@ func (c Properties) netDialer() (DialFunc, error) {
 	receive, err := c.AtLeast("receive.buffer.bytes", 32, kernels, kernels)
 	if err != nil {
 		return nil, err
+	}
+	if dial := testNetwork.Load(); dial != nil {
+		return *dial, nil
 	}
 	dial := (&net.Dialer{Timeout: dialTimeout}).DialContext
 	if send == kernels && receive == kernels {
@@ -45,3 +49,11 @@ func (c Properties) netDialer() (DialFunc, error) {
 
 // A DialFunc opens a connection to a broker.
 type DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
+var testNetwork atomic.Pointer[DialFunc]
+
+// UseNetwork makes all new clients of the process dial by a function, so that a test can run commands on a simulated clock.
+func UseNetwork(dial DialFunc) (restore func()) {
+	testNetwork.Store(&dial)
+	return func() { testNetwork.Store(nil) }
+}

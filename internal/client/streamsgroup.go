@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,11 +17,9 @@ type StreamsGroup struct {
 
 // DescribeStreamsGroup asks for one group, and with topology also for the description of its topology.
 // It follows the coordinator itself, because franz-go does that only for the requests that it knows.
-func (a *Admin) DescribeStreamsGroup(id string, topology bool) (g *StreamsGroup, _ error) {
-	ctx, cancel := context.WithTimeout(context.Background(), a.APITimeout)
-	defer cancel()
-	err := Retry{}.Do(ctx, func() (err error) {
-		g, err = a.describeStreamsOnce(id, topology)
+func (a *Admin) DescribeStreamsGroup(ctx context.Context, id string, topology bool) (g *StreamsGroup, _ error) {
+	err := Retry{Until: time.Now().Add(a.APITimeout)}.Do(ctx, func() (err error) {
+		g, err = a.describeStreamsOnce(ctx, id, topology)
 		if Is(err, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator) {
 			return Transient(err)
 		}
@@ -29,17 +28,17 @@ func (a *Admin) DescribeStreamsGroup(id string, topology bool) (g *StreamsGroup,
 	return g, err
 }
 
-func (a *Admin) describeStreamsOnce(id string, topology bool) (*StreamsGroup, error) {
-	coordinator, err := a.FindCoordinator("describeStreamsGroups(api=FIND_COORDINATOR)", id)
+func (a *Admin) describeStreamsOnce(ctx context.Context, id string, topology bool) (*StreamsGroup, error) {
+	coordinator, err := a.FindCoordinator(ctx, "describeStreamsGroups(api=FIND_COORDINATOR)", id)
 	if err == nil {
-		err = a.RequireAPI("describeStreamsGroups", kmsg.StreamsGroupDescribe, "STREAMS_GROUP_DESCRIBE")
+		err = a.RequireAPI(ctx, "describeStreamsGroups", kmsg.StreamsGroupDescribe, "STREAMS_GROUP_DESCRIBE")
 	}
 	if err != nil {
 		return nil, err
 	}
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
 	req.Groups, req.IncludeTopologyDescription = []string{id}, topology
-	resp, err := CallBroker[*kmsg.StreamsGroupDescribeResponse](a, "describeStreamsGroups", coordinator.ID, req)
+	resp, err := CallBroker[*kmsg.StreamsGroupDescribeResponse](ctx, a, "describeStreamsGroups", coordinator.ID, req)
 	if err != nil {
 		return nil, err
 	}

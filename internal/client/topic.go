@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,8 +14,8 @@ import (
 )
 
 // TopicNames lists the topics that the user may describe, in order.
-func (a *Admin) TopicNames() ([]string, error) {
-	meta, err := a.Metadata("listTopics", nil)
+func (a *Admin) TopicNames(ctx context.Context) ([]string, error) {
+	meta, err := a.Metadata(ctx, "listTopics", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -29,10 +30,12 @@ func (a *Admin) TopicNames() ([]string, error) {
 }
 
 // Configs returns all configs of a topic or broker, in order.
-func (a *Admin) Configs(typ kmsg.ConfigResourceType, name string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func (a *Admin) Configs(
+	ctx context.Context, typ kmsg.ConfigResourceType, name string,
+) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: typ, ResourceName: name}}
-	resp, err := Call[*kmsg.DescribeConfigsResponse](a, "describeConfigs", req)
+	resp, err := Call[*kmsg.DescribeConfigsResponse](ctx, a, "describeConfigs", req)
 	if err != nil {
 		return nil, err
 	}
@@ -49,9 +52,10 @@ func (a *Admin) Configs(typ kmsg.ConfigResourceType, name string) ([]kmsg.Descri
 
 // Offsets returns the first and the next offset of each partition of a topic. Those without a leader are left out.
 // If logs are offline, it returns the offsets of the others, and a KAFKA_STORAGE_ERROR that names one.
-func (a *Admin) Offsets(t *kmsg.MetadataResponseTopic) (starts, ends map[TopicPartition]int64, err error) {
+func (a *Admin) Offsets(ctx context.Context, t *kmsg.MetadataResponseTopic) (starts, ends map[TopicPartition]int64, err error) {
 	// The leaders of a closed topic refuse as if they did not lead, which would be retried until the timeout.
-	if configs, err := a.Configs(kmsg.ConfigResourceTypeBroker, ""); err == nil && slices.ContainsFunc(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+	configs, err := a.Configs(ctx, kmsg.ConfigResourceTypeBroker, "")
+	if err == nil && slices.ContainsFunc(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 		return c.Name == metadata.RestoreKey(t.TopicID)
 	}) {
 		return nil, nil, fmt.Errorf("topic %s is closed until its restore is complete: run quire backup restore again, or delete the topic", *t.Topic)
@@ -62,11 +66,11 @@ func (a *Admin) Offsets(t *kmsg.MetadataResponseTopic) (starts, ends map[TopicPa
 			led = append(led, TopicPartition{*t.Topic, p.Partition})
 		}
 	}
-	starts, startsErr := a.ListOffsets(led, OffsetSpecs["earliest"])
+	starts, startsErr := a.ListOffsets(ctx, led, OffsetSpecs["earliest"])
 	if startsErr != nil && !errors.Is(startsErr, kerr.KafkaStorageError) {
 		return nil, nil, startsErr
 	}
-	ends, err = a.ListOffsets(led, OffsetSpecs["latest"])
+	ends, err = a.ListOffsets(ctx, led, OffsetSpecs["latest"])
 	cause := cmp.Or(startsErr, err)
 	if !errors.Is(cause, kerr.KafkaStorageError) {
 		return starts, ends, cause
@@ -94,7 +98,7 @@ type NewTopic struct {
 }
 
 // CreateTopic asks for a topic to be created. The response has the broker's verdict.
-func (a *Admin) CreateTopic(t NewTopic) (*kmsg.CreateTopicsResponse, error) {
+func (a *Admin) CreateTopic(ctx context.Context, t NewTopic) (*kmsg.CreateTopicsResponse, error) {
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = t.Name, int32(t.Partitions), int16(t.Replication)
 	for p, brokers := range t.Assignment {
@@ -110,14 +114,14 @@ func (a *Admin) CreateTopic(t NewTopic) (*kmsg.CreateTopicsResponse, error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = a.TimeoutMillis()
 	req.Topics = append(req.Topics, topic)
-	return Call[*kmsg.CreateTopicsResponse](a, "createTopics", req)
+	return Call[*kmsg.CreateTopicsResponse](ctx, a, "createTopics", req)
 }
 
 // CreatePartitions raises the partition counts of topics, and returns the first refusal.
-func (a *Admin) CreatePartitions(topics []kmsg.CreatePartitionsRequestTopic) error {
+func (a *Admin) CreatePartitions(ctx context.Context, topics []kmsg.CreatePartitionsRequestTopic) error {
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.TimeoutMillis, req.Topics = a.TimeoutMillis(), topics
-	resp, err := Call[*kmsg.CreatePartitionsResponse](a, "createPartitions", req)
+	resp, err := Call[*kmsg.CreatePartitionsResponse](ctx, a, "createPartitions", req)
 	if err != nil {
 		return err
 	}
@@ -131,12 +135,12 @@ func (a *Admin) CreatePartitions(topics []kmsg.CreatePartitionsRequestTopic) err
 
 // ExistingPartitions drops the partitions that the cluster does not have. A task of a streams group names such partitions if
 // the topics of its subtopology differ in size.
-func (a *Admin) ExistingPartitions(all []TopicPartition) ([]TopicPartition, error) {
+func (a *Admin) ExistingPartitions(ctx context.Context, all []TopicPartition) ([]TopicPartition, error) {
 	if len(all) == 0 {
 		return nil, nil
 	}
 	there := map[TopicPartition]bool{}
-	meta, err := a.Metadata("describeTopics", TopicsOf(all))
+	meta, err := a.Metadata(ctx, "describeTopics", TopicsOf(all))
 	if err != nil {
 		return nil, err
 	}

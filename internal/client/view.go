@@ -2,11 +2,13 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"net"
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -17,9 +19,45 @@ type View struct {
 	Topics    map[string]*kmsg.MetadataResponseTopic // with their partitions in order, and each with its own error code
 }
 
+// NewMetadataRequest asks about topics without creating them. nil asks about all topics, and an empty list only about the brokers.
+func NewMetadataRequest(topics []string) *kmsg.MetadataRequest {
+	req := kmsg.NewPtrMetadataRequest()
+	req.AllowAutoTopicCreation = false
+	if topics != nil {
+		req.Topics = make([]kmsg.MetadataRequestTopic, len(topics))
+	}
+	for i := range topics {
+		req.Topics[i].Topic = new(topics[i])
+	}
+	return req
+}
+
+// brokersRequest is the cheapest request that a broker answers from its metadata.
+func brokersRequest() *kmsg.MetadataRequest { return NewMetadataRequest([]string{}) }
+
+// Metadata asks about topics, or about all if none is named.
+func (r Requests) Metadata(ctx context.Context, callName string, topics []string) (*kmsg.MetadataResponse, error) {
+	if slices.Contains(topics, "") {
+		return nil, NewError(kerr.InvalidTopicException, "The given topic name '' cannot be represented in a request.")
+	}
+	if len(topics) == 0 {
+		topics = nil
+	}
+	return Call[*kmsg.MetadataResponse](ctx, r, callName, NewMetadataRequest(topics))
+}
+
+// Brokers lists the brokers that are not fenced.
+func (r Requests) Brokers(ctx context.Context) ([]kmsg.MetadataResponseBroker, error) {
+	resp, err := Call[*kmsg.MetadataResponse](ctx, r, "listNodes", brokersRequest())
+	if err != nil {
+		return nil, err
+	}
+	return resp.Brokers, nil
+}
+
 // View asks for the metadata of some topics, or of all if none is named. It is never answered from a cache.
-func (r Requests) View(topics ...string) (*View, error) {
-	resp, err := r.Metadata("describeTopics", topics)
+func (r Requests) View(ctx context.Context, topics ...string) (*View, error) {
+	resp, err := r.Metadata(ctx, "describeTopics", topics)
 	if err != nil {
 		return nil, err
 	}

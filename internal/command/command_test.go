@@ -16,12 +16,13 @@ func TestWriteTable(t *testing.T) {
 func TestConfirm(t *testing.T) {
 	var out strings.Builder
 	env := Env{Stdin: strings.NewReader("y\nno\nYES\r\n\n"), Stderr: &out}
-	if err := Confirm(env, "Delete?", false); err == nil || !strings.Contains(err.Error(), "--yes") || Confirm(env, "Delete?", true) != nil {
+	err := Confirm(t.Context(), env, "Delete?", false)
+	if err == nil || !strings.Contains(err.Error(), "--yes") || Confirm(t.Context(), env, "Delete?", true) != nil {
 		t.Errorf("without a terminal: %v", err)
 	}
 	env.Terminal = true
 	for i, want := range []bool{true, false, true, false, false} {
-		if err := Confirm(env, "Delete?", false); (err == nil) != want {
+		if err := Confirm(t.Context(), env, "Delete?", false); (err == nil) != want {
 			t.Errorf("answer %d: %v", i, err)
 		}
 	}

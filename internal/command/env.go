@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"syscall"
-	"time"
 )
 
 // An ExitError ends a tool at once and prints nothing more.
@@ -62,20 +61,13 @@ func IsTerminal(stream any) bool {
 	return err != nil || !os.SameFile(info, null)
 }
 
-// Pause waits for d, or until ctx ends.
-func Pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
 // KafkaCommit is the commit that Kafka's release names.
 const KafkaCommit = "1156b2752aaa28ea"
 
 // UntilInterrupted returns a context that a signal ends. end waits for the watcher and returns the signal, nil without one.
-func UntilInterrupted(env Env) (ctx context.Context, end func() os.Signal) {
-	ctx, cancel := context.WithCancel(context.Background())
+// It is for a command that has something to finish. In all others, a signal ends the process at once.
+func UntilInterrupted(parent context.Context, env Env) (_ context.Context, end func() os.Signal) {
+	ctx, cancel := context.WithCancel(parent)
 	got := make(chan os.Signal, 1)
 	watched := make(chan struct{})
 	signals := env.Signals()

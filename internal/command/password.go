@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/textfile"
 )
 
@@ -18,8 +20,9 @@ func (c *Parser) PasswordStdinFlag() *bool {
 }
 
 // ReadPassword asks for a password without showing it, once for each prompt. With fromStdin it reads standard input, unless
-// that is a terminal.
-func ReadPassword(env Env, fromStdin bool, prompts ...string) (string, error) {
+// that is a terminal. That time does not count against the deadline.
+func ReadPassword(ctx context.Context, env Env, fromStdin bool, prompts ...string) (string, error) {
+	defer deadline.Suspend(ctx)()
 	var password string
 	switch {
 	case IsTerminal(env.Stdin):

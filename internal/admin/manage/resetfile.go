@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"context"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -155,13 +156,13 @@ func parseResetRow(row CSVRow, columns []string) (r ResetRow, group string, err 
 }
 
 // CheckResetRows names the first row whose partition the cluster does not have.
-func CheckResetRows(a *client.Admin, rows []ResetRow) error {
+func CheckResetRows(ctx context.Context, a *client.Admin, rows []ResetRow) error {
 	var topics []string
 	for _, r := range rows {
 		topics = append(topics, r.Topic)
 	}
 	slices.Sort(topics)
-	resp, err := a.Metadata("describeTopics", slices.Compact(topics))
+	resp, err := a.Metadata(ctx, "describeTopics", slices.Compact(topics))
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package acls
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -62,8 +63,8 @@ func aclList(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	return conn.Run(c, func(a *client.Admin) error {
-		all, err := describeACLs(a, resources(kmsg.ACLResourcePatternTypeMatch))
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		all, err := describeACLs(ctx, a, resources(kmsg.ACLResourcePatternTypeMatch))
 		if err != nil {
 			return err
 		}
@@ -95,12 +96,12 @@ func aclAdd(env command.Env, args []string) int {
 	if err != nil {
 		return c.UsageError("%v", err)
 	}
-	return conn.Run(c, func(a *client.Admin) error {
-		if err := a.CreateACLs(rules); err != nil {
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		if err := a.CreateACLs(ctx, rules); err != nil {
 			return refusal(err, "Alter")
 		}
 		if name, isUser := strings.CutPrefix(manage.PrincipalOf(words[0]), "User:"); isUser {
-			connect.NoteUnknownUser(env, a, name)
+			connect.NoteUnknownUser(ctx, env, a, name)
 		}
 		return writeACLs(env.Stdout, rules, *asJSON)
 	})
@@ -125,8 +126,8 @@ func aclRemove(env command.Env, args []string) int {
 			return c.UsageError("%v", err)
 		}
 	}
-	return conn.Run(c, func(a *client.Admin) error {
-		found, err := describeACLs(a, named)
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		found, err := describeACLs(ctx, a, named)
 		if err != nil {
 			return err
 		}
@@ -143,11 +144,11 @@ func aclRemove(env command.Env, args []string) int {
 		if err := writeACLs(env.Stdout, found, false); err != nil {
 			return err
 		}
-		if err := command.Confirm(env, fmt.Sprintf("Remove %s from %s?", count, a.Address()), *yes); err != nil {
+		if err := command.Confirm(ctx, env, fmt.Sprintf("Remove %s from %s?", count, a.Address()), *yes); err != nil {
 			return err
 		}
 		for i, r := range found {
-			if err := a.DeleteACLs(r.ACLPattern, []client.ACLEntry{r.ACLEntry}); err != nil {
+			if err := a.DeleteACLs(ctx, r.ACLPattern, []client.ACLEntry{r.ACLEntry}); err != nil {
 				return fmt.Errorf("%d of %s were removed: %w", i, count, refusal(err, "Alter"))
 			}
 		}
@@ -242,8 +243,8 @@ func (f *ruleFlags) rules(principal string) ([]client.ACL, error) {
 	return sortACLs(rules), nil
 }
 
-func describeACLs(a *client.Admin, of []client.ACLPattern) ([]client.ACL, error) {
-	all, err := a.DescribeACLs(of)
+func describeACLs(ctx context.Context, a *client.Admin, of []client.ACLPattern) ([]client.ACL, error) {
+	all, err := a.DescribeACLs(ctx, of)
 	if err != nil {
 		return nil, refusal(err, "Describe")
 	}

@@ -37,7 +37,7 @@ func (c *storeCommand) checkChoice(ctx context.Context, a *client.Admin, topics 
 	} else if err != nil {
 		return err
 	}
-	existing, err := a.TopicNames()
+	existing, err := a.TopicNames(ctx)
 	if err != nil {
 		return err
 	}

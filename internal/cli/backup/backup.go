@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/backup"
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -81,8 +82,8 @@ func (c *storeCommand) parse(args []string) (ok bool, code int) {
 
 // interruptible runs work until a signal, and then prints what is left behind. Elsewhere signals keep their default action: each
 // command may safely end at any time, and a pause of commits expires.
-func (c *storeCommand) interruptible(left string, work func(context.Context) error) error {
-	ctx, end := command.UntilInterrupted(c.Env)
+func (c *storeCommand) interruptible(ctx context.Context, left string, work func(context.Context) error) error {
+	ctx, end := command.UntilInterrupted(ctx, c.Env)
 	err := work(ctx)
 	if sig := end(); sig != nil && err != nil {
 		c.progress.Clear()
@@ -102,14 +103,15 @@ func (c *storeCommand) run(work func(context.Context) error) int {
 }
 
 func (c *storeCommand) runOn(connection *connect.Connection, work func(context.Context, *backup.Cluster, *client.Admin) error) int {
-	return connection.Run(c.Parser, func(a *client.Admin) error {
-		pool, seeds, err := a.Peers()
+	return connection.Run(c.Parser, func(ctx context.Context, a *client.Admin) error {
+		deadline.Suspend(ctx) // the cluster bounds each request and each step
+		direct, closePool, err := a.Direct()
 		if err != nil {
 			return err
 		}
-		defer pool.Close()
+		defer closePool()
 		defer c.progress.Clear()
-		return printable(work(context.Background(), &backup.Cluster{Pool: pool, Seeds: seeds, Patience: a.APITimeout}, a))
+		return printable(work(ctx, &backup.Cluster{Direct: direct, Patience: a.APITimeout}, a))
 	})
 }
 
@@ -148,7 +150,7 @@ last backup lacks, and continues one that was interrupted. The cluster may run A
 // Create is `quire backup create`.
 func Create(env command.Env, args []string) int {
 	c := newStoreCommand(env, "create", createAbout)
-	connection := connect.Flags(c.Flags)
+	connection := connect.FlagsWithStepTimeout(c.Parser)
 	topics := c.Flags.StringSlice("topic", nil, "copy only this `TOPIC`; repeat it or use commas")
 	full := c.Flags.Bool("full", false, "copy everything again, and share no data with earlier backups")
 	accept := c.Flags.Bool("accept-loss", false, "the lost topics are not needed: let prune remove the backups that have them")
@@ -167,7 +169,8 @@ func Create(env command.Env, args []string) int {
 			}
 		}
 		var b *backup.Created
-		err := c.interruptible("The backup is unfinished, and the earlier ones are unchanged. Run the command again.", func(ctx context.Context) (err error) {
+		left := "The backup is unfinished, and the earlier ones are unchanged. Run the command again."
+		err := c.interruptible(ctx, left, func(ctx context.Context) (err error) {
 			o := backup.CreateOptions{Transfer: c.transfer, Topics: *topics, Full: *full, AcceptLoss: *accept}
 			b, err = backup.Create(ctx, cluster, c.store, o)
 			return err

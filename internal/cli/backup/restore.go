@@ -32,7 +32,8 @@ The topics are closed to clients until all is complete; after a failure, run the
 func Restore(env command.Env, args []string) int {
 	c := newStoreCommand(env, "restore", restoreAbout)
 	var o backup.RestoreOptions
-	connection, yes, id := connect.Flags(c.Flags), c.YesFlag(), c.backupFlag("the `ID` of the backup, instead of the newest")
+	connection, yes := connect.FlagsWithStepTimeout(c.Parser), c.YesFlag()
+	id := c.backupFlag("the `ID` of the backup, instead of the newest")
 	topics := c.Flags.StringSlice("topic", nil, "restore only this topic, or with `OLD=NEW` under another name; repeat it or use commas")
 	until := c.Flags.String("until", "", "end each partition before its first batch with a timestamp after this `TIME`")
 	configs := c.Flags.StringArray("config", nil, "replace a config of the topics, as `KEY=VALUE`")
@@ -90,10 +91,10 @@ func Restore(env command.Env, args []string) int {
 		if *dryRun {
 			return nil
 		}
-		if err := command.Confirm(env, fmt.Sprintf("Restore into the cluster at %s?", a.Address()), *yes); err != nil {
+		if err := command.Confirm(ctx, env, fmt.Sprintf("Restore into the cluster at %s?", a.Address()), *yes); err != nil {
 			return err
 		}
-		err = c.interruptible("The topics stay closed to clients. Run the command again to continue, or delete them.", p.Run)
+		err = c.interruptible(ctx, "The topics stay closed to clients. Run the command again to continue, or delete them.", p.Run)
 		if _, interrupted := errors.AsType[*command.ExitError](err); interrupted {
 			return err
 		} else if objectstore.Damaged(err) {

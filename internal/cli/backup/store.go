@@ -107,7 +107,7 @@ exits with 1 if a record differs, or a partition cannot be read.`
 // Verify is `quire backup verify`.
 func Verify(env command.Env, args []string) int {
 	c := newStoreCommand(env, "verify", verifyAbout)
-	connection := connect.Flags(c.Flags)
+	connection := connect.FlagsWithStepTimeout(c.Parser)
 	id := c.backupFlag("the `ID` of the backup, instead of the newest")
 	against := c.Flags.Bool("against-cluster", false, "also compare the records with those of the cluster")
 	c.throttleFlag()
@@ -116,7 +116,7 @@ func Verify(env command.Env, args []string) int {
 	}
 	defer c.store.Close()
 	if !*against {
-		for _, name := range []string{"bootstrap-server", "command-config", "profile"} {
+		for _, name := range []string{"bootstrap-server", "command-config", "profile", "timeout"} {
 			if c.Flags.Changed(name) {
 				return c.UsageError("--%s needs --against-cluster", name)
 			}
@@ -218,7 +218,8 @@ func Prune(env command.Env, args []string) int {
 			return nil
 		}
 		if len(expired) > 0 {
-			if err := command.Confirm(env, fmt.Sprintf("Remove %s, and keep %d?", count(len(expired), "backup"), len(all)-len(expired)), *yes); err != nil {
+			question := fmt.Sprintf("Remove %s, and keep %d?", count(len(expired), "backup"), len(all)-len(expired))
+			if err := command.Confirm(ctx, env, question, *yes); err != nil {
 				return err
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -40,10 +41,6 @@ const (
 	// recordOverheadMax bounds the size of a record without its value and the texts of its headers.
 	recordOverheadMax = 128
 
-	// A new topic may take a while to reach all brokers. These set the retries and the pause between them.
-	importPause = 250 * time.Millisecond
-	importTries = 40
-
 	// The search for the last imported record begins with this many records at the end, and then widens.
 	resumeWindow   = 1000
 	resumeGrowth   = 10
@@ -54,7 +51,7 @@ func classicImport(env command.Env, args []string) int {
 	f := newClassicFlags(env, "import", "DIR --topic T [OPTION]...", "Produces every message of a log to a Kafka topic, in order, each with its old offset in a header. Partition n becomes\n"+
 		"partition n. An interrupted import resumes without duplicates: each batch is a transaction, and a new run fences the\nprevious one. Consume with isolation.level=read_committed. The import stops at an invalid entry.")
 	topic := f.String("topic", "", "`TOPIC` to produce into; it is created if it is missing")
-	conn := connect.Flags(f.FlagSet)
+	conn := connect.FlagsWithStepTimeout(f.parser)
 	partition := f.Int32("partition", -1, "target partition `N`, when importing one log (default: the number in the directory name)")
 	f.Lookup("partition").DefValue = "0" // the help text states the default
 	skip := f.Bool("skip-invalid", false, "skip invalid entries and report them on standard error")
@@ -84,10 +81,12 @@ func classicImport(env command.Env, args []string) int {
 		return f.failed(err)
 	}
 	// The first signal stops the run after the current batch. The second stops it at once, and that batch may or may not be committed.
-	ctx, cancel := context.WithCancel(context.Background())
+	alive, stop := conn.Start(context.Background())
+	defer stop()
+	ctx, cancel := context.WithCancel(alive)
 	defer cancel()
 	var abort context.CancelFunc
-	i.sending, abort = context.WithCancel(context.Background())
+	i.sending, abort = context.WithCancel(alive)
 	defer abort()
 	signals, watched := env.Signals(), make(chan struct{})
 	go func() {
@@ -103,8 +102,8 @@ func classicImport(env command.Env, args []string) int {
 		case <-i.sending.Done():
 		}
 	}()
-	err = i.run(ctx, jobs)
-	interrupted := ctx.Err() != nil
+	err = conn.Use(ctx, func(ctx context.Context, a *client.Admin) error { return i.run(ctx, a, jobs) })
+	interrupted := ctx.Err() != nil && alive.Err() == nil
 	cancel()
 	abort()
 	<-watched
@@ -162,10 +161,11 @@ type importer struct {
 	skipped    int
 }
 
-func (i *importer) run(ctx context.Context, jobs []importJob) (err error) {
+func (i *importer) run(ctx context.Context, a *client.Admin, jobs []importJob) (err error) {
 	if i.conn, _, err = i.config.ConnectionOptions(warnings{client.Unobserved, i.complaints, i.name}, "quire-classic-import"); err != nil {
 		return err
 	}
+	i.conn = append(i.conn, kgo.Dialer(a.Dial))
 	err = i.makeTopic(ctx, jobs)
 	if errors.Is(err, kerr.TopicAlreadyExists) { // an interrupted run's request arrived after all
 		err = i.makeTopic(ctx, jobs)
@@ -267,6 +267,7 @@ func (i *importer) log(ctx context.Context, job importJob) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		deadline.Renew(ctx)
 		item := s.Item()
 		bar.at(s.Done())
 		if found && item.Offset < last.offset {
@@ -438,6 +439,7 @@ func (i *importer) lastImported(ctx context.Context, admin *kadm.Client, job imp
 		if last, found, err = i.lastWithin(ctx, admin, job, from, to, resumePatience); err != nil {
 			return last, false, err
 		}
+		deadline.Renew(ctx)
 		to = from
 	}
 	return last, found, nil
@@ -445,16 +447,13 @@ func (i *importer) lastImported(ctx context.Context, admin *kadm.Client, job imp
 
 // bounds returns the partition's start offset and last stable offset. A new topic may take a while to reach all brokers.
 func (i *importer) bounds(ctx context.Context, admin *kadm.Client, partition int32) (start, end int64, err error) {
-	for try := 0; ; try++ {
-		if start, end, err = i.askBounds(ctx, admin, partition); err == nil || !kerr.IsRetriable(err) || try == importTries {
-			return start, end, err
+	err = client.Retry{}.Do(ctx, func() (err error) {
+		if start, end, err = i.askBounds(ctx, admin, partition); kerr.IsRetriable(err) {
+			return client.Transient(err)
 		}
-		select {
-		case <-ctx.Done():
-			return 0, 0, ctx.Err()
-		case <-time.After(importPause):
-		}
-	}
+		return err
+	})
+	return start, end, err
 }
 
 func (i *importer) askBounds(ctx context.Context, admin *kadm.Client, partition int32) (start, end int64, err error) {

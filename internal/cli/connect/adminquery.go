@@ -1,13 +1,11 @@
 package connect
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
-	"time"
-
-	"github.com/spf13/pflag"
 
 	"github.com/quire-log/quire/internal/client"
 )
@@ -16,11 +14,6 @@ import (
 type AdminTarget struct {
 	conn *Connection
 	url  *string
-}
-
-// AdminTargetFlags defines --admin-url and the flags of a Connection.
-func AdminTargetFlags(flags *pflag.FlagSet) *AdminTarget {
-	return Flags(flags).AdminTarget()
 }
 
 // AdminTarget defines --admin-url beside the flags of the Connection.
@@ -40,46 +33,13 @@ func (t *AdminTarget) Check() error {
 
 // Get returns the body and the HTTP status of a route. If nothing names a cluster, it tries the default admin listener
 // before the default broker: that needs no login on a node whose brokers do.
-func (t *AdminTarget) Get(path string, query url.Values) (body []byte, status int, err error) {
-	timeout, given := t.conn.Timeout()
-	if !given {
-		return t.get(path, query)
-	}
-	return within(timeout, func() ([]byte, int, error) { return t.get(path, query) })
-}
-
-// QueryAdmin returns the body and the HTTP status of a route, from the cluster that a is connected to.
-func QueryAdmin(a *client.Admin, path string, query url.Values) (body []byte, status int, err error) {
-	return within(a.TimeLeft(), func() ([]byte, int, error) { return a.Properties.QueryAdmin(path, query) })
-}
-
-// within stops waiting for a query after a timeout.
-func within(timeout time.Duration, get func() ([]byte, int, error)) (body []byte, status int, err error) {
-	type answer struct {
-		body   []byte
-		status int
-		err    error
-	}
-	answered := make(chan answer, 1)
-	go func() { // if it is late, it ends at the client's own timeout or with the process
-		body, status, err := get()
-		answered <- answer{body, status, err}
-	}()
-	select {
-	case a := <-answered:
-		return a.body, a.status, a.err
-	case <-time.After(timeout):
-		return nil, 0, fmt.Errorf("the cluster did not answer within %v", timeout)
-	}
-}
-
-func (t *AdminTarget) get(path string, query url.Values) (body []byte, status int, err error) {
+func (t *AdminTarget) Get(ctx context.Context, path string, query url.Values) (body []byte, status int, err error) {
 	if t.conn.flags.Changed("admin-url") {
 		props, err := t.conn.fileProperties()
 		if err != nil {
 			return nil, 0, err
 		}
-		return props.GetAdminHTTP(*t.url, path, query)
+		return props.GetAdminHTTP(ctx, *t.url, path, query)
 	}
 	to, err := t.conn.target()
 	if err != nil {
@@ -88,11 +48,11 @@ func (t *AdminTarget) get(path string, query url.Values) (body []byte, status in
 	var httpErr error
 	localAdminLogin := to.origin == *t.conn.file && to.props.Has("admin.username") && client.IsLoopbackAddress(to.props[bootstrapKey])
 	if to.origin == "" || localAdminLogin {
-		if body, status, httpErr = to.props.GetAdminHTTP(t.conn.defaultAdmin, path, query); httpErr == nil {
+		if body, status, httpErr = to.props.GetAdminHTTP(ctx, t.conn.defaultAdmin, path, query); httpErr == nil {
 			return body, status, nil
 		}
 	}
-	if body, status, err = to.props.QueryAdmin(path, query); err == nil {
+	if body, status, err = to.props.QueryAdmin(ctx, path, query); err == nil {
 		return body, status, nil
 	}
 	if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {

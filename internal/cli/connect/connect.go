@@ -1,12 +1,12 @@
 package connect
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net"
-	"strconv"
 	"strings"
 	"syscall"
 
@@ -19,15 +19,13 @@ import (
 
 // Admin connects to the cluster and logs in. If that fails, the error says within seconds which address was tried, where it
 // came from and how to change it. The client logs nothing.
-func (c *Connection) Admin() (*client.Admin, error) {
+func (c *Connection) Admin(ctx context.Context) (*client.Admin, error) {
 	t, err := c.target()
 	if err != nil {
 		return nil, err
 	}
-	props := client.Properties{
-		"default.api.timeout.ms": strconv.FormatInt(defaultTimeout.Milliseconds(), 10),
-		"request.timeout.ms":     "25000",
-	}
+	limit := c.limit()
+	props := defaultProperties(limit)
 	maps.Copy(props, t.props)
 	a, err := client.NewAdmin(client.Unobserved, props, "quire")
 	if errors.Is(err, client.ErrSetup) {
@@ -44,10 +42,11 @@ func (c *Connection) Admin() (*client.Admin, error) {
 	if t.props.Has("request.timeout.ms") {
 		timeout = a.RequestTimeout()
 	}
-	if limit, given := c.Timeout(); given {
+	if _, given := c.Timeout(); given {
 		a.APITimeout, timeout = limit, limit
 	}
-	if err := a.Probe(timeout); err != nil {
+	a.WatchSilence(ctx, limit)
+	if err := a.Probe(ctx, min(timeout, limit)); err != nil {
 		a.Close()
 		return nil, t.unreachable(err)
 	}
@@ -96,27 +95,41 @@ func dialCause(err error) string {
 	return err.Error()
 }
 
-// With connects, does some work, and disconnects.
-func (c *Connection) With(work func(*client.Admin) error) error {
-	a, err := c.Admin()
+// With starts the deadline, connects, does some work, and disconnects.
+func (c *Connection) With(ctx context.Context, work func(context.Context, *client.Admin) error) error {
+	ctx, stop := c.Start(ctx)
+	defer stop()
+	return c.Use(ctx, work)
+}
+
+// Use is With for a command that has called Start.
+func (c *Connection) Use(ctx context.Context, work func(context.Context, *client.Admin) error) error {
+	a, err := c.Admin(ctx)
 	if err != nil {
 		return err
 	}
 	defer a.Close()
-	return work(a)
+	err = work(ctx, a)
+	if _, exits := errors.AsType[*command.ExitError](err); err == nil || exits {
+		return err
+	}
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) { // libraries report that a context has ended, but not why
+		err = client.NewError(err, "%s", strings.ReplaceAll(err.Error(), ctx.Err().Error(), context.Cause(ctx).Error()))
+	}
+	return a.NameSilentBrokers(err)
 }
 
 // Report is Run for a command that only reads, and shows what it can during an outage. See client.Admin.BeginReport.
-func (c *Connection) Report(p *command.Parser, work func(*client.Admin) error) int {
-	return c.Run(p, func(a *client.Admin) error {
-		if err := a.BeginReport(); err != nil {
+func (c *Connection) Report(p *command.Parser, work func(context.Context, *client.Admin) error) int {
+	return c.Run(p, func(ctx context.Context, a *client.Admin) error {
+		if err := a.BeginReport(ctx); err != nil {
 			return err
 		}
-		return work(a)
+		return work(ctx, a)
 	})
 }
 
 // Run is With for a command: it reports the error, and returns the exit code.
-func (c *Connection) Run(p *command.Parser, work func(*client.Admin) error) int {
-	return p.Exit(c.With(work))
+func (c *Connection) Run(p *command.Parser, work func(context.Context, *client.Admin) error) int {
+	return p.Exit(c.With(context.Background(), work))
 }

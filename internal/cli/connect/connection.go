@@ -23,6 +23,7 @@ const (
 
 	defaultServer = "localhost:9092"
 	bootstrapKey  = "bootstrap.servers"
+	apiTimeoutKey = "default.api.timeout.ms"
 )
 
 // A Connection is how one of quire's own commands finds its cluster.
@@ -30,6 +31,7 @@ type Connection struct {
 	flags                  *pflag.FlagSet
 	servers, file, profile *string
 	timeout                *time.Duration // nil if the command has no such flag, or its own
+	wait                   *time.Duration // the argument of WaitFor, if it was called
 	// Where a node listens by default.
 	defaultServer, defaultAdmin string
 }
@@ -45,24 +47,6 @@ func Flags(flags *pflag.FlagSet) *Connection {
 		file:    flags.String("command-config", "", "client properties `FILE`, for TLS and a login"),
 		profile: flags.String("profile", "", "use the saved connection `PROFILE`"),
 	}
-}
-
-// defaultTimeout bounds a request, with its retries.
-const defaultTimeout = 30 * time.Second
-
-// FlagsWithTimeout is Flags with --timeout, for a command that has no long waits of its own.
-func FlagsWithTimeout(p *command.Parser) *Connection {
-	c := Flags(p.Flags)
-	c.timeout = p.Duration("timeout", defaultTimeout, "stop waiting for the cluster after this `DURATION`")
-	return c
-}
-
-// Timeout returns the value of --timeout, and whether the command line gave it. If so, it replaces the client properties' timeouts.
-func (c *Connection) Timeout() (timeout time.Duration, given bool) {
-	if c.timeout == nil {
-		return defaultTimeout, false
-	}
-	return *c.timeout, c.flags.Changed("timeout")
 }
 
 // FromFile is the Connection of a command whose only flag is --command-config.

@@ -87,7 +87,7 @@ func TestConnectionSaysWhatItTried(t *testing.T) {
 		rude:                         "--command-config",
 	} {
 		t.Setenv(ServerVariable, servers)
-		a, err := connection(t).Admin()
+		a, err := connection(t).Admin(t.Context())
 		if err == nil {
 			a.Close()
 		}
@@ -101,7 +101,7 @@ func TestABadPropertyIsNotAMissingNode(t *testing.T) {
 	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
 	file := filepath.Join(t.TempDir(), "client.properties")
 	must.Succeed(t, os.WriteFile(file, []byte("security.protocol=SASL-SSL\n"), 0o600))
-	_, err := connection(t, "--command-config", file).Admin()
+	_, err := connection(t, "--command-config", file).Admin(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "security.protocol") || strings.Contains(err.Error(), "cannot connect") {
 		t.Errorf("got %v", err)
 	}
@@ -121,7 +121,7 @@ func TestConnectionNeedsOnlyOneBootstrapServer(t *testing.T) {
 	}
 	t.Setenv(ServerVariable, strings.Join(servers, ","))
 	for range 5 {
-		a, err := connection(t).Admin()
+		a, err := connection(t).Admin(t.Context())
 		must.Succeed(t, err)
 		a.Close()
 	}
@@ -131,10 +131,10 @@ func TestAdminTargetDefaults(t *testing.T) {
 	node := quiretest.Start(t)
 	get := func(admin string, args ...string) string {
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-		target := AdminTargetFlags(flags)
+		target := Flags(flags).AdminTarget()
 		target.conn.defaultAdmin, target.conn.defaultServer = admin, node.Addr()
 		must.Succeed(t, flags.Parse(args))
-		body, _, err := target.Get("/groups/events", nil)
+		body, _, err := target.Get(t.Context(), "/groups/events", nil)
 		must.Succeed(t, err)
 		return strings.TrimSpace(string(body))
 	}

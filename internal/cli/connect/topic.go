@@ -2,6 +2,7 @@ package connect
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -13,8 +14,8 @@ import (
 )
 
 // Topic describes a topic, with its partitions in order. It never creates one. The error for a typo suggests a name.
-func Topic(a *client.Admin, name string) (*kmsg.MetadataResponseTopic, error) {
-	meta, err := a.Metadata("describeTopics", []string{name})
+func Topic(ctx context.Context, a *client.Admin, name string) (*kmsg.MetadataResponseTopic, error) {
+	meta, err := a.Metadata(ctx, "describeTopics", []string{name})
 	if err != nil {
 		return nil, err
 	}
@@ -23,7 +24,7 @@ func Topic(a *client.Admin, name string) (*kmsg.MetadataResponseTopic, error) {
 	}
 	t := &meta.Topics[0]
 	if t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.InvalidTopicException.Code {
-		names, _ := a.TopicNames() // only for a better message
+		names, _ := a.TopicNames(ctx) // only for a better message
 		hint := cmp.Or(command.DidYouMean(names, name), "; see quire topic list and quire topic create")
 		return nil, fmt.Errorf("no such topic %q%s", name, hint)
 	}

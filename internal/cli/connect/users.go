@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,9 +15,9 @@ import (
 )
 
 // Users returns the SCRAM credentials of every user.
-func Users(a *client.Admin) (map[string]manage.Credentials, error) {
+func Users(ctx context.Context, a *client.Admin) (map[string]manage.Credentials, error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	resp, err := client.Call[*kmsg.DescribeUserSCRAMCredentialsResponse](a, "describeUserScramCredentials", req)
+	resp, err := client.Call[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, a, "describeUserScramCredentials", req)
 	if err == nil {
 		err = client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -33,12 +34,12 @@ func Users(a *client.Admin) (map[string]manage.Credentials, error) {
 
 // NoteUnknownUser prints a note if the cluster has SCRAM users and name is not one of them. That is no error, because the user may
 // log in another way or be created later.
-func NoteUnknownUser(env command.Env, a *client.Admin, name string) {
+func NoteUnknownUser(ctx context.Context, env command.Env, a *client.Admin, name string) {
 	isCertificateSubject := strings.Contains(name, "=")
 	if name == "*" || isCertificateSubject {
 		return
 	}
-	users, err := Users(a)
+	users, err := Users(ctx, a)
 	if err != nil || len(users) == 0 || users[name] != nil { // the command does not need the right to list users
 		return
 	}

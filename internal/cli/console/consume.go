@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -70,7 +71,7 @@ type reading struct {
 // Consume is `quire consume`.
 func Consume(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire consume", consumeAbout)
-	conn, r := connect.FlagsWithTimeout(c), &reading{escape: command.IsTerminal(env.Stdout)}
+	conn, r := connect.FlagsWithStepTimeout(c), &reading{escape: command.IsTerminal(env.Stdout)}
 	from := c.Flags.String("from", "start", "begin at `POSITION`; end implies --follow")
 	until := c.Flags.String("until", "", "stop before `POSITION`")
 	c.Flags.BoolVarP(&r.follow, "follow", "f", false, "wait for new records")
@@ -133,11 +134,11 @@ func Consume(env command.Env, args []string) int {
 	if r.timeout, timeoutGiven = conn.Timeout(); r.follow && !timeoutGiven {
 		r.timeout = math.MaxInt64
 	}
-	return conn.Run(c, func(a *client.Admin) error { return r.run(env, a) })
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error { return r.run(ctx, env, a) })
 }
 
-func (r *reading) run(env command.Env, a *client.Admin) error {
-	t, err := connect.Topic(a, r.topic)
+func (r *reading) run(ctx context.Context, env command.Env, a *client.Admin) error {
+	t, err := connect.Topic(ctx, a, r.topic)
 	if err != nil {
 		return err
 	}
@@ -156,11 +157,11 @@ func (r *reading) run(env command.Env, a *client.Admin) error {
 		return err
 	}
 	// Transaction markers have offsets too, and a span may end with one.
-	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.ConsumeResetOffset(config.Reset)}
+	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.ConsumeResetOffset(config.Reset), kgo.Dialer(a.Dial)}
 	if r.group != "" {
 		opts = append(append(opts, kgo.ConsumeTopics(r.topic), kgo.ConsumeStartOffset(r.from.offset())), config.GroupOptions(r.group)...)
 	} else {
-		spans, err := spansOf(a, t, r.partitions, r.from, r.until)
+		spans, err := spansOf(ctx, a, t, r.partitions, r.from, r.until)
 		if err != nil {
 			return err
 		}
@@ -187,8 +188,9 @@ func (r *reading) run(env command.Env, a *client.Admin) error {
 		return err
 	}
 	defer cl.Close()
-	ctx, end := command.UntilInterrupted(env)
-	err = r.print(ctx, env.Stdout, cl, func() error { return dropExhausted(a, t, r.spans, !r.uncommitted) })
+	deadline.Suspend(ctx) // print bounds the wait for each record
+	ctx, end := command.UntilInterrupted(ctx, env)
+	err = r.print(ctx, env.Stdout, cl, func() error { return dropExhausted(ctx, a, t, r.spans, !r.uncommitted) })
 	if errors.Is(err, syscall.EPIPE) { // as after `| head`
 		err = nil
 	}
@@ -197,7 +199,7 @@ func (r *reading) run(env command.Env, a *client.Admin) error {
 		fmt.Fprintf(r.notes, "0 records, of %d that were read.\n", r.read)
 	}
 	if r.group != "" {
-		ctx, cancel := context.WithTimeout(context.Background(), client.CloseTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), client.CloseTimeout)
 		defer cancel()
 		if failed := cl.CommitMarkedOffsets(client.WithoutMetadata(ctx)); failed != nil && err == nil {
 			err = fmt.Errorf("the offsets were not committed: %w", client.Needs(failed, "Read on group "+r.group))
@@ -307,7 +309,7 @@ func (r *reading) print(ctx context.Context, stdout io.Writer, cl *client.Consum
 			return fmt.Errorf("partitions %s gave no records for %s; see quire topic describe %s",
 				command.JoinIDs(slices.Sorted(maps.Keys(r.spans)), ","), units.FormatDuration(r.timeout), r.topic)
 		case time.Since(heard) >= idleAfter:
-			if err := idle(); err != nil {
+			if err := idle(); err != nil && ctx.Err() == nil {
 				return err
 			}
 		}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -77,7 +78,9 @@ type span struct {
 }
 
 // spansOf finds two positions in some partitions of a topic, or in all. A position outside a log moves to its nearest end.
-func spansOf(a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from, until position) (map[int32]*span, error) {
+func spansOf(
+	ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from, until position,
+) (map[int32]*span, error) {
 	for _, p := range only {
 		if err := checkPartition(t, p); err != nil {
 			return nil, err
@@ -94,7 +97,7 @@ func spansOf(a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from,
 		}
 		chosen.Partitions = append(chosen.Partitions, p)
 	}
-	starts, ends, err := a.Offsets(&chosen)
+	starts, ends, err := a.Offsets(ctx, &chosen)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +105,7 @@ func spansOf(a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from,
 	for i, at := range []position{from, until} {
 		found[i] = map[client.TopicPartition]int64{}
 		if at.kind == atTime {
-			if found[i], err = a.ListOffsets(client.SortedPartitions(ends), at.n); err != nil {
+			if found[i], err = a.ListOffsets(ctx, client.SortedPartitions(ends), at.n); err != nil {
 				return nil, err
 			}
 		}
@@ -128,8 +131,8 @@ func spansOf(a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from,
 
 // dropExhausted deletes the spans that have no record left for a consumer. franz-go does not tell when it has passed aborted
 // records or emptied batches, waits behind an open transaction, or finds its records deleted.
-func dropExhausted(a *client.Admin, t *kmsg.MetadataResponseTopic, spans map[int32]*span, committed bool) error {
-	now, err := connect.Topic(a, *t.Topic)
+func dropExhausted(ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, spans map[int32]*span, committed bool) error {
+	now, err := connect.Topic(ctx, a, *t.Topic)
 	if err != nil {
 		return err
 	}
@@ -137,7 +140,7 @@ func dropExhausted(a *client.Admin, t *kmsg.MetadataResponseTopic, spans map[int
 		return fmt.Errorf("topic %s was deleted and created again", *t.Topic)
 	}
 	for _, p := range slices.Sorted(maps.Keys(spans)) {
-		exhausted, err := spans[p].exhausted(a, now, p, committed)
+		exhausted, err := spans[p].exhausted(ctx, a, now, p, committed)
 		if err != nil || !exhausted {
 			return err // one partition with records is reason enough to wait
 		}
@@ -146,7 +149,9 @@ func dropExhausted(a *client.Admin, t *kmsg.MetadataResponseTopic, spans map[int
 	return nil
 }
 
-func (s span) exhausted(a *client.Admin, t *kmsg.MetadataResponseTopic, partition int32, committed bool) (bool, error) {
+func (s span) exhausted(
+	ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, partition int32, committed bool,
+) (bool, error) {
 	if int(partition) >= len(t.Partitions) || t.Partitions[partition].Leader < 0 {
 		return false, nil
 	}
@@ -158,14 +163,14 @@ func (s span) exhausted(a *client.Admin, t *kmsg.MetadataResponseTopic, partitio
 		ask := kmsg.NewFetchRequestTopicPartition()
 		ask.Partition, ask.FetchOffset, ask.PartitionMaxBytes = partition, s.next, 64<<10
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: *t.Topic, TopicID: t.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{ask}}}
-		resp, err := client.CallBroker[*kmsg.FetchResponse](a, "fetch", t.Partitions[partition].Leader, req)
+		resp, err := client.CallBroker[*kmsg.FetchResponse](ctx, a, "fetch", t.Partitions[partition].Leader, req)
 		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 			return false, err
 		}
 		answer := &resp.Topics[0].Partitions[0]
 		if answer.ErrorCode == kerr.OffsetOutOfRange.Code {
 			p := client.TopicPartition{Topic: *t.Topic, Partition: partition}
-			starts, err := a.ListOffsets([]client.TopicPartition{p}, client.OffsetSpecs["earliest"])
+			starts, err := a.ListOffsets(ctx, []client.TopicPartition{p}, client.OffsetSpecs["earliest"])
 			if err != nil || starts[p] <= s.next {
 				return false, err
 			}

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -69,7 +70,7 @@ type feed struct {
 // Produce is `quire produce`.
 func Produce(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire produce", produceAbout)
-	conn, f := connect.FlagsWithTimeout(c), &feed{stderr: env.Stderr}
+	conn, f := connect.FlagsWithStepTimeout(c), &feed{stderr: env.Stderr}
 	key := c.Flags.StringP("key", "k", "", "give every record this `KEY`")
 	c.Flags.StringVarP(&f.separator, "key-separator", "K", "", "the key is what precedes `TEXT` in each line; \\t is a tab")
 	headers := c.Flags.StringArrayP("header", "H", nil, "add the header `KEY=VALUE`; may be repeated")
@@ -116,11 +117,11 @@ func Produce(env command.Env, args []string) int {
 		}
 		f.headers = append(f.headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
-	return conn.Run(c, func(a *client.Admin) error {
-		if err := f.encoder.open(a.Properties); err != nil {
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		if err := f.encoder.open(ctx, a.Properties); err != nil {
 			return err
 		}
-		p, err := f.open(a, *codec)
+		p, err := f.open(ctx, a, *codec)
 		if err != nil {
 			return err
 		}
@@ -128,13 +129,14 @@ func Produce(env command.Env, args []string) int {
 		if timeout, given := conn.Timeout(); given {
 			p.Config.DeliveryTimeout, p.Config.MaxBlock = timeout, min(timeout, p.Config.MaxBlock)
 		}
-		return f.run(env, p)
+		deadline.Suspend(ctx) // await bounds the wait for each acknowledgement
+		return f.run(ctx, env, p)
 	})
 }
 
 // open makes a producer whose records and batches may be as large as the topic allows.
-func (f *feed) open(a *client.Admin, codec string) (*client.Producer, error) {
-	t, err := connect.Topic(a, f.topic)
+func (f *feed) open(ctx context.Context, a *client.Admin, codec string) (*client.Producer, error) {
+	t, err := connect.Topic(ctx, a, f.topic)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +144,7 @@ func (f *feed) open(a *client.Admin, codec string) (*client.Producer, error) {
 		return nil, err
 	}
 	limit := int64(1 << 20)
-	configs, _ := a.Configs(kmsg.ConfigResourceTypeTopic, f.topic) // a producer need not be allowed to see them
+	configs, _ := a.Configs(ctx, kmsg.ConfigResourceTypeTopic, f.topic) // a producer need not be allowed to see them
 	for _, c := range configs {
 		if c.Name == "max.message.bytes" && c.Value != nil {
 			limit, _ = strconv.ParseInt(*c.Value, 10, 64)
@@ -166,6 +168,7 @@ func (f *feed) open(a *client.Admin, codec string) (*client.Producer, error) {
 	}
 	// franz-go's delivery timeout starts at a record's timestamp, which may be old, and spares a batch in flight; see await.
 	opts := []kgo.Opt{kgo.RecordDeliveryTimeout(0), kgo.ProducerBatchMaxBytes(int32(min(max(config.MaxRequest, 1024), recordBytesMax)))}
+	opts = append(opts, kgo.Dialer(a.Dial))
 	if f.partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
@@ -180,9 +183,9 @@ func checkPartition(t *kmsg.MetadataResponseTopic, partition int32) error {
 }
 
 // run sends the input. After a failure or a signal, the goroutine that reads is left waiting for input until the process ends.
-func (f *feed) run(env command.Env, p *client.Producer) error {
+func (f *feed) run(ctx context.Context, env command.Env, p *client.Producer) error {
 	signals := env.Signals()
-	f.ctx, f.stop = context.WithCancel(context.Background())
+	f.ctx, f.stop = context.WithCancel(ctx)
 	readsInput := !f.tombstone || f.key == nil
 	if readsInput && command.IsTerminal(env.Stdin) {
 		fmt.Fprintln(env.Stderr, "Type the records, and end with Ctrl-D.")
@@ -191,7 +194,7 @@ func (f *feed) run(env command.Env, p *client.Producer) error {
 	stopped := f.await(f.ctx.Done(), signals, p)
 	f.fail(stopped)
 	if !errors.Is(stopped, errStalled) { // what was read before a failure or a signal is still sent
-		flushing, flushed := context.WithCancel(context.Background())
+		flushing, flushed := context.WithCancel(ctx)
 		defer flushed()
 		go func() {
 			f.sending.Lock()
@@ -339,7 +342,7 @@ func (f *feed) send(p *client.Producer, r *kgo.Record, line int) error {
 	}
 	r.Topic, r.Partition, r.Headers = f.topic, f.partition, append(r.Headers, f.headers...)
 	keyless := r.Key == nil
-	p.Send(context.Background(), r, func(_ *kgo.Record, err error) {
+	p.Send(p.Client.Context(), r, func(_ *kgo.Record, err error) {
 		switch {
 		case err == nil:
 			f.written.Add(1)

@@ -182,7 +182,7 @@ func (e *encoder) define(flags *pflag.FlagSet) {
 	e.url = registryFlag(flags)
 }
 
-func (e *encoder) open(props client.Properties) error {
+func (e *encoder) open(ctx context.Context, props client.Properties) error {
 	if e.keySubject == "" && e.valueSubject == "" {
 		return nil
 	}
@@ -192,10 +192,10 @@ func (e *encoder) open(props client.Properties) error {
 	}
 	defer registry.Close()
 	if e.keySubject != "" {
-		e.key, err = registry.Encoder(context.Background(), e.keySubject, "")
+		e.key, err = registry.Encoder(ctx, e.keySubject, "")
 	}
 	if e.valueSubject != "" && err == nil {
-		e.value, err = registry.Encoder(context.Background(), e.valueSubject, e.message)
+		e.value, err = registry.Encoder(ctx, e.valueSubject, e.message)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -64,8 +65,8 @@ func Trim(env command.Env, args []string) int {
 	case slices.ContainsFunc(*partitions, isNegative):
 		return c.UsageError("--partition is negative")
 	}
-	return conn.Run(c, func(a *client.Admin) error {
-		plan, err := planTrim(a, words[0], *partitions, before)
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		plan, err := planTrim(ctx, a, words[0], *partitions, before)
 		if err != nil {
 			return err
 		}
@@ -81,10 +82,10 @@ func Trim(env command.Env, args []string) int {
 			fmt.Fprintf(out, "\nThis would delete %s. Nothing was changed.\n", plan.amount())
 		default:
 			question := fmt.Sprintf("Delete %s of %s from %s?", plan.amount(), plan.Topic, a.Address())
-			if err := command.Confirm(env, question, *yes); err != nil {
+			if err := command.Confirm(ctx, env, question, *yes); err != nil {
 				return err
 			}
-			if err := plan.apply(a); err != nil {
+			if err := plan.apply(ctx, a); err != nil {
 				return err
 			}
 			fmt.Fprintf(out, "\nDeleted %s of %s.\n", plan.amount(), plan.Topic)
@@ -96,15 +97,15 @@ func Trim(env command.Env, args []string) int {
 	})
 }
 
-func planTrim(a *client.Admin, topic string, only []int32, before position) (*trimPlan, error) {
-	t, err := connect.Topic(a, topic)
+func planTrim(ctx context.Context, a *client.Admin, topic string, only []int32, before position) (*trimPlan, error) {
+	t, err := connect.Topic(ctx, a, topic)
 	if err != nil {
 		return nil, err
 	}
 	if t.IsInternal {
 		return nil, fmt.Errorf("%s is an internal topic, which holds the state of groups or transactions; it cannot be trimmed", topic)
 	}
-	spans, err := spansOf(a, t, only, position{}, before)
+	spans, err := spansOf(ctx, a, t, only, position{}, before)
 	if err != nil {
 		return nil, err
 	}
@@ -152,8 +153,8 @@ func (p *trimPlan) write(w io.Writer) {
 }
 
 // apply deletes up to the offsets of the plan, so it keeps records that were written since.
-func (p *trimPlan) apply(a *client.Admin) error {
-	t, err := connect.Topic(a, p.Topic) // the question may have been open for long
+func (p *trimPlan) apply(ctx context.Context, a *client.Admin) error {
+	t, err := connect.Topic(ctx, a, p.Topic) // the question may have been open for long
 	if err != nil {
 		return err
 	}
@@ -168,7 +169,7 @@ func (p *trimPlan) apply(a *client.Admin) error {
 		}
 	}
 	req := &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{topic}, TimeoutMillis: a.TimeoutMillis()}
-	resp, err := client.Call[*kmsg.DeleteRecordsResponse](a, "deleteRecords", req)
+	resp, err := client.Call[*kmsg.DeleteRecordsResponse](ctx, a, "deleteRecords", req)
 	if err != nil {
 		return fmt.Errorf("%w\nSome partitions may have been trimmed; see quire topic describe %s", err, p.Topic)
 	}

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -13,21 +14,21 @@ import (
 )
 
 // brokerHealth looks for states in which a running broker refuses or stalls clients. settings are the broker's configs.
-func (d *doctor) brokerHealth(a *client.Admin, meta *kmsg.MetadataResponse, broker int32, settings map[string]string) {
+func (d *doctor) brokerHealth(ctx context.Context, a *client.Admin, meta *kmsg.MetadataResponse, broker int32, settings map[string]string) {
 	layers := config.Layers{Static: settings}
 	if !layers.Of("log.cleaner.enable").Bool() || layers.Of("log.cleaner.threads").Int64() == 0 {
 		d.warn("config", "check log.cleaner.enable and log.cleaner.threads", "broker %d: the log cleaner is off, so compacted topics grow without limit", broker)
 	}
-	d.brokerDirs(a, broker, layers.Of("disk.watermark.bytes").Int64())
+	d.brokerDirs(ctx, a, broker, layers.Of("disk.watermark.bytes").Int64())
 	if !d.hasFindings {
-		d.openTransactions(a, meta, broker, layers.Of("transaction.max.timeout.ms").Duration(time.Millisecond))
+		d.openTransactions(ctx, a, meta, broker, layers.Of("transaction.max.timeout.ms").Duration(time.Millisecond))
 	}
 }
 
-func (d *doctor) brokerDirs(a *client.Admin, broker int32, watermark int64) {
+func (d *doctor) brokerDirs(ctx context.Context, a *client.Admin, broker int32, watermark int64) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // directories only
-	resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](a, "describeLogDirs", broker, req)
+	resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](ctx, a, "describeLogDirs", broker, req)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -52,7 +53,7 @@ func directoryName(path string, broker int32) string {
 }
 
 // openTransactions reports transactions whose last record is older than limit: they stall read_committed consumers.
-func (d *doctor) openTransactions(a *client.Admin, meta *kmsg.MetadataResponse, broker int32, limit time.Duration) {
+func (d *doctor) openTransactions(ctx context.Context, a *client.Admin, meta *kmsg.MetadataResponse, broker int32, limit time.Duration) {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for _, t := range meta.Topics {
 		var led []int32
@@ -68,7 +69,7 @@ func (d *doctor) openTransactions(a *client.Admin, meta *kmsg.MetadataResponse, 
 	if len(req.Topics) == 0 {
 		return
 	}
-	resp, err := client.CallBroker[*kmsg.DescribeProducersResponse](a, "describeProducers", broker, req)
+	resp, err := client.CallBroker[*kmsg.DescribeProducersResponse](ctx, a, "describeProducers", broker, req)
 	if err != nil {
 		d.unchecked("producers", "", "the open transactions on broker %d: %v", broker, err)
 		return

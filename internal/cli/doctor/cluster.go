@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -17,7 +18,7 @@ import (
 )
 
 // cluster looks at a running broker as its clients do.
-func (d *doctor) cluster(login client.Properties, clients []clientSizes) {
+func (d *doctor) cluster(ctx context.Context, login client.Properties, clients []clientSizes) {
 	login, err := login.Resolved()
 	if err == nil {
 		d.dial, err = login.Dialer()
@@ -28,7 +29,7 @@ func (d *doctor) cluster(login client.Properties, clients []clientSizes) {
 	}
 	var answering []string
 	for address := range strings.SplitSeq(login["bootstrap.servers"], ",") {
-		took, err := d.probe(strings.TrimSpace(address))
+		took, err := d.probe(ctx, strings.TrimSpace(address))
 		if err != nil {
 			advice := "check that the broker is running and listens on this address"
 			_, unreachable := errors.AsType[*net.OpError](err)
@@ -52,8 +53,8 @@ func (d *doctor) cluster(login client.Properties, clients []clientSizes) {
 		return
 	}
 	defer a.Close()
-	a.AvoidSilentBrokers()
-	resp, err := a.Metadata("listNodes", nil)
+	a.UseQuickestBroker()
+	resp, err := a.Metadata(ctx, "listNodes", nil)
 	if err != nil {
 		d.problem("broker", "pass SASL and TLS settings with --command-config", "%v", err)
 		return
@@ -61,7 +62,7 @@ func (d *doctor) cluster(login client.Properties, clients []clientSizes) {
 	var reachable []kmsg.MetadataResponseBroker
 	for _, b := range resp.Brokers {
 		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-		took, err := d.probe(address)
+		took, err := d.probe(ctx, address)
 		if err != nil {
 			d.problem("address", fmt.Sprintf("start the broker if it is down, or set advertised.listeners of broker %d to an address that clients can reach", b.NodeID),
 				"broker %d advertises the address %s, which fails from here: %v", b.NodeID, address, err)
@@ -70,10 +71,10 @@ func (d *doctor) cluster(login client.Properties, clients []clientSizes) {
 		reachable = append(reachable, b)
 		d.ok("address", "broker %d advertises the address %s, which answers from here in %s", b.NodeID, address, roundTime(took))
 	}
-	if d.health(login); !d.partitionsReported {
+	if d.health(ctx, login); !d.partitionsReported {
 		d.partitions(resp)
 	}
-	d.brokerSizes(a, resp, reachable, clients)
+	d.brokerSizes(ctx, a, resp, reachable, clients)
 }
 
 // partitions looks for those that nobody leads, or whose replicas are not all in sync.
@@ -103,7 +104,9 @@ func (d *doctor) partitions(resp *kmsg.MetadataResponse) {
 }
 
 // brokerSizes asks brokers and topics for their limits.
-func (d *doctor) brokerSizes(a *client.Admin, meta *kmsg.MetadataResponse, brokers []kmsg.MetadataResponseBroker, clients []clientSizes) {
+func (d *doctor) brokerSizes(
+	ctx context.Context, a *client.Admin, meta *kmsg.MetadataResponse, brokers []kmsg.MetadataResponseBroker, clients []clientSizes,
+) {
 	var topics []topicSizes
 	var names, internal []string
 	for _, t := range meta.Topics {
@@ -114,7 +117,7 @@ func (d *doctor) brokerSizes(a *client.Admin, meta *kmsg.MetadataResponse, broke
 		}
 	}
 	slices.Sort(names)
-	described, err := describeConfigs(a, kmsg.ConfigResourceTypeTopic, slices.Concat(names, internal), -1)
+	described, err := describeConfigs(ctx, a, kmsg.ConfigResourceTypeTopic, slices.Concat(names, internal), -1)
 	if err != nil {
 		d.unchecked("config", "", "the limits and min.insync.replicas of %s: %s",
 			command.Count(int64(len(names)+len(internal)-len(described)), "topic"), whyNot(err, "DescribeConfigs on the topics"))
@@ -129,7 +132,7 @@ func (d *doctor) brokerSizes(a *client.Admin, meta *kmsg.MetadataResponse, broke
 	var limits []brokerSizes
 	for _, b := range brokers {
 		name := strconv.Itoa(int(b.NodeID))
-		values, err := describeConfigs(a, kmsg.ConfigResourceTypeBroker, []string{name}, b.NodeID)
+		values, err := describeConfigs(ctx, a, kmsg.ConfigResourceTypeBroker, []string{name}, b.NodeID)
 		if err != nil {
 			d.unchecked("config", "", "the limits, disks and transactions of broker %s: %s",
 				name, whyNot(err, "DescribeConfigs on the cluster"))
@@ -137,7 +140,7 @@ func (d *doctor) brokerSizes(a *client.Admin, meta *kmsg.MetadataResponse, broke
 		}
 		v := values[name]
 		brokerConfigs = append(brokerConfigs, v)
-		d.brokerHealth(a, meta, b.NodeID, v)
+		d.brokerHealth(ctx, a, meta, b.NodeID, v)
 		n, ok := numbers(v, "message.max.bytes", "replica.fetch.max.bytes", "fetch.max.bytes",
 			"socket.request.max.bytes", "log.segment.bytes")
 		if !ok {
@@ -149,7 +152,7 @@ func (d *doctor) brokerSizes(a *client.Admin, meta *kmsg.MetadataResponse, broke
 	for _, b := range groupSizes(limits) {
 		d.sizes(b, topics, clients)
 	}
-	registered, err := a.DescribeCluster(client.BrokerEndpoints, true) // replicas can be placed on fenced brokers too
+	registered, err := a.DescribeCluster(ctx, client.BrokerEndpoints, true) // replicas can be placed on fenced brokers too
 	if err != nil {
 		d.unchecked("config", "", "the replication factors: %v", err)
 		return
@@ -166,7 +169,9 @@ func whyNot(err error, permission string) string {
 }
 
 // describeConfigs returns the values of each resource that was described, and the first error. If broker < 0, any broker may answer.
-func describeConfigs(a *client.Admin, typ kmsg.ConfigResourceType, names []string, broker int32) (map[string]map[string]string, error) {
+func describeConfigs(
+	ctx context.Context, a *client.Admin, typ kmsg.ConfigResourceType, names []string, broker int32,
+) (map[string]map[string]string, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		r := kmsg.NewDescribeConfigsRequestResource()
@@ -177,7 +182,7 @@ func describeConfigs(a *client.Admin, typ kmsg.ConfigResourceType, names []strin
 	if broker >= 0 {
 		ask = &client.BrokerRequest{Request: req, Broker: broker}
 	}
-	resp, err := client.Call[*kmsg.DescribeConfigsResponse](a, "describeConfigs", ask)
+	resp, err := client.Call[*kmsg.DescribeConfigsResponse](ctx, a, "describeConfigs", ask)
 	if err != nil {
 		return nil, err
 	}

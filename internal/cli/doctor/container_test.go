@@ -40,7 +40,7 @@ func TestSkippedClusterChecksAreNamed(t *testing.T) {
 			maps.Copy(values, settings)
 			d, out := newDoctor()
 			d.inContainer = inContainer
-			d.node(&serverconfig.File{Properties: config.Properties{Values: values}}, nil)
+			d.node(t.Context(), &serverconfig.File{Properties: config.Properties{Values: values}}, nil)
 			d.end()
 			got := out.String()
 			if strings.Contains(got, why) != inContainer || strings.HasSuffix(got, "1 check could not be made\n") != inContainer {

@@ -58,6 +58,7 @@ type doctor struct {
 
 // Run is `quire doctor`.
 func Run(env command.Env, args []string) int {
+	ctx := context.Background()
 	c := command.NewParser(env, "quire doctor", doctorAbout)
 	conn, asJSON := connect.Flags(c.Flags), c.JSONFlag()
 	clientConfigs := c.Flags.StringArray("client-config", nil, "producer or consumer properties `FILE` to compare with the broker's limits; may be repeated")
@@ -104,13 +105,13 @@ func Run(env command.Env, args []string) int {
 		}
 		d.inContainer = ofContainer
 		if len(words) == 0 && !ofContainer {
-			named = d.defaultNode(login["bootstrap.servers"], file, clients)
-		} else if address := d.node(file, clients); ofContainer && address != "" {
+			named = d.defaultNode(ctx, login["bootstrap.servers"], file, clients)
+		} else if address := d.node(ctx, file, clients); ofContainer && address != "" {
 			login["bootstrap.servers"], named = address, true
 		}
 	}
 	if named {
-		d.cluster(login, clients)
+		d.cluster(ctx, login, clients)
 	}
 	if *asJSON {
 		report := map[string]any{"problems": d.problems, "warnings": d.warnings, "unknown": d.skipped, "checks": d.checks}
@@ -124,11 +125,11 @@ func Run(env command.Env, args []string) int {
 
 // defaultNode reports whether a broker answers at the address that commands use by default. If none does, it checks whether
 // one could start with the default configuration.
-func (d *doctor) defaultNode(address string, defaults *serverconfig.File, clients []clientSizes) (answers bool) {
-	if _, err := d.probe(address); err == nil {
+func (d *doctor) defaultNode(ctx context.Context, address string, defaults *serverconfig.File, clients []clientSizes) (answers bool) {
+	if _, err := d.probe(ctx, address); err == nil {
 		return true
 	}
-	d.node(defaults, clients)
+	d.node(ctx, defaults, clients)
 	d.unchecked("cluster", "start a node, or name one with --bootstrap-server", "%s: no broker answers at %s", clusterChecks, address)
 	return false
 }
@@ -219,7 +220,7 @@ func (d *doctor) skipCluster(why string) {
 }
 
 // node looks at a node by its server.properties. If it runs and brokers reach it without a login, it returns that address.
-func (d *doctor) node(file *serverconfig.File, clients []clientSizes) (address string) {
+func (d *doctor) node(ctx context.Context, file *serverconfig.File, clients []clientSizes) (address string) {
 	r := file.Validate()
 	for _, w := range slices.Concat(file.Warnings, r.Warnings) {
 		d.warn("config", "", "%s: %s", file.Name, w)
@@ -240,14 +241,14 @@ func (d *doctor) node(file *serverconfig.File, clients []clientSizes) (address s
 	running := d.directories(layers)
 	d.droppedDirectories(layers)
 	d.segmentFiles(layers)
-	d.ports(static, running)
+	d.ports(ctx, static, running)
 	for _, key := range config.HTTPListeners {
 		d.httpPort(key, r.Resolved[key], running)
 	}
 	if layers.HasRole("broker") {
 		d.sizes(brokerSizesOf(layers), nil, clients)
 	}
-	d.remoteStore(layers)
+	d.remoteStore(ctx, layers)
 	advertised, _ := config.Listeners(static, "advertised.listeners") // Validate has parsed it
 	name := layers.InterBrokerListener()
 	i := slices.IndexFunc(advertised, func(a config.ListenerAddress) bool { return a.Name == name })
@@ -264,7 +265,7 @@ func (d *doctor) node(file *serverconfig.File, clients []clientSizes) (address s
 		d.skipCluster(fmt.Sprintf("advertised.listeners has no address for the listener %s", name))
 	default:
 		address = net.JoinHostPort(advertised[i].Host, strconv.Itoa(int(advertised[i].Port)))
-		if _, err := d.probe(address); err == nil { // the error was reported above
+		if _, err := d.probe(ctx, address); err == nil { // the error was reported above
 			return address
 		}
 		d.skipCluster(fmt.Sprintf("the advertised address %s does not answer in this container", address))
@@ -273,11 +274,11 @@ func (d *doctor) node(file *serverconfig.File, clients []clientSizes) (address s
 }
 
 // remoteStore tests the store of tiered storage, if the node has one.
-func (d *doctor) remoteStore(l config.Layers) {
+func (d *doctor) remoteStore(ctx context.Context, l config.Layers) {
 	store, err := node.OpenRemoteStore(l)
 	if store != nil {
 		defer store.Close()
-		ctx, cancel := context.WithTimeoutCause(context.Background(), d.timeout, fmt.Errorf("no answer within %v", d.timeout))
+		ctx, cancel := context.WithTimeoutCause(ctx, d.timeout, fmt.Errorf("no answer within %v", d.timeout))
 		defer cancel()
 		err = objectstore.Probe(ctx, store, "doctor-"+l.Of("node.id").Text)
 	}

@@ -77,7 +77,7 @@ func TestDoctorPorts(t *testing.T) {
 	}
 	d, out := newDoctor()
 	d.timeout = time.Millisecond // nothing answers on that port
-	d.ports(static("PLAINTEXT://"+taken.Addr().String(), "PLAINTEXT://"+taken.Addr().String()), false)
+	d.ports(t.Context(), static("PLAINTEXT://"+taken.Addr().String(), "PLAINTEXT://"+taken.Addr().String()), false)
 	if !strings.Contains(out.String(), "PROBLEM  port       "+taken.Addr().String()+" of listener PLAINTEXT is in use") {
 		t.Errorf("a port that is taken:\n%s", out)
 	}
@@ -88,7 +88,7 @@ func TestDoctorPorts(t *testing.T) {
 	defer free.Close()
 	d, out = newDoctor()
 	a := config.ListenerAddress{Name: "PLAINTEXT", Host: "127.0.0.1", Port: uint16(free.Addr().(*net.TCPAddr).Port), Protocol: "PLAINTEXT"}
-	d.advertised(a, nil, free)
+	d.advertised(t.Context(), a, nil, free)
 	if d.problems != 0 || !strings.Contains(out.String(), "no node listens there now") ||
 		!strings.Contains(out.String(), "is a loopback address") {
 		t.Errorf("an address that leads here:\n%s", out)
@@ -98,7 +98,7 @@ func TestDoctorPorts(t *testing.T) {
 	free.Close()
 	other := a
 	other.Port = uint16(taken.Addr().(*net.TCPAddr).Port)
-	d.advertised(a, []config.ListenerAddress{other}, free)
+	d.advertised(t.Context(), a, []config.ListenerAddress{other}, free)
 	if d.problems != 1 || !strings.Contains(out.String(), "not this machine's listener") {
 		t.Errorf("an address that leads elsewhere:\n%s", out)
 	}
@@ -187,7 +187,8 @@ func TestDoctorGroupsEqualBrokers(t *testing.T) {
 func TestDoctorTestsTheStore(t *testing.T) {
 	for dir, problems := range map[string]int64{t.TempDir(): 0, t.TempDir() + "/unmounted": 1} {
 		d, out := newDoctor()
-		d.remoteStore(config.Layers{Static: map[string]string{"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + dir}})
+		settings := map[string]string{"remote.log.storage.system.enable": "true", "remote.log.storage.url": "file://" + dir}
+		d.remoteStore(t.Context(), config.Layers{Static: settings})
 		if d.problems != problems || !strings.Contains(out.String(), dir) {
 			t.Errorf("%d problems:\n%s", d.problems, out)
 		}
@@ -198,7 +199,7 @@ func TestNoProblemIsNotSaidWithoutANode(t *testing.T) {
 	d, out := newDoctor()
 	d.dial = func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
 	values := map[string]string{"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0"}
-	answers := d.defaultNode("localhost:9092", &serverconfig.File{Properties: config.Properties{Values: values}}, nil)
+	answers := d.defaultNode(t.Context(), "localhost:9092", &serverconfig.File{Properties: config.Properties{Values: values}}, nil)
 	d.end()
 	if answers || strings.Contains(out.String(), "no problem") || !strings.Contains(out.String(), "no broker answers at localhost:9092") {
 		t.Errorf("%t:\n%s", answers, out)

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -12,9 +13,11 @@ import (
 )
 
 // health prints what a Quire cluster knows to be wrong with itself. Kafka does not serve this query.
-func (d *doctor) health(login client.Properties) {
+func (d *doctor) health(ctx context.Context, login client.Properties) {
 	const skipped = "the quorum, fenced brokers and the findings of the web console"
-	body, status, err := login.QueryAdmin("/health", nil)
+	ctx, cancel := context.WithTimeout(ctx, d.timeout+client.ConnectTimeout) // the broker first waits for silent nodes
+	defer cancel()
+	body, status, err := login.QueryAdmin(ctx, "/health", nil)
 	var all []admin.Finding
 	switch {
 	case err != nil:

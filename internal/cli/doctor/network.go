@@ -21,7 +21,7 @@ import (
 )
 
 // ports looks whether a node's ports are free, or its own if it runs, and whether the addresses that clients are told lead to it.
-func (d *doctor) ports(static map[string]string, running bool) {
+func (d *doctor) ports(ctx context.Context, static map[string]string, running bool) {
 	listeners, err := config.Listeners(static, "listeners")
 	if err != nil {
 		d.problem("port", "", "%v", err)
@@ -51,7 +51,7 @@ func (d *doctor) ports(static map[string]string, running bool) {
 			d.problem("port", "a listener's host must be a local address, and ports below 1024 need privileges", "%s of listener %s: %v", address, a.Name, err)
 		}
 		if !isController {
-			d.advertised(a, advertised, l)
+			d.advertised(ctx, a, advertised, l)
 		}
 		if l != nil {
 			l.Close()
@@ -79,7 +79,7 @@ func (d *doctor) httpPort(key, address string, running bool) {
 
 // advertised dials the address that clients of a listener are told. If nobody listens yet, l is our own socket in the node's place, and
 // what is dialled has to come out there.
-func (d *doctor) advertised(a config.ListenerAddress, advertised []config.ListenerAddress, l net.Listener) {
+func (d *doctor) advertised(ctx context.Context, a config.ListenerAddress, advertised []config.ListenerAddress, l net.Listener) {
 	told := a
 	for _, b := range advertised {
 		if b.Name == a.Name {
@@ -87,7 +87,7 @@ func (d *doctor) advertised(a config.ListenerAddress, advertised []config.Listen
 		}
 	}
 	if told.Host == "" {
-		name, err := hostName()
+		name, err := hostName(ctx)
 		if err != nil {
 			d.problem("address", "set advertised.listeners", "listener %s advertises the host name, which does not resolve: %v", a.Name, err)
 			return
@@ -98,7 +98,7 @@ func (d *doctor) advertised(a config.ListenerAddress, advertised []config.Listen
 		return // known once it runs
 	}
 	address := net.JoinHostPort(told.Host, strconv.Itoa(int(told.Port)))
-	if err := d.leadsBack(address, l); err != nil && !(err == errUsesTLS && strings.HasSuffix(a.Protocol, "SSL")) {
+	if err := d.leadsBack(ctx, address, l); err != nil && !(err == errUsesTLS && strings.HasSuffix(a.Protocol, "SSL")) {
 		if d.inContainer && (told.Port != a.Port || config.IsLoopback(told.Host) || net.ParseIP(told.Host) != nil || told.Host == "host.docker.internal") {
 			d.note("address", "%s of listener %s may be a published port, which cannot be checked from inside the container", address, a.Name)
 			return
@@ -117,9 +117,9 @@ func (d *doctor) advertised(a config.ListenerAddress, advertised []config.Listen
 }
 
 // leadsBack dials an address: what answers has to be l, or a broker if l is nil.
-func (d *doctor) leadsBack(address string, l net.Listener) error {
+func (d *doctor) leadsBack(ctx context.Context, address string, l net.Listener) error {
 	if l == nil {
-		_, err := d.probe(address)
+		_, err := d.probe(ctx, address)
 		return err
 	}
 	conn, err := net.DialTimeout("tcp", address, d.timeout)
@@ -157,9 +157,9 @@ var errUsesTLS = errors.New("the listener uses TLS")
 const probeMax = 1 << 20
 
 // probe asks whoever listens at an address which requests it serves, and returns how long that took. It needs no login.
-func (d *doctor) probe(address string) (time.Duration, error) {
+func (d *doctor) probe(ctx context.Context, address string) (time.Duration, error) {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(context.Background(), d.timeout)
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	conn, err := d.dial(ctx, "tcp", address)
 	if err != nil {
@@ -198,12 +198,12 @@ func mayNeedTLS(err error) bool {
 }
 
 // hostName is the name that a node advertises when none is given.
-func hostName() (string, error) {
+func hostName(ctx context.Context) (string, error) {
 	name, err := os.Hostname()
 	if err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if _, err := net.DefaultResolver.LookupHost(ctx, name); err != nil {
 		return "", err

@@ -14,48 +14,50 @@ import (
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/erase/eraseclient"
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A cluster is the brokers of one command.
 type cluster struct {
 	*eraseclient.Cluster
 	admin *client.Admin
-	pool  *peer.Pool
+	close func()
 }
 
-func openCluster(env command.Env, a *client.Admin) (*cluster, error) {
-	pool, _, err := a.Peers()
+func openCluster(ctx context.Context, env command.Env, a *client.Admin) (*cluster, error) {
+	direct, closePool, err := a.Direct()
 	if err != nil {
 		return nil, err
 	}
-	a.AvoidSilentBrokers()
-	c, err := eraseclient.Connect(context.Background(), eraseclient.Options{
-		Client: brokers{a, pool}, Patience: a.APITimeout, Progress: newStatusLine(env).show, Lost: func(text string) { fmt.Fprintln(env.Stderr, text) },
+	a.UseQuickestBroker()
+	c, err := eraseclient.Connect(ctx, eraseclient.Options{
+		Client: brokers{a, direct}, Patience: a.APITimeout,
+		Progress: newStatusLine(env).show, Lost: func(text string) { fmt.Fprintln(env.Stderr, text) },
 	})
 	if err != nil {
-		pool.Close()
+		closePool()
 		return nil, err
 	}
-	return &cluster{c, a, pool}, nil
+	return &cluster{c, a, closePool}, nil
 }
 
 // brokers is the eraseclient.Client of a command.
 type brokers struct {
 	*client.Admin
-	pool *peer.Pool
+	direct *client.Direct
 }
 
-func (b brokers) Describe() (*kmsg.DescribeClusterResponse, error) {
-	return b.DescribeCluster(client.BrokerEndpoints, true)
+func (b brokers) Describe(ctx context.Context) (*kmsg.DescribeClusterResponse, error) {
+	return b.DescribeCluster(ctx, client.BrokerEndpoints, true)
 }
 
-func (b brokers) Topic(name string) (*kmsg.MetadataResponseTopic, error) {
-	return connect.Topic(b.Admin, name)
+func (b brokers) Topic(ctx context.Context, name string) (*kmsg.MetadataResponseTopic, error) {
+	return connect.Topic(ctx, b.Admin, name)
 }
 
-func (b brokers) AlterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
-	resp, err := client.Call[*kmsg.IncrementalAlterConfigsResponse](b.Admin, "incrementalAlterConfigs", req)
+func (b brokers) AlterConfigs(
+	ctx context.Context, req *kmsg.IncrementalAlterConfigsRequest,
+) (*kmsg.IncrementalAlterConfigsResponse, error) {
+	resp, err := client.Call[*kmsg.IncrementalAlterConfigsResponse](ctx, b.Admin, "incrementalAlterConfigs", req)
 	if err != nil {
 		return nil, err
 	}
@@ -68,12 +70,12 @@ func (b brokers) AlterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.I
 }
 
 func (b brokers) Ask(ctx context.Context, to kmsg.DescribeClusterResponseBroker, body []byte) ([]byte, error) {
-	resp, err := b.pool.Request(ctx, net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port))),
-		&private.Message{APIKey: private.EraseKey, Body: body})
+	address := net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port)))
+	resp, err := client.Ask[*private.Message](ctx, b.direct, address, &private.Message{APIKey: private.EraseKey, Body: body})
 	if err != nil {
 		return nil, err
 	}
-	return resp.(*private.Message).Body, nil
+	return resp.Body, nil
 }
 
 // A statusLine is one line on a terminal that is written over.

@@ -44,25 +44,24 @@ type invocation struct {
 
 func newInvocation(env command.Env, name, about string) *invocation {
 	p := command.NewParser(env, name, about)
-	timeout := p.Duration("timeout", time.Hour, "stop waiting for the brokers after this `DURATION`; they go on")
+	timeout := p.Duration("timeout", time.Hour, "end the command after this `DURATION`; the brokers go on")
 	return &invocation{p, connect.Flags(p.Flags), timeout}
 }
 
-func (v *invocation) run(work func(*cluster) error) int {
-	return v.connection.Run(v.Parser, func(a *client.Admin) error {
-		c, err := openCluster(v.Env, a)
+func (v *invocation) run(work func(context.Context, *cluster) error) int {
+	v.connection.WaitFor(*v.timeout)
+	return v.connection.Run(v.Parser, func(ctx context.Context, a *client.Admin) error {
+		c, err := openCluster(ctx, v.Env, a)
 		if err != nil {
 			return err
 		}
-		defer c.pool.Close()
-		if err = work(c); errors.Is(err, eraseclient.ErrScanTimeout) {
+		defer c.close()
+		if err = work(ctx, c); errors.Is(err, eraseclient.ErrScanTimeout) {
 			err = fmt.Errorf("%w; --timeout allows more", err)
 		}
 		return err
 	})
 }
-
-func (v *invocation) deadline() time.Time { return time.Now().Add(*v.timeout) }
 
 var errUnfinished = &command.ExitError{Code: command.ExitFailure}
 
@@ -128,9 +127,9 @@ func Run(env command.Env, args []string) int {
 	if *asJSON {
 		e.out = env.Stderr
 	}
-	return e.run(func(c *cluster) error {
+	return e.run(func(ctx context.Context, c *cluster) error {
 		e.cluster = c
-		r, err := e.erase()
+		r, err := e.erase(ctx)
 		if r == nil {
 			return err
 		}
@@ -139,21 +138,21 @@ func Run(env command.Env, args []string) int {
 }
 
 // erase returns a report if the request was made.
-func (e *eraseCommand) erase() (*eraseclient.Report, error) {
+func (e *eraseCommand) erase(ctx context.Context) (*eraseclient.Report, error) {
 	var keys [][]byte
 	for _, k := range e.keys {
 		keys = append(keys, k.bytes)
 	}
-	r, err := e.NewRequest(e.topic, keys)
+	r, err := e.NewRequest(ctx, e.topic, keys)
 	if err != nil {
 		return nil, err
 	}
-	compacted, err := e.compacted()
+	compacted, err := e.compacted(ctx)
 	if err != nil {
 		return nil, err
 	}
 	e.SayLost()
-	tombstones, err := e.count(r)
+	tombstones, err := e.count(ctx, r)
 	if err == nil && e.dryRun && !e.countedAll {
 		err = errors.New("the count is incomplete, so the topic may have more such records")
 	}
@@ -161,7 +160,7 @@ func (e *eraseCommand) erase() (*eraseclient.Report, error) {
 		return nil, err
 	}
 	question := fmt.Sprintf("Erase %s from topic %s on %s? This cannot be undone.", command.Count(int64(len(e.keys)), "key"), e.topic, e.admin.Address())
-	if err := command.Confirm(e.Env, question, e.yes); err != nil {
+	if err := command.Confirm(ctx, e.Env, question, e.yes); err != nil {
 		return nil, err
 	}
 	if compacted && !e.tombstone && len(tombstones) > 0 {
@@ -169,23 +168,24 @@ func (e *eraseCommand) erase() (*eraseclient.Report, error) {
 		if e.yes {
 			fmt.Fprintln(e.out, offer+" --tombstone would have written one.")
 		} else {
-			e.tombstone = command.Confirm(e.Env, offer+" Write tombstones?", false) == nil
+			e.tombstone = command.Confirm(ctx, e.Env, offer+" Write tombstones?", false) == nil
 		}
 	}
 	if e.tombstone {
-		if err := e.checkWrite(); err != nil {
+		if err := e.checkWrite(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if err := e.Submit(r, false); err != nil {
+	if err := e.Submit(ctx, r, false); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(e.out, "Request %s is stored.\n", r.ID)
 	var unwritten error
 	if e.tombstone {
-		unwritten = e.writeTombstones(tombstones)
+		unwritten = e.writeTombstones(ctx, tombstones)
 	}
-	report, err := e.Report([]erase.Summary{{ID: r.ID, Topic: r.Topic, TopicID: r.TopicID, Time: r.Time, Keys: r.Keys()}}, e.deadline())
+	stored := []erase.Summary{{ID: r.ID, Topic: r.Topic, TopicID: r.TopicID, Time: r.Time, Keys: r.Keys()}}
+	report, err := e.Report(ctx, stored, e.connection.WaitEnd(ctx))
 	if err != nil {
 		err = fmt.Errorf("%w; the brokers go on: check with quire erase status --topic %s", err, e.topic)
 	}
@@ -196,8 +196,8 @@ func (e *eraseCommand) erase() (*eraseclient.Report, error) {
 }
 
 // compacted is false if the user may not read the topic's configs, unless --tombstone is given.
-func (e *eraseCommand) compacted() (bool, error) {
-	configs, err := e.admin.Configs(kmsg.ConfigResourceTypeTopic, e.topic)
+func (e *eraseCommand) compacted(ctx context.Context) (bool, error) {
+	configs, err := e.admin.Configs(ctx, kmsg.ConfigResourceTypeTopic, e.topic)
 	if client.IsDenied(err) {
 		return e.tombstone, nil
 	}
@@ -211,8 +211,8 @@ func (e *eraseCommand) compacted() (bool, error) {
 }
 
 // count prints how many records have the keys, and returns a tombstone for each partition and key among them.
-func (e *eraseCommand) count(r *erasure.Request) (tombstones []*kgo.Record, _ error) {
-	counted, partitions, err := e.Count(r, e.deadline())
+func (e *eraseCommand) count(ctx context.Context, r *erasure.Request) (tombstones []*kgo.Record, _ error) {
+	counted, partitions, err := e.Count(ctx, r, e.connection.WaitEnd(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -260,9 +260,10 @@ func (e *eraseCommand) count(r *erasure.Request) (tombstones []*kgo.Record, _ er
 }
 
 // checkWrite fails before the erasure if the tombstones would be refused after it.
-func (e *eraseCommand) checkWrite() error {
-	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &e.topic}}, IncludeTopicAuthorizedOperations: true}
-	resp, err := client.Call[*kmsg.MetadataResponse](e.admin, "describeTopics", req)
+func (e *eraseCommand) checkWrite(ctx context.Context) error {
+	req := client.NewMetadataRequest([]string{e.topic})
+	req.IncludeTopicAuthorizedOperations = true
+	resp, err := client.Call[*kmsg.MetadataResponse](ctx, e.admin, "describeTopics", req)
 	if err != nil {
 		return err
 	}
@@ -274,18 +275,19 @@ func (e *eraseCommand) checkWrite() error {
 	return nil
 }
 
-func (e *eraseCommand) writeTombstones(tombstones []*kgo.Record) error {
+func (e *eraseCommand) writeTombstones(ctx context.Context, tombstones []*kgo.Record) error {
 	config, err := e.admin.Properties.ProducerConfig(client.Unobserved, "quire-erase")
 	if err != nil {
 		return err
 	}
-	producer, err := config.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer, err := config.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.Dialer(e.admin.Dial))
 	if err != nil {
 		return err
 	}
 	defer producer.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), e.admin.APITimeout)
+	ctx, cancel := context.WithTimeout(ctx, e.admin.APITimeout)
 	defer cancel()
+	defer context.AfterFunc(ctx, producer.Close)() // franz-go waits for a batch in flight, whatever its context says
 	if err := producer.ProduceSync(ctx, tombstones...).FirstErr(); err != nil {
 		return fmt.Errorf("not all tombstones were written, and a second run finds no key: write them with quire produce --tombstone: %w", client.Needs(err, "Write on topic "+e.topic))
 	}

@@ -162,7 +162,7 @@ func TestRestoreLeavesErasedRecordsOut(t *testing.T) {
 	defer files.Close()
 	pool := peer.NewPool(&peer.Dialer{})
 	defer pool.Close()
-	c := &backup.Cluster{Pool: pool, Seeds: s.Addrs()}
+	c := backup.NewCluster(pool, s.Addrs())
 	putAndBackUp := func(keys ...string) string {
 		for _, key := range keys {
 			storagetest.Must(t, cl.ProduceSync(s.ctx, &kgo.Record{Topic: "t", Key: []byte(key)}).FirstErr())

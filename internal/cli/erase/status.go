@@ -2,6 +2,7 @@ package erase
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,8 +30,8 @@ func status(env command.Env, args []string) int {
 	if _, ok, code := v.ParseWords(args, 0, 0, ""); !ok {
 		return code
 	}
-	return v.run(func(c *cluster) error {
-		requests, err := c.List()
+	return v.run(func(ctx context.Context, c *cluster) error {
+		requests, err := c.List(ctx)
 		if err != nil {
 			return err
 		}
@@ -41,7 +42,7 @@ func status(env command.Env, args []string) int {
 		if !*asJSON {
 			printRequests(env, requests)
 		}
-		reports, err := c.reportAll(requests, v.deadline())
+		reports, err := c.reportAll(ctx, requests, v.connection.WaitEnd(ctx))
 		return cmp.Or(printReports(env, reports, *asJSON), err, finished(reports...))
 	})
 }
@@ -60,7 +61,7 @@ func printRequests(env command.Env, requests []erase.Summary) {
 }
 
 // reportAll makes a report for each topic of the requests.
-func (c *cluster) reportAll(requests []erase.Summary, deadline time.Time) ([]*eraseclient.Report, error) {
+func (c *cluster) reportAll(ctx context.Context, requests []erase.Summary, deadline time.Time) ([]*eraseclient.Report, error) {
 	reports, byTopic := []*eraseclient.Report{}, map[[16]byte][]erase.Summary{}
 	for _, r := range requests {
 		byTopic[r.TopicID] = append(byTopic[r.TopicID], r)
@@ -70,7 +71,7 @@ func (c *cluster) reportAll(requests []erase.Summary, deadline time.Time) ([]*er
 	}
 	for _, r := range requests {
 		if own := byTopic[r.TopicID]; own[0] == r {
-			report, err := c.Report(own, deadline)
+			report, err := c.Report(ctx, own, deadline)
 			if err != nil {
 				return reports, err
 			}
@@ -117,8 +118,8 @@ func forget(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	return v.run(func(c *cluster) error {
-		requests, err := c.List()
+	return v.run(func(ctx context.Context, c *cluster) error {
+		requests, err := c.List(ctx)
 		if err != nil {
 			return err
 		}
@@ -128,18 +129,19 @@ func forget(env command.Env, args []string) int {
 			}
 		}
 		requests = slices.DeleteFunc(requests, func(r erase.Summary) bool { return !slices.Contains(ids, r.ID) })
-		reports, err := c.reportAll(requests, v.deadline())
+		reports, err := c.reportAll(ctx, requests, v.connection.WaitEnd(ctx))
 		if err != nil {
 			return err
 		} else if finished(reports...) != nil {
 			return cmp.Or(printReports(env, reports, false), errors.New("a request can be removed only when no copy is left"))
 		}
 		what := command.Count(int64(len(requests)), "erase request")
-		if err := command.Confirm(env, "Remove "+what+"? A restore from an older backup would then bring the records back.", *yes); err != nil {
+		question := "Remove " + what + "? A restore from an older backup would then bring the records back."
+		if err := command.Confirm(ctx, env, question, *yes); err != nil {
 			return err
 		}
 		for _, r := range requests {
-			if err := c.Change(r.Topic, map[string]string{metadata.ForgetErasePrefix + r.ID: "true"}, false); err != nil {
+			if err := c.Change(ctx, r.Topic, map[string]string{metadata.ForgetErasePrefix + r.ID: "true"}, false); err != nil {
 				return err
 			}
 		}

@@ -1,6 +1,7 @@
 package erase
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -34,8 +35,8 @@ func strays(env command.Env, args []string) int {
 	if *asJSON && !*dryRun {
 		return v.UsageError("--json prints the list, and needs --dry-run")
 	}
-	return v.run(func(c *cluster) error {
-		all, err := c.Strays(*brokers, *v.timeout)
+	return v.run(func(ctx context.Context, c *cluster) error {
+		all, err := c.Strays(ctx, *brokers, time.Until(v.connection.WaitEnd(ctx)))
 		if err != nil {
 			return err
 		}
@@ -49,7 +50,7 @@ func strays(env command.Env, args []string) int {
 		}
 		printStrays(env.Stdout, all)
 		if !*dryRun {
-			err = c.removeStrays(env, all, *yes, *v.timeout)
+			err = c.removeStrays(ctx, env, all, *yes, time.Until(v.connection.WaitEnd(ctx)))
 		}
 		return errors.Join(err, unsearched(all))
 	})
@@ -104,7 +105,9 @@ func anyListed(all []eraseclient.BrokerStrays) bool {
 }
 
 // removeStrays removes the kept directories among those that were shown, and no other.
-func (c *cluster) removeStrays(env command.Env, all []eraseclient.BrokerStrays, yes bool, timeout time.Duration) error {
+func (c *cluster) removeStrays(
+	ctx context.Context, env command.Env, all []eraseclient.BrokerStrays, yes bool, timeout time.Duration,
+) error {
 	paths := map[int32][]string{}
 	var count, bytes int64
 	for _, b := range all {
@@ -126,11 +129,12 @@ func (c *cluster) removeStrays(env command.Env, all []eraseclient.BrokerStrays, 
 	if count == 1 {
 		what = "1 kept directory with " + units.FormatSize(bytes)
 	}
-	if err := command.Confirm(env, "Remove "+what+"? The records may have no other copy, and this cannot be undone.", yes); err != nil {
+	question := "Remove " + what + "? The records may have no other copy, and this cannot be undone."
+	if err := command.Confirm(ctx, env, question, yes); err != nil {
 		return err
 	}
 	var errs []error
-	for _, after := range c.RemoveStrays(paths, timeout) {
+	for _, after := range c.RemoveStrays(ctx, paths, timeout) {
 		b := all[slices.IndexFunc(all, func(b eraseclient.BrokerStrays) bool { return b.Broker == after.Broker })]
 		stays := slices.ContainsFunc(after.Directories, func(d stray.Directory) bool { return slices.Contains(paths[b.Broker], d.Path) })
 		if stays || (after.Problem != "" && after.Problem != b.Problem) {

@@ -61,7 +61,7 @@ func TestDeletedReplicasAreSummedUpWithoutTheirIndexes(t *testing.T) {
 // silentBroker is a cluster whose broker 1 is not fenced and never answers.
 type silentBroker struct{ eraseclient.Client }
 
-func (silentBroker) Describe() (*kmsg.DescribeClusterResponse, error) {
+func (silentBroker) Describe(context.Context) (*kmsg.DescribeClusterResponse, error) {
 	return &kmsg.DescribeClusterResponse{Brokers: []kmsg.DescribeClusterResponseBroker{{NodeID: 1}, {NodeID: 2}}}, nil
 }
 
@@ -81,7 +81,7 @@ func TestStraysWaitNoLongerThanTheTimeout(t *testing.T) {
 		c, err := eraseclient.Connect(t.Context(), eraseclient.Options{Client: silentBroker{}})
 		storagetest.Must(t, err)
 		began := time.Now()
-		all, err := c.Strays(nil, 10*time.Second)
+		all, err := c.Strays(t.Context(), nil, 10*time.Second)
 		storagetest.Must(t, err)
 		if time.Since(began) != 10*time.Second || all[0].Problem != "it did not answer within 10s" || all[1].Problem != "" {
 			t.Errorf("after %v: %+v", time.Since(began), all)

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -27,7 +29,7 @@ const explainUsage = `Example:
   quire explain leader orders-1
   quire explain acl User:alice Read Topic:orders
 
-Usage: quire explain retention TOPIC[-PARTITION] [--wait [--timeout DURATION]]
+Usage: quire explain retention TOPIC[-PARTITION] [--wait]
        quire explain compaction TOPIC[-PARTITION]
        quire explain leader TOPIC[-PARTITION]
        quire explain config TOPIC KEY
@@ -45,11 +47,12 @@ Any node answers for the whole cluster.
 func Run(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire explain", explainUsage)
 	flags := c.Flags
-	target := connect.AdminTargetFlags(flags)
+	conn := connect.Flags(flags)
+	target := conn.AdminTarget()
 	asJSON := flags.Bool("json", false, "print the JSON response")
 	host := flags.String("host", "127.0.0.1", "the client's `IP` address, for acl")
 	wait := flags.Bool("wait", false, "for retention: first wait until the leaders have deleted what is due or held")
-	timeout := c.Duration("timeout", 10*time.Minute, "with --wait: give up after this `DURATION`")
+	timeout := c.Duration("timeout", 0, "end the command after this `DURATION` (default 30s, or 10m with --wait)")
 	words, ok, code := c.Parse(args)
 	if !ok {
 		return code
@@ -62,8 +65,6 @@ func Run(env command.Env, args []string) int {
 	case err != nil:
 	case *wait && (len(words) == 0 || words[0] != "retention"):
 		err = errors.New("--wait is only for retention")
-	case !*wait && flags.Changed("timeout"):
-		err = errors.New("--timeout needs --wait")
 	case len(words) == 2 && (words[0] == "retention" || words[0] == "compaction"):
 		path = "/explain/" + words[0]
 	case len(words) == 2 && words[0] == "leader":
@@ -83,11 +84,20 @@ func Run(env command.Env, args []string) int {
 	if err != nil {
 		return c.UsageError("%v", err)
 	}
+	switch {
+	case flags.Changed("timeout"):
+		conn.WaitFor(*timeout)
+	case *wait:
+		*timeout = waitTimeout
+		conn.WaitFor(*timeout)
+	}
+	ctx, stop := conn.Start(context.Background())
+	defer stop()
 	ask := func() ([]byte, int, error) {
-		body, status, err := target.Get(path, query)
+		body, status, err := target.Get(ctx, path, query)
 		if err == nil && query.Has("topic") && path == "/events" && strings.TrimSpace(string(body)) == "[]" {
 			// /events also serves deleted topics, so another route has to say whether this one exists.
-			if refusal, status, err := target.Get("/explain/retention", query); err != nil || status == http.StatusNotFound {
+			if refusal, status, err := target.Get(ctx, "/explain/retention", query); err != nil || status == http.StatusNotFound {
 				return refusal, status, err
 			}
 		}
@@ -107,7 +117,7 @@ func Run(env command.Env, args []string) int {
 			query.Set("partition", partition)
 			body, status, err = ask()
 		case status == http.StatusOK:
-			_, exists, failed := target.Get("/explain/leader", url.Values{"topic": {topic}, "partition": {partition}})
+			_, exists, failed := target.Get(ctx, "/explain/leader", url.Values{"topic": {topic}, "partition": {partition}})
 			if err = failed; exists == http.StatusOK {
 				fmt.Fprintf(env.Stderr, "quire explain: %q is both a partition and a topic. This is the topic; "+
 					"write %s:%s for the partition.\n", words[1], topic, partition)
@@ -118,7 +128,10 @@ func Run(env command.Env, args []string) int {
 	}
 	var late error
 	if err == nil && status == http.StatusOK && *wait {
-		body, status, late, err = awaitRetention(ask, *timeout)
+		body, status, late, err = awaitRetention(ctx, ask, conn.WaitEnd(ctx))
+		if late != nil {
+			late = fmt.Errorf("after %s, %w", units.FormatDuration(*timeout), late)
+		}
 	}
 	if err == nil && status != http.StatusOK {
 		err = errors.New(strings.TrimSpace(string(body)) + likeKey(string(body), query.Get("key")))

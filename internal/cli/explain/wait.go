@@ -1,36 +1,38 @@
 package explain
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"time"
 
-	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
 )
 
-const pollEvery = 250 * time.Millisecond
+const (
+	pollEvery = 250 * time.Millisecond
+	// waitTimeout is the default of --timeout with --wait.
+	waitTimeout = 10 * time.Minute
+)
 
 // awaitRetention repeats a query of /explain/retention until no expired record is left, and returns the last response.
-// A query that fails ends the wait. After the timeout, late says what is left.
-func awaitRetention(ask func() ([]byte, int, error), timeout time.Duration) (body []byte, status int, late, err error) {
-	for deadline := time.Now().Add(timeout); ; time.Sleep(pollEvery) {
-		body, status, err = ask()
-		if err != nil || status != http.StatusOK {
-			return body, status, nil, err
+// A query that fails ends the wait. If the wait reaches its end, late says what is left.
+func awaitRetention(ctx context.Context, ask func() ([]byte, int, error), end time.Time) (body []byte, status int, late, err error) {
+	err = client.Retry{Every: pollEvery, Until: end}.Do(ctx, func() (err error) {
+		if body, status, err = ask(); err != nil || status != http.StatusOK {
+			return err
 		}
 		var reports []explainedReport
 		if err := json.Unmarshal(body, &reports); err != nil {
-			return body, status, nil, err
+			return err
 		}
-		left := undeleted(reports)
-		if left == nil {
-			return body, status, nil, nil
-		}
-		if time.Now().After(deadline) {
-			return body, status, fmt.Errorf("after %s, %w", units.FormatDuration(timeout), left), nil
-		}
+		return client.Transient(undeleted(reports))
+	})
+	if client.IsTransient(err) {
+		return body, status, err, nil
 	}
+	return body, status, nil, err
 }
 
 // undeleted names the first partition of which retention has yet to delete records, or of which that is not known.

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,17 +30,17 @@ func groupDelete(env command.Env, args []string) int {
 		return code
 	}
 	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
-	return conn.Run(c, func(a *client.Admin) error {
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
 		for _, id := range ids {
-			if _, err := findGroup(a, id); err != nil {
+			if _, err := findGroup(ctx, a, id); err != nil {
 				return client.Needs(err, "Delete on group "+id)
 			}
 		}
 		question := fmt.Sprintf("Delete %s, with the committed offsets, from %s?", command.Printable(strings.Join(ids, ", ")), a.Address())
-		if err := command.Confirm(env, question, *yes); err != nil {
+		if err := command.Confirm(ctx, env, question, *yes); err != nil {
 			return err
 		}
-		failed, err := a.DeleteGroups("deleteGroups", ids)
+		failed, err := a.DeleteGroups(ctx, "deleteGroups", ids)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 
 	"github.com/quire-log/quire/internal/client"
@@ -24,8 +25,8 @@ func Subcommands() []command.Command {
 }
 
 // Names lists the groups that the user may describe, in order.
-func Names(a *client.Admin) ([]string, error) {
-	all, err := listedGroups(a)
+func Names(ctx context.Context, a *client.Admin) ([]string, error) {
+	all, err := listedGroups(ctx, a)
 	var names []string
 	for _, g := range all {
 		names = append(names, g.Name)

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"strconv"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -44,7 +44,7 @@ func (l totalLag) cell() string {
 }
 
 // measureLag fills in the end offsets and the lag of groups. After an error, what it could not find out stays unknown.
-func measureLag(a *client.Admin, groups ...*groupSummary) error {
+func measureLag(ctx context.Context, a *client.Admin, groups ...*groupSummary) error {
 	all, uncommitted := map[client.TopicPartition]bool{}, map[client.TopicPartition]bool{}
 	for _, s := range groups {
 		for _, p := range s.Partitions {
@@ -53,17 +53,17 @@ func measureLag(a *client.Admin, groups ...*groupSummary) error {
 			}
 		}
 	}
-	reachable, missing := a.ReachablePartitions(client.SortedPartitions(all))
+	reachable, missing := a.ReachablePartitions(ctx, client.SortedPartitions(all))
 	unread := slices.DeleteFunc(slices.Clone(reachable), func(p client.TopicPartition) bool { return !uncommitted[p] })
-	starts, startsErr := a.ListOffsets(unread, client.OffsetSpecs["earliest"])
-	ends, err := a.ListOffsets(reachable, client.OffsetSpecs["latest"])
+	starts, startsErr := a.ListOffsets(ctx, unread, client.OffsetSpecs["earliest"])
+	ends, err := a.ListOffsets(ctx, reachable, client.OffsetSpecs["latest"])
 	if err == nil {
 		err = startsErr
 	}
 	if partial, ok := errors.AsType[*client.PartialError](err); ok {
 		err = fmt.Errorf("the offsets of %s are unknown: %w", partial.Missing[0], err)
 	}
-	countRecords(a, groups, ends)
+	countRecords(ctx, a, groups, ends)
 	for _, s := range groups {
 		s.setLag(starts, ends)
 	}
@@ -72,7 +72,7 @@ func measureLag(a *client.Admin, groups ...*groupSummary) error {
 
 // countRecords takes the lag from /groups/lag, which leaves out transaction markers and aborted or deleted records.
 // Kafka has no such route, so without an answer the lag stays the difference of the offsets.
-func countRecords(a *client.Admin, groups []*groupSummary, ends map[client.TopicPartition]int64) {
+func countRecords(ctx context.Context, a *client.Admin, groups []*groupSummary, ends map[client.TopicPartition]int64) {
 	type place struct {
 		group string
 		client.TopicPartition
@@ -93,7 +93,7 @@ func countRecords(a *client.Admin, groups []*groupSummary, ends map[client.Topic
 		query.Set("group", groups[0].Name)
 	}
 	var answer struct{ Partitions []admin.GroupLag }
-	body, status, err := connect.QueryAdmin(a, "/groups/lag", query)
+	body, status, err := a.QueryAdmin(ctx, "/groups/lag", query)
 	if err != nil || status != http.StatusOK || json.Unmarshal(body, &answer) != nil {
 		return
 	}

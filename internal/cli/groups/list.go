@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -47,12 +49,12 @@ func groupList(env command.Env, args []string) int {
 	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
 		return code
 	}
-	return conn.Report(c, func(a *client.Admin) error {
-		groups, missing, err := a.ReachableGroups()
+	return conn.Report(c, func(ctx context.Context, a *client.Admin) error {
+		groups, missing, err := a.ReachableGroups(ctx)
 		if err != nil {
 			return err
 		}
-		rows, skipped, err := groupRows(a, sortedGroups(groups))
+		rows, skipped, err := groupRows(ctx, a, sortedGroups(groups))
 		if skipped != nil {
 			fmt.Fprintln(env.Stderr, "Warning: some members or lags are not known:", command.Printable(skipped.Error()))
 		}
@@ -70,15 +72,15 @@ func groupList(env command.Env, args []string) int {
 }
 
 // groupRows returns a row for every group. skipped is about the first group that is gone, is denied or has no consumers' protocol.
-func groupRows(a *client.Admin, groups []listedGroup) (rows []groupRow, skipped, failure error) {
+func groupRows(ctx context.Context, a *client.Admin, groups []listedGroup) (rows []groupRow, skipped, failure error) {
 	summaries := make([]*groupSummary, len(groups)) // nil: not described
 	for i, g := range groups {
-		if a.TimeLeft() < a.APITimeout/4 { // the rest is for the lag
+		if deadline.Left(ctx) < a.APITimeout/4 { // the rest is for the lag
 			failure = cmp.Or(failure, errors.New("the time was over before all groups were described; --timeout allows more"))
 			break
 		}
 		var err error
-		summaries[i], err = loadGroup(a, g)
+		summaries[i], err = loadGroup(ctx, a, g)
 		if client.IsDenied(err) || errors.Is(err, client.ErrArgument) || client.Is(err, kerr.GroupIDNotFound) {
 			skipped = cmp.Or(skipped, fmt.Errorf("group %s: %w", g.Name, err))
 		} else if err != nil {
@@ -86,7 +88,7 @@ func groupRows(a *client.Admin, groups []listedGroup) (rows []groupRow, skipped,
 		}
 	}
 	described := slices.DeleteFunc(slices.Clone(summaries), func(s *groupSummary) bool { return s == nil })
-	failure = errors.Join(failure, measureLag(a, described...))
+	failure = errors.Join(failure, measureLag(ctx, a, described...))
 	rows = make([]groupRow, len(groups))
 	for i, s := range summaries {
 		if rows[i].listedGroup = groups[i]; s != nil {
@@ -96,8 +98,8 @@ func groupRows(a *client.Admin, groups []listedGroup) (rows []groupRow, skipped,
 	return rows, skipped, failure
 }
 
-func listedGroups(a *client.Admin) ([]listedGroup, error) {
-	groups, err := a.ListGroups(kmsg.NewPtrListGroupsRequest())
+func listedGroups(ctx context.Context, a *client.Admin) ([]listedGroup, error) {
+	groups, err := a.ListGroups(ctx, kmsg.NewPtrListGroupsRequest())
 	return sortedGroups(groups), err
 }
 

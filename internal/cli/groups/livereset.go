@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -99,7 +100,7 @@ func groupReset(env command.Env, args []string) int {
 	case f.Changed("dry-run") && *execute:
 		return own.UsageError("give either --execute or --dry-run")
 	}
-	return conn.Run(own, func(a *client.Admin) error {
+	return conn.Run(own, func(ctx context.Context, a *client.Admin) error {
 		timeout, _ := conn.Timeout()
 		r := &liveReset{Admin: a, env: env, id: *group, topics: *topics, allTopics: f.Changed("all-topics"), target: target}
 		r.mustExist = mustExist || r.allTopics
@@ -107,7 +108,7 @@ func groupReset(env command.Env, args []string) int {
 		if r.out = env.Stdout; r.asJSON {
 			r.out = env.Stderr
 		}
-		return client.Needs(r.run(timeout), "Read on group "+*group+" and on its topics")
+		return client.Needs(r.run(ctx, timeout), "Read on group "+*group+" and on its topics")
 	})
 }
 
@@ -140,13 +141,13 @@ type resetRow struct {
 	NewOffset int64  `json:"newOffset"`
 }
 
-func (r *liveReset) run(timeout time.Duration) error {
-	g, err := r.group()
+func (r *liveReset) run(ctx context.Context, timeout time.Duration) error {
+	g, err := r.group(ctx)
 	if err != nil {
 		return err
 	}
 	if g.State == newGroup || g.State == "Dead" {
-		names, _ := Names(r.Admin) // only for a better message
+		names, _ := Names(ctx, r.Admin) // only for a better message
 		if r.mustExist {
 			return noSuchGroup(names, r.id)
 		} else if hint := command.DidYouMean(names, r.id); hint != "" {
@@ -155,15 +156,15 @@ func (r *liveReset) run(timeout time.Duration) error {
 	}
 	for _, option := range r.topics {
 		topic, _, _ := strings.Cut(option, ":")
-		if _, err := connect.Topic(r.Admin, topic); err != nil {
+		if _, err := connect.Topic(ctx, r.Admin, topic); err != nil {
 			return err
 		}
 	}
-	commits, err := r.CommittedOffsets(r.id)
+	commits, err := r.CommittedOffsets(ctx, r.id)
 	if err != nil {
 		return err
 	}
-	rows, err := r.plan(commits)
+	rows, err := r.plan(ctx, commits)
 	if err != nil {
 		return err
 	}
@@ -187,7 +188,7 @@ func (r *liveReset) run(timeout time.Duration) error {
 	case !r.yes && !r.env.Terminal: // no failure, because scripts rely on getting the plan this way
 		fmt.Fprintln(r.out, "\nNothing was changed. Add --yes to apply the reset.")
 	default:
-		if report.RemovedMembers, err = r.confirmAndApply(rows, timeout); err != nil {
+		if report.RemovedMembers, err = r.confirmAndApply(ctx, rows, timeout); err != nil {
 			return err
 		}
 		report.Applied = true
@@ -199,12 +200,12 @@ func (r *liveReset) run(timeout time.Duration) error {
 }
 
 // confirmAndApply returns how many members it removed.
-func (r *liveReset) confirmAndApply(rows []client.PartitionOffset, timeout time.Duration) (int, error) {
+func (r *liveReset) confirmAndApply(ctx context.Context, rows []client.PartitionOffset, timeout time.Duration) (int, error) {
 	partitions := command.Count(int64(len(rows)), "partition")
-	if err := command.Confirm(r.env, fmt.Sprintf("Reset %s of group %s on %s?", partitions, r.id, r.Address()), r.yes); err != nil {
+	if err := command.Confirm(ctx, r.env, fmt.Sprintf("Reset %s of group %s on %s?", partitions, r.id, r.Address()), r.yes); err != nil {
 		return 0, err
 	}
-	removed, err := r.apply(rows, timeout)
+	removed, err := r.apply(ctx, rows, timeout)
 	if err != nil {
 		return 0, err
 	}
@@ -225,10 +226,10 @@ func offsetsByPartition(commits []client.CommittedOffset) map[client.TopicPartit
 }
 
 // group describes the group. A group that does not exist has no members; the commit creates it.
-func (r *liveReset) group() (*client.ConsumerGroup, error) {
-	g, err := r.DescribeConsumerGroup(r.id)
+func (r *liveReset) group(ctx context.Context) (*client.ConsumerGroup, error) {
+	g, err := r.DescribeConsumerGroup(ctx, r.id)
 	if err != nil && client.Is(err, kerr.GroupIDNotFound) {
-		all, _ := r.ListGroups(kmsg.NewPtrListGroupsRequest()) // only for a better message
+		all, _ := r.ListGroups(ctx, kmsg.NewPtrListGroupsRequest()) // only for a better message
 		for _, other := range all {
 			if kind := strings.ToLower(other.GroupType); other.Group == r.id && (kind == "share" || kind == "streams") {
 				return nil, fmt.Errorf("%s is a %s group; use kafka-%[2]s-groups --reset-offsets", r.id, kind)

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -31,17 +33,17 @@ func (e *overwrittenError) Error() string {
 }
 
 // apply resets the offsets and checks that they hold. It returns how many members it removed at first.
-// All attempts together wait for at most timeout.
-func (r *liveReset) apply(rows []client.PartitionOffset, timeout time.Duration) (int, error) {
-	deadline := time.Now().Add(timeout)
-	removed, err := r.move(rows, deadline, timeout/2)
+// Its waits end early enough for the last requests to be answered before the deadline.
+func (r *liveReset) apply(ctx context.Context, rows []client.PartitionOffset, timeout time.Duration) (int, error) {
+	end := time.Now().Add(min(deadline.Left(ctx), timeout) / 6 * 5)
+	removed, err := r.move(ctx, rows, end, min(timeout/2, time.Until(end)))
 	if err != nil {
 		return 0, err
 	}
 	// Only a classic member has a generation to forget, and so can commit as a non-member.
 	hadClassic := slices.ContainsFunc(removed, client.GroupMember.IsClassic)
 	for attempt := 1; hadClassic; attempt++ {
-		err := r.watch(rows, min(timeout/2, time.Until(deadline)))
+		err := r.watch(ctx, rows, min(timeout/2, time.Until(end)))
 		if _, overwritten := errors.AsType[*overwrittenError](err); !overwritten {
 			return len(removed), err
 		}
@@ -50,7 +52,7 @@ func (r *liveReset) apply(rows []client.PartitionOffset, timeout time.Duration) 
 		}
 		fmt.Fprintln(r.env.Stderr, command.Printable("Warning: "+err.Error()+". Resetting again."))
 		// A member that is rejoining has made its last commit, and has not fetched its offsets yet. So this does not wait.
-		if _, again := r.move(rows, deadline, 0); again != nil {
+		if _, again := r.move(ctx, rows, end, 0); again != nil {
 			return 0, fmt.Errorf("%w, and the next attempt failed: %w", err, again)
 		}
 	}
@@ -59,28 +61,26 @@ func (r *liveReset) apply(rows []client.PartitionOffset, timeout time.Duration) 
 
 // watch checks the offsets until the group has a member again, or for at most wait. Until then the coordinator accepts commits
 // from non-members, and aiokafka sends one when it learns that it was removed.
-func (r *liveReset) watch(rows []client.PartitionOffset, wait time.Duration) error {
-	for begin := time.Now(); ; time.Sleep(resetRetryAfter) {
-		g, err := r.group() // before the offsets: if they are intact while the group has a member, they stay intact
+func (r *liveReset) watch(ctx context.Context, rows []client.PartitionOffset, wait time.Duration) error {
+	err := client.Retry{Every: resetRetryAfter, Until: time.Now().Add(wait)}.Do(ctx, func() error {
+		g, err := r.group(ctx) // before the offsets: if they are intact while the group has a member, they stay intact
 		var commits []client.CommittedOffset
 		if err == nil {
-			commits, err = r.CommittedOffsets(r.id)
+			commits, err = r.CommittedOffsets(ctx, r.id)
 		}
 		if err != nil {
 			return fmt.Errorf("the offsets were reset, but checking that they held failed: %w", err)
 		}
-		if err := checkOffsets(rows, commits); err != nil {
+		if err := checkOffsets(rows, commits); err != nil || len(g.Members) > 0 {
 			return err
 		}
-		if len(g.Members) > 0 {
-			return nil
-		}
-		if time.Since(begin) >= wait {
-			fmt.Fprintf(r.env.Stderr, "Warning: no member has rejoined within %v. A late one may still commit its old position.\n",
-				max(wait, 0).Round(time.Millisecond))
-			return nil
-		}
+		return client.Transientf("no member has rejoined within %v", max(wait, 0).Round(time.Millisecond))
+	})
+	if client.IsTransient(err) {
+		fmt.Fprintf(r.env.Stderr, "Warning: %v. A late one may still commit its old position.\n", err)
+		return nil
 	}
+	return err
 }
 
 // checkOffsets returns an *overwrittenError for the first row that is not committed.
@@ -103,44 +103,46 @@ func checkOffsets(rows []client.PartitionOffset, commits []client.CommittedOffse
 //
 // A coordinator accepts a commit from a non-member only while the group is empty. So once the commit succeeds, the coordinator
 // rejects the commits of all earlier members, and later members fetch the new offsets. If members rejoin before the commit, move
-// removes them again, until the deadline.
-func (r *liveReset) move(rows []client.PartitionOffset, deadline time.Time, settle time.Duration) ([]client.GroupMember, error) {
+// removes them again, until end.
+func (r *liveReset) move(
+	ctx context.Context, rows []client.PartitionOffset, end time.Time, settle time.Duration,
+) ([]client.GroupMember, error) {
 	out := map[string]client.GroupMember{}
-	for begin, tried := time.Now(), false; !tried || time.Now().Before(deadline); {
-		g, err := r.group()
+	began := time.Now()
+	err := client.Retry{Every: resetRetryAfter, Until: end}.Do(ctx, func() error {
+		g, err := r.group(ctx)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		// A cooperative member that is removed in the middle of a rebalance may rejoin without fetching the offsets.
-		if g.Rebalancing() && time.Since(begin) < settle {
-			time.Sleep(resetRetryAfter)
-			continue
+		if g.Rebalancing() && time.Since(began) < settle {
+			return client.Transientf("the group is rebalancing; nothing was changed")
 		}
-		tried = true
-		if err := r.fence(g, out); err != nil {
-			return nil, err
+		if err := r.fence(ctx, g, out); err != nil {
+			return err
 		}
-		switch err = r.CommitGroupOffsets(r.id, rows); {
-		case err == nil:
-			if g.Rebalancing() && settle > 0 {
-				fmt.Fprintln(r.env.Stderr, "Warning: the group was still rebalancing. "+
-					"Restart consumers with a cooperative assignor, which may have kept their positions.")
-			}
-			return slices.Collect(maps.Values(out)), nil
-		case !client.Is(err, kerr.UnknownMemberID, kerr.NonEmptyGroup, kerr.RebalanceInProgress,
-			kerr.StaleMemberEpoch, kerr.IllegalGeneration):
-			return nil, err
+		err = r.CommitGroupOffsets(ctx, r.id, rows)
+		if client.Is(err, kerr.UnknownMemberID, kerr.NonEmptyGroup, kerr.RebalanceInProgress,
+			kerr.StaleMemberEpoch, kerr.IllegalGeneration) {
+			return client.Transient(errStillMembers)
 		}
-		time.Sleep(resetRetryAfter)
+		if err == nil && g.Rebalancing() && settle > 0 {
+			fmt.Fprintln(r.env.Stderr, "Warning: the group was still rebalancing. "+
+				"Restart consumers with a cooperative assignor, which may have kept their positions.")
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
-	return nil, errStillMembers
+	return slices.Collect(maps.Values(out)), nil
 }
 
 // resetRetryAfter is the pause between two looks at a group.
 const resetRetryAfter = 20 * time.Millisecond
 
 // fence removes the members of a group, and adds them to out. A member that has left meanwhile is no error.
-func (r *liveReset) fence(g *client.ConsumerGroup, out map[string]client.GroupMember) error {
+func (r *liveReset) fence(ctx context.Context, g *client.ConsumerGroup, out map[string]client.GroupMember) error {
 	leave := kmsg.NewPtrLeaveGroupRequest()
 	leave.Group = r.id
 	for _, m := range g.Members {
@@ -148,7 +150,7 @@ func (r *liveReset) fence(g *client.ConsumerGroup, out map[string]client.GroupMe
 		if !m.IsClassic() {
 			beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 			beat.Group, beat.MemberID, beat.InstanceID, beat.MemberEpoch, beat.RebalanceTimeoutMillis = r.id, m.ID, m.Instance, -1, -1
-			resp, err := client.Call[*kmsg.ConsumerGroupHeartbeatResponse](r.Admin, "removeMembersFromConsumerGroup", beat)
+			resp, err := client.Call[*kmsg.ConsumerGroupHeartbeatResponse](ctx, r.Admin, "removeMembersFromConsumerGroup", beat)
 			if err == nil {
 				err = client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
 			}
@@ -164,7 +166,7 @@ func (r *liveReset) fence(g *client.ConsumerGroup, out map[string]client.GroupMe
 	if len(leave.Members) == 0 {
 		return nil
 	}
-	resp, err := client.Call[*kmsg.LeaveGroupResponse](r.Admin, "removeMembersFromConsumerGroup", leave)
+	resp, err := client.Call[*kmsg.LeaveGroupResponse](ctx, r.Admin, "removeMembersFromConsumerGroup", leave)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -80,9 +81,11 @@ func timestampAgo(text string) (int64, error) {
 }
 
 // plan returns the group's new offsets.
-func (r *liveReset) plan(commits []client.CommittedOffset) ([]client.PartitionOffset, error) {
+func (r *liveReset) plan(ctx context.Context, commits []client.CommittedOffset) ([]client.PartitionOffset, error) {
 	planner := manage.ResetPlanner{
-		ListOffsets: r.ListOffsets,
+		ListOffsets: func(partitions []client.TopicPartition, timestamp int64) (map[client.TopicPartition]int64, error) {
+			return r.ListOffsets(ctx, partitions, timestamp)
+		},
 		NoRecord: func(p client.TopicPartition) {
 			fmt.Fprintf(r.out, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n",
 				p.Partition, p.Topic)
@@ -92,13 +95,13 @@ func (r *liveReset) plan(commits []client.CommittedOffset) ([]client.PartitionOf
 		},
 	}
 	if r.target.file != nil {
-		rows, err := r.readFile(*r.target.file)
+		rows, err := r.readFile(ctx, *r.target.file)
 		if err != nil {
 			return nil, err
 		}
 		return planner.Clamp(rows)
 	}
-	partitions, err := r.partitions(commits)
+	partitions, err := r.partitions(ctx, commits)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return nil, fmt.Errorf("unknown topic or partition (see quire topic describe): %w", err)
 	}
@@ -110,7 +113,7 @@ func (r *liveReset) plan(commits []client.CommittedOffset) ([]client.PartitionOf
 }
 
 // partitions are those of --topic, or with --all-topics those that the group has committed.
-func (r *liveReset) partitions(commits []client.CommittedOffset) ([]client.TopicPartition, error) {
+func (r *liveReset) partitions(ctx context.Context, commits []client.CommittedOffset) ([]client.TopicPartition, error) {
 	if r.allTopics {
 		var all []client.TopicPartition
 		for _, c := range commits {
@@ -122,7 +125,7 @@ func (r *liveReset) partitions(commits []client.CommittedOffset) ([]client.Topic
 	if err != nil {
 		return nil, err
 	}
-	meta, err := r.Metadata("describeTopics", scope.Topics())
+	meta, err := r.Metadata(ctx, "describeTopics", scope.Topics())
 	if err != nil {
 		return nil, err
 	}
@@ -130,14 +133,14 @@ func (r *liveReset) partitions(commits []client.CommittedOffset) ([]client.Topic
 }
 
 // readFile returns the offsets that the file of --from-file has for the group.
-func (r *liveReset) readFile(path string) ([]client.PartitionOffset, error) {
+func (r *liveReset) readFile(ctx context.Context, path string) ([]client.PartitionOffset, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
 	rows, err := manage.ParseResetFile(string(text), r.id)
 	if err == nil {
-		err = manage.CheckResetRows(r.Admin, rows)
+		err = manage.CheckResetRows(ctx, r.Admin, rows)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -74,12 +75,12 @@ func groupDescribe(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	return conn.Report(c, func(a *client.Admin) error {
-		s, err := loadNamedGroup(a, words[0])
+	return conn.Report(c, func(ctx context.Context, a *client.Admin) error {
+		s, err := loadNamedGroup(ctx, a, words[0])
 		if err != nil {
 			return client.Needs(err, "Describe on group "+words[0]+" and on its topics")
 		}
-		missing := measureLag(a, s)
+		missing := measureLag(ctx, a, s)
 		if *asJSON {
 			return errors.Join(command.WriteJSON(env.Stdout, s), missing)
 		}
@@ -89,20 +90,20 @@ func groupDescribe(env command.Env, args []string) int {
 }
 
 // findGroup looks up a group of any type. The error for a typo suggests a name.
-func findGroup(a *client.Admin, id string) (listedGroup, error) {
-	all, err := listedGroups(a)
+func findGroup(ctx context.Context, a *client.Admin, id string) (listedGroup, error) {
+	all, err := listedGroups(ctx, a)
 	if err != nil {
 		return listedGroup{}, err
 	}
-	return pickGroup(a, all, id)
+	return pickGroup(ctx, a, all, id)
 }
 
-func pickGroup(a *client.Admin, all []listedGroup, id string) (listedGroup, error) {
+func pickGroup(ctx context.Context, a *client.Admin, all []listedGroup, id string) (listedGroup, error) {
 	if i := slices.IndexFunc(all, func(g listedGroup) bool { return g.Name == id }); i >= 0 {
 		return all[i], nil
 	}
 	// The list leaves out what the user may not see.
-	if _, err := a.DescribeConsumerGroup(id); err != nil && !client.Is(err, kerr.GroupIDNotFound) {
+	if _, err := a.DescribeConsumerGroup(ctx, id); err != nil && !client.Is(err, kerr.GroupIDNotFound) {
 		return listedGroup{}, err
 	}
 	var names []string
@@ -113,29 +114,29 @@ func pickGroup(a *client.Admin, all []listedGroup, id string) (listedGroup, erro
 }
 
 // loadNamedGroup is loadGroup for a name. It does not need the coordinators of other groups.
-func loadNamedGroup(a *client.Admin, id string) (*groupSummary, error) {
-	groups, missing, err := a.ReachableGroups()
+func loadNamedGroup(ctx context.Context, a *client.Admin, id string) (*groupSummary, error) {
+	groups, missing, err := a.ReachableGroups(ctx)
 	if missing != nil {
-		err = a.CheckCoordinator(id)
+		err = a.CheckCoordinator(ctx, id)
 	}
 	if err != nil {
 		return nil, err
 	}
-	listed, err := pickGroup(a, sortedGroups(groups), id)
+	listed, err := pickGroup(ctx, a, sortedGroups(groups), id)
 	if err != nil {
 		return nil, err
 	}
-	return loadGroup(a, listed)
+	return loadGroup(ctx, a, listed)
 }
 
 // loadGroup returns a group's members and committed offsets, without the lag.
-func loadGroup(a *client.Admin, listed listedGroup) (*groupSummary, error) {
+func loadGroup(ctx context.Context, a *client.Admin, listed listedGroup) (*groupSummary, error) {
 	s := &groupSummary{listedGroup: listed, Partitions: []partitionSummary{}, Members: []memberSummary{}}
-	members, err := membersOf(a, s.listedGroup)
+	members, err := membersOf(ctx, a, s.listedGroup)
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := offsetsOf(a, s.listedGroup)
+	offsets, err := offsetsOf(ctx, a, s.listedGroup)
 	if err != nil {
 		return nil, err
 	}
@@ -159,10 +160,10 @@ func loadGroup(a *client.Admin, listed listedGroup) (*groupSummary, error) {
 	return s, nil
 }
 
-func membersOf(a *client.Admin, listed listedGroup) (members []client.GroupMember, err error) {
+func membersOf(ctx context.Context, a *client.Admin, listed listedGroup) (members []client.GroupMember, err error) {
 	switch listed.Type {
 	case "share":
-		g, err := a.DescribeShareGroup(listed.Name)
+		g, err := a.DescribeShareGroup(ctx, listed.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -176,7 +177,7 @@ func membersOf(a *client.Admin, listed listedGroup) (members []client.GroupMembe
 			members = append(members, one)
 		}
 	case "streams":
-		g, err := a.DescribeStreamsGroup(listed.Name, false)
+		g, err := a.DescribeStreamsGroup(ctx, listed.Name, false)
 		if err != nil {
 			return nil, err
 		}
@@ -185,7 +186,7 @@ func membersOf(a *client.Admin, listed listedGroup) (members []client.GroupMembe
 			alone.Members = g.Members[i : i+1]
 			assigned, err := alone.Assigned()
 			if err == nil {
-				assigned, err = a.ExistingPartitions(assigned)
+				assigned, err = a.ExistingPartitions(ctx, assigned)
 			}
 			if err != nil {
 				return nil, err
@@ -195,7 +196,7 @@ func membersOf(a *client.Admin, listed listedGroup) (members []client.GroupMembe
 			})
 		}
 	default:
-		g, err := a.DescribeConsumerGroup(listed.Name)
+		g, err := a.DescribeConsumerGroup(ctx, listed.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -205,7 +206,7 @@ func membersOf(a *client.Admin, listed listedGroup) (members []client.GroupMembe
 }
 
 // offsetsOf returns a group's committed offsets. For a share group it also returns the lag, which only the coordinator knows.
-func offsetsOf(a *client.Admin, g listedGroup) (map[client.TopicPartition]partitionSummary, error) {
+func offsetsOf(ctx context.Context, a *client.Admin, g listedGroup) (map[client.TopicPartition]partitionSummary, error) {
 	offsets := map[client.TopicPartition]partitionSummary{}
 	known := func(n int64) *int64 {
 		if n < 0 {
@@ -214,13 +215,13 @@ func offsetsOf(a *client.Admin, g listedGroup) (map[client.TopicPartition]partit
 		return &n
 	}
 	if g.Type == "share" {
-		shares, err := a.ShareOffsets(g.Name)
+		shares, err := a.ShareOffsets(ctx, g.Name)
 		for _, o := range shares {
 			offsets[o.TopicPartition] = partitionSummary{Committed: known(o.Start), Lag: known(o.Lag)}
 		}
 		return offsets, err
 	}
-	commits, err := a.CommittedOffsets(g.Name)
+	commits, err := a.CommittedOffsets(ctx, g.Name)
 	for _, o := range commits {
 		offsets[o.TopicPartition] = partitionSummary{Committed: known(o.Offset)}
 	}

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -48,7 +49,8 @@ type showFunc func(c *command.Parser, body []byte) (rows int, err error)
 // askGroups runs a command that shows the answer of an admin route for one group, or for all.
 func askGroups(env command.Env, args []string, name, about, path string, show showFunc) int {
 	own := command.NewParser(env, name, about)
-	target := connect.FlagsWithTimeout(own).AdminTarget()
+	conn := connect.FlagsWithTimeout(own)
+	target := conn.AdminTarget()
 	asJSON := own.Flags.Bool("json", false, "print the JSON response")
 	group := own.Flags.String("group", "", "the `GROUP` to show; same as the GROUP argument")
 	words, ok, code := own.Parse(args)
@@ -69,7 +71,9 @@ func askGroups(env command.Env, args []string, name, about, path string, show sh
 	default:
 		return own.UsageError("expected at most one group")
 	}
-	body, status, err := target.Get(path, query)
+	ctx, stop := conn.Start(context.Background())
+	defer stop()
+	body, status, err := target.Get(ctx, path, query)
 	switch {
 	case err != nil:
 	case status != http.StatusOK:
@@ -79,10 +83,10 @@ func askGroups(env command.Env, args []string, name, about, path string, show sh
 			err = client.Incomplete(body)
 		}
 		if err == nil && query.Has("group") && len(groupsIn(body)) == 0 {
-			err = requireGroup(target, words[0])
+			err = requireGroup(ctx, target, words[0])
 		}
 	case query.Has("group") && len(groupsIn(body)) == 0 && client.Incomplete(body) == nil:
-		if err = requireGroup(target, words[0]); err == nil {
+		if err = requireGroup(ctx, target, words[0]); err == nil {
 			fmt.Fprintf(env.Stderr, "no data for group %s yet\n", command.Printable(words[0]))
 		}
 	default:
@@ -113,11 +117,11 @@ func groupsIn(body []byte) (names []string) {
 }
 
 // requireGroup fails if a group has neither offsets nor events. The admin listener has no list of groups.
-func requireGroup(target *connect.AdminTarget, id string) error {
+func requireGroup(ctx context.Context, target *connect.AdminTarget, id string) error {
 	var names []string
 	for _, query := range []url.Values{{"group": {id}}, nil} { // the answers about all groups may be cut short
 		for _, path := range []string{"/groups/lag", "/groups/events"} {
-			body, _, err := target.Get(path, query)
+			body, _, err := target.Get(ctx, path, query)
 			if err != nil {
 				return err
 			}

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/cli/operate"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
 
@@ -99,19 +101,27 @@ func (p *pod) operator(stdout io.Writer) operate.Unattended {
 	return operate.Unattended{Connection: p.connection(), Stdout: stdout}
 }
 
-// await repeats a step until it succeeds. If ctx ends first, it returns the step's last error.
+// await repeats a step until it succeeds, or fails with errOutdated. If ctx ends first, it returns the step's last error.
 func (p *pod) await(ctx context.Context, what string, step func() error) error {
-	for logAt := time.Now(); ; {
+	return p.awaitUntil(ctx, time.Time{}, what, step)
+}
+
+// awaitUntil is await, but begins no step after end, unless that is zero.
+func (p *pod) awaitUntil(ctx context.Context, end time.Time, what string, step func() error) error {
+	logAt := time.Now()
+	err := client.Retry{Every: pollEvery, Until: end}.Do(ctx, func() error {
 		err := step()
-		if err == nil {
-			return nil
+		if err == nil || errors.Is(err, errOutdated) {
+			return err
 		}
 		if !time.Now().Before(logAt) {
 			p.log.Info("waiting until "+what, "cause", err)
 			logAt = time.Now().Add(logEvery)
 		}
-		if command.Pause(ctx, pollEvery); ctx.Err() != nil {
-			return fmt.Errorf("gave up waiting until %s: %w", what, err)
-		}
+		return client.Transient(err)
+	})
+	if err != nil {
+		return fmt.Errorf("gave up waiting until %s: %w", what, err)
 	}
+	return nil
 }

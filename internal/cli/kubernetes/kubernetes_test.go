@@ -160,11 +160,12 @@ func TestBadInputTouchesNoVolume(t *testing.T) {
 func TestReadUsers(t *testing.T) {
 	s := three()
 	s.Users = true
-	users, err := newPod(t, s, "", map[string]string{usersDir + "/shop": "\ufeffsecret\r\n", filepath.Join(usersDir, "..data/shop"): "x"}).readUsers()
+	files := map[string]string{usersDir + "/shop": "\ufeffsecret\r\n", filepath.Join(usersDir, "..data/shop"): "x"}
+	users, err := newPod(t, s, "", files).readUsers(t.Context())
 	if err != nil || len(users) != 1 || users["shop"] != "secret" {
 		t.Error(users, err)
 	}
-	_, err = newPod(t, s, "", map[string]string{usersDir + "/shop": "\n"}).readUsers()
+	_, err = newPod(t, s, "", map[string]string{usersDir + "/shop": "\n"}).readUsers(t.Context())
 	expect(t, err, "key shop")
 }
 

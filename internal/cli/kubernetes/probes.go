@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quire-log/quire/internal/client"
 )
 
 const (
@@ -92,7 +94,11 @@ func get(ctx context.Context, address, path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	direct := http.Client{Timeout: probeTimeout, Transport: &http.Transport{DisableKeepAlives: true}} // ignores HTTP_PROXY
+	dial, err := client.Properties{}.Dialer()
+	if err != nil {
+		return "", err
+	}
+	direct := http.Client{Timeout: probeTimeout, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}} // ignores HTTP_PROXY
 	resp, err := direct.Do(req)
 	if err != nil {
 		return "", err

@@ -20,14 +20,14 @@ import (
 const answerPatience = 10 * time.Second
 
 // report returns a current report that says whether the given nodes, at most one, can stop.
-func (p *pod) report(stopping ...member) (*admin.ClusterReport, error) {
+func (p *pod) report(ctx context.Context, stopping ...member) (*admin.ClusterReport, error) {
 	query := url.Values{}
 	for _, m := range stopping {
 		query.Set("maintenance", m.String())
 	}
 	var problems []error
 	for _, address := range command.SplitList(p.brokerClient()["bootstrap.servers"]) { // one may be cut off from the controllers
-		body, status, err := p.client([]string{address}).QueryAdmin("/cluster", query)
+		body, status, err := p.client([]string{address}).QueryAdmin(ctx, "/cluster", query)
 		r := &admin.ClusterReport{}
 		if err == nil && status != http.StatusOK {
 			err = errors.New(strings.TrimSpace(string(body)))
@@ -44,12 +44,10 @@ func (p *pod) report(stopping ...member) (*admin.ClusterReport, error) {
 	return nil, fmt.Errorf("the cluster does not answer: %w", errors.Join(problems...))
 }
 
-// patientReport is report, repeated for answerPatience.
+// patientReport is report, repeated for answerPatience. Each attempt asks all brokers, however long a silent one takes.
 func (p *pod) patientReport(ctx context.Context, stopping ...member) (r *admin.ClusterReport, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerPatience)
-	defer cancel()
-	err = p.await(ctx, "the cluster answers", func() (err error) {
-		r, err = p.report(stopping...)
+	err = p.awaitUntil(ctx, time.Now().Add(answerPatience), "the cluster answers", func() (err error) {
+		r, err = p.report(ctx, stopping...)
 		return err
 	})
 	return r, err
@@ -86,8 +84,13 @@ func (s spec) canStop(r *admin.ClusterReport, m member) error {
 	if voters := len(r.Quorum.Voters); r.Quorum.Votes(int32(m)) && voters < int(min(s.Controllers, 3)) {
 		causes = append(causes, fmt.Sprintf("only %d of %d controllers have their vote", voters, s.Controllers))
 	}
-	if len(causes) > 0 {
-		return fmt.Errorf("%s cannot stop safely: %s", s.podName(m), strings.Join(causes, "; "))
+	if len(causes) == 0 {
+		return nil
 	}
-	return nil
+	for _, b := range r.Brokers {
+		if !b.Up {
+			causes = append(causes, s.podName(member(b.ID))+" is down or does not answer")
+		}
+	}
+	return fmt.Errorf("%s cannot stop safely: %s", s.podName(m), strings.Join(causes, "; "))
 }

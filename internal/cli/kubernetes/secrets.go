@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -70,7 +71,7 @@ func (p *pod) readCertificate() (store []byte, leaf *x509.Certificate, err error
 }
 
 // readUsers returns the passwords in the Secret of users, by name.
-func (p *pod) readUsers() (map[string]string, error) {
+func (p *pod) readUsers(ctx context.Context) (map[string]string, error) {
 	if !p.Users {
 		return nil, nil
 	}
@@ -85,7 +86,7 @@ func (p *pod) readUsers() (map[string]string, error) {
 		}
 		raw, err := os.ReadFile(p.path(usersDir, e.Name()))
 		if err == nil {
-			users[e.Name()], err = command.ReadPassword(command.Env{Stdin: bytes.NewReader(raw)}, true)
+			users[e.Name()], err = command.ReadPassword(ctx, command.Env{Stdin: bytes.NewReader(raw)}, true)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the Secret of users.secret, key %s: %w", e.Name(), err)

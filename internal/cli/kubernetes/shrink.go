@@ -3,7 +3,6 @@ package kubernetes
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -36,7 +35,7 @@ func (p *pod) resize(ctx context.Context, r *admin.ClusterReport, next spec) err
 	if next.Brokers < p.Brokers {
 		err := p.await(ctx, "the pods that are starting have joined", func() (err error) {
 			running := ask(ctx, p.spec, p.members(), "/stopping")
-			if r, err = p.report(); err != nil {
+			if r, err = p.report(ctx); err != nil {
 				return err
 			}
 			for id := next.Brokers; id < p.Brokers; id++ { // it could get replicas just before it is removed
@@ -60,16 +59,16 @@ func (p *pod) resize(ctx context.Context, r *admin.ClusterReport, next spec) err
 		}
 	}
 	if returning != nil {
-		if err := p.operator(p.env.Stdout).CancelDecommission(returning); err != nil {
+		if err := p.operator(p.env.Stdout).CancelDecommission(ctx, returning); err != nil {
 			return err
 		}
 	}
 	if leaving != nil {
-		if err := p.operator(p.env.Stdout).Decommission(leaving); err != nil {
+		if err := p.operator(p.env.Stdout).Decommission(ctx, leaving); err != nil {
 			return err
 		}
 		err := p.await(ctx, "the brokers "+units.JoinIDs(leaving, ", ")+" are decommissioned", func() (err error) {
-			if r, err = p.report(); err != nil {
+			if r, err = p.report(ctx); err != nil {
 				return err
 			}
 			return p.checkDecommissioned(r, next)
@@ -78,7 +77,7 @@ func (p *pod) resize(ctx context.Context, r *admin.ClusterReport, next spec) err
 			return fmt.Errorf("%w. No pod was removed. The work goes on in the cluster: see quire cluster status, and upgrade again", err)
 		}
 	}
-	return p.removeVoters(r, next)
+	return p.removeVoters(ctx, r, next)
 }
 
 // checkDecommissioned fails while the cluster has a broker that next removes.
@@ -93,10 +92,10 @@ func (s spec) checkDecommissioned(r *admin.ClusterReport, next spec) error {
 }
 
 // removeVoters takes the vote from the pods that are no controllers of next.
-func (p *pod) removeVoters(r *admin.ClusterReport, next spec) error {
+func (p *pod) removeVoters(ctx context.Context, r *admin.ClusterReport, next spec) error {
 	for _, v := range r.Quorum.Voters {
 		if m := member(v.ID); m == next.controller(m.ordinal()) && !next.votes(m) {
-			if err := p.operator(p.env.Stdout).RemoveVoter(v.ID); err != nil {
+			if err := p.operator(p.env.Stdout).RemoveVoter(ctx, v.ID); err != nil {
 				return err
 			}
 		}
@@ -110,28 +109,22 @@ func (p *pod) shrink(ctx context.Context, next spec) error {
 	if !p.shrinksTo(next) || p.getenv(revisionVariable) == "" {
 		return nil
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	return p.await(ctx, "the release has its new size", func() error {
-		err := p.lowerAll(ctx, next, func() error {
+		return p.lowerAll(ctx, next, func() error {
 			if latest, err := p.latestRevision(ctx); err != nil {
 				return err
 			} else if latest != p.getenv(revisionVariable) {
 				return errOutdated
 			}
-			r, err := p.report()
+			r, err := p.report(ctx)
 			if err == nil {
 				err = p.checkDecommissioned(r, next)
 			}
 			if err != nil {
 				return err
 			}
-			return p.removeVoters(r, next)
+			return p.removeVoters(ctx, r, next)
 		})
-		if errors.Is(err, errOutdated) {
-			cancel()
-		}
-		return err
 	})
 }
 

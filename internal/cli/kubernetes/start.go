@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/cli/serve"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
 
@@ -17,9 +18,9 @@ import (
 const reloadEvery = 10 * time.Second
 
 // start runs the node until it stops.
-func (p *pod) start(context.Context) error {
+func (p *pod) start(ctx context.Context) error {
 	signals := p.env.Signals() // from now on, so that the node misses none
-	ctx, end := command.UntilInterrupted(p.env)
+	ctx, end := command.UntilInterrupted(ctx, p.env)
 	defer end()
 	m, err := p.self()
 	if err == nil {
@@ -65,12 +66,12 @@ func (p *pod) settle(ctx context.Context, m member, probes *probes) {
 			return fmt.Errorf("the node is starting: %w", err)
 		}
 		if !voted {
-			if err := p.operator(io.Discard).AddVoter(int32(m)); err != nil {
+			if err := p.operator(io.Discard).AddVoter(ctx, int32(m)); err != nil {
 				return err
 			}
 			voted = true
 		}
-		r, err := p.report()
+		r, err := p.report(ctx)
 		if err != nil {
 			return err
 		}
@@ -83,7 +84,7 @@ func (p *pod) settle(ctx context.Context, m member, probes *probes) {
 
 func (p *pod) followCertificate(ctx context.Context) {
 	for p.TLS {
-		if command.Pause(ctx, reloadEvery); ctx.Err() != nil {
+		if client.Pause(ctx, reloadEvery); ctx.Err() != nil {
 			return
 		}
 		_, err := p.writeKeystore()

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/client"
 )
 
 // The other pods see these files through the probes /stopping and /turn.
@@ -38,22 +38,15 @@ func (p *pod) preStop(ctx context.Context) error {
 		}
 		return p.allStopping(stopping, m)
 	}
-	for until := time.Now().Add(noticeTime); time.Now().Before(until) && ctx.Err() == nil; command.Pause(ctx, pollEvery) {
+	for until := time.Now().Add(noticeTime); time.Now().Before(until) && ctx.Err() == nil; client.Pause(ctx, pollEvery) {
 		allStop()
 	}
-	err = errors.New("no broker has answered")
 	return p.await(ctx, p.podName(m)+" can stop", func() error {
 		if allStop() {
-			command.Pause(ctx, noticeTime)
+			client.Pause(ctx, noticeTime)
 			return nil
 		}
-		checked := make(chan error, 1)
-		go func() { checked <- p.tryStop(ctx, m) }()
-		select {
-		case err = <-checked:
-		case <-ctx.Done(): // the rest of the grace period is for the shutdown; the check ends with the process
-		}
-		return err
+		return p.tryStop(ctx, m)
 	})
 }
 
@@ -66,9 +59,9 @@ func (s spec) allStopping(stopping map[member]bool, self member) bool {
 
 // tryStop succeeds if the pod has the turn, and can stop.
 func (p *pod) tryStop(ctx context.Context, m member) error {
-	r := p.stopReport(ctx, m)
+	r, err := p.stopReport(ctx, m)
 	if r == nil {
-		return nil
+		return err
 	}
 	if err := p.canStop(r, m); err != nil { // a pod that has to wait keeps no other waiting
 		return err
@@ -81,7 +74,7 @@ func (p *pod) tryStop(ctx context.Context, m member) error {
 	}
 	askPods := func(path string) map[member]string { return ask(ctx, p.spec, pods, path) }
 	return p.inTurn(ctx, m, askPods, func(running map[member]string) error {
-		r, err := p.report(m)
+		r, err := p.report(ctx, m)
 		if err != nil {
 			return err
 		}
@@ -118,14 +111,20 @@ func (p *pod) inTurn(ctx context.Context, m member, ask func(path string) map[me
 	}
 	if err != nil {
 		err = errors.Join(err, os.Remove(p.path(turnFile)))
-		command.Pause(ctx, rand.N(pollEvery)) // so that two do not meet again
+		client.Pause(ctx, rand.N(pollEvery)) // so that two do not meet again
 	}
 	return err
 }
 
-// stopReport returns nil if nothing is to be kept up, because the cluster is down or does not know the node.
-func (p *pod) stopReport(ctx context.Context, m member) *admin.ClusterReport {
-	r, err := p.patientReport(context.WithoutCancel(ctx), m) // the deadline must not make a running cluster look silent
+// stopReport returns no report and no error if nothing is to be kept up, because the cluster is down or does not know the node.
+func (p *pod) stopReport(ctx context.Context, m member) (*admin.ClusterReport, error) {
+	r, err := p.patientReport(ctx, m)
+	if err != nil && ctx.Err() != nil { // the deadline must not make a running cluster look silent
+		return nil, fmt.Errorf("no broker has answered: %w", err)
+	}
 	p.logFailure("not waiting for "+p.podName(m), err)
-	return r
+	if err != nil {
+		return nil, nil
+	}
+	return r, nil
 }

@@ -20,7 +20,7 @@ import (
 const nextVariable = "QUIRE_NEXT_CLUSTER"
 
 // check makes the checks of a pod's start for the whole cluster, and returns the users.
-func (p *pod) check() (users map[string]string, err error) {
+func (p *pod) check(ctx context.Context) (users map[string]string, err error) {
 	principal, err := p.writeKeystore()
 	if err != nil {
 		return nil, err
@@ -30,7 +30,7 @@ func (p *pod) check() (users map[string]string, err error) {
 			return nil, err
 		}
 	}
-	return p.readUsers()
+	return p.readUsers(ctx)
 }
 
 // beforeUpgrade makes the cluster and the release's objects fit the coming release, or fails.
@@ -52,7 +52,7 @@ func (p *pod) beforeUpgrade(ctx context.Context) (err error) {
 	if err := p.checkChange(next.spec); err != nil {
 		return err
 	}
-	if _, err := next.check(); err != nil {
+	if _, err := next.check(ctx); err != nil {
 		return err
 	}
 	if err := p.writeProperties(profileFile, p.brokerClient()); err != nil {
@@ -75,10 +75,11 @@ func (p *pod) beforeUpgrade(ctx context.Context) (err error) {
 	}
 	for _, m := range first {
 		err := p.await(ctx, p.podName(m)+" can stop", func() error {
-			if r := p.stopReport(ctx, m); r != nil {
-				return p.canStop(r, m)
+			r, err := p.stopReport(ctx, m)
+			if r == nil {
+				return err
 			}
-			return nil
+			return p.canStop(r, m)
 		})
 		if err != nil {
 			return err
@@ -102,7 +103,7 @@ func (p *pod) afterUpgrade(ctx context.Context) error {
 		}
 		p.Users = next.Users
 	}
-	users, err := p.check()
+	users, err := p.check(ctx)
 	if err == nil {
 		err = p.writeProperties(profileFile, p.brokerClient())
 	}
@@ -110,12 +111,12 @@ func (p *pod) afterUpgrade(ctx context.Context) error {
 		return err
 	}
 	return p.await(ctx, "the cluster matches the release", func() error {
-		r, err := p.report()
+		r, err := p.report(ctx)
 		if err != nil {
 			return err
 		}
 		for _, name := range slices.Sorted(maps.Keys(users)) {
-			if err := p.setPassword(name, users[name]); err != nil {
+			if err := p.setPassword(ctx, name, users[name]); err != nil {
 				return err
 			}
 			delete(users, name)
@@ -129,10 +130,10 @@ func (p *pod) afterUpgrade(ctx context.Context) error {
 			return err
 		}
 		// A controller that restarted just before its pod was removed has taken its vote again.
-		if err := p.removeVoters(r, p.spec); err != nil || !p.Rebalance || !hasNewBroker(r) {
+		if err := p.removeVoters(ctx, r, p.spec); err != nil || !p.Rebalance || !hasNewBroker(r) {
 			return err
 		}
-		return p.operator(p.env.Stdout).Rebalance()
+		return p.operator(p.env.Stdout).Rebalance(ctx)
 	})
 }
 
@@ -151,10 +152,12 @@ func (s spec) checkStranded(r *admin.ClusterReport) error {
 	return nil
 }
 
-func (p *pod) setPassword(name, text string) error {
-	password, err := command.ReadPassword(command.Env{Stdin: strings.NewReader(text)}, true)
+func (p *pod) setPassword(ctx context.Context, name, text string) error {
+	password, err := command.ReadPassword(ctx, command.Env{Stdin: strings.NewReader(text)}, true)
 	if err == nil {
-		err = p.connection().With(func(a *client.Admin) error { return users.SetPassword(a, name, password) })
+		err = p.connection().With(ctx, func(ctx context.Context, a *client.Admin) error {
+			return users.SetPassword(ctx, a, name, password)
+		})
 	}
 	if err != nil {
 		return fmt.Errorf("setting the password of user %s: %w", name, err)

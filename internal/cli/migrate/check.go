@@ -36,6 +36,7 @@ Exit code: 0 the node can switch, 1 it cannot, 2 usage error.
 
 // Run is `quire migrate`.
 func Run(env command.Env, args []string) int {
+	ctx := context.Background()
 	c := command.NewParser(env, "quire migrate", about)
 	overrides := c.Flags.StringArray("override", nil, serverconfig.OverrideHelp)
 	words, ok, code := c.Parse(args)
@@ -53,7 +54,7 @@ func Run(env command.Env, args []string) int {
 		return c.UsageError("%v", err)
 	}
 	var r report
-	r.check(file)
+	r.check(ctx, file)
 	if len(*overrides) > 0 {
 		r.next += " (with the same --override flags)"
 	}
@@ -99,7 +100,7 @@ func (r *report) print(w io.Writer) {
 	fmt.Fprintln(w, "This node can switch. "+r.next)
 }
 
-func (r *report) check(file *serverconfig.File) {
+func (r *report) check(ctx context.Context, file *serverconfig.File) {
 	if len(file.Values) == 0 {
 		r.block("%s has no settings: name the file that Kafka runs with", file.Name)
 		return
@@ -115,7 +116,7 @@ func (r *report) check(file *serverconfig.File) {
 		r.node = "The log directories are checked once the settings are valid."
 		return
 	}
-	found, err := node.Inspect(context.Background(), valid.Resolved)
+	found, err := node.Inspect(ctx, valid.Resolved)
 	if err != nil {
 		r.refuseSetting(err, file.Position)
 		return

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
@@ -38,12 +39,21 @@ type clusterCommand struct {
 	admin       *client.Admin
 }
 
+// newClusterCommand returns a command whose --timeout bounds all of it.
 func newClusterCommand(env command.Env, name, about string) *clusterCommand {
 	p := command.NewParser(env, name, about)
-	return &clusterCommand{
-		Parser: p, connection: connect.Flags(p.Flags),
-		dryRun: p.Flags.Bool("dry-run", false, "show the plan, and change nothing"), yes: p.Flags.BoolP("yes", "y", false, "do not ask"),
-	}
+	return withPlanFlags(p, connect.FlagsWithTimeout(p))
+}
+
+// newWaitingCommand returns a command that defines --timeout itself, and passes it to runSteps.
+func newWaitingCommand(env command.Env, name, about string) *clusterCommand {
+	p := command.NewParser(env, name, about)
+	return withPlanFlags(p, connect.Flags(p.Flags))
+}
+
+func withPlanFlags(p *command.Parser, connection *connect.Connection) *clusterCommand {
+	dryRun := p.Flags.Bool("dry-run", false, "show the plan, and change nothing")
+	return &clusterCommand{Parser: p, connection: connection, dryRun: dryRun, yes: p.YesFlag()}
 }
 
 // ids parses the command line.
@@ -68,14 +78,22 @@ func (c *clusterCommand) ids(args []string) (ids []int32, ok bool, code int) {
 }
 
 // run leaves signals their default action: each change is one record, so the command may end at any time.
-func (c *clusterCommand) run(work func(context.Context) error) int { return c.Exit(c.withAdmin(work)) }
+func (c *clusterCommand) run(work func(context.Context) error) int {
+	return c.connection.Run(c.Parser, c.withAdmin(work))
+}
 
-func (c *clusterCommand) withAdmin(work func(context.Context) error) error {
-	return c.connection.With(func(a *client.Admin) error {
+// runSteps is run for work that waits for the cluster's progress, up to timeout. The work renews the deadline after each step.
+func (c *clusterCommand) runSteps(timeout time.Duration, work func(context.Context) error) int {
+	c.connection.WaitFor(min(timeout, contactPatience))
+	return c.run(work)
+}
+
+func (c *clusterCommand) withAdmin(work func(context.Context) error) func(context.Context, *client.Admin) error {
+	return func(ctx context.Context, a *client.Admin) error {
 		c.admin = a
-		a.AvoidSilentBrokers()
-		return work(context.Background())
-	})
+		a.UseQuickestBroker()
+		return work(ctx)
+	}
 }
 
 func (c *clusterCommand) say(format string, args ...any) {

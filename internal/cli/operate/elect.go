@@ -44,15 +44,11 @@ func Elect(env command.Env, args []string) int {
 	if *all == (len(names)+len(*topics) > 0) {
 		return c.UsageError("expected topics or partitions, or else --all")
 	}
-	return c.run(func(context.Context) error {
-		s, err := newSession(c.admin, c.connection)
-		if err != nil {
-			return err
-		}
+	return c.run(func(ctx context.Context) error {
 		if *all {
-			return c.elect(s, nil)
+			return c.elect(ctx, nil)
 		}
-		resp, err := client.Call[*kmsg.MetadataResponse](c.admin, "listTopics", kmsg.NewPtrMetadataRequest())
+		resp, err := c.admin.Metadata(ctx, "listTopics", nil)
 		if err != nil {
 			return err
 		}
@@ -60,12 +56,12 @@ func Elect(env command.Env, args []string) int {
 		if err != nil {
 			return err
 		}
-		return c.elect(s, chosen)
+		return c.elect(ctx, chosen)
 	})
 }
 
-func (c *clusterCommand) elect(s *session, chosen partitionSet) error {
-	plan, err := s.planElections(chosen)
+func (c *clusterCommand) elect(ctx context.Context, chosen partitionSet) error {
+	plan, err := c.planElections(ctx, chosen)
 	if err != nil {
 		return err
 	}
@@ -82,17 +78,17 @@ func (c *clusterCommand) elect(s *session, chosen partitionSet) error {
 		c.say("Dry run: nothing was changed.")
 		return plan.left
 	}
-	if err := command.Confirm(c.Env, plan.question(), *c.yes); err != nil {
+	if err := command.Confirm(ctx, c.Env, plan.question(), *c.yes); err != nil {
 		return err
 	}
-	now, err := s.planElections(chosen)
+	now, err := c.planElections(ctx, chosen)
 	if err != nil {
 		return err
 	}
 	if !reflect.DeepEqual(now.outcomes(), plan.outcomes()) {
 		return errors.New("the replicas have changed since they were shown, and nothing was elected: run the command again")
 	}
-	if err := c.force(plan.possible); err != nil {
+	if err := c.force(ctx, plan.possible); err != nil {
 		return errors.Join(client.Needs(err, "Alter on the cluster"), plan.left)
 	}
 	if plan.mayLose() {
@@ -135,9 +131,9 @@ func (p electionPlan) question() string {
 }
 
 // planElections takes nil for all partitions.
-func (s *session) planElections(chosen partitionSet) (plan electionPlan, err error) {
+func (c *clusterCommand) planElections(ctx context.Context, chosen partitionSet) (plan electionPlan, err error) {
 	var report admin.ElectionsReport
-	if err := s.get("/elections", nil, &report); err != nil {
+	if err := c.get(ctx, "/elections", nil, &report); err != nil {
 		return plan, err
 	}
 	if report.Unknown != "" {
@@ -206,14 +202,14 @@ func choosePartitions(existing []kmsg.MetadataResponseTopic, names, topics []str
 	return chosen, nil
 }
 
-func (c *clusterCommand) force(elections []bestlog.Status) (failed error) {
+func (c *clusterCommand) force(ctx context.Context, elections []bestlog.Status) (failed error) {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.ElectionType = 1 // unclean
 	req.UnknownTags.Set(private.ForceTag, nil)
 	for _, e := range elections {
 		req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: e.Topic, Partitions: []int32{e.Partition}})
 	}
-	resp, err := client.Call[*kmsg.ElectLeadersResponse](c.admin, "electLeaders", req)
+	resp, err := client.Call[*kmsg.ElectLeadersResponse](ctx, c.admin, "electLeaders", req)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ Exit code: 0 done, 1 failed, 2 usage error.
 // Losses is `quire cluster losses`.
 func Losses(env command.Env, args []string) int {
 	p := command.NewParser(env, "quire cluster losses", lossesAbout)
-	c := &clusterCommand{Parser: p, connection: connect.Flags(p.Flags)}
+	c := &clusterCommand{Parser: p, connection: connect.FlagsWithTimeout(p)}
 	acknowledge := p.Flags.Bool("acknowledge", false, "end the findings and alerts of the listed losses")
 	all := p.Flags.Bool("all", false, "also list the losses that were acknowledged")
 	asJSON := p.Flags.Bool("json", false, "print JSON")
@@ -38,20 +38,17 @@ func Losses(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	return c.run(func(context.Context) error {
-		s, err := newSession(c.admin, c.connection)
-		if err != nil {
-			return err
-		}
+	return c.run(func(ctx context.Context) error {
 		var report admin.LossReport
-		if err := s.get("/losses", nil, &report); err != nil {
+		if err := c.get(ctx, "/losses", nil, &report); err != nil {
 			return err
 		}
+		var err error
 		if report.Losses, err = selectLosses(report.Losses, ids, *all); err != nil {
 			return err
 		}
 		if *acknowledge {
-			if err := acknowledgeLosses(s, report.Losses); err != nil {
+			if err := c.acknowledgeLosses(ctx, report.Losses); err != nil {
 				return err
 			}
 		}
@@ -78,7 +75,7 @@ func selectLosses(losses []metadata.StoredLoss, ids []string, all bool) ([]metad
 	}), nil
 }
 
-func acknowledgeLosses(s *session, losses []metadata.StoredLoss) error {
+func (c *clusterCommand) acknowledgeLosses(ctx context.Context, losses []metadata.StoredLoss) error {
 	var changes []manage.StateChange
 	for i, l := range losses {
 		if !l.Acknowledged {
@@ -89,7 +86,7 @@ func acknowledgeLosses(s *session, losses []metadata.StoredLoss) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return s.change(changes...)
+	return c.change(ctx, changes...)
 }
 
 func (c *clusterCommand) showLosses(losses []metadata.StoredLoss) {

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"slices"
@@ -38,19 +39,19 @@ func Maintenance(env command.Env, args []string) int {
 		return c.UsageError("expected one node id")
 	}
 	id, query := ids[0], manage.Maintenance(ids[0]).Query
-	return c.connect(func() error {
-		r, err := c.report(query, startPatience)
+	return c.runSteps(*c.timeout, func(ctx context.Context) error {
+		r, err := c.report(ctx, query, startPatience)
 		switch {
 		case err != nil:
 			return err
 		case *end:
-			return c.endMaintenance(id, r)
+			return c.endMaintenance(ctx, id, r)
 		}
-		return c.beginMaintenance(id, query, r)
+		return c.beginMaintenance(ctx, id, query, r)
 	})
 }
 
-func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.ClusterReport) (err error) {
+func (c *balancerCommand) beginMaintenance(ctx context.Context, id int32, query url.Values, r *admin.ClusterReport) (err error) {
 	switch {
 	case len(r.Stop.Obstacles) > 0:
 		c.say("Node %d cannot stop now:\n%s", id, describeObstacles(r.Stop.Obstacles))
@@ -65,8 +66,8 @@ func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.
 		err = c.acceptRisks(r.Stop.Risks)
 	} else {
 		c.say("Plan: %s. No data moves.", manage.DescribeHandover(id, r))
-		if err = c.agree(r, r.Stop.Risks, manage.Maintenance(id).Question); err == nil && !*c.dryRun {
-			err = c.enterMaintenance(id, query)
+		if err = c.agree(ctx, r, r.Stop.Risks, manage.Maintenance(id).Question); err == nil && !*c.dryRun {
+			err = c.enterMaintenance(ctx, id, query)
 		}
 	}
 	switch {
@@ -78,7 +79,7 @@ func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.
 		return nil
 	}
 	left := fmt.Sprintf("Do not stop node %d. It stays in maintenance until quire cluster maintenance %[1]d --end", id)
-	r, err = c.await(query, left, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+	r, err = c.await(ctx, query, left, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
 		obstacles := manage.StopObstacles(r)
 		return len(obstacles) == 0 || !slices.Contains(r.Operations.Maintenance, id), fmt.Sprintf("waiting until node %d can stop", id), obstacles
 	})
@@ -95,19 +96,20 @@ func (c *balancerCommand) beginMaintenance(id int32, query url.Values, r *admin.
 }
 
 // enterMaintenance first waits for the node's turn, in which it keeps its leadership.
-func (c *balancerCommand) enterMaintenance(id int32, query url.Values) error {
+func (c *balancerCommand) enterMaintenance(ctx context.Context, id int32, query url.Values) error {
 	if !*c.detach {
-		_, err := c.await(query, fmt.Sprintf("Do not stop node %d. Nothing was changed", id), func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+		left := fmt.Sprintf("Do not stop node %d. Nothing was changed", id)
+		_, err := c.await(ctx, query, left, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
 			return len(r.Stop.Obstacles) == 0, fmt.Sprintf("waiting until node %d can stop", id), r.Stop.Obstacles
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return c.change(manage.BeginMaintenance(id))
+	return c.change(ctx, manage.BeginMaintenance(id))
 }
 
-func (c *balancerCommand) endMaintenance(id int32, r *admin.ClusterReport) error {
+func (c *balancerCommand) endMaintenance(ctx context.Context, id int32, r *admin.ClusterReport) error {
 	switch {
 	case !slices.Contains(r.Operations.Maintenance, id):
 		c.say("Node %d is not in maintenance. Nothing to do.", id)
@@ -116,7 +118,8 @@ func (c *balancerCommand) endMaintenance(id int32, r *admin.ClusterReport) error
 		c.say("Dry run: the maintenance of node %d would end.", id)
 		return nil
 	case !*c.force && !*c.detach:
-		_, err := c.await(nil, fmt.Sprintf("Node %d stays in maintenance until you run this command again", id), func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+		left := fmt.Sprintf("Node %d stays in maintenance until you run this command again", id)
+		_, err := c.await(ctx, nil, left, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
 			obstacles := manage.Absence(id, r)
 			for i := range obstacles {
 				obstacles[i].Fix += "; --force ends the maintenance without waiting"
@@ -127,10 +130,10 @@ func (c *balancerCommand) endMaintenance(id int32, r *admin.ClusterReport) error
 			return err
 		}
 	}
-	if err := c.change(manage.EndMaintenance(id)); err != nil {
+	if err := c.change(ctx, manage.EndMaintenance(id)); err != nil {
 		return err
 	}
 	c.say("The maintenance of node %d has ended.", id)
-	c.sayTolerance(nil)
+	c.sayTolerance(ctx, nil)
 	return nil
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/metadata"
@@ -22,7 +24,6 @@ const logEvery = 10 * time.Second
 // A balancerCommand is a command whose work the active controller does.
 type balancerCommand struct {
 	*clusterCommand
-	*session
 	force, detach *bool
 	timeout       *time.Duration
 	throttle      *string // nil if it moves no data
@@ -30,7 +31,7 @@ type balancerCommand struct {
 }
 
 func newBalancerCommand(env command.Env, name, about string) *balancerCommand {
-	c := &balancerCommand{clusterCommand: newClusterCommand(env, name, about)}
+	c := &balancerCommand{clusterCommand: newWaitingCommand(env, name, about)}
 	c.force = c.Flags.Bool("force", false, "accept the risks that the plan names")
 	c.detach = c.Flags.Bool("detach", false, "start the work, and do not wait for it")
 	c.timeout = c.Duration("timeout", 30*time.Minute, "stop waiting when the work has made no progress for this long")
@@ -47,17 +48,6 @@ Exit code: 0 done, 1 refused, cancelled or still blocked, 2 usage error.
 	return c
 }
 
-func (c *balancerCommand) connect(work func() error) int { return c.Exit(c.withSession(work)) }
-
-func (c *balancerCommand) withSession(work func() error) error {
-	return c.withAdmin(func(context.Context) (err error) {
-		if c.session, err = newSession(c.clusterCommand.admin, c.connection); err != nil {
-			return err
-		}
-		return work()
-	})
-}
-
 // perform runs an operation, or cancels it.
 func (c *balancerCommand) perform(op manage.Operation) int {
 	var throttle []manage.StateChange
@@ -67,16 +57,16 @@ func (c *balancerCommand) perform(op manage.Operation) int {
 			return c.UsageError("--throttle: %v", err)
 		}
 	}
-	return c.connect(func() error { return c.execute(op, throttle) })
+	return c.runSteps(*c.timeout, func(ctx context.Context) error { return c.execute(ctx, op, throttle) })
 }
 
 // withTopicHint adds a similar name to the refusal of an operation on a topic that the cluster does not list.
-func (c *balancerCommand) withTopicHint(err error, topic string) error {
+func (c *balancerCommand) withTopicHint(ctx context.Context, err error, topic string) error {
 	_, refused := errors.AsType[refusedError](err)
 	if !refused || topic == "" || topic == metadata.AllTopics {
 		return err
 	}
-	names, _ := c.session.admin.TopicNames() // only for a better message
+	names, _ := c.admin.TopicNames(ctx) // only for a better message
 	if slices.Contains(names, topic) {
 		return err
 	}
@@ -84,13 +74,13 @@ func (c *balancerCommand) withTopicHint(err error, topic string) error {
 }
 
 // execute starts, follows or cancels an operation, as the flags say.
-func (c *balancerCommand) execute(op manage.Operation, throttle []manage.StateChange) error {
-	r, err := c.report(op.Query, startPatience)
+func (c *balancerCommand) execute(ctx context.Context, op manage.Operation, throttle []manage.StateChange) error {
+	r, err := c.report(ctx, op.Query, startPatience)
 	switch {
 	case err != nil:
-		return c.withTopicHint(err, op.Topic)
+		return c.withTopicHint(ctx, err, op.Topic)
 	case *c.cancel:
-		return c.cancelOperation(op, r)
+		return c.cancelOperation(ctx, op, r)
 	case op.Running(r):
 		c.say("%s is under way.", sentence(op.Name))
 		c.showPlan(op, r)
@@ -98,13 +88,13 @@ func (c *balancerCommand) execute(op manage.Operation, throttle []manage.StateCh
 			return nil
 		}
 		if throttle != nil {
-			err = c.change(throttle...)
+			err = c.change(ctx, throttle...)
 		}
 	case !op.Needed(r):
 		c.say("%s", op.Idle)
 		return nil
 	default:
-		err = c.start(op, r, throttle)
+		err = c.start(ctx, op, r, throttle)
 	}
 	if err != nil || *c.dryRun {
 		return err
@@ -113,15 +103,15 @@ func (c *balancerCommand) execute(op manage.Operation, throttle []manage.StateCh
 		c.say("%s goes on in the cluster. quire cluster status shows its progress.", sentence(op.Name))
 		return nil
 	}
-	return c.follow(op)
+	return c.follow(ctx, op)
 }
 
-func (c *balancerCommand) start(op manage.Operation, r *admin.ClusterReport, throttle []manage.StateChange) error {
+func (c *balancerCommand) start(ctx context.Context, op manage.Operation, r *admin.ClusterReport, throttle []manage.StateChange) error {
 	changes, err := op.Start(r)
 	if err != nil {
 		return err
 	}
-	obstacles, risks, err := manage.Blockers(r, func() (*admin.ClusterReport, error) { return c.report(nil, startPatience) })
+	obstacles, risks, err := manage.Blockers(r, func() (*admin.ClusterReport, error) { return c.report(ctx, nil, startPatience) })
 	if err != nil {
 		return err
 	}
@@ -129,14 +119,15 @@ func (c *balancerCommand) start(op manage.Operation, r *admin.ClusterReport, thr
 		return fmt.Errorf("refused, and nothing was changed:\n%s", describeObstacles(obstacles))
 	}
 	c.showPlan(op, r)
-	if err := c.agree(r, risks, op.Question); err != nil || *c.dryRun {
+	if err := c.agree(ctx, r, risks, op.Question); err != nil || *c.dryRun {
 		return err
 	}
-	return c.change(append(changes, throttle...)...)
+	deadline.Renew(ctx)
+	return c.change(ctx, append(changes, throttle...)...)
 }
 
 // agree fails unless the plan is acceptable and the operator agrees. A dry run does not ask.
-func (c *balancerCommand) agree(r *admin.ClusterReport, risks []balancer.Obstacle, question string) error {
+func (c *balancerCommand) agree(ctx context.Context, r *admin.ClusterReport, risks []balancer.Obstacle, question string) error {
 	if err := manage.CheckVoters(r); err != nil {
 		return err
 	}
@@ -147,7 +138,7 @@ func (c *balancerCommand) agree(r *admin.ClusterReport, risks []balancer.Obstacl
 		c.say("Dry run: nothing was changed.")
 		return nil
 	}
-	return command.Confirm(c.Env, question, *c.yes)
+	return command.Confirm(ctx, c.Env, question, *c.yes)
 }
 
 func (c *balancerCommand) acceptRisks(risks []balancer.Obstacle) error {
@@ -161,11 +152,12 @@ func (c *balancerCommand) acceptRisks(risks []balancer.Obstacle) error {
 	return nil
 }
 
-func (c *balancerCommand) follow(op manage.Operation) error {
+func (c *balancerCommand) follow(ctx context.Context, op manage.Operation) error {
 	if c.Env.Terminal {
 		c.say("Ctrl-C does not stop the work. Run the command again to follow it, or with --cancel to stop it.")
 	}
-	r, err := c.await(op.Query, "The request stays in the cluster; --cancel withdraws it", func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+	left := "The request stays in the cluster; --cancel withdraws it"
+	r, err := c.await(ctx, op.Query, left, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
 		return !op.Running(r), manage.DescribeRemainder(r.Plan), r.Plan.Obstacles
 	})
 	if op.Unfinished == nil {
@@ -178,18 +170,18 @@ func (c *balancerCommand) follow(op manage.Operation) error {
 		return fmt.Errorf("%s was cancelled before it was complete", op.Name)
 	}
 	c.say("%s", op.Done)
-	c.sayTolerance(nil)
+	c.sayTolerance(ctx, nil)
 	return nil
 }
 
 // sayTolerance prints what the cluster survives now. The work is done, so it is no failure if that is unknown.
-func (c *balancerCommand) sayTolerance(query url.Values) {
-	if r, err := c.report(query, startPatience); err == nil {
+func (c *balancerCommand) sayTolerance(ctx context.Context, query url.Values) {
+	if r, err := c.report(ctx, query, startPatience); err == nil {
 		c.say("The cluster %s.", manage.DescribeTolerance(r.Survives))
 	}
 }
 
-func (c *balancerCommand) cancelOperation(op manage.Operation, r *admin.ClusterReport) error {
+func (c *balancerCommand) cancelOperation(ctx context.Context, op manage.Operation, r *admin.ClusterReport) error {
 	for _, id := range op.Brokers {
 		if r.Decommissioned[id] != "" {
 			c.say("Broker %d has left the cluster. This lets it join again, without replicas or a vote.", id)
@@ -206,11 +198,12 @@ func (c *balancerCommand) cancelOperation(op manage.Operation, r *admin.ClusterR
 		c.say("Dry run: %s would be cancelled.", op.Name)
 		return nil
 	}
-	if err := c.change(changes...); err != nil {
+	if err := c.change(ctx, changes...); err != nil {
 		return err
 	}
 	if !*c.detach {
-		_, err = c.await(nil, "The cancellation stays in the cluster", func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
+		left := "The cancellation stays in the cluster"
+		_, err = c.await(ctx, nil, left, func(r *admin.ClusterReport) (bool, string, []balancer.Obstacle) {
 			return r.Plan.Partitions == 0 || r.Operations.MovesData(), "reverting the running moves", r.Plan.Obstacles
 		})
 	}
@@ -224,20 +217,22 @@ func (c *balancerCommand) cancelOperation(op manage.Operation, r *admin.ClusterR
 }
 
 // await shows progress until check says that the work is done, and returns that report. left says what remains if it gives up.
-func (c *balancerCommand) await(query url.Values, left string, check func(*admin.ClusterReport) (done bool, remains string, obstacles []balancer.Obstacle)) (*admin.ClusterReport, error) {
+func (c *balancerCommand) await(ctx context.Context, query url.Values, left string, check checkFunc) (r *admin.ClusterReport, err error) {
 	bar := command.NewProgress(c.Env.Stderr)
 	defer bar.Clear()
 	var shown string
 	logged, progress := time.Now(), newProgressWatch()
-	for {
+	err = client.Retry{Every: pollEvery}.Do(ctx, func() (err error) {
 		began := time.Now()
-		r, err := c.report(query, min(contactPatience, *c.timeout-progress.stalledFor()))
-		if err != nil {
-			return nil, fmt.Errorf("cannot follow the work, which stays in the cluster; run the command again: %w", err)
+		deadline.Renew(ctx)
+		r, err = c.report(ctx, query, min(contactPatience, *c.timeout-progress.stalledFor()))
+		if err != nil { // not wrapped, because report has retried already
+			return fmt.Errorf("cannot follow the work, which stays in the cluster; run the command again: %v", err)
 		}
+		deadline.Renew(ctx)
 		done, remains, obstacles := check(r)
 		if done {
-			return r, nil
+			return nil
 		}
 		progress.observe(r)
 		// Obstacles often pass within a moment, and their counts change, so they are shown when their causes have lasted.
@@ -253,9 +248,9 @@ func (c *balancerCommand) await(query url.Values, left string, check func(*admin
 		switch waited := units.FormatDuration(*c.timeout); {
 		case progress.stalledFor() < *c.timeout:
 		case causes != "":
-			return nil, fmt.Errorf("still blocked after %s. %s:\n%s", waited, left, describeObstacles(obstacles))
+			return fmt.Errorf("still blocked after %s. %s:\n%s", waited, left, describeObstacles(obstacles))
 		default:
-			return nil, fmt.Errorf("no progress for %s (%s). %s", waited, remains, left)
+			return fmt.Errorf("no progress for %s (%s). %s", waited, remains, left)
 		}
 		bar.Total = max(bar.Total, r.Plan.Remainder().Bytes)
 		if bar.Done = bar.Total - r.Plan.Remainder().Bytes; command.IsTerminal(c.Env.Stderr) {
@@ -264,6 +259,11 @@ func (c *balancerCommand) await(query url.Values, left string, check func(*admin
 			c.say("%s", sentence(remains)+".")
 			logged = time.Now()
 		}
-		time.Sleep(max(pollEvery, 2*min(time.Since(began), 2*time.Second)))
-	}
+		client.Pause(ctx, 2*min(time.Since(began), 2*time.Second)-pollEvery) // a slow report is costly for the controller
+		return client.Transient(errors.New(remains))
+	})
+	return r, err
 }
+
+// A checkFunc says whether the work is done, and otherwise what remains and what blocks it.
+type checkFunc func(*admin.ClusterReport) (done bool, remains string, obstacles []balancer.Obstacle)

@@ -30,6 +30,7 @@ Exit code: 0 done, 1 refused or failed, 2 usage error.
 
 // Recover is `quire cluster recover`.
 func Recover(env command.Env, args []string) int {
+	ctx := context.Background()
 	p := command.NewParser(env, "quire cluster recover", recoverAbout)
 	c := &clusterCommand{Parser: p, dryRun: p.Flags.Bool("dry-run", false, "show the plan, and change nothing"), yes: p.Flags.BoolP("yes", "y", false, "do not ask")}
 	others := p.Flags.StringArray("from", nil, "a `DIRECTORY` with another node's meta.properties and __cluster_metadata-0; may be repeated")
@@ -52,9 +53,9 @@ func Recover(env command.Env, args []string) int {
 	if err := errors.Join(valid.Errors...); err != nil {
 		return p.Fail(err)
 	}
-	plan, err := node.PlanRecovery(context.Background(), node.Options{FS: vfs.OS(), Properties: valid.Resolved}, *others)
+	plan, err := node.PlanRecovery(ctx, node.Options{FS: vfs.OS(), Properties: valid.Resolved}, *others)
 	if err == nil {
-		err = c.recover(plan)
+		err = c.recover(ctx, plan)
 	}
 	if err != nil {
 		return p.Fail(err)
@@ -62,7 +63,7 @@ func Recover(env command.Env, args []string) int {
 	return command.ExitOK
 }
 
-func (c *clusterCommand) recover(r *recovery.Plan) error {
+func (c *clusterCommand) recover(ctx context.Context, r *recovery.Plan) error {
 	c.showRecovery(r)
 	switch {
 	case *c.dryRun && r.Unfit != nil:
@@ -74,7 +75,7 @@ func (c *clusterCommand) recover(r *recovery.Plan) error {
 	case r.Unfit != nil:
 		return r.Unfit
 	}
-	if err := command.Confirm(c.Env, fmt.Sprintf("Make node %d the only voter?", r.NodeID), *c.yes); err != nil {
+	if err := command.Confirm(ctx, c.Env, fmt.Sprintf("Make node %d the only voter?", r.NodeID), *c.yes); err != nil {
 		return err
 	}
 	if err := r.Apply(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/cluster/balancer"
@@ -24,13 +25,16 @@ const statusAbout = `Example:
   quire cluster status --bootstrap-server localhost:9092
   quire cluster status --wait --brokers 3
 
-Usage: quire cluster status [--json] [--wait [--brokers N] [--timeout DURATION]]
+Usage: quire cluster status [--json] [--wait [--brokers N]] [--timeout DURATION]
 
 Shows the brokers and their load, the controller quorum, running operations, partitions without a leader, findings, how
 many failures the cluster can survive now, and what a power cut of all nodes would lose. --wait first waits until every node
 is up, every replica is in sync, and none moves between log directories.
 Exit code: 0, or 1 if the cluster or its active controller does not answer or --wait times out, 2 usage error.
 `
+
+// waitTimeout is the default of --timeout with --wait.
+const waitTimeout = 5 * time.Minute
 
 // Status is `quire cluster status`.
 func Status(env command.Env, args []string) int {
@@ -39,7 +43,7 @@ func Status(env command.Env, args []string) int {
 	asJSON := p.Flags.Bool("json", false, "print JSON")
 	wait := p.Flags.Bool("wait", false, "wait until the cluster answers, with every node up and every replica in sync")
 	brokers := p.Flags.Int("brokers", 0, "with --wait: wait for `N` brokers that are up and in sync, whether or not others are down")
-	timeout := p.Duration("timeout", 5*time.Minute, "with --wait: give up after this `DURATION`")
+	timeout := p.Duration("timeout", 0, "end the command after this `DURATION` (default 30s, or 5m with --wait)")
 	words, ok, code := p.Parse(args)
 	if !ok {
 		return code
@@ -48,21 +52,25 @@ func Status(env command.Env, args []string) int {
 		return p.UsageError("unexpected argument %q", words[0])
 	}
 	switch {
-	case !*wait && (p.Flags.Changed("brokers") || p.Flags.Changed("timeout")):
-		return p.UsageError("--brokers and --timeout need --wait")
+	case !*wait && p.Flags.Changed("brokers"):
+		return p.UsageError("--brokers needs --wait")
 	case *brokers < 0:
 		return p.UsageError("--brokers is negative")
+	case p.Flags.Changed("timeout"):
+		c.connection.WaitFor(*timeout)
 	case *wait:
-		if err := c.awaitSettled(*brokers, *timeout); err != nil {
+		*timeout = waitTimeout
+		c.connection.WaitFor(*timeout)
+	}
+	ctx, stop := c.connection.Start(context.Background())
+	defer stop()
+	if *wait {
+		if err := c.awaitSettled(ctx, *brokers, *timeout); err != nil {
 			return p.Fail(err)
 		}
 	}
-	return c.run(func(context.Context) error {
-		s, err := newSession(c.admin, c.connection)
-		if err != nil {
-			return err
-		}
-		st, err := s.status()
+	show := c.withAdmin(func(ctx context.Context) error {
+		st, err := c.currentStatus(ctx)
 		if err != nil {
 			return err
 		}
@@ -76,16 +84,32 @@ func Status(env command.Env, args []string) int {
 		}
 		return nil
 	})
+	return p.Exit(c.connection.Use(ctx, show))
 }
 
-func (s *session) status() (*admin.Status, error) {
+// currentStatus asks a second broker if the first has an outdated status, because that one may itself be the sick node.
+func (c *clusterCommand) currentStatus(ctx context.Context) (*admin.Status, error) {
+	first, err := c.status(ctx)
+	if err != nil || first.Outdated == "" || len(first.Brokers) < 2 {
+		return first, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(startPatience, deadline.Left(ctx)/2))
+	defer cancel()
+	c.admin.QueryAnotherBroker()
+	if second, err := c.status(ctx); err == nil && second.Outdated == "" {
+		return second, nil
+	}
+	return first, nil
+}
+
+func (c *clusterCommand) status(ctx context.Context) (*admin.Status, error) {
 	st := &admin.Status{ClusterReport: &admin.ClusterReport{}}
-	if err := s.get("/cluster", url.Values{"status": {"true"}}, st); err != nil || st.Health != nil {
+	if err := c.get(ctx, "/cluster", url.Values{"status": {"true"}}, st); err != nil || st.Health != nil {
 		return st, err
 	}
 	// The broker runs an earlier release, which has sent only the ClusterReport.
 	st.PowerCut = admin.PowerCutReport{Loses: admin.LosesUnknown, Unknown: []string{"the broker runs an older release of Quire"}}
-	if err := s.get("/health", nil, &st.Findings); err != nil {
+	if err := c.get(ctx, "/health", nil, &st.Findings); err != nil {
 		st.FindingsError = err.Error()
 	}
 	return st, nil

@@ -18,30 +18,30 @@ type Unattended struct {
 }
 
 // AddVoter makes a controller a voter.
-func (u Unattended) AddVoter(id int32) error {
+func (u Unattended) AddVoter(ctx context.Context, id int32) error {
 	c := u.command()
-	return named("add-voter", c.withAdmin(func(ctx context.Context) error { return c.add(ctx, []int32{id}, joinTimeout) }))
+	return named("add-voter", u.run(ctx, c, func(ctx context.Context) error { return c.add(ctx, []int32{id}, joinTimeout) }))
 }
 
 // RemoveVoter takes a node's vote away, unless the quorum would then survive no failure.
-func (u Unattended) RemoveVoter(id int32) error {
+func (u Unattended) RemoveVoter(ctx context.Context, id int32) error {
 	c := u.command()
-	return named("remove-voter", c.withAdmin(func(ctx context.Context) error { return c.remove(ctx, id, false) }))
+	return named("remove-voter", u.run(ctx, c, func(ctx context.Context) error { return c.remove(ctx, id, false) }))
 }
 
 // Decommission starts to empty and remove brokers.
-func (u Unattended) Decommission(ids []int32) error {
-	return named("decommission", u.execute(manage.Decommission(ids), false))
+func (u Unattended) Decommission(ctx context.Context, ids []int32) error {
+	return named("decommission", u.execute(ctx, manage.Decommission(ids), false))
 }
 
 // CancelDecommission lets brokers stay, or join again.
-func (u Unattended) CancelDecommission(ids []int32) error {
-	return named("decommission", u.execute(manage.Decommission(ids), true))
+func (u Unattended) CancelDecommission(ctx context.Context, ids []int32) error {
+	return named("decommission", u.execute(ctx, manage.Decommission(ids), true))
 }
 
 // Rebalance starts a rebalance.
-func (u Unattended) Rebalance() error {
-	return named("rebalance", u.execute(manage.Rebalance(), false))
+func (u Unattended) Rebalance(ctx context.Context) error {
+	return named("rebalance", u.execute(ctx, manage.Rebalance(), false))
 }
 
 func (u Unattended) command() *clusterCommand {
@@ -49,9 +49,14 @@ func (u Unattended) command() *clusterCommand {
 	return &clusterCommand{Parser: command.NewParser(env, "", ""), connection: u.Connection, dryRun: new(false), yes: new(true)}
 }
 
-func (u Unattended) execute(op manage.Operation, cancel bool) error {
+func (u Unattended) execute(ctx context.Context, op manage.Operation, cancel bool) error {
 	c := &balancerCommand{clusterCommand: u.command(), force: new(false), detach: new(true), cancel: &cancel}
-	return c.withSession(func() error { return c.execute(op, nil) })
+	return u.run(ctx, c.clusterCommand, func(ctx context.Context) error { return c.execute(ctx, op, nil) })
+}
+
+func (u Unattended) run(ctx context.Context, c *clusterCommand, work func(context.Context) error) error {
+	u.Connection.WaitFor(contactPatience)
+	return u.Connection.With(ctx, c.withAdmin(work))
 }
 
 func named(subcommand string, err error) error {

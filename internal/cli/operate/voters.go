@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -54,7 +55,7 @@ func (c *clusterCommand) carryOut(ctx context.Context, steps []string, safety st
 		c.say("Dry run: nothing was changed.")
 		return nil
 	}
-	if err := command.Confirm(c.Env, "Change the voters?", *c.yes); err != nil {
+	if err := command.Confirm(ctx, c.Env, "Change the voters?", *c.yes); err != nil {
 		return err
 	}
 	if err := do(); err != nil {
@@ -69,12 +70,8 @@ func (c *clusterCommand) carryOut(ctx context.Context, steps []string, safety st
 }
 
 // controllers returns the registrations of the controllers by id.
-func (c *clusterCommand) controllers() (map[int32]admin.Controller, error) {
-	props, err := c.connection.Properties()
-	if err != nil {
-		return nil, err
-	}
-	body, status, err := props.QueryAdmin("/controllers", nil)
+func (c *clusterCommand) controllers(ctx context.Context) (map[int32]admin.Controller, error) {
+	body, status, err := c.admin.QueryAdmin(ctx, "/controllers", nil)
 	var all []admin.Controller
 	switch {
 	case err != nil:
@@ -128,7 +125,7 @@ func (c *clusterCommand) remove(ctx context.Context, id int32, force bool) error
 		}
 		return c.carryOut(ctx, []string{fmt.Sprintf("Remove voter %d.", id)}, safety, do)
 	}
-	controllers, err := c.controllers()
+	controllers, err := c.controllers(ctx)
 	if _, known := controllers[id]; err != nil {
 		return fmt.Errorf("node %d is not among the voters %s, and %w", id, q.voterList(), err)
 	} else if !known && slices.ContainsFunc(q.observers, func(o quorumMember) bool { return o.id == id }) {
@@ -152,7 +149,7 @@ func (c *clusterCommand) remove(ctx context.Context, id int32, force bool) error
 
 // AddVoter is `quire cluster add-voter`.
 func AddVoter(env command.Env, args []string) int {
-	c := newClusterCommand(env, "quire cluster add-voter", addVoterAbout)
+	c := newWaitingCommand(env, "quire cluster add-voter", addVoterAbout)
 	timeout := c.Flags.Duration("timeout", joinTimeout, "how long to wait for the nodes to join and catch up")
 	ids, ok, code := c.ids(args)
 	if !ok {
@@ -161,7 +158,7 @@ func AddVoter(env command.Env, args []string) int {
 	if *timeout < 0 {
 		return c.UsageError("--timeout is negative")
 	}
-	return c.run(func(ctx context.Context) error { return c.add(ctx, ids, *timeout) })
+	return c.runSteps(*timeout, func(ctx context.Context) error { return c.add(ctx, ids, *timeout) })
 }
 
 // A candidate is a controller that is ready to vote.
@@ -195,6 +192,7 @@ func (c *clusterCommand) add(ctx context.Context, ids []int32, timeout time.Dura
 			if err := addVoter(ctx, c.admin, v); err != nil {
 				return fmt.Errorf("adding voter %d: %w", v.id, err)
 			}
+			deadline.Renew(ctx)
 		}
 		if !q.dynamic {
 			c.say("In every node's file, list the voters in controller.quorum.bootstrap.servers, and remove controller.quorum.voters. That needs no restart now.")
@@ -204,18 +202,20 @@ func (c *clusterCommand) add(ctx context.Context, ids []int32, timeout time.Dura
 }
 
 // awaitCandidates waits until each node is a running voter, or a controller that has caught up. It returns the latter.
-func (c *clusterCommand) awaitCandidates(ctx context.Context, ids []int32, timeout time.Duration) (quorumState, []candidate, error) {
+func (c *clusterCommand) awaitCandidates(
+	ctx context.Context, ids []int32, timeout time.Duration,
+) (q quorumState, ready []candidate, err error) {
 	caughtUpAt, told := map[int32]time.Time{}, map[int32]bool{}
-	for began := time.Now(); ; pause(ctx) {
-		q, err := readQuorum(ctx, c.admin)
-		if err != nil {
-			return q, nil, err
+	err = client.Retry{Every: quorumPoll, Until: time.Now().Add(timeout)}.Do(ctx, func() (err error) {
+		if q, err = readQuorum(ctx, c.admin); err != nil {
+			return err
 		}
-		controllers, err := c.controllers()
+		controllers, err := c.controllers(ctx)
 		if err != nil {
-			return q, nil, err
+			return err
 		}
-		var ready []candidate
+		deadline.Renew(ctx)
+		ready = nil
 		var obstacle error
 		for _, id := range ids {
 			v, err := findCandidate(q, controllers, id)
@@ -224,7 +224,7 @@ func (c *clusterCommand) awaitCandidates(ctx context.Context, ids []int32, timeo
 					caughtUpAt[id] = time.Now()
 				}
 				if err = noControllerRole(id); time.Since(caughtUpAt[id]) > registrationGrace {
-					return q, nil, err
+					return err
 				}
 			}
 			if err != nil && !told[id] {
@@ -235,10 +235,9 @@ func (c *clusterCommand) awaitCandidates(ctx context.Context, ids []int32, timeo
 				ready = append(ready, *v)
 			}
 		}
-		if obstacle == nil || time.Since(began) >= timeout {
-			return q, ready, obstacle
-		}
-	}
+		return client.Transient(obstacle)
+	})
+	return q, ready, err
 }
 
 // findCandidate returns a node that has caught up, without listeners if it is not registered as a controller.
@@ -295,25 +294,25 @@ func addVoter(ctx context.Context, a *client.Admin, v candidate) error {
 	return changeVoters(ctx, a, func(q quorumState) (bool, error) {
 		switch former, votes := q.voter(v.id); {
 		case !q.dynamic:
-			return false, makeDynamic(a)
+			return false, makeDynamic(ctx, a)
 		case !votes:
-			return false, a.AddVoter(v.id, v.directory, v.listeners)
+			return false, a.AddVoter(ctx, v.id, v.directory, v.listeners)
 		case former.directory == v.directory:
 			return true, nil
 		case former.up:
 			return false, fmt.Errorf("another process with node.id=%d has become the voter: stop one of them", v.id)
 		default:
-			return false, requestRemoval(a, former)
+			return false, requestRemoval(ctx, a, former)
 		}
 	})
 }
 
-func makeDynamic(a *client.Admin) error {
+func makeDynamic(ctx context.Context, a *client.Admin) error {
 	const upgrade = 1
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.TimeoutMillis = a.TimeoutMillis()
 	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: metadata.KRaftVersion, MaxVersionLevel: 1, UpgradeType: upgrade}}
-	resp, err := client.Call[*kmsg.UpdateFeaturesResponse](a, "updateFeatures", req)
+	resp, err := client.Call[*kmsg.UpdateFeaturesResponse](ctx, a, "updateFeatures", req)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/command"
@@ -24,8 +24,6 @@ const (
 	// quorumGreeting is how long a voter that a new leader has never heard from is waited for.
 	quorumGreeting = time.Second
 	quorumPoll     = 100 * time.Millisecond
-	// voterChangeTimeout bounds one change of the voters, with its retries.
-	voterChangeTimeout = time.Minute
 )
 
 // A quorumState is the controller quorum as its leader sees it.
@@ -49,36 +47,34 @@ type quorumMember struct {
 
 // readQuorum describes the quorum. A voter is up only if it answers the leader during the call, which takes up to quorumSilence
 // if one has just stopped.
-func readQuorum(ctx context.Context, a *client.Admin) (quorumState, error) {
+func readQuorum(ctx context.Context, a *client.Admin) (q quorumState, err error) {
 	var since int64 // by the leader's clock
-	epoch, began := int32(-1), time.Now()
-	for {
-		described, err := a.DescribeQuorum()
-		if err != nil {
-			if !passes(err) || time.Since(began) > a.APITimeout || !pause(ctx) {
-				return quorumState{}, quorumError(ctx, err)
-			}
-			continue
+	epoch := int32(-1)
+	err = client.Retry{Every: quorumPoll}.Do(ctx, func() error {
+		described, err := a.DescribeQuorum(ctx)
+		if passes(err) {
+			return client.Transient(err)
+		} else if err != nil {
+			return err
 		}
 		now := described.Leader.LastFetchTimestamp
 		if described.LeaderEpoch != epoch {
 			epoch, since = described.LeaderEpoch, now
 		}
-		undecided := slices.ContainsFunc(described.CurrentVoters, func(v replicaState) bool {
+		for _, v := range described.CurrentVoters {
+			undecided := v.LastFetchTimestamp < since && now-v.LastFetchTimestamp < quorumSilence.Milliseconds()
 			if v.LastFetchTimestamp < 0 {
-				return now-since < quorumGreeting.Milliseconds()
+				undecided = now-since < quorumGreeting.Milliseconds()
 			}
-			return v.LastFetchTimestamp < since && now-v.LastFetchTimestamp < quorumSilence.Milliseconds()
-		})
-		if !undecided || time.Since(began) > a.APITimeout {
-			q := newQuorumState(described, since)
-			q.dynamic, err = isDynamic(a, q)
-			return q, err
+			if undecided {
+				return client.Transientf("voter %d has not answered the active controller", v.ReplicaID)
+			}
 		}
-		if !pause(ctx) {
-			return quorumState{}, ctx.Err()
-		}
-	}
+		q = newQuorumState(described, since)
+		q.dynamic, err = isDynamic(ctx, a, q)
+		return err
+	})
+	return q, quorumError(err)
 }
 
 type replicaState = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
@@ -98,13 +94,13 @@ func newQuorumState(d *client.Quorum, since int64) quorumState {
 	return q
 }
 
-func isDynamic(a *client.Admin, q quorumState) (bool, error) {
+func isDynamic(ctx context.Context, a *client.Admin, q quorumState) (bool, error) {
 	if len(q.voters) != 1 { // a sole voter shows its directory id in either case
 		return !slices.ContainsFunc(q.voters, func(v quorumMember) bool { return v.directory == [16]byte{} }), nil
 	}
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "quire-tools", client.KafkaVersion
-	resp, err := client.Call[*kmsg.ApiVersionsResponse](a, "describeFeatures", req)
+	resp, err := client.Call[*kmsg.ApiVersionsResponse](ctx, a, "describeFeatures", req)
 	if err != nil {
 		return false, err
 	}
@@ -199,14 +195,14 @@ func removeVoter(ctx context.Context, a *client.Admin, id int32, force bool) err
 		if _, err := checkVoterRemoval(q, id, force); err != nil {
 			return false, err
 		}
-		return false, requestRemoval(a, v)
+		return false, requestRemoval(ctx, a, v)
 	})
 }
 
 // requestRemoval asks once. A leader that has just taken over refuses until it has heard from the other voters, so that
 // refusal is retried, and the caller's own check decides.
-func requestRemoval(a *client.Admin, v quorumMember) error {
-	err := a.RemoveVoter(v.id, v.directory)
+func requestRemoval(ctx context.Context, a *client.Admin, v quorumMember) error {
+	err := a.RemoveVoter(ctx, v.id, v.directory)
 	if errors.Is(err, kerr.InvalidRequest) {
 		return client.NewError(kerr.RequestTimedOut, "%v", err)
 	}
@@ -217,33 +213,31 @@ func requestRemoval(a *client.Admin, v quorumMember) error {
 // after a failover, so only the quorum's state counts.
 func changeVoters(ctx context.Context, a *client.Admin, step func(quorumState) (done bool, err error)) error {
 	var seen *quorumState // when step was first done, in this epoch
-	cause := errors.New("a majority of the voters has not confirmed it")
-	for deadline := time.Now().Add(voterChangeTimeout); ; {
+	var cause error       // why an attempt has not settled it
+	err := client.Retry{Every: quorumPoll}.Do(ctx, func() error {
 		q, err := readQuorum(ctx, a)
 		if err != nil {
 			return err
 		}
 		done, err := step(q)
-		switch {
-		case err != nil && !passes(err):
-			return quorumError(ctx, err)
-		case err != nil:
-			cause = err
+		if err != nil && !passes(err) {
+			return quorumError(err)
 		}
 		if !done {
 			seen = nil
 		} else if seen == nil || seen.epoch != q.epoch {
 			seen = &q
 		}
-		switch {
-		case seen != nil && q.committed >= seen.end:
+		if seen != nil && q.committed >= seen.end {
 			return nil
-		case time.Now().After(deadline):
-			return fmt.Errorf("the change was not committed within %s: %w\nIt may still take effect; run the command again", units.FormatDuration(voterChangeTimeout), cause)
-		case !pause(ctx):
-			return ctx.Err()
 		}
+		cause = cmp.Or(err, cause, errors.New("a majority of the voters has not confirmed it"))
+		return client.Transient(cause)
+	})
+	if err != nil && cause != nil && ctx.Err() != nil {
+		return fmt.Errorf("the change was not committed in time: %w\nIt may still take effect; run the command again", err)
 	}
+	return err
 }
 
 // passes reports whether a request of the quorum may succeed, or prove unnecessary, when the quorum is read again.
@@ -258,19 +252,12 @@ func passes(err error) bool {
 	return connectionBroke
 }
 
-func quorumError(ctx context.Context, err error) error {
+func quorumError(err error) error {
 	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return errors.New("not authorized: reading the quorum needs Describe on the cluster, and changing its voters needs Alter")
 	case passes(err):
 		return fmt.Errorf("the active controller does not answer; start a majority of the voters: %w", err)
 	}
 	return err
-}
-
-func pause(ctx context.Context) bool {
-	command.Pause(ctx, quorumPoll)
-	return ctx.Err() == nil
 }

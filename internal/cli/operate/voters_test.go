@@ -175,7 +175,7 @@ func TestCommandsAvoidABrokerThatHangs(t *testing.T) {
 
 func TestStatusWaits(t *testing.T) {
 	c := growFromOne(t, 2, nil)
-	c.expect(Status, "--brokers 3", 2, "need --wait")
+	c.expect(Status, "--brokers 3", 2, "needs --wait")
 	c.expect(Status, "--wait --brokers 3 --timeout 0s", 1, "2 of 3 brokers are up")
 	joined := make(chan error)
 	addr := c.nodes[2].Addr()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/base/units"
@@ -17,61 +16,58 @@ import (
 )
 
 // awaitSettled waits until the cluster answers and unsettled finds nothing. It connects anew each time, since nodes may still start.
-func (c *clusterCommand) awaitSettled(brokers int, timeout time.Duration) error {
+func (c *clusterCommand) awaitSettled(ctx context.Context, brokers int, timeout time.Duration) error {
 	if _, err := c.connection.Properties(); err != nil {
 		return err
 	}
 	const tellEvery = 10 * time.Second
 	told := time.Now()
-	for deadline := time.Now().Add(timeout); ; time.Sleep(pollEvery) {
-		r, err := c.reportOnce()
-		if _, refused := errors.AsType[refusedError](err); refused {
+	look := c.withAdmin(func(ctx context.Context) error { return c.checkSettled(ctx, brokers) })
+	err := client.Retry{Every: pollEvery, Until: c.connection.WaitEnd(ctx)}.Do(ctx, func() error {
+		err := c.connection.Use(ctx, look)
+		if _, refused := errors.AsType[refusedError](err); refused || err == nil {
 			return err
-		}
-		if err == nil {
-			err = unsettled(r, brokers)
-		}
-		if err == nil {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("the cluster is not ready after %s: %w", units.FormatDuration(timeout), err)
 		}
 		if time.Since(told) > tellEvery {
 			told = time.Now()
 			fmt.Fprintln(c.Env.Stderr, "Waiting:", command.PrintableExcept(err.Error(), "\n"))
 		}
+		return client.Transient(err)
+	})
+	if client.IsTransient(err) {
+		return fmt.Errorf("the cluster is not ready after %s: %w", units.FormatDuration(timeout), err)
 	}
+	return err
 }
 
-func (c *clusterCommand) reportOnce() (*admin.ClusterReport, error) {
-	a, err := c.connection.Admin()
+func (c *clusterCommand) checkSettled(ctx context.Context, brokers int) error {
+	r, err := c.report(ctx, nil, 0)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer a.Close()
-	a.AvoidSilentBrokers()
-	s, err := newSession(a, c.connection)
-	if err != nil {
-		return nil, err
+	var up []int32
+	for _, b := range r.Brokers {
+		if b.Up {
+			up = append(up, b.ID)
+		}
 	}
-	r, err := s.report(nil, 0)
-	if err != nil {
-		return nil, err
+	// A broker counts as up just before it listens, and just after it was killed.
+	if silent := c.admin.SilentBrokers(ctx, up); len(silent) > 0 {
+		return fmt.Errorf("broker %d does not answer", silent[0])
 	}
-	if err := pingBrokers(a, r); err != nil {
-		return nil, err
+	if err := checkDirectoryMoves(ctx, c.admin, r); err != nil {
+		return err
 	}
-	return r, checkDirectoryMoves(a, r)
+	return unsettled(r, brokers)
 }
 
 // checkDirectoryMoves fails while a broker copies a replica to another of its log directories. The report does not show that.
-func checkDirectoryMoves(a *client.Admin, r *admin.ClusterReport) error {
+func checkDirectoryMoves(ctx context.Context, a *client.Admin, r *admin.ClusterReport) error {
 	for _, b := range r.Brokers {
 		if !b.Up {
 			continue
 		}
-		resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](a, "describeLogDirs", b.ID, kmsg.NewPtrDescribeLogDirsRequest())
+		resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](ctx, a, "describeLogDirs", b.ID, kmsg.NewPtrDescribeLogDirsRequest())
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
@@ -89,25 +85,6 @@ func checkDirectoryMoves(a *client.Admin, r *admin.ClusterReport) error {
 		}
 	}
 	return nil
-}
-
-// pingBrokers fails unless each broker that counts as up answers. One is up just before it listens, and just after it was killed.
-func pingBrokers(a *client.Admin, r *admin.ClusterReport) error {
-	ctx, cancel := context.WithTimeout(context.Background(), startPatience)
-	defer cancel()
-	var pings errgroup.Group
-	for _, b := range r.Brokers {
-		if !b.Up {
-			continue
-		}
-		pings.Go(func() error {
-			if _, err := a.Client.Broker(int(b.ID)).Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}); err != nil {
-				return fmt.Errorf("broker %d does not answer: %w", b.ID, err)
-			}
-			return nil
-		})
-	}
-	return pings.Wait()
 }
 
 // unsettled says what `status --wait` still waits for. With brokers > 0, that many must be up, and other nodes may be down.

@@ -2,6 +2,7 @@ package profiles
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -195,6 +196,7 @@ func show(env command.Env, args []string) int {
 }
 
 func remove(env command.Env, args []string) int {
+	ctx := context.Background()
 	c := command.NewParser(env, "quire profile delete", deleteAbout)
 	yes := c.YesFlag()
 	words, ok, code := c.ParseWords(args, 1, 1, "a profile")
@@ -211,7 +213,7 @@ func remove(env command.Env, args []string) int {
 			_, why := p.Load(name)
 			return cmp.Or(why, err)
 		}
-		if err := command.Confirm(env, "Delete profile "+name+" with its credentials?", *yes); err != nil {
+		if err := command.Confirm(ctx, env, "Delete profile "+name+" with its credentials?", *yes); err != nil {
 			return err
 		}
 		if err := os.Remove(path); err != nil {

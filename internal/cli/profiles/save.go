@@ -2,6 +2,7 @@ package profiles
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -37,6 +38,7 @@ var loginModules = map[string]string{
 }
 
 func save(env command.Env, args []string) int {
+	ctx := context.Background()
 	c := command.NewParser(env, "quire profile save", saveAbout)
 	servers := c.Flags.String("bootstrap-server", "", "`HOST:PORT` of one or more brokers, with commas")
 	file := c.Flags.String("command-config", "", "copy the client properties of `FILE`")
@@ -85,12 +87,12 @@ func save(env command.Env, args []string) int {
 			}
 		}
 		if _, err := os.Stat(path); err == nil {
-			if err := command.Confirm(env, "Replace profile "+name+"?", *yes); err != nil {
+			if err := command.Confirm(ctx, env, "Replace profile "+name+"?", *yes); err != nil {
 				return err
 			}
 		}
 		if *user != "" {
-			password, err := command.ReadPassword(env, *fromStdin, "Password of "+*user+": ")
+			password, err := command.ReadPassword(ctx, env, *fromStdin, "Password of "+*user+": ")
 			if err != nil {
 				return err
 			}

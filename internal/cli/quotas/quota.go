@@ -2,6 +2,7 @@ package quotas
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -116,8 +117,8 @@ func quotaList(env command.Env, args []string) int {
 	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
 		return code
 	}
-	return conn.Run(c, func(a *client.Admin) error {
-		all, err := describeQuotas(a)
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		all, err := describeQuotas(ctx, a)
 		if err != nil {
 			return err
 		}
@@ -177,9 +178,9 @@ func quotaSet(env command.Env, args []string) int {
 	if user := entity[manage.QuotaUser]; user != nil && (*user == "*" || strings.HasPrefix(*user, "User:")) {
 		return c.UsageError("--user takes a name without User: and without wildcards; --all-users sets the default")
 	}
-	return conn.Run(c, func(a *client.Admin) error {
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
 		if user := entity[manage.QuotaUser]; user != nil {
-			connect.NoteUnknownUser(env, a, *user)
+			connect.NoteUnknownUser(ctx, env, a, *user)
 		}
 		fmt.Fprintln(env.Stdout, command.Printable(change.Preview()))
 		if *dryRun {
@@ -187,10 +188,10 @@ func quotaSet(env command.Env, args []string) int {
 			return nil
 		}
 		question := fmt.Sprintf("This limits everybody without a quota of their own on %s. Continue?", a.Address())
-		if err := command.Confirm(env, question, *yes || !change.LimitsEverybody()); err != nil {
+		if err := command.Confirm(ctx, env, question, *yes || !change.LimitsEverybody()); err != nil {
 			return err
 		}
-		if err := alterQuotas(a, change); err != nil {
+		if err := alterQuotas(ctx, a, change); err != nil {
 			return err
 		}
 		fmt.Fprintf(env.Stdout, "Set %s.\n", command.Count(int64(len(texts)), "quota"))
@@ -213,8 +214,8 @@ func quotaDelete(env command.Env, args []string) int {
 		return c.UsageError("%v", err)
 	}
 	maps.DeleteFunc(chosen, func(_ string, given *bool) bool { return !*given })
-	return conn.Run(c, func(a *client.Admin) error {
-		all, err := describeQuotas(a)
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		all, err := describeQuotas(ctx, a)
 		if err != nil {
 			return err
 		}
@@ -235,10 +236,10 @@ func quotaDelete(env command.Env, args []string) int {
 		}
 		fmt.Fprintln(env.Stdout, command.Printable(change.Preview()))
 		count := command.Count(int64(len(removed)), "quota")
-		if err := command.Confirm(env, fmt.Sprintf("Delete %s from %s?", count, a.Address()), *yes); err != nil {
+		if err := command.Confirm(ctx, env, fmt.Sprintf("Delete %s from %s?", count, a.Address()), *yes); err != nil {
 			return err
 		}
-		if err := alterQuotas(a, change); err != nil {
+		if err := alterQuotas(ctx, a, change); err != nil {
 			return err
 		}
 		fmt.Fprintf(env.Stdout, "Deleted %s.\n", count)
@@ -254,8 +255,8 @@ func sameName(a, b *string) bool {
 	return *a == *b
 }
 
-func describeQuotas(a *client.Admin) ([]manage.Quota, error) {
-	resp, err := client.Call[*kmsg.DescribeClientQuotasResponse](a, "describeClientQuotas", kmsg.NewPtrDescribeClientQuotasRequest())
+func describeQuotas(ctx context.Context, a *client.Admin) ([]manage.Quota, error) {
+	resp, err := client.Call[*kmsg.DescribeClientQuotasResponse](ctx, a, "describeClientQuotas", kmsg.NewPtrDescribeClientQuotasRequest())
 	if err == nil {
 		err = client.BrokerError(resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -265,8 +266,8 @@ func describeQuotas(a *client.Admin) ([]manage.Quota, error) {
 	return manage.Quotas(resp), nil
 }
 
-func alterQuotas(a *client.Admin, change manage.QuotaChange) error {
-	resp, err := client.Call[*kmsg.AlterClientQuotasResponse](a, "alterClientQuotas", change.Request())
+func alterQuotas(ctx context.Context, a *client.Admin, change manage.QuotaChange) error {
+	resp, err := client.Call[*kmsg.AlterClientQuotasResponse](ctx, a, "alterClientQuotas", change.Request())
 	if err != nil {
 		return err
 	}

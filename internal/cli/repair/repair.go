@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -43,6 +44,7 @@ func (p *plan) add(apply func() error, format string, args ...any) {
 
 // Run is `quire repair`.
 func Run(env command.Env, args []string) int {
+	ctx := context.Background()
 	c := command.NewParser(env, "quire repair", about)
 	clusterID := c.Flags.String("cluster-id", "", "the cluster's `ID`, if no directory has it any longer")
 	nodeID := c.Flags.Int32("node-id", -1, "the node's id `N`, if no directory has it any longer")
@@ -59,10 +61,10 @@ func Run(env command.Env, args []string) int {
 	for _, dir := range dirs {
 		p.dirs = append(p.dirs, filepath.ToSlash(filepath.Clean(dir)))
 	}
-	return c.Exit(p.run(env, *dryRun, *yes))
+	return c.Exit(p.run(ctx, env, *dryRun, *yes))
 }
 
-func (p *plan) run(env command.Env, dryRun, yes bool) (err error) {
+func (p *plan) run(ctx context.Context, env command.Env, dryRun, yes bool) (err error) {
 	metadataLog, err := p.findMetadataLog()
 	if err != nil {
 		return err
@@ -86,7 +88,7 @@ func (p *plan) run(env command.Env, dryRun, yes bool) (err error) {
 		fmt.Fprintln(env.Stdout, "Dry run: nothing was changed.")
 		return nil
 	}
-	if err := command.Confirm(env, "Make these changes?", yes); err != nil {
+	if err := command.Confirm(ctx, env, "Make these changes?", yes); err != nil {
 		return err
 	}
 	for _, s := range p.steps {

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/cluster/controller"
@@ -32,7 +35,7 @@ arrived. SOURCE is never changed. The cluster may run Apache Kafka.
 func Run(env command.Env, args []string) int {
 	c := command.NewParser(env, "quire topic repartition", about)
 	o := options{Configs: map[string]string{}}
-	connection, yes := connect.Flags(c.Flags), c.YesFlag()
+	connection, yes := connect.FlagsWithStepTimeout(c), c.YesFlag()
 	c.Flags.IntVarP(&o.Partitions, "partitions", "p", 0, "the target has `N` partitions; only the first run needs it")
 	c.Flags.StringVar(&o.Partitioner, "partitioner", "", "the producers' `HASH`: "+partitionerNames()+" (default: detected)")
 	c.Flags.BoolVar(&o.MergeByTime, "merge-by-time", false, "accept keys that are in several partitions, and order their records by timestamp")
@@ -59,20 +62,21 @@ func Run(env command.Env, args []string) int {
 	if err := o.check(c.Flags.Changed); err != nil {
 		return c.UsageError("%v", err)
 	}
-	return connection.Run(c, func(a *client.Admin) error {
-		if _, err := connect.Topic(a, o.Source); err != nil { // suggests a name
+	return connection.Run(c, func(ctx context.Context, a *client.Admin) error {
+		if _, err := connect.Topic(ctx, a, o.Source); err != nil { // suggests a name
 			return err
 		}
 		opts, _, err := a.Properties.ConnectionOptions(client.Unobserved, "quire-repartition")
 		if err != nil {
 			return err
 		}
-		j, err := newJob(o, opts, a.APITimeout)
+		deadline.Suspend(ctx) // the job bounds each step
+		j, err := newJob(ctx, o, append(opts, kgo.Dialer(a.Dial)), a.APITimeout)
 		if err != nil {
 			return err
 		}
 		defer j.close()
-		return runJob(env, j, *yes)
+		return runJob(ctx, env, j, *yes)
 	})
 }
 
@@ -127,7 +131,7 @@ func (s statusLine) Write(b []byte) (int, error) {
 }
 
 // runJob connects a job to the user.
-func runJob(env command.Env, j *job, yes bool) error {
+func runJob(ctx context.Context, env command.Env, j *job, yes bool) error {
 	status := statusLine{Writer: env.Stdout}
 	if command.IsTerminal(env.Stderr) {
 		status.terminal = env.Stderr
@@ -138,16 +142,9 @@ func runJob(env command.Env, j *job, yes bool) error {
 	}
 	j.confirm = func(ctx context.Context, question string) error {
 		status.show("")
-		answer := make(chan error, 1)
-		go func() { answer <- command.Confirm(env, question, yes) }() // a read of the terminal cannot be interrupted
-		select {
-		case err := <-answer:
-			return err
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		return command.Confirm(ctx, env, question, yes)
 	}
-	ctx, end := command.UntilInterrupted(env)
+	ctx, end := command.UntilInterrupted(ctx, env)
 	err := j.do(ctx)
 	status.show("")
 	if sig := end(); sig != nil && err != nil {

@@ -18,7 +18,7 @@ func (j *job) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	command.Pause(ctx, j.Quiet)
+	client.Pause(ctx, j.Quiet)
 	if err := j.checkStill(ctx, groups); err != nil {
 		return err
 	}

@@ -123,7 +123,7 @@ func (w *world) setConfig(topic, key, value string) {
 
 func (w *world) newJob(o options, out io.Writer, more ...kgo.Opt) *job {
 	o.Source, o.Target = w.source, w.target
-	j := must.Get(newJob(o, append(more, kgo.SeedBrokers(w.servers...), fastRetries), time.Minute))
+	j := must.Get(newJob(context.Background(), o, append(more, kgo.SeedBrokers(w.servers...), fastRetries), time.Minute))
 	j.out, j.warnings, j.progress, j.confirm = out, out, func(int64, int64) {}, func(context.Context, string) error { return nil }
 	return j
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quire-log/quire/internal/client"
@@ -43,7 +44,9 @@ type options struct {
 // A job is one run of the command. It belongs to one goroutine.
 type job struct {
 	options
-	cluster
+	client        *kgo.Client
+	admin         *kadm.Client
+	patience      time.Duration // of each step
 	connection    []kgo.Opt
 	out, warnings io.Writer
 	confirm       func(ctx context.Context, question string) error
@@ -67,15 +70,15 @@ type job struct {
 	refusal  atomic.Pointer[error] // the first error of a produced record
 }
 
-func newJob(o options, connection []kgo.Opt, patience time.Duration) (*job, error) {
+func newJob(ctx context.Context, o options, connection []kgo.Opt, patience time.Duration) (*job, error) {
 	connection = append(slices.Clone(connection), kgo.MetadataMinAge(100*time.Millisecond))
 	cl, err := kgo.NewClient(append(slices.Clone(connection), kgo.BrokerMaxReadBytes(batchBytesMax+(4<<20)))...)
 	if err != nil {
 		return nil, err
 	}
 	return &job{
-		options: o, cluster: cluster{cl, kadm.NewClient(cl), patience}, connection: connection,
-		writes: context.Background(), now: time.Now, recordsPerTransaction: recordsPerTransaction, readBytes: readBytes,
+		options: o, client: cl, admin: kadm.NewClient(cl), patience: patience, connection: connection,
+		writes: context.WithoutCancel(ctx), now: time.Now, recordsPerTransaction: recordsPerTransaction, readBytes: readBytes,
 		removedPerCheck: removedPerCheck,
 	}, nil
 }
@@ -203,11 +206,13 @@ func (j *job) checkArguments() error {
 
 // loadTarget refuses a target that is not the journal's.
 func (j *job) loadTarget(ctx context.Context) (err error) {
-	j.target, err = j.topic(ctx, j.Target)
-	for began := time.Now(); err == nil && j.target == nil && j.state.TargetID != nil && time.Since(began) < min(metadataLag, j.patience); {
-		command.Pause(ctx, client.BackoffMin)
-		j.target, err = j.topic(ctx, j.Target)
-	}
+	_ = client.Retry{Until: time.Now().Add(min(metadataLag, j.patience))}.Do(ctx, func() error { // the cases below judge the last look
+		if j.target, err = j.topic(ctx, j.Target); err == nil && j.target == nil && j.state.TargetID != nil {
+			return client.Transient(kerr.UnknownTopicOrPartition)
+		}
+		return nil
+	})
+	err = cmp.Or(err, ctx.Err())
 	switch {
 	case err != nil:
 		return err
@@ -313,7 +318,7 @@ func (j *job) copy(ctx context.Context) error {
 	}
 	j.say("Copied %s, up to the present end.%s", count(j.state.Copied-before, "record"), next)
 	for j.Follow && err == nil {
-		command.Pause(ctx, followEach)
+		client.Pause(ctx, followEach)
 		if err = j.checkOwner(ctx); err == nil {
 			err = j.copyRound(ctx)
 		}

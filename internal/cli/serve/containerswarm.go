@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -13,6 +14,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/config"
 )
 
@@ -109,7 +111,10 @@ func awaitListenerHosts(root string, properties map[string]string, log *slog.Log
 		return
 	}
 	log.Info("waiting for Docker Swarm to publish the host names of the listeners")
-	for end := time.Now().Add(publishTimeout); time.Now().Before(end) && slices.ContainsFunc(listeners, unknown); {
-		time.Sleep(pollInterval)
-	}
+	_ = client.Retry{Every: pollInterval, Until: time.Now().Add(publishTimeout)}.Do(context.Background(), func() error {
+		if slices.ContainsFunc(listeners, unknown) {
+			return client.Transientf("a host name is unknown")
+		}
+		return nil
+	})
 }

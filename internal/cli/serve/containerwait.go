@@ -88,22 +88,17 @@ func awaitBrokers(servers, file string, brokers int, timeout time.Duration) erro
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	var last error
-	for {
+	err := client.Retry{Every: pollInterval}.Do(ctx, func() error {
 		found, err := countBrokers(ctx, properties)
-		if err == nil && found >= brokers {
-			return nil
-		} else if err == nil {
-			last = fmt.Errorf("the cluster has %d of %d brokers", found, brokers)
-		} else if last == nil || ctx.Err() == nil {
-			last = err
+		if err == nil && found < brokers {
+			err = fmt.Errorf("the cluster has %d of %d brokers", found, brokers)
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("not ready after %s: %w", timeout, last)
-		case <-time.After(pollInterval):
-		}
+		return client.Transient(err)
+	})
+	if err != nil {
+		return fmt.Errorf("not ready after %s: %w", timeout, err)
 	}
+	return nil
 }
 
 // countBrokers makes a client for each attempt, because a broker's name resolves only once its container runs.
@@ -113,13 +108,8 @@ func countBrokers(ctx context.Context, properties client.Properties) (int, error
 		return 0, err
 	}
 	defer admin.Close()
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
-	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, admin.Client)
-	if err != nil {
-		return 0, err
-	}
-	return len(resp.Brokers), nil
+	found, err := admin.FirstBrokers(ctx, attemptTimeout)
+	return len(found), err
 }
 
 // namesQuorum reports whether other brokers may join the node.

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,8 +33,8 @@ func AddPartitions(env command.Env, args []string) int {
 		return c.UsageError("expected a topic, and --total with the number of partitions that it is to have")
 	}
 	name, wanted := words[0], command.Count(int64(*total), "partition")
-	return conn.Run(c, func(a *client.Admin) error {
-		t, err := connect.Topic(a, name)
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		t, err := connect.Topic(ctx, a, name)
 		if err != nil {
 			return err
 		}
@@ -49,10 +50,10 @@ func AddPartitions(env command.Env, args []string) int {
 		}
 		question := fmt.Sprintf("Going from %d to %s cannot be undone, and changes the partition of keys in %s on %s. Continue?",
 			now, wanted, name, a.Address())
-		if err := command.Confirm(env, question, *yes); err != nil {
+		if err := command.Confirm(ctx, env, question, *yes); err != nil {
 			return err
 		}
-		if err := a.CreatePartitions([]kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: *total}}); err != nil {
+		if err := a.CreatePartitions(ctx, []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: *total}}); err != nil {
 			return client.Needs(err, "Alter on topic "+name)
 		}
 		fmt.Fprintf(env.Stdout, "Topic %s now has %s.\n", name, wanted)

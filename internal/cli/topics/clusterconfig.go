@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -60,27 +61,27 @@ func ClusterConfig(env command.Env, args []string) int {
 		canDelete := strings.Contains(key, "retention.") || key == "log.cleanup.policy"
 		return !canDelete
 	})
-	return conn.Run(c, func(a *client.Admin) error {
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
 		if len(keys) == 0 {
-			return showClusterConfig(env, a, *asJSON)
+			return showClusterConfig(ctx, env, a, *asJSON)
 		}
 		question := fmt.Sprintf("Changing %s can delete records of every topic on %s. Continue?", strings.Join(risks, " and "), a.Address())
-		if err := command.Confirm(env, question, *yes || len(risks) == 0); err != nil {
+		if err := command.Confirm(ctx, env, question, *yes || len(risks) == 0); err != nil {
 			return err
 		}
-		if err := a.AlterConfigs(request); err != nil {
+		if err := a.AlterConfigs(ctx, request); err != nil {
 			return client.Needs(err, "AlterConfigs on the cluster")
 		}
 		if *asJSON {
-			return showClusterConfig(env, a, true)
+			return showClusterConfig(ctx, env, a, true)
 		}
 		fmt.Fprintf(env.Stdout, "Changed %s for the cluster.\n", strings.Join(keys, ", "))
 		return nil
 	})
 }
 
-func showClusterConfig(env command.Env, a *client.Admin, asJSON bool) error {
-	configs, err := a.Configs(kmsg.ConfigResourceTypeBroker, "")
+func showClusterConfig(ctx context.Context, env command.Env, a *client.Admin, asJSON bool) error {
+	configs, err := a.Configs(ctx, kmsg.ConfigResourceTypeBroker, "")
 	if err != nil {
 		return client.Needs(err, "DescribeConfigs on the cluster")
 	}

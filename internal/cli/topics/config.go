@@ -2,6 +2,7 @@ package topics
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -65,17 +66,17 @@ func Config(env command.Env, args []string) int {
 			return c.UsageError("%v", err)
 		}
 	}
-	return conn.Run(c, func(a *client.Admin) error {
-		if _, err := connect.Topic(a, topic); err != nil {
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		if _, err := connect.Topic(ctx, a, topic); err != nil {
 			return err
 		}
-		settings, err := settingsOf(a, topic)
+		settings, err := settingsOf(ctx, a, topic)
 		if len(changes) > 0 && (err == nil || client.IsDenied(err)) {
-			if err = change(env, a, topic, settings, changes, *yes); err != nil {
+			if err = change(ctx, env, a, topic, settings, changes, *yes); err != nil {
 				return err
 			}
 			// Another broker may not show the change yet, and the user may not be allowed to look.
-			if settings, err = settingsOf(a, topic); client.IsDenied(err) {
+			if settings, err = settingsOf(ctx, a, topic); client.IsDenied(err) {
 				err = nil
 			}
 			for key, value := range changes {
@@ -120,8 +121,8 @@ var sources = map[kmsg.ConfigSource]string{
 	kmsg.ConfigSourceDynamicDefaultBrokerConfig: "cluster", kmsg.ConfigSourceStaticBrokerConfig: "server.properties",
 }
 
-func settingsOf(a *client.Admin, topic string) ([]setting, error) {
-	configs, err := a.Configs(kmsg.ConfigResourceTypeTopic, topic)
+func settingsOf(ctx context.Context, a *client.Admin, topic string) ([]setting, error) {
+	configs, err := a.Configs(ctx, kmsg.ConfigResourceTypeTopic, topic)
 	settings := []setting{}
 	for _, c := range configs {
 		if c.Value != nil {
@@ -140,7 +141,9 @@ func writeSettings(w io.Writer, settings []setting) {
 }
 
 // change applies changes to a topic. now holds its current settings, and is empty if the user may not see them.
-func change(env command.Env, a *client.Admin, topic string, now []setting, changes map[string]*string, yes bool) error {
+func change(
+	ctx context.Context, env command.Env, a *client.Admin, topic string, now []setting, changes map[string]*string, yes bool,
+) error {
 	var request client.ConfigChanges
 	var risks []string
 	for _, key := range slices.Sorted(maps.Keys(changes)) {
@@ -162,10 +165,10 @@ func change(env command.Env, a *client.Admin, topic string, now []setting, chang
 		risks = append(risks, risk+" to "+to)
 	}
 	question := fmt.Sprintf("Changing %s can delete records of %s on %s. Continue?", strings.Join(risks, " and "), topic, a.Address())
-	if err := command.Confirm(env, question, yes || len(risks) == 0); err != nil {
+	if err := command.Confirm(ctx, env, question, yes || len(risks) == 0); err != nil {
 		return err
 	}
-	return client.Needs(a.AlterConfigs(request), "AlterConfigs on topic "+topic)
+	return client.Needs(a.AlterConfigs(ctx, request), "AlterConfigs on topic "+topic)
 }
 
 // ConfigKeys lists the configs of a topic.

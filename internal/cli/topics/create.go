@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -75,10 +76,10 @@ func Create(env command.Env, args []string) int {
 			return c.UsageError("%q is not a topic name; a config needs --config before it", name)
 		}
 	}
-	return conn.Run(c, func(a *client.Admin) error {
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
 		var failures []error
 		for _, w.Name = range names {
-			failures = append(failures, createOne(env, a, &w, *ifMissing))
+			failures = append(failures, createOne(ctx, env, a, &w, *ifMissing))
 		}
 		return errors.Join(failures...)
 	})
@@ -95,8 +96,8 @@ func flagsMeant(names []string) string {
 	return "--partitions " + names[1]
 }
 
-func createOne(env command.Env, a *client.Admin, w *client.NewTopic, ifMissing bool) error {
-	resp, err := a.CreateTopic(*w)
+func createOne(ctx context.Context, env command.Env, a *client.Admin, w *client.NewTopic, ifMissing bool) error {
+	resp, err := a.CreateTopic(ctx, *w)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,10 +30,10 @@ func Delete(env command.Env, args []string) int {
 		return code
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	return conn.Run(c, func(a *client.Admin) error {
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
 		var victims []string
 		for _, name := range names {
-			t, err := connect.Topic(a, name)
+			t, err := connect.Topic(ctx, a, name)
 			if err != nil {
 				return err
 			}
@@ -41,7 +42,7 @@ func Delete(env command.Env, args []string) int {
 			}
 			// The count only informs the question. Compaction and transaction markers make it an upper bound.
 			if !*yes {
-				if starts, ends, err := a.Offsets(t); err == nil && len(ends) == len(t.Partitions) {
+				if starts, ends, err := a.Offsets(ctx, t); err == nil && len(ends) == len(t.Partitions) {
 					var records int64
 					for p, end := range ends {
 						records += end - starts[p]
@@ -51,10 +52,10 @@ func Delete(env command.Env, args []string) int {
 			}
 			victims = append(victims, name)
 		}
-		if err := command.Confirm(env, fmt.Sprintf("Delete %s from %s?", strings.Join(victims, ", "), a.Address()), *yes); err != nil {
+		if err := command.Confirm(ctx, env, fmt.Sprintf("Delete %s from %s?", strings.Join(victims, ", "), a.Address()), *yes); err != nil {
 			return err
 		}
-		failed, err := a.DeleteTopics(names)
+		failed, err := a.DeleteTopics(ctx, names)
 		if err != nil {
 			return err
 		}

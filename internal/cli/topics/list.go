@@ -2,6 +2,7 @@ package topics
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strconv"
 
@@ -27,8 +28,8 @@ func List(env command.Env, args []string) int {
 	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
 		return code
 	}
-	return conn.Report(c, func(a *client.Admin) error {
-		meta, err := a.Metadata("listTopics", nil)
+	return conn.Report(c, func(ctx context.Context, a *client.Admin) error {
+		meta, err := a.Metadata(ctx, "listTopics", nil)
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -58,8 +59,8 @@ func Describe(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	return conn.Report(c, func(a *client.Admin) error {
-		s, err := summarize(a, words[0])
+	return conn.Report(c, func(ctx context.Context, a *client.Admin) error {
+		s, err := summarize(ctx, a, words[0])
 		if err != nil {
 			return err
 		}
@@ -78,29 +79,29 @@ func Describe(env command.Env, args []string) int {
 	})
 }
 
-func summarize(a *client.Admin, name string) (*summary, error) {
-	t, err := connect.Topic(a, name)
+func summarize(ctx context.Context, a *client.Admin, name string) (*summary, error) {
+	t, err := connect.Topic(ctx, a, name)
 	if err != nil {
 		return nil, err
 	}
-	a.AvoidSilentBrokers()
-	outage := a.FindOutage(membersOfISRs(t))
+	a.UseQuickestBroker()
+	outage := a.FindOutage(ctx, membersOfISRs(t))
 	answering := *t
 	answering.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p kmsg.MetadataResponseTopicPartition) bool {
 		return slices.Contains(outage.Silent, p.Leader)
 	})
-	starts, ends, err := a.Offsets(&answering)
+	starts, ends, err := a.Offsets(ctx, &answering)
 	someLogsOffline := ends != nil && client.Is(err, kerr.KafkaStorageError)
 	if err != nil && !someLogsOffline {
 		return nil, err
 	}
-	sizes, err := leaderSizes(a, &answering)
+	sizes, err := leaderSizes(ctx, a, &answering)
 	if err != nil {
 		return nil, err
 	}
 	s := &summary{Name: name, ID: kmeta.UUID(t.TopicID).String(), Internal: t.IsInternal}
 	s.SilentBrokers, s.NoController = outage.Silent, outage.NoController
-	if settings, err := settingsOf(a, name); err == nil {
+	if settings, err := settingsOf(ctx, a, name); err == nil {
 		s.Configs = slices.DeleteFunc(settings, func(s setting) bool { return s.Source != ownSource })
 	} else if !client.IsDenied(err) {
 		return nil, err
@@ -132,7 +133,7 @@ func membersOfISRs(t *kmsg.MetadataResponseTopic) (ids []int32) {
 }
 
 // leaderSizes asks each leader for the bytes of its partitions. A broker that denies the request returns no directories.
-func leaderSizes(a *client.Admin, t *kmsg.MetadataResponseTopic) (map[client.TopicPartition]int64, error) {
+func leaderSizes(ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic) (map[client.TopicPartition]int64, error) {
 	led := map[int32][]int32{}
 	for _, p := range t.Partitions {
 		if p.Leader >= 0 {
@@ -143,7 +144,7 @@ func leaderSizes(a *client.Admin, t *kmsg.MetadataResponseTopic) (map[client.Top
 	for leader, partitions := range led {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: *t.Topic, Partitions: partitions}}
-		resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](a, "describeLogDirs", leader, req)
+		resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](ctx, a, "describeLogDirs", leader, req)
 		if err != nil {
 			return nil, err
 		}

@@ -1,6 +1,7 @@
 package users
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/cli/connect"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
@@ -35,12 +37,12 @@ func userDelete(env command.Env, args []string) int {
 		return code
 	}
 	name := words[0]
-	return conn.Run(c, func(a *client.Admin) error {
-		users, err := usersWith(a, name)
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		users, err := usersWith(ctx, a, name)
 		if err != nil {
 			return err
 		}
-		for _, warning := range deletionWarnings(name, scramLogin(a.Properties), slices.Sorted(maps.Keys(users)), adminCheck(a)) {
+		for _, warning := range deletionWarnings(name, scramLogin(a.Properties), slices.Sorted(maps.Keys(users)), adminCheck(ctx, a)) {
 			fmt.Fprintln(env.Stderr, "Warning:", command.Printable(warning))
 		}
 		effect := fmt.Sprintf("Clients and brokers will no longer log in as %s with %s.",
@@ -49,10 +51,10 @@ func userDelete(env command.Env, args []string) int {
 			fmt.Fprintf(env.Stdout, "%s\nNothing was changed.\n", command.Printable(effect))
 			return nil
 		}
-		if err := command.Confirm(env, fmt.Sprintf("%s Delete the user from %s?", effect, a.Address()), *yes); err != nil {
+		if err := command.Confirm(ctx, env, fmt.Sprintf("%s Delete the user from %s?", effect, a.Address()), *yes); err != nil {
 			return err
 		}
-		if err := users[name].Delete(name, sender(a)); err != nil {
+		if err := users[name].Delete(name, sender(ctx, a)); err != nil {
 			return err
 		}
 		fmt.Fprintf(env.Stdout, "Deleted user %s. Its ACLs stay until quire acl remove --all removes them.\n", command.Printable(name))
@@ -93,15 +95,14 @@ func isLastAdmin(name string, users []string, isAdmin func(user string) (bool, e
 }
 
 // adminCheck returns a function that asks a broker whether a user has Alter on the cluster, as a super user or by an ACL.
-// Brokers do not show super.users. The function fails once the client's timeout is over.
-func adminCheck(a *client.Admin) func(user string) (bool, error) {
-	deadline := time.Now().Add(a.APITimeout)
+// Brokers do not show super.users. The function fails once half of the command's time is over.
+func adminCheck(ctx context.Context, a *client.Admin) func(user string) (bool, error) {
+	end := time.Now().Add(deadline.Left(ctx) / 2) // the rest is for the deletion
 	return func(user string) (bool, error) {
-		if time.Now().After(deadline) {
-			return false, errors.New("the time was over; --timeout allows more")
-		}
+		ctx, cancel := context.WithDeadlineCause(ctx, end, errors.New("the time was over; --timeout allows more"))
+		defer cancel()
 		query := url.Values{"principal": {"User:" + user}, "operation": {"Alter"}, "resource": {"Cluster"}}
-		body, status, err := connect.QueryAdmin(a, "/explain/acl", query)
+		body, status, err := a.QueryAdmin(ctx, "/explain/acl", query)
 		if err != nil {
 			return false, err
 		}

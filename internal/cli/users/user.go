@@ -1,6 +1,7 @@
 package users
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -60,8 +61,8 @@ func userList(env command.Env, args []string) int {
 	if _, ok, code := c.ParseWords(args, 0, 0, ""); !ok {
 		return code
 	}
-	return conn.Run(c, func(a *client.Admin) error {
-		users, err := connect.Users(a)
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		users, err := connect.Users(ctx, a)
 		if err != nil {
 			return err
 		}
@@ -94,19 +95,19 @@ func userCreate(env command.Env, args []string) int {
 	if err != nil {
 		return c.UsageError("%v", err)
 	}
-	return conn.Run(c, func(a *client.Admin) error {
-		users, err := connect.Users(a)
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		users, err := connect.Users(ctx, a)
 		if err != nil {
 			return err
 		}
 		if users[name] != nil {
 			return fmt.Errorf("user %s exists already; quire user password changes its password", name)
 		}
-		if err := setPassword(a, name, wanted); err != nil {
+		if err := setPassword(ctx, a, name, wanted); err != nil {
 			return err
 		}
 		usable := slices.Sorted(maps.Keys(wanted))
-		if enabled, known := enabledMechanisms(a); known {
+		if enabled, known := enabledMechanisms(ctx, a); known {
 			usable = slices.DeleteFunc(usable, func(m string) bool { return !slices.Contains(enabled, m) })
 		}
 		if len(usable) == 0 {
@@ -126,10 +127,10 @@ func userPassword(env command.Env, args []string) int {
 	if !ok {
 		return code
 	}
-	return conn.Run(c, func(a *client.Admin) error {
-		users, err := usersWith(a, words[0])
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		users, err := usersWith(ctx, a, words[0])
 		if err == nil {
-			err = setPassword(a, words[0], users[words[0]])
+			err = setPassword(ctx, a, words[0], users[words[0]])
 		}
 		if err == nil {
 			fmt.Fprintf(env.Stderr, "Changed the password of %s.\n", command.Printable(words[0]))
@@ -140,10 +141,10 @@ func userPassword(env command.Env, args []string) int {
 
 // passwordFlags defines where a password comes from. The function gets it, and sets a user's credentials.
 // A generated password is all that goes to standard output.
-func passwordFlags(c *command.Parser) func(*client.Admin, string, manage.Credentials) error {
+func passwordFlags(c *command.Parser) func(context.Context, *client.Admin, string, manage.Credentials) error {
 	fromStdin := c.PasswordStdinFlag()
 	generate := c.Flags.Bool("generate", false, "make a random password and print it")
-	return func(a *client.Admin, user string, of manage.Credentials) (err error) {
+	return func(ctx context.Context, a *client.Admin, user string, of manage.Credentials) (err error) {
 		password := rand.Text()
 		switch {
 		case *generate && *fromStdin:
@@ -151,30 +152,30 @@ func passwordFlags(c *command.Parser) func(*client.Admin, string, manage.Credent
 		case *generate: // print it first, so that a failed write sets no unknown password
 			_, err = fmt.Fprintln(c.Env.Stdout, password)
 		default:
-			password, err = command.ReadPassword(c.Env, *fromStdin, "New password of "+user+": ", "Again: ")
+			password, err = command.ReadPassword(ctx, c.Env, *fromStdin, "New password of "+user+": ", "Again: ")
 		}
 		if err != nil {
 			return err
 		}
-		return of.SetPassword(user, password, sender(a))
+		return of.SetPassword(user, password, sender(ctx, a))
 	}
 }
 
-func sender(a *client.Admin) manage.SendCredentials {
+func sender(ctx context.Context, a *client.Admin) manage.SendCredentials {
 	return func(req *kmsg.AlterUserSCRAMCredentialsRequest) error {
-		return client.Needs(a.AlterCredentials(req), "Alter on the cluster")
+		return client.Needs(a.AlterCredentials(ctx, req), "Alter on the cluster")
 	}
 }
 
 // Names lists the SCRAM users in order.
-func Names(a *client.Admin) ([]string, error) {
-	users, err := connect.Users(a)
+func Names(ctx context.Context, a *client.Admin) ([]string, error) {
+	users, err := connect.Users(ctx, a)
 	return slices.Sorted(maps.Keys(users)), err
 }
 
 // usersWith returns all users, and fails if name is not among them.
-func usersWith(a *client.Admin, name string) (map[string]manage.Credentials, error) {
-	users, err := connect.Users(a)
+func usersWith(ctx context.Context, a *client.Admin, name string) (map[string]manage.Credentials, error) {
+	users, err := connect.Users(ctx, a)
 	if err == nil && users[name] == nil {
 		err = fmt.Errorf("no such user %q%s", name, command.DidYouMean(slices.Sorted(maps.Keys(users)), name))
 	}
@@ -182,12 +183,12 @@ func usersWith(a *client.Admin, name string) (map[string]manage.Credentials, err
 }
 
 // enabledMechanisms returns those of all listeners of one broker. known is false if the broker hides some.
-func enabledMechanisms(a *client.Admin) (enabled []string, known bool) {
-	cluster, err := a.DescribeCluster(client.BrokerEndpoints, false)
+func enabledMechanisms(ctx context.Context, a *client.Admin) (enabled []string, known bool) {
+	cluster, err := a.DescribeCluster(ctx, client.BrokerEndpoints, false)
 	if err != nil || len(cluster.Brokers) == 0 {
 		return nil, false
 	}
-	configs, err := a.Configs(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(cluster.Brokers[0].NodeID)))
+	configs, err := a.Configs(ctx, kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(cluster.Brokers[0].NodeID)))
 	for _, c := range configs {
 		if strings.HasSuffix(c.Name, "sasl.enabled.mechanisms") {
 			if c.Value == nil {
@@ -200,8 +201,8 @@ func enabledMechanisms(a *client.Admin) (enabled []string, known bool) {
 }
 
 // SetPassword changes a user's password, or creates the user with credentials for every mechanism.
-func SetPassword(a *client.Admin, name, password string) error {
-	users, err := connect.Users(a)
+func SetPassword(ctx context.Context, a *client.Admin, name, password string) error {
+	users, err := connect.Users(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -211,5 +212,5 @@ func SetPassword(a *client.Admin, name, password string) error {
 			return err
 		}
 	}
-	return credentials.SetPassword(name, password, sender(a))
+	return credentials.SetPassword(name, password, sender(ctx, a))
 }

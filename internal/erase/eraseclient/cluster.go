@@ -22,10 +22,10 @@ import (
 // A Client reaches a cluster as one user.
 type Client interface {
 	// Describe lists the brokers, including the fenced ones.
-	Describe() (*kmsg.DescribeClusterResponse, error)
-	Topic(name string) (*kmsg.MetadataResponseTopic, error)
-	TopicNames() ([]string, error)
-	AlterConfigs(*kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error)
+	Describe(context.Context) (*kmsg.DescribeClusterResponse, error)
+	Topic(ctx context.Context, name string) (*kmsg.MetadataResponseTopic, error)
+	TopicNames(context.Context) ([]string, error)
+	AlterConfigs(context.Context, *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error)
 	// Ask sends the body of a request of private.EraseKey to a broker, and returns that of the response.
 	Ask(ctx context.Context, broker kmsg.DescribeClusterResponseBroker, body []byte) ([]byte, error)
 }
@@ -52,11 +52,10 @@ type Unfinished struct {
 
 func (u *Unfinished) Error() string { return "paused: " + u.Progress }
 
-// A Cluster is the brokers of one command or request.
+// A Cluster is what one command or request knows of the brokers: which of them are lost, and where a paused scan goes on.
 type Cluster struct {
 	Options
-	ctx context.Context
-	id  string
+	id string
 	// brokers are all that are registered, by id.
 	brokers []*broker
 	named   map[int32]bool // by SayLost
@@ -83,14 +82,14 @@ var errDown = errors.New("it is down")
 // ErrScanTimeout means that a scan has passed its deadline.
 var ErrScanTimeout = errors.New("the scan did not end in time")
 
-// Connect finds the brokers. Once ctx is done, the methods fail.
+// Connect finds the brokers.
 func Connect(ctx context.Context, o Options) (*Cluster, error) {
-	c := &Cluster{Options: o, ctx: ctx, named: map[int32]bool{}, retry: o.Resume != nil && o.Resume.Retry}
-	return c, c.refresh()
+	c := &Cluster{Options: o, named: map[int32]bool{}, retry: o.Resume != nil && o.Resume.Retry}
+	return c, c.refresh(ctx)
 }
 
-func (c *Cluster) refresh() error {
-	resp, err := c.Describe()
+func (c *Cluster) refresh(ctx context.Context) error {
+	resp, err := c.Describe(ctx)
 	if err != nil {
 		return err
 	}
@@ -152,7 +151,7 @@ func (c *Cluster) ask(ctx context.Context, b *broker, q erase.Query) (a erase.An
 }
 
 // scan runs a scan on all brokers, and returns the results of those that finished it.
-func (c *Cluster) scan(q erase.Query, deadline time.Time) (map[int32]erase.Answer, error) {
+func (c *Cluster) scan(ctx context.Context, q erase.Query, deadline time.Time) (map[int32]erase.Answer, error) {
 	results := map[int32]erase.Answer{}
 	if q.Scan = rand.Text(); c.Resume != nil && c.Resume.Scan != "" {
 		maps.Copy(results, c.Resume.Answers)
@@ -160,7 +159,7 @@ func (c *Cluster) scan(q erase.Query, deadline time.Time) (map[int32]erase.Answe
 	}
 	defer c.Progress("")
 	for {
-		answers, err := c.askAll(q, results)
+		answers, err := c.askAll(ctx, q, results)
 		if err != nil {
 			return nil, err
 		}
@@ -185,16 +184,18 @@ func (c *Cluster) scan(q erase.Query, deadline time.Time) (map[int32]erase.Answe
 }
 
 // askAll asks the brokers that are not lost, and loses those that fail. A Refusal is returned if retrying cannot help.
-func (c *Cluster) askAll(q erase.Query, skip map[int32]erase.Answer) (map[int32]erase.Answer, error) {
+func (c *Cluster) askAll(ctx context.Context, q erase.Query, skip map[int32]erase.Answer) (map[int32]erase.Answer, error) {
 	var asked []int32
 	for _, b := range c.brokers {
 		if b.lost == nil && !skip[b.id].Done {
 			asked = append(asked, b.id)
 		}
 	}
-	answers := askUnlessFenced(c, asked, func(ctx context.Context, id int32) (erase.Answer, error) { return c.ask(ctx, c.broker(id), q) })
-	if err := c.ctx.Err(); err != nil {
-		return nil, err
+	answers := askUnlessFenced(ctx, c, asked, func(ctx context.Context, id int32) (erase.Answer, error) {
+		return c.ask(ctx, c.broker(id), q)
+	})
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
 	}
 	byID := map[int32]erase.Answer{}
 	for _, got := range answers {
@@ -214,10 +215,12 @@ func (c *Cluster) askAll(q erase.Query, skip map[int32]erase.Answer) (map[int32]
 
 // askUnlessFenced asks all the brokers at once. It cancels the questions to those that get fenced, since a paused or cut-off broker
 // never answers.
-func askUnlessFenced[T any](c *Cluster, brokers []int32, ask func(context.Context, int32) (T, error)) []route.Answer[int32, T] {
+func askUnlessFenced[T any](
+	ctx context.Context, c *Cluster, brokers []int32, ask func(context.Context, int32) (T, error),
+) []route.Answer[int32, T] {
 	contexts, cancels := map[int32]context.Context{}, map[int32]context.CancelFunc{}
 	for _, id := range brokers {
-		ctx, cancel := context.WithCancel(c.ctx)
+		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		contexts[id], cancels[id] = ctx, cancel
 	}
@@ -230,7 +233,7 @@ func askUnlessFenced[T any](c *Cluster, brokers []int32, ask func(context.Contex
 			return answers
 		case <-time.After(answerWait):
 		}
-		if resp, err := c.Describe(); err == nil { // otherwise the requests time out
+		if resp, err := c.Describe(ctx); err == nil { // otherwise the requests time out
 			for _, b := range resp.Brokers {
 				if cancel := cancels[b.NodeID]; b.IsFenced && cancel != nil {
 					cancel()
@@ -241,8 +244,8 @@ func askUnlessFenced[T any](c *Cluster, brokers []int32, ask func(context.Contex
 }
 
 // List returns the requests that any broker knows, oldest first.
-func (c *Cluster) List() (all []erase.Summary, _ error) {
-	answers, err := c.askAll(erase.Query{Op: erase.OpList}, nil)
+func (c *Cluster) List(ctx context.Context) (all []erase.Summary, _ error) {
+	answers, err := c.askAll(ctx, erase.Query{Op: erase.OpList}, nil)
 	if err == nil && len(answers) == 0 && len(c.brokers) > 0 {
 		err = fmt.Errorf("broker %d: %w", c.brokers[0].id, c.brokers[0].lost)
 	}
@@ -254,13 +257,13 @@ func (c *Cluster) List() (all []erase.Summary, _ error) {
 }
 
 // Change sends the configs that add or remove a request.
-func (c *Cluster) Change(topic string, configs map[string]string, validateOnly bool) error {
+func (c *Cluster) Change(ctx context.Context, topic string, configs map[string]string, validateOnly bool) error {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
 	for name, value := range configs {
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}, ValidateOnly: validateOnly}
-	resp, err := c.AlterConfigs(req)
+	resp, err := c.AlterConfigs(ctx, req)
 	if err != nil {
 		return err
 	}

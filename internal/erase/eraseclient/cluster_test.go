@@ -20,11 +20,11 @@ type slowBrokers struct {
 	asked [3]map[string]int
 }
 
-func (*slowBrokers) Describe() (*kmsg.DescribeClusterResponse, error) {
+func (*slowBrokers) Describe(context.Context) (*kmsg.DescribeClusterResponse, error) {
 	return &kmsg.DescribeClusterResponse{Brokers: []kmsg.DescribeClusterResponseBroker{{NodeID: 0}, {NodeID: 1}, {NodeID: 2}}}, nil
 }
 
-func (*slowBrokers) Topic(string) (*kmsg.MetadataResponseTopic, error) {
+func (*slowBrokers) Topic(context.Context, string) (*kmsg.MetadataResponseTopic, error) {
 	return &kmsg.MetadataResponseTopic{Partitions: []kmsg.MetadataResponseTopicPartition{{Partition: 0}, {Partition: 1}, {Partition: 2}}}, nil
 }
 
@@ -67,7 +67,7 @@ func resume(t *testing.T, step func(*Cluster) error) (calls int) {
 func TestAPausedCountGoesOn(t *testing.T) {
 	var counted map[int32]erase.Copy
 	calls := resume(t, func(c *Cluster) (err error) {
-		counted, _, err = c.Count(&erasure.Request{}, time.Now().Add(time.Hour))
+		counted, _, err = c.Count(t.Context(), &erasure.Request{}, time.Now().Add(time.Hour))
 		return err
 	})
 	if calls != 3 || len(counted) != 3 {
@@ -78,7 +78,7 @@ func TestAPausedCountGoesOn(t *testing.T) {
 func TestAPausedReportScansAtMostTwice(t *testing.T) {
 	var r *Report
 	calls := resume(t, func(c *Cluster) (err error) {
-		r, err = c.Report([]erase.Summary{{ID: "r"}}, time.Now().Add(time.Hour))
+		r, err = c.Report(t.Context(), []erase.Summary{{ID: "r"}}, time.Now().Add(time.Hour))
 		return err
 	})
 	if calls != 5 || r == nil || r.Erased || len(r.Copies) != 3 {
@@ -92,9 +92,9 @@ type verifying struct {
 	found erase.Copy
 }
 
-func (verifying) TopicNames() ([]string, error) { return nil, nil }
+func (verifying) TopicNames(context.Context) ([]string, error) { return nil, nil }
 
-func (verifying) Describe() (*kmsg.DescribeClusterResponse, error) {
+func (verifying) Describe(context.Context) (*kmsg.DescribeClusterResponse, error) {
 	return &kmsg.DescribeClusterResponse{Brokers: []kmsg.DescribeClusterResponseBroker{{NodeID: 1}}}, nil
 }
 
@@ -116,7 +116,7 @@ func TestWhatWasNotSearchedIsNotErased(t *testing.T) {
 	} {
 		c, err := Connect(t.Context(), Options{Client: verifying{found: found}, Progress: func(string) {}})
 		must.Succeed(t, err)
-		r, err := c.Report([]erase.Summary{{ID: "r", TopicDeleted: true}}, time.Now().Add(time.Hour))
+		r, err := c.Report(t.Context(), []erase.Summary{{ID: "r", TopicDeleted: true}}, time.Now().Add(time.Hour))
 		must.Succeed(t, err)
 		if r.Erased != (name == "searched") {
 			t.Errorf("%s: the report is %+v", name, r)

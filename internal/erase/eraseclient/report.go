@@ -2,6 +2,8 @@ package eraseclient
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/erase"
 )
 
@@ -46,15 +49,16 @@ func (c Copy) Clean() bool { return c.Records != nil && *c.Records == 0 && c.Pro
 type replicaID struct{ broker, partition int32 }
 
 // await waits until the brokers that are up have carried out the requests. It returns why replicas have not.
-func (c *Cluster) await(requests []erase.Summary, deadline time.Time) (map[replicaID]string, error) {
+func (c *Cluster) await(ctx context.Context, requests []erase.Summary, deadline time.Time) (problems map[replicaID]string, err error) {
 	working := time.Now()
 	defer c.Progress("")
-	for {
-		answers, err := c.askAll(erase.Query{Op: erase.OpState, TopicID: requests[0].TopicID}, nil)
+	err = client.Retry{Every: pollPause}.Do(ctx, func() error {
+		answers, err := c.askAll(ctx, erase.Query{Op: erase.OpState, TopicID: requests[0].TopicID}, nil)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		problems, busy := map[replicaID]string{}, false
+		problems = map[replicaID]string{}
+		busy := false
 		for id, a := range answers {
 			if slices.ContainsFunc(requests, func(r erase.Summary) bool {
 				return !slices.ContainsFunc(a.Requests, func(known erase.Summary) bool { return known.ID == r.ID })
@@ -71,7 +75,7 @@ func (c *Cluster) await(requests []erase.Summary, deadline time.Time) (map[repli
 			}
 		}
 		if len(problems) == 0 || time.Since(working) > failureGrace || time.Now().After(deadline) {
-			return problems, nil
+			return nil
 		}
 		progress := "Erasing: " + units.Count(int64(len(problems)), "replica") + " left"
 		if c.Progress(progress); c.pauses() && busy {
@@ -80,35 +84,36 @@ func (c *Cluster) await(requests []erase.Summary, deadline time.Time) (map[repli
 				paused = *c.Resume
 			}
 			paused.Progress = progress
-			return nil, &paused
+			return &paused
 		}
-		time.Sleep(pollPause)
-	}
+		return client.Transient(errors.New(progress))
+	})
+	return problems, err
 }
 
 // Report waits for the requests of one topic, and then scans. keeps I2
-func (c *Cluster) Report(requests []erase.Summary, deadline time.Time) (r *Report, err error) {
+func (c *Cluster) Report(ctx context.Context, requests []erase.Summary, deadline time.Time) (r *Report, err error) {
 	// A second try follows a leader election, a reassignment, or a finding that makes a replica erase again.
 	for ; ; c.retry = true {
 		again := false
-		if r, again, err = c.reportOnce(requests, deadline); err != nil || r.Erased || !again || c.retry {
+		if r, again, err = c.reportOnce(ctx, requests, deadline); err != nil || r.Erased || !again || c.retry {
 			c.retry = false
 			return r, err
 		}
 	}
 }
 
-func (c *Cluster) reportOnce(requests []erase.Summary, deadline time.Time) (_ *Report, again bool, _ error) {
+func (c *Cluster) reportOnce(ctx context.Context, requests []erase.Summary, deadline time.Time) (_ *Report, again bool, _ error) {
 	first := requests[0]
 	r := &Report{Topic: first.Topic, Deleted: first.TopicDeleted, Copies: []Copy{}}
 	for _, request := range requests {
 		r.Requests = append(r.Requests, RequestInfo{request.ID, time.UnixMilli(request.Time).UTC(), request.Keys})
 	}
-	problems, err := c.await(requests, deadline)
+	problems, err := c.await(ctx, requests, deadline)
 	if err != nil {
 		return nil, false, err
 	}
-	answers, err := c.scan(erase.Query{Op: erase.OpVerify, TopicID: first.TopicID}, deadline)
+	answers, err := c.scan(ctx, erase.Query{Op: erase.OpVerify, TopicID: first.TopicID}, deadline)
 	if err != nil {
 		return nil, false, err
 	}
@@ -146,10 +151,10 @@ func (c *Cluster) reportOnce(requests []erase.Summary, deadline time.Time) (_ *R
 	}
 	if r.Deleted {
 		var names []string
-		names, err = c.TopicNames()
+		names, err = c.TopicNames(ctx)
 		r.Replaced = slices.Contains(names, r.Topic)
 	} else {
-		err = c.addUnscanned(r, first.TopicID, scanned, led)
+		err = c.addUnscanned(ctx, r, first.TopicID, scanned, led)
 	}
 	if err != nil {
 		return nil, false, err
@@ -162,8 +167,8 @@ func (c *Cluster) reportOnce(requests []erase.Summary, deadline time.Time) (_ *R
 }
 
 // addUnscanned adds the replicas that no broker scanned, and the partitions whose remote segments no leader looked for.
-func (c *Cluster) addUnscanned(r *Report, topicID [16]byte, scanned map[replicaID]bool, led map[int32]bool) error {
-	t, err := c.Topic(r.Topic)
+func (c *Cluster) addUnscanned(ctx context.Context, r *Report, topicID [16]byte, scanned map[replicaID]bool, led map[int32]bool) error {
+	t, err := c.Topic(ctx, r.Topic)
 	if err != nil {
 		return err
 	} else if t.TopicID != topicID {

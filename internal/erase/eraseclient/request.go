@@ -2,6 +2,7 @@ package eraseclient
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -12,14 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/erasure"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
 // NewRequest returns a request for keys of a topic, once the controller has said that it would accept it. keeps I1
-func (c *Cluster) NewRequest(topic string, keys [][]byte) (*erasure.Request, error) {
-	t, err := c.Topic(topic)
+func (c *Cluster) NewRequest(ctx context.Context, topic string, keys [][]byte) (*erasure.Request, error) {
+	t, err := c.Topic(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -28,33 +30,35 @@ func (c *Cluster) NewRequest(topic string, keys [][]byte) (*erasure.Request, err
 		d := erasure.DigestOf(r.Salt, key)
 		r.Digests = append(r.Digests, d[:]...)
 	}
-	return r, c.Submit(r, true)
+	return r, c.Submit(ctx, r, true)
 }
 
 // Submit sets the request's ends, and sends it to the controller. keeps I3
-func (c *Cluster) Submit(r *erasure.Request, validateOnly bool) error {
-	for giveUp := time.Now().Add(c.Patience); ; time.Sleep(pollPause) {
-		err := cmp.Or(c.refresh(), c.findEnds(r, validateOnly))
+func (c *Cluster) Submit(ctx context.Context, r *erasure.Request, validateOnly bool) error {
+	return client.Retry{Every: pollPause, Until: time.Now().Add(c.Patience)}.Do(ctx, func() error {
+		err := cmp.Or(c.refresh(ctx), c.findEnds(ctx, r, validateOnly))
 		if err == nil {
 			var configs map[string]string
 			r.Time = time.Now().UnixMilli()
 			if configs, err = r.Configs(metadata.EraseConfigPrefix); err != nil {
 				return err
 			}
-			err = c.Change(r.Topic, configs, validateOnly)
-			if _, refused := errors.AsType[Refusal](err); !validateOnly && err != nil && (!refused || errors.Is(err, kerr.RequestTimedOut)) {
+			err = c.Change(ctx, r.Topic, configs, validateOnly)
+			_, refused := errors.AsType[Refusal](err)
+			if !validateOnly && err != nil && (!refused || errors.Is(err, kerr.RequestTimedOut)) {
 				return fmt.Errorf("%w; request %s may have been stored: check with quire erase status", err, r.ID)
 			}
 		}
-		if !errors.Is(err, kerr.FencedLeaderEpoch) || time.Now().After(giveUp) || c.ctx.Err() != nil {
-			return err
+		if errors.Is(err, kerr.FencedLeaderEpoch) {
+			return client.Transient(err)
 		}
-	}
+		return err
+	})
 }
 
 // findEnds asks the leaders where their logs end. A partition without a leader has no record in its current epoch.
-func (c *Cluster) findEnds(r *erasure.Request, epochsOnly bool) error {
-	t, err := c.Topic(r.Topic)
+func (c *Cluster) findEnds(ctx context.Context, r *erasure.Request, epochsOnly bool) error {
+	t, err := c.Topic(ctx, r.Topic)
 	if err != nil {
 		return err
 	}
@@ -65,7 +69,7 @@ func (c *Cluster) findEnds(r *erasure.Request, epochsOnly bool) error {
 	if epochsOnly {
 		return nil
 	}
-	answers, err := c.askAll(erase.Query{Op: erase.OpState, TopicID: r.TopicID}, nil)
+	answers, err := c.askAll(ctx, erase.Query{Op: erase.OpState, TopicID: r.TopicID}, nil)
 	if err != nil {
 		return err
 	}
@@ -86,14 +90,17 @@ func (c *Cluster) findEnds(r *erasure.Request, epochsOnly bool) error {
 }
 
 // Count returns what the leaders have found, and the number of partitions. It asks again after an election.
-func (c *Cluster) Count(r *erasure.Request, deadline time.Time) (counted map[int32]erase.Copy, partitions int, _ error) {
+func (c *Cluster) Count(
+	ctx context.Context, r *erasure.Request, deadline time.Time,
+) (counted map[int32]erase.Copy, partitions int, _ error) {
 	counted = map[int32]erase.Copy{}
 	resumedRetry := c.retry
 	defer func() { c.retry = false }()
-	for giveUp := (time.Time{}); ; time.Sleep(pollPause) {
-		answers, err := c.scan(erase.Query{Op: erase.OpCount, TopicID: r.TopicID, Salt: r.Salt, Digests: r.Digests}, deadline)
+	var giveUp time.Time
+	err := client.Retry{Every: pollPause}.Do(ctx, func() error {
+		answers, err := c.scan(ctx, erase.Query{Op: erase.OpCount, TopicID: r.TopicID, Salt: r.Salt, Digests: r.Digests}, deadline)
 		if err != nil {
-			return nil, 0, err
+			return err
 		}
 		for _, a := range answers {
 			for _, c := range a.Copies {
@@ -103,20 +110,25 @@ func (c *Cluster) Count(r *erasure.Request, deadline time.Time) (counted map[int
 			}
 		}
 		c.SayLost()
-		t, err := c.Topic(r.Topic)
+		t, err := c.Topic(ctx, r.Topic)
 		if err != nil {
-			return nil, 0, err
+			return err
 		}
 		if giveUp.IsZero() {
-			giveUp = time.Now().Add(failureGrace)
+			giveUp = time.Now().Add(min(failureGrace, time.Until(deadline)))
 		}
-		if c.retry = true; resumedRetry || time.Now().After(giveUp) || !slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+		partitions, c.retry = len(t.Partitions), true
+		leaderIsMissing := slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 			_, ok := counted[p.Partition]
 			return !ok && p.Leader >= 0
-		}) {
-			return counted, len(t.Partitions), nil
-		} else if err := c.refresh(); err != nil {
-			return nil, 0, err
+		})
+		if resumedRetry || time.Now().After(giveUp) || !leaderIsMissing {
+			return nil
 		}
+		return cmp.Or(c.refresh(ctx), client.Transientf("a leader has not counted its partition"))
+	})
+	if err != nil {
+		return nil, 0, err
 	}
+	return counted, partitions, nil
 }

@@ -23,7 +23,7 @@ type BrokerStrays struct {
 }
 
 // Strays lists those of the given brokers, or of all if there is none. It waits for the answers up to timeout.
-func (c *Cluster) Strays(ids []int32, timeout time.Duration) ([]BrokerStrays, error) {
+func (c *Cluster) Strays(ctx context.Context, ids []int32, timeout time.Duration) ([]BrokerStrays, error) {
 	for _, id := range ids {
 		if c.broker(id) == nil {
 			return nil, fmt.Errorf("the cluster has no broker %d", id)
@@ -35,11 +35,11 @@ func (c *Cluster) Strays(ids []int32, timeout time.Duration) ([]BrokerStrays, er
 			nothing[b.id] = nil
 		}
 	}
-	return c.RemoveStrays(nothing, timeout), nil
+	return c.RemoveStrays(ctx, nothing, timeout), nil
 }
 
 // RemoveStrays removes directories that Strays has listed, by broker, and returns what those brokers have afterwards.
-func (c *Cluster) RemoveStrays(paths map[int32][]string, timeout time.Duration) []BrokerStrays {
+func (c *Cluster) RemoveStrays(ctx context.Context, paths map[int32][]string, timeout time.Duration) []BrokerStrays {
 	timeout = max(timeout, answerWait)
 	ask := func(ctx context.Context, id int32) (BrokerStrays, error) {
 		ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not answer within %v", timeout))
@@ -47,7 +47,7 @@ func (c *Cluster) RemoveStrays(paths map[int32][]string, timeout time.Duration) 
 		return c.askStrays(ctx, c.broker(id), paths[id]), nil // the result has the broker's error
 	}
 	all := []BrokerStrays{}
-	for _, got := range askUnlessFenced(c, slices.Sorted(maps.Keys(paths)), ask) {
+	for _, got := range askUnlessFenced(ctx, c, slices.Sorted(maps.Keys(paths)), ask) {
 		all = append(all, got.Value)
 	}
 	return all

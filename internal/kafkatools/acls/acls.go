@@ -2,6 +2,7 @@ package acls
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -70,9 +71,10 @@ func aclsParser() *jopt.Parser {
 
 // Run is kafka-acls.
 func Run(env command.Env, args []string) int {
+	ctx := context.Background()
 	set, err := parseAcls(env, args)
 	if err == nil {
-		err = acls(env, set)
+		err = acls(ctx, env, set)
 	}
 	if err == nil {
 		return 0
@@ -173,7 +175,7 @@ type aclsCommand struct {
 	pattern kmsg.ACLResourcePatternType
 }
 
-func acls(env command.Env, set *jopt.OptionSet) error {
+func acls(ctx context.Context, env command.Env, set *jopt.OptionSet) error {
 	c := &aclsCommand{env: env, set: set}
 	if set.Has("command-config") && len(set.All("command-config")) == 0 {
 		fmt.Fprintln(env.Stdout, "Did not load any properties since the property file is not specified")
@@ -196,11 +198,11 @@ func acls(env command.Env, set *jopt.OptionSet) error {
 	c.pattern = kmsg.ACLResourcePatternType(i)
 	switch {
 	case set.Has("add"):
-		return c.add()
+		return c.add(ctx)
 	case set.Has("remove"):
-		return c.remove()
+		return c.remove(ctx)
 	}
-	return c.list()
+	return c.list(ctx)
 }
 
 // resources returns the resources that the command line names.
@@ -343,7 +345,7 @@ func (c *aclsCommand) checkOperations(rules *aclRules) error {
 	return nil
 }
 
-func (c *aclsCommand) add() error {
+func (c *aclsCommand) add(ctx context.Context) error {
 	if c.pattern != kmsg.ACLResourcePatternTypeLiteral && c.pattern != kmsg.ACLResourcePatternTypePrefixed {
 		return c.set.Parser.Usage("A '--resource-pattern-type' value of '%s' is not valid when adding acls.", c.pattern)
 	}
@@ -357,7 +359,7 @@ func (c *aclsCommand) add() error {
 		}
 	}
 	for _, p := range rules.patterns {
-		there, err := c.describe([]client.ACLPattern{p})
+		there, err := c.describe(ctx, []client.ACLPattern{p})
 		if err != nil {
 			return err
 		}
@@ -377,7 +379,7 @@ func (c *aclsCommand) add() error {
 		for _, e := range fresh {
 			all = append(all, client.ACL{ACLPattern: p, ACLEntry: e})
 		}
-		if err := c.CreateACLs(all); err != nil {
+		if err := c.CreateACLs(ctx, all); err != nil {
 			return javacompat.ExecutionException(err)
 		}
 	}
@@ -385,8 +387,8 @@ func (c *aclsCommand) add() error {
 }
 
 // describe fetches the ACLs of some resources, or of all.
-func (c *aclsCommand) describe(of []client.ACLPattern) (*aclRules, error) {
-	all, err := c.DescribeACLs(of)
+func (c *aclsCommand) describe(ctx context.Context, of []client.ACLPattern) (*aclRules, error) {
+	all, err := c.DescribeACLs(ctx, of)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
@@ -397,7 +399,7 @@ func (c *aclsCommand) describe(of []client.ACLPattern) (*aclRules, error) {
 	return rules, nil
 }
 
-func (c *aclsCommand) list() error {
+func (c *aclsCommand) list(ctx context.Context) error {
 	named, err := c.resources(false)
 	if err != nil {
 		return err
@@ -406,7 +408,7 @@ func (c *aclsCommand) list() error {
 	if err != nil {
 		return err
 	}
-	rules, err := c.describe(named)
+	rules, err := c.describe(ctx, named)
 	if err != nil {
 		return err
 	}
@@ -428,7 +430,7 @@ func (c *aclsCommand) list() error {
 	return nil
 }
 
-func (c *aclsCommand) remove() error {
+func (c *aclsCommand) remove(ctx context.Context) error {
 	rules, err := c.rules()
 	if err != nil {
 		return err
@@ -445,7 +447,7 @@ func (c *aclsCommand) remove() error {
 			return err
 		}
 		if sure {
-			if err := c.DeleteACLs(p, entries); err != nil {
+			if err := c.DeleteACLs(ctx, p, entries); err != nil {
 				return javacompat.ExecutionException(err)
 			}
 		}

@@ -1,6 +1,7 @@
 package acls
 
 import (
+	"context"
 	"encoding/base64"
 	"fmt"
 	"strings"
@@ -46,10 +47,11 @@ func delegationTokensParser() *jopt.Parser {
 
 // DelegationTokens is kafka-delegation-tokens.
 func DelegationTokens(env command.Env, args []string) int {
-	return jopt.Exit(env, delegationTokens(env, args))
+	ctx := context.Background()
+	return jopt.Exit(env, delegationTokens(ctx, env, args))
 }
 
-func delegationTokens(env command.Env, args []string) error {
+func delegationTokens(ctx context.Context, env command.Env, args []string) error {
 	set, err := delegationTokensParser().ParseCommand(env, args, delegationTokensPurpose)
 	if err != nil {
 		return err
@@ -64,13 +66,13 @@ func delegationTokens(env command.Env, args []string) error {
 	defer admin.Close()
 	switch {
 	case set.Has("create"):
-		return createToken(admin, env, set)
+		return createToken(ctx, admin, env, set)
 	case set.Has("renew"):
-		return renewToken(admin, env, set)
+		return renewToken(ctx, admin, env, set)
 	case set.Has("expire"):
-		return expireToken(admin, env, set)
+		return expireToken(ctx, admin, env, set)
 	}
-	return describeTokens(admin, env, set)
+	return describeTokens(ctx, admin, env, set)
 }
 
 func checkDelegationTokens(set *jopt.OptionSet) error {
@@ -156,7 +158,7 @@ func printTokens(env command.Env, tokens ...delegationToken) {
 	}
 }
 
-func createToken(a *client.Admin, env command.Env, set *jopt.OptionSet) error {
+func createToken(ctx context.Context, a *client.Admin, env command.Env, set *jopt.OptionSet) error {
 	renewers, err := tokenPrincipals(set, "renewer-principal")
 	if err != nil {
 		return err
@@ -180,7 +182,7 @@ func createToken(a *client.Admin, env command.Env, set *jopt.OptionSet) error {
 		renewer.PrincipalType, renewer.PrincipalName = r.kind, r.name
 		req.Renewers = append(req.Renewers, renewer)
 	}
-	resp, err := client.Call[*kmsg.CreateDelegationTokenResponse](a, "createDelegationToken", req)
+	resp, err := client.Call[*kmsg.CreateDelegationTokenResponse](ctx, a, "createDelegationToken", req)
 	if err == nil {
 		err = client.BrokerError(resp.ErrorCode, nil)
 	}
@@ -215,7 +217,7 @@ func tokenHMAC(text string) ([]byte, error) {
 	return nil, javacompat.Throw(javacompat.IllegalArgument, "Input byte array has wrong 4-byte ending unit")
 }
 
-func renewToken(a *client.Admin, env command.Env, set *jopt.OptionSet) error {
+func renewToken(ctx context.Context, a *client.Admin, env command.Env, set *jopt.OptionSet) error {
 	text, _, err := set.Text("hmac")
 	if err != nil {
 		return err
@@ -231,7 +233,7 @@ func renewToken(a *client.Admin, env command.Env, set *jopt.OptionSet) error {
 	}
 	req := kmsg.NewPtrRenewDelegationTokenRequest()
 	req.HMAC, req.RenewTimeMillis = hmac, period
-	resp, err := client.Call[*kmsg.RenewDelegationTokenResponse](a, "renewDelegationToken", req)
+	resp, err := client.Call[*kmsg.RenewDelegationTokenResponse](ctx, a, "renewDelegationToken", req)
 	if err == nil {
 		err = client.BrokerError(resp.ErrorCode, nil)
 	}
@@ -242,7 +244,7 @@ func renewToken(a *client.Admin, env command.Env, set *jopt.OptionSet) error {
 	return nil
 }
 
-func expireToken(a *client.Admin, env command.Env, set *jopt.OptionSet) error {
+func expireToken(ctx context.Context, a *client.Admin, env command.Env, set *jopt.OptionSet) error {
 	text, _, err := set.Text("hmac")
 	if err != nil {
 		return err
@@ -258,7 +260,7 @@ func expireToken(a *client.Admin, env command.Env, set *jopt.OptionSet) error {
 	}
 	req := kmsg.NewPtrExpireDelegationTokenRequest()
 	req.HMAC, req.ExpiryPeriodMillis = hmac, period
-	resp, err := client.Call[*kmsg.ExpireDelegationTokenResponse](a, "expireDelegationToken", req)
+	resp, err := client.Call[*kmsg.ExpireDelegationTokenResponse](ctx, a, "expireDelegationToken", req)
 	if err == nil {
 		err = client.BrokerError(resp.ErrorCode, nil)
 	}
@@ -269,7 +271,7 @@ func expireToken(a *client.Admin, env command.Env, set *jopt.OptionSet) error {
 	return nil
 }
 
-func describeTokens(a *client.Admin, env command.Env, set *jopt.OptionSet) error {
+func describeTokens(ctx context.Context, a *client.Admin, env command.Env, set *jopt.OptionSet) error {
 	owners, err := tokenPrincipals(set, "owner-principal")
 	if err != nil {
 		return err
@@ -286,7 +288,7 @@ func describeTokens(a *client.Admin, env command.Env, set *jopt.OptionSet) error
 		owner.PrincipalType, owner.PrincipalName = o.kind, o.name
 		req.Owners = append(req.Owners, owner)
 	}
-	resp, err := client.Call[*kmsg.DescribeDelegationTokenResponse](a, "describeDelegationToken", req)
+	resp, err := client.Call[*kmsg.DescribeDelegationTokenResponse](ctx, a, "describeDelegationToken", req)
 	if err == nil {
 		err = client.BrokerError(resp.ErrorCode, nil)
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -65,10 +66,11 @@ var controllerAPIs = []clientAPI{
 
 // BrokerAPIVersions is kafka-broker-api-versions.
 func BrokerAPIVersions(env command.Env, args []string) int {
-	return jopt.Exit(env, brokerAPIVersions(env, args))
+	ctx := context.Background()
+	return jopt.Exit(env, brokerAPIVersions(ctx, env, args))
 }
 
-func brokerAPIVersions(env command.Env, args []string) error {
+func brokerAPIVersions(ctx context.Context, env command.Env, args []string) error {
 	set, err := apiVersionsParser().ParseCommand(env, args, apiVersionsPurpose)
 	if err != nil {
 		return err
@@ -88,7 +90,7 @@ func brokerAPIVersions(env command.Env, args []string) error {
 		return err
 	}
 	defer admin.Close()
-	meta, err := admin.Metadata("listNodes", nil)
+	meta, err := admin.Metadata(ctx, "listNodes", nil)
 	if err != nil {
 		servers, _, _ := set.Text("bootstrap-server")
 		nodes := strings.Split(servers, ",")
@@ -99,16 +101,16 @@ func brokerAPIVersions(env command.Env, args []string) error {
 	}
 	slices.SortFunc(meta.Brokers, func(a, b kmsg.MetadataResponseBroker) int { return int(a.NodeID) - int(b.NodeID) })
 	for _, b := range meta.Brokers {
-		printAPIVersions(admin, env, "apiVersions", b)
+		printAPIVersions(ctx, admin, env, "apiVersions", b)
 	}
 	return nil
 }
 
-func printAPIVersions(admin *client.Admin, env command.Env, call string, b kmsg.MetadataResponseBroker) {
+func printAPIVersions(ctx context.Context, admin *client.Admin, env command.Env, call string, b kmsg.MetadataResponseBroker) {
 	name := fmt.Sprintf("%s (id: %d rack: %s isFenced: false)", net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), b.NodeID, javacompat.OrNull(b.Rack))
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "quire-tools", client.KafkaVersion
-	resp, err := client.CallBroker[*kmsg.ApiVersionsResponse](admin, call, b.NodeID, req)
+	resp, err := client.CallBroker[*kmsg.ApiVersionsResponse](ctx, admin, call, b.NodeID, req)
 	if err == nil {
 		err = client.BrokerError(resp.ErrorCode, nil)
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -46,14 +47,15 @@ func Parser() *argparse.Parser {
 
 // Run is kafka-cluster.
 func Run(env command.Env, args []string) int {
+	ctx := context.Background()
 	values, err := Parser().Parse(args)
 	if err != nil {
 		return argparse.PrintError(env, err, 1)
 	}
-	return jopt.Exit(env, cluster(env, values))
+	return jopt.Exit(env, cluster(ctx, env, values))
 }
 
-func cluster(env command.Env, values *argparse.Values) error {
+func cluster(ctx context.Context, env command.Env, values *argparse.Values) error {
 	path := values.Text("command-config")
 	if values.Has("config") {
 		if path != "" {
@@ -73,7 +75,7 @@ func cluster(env command.Env, values *argparse.Values) error {
 	defer admin.Close()
 	switch values.Command {
 	case "cluster-id":
-		resp, err := admin.DescribeCluster(client.BrokerEndpoints, false)
+		resp, err := admin.DescribeCluster(ctx, client.BrokerEndpoints, false)
 		if err != nil {
 			return javacompat.ExecutionException(err)
 		}
@@ -81,10 +83,10 @@ func cluster(env command.Env, values *argparse.Values) error {
 		return nil
 	case "unregister":
 		id, _ := values.Number("id")
-		return unregister(admin, env, int32(id))
+		return unregister(ctx, admin, env, int32(id))
 	case "unregister-controller":
 		id, _ := values.Number("id")
-		switch e := unregisterController(admin, env, int32(id)); {
+		switch e := unregisterController(ctx, admin, env, int32(id)); {
 		case e == nil:
 			fmt.Fprintf(env.Stdout, "Controller %d is no longer registered.\n", id)
 		case e.Class == unsupportedVersion:
@@ -94,13 +96,14 @@ func cluster(env command.Env, values *argparse.Values) error {
 		}
 		return nil
 	case "api-versions":
-		resp, err := admin.DescribeCluster(client.BrokerEndpoints, false)
+		resp, err := admin.DescribeCluster(ctx, client.BrokerEndpoints, false)
 		if err != nil {
 			return javacompat.ExecutionException(err)
 		}
 		slices.SortFunc(resp.Brokers, byNodeID)
 		for _, b := range resp.Brokers {
-			printAPIVersions(admin, env, "describeFeatures", kmsg.MetadataResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
+			node := kmsg.MetadataResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack}
+			printAPIVersions(ctx, admin, env, "describeFeatures", node)
 		}
 		return nil
 	}
@@ -108,7 +111,7 @@ func cluster(env command.Env, values *argparse.Values) error {
 	if fenced && admin.UsesControllers() {
 		return javacompat.Throw(javacompat.IllegalArgument, "The option --include-fenced-brokers is only supported with --bootstrap-server option")
 	}
-	resp, err := admin.DescribeCluster(client.BrokerEndpoints, fenced)
+	resp, err := admin.DescribeCluster(ctx, client.BrokerEndpoints, fenced)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
@@ -116,10 +119,10 @@ func cluster(env command.Env, values *argparse.Values) error {
 	return nil
 }
 
-func unregister(a *client.Admin, env command.Env, id int32) error {
+func unregister(ctx context.Context, a *client.Admin, env command.Env, id int32) error {
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
-	resp, err := client.Call[*kmsg.UnregisterBrokerResponse](a, "unregisterBroker", req)
+	resp, err := client.Call[*kmsg.UnregisterBrokerResponse](ctx, a, "unregisterBroker", req)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
@@ -134,8 +137,9 @@ func unregister(a *client.Admin, env command.Env, id int32) error {
 
 const unsupportedVersion = javacompat.KafkaErrors + "UnsupportedVersionException"
 
-func unregisterController(a *client.Admin, env command.Env, id int32) *javacompat.Exception {
-	resp, err := client.Call[*kmsg.UnregisterControllerResponse](a, "unregisterController", &kmsg.UnregisterControllerRequest{ControllerID: id})
+func unregisterController(ctx context.Context, a *client.Admin, env command.Env, id int32) *javacompat.Exception {
+	req := &kmsg.UnregisterControllerRequest{ControllerID: id}
+	resp, err := client.Call[*kmsg.UnregisterControllerResponse](ctx, a, "unregisterController", req)
 	if err != nil {
 		return javacompat.AsException(err)
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -64,6 +65,7 @@ func FeaturesParser() *argparse.Parser {
 
 // Features is kafka-features. It prints an error as one line, and a usage error without a newline.
 func Features(env command.Env, args []string) int {
+	ctx := context.Background()
 	values, err := FeaturesParser().Parse(args)
 	if e, ok := err.(*argparse.Error); ok {
 		if e.Shown != "" {
@@ -73,7 +75,7 @@ func Features(env command.Env, args []string) int {
 		return featuresUsage(env, e.Message)
 	}
 	if err == nil {
-		err = features(env, values)
+		err = features(ctx, env, values)
 	}
 	switch e := err.(type) {
 	case nil:
@@ -93,7 +95,7 @@ func featuresUsage(env command.Env, message string) int {
 	return 1
 }
 
-func features(env command.Env, values *argparse.Values) error {
+func features(ctx context.Context, env command.Env, values *argparse.Values) error {
 	switch values.Command {
 	case "version-mapping":
 		return release.VersionMapping(env, values)
@@ -115,11 +117,11 @@ func features(env command.Env, values *argparse.Values) error {
 	defer admin.Close()
 	switch values.Command {
 	case "describe":
-		return describeFeatures(admin, env, values)
+		return describeFeatures(ctx, admin, env, values)
 	case "disable":
-		return disableFeatures(admin, env, values)
+		return disableFeatures(ctx, admin, env, values)
 	}
-	return changeFeatures(admin, env, values)
+	return changeFeatures(ctx, admin, env, values)
 }
 
 // featureLevel formats a feature level. The levels of metadata.version have names.
@@ -133,7 +135,7 @@ func featureLevel(feature string, level int16) string {
 	return fmt.Sprintf("UNKNOWN %d", level)
 }
 
-func describeFeatures(a *client.Admin, env command.Env, values *argparse.Values) error {
+func describeFeatures(ctx context.Context, a *client.Admin, env command.Env, values *argparse.Values) error {
 	var resp *kmsg.ApiVersionsResponse
 	var err error
 	req := kmsg.NewPtrApiVersionsRequest()
@@ -142,16 +144,16 @@ func describeFeatures(a *client.Admin, env command.Env, values *argparse.Values)
 		if id < 0 {
 			return jopt.Terse("Invalid node id %d: must be non-negative.", id)
 		}
-		there, e := a.HasNode(int32(id))
+		there, e := a.HasNode(ctx, int32(id))
 		if e != nil {
 			return javacompat.ExecutionException(e)
 		}
 		if !there {
 			return javacompat.ExecutionException(client.NoBrokerError("describeFeatures"))
 		}
-		resp, err = client.CallBroker[*kmsg.ApiVersionsResponse](a, "describeFeatures", int32(id), req)
+		resp, err = client.CallBroker[*kmsg.ApiVersionsResponse](ctx, a, "describeFeatures", int32(id), req)
 	} else {
-		resp, err = client.Call[*kmsg.ApiVersionsResponse](a, "describeFeatures", req)
+		resp, err = client.Call[*kmsg.ApiVersionsResponse](ctx, a, "describeFeatures", req)
 	}
 	if err == nil {
 		err = client.BrokerError(resp.ErrorCode, nil)
@@ -188,7 +190,7 @@ const (
 	featureDowngradeUnsafe int8 = 3
 )
 
-func disableFeatures(a *client.Admin, env command.Env, values *argparse.Values) error {
+func disableFeatures(ctx context.Context, a *client.Admin, env command.Env, values *argparse.Values) error {
 	levels := map[string]int16{}
 	for _, name := range values.All("feature") {
 		if _, twice := levels[name]; twice {
@@ -200,10 +202,10 @@ func disableFeatures(a *client.Admin, env command.Env, values *argparse.Values) 
 	if values.Has("unsafe") {
 		kind = featureDowngradeUnsafe
 	}
-	return updateFeatures(a, env, values, kind, levels)
+	return updateFeatures(ctx, a, env, values, kind, levels)
 }
 
-func changeFeatures(a *client.Admin, env command.Env, values *argparse.Values) error {
+func changeFeatures(ctx context.Context, a *client.Admin, env command.Env, values *argparse.Values) error {
 	levels := map[string]int16{}
 	if releaseVersion := values.Text("release-version"); releaseVersion != "" {
 		if values.Has("metadata") || values.Has("feature") {
@@ -250,11 +252,13 @@ func changeFeatures(a *client.Admin, env command.Env, values *argparse.Values) e
 			kind = featureDowngradeUnsafe
 		}
 	}
-	return updateFeatures(a, env, values, kind, levels)
+	return updateFeatures(ctx, a, env, values, kind, levels)
 }
 
 // updateFeatures changes all features or none, and prints the result of each.
-func updateFeatures(a *client.Admin, env command.Env, values *argparse.Values, kind int8, levels map[string]int16) error {
+func updateFeatures(
+	ctx context.Context, a *client.Admin, env command.Env, values *argparse.Values, kind int8, levels map[string]int16,
+) error {
 	verb := values.Command
 	if len(levels) == 0 {
 		return jopt.Terse("You must specify at least one feature to %s", verb)
@@ -272,7 +276,7 @@ func updateFeatures(a *client.Admin, env command.Env, values *argparse.Values, k
 		req.FeatureUpdates = append(req.FeatureUpdates, update)
 	}
 	failed := map[string]*javacompat.Exception{}
-	resp, err := client.Call[*kmsg.UpdateFeaturesResponse](a, "updateFeatures", req)
+	resp, err := client.Call[*kmsg.UpdateFeaturesResponse](ctx, a, "updateFeatures", req)
 	var whole *javacompat.Exception
 	if err != nil {
 		whole = javacompat.AsException(err)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -35,9 +36,12 @@ func logDirsParser() *jopt.Parser {
 }
 
 // LogDirs is kafka-log-dirs.
-func LogDirs(env command.Env, args []string) int { return jopt.Exit(env, logDirs(env, args)) }
+func LogDirs(env command.Env, args []string) int {
+	ctx := context.Background()
+	return jopt.Exit(env, logDirs(ctx, env, args))
+}
 
-func logDirs(env command.Env, args []string) error {
+func logDirs(ctx context.Context, env command.Env, args []string) error {
 	set, err := logDirsParser().ParseCommand(env, args, logDirsPurpose)
 	if err != nil {
 		return err
@@ -54,14 +58,14 @@ func logDirs(env command.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	brokers, err := logDirsBrokers(admin, env, set)
+	brokers, err := logDirsBrokers(ctx, admin, env, set)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(env.Stdout, "Querying brokers for log directories information")
 	report := logDirsReport{Version: 1, Brokers: []brokerDirs{}}
 	for _, b := range brokers {
-		dirs, err := logDirsOf(admin, b, topics)
+		dirs, err := logDirsOf(ctx, admin, b, topics)
 		if err != nil {
 			return javacompat.ExecutionException(err)
 		}
@@ -113,8 +117,8 @@ func logDirsWords(set *jopt.OptionSet, option string) ([]string, error) {
 }
 
 // logDirsBrokers returns the brokers to ask. All of them must exist.
-func logDirsBrokers(a *client.Admin, env command.Env, set *jopt.OptionSet) ([]int32, error) {
-	cluster, err := a.DescribeCluster(client.BrokerEndpoints, false)
+func logDirsBrokers(ctx context.Context, a *client.Admin, env command.Env, set *jopt.OptionSet) ([]int32, error) {
+	cluster, err := a.DescribeCluster(ctx, client.BrokerEndpoints, false)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
@@ -147,8 +151,8 @@ func logDirsBrokers(a *client.Admin, env command.Env, set *jopt.OptionSet) ([]in
 }
 
 // LogDirs asks one broker, and keeps the partitions of the wanted topics.
-func logDirsOf(a *client.Admin, broker int32, topics []string) ([]oneDir, error) {
-	resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](a, "describeLogDirs", broker, kmsg.NewPtrDescribeLogDirsRequest())
+func logDirsOf(ctx context.Context, a *client.Admin, broker int32, topics []string) ([]oneDir, error) {
+	resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](ctx, a, "describeLogDirs", broker, kmsg.NewPtrDescribeLogDirsRequest())
 	if err != nil {
 		return nil, err
 	}

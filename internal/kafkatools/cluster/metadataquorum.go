@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"encoding/base64"
 	"fmt"
 	"os"
@@ -59,14 +60,15 @@ func MetadataQuorumParser() *argparse.Parser {
 
 // MetadataQuorum is kafka-metadata-quorum.
 func MetadataQuorum(env command.Env, args []string) int {
+	ctx := context.Background()
 	values, err := MetadataQuorumParser().Parse(args)
 	if err != nil {
 		return argparse.PrintError(env, err, 0)
 	}
-	return jopt.ExitTerse(env, metadataQuorum(env, values))
+	return jopt.ExitTerse(env, metadataQuorum(ctx, env, values))
 }
 
-func metadataQuorum(env command.Env, values *argparse.Values) error {
+func metadataQuorum(ctx context.Context, env command.Env, values *argparse.Values) error {
 	props := client.Properties{}
 	if path := values.Text("command-config"); path != "" {
 		if _, err := os.Stat(path); err != nil {
@@ -103,26 +105,26 @@ func metadataQuorum(env command.Env, values *argparse.Values) error {
 		if values.Text("command-config") == "" {
 			return jopt.Terse("You must supply the configuration file of the controller you are adding when using add-controller.")
 		}
-		return addController(admin, env, server, values.Has("dry-run"))
+		return addController(ctx, admin, env, server, values.Has("dry-run"))
 	case "remove-controller":
-		return removeController(admin, env, values)
+		return removeController(ctx, admin, env, values)
 	}
 	if replication {
-		return quorumReplication(admin, env, human)
+		return quorumReplication(ctx, admin, env, human)
 	}
-	return quorumStatus(admin, env)
+	return quorumStatus(ctx, admin, env)
 }
 
-func quorumStatus(a *client.Admin, env command.Env) error {
+func quorumStatus(ctx context.Context, a *client.Admin, env command.Env) error {
 	endpoints := client.BrokerEndpoints
 	if a.UsesControllers() {
 		endpoints = client.ControllerEndpoints
 	}
-	cluster, err := a.DescribeCluster(endpoints, false)
+	cluster, err := a.DescribeCluster(ctx, endpoints, false)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
-	q, err := a.DescribeQuorum()
+	q, err := a.DescribeQuorum(ctx)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
@@ -176,8 +178,8 @@ func listNodes(q *client.Quorum, replicas []kmsg.DescribeQuorumResponseTopicPart
 	return "[" + strings.Join(parts, ", ") + "]"
 }
 
-func quorumReplication(a *client.Admin, env command.Env, human bool) error {
-	q, err := a.DescribeQuorum()
+func quorumReplication(ctx context.Context, a *client.Admin, env command.Env, human bool) error {
+	q, err := a.DescribeQuorum(ctx)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
@@ -246,7 +248,7 @@ func javaUUID(text string) (id kmeta.UUID, complaint string) {
 	return kmeta.UUID(bytes), ""
 }
 
-func removeController(a *client.Admin, env command.Env, values *argparse.Values) error {
+func removeController(ctx context.Context, a *client.Admin, env command.Env, values *argparse.Values) error {
 	id, _ := values.Number("controller-id")
 	if id < 0 {
 		return jopt.Terse("Invalid negative --controller-id: %d", id)
@@ -265,7 +267,7 @@ func removeController(a *client.Admin, env command.Env, values *argparse.Values)
 	failed := func(what string, e *javacompat.Exception) error {
 		return jopt.Terse("Failed to %s %d: %s. To unregister the controller from the cluster, run `kafka-cluster.sh unregister-controller --id %[2]d`.", what, id, e.Text())
 	}
-	if err := a.RemoveVoter(int32(id), directory); err != nil {
+	if err := a.RemoveVoter(ctx, int32(id), directory); err != nil {
 		if e := javacompat.AsException(err); values.Has("unregister") && (e.Class == unsupportedVersion || e.Class == javacompat.KafkaErrors+"VoterNotFoundException") {
 			return failed("remove KRaft voter", e)
 		}
@@ -273,7 +275,7 @@ func removeController(a *client.Admin, env command.Env, values *argparse.Values)
 	}
 	fmt.Fprintf(env.Stdout, "Removed KRaft controller %d with directory id %s\n", id, directory)
 	if values.Has("unregister") {
-		if e := unregisterController(a, env, int32(id)); e != nil {
+		if e := unregisterController(ctx, a, env, int32(id)); e != nil {
 			return failed("unregister controller", e)
 		}
 		fmt.Fprintf(env.Stdout, "Unregistered KRaft controller %d\n", id)
@@ -282,7 +284,7 @@ func removeController(a *client.Admin, env command.Env, values *argparse.Values)
 }
 
 // addController makes the node that a server.properties describes a voter.
-func addController(a *client.Admin, env command.Env, server client.Properties, dryRun bool) error {
+func addController(ctx context.Context, a *client.Admin, env command.Env, server client.Properties, dryRun bool) error {
 	const valid = " Is this a valid controller configuration file?"
 	text, ok := server["node.id"]
 	if !ok {
@@ -323,7 +325,7 @@ func addController(a *client.Admin, env command.Env, server client.Properties, d
 	done := "DRY RUN of adding"
 	if !dryRun {
 		done = "Added"
-		if err := a.AddVoter(int32(id), meta.DirectoryID, listeners); err != nil {
+		if err := a.AddVoter(ctx, int32(id), meta.DirectoryID, listeners); err != nil {
 			return javacompat.ExecutionException(err)
 		}
 	}

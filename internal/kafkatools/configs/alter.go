@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -94,7 +95,7 @@ func splitOutside(text string, separator byte) []string {
 }
 
 // alter changes the configs of the first named entity, or the quotas of a user and a client together.
-func (c *configsCommand) alter() error {
+func (c *configsCommand) alter(ctx context.Context) error {
 	ch, err := c.readChange()
 	if err != nil {
 		return err
@@ -102,7 +103,7 @@ func (c *configsCommand) alter() error {
 	typ, name := c.types[0], c.names[0]
 	switch typ {
 	case userEntity, clientEntity:
-		err = c.alterQuotasOrCredentials(ch)
+		err = c.alterQuotasOrCredentials(ctx, ch)
 	case ipEntity:
 		var unknown []string
 		for _, key := range append(ch.keys(), ch.remove...) {
@@ -113,14 +114,14 @@ func (c *configsCommand) alter() error {
 		if unknown != nil {
 			return javacompat.Throw(javacompat.IllegalArgument, "Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: "+strings.Join(asJavaSet(unknown), ", "))
 		}
-		err = c.alterQuotas(ch)
+		err = c.alterQuotas(ctx, ch)
 	default:
 		if typ == loggerEntity {
-			if err := c.checkLoggers(name, ch); err != nil {
+			if err := c.checkLoggers(ctx, name, ch); err != nil {
 				return err
 			}
 		}
-		err = c.alterResource(typ, name, ch)
+		err = c.alterResource(ctx, typ, name, ch)
 	}
 	if err != nil {
 		return err
@@ -134,8 +135,8 @@ func (c *configsCommand) alter() error {
 }
 
 // checkLoggers refuses loggers that the broker does not have.
-func (c *configsCommand) checkLoggers(broker string, ch *configChange) error {
-	entries, err := c.resourceConfigs(loggerEntity, broker, false)
+func (c *configsCommand) checkLoggers(ctx context.Context, broker string, ch *configChange) error {
+	entries, err := c.resourceConfigs(ctx, loggerEntity, broker, false)
 	if err != nil {
 		return err
 	}
@@ -151,7 +152,7 @@ func (c *configsCommand) checkLoggers(broker string, ch *configChange) error {
 	return nil
 }
 
-func (c *configsCommand) alterResource(typ, name string, ch *configChange) error {
+func (c *configsCommand) alterResource(ctx context.Context, typ, name string, ch *configChange) error {
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
 	r.ResourceType, _ = entityResource(typ, name)
 	r.ResourceName = name
@@ -168,7 +169,7 @@ func (c *configsCommand) alterResource(typ, name string, ch *configChange) error
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = append(req.Resources, r)
-	resp, err := client.Call[*kmsg.IncrementalAlterConfigsResponse](c.Admin, "incrementalAlterConfigs", req)
+	resp, err := client.Call[*kmsg.IncrementalAlterConfigsResponse](ctx, c.Admin, "incrementalAlterConfigs", req)
 	if err != nil {
 		return executionError(err)
 	}
@@ -195,7 +196,7 @@ func asJavaSet(names []string) (set []string) {
 const scramIterationsDefault = 4096
 
 // alterQuotasOrCredentials changes a user's or client's quotas, or a user's credentials: never both at once.
-func (c *configsCommand) alterQuotasOrCredentials(ch *configChange) error {
+func (c *configsCommand) alterQuotasOrCredentials(ctx context.Context, ch *configChange) error {
 	var unknown, unknownRemoved []string
 	quotas, scrams, scramsRemoved := false, []string(nil), []string(nil)
 	sort := func(key string, scram, unknown *[]string) {
@@ -239,20 +240,20 @@ func (c *configsCommand) alterQuotasOrCredentials(ch *configChange) error {
 		}
 	}
 	if quotas {
-		return c.alterQuotas(ch)
+		return c.alterQuotas(ctx, ch)
 	}
 	if len(c.names) != 1 {
 		return javacompat.Throw("java.lang.IllegalStateException", fmt.Sprintf("Altering user SCRAM credentials should never occur for more zero or multiple users: [%s]", strings.Join(c.names, ", ")))
 	}
-	return c.alterCredentials(ch, scrams, scramsRemoved)
+	return c.alterCredentials(ctx, ch, scrams, scramsRemoved)
 }
 
 // quotaEntityNames are the protocol's names of the entity types that have quotas.
 var quotaEntityNames = map[string]string{userEntity: "user", clientEntity: "client-id", ipEntity: "ip"}
 
 // alterQuotas changes the quotas of an entity. Removing a quota that is not set is an error.
-func (c *configsCommand) alterQuotas(ch *configChange) error {
-	entries, err := c.quotas()
+func (c *configsCommand) alterQuotas(ctx context.Context, ch *configChange) error {
+	entries, err := c.quotas(ctx)
 	if err != nil {
 		return err
 	}
@@ -289,7 +290,7 @@ func (c *configsCommand) alterQuotas(ch *configChange) error {
 	}
 	req := kmsg.NewPtrAlterClientQuotasRequest()
 	req.Entries = append(req.Entries, entry)
-	resp, err := client.Call[*kmsg.AlterClientQuotasResponse](c.Admin, "alterClientQuotas", req)
+	resp, err := client.Call[*kmsg.AlterClientQuotasResponse](ctx, c.Admin, "alterClientQuotas", req)
 	if err != nil {
 		return executionError(err)
 	}
@@ -327,7 +328,7 @@ func javaDouble(text string) (float64, error) {
 }
 
 // quotas fetches the quotas of the named entities, or of all entities of the types.
-func (c *configsCommand) quotas() ([]kmsg.DescribeClientQuotasResponseEntry, error) {
+func (c *configsCommand) quotas(ctx context.Context) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
 	if err := c.RequireBrokers(); err != nil {
 		return nil, executionError(err)
 	}
@@ -346,7 +347,7 @@ func (c *configsCommand) quotas() ([]kmsg.DescribeClientQuotasResponseEntry, err
 		}
 		req.Components = append(req.Components, component)
 	}
-	resp, err := client.Call[*kmsg.DescribeClientQuotasResponse](c.Admin, "describeClientQuotas", req)
+	resp, err := client.Call[*kmsg.DescribeClientQuotasResponse](ctx, c.Admin, "describeClientQuotas", req)
 	if err != nil {
 		return nil, executionError(err)
 	}
@@ -371,8 +372,8 @@ func quotaEntityHash(e kmsg.DescribeClientQuotasResponseEntry) uint32 {
 }
 
 // describeQuotas prints a line for each entity that has quotas.
-func (c *configsCommand) describeQuotas() error {
-	entries, err := c.quotas()
+func (c *configsCommand) describeQuotas(ctx context.Context) error {
+	entries, err := c.quotas(ctx)
 	if err != nil {
 		return err
 	}
@@ -402,7 +403,7 @@ func (c *configsCommand) describeQuotas() error {
 var credentialPattern = regexp.MustCompile(`^(?:iterations=(-?[0-9]*),)?password=(.*)$`)
 
 // alterCredentials changes a user's SCRAM credentials. It sends the salted password, never the password itself.
-func (c *configsCommand) alterCredentials(ch *configChange, set, remove []string) error {
+func (c *configsCommand) alterCredentials(ctx context.Context, ch *configChange, set, remove []string) error {
 	user := c.names[0]
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	for _, mechanism := range remove {
@@ -435,11 +436,11 @@ func (c *configsCommand) alterCredentials(ch *configChange, set, remove []string
 	if err := c.RequireBrokers(); err != nil {
 		return executionError(err)
 	}
-	return executionError(c.AlterCredentials(req))
+	return executionError(c.AlterCredentials(ctx, req))
 }
 
 // describeCredentials prints a line for each named user that has credentials, or for all such users.
-func (c *configsCommand) describeCredentials() error {
+func (c *configsCommand) describeCredentials(ctx context.Context) error {
 	if err := c.RequireBrokers(); err != nil {
 		return executionError(err)
 	}
@@ -449,7 +450,7 @@ func (c *configsCommand) describeCredentials() error {
 		u.Name = name
 		req.Users = append(req.Users, u)
 	}
-	resp, err := client.Call[*kmsg.DescribeUserSCRAMCredentialsResponse](c.Admin, "describeUserScramCredentials", req)
+	resp, err := client.Call[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, c.Admin, "describeUserScramCredentials", req)
 	if err != nil {
 		return executionError(err)
 	}

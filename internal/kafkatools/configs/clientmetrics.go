@@ -2,6 +2,7 @@ package configs
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -48,6 +49,7 @@ func clientMetricsParser() *jopt.Parser {
 
 // ClientMetrics is kafka-client-metrics.
 func ClientMetrics(env command.Env, args []string) int {
+	ctx := context.Background()
 	set, err := parseClientMetrics(env, args)
 	if err != nil {
 		return jopt.Exit(env, err)
@@ -57,7 +59,7 @@ func ClientMetrics(env command.Env, args []string) int {
 		return jopt.Exit(env, err)
 	}
 	defer admin.Close()
-	if err := listClientMetrics(admin, env, set); err != nil {
+	if err := listClientMetrics(ctx, admin, env, set); err != nil {
 		if _, ok := errors.AsType[*jopt.UsageError](err); ok {
 			return jopt.Exit(env, err)
 		}
@@ -107,7 +109,7 @@ func parseClientMetrics(env command.Env, args []string) (*jopt.OptionSet, error)
 }
 
 // listClientMetrics runs the requested action. Its errors are not wrapped.
-func listClientMetrics(a *client.Admin, env command.Env, set *jopt.OptionSet) error {
+func listClientMetrics(ctx context.Context, a *client.Admin, env command.Env, set *jopt.OptionSet) error {
 	name, named, err := set.Text("name")
 	if err != nil {
 		return err
@@ -132,12 +134,12 @@ func listClientMetrics(a *client.Admin, env command.Env, set *jopt.OptionSet) er
 				changes.Add(kmsg.ConfigResourceTypeClientMetrics, name, k.key, &text)
 			}
 		}
-		if err := a.AlterConfigs(changes); err != nil {
+		if err := a.AlterConfigs(ctx, changes); err != nil {
 			return err
 		}
 		fmt.Fprintf(env.Stdout, "Altered client metrics config for %s.\n", name)
 	case set.Has("delete"):
-		entries, err := clientMetricsOf(a, name)
+		entries, err := clientMetricsOf(ctx, a, name)
 		if err != nil {
 			return err
 		}
@@ -145,14 +147,14 @@ func listClientMetrics(a *client.Admin, env command.Env, set *jopt.OptionSet) er
 		for _, e := range entries {
 			changes.Add(kmsg.ConfigResourceTypeClientMetrics, name, e.Name, nil)
 		}
-		if err := a.AlterConfigs(changes); err != nil {
+		if err := a.AlterConfigs(ctx, changes); err != nil {
 			return err
 		}
 		fmt.Fprintf(env.Stdout, "Deleted client metrics config for %s.\n", name)
 	case set.Has("describe"):
-		return describeClientMetrics(a, env, name, named)
+		return describeClientMetrics(ctx, a, env, name, named)
 	default:
-		names, err := listConfigResources(a, kmsg.ConfigResourceTypeClientMetrics)
+		names, err := listConfigResources(ctx, a, kmsg.ConfigResourceTypeClientMetrics)
 		if err != nil {
 			return err
 		}
@@ -162,12 +164,12 @@ func listClientMetrics(a *client.Admin, env command.Env, set *jopt.OptionSet) er
 }
 
 // clientMetricsOf returns the configs that are set on a subscription.
-func clientMetricsOf(a *client.Admin, name string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func clientMetricsOf(ctx context.Context, a *client.Admin, name string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	r := kmsg.NewDescribeConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeClientMetrics, name
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = append(req.Resources, r)
-	resp, err := client.Call[*kmsg.DescribeConfigsResponse](a, "describeConfigs", req)
+	resp, err := client.Call[*kmsg.DescribeConfigsResponse](ctx, a, "describeConfigs", req)
 	if err != nil {
 		return nil, err
 	}
@@ -186,8 +188,8 @@ func clientMetricsOf(a *client.Admin, name string) ([]kmsg.DescribeConfigsRespon
 	return entries, nil
 }
 
-func describeClientMetrics(a *client.Admin, env command.Env, name string, named bool) error {
-	names, err := listConfigResources(a, kmsg.ConfigResourceTypeClientMetrics)
+func describeClientMetrics(ctx context.Context, a *client.Admin, env command.Env, name string, named bool) error {
+	names, err := listConfigResources(ctx, a, kmsg.ConfigResourceTypeClientMetrics)
 	if err != nil {
 		return err
 	}
@@ -199,7 +201,7 @@ func describeClientMetrics(a *client.Admin, env command.Env, name string, named 
 		names = []string{name}
 	}
 	for _, name := range names {
-		entries, err := clientMetricsOf(a, name)
+		entries, err := clientMetricsOf(ctx, a, name)
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"slices"
@@ -141,7 +142,8 @@ type configsCommand struct {
 
 // Run is kafka-configs.
 func Run(env command.Env, args []string) int {
-	err := configs(env, args)
+	ctx := context.Background()
+	err := configs(ctx, env, args)
 	if err == nil {
 		return 0
 	}
@@ -166,7 +168,7 @@ func saysItself(e *javacompat.Exception) bool {
 	return strings.HasPrefix(e.Class, "joptsimple.")
 }
 
-func configs(env command.Env, args []string) error {
+func configs(ctx context.Context, env command.Env, args []string) error {
 	set, err := configsParser().ParseCommand(env, args, configsPurpose)
 	if err != nil {
 		return err
@@ -192,12 +194,12 @@ func configs(env command.Env, args []string) error {
 	}
 	defer c.Close()
 	if !set.Has("alter") {
-		return c.describe()
+		return c.describe(ctx)
 	}
 	if len(c.types) != len(c.names) {
 		return javacompat.Throw(javacompat.IllegalArgument, "An entity name must be specified for every entity type")
 	}
-	return c.alter()
+	return c.alter(ctx)
 }
 
 // readEntities reads the entities to act on: first from the general options, in their order, then from the short forms.

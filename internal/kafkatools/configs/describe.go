@@ -2,6 +2,7 @@ package configs
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,20 +15,20 @@ import (
 )
 
 // describe prints the configs of the named entities, or of all entities of the type.
-func (c *configsCommand) describe() error {
+func (c *configsCommand) describe(ctx context.Context) error {
 	switch typ := c.types[0]; typ {
 	case userEntity, clientEntity:
-		if err := c.describeQuotas(); err != nil {
+		if err := c.describeQuotas(ctx); err != nil {
 			return err
 		}
 		if c.is(clientEntity) || slices.Contains(c.names, "") {
 			return nil
 		}
-		return c.describeCredentials()
+		return c.describeCredentials(ctx)
 	case ipEntity:
-		return c.describeQuotas()
+		return c.describeQuotas(ctx)
 	default:
-		return c.describeResources(typ)
+		return c.describeResources(ctx, typ)
 	}
 }
 
@@ -53,14 +54,14 @@ func entityResource(typ, name string) (kmsg.ConfigResourceType, kmsg.ConfigSourc
 	return kmsg.ConfigResourceTypeBroker, kmsg.ConfigSourceDynamicBrokerConfig
 }
 
-func (c *configsCommand) describeResources(typ string) error {
+func (c *configsCommand) describeResources(ctx context.Context, typ string) error {
 	all := c.set.Has("all")
 	names := c.names
 	if len(names) > 1 {
 		names = names[:1]
 	}
 	if len(names) == 1 && !all {
-		known, err := c.isKnown(typ, names[0])
+		known, err := c.isKnown(ctx, typ, names[0])
 		if err != nil {
 			return err
 		}
@@ -71,7 +72,7 @@ func (c *configsCommand) describeResources(typ string) error {
 	}
 	if len(names) == 0 {
 		var err error
-		if names, err = c.entities(typ); err != nil {
+		if names, err = c.entities(ctx, typ); err != nil {
 			return err
 		}
 		if typ == brokerEntity || typ == loggerEntity {
@@ -88,7 +89,7 @@ func (c *configsCommand) describeResources(typ string) error {
 		} else {
 			fmt.Fprintf(c.env.Stdout, "%s configs for %s %s are:\n", kind, singular(typ), name)
 		}
-		entries, err := c.resourceConfigs(typ, name, all)
+		entries, err := c.resourceConfigs(ctx, typ, name, all)
 		if err != nil {
 			return err
 		}
@@ -120,7 +121,7 @@ func sourceName(s kmsg.ConfigSource) string {
 }
 
 // isKnown reports whether an entity exists.
-func (c *configsCommand) isKnown(typ, name string) (bool, error) {
+func (c *configsCommand) isKnown(ctx context.Context, typ, name string) (bool, error) {
 	switch typ {
 	case topicEntity:
 		if err := checkTopicName(name); err != nil {
@@ -131,7 +132,7 @@ func (c *configsCommand) isKnown(typ, name string) (bool, error) {
 			return true, nil
 		}
 	}
-	names, err := c.entities(typ)
+	names, err := c.entities(ctx, typ)
 	return slices.Contains(names, name), err
 }
 
@@ -158,21 +159,21 @@ func checkTopicName(name string) error {
 const topicNameMax = 249
 
 // entities lists all entities of a type.
-func (c *configsCommand) entities(typ string) ([]string, error) {
+func (c *configsCommand) entities(ctx context.Context, typ string) ([]string, error) {
 	switch typ {
 	case topicEntity:
-		return c.topicNames()
+		return c.topicNames(ctx)
 	case brokerEntity, loggerEntity:
-		return c.brokerIDs()
+		return c.brokerIDs(ctx)
 	case metricsEntity:
-		names, err := listConfigResources(c.Admin, kmsg.ConfigResourceTypeClientMetrics)
+		names, err := listConfigResources(ctx, c.Admin, kmsg.ConfigResourceTypeClientMetrics)
 		return names, executionError(err)
 	}
-	names, err := listConfigResources(c.Admin, kmsg.ConfigResourceTypeGroupConfig)
+	names, err := listConfigResources(ctx, c.Admin, kmsg.ConfigResourceTypeGroupConfig)
 	if err != nil {
 		return nil, executionError(err)
 	}
-	resp, err := client.Call[*kmsg.ListGroupsResponse](c.Admin, "listGroups", kmsg.NewPtrListGroupsRequest())
+	resp, err := client.Call[*kmsg.ListGroupsResponse](ctx, c.Admin, "listGroups", kmsg.NewPtrListGroupsRequest())
 	if err != nil {
 		return nil, executionError(err)
 	}
@@ -192,11 +193,11 @@ func executionError(err error) error {
 	return javacompat.ExecutionException(err)
 }
 
-func (c *configsCommand) topicNames() ([]string, error) {
+func (c *configsCommand) topicNames(ctx context.Context) ([]string, error) {
 	if err := c.RequireBrokers(); err != nil {
 		return nil, executionError(err)
 	}
-	resp, err := c.Metadata("listTopics", nil)
+	resp, err := c.Metadata(ctx, "listTopics", nil)
 	if err != nil {
 		return nil, executionError(err)
 	}
@@ -208,8 +209,8 @@ func (c *configsCommand) topicNames() ([]string, error) {
 	return names, nil
 }
 
-func (c *configsCommand) brokerIDs() ([]string, error) {
-	resp, err := c.DescribeCluster(client.BrokerEndpoints, false)
+func (c *configsCommand) brokerIDs(ctx context.Context) ([]string, error) {
+	resp, err := c.DescribeCluster(ctx, client.BrokerEndpoints, false)
 	if err != nil {
 		return nil, executionError(err)
 	}
@@ -221,13 +222,13 @@ func (c *configsCommand) brokerIDs() ([]string, error) {
 }
 
 // listConfigResources lists the resources of a type that have dynamic configs.
-func listConfigResources(a *client.Admin, typ kmsg.ConfigResourceType) ([]string, error) {
+func listConfigResources(ctx context.Context, a *client.Admin, typ kmsg.ConfigResourceType) ([]string, error) {
 	if err := a.RequireBrokers(); err != nil {
 		return nil, err
 	}
 	req := kmsg.NewPtrListConfigResourcesRequest()
 	req.ResourceTypes = []int8{int8(typ)}
-	resp, err := client.Call[*kmsg.ListConfigResourcesResponse](a, "listConfigResources", req)
+	resp, err := client.Call[*kmsg.ListConfigResourcesResponse](ctx, a, "listConfigResources", req)
 	if err != nil {
 		return nil, err
 	}
@@ -242,7 +243,9 @@ func listConfigResources(a *client.Admin, typ kmsg.ConfigResourceType) ([]string
 }
 
 // resourceConfigs returns an entity's own configs, or all that apply to it, sorted by name.
-func (c *configsCommand) resourceConfigs(typ, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func (c *configsCommand) resourceConfigs(
+	ctx context.Context, typ, name string, all bool,
+) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	if typ == topicEntity && name != "" {
 		if err := checkTopicName(name); err != nil {
 			return nil, err
@@ -253,7 +256,7 @@ func (c *configsCommand) resourceConfigs(typ, name string, all bool) ([]kmsg.Des
 	r.ResourceType, r.ResourceName = resource, name
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources, req.IncludeSynonyms = append(req.Resources, r), true
-	resp, err := client.Call[*kmsg.DescribeConfigsResponse](c.Admin, "describeConfigs", req)
+	resp, err := client.Call[*kmsg.DescribeConfigsResponse](ctx, c.Admin, "describeConfigs", req)
 	if err != nil {
 		return nil, executionError(err)
 	}

@@ -25,6 +25,7 @@ const (
 
 // Consumer is kafka-console-consumer.
 func Consumer(env command.Env, args []string) int {
+	ctx := context.Background()
 	o, err := parseConsoleConsumer(env, args)
 	if err != nil {
 		if code, ended := jopt.ExitOnUsage(env, err); ended {
@@ -33,7 +34,7 @@ func Consumer(env command.Env, args []string) int {
 		fmt.Fprintf(env.Stderr, "Exception in thread \"main\" %s\n", javacompat.AsException(err).Trace())
 		return 1
 	}
-	code, err := consume(env, o)
+	code, err := consume(ctx, env, o)
 	if err != nil {
 		javacompat.LogLine(env.Stderr, "ERROR", "Unknown error when running consumer: ", consumerLogger, javacompat.AsException(err))
 		code = 1
@@ -45,7 +46,7 @@ func Consumer(env command.Env, args []string) int {
 }
 
 // consume runs a consumer and closes it. An error means that it could not be created, or that a record could not be formatted.
-func consume(env command.Env, o *consoleConsumerOptions) (code int, err error) {
+func consume(ctx context.Context, env command.Env, o *consoleConsumerOptions) (code int, err error) {
 	config, err := o.props.ConsumerConfig(toolclient.ConsumerLog(env), "console-consumer")
 	if err != nil {
 		return 1, err
@@ -74,17 +75,17 @@ func consume(env command.Env, o *consoleConsumerOptions) (code int, err error) {
 	if o.skipErrors {
 		c.goOn = "skipping"
 	}
-	ctx, end := command.UntilInterrupted(env)
+	ctx, end := command.UntilInterrupted(ctx, env)
 	if config.ResetNone && o.group == "" && o.partition < 0 {
 		c.terminate(javacompat.Throw("org.apache.kafka.clients.consumer.NoOffsetForPartitionException", "Undefined offset with no reset policy for partitions of ["+o.topic+"]"))
-	} else if e := client.CheckLogin(cl.Client); e != nil {
+	} else if e := client.CheckLogin(ctx, cl.Client); e != nil {
 		c.terminate(e)
 	} else {
 		err = c.run(ctx)
 	}
 	sig := end()
 	if o.group != "" && config.AutoCommit {
-		ctx, cancel := context.WithTimeout(context.Background(), client.CloseTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), client.CloseTimeout)
 		if err := cl.CommitMarkedOffsets(client.WithoutMetadata(ctx)); err != nil {
 			javacompat.LogLine(env.Stderr, "ERROR", "The offsets could not be committed: ", consumerLogger, javacompat.AsException(err))
 		}

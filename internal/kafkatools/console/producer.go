@@ -199,7 +199,8 @@ func parseConsoleProducer(env command.Env, args []string) (*consoleProducerOptio
 
 // Producer is kafka-console-producer.
 func Producer(env command.Env, args []string) int {
-	err := produceLines(env, args)
+	ctx := context.Background()
+	err := produceLines(ctx, env, args)
 	if err == nil {
 		return 0
 	}
@@ -214,7 +215,7 @@ func Producer(env command.Env, args []string) int {
 	return 1
 }
 
-func produceLines(env command.Env, args []string) error {
+func produceLines(ctx context.Context, env command.Env, args []string) error {
 	o, err := parseConsoleProducer(env, args)
 	if err != nil {
 		return err
@@ -243,7 +244,7 @@ func produceLines(env command.Env, args []string) error {
 		return err
 	}
 	p := &consoleProducer{env: env, producer: producer, reader: reader, sync: o.sync}
-	return p.run()
+	return p.run(ctx)
 }
 
 // consoleProducer sends the lines that it reads, on one goroutine. That ends with the input. After a signal it stays blocked in its
@@ -258,10 +259,10 @@ type consoleProducer struct {
 // flushTimeout bounds the wait for buffered records after the last line.
 const flushTimeout = 5 * time.Minute
 
-func (p *consoleProducer) run() error {
+func (p *consoleProducer) run(ctx context.Context) error {
 	signals := p.env.Signals()
 	read := make(chan error, 1)
-	go func() { read <- p.sendLines() }()
+	go func() { read <- p.sendLines(ctx) }()
 	var err error
 	var sig os.Signal
 	select {
@@ -269,11 +270,11 @@ func (p *consoleProducer) run() error {
 	case sig = <-signals:
 		err = &command.ExitError{Code: command.SignalCode(sig)}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	flushing, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 	// What was read before an error or a signal is still sent, as Java's shutdown hook does.
 	flushed := make(chan error, 1)
-	go func() { flushed <- p.producer.Flush(ctx) }()
+	go func() { flushed <- p.producer.Flush(flushing) }()
 	select {
 	case <-flushed:
 	case again := <-signals:
@@ -285,7 +286,7 @@ func (p *consoleProducer) run() error {
 	return err
 }
 
-func (p *consoleProducer) sendLines() error {
+func (p *consoleProducer) sendLines(ctx context.Context) error {
 	lines := javacompat.NewLineScanner(p.env.Stdin)
 	for {
 		if p.env.Terminal {
@@ -302,20 +303,20 @@ func (p *consoleProducer) sendLines() error {
 		if err != nil {
 			return err
 		}
-		if err := p.send(rec); err != nil {
+		if err := p.send(ctx, rec); err != nil {
 			return err
 		}
 	}
 }
 
 // send sends a record. A failure ends the tool only if each record is awaited.
-func (p *consoleProducer) send(rec *kgo.Record) error {
+func (p *consoleProducer) send(ctx context.Context, rec *kgo.Record) error {
 	if !p.sync {
-		p.producer.Send(context.Background(), rec, p.report)
+		p.producer.Send(ctx, rec, p.report)
 		return nil
 	}
 	result := make(chan error, 1)
-	p.producer.Send(context.Background(), rec, func(_ *kgo.Record, err error) { result <- err })
+	p.producer.Send(ctx, rec, func(_ *kgo.Record, err error) { result <- err })
 	if err := <-result; err != nil {
 		return javacompat.ExecutionException(err)
 	}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -150,11 +151,12 @@ func (o *consoleShareOptions) parseGroup(set *jopt.OptionSet, given client.Prope
 
 // ShareConsumer is kafka-console-share-consumer.
 func ShareConsumer(env command.Env, args []string) int {
+	ctx := context.Background()
 	o, err := parseConsoleShare(env, args)
 	if err != nil {
 		return jopt.ExitUncaught(env, err)
 	}
-	code, err := consumeShare(env, o)
+	code, err := consumeShare(ctx, env, o)
 	if err != nil {
 		javacompat.LogLine(env.Stderr, "ERROR", "Unknown error when running consumer: ", shareConsumerLogger, javacompat.AsException(err))
 		code = 1
@@ -166,7 +168,7 @@ func ShareConsumer(env command.Env, args []string) int {
 }
 
 // consumeShare runs a member and closes it. An error means that it could not be created, or that a record could not be formatted.
-func consumeShare(env command.Env, o *consoleShareOptions) (code int, err error) {
+func consumeShare(ctx context.Context, env command.Env, o *consoleShareOptions) (code int, err error) {
 	config, err := o.props.ConsumerConfig(toolclient.ShareConsumerLog(env, o.group), "console-share-consumer")
 	if err != nil {
 		return 1, err
@@ -197,8 +199,8 @@ func consumeShare(env command.Env, o *consoleShareOptions) (code int, err error)
 	if o.rejectErrors {
 		c.goOn = "rejecting"
 	}
-	ctx, end := command.UntilInterrupted(env)
-	if e := client.CheckLogin(cl.Client); e != nil {
+	ctx, end := command.UntilInterrupted(ctx, env)
+	if e := client.CheckLogin(ctx, cl.Client); e != nil {
 		c.terminate(e)
 	} else {
 		err = c.run(ctx)

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -103,11 +104,12 @@ type groupsCommand struct {
 
 // ConsumerGroups is kafka-consumer-groups. Once its command line is accepted, it always exits with 0.
 func ConsumerGroups(env command.Env, args []string) int {
+	ctx := context.Background()
 	set, err := parseConsumerGroups(env, args)
 	if err != nil {
 		return jopt.ExitUncaught(env, err)
 	}
-	err = runConsumerGroups(env, set)
+	err = runConsumerGroups(ctx, env, set)
 	if err == nil {
 		return 0
 	}
@@ -229,7 +231,7 @@ func checkConsumerGroups(env command.Env, set *jopt.OptionSet) error {
 	return set.Conflict("topic", "list", "describe")
 }
 
-func runConsumerGroups(env command.Env, set *jopt.OptionSet) error {
+func runConsumerGroups(ctx context.Context, env command.Env, set *jopt.OptionSet) error {
 	if set.Has("validate-regex") {
 		return validateRegex(env, set)
 	}
@@ -240,15 +242,15 @@ func runConsumerGroups(env command.Env, set *jopt.OptionSet) error {
 	defer c.Close()
 	switch {
 	case set.Has("list"):
-		return c.list()
+		return c.list(ctx)
 	case set.Has("describe"):
-		return c.describe()
+		return c.describe(ctx)
 	case set.Has("delete"):
-		return c.delete()
+		return c.delete(ctx)
 	case set.Has("reset-offsets"):
-		return c.reset()
+		return c.reset(ctx)
 	}
-	return c.deleteOffsets()
+	return c.deleteOffsets(ctx)
 }
 
 // newGroupsCommand creates a client from the options that all group tools have. The caller closes it.
@@ -296,14 +298,14 @@ var (
 )
 
 // allConsumerGroups lists the consumer groups of some types and states. An empty filter selects all.
-func allConsumerGroups(a *client.Admin, types, states []string) ([]kmsg.ListGroupsResponseGroup, error) {
+func allConsumerGroups(ctx context.Context, a *client.Admin, types, states []string) ([]kmsg.ListGroupsResponseGroup, error) {
 	req := kmsg.NewPtrListGroupsRequest()
 	req.TypesFilter = types
 	if types == nil {
 		req.TypesFilter = groupTypes
 	}
 	req.StatesFilter = states
-	groups, err := requestGroups(a, req)
+	groups, err := requestGroups(ctx, a, req)
 	if err != nil {
 		return nil, javacompat.Throw("java.lang.RuntimeException", javacompat.ExecutionException(err).Error()).CausedBy(javacompat.ExecutionException(err))
 	}
@@ -311,8 +313,8 @@ func allConsumerGroups(a *client.Admin, types, states []string) ([]kmsg.ListGrou
 }
 
 // requestGroups asks all brokers for their groups, and returns them in Java's order.
-func requestGroups(a *client.Admin, req *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, error) {
-	groups, err := a.ListGroups(req)
+func requestGroups(ctx context.Context, a *client.Admin, req *kmsg.ListGroupsRequest) ([]kmsg.ListGroupsResponseGroup, error) {
+	groups, err := a.ListGroups(ctx, req)
 	if err != nil && !a.HasConnected() {
 		cause := client.AuthErrorOrTimeout(err, "findAllBrokers")
 		return nil, javacompat.Throw(javacompat.KafkaException, "Failed to find brokers to send ListGroups").CausedBy(cause)
@@ -340,7 +342,7 @@ func (c *groupsCommand) words(option, complaint string, valid []string) ([]strin
 	return words, nil
 }
 
-func (c *groupsCommand) list() error {
+func (c *groupsCommand) list(ctx context.Context) error {
 	withType, withState := c.set.Has("type"), c.set.Has("state")
 	types, err := c.words("type", "types", groupTypes)
 	if err != nil {
@@ -350,7 +352,7 @@ func (c *groupsCommand) list() error {
 	if err != nil {
 		return err
 	}
-	groups, err := allConsumerGroups(c.Admin, types, states)
+	groups, err := allConsumerGroups(ctx, c.Admin, types, states)
 	if err != nil {
 		return err
 	}
@@ -382,10 +384,10 @@ func (c *groupsCommand) list() error {
 }
 
 // groupIDs are the groups to act on, each once.
-func (c *groupsCommand) groupIDs() ([]string, error) {
+func (c *groupsCommand) groupIDs(ctx context.Context) ([]string, error) {
 	var ids []string
 	if c.set.Has("all-groups") {
-		groups, err := allConsumerGroups(c.Admin, nil, nil)
+		groups, err := allConsumerGroups(ctx, c.Admin, nil, nil)
 		for _, g := range groups {
 			ids = append(ids, g.Group)
 		}
@@ -399,14 +401,14 @@ func (c *groupsCommand) groupIDs() ([]string, error) {
 	return ids, nil
 }
 
-func (c *groupsCommand) delete() error {
-	ids, err := c.groupIDs()
+func (c *groupsCommand) delete(ctx context.Context) error {
+	ids, err := c.groupIDs(ctx)
 	if err != nil {
 		return err
 	}
 	javacompat.HashMapOrder(ids, javacompat.HashCode, javacompat.HashMapCapacity)
 	failed := map[string]*javacompat.Exception{}
-	deleted, err := deleteGroups(c.Admin, "deleteConsumerGroups", ids, failed)
+	deleted, err := deleteGroups(ctx, c.Admin, "deleteConsumerGroups", ids, failed)
 	if err == nil {
 		c.tellDeleted("consumer", "", ids, deleted, failed)
 	}
@@ -414,13 +416,15 @@ func (c *groupsCommand) delete() error {
 }
 
 // deleteGroups deletes the groups that are not in failed yet, and adds to failed those that brokers refuse. It returns the rest.
-func deleteGroups(a *client.Admin, name string, ids []string, failed map[string]*javacompat.Exception) ([]string, error) {
+func deleteGroups(
+	ctx context.Context, a *client.Admin, name string, ids []string, failed map[string]*javacompat.Exception,
+) ([]string, error) {
 	hasFailed := func(id string) bool { return failed[id] != nil }
 	wanted := slices.DeleteFunc(slices.Clone(ids), hasFailed)
 	if len(wanted) == 0 {
 		return nil, nil
 	}
-	refused, err := a.DeleteGroups(name, wanted)
+	refused, err := a.DeleteGroups(ctx, name, wanted)
 	if err != nil {
 		return nil, javacompat.RuntimeException(err)
 	}

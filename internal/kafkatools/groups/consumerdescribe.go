@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -17,15 +18,15 @@ func coordinatorText(c client.Coordinator) string {
 }
 
 // describe fetches all groups before it prints any.
-func (c *groupsCommand) describe() error {
-	ids, err := c.groupIDs()
+func (c *groupsCommand) describe(ctx context.Context) error {
+	ids, err := c.groupIDs(ctx)
 	if err != nil {
 		return err
 	}
 	javacompat.HashMapOrder(ids, javacompat.HashCode, javacompat.HashMapCapacity) // the order decides which group's failure is reported
 	var groups []*client.ConsumerGroup
 	for _, id := range ids {
-		g, err := c.DescribeConsumerGroup(id)
+		g, err := c.DescribeConsumerGroup(ctx, id)
 		if err != nil {
 			return javacompat.ExecutionException(err)
 		}
@@ -48,7 +49,7 @@ func (c *groupsCommand) describe() error {
 	default:
 		var tables [][]offsetRow
 		for _, g := range groups {
-			rows, err := c.offsetRows(g)
+			rows, err := c.offsetRows(ctx, g)
 			if err != nil {
 				return err
 			}
@@ -86,8 +87,8 @@ type offsetRow struct {
 var noMember = client.GroupMember{ID: missingColumn, Host: missingColumn, ClientID: missingColumn}
 
 // offsetRows lists a group's partitions: first the assigned ones, from the member with the most, and then the unassigned ones.
-func (c *groupsCommand) offsetRows(g *client.ConsumerGroup) ([]offsetRow, error) {
-	commits, err := c.CommittedOffsets(g.ID)
+func (c *groupsCommand) offsetRows(ctx context.Context, g *client.ConsumerGroup) ([]offsetRow, error) {
+	commits, err := c.CommittedOffsets(ctx, g.ID)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
@@ -105,7 +106,7 @@ func (c *groupsCommand) offsetRows(g *client.ConsumerGroup) ([]offsetRow, error)
 		free = slices.DeleteFunc(free, func(p client.TopicPartition) bool { return slices.Contains(m.Assigned, p) })
 	}
 	slices.SortFunc(all, client.ComparePartitions)
-	ends, err := c.ListOffsets(slices.Compact(all), client.OffsetSpecs["latest"])
+	ends, err := c.ListOffsets(ctx, slices.Compact(all), client.OffsetSpecs["latest"])
 	if err != nil && !client.IsPartial(err) { // a partition without an end offset is shown as such
 		return nil, javacompat.ExecutionException(err)
 	}

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,15 +19,15 @@ import (
 )
 
 // reset moves groups that have no members, or shows where they would go.
-func (c *groupsCommand) reset() error {
-	ids, err := c.groupIDs()
+func (c *groupsCommand) reset(ctx context.Context) error {
+	ids, err := c.groupIDs(ctx)
 	if err != nil {
 		return err
 	}
 	javacompat.HashMapOrder(ids, javacompat.HashCode, javacompat.HashMapCapacity)
 	moved := make(map[string][]client.PartitionOffset, len(ids))
 	for _, id := range ids {
-		g, err := c.DescribeConsumerGroup(id)
+		g, err := c.DescribeConsumerGroup(ctx, id)
 		switch {
 		case err != nil && !errors.Is(err, kerr.GroupIDNotFound):
 			return javacompat.RuntimeException(javacompat.ExecutionException(err))
@@ -35,7 +36,7 @@ func (c *groupsCommand) reset() error {
 				id, g.State))
 			continue
 		}
-		if moved[id], err = c.resetGroup(id); err != nil {
+		if moved[id], err = c.resetGroup(ctx, id); err != nil {
 			return err
 		}
 	}
@@ -86,17 +87,17 @@ func resetCells(ids []string, moved map[string][]client.PartitionOffset) [][]str
 }
 
 // resetGroup plans a group's new offsets, and commits them with --execute.
-func (c *groupsCommand) resetGroup(id string) ([]client.PartitionOffset, error) {
-	commits, err := c.CommittedOffsets(id)
+func (c *groupsCommand) resetGroup(ctx context.Context, id string) ([]client.PartitionOffset, error) {
+	commits, err := c.CommittedOffsets(ctx, id)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
-	rows, err := c.resetPlan(id, commits)
+	rows, err := c.resetPlan(ctx, id, commits)
 	if err != nil {
 		return nil, err
 	}
 	if c.set.Has("execute") && len(rows) > 0 {
-		if err := c.CommitGroupOffsets(id, rows); err != nil {
+		if err := c.CommitGroupOffsets(ctx, id, rows); err != nil {
 			return nil, javacompat.RuntimeException(javacompat.ExecutionException(err))
 		}
 	}
@@ -104,7 +105,9 @@ func (c *groupsCommand) resetGroup(id string) ([]client.PartitionOffset, error) 
 }
 
 // resetPlan plans the new offsets of a group with these committed offsets, in the order of Java's HashMap.
-func (c *groupsCommand) resetPlan(id string, commits []client.CommittedOffset) (_ []client.PartitionOffset, err error) {
+func (c *groupsCommand) resetPlan(
+	ctx context.Context, id string, commits []client.CommittedOffset,
+) (_ []client.PartitionOffset, err error) {
 	var partitions []client.TopicPartition
 	switch {
 	case c.set.Has("all-topics"):
@@ -112,19 +115,19 @@ func (c *groupsCommand) resetPlan(id string, commits []client.CommittedOffset) (
 			partitions = append(partitions, commit.TopicPartition)
 		}
 	case c.set.Has("topic"):
-		if partitions, err = c.partitionsToReset("topic"); err != nil {
+		if partitions, err = c.partitionsToReset(ctx, "topic"); err != nil {
 			return nil, err
 		}
 	case !c.set.Has("from-file"):
 		return nil, c.set.Parser.Usage("One of the reset scopes should be defined: --all-topics, --topic.")
 	}
-	rows, err := c.resetTo(id, partitions, commits)
+	rows, err := c.resetTo(ctx, id, partitions, commits)
 	javacompat.HashMapOrder(rows, javacompat.OffsetHash, javacompat.HashMapCapacity)
 	return rows, err
 }
 
 // partitionsToReset returns the partitions that an option names. Each must exist and have a leader.
-func (c *groupsCommand) partitionsToReset(option string) ([]client.TopicPartition, error) {
+func (c *groupsCommand) partitionsToReset(ctx context.Context, option string) ([]client.TopicPartition, error) {
 	scope, err := manage.ParseResetScope(c.set.All(option))
 	if err != nil {
 		return nil, err
@@ -136,7 +139,7 @@ func (c *groupsCommand) partitionsToReset(option string) ([]client.TopicPartitio
 		}
 		return err
 	}
-	resp, err := c.Metadata("describeTopics", scope.Topics())
+	resp, err := c.Metadata(ctx, "describeTopics", scope.Topics())
 	if err != nil {
 		return nil, wrapped(err)
 	}
@@ -151,11 +154,11 @@ func (c *groupsCommand) partitionsToReset(option string) ([]client.TopicPartitio
 }
 
 // resetTo plans the reset that the options name.
-func (c *groupsCommand) resetTo(id string, partitions []client.TopicPartition, commits []client.CommittedOffset) (
+func (c *groupsCommand) resetTo(ctx context.Context, id string, partitions []client.TopicPartition, commits []client.CommittedOffset) (
 	[]client.PartitionOffset, error,
 ) {
 	if c.set.Has("from-file") {
-		return c.resetFromFile(id)
+		return c.resetFromFile(ctx, id)
 	}
 	reset, ok, err := c.wantedReset()
 	if err != nil {
@@ -166,7 +169,7 @@ func (c *groupsCommand) resetTo(id string, partitions []client.TopicPartition, c
 			strings.Join(resetWays, "], ["))
 	}
 	javacompat.HashMapOrder(partitions, javacompat.PartitionHash, javacompat.HashMapCapacity)
-	return c.planner().Plan(reset, partitions, commits)
+	return c.planner(ctx).Plan(reset, partitions, commits)
 }
 
 // wantedReset reads the option that says where offsets go. ok is false if there is none.
@@ -195,10 +198,10 @@ func (c *groupsCommand) wantedReset() (reset manage.Reset, ok bool, err error) {
 }
 
 // planner returns a planner with the warnings and exceptions of the group tools.
-func (c *groupsCommand) planner() manage.ResetPlanner {
+func (c *groupsCommand) planner(ctx context.Context) manage.ResetPlanner {
 	return manage.ResetPlanner{
 		ListOffsets: func(partitions []client.TopicPartition, timestamp int64) (map[client.TopicPartition]int64, error) {
-			offsets, err := c.ListOffsets(partitions, timestamp)
+			offsets, err := c.ListOffsets(ctx, partitions, timestamp)
 			if err != nil {
 				return nil, javacompat.RuntimeException(javacompat.ExecutionException(err))
 			}
@@ -217,7 +220,7 @@ func (c *groupsCommand) planner() manage.ResetPlanner {
 }
 
 // resetFromFile reads a plan: TOPIC,PARTITION,OFFSET for one group, GROUP,TOPIC,PARTITION,OFFSET for several.
-func (c *groupsCommand) resetFromFile(id string) ([]client.PartitionOffset, error) {
+func (c *groupsCommand) resetFromFile(ctx context.Context, id string) ([]client.PartitionOffset, error) {
 	path, err := resetValue(c.set, "from-file")
 	if err != nil {
 		return nil, err
@@ -287,9 +290,9 @@ func (c *groupsCommand) resetFromFile(id string) ([]client.PartitionOffset, erro
 	}
 	offsets := manage.OffsetsOfRows(rows)
 	javacompat.HashMapOrder(offsets, javacompat.OffsetHash, javacompat.HashMapCapacity)
-	offsets, err = c.planner().Clamp(offsets)
+	offsets, err = c.planner(ctx).Clamp(offsets)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		if missing := manage.CheckResetRows(c.Admin, rows); missing != nil {
+		if missing := manage.CheckResetRows(ctx, c.Admin, rows); missing != nil {
 			err = javacompat.AsException(err).At(fmt.Sprintf("%s; %v", path, missing))
 		}
 	}
@@ -313,7 +316,7 @@ func notAnInt(fields []string, i int) *javacompat.Exception {
 }
 
 // deleteOffsets deletes a group's committed offsets in some topics.
-func (c *groupsCommand) deleteOffsets() error {
+func (c *groupsCommand) deleteOffsets(ctx context.Context) error {
 	id, _, err := c.set.Text("group")
 	if err != nil {
 		return err
@@ -322,15 +325,15 @@ func (c *groupsCommand) deleteOffsets() error {
 	if err != nil {
 		return err
 	}
-	return c.forgetOffsets(id, scope.Named, scope.Whole)
+	return c.forgetOffsets(ctx, id, scope.Named, scope.Whole)
 }
 
 // forgetOffsets deletes a group's offsets in some partitions and some whole topics, and returns the result for each partition.
-func (c *groupsCommand) forgetOffsets(id string, partitions []client.TopicPartition, whole []string) error {
+func (c *groupsCommand) forgetOffsets(ctx context.Context, id string, partitions []client.TopicPartition, whole []string) error {
 	const noPartition = -1
 	result := map[client.TopicPartition]*javacompat.Exception{}
 	if whole != nil {
-		resp, err := c.Metadata("listNodes", whole) // the first call of Java's describeTopics
+		resp, err := c.Metadata(ctx, "listNodes", whole) // the first call of Java's describeTopics
 		if err != nil {
 			for _, topic := range whole {
 				result[client.TopicPartition{Topic: topic, Partition: noPartition}] = javacompat.AsException(err)
@@ -348,7 +351,7 @@ func (c *groupsCommand) forgetOffsets(id string, partitions []client.TopicPartit
 			}
 		}
 	}
-	code := deleteOffsetsOf(c.Admin, id, partitions, result)
+	code := deleteOffsetsOf(ctx, c.Admin, id, partitions, result)
 	switch e := javacompat.BrokerError(code, nil); code {
 	case 0:
 		fmt.Fprintf(c.env.Stdout, "Request succeeded for deleting offsets from group %s.\n", id)
@@ -376,7 +379,9 @@ func (c *groupsCommand) forgetOffsets(id string, partitions []client.TopicPartit
 
 // deleteOffsetsOf sends the request and notes each partition's result. It returns the group's error code, or else the first
 // partition's.
-func deleteOffsetsOf(a *client.Admin, id string, partitions []client.TopicPartition, result map[client.TopicPartition]*javacompat.Exception) int16 {
+func deleteOffsetsOf(
+	ctx context.Context, a *client.Admin, id string, partitions []client.TopicPartition, result map[client.TopicPartition]*javacompat.Exception,
+) int16 {
 	req := kmsg.NewPtrOffsetDeleteRequest()
 	req.Group = id
 	for topic, numbers := range client.ByTopic(partitions) {
@@ -388,7 +393,7 @@ func deleteOffsetsOf(a *client.Admin, id string, partitions []client.TopicPartit
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := client.Call[*kmsg.OffsetDeleteResponse](a, "deleteConsumerGroupOffsets", req)
+	resp, err := client.Call[*kmsg.OffsetDeleteResponse](ctx, a, "deleteConsumerGroupOffsets", req)
 	if err != nil {
 		for _, p := range partitions {
 			result[p] = javacompat.AsException(err)

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,9 +38,10 @@ func groupsParser() *jopt.Parser {
 
 // List is kafka-groups.
 func List(env command.Env, args []string) int {
+	ctx := context.Background()
 	set, err := parseGroups(env, args)
 	if err == nil {
-		err = listGroupsOf(env, set)
+		err = listGroupsOf(ctx, env, set)
 	}
 	if err == nil {
 		return 0
@@ -89,7 +91,7 @@ func parseGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
 	return set, nil
 }
 
-func listGroupsOf(env command.Env, set *jopt.OptionSet) error {
+func listGroupsOf(ctx context.Context, env command.Env, set *jopt.OptionSet) error {
 	typ, _, err := set.Text("group-type")
 	if err != nil {
 		return err
@@ -103,7 +105,7 @@ func listGroupsOf(env command.Env, set *jopt.OptionSet) error {
 		return err
 	}
 	defer admin.Close()
-	groups, err := requestGroups(admin, kmsg.NewPtrListGroupsRequest())
+	groups, err := requestGroups(ctx, admin, kmsg.NewPtrListGroupsRequest())
 	if err != nil {
 		return &groupsRefusal{err}
 	}

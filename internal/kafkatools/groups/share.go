@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -54,11 +55,12 @@ type shareGroupsCommand struct{ groupsCommand }
 
 // ShareGroups is kafka-share-groups. Like kafka-consumer-groups, it exits with 0 after a broker's error.
 func ShareGroups(env command.Env, args []string) int {
+	ctx := context.Background()
 	set, err := parseShareGroups(env, args)
 	if err != nil {
 		return jopt.ExitUncaught(env, err)
 	}
-	err = runShareGroups(env, set)
+	err = runShareGroups(ctx, env, set)
 	if err == nil {
 		return 0
 	}
@@ -126,7 +128,7 @@ func parseShareGroups(env command.Env, args []string) (*jopt.OptionSet, error) {
 	return set, set.Conflict("topic", "list", "describe", "delete")
 }
 
-func runShareGroups(env command.Env, set *jopt.OptionSet) error {
+func runShareGroups(ctx context.Context, env command.Env, set *jopt.OptionSet) error {
 	common, err := newGroupsCommand(env, set)
 	if err != nil {
 		return err
@@ -135,22 +137,22 @@ func runShareGroups(env command.Env, set *jopt.OptionSet) error {
 	c := &shareGroupsCommand{*common}
 	switch {
 	case set.Has("list"):
-		return c.listType("Share", shareStates)
+		return c.listType(ctx, "Share", shareStates)
 	case set.Has("describe"):
-		return c.describe()
+		return c.describe(ctx)
 	case set.Has("delete"):
-		return c.delete()
+		return c.delete(ctx)
 	case set.Has("reset-offsets"):
-		return c.reset()
+		return c.reset(ctx)
 	}
-	return c.deleteOffsets()
+	return c.deleteOffsets(ctx)
 }
 
 // groupsOfType lists the groups of a type in some states. Without states it lists all.
-func groupsOfType(a *client.Admin, typ string, states []string) ([]kmsg.ListGroupsResponseGroup, error) {
+func groupsOfType(ctx context.Context, a *client.Admin, typ string, states []string) ([]kmsg.ListGroupsResponseGroup, error) {
 	req := kmsg.NewPtrListGroupsRequest()
 	req.TypesFilter, req.StatesFilter = []string{typ}, states
-	groups, err := requestGroups(a, req)
+	groups, err := requestGroups(ctx, a, req)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
@@ -158,12 +160,12 @@ func groupsOfType(a *client.Admin, typ string, states []string) ([]kmsg.ListGrou
 }
 
 // listType prints the groups of a type. Only that type's states are valid in --state.
-func (c *groupsCommand) listType(typ string, valid []string) error {
+func (c *groupsCommand) listType(ctx context.Context, typ string, valid []string) error {
 	states, err := c.words("state", "state", valid)
 	if err != nil {
 		return err
 	}
-	groups, err := groupsOfType(c.Admin, typ, states)
+	groups, err := groupsOfType(ctx, c.Admin, typ, states)
 	if err != nil {
 		if !c.set.Has("state") {
 			err = javacompat.RuntimeException(err)
@@ -188,11 +190,11 @@ func (c *groupsCommand) listType(typ string, valid []string) error {
 }
 
 // ids are the groups to act on, each once.
-func (c *shareGroupsCommand) ids() ([]string, error) {
+func (c *shareGroupsCommand) ids(ctx context.Context) ([]string, error) {
 	if !c.set.Has("all-groups") {
-		return c.groupIDs()
+		return c.groupIDs(ctx)
 	}
-	groups, err := groupsOfType(c.Admin, "Share", nil)
+	groups, err := groupsOfType(ctx, c.Admin, "Share", nil)
 	var ids []string
 	for _, g := range groups {
 		ids = append(ids, g.Group)
@@ -200,16 +202,19 @@ func (c *shareGroupsCommand) ids() ([]string, error) {
 	return ids, err
 }
 
-func (c *shareGroupsCommand) describe() error {
-	ids, err := c.ids()
+func (c *shareGroupsCommand) describe(ctx context.Context) error {
+	ids, err := c.ids(ctx)
 	if err != nil {
 		return err
 	}
-	return describeEach(&c.groupsCommand, ids, c.DescribeShareGroup, c.printState, c.printMembers, c.printOffsets)
+	return describeEach(ctx, &c.groupsCommand, ids, c.DescribeShareGroup, c.printState, c.printMembers, c.printOffsets)
 }
 
 // describeEach fetches and prints one group at a time, so the output of earlier groups stays if a later one fails.
-func describeEach[G any](c *groupsCommand, ids []string, ask func(id string) (G, error), state, members, offsets func(G) error) error {
+func describeEach[G any](
+	ctx context.Context, c *groupsCommand, ids []string,
+	ask func(context.Context, string) (G, error), state, members, offsets func(context.Context, G) error,
+) error {
 	view := offsets
 	switch {
 	case c.set.Has("state"):
@@ -218,11 +223,11 @@ func describeEach[G any](c *groupsCommand, ids []string, ask func(id string) (G,
 		view = members
 	}
 	for _, id := range ids {
-		g, err := ask(id)
+		g, err := ask(ctx, id)
 		if err != nil {
 			return javacompat.ExecutionException(err)
 		}
-		if err := view(g); err != nil {
+		if err := view(ctx, g); err != nil {
 			return err
 		}
 	}
@@ -241,8 +246,8 @@ func (c *shareGroupsCommand) noMembers(g *kmsg.ShareGroupDescribeResponseGroup) 
 	return true
 }
 
-func (c *shareGroupsCommand) printState(g *kmsg.ShareGroupDescribeResponseGroup) error {
-	coordinator, err := c.FindCoordinator("findCoordinator", g.GroupID)
+func (c *shareGroupsCommand) printState(ctx context.Context, g *kmsg.ShareGroupDescribeResponseGroup) error {
+	coordinator, err := c.FindCoordinator(ctx, "findCoordinator", g.GroupID)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
@@ -258,7 +263,7 @@ func (c *shareGroupsCommand) printState(g *kmsg.ShareGroupDescribeResponseGroup)
 	return nil
 }
 
-func (c *shareGroupsCommand) printMembers(g *kmsg.ShareGroupDescribeResponseGroup) error {
+func (c *shareGroupsCommand) printMembers(_ context.Context, g *kmsg.ShareGroupDescribeResponseGroup) error {
 	if !c.noMembers(g) || len(g.Members) == 0 {
 		return nil
 	}
@@ -281,8 +286,8 @@ func (c *shareGroupsCommand) printMembers(g *kmsg.ShareGroupDescribeResponseGrou
 	return nil
 }
 
-func (c *shareGroupsCommand) printOffsets(g *kmsg.ShareGroupDescribeResponseGroup) error {
-	offsets, err := c.ShareOffsets(g.GroupID)
+func (c *shareGroupsCommand) printOffsets(ctx context.Context, g *kmsg.ShareGroupDescribeResponseGroup) error {
+	offsets, err := c.ShareOffsets(ctx, g.GroupID)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}

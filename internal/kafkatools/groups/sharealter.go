@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -11,13 +12,13 @@ import (
 	"github.com/quire-log/quire/internal/kafkatools/javacompat"
 )
 
-func (c *shareGroupsCommand) delete() error {
-	ids, err := c.ids()
+func (c *shareGroupsCommand) delete(ctx context.Context) error {
+	ids, err := c.ids(ctx)
 	if err != nil {
 		return err
 	}
 	javacompat.HashMapOrder(ids, javacompat.HashCode, javacompat.HashMapCapacity)
-	there, err := groupsOfType(c.Admin, "Share", nil)
+	there, err := groupsOfType(ctx, c.Admin, "Share", nil)
 	if err != nil {
 		return err
 	}
@@ -31,7 +32,7 @@ func (c *shareGroupsCommand) delete() error {
 			failed[id] = javacompat.Throw(javacompat.KafkaErrors+"GroupNotEmptyException", "Share group '"+id+"' is not EMPTY.")
 		}
 	}
-	deleted, err := deleteGroups(c.Admin, "deleteShareGroups", ids, failed)
+	deleted, err := deleteGroups(ctx, c.Admin, "deleteShareGroups", ids, failed)
 	if err == nil {
 		c.tellDeleted("share", "", ids, deleted, failed)
 	}
@@ -39,12 +40,12 @@ func (c *shareGroupsCommand) delete() error {
 }
 
 // reset moves a group that has no members, or shows the plan. A group that does not exist is created.
-func (c *shareGroupsCommand) reset() error {
+func (c *shareGroupsCommand) reset(ctx context.Context) error {
 	id, _, err := c.set.Text("group")
 	if err != nil {
 		return err
 	}
-	groups, err := groupsOfType(c.Admin, "Share", nil)
+	groups, err := groupsOfType(ctx, c.Admin, "Share", nil)
 	if err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (c *shareGroupsCommand) reset() error {
 	}
 	var starts []client.CommittedOffset
 	if c.set.Has("all-topics") || c.set.Has("to-current") {
-		offsets, err := c.ShareOffsets(id)
+		offsets, err := c.ShareOffsets(ctx, id)
 		if err != nil {
 			return javacompat.ExecutionException(err)
 		}
@@ -64,13 +65,13 @@ func (c *shareGroupsCommand) reset() error {
 			starts = append(starts, client.CommittedOffset{TopicPartition: o.TopicPartition, Offset: o.Start})
 		}
 	}
-	rows, err := c.resetPlan(id, starts)
+	rows, err := c.resetPlan(ctx, id, starts)
 	if err != nil {
 		return err
 	}
 	slices.SortFunc(rows, client.ComparePartitionOffsets)
 	if c.set.Has("execute") && len(rows) > 0 {
-		if err := c.alter(id, rows); err != nil {
+		if err := c.alter(ctx, id, rows); err != nil {
 			return javacompat.ExecutionException(err)
 		}
 	}
@@ -86,8 +87,8 @@ func (c *shareGroupsCommand) reset() error {
 	return nil
 }
 
-func (c *shareGroupsCommand) alter(id string, rows []client.PartitionOffset) error {
-	if err := c.RequireAPI("alterShareGroupOffsets", kmsg.AlterShareGroupOffsets, "ALTER_SHARE_GROUP_OFFSETS"); err != nil {
+func (c *shareGroupsCommand) alter(ctx context.Context, id string, rows []client.PartitionOffset) error {
+	if err := c.RequireAPI(ctx, "alterShareGroupOffsets", kmsg.AlterShareGroupOffsets, "ALTER_SHARE_GROUP_OFFSETS"); err != nil {
 		return err
 	}
 	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
@@ -103,7 +104,7 @@ func (c *shareGroupsCommand) alter(id string, rows []client.PartitionOffset) err
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
 	}
-	resp, err := client.Call[*kmsg.AlterShareGroupOffsetsResponse](c.Admin, "alterShareGroupOffsets", req)
+	resp, err := client.Call[*kmsg.AlterShareGroupOffsetsResponse](ctx, c.Admin, "alterShareGroupOffsets", req)
 	if err != nil {
 		return err
 	}
@@ -120,12 +121,12 @@ func (c *shareGroupsCommand) alter(id string, rows []client.PartitionOffset) err
 	return nil
 }
 
-func (c *shareGroupsCommand) deleteOffsets() error {
+func (c *shareGroupsCommand) deleteOffsets(ctx context.Context) error {
 	id, _, err := c.set.Text("group")
 	if err != nil {
 		return err
 	}
-	if err := c.RequireAPI("deleteShareGroupOffsets", kmsg.DeleteShareGroupOffsets, "DELETE_SHARE_GROUP_OFFSETS"); err != nil {
+	if err := c.RequireAPI(ctx, "deleteShareGroupOffsets", kmsg.DeleteShareGroupOffsets, "DELETE_SHARE_GROUP_OFFSETS"); err != nil {
 		return javacompat.ExecutionException(err)
 	}
 	topics := c.set.All("topic")
@@ -136,7 +137,7 @@ func (c *shareGroupsCommand) deleteOffsets() error {
 		t.Topic = topic
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := client.Call[*kmsg.DeleteShareGroupOffsetsResponse](c.Admin, "deleteShareGroupOffsets", req)
+	resp, err := client.Call[*kmsg.DeleteShareGroupOffsetsResponse](ctx, c.Admin, "deleteShareGroupOffsets", req)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -63,6 +64,7 @@ type streamsGroupsCommand struct{ groupsCommand }
 
 // StreamsGroups is kafka-streams-groups. Unlike the other group tools, it exits with 1 after a broker's error.
 func StreamsGroups(env command.Env, args []string) int {
+	ctx := context.Background()
 	set, err := streamsGroupsParser().Parse(args)
 	if err == nil {
 		err = groupOptionsAvailable(set)
@@ -72,7 +74,7 @@ func StreamsGroups(env command.Env, args []string) int {
 		return 1
 	}
 	if err = checkStreamsGroups(env, set, args); err == nil {
-		err = runStreamsGroups(env, set)
+		err = runStreamsGroups(ctx, env, set)
 	}
 	if err == nil {
 		return 0
@@ -150,7 +152,7 @@ func checkStreamsGroups(env command.Env, set *jopt.OptionSet, args []string) err
 	return nil
 }
 
-func runStreamsGroups(env command.Env, set *jopt.OptionSet) error {
+func runStreamsGroups(ctx context.Context, env command.Env, set *jopt.OptionSet) error {
 	common, err := newGroupsCommand(env, set)
 	if err != nil {
 		return err
@@ -166,23 +168,23 @@ func runStreamsGroups(env command.Env, set *jopt.OptionSet) error {
 	c := &streamsGroupsCommand{*common}
 	switch {
 	case set.Has("list"):
-		return c.listType("Streams", streamsStates)
+		return c.listType(ctx, "Streams", streamsStates)
 	case set.Has("describe"):
-		return c.describe()
+		return c.describe(ctx)
 	case set.Has("delete"):
-		return c.delete()
+		return c.delete(ctx)
 	case set.Has("reset-offsets"):
-		return c.reset()
+		return c.reset(ctx)
 	}
-	return c.deleteOffsets()
+	return c.deleteOffsets(ctx)
 }
 
 // ids returns the groups to act on, including duplicates.
-func (c *streamsGroupsCommand) ids() ([]string, error) {
+func (c *streamsGroupsCommand) ids(ctx context.Context) ([]string, error) {
 	if !c.set.Has("all-groups") {
 		return slices.Clone(c.set.All("group")), nil
 	}
-	groups, err := groupsOfType(c.Admin, "Streams", nil)
+	groups, err := groupsOfType(ctx, c.Admin, "Streams", nil)
 	if err != nil {
 		return nil, javacompat.RuntimeException(err)
 	}
@@ -193,18 +195,18 @@ func (c *streamsGroupsCommand) ids() ([]string, error) {
 	return ids, nil
 }
 
-func (c *streamsGroupsCommand) describe() error {
-	ids, err := c.ids()
+func (c *streamsGroupsCommand) describe(ctx context.Context) error {
+	ids, err := c.ids(ctx)
 	if err != nil {
 		return err
 	}
 	if c.set.Has("topology") {
-		return c.describeTopologies(ids)
+		return c.describeTopologies(ctx, ids)
 	}
-	return describeEach(&c.groupsCommand, ids, c.describeStreams, c.printState, c.printMembers, c.printOffsets)
+	return describeEach(ctx, &c.groupsCommand, ids, c.describeStreams, c.printState, c.printMembers, c.printOffsets)
 }
 
-func (c *streamsGroupsCommand) printState(g *client.StreamsGroup) error {
+func (c *streamsGroupsCommand) printState(_ context.Context, g *client.StreamsGroup) error {
 	switch g.State {
 	case "Dead":
 		printGroupError(c.env, "Streams group '"+g.Group+"' does not exist.")
@@ -224,7 +226,7 @@ func (c *streamsGroupsCommand) printState(g *client.StreamsGroup) error {
 // hasTable reports whether a group's members and offsets are printed.
 func hasTable(g *client.StreamsGroup) bool { return g.State != "Dead" && len(g.Members) > 0 }
 
-func (c *streamsGroupsCommand) printMembers(g *client.StreamsGroup) error {
+func (c *streamsGroupsCommand) printMembers(_ context.Context, g *client.StreamsGroup) error {
 	if !hasTable(g) {
 		return nil
 	}
@@ -278,21 +280,21 @@ func tasksText(prefix string, a kmsg.StreamsAssignment) string {
 	return text.String()
 }
 
-func (c *streamsGroupsCommand) printOffsets(g *client.StreamsGroup) error {
+func (c *streamsGroupsCommand) printOffsets(ctx context.Context, g *client.StreamsGroup) error {
 	partitions, err := g.Assigned()
 	if err != nil {
 		return err
 	}
 	var starts, ends map[client.TopicPartition]int64
-	if partitions, err = c.ExistingPartitions(partitions); err == nil {
-		if starts, err = c.ListOffsets(partitions, client.OffsetSpecs["earliest"]); err == nil {
-			ends, err = c.ListOffsets(partitions, client.OffsetSpecs["latest"])
+	if partitions, err = c.ExistingPartitions(ctx, partitions); err == nil {
+		if starts, err = c.ListOffsets(ctx, partitions, client.OffsetSpecs["earliest"]); err == nil {
+			ends, err = c.ListOffsets(ctx, partitions, client.OffsetSpecs["latest"])
 		}
 	}
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
-	commits, err := c.committedTo(g, true)
+	commits, err := c.committedTo(ctx, g, true)
 	if err != nil || !hasTable(g) {
 		return err
 	}
@@ -323,14 +325,14 @@ func (c *streamsGroupsCommand) printOffsets(g *client.StreamsGroup) error {
 }
 
 // committedTo lists a group's committed offsets in the topics that its application reads. inner includes its repartition topics.
-func (c *streamsGroupsCommand) committedTo(g *client.StreamsGroup, inner bool) ([]client.CommittedOffset, error) {
-	commits, err := c.CommittedOffsets(g.Group)
+func (c *streamsGroupsCommand) committedTo(ctx context.Context, g *client.StreamsGroup, inner bool) ([]client.CommittedOffset, error) {
+	commits, err := c.CommittedOffsets(ctx, g.Group)
 	if err != nil {
 		return nil, javacompat.RuntimeException(javacompat.ExecutionException(err))
 	}
 	return slices.DeleteFunc(commits, func(at client.CommittedOffset) bool { return !g.Reads(at.Topic, inner) }), nil
 }
 
-func (c *streamsGroupsCommand) describeStreams(id string) (*client.StreamsGroup, error) {
-	return c.DescribeStreamsGroup(id, c.set.Has("topology"))
+func (c *streamsGroupsCommand) describeStreams(ctx context.Context, id string) (*client.StreamsGroup, error) {
+	return c.DescribeStreamsGroup(ctx, id, c.set.Has("topology"))
 }

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,12 +15,12 @@ import (
 )
 
 // delete deletes groups, and their internal topics if the options ask for that.
-func (c *streamsGroupsCommand) delete() error {
-	ids, err := c.ids()
+func (c *streamsGroupsCommand) delete(ctx context.Context) error {
+	ids, err := c.ids(ctx)
 	if err != nil {
 		return err
 	}
-	there, err := groupsOfType(c.Admin, "Streams", nil)
+	there, err := groupsOfType(ctx, c.Admin, "Streams", nil)
 	if err != nil {
 		return javacompat.RuntimeException(err)
 	}
@@ -41,13 +42,13 @@ func (c *streamsGroupsCommand) delete() error {
 	inner := map[string][]string{}
 	if c.set.Has("delete-all-internal-topics") {
 		// The topics must be found first, because a deleted group no longer names them.
-		inner = c.internalTopics(slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return failed[id] != nil }))
+		inner = c.internalTopics(ctx, slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return failed[id] != nil }))
 	}
-	deleted, err := deleteGroups(c.Admin, "deleteStreamsGroups", ids, failed)
+	deleted, err := deleteGroups(ctx, c.Admin, "deleteStreamsGroups", ids, failed)
 	if err != nil {
 		return err
 	}
-	innerFailed := c.deleteInternal(deleted, inner)
+	innerFailed := c.deleteInternal(ctx, deleted, inner)
 	c.tellDeleted("streams", ".", ids, deleted, failed)
 	if len(inner) == 0 || len(deleted) == 0 {
 		return nil
@@ -68,10 +69,10 @@ func (c *streamsGroupsCommand) delete() error {
 }
 
 // internalTopics returns the internal topics of the groups' applications. It prints an error for each group that it cannot describe.
-func (c *streamsGroupsCommand) internalTopics(ids []string) map[string][]string {
+func (c *streamsGroupsCommand) internalTopics(ctx context.Context, ids []string) map[string][]string {
 	all := map[string][]string{}
 	for _, id := range ids {
-		g, err := c.describeStreams(id)
+		g, err := c.describeStreams(ctx, id)
 		if err != nil {
 			e := javacompat.ExecutionException(err)
 			printGroupError(c.env, "Retrieving internal topics failed due to "+e.Text())
@@ -94,13 +95,15 @@ func (c *streamsGroupsCommand) internalTopics(ids []string) map[string][]string 
 }
 
 // deleteInternal deletes the internal topics of deleted groups. It returns the failures by group.
-func (c *streamsGroupsCommand) deleteInternal(deleted []string, inner map[string][]string) map[string]*javacompat.Exception {
+func (c *streamsGroupsCommand) deleteInternal(
+	ctx context.Context, deleted []string, inner map[string][]string,
+) map[string]*javacompat.Exception {
 	failed := map[string]*javacompat.Exception{}
 	for _, id := range deleted {
 		if len(inner[id]) == 0 {
 			continue
 		}
-		left, err := c.DeleteTopics(inner[id])
+		left, err := c.DeleteTopics(ctx, inner[id])
 		if err != nil {
 			failed[id] = javacompat.AsException(err)
 		}
@@ -114,8 +117,8 @@ func (c *streamsGroupsCommand) deleteInternal(deleted []string, inner map[string
 }
 
 // reset moves groups that have no members, or shows where they would go.
-func (c *streamsGroupsCommand) reset() error {
-	ids, err := c.ids()
+func (c *streamsGroupsCommand) reset(ctx context.Context) error {
+	ids, err := c.ids(ctx)
 	if err != nil {
 		return err
 	}
@@ -124,7 +127,7 @@ func (c *streamsGroupsCommand) reset() error {
 	javacompat.HashMapOrder(ids, javacompat.HashCode, javacompat.HashMapCapacity)
 	moved := make(map[string][]client.PartitionOffset, len(ids))
 	for _, id := range ids {
-		g, err := c.describeStreams(id)
+		g, err := c.describeStreams(ctx, id)
 		switch {
 		case err != nil && !client.Is(err, kerr.GroupIDNotFound):
 			return javacompat.RuntimeException(javacompat.ExecutionException(err))
@@ -132,11 +135,11 @@ func (c *streamsGroupsCommand) reset() error {
 			printGroupError(c.env, fmt.Sprintf("Assignments can only be reset if the group '%s' is inactive, but the current state is %s.", id, g.State))
 			continue
 		}
-		if moved[id], err = c.resetStreams(id); err != nil {
+		if moved[id], err = c.resetStreams(ctx, id); err != nil {
 			return err
 		}
 		if g != nil && c.set.Has("execute") {
-			c.deleteInternalOf(id)
+			c.deleteInternalOf(ctx, id)
 		}
 	}
 	switch {
@@ -153,48 +156,48 @@ func (c *streamsGroupsCommand) reset() error {
 }
 
 // resetStreams plans a group's new offsets, and commits them with --execute.
-func (c *streamsGroupsCommand) resetStreams(id string) ([]client.PartitionOffset, error) {
-	partitions, err := c.inputPartitions(id)
+func (c *streamsGroupsCommand) resetStreams(ctx context.Context, id string) ([]client.PartitionOffset, error) {
+	partitions, err := c.inputPartitions(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	var commits []client.CommittedOffset
 	if c.set.Has("shift-by") || c.set.Has("to-current") {
-		if commits, err = c.commitsOf(id, true); err != nil {
+		if commits, err = c.commitsOf(ctx, id, true); err != nil {
 			return nil, err
 		}
 	}
-	rows, err := c.resetTo(id, partitions, commits)
+	rows, err := c.resetTo(ctx, id, partitions, commits)
 	if err != nil {
 		return nil, err
 	}
 	javacompat.HashMapOrder(rows, javacompat.OffsetHash, javacompat.HashMapCapacity)
 	if c.set.Has("execute") && len(rows) > 0 {
-		err = c.CommitGroupOffsets(id, rows)
+		err = c.CommitGroupOffsets(ctx, id, rows)
 	}
 	return rows, err
 }
 
 // commitsOf describes a group, and then calls committedTo.
-func (c *streamsGroupsCommand) commitsOf(id string, inner bool) ([]client.CommittedOffset, error) {
-	g, err := c.describeStreams(id)
+func (c *streamsGroupsCommand) commitsOf(ctx context.Context, id string, inner bool) ([]client.CommittedOffset, error) {
+	g, err := c.describeStreams(ctx, id)
 	if err != nil {
 		return nil, javacompat.RuntimeException(javacompat.ExecutionException(err))
 	}
-	return c.committedTo(g, inner)
+	return c.committedTo(ctx, g, inner)
 }
 
 // inputPartitions are the partitions that the options name. Those of --input-topic must be among those that the group has committed to.
-func (c *streamsGroupsCommand) inputPartitions(id string) ([]client.TopicPartition, error) {
+func (c *streamsGroupsCommand) inputPartitions(ctx context.Context, id string) ([]client.TopicPartition, error) {
 	switch {
 	case c.set.Has("all-input-topics"):
-		return c.committedInput(id)
+		return c.committedInput(ctx, id)
 	case c.set.Has("input-topic"):
-		partitions, err := c.partitionsToReset("input-topic")
+		partitions, err := c.partitionsToReset(ctx, "input-topic")
 		if err != nil {
 			return nil, err
 		}
-		commits, err := c.CommittedOffsets(id)
+		commits, err := c.CommittedOffsets(ctx, id)
 		if err != nil {
 			return nil, javacompat.RuntimeException(javacompat.ExecutionException(err))
 		}
@@ -212,8 +215,8 @@ func (c *streamsGroupsCommand) inputPartitions(id string) ([]client.TopicPartiti
 }
 
 // committedInput are the partitions of the source topics that a group has committed to.
-func (c *streamsGroupsCommand) committedInput(id string) ([]client.TopicPartition, error) {
-	commits, err := c.commitsOf(id, false)
+func (c *streamsGroupsCommand) committedInput(ctx context.Context, id string) ([]client.TopicPartition, error) {
+	commits, err := c.commitsOf(ctx, id, false)
 	var all []client.TopicPartition
 	for _, at := range commits {
 		all = append(all, at.TopicPartition)
@@ -222,15 +225,15 @@ func (c *streamsGroupsCommand) committedInput(id string) ([]client.TopicPartitio
 }
 
 // deleteInternalOf deletes the internal topics that the options name, after a reset. It prints each failure.
-func (c *streamsGroupsCommand) deleteInternalOf(id string) {
+func (c *streamsGroupsCommand) deleteInternalOf(ctx context.Context, id string) {
 	topics := c.set.All("delete-internal-topic")
 	if c.set.Has("delete-all-internal-topics") {
-		topics = c.internalTopics([]string{id})[id]
+		topics = c.internalTopics(ctx, []string{id})[id]
 	}
 	if len(topics) == 0 {
 		return
 	}
-	left, err := c.DeleteTopics(topics)
+	left, err := c.DeleteTopics(ctx, topics)
 	if err == nil && len(left) > 0 {
 		err = left[0].Err
 	}
@@ -246,19 +249,19 @@ func (c *streamsGroupsCommand) deleteInternalOf(id string) {
 }
 
 // deleteOffsets deletes a group's committed offsets in some topics.
-func (c *streamsGroupsCommand) deleteOffsets() error {
+func (c *streamsGroupsCommand) deleteOffsets(ctx context.Context) error {
 	id, _, err := c.set.Text("group")
 	if err != nil {
 		return err
 	}
 	var scope manage.ResetScope
 	if c.set.Has("all-input-topics") {
-		scope.Named, err = c.committedInput(id)
+		scope.Named, err = c.committedInput(ctx, id)
 	} else {
 		scope, err = manage.ParseResetScope(c.set.All("input-topic"))
 	}
 	if err != nil {
 		return err
 	}
-	return c.forgetOffsets(id, scope.Named, scope.Whole)
+	return c.forgetOffsets(ctx, id, scope.Named, scope.Whole)
 }

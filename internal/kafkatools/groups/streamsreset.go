@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -63,6 +64,7 @@ var streamsWays = []string{"to-offset", "to-datetime", "by-duration", "to-earlie
 
 // StreamsApplicationReset is kafka-streams-application-reset.
 func StreamsApplicationReset(env command.Env, args []string) int {
+	ctx := context.Background()
 	parser := streamsResetParser()
 	set, err := parser.Parse(args)
 	if err != nil {
@@ -71,7 +73,7 @@ func StreamsApplicationReset(env command.Env, args []string) int {
 	if err := set.HelpOrVersion(env, args, streamsResetPurpose); err != nil {
 		return jopt.ExitUncaught(env, err)
 	}
-	code, err := streamsReset(env, set)
+	code, err := streamsReset(ctx, env, set)
 	if usage, ok := errors.AsType[*jopt.UsageError](err); ok {
 		return usage.Print(env)
 	}
@@ -91,7 +93,7 @@ type streamsResetCommand struct {
 	dry    bool
 }
 
-func streamsReset(env command.Env, set *jopt.OptionSet) (int, error) {
+func streamsReset(ctx context.Context, env command.Env, set *jopt.OptionSet) (int, error) {
 	if err := set.Alternatives(streamsWays...); err != nil {
 		return 1, err
 	}
@@ -120,13 +122,13 @@ func streamsReset(env command.Env, set *jopt.OptionSet) (int, error) {
 	}
 	defer admin.Close()
 	c := &streamsResetCommand{groupsCommand{Admin: admin, env: env, set: set}, id, nil, set.Has("dry-run")}
-	if err := c.refuseMembers(); err != nil {
+	if err := c.refuseMembers(ctx); err != nil {
 		return 1, err
 	}
 	if c.dry {
 		fmt.Fprintln(env.Stdout, "----Dry run displays the actions which will be performed when running Streams Reset Tool----")
 	}
-	meta, err := admin.Metadata("listTopics", nil)
+	meta, err := admin.Metadata(ctx, "listTopics", nil)
 	if err != nil {
 		return 1, javacompat.ExecutionException(err)
 	}
@@ -134,16 +136,16 @@ func streamsReset(env command.Env, set *jopt.OptionSet) (int, error) {
 		c.topics = append(c.topics, *t.Topic)
 	}
 	javacompat.HashMapOrder(c.topics, javacompat.HashCode, javacompat.HashMapCapacity)
-	code, err := c.resetTopics()
+	code, err := c.resetTopics(ctx)
 	if err != nil {
 		return 1, err
 	}
-	return code, c.deleteInternal()
+	return code, c.deleteInternal(ctx)
 }
 
 // refuseMembers refuses to reset a running application. With --force it removes the members instead.
-func (c *streamsResetCommand) refuseMembers() error {
-	g, err := c.DescribeConsumerGroup(c.id)
+func (c *streamsResetCommand) refuseMembers(ctx context.Context) error {
+	g, err := c.DescribeConsumerGroup(ctx, c.id)
 	if err != nil {
 		if errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, client.ErrArgument) {
 			return nil
@@ -169,7 +171,7 @@ func (c *streamsResetCommand) refuseMembers() error {
 		one.MemberID, one.InstanceID = m.ID, m.Instance
 		req.Members = append(req.Members, one)
 	}
-	resp, err := client.Call[*kmsg.LeaveGroupResponse](c.Admin, "leaveGroup", req)
+	resp, err := client.Call[*kmsg.LeaveGroupResponse](ctx, c.Admin, "leaveGroup", req)
 	if err != nil {
 		return err
 	}
@@ -191,7 +193,7 @@ func (c *streamsResetCommand) listed(option string) ([]string, error) {
 func javaList(words []string) string { return "[" + strings.Join(words, ", ") + "]" }
 
 // resetTopics resets the offsets of the application's group. The exit code is 1 if a topic does not exist.
-func (c *streamsResetCommand) resetTopics() (code int, err error) {
+func (c *streamsResetCommand) resetTopics(ctx context.Context) (code int, err error) {
 	out := c.env.Stdout
 	input, err := c.listed("input-topics")
 	if err != nil {
@@ -242,9 +244,9 @@ func (c *streamsResetCommand) resetTopics() (code int, err error) {
 		for _, t := range foundBetween {
 			fmt.Fprintf(out, "Topic: %s\n", t)
 		}
-		partitions, err := c.partitionsIn(foundBetween)
+		partitions, err := c.partitionsIn(ctx, foundBetween)
 		if err == nil {
-			rows, err = c.planner().Plan(manage.Reset{Kind: manage.ResetToLatest}, partitions, nil)
+			rows, err = c.planner(ctx).Plan(manage.Reset{Kind: manage.ResetToLatest}, partitions, nil)
 		}
 		if err != nil {
 			return 1, err
@@ -252,11 +254,11 @@ func (c *streamsResetCommand) resetTopics() (code int, err error) {
 	}
 	if len(foundInput) > 0 {
 		fmt.Fprintf(out, "Following input topics offsets will be reset to (for consumer group %s)\n", c.id)
-		partitions, err := c.partitionsIn(foundInput)
+		partitions, err := c.partitionsIn(ctx, foundInput)
 		if err != nil {
 			return 1, err
 		}
-		moved, err := c.inputRows(partitions)
+		moved, err := c.inputRows(ctx, partitions)
 		if err != nil {
 			return 1, err
 		}
@@ -266,7 +268,7 @@ func (c *streamsResetCommand) resetTopics() (code int, err error) {
 		rows = append(rows, moved...)
 	}
 	if !c.dry {
-		if err := c.CommitGroupOffsets(c.id, rows); err != nil {
+		if err := c.CommitGroupOffsets(ctx, c.id, rows); err != nil {
 			fmt.Fprintln(c.env.Stderr, "ERROR: Resetting offsets failed.")
 			return 1, err
 		}
@@ -275,8 +277,8 @@ func (c *streamsResetCommand) resetTopics() (code int, err error) {
 	return code, nil
 }
 
-func (c *streamsResetCommand) partitionsIn(topics []string) ([]client.TopicPartition, error) {
-	meta, err := c.Metadata("describeTopics", topics)
+func (c *streamsResetCommand) partitionsIn(ctx context.Context, topics []string) ([]client.TopicPartition, error) {
+	meta, err := c.Metadata(ctx, "describeTopics", topics)
 	if err != nil {
 		return nil, err
 	}
@@ -294,10 +296,10 @@ func (c *streamsResetCommand) partitionsIn(topics []string) ([]client.TopicParti
 }
 
 // planner returns a planner with the warnings and exceptions of this tool.
-func (c *streamsResetCommand) planner() manage.ResetPlanner {
+func (c *streamsResetCommand) planner(ctx context.Context) manage.ResetPlanner {
 	return manage.ResetPlanner{
 		ListOffsets: func(partitions []client.TopicPartition, timestamp int64) (map[client.TopicPartition]int64, error) {
-			offsets, err := c.ListOffsets(partitions, timestamp)
+			offsets, err := c.ListOffsets(ctx, partitions, timestamp)
 			if err != nil {
 				return nil, javacompat.ExecutionException(err)
 			}
@@ -315,24 +317,24 @@ func (c *streamsResetCommand) planner() manage.ResetPlanner {
 }
 
 // inputRows plans the reset that the options name; without one it goes to the earliest offsets.
-func (c *streamsResetCommand) inputRows(partitions []client.TopicPartition) ([]client.PartitionOffset, error) {
+func (c *streamsResetCommand) inputRows(ctx context.Context, partitions []client.TopicPartition) ([]client.PartitionOffset, error) {
 	switch {
 	case c.set.Has("to-offset"):
 		n, _, err := c.set.Number("to-offset")
 		if err != nil {
 			return nil, err
 		}
-		return c.planner().Plan(manage.Reset{Kind: manage.ResetToOffset, Value: n}, partitions, nil)
+		return c.planner(ctx).Plan(manage.Reset{Kind: manage.ResetToOffset, Value: n}, partitions, nil)
 	case c.set.Has("shift-by"):
 		n, _, err := c.set.Number("shift-by")
 		if err != nil {
 			return nil, err
 		}
-		positions, err := c.positions(partitions)
+		positions, err := c.positions(ctx, partitions)
 		if err != nil {
 			return nil, err
 		}
-		return c.planner().Plan(manage.Reset{Kind: manage.ResetShift, Value: n}, partitions, positions)
+		return c.planner(ctx).Plan(manage.Reset{Kind: manage.ResetShift, Value: n}, partitions, positions)
 	case c.set.Has("from-file"):
 		path, _, err := c.set.Text("from-file")
 		if err != nil {
@@ -348,7 +350,7 @@ func (c *streamsResetCommand) inputRows(partitions []client.TopicPartition) ([]c
 				rows = append(rows, client.PartitionOffset{TopicPartition: p, Offset: offset})
 			}
 		}
-		return c.planner().Clamp(rows)
+		return c.planner(ctx).Clamp(rows)
 	}
 	reset, ok, err := resetByTime(c.set)
 	if err != nil {
@@ -357,16 +359,16 @@ func (c *streamsResetCommand) inputRows(partitions []client.TopicPartition) ([]c
 	if !ok {
 		reset = manage.Reset{Kind: manage.ResetToEarliest}
 	}
-	return c.planner().Plan(reset, partitions, nil)
+	return c.planner(ctx).Plan(reset, partitions, nil)
 }
 
 // positions are where the application's consumer would begin: at its committed offsets, and at the end of the other partitions.
-func (c *streamsResetCommand) positions(partitions []client.TopicPartition) ([]client.CommittedOffset, error) {
-	ends, err := c.planner().Plan(manage.Reset{Kind: manage.ResetToLatest}, partitions, nil)
+func (c *streamsResetCommand) positions(ctx context.Context, partitions []client.TopicPartition) ([]client.CommittedOffset, error) {
+	ends, err := c.planner(ctx).Plan(manage.Reset{Kind: manage.ResetToLatest}, partitions, nil)
 	if err != nil {
 		return nil, err
 	}
-	positions, err := c.CommittedOffsets(c.id)
+	positions, err := c.CommittedOffsets(ctx, c.id)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
@@ -418,7 +420,7 @@ func isInternalTopic(application, topic string) bool {
 }
 
 // deleteInternal deletes the application's own topics, or those of them that the user names.
-func (c *streamsResetCommand) deleteInternal() error {
+func (c *streamsResetCommand) deleteInternal(ctx context.Context) error {
 	inferred := slices.DeleteFunc(slices.Clone(c.topics), func(t string) bool { return !isInternalTopic(c.id, t) })
 	topics, kind := inferred, "inferred"
 	if c.set.Has("internal-topics") {
@@ -436,7 +438,7 @@ func (c *streamsResetCommand) deleteInternal() error {
 	}
 	fmt.Fprintf(c.env.Stdout, "Deleting %s internal topics %s\n", kind, javaList(topics))
 	if !c.dry && len(topics) > 0 {
-		failed, err := c.DeleteTopics(topics)
+		failed, err := c.DeleteTopics(ctx, topics)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,9 +20,9 @@ const (
 )
 
 // describeTopologies prints what Kafka's plug-in has stored. It goes on after a group without a description.
-func (c *streamsGroupsCommand) describeTopologies(ids []string) (failed error) {
+func (c *streamsGroupsCommand) describeTopologies(ctx context.Context, ids []string) (failed error) {
 	for _, id := range ids {
-		g, err := c.describeStreams(id)
+		g, err := c.describeStreams(ctx, id)
 		switch {
 		case err != nil:
 			return javacompat.ExecutionException(err)

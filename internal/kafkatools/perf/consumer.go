@@ -1,6 +1,7 @@
 package perf
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"regexp"
@@ -39,9 +40,10 @@ func consumerPerfParser() *jopt.Parser {
 
 // Consumer is kafka-consumer-perf-test.
 func Consumer(env command.Env, args []string) int {
+	ctx := context.Background()
 	set, err := parseConsumerPerf(env, args)
 	if err == nil {
-		err = consumerPerf(env, set)
+		err = consumerPerf(ctx, env, set)
 	}
 	return jopt.Exit(env, err)
 }
@@ -85,7 +87,7 @@ type consumerPerfRun struct {
 
 const mebibyte = 1 << 20
 
-func consumerPerf(env command.Env, set *jopt.OptionSet) error {
+func consumerPerf(ctx context.Context, env command.Env, set *jopt.OptionSet) error {
 	props, err := consumerPerfProps(set)
 	if err != nil {
 		return err
@@ -132,17 +134,17 @@ func consumerPerf(env command.Env, set *jopt.OptionSet) error {
 	if err != nil {
 		return javacompat.Throw(javacompat.KafkaException, "Failed to construct kafka consumer").CausedBy(err)
 	}
-	if e := client.CheckLogin(cl); e != nil {
+	if e := client.CheckLogin(ctx, cl); e != nil {
 		cl.Close()
 		return e
 	}
 	if member == nil {
-		err = r.read(cl, nil)
+		err = r.read(ctx, cl, nil)
 		cl.Close()
 	} else {
-		member.watch(cl)
-		err = r.read(cl, member)
-		member.close()
+		member.watch(ctx, cl)
+		err = r.read(ctx, cl, member)
+		member.close(ctx)
 	}
 	if err != nil {
 		return err
@@ -237,7 +239,7 @@ func (r *consumerPerfRun) readNumbers() error {
 }
 
 // read reads until it has enough records or times out. It reads all partitions, or those that the group assigns.
-func (r *consumerPerfRun) read(cl *kgo.Client, member *perfMember) error {
+func (r *consumerPerfRun) read(ctx context.Context, cl *kgo.Client, member *perfMember) error {
 	reader := newPerfReader(cl, r.create, r.set.Has("from-latest"), r.committed)
 	reader.topic, reader.include = r.topic, r.include
 	var changes chan perfChange
@@ -253,11 +255,11 @@ func (r *consumerPerfRun) read(cl *kgo.Client, member *perfMember) error {
 		last = time.Now()
 		r.records, r.bytes = count.records, count.bytes
 		if member != nil {
-			member.reached(fetched.TopicPartition, next)
+			member.reached(ctx, fetched.TopicPartition, next)
 		}
 		return err
 	}
-	reading := reader.start()
+	reading := reader.start(ctx)
 	defer func() { reading.stop() }()
 	for r.records < r.want && time.Since(last) <= r.timeout {
 		idle := time.NewTimer(min(r.timeout-time.Since(last), r.interval) + time.Millisecond)
@@ -277,8 +279,8 @@ func (r *consumerPerfRun) read(cl *kgo.Client, member *perfMember) error {
 			if r.joined == 0 && len(change.gained) > 0 {
 				r.joined = time.Since(r.start)
 			}
-			member.apply(change, reader)
-			reading = reader.start()
+			member.apply(ctx, change, reader)
+			reading = reader.start(ctx)
 		case <-idle.C:
 		}
 		idle.Stop()

@@ -93,9 +93,9 @@ func (m *perfMember) send(change perfChange) {
 }
 
 // apply changes the partitions of reader, which must be stopped.
-func (m *perfMember) apply(change perfChange, reader *perfReader) {
+func (m *perfMember) apply(ctx context.Context, change perfChange, reader *perfReader) {
 	if change.commit {
-		m.commit()
+		m.commit(ctx)
 	}
 	for _, p := range change.lost {
 		delete(m.counted, p)
@@ -105,10 +105,9 @@ func (m *perfMember) apply(change perfChange, reader *perfReader) {
 }
 
 // watch starts polling franz-go for errors of the group. The polls return no records.
-func (m *perfMember) watch(cl *kgo.Client) {
+func (m *perfMember) watch(ctx context.Context, cl *kgo.Client) {
 	m.cl = cl
-	var ctx context.Context
-	ctx, m.endWatch = context.WithCancel(context.Background())
+	ctx, m.endWatch = context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer close(m.watched)
 		for ctx.Err() == nil {
@@ -121,16 +120,16 @@ func (m *perfMember) watch(cl *kgo.Client) {
 }
 
 // reached notes how far a partition is counted.
-func (m *perfMember) reached(p client.TopicPartition, next int64) {
+func (m *perfMember) reached(ctx context.Context, p client.TopicPartition, next int64) {
 	m.counted[p] = next
 	if m.config.AutoCommit && time.Since(m.committedAt) >= m.config.CommitInterval {
-		m.commit()
+		m.commit(ctx)
 	}
 }
 
 // commit commits the counted offsets, if the user enabled that. A failure does not end the run: the next commit tries again, and at
 // worst a later member counts some records twice.
-func (m *perfMember) commit() {
+func (m *perfMember) commit(ctx context.Context) {
 	if !m.config.AutoCommit || len(m.counted) == 0 {
 		return
 	}
@@ -141,15 +140,15 @@ func (m *perfMember) commit() {
 		}
 		offsets[p.Topic][p.Partition] = kgo.EpochOffset{Epoch: -1, Offset: next}
 	}
-	if client.CommitOffsets(m.cl, offsets) == nil {
+	if client.CommitOffsets(ctx, m.cl, offsets) == nil {
 		clear(m.counted)
 	}
 	m.committedAt = time.Now()
 }
 
 // close commits, leaves the group, and closes the client.
-func (m *perfMember) close() {
-	m.commit()
+func (m *perfMember) close(ctx context.Context) {
+	m.commit(ctx)
 	close(m.over)
 	m.endWatch()
 	<-m.watched

@@ -56,7 +56,10 @@ func e2eLatencyParser() *jopt.Parser {
 var e2ePositions = []string{"--bootstrap-server", "--topic", "--num-records", "--producer-acks", "--record-size", "--command-config"}
 
 // E2ELatency is kafka-e2e-latency.
-func E2ELatency(env command.Env, args []string) int { return jopt.Exit(env, e2eLatency(env, args)) }
+func E2ELatency(env command.Env, args []string) int {
+	ctx := context.Background()
+	return jopt.Exit(env, e2eLatency(ctx, env, args))
+}
 
 // e2eArgs converts the old command line to options. Kafka treats --help as the old form, by mistake.
 func e2eArgs(env command.Env, args []string) ([]string, error) {
@@ -124,7 +127,7 @@ func parseE2ELatency(env command.Env, args []string) (*jopt.OptionSet, *e2eSizes
 	return set, sizes, nil
 }
 
-func e2eLatency(env command.Env, args []string) error {
+func e2eLatency(ctx context.Context, env command.Env, args []string) error {
 	set, sizes, err := parseE2ELatency(env, args)
 	if err != nil {
 		return err
@@ -138,7 +141,7 @@ func e2eLatency(env command.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	partitions, err := e2eTopic(env, props, topic)
+	partitions, err := e2eTopic(ctx, env, props, topic)
 	if err != nil {
 		return err
 	}
@@ -167,17 +170,17 @@ func e2eLatency(env command.Env, args []string) error {
 		return err
 	}
 	defer writer.Close()
-	return e2eMeasure(env, writer, reader, topic, sizes)
+	return e2eMeasure(ctx, env, writer, reader, topic, sizes)
 }
 
 // e2eTopic creates the topic if it is missing, and returns its end offsets.
-func e2eTopic(env command.Env, props client.Properties, topic string) (map[int32]int64, error) {
+func e2eTopic(ctx context.Context, env command.Env, props client.Properties, topic string) (map[int32]int64, error) {
 	admin, err := client.NewAdmin(toolclient.AdminLog(env), props, "adminclient-1")
 	if err != nil {
 		return nil, err
 	}
 	defer admin.Close()
-	meta, err := admin.Metadata("listTopics", nil)
+	meta, err := admin.Metadata(ctx, "listTopics", nil)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
@@ -188,7 +191,7 @@ func e2eTopic(env command.Env, props client.Properties, topic string) (map[int32
 		t := kmsg.NewCreateTopicsRequestTopic()
 		t.Topic, t.NumPartitions, t.ReplicationFactor = topic, 1, 1
 		req.Topics = append(req.Topics, t)
-		resp, err := client.Call[*kmsg.CreateTopicsResponse](admin, "createTopics", req)
+		resp, err := client.Call[*kmsg.CreateTopicsResponse](ctx, admin, "createTopics", req)
 		if err == nil {
 			for _, t := range resp.Topics {
 				err = client.BrokerError(t.ErrorCode, t.ErrorMessage)
@@ -199,12 +202,12 @@ func e2eTopic(env command.Env, props client.Properties, topic string) (map[int32
 			return nil, javacompat.ExecutionException(err)
 		}
 	}
-	partitions, err := partitionsOfTopic(admin, topic)
+	partitions, err := partitionsOfTopic(ctx, admin, topic)
 	if err != nil {
 		return nil, err
 	}
 	const latest = -1
-	ends, err := admin.ListOffsets(partitions, latest)
+	ends, err := admin.ListOffsets(ctx, partitions, latest)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
@@ -216,14 +219,14 @@ func e2eTopic(env command.Env, props client.Properties, topic string) (map[int32
 }
 
 // partitionsOfTopic waits until a new topic is in the metadata.
-func partitionsOfTopic(a *client.Admin, topic string) ([]client.TopicPartition, error) {
-	const again = 20 * time.Millisecond
-	for deadline := time.Now().Add(a.APITimeout); ; time.Sleep(again) {
-		meta, err := a.Metadata("topicMetadata", []string{topic})
+func partitionsOfTopic(ctx context.Context, a *client.Admin, topic string) (found []client.TopicPartition, _ error) {
+	var cause error
+	err := client.Retry{Every: 20 * time.Millisecond, Until: time.Now().Add(a.APITimeout)}.Do(ctx, func() error {
+		meta, err := a.Metadata(ctx, "topicMetadata", []string{topic})
 		if err != nil {
-			return nil, javacompat.ExecutionException(err)
+			return err
 		}
-		var found []client.TopicPartition
+		found, cause = nil, client.NoBrokerError("topicMetadata")
 		for _, t := range meta.Topics {
 			for _, p := range t.Partitions {
 				if p.Leader >= 0 {
@@ -231,20 +234,25 @@ func partitionsOfTopic(a *client.Admin, topic string) ([]client.TopicPartition, 
 				}
 			}
 			if len(found) > 0 && len(found) == len(t.Partitions) {
-				return found, nil
+				return nil
 			}
-			if e := javacompat.BrokerError(t.ErrorCode, nil); e != nil && time.Now().After(deadline) {
-				return nil, javacompat.ExecutionException(e)
+			if e := javacompat.BrokerError(t.ErrorCode, nil); e != nil {
+				cause = e
 			}
 		}
-		if time.Now().After(deadline) {
-			return nil, javacompat.ExecutionException(client.NoBrokerError("topicMetadata"))
-		}
+		return client.Transient(cause)
+	})
+	if client.IsTransient(err) {
+		err = cause
 	}
+	if err != nil {
+		return nil, javacompat.ExecutionException(err)
+	}
+	return found, nil
 }
 
 // e2eMeasure sends a record and waits for it, over and over.
-func e2eMeasure(env command.Env, writer, reader *kgo.Client, topic string, sizes *e2eSizes) error {
+func e2eMeasure(ctx context.Context, env command.Env, writer, reader *kgo.Client, topic string, sizes *e2eSizes) error {
 	random := rand.New(rand.NewPCG(0, 0))
 	letters := func(n int64) []byte {
 		text := make([]byte, n)
@@ -253,7 +261,7 @@ func e2eMeasure(env command.Env, writer, reader *kgo.Client, topic string, sizes
 		}
 		return text
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var took []int64 // milliseconds
 	total := time.Duration(0)

@@ -100,6 +100,7 @@ type perfOptions struct {
 
 // Producer is kafka-producer-perf-test.
 func Producer(env command.Env, args []string) int {
+	ctx := context.Background()
 	parser := ProducerParser()
 	values, err := parser.Parse(args)
 	var o *perfOptions
@@ -114,7 +115,7 @@ func Producer(env command.Env, args []string) int {
 		return argparse.PrintError(env, e, 1)
 	}
 	if err == nil {
-		err = producerPerf(env, o)
+		err = producerPerf(ctx, env, o)
 	}
 	return jopt.ExitUncaught(env, err)
 }
@@ -306,7 +307,7 @@ func (r *splittableRandom) below(bound int32) int32 {
 }
 
 // producerPerf runs the test.
-func producerPerf(env command.Env, o *perfOptions) error {
+func producerPerf(ctx context.Context, env command.Env, o *perfOptions) error {
 	if o.props["client.id"] == "" {
 		o.props["client.id"] = perfClientID
 	}
@@ -331,7 +332,7 @@ func producerPerf(env command.Env, o *perfOptions) error {
 	}
 	run := &perfRun{env: env, o: o, producer: producer}
 	signals := env.Signals()
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(ctx)
 	run.largest = largest
 	done := make(chan error, 1)
 	go func() { done <- run.all(ctx) }()

@@ -36,7 +36,7 @@ type perfRun struct {
 // all sends every record and prints what it measured. It ends early when ctx does.
 func (p *perfRun) all(ctx context.Context) error {
 	o, cl := p.o, p.producer.Client
-	if e := client.CheckLogin(cl); e != nil {
+	if e := client.CheckLogin(ctx, cl); e != nil {
 		return e
 	}
 	if o.transactional != "" {
@@ -212,12 +212,12 @@ func (p *perfRun) throttle(ctx context.Context, start time.Time, sent int64) {
 	}
 	if p.sender != nil {
 		if lingers, ok := p.sender.lingers(time.Now()); ok && lingers < wait {
-			command.Pause(ctx, lingers)
+			client.Pause(ctx, lingers)
 			p.sender.flush(ctx)
 			wait -= max(lingers, 0)
 		}
 	}
-	command.Pause(ctx, wait)
+	client.Pause(ctx, wait)
 }
 
 // latencySamplesMax bounds the latencies that are kept. With more records, every nth is sampled.

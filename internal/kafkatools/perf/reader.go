@@ -81,8 +81,8 @@ func newPerfReader(cl *kgo.Client, create, fromEnd, committed bool) *perfReader 
 }
 
 // start runs the reader until stop.
-func (r *perfReader) start() *perfReading {
-	ctx, end := context.WithCancel(context.Background())
+func (r *perfReader) start(ctx context.Context) *perfReading {
+	ctx, end := context.WithCancel(ctx)
 	reading := &perfReading{out: make(chan perfFetched, 1), end: end, ended: make(chan struct{})}
 	go func() {
 		defer close(reading.ended)

@@ -37,9 +37,10 @@ func sharePerfParser() *jopt.Parser {
 
 // ShareConsumer is kafka-share-consumer-perf-test.
 func ShareConsumer(env command.Env, args []string) int {
+	ctx := context.Background()
 	set, err := parseSharePerf(env, args)
 	if err == nil {
-		err = sharePerf(env, set)
+		err = sharePerf(ctx, env, set)
 	}
 	return jopt.Exit(env, err)
 }
@@ -81,7 +82,7 @@ type sharePerfMember struct {
 	err          error
 }
 
-func sharePerf(env command.Env, set *jopt.OptionSet) error {
+func sharePerf(ctx context.Context, env command.Env, set *jopt.OptionSet) error {
 	if !set.Has("hide-header") {
 		fmt.Fprintln(env.Stdout, "start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, fetch.time.ms")
 	}
@@ -102,7 +103,7 @@ func sharePerf(env command.Env, set *jopt.OptionSet) error {
 	r.start = time.Now()
 	var members sync.WaitGroup
 	for _, m := range r.members {
-		members.Go(m.consume)
+		members.Go(func() { m.consume(ctx) })
 	}
 	members.Wait()
 	end := time.Now()
@@ -213,15 +214,15 @@ func (r *sharePerfRun) close() {
 }
 
 // consume reads until all members together have enough records, or it times out.
-func (m *sharePerfMember) consume() {
-	if e := client.CheckLogin(m.cl.Client); e != nil {
+func (m *sharePerfMember) consume(ctx context.Context) {
+	if e := client.CheckLogin(ctx, m.cl.Client); e != nil {
 		m.err = e
 		return
 	}
 	last := time.Now()
 	reported, reportedCount, reportedBytes := last, int64(0), int64(0)
 	for m.sharePerfRun.count.Load() < m.want && time.Since(last) <= m.timeout {
-		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+		ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 		fetches := m.cl.PollRecords(ctx, client.MaxPollRecords)
 		cancel()
 		if e := m.cl.ShareFetchFatal(fetches, m.group); e != nil {

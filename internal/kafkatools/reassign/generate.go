@@ -2,6 +2,7 @@ package reassign
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -15,7 +16,7 @@ import (
 const invalidReplicationFactor = javacompat.KafkaErrors + "InvalidReplicationFactorException"
 
 // generate proposes an assignment of the topics' partitions to some brokers.
-func (r *reassignment) generate(text string) error {
+func (r *reassignment) generate(ctx context.Context, text string) error {
 	list, _, err := r.set.Text("broker-list")
 	if err != nil {
 		return err
@@ -38,11 +39,11 @@ func (r *reassignment) generate(text string) error {
 	if twice := repeated(topics); len(twice) > 0 {
 		return javacompat.Throw(adminCommandFailed, "List of topics to reassign contains duplicate entries: ["+strings.Join(twice, ", ")+"]")
 	}
-	current, dirs, err := r.placement(topics, nil)
+	current, dirs, err := r.placement(ctx, topics, nil)
 	if err != nil {
 		return err
 	}
-	brokers, err := r.usableBrokers(ids)
+	brokers, err := r.usableBrokers(ctx, ids)
 	if err != nil {
 		return err
 	}
@@ -113,8 +114,8 @@ type usableBroker struct {
 }
 
 // usableBrokers returns those of the named brokers that exist, sorted.
-func (r *reassignment) usableBrokers(ids []int32) ([]usableBroker, error) {
-	live, err := r.liveBrokers()
+func (r *reassignment) usableBrokers(ctx context.Context, ids []int32) ([]usableBroker, error) {
+	live, err := r.liveBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}

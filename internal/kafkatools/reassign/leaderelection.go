@@ -1,6 +1,7 @@
 package reassign
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,10 +46,11 @@ func leaderElectionParser() *jopt.Parser {
 
 // LeaderElection is kafka-leader-election.
 func LeaderElection(env command.Env, args []string) int {
-	return jopt.Exit(env, leaderElection(env, args))
+	ctx := context.Background()
+	return jopt.Exit(env, leaderElection(ctx, env, args))
 }
 
-func leaderElection(env command.Env, args []string) error {
+func leaderElection(ctx context.Context, env command.Env, args []string) error {
 	set, err := leaderElectionParser().ParseCommand(env, args, leaderElectionPurpose)
 	if err != nil {
 		return err
@@ -88,7 +90,7 @@ func leaderElection(env command.Env, args []string) error {
 		return err
 	}
 	defer admin.Close()
-	return elect(admin, env, typ, wanted)
+	return elect(ctx, admin, env, typ, wanted)
 }
 
 // checkLeaderElection returns the protocol's number of the election's type.
@@ -206,7 +208,7 @@ func electionPartition(e javacompat.JSONValue) (at client.TopicPartition, err er
 
 // elect runs the elections, and prints the result for each partition. With all partitions selected, it prints only those that needed
 // one.
-func elect(a *client.Admin, env command.Env, typ int8, wanted []client.TopicPartition) error {
+func elect(ctx context.Context, a *client.Admin, env command.Env, typ int8, wanted []client.TopicPartition) error {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.ElectionType, req.TimeoutMillis = typ, a.TimeoutMillis()
 	if wanted != nil {
@@ -215,7 +217,7 @@ func elect(a *client.Admin, env command.Env, typ int8, wanted []client.TopicPart
 	for topic, numbers := range client.ByTopic(wanted) {
 		req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: topic, Partitions: numbers})
 	}
-	resp, err := client.Call[*kmsg.ElectLeadersResponse](a, "electLeaders", req)
+	resp, err := client.Call[*kmsg.ElectLeadersResponse](ctx, a, "electLeaders", req)
 	if err == nil {
 		err = client.BrokerError(resp.ErrorCode, nil)
 	}

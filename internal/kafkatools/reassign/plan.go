@@ -2,6 +2,7 @@ package reassign
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"path"
@@ -204,12 +205,12 @@ func (plan *reassignPlan) planned() [][]int32 {
 }
 
 // liveBrokers are the nodes of the cluster, with their racks.
-func (r *reassignment) liveBrokers() ([]kmsg.DescribeClusterResponseBroker, error) {
+func (r *reassignment) liveBrokers(ctx context.Context) ([]kmsg.DescribeClusterResponseBroker, error) {
 	endpoints := client.BrokerEndpoints
 	if r.UsesControllers() {
 		endpoints = client.ControllerEndpoints
 	}
-	resp, err := r.DescribeCluster(endpoints, false)
+	resp, err := r.DescribeCluster(ctx, endpoints, false)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
@@ -217,8 +218,8 @@ func (r *reassignment) liveBrokers() ([]kmsg.DescribeClusterResponseBroker, erro
 }
 
 // checkBrokers refuses a plan with brokers that do not exist.
-func (r *reassignment) checkBrokers(plan *reassignPlan) error {
-	live, err := r.liveBrokers()
+func (r *reassignment) checkBrokers(ctx context.Context, plan *reassignPlan) error {
+	live, err := r.liveBrokers(ctx)
 	if err != nil {
 		return err
 	}
@@ -231,12 +232,14 @@ func (r *reassignment) checkBrokers(plan *reassignPlan) error {
 }
 
 // describeReplicas fetches the replicas of topics. Topics that do not exist are returned separately.
-func (r *reassignment) describeReplicas(topics []string) (replicas map[client.TopicPartition][]int32, unknown []string, live []int32, err error) {
+func (r *reassignment) describeReplicas(
+	ctx context.Context, topics []string,
+) (replicas map[client.TopicPartition][]int32, unknown []string, live []int32, err error) {
 	replicas = map[client.TopicPartition][]int32{}
 	if len(topics) == 0 {
 		return replicas, nil, nil, nil
 	}
-	resp, err := r.Metadata("describeTopics", topics)
+	resp, err := r.Metadata(ctx, "describeTopics", topics)
 	if err != nil {
 		return nil, nil, nil, javacompat.ExecutionException(err)
 	}
@@ -263,8 +266,10 @@ func unknownTopicOrPartition(message string) error {
 }
 
 // placement returns the brokers and log directories of partitions. Nil selects all partitions of the topics.
-func (r *reassignment) placement(topics []string, only map[client.TopicPartition][]int32) (map[client.TopicPartition][]int32, map[partitionReplica]string, error) {
-	replicas, unknown, live, err := r.describeReplicas(topics)
+func (r *reassignment) placement(
+	ctx context.Context, topics []string, only map[client.TopicPartition][]int32,
+) (map[client.TopicPartition][]int32, map[partitionReplica]string, error) {
+	replicas, unknown, live, err := r.describeReplicas(ctx, topics)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -291,7 +296,7 @@ func (r *reassignment) placement(topics []string, only map[client.TopicPartition
 			}
 		}
 	}
-	found, err := r.dirsOf(present)
+	found, err := r.dirsOf(ctx, present)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -309,7 +314,7 @@ type replicaDirs struct {
 }
 
 // dirsOf asks brokers for the directories of replicas. Replicas that a broker does not list are left out.
-func (r *reassignment) dirsOf(replicas map[partitionReplica]string) (map[partitionReplica]replicaDirs, error) {
+func (r *reassignment) dirsOf(ctx context.Context, replicas map[partitionReplica]string) (map[partitionReplica]replicaDirs, error) {
 	if len(replicas) > 0 {
 		if err := r.RequireBrokers(); err != nil {
 			return nil, javacompat.ExecutionException(err)
@@ -334,7 +339,7 @@ func (r *reassignment) dirsOf(replicas map[partitionReplica]string) (map[partiti
 	}
 	found := map[partitionReplica]replicaDirs{}
 	for _, id := range brokers {
-		resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](r.Admin, "describeReplicaLogDirs", id, requests[id])
+		resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](ctx, r.Admin, "describeReplicaLogDirs", id, requests[id])
 		if err != nil {
 			return nil, javacompat.ExecutionException(err)
 		}
@@ -361,11 +366,11 @@ func (r *reassignment) dirsOf(replicas map[partitionReplica]string) (map[partiti
 }
 
 // dirMoves is dirsOf for replicas that a plan gives directories to.
-func (r *reassignment) dirMoves(dirs map[partitionReplica]string) (map[partitionReplica]replicaDirs, error) {
+func (r *reassignment) dirMoves(ctx context.Context, dirs map[partitionReplica]string) (map[partitionReplica]replicaDirs, error) {
 	if len(dirs) == 0 {
 		return nil, nil
 	}
-	return r.dirsOf(dirs)
+	return r.dirsOf(ctx, dirs)
 }
 
 // text describes the progress of a replica's move to a directory.
@@ -386,7 +391,7 @@ func (d replicaDirs) text(at partitionReplica, target string) string {
 }
 
 // alterDirs asks for moves once, and returns those that have begun.
-func (r *reassignment) alterDirs(moves map[partitionReplica]string) ([]partitionReplica, error) {
+func (r *reassignment) alterDirs(ctx context.Context, moves map[partitionReplica]string) ([]partitionReplica, error) {
 	requests := map[int32]*kmsg.AlterReplicaLogDirsRequest{}
 	var brokers []int32
 	for _, at := range sortedReplicas(moves) {
@@ -415,14 +420,14 @@ func (r *reassignment) alterDirs(moves map[partitionReplica]string) ([]partition
 	}
 	var begun []partitionReplica
 	if len(moves) > 0 {
-		if served, err := r.Admin.Supports("alterReplicaLogDirs", int16(kmsg.AlterReplicaLogDirs)); err != nil {
+		if served, err := r.Admin.Supports(ctx, "alterReplicaLogDirs", int16(kmsg.AlterReplicaLogDirs)); err != nil {
 			return nil, err
 		} else if !served {
-			return r.alreadyInPlace(brokers, moves)
+			return r.alreadyInPlace(ctx, brokers, moves)
 		}
 	}
 	for _, id := range brokers {
-		resp, err := client.CallBroker[*kmsg.AlterReplicaLogDirsResponse](r.Admin, "alterReplicaLogDirs", id, requests[id])
+		resp, err := client.CallBroker[*kmsg.AlterReplicaLogDirsResponse](ctx, r.Admin, "alterReplicaLogDirs", id, requests[id])
 		if err != nil {
 			return nil, javacompat.Throw(adminCommandFailed, "Failed to alter dir for "+r.firstOn(id, moves).String()).CausedBy(err)
 		}
@@ -477,9 +482,12 @@ func reassignmentJSON(replicas map[client.TopicPartition][]int32, dirs map[parti
 
 // alreadyInPlace replaces AlterReplicaLogDirs for brokers that do not serve it. A plan that names the current directory of each
 // replica, as a rollback plan does, needs no move. Plans saved from older Quire nodes name relative directories.
-func (r *reassignment) alreadyInPlace(brokers []int32, moves map[partitionReplica]string) (done []partitionReplica, err error) {
+func (r *reassignment) alreadyInPlace(
+	ctx context.Context, brokers []int32, moves map[partitionReplica]string,
+) (done []partitionReplica, err error) {
 	for _, id := range brokers {
-		resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](r.Admin, "describeLogDirs", id, kmsg.NewPtrDescribeLogDirsRequest())
+		req := kmsg.NewPtrDescribeLogDirsRequest()
+		resp, err := client.CallBroker[*kmsg.DescribeLogDirsResponse](ctx, r.Admin, "describeLogDirs", id, req)
 		if err != nil {
 			return nil, err
 		}

@@ -1,12 +1,14 @@
 package reassign
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
@@ -84,11 +86,12 @@ type reassignment struct {
 
 // Run is kafka-reassign-partitions.
 func Run(env command.Env, args []string) int {
+	ctx := context.Background()
 	set, action, err := parseReassign(env, args)
 	if err != nil {
 		return jopt.ExitUncaught(env, err)
 	}
-	err = reassign(env, set, action)
+	err = reassign(ctx, env, set, action)
 	if err == nil {
 		return 0
 	}
@@ -142,7 +145,7 @@ func parseReassign(env command.Env, args []string) (*jopt.OptionSet, string, err
 	return set, action.name, nil
 }
 
-func reassign(env command.Env, set *jopt.OptionSet, action string) error {
+func reassign(ctx context.Context, env command.Env, set *jopt.OptionSet, action string) error {
 	admin, err := toolclient.AdminOrControllerFromFlags(env, set, "reassign-partitions-tool")
 	if err != nil {
 		return err
@@ -150,7 +153,7 @@ func reassign(env command.Env, set *jopt.OptionSet, action string) error {
 	defer admin.Close()
 	r := &reassignment{Admin: admin, env: env, set: set}
 	if action == "list" {
-		return r.list()
+		return r.list(ctx)
 	}
 	option := "reassignment-json-file"
 	if action == "generate" {
@@ -167,26 +170,26 @@ func reassign(env command.Env, set *jopt.OptionSet, action string) error {
 	r.file = text
 	switch action {
 	case "verify":
-		return r.verify(text)
+		return r.verify(ctx, text)
 	case "generate":
-		return r.generate(text)
+		return r.generate(ctx, text)
 	case "execute":
-		return r.execute(text)
+		return r.execute(ctx, text)
 	}
-	return r.cancel(text)
+	return r.cancel(ctx, text)
 }
 
 // A moving is the state of a partition's reassignment.
 type moving struct{ replicas, adding, removing []int32 }
 
 // listReassignments asks for the reassignments that are under way, of all partitions or of some.
-func listReassignments(a *client.Admin, only []client.TopicPartition) (map[client.TopicPartition]moving, error) {
+func listReassignments(ctx context.Context, a *client.Admin, only []client.TopicPartition) (map[client.TopicPartition]moving, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = a.TimeoutMillis()
 	for topic, numbers := range client.ByTopic(only) {
 		req.Topics = append(req.Topics, kmsg.ListPartitionReassignmentsRequestTopic{Topic: topic, Partitions: numbers})
 	}
-	resp, err := client.Call[*kmsg.ListPartitionReassignmentsResponse](a, "listPartitionReassignments", req)
+	resp, err := client.Call[*kmsg.ListPartitionReassignmentsResponse](ctx, a, "listPartitionReassignments", req)
 	if err != nil {
 		return nil, javacompat.ExecutionException(err)
 	}
@@ -210,8 +213,8 @@ func plural(n int) string {
 	return "s"
 }
 
-func (r *reassignment) list() error {
-	all, err := listReassignments(r.Admin, nil)
+func (r *reassignment) list(ctx context.Context) error {
+	all, err := listReassignments(ctx, r.Admin, nil)
 	if err != nil {
 		return err
 	}
@@ -235,12 +238,12 @@ func (r *reassignment) list() error {
 }
 
 // verify prints the progress of a plan. If no move is in progress, it removes the throttles.
-func (r *reassignment) verify(text string) error {
+func (r *reassignment) verify(ctx context.Context, text string) error {
 	plan, err := parseReassignment(text)
 	if err != nil {
 		return err
 	}
-	current, err := listReassignments(r.Admin, nil)
+	current, err := listReassignments(ctx, r.Admin, nil)
 	if err != nil {
 		return err
 	}
@@ -250,7 +253,7 @@ func (r *reassignment) verify(text string) error {
 			topics = append(topics, p.at.Topic)
 		}
 	}
-	described, _, _, err := r.describeReplicas(topics)
+	described, _, _, err := r.describeReplicas(ctx, topics)
 	if err != nil {
 		return err
 	}
@@ -270,7 +273,7 @@ func (r *reassignment) verify(text string) error {
 			fmt.Fprintf(r.env.Stdout, "There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", at, command.JoinIDs(now, ","), command.JoinIDs(last[at], ","))
 		}
 	}
-	moves, err := r.dirMoves(plan.dirs)
+	moves, err := r.dirMoves(ctx, plan.dirs)
 	if err != nil {
 		return err
 	}
@@ -283,13 +286,13 @@ func (r *reassignment) verify(text string) error {
 	}
 	fmt.Fprintln(r.env.Stdout, strings.Join(lines, "\n"))
 	if len(current) == 0 && dirsDone && !r.set.Has("preserve-throttles") {
-		return r.clearThrottles(plan)
+		return r.clearThrottles(ctx, plan)
 	}
 	return nil
 }
 
 // execute starts a plan.
-func (r *reassignment) execute(text string) error {
+func (r *reassignment) execute(ctx context.Context, text string) error {
 	plan, err := parseReassignment(text)
 	if err == nil {
 		err = plan.check()
@@ -305,7 +308,7 @@ func (r *reassignment) execute(text string) error {
 	if err != nil {
 		return err
 	}
-	current, err := listReassignments(r.Admin, nil)
+	current, err := listReassignments(ctx, r.Admin, nil)
 	if err != nil {
 		return err
 	}
@@ -313,10 +316,10 @@ func (r *reassignment) execute(text string) error {
 		return jopt.Terse("Cannot execute because there is an existing partition assignment.  Use --additional to override this and create a new partition assignment in addition to the existing one. " +
 			"The --additional flag can also be used to change the throttle by resubmitting the current reassignment.")
 	}
-	if err := r.checkBrokers(plan); err != nil {
+	if err := r.checkBrokers(ctx, plan); err != nil {
 		return err
 	}
-	before, dirs, err := r.placement(plan.topics(), plan.byPartition())
+	before, dirs, err := r.placement(ctx, plan.topics(), plan.byPartition())
 	if err != nil {
 		return err
 	}
@@ -325,17 +328,17 @@ func (r *reassignment) execute(text string) error {
 		fmt.Fprintln(r.env.Stdout, "Warning: You must run --verify periodically, until the reassignment completes, to ensure the throttle is removed.")
 	}
 	if throttle >= 0 {
-		if err := r.throttleMoves(proposedMoves(current, plan.byPartition(), before), throttle); err != nil {
+		if err := r.throttleMoves(ctx, proposedMoves(current, plan.byPartition(), before), throttle); err != nil {
 			return err
 		}
 	}
 	if dirThrottle >= 0 {
-		if err := r.throttleDirs(plan, dirThrottle); err != nil {
+		if err := r.throttleDirs(ctx, plan, dirThrottle); err != nil {
 			return err
 		}
 	}
 	targets := plan.byPartition()
-	failed, err := r.alterAssignments(targets, !r.set.Has("disallow-replication-factor-change"))
+	failed, err := r.alterAssignments(ctx, targets, !r.set.Has("disallow-replication-factor-change"))
 	if err != nil {
 		return err
 	}
@@ -343,16 +346,16 @@ func (r *reassignment) execute(text string) error {
 		return jopt.Terse("Error reassigning partition(s):\n%s", failedText(failed))
 	}
 	fmt.Fprintf(r.env.Stdout, "Successfully started partition reassignment%s for %s\n", plural(len(targets)), client.PartitionNames(client.SortedPartitions(targets), ","))
-	return r.moveDirs(plan.dirs)
+	return r.moveDirs(ctx, plan.dirs)
 }
 
 // cancel cancels the plan's reassignments that are in progress.
-func (r *reassignment) cancel(text string) error {
+func (r *reassignment) cancel(ctx context.Context, text string) error {
 	plan, err := parseReassignment(text)
 	if err != nil {
 		return err
 	}
-	current, err := listReassignments(r.Admin, client.SortedPartitions(plan.byPartition()))
+	current, err := listReassignments(ctx, r.Admin, client.SortedPartitions(plan.byPartition()))
 	if err != nil {
 		return err
 	}
@@ -365,7 +368,7 @@ func (r *reassignment) cancel(text string) error {
 	if len(targets) == 0 {
 		fmt.Fprintln(r.env.Stdout, "None of the specified partition reassignments are active.")
 	} else {
-		failed, err := r.alterAssignments(targets, true)
+		failed, err := r.alterAssignments(ctx, targets, true)
 		if err != nil {
 			return err
 		}
@@ -374,7 +377,7 @@ func (r *reassignment) cancel(text string) error {
 		}
 		fmt.Fprintf(r.env.Stdout, "Successfully cancelled partition reassignment%s for: %s\n", plural(len(targets)), client.PartitionNames(client.SortedPartitions(targets), ","))
 	}
-	moves, err := r.dirMoves(plan.dirs)
+	moves, err := r.dirMoves(ctx, plan.dirs)
 	if err != nil {
 		return err
 	}
@@ -386,17 +389,19 @@ func (r *reassignment) cancel(text string) error {
 	}
 	if len(back) == 0 {
 		fmt.Fprint(r.env.Stdout, "None of the specified partition moves are active.")
-	} else if err := r.moveDirs(back); err != nil {
+	} else if err := r.moveDirs(ctx, back); err != nil {
 		return err
 	}
 	if r.set.Has("preserve-throttles") {
 		return nil
 	}
-	return r.clearThrottles(plan)
+	return r.clearThrottles(ctx, plan)
 }
 
 // alterAssignments sets the target replicas of partitions; nil cancels. It returns the errors by partition.
-func (r *reassignment) alterAssignments(targets map[client.TopicPartition][]int32, factorMayChange bool) (map[client.TopicPartition]*javacompat.Exception, error) {
+func (r *reassignment) alterAssignments(
+	ctx context.Context, targets map[client.TopicPartition][]int32, factorMayChange bool,
+) (map[client.TopicPartition]*javacompat.Exception, error) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis, req.AllowReplicationFactorChange = r.TimeoutMillis(), factorMayChange
 	for _, at := range client.SortedPartitions(targets) {
@@ -411,7 +416,7 @@ func (r *reassignment) alterAssignments(targets map[client.TopicPartition][]int3
 		t.Partitions = append(t.Partitions, p)
 	}
 	failed := map[client.TopicPartition]*javacompat.Exception{}
-	resp, err := client.Call[*kmsg.AlterPartitionAssignmentsResponse](r.Admin, "alterPartitionReassignments", req)
+	resp, err := client.Call[*kmsg.AlterPartitionAssignmentsResponse](ctx, r.Admin, "alterPartitionReassignments", req)
 	var whole *javacompat.Exception
 	switch {
 	case err != nil:
@@ -445,7 +450,7 @@ func failedText(failed map[client.TopicPartition]*javacompat.Exception) string {
 
 // moveDirs asks brokers to move replicas between their directories. It retries until each move has begun or the time is over, because
 // a new replica may not exist yet.
-func (r *reassignment) moveDirs(moves map[partitionReplica]string) error {
+func (r *reassignment) moveDirs(ctx context.Context, moves map[partitionReplica]string) error {
 	if len(moves) == 0 {
 		return nil
 	}
@@ -454,8 +459,9 @@ func (r *reassignment) moveDirs(moves map[partitionReplica]string) error {
 		return err
 	}
 	const again = 100 * time.Millisecond
-	for deadline := time.Now().Add(time.Duration(min(timeout, client.MaxMillis)) * time.Millisecond); ; time.Sleep(again) {
-		begun, err := r.alterDirs(moves)
+	end := time.Now().Add(time.Duration(min(timeout, client.MaxMillis)) * time.Millisecond)
+	err = client.Retry{Every: again, Until: end}.Do(ctx, func() error {
+		begun, err := r.alterDirs(ctx, moves)
 		if err != nil {
 			return err
 		}
@@ -466,12 +472,14 @@ func (r *reassignment) moveDirs(moves map[partitionReplica]string) error {
 		if len(moves) == 0 {
 			return nil
 		}
-		if !time.Now().Before(deadline) {
-			var names []string
-			for _, at := range sortedReplicas(moves) {
-				names = append(names, at.String())
-			}
-			return jopt.Terse("Timed out before log directory move%s could be started for: %s", plural(len(moves)), strings.Join(names, ","))
-		}
+		return client.Transient(kerr.ReplicaNotAvailable)
+	})
+	if !client.IsTransient(err) {
+		return err
 	}
+	var names []string
+	for _, at := range sortedReplicas(moves) {
+		names = append(names, at.String())
+	}
+	return jopt.Terse("Timed out before log directory move%s could be started for: %s", plural(len(moves)), strings.Join(names, ","))
 }

@@ -1,6 +1,7 @@
 package reassign
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -45,7 +46,7 @@ func proposedMoves(current map[client.TopicPartition]moving, plan, before map[cl
 }
 
 // throttleMoves limits moves to a rate.
-func (r *reassignment) throttleMoves(moves map[client.TopicPartition]replicaMove, rate int64) error {
+func (r *reassignment) throttleMoves(ctx context.Context, moves map[client.TopicPartition]replicaMove, rate int64) error {
 	leaders, followers := map[string][]string{}, map[string][]string{}
 	var topics []string
 	var brokers [][]int32
@@ -74,7 +75,7 @@ func (r *reassignment) throttleMoves(moves map[client.TopicPartition]replicaMove
 			}
 		}
 	}
-	if err := r.alterConfigs(changes); err != nil {
+	if err := r.alterConfigs(ctx, changes); err != nil {
 		return err
 	}
 	text := strconv.FormatInt(rate, 10)
@@ -84,7 +85,7 @@ func (r *reassignment) throttleMoves(moves map[client.TopicPartition]replicaMove
 			changes.Add(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), key, &text)
 		}
 	}
-	if err := r.alterConfigs(changes); err != nil {
+	if err := r.alterConfigs(ctx, changes); err != nil {
 		return err
 	}
 	fmt.Fprintf(r.env.Stdout, "The inter-broker throttle limit was set to %d B/s\n", rate)
@@ -92,7 +93,7 @@ func (r *reassignment) throttleMoves(moves map[client.TopicPartition]replicaMove
 }
 
 // throttleDirs limits the moves of a plan between directories to a rate.
-func (r *reassignment) throttleDirs(plan *reassignPlan, rate int64) error {
+func (r *reassignment) throttleDirs(ctx context.Context, plan *reassignPlan, rate int64) error {
 	text := strconv.FormatInt(rate, 10)
 	var changes client.ConfigChanges
 	var brokers []int32
@@ -102,7 +103,7 @@ func (r *reassignment) throttleDirs(plan *reassignPlan, rate int64) error {
 	for _, id := range brokersOf(brokers) {
 		changes.Add(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), dirThrottleRate, &text)
 	}
-	if err := r.alterConfigs(changes); err != nil {
+	if err := r.alterConfigs(ctx, changes); err != nil {
 		return err
 	}
 	fmt.Fprintf(r.env.Stdout, "The replica-alter-dir throttle limit was set to %d B/s\n", rate)
@@ -110,8 +111,8 @@ func (r *reassignment) throttleDirs(plan *reassignPlan, rate int64) error {
 }
 
 // clearThrottles removes the throttles from all brokers, and from the topics of a plan.
-func (r *reassignment) clearThrottles(plan *reassignPlan) error {
-	live, err := r.liveBrokers()
+func (r *reassignment) clearThrottles(ctx context.Context, plan *reassignPlan) error {
+	live, err := r.liveBrokers(ctx)
 	if err != nil {
 		return err
 	}
@@ -127,7 +128,7 @@ func (r *reassignment) clearThrottles(plan *reassignPlan) error {
 			changes.Add(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), key, nil)
 		}
 	}
-	if err := r.alterConfigs(changes); err != nil {
+	if err := r.alterConfigs(ctx, changes); err != nil {
 		return err
 	}
 	topics := plan.topics()
@@ -138,11 +139,11 @@ func (r *reassignment) clearThrottles(plan *reassignPlan) error {
 			changes.Add(kmsg.ConfigResourceTypeTopic, topic, key, nil)
 		}
 	}
-	return r.alterConfigs(changes)
+	return r.alterConfigs(ctx, changes)
 }
 
-func (r *reassignment) alterConfigs(changes client.ConfigChanges) error {
-	if err := r.AlterConfigs(changes); err != nil {
+func (r *reassignment) alterConfigs(ctx context.Context, changes client.ConfigChanges) error {
+	if err := r.AlterConfigs(ctx, changes); err != nil {
 		return javacompat.ExecutionException(err)
 	}
 	return nil

@@ -24,7 +24,7 @@ func TestUnreachable(t *testing.T) {
 	defer admin.Close()
 	told := 0
 	for begin := time.Now(); told == 0 && time.Since(begin) < time.Minute; { // a busy machine may not get to dial in that time
-		_, err = admin.Metadata("listTopics", nil)
+		_, err = admin.Metadata(t.Context(), "listTopics", nil)
 		if err == nil || javacompat.AsException(err).Error() != want {
 			t.Errorf("error %v", err)
 		}

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -122,7 +123,7 @@ func isBadValue(err error) bool {
 	return known && option.Validate(invalid.Value) != nil
 }
 
-func (t *topicsCommand) create() error {
+func (t *topicsCommand) create(ctx context.Context) error {
 	w, err := t.wanted()
 	if err != nil {
 		return err
@@ -139,7 +140,7 @@ func (t *topicsCommand) create() error {
 	if w.Name == "" {
 		return javacompat.Throw(javacompat.KafkaErrors+"InvalidTopicException", "The given topic name '' cannot be represented in a request.")
 	}
-	resp, err := t.CreateTopic(*w)
+	resp, err := t.CreateTopic(ctx, *w)
 	if err != nil {
 		return err
 	}
@@ -188,12 +189,12 @@ func ageSays(configs []kmsg.CreateTopicsResponseTopicConfig) string {
 	return inspect.AgeBoundsOf(c, -1).Says
 }
 
-func (t *topicsCommand) alter() error {
+func (t *topicsCommand) alter(ctx context.Context) error {
 	w, err := t.wanted()
 	if err != nil {
 		return err
 	}
-	names, err := t.names()
+	names, err := t.names(ctx)
 	if err != nil {
 		return err
 	}
@@ -202,7 +203,7 @@ func (t *topicsCommand) alter() error {
 	}
 	var present map[string]int
 	if w.Assignment != nil {
-		if present, err = t.partitionCounts(names); err != nil {
+		if present, err = t.partitionCounts(ctx, names); err != nil {
 			return err
 		}
 	}
@@ -221,11 +222,11 @@ func (t *topicsCommand) alter() error {
 		}
 		topics = append(topics, topic)
 	}
-	return t.CreatePartitions(topics)
+	return t.CreatePartitions(ctx, topics)
 }
 
-func (t *topicsCommand) partitionCounts(names []string) (map[string]int, error) {
-	resp, err := t.Metadata("describeTopics", names)
+func (t *topicsCommand) partitionCounts(ctx context.Context, names []string) (map[string]int, error) {
+	resp, err := t.Metadata(ctx, "describeTopics", names)
 	if err != nil {
 		return nil, err
 	}

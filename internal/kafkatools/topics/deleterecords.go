@@ -2,6 +2,7 @@ package topics
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,10 +37,11 @@ func deleteRecordsParser() *jopt.Parser {
 
 // DeleteRecords is kafka-delete-records. It prints a broker's errors by partition, and still exits with 0.
 func DeleteRecords(env command.Env, args []string) int {
-	return jopt.Exit(env, deleteRecords(env, args))
+	ctx := context.Background()
+	return jopt.Exit(env, deleteRecords(ctx, env, args))
 }
 
-func deleteRecords(env command.Env, args []string) error {
+func deleteRecords(ctx context.Context, env command.Env, args []string) error {
 	set, err := deleteRecordsParser().ParseCommand(env, args, deleteRecordsPurpose)
 	if err != nil {
 		return err
@@ -64,7 +66,7 @@ func deleteRecords(env command.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	return requestDeletion(admin, env, wanted)
+	return requestDeletion(ctx, admin, env, wanted)
 }
 
 // parseOffsetFile reads the new start offset of each partition. A partition may be named only once.
@@ -112,12 +114,12 @@ func parseOffsetFile(text []byte) ([]client.PartitionOffset, error) {
 	return rows, nil
 }
 
-func requestDeletion(a *client.Admin, env command.Env, wanted []client.PartitionOffset) error {
+func requestDeletion(ctx context.Context, a *client.Admin, env command.Env, wanted []client.PartitionOffset) error {
 	fmt.Fprintln(env.Stdout, "Executing records delete operation")
 	result := make(map[client.TopicPartition]string, len(wanted))
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = a.TimeoutMillis()
-	unknown, err := unknownTopics(a, wanted)
+	unknown, err := unknownTopics(ctx, a, wanted)
 	if err != nil {
 		for _, w := range wanted {
 			result[w.TopicPartition] = "error: " + javacompat.AsException(err).Error()
@@ -144,7 +146,7 @@ func requestDeletion(a *client.Admin, env command.Env, wanted []client.Partition
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
 	if len(req.Topics) > 0 {
-		resp, err := client.Call[*kmsg.DeleteRecordsResponse](a, "deleteRecords", req)
+		resp, err := client.Call[*kmsg.DeleteRecordsResponse](ctx, a, "deleteRecords", req)
 		if err != nil {
 			for _, w := range wanted {
 				if !unknown[w.Topic] {
@@ -164,7 +166,7 @@ func requestDeletion(a *client.Admin, env command.Env, wanted []client.Partition
 }
 
 // unknownTopics are those that the cluster does not have.
-func unknownTopics(a *client.Admin, wanted []client.PartitionOffset) (map[string]bool, error) {
+func unknownTopics(ctx context.Context, a *client.Admin, wanted []client.PartitionOffset) (map[string]bool, error) {
 	var topics []string
 	for _, w := range wanted {
 		if !slices.Contains(topics, w.Topic) {
@@ -174,7 +176,7 @@ func unknownTopics(a *client.Admin, wanted []client.PartitionOffset) (map[string
 	if topics == nil {
 		return nil, nil
 	}
-	resp, err := a.Metadata("topicMetadata", topics)
+	resp, err := a.Metadata(ctx, "topicMetadata", topics)
 	if err != nil {
 		return nil, err
 	}

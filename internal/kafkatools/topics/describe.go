@@ -2,6 +2,7 @@ package topics
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -54,15 +55,15 @@ func containsAll(ids, wanted []int32) bool {
 	return true
 }
 
-func (t *topicsCommand) describe() error {
-	topics, live, err := t.gather()
+func (t *topicsCommand) describe(ctx context.Context) error {
+	topics, live, err := t.gather(ctx)
 	if err != nil || len(topics) == 0 {
 		return err
 	}
-	if err := t.addConfigs(topics); err != nil {
+	if err := t.addConfigs(ctx, topics); err != nil {
 		return err
 	}
-	if err := t.addReassignments(topics); err != nil {
+	if err := t.addReassignments(ctx, topics); err != nil {
 		return err
 	}
 	t.print(topics, live)
@@ -70,7 +71,7 @@ func (t *topicsCommand) describe() error {
 }
 
 // gather fetches the topics to describe with their partitions, and the live brokers.
-func (t *topicsCommand) gather() ([]*describedTopic, map[int32]bool, error) {
+func (t *topicsCommand) gather(ctx context.Context) ([]*describedTopic, map[int32]bool, error) {
 	id, byID, err := t.set.Text("topic-id")
 	if err != nil {
 		return nil, nil, err
@@ -88,38 +89,38 @@ func (t *topicsCommand) gather() ([]*describedTopic, map[int32]bool, error) {
 			return nil, nil, err
 		}
 		if parsed != ([16]byte{}) { // the zero id counts as not given
-			return t.gatherByID(parsed)
+			return t.gatherByID(ctx, parsed)
 		}
 	}
-	names, err := t.names()
+	names, err := t.names(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	if err := t.mustExist(names); err != nil || len(names) == 0 {
 		return nil, nil, err
 	}
-	known, err := t.Supports("describeTopics", int16(kmsg.DescribeTopicPartitions))
+	known, err := t.Supports(ctx, "describeTopics", int16(kmsg.DescribeTopicPartitions))
 	if err != nil {
 		return nil, nil, err
 	}
 	if !known {
-		resp, err := t.Metadata("describeTopics", names)
+		resp, err := t.Metadata(ctx, "describeTopics", names)
 		if err != nil {
 			return nil, nil, err
 		}
 		return fromMetadata(resp)
 	}
-	topics, err := t.describePartitions(names, int32(limit))
+	topics, err := t.describePartitions(ctx, names, int32(limit))
 	if err != nil {
 		return nil, nil, err
 	}
-	live, err := t.liveBrokers()
+	live, err := t.liveBrokers(ctx)
 	return topics, live, err
 }
 
 // gatherByID asks by Metadata, which does not know eligible leaders.
-func (t *topicsCommand) gatherByID(id [16]byte) ([]*describedTopic, map[int32]bool, error) {
-	resp, err := t.Metadata("listTopics", nil)
+func (t *topicsCommand) gatherByID(ctx context.Context, id [16]byte) ([]*describedTopic, map[int32]bool, error) {
+	resp, err := t.Metadata(ctx, "listTopics", nil)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -160,7 +161,7 @@ func sortTopics(topics []*describedTopic) {
 }
 
 // describePartitions pages through DescribeTopicPartitions until there is no next cursor.
-func (t *topicsCommand) describePartitions(names []string, limit int32) ([]*describedTopic, error) {
+func (t *topicsCommand) describePartitions(ctx context.Context, names []string, limit int32) ([]*describedTopic, error) {
 	found := make(map[string]*describedTopic, len(names))
 	var topics []*describedTopic
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
@@ -171,7 +172,7 @@ func (t *topicsCommand) describePartitions(names []string, limit int32) ([]*desc
 		req.Topics = append(req.Topics, topic)
 	}
 	for {
-		resp, err := client.Call[*kmsg.DescribeTopicPartitionsResponse](t.Admin, "describeTopics", req)
+		resp, err := client.Call[*kmsg.DescribeTopicPartitionsResponse](ctx, t.Admin, "describeTopics", req)
 		if err != nil {
 			return nil, err
 		}
@@ -202,11 +203,11 @@ func (t *topicsCommand) describePartitions(names []string, limit int32) ([]*desc
 	}
 }
 
-func (t *topicsCommand) liveBrokers() (map[int32]bool, error) {
+func (t *topicsCommand) liveBrokers(ctx context.Context) (map[int32]bool, error) {
 	if !t.set.Has("unavailable-partitions") {
 		return nil, nil // the output does not need them
 	}
-	resp, err := client.Call[*kmsg.DescribeClusterResponse](t.Admin, "listNodes", kmsg.NewPtrDescribeClusterRequest())
+	resp, err := client.Call[*kmsg.DescribeClusterResponse](ctx, t.Admin, "listNodes", kmsg.NewPtrDescribeClusterRequest())
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +222,7 @@ func (t *topicsCommand) liveBrokers() (map[int32]bool, error) {
 }
 
 // addConfigs fetches the topics' configs.
-func (t *topicsCommand) addConfigs(topics []*describedTopic) error {
+func (t *topicsCommand) addConfigs(ctx context.Context, topics []*describedTopic) error {
 	byName := make(map[string]*describedTopic, len(topics))
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, topic := range topics {
@@ -230,7 +231,7 @@ func (t *topicsCommand) addConfigs(topics []*describedTopic) error {
 		r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, topic.name
 		req.Resources = append(req.Resources, r)
 	}
-	resp, err := client.Call[*kmsg.DescribeConfigsResponse](t.Admin, "describeConfigs", req)
+	resp, err := client.Call[*kmsg.DescribeConfigsResponse](ctx, t.Admin, "describeConfigs", req)
 	if err != nil {
 		return err
 	}
@@ -260,7 +261,7 @@ func (t *topicsCommand) addConfigs(topics []*describedTopic) error {
 }
 
 // addReassignments fetches the reassignments in progress. If the broker lacks that API or refuses it, none are shown.
-func (t *topicsCommand) addReassignments(topics []*describedTopic) error {
+func (t *topicsCommand) addReassignments(ctx context.Context, topics []*describedTopic) error {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = t.TimeoutMillis()
 	byName := make(map[string]*describedTopic, len(topics))
@@ -273,11 +274,11 @@ func (t *topicsCommand) addReassignments(topics []*describedTopic) error {
 		}
 		req.Topics = append(req.Topics, r)
 	}
-	known, err := t.Supports("listPartitionReassignments", req.Key())
+	known, err := t.Supports(ctx, "listPartitionReassignments", req.Key())
 	if err != nil || !known {
 		return err
 	}
-	resp, err := client.Call[*kmsg.ListPartitionReassignmentsResponse](t.Admin, "listPartitionReassignments", req)
+	resp, err := client.Call[*kmsg.ListPartitionReassignmentsResponse](ctx, t.Admin, "listPartitionReassignments", req)
 	if err != nil {
 		return err
 	}

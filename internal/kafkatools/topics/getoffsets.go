@@ -2,6 +2,7 @@ package topics
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/client"
@@ -58,7 +60,8 @@ func (e *terseError) Error() string { return e.message }
 
 // GetOffsets is kafka-get-offsets.
 func GetOffsets(env command.Env, args []string) int {
-	err := getOffsets(env, args)
+	ctx := context.Background()
+	err := getOffsets(ctx, env, args)
 	if err == nil {
 		return 0
 	}
@@ -81,7 +84,7 @@ type offsetsQuery struct {
 	noInner bool // leave out internal topics
 }
 
-func getOffsets(env command.Env, args []string) error {
+func getOffsets(ctx context.Context, env command.Env, args []string) error {
 	parser := getOffsetsParser()
 	if len(args) == 0 {
 		return parser.Usage("%s", getOffsetsPurpose.NoArguments)
@@ -117,7 +120,7 @@ func getOffsets(env command.Env, args []string) error {
 		return err
 	}
 	defer admin.Close()
-	return printOffsets(admin, env, query)
+	return printOffsets(ctx, admin, env, query)
 }
 
 func parseOffsetsQuery(set *jopt.OptionSet) (*offsetsQuery, error) {
@@ -228,8 +231,8 @@ func parseTopicPartitions(list string) (func(string, int32) bool, error) {
 }
 
 // printOffsets asks and prints, sorted by the text TOPIC-PARTITION.
-func printOffsets(a *client.Admin, env command.Env, q *offsetsQuery) error {
-	meta, err := a.Metadata("listTopics", nil)
+func printOffsets(ctx context.Context, a *client.Admin, env command.Env, q *offsetsQuery) error {
+	meta, err := a.Metadata(ctx, "listTopics", nil)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
@@ -259,7 +262,7 @@ func printOffsets(a *client.Admin, env command.Env, q *offsetsQuery) error {
 		err       *javacompat.Exception
 	}
 	var lines []line
-	leaderless, err := awaitLeaders(a, req, meta)
+	leaderless, err := awaitLeaders(ctx, a, req, meta)
 	if err != nil {
 		return javacompat.ExecutionException(err)
 	}
@@ -269,7 +272,7 @@ func printOffsets(a *client.Admin, env command.Env, q *offsetsQuery) error {
 	}
 	resp := kmsg.NewPtrListOffsetsResponse()
 	if len(req.Topics) > 0 {
-		if resp, err = client.Call[*kmsg.ListOffsetsResponse](a, "listOffsets", req); err != nil {
+		if resp, err = client.Call[*kmsg.ListOffsetsResponse](ctx, a, "listOffsets", req); err != nil {
 			return javacompat.ExecutionException(err)
 		}
 	}
@@ -301,10 +304,17 @@ const findLeaders = "listOffsets(api=METADATA)"
 
 // awaitLeaders refreshes meta until all partitions of req have a leader, or default.api.timeout.ms has passed. It removes the
 // partitions without a leader from req, and returns them.
-func awaitLeaders(a *client.Admin, req *kmsg.ListOffsetsRequest, meta *kmsg.MetadataResponse) (leaderless []client.TopicPartition, err error) {
-	deadline := time.Now().Add(a.APITimeout)
+func awaitLeaders(
+	ctx context.Context, a *client.Admin, req *kmsg.ListOffsetsRequest, meta *kmsg.MetadataResponse,
+) (leaderless []client.TopicPartition, err error) {
 	var leads map[client.TopicPartition]bool
-	for backoff := client.BackoffMin; ; backoff = min(2*backoff, client.BackoffMax) {
+	var topics []string // empty in the first attempt, which uses meta as it is
+	err = client.Retry{Until: time.Now().Add(a.APITimeout)}.Do(ctx, func() (err error) {
+		if len(topics) > 0 {
+			if meta, err = a.Metadata(ctx, findLeaders, topics); err != nil {
+				return err
+			}
+		}
 		leads = make(map[client.TopicPartition]bool)
 		for _, t := range meta.Topics {
 			for _, p := range t.Partitions {
@@ -313,8 +323,7 @@ func awaitLeaders(a *client.Admin, req *kmsg.ListOffsetsRequest, meta *kmsg.Meta
 				}
 			}
 		}
-		leaderless = nil
-		var topics []string
+		leaderless, topics = nil, nil
 		for _, t := range req.Topics {
 			for _, p := range t.Partitions {
 				if at := (client.TopicPartition{Topic: t.Topic, Partition: p.Partition}); !leads[at] {
@@ -323,14 +332,13 @@ func awaitLeaders(a *client.Admin, req *kmsg.ListOffsetsRequest, meta *kmsg.Meta
 			}
 			topics = append(topics, t.Topic)
 		}
-		left := time.Until(deadline)
-		if leaderless == nil || left <= 0 {
-			break
+		if leaderless != nil {
+			return client.Transient(kerr.LeaderNotAvailable)
 		}
-		time.Sleep(min(backoff, left))
-		if meta, err = a.Metadata(findLeaders, topics); err != nil {
-			return nil, err
-		}
+		return nil
+	})
+	if err != nil && !client.IsTransient(err) {
+		return nil, err
 	}
 	for i := range req.Topics {
 		t := &req.Topics[i]

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -68,12 +69,13 @@ func topicsParser() *jopt.Parser {
 
 // Run is kafka-topics.
 func Run(env command.Env, args []string) int {
+	ctx := context.Background()
 	set, err := parseTopics(env, args)
 	if err == nil {
 		var t *topicsCommand
 		if t, err = newTopicsCommand(env, set); err == nil {
 			defer t.Close()
-			return t.report(t.run())
+			return t.report(t.run(ctx))
 		}
 	}
 	return topicsEnd(env, err)
@@ -215,27 +217,27 @@ func (t *topicsCommand) report(err error) int {
 	return 1
 }
 
-func (t *topicsCommand) run() error {
+func (t *topicsCommand) run(ctx context.Context) error {
 	switch {
 	case t.set.Has("create"):
-		return t.create()
+		return t.create(ctx)
 	case t.set.Has("alter"):
-		return t.alter()
+		return t.alter(ctx)
 	case t.set.Has("list"):
-		return t.list()
+		return t.list(ctx)
 	case t.set.Has("describe"):
-		return t.describe()
+		return t.describe(ctx)
 	}
-	return t.delete()
+	return t.delete(ctx)
 }
 
 // names returns the topics that --topic matches, sorted, or all.
-func (t *topicsCommand) names() ([]string, error) {
+func (t *topicsCommand) names(ctx context.Context) ([]string, error) {
 	pattern, hasPattern, err := t.set.Text("topic")
 	if err != nil {
 		return nil, err
 	}
-	resp, err := t.Metadata("listTopics", nil)
+	resp, err := t.Metadata(ctx, "listTopics", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -270,8 +272,8 @@ func (t *topicsCommand) mustExist(found []string) error {
 	return javacompat.Throw(javacompat.IllegalArgument, fmt.Sprintf("Topic '%s' does not exist as expected", wanted))
 }
 
-func (t *topicsCommand) list() error {
-	names, err := t.names()
+func (t *topicsCommand) list(ctx context.Context) error {
+	names, err := t.names(ctx)
 	if err != nil {
 		return err
 	}
@@ -279,15 +281,15 @@ func (t *topicsCommand) list() error {
 	return nil
 }
 
-func (t *topicsCommand) delete() error {
-	names, err := t.names()
+func (t *topicsCommand) delete(ctx context.Context) error {
+	names, err := t.names(ctx)
 	if err != nil {
 		return err
 	}
 	if err := t.mustExist(names); err != nil || len(names) == 0 {
 		return err
 	}
-	failed, err := t.DeleteTopics(names)
+	failed, err := t.DeleteTopics(ctx, names)
 	if err == nil && len(failed) > 0 {
 		err = failed[0].Err
 	}

@@ -1,6 +1,7 @@
 package transactions
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -21,8 +22,8 @@ type openTransaction struct {
 }
 
 // findHanging finds open transactions that their coordinator no longer knows. They will never end.
-func (t *transactionsCommand) findHanging() error {
-	partitions, broker, onBroker, err := t.hangingScope()
+func (t *transactionsCommand) findHanging(ctx context.Context) error {
+	partitions, broker, onBroker, err := t.hangingScope(ctx)
 	if err != nil {
 		return err
 	}
@@ -30,7 +31,7 @@ func (t *transactionsCommand) findHanging() error {
 	now := time.Now().UnixMilli()
 	var open []openTransaction
 	if len(partitions) > 0 {
-		producers, err := t.producersOn(partitions, broker, onBroker)
+		producers, err := t.producersOn(ctx, partitions, broker, onBroker)
 		if err != nil {
 			where := "Optional.empty"
 			if onBroker {
@@ -46,7 +47,7 @@ func (t *transactionsCommand) findHanging() error {
 			}
 		}
 	}
-	hanging, err := t.hanging(open)
+	hanging, err := t.hanging(ctx, open)
 	if err != nil {
 		return err
 	}
@@ -61,7 +62,9 @@ func (t *transactionsCommand) findHanging() error {
 }
 
 // hangingScope returns the partitions to search, and the broker to ask if one was named.
-func (t *transactionsCommand) hangingScope() (partitions []client.TopicPartition, broker int32, onBroker bool, err error) {
+func (t *transactionsCommand) hangingScope(
+	ctx context.Context,
+) (partitions []client.TopicPartition, broker int32, onBroker bool, err error) {
 	id, onBroker := t.values.Number("broker-id")
 	partition, one := t.values.Number("partition")
 	topic := t.values.Text("topic")
@@ -78,7 +81,7 @@ func (t *transactionsCommand) hangingScope() (partitions []client.TopicPartition
 	if topic != "" {
 		topics, complaint = []string{topic}, "Failed to describe 1 topics"
 	}
-	resp, err := t.Metadata("describeTopics", topics)
+	resp, err := t.Metadata(ctx, "describeTopics", topics)
 	if err != nil {
 		return nil, 0, false, debugFailure(complaint, err)
 	}
@@ -96,7 +99,7 @@ func (t *transactionsCommand) hangingScope() (partitions []client.TopicPartition
 }
 
 // hanging keeps the transactions that no coordinator knows.
-func (t *transactionsCommand) hanging(open []openTransaction) ([]openTransaction, error) {
+func (t *transactionsCommand) hanging(ctx context.Context, open []openTransaction) ([]openTransaction, error) {
 	if len(open) == 0 {
 		return nil, nil
 	}
@@ -107,13 +110,13 @@ func (t *transactionsCommand) hanging(open []openTransaction) ([]openTransaction
 			req.ProducerIDFilters = append(req.ProducerIDFilters, o.ProducerID)
 		}
 	}
-	listed, err := t.listTransactions(req)
+	listed, err := t.listTransactions(ctx, req)
 	if err != nil {
 		return nil, debugFailure(fmt.Sprintf("Failed to list transactions for %d producers", len(req.ProducerIDFilters)), err)
 	}
 	known := map[int64]map[client.TopicPartition]bool{} // by producer, the partitions of its transaction
 	for _, l := range listed {
-		state, _, err := t.stateOf(l.TransactionalID)
+		state, _, err := t.stateOf(ctx, l.TransactionalID)
 		if err != nil {
 			return nil, debugFailure(fmt.Sprintf("Failed to describe %d transactions", len(listed)), err)
 		}

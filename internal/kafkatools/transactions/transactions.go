@@ -1,6 +1,7 @@
 package transactions
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -66,6 +67,7 @@ func Parser() *argparse.Parser {
 
 // Run is kafka-transactions.
 func Run(env command.Env, args []string) int {
+	ctx := context.Background()
 	parser := Parser()
 	values, err := parser.Parse(args)
 	if e, ok := err.(*argparse.Error); ok && e.Shown == parser.Version+"\n" {
@@ -75,7 +77,7 @@ func Run(env command.Env, args []string) int {
 	if err != nil {
 		return argparse.PrintError(env, err, 1)
 	}
-	if e, ok := transactions(env, values).(*jopt.TerseError); ok {
+	if e, ok := transactions(ctx, env, values).(*jopt.TerseError); ok {
 		fmt.Fprintln(env.Stderr, e.Message)
 		return 1
 	}
@@ -88,7 +90,7 @@ func debugFailure(what string, err error) error {
 }
 
 // transactions runs a command. Its errors are terse.
-func transactions(env command.Env, values *argparse.Values) error {
+func transactions(ctx context.Context, env command.Env, values *argparse.Values) error {
 	props, err := toolclient.OptionalProperties(values.Text("command-config"))
 	if err != nil {
 		return debugFailure("Failed to load admin client properties", err)
@@ -102,17 +104,17 @@ func transactions(env command.Env, values *argparse.Values) error {
 	t := &transactionsCommand{admin, env, values}
 	switch values.Command {
 	case "list":
-		return t.list()
+		return t.list(ctx)
 	case "describe":
-		return t.describe()
+		return t.describe(ctx)
 	case "describe-producers":
-		return t.describeProducers()
+		return t.describeProducers(ctx)
 	case "abort":
-		return t.abort()
+		return t.abort(ctx)
 	case "find-hanging":
-		return t.findHanging()
+		return t.findHanging(ctx)
 	}
-	return t.forceTerminate()
+	return t.forceTerminate(ctx)
 }
 
 // transactionsCommand is one call of the tool, with its client.
@@ -129,8 +131,8 @@ type listedTransaction struct {
 }
 
 // listTransactions asks every broker.
-func (t *transactionsCommand) listTransactions(req *kmsg.ListTransactionsRequest) ([]listedTransaction, error) {
-	cluster, err := t.DescribeCluster(client.BrokerEndpoints, false)
+func (t *transactionsCommand) listTransactions(ctx context.Context, req *kmsg.ListTransactionsRequest) ([]listedTransaction, error) {
+	cluster, err := t.DescribeCluster(ctx, client.BrokerEndpoints, false)
 	if err != nil {
 		if !t.HasConnected() {
 			err = client.AuthErrorOrTimeout(err, "listTransactions(api=METADATA)")
@@ -139,7 +141,7 @@ func (t *transactionsCommand) listTransactions(req *kmsg.ListTransactionsRequest
 	}
 	var all []listedTransaction
 	for _, b := range cluster.Brokers {
-		resp, err := client.CallBroker[*kmsg.ListTransactionsResponse](t.Admin, "listTransactions", b.NodeID, req)
+		resp, err := client.CallBroker[*kmsg.ListTransactionsResponse](ctx, t.Admin, "listTransactions", b.NodeID, req)
 		if err != nil {
 			return nil, err
 		}
@@ -155,7 +157,7 @@ func (t *transactionsCommand) listTransactions(req *kmsg.ListTransactionsRequest
 	return all, nil
 }
 
-func (t *transactionsCommand) list() error {
+func (t *transactionsCommand) list(ctx context.Context) error {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.DurationFilterMillis = -1
 	if n, ok := t.values.Number("duration-filter"); ok {
@@ -165,7 +167,7 @@ func (t *transactionsCommand) list() error {
 		pattern := t.values.Text("transactional-id-pattern")
 		req.TransactionalIDPattern = &pattern
 	}
-	all, err := t.listTransactions(req)
+	all, err := t.listTransactions(ctx, req)
 	if err != nil {
 		return debugFailure("Failed to list transactions", err)
 	}
@@ -178,10 +180,10 @@ func (t *transactionsCommand) list() error {
 }
 
 // stateOf fetches the state of a transactional id, and returns its coordinator too.
-func (t *transactionsCommand) stateOf(id string) (*kmsg.DescribeTransactionsResponseTransactionState, int32, error) {
+func (t *transactionsCommand) stateOf(ctx context.Context, id string) (*kmsg.DescribeTransactionsResponseTransactionState, int32, error) {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorType, find.CoordinatorKey, find.CoordinatorKeys = 1, id, []string{id}
-	found, err := client.Call[*kmsg.FindCoordinatorResponse](t.Admin, "findCoordinator", find)
+	found, err := client.Call[*kmsg.FindCoordinatorResponse](ctx, t.Admin, "findCoordinator", find)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -194,7 +196,8 @@ func (t *transactionsCommand) stateOf(id string) (*kmsg.DescribeTransactionsResp
 	}
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{id}
-	resp, err := client.Call[*kmsg.DescribeTransactionsResponse](t.Admin, "describeTransactions", req) // follows a coordinator that moves
+	// The call follows a coordinator that moves.
+	resp, err := client.Call[*kmsg.DescribeTransactionsResponse](ctx, t.Admin, "describeTransactions", req)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -215,9 +218,9 @@ func (t *transactionsCommand) stateOf(id string) (*kmsg.DescribeTransactionsResp
 	}
 }
 
-func (t *transactionsCommand) describe() error {
+func (t *transactionsCommand) describe(ctx context.Context) error {
 	id := t.values.Text("transactional-id")
-	state, coordinator, err := t.stateOf(id)
+	state, coordinator, err := t.stateOf(ctx, id)
 	if err != nil {
 		return debugFailure("Failed to describe transaction state of transactional-id `"+id+"`", err)
 	}
@@ -243,16 +246,20 @@ func (t *transactionsCommand) describe() error {
 type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
 // producersOf fetches a partition's producers from a broker, or by default from its leader.
-func (t *transactionsCommand) producersOf(at client.TopicPartition, broker int32, onBroker bool) ([]activeProducer, error) {
-	all, err := t.producersOn([]client.TopicPartition{at}, broker, onBroker)
+func (t *transactionsCommand) producersOf(
+	ctx context.Context, at client.TopicPartition, broker int32, onBroker bool,
+) ([]activeProducer, error) {
+	all, err := t.producersOn(ctx, []client.TopicPartition{at}, broker, onBroker)
 	return all[at], err
 }
 
 // producersOn is producersOf for several partitions.
-func (t *transactionsCommand) producersOn(partitions []client.TopicPartition, broker int32, onBroker bool) (map[client.TopicPartition][]activeProducer, error) {
+func (t *transactionsCommand) producersOn(
+	ctx context.Context, partitions []client.TopicPartition, broker int32, onBroker bool,
+) (map[client.TopicPartition][]activeProducer, error) {
 	byBroker := map[int32][]client.TopicPartition{}
 	if onBroker {
-		there, err := t.HasNode(broker)
+		there, err := t.HasNode(ctx, broker)
 		if err != nil {
 			return nil, err
 		}
@@ -261,7 +268,7 @@ func (t *transactionsCommand) producersOn(partitions []client.TopicPartition, br
 		}
 		byBroker[broker] = partitions
 	} else {
-		leaders, err := t.leadersOf("describeProducers", partitions)
+		leaders, err := t.leadersOf(ctx, "describeProducers", partitions)
 		if err != nil {
 			return nil, err
 		}
@@ -275,7 +282,7 @@ func (t *transactionsCommand) producersOn(partitions []client.TopicPartition, br
 		for topic, numbers := range client.ByTopic(partitions) {
 			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: numbers})
 		}
-		resp, err := client.CallBroker[*kmsg.DescribeProducersResponse](t.Admin, "describeProducers", id, req)
+		resp, err := client.CallBroker[*kmsg.DescribeProducersResponse](ctx, t.Admin, "describeProducers", id, req)
 		if err != nil {
 			return nil, err
 		}
@@ -306,7 +313,9 @@ func producersRefused(e *kerr.Error, message *string, at client.TopicPartition, 
 }
 
 // leadersOf asks for the leaders of partitions.
-func (t *transactionsCommand) leadersOf(call string, partitions []client.TopicPartition) (map[client.TopicPartition]int32, error) {
+func (t *transactionsCommand) leadersOf(
+	ctx context.Context, call string, partitions []client.TopicPartition,
+) (map[client.TopicPartition]int32, error) {
 	var topics []string
 	for _, at := range partitions {
 		if !slices.Contains(topics, at.Topic) {
@@ -317,7 +326,7 @@ func (t *transactionsCommand) leadersOf(call string, partitions []client.TopicPa
 	if topics == nil {
 		return leaders, nil
 	}
-	resp, err := t.Metadata("topicMetadata", topics)
+	resp, err := t.Metadata(ctx, "topicMetadata", topics)
 	if err != nil {
 		return nil, err
 	}
@@ -350,14 +359,14 @@ func (t *transactionsCommand) partition() client.TopicPartition {
 	return client.TopicPartition{Topic: t.values.Text("topic"), Partition: int32(n)}
 }
 
-func (t *transactionsCommand) describeProducers() error {
+func (t *transactionsCommand) describeProducers(ctx context.Context) error {
 	at := t.partition()
 	where := "leader"
 	broker, onBroker := t.values.Number("broker-id")
 	if onBroker {
 		where = fmt.Sprintf("broker %d", broker)
 	}
-	producers, err := t.producersOf(at, int32(broker), onBroker)
+	producers, err := t.producersOf(ctx, at, int32(broker), onBroker)
 	if err != nil {
 		return debugFailure(fmt.Sprintf("Failed to describe producers for partition %s on %s", at, where), err)
 	}
@@ -371,7 +380,7 @@ func (t *transactionsCommand) describeProducers() error {
 }
 
 // abort writes an abort marker to a partition, regardless of the transaction's state at its coordinator.
-func (t *transactionsCommand) abort() error {
+func (t *transactionsCommand) abort(ctx context.Context) error {
 	at := t.partition()
 	marker := kmsg.NewWriteTxnMarkersRequestMarker()
 	start, hasStart := t.values.Number("start-offset")
@@ -380,7 +389,7 @@ func (t *transactionsCommand) abort() error {
 	case !hasStart && !hasProducer:
 		return jopt.Terse("The transaction to abort must be identified either with --start-offset (for brokers on 3.0 or above) or with --producer-id, --producer-epoch, and --coordinator-epoch (for older brokers)")
 	case hasStart:
-		producers, err := t.producersOf(at, 0, false)
+		producers, err := t.producersOf(ctx, at, 0, false)
 		if err != nil {
 			return debugFailure(fmt.Sprintf("Failed to validate producer state for partition %s", at), err)
 		}
@@ -402,9 +411,9 @@ func (t *transactionsCommand) abort() error {
 		// Brokers before 3.0 took the epoch of a coordinator that they did not know to be newer than any.
 		marker.ProducerID, marker.ProducerEpoch, marker.CoordinatorEpoch = producer, int16(epoch), max(int32(coordinatorEpoch), 0)
 	}
-	leaders, err := t.leadersOf("abortTransaction", []client.TopicPartition{at})
+	leaders, err := t.leadersOf(ctx, "abortTransaction", []client.TopicPartition{at})
 	if err == nil {
-		err = t.writeMarker(marker, at, leaders[at])
+		err = t.writeMarker(ctx, marker, at, leaders[at])
 	}
 	if err != nil {
 		return debugFailure(fmt.Sprintf("Failed to abort transaction AbortTransactionSpec(groupPartition=%s, producerId=%d, producerEpoch=%d, coordinatorEpoch=%d)",
@@ -413,13 +422,15 @@ func (t *transactionsCommand) abort() error {
 	return nil
 }
 
-func (t *transactionsCommand) writeMarker(marker kmsg.WriteTxnMarkersRequestMarker, at client.TopicPartition, leader int32) error {
+func (t *transactionsCommand) writeMarker(
+	ctx context.Context, marker kmsg.WriteTxnMarkersRequestMarker, at client.TopicPartition, leader int32,
+) error {
 	topic := kmsg.NewWriteTxnMarkersRequestMarkerTopic()
 	topic.Topic, topic.Partitions = at.Topic, []int32{at.Partition}
 	marker.Topics = append(marker.Topics, topic)
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Markers = append(req.Markers, marker)
-	resp, err := client.CallBroker[*kmsg.WriteTxnMarkersResponse](t.Admin, "abortTransaction", leader, req)
+	resp, err := client.CallBroker[*kmsg.WriteTxnMarkersResponse](ctx, t.Admin, "abortTransaction", leader, req)
 	if err != nil {
 		return err
 	}
@@ -436,11 +447,11 @@ func (t *transactionsCommand) writeMarker(marker kmsg.WriteTxnMarkersRequestMark
 }
 
 // forceTerminate ends a transaction by taking over its id as a new producer would.
-func (t *transactionsCommand) forceTerminate() error {
+func (t *transactionsCommand) forceTerminate(ctx context.Context) error {
 	id := t.values.Text("transactionalId")
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = &id, t.TimeoutMillis(), -1, -1
-	resp, err := client.Call[*kmsg.InitProducerIDResponse](t.Admin, "fenceProducers", req)
+	resp, err := client.Call[*kmsg.InitProducerIDResponse](ctx, t.Admin, "fenceProducers", req)
 	if err == nil {
 		err = client.BrokerError(resp.ErrorCode, nil)
 	}

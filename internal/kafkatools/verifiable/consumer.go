@@ -53,6 +53,7 @@ func verifiableConsumerParser() *argparse.Parser {
 
 // Consumer is kafka-verifiable-consumer.
 func Consumer(env command.Env, args []string) int {
+	ctx := context.Background()
 	return runVerifiable(env, args, verifiableConsumerParser(), "consumer.config", func(values *argparse.Values, props client.Properties) (int, error) {
 		c := &verifiableConsumer{eventWriter: eventWriter{env: env}, topic: values.Text("topic"), verbose: values.Has("verbose"), autoCommit: values.Has("enable-autocommit"),
 			started: make(chan struct{})}
@@ -65,7 +66,7 @@ func Consumer(env command.Env, args []string) int {
 		if err := c.connect(values, props); err != nil {
 			return 1, err
 		}
-		return c.run()
+		return c.run(ctx)
 	})
 }
 
@@ -168,20 +169,20 @@ func (c *verifiableConsumer) start() {
 	close(c.started)
 }
 
-func (c *verifiableConsumer) run() (int, error) {
-	ctx, end := command.UntilInterrupted(c.env)
+func (c *verifiableConsumer) run(ctx context.Context) (int, error) {
+	ctx, end := command.UntilInterrupted(ctx, c.env)
 	c.start()
-	failed := client.CheckLogin(c.cl.Client)
+	failed := client.CheckLogin(ctx, c.cl.Client)
 	for (c.most < 0 || c.count < c.most) && ctx.Err() == nil && failed == nil {
 		fetches := c.cl.PollRecords(ctx, client.MaxPollRecords)
 		failed = client.FetchFatal(c.group, fetches)
 		if fetches.NumRecords() > 0 {
-			c.received(fetches)
+			c.received(ctx, fetches)
 		}
 		c.cl.AllowRebalance()
 	}
 	sig := end()
-	leaving, cancel := context.WithTimeout(context.Background(), c.closeTimeout)
+	leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.closeTimeout)
 	if c.autoCommit {
 		_ = c.cl.CommitMarkedOffsets(client.WithoutMetadata(leaving))
 	}
@@ -201,7 +202,7 @@ func (c *verifiableConsumer) run() (int, error) {
 }
 
 // received reports and commits the records of one poll, up to the requested number.
-func (c *verifiableConsumer) received(fetches kgo.Fetches) {
+func (c *verifiableConsumer) received(ctx context.Context, fetches kgo.Fetches) {
 	summaries := []object{}
 	commits := map[string]map[int32]kgo.EpochOffset{}
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
@@ -230,11 +231,11 @@ func (c *verifiableConsumer) received(fetches kgo.Fetches) {
 	})
 	c.write("records_consumed", field{"count", fetches.NumRecords()}, field{"partitions", summaries})
 	if !c.autoCommit {
-		c.commit(commits)
+		c.commit(ctx, commits)
 	}
 }
 
-func (c *verifiableConsumer) commit(offsets map[string]map[int32]kgo.EpochOffset) {
+func (c *verifiableConsumer) commit(ctx context.Context, offsets map[string]map[int32]kgo.EpochOffset) {
 	list := []object{}
 	for topic, partitions := range offsets {
 		for p, at := range partitions {
@@ -242,7 +243,7 @@ func (c *verifiableConsumer) commit(offsets map[string]map[int32]kgo.EpochOffset
 		}
 	}
 	slices.SortFunc(list, func(a, b object) int { return int(a[1].value.(int32) - b[1].value.(int32)) })
-	failed := client.CommitOffsets(c.cl.Client, offsets)
+	failed := client.CommitOffsets(ctx, c.cl.Client, offsets)
 	fields := []field{{"offsets", list}, {"success", failed == nil}}
 	if failed != nil {
 		fields = append(fields, field{"error", javacompat.AsException(failed).Text()})

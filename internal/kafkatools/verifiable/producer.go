@@ -45,12 +45,13 @@ func verifiableProducerParser() *argparse.Parser {
 
 // Producer is kafka-verifiable-producer.
 func Producer(env command.Env, args []string) int {
+	ctx := context.Background()
 	return runVerifiable(env, args, verifiableProducerParser(), "producer.config", func(values *argparse.Values, fromFile client.Properties) (int, error) {
-		return verifiableProduce(env, values, fromFile)
+		return verifiableProduce(ctx, env, values, fromFile)
 	})
 }
 
-func verifiableProduce(env command.Env, values *argparse.Values, fromFile client.Properties) (int, error) {
+func verifiableProduce(ctx context.Context, env command.Env, values *argparse.Values, fromFile client.Properties) (int, error) {
 	props := client.Properties{"bootstrap.servers": values.Text("bootstrap-server"), "acks": values.Text("acks"), "retries": "0"}
 	maps.Copy(props, fromFile)
 	config, err := props.ProducerConfig(toolclient.ProducerLog(env), "producer-1")
@@ -71,7 +72,7 @@ func verifiableProduce(env command.Env, values *argparse.Values, fromFile client
 	p.createTime, _ = values.Number("message-create-time")
 	p.keys, p.withKeys = values.Number("repeating-keys")
 	p.prefix = values.Text("value-prefix")
-	return p.run(), nil
+	return p.run(ctx), nil
 }
 
 // A verifiableProducer writes 0, 1, 2 and so on. Its callbacks count what was acknowledged.
@@ -90,16 +91,16 @@ type verifiableProducer struct {
 	acked atomic.Int64
 }
 
-func (p *verifiableProducer) run() int {
-	ctx, end := command.UntilInterrupted(p.env)
+func (p *verifiableProducer) run(ctx context.Context) int {
+	ctx, end := command.UntilInterrupted(ctx, p.env)
 	began := time.Now()
 	p.write("startup_complete")
 	for i := int64(0); (p.most < 0 || i < p.most) && ctx.Err() == nil; i++ {
-		p.send(i, began)
+		p.send(ctx, i, began)
 		p.pace(ctx, began)
 	}
 	sig := end()
-	closing, cancel := context.WithTimeout(context.Background(), client.CloseTimeout)
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), client.CloseTimeout)
 	_ = p.producer.Flush(closing) // each record's callback reports its failure
 	cancel()
 	p.producer.Client.Close()
@@ -113,7 +114,7 @@ func (p *verifiableProducer) run() int {
 	return 0
 }
 
-func (p *verifiableProducer) send(i int64, began time.Time) {
+func (p *verifiableProducer) send(ctx context.Context, i int64, began time.Time) {
 	r := &kgo.Record{Topic: p.topic, Value: strconv.AppendInt(nil, i, 10)}
 	if p.prefix != "" {
 		r.Value = append([]byte(p.prefix+"."), r.Value...)
@@ -134,7 +135,7 @@ func (p *verifiableProducer) send(i int64, began time.Time) {
 		p.write("producer_send_error", field{"topic", r.Topic}, field{"key", nullable(r.Key)}, field{"value", nullable(r.Value)},
 			field{"exception", "class " + e.Class}, field{"message", message})
 	}
-	p.producer.Send(context.Background(), r, func(r *kgo.Record, err error) {
+	p.producer.Send(context.WithoutCancel(ctx), r, func(r *kgo.Record, err error) {
 		if err != nil {
 			fail(err)
 			return

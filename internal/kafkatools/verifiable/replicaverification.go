@@ -50,8 +50,9 @@ func replicaVerificationParser() *jopt.Parser {
 
 // ReplicaVerification is kafka-replica-verification.
 func ReplicaVerification(env command.Env, args []string) int {
+	ctx := context.Background()
 	javacompat.LogLine(env.Stderr, "WARN", "This tool is deprecated and may be removed in a future major release.", replicaVerificationLogger, nil)
-	return jopt.Exit(env, replicaVerification(env, args))
+	return jopt.Exit(env, replicaVerification(ctx, env, args))
 }
 
 // replicaCheck compares the replicas of partitions, up to the offset that all of them have reached.
@@ -75,7 +76,7 @@ type replicaPart struct {
 	highest  int64 // the highest high watermark of any replica
 }
 
-func replicaVerification(env command.Env, args []string) error {
+func replicaVerification(ctx context.Context, env command.Env, args []string) error {
 	parser := replicaVerificationParser()
 	if len(args) == 0 {
 		return parser.Usage("%s", replicaVerificationPurpose.NoArguments)
@@ -115,7 +116,7 @@ func replicaVerification(env command.Env, args []string) error {
 	}
 	defer a.Close()
 	c := &replicaCheck{env: env, admin: a, wait: int32(wait), fetchSize: int32(fetchSize), every: time.Duration(min(every, client.MaxMillis)) * time.Millisecond}
-	answer, err := a.Metadata("listTopics", nil)
+	answer, err := a.Metadata(ctx, "listTopics", nil)
 	if err != nil {
 		return err
 	}
@@ -125,11 +126,11 @@ func replicaVerification(env command.Env, args []string) error {
 		javacompat.LogLine(env.Stderr, "ERROR", "No topics found. [topics-include] if specified, is either filtering out all topics or there is no topic.", replicaVerificationLogger, nil)
 		return &command.ExitError{Code: 1}
 	}
-	if err := c.begin(c.parts, when); err != nil {
+	if err := c.begin(ctx, c.parts, when); err != nil {
 		return err
 	}
 	signals := env.Signals()
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- c.run(ctx) }()
@@ -173,13 +174,13 @@ func (c *replicaCheck) track(meta *kmsg.MetadataResponse) (added []*replicaPart)
 
 // refresh follows deleted and recreated topics. After an error nothing has changed.
 func (c *replicaCheck) refresh(ctx context.Context) error {
-	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.admin.Client)
+	meta, err := client.NewMetadataRequest(nil).RequestWith(ctx, c.admin.Client)
 	if err != nil {
 		return err
 	}
 	before := c.parts
 	if added := c.track(meta); len(added) > 0 {
-		if err := c.begin(added, client.OffsetSpecs["earliest"]); err != nil {
+		if err := c.begin(ctx, added, client.OffsetSpecs["earliest"]); err != nil {
 			c.parts = before
 			return javacompat.AsException(err)
 		}
@@ -188,7 +189,7 @@ func (c *replicaCheck) refresh(ctx context.Context) error {
 }
 
 // begin asks the leaders where to begin.
-func (c *replicaCheck) begin(parts []*replicaPart, when int64) error {
+func (c *replicaCheck) begin(ctx context.Context, parts []*replicaPart, when int64) error {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
 	for _, p := range parts {
@@ -197,7 +198,7 @@ func (c *replicaCheck) begin(parts []*replicaPart, when int64) error {
 		topic.Partitions = append(topic.Partitions, part)
 		req.Topics = append(req.Topics, topic)
 	}
-	answer, err := client.Call[*kmsg.ListOffsetsResponse](c.admin, "listOffsets", req)
+	answer, err := client.Call[*kmsg.ListOffsetsResponse](ctx, c.admin, "listOffsets", req)
 	if err != nil {
 		return err
 	}
@@ -248,7 +249,7 @@ func (c *replicaCheck) run(ctx context.Context) error {
 			reported = time.Now()
 		}
 		if quiet {
-			command.Pause(ctx, 100*time.Millisecond) // a broker that is down, or behind, answers at once
+			client.Pause(ctx, 100*time.Millisecond) // a broker that is down, or behind, answers at once
 		}
 	}
 	return nil

@@ -42,13 +42,14 @@ func verifiableShareParser() *argparse.Parser {
 
 // ShareConsumer is kafka-verifiable-share-consumer.
 func ShareConsumer(env command.Env, args []string) int {
+	ctx := context.Background()
 	return runVerifiable(env, args, verifiableShareParser(), "", func(values *argparse.Values, props client.Properties) (int, error) {
 		props["bootstrap.servers"] = values.Text("bootstrap-server")
-		return verifiableShare(env, values, props)
+		return verifiableShare(ctx, env, values, props)
 	})
 }
 
-func verifiableShare(env command.Env, values *argparse.Values, props client.Properties) (int, error) {
+func verifiableShare(ctx context.Context, env command.Env, values *argparse.Values, props client.Properties) (int, error) {
 	group, events := values.Text("group-id"), eventWriter{env: env}
 	mode := values.Text("acknowledgement-mode")
 	if !slices.Contains([]string{"auto", "sync", "async"}, mode) {
@@ -67,11 +68,11 @@ func verifiableShare(env command.Env, values *argparse.Values, props client.Prop
 	if s.cl, err = config.NewShareConsumer(group, values.Text("topic"), kgo.ShareAckCallback(s.acknowledged)); err != nil {
 		return 1, javacompat.Throw(javacompat.KafkaException, "Failed to construct Kafka share consumer").CausedBy(err)
 	}
-	ctx, end := command.UntilInterrupted(env)
+	ctx, end := command.UntilInterrupted(ctx, env)
 	events.write("startup_complete")
-	failed := client.CheckLogin(s.cl.Client)
+	failed := client.CheckLogin(ctx, s.cl.Client)
 	if strategy := values.Text("offset-reset-strategy"); strategy != "" && failed == nil {
-		if failed = setShareReset(env, props, group, strategy); failed == nil {
+		if failed = setShareReset(ctx, env, props, group, strategy); failed == nil {
 			events.write("offset_reset_strategy_set", field{"offsetResetStrategy", strategy})
 		}
 	}
@@ -131,7 +132,7 @@ func ackPattern(text, mode string) (pattern []kgo.AckStatus, _ error) {
 }
 
 // setShareReset sets where a share group begins that has no offsets yet.
-func setShareReset(env command.Env, props client.Properties, group, strategy string) error {
+func setShareReset(ctx context.Context, env command.Env, props client.Properties, group, strategy string) error {
 	a, err := client.NewAdmin(toolclient.AdminLog(env), props, "adminclient-1")
 	if err != nil {
 		return err
@@ -143,7 +144,7 @@ func setShareReset(env command.Env, props client.Properties, group, strategy str
 	r.ResourceType, r.ResourceName, r.Configs = kmsg.ConfigResourceTypeGroupConfig, group, append(r.Configs, c)
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = append(req.Resources, r)
-	resp, err := client.Call[*kmsg.IncrementalAlterConfigsResponse](a, "incrementalAlterConfigs", req)
+	resp, err := client.Call[*kmsg.IncrementalAlterConfigsResponse](ctx, a, "incrementalAlterConfigs", req)
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,8 @@ func (b backups) dial(ctx context.Context, network, address string) (net.Conn, e
 func (b backups) command(run func(*backup.Cluster) error) error {
 	pool := peer.NewPool(&peer.Dialer{Dial: b.dial, Silence: 2 * requestTimeout})
 	defer pool.Close()
-	c := &backup.Cluster{Pool: pool, Patience: 20 * time.Second}
+	c := backup.NewCluster(pool, nil)
+	c.Patience = 20 * time.Second
 	for broker := range b.image().Brokers() {
 		c.Seeds = append(c.Seeds, peer.Address(broker.Endpoints[0].Host, broker.Endpoints[0].Port))
 	}

@@ -78,7 +78,7 @@ func (e *eraseCall) newRequest() (*erasure.Request, error) {
 	if len(e.body.Key) == 0 {
 		return nil, badRequest("give a key; an empty one cannot be erased")
 	}
-	return e.cluster.NewRequest(e.subject.Name, [][]byte{e.body.Key})
+	return e.cluster.NewRequest(e.ctx, e.subject.Name, [][]byte{e.body.Key})
 }
 
 func (e *eraseCall) deadline() time.Time { return time.Now().Add(requestTimeout) }
@@ -94,7 +94,7 @@ func countKey(e *eraseCall) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	counted, partitions, err := e.cluster.Count(r, e.deadline())
+	counted, partitions, err := e.cluster.Count(e.ctx, r, e.deadline())
 	v := keyCount{Gaps: e.gaps, Partitions: []int32{}}
 	for n := range int32(partitions) {
 		c, ok := counted[n]
@@ -125,7 +125,7 @@ func storeErasure(e *eraseCall) (any, error) {
 		}
 	}
 	defer e.detach()()
-	if err := e.cluster.Submit(r, false); err != nil {
+	if err := e.cluster.Submit(e.ctx, r, false); err != nil {
 		return nil, err
 	}
 	tombstone, err := json.Marshal(map[string][]byte{"key": e.body.Key})
@@ -143,7 +143,7 @@ func storeErasure(e *eraseCall) (any, error) {
 }
 
 func (e *eraseCall) requests() ([]erase.Summary, error) {
-	all, err := e.cluster.List()
+	all, err := e.cluster.List(e.ctx)
 	return slices.DeleteFunc(all, func(r erase.Summary) bool { return r.TopicID != e.subject.ID }), err
 }
 
@@ -161,13 +161,13 @@ func reportErasures(e *eraseCall) (any, error) {
 	if len(requests) == 0 {
 		return nil, cmp.Or(err, notFound("no key was erased from topic %s", e.subject.Name))
 	}
-	return e.cluster.Report(requests, e.deadline())
+	return e.cluster.Report(e.ctx, requests, e.deadline())
 }
 
 // An eraseClient reaches each broker as the caller.
 type eraseClient struct{ c *call }
 
-func (e eraseClient) Describe() (*kmsg.DescribeClusterResponse, error) {
+func (e eraseClient) Describe(context.Context) (*kmsg.DescribeClusterResponse, error) {
 	resp := &kmsg.DescribeClusterResponse{ClusterID: e.c.node.ClusterID}
 	for b := range e.c.node.Image().Brokers() {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, IsFenced: b.Fenced})
@@ -176,7 +176,7 @@ func (e eraseClient) Describe() (*kmsg.DescribeClusterResponse, error) {
 }
 
 // Topic reads the newest image, because an erasure tries again after an election.
-func (e eraseClient) Topic(name string) (*kmsg.MetadataResponseTopic, error) {
+func (e eraseClient) Topic(_ context.Context, name string) (*kmsg.MetadataResponseTopic, error) {
 	t := e.c.node.Image().Topic(name)
 	if t == nil {
 		return nil, notFound("topic %q was deleted meanwhile", name)
@@ -188,7 +188,7 @@ func (e eraseClient) Topic(name string) (*kmsg.MetadataResponseTopic, error) {
 	return described, nil
 }
 
-func (e eraseClient) TopicNames() (names []string, _ error) {
+func (e eraseClient) TopicNames(context.Context) (names []string, _ error) {
 	for t := range e.c.node.Image().Topics() {
 		if e.c.seesTopic(t.Name) {
 			names = append(names, t.Name)
@@ -197,8 +197,10 @@ func (e eraseClient) TopicNames() (names []string, _ error) {
 	return names, nil
 }
 
-func (e eraseClient) AlterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
-	return req.RequestWith(e.c.ctx, e.c.client)
+func (e eraseClient) AlterConfigs(
+	ctx context.Context, req *kmsg.IncrementalAlterConfigsRequest,
+) (*kmsg.IncrementalAlterConfigsResponse, error) {
+	return req.RequestWith(ctx, e.c.client)
 }
 
 func (e eraseClient) Ask(ctx context.Context, to kmsg.DescribeClusterResponseBroker, body []byte) ([]byte, error) {

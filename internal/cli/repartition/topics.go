@@ -9,12 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/record"
 )
@@ -28,33 +26,9 @@ const (
 	timestampMax = math.MaxInt64 / int64(time.Millisecond)
 )
 
-// A cluster is the requests that need no transaction. Each is repeated while its failure may pass.
-type cluster struct {
-	client   *kgo.Client
-	admin    *kadm.Client
-	patience time.Duration
-}
-
-// retry repeats try by the client's policy, and ends it, even within a request, after the patience. keeps I7
-func (c *cluster) retry(ctx context.Context, what string, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, c.patience)
-	defer cancel()
-	var last error // the last failure that the deadline did not cause
-	err := client.Retry{}.Do(ctx, func() error {
-		err := try(ctx)
-		if err == nil || ctx.Err() != nil || !client.MayPass(err) {
-			return err
-		}
-		last = err
-		return client.Transient(err)
-	})
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return fmt.Errorf("%s did not succeed within %s: %w", what, units.FormatDuration(c.patience), cmp.Or(last, err))
-	}
-	return fmt.Errorf("%s: %w", what, err)
+// retry repeats the requests of a step for up to the job's patience. keeps I7
+func (j *job) retry(ctx context.Context, what string, try func(context.Context) error) error {
+	return client.Step(ctx, j.patience, what, try)
 }
 
 type topic struct {
@@ -65,8 +39,8 @@ type topic struct {
 	internal bool
 }
 
-func (c *cluster) lookUp(ctx context.Context, name string) (*topic, error) {
-	v, err := client.Once(ctx, c.client).View(name)
+func (j *job) lookUp(ctx context.Context, name string) (*topic, error) {
+	v, err := client.Once(j.client).View(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -85,9 +59,9 @@ func (c *cluster) lookUp(ctx context.Context, name string) (*topic, error) {
 }
 
 // topic returns nil if there is no such topic.
-func (c *cluster) topic(ctx context.Context, name string) (t *topic, _ error) {
-	err := c.retry(ctx, "describing topic "+name, func(ctx context.Context) (err error) {
-		if t, err = c.lookUp(ctx, name); errors.Is(err, kerr.UnknownTopicOrPartition) {
+func (j *job) topic(ctx context.Context, name string) (t *topic, _ error) {
+	err := j.retry(ctx, "describing topic "+name, func(ctx context.Context) (err error) {
+		if t, err = j.lookUp(ctx, name); errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return nil
 		}
 		return err
@@ -96,17 +70,17 @@ func (c *cluster) topic(ctx context.Context, name string) (t *topic, _ error) {
 }
 
 // create returns the topic of that name, even if somebody else has just created it.
-func (c *cluster) create(ctx context.Context, name string, partitions, replicas int, configs map[string]string) (t *topic, _ error) {
+func (j *job) create(ctx context.Context, name string, partitions, replicas int, configs map[string]string) (t *topic, _ error) {
 	values := map[string]*string{}
 	for key, value := range configs {
 		values[key] = &value
 	}
-	err := c.retry(ctx, "creating topic "+name, func(ctx context.Context) error {
-		r, err := c.admin.CreateTopic(ctx, int32(partitions), int16(replicas), values, name)
+	err := j.retry(ctx, "creating topic "+name, func(ctx context.Context) error {
+		r, err := j.admin.CreateTopic(ctx, int32(partitions), int16(replicas), values, name)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return withMessage(err, r.ErrMessage)
 		}
-		t, err = c.lookUp(ctx, name)
+		t, err = j.lookUp(ctx, name)
 		return err
 	})
 	return t, err
@@ -120,10 +94,10 @@ func withMessage(err error, message string) error {
 }
 
 // configs returns all configs of a topic, and those that it sets itself.
-func (c *cluster) configs(ctx context.Context, name string) (all, own map[string]string, _ error) {
+func (j *job) configs(ctx context.Context, name string) (all, own map[string]string, _ error) {
 	all, own = map[string]string{}, map[string]string{}
-	return all, own, c.retry(ctx, "reading the configs of topic "+name, func(ctx context.Context) error {
-		described, err := c.admin.DescribeTopicConfigs(ctx, name)
+	return all, own, j.retry(ctx, "reading the configs of topic "+name, func(ctx context.Context) error {
+		described, err := j.admin.DescribeTopicConfigs(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -139,13 +113,13 @@ func (c *cluster) configs(ctx context.Context, name string) (all, own map[string
 }
 
 // offsets returns an offset for each partition of a topic.
-func (c *cluster) offsets(ctx context.Context, t *topic, b client.Bound) (offsets []int64, _ error) {
+func (j *job) offsets(ctx context.Context, t *topic, b client.Bound) (offsets []int64, _ error) {
 	var partitions []client.TopicPartition
 	for p := range t.leaders {
 		partitions = append(partitions, client.TopicPartition{Topic: t.name, Partition: int32(p)})
 	}
-	err := c.retry(ctx, "listing the offsets of topic "+t.name, func(ctx context.Context) (err error) {
-		offsets, err = client.Once(ctx, c.client).Bounds(partitions, b, nil)
+	err := j.retry(ctx, "listing the offsets of topic "+t.name, func(ctx context.Context) (err error) {
+		offsets, err = client.Once(j.client).Bounds(ctx, partitions, b, nil)
 		return err
 	})
 	return offsets, err
@@ -185,11 +159,11 @@ func (d *limitedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecT
 
 // fetch reads at least one offset of a span that is not empty. The merge needs to say which partition is read next, which a
 // consumer does not allow.
-func (c *cluster) fetch(ctx context.Context, s span, bytes int) (p page, _ error) {
+func (j *job) fetch(ctx context.Context, s span, bytes int) (p page, _ error) {
 	again := false
-	err := c.retry(ctx, fmt.Sprintf("reading %s-%d at offset %d", s.name, s.partition, s.from), func(ctx context.Context) error {
+	err := j.retry(ctx, fmt.Sprintf("reading %s-%d at offset %d", s.name, s.partition, s.from), func(ctx context.Context) error {
 		if again {
-			now, err := c.lookUp(ctx, s.name)
+			now, err := j.lookUp(ctx, s.name)
 			if err != nil {
 				return err
 			} else if now.id != s.id {
@@ -207,7 +181,7 @@ func (c *cluster) fetch(ctx context.Context, s span, bytes int) (p page, _ error
 		if !s.uncommitted {
 			req.IsolationLevel = 1
 		}
-		resp, err := req.RequestWith(ctx, c.client.Broker(int(s.leaders[s.partition])))
+		resp, err := req.RequestWith(ctx, j.client.Broker(int(s.leaders[s.partition])))
 		if err != nil {
 			return client.Transient(err)
 		} else if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
@@ -263,9 +237,9 @@ func isWhole(e record.Entry, from int64) bool {
 }
 
 // scan visits the records of a span.
-func (c *cluster) scan(ctx context.Context, s span, visit func(*kgo.Record) error) error {
+func (j *job) scan(ctx context.Context, s span, visit func(*kgo.Record) error) error {
 	for s.from < s.to {
-		p, err := c.fetch(ctx, s, fetchBytesMax)
+		p, err := j.fetch(ctx, s, fetchBytesMax)
 		if err != nil {
 			return err
 		}
@@ -279,7 +253,7 @@ func (c *cluster) scan(ctx context.Context, s span, visit func(*kgo.Record) erro
 	return nil
 }
 
-func (c *cluster) count(ctx context.Context, s span) (n int64, _ error) {
-	err := c.scan(ctx, s, func(*kgo.Record) error { n++; return nil })
+func (j *job) count(ctx context.Context, s span) (n int64, _ error) {
+	err := j.scan(ctx, s, func(*kgo.Record) error { n++; return nil })
 	return n, err
 }
