@@ -1,0 +1,260 @@
+package everycommand
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/cli"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/kafkatools"
+	"github.com/quire-log/quire/internal/testing/clitest"
+	"github.com/quire-log/quire/internal/testing/must"
+	_ "github.com/quire-log/quire/internal/testing/onethread"
+)
+
+const (
+	timeout = 10 * time.Second
+	// stepsMax is how many steps of a command may each wait for the timeout.
+	stepsMax = 3
+	// kafkasMax allows Kafka's delivery.timeout.ms, and its default.api.timeout.ms twice.
+	kafkasMax = 4 * time.Minute
+
+	input   = "k0:v\nk1:v\nk2:v\nk3:v\nk4:v\nk5:v\nk6:v\nk7:v\nk8:v\nk9:v\nk10:v\nk11:v\n"
+	podSpec = `{"Name": "q", "Domain": "test", "Brokers": 3, "Controllers": 3}`
+)
+
+// leaves returns the commands of a tree that do work, by their whole names. A Kafka tool counts as one.
+func leaves(prefix string, commands []command.Command) (all map[string]command.Command) {
+	all = map[string]command.Command{}
+	for _, c := range commands {
+		name := prefix + c.Name
+		for sub, c := range leaves(name+" ", c.Subcommands) {
+			all[sub] = c
+		}
+		switch {
+		case strings.HasPrefix(name, kafkatools.Prefix), len(c.Words)+len(c.Subcommands) == 0:
+			all[name] = c
+		default:
+			for _, word := range c.Words {
+				all[name+" "+word] = c
+			}
+		}
+	}
+	return all
+}
+
+func TestEveryCommandHasARow(t *testing.T) {
+	var exempt []string
+	for _, names := range withoutCluster {
+		exempt = append(exempt, names...)
+	}
+	for name, c := range leaves("", cli.Commands()) {
+		if slices.ContainsFunc(rows, func(r row) bool { return r.command == name }) {
+			continue
+		}
+		if !slices.ContainsFunc(exempt, func(e string) bool { return strings.HasPrefix(name+" ", e+" ") }) {
+			t.Errorf("quire %s needs a row, or a reason why it is no client of a cluster", name)
+		}
+		d, declared := c.Declaration(strings.Fields(name)[1:]...)
+		if declared && d.Flags.Lookup("profile") != nil {
+			t.Errorf("quire %s connects to a cluster, and needs a row", name)
+		}
+	}
+}
+
+func TestNoCommandHangs(t *testing.T) {
+	t.Setenv("POD_NAME", "q-0")
+	t.Setenv("QUIRE_NEXT_CLUSTER", podSpec)
+	frozen := func(c *cluster, id int) *gate { return &c.frozen[id] }
+	hungDisk := func(c *cluster, id int) *gate { return &c.disks[id] }
+	for name, s := range map[string]scenario{
+		"no fault":                    {},
+		"frozen":                      {fault: frozen},
+		"frozen and fenced":           {fault: frozen, fencing: true},
+		"frozen controller":           {fault: frozen, ofController: true},
+		"frozen and the only address": {fault: frozen, alone: true},
+		"hung disk":                   {fault: hungDisk, answers: true},
+		"hung disk for a minute":      {fault: hungDisk, answers: true, fencing: true, age: time.Minute},
+		"hung disk of the controller": {fault: hungDisk, answers: true, ofController: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if !invariants.Enabled {
+				t.Skip("needs -tags invariants, or a goroutine that waits for a mutex stops the simulated clock")
+			}
+			synctest.Test(t, s.run)
+		})
+	}
+}
+
+// A scenario gives a fault to the first bootstrap server. Without one, it shows that each row is a valid command line.
+type scenario struct {
+	fault        func(*cluster, int) *gate
+	ofController bool          // the node is the active controller
+	fencing      bool          // the controller fences the node as quickly as by default
+	age          time.Duration // of the fault, when the commands begin
+	// answers is set if the node still answers requests. A command must end, but may name only the broker that waits for the node.
+	answers bool
+	alone   bool // it is the only bootstrap server
+}
+
+func (s scenario) run(t *testing.T) {
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // a client's late lookups end by their own timeouts
+	c, dir := startCluster(t, s.fencing), t.TempDir()
+	defer client.UseNetwork(c.dial)()
+	faulty := prepare(t, dir)
+	if !s.ofController {
+		faulty = (faulty + 1) % nodes
+	}
+	servers := address(faulty)
+	if !s.alone {
+		servers += "," + address((faulty+1)%nodes) + "," + address((faulty+2)%nodes)
+	}
+	variables := strings.NewReplacer("$DIR", dir, "$FAULTY", fmt.Sprint(faulty), "$OTHER", fmt.Sprint((faulty+1)%nodes),
+		"$BOOTSTRAP", "--bootstrap-server "+servers, "$SERVERS", servers, "$TIMEOUT", timeout.String())
+	namesNode := regexp.MustCompile(fmt.Sprintf(`(?i)\b(broker |node |voter |q-)%d\b|%s`, faulty, address(faulty))).MatchString
+	if s.fault != nil {
+		s.fault(c, faulty).shut.Store(true)
+		time.Sleep(s.age)
+	}
+
+	var running sync.WaitGroup
+	for _, r := range rows {
+		if r.holdsLocks() && !franzGoLocksWork {
+			continue
+		}
+		running.Go(func() {
+			line, limit := r.line()
+			got := execute(variables.Replace(line), r.bound == endless)
+			for try := 0; try < len(rows) && got.wasTurnedAway(); try++ {
+				time.Sleep(time.Second)
+				got = execute(variables.Replace(line), r.bound == endless)
+			}
+			answered := got.code == command.ExitOK || (r.answer != "" && strings.Contains(got.output, r.answer))
+			if r.bound == endless {
+				answered = got.code == command.SignalCode(syscall.SIGTERM)
+			}
+			switch {
+			case got.took > limit:
+				t.Errorf("%s took %v, and may take %v:\n%s", line, got.took, limit, got.output)
+			case answered:
+			case s.fault == nil || got.code == command.ExitUsage:
+				t.Errorf("%s has failed:\n%s", line, got.output)
+			case r.bound < kafkas && !s.answers && !namesNode(got.output):
+				t.Errorf("%s has failed, and does not name node %d:\n%s", line, faulty, got.output)
+			}
+		})
+	}
+	running.Wait()
+	if s.fault != nil && s.fault(c, faulty).held.Load() == 0 {
+		t.Error("the fault has held up no call")
+	}
+}
+
+// line returns the command line, and how long it may take.
+func (r row) line() (string, time.Duration) {
+	line := r.command + " " + r.args
+	switch r.bound {
+	case whole:
+		return line + " $BOOTSTRAP --timeout $TIMEOUT", timeout
+	case steps:
+		return line + " $BOOTSTRAP --timeout $TIMEOUT", stepsMax * timeout
+	case own:
+		return line, timeout
+	}
+	return line, kafkasMax
+}
+
+type outcome struct {
+	code   int
+	took   time.Duration
+	output string
+}
+
+// wasTurnedAway reports whether the command has failed because a node serves only a few queries at once.
+func (o outcome) wasTurnedAway() bool {
+	return o.code != command.ExitOK && strings.Contains(o.output, "retry in a second")
+}
+
+// execute runs a command line, and gives up on one that hangs. With signal, the command gets SIGTERM after the timeout.
+func execute(line string, signal bool) outcome {
+	var output clitest.LockedBuffer
+	signals := make(chan os.Signal, 1)
+	if signal {
+		time.AfterFunc(timeout, func() { signals <- syscall.SIGTERM })
+	}
+	env := command.Env{Stdin: strings.NewReader(input), Stdout: &output, Stderr: &output}
+	if strings.HasPrefix(line, kafkatools.Prefix) { // Kafka's producer waits for max.block.ms for each record
+		env.Stdin = strings.NewReader("v\n")
+	}
+	env.Interrupted = func() <-chan os.Signal { return signals }
+	began, ended := time.Now(), make(chan int, 1)
+	go func() {
+		ended <- command.Command{Name: "quire", Subcommands: cli.Commands()}.Execute(env, "", strings.Fields(line))
+	}()
+	code := -1
+	select {
+	case code = <-ended:
+	case <-time.After(kafkasMax + timeout):
+	}
+	return outcome{code, time.Since(began), output.String()}
+}
+
+// prepare creates what the rows work on, and returns the id of the active controller.
+func prepare(t *testing.T, dir string) (controller int) {
+	for name, text := range map[string]string{
+		"empty":                                 "",
+		"backup/.keep":                          "",
+		"new/.keep":                             "",
+		"offsets.json":                          `{"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": -1}]}`,
+		"before/etc/quire/cluster/cluster.json": podSpec,
+		"after/etc/quire/cluster/cluster.json":  podSpec,
+		"stop/etc/quire/cluster/cluster.json":   podSpec,
+	} {
+		path := filepath.Join(dir, name)
+		must.Succeed(t, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644))
+	}
+	run := func(line string) string {
+		got := execute(line, false)
+		if got.code != command.ExitOK {
+			t.Fatalf("%s: exit %d\n%s", line, got.code, got.output)
+		}
+		return got.output
+	}
+	run("classic append " + dir + "/classic/old-0")
+	at := " --bootstrap-server " + address(0)
+	for _, line := range []string{
+		"cluster status --wait",
+		"topic create orders configured deleted trimmed grown thinned produced erased forgotten echoed",
+		"produce orders --key-separator :",
+		"produce trimmed --key-separator :",
+		"produce erased --key-separator :",
+		"erase --topic forgotten --key k1 --yes",
+		"group reset --group a --topic orders --to-earliest --yes",
+		"group reset --group b --topic orders --to-latest --yes",
+		"group reset --group c --topic orders --to-latest --yes",
+		"user create renewed --generate",
+		"user create deleted --generate",
+		"acl add deleted --producer --topic deleted",
+		"quota set --user deleted --produce 1MiB --yes",
+		"backup create file://" + dir + "/backup --topic orders",
+		"cluster status --wait",
+	} {
+		run(line + at)
+	}
+	time.Sleep(time.Second) // every node has applied the changes
+	_, leader, _ := strings.Cut(run("kafka-metadata-quorum"+at+" describe --status"), "LeaderId:")
+	_, err := fmt.Sscan(leader, &controller)
+	must.Succeed(t, err)
+	return controller
+}

@@ -1,0 +1,5 @@
+//go:build synctests
+
+package everycommand
+
+const franzGoLocksWork = true

@@ -1,0 +1,136 @@
+package everycommand
+
+import "regexp"
+
+// A bound says how long a command may take.
+type bound int
+
+const (
+	// whole: --timeout bounds the command.
+	whole bound = iota
+	// steps: --timeout bounds each step without progress.
+	steps
+	// own: the line has the timeout, and names the cluster.
+	own
+	// kafkas: Kafka's timeouts and messages apply, so the command need not name a node.
+	kafkas
+	// endless: as kafkas, for a tool that runs until it gets a signal.
+	endless
+)
+
+// A row is one run of a command. In its arguments, $DIR is a directory with some files, $FAULTY is the id of the node with the
+// fault, and $OTHER that of another.
+type row struct {
+	command, args string
+	bound         bound
+	// answer, if it is not empty, is a part of the output that makes a failure the cluster's answer.
+	answer string
+}
+
+// rows run at the same time, so each has topics, groups and users of its own to change. prepare creates them.
+var rows = []row{
+	{command: "topic list"},
+	{command: "topic create", args: "new"},
+	{command: "topic describe", args: "orders"},
+	{command: "topic config", args: "configured retention.ms=1h --yes"},
+	{command: "topic delete", args: "deleted --yes"},
+	{command: "topic trim", args: "trimmed --before end --yes"},
+	{command: "topic add-partitions", args: "grown --total 6 --yes"},
+	{command: "topic repartition", args: "orders orders-v2 --partitions 4", bound: steps},
+	{command: "topic set-replication", args: "thinned 2 --yes --force", bound: steps},
+	{command: "produce", args: "produced --key-separator :", bound: steps},
+	{command: "consume", args: "orders", bound: steps},
+	{command: "consume", args: "orders --group readers --count 12", bound: steps},
+	{command: "group list"},
+	{command: "group describe", args: "a"},
+	{command: "group reset", args: "b --topic orders --to-earliest --yes"},
+	{command: "group delete", args: "c --yes"},
+	{command: "group lag", answer: "the response is incomplete"},
+	{command: "group events"},
+	{command: "erase", args: "--topic erased --key k1 --yes", answer: "Not finished"},
+	{command: "erase status", args: "--topic forgotten", answer: "Not finished"},
+	{command: "erase forget", args: "unknown --yes", answer: "there is no erase request"},
+	{command: "erase strays", args: "--yes"},
+	{command: "user list"},
+	{command: "user create", args: "new --generate"},
+	{command: "user password", args: "renewed --generate"},
+	{command: "user delete", args: "deleted --yes"},
+	{command: "acl list"},
+	{command: "acl add", args: "renewed --producer --topic new"},
+	{command: "acl remove", args: "deleted --all --yes"},
+	{command: "quota list"},
+	{command: "quota set", args: "--user renewed --produce 1MiB --yes"},
+	{command: "quota delete", args: "--user deleted --yes"},
+	{command: "cluster status"},
+	{command: "cluster status", args: "--wait"},
+	{command: "cluster rebalance", args: "--yes", bound: steps},
+	{command: "cluster decommission", args: "$FAULTY --yes", bound: steps, answer: "refused, and nothing was changed"},
+	{command: "cluster maintenance", args: "$OTHER --dry-run --force", bound: steps},
+	{command: "cluster add-voter", args: "$FAULTY --yes", bound: steps},
+	{command: "cluster remove-voter", args: "$FAULTY --yes", answer: "the quorum is static"},
+	{command: "cluster elect", args: "--all --yes"},
+	{command: "cluster losses", args: "--acknowledge"},
+	{command: "cluster config", args: "log.retention.ms=30d --yes"},
+	{command: "backup create", args: "file://$DIR/new --topic orders", bound: steps},
+	{command: "backup restore", args: "file://$DIR/backup --topic orders=restored --no-groups --yes", bound: steps},
+	{command: "backup verify", args: "file://$DIR/backup --against-cluster", bound: steps},
+	{command: "doctor", bound: steps, answer: "the quorum has a leader"},
+	{command: "explain retention", args: "orders --wait"},
+	{command: "explain compaction", args: "orders"},
+	{command: "explain leader", args: "orders"},
+	{command: "explain config", args: "orders retention.ms"},
+	{command: "explain events"},
+	{command: "explain acl", args: "User:renewed Write Topic:orders"},
+	{command: "classic import", args: "$DIR/classic/old-0 --topic imported", bound: steps},
+	{command: "container kafka-ready", args: "-b $SERVERS 3 $TIMEOUT", bound: own},
+	{command: "kubernetes before-upgrade", args: "--root $DIR/before --timeout $TIMEOUT", bound: own},
+	{command: "kubernetes after-upgrade", args: "--root $DIR/after --timeout $TIMEOUT", bound: own},
+	{command: "kubernetes pre-stop", args: "--root $DIR/stop --timeout $TIMEOUT", bound: own, answer: "may just have stopped"},
+
+	{command: "kafka-acls", args: "$BOOTSTRAP --list", bound: kafkas},
+	{command: "kafka-broker-api-versions", args: "$BOOTSTRAP", bound: kafkas},
+	{command: "kafka-client-metrics", args: "$BOOTSTRAP --list", bound: kafkas},
+	{command: "kafka-cluster", args: "cluster-id $BOOTSTRAP", bound: kafkas},
+	{command: "kafka-configs", args: "$BOOTSTRAP --describe --entity-type brokers", bound: kafkas},
+	{command: "kafka-console-consumer", args: "$BOOTSTRAP --topic orders --from-beginning", bound: endless},
+	{command: "kafka-console-producer", args: "$BOOTSTRAP --topic produced", bound: kafkas},
+	{command: "kafka-console-share-consumer", args: "$BOOTSTRAP --topic orders", bound: endless},
+	{command: "kafka-consumer-groups", args: "$BOOTSTRAP --describe --group a", bound: kafkas},
+	{command: "kafka-consumer-perf-test", args: "$BOOTSTRAP --topic orders --num-records 12", bound: kafkas},
+	{command: "kafka-delegation-tokens", args: "$BOOTSTRAP --describe --command-config $DIR/empty", bound: kafkas, answer: "Delegation Token"},
+	{command: "kafka-delete-records", args: "$BOOTSTRAP --offset-json-file $DIR/offsets.json", bound: kafkas},
+	{command: "kafka-e2e-latency", args: "$BOOTSTRAP --topic echoed --num-records 3 --producer-acks all --record-size 10", bound: kafkas},
+	{command: "kafka-features", args: "$BOOTSTRAP describe", bound: kafkas},
+	{command: "kafka-get-offsets", args: "$BOOTSTRAP --topic orders", bound: kafkas},
+	{command: "kafka-groups", args: "$BOOTSTRAP --list", bound: kafkas},
+	{command: "kafka-leader-election", args: "$BOOTSTRAP --election-type preferred --topic orders --partition 0", bound: kafkas},
+	{command: "kafka-log-dirs", args: "$BOOTSTRAP --describe", bound: kafkas},
+	{command: "kafka-metadata-quorum", args: "$BOOTSTRAP describe --status", bound: kafkas},
+	{command: "kafka-producer-perf-test", args: "$BOOTSTRAP --topic produced --num-records 1 --record-size 9 --throughput -1", bound: kafkas},
+	{command: "kafka-reassign-partitions", args: "$BOOTSTRAP --list", bound: kafkas},
+	{command: "kafka-replica-verification", args: "--broker-list $SERVERS --topics-include orders", bound: endless},
+	{command: "kafka-share-consumer-perf-test", args: "$BOOTSTRAP --topic orders --num-records 1", bound: kafkas},
+	{command: "kafka-share-groups", args: "$BOOTSTRAP --list", bound: kafkas},
+	{command: "kafka-streams-application-reset", args: "$BOOTSTRAP --application-id app --input-topics orders", bound: kafkas},
+	{command: "kafka-streams-groups", args: "$BOOTSTRAP --list", bound: kafkas},
+	{command: "kafka-topics", args: "$BOOTSTRAP --describe --topic orders", bound: kafkas},
+	{command: "kafka-transactions", args: "$BOOTSTRAP list", bound: kafkas},
+	{command: "kafka-verifiable-consumer", args: "$BOOTSTRAP --topic orders --group-id verified", bound: endless},
+	{command: "kafka-verifiable-producer", args: "$BOOTSTRAP --topic produced --max-messages 1", bound: kafkas},
+	{command: "kafka-verifiable-share-consumer", args: "$BOOTSTRAP --topic orders --group-id shared", bound: endless},
+}
+
+// withoutCluster are the commands that are no clients of a cluster, by the reason. A name covers its subcommands.
+var withoutCluster = map[string][]string{
+	"runs a node": {"serve", "dev", "container", "kubernetes start", "classic serve", "kafka-server-start"},
+	"works on this machine": {
+		"init", "kubernetes prepare", "profile", "cluster recover", "backup list", "backup prune", "config", "repair", "verify", "migrate",
+		"classic dump", "classic verify", "classic append", "link", "completion", "version", "help",
+		"kafka-dump-log", "kafka-metadata-shell", "kafka-server-stop", "kafka-storage",
+	},
+}
+
+// holdsLocks reports whether the command has a producer or a consumer of franz-go. See franzGoLocksWork.
+func (r row) holdsLocks() bool {
+	return regexp.MustCompile(`produce|consume$|consumer$|consumer-perf|repartition|import|latency`).MatchString(r.command)
+}
