@@ -98,7 +98,8 @@ func get(ctx context.Context, address, path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	direct := http.Client{Timeout: probeTimeout, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}} // ignores HTTP_PROXY
+	transport := &http.Transport{DialContext: dial, DisableKeepAlives: true} // ignores HTTP_PROXY
+	direct := http.Client{Timeout: probeTimeout, Transport: transport}
 	resp, err := direct.Do(req)
 	if err != nil {
 		return "", err

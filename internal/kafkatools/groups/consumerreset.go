@@ -380,7 +380,8 @@ func (c *groupsCommand) forgetOffsets(ctx context.Context, id string, partitions
 // deleteOffsetsOf sends the request and notes each partition's result. It returns the group's error code, or else the first
 // partition's.
 func deleteOffsetsOf(
-	ctx context.Context, a *client.Admin, id string, partitions []client.TopicPartition, result map[client.TopicPartition]*javacompat.Exception,
+	ctx context.Context, a *client.Admin, id string, partitions []client.TopicPartition,
+	result map[client.TopicPartition]*javacompat.Exception,
 ) int16 {
 	req := kmsg.NewPtrOffsetDeleteRequest()
 	req.Group = id
