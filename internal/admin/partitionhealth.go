@@ -41,6 +41,7 @@ type replicaFault struct {
 
 func newReplicaFault(view *health.View, broker int32, state string) replicaFault {
 	switch b := view.Image.Broker(broker); {
+	case state == history.ControlledShutdown: // it says why the broker is down
 	case b != nil && view.Down(b):
 		state = stateDown
 	case state == history.Fenced:
