@@ -103,7 +103,7 @@ func (a *Server) partitionFindings(ctx context.Context, view *health.View) (all 
 func outOfSyncFaults(view *health.View, p *metadata.Partition) (faults []replicaFault) {
 	for _, id := range p.Replicas {
 		switch {
-		case view.Silent(id):
+		case view.Silent(id) && slices.Contains(p.ISR, id):
 			faults = append(faults, newReplicaFault(view, id, stateDown))
 		case !slices.Contains(p.ISR, id):
 			faults = append(faults, newReplicaFault(view, id, replicaState(view.Image, p, id)))
