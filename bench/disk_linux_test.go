@@ -24,6 +24,7 @@ func BenchmarkDurableDisk(b *testing.B) {
 func steadyWriters(b *testing.B) {
 	const nodes = 3
 	reportRounds(b, func() []figure {
+		awaitQuietDisk(b)
 		dir := b.TempDir()
 		var writers errgroup.Group
 		var each [nodes][]time.Duration

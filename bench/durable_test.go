@@ -1,8 +1,11 @@
 package bench
 
 import (
+	"errors"
 	"flag"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
@@ -159,8 +162,26 @@ func (c *cluster) steadyRound(keyed bool, configs []string) []figure {
 	c.writeEach(topic, durablePartitions)
 	cl := c.warmProducer(topic)
 	defer cl.Close()
-	c.warmPageCache(3 * steadyRecords * valueBytes * int(steadyTime.Seconds()))
+	awaitQuietDisk(c.b)
 	return steadyFigures(c.paced(cl, topic, keyed, steadyRecords, *steadyTime))
+}
+
+// awaitQuietDisk returns once no fsync has been slow for some seconds, or after a minute. When files are deleted, a virtual machine
+// returns their cached pages to its host, in steps that each stall the disk. That is also why a steady round does not warm the page cache.
+func awaitQuietDisk(b *testing.B) {
+	const slow, quiet = 20 * time.Millisecond, 5 * time.Second
+	f, err := os.Create(filepath.Join(b.TempDir(), "probe"))
+	for began, slowAt := time.Now(), time.Now(); err == nil && time.Since(slowAt) < quiet && time.Since(began) < time.Minute; {
+		at := time.Now()
+		_, err = f.WriteAt(zeroValue, 0)
+		if err = errors.Join(err, f.Sync()); time.Since(at) > slow {
+			slowAt = time.Now()
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		b.Fatal(err)
+	}
 }
 
 // steadyFigures describes latencies that are in the order of writing. A stall that follows the checkpoints shows as many slow seconds.
