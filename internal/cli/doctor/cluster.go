@@ -97,7 +97,7 @@ func (d *doctor) partitions(resp *kmsg.MetadataResponse) {
 	case behind > 0:
 		d.warn("partitions", "kafka-topics --describe --under-replicated-partitions lists them", "%s of %d with replicas out of sync", command.Count(behind, "partition"), all)
 	case d.quorumReported:
-		d.unchecked("partitions", "", "the replicas were in sync when the quorum last worked")
+		d.unchecked("partitions", "", "the replicas were in sync when this broker last heard from the quorum")
 	default:
 		d.ok("partitions", "%s of %s, each with a leader and all replicas in sync", command.Count(all, "partition"), command.Count(int64(len(resp.Topics)), "topic"))
 	}

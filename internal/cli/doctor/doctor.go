@@ -51,7 +51,7 @@ type doctor struct {
 	// What a Quire cluster has reported of itself is not checked again by Kafka's requests.
 	hasFindings        bool
 	reportedDirs       map[string]bool
-	quorumReported     bool // it has no leader
+	quorumReported     bool // it has no leader, or the broker cannot tell
 	partitionsReported bool
 	replicasReported   bool // of internal topics
 }

@@ -50,7 +50,9 @@ func (d *doctor) health(ctx context.Context, login client.Properties) {
 		if f.Kind == findings.DiskUnavailable && f.Node != nil {
 			d.reportedDirs[directoryName(f.Directory, *f.Node)] = true
 		}
-		d.quorumReported = d.quorumReported || (f.Kind == findings.Quorum && f.Problem && f.Node == nil)
+		if f.Node == nil {
+			d.quorumReported = d.quorumReported || (f.Kind == findings.Quorum && f.Problem) || f.Kind == findings.Pending
+		}
 		d.replicasReported = d.replicasReported || f.Kind == findings.InternalReplicas
 		d.partitionsReported = d.partitionsReported || f.Subject == admin.SubjectPartitions
 	}

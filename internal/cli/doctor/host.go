@@ -22,6 +22,8 @@ const (
 	syncSlow = 50 * time.Millisecond
 	// syncProbes are how many writes are synced to find the usual time.
 	syncProbes = 15
+	// syncsTimeMin is the least time that they get together, so that a short timeout calls no sound disk stalled.
+	syncsTimeMin = 10 * time.Second
 	// spaceFew is the least room on a disk that raises no warning.
 	spaceFew = 1 << 30
 )
@@ -123,33 +125,61 @@ func (d *doctor) directories(l config.Layers) (running bool) {
 		if waiting, _ := serverconfig.JournalWaiting(dir); waiting { // a new directory cannot be read yet
 			d.note("directory", "%s: a journal is waiting: %s", dir, serverconfig.JournalAdvice)
 		}
-		d.syncTime(existing)
+		d.syncTime(existing, measureSyncs)
 	}
 	return running
 }
 
-// syncTime measures how long the disk takes to make a small write durable, in a file that it removes.
-func (d *doctor) syncTime(dir string) {
+// measureSyncs makes small writes durable in a file that it removes, and returns how long each took.
+func measureSyncs(dir string) (took []time.Duration, err error) {
 	f, err := os.CreateTemp(dir, ".quire-doctor-*")
 	if err != nil {
-		d.problem("disk", "the node's user needs write permission and free space", "cannot write to %s: %v", dir, err)
-		return
+		return nil, fmt.Errorf("%w to %s: %w", errCannotWrite, dir, err)
 	}
-	defer os.Remove(f.Name())
-	defer f.Close()
-	var took []time.Duration
+	defer func() { err = errors.Join(err, f.Close(), os.Remove(f.Name())) }()
 	block := make([]byte, 4096)
 	for range syncProbes {
 		began := time.Now()
-		if _, err = f.Write(block); err == nil {
-			err = f.Sync()
+		if _, err := f.Write(block); err != nil {
+			return nil, err
 		}
-		if err != nil {
-			d.problem("disk", "check the system log for disk errors", "%s: %v", dir, err)
-			return
+		if err := f.Sync(); err != nil {
+			return nil, err
 		}
 		took = append(took, time.Since(began))
 	}
+	return took, nil
+}
+
+var errCannotWrite = errors.New("cannot write")
+
+// syncTime reports how long the disk takes to make a small write durable. It gives up on a disk that hangs.
+func (d *doctor) syncTime(dir string, measure func(dir string) ([]time.Duration, error)) {
+	limit := max(d.timeout, syncsTimeMin)
+	var took []time.Duration
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		took, err = measure(dir)
+		done <- err
+	}()
+	select {
+	case <-time.After(limit):
+		d.problem("disk", "check the device with dmesg and iostat -x, and whether a snapshot has frozen the volume",
+			"%s is stalled or very slow: %d syncs of 4 KiB have not finished within %s", dir, syncProbes, limit)
+	case err := <-done:
+		switch {
+		case errors.Is(err, errCannotWrite):
+			d.problem("disk", "the node's user needs write permission and free space", "%v", err)
+		case err != nil:
+			d.problem("disk", "check the system log for disk errors", "%s: %v", dir, err)
+		default:
+			d.judgeSyncs(dir, took)
+		}
+	}
+}
+
+func (d *doctor) judgeSyncs(dir string, took []time.Duration) {
 	slices.Sort(took)
 	usual, worst := took[len(took)/2], took[len(took)-1]
 	if usual > syncSlow {
