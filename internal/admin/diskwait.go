@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quire-log/quire/internal/base/panics"
 	"github.com/quire-log/quire/internal/base/vfs"
 )
 
@@ -35,9 +36,10 @@ func (a *Server) NewDiskWait(patience time.Duration) *DiskWait {
 }
 
 // UnlessDiskHangs returns the result of work. It waits as long as the disks answer, and otherwise fails.
-// work then goes on, so it must change no variable of the caller. keeps I6
+// work then goes on, so it must change no variable of the caller. A panic of work becomes one of the caller, if that still waits. keeps I6
 func UnlessDiskHangs[T any](w *DiskWait, work func() T) (none T, _ error) {
-	done, slot := make(chan T, 1), w.slots
+	var result T
+	done, slot := make(chan error, 1), w.slots
 	check := time.NewTicker(w.patience)
 	defer check.Stop()
 	for {
@@ -46,9 +48,12 @@ func UnlessDiskHangs[T any](w *DiskWait, work func() T) (none T, _ error) {
 			slot = nil
 			go func() {
 				defer func() { <-w.slots }()
-				done <- work()
+				done <- panics.Contain(func() error { result = work(); return nil })
 			}()
-		case result := <-done:
+		case panicked := <-done:
+			if panicked != nil {
+				panic(panicked)
+			}
 			return result, nil
 		case <-check.C:
 			if w.delayed() {
@@ -60,21 +65,28 @@ func UnlessDiskHangs[T any](w *DiskWait, work func() T) (none T, _ error) {
 
 // collectUnlessDiskHangs leaves out the series of collect while a disk hangs. quire_dir_oldest_write_seconds then shows why.
 func (a *Server) collectUnlessDiskHangs(ch chan<- prometheus.Metric, collect func(chan<- prometheus.Metric)) {
-	all, err := UnlessDiskHangs(a.diskWait, func() (all []prometheus.Metric) {
-		collected := make(chan prometheus.Metric)
-		go func() {
-			defer close(collected)
-			collect(collected)
-		}()
-		for m := range collected {
-			all = append(all, m)
-		}
-		return all
-	})
+	all, err := UnlessDiskHangs(a.diskWait, func() []prometheus.Metric { return collectAll(collect) })
 	if err != nil {
 		a.node.Log.Debug("left out some metrics", "error", err)
 	}
 	for _, m := range all {
 		ch <- m
 	}
+}
+
+// collectAll runs collect on the caller's goroutine, where a panic can be recovered.
+func collectAll(collect func(chan<- prometheus.Metric)) []prometheus.Metric {
+	collected, result := make(chan prometheus.Metric), make(chan []prometheus.Metric, 1)
+	go func() {
+		var all []prometheus.Metric
+		for m := range collected {
+			all = append(all, m)
+		}
+		result <- all
+	}()
+	func() {
+		defer close(collected)
+		collect(collected)
+	}()
+	return <-result
 }

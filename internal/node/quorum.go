@@ -140,7 +140,7 @@ func (n *Node) startController() (err error) {
 		Metadata:   &api.Metadata{Node: n.apiNode(n.metadataLog.Image), Loggers: n.loggers},
 		Controller: n.controller, Quorum: n.quorum, Liveness: monitor,
 	}
-	n.controllerWire = wire.NewServer(append(handlers.Table(), n.nodeReportAPI()), wire.Limits{
+	n.controllerWire = wire.NewServer(append(handlers.Table(), asReport(n.nodeReportAPI())), wire.Limits{
 		// Whatever clients may send, voters must be able to exchange the largest batch.
 		RequestBytesMax: max(n.cfg.Network.RequestBytesMax, 2*metalog.BatchBytesMax),
 		OnLogin:         n.auditLogin,
