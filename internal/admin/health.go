@@ -120,7 +120,18 @@ func (a *Server) clusterFindings(ctx context.Context, view *health.View, ofNodes
 	img := view.Image
 	return slices.Concat(voterFindings(view, ofNodes), brokerFindings(view), a.partitionFindings(ctx, view), internalTopicFindings(img),
 		a.backupFindings(img), findings.DeadLetterTopics(img, a.node.Config(img)), findings.Losses(img.Losses()),
-		clockFindings(view), findings.Restarts(a.node.History.Restarts()))
+		clockFindings(view), a.restartFindings(view))
+}
+
+// restartFindings believes a node that says it stopped cleanly. The last one of a cluster to stop has no controller to record that.
+func (a *Server) restartFindings(view *health.View) []Finding {
+	streaks := a.node.History.Restarts()
+	for i, s := range streaks {
+		if view.Reports[s.Node].CleanStart {
+			streaks[i].Crashes = 0
+		}
+	}
+	return findings.Restarts(streaks)
 }
 
 func clockFindings(view *health.View) []Finding {

@@ -29,14 +29,17 @@ const (
 
 // A nodeReport is what a node knows of itself without waiting for anything.
 type nodeReport struct {
-	Node     int32     `json:"node"`
-	ClockMs  int64     `json:"clockMs"`
-	Findings []Finding `json:"findings"`
+	Node       int32     `json:"node"`
+	ClockMs    int64     `json:"clockMs"`
+	Findings   []Finding `json:"findings"`
+	CleanStart bool      `json:"cleanStart"`
 }
 
 func (a *Server) showNodeReport(w http.ResponseWriter) {
-	writeJSON(w, nodeReport{a.node.ID, time.Now().UnixMilli(), a.immediateFindings()})
+	writeJSON(w, nodeReport{a.node.ID, time.Now().UnixMilli(), a.immediateFindings(), a.cleanStart()})
 }
+
+func (a *Server) cleanStart() bool { return a.node.Logs.PreviousBrokerEpoch() >= 0 }
 
 // NodeReportAPI serves a node's report, and no other route, on controller listeners. server returns nil until the node has started.
 func NodeReportAPI(server func() *Server) wire.API {
@@ -126,7 +129,7 @@ func askForReport(ctx context.Context, id int32, send sender) (*health.NodeRepor
 	if r.Node != id {
 		return nil, fmt.Errorf("node %d has taken its address", r.Node)
 	}
-	return &health.NodeReport{Findings: r.Findings, ClockAhead: time.UnixMilli(r.ClockMs).Sub(halfway)}, nil
+	return &health.NodeReport{Findings: r.Findings, ClockAhead: time.UnixMilli(r.ClockMs).Sub(halfway), CleanStart: r.CleanStart}, nil
 }
 
 // A sender sends a request to a node.

@@ -84,6 +84,7 @@ type Options struct {
 
 // Logs reports on the log directories.
 type Logs interface {
+	PreviousBrokerEpoch() int64
 	Dirs() []logdir.DirInfo
 	DiskStates() []logdir.DiskState
 	MetadataDiskState() logdir.DiskState

@@ -95,7 +95,7 @@ func (a *Server) newView(answers nodeAnswers) *health.View {
 	img, voters := a.reportImage(), a.node.Quorum.Status().Load().Voters
 	v := &health.View{
 		Node: a.node.ID, Image: img, Answers: map[int32]error{}, Voters: voters.IDs(), DynamicQuorum: voters.KRaftVersion > 0,
-		Reports: map[int32]health.NodeReport{a.node.ID: {Findings: a.immediateFindings()}},
+		Reports: map[int32]health.NodeReport{a.node.ID: {Findings: a.immediateFindings(), CleanStart: a.cleanStart()}},
 		MinISR:  func(topic string) int { return a.node.MinISR(img, topic) },
 	}
 	for _, got := range answers {

@@ -37,6 +37,8 @@ type NodeReport struct {
 	Findings []findings.Finding
 	// ClockAhead is how far its wall clock is ahead of that of the view's node.
 	ClockAhead time.Duration
+	// CleanStart means that its last run closed its logs.
+	CleanStart bool
 }
 
 // Silent reports whether a node was asked and did not answer.

@@ -269,6 +269,24 @@ func (r reportedCluster) promisesHold(s admin.Status, faults []lastingFault) boo
 	})
 }
 
+func TestTheLastNodeOfAClusterToStopHasNotCrashed(t *testing.T) {
+	simulate(t, 1, func(c *cluster) {
+		c.launch(3)
+		c.heal()
+		for range 3 {
+			for _, id := range c.ids() {
+				c.stop(id)
+			}
+			c.heal()
+		}
+		for _, f := range c.status(1).Findings {
+			if f.Kind == findings.Restarting {
+				c.t.Errorf("REPORT: %s", f.Text)
+			}
+		}
+	})
+}
+
 func TestANodeThatKeepsRestartingIsReportedUntilItStaysUp(t *testing.T) {
 	simulate(t, 1, func(c *cluster) {
 		c.voters = 1
