@@ -46,17 +46,22 @@ func (n *Node) readiness() error {
 	if !n.ready.Load() {
 		return errors.New("not ready")
 	}
-	switch err := n.metadataLog.State().Load().Err; {
-	case err != nil:
+	if err := n.metadataLog.State().Load().Err; err != nil {
 		return err
-	case n.broker == nil:
+	}
+	if n.broker == nil {
 		return n.quorum.Problem()
+	}
+	if err := n.logs.CheckServes(); err != nil { // first, because a disk can be the cause of the others
+		return err
+	}
+	switch {
 	case !n.image().Broker(n.id).Active():
 		return errors.New("the broker is fenced")
 	case n.broker.Isolated() && n.cutOff():
 		return errors.New("the broker has lost contact with the controllers and with its followers, and may be fenced")
 	}
-	return n.logs.CheckServes()
+	return nil
 }
 
 // cutOff reports whether the broker refuses writes on all the replicated partitions that it leads. Without a controller
