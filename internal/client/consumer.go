@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/record"
 )
 
@@ -19,7 +20,7 @@ import (
 // franz-go alone stays with the first topic id that it saw.
 type Consumer struct {
 	*kgo.Client
-	dial     *dialWatch
+	abort    context.CancelFunc // ends all requests, also those that franz-go sends by itself
 	reset    kgo.Offset
 	assigned map[string][]int32 // by manual assignment; empty for a subscription
 }
@@ -35,11 +36,13 @@ func (config *ConsumerConfig) NewShareConsumer(group, topic string, more ...kgo.
 }
 
 func (config *ConsumerConfig) open(more []kgo.Opt) (*Consumer, error) {
-	cl, err := kgo.NewClient(append(slices.Concat(config.Options, more), kgo.KeepRetryableFetchErrors())...)
+	ctx, abort := context.WithCancel(context.Background())
+	cl, err := kgo.NewClient(append(slices.Concat(config.Options, more), kgo.KeepRetryableFetchErrors(), kgo.WithContext(ctx))...)
 	if err != nil {
+		abort()
 		return nil, err
 	}
-	c := &Consumer{Client: cl, dial: config.dial, reset: config.Reset, assigned: map[string][]int32{}}
+	c := &Consumer{Client: cl, abort: abort, reset: config.Reset, assigned: map[string][]int32{}}
 	for topic, partitions := range cl.OptValue(kgo.ConsumePartitions).(map[string]map[int32]kgo.Offset) {
 		c.assigned[topic] = slices.Collect(maps.Keys(partitions))
 	}
@@ -119,20 +122,28 @@ func ConsumerFatal(group, topic string, err error) error {
 	return BrokerError(e.Code, nil)
 }
 
-const (
-	// CloseTimeout bounds the commit and the leave at the end.
-	CloseTimeout = 10 * time.Second
-)
+// CloseTimeout bounds the commit and the leave at the end.
+const CloseTimeout = 10 * time.Second
 
-// LeaveShareGroup leaves the group, if there is anybody to tell. The sessions with brokers end with what was acknowledged; all else is
-// delivered anew.
-func LeaveShareGroup(cl *Consumer) {
-	if cl.dial.reached.Load() {
-		ctx, cancel := context.WithTimeout(cl.Context(), CloseTimeout)
-		_ = cl.LeaveGroupContext(ctx)
-		cancel()
+// Close leaves the group, if there is one, within CloseTimeout. If that fails, the session timeout removes the member.
+// The sessions of a share group end with what was acknowledged; all else is delivered anew. keeps I8
+func (c *Consumer) Close() {
+	defer c.abort()
+	defer time.AfterFunc(CloseTimeout, c.abort).Stop()
+	c.Client.Close() // by itself, it waits for a pending JoinGroup until the rebalance timeout, and then for a commit
+}
+
+// CommitAndClose commits the marked offsets, if there are any, and leaves the group, both within limit.
+// It returns the error of the commit. keeps I8
+func (c *Consumer) CommitAndClose(limit time.Duration) error {
+	defer c.abort()
+	defer time.AfterFunc(limit, c.abort).Stop()
+	defer c.Client.Close()
+	err := c.CommitMarkedOffsets(WithoutMetadata(c.Context()))
+	if err != nil && c.Context().Err() != nil {
+		return NewError(kerr.RequestTimedOut, "the coordinator did not answer within %s", units.FormatDuration(limit))
 	}
-	cl.Close()
+	return err
 }
 
 // errNoShareGroups is the error of a broker without the requests of share groups.

@@ -23,7 +23,6 @@ type ConsumerConfig struct {
 	heartbeat      time.Duration
 	maxPoll        time.Duration
 	instance       string
-	dial           *dialWatch
 }
 
 // ResponseBytesMax is the largest answer that is read: franz-go's limit.
@@ -87,11 +86,10 @@ func (c Properties) ConsumerConfig(observer Observer, clientID string) (*Consume
 		return nil, err
 	}
 	config.Protocol = strings.ToLower(config.Protocol)
-	conn, dial, err := c.ConnectionOptions(observer, clientID)
+	conn, _, err := c.ConnectionOptions(observer, clientID)
 	if err != nil {
 		return nil, &Error{Kind: ErrSetup, Message: "Failed to construct kafka consumer", Cause: err}
 	}
-	config.dial = dial
 	fetchMax = min(max(fetchMax, 1), ResponseBytesMax)
 	config.Options = append(conn,
 		kgo.FetchMaxWait(min(fetchWait, time.Minute)),

@@ -8,4 +8,5 @@
 //	I5  a connection is closed for silence only before its first response, so that never repeats a request that changes something
 //	I6  a broker is avoided as silent only while another one is not
 //	I7  every request ends with its context
+//	I8  closing a Consumer takes a bounded time, whatever its coordinator does
 package client

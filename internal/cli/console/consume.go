@@ -187,7 +187,6 @@ func (r *reading) run(ctx context.Context, env command.Env, a *client.Admin) err
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	deadline.Suspend(ctx) // print bounds the wait for each record
 	ctx, end := command.UntilInterrupted(ctx, env)
 	err = r.print(ctx, env.Stdout, cl, func() error { return dropExhausted(ctx, a, t, r.spans, !r.uncommitted) })
@@ -198,12 +197,8 @@ func (r *reading) run(ctx context.Context, env command.Env, a *client.Admin) err
 	if err == nil && r.printed == 0 && !r.follow {
 		fmt.Fprintf(r.notes, "0 records, of %d that were read.\n", r.read)
 	}
-	if r.group != "" {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), client.CloseTimeout)
-		defer cancel()
-		if failed := cl.CommitMarkedOffsets(client.WithoutMetadata(ctx)); failed != nil && err == nil {
-			err = fmt.Errorf("the offsets were not committed: %w", client.Needs(failed, "Read on group "+r.group))
-		}
+	if failed := cl.CommitAndClose(client.CloseTimeout); failed != nil {
+		err = errors.Join(err, fmt.Errorf("the offsets were not committed: %w", client.Needs(failed, "Read on group "+r.group)))
 	}
 	if sig := end(); sig != nil && err == nil {
 		return &command.ExitError{Code: command.SignalCode(sig)}

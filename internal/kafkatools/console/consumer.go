@@ -84,14 +84,9 @@ func consume(ctx context.Context, env command.Env, o *consoleConsumerOptions) (c
 		err = c.run(ctx)
 	}
 	sig := end()
-	if o.group != "" && config.AutoCommit {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), client.CloseTimeout)
-		if err := cl.CommitMarkedOffsets(client.WithoutMetadata(ctx)); err != nil {
-			javacompat.LogLine(env.Stderr, "ERROR", "The offsets could not be committed: ", consumerLogger, javacompat.AsException(err))
-		}
-		cancel()
+	if err := cl.CommitAndClose(client.CloseTimeout); err != nil {
+		javacompat.LogLine(env.Stderr, "ERROR", "The offsets could not be committed: ", consumerLogger, javacompat.AsException(err))
 	}
-	cl.Close()
 	fmt.Fprintf(env.Stderr, "Processed a total of %d messages\n", c.count)
 	if sig != nil {
 		return command.SignalCode(sig), nil

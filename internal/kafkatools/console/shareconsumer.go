@@ -206,7 +206,7 @@ func consumeShare(ctx context.Context, env command.Env, o *consoleShareOptions) 
 		err = c.run(ctx)
 	}
 	sig := end()
-	client.LeaveShareGroup(cl)
+	cl.Close()
 	fmt.Fprintf(env.Stderr, "Processed a total of %d messages\n", c.count)
 	if sig != nil {
 		return command.SignalCode(sig), nil

@@ -204,7 +204,7 @@ func (r *sharePerfRun) close() {
 	var leaving sync.WaitGroup
 	for _, m := range r.members {
 		if m.cl != nil {
-			leaving.Go(func() { client.LeaveShareGroup(m.cl) })
+			leaving.Go(m.cl.Close)
 		}
 	}
 	leaving.Wait()

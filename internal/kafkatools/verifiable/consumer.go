@@ -182,13 +182,7 @@ func (c *verifiableConsumer) run(ctx context.Context) (int, error) {
 		c.cl.AllowRebalance()
 	}
 	sig := end()
-	leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.closeTimeout)
-	if c.autoCommit {
-		_ = c.cl.CommitMarkedOffsets(client.WithoutMetadata(leaving))
-	}
-	_ = c.cl.LeaveGroupContext(leaving) // if this fails, the session timeout removes the member
-	cancel()
-	c.cl.Close()
+	_ = c.cl.CommitAndClose(c.closeTimeout) // only --enable-autocommit marks offsets, and its commits are not reported
 	if failed != nil {
 		javacompat.LogLine(c.env.Stderr, "ERROR", "Error during processing, terminating consumer process: ",
 			"org.apache.kafka.tools.VerifiableConsumer", javacompat.AsException(failed))

@@ -87,7 +87,7 @@ func verifiableShare(ctx context.Context, env command.Env, values *argparse.Valu
 	if sig != nil {
 		events.write("shutdown_requested")
 	}
-	client.LeaveShareGroup(s.cl)
+	s.cl.Close()
 	if failed != nil {
 		javacompat.LogLine(env.Stderr, "ERROR", "Error during processing, terminating share consumer process: ", "org.apache.kafka.tools.VerifiableShareConsumer", javacompat.AsException(failed))
 	}
