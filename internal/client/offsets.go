@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/deadline"
 )
 
 // OffsetSpecs are the names of ListOffsets' negative timestamps.
@@ -56,7 +59,24 @@ func (r Requests) Bounds(
 	return offsets, nil
 }
 
+// newLeaderPatience is how long a new leader may take to learn its high watermark. It needs a fetch of each member of the ISR.
+const newLeaderPatience = 3 * time.Second
+
+// listOffsets asks again while a new leader cannot tell an offset yet.
 func (r Requests) listOffsets(
+	ctx context.Context, partitions []TopicPartition, b Bound, epochs map[TopicPartition]int32,
+) (found map[TopicPartition]int64, err error) {
+	retry := Retry{Until: time.Now().Add(min(newLeaderPatience, deadline.Left(ctx)/2))}
+	_ = retry.Do(ctx, func() error { // err has the outcome, without the mark
+		if found, err = r.listOffsetsOnce(ctx, partitions, b, epochs); errors.Is(err, kerr.OffsetNotAvailable) {
+			return Transient(err)
+		}
+		return nil
+	})
+	return found, err
+}
+
+func (r Requests) listOffsetsOnce(
 	ctx context.Context, partitions []TopicPartition, b Bound, epochs map[TopicPartition]int32,
 ) (map[TopicPartition]int64, error) {
 	found := make(map[TopicPartition]int64, len(partitions))
