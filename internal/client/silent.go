@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -193,16 +192,8 @@ func (c *watchedConn) explain(err error) error {
 }
 
 // WatchSilence makes a client that has not connected yet avoid silent brokers. timeout is that of the command.
-// Until ctx ends, it also checks all brokers while a response is overdue, because the one that was asked may wait for another.
-func (a *Admin) WatchSilence(ctx context.Context, timeout time.Duration) {
+func (a *Admin) WatchSilence(timeout time.Duration) {
 	a.silence.limit = min(max(timeout/3, silenceMin), silenceMax)
-	go func() {
-		for Pause(ctx, a.silence.limit/2) && a.Client.Context().Err() == nil {
-			if len(a.silence.overdue()) > 0 {
-				a.SilentBrokers(ctx, slices.Collect(maps.Keys(a.silence.known())))
-			}
-		}
-	}()
 }
 
 // SilentBrokers asks some brokers at once, and returns in order those that are silent or cannot be reached. It follows WatchSilence.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"time"
 
 	"github.com/quire-log/quire/internal/client"
 )
@@ -29,6 +30,18 @@ func (t *AdminTarget) Check() error {
 		}
 	}
 	return t.conn.check()
+}
+
+// Diagnose adds the sick brokers to the error of a command that has failed after a wait. With --admin-url, no broker is known.
+func (t *AdminTarget) Diagnose(ctx context.Context, began time.Time, failure error) error {
+	if failure == nil || t.conn.flags.Changed("admin-url") || !t.conn.hasWaited(ctx, began) {
+		return failure
+	}
+	props, err := t.conn.Properties()
+	if err != nil {
+		return failure
+	}
+	return Diagnose(ctx, props, failure)
 }
 
 // Get returns the body and the HTTP status of a route. If nothing names a cluster, it tries the default admin listener

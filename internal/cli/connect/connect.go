@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -45,7 +46,7 @@ func (c *Connection) Admin(ctx context.Context) (*client.Admin, error) {
 	if _, given := c.Timeout(); given {
 		a.APITimeout, timeout = limit, limit
 	}
-	a.WatchSilence(ctx, limit)
+	a.WatchSilence(limit)
 	if err := a.Probe(ctx, min(timeout, limit)); err != nil {
 		a.Close()
 		return nil, t.unreachable(err)
@@ -104,6 +105,7 @@ func (c *Connection) With(ctx context.Context, work func(context.Context, *clien
 
 // Use is With for a command that has called Start.
 func (c *Connection) Use(ctx context.Context, work func(context.Context, *client.Admin) error) error {
+	began := time.Now()
 	a, err := c.Admin(ctx)
 	if err != nil {
 		return err
@@ -115,6 +117,9 @@ func (c *Connection) Use(ctx context.Context, work func(context.Context, *client
 	}
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) { // libraries report that a context has ended, but not why
 		err = client.NewError(err, "%s", strings.ReplaceAll(err.Error(), ctx.Err().Error(), context.Cause(ctx).Error()))
+	}
+	if c.hasWaited(ctx, began) {
+		return nameSickBrokers(ctx, a, err)
 	}
 	return a.NameSilentBrokers(err)
 }

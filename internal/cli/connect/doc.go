@@ -2,5 +2,5 @@
 // failure to do so. It also queries a node's admin routes, over HTTP or through a broker's Kafka listener.
 //
 //	I1  the properties of a profile are used only with the addresses that it was saved with
-//	I2  a command has one deadline, which begins before it connects; its error names the brokers that did not answer
+//	I2  a command has one deadline, which begins before it connects; if it fails after a wait, its error names the sick brokers
 package connect

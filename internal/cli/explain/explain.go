@@ -91,6 +91,7 @@ func Run(env command.Env, args []string) int {
 		*timeout = waitTimeout
 		conn.WaitFor(*timeout)
 	}
+	began := time.Now()
 	ctx, stop := conn.Start(context.Background())
 	defer stop()
 	ask := func() ([]byte, int, error) {
@@ -144,7 +145,7 @@ func Run(env command.Env, args []string) int {
 	if err == nil {
 		err = cmp.Or(late, client.Incomplete(body))
 	}
-	if err != nil {
+	if err = target.Diagnose(ctx, began, err); err != nil {
 		fmt.Fprintln(env.Stderr, "quire explain:", command.PrintableExcept(err.Error(), "\n"))
 		return 1
 	}

@@ -71,6 +71,7 @@ func askGroups(env command.Env, args []string, name, about, path string, show sh
 	default:
 		return own.UsageError("expected at most one group")
 	}
+	began := time.Now()
 	ctx, stop := conn.Start(context.Background())
 	defer stop()
 	body, status, err := target.Get(ctx, path, query)
@@ -99,7 +100,7 @@ func askGroups(env command.Env, args []string, name, about, path string, show sh
 		}
 	}
 	if err != nil {
-		return own.Fail(err)
+		return own.Fail(target.Diagnose(ctx, began, err))
 	}
 	return command.ExitOK
 }

@@ -60,7 +60,11 @@ func Subcommands() []command.Command {
 				defer cancel()
 			}
 			p := &pod{env: env, log: slog.New(slog.NewTextHandler(env.Stderr, nil)), root: *root, getenv: os.Getenv}
-			return c.Exit(work(p, ctx))
+			err := work(p, ctx)
+			if err != nil && ctx.Err() != nil {
+				err = connect.Diagnose(ctx, p.brokerClient(), err)
+			}
+			return c.Exit(err)
 		}}
 	}
 	loaded := func(work func(*pod, context.Context) error) func(*pod, context.Context) error {

@@ -79,8 +79,8 @@ func Status(env command.Env, args []string) int {
 		} else if err := command.WriteJSON(env.Stdout, st); err != nil {
 			return err
 		}
-		if st.Outdated != "" {
-			return errors.New(st.Outdated)
+		if st.Outdated != "" { // the status has named the sick nodes, so they are not asked again
+			return &command.ExitError{Code: p.Fail(errors.New(st.Outdated))}
 		}
 		return nil
 	})

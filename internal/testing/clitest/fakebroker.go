@@ -64,6 +64,9 @@ func (b *FakeBroker) serve(conn net.Conn) {
 			return
 		}
 		req := kmsg.RequestForKey(int16(binary.BigEndian.Uint16(frame)))
+		if req == nil { // one of Quire's own, to which Kafka closes the connection too
+			return
+		}
 		req.SetVersion(int16(binary.BigEndian.Uint16(frame[2:])))
 		body := frame[10:]
 		if n := int16(binary.BigEndian.Uint16(frame[8:])); n > 0 { // the client's id
