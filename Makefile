@@ -74,6 +74,11 @@ SEEDS ?= 20
 test-clocks: ## the cluster simulation with steps of each node's wall clock; takes FIRST and SEEDS
 	$(GO) test -count=1 -timeout 0 ./internal/testing/overlay -run TestClockSteps -clock-first $(FIRST) -clock-seeds $(SEEDS)
 
+# The tag synctests is franz-go's. With it, a wait for one of its mutexes does not stop the simulated clock.
+.PHONY: test-commands
+test-commands: ## every command beside a frozen node and a hung disk
+	$(GO) test -tags invariants,synctests -vet=off -count=1 -timeout 20m ./internal/testing/everycommand
+
 .PHONY: test-oracle
 SEQUENCES ?= 300
 test-oracle: ## the same random operations on Quire's log and group coordinator and on Kafka's; takes SEQUENCES

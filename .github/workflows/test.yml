@@ -24,7 +24,7 @@ jobs:
           - test RACE=-race
           - test-race
           - test-clients test-oracle
-          - test-long test-clocks
+          - test-long test-clocks test-commands
           - test-console test-alerts lint check-chart
           - test-testkits
           - test-packaging

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,8 @@ const (
 	timeout = 10 * time.Second
 	// stepsMax is how many steps of a command may each wait for the timeout.
 	stepsMax = 3
+	// diagnosisMax is how long a command that has failed may take to find the sick nodes.
+	diagnosisMax = 3 * time.Second
 	// kafkasMax allows Kafka's delivery.timeout.ms, and its default.api.timeout.ms twice.
 	kafkasMax = 4 * time.Minute
 
@@ -73,7 +76,19 @@ func TestEveryCommandHasARow(t *testing.T) {
 	}
 }
 
+// hasSynctestsTag reports whether franz-go was built with mutexes that a goroutine can wait for on the simulated clock.
+// Its producers and group members hold them across requests.
+func hasSynctestsTag() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
+		return s.Key == "-tags" && slices.Contains(strings.Split(s.Value, ","), "synctests")
+	})
+}
+
 func TestNoCommandHangs(t *testing.T) {
+	if !invariants.Enabled || !hasSynctestsTag() {
+		t.Skip("run by make test-commands: without -tags invariants,synctests, a wait for a mutex stops the simulated clock")
+	}
 	t.Setenv("POD_NAME", "q-0")
 	t.Setenv("QUIRE_NEXT_CLUSTER", podSpec)
 	frozen := func(c *cluster, id int) *gate { return &c.frozen[id] }
@@ -84,14 +99,11 @@ func TestNoCommandHangs(t *testing.T) {
 		"frozen and fenced":           {fault: frozen, fencing: true},
 		"frozen controller":           {fault: frozen, ofController: true},
 		"frozen and the only address": {fault: frozen, alone: true},
-		"hung disk":                   {fault: hungDisk, answers: true},
-		"hung disk for a minute":      {fault: hungDisk, answers: true, fencing: true, age: time.Minute},
-		"hung disk of the controller": {fault: hungDisk, answers: true, ofController: true},
+		"hung disk":                   {fault: hungDisk},
+		"hung disk for a minute":      {fault: hungDisk, fencing: true, age: time.Minute},
+		"hung disk of the controller": {fault: hungDisk, ofController: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if !invariants.Enabled {
-				t.Skip("needs -tags invariants, or a goroutine that waits for a mutex stops the simulated clock")
-			}
 			synctest.Test(t, s.run)
 		})
 	}
@@ -103,9 +115,7 @@ type scenario struct {
 	ofController bool          // the node is the active controller
 	fencing      bool          // the controller fences the node as quickly as by default
 	age          time.Duration // of the fault, when the commands begin
-	// answers is set if the node still answers requests. A command must end, but may name only the broker that waits for the node.
-	answers bool
-	alone   bool // it is the only bootstrap server
+	alone        bool          // it is the only bootstrap server
 }
 
 func (s scenario) run(t *testing.T) {
@@ -130,9 +140,6 @@ func (s scenario) run(t *testing.T) {
 
 	var running sync.WaitGroup
 	for _, r := range rows {
-		if r.holdsLocks() && !franzGoLocksWork {
-			continue
-		}
 		running.Go(func() {
 			line, limit := r.line()
 			got := execute(variables.Replace(line), r.bound == endless)
@@ -144,14 +151,21 @@ func (s scenario) run(t *testing.T) {
 			if r.bound == endless {
 				answered = got.code == command.SignalCode(syscall.SIGTERM)
 			}
+			if got.code == command.ExitFailure && r.bound < kafkas {
+				limit += diagnosisMax
+			}
 			switch {
 			case got.took > limit:
 				t.Errorf("%s took %v, and may take %v:\n%s", line, got.took, limit, got.output)
 			case answered:
 			case s.fault == nil || got.code == command.ExitUsage:
 				t.Errorf("%s has failed:\n%s", line, got.output)
-			case r.bound < kafkas && !s.answers && !namesNode(got.output):
+			case r.bound < kafkas && !namesNode(got.output):
 				t.Errorf("%s has failed, and does not name node %d:\n%s", line, faulty, got.output)
+			case r.bound < kafkas && blames(got.output, faulty):
+				t.Errorf("%s blames a node other than %d:\n%s", line, faulty, got.output)
+			default:
+				t.Logf("%s has failed after %v:\n%s", line, got.took, got.output)
 			}
 		})
 	}
@@ -159,6 +173,12 @@ func (s scenario) run(t *testing.T) {
 	if s.fault != nil && s.fault(c, faulty).held.Load() == 0 {
 		t.Error("the fault has held up no call")
 	}
+}
+
+// blames reports whether the diagnosis at the end of an error names a healthy broker.
+func blames(output string, faulty int) bool {
+	named := regexp.MustCompile(`Broker (\d+) \(`).FindAllStringSubmatch(output, -1)
+	return slices.ContainsFunc(named, func(match []string) bool { return match[1] != fmt.Sprint(faulty) })
 }
 
 // line returns the command line, and how long it may take.
@@ -182,8 +202,11 @@ type outcome struct {
 }
 
 // wasTurnedAway reports whether the command has failed because a node serves only a few queries at once.
+// One that only warns of that has gone on, and may have made its change.
 func (o outcome) wasTurnedAway() bool {
-	return o.code != command.ExitOK && strings.Contains(o.output, "retry in a second")
+	return o.code != command.ExitOK && slices.ContainsFunc(strings.Split(o.output, "\n"), func(line string) bool {
+		return strings.Contains(line, "retry in a second") && !strings.HasPrefix(line, "Warning:")
+	})
 }
 
 // execute runs a command line, and gives up on one that hangs. With signal, the command gets SIGTERM after the timeout.
@@ -235,7 +258,7 @@ func prepare(t *testing.T, dir string) (controller int) {
 	at := " --bootstrap-server " + address(0)
 	for _, line := range []string{
 		"cluster status --wait",
-		"topic create orders configured deleted trimmed grown thinned produced erased forgotten echoed",
+		"topic create orders configured deleted trimmed grown thinned produced erased forgotten echoed perf",
 		"produce orders --key-separator :",
 		"produce trimmed --key-separator :",
 		"produce erased --key-separator :",

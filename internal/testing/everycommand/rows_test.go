@@ -1,7 +1,5 @@
 package everycommand
 
-import "regexp"
-
 // A bound says how long a command may take.
 type bound int
 
@@ -45,8 +43,9 @@ var rows = []row{
 	{command: "group describe", args: "a"},
 	{command: "group reset", args: "b --topic orders --to-earliest --yes"},
 	{command: "group delete", args: "c --yes"},
-	{command: "group lag", answer: "the response is incomplete"},
+	{command: "group lag"},
 	{command: "group events"},
+	// An erasure waits for every replica, and its report lists those that have not finished.
 	{command: "erase", args: "--topic erased --key k1 --yes", answer: "Not finished"},
 	{command: "erase status", args: "--topic forgotten", answer: "Not finished"},
 	{command: "erase forget", args: "unknown --yes", answer: "there is no erase request"},
@@ -64,8 +63,10 @@ var rows = []row{
 	{command: "cluster status"},
 	{command: "cluster status", args: "--wait"},
 	{command: "cluster rebalance", args: "--yes", bound: steps},
+	// Two brokers cannot hold three replicas.
 	{command: "cluster decommission", args: "$FAULTY --yes", bound: steps, answer: "refused, and nothing was changed"},
-	{command: "cluster maintenance", args: "$OTHER --dry-run --force", bound: steps},
+	// A refusal needs no wait. It names the kind of obstacle, such as a stalled disk, and the command that finds the node.
+	{command: "cluster maintenance", args: "$OTHER --dry-run --force", bound: steps, answer: "cannot stop now"},
 	{command: "cluster add-voter", args: "$FAULTY --yes", bound: steps},
 	{command: "cluster remove-voter", args: "$FAULTY --yes", answer: "the quorum is static"},
 	{command: "cluster elect", args: "--all --yes"},
@@ -74,6 +75,7 @@ var rows = []row{
 	{command: "backup create", args: "file://$DIR/new --topic orders", bound: steps},
 	{command: "backup restore", args: "file://$DIR/backup --topic orders=restored --no-groups --yes", bound: steps},
 	{command: "backup verify", args: "file://$DIR/backup --against-cluster", bound: steps},
+	// The simulated clock is in the year 2000, which is a problem to doctor.
 	{command: "doctor", bound: steps, answer: "the quorum has a leader"},
 	{command: "explain retention", args: "orders --wait"},
 	{command: "explain compaction", args: "orders"},
@@ -85,6 +87,7 @@ var rows = []row{
 	{command: "container kafka-ready", args: "-b $SERVERS 3 $TIMEOUT", bound: own},
 	{command: "kubernetes before-upgrade", args: "--root $DIR/before --timeout $TIMEOUT", bound: own},
 	{command: "kubernetes after-upgrade", args: "--root $DIR/after --timeout $TIMEOUT", bound: own},
+	// The nodes do not serve the probes of pods, so none can be asked for its turn.
 	{command: "kubernetes pre-stop", args: "--root $DIR/stop --timeout $TIMEOUT", bound: own, answer: "may just have stopped"},
 
 	{command: "kafka-acls", args: "$BOOTSTRAP --list", bound: kafkas},
@@ -106,7 +109,7 @@ var rows = []row{
 	{command: "kafka-leader-election", args: "$BOOTSTRAP --election-type preferred --topic orders --partition 0", bound: kafkas},
 	{command: "kafka-log-dirs", args: "$BOOTSTRAP --describe", bound: kafkas},
 	{command: "kafka-metadata-quorum", args: "$BOOTSTRAP describe --status", bound: kafkas},
-	{command: "kafka-producer-perf-test", args: "$BOOTSTRAP --topic new --num-records 1 --record-size 9 --throughput 9", bound: kafkas},
+	{command: "kafka-producer-perf-test", args: "$BOOTSTRAP --topic perf --num-records 1 --record-size 9 --throughput 9", bound: kafkas},
 	{command: "kafka-reassign-partitions", args: "$BOOTSTRAP --list", bound: kafkas},
 	{command: "kafka-replica-verification", args: "--broker-list $SERVERS --topics-include orders", bound: endless},
 	{command: "kafka-share-consumer-perf-test", args: "$BOOTSTRAP --topic orders --num-records 1", bound: kafkas},
@@ -128,9 +131,4 @@ var withoutCluster = map[string][]string{
 		"classic dump", "classic verify", "classic append", "link", "completion", "version", "help",
 		"kafka-dump-log", "kafka-metadata-shell", "kafka-server-stop", "kafka-storage",
 	},
-}
-
-// holdsLocks reports whether the command has a producer or a consumer of franz-go. See franzGoLocksWork.
-func (r row) holdsLocks() bool {
-	return regexp.MustCompile(`produce|consume$|consumer$|consumer-perf|repartition|import|latency`).MatchString(r.command)
 }

@@ -1,5 +1,0 @@
-//go:build synctests
-
-package everycommand
-
-const franzGoLocksWork = true
