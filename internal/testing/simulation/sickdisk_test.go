@@ -57,7 +57,9 @@ func TestNoReportWaitsForAHungDisk(t *testing.T) {
 			}
 			repair()
 			for _, done := range blocked[1:] {
-				<-done
+				if err := <-done; err != nil {
+					c.t.Log("a request that waited for the disk has ended with:", err)
+				}
 			}
 		})
 	}
