@@ -31,12 +31,12 @@ func (c *Connection) Admin(ctx context.Context) (*client.Admin, error) {
 	a, err := client.NewAdmin(client.Unobserved, props, "quire")
 	if errors.Is(err, client.ErrSetup) {
 		err = client.AsError(err).Cause
-		if !errors.Is(err, client.ErrUnresolvable) {
-			return nil, fmt.Errorf("the client's settings cannot be used: %w", err)
-		}
+	}
+	if errors.Is(err, client.ErrUnresolvable) {
+		return nil, t.unreachable(err)
 	}
 	if err != nil {
-		return nil, t.unreachable(err)
+		return nil, fmt.Errorf("the client's settings cannot be used: %w", err)
 	}
 	a.Properties = t.props
 	timeout := client.ConnectTimeout

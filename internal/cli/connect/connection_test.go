@@ -100,10 +100,13 @@ func TestConnectionSaysWhatItTried(t *testing.T) {
 func TestABadPropertyIsNotAMissingNode(t *testing.T) {
 	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
 	file := filepath.Join(t.TempDir(), "client.properties")
-	must.Succeed(t, os.WriteFile(file, []byte("security.protocol=SASL-SSL\n"), 0o600))
-	_, err := connection(t, "--command-config", file).Admin(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "security.protocol") || strings.Contains(err.Error(), "cannot connect") {
-		t.Errorf("got %v", err)
+	wrong := map[string]string{"security.protocol": "SASL-SSL", "request.timeout.ms": "abc", "default.api.timeout.ms": "1s"}
+	for name, value := range wrong {
+		must.Succeed(t, os.WriteFile(file, []byte(name+"="+value+"\n"), 0o600))
+		_, err := connection(t, "--command-config", file).Admin(t.Context())
+		if err == nil || !strings.Contains(err.Error(), name) || strings.Contains(err.Error(), "cannot connect") {
+			t.Errorf("%s: got %v", name, err)
+		}
 	}
 }
 
