@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/base/deadline"
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/client"
@@ -134,7 +135,9 @@ func (r *liveReset) partitions(ctx context.Context, commits []client.CommittedOf
 
 // readFile returns the offsets that the file of --from-file has for the group.
 func (r *liveReset) readFile(ctx context.Context, path string) ([]client.PartitionOffset, error) {
+	resume := deadline.Suspend(ctx) // the file may be a pipe
 	text, err := textfile.Read(path)
+	resume()
 	if err != nil {
 		return nil, err
 	}
