@@ -6,7 +6,7 @@
 //	I3  a Producer or Consumer continues when its topic is deleted and recreated
 //	I4  ListOffsets returns an answer that lacks partitions together with a *PartialError
 //	I5  a connection is closed for silence only before its first response, so that never repeats a request that changes something
-//	I6  a broker is avoided as silent only while another one is not
+//	I6  a broker is avoided as silent only while another one is not, and only until it answers again
 //	I7  every request ends with its context
 //	I8  closing a Consumer takes a bounded time, whatever its coordinator does
 package client

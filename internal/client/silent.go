@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A broker is silent if a new connection to it brings no byte within a third of the command's timeout, but within these bounds.
@@ -35,8 +37,10 @@ func newSilence() *silence {
 	}
 }
 
-// holds reports whether something that was found at a time still counts. Afterwards a silent broker is tried again.
-func (s *silence) holds(found time.Time) bool { return time.Since(found) < 3*s.limit }
+// holdTime is how long something that was found counts. Afterwards a silent broker is tried again.
+func (s *silence) holdTime() time.Duration { return 3 * s.limit }
+
+func (s *silence) holds(found time.Time) bool { return time.Since(found) < s.holdTime() }
 
 func silentError(address string) error {
 	return &net.OpError{Op: "dial", Net: "tcp", Err: fmt.Errorf("the broker at %s does not answer", address)}
@@ -55,6 +59,7 @@ func (s *silence) watch(dial DialFunc) DialFunc {
 		timer := time.AfterFunc(s.limit, func() {
 			if s.declareSilent(address) {
 				giveUp()
+				s.awaitReturn(dial, network, address)
 			}
 		})
 		dialing, cancel := context.WithCancel(ctx)
@@ -68,6 +73,27 @@ func (s *silence) watch(dial DialFunc) DialFunc {
 		}
 		context.AfterFunc(greeting, func() { _ = c.Close() }) // its reader reports the failure
 		return c, nil
+	}
+}
+
+// awaitReturn keeps one request open at a silent broker, and ends its silence as soon as it answers. keeps I6
+func (s *silence) awaitReturn(dial DialFunc, network, address string) {
+	ctx, cancel := context.WithTimeout(context.Background(), s.holdTime())
+	defer cancel()
+	conn, err := dial(ctx, network, address)
+	if err == nil {
+		context.AfterFunc(ctx, func() { _ = conn.Close() }) // the read reports it
+		_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 0))
+	}
+	if err == nil {
+		_, err = conn.Read(make([]byte, 1))
+	}
+	// After any other failure the broker may have been restarted. A dead one fails its next connection at once.
+	if err == nil || ctx.Err() == nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.silent, address)
+		delete(s.abandoned, address)
 	}
 }
 

@@ -18,7 +18,7 @@ const (
 	// A wait that is shorter than shortWait has no room for one look at the cluster, which then gets lookTime more.
 	shortWait = 5 * time.Second
 	lookTime  = 10 * time.Second
-	// reportTime is kept from a wait for the last look and its report.
+	// reportTime follows a longer wait, for the last look and its report.
 	reportTime = 3 * time.Second
 )
 
@@ -62,7 +62,7 @@ func (c *Connection) limit() time.Duration {
 	case c.wait != nil && *c.wait < shortWait:
 		return *c.wait + lookTime
 	case c.wait != nil:
-		return *c.wait
+		return *c.wait + reportTime
 	case given:
 		return timeout
 	}

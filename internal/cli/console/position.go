@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -97,7 +98,13 @@ func spansOf(
 		}
 		chosen.Partitions = append(chosen.Partitions, p)
 	}
-	starts, ends, err := a.Offsets(ctx, &chosen)
+	var starts, ends map[client.TopicPartition]int64
+	err := client.Retry{}.Do(ctx, func() (err error) {
+		if starts, ends, err = a.Offsets(ctx, &chosen); errors.Is(err, kerr.LeaderNotAvailable) { // it had one just now, and may return
+			return client.Transient(err)
+		}
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

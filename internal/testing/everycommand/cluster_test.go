@@ -24,8 +24,12 @@ const nodes = 3
 type gate struct {
 	shut   atomic.Bool
 	opened chan struct{}
+	opens  sync.Once
 	held   atomic.Int64 // counts the calls that it has held up
 }
+
+// open lets all calls pass for good.
+func (g *gate) open() { g.opens.Do(func() { close(g.opened) }) }
 
 func (g *gate) pass() {
 	if g.shut.Load() {
@@ -164,8 +168,8 @@ func startCluster(t *testing.T, fencing bool) *cluster {
 	must.Succeed(t, failures[:]...)
 	t.Cleanup(func() {
 		for id := range nodes {
-			close(c.frozen[id].opened)
-			close(c.disks[id].opened)
+			c.frozen[id].open()
+			c.disks[id].open()
 		}
 		for _, n := range running {
 			n.Abort()

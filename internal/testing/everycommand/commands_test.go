@@ -26,6 +26,8 @@ import (
 
 const (
 	timeout = 10 * time.Second
+	// lastLookMax is how long a command that has waited for the whole timeout may take to report.
+	lastLookMax = 3 * time.Second
 	// stepsMax is how many steps of a command may each wait for the timeout.
 	stepsMax = 3
 	// diagnosisMax is how long a command that has failed may take to find the sick nodes.
@@ -85,10 +87,14 @@ func hasSynctestsTag() bool {
 	})
 }
 
-func TestNoCommandHangs(t *testing.T) {
+func skipWithoutTags(t *testing.T) {
 	if !invariants.Enabled || !hasSynctestsTag() {
 		t.Skip("run by make test-commands: without -tags invariants,synctests, a wait for a mutex stops the simulated clock")
 	}
+}
+
+func TestNoCommandHangs(t *testing.T) {
+	skipWithoutTags(t)
 	t.Setenv("POD_NAME", "q-0")
 	t.Setenv("QUIRE_NEXT_CLUSTER", podSpec)
 	frozen := func(c *cluster, id int) *gate { return &c.frozen[id] }
@@ -187,6 +193,8 @@ func (r row) line() (string, time.Duration) {
 	switch r.bound {
 	case whole:
 		return line + " $BOOTSTRAP --timeout $TIMEOUT", timeout
+	case waits:
+		return line + " $BOOTSTRAP --timeout $TIMEOUT", timeout + lastLookMax
 	case steps:
 		return line + " $BOOTSTRAP --timeout $TIMEOUT", stepsMax * timeout
 	case own:

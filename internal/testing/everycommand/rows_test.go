@@ -6,6 +6,8 @@ type bound int
 const (
 	// whole: --timeout bounds the command.
 	whole bound = iota
+	// waits: --timeout bounds a wait, and the last look at the cluster follows it.
+	waits
 	// steps: --timeout bounds each step without progress.
 	steps
 	// own: the line has the timeout, and names the cluster.
@@ -46,10 +48,10 @@ var rows = []row{
 	{command: "group lag"},
 	{command: "group events"},
 	// An erasure waits for every replica, and its report lists those that have not finished.
-	{command: "erase", args: "--topic erased --key k1 --yes", answer: "Not finished"},
-	{command: "erase status", args: "--topic forgotten", answer: "Not finished"},
-	{command: "erase forget", args: "unknown --yes", answer: "there is no erase request"},
-	{command: "erase strays", args: "--yes"},
+	{command: "erase", args: "--topic erased --key k1 --yes", answer: "Not finished", bound: waits},
+	{command: "erase status", args: "--topic forgotten", answer: "Not finished", bound: waits},
+	{command: "erase forget", args: "unknown --yes", answer: "there is no erase request", bound: waits},
+	{command: "erase strays", args: "--yes", bound: waits},
 	{command: "user list"},
 	{command: "user create", args: "new --generate"},
 	{command: "user password", args: "renewed --generate"},
@@ -60,8 +62,8 @@ var rows = []row{
 	{command: "quota list"},
 	{command: "quota set", args: "--user renewed --produce 1MiB --yes"},
 	{command: "quota delete", args: "--user deleted --yes"},
-	{command: "cluster status"},
-	{command: "cluster status", args: "--wait"},
+	{command: "cluster status", bound: waits},
+	{command: "cluster status", args: "--wait", bound: waits},
 	{command: "cluster rebalance", args: "--yes", bound: steps},
 	// Two brokers cannot hold three replicas.
 	{command: "cluster decommission", args: "$FAULTY --yes", bound: steps, answer: "refused, and nothing was changed"},
@@ -77,12 +79,12 @@ var rows = []row{
 	{command: "backup verify", args: "file://$DIR/backup --against-cluster", bound: steps},
 	// The simulated clock is in the year 2000, which is a problem to doctor.
 	{command: "doctor", bound: steps, answer: "the quorum has a leader"},
-	{command: "explain retention", args: "orders --wait"},
-	{command: "explain compaction", args: "orders"},
-	{command: "explain leader", args: "orders"},
-	{command: "explain config", args: "orders retention.ms"},
-	{command: "explain events"},
-	{command: "explain acl", args: "User:renewed Write Topic:orders"},
+	{command: "explain retention", args: "orders --wait", bound: waits},
+	{command: "explain compaction", args: "orders", bound: waits},
+	{command: "explain leader", args: "orders", bound: waits},
+	{command: "explain config", args: "orders retention.ms", bound: waits},
+	{command: "explain events", bound: waits},
+	{command: "explain acl", args: "User:renewed Write Topic:orders", bound: waits},
 	{command: "classic import", args: "$DIR/classic/old-0 --topic imported", bound: steps},
 	{command: "container kafka-ready", args: "-b $SERVERS 3 $TIMEOUT", bound: own},
 	{command: "kubernetes before-upgrade", args: "--root $DIR/before --timeout $TIMEOUT", bound: own},
