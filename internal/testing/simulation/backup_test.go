@@ -280,8 +280,8 @@ func TestPauseEndsIfTheCoordinatorsLogIsStuck(t *testing.T) {
 	}, "replica.lag.time.max.ms=300000")
 }
 
-// A former leader truncates to the first batch of the next epoch, which may follow a gap. If it then leads again, no follower can
-// reach its end until the next batch is restored.
+// A former leader truncates to the first batch of the next epoch, which may begin a segment after a gap. If it then leads again, no
+// follower can reach its end until the next batch is restored.
 func TestRestoreContinuesFromInsideAGap(t *testing.T) {
 	scenario(t, func(c *cluster) {
 		b, restored := c.newBackups(), "t"+restoredSuffix
@@ -296,10 +296,14 @@ func TestRestoreContinuesFromInsideAGap(t *testing.T) {
 		c.must(err)
 
 		release := c.starve(A, B, C)
-		batch := record.Batch(record.AppendGap(nil, 0))
+		leader := c.replica(A, restored)
+		c.must(errorOf(leader.Restore(0, record.AppendGap(nil, 0))))
+		batch := record.Batch(record.AppendGap(nil, time.Now().UnixMilli())) // so much later that segment.ms rolls the log
 		batch.SetBaseOffset(2)
-		_, err = c.replica(A, restored).Restore(0, batch)
-		c.must(errors.Join(err, c.replica(A, restored).Log().Truncate(2)))
+		c.must(errors.Join(errorOf(leader.Restore(1, batch)), leader.Log().Truncate(2)))
+		if end := leader.Log().EndOffset(); end != 2 {
+			c.t.Fatalf("the log ends at %d, and not after a gap", end)
+		}
 		c.net.reset(A)
 		release()
 		c.must(b.restore(c.t.Context(), m, false))
