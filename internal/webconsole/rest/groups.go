@@ -145,12 +145,11 @@ type groupDetail struct {
 }
 
 func (c *call) detail(row groupRow) *groupDetail {
-	g := &groupDetail{groupSummary: groupSummary{groupRow: row, Topics: []string{}}, Coordinator: c.node.ID, Members: []member{}}
-	if err := c.describeMembers(g); err != nil {
-		g.Missing = append(g.Missing, "members: "+err.Error())
-	}
-	g.MemberCount = len(g.Members)
-	if g.Offsets, g.LagComplete = c.node.Admin.GroupLags(offsetsMax, g.ID); !g.LagComplete {
+	awaitMembers := c.startMembers(row) // both may wait for a commit, so they run side by side
+	offsets, complete := c.node.Admin.GroupLags(offsetsMax, row.ID)
+	g := awaitMembers()
+	g.MemberCount, g.Offsets, g.LagComplete = len(g.Members), offsets, complete
+	if !complete {
 		g.Missing = append(g.Missing, "the leaders of some partitions do not answer, or the group is still loading")
 	}
 	// The empty id is a valid group, but stands for all groups in GroupLags.
