@@ -46,7 +46,7 @@ vulncheck: ## look for known vulnerabilities in the code that the binary calls; 
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(if $(VULNDB),-db $(VULNDB)) ./...
 
 docs: ## regenerate the reference pages
-	$(GO) test ./internal/api ./internal/config ./internal/wire/route ./cmd/quire -run ReferencePage -update
+	$(GO) test ./internal/api ./internal/config ./internal/security/routeacl ./cmd/quire -run ReferencePage -update
 
 check: ## formatting, vet, staticcheck, the rules for new lines, layers
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "gofmt -w would change these"; exit 1; }

@@ -10,7 +10,7 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/wire/route"
+	"github.com/quire-log/quire/internal/security/routeacl"
 )
 
 // seesEverything reports whether a session is a broker's, or an administrator's who could grant itself any permission.
@@ -19,11 +19,11 @@ func seesEverything(s acl.Session) bool {
 }
 
 // authorize returns what a Kafka client lacks to query a route, or nil.
-func authorize(s acl.Session, r *http.Request) *route.Denial {
+func authorize(s acl.Session, r *http.Request) *routeacl.Denial {
 	if seesEverything(s) {
 		return nil
 	}
-	return route.Needs(private.AdminKey, r.URL.Path).Check(s, route.Subject{Topic: r.FormValue("topic"), Group: r.FormValue("group")})
+	return routeacl.Needs(private.AdminKey, r.URL.Path).Check(s, routeacl.Subject{Topic: r.FormValue("topic"), Group: r.FormValue("group")})
 }
 
 // hidden reports whether the rows about a group or a topic must be left out of a response.

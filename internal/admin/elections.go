@@ -9,15 +9,15 @@ import (
 	"sync"
 
 	"github.com/quire-log/quire/internal/admin/health"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
 	"github.com/quire-log/quire/internal/metadata/history"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // An ElectionsReport is the answer of /elections. It is about the partitions without a leader.
 type ElectionsReport struct {
-	Elections []bestlog.Status `json:"elections"`
+	Elections []logelection.Status `json:"elections"`
 	// Total counts the elections, also those beyond the limit.
 	Total int `json:"total"`
 	// NotCompared are the other partitions without a leader, up to the limit: they have one replica, or one on a broker that runs Kafka
@@ -35,7 +35,7 @@ func (a *Server) Elections(ctx context.Context, topic string, limit int) Electio
 
 // electionsIn does not wait for a controller that the view has found missing.
 func (a *Server) electionsIn(ctx context.Context, view *health.View, topic string, limit int) ElectionsReport {
-	report := ElectionsReport{Elections: []bestlog.Status{}, NotCompared: []string{}}
+	report := ElectionsReport{Elections: []logelection.Status{}, NotCompared: []string{}}
 	img := view.Image
 	internal := 0
 	for t := range img.Topics() {
@@ -61,13 +61,13 @@ func (a *Server) electionsIn(ctx context.Context, view *health.View, topic strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	resp, err := a.node.Elections(ctx, bestlog.Query{Topic: topic, Limit: min(limit, math.MaxInt-internal) + internal})
+	resp, err := a.node.Elections(ctx, logelection.Query{Topic: topic, Limit: min(limit, math.MaxInt-internal) + internal})
 	if err != nil {
 		report.Unknown = peer.Explain(err)
 		return report
 	}
 	report.Total = resp.Total
-	elections := internalLast(resp.Elections, func(e bestlog.Election) string { return e.Topic })
+	elections := internalLast(resp.Elections, func(e logelection.Election) string { return e.Topic })
 	for _, e := range elections[:min(limit, len(elections))] {
 		report.Elections = append(report.Elections, e.Status())
 	}
@@ -93,7 +93,7 @@ func (a *Server) showElections(w http.ResponseWriter, r *http.Request) {
 
 // openElections are the elections of a topic, or of all topics, by their partitions.
 type openElections struct {
-	byPartition map[storage.TopicPartition]*bestlog.Status
+	byPartition map[storage.TopicPartition]*logelection.Status
 	unknown     string
 }
 
@@ -101,7 +101,7 @@ type openElections struct {
 func (a *Server) electionsOnDemand(ctx context.Context, view *health.View, topic string) func() openElections {
 	return sync.OnceValue(func() openElections {
 		report := a.electionsIn(ctx, view, topic, math.MaxInt)
-		open := openElections{byPartition: map[storage.TopicPartition]*bestlog.Status{}, unknown: report.Unknown}
+		open := openElections{byPartition: map[storage.TopicPartition]*logelection.Status{}, unknown: report.Unknown}
 		for i, e := range report.Elections {
 			open.byPartition[storage.TopicPartition{Topic: e.Topic, Partition: e.Partition}] = &report.Elections[i]
 		}

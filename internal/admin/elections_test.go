@@ -3,15 +3,15 @@ package admin
 import (
 	"testing"
 
-	"github.com/quire-log/quire/internal/metadata/bestlog"
 	"github.com/quire-log/quire/internal/metadata/history"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/storage"
 )
 
 func TestDiskIsBlamedOnlyIfTheControllerHasAnswered(t *testing.T) {
 	tp := storage.TopicPartition{Topic: "t"}
-	election := bestlog.Election{Replicas: []bestlog.Replica{{Broker: 1, Log: &bestlog.Log{Lost: true}}, {Broker: 2}}}
-	answered := openElections{byPartition: map[storage.TopicPartition]*bestlog.Status{tp: new(election.Status())}}
+	election := logelection.Election{Replicas: []logelection.Replica{{Broker: 1, Log: &logelection.Log{Lost: true}}, {Broker: 2}}}
+	answered := openElections{byPartition: map[storage.TopicPartition]*logelection.Status{tp: new(election.Status())}}
 	for _, c := range []struct {
 		open   openElections
 		broker int32

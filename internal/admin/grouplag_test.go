@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
@@ -29,7 +29,7 @@ func erasedLog(t *testing.T, now time.Time, batches string) *storage.Log {
 		batch, err := b.Batch(nil)
 		storagetest.Must(t, err, storagetest.ErrOf(l.Append(batch, storage.AppendOptions{})))
 	}
-	cfg.Filter = erasure.NewSet(storagetest.EraseRequest(l, "x")).BatchFilter()
+	cfg.Filter = erasedkeys.NewSet(storagetest.EraseRequest(l, "x")).BatchFilter()
 	l.SetConfig(cfg)
 	storagetest.Must(t, cleaner.ApplyFilter(t.Context(), l, nil))
 	return l

@@ -16,6 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/admin/findings"
 	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
@@ -23,7 +24,6 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
-	"github.com/quire-log/quire/internal/wire/route"
 )
 
 // A Finding is one entry of /health: something that is wrong, with its cause and its fix.
@@ -69,7 +69,7 @@ type nodeChecks struct {
 // startNodeChecks has this node and the unfenced brokers check themselves. The caller must call the result, which waits for them.
 func (a *Server) startNodeChecks(r *http.Request) func() nodeChecks {
 	checks := nodeChecks{complete: map[int32]bool{a.node.ID: true}}
-	var others []route.Answer[int32, []Finding]
+	var others []scatter.Answer[int32, []Finding]
 	var checking sync.WaitGroup
 	checking.Go(func() { checks.findings = a.ownFindings(r.Context()) })
 	checking.Go(func() { others = ask[[]Finding](a, routeRequest(r.Context(), "/health", nil), a.peers(r), nil) })

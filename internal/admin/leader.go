@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
 	"github.com/quire-log/quire/internal/metadata/history"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -26,8 +26,8 @@ type LeaderReport struct {
 	Replicas    []ReplicaReport `json:"replicas"`
 	History     history.Events  `json:"history"`
 	// OpenElection is set while there is no leader and the logs are compared, unless OpenElectionUnknown says why not.
-	OpenElection        *bestlog.Status `json:"openElection,omitempty"`
-	OpenElectionUnknown string          `json:"openElectionUnknown,omitempty"`
+	OpenElection        *logelection.Status `json:"openElection,omitempty"`
+	OpenElectionUnknown string              `json:"openElectionUnknown,omitempty"`
 }
 
 // A ReplicaReport describes one replica. Only the leader knows its progress.

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/route"
 )
 
 // nodeReportTarget is the query by which a view asks a node for its nodeReport. Only nodes with private.HealthFeature know it.
@@ -56,16 +56,16 @@ func NodeReportAPI(server func() *Server) wire.API {
 }
 
 // nodeAnswers has nil for a node that answers without a report.
-type nodeAnswers = []route.Answer[int32, *health.NodeReport]
+type nodeAnswers = []scatter.Answer[int32, *health.NodeReport]
 
 // askNodes asks the other brokers, fenced or not, and the voters that are no brokers. It asks nobody for a local request.
-func (a *Server) askNodes(ctx context.Context, local bool) *route.Pending[int32, *health.NodeReport] {
+func (a *Server) askNodes(ctx context.Context, local bool) *scatter.Pending[int32, *health.NodeReport] {
 	img := a.reportImage()
 	var ids []int32
 	if !local {
 		ids = slices.DeleteFunc(a.nodesToAsk(img), func(id int32) bool { return id == a.node.ID })
 	}
-	return route.Scatter(ids, len(ids), func(id int32) (*health.NodeReport, error) {
+	return scatter.Ask(ids, len(ids), func(id int32) (*health.NodeReport, error) {
 		if b := img.Broker(id); b != nil {
 			return a.askBroker(ctx, b)
 		}

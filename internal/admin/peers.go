@@ -17,13 +17,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/scatter"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/quota"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
-	"github.com/quire-log/quire/internal/wire/route"
 )
 
 const (
@@ -92,10 +93,10 @@ func (a *Server) otherBrokers() (ids []int32) {
 }
 
 // ask repeats r as a local request on each broker. edit, if not nil, changes the query for a broker.
-func ask[T any](a *Server, r *http.Request, brokers []int32, edit func(broker int32, query url.Values)) []route.Answer[int32, T] {
+func ask[T any](a *Server, r *http.Request, brokers []int32, edit func(broker int32, query url.Values)) []scatter.Answer[int32, T] {
 	ctx, cancel := context.WithTimeout(r.Context(), peerTimeout)
 	defer cancel()
-	return route.Scatter(brokers, peersAtOnce, func(broker int32) (value T, _ error) {
+	return scatter.Ask(brokers, peersAtOnce, func(broker int32) (value T, _ error) {
 		query := r.URL.Query()
 		query.Set("local", "true")
 		if edit != nil {
@@ -120,7 +121,7 @@ func (a *Server) requestUnlessSilent(ctx context.Context, broker int32, req kmsg
 	defer watching.Wait()
 	defer cancel(nil)
 	watching.Go(func() {
-		if !peer.Sleep(ctx, pingAfter, nil) {
+		if !timing.Sleep(ctx, pingAfter) {
 			return
 		}
 		// The end of the request must not interrupt the ping, which would cost the pool its connections. A live broker answers at once.

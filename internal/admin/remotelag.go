@@ -13,10 +13,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/wire/route"
 )
 
 const (
@@ -27,12 +27,12 @@ const (
 )
 
 // askForUnread asks other brokers. An answer is in the order of its places. It may be shorter, and has nil for what is unknown.
-func (a *Server) askForUnread(byLeader map[int32][]Place) *route.Pending[int32, []*Unread] {
+func (a *Server) askForUnread(byLeader map[int32][]Place) *scatter.Pending[int32, []*Unread] {
 	leaders := slices.Collect(maps.Keys(byLeader))
 	if a.node.Brokers == nil {
 		leaders = nil
 	}
-	return route.Scatter(leaders, len(leaders), func(leader int32) (all []*Unread, _ error) {
+	return scatter.Ask(leaders, len(leaders), func(leader int32) (all []*Unread, _ error) {
 		for places := range slices.Chunk(byLeader[leader], placesPerQuery) {
 			some, err := a.unreadOn(leader, places)
 			if all = append(all, some...); err != nil {

@@ -22,8 +22,8 @@ import (
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/coordinator/group"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
 	"github.com/quire-log/quire/internal/metadata/history"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/replica/scrub"
 	"github.com/quire-log/quire/internal/replica/stray"
@@ -61,7 +61,7 @@ type Options struct {
 	Quotas        *quota.Manager
 	Quorum        *quorum.Quorum
 	Controller    kmsg.Requestor
-	Elections     func(context.Context, bestlog.Query) (*bestlog.Response, error)
+	Elections     func(context.Context, logelection.Query) (*logelection.Response, error)
 	History       *history.History
 	Scrub         func() scrub.Stats
 	Strays        func() ([]stray.Directory, error)

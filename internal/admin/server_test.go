@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/wire/route"
+	"github.com/quire-log/quire/internal/security/routeacl"
 )
 
 func TestHandlersMatchTheRouteTable(t *testing.T) {
 	served := slices.AppendSeq([]string{"/livez", "/readyz"}, maps.Keys(New(Options{}).handlers()))
-	listed := route.Names(private.AdminKey)
+	listed := routeacl.Names(private.AdminKey)
 	slices.Sort(served)
 	slices.Sort(listed)
 	if !slices.Equal(served, listed) {

@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/admin/health"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/wire/route"
+	"github.com/quire-log/quire/internal/security/routeacl"
 )
 
 // ElectionsInStatus bounds the partitions without a leader that a Status lists.
@@ -63,10 +63,10 @@ func (a *Server) status(r *http.Request) (*Status, error) {
 }
 
 // lacks returns what the caller of a request lacks to query another route, or nil.
-func lacks(r *http.Request, path string) *route.Denial {
+func lacks(r *http.Request, path string) *routeacl.Denial {
 	session := acl.FromContext(r.Context())
 	if seesEverything(session) {
 		return nil
 	}
-	return route.Needs(private.AdminKey, path).Check(session, route.Subject{})
+	return routeacl.Needs(private.AdminKey, path).Check(session, routeacl.Subject{})
 }

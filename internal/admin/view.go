@@ -12,11 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/admin/health"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 var errNoLeader = errors.New("the controller quorum has no leader")
@@ -152,7 +152,7 @@ func (a *Server) awaitMetadata(ctx context.Context, offset metadata.Offset) erro
 	ctx, cancel := context.WithTimeout(ctx, a.metadataPatience())
 	defer cancel()
 	for a.reportImage().Offset() < offset && !a.node.Quorum.Log().State().Load().InTransaction {
-		if !peer.Sleep(ctx, 5*time.Millisecond, nil) {
+		if !timing.Sleep(ctx, 5*time.Millisecond) {
 			return fmt.Errorf("node %d %w", a.node.ID, errBehind)
 		}
 	}

@@ -10,12 +10,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quire-log/quire/internal/coordinator"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/security/routeacl"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/route"
 )
 
 const (
@@ -30,7 +31,7 @@ type Backup struct {
 	*Node
 	Replicas     Replicas
 	Transactions *coordinator.Transactions
-	Erasures     func(*metadata.Image) *erasure.Registry
+	Erasures     func(*metadata.Image) *erasedkeys.Registry
 	// RequestBytesMax is socket.request.max.bytes.
 	RequestBytesMax int
 }
@@ -58,7 +59,7 @@ func (h *Backup) handle(ctx context.Context, req *wire.Request) wire.Response {
 }
 
 func (h *Backup) serve(ctx context.Context, req *wire.Request, resp *private.BackupResponse) error {
-	if route.Needs(private.BackupKey, route.Any).Check(req.Session(), route.Subject{}) != nil {
+	if routeacl.Needs(private.BackupKey, routeacl.Any).Check(req.Session(), routeacl.Subject{}) != nil {
 		return fmt.Errorf("%s needs Alter on the cluster for a backup or a restore: %w", req.Session().Principal, kerr.ClusterAuthorizationFailed)
 	}
 	var r private.BackupRequest
@@ -104,7 +105,7 @@ func (h *Backup) revisions(logs []private.BackupLog) (all []private.LogRevision,
 	for _, l := range logs {
 		p := h.Replicas.PartitionByID(l.TopicID, l.Partition)
 		if p == nil {
-			return nil, fmt.Errorf("partition %d of topic %s: %w", l.Partition, metadata.UUID(l.TopicID), kerr.NotLeaderForPartition)
+			return nil, fmt.Errorf("partition %d of topic %s: %w", l.Partition, kmeta.UUID(l.TopicID), kerr.NotLeaderForPartition)
 		}
 		log := p.Log()
 		if err := p.CheckLeader(replica.Epoch(l.LeaderEpoch)); err != nil {
@@ -126,7 +127,7 @@ func (h *Backup) restore(
 	partitions, written, errs := make([]*replica.Partition, len(writes)), make([]replica.Restored, len(writes)), make([]error, len(writes))
 	var work errgroup.Group
 	work.SetLimit(restoresAtOnce)
-	erased := map[[16]byte]*erasure.Set{}
+	erased := map[[16]byte]*erasedkeys.Set{}
 	for i, w := range writes {
 		if partitions[i], errs[i] = h.closedPartition(img, w); errs[i] != nil {
 			continue

@@ -9,8 +9,8 @@ import (
 
 	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/security/routeacl"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/route"
 )
 
 // eraseTimeout is below the client's timeout, so that it gets the cause.
@@ -31,7 +31,7 @@ func (h *Erase) handle(ctx context.Context, req *wire.Request) wire.Response {
 	defer cancel()
 	req.Waits()
 	allowed := func(topic string) bool {
-		return route.Needs(private.EraseKey, route.Any).Check(req.Session(), route.Subject{Topic: topic}) == nil
+		return routeacl.Needs(private.EraseKey, routeacl.Any).Check(req.Session(), routeacl.Subject{Topic: topic}) == nil
 	}
 	var q erase.Query
 	var a erase.Answer

@@ -35,7 +35,7 @@ func (h *Shares) handleAcknowledge(ctx context.Context, req *wire.Request) wire.
 		for _, p := range t {
 			rp := kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition}
 			rp.ErrorCode, rp.ErrorMessage = shareError(p.AckErr)
-			rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = leaders.hint(p.PartitionID, rp.ErrorCode)
+			rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = leaders.hint(p.TopicIDPartition, rp.ErrorCode)
 			out.Partitions = append(out.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -49,7 +49,7 @@ type ackBatch = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 func sharePartitionRequest[B ackBatch | kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch](
 	topic kmeta.UUID, partition int32, batches []B,
 ) sharefetch.PartitionRequest {
-	p := sharefetch.PartitionRequest{PartitionID: sharefetch.PartitionID{TopicID: topic, Partition: partition}}
+	p := sharefetch.PartitionRequest{TopicIDPartition: kmeta.TopicIDPartition{TopicID: topic, Partition: partition}}
 	for _, batch := range batches {
 		b := ackBatch(batch)
 		p.Acks = append(p.Acks, sharepartition.Ack{First: b.FirstOffset, Last: b.LastOffset, Types: b.AcknowledgeTypes})
@@ -82,7 +82,7 @@ type shareLeaders struct {
 }
 
 // hint returns the other broker that a client should turn to after an error, or -1.
-func (l *shareLeaders) hint(id sharefetch.PartitionID, code int16) (leader, epoch int32) {
+func (l *shareLeaders) hint(id kmeta.TopicIDPartition, code int16) (leader, epoch int32) {
 	if code != codeNotLeaderOrFollower && code != codeFencedLeaderEpoch {
 		return -1, -1
 	}

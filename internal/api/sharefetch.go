@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/share/sharefetch"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -35,7 +36,7 @@ func (h *Shares) handleFetch(ctx context.Context, req *wire.Request) wire.Respon
 	}
 	for _, t := range r.ForgottenTopicsData {
 		for _, p := range t.Partitions {
-			in.Fetch.Forget = append(in.Fetch.Forget, sharefetch.PartitionID{TopicID: t.TopicID, Partition: p})
+			in.Fetch.Forget = append(in.Fetch.Forget, kmeta.TopicIDPartition{TopicID: t.TopicID, Partition: p})
 		}
 	}
 	result, err := h.serveMember(ctx, req, r.GroupID, r.MemberID, &in)
@@ -83,7 +84,7 @@ func appendSharePartition(body *wire.Body, p *sharefetch.PartitionResponse, lead
 	body.Buf = kbin.AppendInt32(body.Buf, p.Partition)
 	code := appendShareError(body, p.FetchErr)
 	appendShareError(body, p.AckErr)
-	leader, epoch := leaders.hint(p.PartitionID, code)
+	leader, epoch := leaders.hint(p.TopicIDPartition, code)
 	body.Buf = wire.AppendNoTags(kbin.AppendInt32(kbin.AppendInt32(body.Buf, leader), epoch), true)
 	var regions []vfs.Region
 	if p.Records != nil {

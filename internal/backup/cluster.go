@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -64,9 +65,9 @@ func (c *Cluster) retry(ctx context.Context, progress func() int64, try func() e
 	return err
 }
 
-// sleep waits as long as a broker's quota asks for.
-func sleep(ctx context.Context, d time.Duration) error {
-	client.Pause(ctx, d)
+// obeyThrottle waits as long as a broker's quota asks for.
+func obeyThrottle(ctx context.Context, d time.Duration) error {
+	timing.Sleep(ctx, d)
 	return context.Cause(ctx)
 }
 

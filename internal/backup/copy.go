@@ -150,7 +150,7 @@ func (f *fetch) run(ctx context.Context, address string, sources []*source) erro
 	}
 	if resp.ThrottleMillis > 0 { // the quota's own pause is not a lack of progress
 		f.progressed = true
-		return sleep(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+		return obeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond)
 	}
 	return nil
 }

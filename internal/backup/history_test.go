@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/quiretest"
@@ -83,11 +83,11 @@ func (s *site) eraseKey(id, key string) {
 	logs := s.read("t")
 	v, err := s.cluster().view(s.t.Context())
 	ok(s.t, err)
-	digest := erasure.DigestOf(v.ClusterID, []byte(key))
-	r := erasure.Request{ID: id, Topic: "t", TopicID: v.Topics["t"].TopicID, Salt: v.ClusterID, Digests: digest[:]}
+	digest := erasedkeys.DigestOf(v.ClusterID, []byte(key))
+	r := erasedkeys.Request{ID: id, Topic: "t", TopicID: v.Topics["t"].TopicID, Salt: v.ClusterID, Digests: digest[:]}
 	for n, p := range logs {
-		epoch := erasure.Epoch(v.Topics["t"].Partitions[n].LeaderEpoch)
-		r.Ends = append(r.Ends, erasure.Position{Epoch: epoch, Offset: erasure.Offset(p.End)})
+		epoch := erasedkeys.Epoch(v.Topics["t"].Partitions[n].LeaderEpoch)
+		r.Ends = append(r.Ends, erasedkeys.Position{Epoch: epoch, Offset: erasedkeys.Offset(p.End)})
 	}
 	configs, err := r.Configs(metadata.EraseConfigPrefix)
 	ok(s.t, err)

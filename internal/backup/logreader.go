@@ -72,7 +72,7 @@ func (r *logReader) fetch(ctx context.Context) error {
 			r.fetched = p.RecordBatches
 		}
 	}
-	if err := sleep(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond); err != nil {
+	if err := obeyThrottle(ctx, time.Duration(resp.ThrottleMillis)*time.Millisecond); err != nil {
 		return err
 	}
 	return pace(ctx, r.limit, len(r.fetched))

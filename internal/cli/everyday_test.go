@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"github.com/quire-log/quire/internal/cli"
-	"github.com/quire-log/quire/internal/cli/console"
+	"github.com/quire-log/quire/internal/cli/records"
 	"github.com/quire-log/quire/internal/cli/topics"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/testing/clitest"
@@ -261,7 +261,7 @@ func TestEverydayGroups(t *testing.T) {
 	var out clitest.LockedBuffer
 	signals, ended := make(chan os.Signal, 1), make(chan int)
 	go func() {
-		ended <- console.Consume(command.Env{Stdout: &out, Stderr: &out, Interrupted: func() <-chan os.Signal { return signals }},
+		ended <- records.Consume(command.Env{Stdout: &out, Stderr: &out, Interrupted: func() <-chan os.Signal { return signals }},
 			[]string{"orders", "-g", "billing", "--bootstrap-server", address})
 	}()
 	u.pipe("d\n", "produce orders", 0, "")

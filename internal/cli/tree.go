@@ -3,18 +3,18 @@ package cli
 import (
 	"github.com/quire-log/quire/internal/cli/acls"
 	"github.com/quire-log/quire/internal/cli/backup"
-	"github.com/quire-log/quire/internal/cli/classic"
-	"github.com/quire-log/quire/internal/cli/console"
+	"github.com/quire-log/quire/internal/cli/cluster"
 	"github.com/quire-log/quire/internal/cli/dev"
 	"github.com/quire-log/quire/internal/cli/doctor"
 	"github.com/quire-log/quire/internal/cli/erase"
 	"github.com/quire-log/quire/internal/cli/explain"
 	"github.com/quire-log/quire/internal/cli/groups"
+	"github.com/quire-log/quire/internal/cli/kafka07"
 	"github.com/quire-log/quire/internal/cli/kubernetes"
 	"github.com/quire-log/quire/internal/cli/migrate"
-	"github.com/quire-log/quire/internal/cli/operate"
 	"github.com/quire-log/quire/internal/cli/profiles"
 	"github.com/quire-log/quire/internal/cli/quotas"
+	"github.com/quire-log/quire/internal/cli/records"
 	"github.com/quire-log/quire/internal/cli/repair"
 	"github.com/quire-log/quire/internal/cli/repartition"
 	"github.com/quire-log/quire/internal/cli/serve"
@@ -59,8 +59,8 @@ func tree() []section {
 					"purge": "quire topic trim", "rm": "quire topic delete",
 				},
 			},
-			{Name: "produce", Summary: "write lines of standard input to a topic", Run: console.Produce, Args: oneTopic},
-			{Name: "consume", Summary: "print the records of a topic", Run: console.Consume, Args: oneTopic},
+			{Name: "produce", Summary: "write lines of standard input to a topic", Run: records.Produce, Args: oneTopic},
+			{Name: "consume", Summary: "print the records of a topic", Run: records.Consume, Args: oneTopic},
 			{
 				Name: "group", Summary: "list, describe and delete groups; show lag and events; reset offsets",
 				Subcommands: groups.Subcommands(),
@@ -134,7 +134,7 @@ func tree() []section {
 		{"Other commands", []command.Command{
 			{
 				Name: "classic", Summary: "read, write, check and import logs of Kafka 0.7",
-				Run: classic.Run, Subcommands: classic.Subcommands(),
+				Run: kafka07.Run, Subcommands: kafka07.Subcommands(),
 			},
 			{
 				Name: "link", Summary: "create links named quire, kafka-topics.sh, ... in a directory",
@@ -163,13 +163,13 @@ func topicCommands() []command.Command {
 			Run: topics.Config, Args: []command.Value{{Kind: command.Topic}, {Words: topics.ConfigKeys(), Repeated: true}},
 		},
 		{Name: "delete", Summary: "delete topics", Run: topics.Delete, Args: command.Several(command.Topic)},
-		{Name: "trim", Summary: "delete the records before an offset or a time", Run: console.Trim, Args: oneTopic},
+		{Name: "trim", Summary: "delete the records before an offset or a time", Run: records.Trim, Args: oneTopic},
 		{Name: "add-partitions", Summary: "raise the number of partitions", Run: topics.AddPartitions, Args: oneTopic},
 		{
 			Name: "repartition", Summary: "copy a topic to one with another number of partitions, in key order",
 			Run: repartition.Run, Args: command.One(command.Topic, command.Topic),
 		},
-		{Name: "set-replication", Summary: "change the replication factor", Run: operate.SetReplication, Args: oneTopic},
+		{Name: "set-replication", Summary: "change the replication factor", Run: cluster.SetReplication, Args: oneTopic},
 	}
 }
 
@@ -178,7 +178,7 @@ func clusterCommands() []command.Command {
 		Name: "config", Summary: "show or change the configs of the whole cluster",
 		Run: topics.ClusterConfig, Args: []command.Value{{Words: topics.ClusterConfigKeys(), Repeated: true}},
 	}
-	return append(operate.Subcommands(), config)
+	return append(cluster.Subcommands(), config)
 }
 
 // Commands returns the top level of the command tree, in the order of the help.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/record"
 )
@@ -53,7 +54,7 @@ func (config *ConsumerConfig) open(more []kgo.Opt) (*Consumer, error) {
 func (c *Consumer) PollRecords(ctx context.Context, most int) kgo.Fetches {
 	fetches := c.Client.PollRecords(ctx, most)
 	if fetches.NumRecords() == 0 && fetches.Err() != nil {
-		defer Pause(ctx, idleAfterError)
+		defer timing.Sleep(ctx, idleAfterError)
 	}
 	for _, f := range fetches {
 		for _, t := range f.Topics {

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/units"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // The pause between two attempts doubles from backoffMin to backoffMax.
@@ -97,7 +97,7 @@ func (r Retry) Do(ctx context.Context, attempt func() error) error {
 		if !r.Until.IsZero() {
 			pause = min(pause, time.Until(r.Until))
 		}
-		if pause <= 0 || !Pause(ctx, pause) {
+		if pause <= 0 || !timing.Sleep(ctx, pause) {
 			return err
 		}
 	}
@@ -123,6 +123,3 @@ func Step(ctx context.Context, limit time.Duration, what string, attempt func(co
 	}
 	return fmt.Errorf("%s: %w", what, err)
 }
-
-// Pause waits for d, or until ctx ends. It reports whether ctx is still alive.
-func Pause(ctx context.Context, d time.Duration) bool { return peer.Sleep(ctx, d, nil) }

@@ -1,12 +1,12 @@
 package coordinator
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/invariants"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/coordinator/group/offsets"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
@@ -33,7 +33,7 @@ func (s *shard[M]) load(before *shard[M]) {
 	for err != nil && s.ctx.Err() == nil {
 		s.owner.log.Error("failed to load a coordinator partition", "partition", s.name(), "error", err, "retry_in", loadRetryAfter)
 		s.markFailed()
-		if sleep(s.ctx, loadRetryAfter) {
+		if timing.Sleep(s.ctx, loadRetryAfter) {
 			err = s.read()
 		}
 	}
@@ -67,18 +67,6 @@ func (s *shard[M]) hasFailed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state == shardFailed
-}
-
-// sleep returns false when ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // read creates a state machine and replays the whole log. The log end offset does not move meanwhile, because this node leads

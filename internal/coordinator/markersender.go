@@ -14,6 +14,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/invariants"
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -58,7 +59,7 @@ func (w *markerSender) complete(s *shard[*txnMachine], decision position, m txn.
 	missing := slices.Collect(eachPartition(m.Partitions))
 	for attempt := 0; ; attempt++ {
 		err := w.attempt(s, decision, m, &missing)
-		if err == nil || !sleep(s.ctx, backoff(attempt)) {
+		if err == nil || !timing.Sleep(s.ctx, backoff(attempt)) {
 			return
 		}
 		if attempt == markerWarnAttempt {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/coordinator/txn"
 )
 
@@ -124,7 +125,7 @@ func (t *Transactions) PauseCommits(ctx context.Context, name string) error {
 				return nil
 			}
 		}
-		if !sleep(ctx, pausePoll) {
+		if !timing.Sleep(ctx, pausePoll) {
 			t.commits.resume(name)
 			return fmt.Errorf("%s: %w", cause, kerr.RequestTimedOut)
 		}

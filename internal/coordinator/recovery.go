@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/coordinator/txn"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
@@ -158,7 +159,7 @@ func (r *recovery) run() {
 				settled = append(settled, s)
 			}
 		}
-		if suspects = r.remaining(settled); len(suspects) == 0 || !sleep(ctx, backoff(attempt)) {
+		if suspects = r.remaining(settled); len(suspects) == 0 || !timing.Sleep(ctx, backoff(attempt)) {
 			return
 		}
 	}
@@ -224,7 +225,7 @@ func (t *Transactions) Recovering(ctx context.Context, p *replica.Partition, pro
 // waitWhile waits at most recoveryWait for a condition to end, and reports whether it still holds.
 func waitWhile(ctx context.Context, holds func() bool) bool {
 	for deadline := time.Now().Add(recoveryWait); holds(); {
-		if time.Now().After(deadline) || !sleep(ctx, recoveryPoll) {
+		if time.Now().After(deadline) || !timing.Sleep(ctx, recoveryPoll) {
 			return true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -37,7 +38,7 @@ func requestLeader[R kmsg.Response](
 	defer watcher.Wait()
 	defer cancel()
 	watcher.Go(func() {
-		for sleep(ctx, leaderCheckInterval) {
+		for timing.Sleep(ctx, leaderCheckInterval) {
 			if now, _ := leaderOf(o.Image(), topic, partition); now != leader {
 				cancel()
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
@@ -45,7 +46,7 @@ type shards[M machine] struct {
 	mu      lock.Mutex
 	changes []*metadata.Delta // not yet handed to machines
 	closed  bool
-	id      metadata.UUID // the id of the topic that the shards belong to
+	id      kmeta.UUID // the id of the topic that the shards belong to
 
 	led atomic.Pointer[[]*shard[M]] // by partition; nil: not led, or no topic. Replaced as a whole under mu
 }

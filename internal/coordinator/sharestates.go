@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/coordinator/share"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
@@ -137,7 +138,7 @@ func (c *ShareStates) Do(ctx context.Context, op share.Op, requests ...share.Req
 		}
 		sending.Wait()
 		if !slices.ContainsFunc(results, unanswered) || time.Now().After(deadline) || c.shards.ctx.Err() != nil ||
-			!sleep(ctx, backoff(attempt)) {
+			!timing.Sleep(ctx, backoff(attempt)) {
 			return results
 		}
 	}

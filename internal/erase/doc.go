@@ -1,5 +1,5 @@
 // Package erase carries out the cluster's erase requests on one broker, and checks the result by reading again.
-// Package erasure says which records a request covers. Package tiered erases them from remote storage.
+// Package erasedkeys says which records a request covers. Package tiered erases them from remote storage.
 //
 //	I1  the requests come from the metadata alone, so a replica that was away or is new finds them by itself
 //	I2  a log that fails is retried with a growing pause, and delays no other log

@@ -11,8 +11,9 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
@@ -20,20 +21,19 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Remote is what an Eraser needs of a *tiered.Manager.
 type Remote interface {
-	ErasurePending(context.Context, *replica.Partition, *erasure.Set) (bool, error)
-	CountErased(context.Context, *replica.Partition, *erasure.Set, *erasure.Filter) (records int64, tiered bool, _ error)
+	ErasurePending(context.Context, *replica.Partition, *erasedkeys.Set) (bool, error)
+	CountErased(context.Context, *replica.Partition, *erasedkeys.Set, *erasedkeys.Filter) (records int64, tiered bool, _ error)
 	DropCached(topicID kmeta.UUID)
 }
 
 // Options of an Eraser.
 type Options struct {
 	Image    *watch.Value[*metadata.Image] // which Replicas has applied
-	Requests func(*metadata.Image) *erasure.Registry
+	Requests func(*metadata.Image) *erasedkeys.Registry
 	Replicas *replica.Manager
 	Logs     *logdir.Manager
 	Strays   *stray.Sweeper
@@ -56,7 +56,7 @@ type Eraser struct {
 type failure struct {
 	err     error
 	due     time.Time
-	backoff peer.Backoff
+	backoff timing.Backoff
 }
 
 const retryPauseMax = time.Minute
@@ -76,7 +76,7 @@ func (e *Eraser) Run() {
 			pause = time.Second // a log can come online without a change of the metadata
 		}
 		e.erased.Store(true)
-		peer.Sleep(e.ctx, pause, changed)
+		timing.SleepOrWake(e.ctx, pause, changed)
 	}
 	e.mu.Lock() // no scan starts from here on
 	defer e.running.Wait()
@@ -126,7 +126,7 @@ func (e *Eraser) failure(log *storage.Log) failure {
 	return *cmp.Or(e.failures[log], &failure{})
 }
 
-// pace returns an erasure.Filter.Pace that shares the cleaner's I/O limit. read may be nil.
+// pace returns an erasedkeys.Filter.Pace that shares the cleaner's I/O limit. read may be nil.
 func (e *Eraser) pace(ctx context.Context, read *atomic.Int64) func(int) error {
 	const step = 256 << 10
 	unpaced := 0
@@ -146,7 +146,7 @@ func (e *Eraser) pace(ctx context.Context, read *atomic.Int64) func(int) error {
 type Replica struct {
 	Partition int32 `json:"partition"`
 	// End is set by the leader. All records that it has taken lie before it.
-	End *erasure.Position `json:"end,omitempty"`
+	End *erasedkeys.Position `json:"end,omitempty"`
 	// Pending means that the replica, or for a leader the remote store, may still have erased records.
 	Pending bool   `json:"pending,omitempty"`
 	Error   string `json:"error,omitempty"` // why it is offline, or the last attempt failed
@@ -175,9 +175,9 @@ func (e *Eraser) State(ctx context.Context, topicID kmeta.UUID) (all []Replica) 
 			}
 			_, epoch := p.Leader()
 			if end := log.EndOffset(); p.CheckLeader(epoch) == nil {
-				r.End = &erasure.Position{Epoch: epoch, Offset: end}
+				r.End = &erasedkeys.Position{Epoch: epoch, Offset: end}
 			}
-			if set := erasure.Of(log); !r.Pending && r.End != nil && set != nil && e.o.Remote != nil {
+			if set := erasedkeys.Of(log); !r.Pending && r.End != nil && set != nil && e.o.Remote != nil {
 				r.Pending, err = e.o.Remote.ErasurePending(ctx, p, set)
 			}
 		}

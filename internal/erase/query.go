@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/replica/stray"
 )
@@ -70,7 +70,7 @@ func (e *Eraser) Answer(ctx context.Context, q Query, allowed func(topic string)
 		}
 	}
 	const nameMax = 64
-	switch request := (&erasure.Request{TopicID: q.TopicID, Salt: q.Salt, Digests: q.Digests}); {
+	switch request := (&erasedkeys.Request{TopicID: q.TopicID, Salt: q.Salt, Digests: q.Digests}); {
 	case q.Op == OpList:
 	case topic == "":
 		err = fmt.Errorf("no topic has the id %s: %w", kmeta.UUID(q.TopicID), kerr.UnknownTopicID)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -135,14 +135,14 @@ func (e *Eraser) forget(name string, s *scan) {
 }
 
 // Count counts the readable records with r's keys in the partitions that this broker leads. Call it until it is done.
-func (e *Eraser) Count(ctx context.Context, name string, r *erasure.Request) (Progress, error) {
+func (e *Eraser) Count(ctx context.Context, name string, r *erasedkeys.Request) (Progress, error) {
 	return e.poll(ctx, r.TopicID, "count "+kmeta.UUID(r.TopicID).String()+name, func(ctx context.Context, s *scan) (copies []Copy) {
-		set := erasure.NewSet(r.Unbounded())
+		set := erasedkeys.NewSet(r.Unbounded())
 		for _, p := range e.replicas(r.TopicID) {
 			if log := p.Log(); log != nil && p.CheckLeader(-1) == nil {
-				c, seen := Copy{Partition: log.Partition().Partition, Place: PlaceReplica}, map[erasure.Digest]bool{}
+				c, seen := Copy{Partition: log.Partition().Partition, Place: PlaceReplica}, map[erasedkeys.Digest]bool{}
 				f, start := set.Filter(c.Partition), log.StartOffset()
-				f.Pace, f.Found = e.pace(ctx, &s.bytes), func(d erasure.Digest, at storage.Offset) {
+				f.Pace, f.Found = e.pace(ctx, &s.bytes), func(d erasedkeys.Digest, at storage.Offset) {
 					if at < start {
 						return
 					}
@@ -160,7 +160,7 @@ func (e *Eraser) Count(ctx context.Context, name string, r *erasure.Request) (Pr
 }
 
 // readAll passes a log through f as a consumer would read it.
-func readAll(ctx context.Context, log *storage.Log, f *erasure.Filter) error {
+func readAll(ctx context.Context, log *storage.Log, f *erasedkeys.Filter) error {
 	const readBytes, remoteWait = 8 << 20, 30 * time.Second
 	for next, end := storage.Offset(0), log.EndOffset(); max(next, log.StartOffset()) < end; {
 		next = max(next, log.StartOffset())
@@ -189,7 +189,7 @@ func readAll(ctx context.Context, log *storage.Log, f *erasure.Filter) error {
 func (e *Eraser) Verify(ctx context.Context, name, topic string, topicID kmeta.UUID) (Progress, error) {
 	return e.poll(ctx, topicID, "verify "+topicID.String()+name, func(ctx context.Context, s *scan) (copies []Copy) {
 		set := e.o.Requests(e.o.Image.Load()).Of(topicID)
-		check := func(partition int32, place string, count func(*erasure.Filter) (n int64, exists bool, _ error)) {
+		check := func(partition int32, place string, count func(*erasedkeys.Filter) (n int64, exists bool, _ error)) {
 			f := set.Filter(partition)
 			f.Pace = e.pace(ctx, &s.bytes)
 			if n, exists, err := count(f); exists {
@@ -198,13 +198,13 @@ func (e *Eraser) Verify(ctx context.Context, name, topic string, topicID kmeta.U
 		}
 		for _, p := range e.replicas(topicID) {
 			n := p.TopicPartition().Partition
-			check(n, PlaceReplica, func(f *erasure.Filter) (int64, bool, error) {
+			check(n, PlaceReplica, func(f *erasedkeys.Filter) (int64, bool, error) {
 				found, err := e.countReplica(p, f)
 				return found, true, err
 			})
 			leads := p.CheckLeader(-1) == nil
 			if copies[len(copies)-1].Leader = leads; leads && e.o.Remote != nil {
-				check(n, PlaceRemote, func(f *erasure.Filter) (int64, bool, error) { return e.o.Remote.CountErased(ctx, p, set, f) })
+				check(n, PlaceRemote, func(f *erasedkeys.Filter) (int64, bool, error) { return e.o.Remote.CountErased(ctx, p, set, f) })
 			}
 		}
 		if e.o.Remote != nil {
@@ -216,7 +216,7 @@ func (e *Eraser) Verify(ctx context.Context, name, topic string, topicID kmeta.U
 }
 
 // verifyOthers searches the directories of a topic that are no replica.
-func (e *Eraser) verifyOthers(topic string, topicID kmeta.UUID, set *erasure.Set, pace func(int) error) (copies []Copy) {
+func (e *Eraser) verifyOthers(topic string, topicID kmeta.UUID, set *erasedkeys.Set, pace func(int) error) (copies []Copy) {
 	leftovers, err := e.o.Strays.OfTopic(topic, topicID)
 	if err != nil {
 		copies = append(copies, Copy{Partition: -1, Place: PlaceLogDirs, Error: err.Error()})
@@ -249,7 +249,7 @@ func (e *Eraser) verifyOthers(topic string, topicID kmeta.UUID, set *erasure.Set
 	return copies
 }
 
-func (e *Eraser) countReplica(p *replica.Partition, f *erasure.Filter) (int64, error) {
+func (e *Eraser) countReplica(p *replica.Partition, f *erasedkeys.Filter) (int64, error) {
 	log := p.Log()
 	if err := p.CheckReplica(-1); err != nil || log == nil {
 		return 0, cmp.Or(err, errors.New("its log is not open"))
@@ -269,7 +269,7 @@ func (e *Eraser) countReplica(p *replica.Partition, f *erasure.Filter) (int64, e
 }
 
 // countForeign counts in the copies of segments that an operator has left in a replica's directory. No erasure changes them.
-func countForeign(dir *logfile.Dir, f *erasure.Filter) (int64, error) {
+func countForeign(dir *logfile.Dir, f *erasedkeys.Filter) (int64, error) {
 	var names []string
 	n, err := countFiles(dir, f, func(name string) bool {
 		own := []string{logfile.LogSuffix, logfile.CleanedSuffix, logfile.SwapSuffix}
@@ -286,7 +286,7 @@ func countForeign(dir *logfile.Dir, f *erasure.Filter) (int64, error) {
 }
 
 // countFiles counts in the files of a directory that pick accepts. They may be deleted meanwhile.
-func countFiles(dir *logfile.Dir, f *erasure.Filter, pick func(name string) bool) (total int64, failed error) {
+func countFiles(dir *logfile.Dir, f *erasedkeys.Filter, pick func(name string) bool) (total int64, failed error) {
 	count := func(name string) (int64, error) {
 		file, err := dir.FS.OpenFile(dir.Path(name), os.O_RDONLY, 0)
 		if err != nil {

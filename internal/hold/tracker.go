@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/inspect"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -49,12 +49,12 @@ func (t *Tracker) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		img := t.Image.Load()
 		if t.refresh(ctx, img) {
-			peer.Sleep(ctx, interval, nil)
+			timing.Sleep(ctx, interval)
 			continue
 		}
 		// Only a change of configs can add a hold. The pause makes one look at the topics serve many changes.
 		version := img.ConfigsVersion() // the image itself would stay in memory
-		peer.Sleep(ctx, min(interval, time.Second), nil)
+		timing.Sleep(ctx, min(interval, time.Second))
 		if _, err := t.Image.Await(ctx, func(now *metadata.Image) bool { return now.ConfigsVersion() != version }); err != nil {
 			return
 		}

@@ -3,13 +3,20 @@ package kmeta
 import (
 	"crypto/rand"
 	"encoding/base64"
+	"errors"
 	"fmt"
 )
 
 // A UUID is a topic, directory or incarnation id.
 type UUID [16]byte
 
-// Ids with a meaning. A topic and a directory may share one.
+// A TopicIDPartition names a partition by its topic's id, and so differs from the partition of a recreated topic.
+type TopicIDPartition struct {
+	TopicID   UUID
+	Partition int32
+}
+
+// Ids with a meaning. A topic and a directory may share one. A zero directory id means that the metadata is older than KIP-858.
 var (
 	MetadataTopicID     = UUID{15: 1} // the topic __cluster_metadata
 	UnassignedDirectory = UUID{15: 1} // the broker has not said yet where the replica is
@@ -28,12 +35,18 @@ func (u UUID) IsReserved() bool {
 func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]) }
 
 // ParseUUID reads the text form.
-func ParseUUID(s string) (u UUID, err error) {
-	if len(s) != 22 {
-		return UUID{}, fmt.Errorf("uuid %.40q: %d characters, want 22", s, len(s))
+func ParseUUID(s string) (UUID, error) {
+	var u UUID
+	if len(s) != base64.RawURLEncoding.EncodedLen(len(u)) {
+		return UUID{}, fmt.Errorf("id %.40q has %d characters, want 22", s, len(s))
 	}
-	if _, err := base64.RawURLEncoding.Decode(u[:], []byte(s)); err != nil {
-		return UUID{}, fmt.Errorf("uuid %q: %w", s, err)
+	// Like Java's decoder, this ignores the four spare bits of the last character.
+	n, err := base64.RawURLEncoding.Decode(u[:], []byte(s))
+	if err == nil && n != len(u) { // the decoder skips line ends
+		err = errors.New("the id contains a line break")
+	}
+	if err != nil {
+		return UUID{}, fmt.Errorf("id %q: %w", s, err)
 	}
 	return u, nil
 }

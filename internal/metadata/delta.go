@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // A Delta says what changed from one image to the next. If nothing did, Before is After.
@@ -39,7 +41,7 @@ type ConfigResource struct {
 
 // changes are what records touched. What of it is different in the end, delta finds by comparing.
 type changes struct {
-	topics      map[UUID]struct{}
+	topics      map[kmeta.UUID]struct{}
 	configs     map[ConfigResource]struct{}
 	brokers     map[int32]struct{}
 	controllers map[int32]struct{}

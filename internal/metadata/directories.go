@@ -1,27 +1,25 @@
 package metadata
 
-import "slices"
+import (
+	"slices"
 
-// Directory ids with a special meaning (KIP-858). The zero id means that the metadata is older than directory ids.
-var (
-	UnassignedDirectory = UUID{15: 1} // the broker has not reported its choice yet
-	LostDirectory       = UUID{15: 2} // the replica is offline
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // DirectoriesLevel is the first metadata.version, 3.7-IV2, that records directories.
 const DirectoriesLevel = 17
 
 // Directory is the id of the directory that holds a broker's replica, zero if it has none.
-func (p *Partition) Directory(brokerID int32) UUID {
+func (p *Partition) Directory(brokerID int32) kmeta.UUID {
 	if i := slices.Index(p.Replicas, brokerID); i >= 0 && i < len(p.Directories) {
 		return p.Directories[i]
 	}
-	return UUID{}
+	return kmeta.UUID{}
 }
 
 // NewlyAssigned reports whether the broker has yet to report a directory for its replica, and no election relies on its log.
 func (p *Partition) NewlyAssigned(brokerID int32) bool {
-	if p.Directory(brokerID) != UnassignedDirectory {
+	if p.Directory(brokerID) != kmeta.UnassignedDirectory {
 		return false
 	}
 	return !p.KnownComplete(brokerID) && !slices.Contains(p.LastKnownELR, brokerID) && !slices.Contains(p.LastISR().Members, brokerID)
@@ -36,8 +34,8 @@ func (p *Partition) KnownComplete(brokerID int32) bool {
 func (b *Broker) Active() bool { return b != nil && !b.Fenced && !b.InControlledShutdown }
 
 // HasOnline reports whether the broker can serve a replica in that directory.
-func (b *Broker) HasOnline(directory UUID) bool {
-	if directory == LostDirectory {
+func (b *Broker) HasOnline(directory kmeta.UUID) bool {
+	if directory == kmeta.LostDirectory {
 		return false
 	}
 	return directory.IsReserved() || len(b.Directories) == 0 || slices.Contains(b.Directories, directory)
@@ -45,5 +43,5 @@ func (b *Broker) HasOnline(directory UUID) bool {
 
 // Cordoned reports whether none of the broker's directories takes new replicas.
 func (b *Broker) Cordoned() bool {
-	return len(b.Directories) > 0 && !slices.ContainsFunc(b.Directories, func(id UUID) bool { return !slices.Contains(b.CordonedDirectories, id) })
+	return len(b.Directories) > 0 && !slices.ContainsFunc(b.Directories, func(id kmeta.UUID) bool { return !slices.Contains(b.CordonedDirectories, id) })
 }

@@ -18,13 +18,13 @@ const maxPartitions = 1 << 20
 // changes it for the first time: what is its own then, it changes in place.
 type draft struct {
 	img     Image
-	owned   tree               // trees that are this draft's own
-	topics  map[UUID]*Topic    // topics that are, with their lists of partitions
-	values  map[string]bool    // keys of configs whose map is
-	quotas  map[string]bool    // keys of quotas whose map is
-	levels  bool               // the map of features is
-	holes   map[UUID]*Topic    // topics with partitions that came before one of a lower number
-	tiering []*resourceConfigs // own configs whose TieredKey was set
+	owned   tree                  // trees that are this draft's own
+	topics  map[kmeta.UUID]*Topic // topics that are, with their lists of partitions
+	values  map[string]bool       // keys of configs whose map is
+	quotas  map[string]bool       // keys of quotas whose map is
+	levels  bool                  // the map of features is
+	holes   map[kmeta.UUID]*Topic // topics with partitions that came before one of a lower number
+	tiering []*resourceConfigs    // own configs whose TieredKey was set
 	changes
 }
 
@@ -149,14 +149,14 @@ func (d *draft) setTopic(t *Topic) {
 	d.img.topicsByName.Set(t.Name, t)
 	d.img.topicsByID.Set(string(t.ID[:]), t)
 	if d.topics == nil {
-		d.topics = map[UUID]*Topic{}
+		d.topics = map[kmeta.UUID]*Topic{}
 	}
 	d.topics[t.ID] = t
 	mark(&d.changes.topics, t.ID)
 }
 
 // topic returns a topic that the draft may change, with its list of partitions.
-func (d *draft) topic(id UUID) (*Topic, error) {
+func (d *draft) topic(id kmeta.UUID) (*Topic, error) {
 	if t := d.topics[id]; t != nil {
 		return t, nil
 	}
@@ -183,7 +183,7 @@ func (d *draft) setPartition(r *kmeta.PartitionRecord) error {
 	n := int(r.PartitionID)
 	if n > len(t.Partitions) {
 		if d.holes == nil {
-			d.holes = map[UUID]*Topic{}
+			d.holes = map[kmeta.UUID]*Topic{}
 		}
 		d.holes[t.ID] = t
 	}
@@ -207,11 +207,11 @@ func (d *draft) setPartition(r *kmeta.PartitionRecord) error {
 }
 
 // directories are those of replicas: as said, else as they were in the partition before, else zero.
-func directories(replicas []int32, said []UUID, before *Partition) []UUID {
+func directories(replicas []int32, said []kmeta.UUID, before *Partition) []kmeta.UUID {
 	if len(said) == len(replicas) {
 		return said
 	}
-	out := make([]UUID, len(replicas))
+	out := make([]kmeta.UUID, len(replicas))
 	if before != nil {
 		for i, r := range replicas {
 			if n := slices.Index(before.Replicas, r); n >= 0 {

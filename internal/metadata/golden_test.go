@@ -81,7 +81,7 @@ func canonical(recs []kmeta.Record) string {
 		case *kmeta.RegisterBrokerRecord:
 			sorted := *c
 			sorted.EndPoints, sorted.Features = sortedByName(c.EndPoints, c.Features)
-			sorted.LogDirs = slices.SortedFunc(slices.Values(c.LogDirs), func(a, b UUID) int { return bytes.Compare(a[:], b[:]) })
+			sorted.LogDirs = slices.SortedFunc(slices.Values(c.LogDirs), func(a, b kmeta.UUID) int { return bytes.Compare(a[:], b[:]) })
 			r = &sorted
 		case *kmeta.RegisterControllerRecord:
 			sorted := *c

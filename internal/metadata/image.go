@@ -17,7 +17,6 @@ import (
 type (
 	Offset = record.Offset
 	Epoch  = record.Epoch
-	UUID   = kmeta.UUID
 )
 
 // An Image is the cluster as of one offset of the metadata log. Any number of goroutines may read it.
@@ -89,7 +88,7 @@ func (i *Image) Topic(name string) *Topic {
 	return t
 }
 
-func (i *Image) TopicByID(id UUID) *Topic {
+func (i *Image) TopicByID(id kmeta.UUID) *Topic {
 	t, _ := i.topicsByID.Get(string(id[:]))
 	return t
 }
@@ -108,7 +107,7 @@ func values[K cmp.Ordered, V any](t *btree.Map[K, V]) iter.Seq[V] {
 // A Topic is immutable, its partitions too. Partitions[n] is partition n.
 type Topic struct {
 	Name       string
-	ID         UUID
+	ID         kmeta.UUID
 	Partitions []*Partition
 }
 
@@ -121,7 +120,7 @@ type Partition struct {
 	Replicas, ISR       []int32
 	Adding, Removing    []int32
 	ELR, LastKnownELR   []int32
-	Directories         []UUID // one for each of Replicas; zero where a record before 3.7-IV2 said nothing
+	Directories         []kmeta.UUID // one for each of Replicas; zero where a record before 3.7-IV2 said nothing
 
 	lastISR *LastISR // nil if the fields above imply it
 }
@@ -130,14 +129,14 @@ type Partition struct {
 type Broker struct {
 	ID                   int32
 	Epoch                int64
-	IncarnationID        UUID
+	IncarnationID        kmeta.UUID
 	Endpoints            []Endpoint
 	Rack                 *string
 	Fenced               bool
 	InControlledShutdown bool
 	Features             []FeatureRange
-	Directories          []UUID
-	CordonedDirectories  []UUID // nil: never said
+	Directories          []kmeta.UUID
+	CordonedDirectories  []kmeta.UUID // nil: never said
 }
 
 // An Endpoint is an address under a listener's name.
@@ -163,7 +162,7 @@ type FeatureRange struct {
 // A Controller is a controller's registration.
 type Controller struct {
 	ID               int32
-	IncarnationID    UUID
+	IncarnationID    kmeta.UUID
 	ZKMigrationReady bool // of no meaning since 4.0
 	Endpoints        []Endpoint
 	Features         []FeatureRange
@@ -282,7 +281,7 @@ type (
 )
 
 // ACL returns an entry by id or nil; ACLs go by id.
-func (i *Image) ACL(id UUID) *ACL {
+func (i *Image) ACL(id kmeta.UUID) *ACL {
 	a, _ := i.acls.Get(string(id[:]))
 	return a
 }

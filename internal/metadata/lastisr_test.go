@@ -41,7 +41,7 @@ func TestLastISRIsDerived(t *testing.T) {
 			[]kmeta.Record{change(-1, []int32{}, []int32{2}), &kmeta.ClearELRRecord{}}, LastISR{Members: []int32{1, 2, 3}},
 		},
 	} {
-		created := &kmeta.PartitionRecord{TopicID: UUID{1}, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 1}
+		created := &kmeta.PartitionRecord{TopicID: kmeta.UUID{1}, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 1}
 		img := replayAll(t, slices.Concat([]kmeta.Record{topicRecord(1), created}, c.records)...)
 		for _, img := range []*Image{img, replayAll(t, img.Records()...)} {
 			if got := img.Topic("t1").Partitions[0].LastISR(); !got.Equal(c.want) {
@@ -54,7 +54,7 @@ func TestLastISRIsDerived(t *testing.T) {
 // A member that has crashed is in neither the ISR nor the ELR. It must still say that it has lost its log.
 func TestAMemberIsNotNewlyAssigned(t *testing.T) {
 	p := &Partition{
-		Leader: -1, Replicas: []int32{1, 2, 3}, Directories: []UUID{{15: 9, 0: 1}, UnassignedDirectory, UnassignedDirectory},
+		Leader: -1, Replicas: []int32{1, 2, 3}, Directories: []kmeta.UUID{{15: 9, 0: 1}, kmeta.UnassignedDirectory, kmeta.UnassignedDirectory},
 		lastISR: &LastISR{Members: []int32{1, 2}},
 	}
 	if p.NewlyAssigned(2) || !p.NewlyAssigned(3) {

@@ -38,7 +38,7 @@ const lossDetailMax = 400
 // offsets, epoch, cause and certainty.
 type Loss struct {
 	Topic     string `json:"topic"`    // empty if the loss is not of one partition
-	TopicID   string `json:"topic_id"` // as UUID.String writes it
+	TopicID   string `json:"topic_id"` // as kmeta.UUID.String writes it
 	Partition int32  `json:"partition"`
 	// From is the first lost offset, and To the one after the last. Either may be UnknownOffset.
 	From Offset `json:"from"`

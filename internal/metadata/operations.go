@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // AllTopics stands for every topic in Operations.Replication.
@@ -73,12 +75,12 @@ func (i *Image) BalancerMoves() (moves []BalancerMove) {
 // A FormerBroker is a broker that was decommissioned.
 type FormerBroker struct {
 	ID          int32
-	Directories []UUID
+	Directories []kmeta.UUID
 }
 
 // Had reports whether one of the directories was the broker's.
-func (b FormerBroker) Had(directories []UUID) bool {
-	return slices.ContainsFunc(directories, func(id UUID) bool { return slices.Contains(b.Directories, id) })
+func (b FormerBroker) Had(directories []kmeta.UUID) bool {
+	return slices.ContainsFunc(directories, func(id kmeta.UUID) bool { return slices.Contains(b.Directories, id) })
 }
 
 // Decommissioned returns those of FormerBrokers whose ids are not in use again.

@@ -74,7 +74,7 @@ func (c *Controller) record() *kmeta.RegisterControllerRecord {
 	}
 }
 
-func (p *Partition) record(topic UUID, id int32) *kmeta.PartitionRecord {
+func (p *Partition) record(topic kmeta.UUID, id int32) *kmeta.PartitionRecord {
 	var tags []kmeta.Tag
 	if p.lastISR != nil {
 		tags = append(tags, p.lastISR.tag())

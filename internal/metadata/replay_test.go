@@ -14,22 +14,22 @@ import (
 func ptr(s string) *string { return &s }
 
 func topicRecord(n byte) *kmeta.TopicRecord {
-	return &kmeta.TopicRecord{Name: fmt.Sprintf("t%d", n), TopicID: UUID{n}}
+	return &kmeta.TopicRecord{Name: fmt.Sprintf("t%d", n), TopicID: kmeta.UUID{n}}
 }
 
 func partitionRecord(topic byte, id int32) *kmeta.PartitionRecord {
-	return &kmeta.PartitionRecord{PartitionID: id, TopicID: UUID{topic}, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 1}
+	return &kmeta.PartitionRecord{PartitionID: id, TopicID: kmeta.UUID{topic}, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 1}
 }
 
 func partitionChange(topic byte, id int32, edit func(*kmeta.PartitionChangeRecord)) *kmeta.PartitionChangeRecord {
 	r := kmeta.NewPartitionChangeRecord()
-	r.TopicID, r.PartitionID = UUID{topic}, id
+	r.TopicID, r.PartitionID = kmeta.UUID{topic}, id
 	edit(r)
 	return r
 }
 
 func brokerRecord(id int32, epoch int64) *kmeta.RegisterBrokerRecord {
-	return &kmeta.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: epoch, Fenced: true, LogDirs: []UUID{{9}}}
+	return &kmeta.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: epoch, Fenced: true, LogDirs: []kmeta.UUID{{9}}}
 }
 
 func replayAll(t testing.TB, recs ...kmeta.Record) *Image {
@@ -42,7 +42,7 @@ func TestEmpty(t *testing.T) {
 	if img.Offset() != -1 || img.Epoch() != -1 || len(img.Records()) != 0 || img.TopicCount() != 0 || img.NextProducerID() != 0 || img.MetadataVersion() != 0 {
 		t.Errorf("empty image at %d, with %v", img.Offset(), img.Records())
 	}
-	if img.Topic("t") != nil || img.TopicByID(UUID{1}) != nil || img.Broker(1) != nil || img.Controller(1) != nil || img.Quota(nil) != nil ||
+	if img.Topic("t") != nil || img.TopicByID(kmeta.UUID{1}) != nil || img.Broker(1) != nil || img.Controller(1) != nil || img.Quota(nil) != nil ||
 		img.Configs(TopicResource, "t") != nil || img.ConfigResources(TopicResource) != nil || img.Feature(GroupVersion) != 0 {
 		t.Error("an empty image has something")
 	}
@@ -50,8 +50,8 @@ func TestEmpty(t *testing.T) {
 
 func TestPartitionChange(t *testing.T) {
 	base := []kmeta.Record{topicRecord(1), &kmeta.PartitionRecord{
-		TopicID: UUID{1}, Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1, LeaderEpoch: 5, PartitionEpoch: 8,
-		LeaderRecoveryState: 1, Directories: []UUID{{1}, {2}}, EligibleLeaderReplicas: []int32{2}, LastKnownELR: []int32{},
+		TopicID: kmeta.UUID{1}, Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1, LeaderEpoch: 5, PartitionEpoch: 8,
+		LeaderRecoveryState: 1, Directories: []kmeta.UUID{{1}, {2}}, EligibleLeaderReplicas: []int32{2}, LastKnownELR: []int32{},
 	}}
 	for _, test := range []struct {
 		name string
@@ -65,11 +65,11 @@ func TestPartitionChange(t *testing.T) {
 		{"the same leader", func(r *kmeta.PartitionChangeRecord) { r.Leader = 1 }, func(p *Partition) { p.LeaderEpoch = 6 }},
 		{"no leader", func(r *kmeta.PartitionChangeRecord) { r.Leader = -1 }, func(p *Partition) { p.Leader, p.LeaderEpoch = -1, 6 }},
 		{"recovered", func(r *kmeta.PartitionChangeRecord) { r.LeaderRecoveryState = 0 }, func(p *Partition) { p.LeaderRecoveryState = 0 }},
-		{"directories", func(r *kmeta.PartitionChangeRecord) { r.Directories = []UUID{{1}, {3}} }, func(p *Partition) { p.Directories = []UUID{{1}, {3}} }},
+		{"directories", func(r *kmeta.PartitionChangeRecord) { r.Directories = []kmeta.UUID{{1}, {3}} }, func(p *Partition) { p.Directories = []kmeta.UUID{{1}, {3}} }},
 		{"replicas, with no word of directories", func(r *kmeta.PartitionChangeRecord) {
 			r.Replicas, r.AddingReplicas, r.RemovingReplicas = []int32{3, 2, 1}, []int32{3}, []int32{1}
 		}, func(p *Partition) {
-			p.Replicas, p.Adding, p.Removing, p.Directories = []int32{3, 2, 1}, []int32{3}, []int32{1}, []UUID{{}, {2}, {1}}
+			p.Replicas, p.Adding, p.Removing, p.Directories = []int32{3, 2, 1}, []int32{3}, []int32{1}, []kmeta.UUID{{}, {2}, {1}}
 		}},
 		{"eligible leaders", func(r *kmeta.PartitionChangeRecord) {
 			r.EligibleLeaderReplicas, r.LastKnownELR = []int32{}, []int32{1}
@@ -115,11 +115,11 @@ func TestBrokerChanges(t *testing.T) {
 			t.Errorf("%s: brokers %v changed", recs[0].TypeName(), delta.Brokers)
 		}
 	}
-	b := Broker{ID: 1, Epoch: 5, Directories: []UUID{{9}}}
+	b := Broker{ID: 1, Epoch: 5, Directories: []kmeta.UUID{{9}}}
 	step(b, &kmeta.BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: 5, Fenced: -1})
-	b.CordonedDirectories = []UUID{}
-	step(b, &kmeta.BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: 5, CordonedLogDirs: []UUID{}})
-	b.Directories = []UUID{{7}, {8}}
+	b.CordonedDirectories = []kmeta.UUID{}
+	step(b, &kmeta.BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: 5, CordonedLogDirs: []kmeta.UUID{}})
+	b.Directories = []kmeta.UUID{{7}, {8}}
 	step(b, &kmeta.BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: 5, LogDirs: b.Directories})
 	b.InControlledShutdown = true
 	step(b, &kmeta.BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: 5, InControlledShutdown: 1})
@@ -127,7 +127,7 @@ func TestBrokerChanges(t *testing.T) {
 	step(b, &kmeta.FenceBrokerRecord{ID: 1, Epoch: 5})
 	b.Fenced = false
 	step(b, &kmeta.UnfenceBrokerRecord{ID: 1, Epoch: 5})
-	step(Broker{ID: 1, Epoch: 12, Fenced: true, Directories: []UUID{{9}}}, brokerRecord(1, 12))
+	step(Broker{ID: 1, Epoch: 12, Fenced: true, Directories: []kmeta.UUID{{9}}}, brokerRecord(1, 12))
 
 	img, delta, err := r.Replay([]kmeta.Record{&kmeta.UnregisterBrokerRecord{BrokerID: 1, BrokerEpoch: 12}, brokerRecord(3, 1),
 		&kmeta.UnregisterBrokerRecord{BrokerID: 3, BrokerEpoch: 1}}, 20, 0)
@@ -140,12 +140,12 @@ func TestDelta(t *testing.T) {
 	before := replayAll(t, topicRecord(1), partitionRecord(1, 0), partitionRecord(1, 1), topicRecord(2), partitionRecord(2, 0), topicRecord(3),
 		&kmeta.ConfigRecord{ResourceType: TopicResource, ResourceName: "t2", Name: "retention.ms", Value: ptr("1")})
 	again := topicRecord(2)
-	again.TopicID = UUID{20}
+	again.TopicID = kmeta.UUID{20}
 	img, delta, err := NewReplayer(before).Replay([]kmeta.Record{
 		topicRecord(9), partitionRecord(9, 0),
-		topicRecord(8), &kmeta.RemoveTopicRecord{TopicID: UUID{8}},
+		topicRecord(8), &kmeta.RemoveTopicRecord{TopicID: kmeta.UUID{8}},
 		topicRecord(4),
-		&kmeta.RemoveTopicRecord{TopicID: UUID{2}}, again,
+		&kmeta.RemoveTopicRecord{TopicID: kmeta.UUID{2}}, again,
 		partitionChange(1, 1, func(r *kmeta.PartitionChangeRecord) { r.Leader = 2 }),
 		partitionRecord(1, 2),
 		&kmeta.ConfigRecord{ResourceType: BrokerResource, Name: "a", Value: ptr("b")},
@@ -222,9 +222,9 @@ func TestGoneAndBack(t *testing.T) {
 		return &kmeta.ClientQuotaRecord{Entity: []kmeta.EntityData{{EntityType: "user"}}, Key: "k", Value: 2, Remove: remove}
 	}
 	again := topicRecord(1)
-	again.TopicID = UUID{7}
+	again.TopicID = kmeta.UUID{7}
 	img := replayAll(t, topicRecord(1), set(ptr("1")), set(nil), set(ptr("2")),
-		&kmeta.RemoveTopicRecord{TopicID: UUID{1}}, again, set(ptr("3")), quota(false), quota(true), quota(false))
+		&kmeta.RemoveTopicRecord{TopicID: kmeta.UUID{1}}, again, set(ptr("3")), quota(false), quota(true), quota(false))
 	if v, _ := img.Config(TopicResource, "t1", "k"); v != "3" {
 		t.Errorf("k is %q", v)
 	}
@@ -234,7 +234,7 @@ func TestGoneAndBack(t *testing.T) {
 	if q := img.Quota([]QuotaEntity{{"user", nil}}); q == nil || q.Values["k"] != 2 {
 		t.Errorf("the quota is %v", q)
 	}
-	_, _, err := NewReplayer(img).Replay([]kmeta.Record{partitionRecord(7, 0), &kmeta.RemoveTopicRecord{TopicID: UUID{7}}, partitionRecord(7, 1)}, 20, 0)
+	_, _, err := NewReplayer(img).Replay([]kmeta.Record{partitionRecord(7, 0), &kmeta.RemoveTopicRecord{TopicID: kmeta.UUID{7}}, partitionRecord(7, 1)}, 20, 0)
 	if err == nil {
 		t.Error("a partition came to a topic that was gone")
 	}
@@ -298,23 +298,23 @@ func TestTransactions(t *testing.T) {
 
 func TestReplayErrors(t *testing.T) {
 	base := []kmeta.Record{topicRecord(1), partitionRecord(1, 0), brokerRecord(1, 5)}
-	id := UUID{9}
+	id := kmeta.UUID{9}
 	for _, test := range []struct {
 		rec  kmeta.Record
 		want string
 	}{
-		{topicRecord(1), "TOPIC_RECORD: topic t1 exists already, with id " + UUID{1}.String()},
-		{&kmeta.TopicRecord{Name: "x", TopicID: UUID{1}}, "TOPIC_RECORD: topic id " + UUID{1}.String() + " of x is that of t1"},
+		{topicRecord(1), "TOPIC_RECORD: topic t1 exists already, with id " + kmeta.UUID{1}.String()},
+		{&kmeta.TopicRecord{Name: "x", TopicID: kmeta.UUID{1}}, "TOPIC_RECORD: topic id " + kmeta.UUID{1}.String() + " of x is that of t1"},
 		{partitionRecord(9, 0), "PARTITION_RECORD: no topic with id " + id.String()},
-		{partitionRecord(1, -1), "PARTITION_RECORD: partition -1 of topic id " + UUID{1}.String() + ": a topic has at most 1048576"},
-		{partitionRecord(1, 1<<20), "PARTITION_RECORD: partition 1048576 of topic id " + UUID{1}.String() + ": a topic has at most 1048576"},
-		{&kmeta.PartitionRecord{TopicID: UUID{1}, Replicas: []int32{1}, Directories: []UUID{{}, {}}},
-			"PARTITION_RECORD: partition 0 of topic id " + UUID{1}.String() + ": 2 directories for 1 replicas"},
+		{partitionRecord(1, -1), "PARTITION_RECORD: partition -1 of topic id " + kmeta.UUID{1}.String() + ": a topic has at most 1048576"},
+		{partitionRecord(1, 1<<20), "PARTITION_RECORD: partition 1048576 of topic id " + kmeta.UUID{1}.String() + ": a topic has at most 1048576"},
+		{&kmeta.PartitionRecord{TopicID: kmeta.UUID{1}, Replicas: []int32{1}, Directories: []kmeta.UUID{{}, {}}},
+			"PARTITION_RECORD: partition 0 of topic id " + kmeta.UUID{1}.String() + ": 2 directories for 1 replicas"},
 		{partitionRecord(1, 2), "after it: topic t1 has 3 partitions, but no partition 1"},
 		{partitionChange(9, 0, func(*kmeta.PartitionChangeRecord) {}), "PARTITION_CHANGE_RECORD: no topic with id " + id.String()},
 		{partitionChange(1, 1, func(*kmeta.PartitionChangeRecord) {}), "PARTITION_CHANGE_RECORD: topic t1 has no partition 1"},
 		{partitionChange(1, -1, func(*kmeta.PartitionChangeRecord) {}), "PARTITION_CHANGE_RECORD: topic t1 has no partition -1"},
-		{partitionChange(1, 0, func(r *kmeta.PartitionChangeRecord) { r.Directories = []UUID{{}} }),
+		{partitionChange(1, 0, func(r *kmeta.PartitionChangeRecord) { r.Directories = []kmeta.UUID{{}} }),
 			"PARTITION_CHANGE_RECORD: t1-0: 1 directories for 2 replicas"},
 		{&kmeta.RemoveTopicRecord{TopicID: id}, "REMOVE_TOPIC_RECORD: no topic with id " + id.String()},
 		{&kmeta.ClearELRRecord{TopicName: "x"}, "CLEAR_ELR_RECORD: no topic x"},
@@ -357,10 +357,10 @@ func (unknownRecord) TypeName() string { return "UNKNOWN" }
 func manyTopics(b *testing.B) *Image {
 	var recs []kmeta.Record
 	for n := range 10_000 {
-		id := UUID{byte(n), byte(n >> 8), 1}
+		id := kmeta.UUID{byte(n), byte(n >> 8), 1}
 		recs = append(recs, &kmeta.TopicRecord{Name: fmt.Sprintf("topic-%d", n), TopicID: id})
 		for p := range int32(3) {
-			recs = append(recs, &kmeta.PartitionRecord{PartitionID: p, TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: []UUID{{1}}})
+			recs = append(recs, &kmeta.PartitionRecord{PartitionID: p, TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: []kmeta.UUID{{1}}})
 		}
 	}
 	return replaySnapshot(b, recs, 0, 0)
@@ -371,8 +371,8 @@ func BenchmarkCreateTopicAmong10000(b *testing.B) {
 	b.ReportAllocs()
 	for n := 0; b.Loop(); n++ {
 		_, _, err := NewReplayer(img).Replay([]kmeta.Record{
-			&kmeta.TopicRecord{Name: "one-more", TopicID: UUID{2}},
-			&kmeta.PartitionRecord{TopicID: UUID{2}, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: []UUID{{1}}},
+			&kmeta.TopicRecord{Name: "one-more", TopicID: kmeta.UUID{2}},
+			&kmeta.PartitionRecord{TopicID: kmeta.UUID{2}, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: []kmeta.UUID{{1}}},
 		}, Offset(n+1), 0)
 		if err != nil {
 			b.Fatal(err)
@@ -385,7 +385,7 @@ func BenchmarkChangePartitionAmong10000(b *testing.B) {
 	b.ReportAllocs()
 	for n := 0; b.Loop(); n++ {
 		change := kmeta.NewPartitionChangeRecord()
-		change.TopicID, change.Leader = UUID{byte(n % 10_000), byte(n % 10_000 >> 8), 1}, 1
+		change.TopicID, change.Leader = kmeta.UUID{byte(n % 10_000), byte(n % 10_000 >> 8), 1}, 1
 		if _, _, err := r.Replay([]kmeta.Record{change}, Offset(n+1), 0); err != nil {
 			b.Fatal(err)
 		}
@@ -396,7 +396,7 @@ func BenchmarkFindTopicAmong10000(b *testing.B) {
 	img := manyTopics(b)
 	b.ReportAllocs()
 	for b.Loop() {
-		if img.Topic("topic-7777") == nil || img.TopicByID(UUID{7, 7, 1}) == nil {
+		if img.Topic("topic-7777") == nil || img.TopicByID(kmeta.UUID{7, 7, 1}) == nil {
 			b.Fatal("not found")
 		}
 	}

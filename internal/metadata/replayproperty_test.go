@@ -65,7 +65,7 @@ func (w *world) record() kmeta.Record {
 	case 4:
 		n := topic()
 		w.topics = slices.DeleteFunc(w.topics, func(o byte) bool { return o == n })
-		return &kmeta.RemoveTopicRecord{TopicID: UUID{n}}
+		return &kmeta.RemoveTopicRecord{TopicID: kmeta.UUID{n}}
 	case 5:
 		if maybe.Draw(t, "all") {
 			return &kmeta.ClearELRRecord{}
@@ -103,11 +103,11 @@ func (w *world) record() kmeta.Record {
 	case 11:
 		w.next++
 		w.acls = append(w.acls, w.next)
-		return &kmeta.AccessControlEntryRecord{ID: UUID{w.next}, Principal: text.Draw(t, "principal")}
+		return &kmeta.AccessControlEntryRecord{ID: kmeta.UUID{w.next}, Principal: text.Draw(t, "principal")}
 	case 12:
 		id := w.acls[0]
 		w.acls = w.acls[1:]
-		return &kmeta.RemoveAccessControlEntryRecord{ID: UUID{id}}
+		return &kmeta.RemoveAccessControlEntryRecord{ID: kmeta.UUID{id}}
 	case 13:
 		if maybe.Draw(t, "remove") {
 			return &kmeta.RemoveUserScramCredentialRecord{Name: text.Draw(t, "user"), Mechanism: 1}
@@ -213,7 +213,7 @@ func checkDelta(t *rapid.T, d *Delta, before, after *Image) {
 	if d.Before != before || d.After != after {
 		t.Fatal("a delta of other images")
 	}
-	created, deleted, changed := map[UUID]bool{}, map[UUID]bool{}, map[PartitionChange]bool{}
+	created, deleted, changed := map[kmeta.UUID]bool{}, map[kmeta.UUID]bool{}, map[PartitionChange]bool{}
 	for _, topic := range d.Created {
 		created[topic.ID] = true
 	}

@@ -66,7 +66,7 @@ func TestSnapshotBatches(t *testing.T) {
 		Epoch: 7, LastContainedTimestamp: 99,
 		KRaftVersion: &kmeta.KRaftVersion{KRaftVersion: 1},
 		Voters: &kmeta.KRaftVoters{Voters: []kmeta.QuorumVoter{{
-			VoterID: 1, VoterDirectoryID: UUID{1}, Endpoints: []kmeta.VoterEndpoint{{Name: "CONTROLLER", Host: "h", Port: 9}},
+			VoterID: 1, VoterDirectoryID: kmeta.UUID{1}, Endpoints: []kmeta.VoterEndpoint{{Name: "CONTROLLER", Host: "h", Port: 9}},
 			KRaftVersionFeature: kmeta.KRaftVersionRange{MaxSupportedVersion: 1},
 		}}},
 	}

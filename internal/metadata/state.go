@@ -39,7 +39,7 @@ const (
 )
 
 // RestoreKey names the config that keeps a topic closed.
-func RestoreKey(id UUID) string { return RestorePrefix + id.String() }
+func RestoreKey(id kmeta.UUID) string { return RestorePrefix + id.String() }
 
 // IsState reports whether a broker config holds state, and is no setting.
 func IsState(key string) bool {
@@ -61,7 +61,7 @@ type clusterState struct {
 
 // A storedMove is an item of MovesKey. Its topic may be gone.
 type storedMove struct {
-	topic     UUID
+	topic     kmeta.UUID
 	partition int32
 	target    []int32
 }

@@ -21,11 +21,11 @@ func withState(t *testing.T, img *Image, configs ...StateConfig) *Image {
 
 // The texts are those that release 0.3.0 stores. keeps I5
 func TestStateFormats(t *testing.T) {
-	id := UUID{15: 7}
+	id := kmeta.UUID{15: 7}
 	recovery := Recovery{Start: 9, FromEpoch: 2, FromEnd: 5, Voters: map[int32]string{1: "a:1"}}
 	recovered, err := RecoveryConfig(recovery)
 	must.Succeed(t, err)
-	former := []FormerBroker{{ID: 4, Directories: []UUID{id}}, {ID: 5}}
+	former := []FormerBroker{{ID: 4, Directories: []kmeta.UUID{id}}, {ID: 5}}
 	img := Empty()
 	for c, want := range map[StateConfig]string{
 		RebalanceConfig(true):                             "true",

@@ -3,6 +3,8 @@ package metadata
 import (
 	"slices"
 	"strings"
+
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // RemoteLogMetadataTopic records the remote segments of all partitions.
@@ -16,7 +18,7 @@ func IsTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(valu
 
 // TieredSince reports whether a topic exists and is tiered, and an offset since which it has been so without a break.
 // A snapshot does not keep that offset, so it can be later than the change, and differ between nodes.
-func (i *Image) TieredSince(id UUID) (since Offset, tiered bool) {
+func (i *Image) TieredSince(id kmeta.UUID) (since Offset, tiered bool) {
 	if t := i.TopicByID(id); t != nil {
 		if c, ok := i.configs.Get(configKey(TopicResource, t.Name)); ok {
 			return c.tieredSince, IsTrue(c.values[TieredKey])
@@ -26,7 +28,7 @@ func (i *Image) TieredSince(id UUID) (since Offset, tiered bool) {
 }
 
 // Tiered reports whether a topic exists and is tiered.
-func (i *Image) Tiered(id UUID) bool {
+func (i *Image) Tiered(id kmeta.UUID) bool {
 	_, tiered := i.TieredSince(id)
 	return tiered
 }

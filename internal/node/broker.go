@@ -13,6 +13,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/replica"
@@ -94,7 +95,7 @@ func (n *Node) loadReplicas(ctx context.Context, img *metadata.Image) error {
 		n.tiered = n.newTiered(store)
 	}
 	n.deferLogs(img)
-	err = n.logs.LoadLogs(ctx, func(tp storage.TopicPartition, id storage.TopicID) bool {
+	err = n.logs.LoadLogs(ctx, func(tp storage.TopicPartition, id kmeta.UUID) bool {
 		return n.hosts(n.newest.Load(), tp, id)
 	})
 	if err != nil {
@@ -114,14 +115,14 @@ func (n *Node) deferLogs(img *metadata.Image) {
 		return
 	}
 	self := img.Broker(n.id)
-	n.logs.Defer(func(tp storage.TopicPartition) (storage.TopicID, bool) {
+	n.logs.Defer(func(tp storage.TopicPartition) (kmeta.UUID, bool) {
 		t := img.Topic(tp.Topic)
-		if t == nil || !n.hosts(img, tp, storage.TopicID(t.ID)) {
-			return storage.TopicID{}, false
+		if t == nil || !n.hosts(img, tp, t.ID) {
+			return kmeta.UUID{}, false
 		}
 		p := t.Partitions[tp.Partition]
 		dir := p.Directory(n.id) // any other has to be reported before the broker is unfenced
-		return storage.TopicID(t.ID), len(p.Replicas) == 1 && !dir.IsReserved() && self.HasOnline(dir)
+		return t.ID, len(p.Replicas) == 1 && !dir.IsReserved() && self.HasOnline(dir)
 	}, n.replicas.OpenDeferred)
 }
 
@@ -131,9 +132,9 @@ func (n *Node) mayBeReplaced() bool {
 }
 
 // hosts reports whether img gives this broker a replica of the partition.
-func (n *Node) hosts(img *metadata.Image, tp storage.TopicPartition, id storage.TopicID) bool {
+func (n *Node) hosts(img *metadata.Image, tp storage.TopicPartition, id kmeta.UUID) bool {
 	t := img.Topic(tp.Topic)
-	return t != nil && storage.TopicID(t.ID) == id && tp.Partition >= 0 && int(tp.Partition) < len(t.Partitions) &&
+	return t != nil && t.ID == id && tp.Partition >= 0 && int(tp.Partition) < len(t.Partitions) &&
 		slices.Contains(t.Partitions[tp.Partition].Replicas, n.id)
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node/settings"
 )
@@ -98,7 +98,7 @@ type dynamicConfig struct {
 	*settings.Dynamic
 	layers   config.Layers
 	log      configDraft // of a topic without overrides
-	erasures *erasure.Registry
+	erasures *erasedkeys.Registry
 }
 
 // dynamic returns the settings under img. They are parsed again only when the dynamic configs differ from those of the last call.
@@ -106,7 +106,7 @@ func (n *Node) dynamic(img *metadata.Image) *dynamicConfig {
 	l, d := n.layers(img), n.lastDynamic.Load()
 	if d == nil || !maps.Equal(d.layers.DynamicBroker, l.DynamicBroker) || !maps.Equal(d.layers.DynamicDefault, l.DynamicDefault) {
 		cfg := settings.Parse[settings.Dynamic](l)
-		erasures, err := erasure.LoadRegistry(l.DynamicDefault, cmp.Or(d, &dynamicConfig{}).erasures)
+		erasures, err := erasedkeys.LoadRegistry(l.DynamicDefault, cmp.Or(d, &dynamicConfig{}).erasures)
 		if err != nil {
 			n.log.Error("this node cannot read an erase request, and does not carry it out", "error", err)
 		}

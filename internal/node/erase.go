@@ -6,7 +6,7 @@ import (
 
 	"github.com/quire-log/quire/internal/api"
 	"github.com/quire-log/quire/internal/erase"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire"
 )
@@ -14,7 +14,7 @@ import (
 // eraseAtStartMax bounds how long a start waits for the erasures that the broker has missed.
 const eraseAtStartMax = 30 * time.Second
 
-func (n *Node) eraseRequests(img *metadata.Image) *erasure.Registry {
+func (n *Node) eraseRequests(img *metadata.Image) *erasedkeys.Registry {
 	return n.dynamic(img).erasures
 }
 

@@ -83,7 +83,7 @@ func (n *Node) format(ctx context.Context, fsys vfs.FS, dirs []string, nodeID in
 		return meta, err
 	}
 	for _, dir := range bare {
-		own := logdir.Meta{ClusterID: meta.ClusterID, NodeID: meta.NodeID, DirectoryID: storage.TopicID(ids[dir])}
+		own := logdir.Meta{ClusterID: meta.ClusterID, NodeID: meta.NodeID, DirectoryID: ids[dir]}
 		if err := n.formatDir(fsys, dir, own); errors.Is(err, fs.ErrExist) {
 			return meta, fmt.Errorf("%s: formatting: %w, but it is not a directory: a file, or a symbolic link to nothing, is in its place", dir, err)
 		} else if err != nil {
@@ -105,7 +105,7 @@ func (n *Node) formatDir(fsys vfs.FS, dir string, meta logdir.Meta) error {
 	}
 	if voters := n.options.Voters; len(voters) > 0 && dir == metadataDir {
 		if i := slices.IndexFunc(voters, func(v kmeta.QuorumVoter) bool { return v.VoterID == meta.NodeID }); i >= 0 {
-			meta.DirectoryID = storage.TopicID(voters[i].VoterDirectoryID)
+			meta.DirectoryID = voters[i].VoterDirectoryID
 			if err := WriteVoters(fsys, dir, voters); err != nil {
 				return err
 			}
@@ -239,7 +239,7 @@ func (n *Node) readBootstrap(dir string) ([]kmeta.Record, error) {
 
 // Format formats a directory as kafka-storage format does by default, with more bootstrap records.
 func Format(fsys vfs.FS, dir, clusterID string, nodeID int32, more ...kmeta.Record) error {
-	return FormatAs(fsys, dir, logdir.Meta{ClusterID: clusterID, NodeID: nodeID, DirectoryID: storage.TopicID(kmeta.RandomUUID())}, more...)
+	return FormatAs(fsys, dir, logdir.Meta{ClusterID: clusterID, NodeID: nodeID, DirectoryID: kmeta.RandomUUID()}, more...)
 }
 
 // FormatAs is Format with a given directory id.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/kafkatest"
@@ -257,7 +258,7 @@ func raiseLeaderEpoch(t *testing.T, n *Node, topic string) {
 	t.Helper()
 	before := n.image().Topic(topic)
 	r := &kmsg.AssignReplicasToDirsRequest{BrokerID: n.id, BrokerEpoch: n.broker.Epoch(), Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{
-		ID:     metadata.LostDirectory,
+		ID:     kmeta.LostDirectory,
 		Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{TopicID: before.ID, Partitions: make([]kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition, 1)}},
 	}}}
 	if code := n.controller.AssignReplicasToDirs(t.Context(), r).ErrorCode; code != 0 {

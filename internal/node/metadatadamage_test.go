@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -19,7 +20,7 @@ func stopped(t *testing.T, fsys *vfs.Mem, clean bool) map[string]string {
 	t.Helper()
 	properties := local("log.dirs", "d")
 	n := mustStart(t, Options{FS: fsys, Properties: properties})
-	if _, err := n.logs.CreateNewLog(storage.TopicPartition{Topic: "orders"}, storage.TopicID{9}); err != nil {
+	if _, err := n.logs.CreateNewLog(storage.TopicPartition{Topic: "orders"}, kmeta.UUID{9}); err != nil {
 		t.Fatal(err)
 	}
 	if !clean {

@@ -12,6 +12,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/cluster/recovery"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
@@ -146,7 +147,7 @@ func PlanRecovery(ctx context.Context, o Options, others []string) (*recovery.Pl
 	err = plan.Complete(ctx, recovery.Node{
 		IsController: n.isController(), Endpoints: n.endpoints(true), Dirs: dirs,
 		StaticVoters: static, Controllers: n.otherControllers(plan.Copies[0].Voters), Dialer: &n.controllerDialer,
-		IsStray: func(img *metadata.Image, tp storage.TopicPartition, id storage.TopicID) bool {
+		IsStray: func(img *metadata.Image, tp storage.TopicPartition, id kmeta.UUID) bool {
 			return n.fileLayers().HasRole("broker") && !n.hosts(img, tp, id)
 		},
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/api"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/cluster/controller"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/metalog"
@@ -221,7 +222,7 @@ func (n *Node) keepControllerRegistered() {
 		if err != nil {
 			return
 		}
-		if err = n.registerController(n.running); !peer.Sleep(n.running, time.Second, nil) {
+		if err = n.registerController(n.running); !timing.Sleep(n.running, time.Second) {
 			return
 		} else if err != nil {
 			n.log.Warn("the controller's registration failed and is retried", "error", err)
@@ -233,7 +234,7 @@ func (n *Node) keepControllerRegistered() {
 // watchQuorum logs lasting problems of the quorum, and fails the node when it has left the quorum.
 func (n *Node) watchQuorum() {
 	const patience, repeat = 3, 30 // seconds
-	for seconds := 0; peer.Sleep(n.running, time.Second, nil); {
+	for seconds := 0; timing.Sleep(n.running, time.Second); {
 		s, err := n.quorum.Status().Await(n.running, func(s quorum.Status) bool {
 			return !n.quorum.Sole() || errors.Is(s.Err, quorum.ErrSecondCluster)
 		})

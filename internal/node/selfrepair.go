@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/textfile"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -125,7 +125,7 @@ func (n *Node) awaitOtherLeader(ctx context.Context) (string, error) {
 				return named, nil
 			}
 		}
-		if !peer.Sleep(ctx, leaderPoll, nil) {
+		if !timing.Sleep(ctx, leaderPoll) {
 			return "", err
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -77,7 +77,7 @@ func (n *Node) handOver(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	n.background.Go(func() {
-		for seen := time.Now(); peer.Sleep(ctx, leaderlessMax/20, nil); {
+		for seen := time.Now(); timing.Sleep(ctx, leaderlessMax/20); {
 			if n.quorum.Status().Load().Leader >= 0 {
 				seen = time.Now()
 			} else if time.Since(seen) > leaderlessMax {

@@ -107,7 +107,7 @@ func TestADirectoryThatWasAwayAtTheStartIsRegistered(t *testing.T) {
 	must.Eventually(t, "both are registered", func() bool { return registered() == 2 })
 	ids := n.image().Broker(n.id).Directories
 	for i, d := range n.logs.Dirs() {
-		if d.Err != nil || storage.TopicID(ids[i]) != d.ID {
+		if d.Err != nil || ids[i] != d.ID {
 			t.Errorf("directory %d is %v (%v), registered %v", i, d.ID, d.Err, ids[i])
 		}
 	}

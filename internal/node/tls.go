@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/config"
 	"github.com/quire-log/quire/internal/security/tlsconfig"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // storeCheckInterval is how often keystore and truststore files are checked for changes.
@@ -111,7 +111,7 @@ func (n *Node) watchStores() {
 		}
 	}
 	n.background.Go(func() {
-		for peer.Sleep(n.running, storeCheckInterval, nil) {
+		for timing.Sleep(n.running, storeCheckInterval) {
 			n.reloadTLS()
 		}
 	})

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -80,7 +80,7 @@ func (p *Partition) propose(s *state, members []int32, adding int32) {
 
 // runISRChanges sends proposals, one request at a time, until each is answered or outdated.
 func (m *Manager) runISRChanges() {
-	backoff := peer.Backoff{Max: time.Second}
+	backoff := timing.Backoff{Max: time.Second}
 	for {
 		select {
 		case <-m.ctx.Done():
@@ -95,13 +95,9 @@ func (m *Manager) runISRChanges() {
 	}
 }
 
-// A partitionID names a partition by its topic's id.
-type partitionID struct {
-	topic     kmeta.UUID
-	partition int32
+func (p *Partition) key() kmeta.TopicIDPartition {
+	return kmeta.TopicIDPartition{TopicID: p.id, Partition: p.tp.Partition}
 }
-
-func (p *Partition) key() partitionID { return partitionID{p.id, p.tp.Partition} }
 
 // alterPartitions reports whether the controller accepted all changes.
 func (m *Manager) alterPartitions(changes []*isrChange) bool {
@@ -114,7 +110,7 @@ func (m *Manager) alterPartitions(changes []*isrChange) bool {
 	for id, partitions := range byTopic {
 		req.Topics = append(req.Topics, kmsg.AlterPartitionRequestTopic{TopicID: id, Partitions: partitions})
 	}
-	results := map[partitionID]*kmsg.AlterPartitionResponseTopicPartition{}
+	results := map[kmeta.TopicIDPartition]*kmsg.AlterPartitionResponseTopicPartition{}
 	resp, err := req.RequestWith(m.ctx, m.o.Controller)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -122,7 +118,7 @@ func (m *Manager) alterPartitions(changes []*isrChange) bool {
 	if err == nil {
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {
-				results[partitionID{t.TopidID, t.Partitions[i].Partition}] = &t.Partitions[i]
+				results[kmeta.TopicIDPartition{TopicID: t.TopidID, Partition: t.Partitions[i].Partition}] = &t.Partitions[i]
 			}
 		}
 	} else if m.ctx.Err() == nil {

@@ -36,7 +36,7 @@ func (p *Partition) opened() *Partition {
 		return p
 	}
 	m := p.m
-	open := func() (*storage.Log, error) { return m.o.Logs.CreateLog(p.tp, storage.TopicID(p.id)) }
+	open := func() (*storage.Log, error) { return m.o.Logs.CreateLog(p.tp, p.id) }
 	p.change(func(s *state) error {
 		if !s.deferred {
 			return nil

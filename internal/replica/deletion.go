@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A replica that is away misses a DeleteRecords. It can still be elected, so the controller remembers the log start offset for it.
@@ -16,15 +16,15 @@ import (
 // rememberLogStart returns once each replica has offset as its log start, or will learn it from the metadata.
 // The live ones must have it already. keeps I19
 func (p *Partition) rememberLogStart(ctx context.Context, offset Offset) error {
-	backoff := peer.Backoff{Max: time.Second}
+	backoff := timing.Backoff{Max: time.Second}
 	for {
 		deletion, needed := p.missedDeletion(offset)
 		if err := p.CheckLeader(deletion.LeaderEpoch); err != nil || !needed {
 			return err
 		}
-		report := &bestlog.Report{Broker: p.nodeID, BrokerEpoch: p.m.o.BrokerEpoch(), Deletions: []bestlog.Deletion{deletion}}
+		report := &logelection.Report{Broker: p.nodeID, BrokerEpoch: p.m.o.BrokerEpoch(), Deletions: []logelection.Deletion{deletion}}
 		err := p.m.o.ReportLogs(ctx, report)
-		if err == nil || errors.Is(err, bestlog.ErrNoComparison) {
+		if err == nil || errors.Is(err, logelection.ErrNoComparison) {
 			return nil
 		}
 		if !backoff.Wait(ctx, nil) {
@@ -34,10 +34,10 @@ func (p *Partition) rememberLogStart(ctx context.Context, offset Offset) error {
 }
 
 // missedDeletion reports whether a replica may not know that the log starts at offset.
-func (p *Partition) missedDeletion(offset Offset) (_ bestlog.Deletion, missed bool) {
+func (p *Partition) missedDeletion(offset Offset) (_ logelection.Deletion, missed bool) {
 	s := p.state.Load()
 	missed = slices.ContainsFunc(p.Followers(), func(f Follower) bool { return f.LogStart < offset })
-	return bestlog.Deletion{TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch, Start: offset}, missed && offset > 0
+	return logelection.Deletion{TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch, Start: offset}, missed && offset > 0
 }
 
 // applyRememberedLogStart has a new leader delete the records that the partition deleted without it. mu is held. keeps I19

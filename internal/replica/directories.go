@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A broker tells the controller which directory holds each replica (AssignReplicasToDirs). It assigns a
@@ -50,7 +50,7 @@ func (p *Partition) refusedLately(now time.Time) bool {
 }
 
 func (m *Manager) runDirectoryReports() {
-	backoff := peer.Backoff{Max: 5 * time.Second}
+	backoff := timing.Backoff{Max: 5 * time.Second}
 	for {
 		select {
 		case <-m.ctx.Done():
@@ -75,7 +75,7 @@ type directoryChange struct {
 }
 
 func (c directoryChange) needsElection() bool {
-	return c.meta.Leader < 0 && c.meta.Directory(c.partition.nodeID) == metadata.LostDirectory
+	return c.meta.Leader < 0 && c.meta.Directory(c.partition.nodeID) == kmeta.LostDirectory
 }
 
 // ReportDirectories tells the controller of each replica whose directory differs from the metadata's.
@@ -121,14 +121,14 @@ func (m *Manager) directoryChanges() (changes, held []directoryChange) {
 			place := m.placeOf(s.meta)
 			hasEffect := place == counted || place == candidate || (place == soleLeader && s.duties.offline)
 			if recorded || hasEffect {
-				want.directory = metadata.LostDirectory
+				want.directory = kmeta.LostDirectory
 			}
 		case recorded && s.healthy():
 			want.directory = ids[path.Dir(s.log.Dir())]
 		}
 		switch {
 		case want.directory == (kmeta.UUID{}) || want.directory == s.meta.Directory(p.nodeID) || want == p.reported:
-		case want.directory != metadata.LostDirectory && s.duties.directory == reportRealAfterSurvey:
+		case want.directory != kmeta.LostDirectory && s.duties.directory == reportRealAfterSurvey:
 			held = append(held, directoryChange{p, want})
 		default:
 			changes = append(changes, directoryChange{p, want})

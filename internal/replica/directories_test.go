@@ -17,13 +17,13 @@ type kafkaController struct {
 }
 
 func (k *kafkaController) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
-	k.elected = k.directory != metadata.LostDirectory
+	k.elected = k.directory != kmeta.LostDirectory
 	k.directory = req.(*kmsg.AssignReplicasToDirsRequest).Directories[0].ID
 	return req.ResponseKind(), nil
 }
 
 func TestKafkaElectsRecoveredReplica(t *testing.T) {
-	c, id, kafka := newCluster(t), kmeta.RandomUUID(), &kafkaController{directory: metadata.LostDirectory}
+	c, id, kafka := newCluster(t), kmeta.RandomUUID(), &kafkaController{directory: kmeta.LostDirectory}
 	c.apply(append(metadata.BootstrapRecords(), &kmeta.TopicRecord{Name: "t", TopicID: id},
 		&kmeta.PartitionRecord{TopicID: id, Replicas: []int32{self}, ISR: []int32{self}, Leader: -1, Directories: []kmeta.UUID{kafka.directory}})...)
 	c.m.o.Controller, c.m.o.BrokerEpoch = kafka, func() int64 { return 1 }

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // FetchOptions are the settings of followers.
@@ -56,12 +56,12 @@ type fetcher struct {
 
 	// The rest belongs to run.
 	conn                    connection
-	items                   map[partitionID]*fetchItem
-	due                     map[partitionID]*fetchItem // the items that the next request examines
-	reviewed                time.Time                  // when a request last examined all items
-	rareChanges             uint32                     // Manager.rareChanges at that time
-	inSession               int                        // the number of items in the fetch session
-	forgotten               []partitionID
+	items                   map[kmeta.TopicIDPartition]*fetchItem
+	due                     map[kmeta.TopicIDPartition]*fetchItem // the items that the next request examines
+	reviewed                time.Time                             // when a request last examined all items
+	rareChanges             uint32                                // Manager.rareChanges at that time
+	inSession               int                                   // the number of items in the fetch session
+	forgotten               []kmeta.TopicIDPartition
 	sessionID, sessionEpoch int32
 }
 
@@ -78,7 +78,7 @@ type fetchItem struct {
 
 // failures paces the retries and the log lines of something that keeps failing.
 type failures struct {
-	backoff peer.Backoff
+	backoff timing.Backoff
 	warnAt  time.Time
 }
 
@@ -176,8 +176,8 @@ func (m *Manager) fetcherFor(key fetcherKey) *fetcher {
 		ctx, stop := context.WithCancel(m.ctx)
 		f = &fetcher{
 			m: m, key: key, stop: stop, interrupt: func() {},
-			assigned: map[*Partition]Epoch{}, changes: map[*Partition]bool{}, items: map[partitionID]*fetchItem{},
-			due: map[partitionID]*fetchItem{},
+			assigned: map[*Partition]Epoch{}, changes: map[*Partition]bool{}, items: map[kmeta.TopicIDPartition]*fetchItem{},
+			due: map[kmeta.TopicIDPartition]*fetchItem{},
 		}
 		m.fetchers[key] = f
 		m.spawn(func() { f.run(ctx) })
@@ -240,7 +240,7 @@ func (f *fetcher) run(ctx context.Context) {
 				if warn {
 					f.m.o.Log.Warn("cannot fetch from a leader", "broker", f.key.leader, "error", err)
 				}
-				peer.Sleep(round, pause, nil)
+				timing.Sleep(round, pause)
 			}
 		}
 		cancel()
@@ -260,7 +260,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	req := f.request()
 	if f.inSession == 0 {
 		f.sessionEpoch = 0
-		peer.Sleep(ctx, time.Duration(max(req.MaxWaitMillis, 10))*time.Millisecond, nil)
+		timing.Sleep(ctx, time.Duration(max(req.MaxWaitMillis, 10))*time.Millisecond)
 		return nil
 	}
 	if f.conn == nil {
@@ -283,7 +283,7 @@ func (f *fetcher) fetch(ctx context.Context) (err error) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			r := &t.Partitions[i]
-			item := f.items[partitionID{t.TopicID, r.Partition}]
+			item := f.items[kmeta.TopicIDPartition{TopicID: t.TopicID, Partition: r.Partition}]
 			if item == nil || !item.inSession {
 				continue
 			}
@@ -324,7 +324,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	topics := map[kmeta.UUID]int{}
 	items := f.due
 	changes, since := f.m.rareChanges.Load(), now.Sub(f.reviewed)
-	f.due = map[partitionID]*fetchItem{}
+	f.due = map[kmeta.TopicIDPartition]*fetchItem{}
 	mayHaveMoved := since >= o.MaxWait && changes != f.rareChanges
 	if full || mayHaveMoved || since >= checkAllInterval {
 		items = f.items
@@ -356,13 +356,13 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 			continue
 		}
 		item.sent, item.inSession = at, true
-		i, ok := topics[key.topic]
+		i, ok := topics[key.TopicID]
 		if !ok {
-			i, topics[key.topic] = len(req.Topics), len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{TopicID: key.topic})
+			i, topics[key.TopicID] = len(req.Topics), len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{TopicID: key.TopicID})
 		}
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition = key.partition
+		p.Partition = key.Partition
 		p.CurrentLeaderEpoch = int32(at.leaderEpoch)
 		p.LastFetchedEpoch = int32(at.lastEpoch)
 		p.FetchOffset = int64(at.end)
@@ -376,7 +376,7 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 	if !full {
 		for _, key := range f.forgotten {
 			req.ForgottenTopics = append(req.ForgottenTopics,
-				kmsg.FetchRequestForgottenTopic{TopicID: key.topic, Partitions: []int32{key.partition}})
+				kmsg.FetchRequestForgottenTopic{TopicID: key.TopicID, Partitions: []int32{key.Partition}})
 		}
 	}
 	f.forgotten = nil

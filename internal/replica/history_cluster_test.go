@@ -171,7 +171,7 @@ func (c *cluster) create() {
 func (c *cluster) format(h *host) {
 	h.failing = false
 	c.mount(h, vfs.NewMem())
-	must(logdir.Format(h.disk, "data", logdir.Meta{ClusterID: clusterID, NodeID: h.id, DirectoryID: storage.TopicID(c.newID())}, nil))
+	must(logdir.Format(h.disk, "data", logdir.Meta{ClusterID: clusterID, NodeID: h.id, DirectoryID: c.newID()}, nil))
 }
 
 func (c *cluster) mount(h *host, disk *vfs.Mem) {
@@ -256,7 +256,7 @@ func (c *cluster) start(h *host) {
 	}
 	p.brokerEpoch, p.image, p.applied = resp.BrokerEpoch, c.Image(), len(c.records)
 	p.replayer, h.restarted = metadata.NewReplayer(p.image), true
-	must(p.logs.LoadLogs(ctx, func(storage.TopicPartition, storage.TopicID) bool { return slices.Contains(c.meta().Replicas, h.id) }))
+	must(p.logs.LoadLogs(ctx, func(storage.TopicPartition, kmeta.UUID) bool { return slices.Contains(c.meta().Replicas, h.id) }))
 	p.replicas.Load(p.image)
 	h.noteEmptied()
 	if c.flushes && h.serves() && !h.powerIsGone() { // before it can fetch again what it has lost
@@ -481,7 +481,7 @@ func (c *cluster) String() string {
 		if !c.Image().Broker(h.id).Active() {
 			b.WriteString(" fenced")
 		}
-		if m.Directory(h.id) == metadata.LostDirectory {
+		if m.Directory(h.id) == kmeta.LostDirectory {
 			b.WriteString(" LOST")
 		}
 		switch part := h.process.partition(); {

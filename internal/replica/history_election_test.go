@@ -12,7 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/private"
 )
 
@@ -50,13 +50,13 @@ func (c *cluster) Quiet(b *metadata.Broker) bool {
 type answer struct {
 	brokerEpoch int64
 	leaderEpoch metadata.Epoch
-	log         *bestlog.Log // nil: offline
+	log         *logelection.Log // nil: offline
 	batches     []batch
 	rolledBack  bool
 }
 
-func (c *cluster) sendLogReport(_ context.Context, report *bestlog.Report) error {
-	body, err := json.Marshal(bestlog.Request{Report: report})
+func (c *cluster) sendLogReport(_ context.Context, report *logelection.Report) error {
+	body, err := json.Marshal(logelection.Request{Report: report})
 	must(err)
 	for _, a := range report.Answers {
 		h, sent := c.hosts[report.Broker-1], answer{brokerEpoch: report.BrokerEpoch, leaderEpoch: a.LeaderEpoch, log: a.Log}
@@ -83,14 +83,14 @@ func checkLastEpoch(h *host, a answer) {
 
 // deliverLogReport returns the controller's error.
 func (c *cluster) deliverLogReport(body []byte) error {
-	var req bestlog.Request
+	var req logelection.Request
 	must(json.Unmarshal(body, &req))
 	if a, ok := c.sent[string(body)]; ok && c.isCurrent(req.Report.Broker, a, c.meta()) {
 		c.answers[req.Report.Broker] = a
 	}
 	body, err := c.controller.HandleElection(ctx, body)
 	must(err)
-	var resp bestlog.Response
+	var resp logelection.Response
 	must(json.Unmarshal(body, &resp))
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
@@ -160,7 +160,7 @@ func (c *cluster) returnWithout(absent *host, arg uint32) {
 	}
 	c.describeLogs()
 	c.afterStep()
-	time.Sleep(bestlog.AnswerWait)
+	time.Sleep(logelection.AnswerWait)
 	c.describeLogs()
 	c.afterStep()
 	if leader := c.meta().Leader; healthy && returned >= 2 && (leader < 0 || leader == absent.id) {
@@ -196,7 +196,7 @@ func (c *cluster) awaitElection(*host, uint32) {
 	}
 	c.settle()
 	c.describeLogs()
-	time.Sleep(bestlog.AnswerWait)
+	time.Sleep(logelection.AnswerWait)
 	c.settle()
 	if m := c.meta(); m.Leader < 0 && c.isSteady() {
 		intact, membersAway := c.countIntact(c.members), slices.ContainsFunc(c.members, c.isAway)

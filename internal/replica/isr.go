@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -283,7 +284,7 @@ func (m *Manager) checkPartitions(now time.Time) {
 		settled := (s.isr == nil || p.checkISR(now)) && s.healthy() && s.completeness == complete && !p.refusedLately(now)
 		settled = p.retryFsyncMark() && settled && s.log.Whole()
 		dir := s.meta.Directory(p.nodeID)
-		misreported := (dir == metadata.LostDirectory) != p.unusable(s, now) || dir == metadata.UnassignedDirectory
+		misreported := (dir == kmeta.LostDirectory) != p.unusable(s, now) || dir == kmeta.UnassignedDirectory
 		if misreported || s.duties.directory == reportRealAfterSurvey {
 			signal(m.directoriesDue)
 			settled = false

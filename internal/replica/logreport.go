@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/storage"
 )
 
@@ -42,7 +42,7 @@ func (m *Manager) runLogReports() {
 
 // reportLogs describes the logs that the controller needs, and reports whether there are any.
 func (m *Manager) reportLogs() (needed bool) {
-	var answers []bestlog.Answer
+	var answers []logelection.Answer
 	directories := m.directoryIDs()
 	for _, p := range m.known() {
 		if p.owesAnswer(p.state.Load()) {
@@ -55,8 +55,8 @@ func (m *Manager) reportLogs() (needed bool) {
 	ctx, cancel := context.WithTimeout(m.ctx, logReportTimeout)
 	defer cancel()
 	for chunk := range slices.Chunk(answers, partitionsPerRequest) {
-		err := m.o.ReportLogs(ctx, &bestlog.Report{Broker: m.o.NodeID, BrokerEpoch: m.o.BrokerEpoch(), Answers: chunk})
-		if err != nil && !errors.Is(err, bestlog.ErrNoComparison) {
+		err := m.o.ReportLogs(ctx, &logelection.Report{Broker: m.o.NodeID, BrokerEpoch: m.o.BrokerEpoch(), Answers: chunk})
+		if err != nil && !errors.Is(err, logelection.ErrNoComparison) {
 			m.o.Log.Debug("cannot describe logs to the controller", "error", err)
 			break
 		}
@@ -84,25 +84,25 @@ func (p *Partition) owesAnswer(s *state) bool {
 }
 
 // describeLog returns false if no answer is needed by now, or if a durable log waits for an fsync. keeps I16, I17
-func (p *Partition) describeLog(directories map[string]kmeta.UUID) (bestlog.Answer, bool) {
+func (p *Partition) describeLog(directories map[string]kmeta.UUID) (logelection.Answer, bool) {
 	p.mu.RLock() // so that no new leader epoch begins meanwhile
 	defer p.mu.RUnlock()
 	s := p.state.Load()
-	a := bestlog.Answer{TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch}
+	a := logelection.Answer{TopicID: p.id, Partition: p.tp.Partition, LeaderEpoch: s.leaderEpoch}
 	if owes := p.owesAnswer(s); !owes || !s.healthy() {
 		return a, owes
 	}
 	if s.log.SafeEnd() < s.log.EndOffset() { // it could be elected for records that a power loss then removes
 		return a, false
 	}
-	var epochs []bestlog.EpochStart
+	var epochs []logelection.EpochStart
 	for _, e := range s.log.Epochs() {
 		if e.Epoch <= s.leaderEpoch { // a later one comes from a damaged header, and would beat every sound log
-			epochs = append(epochs, bestlog.EpochStart{Epoch: e.Epoch, Start: e.StartOffset})
+			epochs = append(epochs, logelection.EpochStart{Epoch: e.Epoch, Start: e.StartOffset})
 		}
 	}
 	start := s.log.StartOffset()
-	log := bestlog.Describe(start, max(p.HighWatermark(), start), s.log.EndOffset(), epochs)
+	log := logelection.Describe(start, max(p.HighWatermark(), start), s.log.EndOffset(), epochs)
 	log.Lost, log.Fsynced = s.duties.marked, s.log.FsyncMarked()
 	_, impossibleEpoch := impossibleEpochStart(s.log, s.leaderEpoch)
 	log.Damaged = impossibleEpoch || !s.log.Whole()

@@ -39,7 +39,7 @@ const self = 1
 func newCluster(t testing.TB, dirs ...string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, fs: vfs.NewMem(), replayer: metadata.NewReplayer(metadata.Empty()), configs: map[string]storage.Config{}, minISR: 1}
-	meta := logdir.Meta{ClusterID: "4L6g3nShT-eMCtK--X86sw", NodeID: self, DirectoryID: storage.TopicID(kmeta.RandomUUID())}
+	meta := logdir.Meta{ClusterID: "4L6g3nShT-eMCtK--X86sw", NodeID: self, DirectoryID: kmeta.RandomUUID()}
 	if dirs == nil {
 		dirs = []string{"data"}
 	}

@@ -28,7 +28,7 @@ func TestShorterLogWaitsForAnEpoch(t *testing.T) {
 	had := p.Log()
 	cameBack := func(records int) *storage.Log {
 		t.Helper()
-		l, err := storage.OpenLog(storage.LogOptions{FS: c.fs, Dir: "elsewhere/t-0", Partition: p.TopicPartition(), TopicID: storage.TopicID(id), Config: storage.DefaultConfig()})
+		l, err := storage.OpenLog(storage.LogOptions{FS: c.fs, Dir: "elsewhere/t-0", Partition: p.TopicPartition(), TopicID: id, Config: storage.DefaultConfig()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func TestEveryLossIsMarkedBeforeACheckpointIsWritten(t *testing.T) {
 		storagetest.Must(t, vfs.WriteFile(c.fs, fmt.Sprintf("data/t-%d/%020d.log", i, 0), nil))
 	}
 	c.open([]string{"data"})
-	storagetest.Must(t, c.logs.LoadLogs(t.Context(), func(TopicPartition, storage.TopicID) bool { return true }))
+	storagetest.Must(t, c.logs.LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return true }))
 
 	marked, markedAtCheckpoint := 0, -1
 	c.fs.FailEvery(syscall.EIO, func(op, name string) bool { // it only observes

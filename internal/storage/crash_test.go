@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage/batchfile"
 	"github.com/quire-log/quire/internal/storage/index"
@@ -33,7 +34,7 @@ func testConfig() Config {
 }
 
 func testOptions(fsys vfs.FS, cfg Config) LogOptions {
-	return LogOptions{FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: TopicID{15: 200}, Config: cfg, Maintained: true}
+	return LogOptions{FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: kmeta.UUID{15: 200}, Config: cfg, Maintained: true}
 }
 
 // newMem is a memory file system with a durable directory /data.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage/producer"
 )
 
@@ -100,7 +101,7 @@ func IsTemporary(err error) bool { return vfs.Exhausted(err) }
 // A TopicIDError means that a partition's directory belongs to another topic of the same name.
 type TopicIDError struct {
 	Partition  TopicPartition
-	Have, Want TopicID
+	Have, Want kmeta.UUID
 }
 
 func (e *TopicIDError) Error() string {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/index"
 	"github.com/quire-log/quire/internal/storage/journal"
@@ -91,7 +92,7 @@ type loader struct {
 	clean         bool
 	logStart      Offset
 	recoveryPoint Offset
-	wantID        TopicID
+	wantID        kmeta.UUID
 	idRead        bool          // wantID was read from partition.metadata
 	recoverySlots chan struct{} // see LogOptions
 	maintained    bool          // see LogOptions
@@ -270,27 +271,27 @@ func (op *loader) listDir() error {
 // checkTopicID compares the topic id with partition.metadata, or writes that file before any data is written.
 func (op *loader) checkTopicID() error {
 	name := op.dir.Path(logfile.PartitionMetadata)
-	if op.idRead && op.files.meta && op.wantID != (TopicID{}) {
+	if op.idRead && op.files.meta && op.wantID != (kmeta.UUID{}) {
 		op.topicID = op.wantID
 		return nil
 	}
 	if op.files.meta {
 		id, err := ReadPartitionMetadata(op.dir.FS, name)
 		switch {
-		case err == nil && op.wantID != (TopicID{}) && id != op.wantID:
+		case err == nil && op.wantID != (kmeta.UUID{}) && id != op.wantID:
 			return &TopicIDError{op.partition, id, op.wantID}
 		case err == nil:
 			op.topicID = id
 			return nil
 		case errors.As(err, new(*fs.PathError)): // unreadable, not malformed
 			return err
-		case op.wantID == (TopicID{}):
+		case op.wantID == (kmeta.UUID{}):
 			op.event(EventRecover, -1, "the topic id is not known: %v", err)
 			return nil
 		}
 		op.event(EventRecover, -1, "%s rewritten with id %s: %v", logfile.PartitionMetadata, op.wantID, err)
 	}
-	if op.topicID = op.wantID; op.topicID == (TopicID{}) {
+	if op.topicID = op.wantID; op.topicID == (kmeta.UUID{}) {
 		return nil
 	}
 	op.created = true

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
@@ -21,45 +22,45 @@ const partMetaBytesMax = 4096
 var ErrPartitionMetadata = errors.New("the file is damaged")
 
 // ReadPartitionMetadata reads the topic id in a partition.metadata. A missing file is an fs.ErrNotExist.
-func ReadPartitionMetadata(fsys vfs.FS, name string) (TopicID, error) {
+func ReadPartitionMetadata(fsys vfs.FS, name string) (kmeta.UUID, error) {
 	b, err := logfile.ReadAtMost(fsys, name, partMetaBytesMax)
 	if err != nil {
-		return TopicID{}, err
+		return kmeta.UUID{}, err
 	}
 	id, err := parsePartitionMetadata(string(b))
 	if err != nil {
-		return TopicID{}, fmt.Errorf("%s: %w: %w", name, ErrPartitionMetadata, err)
+		return kmeta.UUID{}, fmt.Errorf("%s: %w: %w", name, ErrPartitionMetadata, err)
 	}
 	return id, nil
 }
 
-func parsePartitionMetadata(text string) (TopicID, error) {
+func parsePartitionMetadata(text string) (kmeta.UUID, error) {
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	if len(lines) != 2 {
-		return TopicID{}, fmt.Errorf("%d lines, want 2", len(lines))
+		return kmeta.UUID{}, fmt.Errorf("%d lines, want 2", len(lines))
 	}
 	var values [2]string
 	for i, key := range []string{"version", "topic_id"} {
 		k, v, ok := strings.Cut(lines[i], ":")
 		if !ok || k != key || v == "" || strings.TrimLeft(v, " \t") == v {
-			return TopicID{}, fmt.Errorf("malformed line %.80q, want %s: …", lines[i], key)
+			return kmeta.UUID{}, fmt.Errorf("malformed line %.80q, want %s: …", lines[i], key)
 		}
 		values[i] = strings.TrimSpace(v)
 	}
 	if values[0] != "0" {
-		return TopicID{}, fmt.Errorf("version is %.40q, want 0", values[0])
+		return kmeta.UUID{}, fmt.Errorf("version is %.40q, want 0", values[0])
 	}
-	id, err := ParseTopicID(values[1])
+	id, err := kmeta.ParseUUID(values[1])
 	if err != nil {
-		return TopicID{}, err
+		return kmeta.UUID{}, err
 	}
-	if id == (TopicID{}) {
-		return TopicID{}, errors.New("the topic id is zero")
+	if id == (kmeta.UUID{}) {
+		return kmeta.UUID{}, errors.New("the topic id is zero")
 	}
 	return id, nil
 }
 
 // WritePartitionMetadata replaces a partition.metadata atomically; its name is durable once the directory is.
-func WritePartitionMetadata(fsys vfs.FS, name string, id TopicID) error {
+func WritePartitionMetadata(fsys vfs.FS, name string, id kmeta.UUID) error {
 	return vfs.ReplaceFile(fsys, name, fmt.Appendf(nil, "version: 0\ntopic_id: %s", id))
 }

@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 func TestPartitionMetadata(t *testing.T) {
 	m := vfs.NewMem()
-	id, err := ParseTopicID("ZFkOhdZhQCqCaLughEDlbw")
+	id, err := kmeta.ParseUUID("ZFkOhdZhQCqCaLughEDlbw")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,26 +40,5 @@ func TestPartitionMetadata(t *testing.T) {
 	}
 	if _, err := parsePartitionMetadata("version: 0\ntopic_id: ZFkOhdZhQCqCaLughEDlbw\n"); err != nil {
 		t.Errorf("with a last newline: %v", err)
-	}
-}
-
-func TestTopicIDText(t *testing.T) {
-	metadata := TopicID{15: 1}
-	if got, want := metadata.String(), "AAAAAAAAAAAAAAAAAAAAAQ"; got != want {
-		t.Errorf("id of the metadata topic = %q, want %q", got, want)
-	}
-	for range 1000 {
-		id := RandomID()
-		if id.String()[0] == '-' || id.Reserved() {
-			t.Fatalf("drew %v", id)
-		}
-		if got, err := ParseTopicID(id.String()); got != id || err != nil {
-			t.Fatalf("%v read as %v, %v", id, got, err)
-		}
-	}
-	for _, bad := range []string{"", "ZFkOhdZhQCqCaLughEDlb", "ZFkOhdZhQCqCaLughEDlbw=", "ZFkOhdZhQCqCaLughED+bw", "ZFkOhdZhQCqCaLughED\nbw", "ZFkOhdZhQCqCaLughEDl\r\n"} {
-		if id, err := ParseTopicID(bad); err == nil {
-			t.Errorf("%q read as %v", bad, id)
-		}
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// A journal is one partition of __remote_log_metadata.
-type journal interface {
+// A remoteMetadata is one partition of __remote_log_metadata.
+type remoteMetadata interface {
 	// append returns the batch's end offset once it is committed. After an error it may still be committed later.
 	append(ctx context.Context, b record.Batch) (storage.Offset, error)
 	// read returns committed batches from an offset on, of which the last may be partial, and the high watermark.
@@ -28,21 +28,21 @@ type journal interface {
 	start(ctx context.Context) (storage.Offset, error)
 }
 
-// journalTimeout bounds one read or append.
-const journalTimeout = 10 * time.Second
+// metadataTimeout bounds one read or append.
+const metadataTimeout = 10 * time.Second
 
-// A catalog is the replayed state of a journal. keeps I1
+// A catalog is the replayed state of a partition of the remote metadata. keeps I1
 type catalog struct {
-	journal journal
-	broker  int32
-	skipped func(error) // is told of each record that cannot be decoded
+	remoteMetadata remoteMetadata
+	broker         int32
+	skipped        func(error) // is told of each record that cannot be decoded
 
-	// busy guards the fields below. It is held while the journal is read, so a waiter may have to give up.
+	// busy guards the fields below. It is held while the remote metadata is read, so a waiter may have to give up.
 	busy        chan struct{}
 	start, next storage.Offset
 	readAt      time.Time // when the last read began
 	readErr     error
-	partitions  map[partitionID]*remotePartition
+	partitions  map[namedPartition]*remotePartition
 	tokens      map[string]bool // of the cluster's claims on the store
 }
 
@@ -58,11 +58,11 @@ type segment struct {
 	*remotelog.Segment
 	state      int8
 	abandoned  bool           // its deletion began before it was finished
-	recordedAt storage.Offset // in the journal
+	recordedAt storage.Offset // in the remote metadata
 }
 
-func newCatalog(j journal, broker int32) *catalog {
-	return &catalog{journal: j, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {}, tokens: map[string]bool{}, partitions: map[partitionID]*remotePartition{}}
+func newCatalog(j remoteMetadata, broker int32) *catalog {
+	return &catalog{remoteMetadata: j, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {}, tokens: map[string]bool{}, partitions: map[namedPartition]*remotePartition{}}
 }
 
 func (c *catalog) lock()   { c.busy <- struct{}{} }
@@ -88,11 +88,11 @@ func (c *catalog) refresh(ctx context.Context) error {
 
 func (c *catalog) catchUp(ctx context.Context) error {
 	for {
-		limited, cancel := context.WithTimeout(ctx, journalTimeout)
-		batches, end, err := c.journal.read(limited, c.next)
+		limited, cancel := context.WithTimeout(ctx, metadataTimeout)
+		batches, end, err := c.remoteMetadata.read(limited, c.next)
 		if c.next == 0 && (errors.Is(err, kerr.OffsetOutOfRange) || errors.As(err, new(*storage.OutOfRangeError))) {
 			// Kafka's retention has deleted the first records. A log that needs their segments reports the gap.
-			if start, startErr := c.journal.start(limited); startErr != nil {
+			if start, startErr := c.remoteMetadata.start(limited); startErr != nil {
 				err = errors.Join(err, startErr)
 			} else if start > 0 {
 				c.start, c.next = start, start
@@ -153,14 +153,14 @@ func (c *catalog) replayRecord(offset storage.Offset, key, value []byte) error {
 	return nil
 }
 
-// hasToken reports whether the journal has a token that was written at an offset, or no longer has that offset.
+// hasToken reports whether the remote metadata has a token that was written at an offset, or no longer has that offset.
 func (c *catalog) hasToken(token string, at storage.Offset) bool {
 	c.lock()
 	defer c.unlock()
 	return c.tokens[token] || at < c.start
 }
 
-func (c *catalog) partition(id partitionID) *remotePartition {
+func (c *catalog) partition(id namedPartition) *remotePartition {
 	if c.partitions[id] == nil {
 		c.partitions[id] = &remotePartition{segments: map[[16]byte]segment{}}
 	}
@@ -202,9 +202,9 @@ func (c *catalog) append(ctx context.Context, r record.Record) (storage.Offset, 
 	if err != nil {
 		return 0, err
 	}
-	limited, cancel := context.WithTimeout(ctx, journalTimeout)
+	limited, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
-	end, err := c.journal.append(limited, batch)
+	end, err := c.remoteMetadata.append(limited, batch)
 	if err != nil {
 		return 0, fmt.Errorf("writing to %s: %w", MetadataTopic, err)
 	}
@@ -220,13 +220,13 @@ func (c *catalog) append(ctx context.Context, r record.Record) (storage.Offset, 
 }
 
 // update records a state, and returns the state that the segment has afterwards.
-func (c *catalog) update(ctx context.Context, p partitionID, id [16]byte, state int8, custom []byte) (int8, error) {
+func (c *catalog) update(ctx context.Context, p namedPartition, id [16]byte, state int8, custom []byte) (int8, error) {
 	err := c.record(ctx, event{updateRecord, p, remotelog.Segment{ID: id, Locator: custom}, state})
 	return c.state(p, id), err
 }
 
 // state returns the state of a segment that was recorded.
-func (c *catalog) state(p partitionID, id [16]byte) int8 {
+func (c *catalog) state(p namedPartition, id [16]byte) int8 {
 	c.lock()
 	defer c.unlock()
 	if s, known := c.partition(p).segments[id]; known {
@@ -246,14 +246,14 @@ func (p *remotePartition) list(pick func(segment) bool) (list []segment) {
 	return list
 }
 
-func (c *catalog) segments(id partitionID, pick func(segment) bool) []segment {
+func (c *catalog) segments(id namedPartition, pick func(segment) bool) []segment {
 	c.lock()
 	defer c.unlock()
 	return c.partition(id).list(pick)
 }
 
 // finished returns what a log may rely on. keeps I3, I7
-func (c *catalog) finished(id partitionID, reader remotelog.Reader, image func() *metadata.Image) *remotelog.Segments {
+func (c *catalog) finished(id namedPartition, reader remotelog.Reader, image func() *metadata.Image) *remotelog.Segments {
 	c.lock()
 	defer c.unlock()
 	p := c.partition(id)
@@ -268,7 +268,7 @@ func (c *catalog) finished(id partitionID, reader remotelog.Reader, image func()
 }
 
 // untiered returns the partitions that have segments although img does not tier them, and forgets deleted ones that have none.
-func (c *catalog) untiered(img *metadata.Image) (ids []partitionID) {
+func (c *catalog) untiered(img *metadata.Image) (ids []namedPartition) {
 	c.lock()
 	defer c.unlock()
 	for id, p := range c.partitions {

@@ -32,7 +32,7 @@ func TestStaleSweeperLosesNothing(t *testing.T) {
 				b.configure(func(c *storage.Config) { c.Tiered, c.LocalRetentionBytes = true, 1 })
 
 				retain := func() error { return storagetest.ErrOf(b.log.DeleteOldSegments(b.log.EndOffset())) }
-				fence := func() error { return b.catalog.fence(b.ctx, b.image, b.partitionID) }
+				fence := func() error { return b.catalog.fence(b.ctx, b.image, b.namedPartition) }
 				for i, step := range []func() error{b.inform, retain, fence, retain, b.inform, retain, b.work} {
 					if i == sweepAt {
 						sweep(stale)

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
@@ -22,11 +22,11 @@ import (
 )
 
 // A partition's leader reads each remote segment that an erasure may cover. If one has erased records, it uploads a copy without
-// them, and then deletes the original (I9). When none is left it notes that in the journal, so that the next leader need not read them again.
+// them, and then deletes the original (I9). When none is left it notes that in the remote metadata, so that the next leader need not read them again.
 
 const (
 	// erasedPrefix begins the key of that note: TOPIC:TOPICID:PARTITION:FINGERPRINT:OFFSET. The segments that were recorded below the
-	// journal's OFFSET have no record of the erasure. The note has no value, so Kafka and older releases skip it.
+	// remote metadata's OFFSET have no record of the erasure. The note has no value, so Kafka and older releases skip it.
 	erasedPrefix = "quire-erased:"
 	// replacedByCopy is the custom metadata of a deletion that does not remove the segment's offsets from the log.
 	replacedByCopy = "quire-replaced"
@@ -35,7 +35,7 @@ const (
 // errOutdated means that a segment must be filtered again, since the log's erasure has changed.
 var errOutdated = errors.New("the rewritten segment is outdated")
 
-// An erasedMark is a note of the journal.
+// An erasedMark is a note of the remote metadata.
 type erasedMark struct {
 	fingerprint string
 	below       storage.Offset
@@ -50,18 +50,18 @@ func (c *catalog) replayErased(key string) {
 	partition, partitionErr := strconv.ParseInt(fields[2], 10, 32)
 	below, belowErr := strconv.ParseInt(fields[4], 10, 64)
 	if cmp.Or(idErr, partitionErr, belowErr) == nil {
-		c.partition(partitionID{storage.TopicPartition{Topic: fields[0], Partition: int32(partition)}, topicID}).erased = erasedMark{fields[3], storage.Offset(below)}
+		c.partition(namedPartition{storage.TopicPartition{Topic: fields[0], Partition: int32(partition)}, topicID}).erased = erasedMark{fields[3], storage.Offset(below)}
 	}
 }
 
-// unerased returns the segments, in any state, that the journal does not know to be free of set's records, and the mark that will say so.
-func (c *catalog) unerased(id partitionID, set *erasure.Set) (_ []segment, next erasedMark) {
+// unerased returns the segments, in any state, that the remote metadata does not know to be free of set's records, and the mark that will say so.
+func (c *catalog) unerased(id namedPartition, set *erasedkeys.Set) (_ []segment, next erasedMark) {
 	c.lock()
 	defer c.unlock()
 	p := c.partition(id)
 	return p.list(func(s segment) bool {
 		known := p.erased.fingerprint == set.Fingerprint() && s.recordedAt < p.erased.below
-		return !known && set.MayCover(id.Partition, erasure.Position{Epoch: s.EpochAt(s.Base), Offset: s.Base})
+		return !known && set.MayCover(id.Partition, erasedkeys.Position{Epoch: s.EpochAt(s.Base), Offset: s.Base})
 	}), erasedMark{set.Fingerprint(), c.next}
 }
 
@@ -73,14 +73,14 @@ type eraseProgress struct {
 
 // erase checks one segment, or ends the erasure. It reports whether there is more to do.
 func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bool, _ error) {
-	set := erasure.Of(l.log)
+	set := erasedkeys.Of(l.log)
 	if set == nil {
 		return false, nil
 	}
 	if progress.fingerprint != set.Fingerprint() {
 		*progress = eraseProgress{set.Fingerprint(), map[[16]byte]bool{}}
 	}
-	segments, mark := c.unerased(l.partitionID, set)
+	segments, mark := c.unerased(l.namedPartition, set)
 	var failed error
 	settled := len(segments) > 0
 	for _, s := range segments {
@@ -106,9 +106,9 @@ func (t *tier) erase(c *catalog, l leadership, progress *eraseProgress) (more bo
 }
 
 // eraseFrom replaces a segment if it has records of set. keeps I9
-func (t *tier) eraseFrom(c *catalog, l leadership, s segment, set *erasure.Set) error {
+func (t *tier) eraseFrom(c *catalog, l leadership, s segment, set *erasedkeys.Set) error {
 	f := set.Filter(l.Partition)
-	in, n, err := t.countErased(t.ctx, l.partitionID, s.Segment, f)
+	in, n, err := t.countErased(t.ctx, l.namedPartition, s.Segment, f)
 	if err != nil || n == 0 {
 		return err
 	}
@@ -129,28 +129,28 @@ func (t *tier) eraseFrom(c *catalog, l leadership, s segment, set *erasure.Set) 
 	if err = cmp.Or(err, out.Flush()); err != nil || n == 0 {
 		return err
 	}
-	state, err := t.stateAt(t.ctx, l.partitionID, s.Segment, s.End)
+	state, err := t.stateAt(t.ctx, l.namedPartition, s.Segment, s.End)
 	if err != nil {
 		return err
 	}
 	u := remotelog.Replacement(l.log, set, s.Segment, io.NewSectionReader(file, 0, size), in.manifest.Aborted, state)
-	if err := t.upload(c, l, u); err != nil || c.state(l.partitionID, u.ID) != copyFinished && u.Outdated() {
+	if err := t.upload(c, l, u); err != nil || c.state(l.namedPartition, u.ID) != copyFinished && u.Outdated() {
 		return cmp.Or(err, l.log.Err(), errOutdated)
 	}
-	if c.state(l.partitionID, u.ID) != copyFinished {
+	if c.state(l.namedPartition, u.ID) != copyFinished {
 		return errors.New("another broker has given up the upload of a rewritten segment")
 	}
 	if err := t.permit(true); err != nil {
 		return err
 	}
-	if s.state, err = c.update(t.ctx, l.partitionID, s.ID, deleteStarted, []byte(replacedByCopy)); err != nil || s.state != deleteStarted {
+	if s.state, err = c.update(t.ctx, l.namedPartition, s.ID, deleteStarted, []byte(replacedByCopy)); err != nil || s.state != deleteStarted {
 		return err
 	}
 	_ = l.publish() // so that no read needs the original; the next round reports an error
-	return t.remove(c, l.partitionID, s, nil)
+	return t.remove(c, l.namedPartition, s, nil)
 }
 
-func (t *tier) countErased(ctx context.Context, p partitionID, s *remotelog.Segment, f *erasure.Filter) (_ *segmentStream, n int64, _ error) {
+func (t *tier) countErased(ctx context.Context, p namedPartition, s *remotelog.Segment, f *erasedkeys.Filter) (_ *segmentStream, n int64, _ error) {
 	m, err := readManifest(ctx, t.store, p, s)
 	if err != nil {
 		return nil, 0, unreadable(s, err)
@@ -193,8 +193,8 @@ func (r *segmentStream) ReadAt(p []byte, pos int64) (int, error) {
 }
 
 // catalogOf returns nil if the partition cannot have remote segments.
-func (m *Manager) catalogOf(ctx context.Context, p *replica.Partition) (*catalog, partitionID, error) {
-	id := partitionID{p.TopicPartition(), p.TopicID()}
+func (m *Manager) catalogOf(ctx context.Context, p *replica.Partition) (*catalog, namedPartition, error) {
+	id := namedPartition{p.TopicPartition(), p.TopicID()}
 	if m.o.Image.Load().Topic(MetadataTopic) == nil {
 		return nil, id, nil
 	}
@@ -203,7 +203,7 @@ func (m *Manager) catalogOf(ctx context.Context, p *replica.Partition) (*catalog
 }
 
 // ErasurePending reports whether the store may still hold records of set. failure is why the last attempt to change that failed.
-func (m *Manager) ErasurePending(ctx context.Context, p *replica.Partition, set *erasure.Set) (pending bool, failure error) {
+func (m *Manager) ErasurePending(ctx context.Context, p *replica.Partition, set *erasedkeys.Set) (pending bool, failure error) {
 	c, id, err := m.catalogOf(ctx, p)
 	if c == nil || err != nil {
 		return err != nil, err
@@ -216,7 +216,7 @@ func (m *Manager) ErasurePending(ctx context.Context, p *replica.Partition, set 
 	return true, m.eraseFailures[id]
 }
 
-func (m *Manager) noteErasure(id partitionID, err error) {
+func (m *Manager) noteErasure(id namedPartition, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if delete(m.eraseFailures, id); err != nil && !errors.Is(err, errClaimPending) {
@@ -226,13 +226,13 @@ func (m *Manager) noteErasure(id partitionID, err error) {
 
 // CountErased reads every remote segment of a partition that set may cover, and returns how many records f erases from them.
 // tiered is false if the partition has no remote segment.
-func (m *Manager) CountErased(ctx context.Context, p *replica.Partition, set *erasure.Set, f *erasure.Filter) (total int64, tiered bool, failed error) {
+func (m *Manager) CountErased(ctx context.Context, p *replica.Partition, set *erasedkeys.Set, f *erasedkeys.Filter) (total int64, tiered bool, failed error) {
 	c, id, err := m.catalogOf(ctx, p)
 	if c == nil || err != nil {
 		return 0, err != nil, err
 	}
 	for _, s := range c.segments(id, func(segment) bool { return true }) {
-		if tiered = true; !set.MayCover(id.Partition, erasure.Position{Epoch: s.EpochAt(s.Base), Offset: s.Base}) {
+		if tiered = true; !set.MayCover(id.Partition, erasedkeys.Position{Epoch: s.EpochAt(s.Base), Offset: s.Base}) {
 			continue
 		}
 		_, n, err := m.countErased(ctx, id, s.Segment, f)

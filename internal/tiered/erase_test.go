@@ -7,25 +7,25 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
-func (b *broker) setErasure(set *erasure.Set) {
+func (b *broker) setErasure(set *erasedkeys.Set) {
 	b.configure(func(c *storage.Config) { c.Filter = set.BatchFilter() })
 	cfg := b.twin.Config()
 	cfg.Filter = set.BatchFilter()
 	b.twin.SetConfig(cfg)
 }
 
-// eraseAll does a leader's work until the journal says that the store has no erased record.
+// eraseAll does a leader's work until the remote metadata says that the store has no erased record.
 func (b *broker) eraseAll() error {
 	b.publish = b.inform
 	for progress, rounds := new(eraseProgress), 0; rounds < 1000; rounds++ {
-		if left, _ := b.catalog.unerased(b.partitionID, erasure.Of(b.log)); len(left) == 0 {
+		if left, _ := b.catalog.unerased(b.namedPartition, erasedkeys.Of(b.log)); len(left) == 0 {
 			return nil
 		}
 		if err := b.work(); err != nil {
@@ -55,7 +55,7 @@ func TestEraseCrashesAtEveryStep(t *testing.T) {
 				b := w.newBroker(t)
 				b.fill(seed, 16, 400)
 				must(t, b.work())
-				set := erasure.NewSet(storagetest.EraseRequest(b.log, "key-0"))
+				set := erasedkeys.NewSet(storagetest.EraseRequest(b.log, "key-0"))
 				if b.setErasure(set); !w.holds("key-0") {
 					t.Fatal("the store has nothing to erase")
 				}
@@ -99,23 +99,23 @@ func TestEraseFromSegmentsOfSeveralBlocks(t *testing.T) {
 	}
 	b.fill(1, 12, blockBytes*3/4)
 	must(t, b.work())
-	b.setErasure(erasure.NewSet(storagetest.EraseRequest(b.log, "key-0")))
+	b.setErasure(erasedkeys.NewSet(storagetest.EraseRequest(b.log, "key-0")))
 	must(t, cleaner.ApplyFilter(b.ctx, b.twin, nil), cleaner.ApplyFilter(b.ctx, b.log, nil), b.eraseAll())
 	if b.compare(); w.holds("key-0") || !w.holds("key-1") {
 		t.Error("the store has the wrong keys")
 	}
 }
 
-// An upload can wait long for the copy quota. The journal does not show it yet, so a scan meanwhile finds the store clean.
+// An upload can wait long for the copy quota. The remote metadata does not show it yet, so a scan meanwhile finds the store clean.
 func TestAWaitingUploadBringsNoErasedRecordBack(t *testing.T) {
 	for _, replacement := range []bool{false, true} {
 		t.Run(fmt.Sprint("replacement=", replacement), func(t *testing.T) {
 			w := newWorld()
 			b := w.newBroker(t)
 			b.fill(1, 16, 400)
-			requests := []*erasure.Request{storagetest.EraseRequest(b.log, "key-0")}
+			requests := []*erasedkeys.Request{storagetest.EraseRequest(b.log, "key-0")}
 			erase := func() {
-				b.setErasure(erasure.NewSet(requests...))
+				b.setErasure(erasedkeys.NewSet(requests...))
 				must(t, cleaner.ApplyFilter(b.ctx, b.twin, nil), cleaner.ApplyFilter(b.ctx, b.log, nil))
 			}
 			if replacement {

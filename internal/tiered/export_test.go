@@ -10,6 +10,6 @@ import (
 
 // PluginRecords are the records of a Kafka plug-in's upload of offset 0 of a topic's first partition.
 func PluginRecords(topic string, id kmeta.UUID) (started, finished []byte) {
-	p, s := partitionID{storage.TopicPartition{Topic: topic}, id}, remotelog.Segment{End: 1}
+	p, s := namedPartition{storage.TopicPartition{Topic: topic}, id}, remotelog.Segment{End: 1}
 	return (&event{segmentRecord, p, s, copyStarted}).encode(1, time.Now()), (&event{updateRecord, p, s, copyFinished}).encode(1, time.Now())
 }

@@ -34,7 +34,7 @@ func divergedLeaders(t *testing.T, w *world) (old, b *broker) {
 	return old, b
 }
 
-// The journal's leader has restarted, and its high watermark hides the new leader's uploads for a while.
+// The remote metadata's leader has restarted, and its high watermark hides the new leader's uploads for a while.
 func TestDeletionInAnotherHistoryDoesNotMoveTheLogStart(t *testing.T) {
 	w := newWorld()
 	old, b := divergedLeaders(t, w)
@@ -82,7 +82,7 @@ func TestObjectsThatArriveAfterTheirDeletionAreRemoved(t *testing.T) {
 	for name, c := range map[string]struct {
 		steps int
 		err   error
-	}{"store": {-1, errCrashed}, "journal": {3 * 2, nil}, "cleanup": {4 * 2, nil}} {
+	}{"store": {-1, errCrashed}, "remoteMetadata": {3 * 2, nil}, "cleanup": {4 * 2, nil}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld()
 			old, b := w.newBroker(t), w.newBroker(t)
@@ -156,8 +156,8 @@ func TestNewReplicaGetsProducersAndEpochs(t *testing.T) {
 	leader.fill(2, 20, 400)
 	leader.add(record.AppendEndTxnMarker(nil, producer, 0, false, 0, 1), storage.FromCoordinator)
 	must(t, leader.work())
-	s := leader.catalog.segments(leader.partitionID, func(s segment) bool { return s.End > first })[0]
-	start, err := b.stateAt(b.ctx, b.partitionID, s.Segment, s.End)
+	s := leader.catalog.segments(leader.namedPartition, func(s segment) bool { return s.End > first })[0]
+	start, err := b.stateAt(b.ctx, b.namedPartition, s.Segment, s.End)
 	must(t, err, b.log.StartAfterRemote(start))
 	b.disk = b.disk.AfterCrash(1)
 	b.start(w)

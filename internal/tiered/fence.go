@@ -10,7 +10,7 @@ import (
 )
 
 // A topic that leaves tiering and returns may still have segments, and its logs count them as copies. Meanwhile a sweeper
-// with older cluster metadata may still be deleting them. The journal decides between the two (I7): a locator carries a
+// with older cluster metadata may still be deleting them. The remote metadata decides between the two (I7): a locator carries a
 // metadata offset at which the topic was tiered, a sweeper's deletion one at which it was not, and a deletion has no
 // effect after a locator with a later offset.
 
@@ -29,14 +29,14 @@ func (p *remotePartition) spares(custom []byte) bool {
 	return string(custom) == onlyIfUnfinished
 }
 
-// fenced reports whether the journal's tieredAt stops all sweepers that are behind img.
-func fenced(img *metadata.Image, id partitionID, tieredAt metadata.Offset) bool {
+// fenced reports whether the remote metadata's tieredAt stops all sweepers that are behind img.
+func fenced(img *metadata.Image, id namedPartition, tieredAt metadata.Offset) bool {
 	since, tiered := img.TieredSince(id.topicID)
 	return tiered && since <= tieredAt
 }
 
 // fence stops those sweepers, if no upload has yet, by recording a segment as finished once more.
-func (c *catalog) fence(ctx context.Context, img *metadata.Image, id partitionID) error {
+func (c *catalog) fence(ctx context.Context, img *metadata.Image, id namedPartition) error {
 	var finished []segment
 	c.lock()
 	if p := c.partition(id); img.Tiered(id.topicID) && !fenced(img, id, p.tieredAt) {

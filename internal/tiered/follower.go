@@ -13,7 +13,7 @@ import (
 // FollowerStart returns the state with which a follower can fetch from a leader whose local log starts at localStart.
 // leaderHas reports whether the leader's log has the given epoch up to an end offset.
 func (m *Manager) FollowerStart(ctx context.Context, p *replica.Partition, localStart storage.Offset, leaderHas func(storage.Epoch, storage.Offset) (bool, error)) (storage.RemoteStart, error) {
-	id := partitionID{p.TopicPartition(), p.TopicID()}
+	id := namedPartition{p.TopicPartition(), p.TopicID()}
 	c, err := m.refreshed(ctx, id)
 	if err != nil {
 		return storage.RemoteStart{}, err
@@ -34,7 +34,7 @@ func (m *Manager) FollowerStart(ctx context.Context, p *replica.Partition, local
 	return storage.RemoteStart{}, fmt.Errorf("%s lists no segment for offset %d that Quire can read", MetadataTopic, localStart-1)
 }
 
-func (t *tier) stateAt(ctx context.Context, p partitionID, s *remotelog.Segment, offset storage.Offset) (start storage.RemoteStart, err error) {
+func (t *tier) stateAt(ctx context.Context, p namedPartition, s *remotelog.Segment, offset storage.Offset) (start storage.RemoteStart, err error) {
 	m, err := readManifest(ctx, t.store, p, s)
 	if err != nil {
 		return start, err

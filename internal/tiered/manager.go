@@ -18,9 +18,10 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
@@ -49,7 +50,7 @@ type Manager struct {
 	o        Options
 	owner    *ownership
 	interval time.Duration
-	tasks    map[any]*task // by *storage.Log, by topicJournal, or by *tier for the failed uploads; belongs to Run
+	tasks    map[any]*task // by *storage.Log, by metadataPartition, or by *tier for the failed uploads; belongs to Run
 	running  sync.WaitGroup
 	warnings rate.Sometimes
 
@@ -58,10 +59,10 @@ type Manager struct {
 	probeErr error
 
 	mu       lock.Mutex
-	catalogs map[topicJournal]*catalog
+	catalogs map[metadataPartition]*catalog
 	copiers  chan struct{}
 	// eraseFailures has the last error of each partition whose remote segments could not be erased from.
-	eraseFailures map[partitionID]error
+	eraseFailures map[namedPartition]error
 }
 
 // A task is recurring work, of which one run at a time is under way.
@@ -70,19 +71,19 @@ type task struct {
 	erasure eraseProgress
 	version string
 	due     time.Time
-	backoff peer.Backoff
+	backoff timing.Backoff
 }
 
 // NewManager returns a Manager whose work ends with ctx.
 func NewManager(ctx context.Context, o Options) *Manager {
 	settings := func() config.Layers { return o.Config(o.Image.Load()) }
 	m := &Manager{
-		o: o, catalogs: map[topicJournal]*catalog{}, eraseFailures: map[partitionID]error{}, warnings: rate.Sometimes{Interval: 10 * time.Second},
+		o: o, catalogs: map[metadataPartition]*catalog{}, eraseFailures: map[namedPartition]error{}, warnings: rate.Sometimes{Interval: 10 * time.Second},
 		interval: time.Duration(min(settings().Of("remote.log.manager.task.interval.ms").Int64(), math.MaxInt32)) * time.Millisecond,
 	}
 	m.owner = &ownership{
 		ctx: ctx, store: o.Store, clusterID: o.ClusterID, broker: o.NodeID, poll: min(m.interval, ownerPollMax), image: o.Image.Load,
-		catalog: func(topicID kmeta.UUID) *catalog { return m.catalog(topicJournal{&m.o, topicID, 0}) },
+		catalog: func(topicID kmeta.UUID) *catalog { return m.catalog(metadataPartition{&m.o, topicID, 0}) },
 		adopt:   func() string { return settings().Of(AdoptKey).Text },
 		hasSegments: func() bool {
 			return slices.ContainsFunc(o.Replicas.Partitions(), func(p *replica.Partition) bool {
@@ -106,15 +107,15 @@ func (m *Manager) keepOwnership() {
 		if err := m.owner.keep(); isForeign(err) {
 			warnings.Do(func() { m.o.Log.Error("remote storage is refused", "error", err) })
 		} else if img.Topic(MetadataTopic) != nil {
-			_ = m.note(partitionID{}, err) // which logs it; the next round tries again
+			_ = m.note(namedPartition{}, err) // which logs it; the next round tries again
 		}
-		if !peer.Sleep(m.ctx, m.owner.poll, nil) || m.ctx.Err() != nil {
+		if !timing.Sleep(m.ctx, m.owner.poll) || m.ctx.Err() != nil {
 			return
 		}
 	}
 }
 
-func (m *Manager) report(id partitionID, err error) {
+func (m *Manager) report(id namedPartition, err error) {
 	if p := m.o.Replicas.PartitionByID(id.topicID, id.Partition); p != nil && p.Log() != nil {
 		remotelog.Of(p.Log()).NoteFailure(err, objectstore.Damaged(err))
 	}
@@ -157,7 +158,7 @@ func (m *Manager) probeSegment() error {
 	for _, p := range m.o.Replicas.Partitions() {
 		if log := p.Log(); log != nil && p.CheckLeader(-1) == nil {
 			if s := remotelog.Of(log).Oldest(); s != nil {
-				if _, err := readManifest(m.ctx, m.store, partitionID{p.TopicPartition(), p.TopicID()}, s); s == remotelog.Of(log).Oldest() {
+				if _, err := readManifest(m.ctx, m.store, namedPartition{p.TopicPartition(), p.TopicID()}, s); s == remotelog.Of(log).Oldest() {
 					return unreadable(s, err)
 				}
 			}
@@ -190,7 +191,7 @@ func (m *Manager) Run() {
 		m.blocks.dropIdle()
 		m.spans.dropIdle()
 		m.manifests.dropIdle()
-		if !peer.Sleep(m.ctx, min(m.interval, time.Second), changed) || m.ctx.Err() != nil {
+		if !timing.SleepOrWake(m.ctx, min(m.interval, time.Second), changed) || m.ctx.Err() != nil {
 			return
 		}
 	}
@@ -200,7 +201,7 @@ func (m *Manager) startTasks(img *metadata.Image) {
 	before := m.tasks
 	m.tasks = map[any]*task{}
 	// A task is due at once when its version changes.
-	start := func(key any, id partitionID, version string, run func(*task) error) {
+	start := func(key any, id namedPartition, version string, run func(*task) error) {
 		t := cmp.Or(before[key], &task{})
 		if m.tasks[key] = t; t.running.Load() || time.Now().Before(t.due) && t.version == version {
 			return
@@ -212,31 +213,31 @@ func (m *Manager) startTasks(img *metadata.Image) {
 			if t.backoff.Max = m.interval; m.note(id, run(t)) != nil {
 				t.due = time.Now().Add(t.backoff.Next())
 			} else {
-				t.due, t.backoff = time.Now().Add(m.interval), peer.Backoff{}
+				t.due, t.backoff = time.Now().Add(m.interval), timing.Backoff{}
 			}
 		})
 	}
-	start(m.tier, partitionID{}, "", func(*task) error {
+	start(m.tier, namedPartition{}, "", func(*task) error {
 		_ = m.checkFailedUploads() // which has reported the error for its partition
 		return nil
 	})
 	for _, p := range m.o.Replicas.Partitions() {
-		id, log := partitionID{p.TopicPartition(), p.TopicID()}, p.Log()
+		id, log := namedPartition{p.TopicPartition(), p.TopicID()}, p.Log()
 		if log != nil && log.Err() == nil && log.Tiered() {
-			version := erasure.Of(log).Fingerprint()
+			version := erasedkeys.Of(log).Fingerprint()
 			if _, epoch := p.Leader(); version != "" { // a new leader continues an erasure without a pause
 				version += fmt.Sprint(" ", epoch)
 			}
 			start(log, id, version, func(t *task) error { return m.maintain(p, id, log, &t.erasure) })
 		} else if t := img.Topic(MetadataTopic); t != nil && t.ID == id.topicID && int(id.Partition) < len(t.Partitions) && p.CheckLeader(-1) == nil {
-			j := topicJournal{&m.o, id.topicID, id.Partition}
+			j := metadataPartition{&m.o, id.topicID, id.Partition}
 			start(j, id, "", func(*task) error { return m.sweep(m.catalog(j)) })
 		}
 	}
 }
 
 // maintain updates a log's remote segments and, as its leader, uploads and erases until it has caught up.
-func (m *Manager) maintain(p *replica.Partition, id partitionID, log *storage.Log, erased *eraseProgress) error {
+func (m *Manager) maintain(p *replica.Partition, id namedPartition, log *storage.Log, erased *eraseProgress) error {
 	c, err := m.refreshed(m.ctx, id)
 	if err != nil {
 		return err
@@ -263,7 +264,7 @@ func (m *Manager) maintain(p *replica.Partition, id partitionID, log *storage.Lo
 				erasing, unerased = m.erase(c, l, erased)
 			}
 			more = more || erasing
-			if erasure.Of(log) != nil {
+			if erasedkeys.Of(log) != nil {
 				m.noteErasure(id, cmp.Or(unerased, err))
 			}
 		}
@@ -294,7 +295,7 @@ func (m *Manager) sweep(c *catalog) error {
 	return m.removeUntiered(c, m.o.Image.Load)
 }
 
-func (m *Manager) catalog(j topicJournal) *catalog {
+func (m *Manager) catalog(j metadataPartition) *catalog {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.catalogs[j] == nil {
@@ -309,18 +310,18 @@ func (m *Manager) catalog(j topicJournal) *catalog {
 }
 
 // refreshed returns the up-to-date catalog that holds a partition.
-func (m *Manager) refreshed(ctx context.Context, id partitionID) (*catalog, error) {
+func (m *Manager) refreshed(ctx context.Context, id namedPartition) (*catalog, error) {
 	t, err := m.metadataTopic(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("creating %s: %w", MetadataTopic, err)
 	}
-	c := m.catalog(topicJournal{&m.o, t.ID, id.metadataPartition(len(t.Partitions))})
+	c := m.catalog(metadataPartition{&m.o, t.ID, id.metadataPartition(len(t.Partitions))})
 	return c, c.refresh(ctx)
 }
 
 // metadataTopic creates the topic when it is first needed.
 func (m *Manager) metadataTopic(ctx context.Context) (*metadata.Topic, error) {
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
 	if img := m.o.Image.Load(); img.Topic(MetadataTopic) == nil {
 		req := kmsg.NewPtrCreateTopicsRequest()

@@ -28,7 +28,7 @@ const blockBytes = 2 << 20
 // smallObjectMax bounds a manifest or a producer snapshot.
 const smallObjectMax = 256 << 20
 
-func (p partitionID) key(s *remotelog.Segment, suffix string) string {
+func (p namedPartition) key(s *remotelog.Segment, suffix string) string {
 	return fmt.Sprintf("%.200s-%d-%s/%020d-%s%s", p.Topic, p.Partition, p.topicID, s.Base, kmeta.UUID(s.ID), suffix)
 }
 
@@ -89,7 +89,7 @@ func readSmall(ctx context.Context, store objectstore.Store, key string, d diges
 	return p, readChecked(ctx, store, key, 0, []uint32{d.CRC}, p)
 }
 
-func readManifest(ctx context.Context, store objectstore.Store, p partitionID, s *remotelog.Segment) (*manifest, error) {
+func readManifest(ctx context.Context, store objectstore.Store, p namedPartition, s *remotelog.Segment) (*manifest, error) {
 	l, _ := locatorOf(s)
 	key, m := p.key(s, manifestSuffix), &manifest{}
 	text, err := readSmall(ctx, store, key, l.manifest)

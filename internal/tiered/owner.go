@@ -151,13 +151,13 @@ func (o *ownership) check(c claim, topic *metadata.Topic) error {
 	case topic == nil || c.TopicID != topic.ID.String():
 		return foreignError{"a cluster with the same id and another " + MetadataTopic, c.Token}
 	}
-	journal := o.catalog(topic.ID)
-	if !journal.hasToken(c.Token, c.Offset) {
-		if err := journal.refresh(o.ctx); err != nil {
+	remoteMetadata := o.catalog(topic.ID)
+	if !remoteMetadata.hasToken(c.Token, c.Offset) {
+		if err := remoteMetadata.refresh(o.ctx); err != nil {
 			return err
 		}
 	}
-	if !journal.hasToken(c.Token, c.Offset) && !o.tokenWasLost(c) {
+	if !remoteMetadata.hasToken(c.Token, c.Offset) && !o.tokenWasLost(c) {
 		return foreignError{"a cluster with the same id, of which this one is a copy or an older backup", c.Token}
 	}
 	return nil

@@ -18,22 +18,22 @@ type cluster struct {
 	*ownership
 	id, adoptToken string
 	topicID        kmeta.UUID
-	journal        *world
+	remoteMetadata *world
 	epoch          int64
 	uploaded       bool
 }
 
 func (c cluster) start(t *testing.T, store objectstore.Store) *cluster {
-	journal := newWorld()
-	if c.journal != nil {
-		journal.batches = append(journal.batches, c.journal.batches...)
+	remoteMetadata := newWorld()
+	if c.remoteMetadata != nil {
+		remoteMetadata.batches = append(remoteMetadata.batches, c.remoteMetadata.batches...)
 	}
-	c.journal, c.epoch = journal, c.epoch+1
+	c.remoteMetadata, c.epoch = remoteMetadata, c.epoch+1
 	img, _, err := metadata.NewReplayer(metadata.Empty()).Replay([]kmeta.Record{
 		&kmeta.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: c.epoch}, &kmeta.TopicRecord{Name: MetadataTopic, TopicID: c.topicID},
 	}, 10, 0)
 	must(t, err)
-	replayed := newCatalog(journal, 1)
+	replayed := newCatalog(remoteMetadata, 1)
 	c.ownership = &ownership{
 		ctx: t.Context(), store: store, clusterID: c.id, broker: 1, poll: time.Second, image: func() *metadata.Image { return img },
 		catalog: func(kmeta.UUID) *catalog { return replayed }, adopt: func() string { return c.adoptToken }, hasSegments: func() bool { return c.uploaded },

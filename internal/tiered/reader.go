@@ -20,7 +20,7 @@ const (
 )
 
 type blockKey struct {
-	partition partitionID
+	partition namedPartition
 	segment   [16]byte
 	n         int64
 }
@@ -35,7 +35,7 @@ type spanKey struct {
 // A reader is the remotelog.Reader of one partition.
 type reader struct {
 	*tier
-	partition partitionID
+	partition namedPartition
 }
 
 func (r reader) manifestLoader(s *remotelog.Segment) (cost int64, _ loader[*manifest]) {

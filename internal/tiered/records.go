@@ -34,7 +34,7 @@ const (
 // upload's own copyFinished record gets into the log first. keeps I4
 const onlyIfUnfinished = "quire-abandon"
 
-type partitionID struct {
+type namedPartition struct {
 	storage.TopicPartition
 	topicID kmeta.UUID
 }
@@ -42,7 +42,7 @@ type partitionID struct {
 // An event is a record of either type. An update has only the segment's ID, and custom metadata in Locator.
 type event struct {
 	kind      uint32
-	partition partitionID
+	partition namedPartition
 	segment   remotelog.Segment
 	state     int8
 }
@@ -109,7 +109,7 @@ func decodeEvent(value []byte) (e event, _ error) {
 }
 
 // metadataPartition is Kafka's RemoteLogMetadataTopicPartitioner.
-func (p partitionID) metadataPartition(count int) int32 {
+func (p namedPartition) metadataPartition(count int) int32 {
 	hash := uint32(1)
 	for _, half := range [][]byte{p.topicID[8:], p.topicID[:8]} {
 		hash = 31*hash + (binary.BigEndian.Uint32(half) ^ binary.BigEndian.Uint32(half[4:]))

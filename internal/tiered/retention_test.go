@@ -40,7 +40,7 @@ func TestExactRetentionOfRemoteRecords(t *testing.T) {
 			if must(t, b.work()); b.log.StartOffset() != want {
 				t.Fatalf("the log starts at %d, want %d", b.log.StartOffset(), want)
 			}
-			for _, s := range b.catalog.segments(b.partitionID, func(s segment) bool { return s.Base < want-20 }) {
+			for _, s := range b.catalog.segments(b.namedPartition, func(s segment) bool { return s.Base < want-20 }) {
 				t.Fatalf("the store has offset %d, which expired over 10 s before offset %d", s.Base, want)
 			}
 			time.Sleep(500 * time.Millisecond)

@@ -28,7 +28,7 @@ type tier struct {
 	blocks                *cache[blockKey, []byte]
 	spans                 *cache[spanKey, []byte]
 	manifests             *cache[[16]byte, *manifest]
-	onFailure             func(partitionID, error)
+	onFailure             func(namedPartition, error)
 	permit                func(deleting bool) error // see ownership.permit
 	confirming            chan struct{}             // bounds the calls of findCopy
 
@@ -38,7 +38,7 @@ type tier struct {
 	failed   []failedUpload
 }
 
-func newTier(ctx context.Context, store objectstore.Store, settings func() config.Layers, onFailure func(partitionID, error), permit func(deleting bool) error) *tier {
+func newTier(ctx context.Context, store objectstore.Store, settings func() config.Layers, onFailure func(namedPartition, error), permit func(deleting bool) error) *tier {
 	limiter := func(key string) *ratelimit.Limiter {
 		return ratelimit.New(func() int64 { return settings().Of(key).Int64() })
 	}
@@ -53,7 +53,7 @@ func newTier(ctx context.Context, store objectstore.Store, settings func() confi
 }
 
 // note reports an error, unless the node is stopping, and returns it.
-func (t *tier) note(p partitionID, err error) error {
+func (t *tier) note(p namedPartition, err error) error {
 	if err != nil && t.ctx.Err() == nil {
 		t.failures.Add(1)
 		t.onFailure(p, err)
@@ -63,7 +63,7 @@ func (t *tier) note(p partitionID, err error) error {
 
 // A leadership is a partition while this broker leads it.
 type leadership struct {
-	partitionID
+	namedPartition
 	log           *storage.Log
 	epoch         storage.Epoch
 	highWatermark func() storage.Offset
@@ -76,16 +76,16 @@ const leftoversMax = 3
 
 // lead deletes a partition's expired and unfinished segments, and uploads the next one if there is any.
 func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
-	_ = t.note(l.partitionID, remotelog.Of(l.log).ExpireRecords()) // which reports it; the next turn tries again
+	_ = t.note(l.namedPartition, remotelog.Of(l.log).ExpireRecords()) // which reports it; the next turn tries again
 	start := l.log.StartOffset()
 	firstEpoch := l.log.Epochs().At(start)
-	for _, s := range c.segments(l.partitionID, func(s segment) bool {
+	for _, s := range c.segments(l.namedPartition, func(s segment) bool {
 		// A segment of a later epoch shows that this leader was replaced, and that its log start offset may mean nothing.
 		// One that ends before the log's first epoch has none of its records, even if an unclean election left it higher offsets.
 		last := s.EpochAt(s.End - 1)
 		return last <= l.epoch && (s.state != copyFinished || s.End <= start || 0 <= last && last < firstEpoch)
 	}) {
-		if err = t.remove(c, l.partitionID, s, s.Locator); err != nil {
+		if err = t.remove(c, l.namedPartition, s, s.Locator); err != nil {
 			break
 		}
 	}
@@ -94,7 +94,7 @@ func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 	} else if isForeign(err) {
 		return false, err
 	}
-	if err != nil && len(c.segments(l.partitionID, func(s segment) bool { return s.abandoned || s.state == copyStarted })) >= leftoversMax {
+	if err != nil && len(c.segments(l.namedPartition, func(s segment) bool { return s.abandoned || s.state == copyStarted })) >= leftoversMax {
 		return false, fmt.Errorf("uploads are paused while the store fails, and resume by themselves: %w", err)
 	}
 	u, uploadErr := remotelog.Of(l.log).NextUpload(l.highWatermark)
@@ -119,16 +119,16 @@ func (t *tier) upload(c *catalog, l leadership, u *remotelog.Upload) (err error)
 	}
 	s := &u.Segment
 	s.ID, s.Locator = kmeta.RandomUUID(), locator{digestOf(manifest), l.seen}.encode()
-	if err := c.record(t.ctx, event{segmentRecord, l.partitionID, *s, copyStarted}); err != nil {
+	if err := c.record(t.ctx, event{segmentRecord, l.namedPartition, *s, copyStarted}); err != nil {
 		return err
 	}
 	// Only from here on does a scan for erased records know of the upload, which may have waited long.
 	if u.Outdated() {
-		return t.remove(c, l.partitionID, segment{Segment: s, state: copyStarted}, nil)
+		return t.remove(c, l.namedPartition, segment{Segment: s, state: copyStarted}, nil)
 	}
 	defer func() {
 		if err != nil {
-			t.addFailedUploads(failedUpload{c, l.partitionID, remotelog.Segment{ID: s.ID, Base: s.Base}, time.Now(), time.Time{}})
+			t.addFailedUploads(failedUpload{c, l.namedPartition, remotelog.Segment{ID: s.ID, Base: s.Base}, time.Now(), time.Time{}})
 		}
 	}()
 	var puts errgroup.Group
@@ -142,11 +142,11 @@ func (t *tier) upload(c *catalog, l leadership, u *remotelog.Upload) (err error)
 	if err := puts.Wait(); err != nil {
 		return err
 	}
-	switch state, err := c.update(t.ctx, l.partitionID, s.ID, copyFinished, s.Locator); {
+	switch state, err := c.update(t.ctx, l.namedPartition, s.ID, copyFinished, s.Locator); {
 	case err != nil:
 		return err
 	case state != copyFinished: // another broker gave the upload up, perhaps before the objects arrived
-		return t.deleteObjects(l.partitionID, s)
+		return t.deleteObjects(l.namedPartition, s)
 	}
 	t.copiedBytes.Add(s.Bytes)
 	return nil
@@ -155,7 +155,7 @@ func (t *tier) upload(c *catalog, l leadership, u *remotelog.Upload) (err error)
 const confirmingMax = 16
 
 // confirmCopies lets a replica give up the local segments whose copies are in this broker's store.
-func (t *tier) confirmCopies(c *catalog, p partitionID, log *storage.Log) error {
+func (t *tier) confirmCopies(c *catalog, p namedPartition, log *storage.Log) error {
 	return remotelog.Of(log).ConfirmCopies(func(s *remotelog.Segment) error {
 		err := t.findCopy(p, s)
 		if err == nil || c.refresh(t.ctx) == nil && c.state(p, s.ID) != copyFinished && s.End <= log.StartOffset() { // it has just expired
@@ -167,7 +167,7 @@ func (t *tier) confirmCopies(c *catalog, p partitionID, log *storage.Log) error 
 }
 
 // findCopy reads the last byte of a segment and of its manifest.
-func (t *tier) findCopy(p partitionID, s *remotelog.Segment) (err error) {
+func (t *tier) findCopy(p namedPartition, s *remotelog.Segment) (err error) {
 	t.confirming <- struct{}{}
 	defer func() { <-t.confirming }()
 	if s.Bytes > 0 {
@@ -183,7 +183,7 @@ func (t *tier) findCopy(p partitionID, s *remotelog.Segment) (err error) {
 // request that timed out. Only this broker can know that.
 type failedUpload struct {
 	catalog   *catalog
-	partition partitionID
+	partition namedPartition
 	segment   remotelog.Segment // its ID and Base
 	at        time.Time
 	deleted   time.Time // when its objects were first deleted
@@ -192,7 +192,7 @@ type failedUpload struct {
 // lateArrivalWait is the time between the two deletions of a failed upload's objects.
 const lateArrivalWait = 5 * time.Minute
 
-// failedUploadLifetime bounds the tries for a failed upload, since its journal may have been deleted.
+// failedUploadLifetime bounds the tries for a failed upload, since its partition of the remote metadata may have been deleted.
 const failedUploadLifetime = 24 * time.Hour
 
 func (t *tier) addFailedUploads(uploads ...failedUpload) {
@@ -234,7 +234,7 @@ func (t *tier) checkFailedUploads() error {
 }
 
 // remove deletes a segment, unless it was seen as unfinished and has finished since, or the custom metadata spares it. keeps I2, I8
-func (t *tier) remove(c *catalog, p partitionID, s segment, custom []byte) error {
+func (t *tier) remove(c *catalog, p namedPartition, s segment, custom []byte) error {
 	if err := t.permit(true); err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (t *tier) remove(c *catalog, p partitionID, s segment, custom []byte) error
 	return err
 }
 
-func (t *tier) deleteObjects(p partitionID, s *remotelog.Segment) error {
+func (t *tier) deleteObjects(p namedPartition, s *remotelog.Segment) error {
 	for _, suffix := range []string{logSuffix, manifestSuffix, snapshotSuffix} {
 		if err := t.store.Delete(t.ctx, p.key(s, suffix)); err != nil {
 			return err

@@ -17,7 +17,7 @@ import (
 	"github.com/quire-log/quire/internal/tiered/remotelog"
 )
 
-// The broker crashes before and after each write to the journal and the store, and its disk loses what was not synced.
+// The broker crashes before and after each write to the remote metadata and the store, and its disk loses what was not synced.
 func TestCrashAtEveryStep(t *testing.T) {
 	for seed := range uint64(golden.Scale(1, 20)) {
 		for step, crashed := 0, true; crashed && !t.Failed(); step++ {
@@ -50,7 +50,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 				}
 				must(t, run())
 				b.compare()
-				left := b.catalog.segments(b.partitionID, func(segment) bool { return true })
+				left := b.catalog.segments(b.namedPartition, func(segment) bool { return true })
 				if len(w.objects) != 3*len(left) || len(b.log.Segments()) != 1 || b.log.StartOffset() != middle {
 					t.Errorf("%d objects of %d segments, %d local segments, start %d", len(w.objects), len(left), len(b.log.Segments()), b.log.StartOffset())
 				}

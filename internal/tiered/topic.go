@@ -20,7 +20,7 @@ import (
 // MetadataTopic records the remote segments of all partitions.
 const MetadataTopic = metadata.RemoteLogMetadataTopic
 
-const journalReadBytes = 1 << 20
+const metadataReadBytes = 1 << 20
 
 // TopicSpec is how MetadataTopic is created.
 func TopicSpec(settings config.Layers) kmsg.CreateTopicsRequestTopic {
@@ -44,15 +44,15 @@ func TopicSpec(settings config.Layers) kmsg.CreateTopicsRequestTopic {
 	return t
 }
 
-// A topicJournal reaches the leader of a partition of MetadataTopic, directly if that is this broker.
-type topicJournal struct {
+// A metadataPartition reaches the leader of a partition of MetadataTopic, directly if that is this broker.
+type metadataPartition struct {
 	o         *Options
 	topicID   kmeta.UUID
 	partition int32
 }
 
 // local returns the partition if this broker leads it.
-func (j topicJournal) local() *replica.Partition {
+func (j metadataPartition) local() *replica.Partition {
 	if p := j.o.Replicas.PartitionByID(j.topicID, j.partition); p != nil && p.CheckLeader(-1) == nil {
 		return p
 	}
@@ -60,7 +60,7 @@ func (j topicJournal) local() *replica.Partition {
 }
 
 // Request sends a request to the leader.
-func (j topicJournal) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+func (j metadataPartition) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	t := j.o.Image.Load().TopicByID(j.topicID)
 	if t == nil || t.Partitions[j.partition].Leader < 0 {
 		return nil, kerr.LeaderNotAvailable
@@ -70,7 +70,7 @@ func (j topicJournal) Request(ctx context.Context, req kmsg.Request) (kmsg.Respo
 
 var errNoPartition = errors.New("the response has no partition")
 
-func (j topicJournal) append(ctx context.Context, b record.Batch) (storage.Offset, error) {
+func (j metadataPartition) append(ctx context.Context, b record.Batch) (storage.Offset, error) {
 	if p := j.local(); p != nil {
 		_, epoch := p.Leader()
 		a, err := p.AppendInEpoch(epoch, b, -1, storage.AppendOptions{Origin: storage.FromCoordinator})
@@ -79,7 +79,7 @@ func (j topicJournal) append(ctx context.Context, b record.Batch) (storage.Offse
 		}
 		return a.LastOffset + 1, p.AwaitCommit(ctx, epoch, a.LastOffset+1)
 	}
-	resp, err := (&kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(journalTimeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
+	resp, err := (&kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(metadataTimeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
 		Topic: MetadataTopic, TopicID: j.topicID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: j.partition, Records: b}},
 	}}}).RequestWith(ctx, j)
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
@@ -89,14 +89,14 @@ func (j topicJournal) append(ctx context.Context, b record.Batch) (storage.Offse
 	return storage.Offset(p.BaseOffset) + storage.Offset(b.Count()), kerr.ErrorForCode(p.ErrorCode)
 }
 
-func (j topicJournal) read(ctx context.Context, from storage.Offset) ([]byte, storage.Offset, error) {
+func (j metadataPartition) read(ctx context.Context, from storage.Offset) ([]byte, storage.Offset, error) {
 	if p := j.local(); p != nil {
 		end := p.HighWatermark()
 		batches, err := readLog(p.Log(), from, end)
 		return batches, end, err
 	}
 	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = j.partition, int64(from), journalReadBytes
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = j.partition, int64(from), metadataReadBytes
 	req.ReplicaID, req.Topics = -1, []kmsg.FetchRequestTopic{{Topic: MetadataTopic, TopicID: j.topicID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	resp, err := req.RequestWith(ctx, j)
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
@@ -106,7 +106,7 @@ func (j topicJournal) read(ctx context.Context, from storage.Offset) ([]byte, st
 	return p.RecordBatches, storage.Offset(p.HighWatermark), kerr.ErrorForCode(p.ErrorCode)
 }
 
-func (j topicJournal) start(ctx context.Context) (storage.Offset, error) {
+func (j metadataPartition) start(ctx context.Context) (storage.Offset, error) {
 	const earliest = -2
 	resp, err := (&kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
 		Topic: MetadataTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: j.partition, CurrentLeaderEpoch: -1, Timestamp: earliest}},
@@ -119,7 +119,7 @@ func (j topicJournal) start(ctx context.Context) (storage.Offset, error) {
 }
 
 func readLog(log *storage.Log, from, end storage.Offset) ([]byte, error) {
-	d, err := log.Read(from, storage.ReadOptions{MaxBytes: journalReadBytes, Limit: end, MinOneBatch: true})
+	d, err := log.Read(from, storage.ReadOptions{MaxBytes: metadataReadBytes, Limit: end, MinOneBatch: true})
 	defer d.Release()
 	var batches bytes.Buffer
 	for _, r := range d.Regions {

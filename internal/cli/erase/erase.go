@@ -18,7 +18,7 @@ import (
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/erase/eraseclient"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 )
 
 const about = `Examples:
@@ -211,14 +211,14 @@ func (e *eraseCommand) compacted(ctx context.Context) (bool, error) {
 }
 
 // count prints how many records have the keys, and returns a tombstone for each partition and key among them.
-func (e *eraseCommand) count(ctx context.Context, r *erasure.Request) (tombstones []*kgo.Record, _ error) {
+func (e *eraseCommand) count(ctx context.Context, r *erasedkeys.Request) (tombstones []*kgo.Record, _ error) {
 	counted, partitions, err := e.Count(ctx, r, e.connection.WaitEnd(ctx))
 	if err != nil {
 		return nil, err
 	}
-	byDigest := map[erasure.Digest]int{}
+	byDigest := map[erasedkeys.Digest]int{}
 	for i := range e.keys {
-		byDigest[erasure.Digest(r.Digests[i*erasure.DigestSize:])] = i
+		byDigest[erasedkeys.Digest(r.Digests[i*erasedkeys.DigestSize:])] = i
 	}
 	whole, found := len(counted) >= partitions, make([]bool, len(e.keys))
 	for _, c := range counted {
@@ -227,8 +227,8 @@ func (e *eraseCommand) count(ctx context.Context, r *erasure.Request) (tombstone
 			whole = false
 			fmt.Fprintf(e.Env.Stderr, "Warning: the leader could not read all of partition %d: %s\n", c.Partition, command.Printable(c.Error))
 		}
-		for ; len(c.Keys) >= erasure.DigestSize; c.Keys = c.Keys[erasure.DigestSize:] {
-			if i, known := byDigest[erasure.Digest(c.Keys)]; known {
+		for ; len(c.Keys) >= erasedkeys.DigestSize; c.Keys = c.Keys[erasedkeys.DigestSize:] {
+			if i, known := byDigest[erasedkeys.Digest(c.Keys)]; known {
 				found[i], tombstones = true, append(tombstones, &kgo.Record{Topic: r.Topic, Partition: c.Partition, Key: e.keys[i].bytes})
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/quire-log/quire/internal/base/textfile"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 )
 
 // keysFileMax bounds a file of keys.
@@ -50,8 +50,8 @@ func (l *keyList) add(text, origin string) error {
 		return fmt.Errorf("%s is empty, and an empty key cannot be erased", origin)
 	case l.seen[string(decoded)]:
 		return nil
-	case len(l.keys) == erasure.KeysMax:
-		return fmt.Errorf("one request takes at most %d keys: split the file", erasure.KeysMax)
+	case len(l.keys) == erasedkeys.KeysMax:
+		return fmt.Errorf("one request takes at most %d keys: split the file", erasedkeys.KeysMax)
 	}
 	l.keys, l.seen[string(decoded)] = append(l.keys, key{bytes: decoded, origin: origin}), true
 	return nil

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/quiretest"
 )
@@ -16,7 +16,7 @@ import (
 func TestRequestsOfOneTopicBlockNoOther(t *testing.T) {
 	s := newSite(t, 1, quiretest.WithTopic("t", 1), quiretest.WithTopic("t2", 1))
 	var keys strings.Builder
-	for i := range erasure.KeysMax {
+	for i := range erasedkeys.KeysMax {
 		fmt.Fprintln(&keys, i)
 	}
 	var out string

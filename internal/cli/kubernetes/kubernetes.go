@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/quire-log/quire/internal/cli/cluster"
 	"github.com/quire-log/quire/internal/cli/connect"
-	"github.com/quire-log/quire/internal/cli/operate"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -101,8 +101,8 @@ func (p *pod) load() error {
 func (p *pod) connection() *connect.Connection { return connect.FromFile(p.path(profileFile)) }
 
 // operator changes the cluster, and writes its plans to stdout.
-func (p *pod) operator(stdout io.Writer) operate.Unattended {
-	return operate.Unattended{Connection: p.connection(), Stdout: stdout}
+func (p *pod) operator(stdout io.Writer) cluster.Unattended {
+	return cluster.Unattended{Connection: p.connection(), Stdout: stdout}
 }
 
 // await repeats a step until it succeeds, or fails with errOutdated. If ctx ends first, it returns the step's last error.

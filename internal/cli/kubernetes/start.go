@@ -9,8 +9,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/cli/serve"
-	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
 
@@ -84,7 +84,7 @@ func (p *pod) settle(ctx context.Context, m member, probes *probes) {
 
 func (p *pod) followCertificate(ctx context.Context) {
 	for p.TLS {
-		if client.Pause(ctx, reloadEvery); ctx.Err() != nil {
+		if timing.Sleep(ctx, reloadEvery); ctx.Err() != nil {
 			return
 		}
 		_, err := p.writeKeystore()

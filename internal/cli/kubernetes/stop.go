@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/base/timing"
 )
 
 // The other pods see these files through the probes /stopping and /turn.
@@ -38,12 +38,12 @@ func (p *pod) preStop(ctx context.Context) error {
 		}
 		return p.allStopping(stopping, m)
 	}
-	for until := time.Now().Add(noticeTime); time.Now().Before(until) && ctx.Err() == nil; client.Pause(ctx, pollEvery) {
+	for until := time.Now().Add(noticeTime); time.Now().Before(until) && ctx.Err() == nil; timing.Sleep(ctx, pollEvery) {
 		allStop()
 	}
 	return p.await(ctx, p.podName(m)+" can stop", func() error {
 		if allStop() {
-			client.Pause(ctx, noticeTime)
+			timing.Sleep(ctx, noticeTime)
 			return nil
 		}
 		return p.tryStop(ctx, m)
@@ -111,7 +111,7 @@ func (p *pod) inTurn(ctx context.Context, m member, ask func(path string) map[me
 	}
 	if err != nil {
 		err = errors.Join(err, os.Remove(p.path(turnFile)))
-		client.Pause(ctx, rand.N(pollEvery)) // so that two do not meet again
+		timing.Sleep(ctx, rand.N(pollEvery)) // so that two do not meet again
 	}
 	return err
 }

@@ -92,7 +92,7 @@ func (p *plan) findMetas(contents metalog.Contents) (int32, error) {
 			return 0, fmt.Errorf("%s holds no log: mount the right volume, or format it with quire kafka-storage format", dir)
 		}
 		meta := owner
-		meta.DirectoryID = storage.TopicID(cmp.Or(directoryID(contents, owner.NodeID, logs), kmeta.RandomUUID()))
+		meta.DirectoryID = cmp.Or(directoryID(contents, owner.NodeID, logs), kmeta.RandomUUID())
 		p.add(func() error { return logdir.ReplaceMeta(p.fs, dir, meta) },
 			"Write %s/meta.properties: cluster %s, node %d, directory %s.", dir, meta.ClusterID, meta.NodeID, meta.DirectoryID)
 	}
@@ -163,13 +163,13 @@ func (p *plan) findTopicIDs(dir string, img *metadata.Image, node int32) error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, storage.ErrPartitionMetadata) {
 			return err
 		}
-		id := storage.TopicID(kmeta.MetadataTopicID)
+		id := kmeta.MetadataTopicID
 		if tp != storage.MetadataPartition {
 			t := hostedTopic(img, node, tp)
 			if t == nil || err == nil {
 				continue
 			}
-			id = storage.TopicID(t.ID)
+			id = t.ID
 		}
 		if stored != id {
 			p.add(func() error { return writeTopicID(p.fs, name, id) }, "Write %s: topic id %s.", name, id)
@@ -178,7 +178,7 @@ func (p *plan) findTopicIDs(dir string, img *metadata.Image, node int32) error {
 	return nil
 }
 
-func writeTopicID(fsys vfs.FS, name string, id storage.TopicID) error {
+func writeTopicID(fsys vfs.FS, name string, id kmeta.UUID) error {
 	if err := storage.WritePartitionMetadata(fsys, name, id); err != nil {
 		return err
 	}

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/cli/console"
-	"github.com/quire-log/quire/internal/cli/operate"
+	"github.com/quire-log/quire/internal/cli/cluster"
+	"github.com/quire-log/quire/internal/cli/records"
 	"github.com/quire-log/quire/internal/cli/topics"
 	"github.com/quire-log/quire/internal/cli/verify"
 	"github.com/quire-log/quire/internal/command"
@@ -30,7 +30,7 @@ func newStoppedMachine(t *testing.T) *machine {
 	m := &machine{T: t, dir: t.TempDir()}
 	must.Succeed(t, m.start())
 	m.ask(topics.Create, "", "orders")
-	m.ask(console.Produce, "a\nb\nc\n", "orders")
+	m.ask(records.Produce, "a\nb\nc\n", "orders")
 	m.ask(topics.Create, "", "later")
 	m.stop()
 	return m
@@ -129,7 +129,7 @@ func TestMetaPropertiesWithoutACopy(t *testing.T) {
 	}
 	must.Succeed(t, m.start())
 	defer m.stop()
-	m.expectText(m.ask(console.Consume, "", "orders"), "a\nb\nc\n")
+	m.expectText(m.ask(records.Consume, "", "orders"), "a\nb\nc\n")
 	m.expectText(m.repair(1, "--yes"), "stop the node first")
 }
 
@@ -137,20 +137,20 @@ func TestPartitionMetadataOfTheOnlyReplica(t *testing.T) {
 	m := newStoppedMachine(t)
 	m.damage("orders-0/partition.metadata", halved)
 	must.Succeed(t, m.start())
-	m.expectText(m.ask(operate.Status, ""), "`quire repair "+m.dir+"`")
+	m.expectText(m.ask(cluster.Status, ""), "`quire repair "+m.dir+"`")
 	m.stop()
 	m.repair(0, "--yes")
 	m.expectText(m.repair(0), "Nothing to repair")
 	must.Succeed(t, m.start())
 	defer m.stop()
-	m.expectText(m.ask(console.Consume, "", "orders"), "a\nb\nc\n")
-	m.expectText(m.ask(operate.Status, ""), "Nothing needs attention")
+	m.expectText(m.ask(records.Consume, "", "orders"), "a\nb\nc\n")
+	m.expectText(m.ask(cluster.Status, ""), "Nothing needs attention")
 }
 
 func TestCutMetadataLogIsALossUntilItIsAcknowledged(t *testing.T) {
 	m := newStoppedMachine(t)
 	must.Succeed(t, m.start())
-	m.ask(console.Produce, "d\n", "orders") // in a leader epoch that the cut forgets
+	m.ask(records.Produce, "d\n", "orders") // in a leader epoch that the cut forgets
 	m.stop()
 	m.damage("__cluster_metadata-0/00000000000000000000.log", func(b []byte) []byte {
 		b[strings.Index(string(b), "later")] ^= 1
@@ -159,21 +159,21 @@ func TestCutMetadataLogIsALossUntilItIsAcknowledged(t *testing.T) {
 	m.expectRefusal("")
 	m.expectText(m.repair(0, "--yes"), "Cut ", "is lost")
 	must.Succeed(t, m.start())
-	m.ask(console.Produce, "e\n", "orders")
-	m.expectText(m.ask(console.Consume, "", "orders"), "a\nb\nc\nd\ne\n")
+	m.ask(records.Produce, "e\n", "orders")
+	m.expectText(m.ask(records.Consume, "", "orders"), "a\nb\nc\nd\ne\n")
 	m.stop()
 
 	must.Succeed(t, m.start())
-	m.expectText(m.ask(operate.Status, ""), "the cluster may have lost records (quorum-recovery")
-	m.expectText(m.ask(operate.Losses, ""), "possible", "new", "quorum-recovery")
-	m.expectText(m.ask(operate.Losses, "", "--acknowledge"), "acknowledged")
+	m.expectText(m.ask(cluster.Status, ""), "the cluster may have lost records (quorum-recovery")
+	m.expectText(m.ask(cluster.Losses, ""), "possible", "new", "quorum-recovery")
+	m.expectText(m.ask(cluster.Losses, "", "--acknowledge"), "acknowledged")
 	m.stop()
 
 	must.Succeed(t, m.start())
 	defer m.stop()
-	m.expectText(m.ask(operate.Losses, ""), "No loss")
-	m.expectText(m.ask(operate.Losses, "", "--all", "--json"), `"acknowledged":true`)
-	if status := m.ask(operate.Status, ""); strings.Contains(status, "may have lost") {
+	m.expectText(m.ask(cluster.Losses, ""), "No loss")
+	m.expectText(m.ask(cluster.Losses, "", "--all", "--json"), `"acknowledged":true`)
+	if status := m.ask(cluster.Status, ""); strings.Contains(status, "may have lost") {
 		t.Errorf("an acknowledged loss is a finding: %s", status)
 	}
 }

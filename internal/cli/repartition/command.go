@@ -99,8 +99,8 @@ func (o *options) check(given func(flag string) bool) error {
 	switch {
 	case o.Source == o.Target:
 		return errors.New("the target must be a new topic: a topic cannot be repartitioned in place")
-	case controller.CheckTopicName(journalPrefix+o.Target) != nil:
-		return fmt.Errorf("the target's name is too long: the progress is kept in a topic whose name is %d characters longer", len(journalPrefix))
+	case controller.CheckTopicName(progressPrefix+o.Target) != nil:
+		return fmt.Errorf("the target's name is too long: the progress is kept in a topic whose name is %d characters longer", len(progressPrefix))
 	case given("partitions") && (o.Partitions < 1 || o.Partitions > math.MaxInt32):
 		return errors.New("--partitions must be a number of partitions, at least 1")
 	case given("partitioner") && partitioner.Named(o.Partitioner) == nil:
@@ -153,7 +153,7 @@ func runJob(ctx context.Context, env command.Env, j *job, yes bool) error {
 	}
 	if client.IsDenied(err) {
 		return fmt.Errorf("%w\nThe command needs Read and DescribeConfigs on %s; Create, Read and Write on %s and %s; DescribeConfigs and AlterConfigs on %[3]s; "+
-			"Write on the transactional id %[4]s; and Read on the groups", err, j.Source, j.Target, journalPrefix+j.Target)
+			"Write on the transactional id %[4]s; and Read on the groups", err, j.Source, j.Target, progressPrefix+j.Target)
 	}
 	return err
 }

@@ -74,7 +74,7 @@ func (j *job) exactSpanMs() int64 {
 	return c.ExactStepMs() / 2
 }
 
-func (j *job) journalConfigs() map[string]string {
+func (j *job) progressConfigs() map[string]string {
 	configs := j.holds()
 	configs["segment.bytes"] = strconv.Itoa(128 << 20)
 	if value, ok := j.sourceOwn["min.insync.replicas"]; ok {

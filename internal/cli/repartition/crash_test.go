@@ -114,17 +114,17 @@ func TestCrashAtEveryStep(t *testing.T) {
 	}
 }
 
-// A commit returns before its marker is written, so the next run can find the target before it can read the journal's entry.
-func TestTargetIsAheadOfTheJournal(t *testing.T) {
+// A commit returns before its marker is written, so the next run can find the target before it can read the progress topic's entry.
+func TestTargetIsAheadOfTheProgressTopic(t *testing.T) {
 	w, ctx := newWorld(t, startCluster(t, 1).Addrs(), 1, 3), t.Context()
 	w.produce(w.random(10)...)
 	j := w.newJob(options{Partitions: 4}, io.Discard)
 	defer j.close()
 	must.Succeed(t, j.inspect(ctx))
-	j.journal = must.Get(j.create(ctx, journalPrefix+j.Target, journalPartitions, 1, j.journalConfigs()))
+	j.progressTopic = must.Get(j.create(ctx, progressPrefix+j.Target, progressPartitions, 1, j.progressConfigs()))
 	must.Succeed(t, j.takeOver(ctx, kgo.NoCompression()))
 	must.Succeed(t, j.producer.BeginTransaction())
-	j.produce(ctx, &kgo.Record{Topic: j.journal.name, Partition: statePartition})
+	j.produce(ctx, &kgo.Record{Topic: j.progressTopic.name, Partition: statePartition})
 	must.Succeed(t, j.flush(ctx))
 	must.Get(j.create(ctx, j.Target, 4, 1, j.heldConfigs()))
 	w.check(4, w.run("-p 4 --finish --yes", 0, "Copied 10 records"))
@@ -141,14 +141,14 @@ func (c hookedConn) Write(request []byte) (int, error) {
 }
 
 // The same at the finish: the target has its final configs, and the entry that says so cannot be read yet.
-func TestReleaseIsAheadOfTheJournal(t *testing.T) {
+func TestReleaseIsAheadOfTheProgressTopic(t *testing.T) {
 	w, ctx := newWorld(t, startCluster(t, 1).Addrs(), 1, 3), t.Context()
 	w.produce(w.random(10)...)
 	first := w.newJob(options{Partitions: 4}, io.Discard)
 	defer first.close()
 	must.Succeed(t, first.do(ctx), first.producer.BeginTransaction())
-	entry := must.Get(json.Marshal(state{Format: journalFormat, Run: first.run, Finished: true, Configs: first.finalConfigs()}))
-	first.produce(ctx, &kgo.Record{Topic: first.journal.name, Partition: statePartition, Value: entry})
+	entry := must.Get(json.Marshal(state{Format: progressFormat, Run: first.run, Finished: true, Configs: first.finalConfigs()}))
+	first.produce(ctx, &kgo.Record{Topic: first.progressTopic.name, Partition: statePartition, Value: entry})
 	must.Succeed(t, first.flush(ctx), first.release(ctx, first.finalConfigs(), false))
 
 	// To a reader, an open transaction looks like one whose marker is late.

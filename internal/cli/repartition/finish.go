@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -18,7 +19,7 @@ func (j *job) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	client.Pause(ctx, j.Quiet)
+	timing.Sleep(ctx, j.Quiet)
 	if err := j.checkStill(ctx, groups); err != nil {
 		return err
 	}
@@ -159,6 +160,6 @@ func (j *job) conclude(ctx context.Context) error {
 		return fmt.Errorf("%s arrived in %s after the finish. Stop the producer, and append them to %s with --copy-late; they then follow newer records of their keys",
 			count(n, "record"), j.Source, j.Target)
 	}
-	j.say("Finished: %s has all %s of %s. Start the clients on %[1]s. Once nothing uses %[3]s, you can delete %[3]s and %[4]s.", j.Target, count(j.state.Copied, "record"), j.Source, j.journal.name)
+	j.say("Finished: %s has all %s of %s. Start the clients on %[1]s. Once nothing uses %[3]s, you can delete %[3]s and %[4]s.", j.Target, count(j.state.Copied, "record"), j.Source, j.progressTopic.name)
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 )
@@ -30,8 +31,8 @@ const (
 // options are the command line.
 type options struct {
 	Source, Target string
-	Partitions     int    // 0: as in the journal
-	Partitioner    string // "": as in the journal, or detected
+	Partitions     int    // 0: as in the progress topic
+	Partitioner    string // "": as in the progress topic, or detected
 	MergeByTime    bool
 
 	DryRun, Follow, Finish, CopyLate bool
@@ -58,11 +59,11 @@ type job struct {
 	recordsPerTransaction, readBytes int
 	removedPerCheck                  int
 
-	source, target, journal  *topic
-	sourceConfigs, sourceOwn map[string]string
-	targetConfigs            map[string]string
-	state                    state
-	journalRead              int64 // the next offset of statePartition
+	source, target, progressTopic *topic
+	sourceConfigs, sourceOwn      map[string]string
+	targetConfigs                 map[string]string
+	state                         state
+	progressRead                  int64 // the next offset of statePartition
 
 	run      string      // tells this run's entries from others
 	producer *kgo.Client // nil until takeOver
@@ -102,7 +103,7 @@ func (j *job) hopeless(format string, args ...any) error {
 	if j.state.Finished { // the target is in use
 		return err
 	}
-	return fmt.Errorf("%w.\nTo start over, delete the topics %s and %s", err, j.Target, journalPrefix+j.Target)
+	return fmt.Errorf("%w.\nTo start over, delete the topics %s and %s", err, j.Target, progressPrefix+j.Target)
 }
 
 func (j *job) do(ctx context.Context) error {
@@ -139,13 +140,13 @@ func (j *job) do(ctx context.Context) error {
 	return j.conclude(ctx)
 }
 
-// inspect reads the topics and the journal, and changes nothing.
+// inspect reads the topics and the progress topic, and changes nothing.
 func (j *job) inspect(ctx context.Context) (err error) {
 	if err := j.loadSource(ctx); err != nil {
 		return err
 	}
-	if j.journal, err = j.topic(ctx, journalPrefix+j.Target); err == nil && j.journal != nil {
-		err = j.readJournal(ctx, -1)
+	if j.progressTopic, err = j.topic(ctx, progressPrefix+j.Target); err == nil && j.progressTopic != nil {
+		err = j.readProgress(ctx, -1)
 	}
 	if err != nil {
 		return err
@@ -156,13 +157,13 @@ func (j *job) inspect(ctx context.Context) (err error) {
 		return nil
 	}
 	refusal := j.loadTarget(ctx)
-	if refusal == nil || j.journal == nil {
+	if refusal == nil || j.progressTopic == nil {
 		return refusal
 	}
 	// A run changes the target as soon as its commit returns, which is before the marker lets others read the entry. So the target
 	// can be ahead of the state that was read. Then begin decides. keeps I2
-	ends, err := j.offsets(ctx, j.journal, client.HighWatermark)
-	if err != nil || ends[statePartition] <= j.journalRead {
+	ends, err := j.offsets(ctx, j.progressTopic, client.HighWatermark)
+	if err != nil || ends[statePartition] <= j.progressRead {
 		return refusal
 	}
 	j.target = nil
@@ -181,7 +182,7 @@ func (j *job) loadSource(ctx context.Context) (err error) {
 	return err
 }
 
-// checkArguments compares the command line and the source with the journal.
+// checkArguments compares the command line and the source with the progress topic.
 func (j *job) checkArguments() error {
 	switch s := j.state; {
 	case j.CopyLate && !s.Finished:
@@ -204,7 +205,7 @@ func (j *job) checkArguments() error {
 	return nil
 }
 
-// loadTarget refuses a target that is not the journal's.
+// loadTarget refuses a target that is not the progress topic's.
 func (j *job) loadTarget(ctx context.Context) (err error) {
 	_ = client.Retry{Until: time.Now().Add(min(metadataLag, j.patience))}.Do(ctx, func() error { // the cases below judge the last look
 		if j.target, err = j.topic(ctx, j.Target); err == nil && j.target == nil && j.state.TargetID != nil {
@@ -221,7 +222,7 @@ func (j *job) loadTarget(ctx context.Context) (err error) {
 	case j.state.TargetID == nil:
 		return j.taken()
 	case j.target == nil || !bytes.Equal(j.state.TargetID, j.target.id[:]):
-		return fmt.Errorf("topic %s was deleted after the copy began. To start over, delete topic %s", j.Target, j.journal.name)
+		return fmt.Errorf("topic %s was deleted after the copy began. To start over, delete topic %s", j.Target, j.progressTopic.name)
 	case j.state.Finished:
 		return nil
 	case len(j.target.leaders) != j.state.Partitions:
@@ -236,8 +237,8 @@ func (j *job) taken() error {
 
 // begin takes over, and creates what is missing.
 func (j *job) begin(ctx context.Context, codec kgo.CompressionCodec) (err error) {
-	if j.journal == nil {
-		if j.journal, err = j.create(ctx, journalPrefix+j.Target, journalPartitions, j.source.replicas, j.journalConfigs()); err != nil {
+	if j.progressTopic == nil {
+		if j.progressTopic, err = j.create(ctx, progressPrefix+j.Target, progressPartitions, j.source.replicas, j.progressConfigs()); err != nil {
 			return err
 		}
 	}
@@ -264,7 +265,7 @@ func (j *job) begin(ctx context.Context, codec kgo.CompressionCodec) (err error)
 	}
 	// A run that crashed may have created the target. Then it is empty, and has the holds.
 	if j.target, err = j.create(ctx, j.Target, j.state.Partitions, j.source.replicas, j.heldConfigs()); err != nil {
-		return fmt.Errorf("%w\nTo use other arguments, first delete topic %s", err, j.journal.name)
+		return fmt.Errorf("%w\nTo use other arguments, first delete topic %s", err, j.progressTopic.name)
 	}
 	if ends, err := j.offsets(ctx, j.target, client.HighWatermark); err != nil {
 		return err
@@ -318,7 +319,7 @@ func (j *job) copy(ctx context.Context) error {
 	}
 	j.say("Copied %s, up to the present end.%s", count(j.state.Copied-before, "record"), next)
 	for j.Follow && err == nil {
-		client.Pause(ctx, followEach)
+		timing.Sleep(ctx, followEach)
 		if err = j.checkOwner(ctx); err == nil {
 			err = j.copyRound(ctx)
 		}
@@ -332,6 +333,6 @@ func (j *job) copy(ctx context.Context) error {
 
 // isInternal reports whether a name is reserved for the cluster or for this command.
 func isInternal(name string) bool {
-	return strings.HasPrefix(name, journalPrefix) ||
+	return strings.HasPrefix(name, progressPrefix) ||
 		slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__remote_log_metadata"}, name)
 }

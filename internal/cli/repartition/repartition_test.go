@@ -76,8 +76,8 @@ func TestRefusals(t *testing.T) {
 			w.run("-p 4 --dry-run", 0, "The partitioner is murmur2")
 			must.Get(w.admin.CreateTopic(t.Context(), 4, 1, nil, w.target))
 			w.run("-p 4", 1, "is not a copy that this command began")
-			if must.Get(w.admin.ListTopics(t.Context())).Has(journalPrefix + w.target) {
-				t.Error("a refused run left a journal")
+			if must.Get(w.admin.ListTopics(t.Context())).Has(progressPrefix + w.target) {
+				t.Error("a refused run left a progress topic")
 			}
 		},
 		"other arguments": func(t *testing.T, w *world) {
@@ -90,9 +90,9 @@ func TestRefusals(t *testing.T) {
 			other.target = w.target
 			other.run("-p 4", 1, "is a copy of topic "+w.source)
 		},
-		"foreign journal": func(t *testing.T, w *world) {
-			must.Get(w.admin.CreateTopic(t.Context(), journalPartitions, 1, nil, journalPrefix+w.target))
-			w.produce(&kgo.Record{Topic: journalPrefix + w.target, Value: []byte("{}")})
+		"foreign progress topic": func(t *testing.T, w *world) {
+			must.Get(w.admin.CreateTopic(t.Context(), progressPartitions, 1, nil, progressPrefix+w.target))
+			w.produce(&kgo.Record{Topic: progressPrefix + w.target, Value: []byte("{}")})
 			w.run("-p 4", 1, "did not write")
 		},
 		"open transaction": func(t *testing.T, w *world) {
@@ -162,7 +162,7 @@ func TestDeniedAtOnce(t *testing.T) {
 	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
 	c := quiretest.StartCluster(t, 1, quiretest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), quiretest.With("allow.everyone.if.no.acl.found", "true"))
 	w := newWorld(t, c.Addrs(), 1, 3)
-	must.Get(w.admin.CreateACLs(t.Context(), kadm.NewACLs().TransactionalIDs(journalPrefix+w.target).Allow("User:other").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral)))
+	must.Get(w.admin.CreateACLs(t.Context(), kadm.NewACLs().TransactionalIDs(progressPrefix+w.target).Allow("User:other").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral)))
 	if out := w.run("-p 4", 1, "Write on the transactional id"); strings.Contains(out, "did not succeed within") {
 		t.Error(out)
 	}
@@ -269,7 +269,7 @@ func TestFinish(t *testing.T) {
 		"aborted records are named": func(t *testing.T, w *world) {
 			w.run("-p 1", 0, "")
 			for range 2 {
-				crashed := w.newClient(kgo.TransactionalID(journalPrefix + w.target))
+				crashed := w.newClient(kgo.TransactionalID(progressPrefix + w.target))
 				must.Succeed(t, crashed.BeginTransaction(), crashed.ProduceSync(t.Context(), &kgo.Record{Topic: w.target}).FirstErr())
 				w.run("", 0, "")
 				w.produce(w.random(1)...)
@@ -318,11 +318,11 @@ func TestPagesAreBounded(t *testing.T) {
 	}
 }
 
-func FuzzJournal(f *testing.F) {
+func FuzzProgressTopic(f *testing.F) {
 	f.Add(encodeOrigins([]origin{{1, 2, 5, 0}, {1, 0, 9, 1 << 40}}, 2, 3))
 	f.Add([]byte(`{"format":1,"positions":{"0":5}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if s := new(state); s.apply(b) == nil && s.Format != journalFormat {
+		if s := new(state); s.apply(b) == nil && s.Format != progressFormat {
 			t.Fatalf("took format %d", s.Format)
 		}
 		if origins, err := decodeOrigins(b, 2, 3); err == nil && !slices.Equal(origins, must.Get(decodeOrigins(encodeOrigins(origins, 2, 3), 2, 3))) {

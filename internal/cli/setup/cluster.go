@@ -17,7 +17,6 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/security/certgen"
-	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
@@ -224,7 +223,7 @@ func (p plan) writeCluster(all []member) error {
 			if err := node.WriteVoters(vfs.OS(), dir, voters); err != nil {
 				return err
 			}
-			meta := logdir.Meta{ClusterID: clusterID, NodeID: m.id, DirectoryID: storage.TopicID(voters[i].VoterDirectoryID)}
+			meta := logdir.Meta{ClusterID: clusterID, NodeID: m.id, DirectoryID: voters[i].VoterDirectoryID}
 			if err := node.FormatAs(vfs.OS(), dir, meta, users...); err != nil {
 				return err
 			}

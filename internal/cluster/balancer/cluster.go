@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -161,9 +162,9 @@ type Quorum struct {
 
 // A Voter is a member of the quorum.
 type Voter struct {
-	ID        int32         `json:"id"`
-	Up        bool          `json:"up"`
-	Directory metadata.UUID `json:"-"`
+	ID        int32      `json:"id"`
+	Up        bool       `json:"up"`
+	Directory kmeta.UUID `json:"-"`
 	// Stalled means that its metadata disk hangs. It still counts as up until a write waits for it, but no majority can rely on it.
 	Stalled bool `json:"stalled,omitempty"`
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/metalog"
@@ -19,7 +20,6 @@ import (
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -88,8 +88,8 @@ func (c *Controller) runBalancer() {
 			}
 		}
 		// Planning a large cluster takes at most a quarter of a core.
-		peer.Sleep(c.ctx, max(balanceBusy, 3*time.Since(began)), nil)
-		peer.Sleep(c.ctx, pause-balanceBusy, changed)
+		timing.Sleep(c.ctx, max(balanceBusy, 3*time.Since(began)))
+		timing.SleepOrWake(c.ctx, pause-balanceBusy, changed)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
 // formerBrokersMax bounds the decommissioned brokers that the cluster remembers.
@@ -53,7 +53,7 @@ func (s *balanceStep) current(p *balancer.Partition) *partitionChange {
 }
 
 func (s *balanceStep) add(ch *partitionChange) {
-	ch.policy = bestlog.Careful
+	ch.policy = logelection.Careful
 	if rec := ch.record(); rec != nil {
 		s.recs, s.changed[ch.before] = append(s.recs, rec), true
 	}

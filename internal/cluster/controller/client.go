@@ -12,8 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/cluster/quorum"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/wire"
@@ -87,17 +88,17 @@ func (c *Client) ReportLoad(ctx context.Context, body []byte) ([]byte, error) {
 }
 
 // ReportLogs tries once to give a broker's report to the active controller.
-func (c *Client) ReportLogs(ctx context.Context, report *bestlog.Report) error {
-	_, err := c.askElections(ctx, bestlog.Request{Report: report})
+func (c *Client) ReportLogs(ctx context.Context, report *logelection.Report) error {
+	_, err := c.askElections(ctx, logelection.Request{Report: report})
 	return err
 }
 
 // Elections tries once to ask the active controller for the elections that are open.
-func (c *Client) Elections(ctx context.Context, query bestlog.Query) (*bestlog.Response, error) {
-	return c.askElections(ctx, bestlog.Request{Query: &query})
+func (c *Client) Elections(ctx context.Context, query logelection.Query) (*logelection.Response, error) {
+	return c.askElections(ctx, logelection.Request{Query: &query})
 }
 
-func (c *Client) askElections(ctx context.Context, req bestlog.Request) (*bestlog.Response, error) {
+func (c *Client) askElections(ctx context.Context, req logelection.Request) (*logelection.Response, error) {
 	body, err := json.Marshal(req)
 	if err != nil {
 		return nil, err
@@ -108,14 +109,14 @@ func (c *Client) askElections(ctx context.Context, req bestlog.Request) (*bestlo
 	case s.LeaderAddress == "":
 		err = errors.New("no controller is active")
 	case !c.quorum.Log().Image().NodeHas(s.Leader, private.ElectionFeature):
-		err = bestlog.ErrNoComparison
+		err = logelection.ErrNoComparison
 	default:
 		body, err = c.sendPrivate(ctx, s, private.ElectionKey, body)
 	}
 	if err != nil {
 		return nil, err
 	}
-	resp := &bestlog.Response{}
+	resp := &logelection.Response{}
 	if err := json.Unmarshal(body, resp); err != nil {
 		return nil, fmt.Errorf("the controller's answer about elections: %w", err)
 	}
@@ -132,7 +133,7 @@ func (c *Client) sendPrivate(ctx context.Context, s quorum.Status, key int16, bo
 
 // send gives req to the controller in this process, or sends remote to another node.
 func (c *Client) send(ctx context.Context, req, remote kmsg.Request) (kmsg.Response, error) {
-	backoff := peer.Backoff{Max: 200 * time.Millisecond}
+	backoff := timing.Backoff{Max: 200 * time.Millisecond}
 	var last error
 	for {
 		s, changed := c.quorum.Status().Watch()

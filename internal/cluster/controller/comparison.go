@@ -14,7 +14,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
 // waitSteps is how often an election stores the part of its time limit that it has used, so that a new controller can go on from there.
@@ -23,12 +23,7 @@ const waitSteps = 20
 // ballots are the brokers' descriptions of their logs, by partition without a leader. They are not stored, because brokers repeat them.
 type ballots struct {
 	mu   lock.Mutex
-	open map[partitionID]*ballot
-}
-
-type partitionID struct {
-	topic  kmeta.UUID
-	number int32
+	open map[kmeta.TopicIDPartition]*ballot
 }
 
 // A ballot has the answers of one leader epoch.
@@ -43,12 +38,12 @@ type ballot struct {
 }
 
 type ballotAnswer struct {
-	bestlog.Answer
+	logelection.Answer
 	brokerEpoch int64
 }
 
 // current returns the ballot of a partition's present leader epoch, or nil. mu is held.
-func (all *ballots) current(id partitionID, p *metadata.Partition) *ballot {
+func (all *ballots) current(id kmeta.TopicIDPartition, p *metadata.Partition) *ballot {
 	if b := all.open[id]; b != nil && p.Leader < 0 && b.leaderEpoch == p.LeaderEpoch {
 		return b
 	}
@@ -59,9 +54,9 @@ func (all *ballots) current(id partitionID, p *metadata.Partition) *ballot {
 func (all *ballots) forgetDecided(img *metadata.Image) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	maps.DeleteFunc(all.open, func(id partitionID, b *ballot) bool {
-		t := img.TopicByID(id.topic)
-		return t == nil || int(id.number) >= len(t.Partitions) || t.Partitions[id.number].LeaderEpoch > b.leaderEpoch
+	maps.DeleteFunc(all.open, func(id kmeta.TopicIDPartition, b *ballot) bool {
+		t := img.TopicByID(id.TopicID)
+		return t == nil || int(id.Partition) >= len(t.Partitions) || t.Partitions[id.Partition].LeaderEpoch > b.leaderEpoch
 	})
 	if len(all.open) == 0 {
 		all.open = nil // a map keeps its size
@@ -87,11 +82,11 @@ func (all *ballots) reset() {
 
 // HandleElection answers the body of a private.ElectionKey request.
 func (c *Controller) HandleElection(ctx context.Context, body []byte) ([]byte, error) {
-	var req bestlog.Request
+	var req logelection.Request
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("a request about elections: %w", err)
 	}
-	var resp bestlog.Response
+	var resp logelection.Response
 	var err error
 	switch {
 	case !c.active():
@@ -106,7 +101,7 @@ func (c *Controller) HandleElection(ctx context.Context, body []byte) ([]byte, e
 }
 
 // compareLogs notes a broker's answers, and elects where they decide. Brokers repeat them, which also ends a wait in time.
-func (c *Controller) compareLogs(ctx context.Context, report *bestlog.Report) error {
+func (c *Controller) compareLogs(ctx context.Context, report *logelection.Report) error {
 	elected := 0
 	err := c.write(ctx, func(d draft) ([]kmeta.Record, error) {
 		if _, err := registered(d.img, report.Broker, report.BrokerEpoch); err != nil {
@@ -144,7 +139,9 @@ func (c *Controller) compareLogs(ctx context.Context, report *bestlog.Report) er
 	return err
 }
 
-func (ch *partitionChange) id() partitionID { return partitionID{ch.topic.ID, ch.number} }
+func (ch *partitionChange) id() kmeta.TopicIDPartition {
+	return kmeta.TopicIDPartition{TopicID: ch.topic.ID, Partition: ch.number}
+}
 
 func (ch *partitionChange) noteAnswer(broker int32, a ballotAnswer) {
 	all := &ch.e.c.ballots
@@ -153,7 +150,7 @@ func (ch *partitionChange) noteAnswer(broker int32, a ballotAnswer) {
 	b := all.current(ch.id(), ch.before)
 	if b == nil {
 		if all.open == nil {
-			all.open = map[partitionID]*ballot{}
+			all.open = map[kmeta.TopicIDPartition]*ballot{}
 		}
 		b = &ballot{leaderEpoch: a.LeaderEpoch, answers: map[int32]ballotAnswer{}, runningSince: map[int32]time.Time{}}
 		b.waited = time.Duration(ch.last.WaitedMs) * time.Millisecond
@@ -179,7 +176,7 @@ func (b *ballot) countWait(limited bool) {
 	}
 }
 
-func (b *ballot) noteRunning(replicas []bestlog.Replica) {
+func (b *ballot) noteRunning(replicas []logelection.Replica) {
 	for _, r := range replicas {
 		if _, known := b.runningSince[r.Broker]; !r.Runs() {
 			delete(b.runningSince, r.Broker)
@@ -189,16 +186,16 @@ func (b *ballot) noteRunning(replicas []bestlog.Replica) {
 	}
 }
 
-// answersOverdue reports whether each running broker has had bestlog.AnswerWait since it was first seen in this election.
-func (b *ballot) answersOverdue(replicas []bestlog.Replica) bool {
-	return !slices.ContainsFunc(replicas, func(r bestlog.Replica) bool {
+// answersOverdue reports whether each running broker has had logelection.AnswerWait since it was first seen in this election.
+func (b *ballot) answersOverdue(replicas []logelection.Replica) bool {
+	return !slices.ContainsFunc(replicas, func(r logelection.Replica) bool {
 		since, known := b.runningSince[r.Broker]
-		return r.Runs() && (!known || time.Since(since) < bestlog.AnswerWait)
+		return r.Runs() && (!known || time.Since(since) < logelection.AnswerWait)
 	})
 }
 
 // comparison returns the election by logs of the target state.
-func (ch *partitionChange) comparison() *bestlog.Election {
+func (ch *partitionChange) comparison() *logelection.Election {
 	all := &ch.e.c.ballots
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -206,8 +203,8 @@ func (ch *partitionChange) comparison() *bestlog.Election {
 }
 
 // describe joins a ballot and the target state. ballots.mu is held.
-func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
-	v := &bestlog.Election{
+func (ch *partitionChange) describe(b *ballot) *logelection.Election {
+	v := &logelection.Election{
 		Topic: ch.topic.Name, Partition: ch.number, LastLeader: ch.lastLeader(), LeaderEpoch: ch.before.LeaderEpoch,
 		UncleanEpoch: ch.last.Unclean.Epoch, UncleanEnd: ch.last.Unclean.End, WaitLeftMs: -1,
 	}
@@ -215,7 +212,7 @@ func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
 	v.MembersUnknown = !ch.e.elr && len(ch.last.Members) < min(ch.minISR, len(ch.replicas))
 	complete := ch.complete(ch.eligible())
 	for _, id := range slices.Concat(excluding(ch.replicas, ch.e.avoided), including(ch.replicas, ch.e.avoided)) {
-		r := bestlog.Replica{Broker: id, Complete: slices.Contains(complete, id), InLastISR: slices.Contains(ch.last.Members, id)}
+		r := logelection.Replica{Broker: id, Complete: slices.Contains(complete, id), InLastISR: slices.Contains(ch.last.Members, id)}
 		a, answered := b.answers[id]
 		if broker := ch.e.img.Broker(id); answered && broker != nil && broker.Epoch == a.brokerEpoch { // keeps I9
 			r.Answered = true
@@ -227,7 +224,7 @@ func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
 		v.Replicas = append(v.Replicas, r)
 	}
 	// A change of min.insync.replicas clears LastKnownELR, and the ELR too. Any member that is away may have been in that.
-	if v.LastLeader < 0 && !slices.ContainsFunc(v.Replicas, func(r bestlog.Replica) bool { return r.InLastISR && !r.Answered }) {
+	if v.LastLeader < 0 && !slices.ContainsFunc(v.Replicas, func(r logelection.Replica) bool { return r.InLastISR && !r.Answered }) {
 		v.LastLeader = ch.last.LastLeader()
 	}
 	v.AnswersOverdue = b.answersOverdue(v.Replicas)
@@ -239,7 +236,7 @@ func (ch *partitionChange) describe(b *ballot) *bestlog.Election {
 
 // useAnsweredDirectory assigns a replica to the directory that its answer names, unless the present one is online.
 // A replica that lost records does not ask for that itself, because an older controller would elect it without a comparison.
-func (ch *partitionChange) useAnsweredDirectory(r bestlog.Replica) {
+func (ch *partitionChange) useAnsweredDirectory(r logelection.Replica) {
 	if ch.online(r.Broker) {
 		return
 	}
@@ -250,29 +247,29 @@ func (ch *partitionChange) useAnsweredDirectory(r bestlog.Replica) {
 }
 
 // brokerState judges a broker by the metadata and by its pings. answered says whether it has answered in this election.
-func (e *election) brokerState(id int32, answered bool) bestlog.BrokerState {
+func (e *election) brokerState(id int32, answered bool) logelection.BrokerState {
 	b := e.img.Broker(id)
 	if b == nil {
-		return bestlog.Unregistered
+		return logelection.Unregistered
 	}
 	verdict := e.c.contacts().Verdict(b)
 	missing := verdict == liveness.Silent || verdict == liveness.Disconnected
 	justRegistered := verdict == liveness.Unknown && e.c.sessions.valid(b, e.c.sessionTimeout())
 	switch {
 	case e.active[id] != nil && (answered || !missing):
-		return bestlog.Live
+		return logelection.Live
 	case b.Fenced && !b.InControlledShutdown && (verdict == liveness.Alive || justRegistered):
-		return bestlog.Starting
+		return logelection.Starting
 	}
-	return bestlog.Down
+	return logelection.Down
 }
 
 func (e *election) waitLimit() time.Duration {
-	return e.c.clusterLayers(e.img).Of(bestlog.TimeoutKey).Duration(time.Millisecond)
+	return e.c.clusterLayers(e.img).Of(logelection.TimeoutKey).Duration(time.Millisecond)
 }
 
 // openElections describes the partitions without a leader whose logs are compared.
-func (c *Controller) openElections(q *bestlog.Query) (resp bestlog.Response) {
+func (c *Controller) openElections(q *logelection.Query) (resp logelection.Response) {
 	e := c.election(c.Image())
 	for t := range e.img.Topics() {
 		if q.Topic != "" && q.Topic != t.Name {

@@ -65,7 +65,7 @@ func ofAnotherEpoch(tags *kmsg.Tags, p *metadata.Partition) (other bool) {
 
 func (ch *partitionChange) moveTo(b *metadata.Broker, directory kmeta.UUID) *kmeta.PartitionChangeRecord {
 	leadsAlone := ch.before.Leader == b.ID && len(ch.isr) == 1
-	if directory == metadata.LostDirectory && leadsAlone && !ch.e.img.RecordsLosses(ch.replicas) {
+	if directory == kmeta.LostDirectory && leadsAlone && !ch.e.img.RecordsLosses(ch.replicas) {
 		// No other replica can lead. A new leader epoch lets consumers detect that records are lost.
 		rec := ch.emptyRecord()
 		rec.Leader = b.ID

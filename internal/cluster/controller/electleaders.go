@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Kinds of an election that a client asks for.
@@ -35,7 +35,7 @@ func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersReque
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
-	policy := bestlog.Careful
+	policy := logelection.Careful
 	if kind == electUnclean {
 		policy = uncleanPolicy(r)
 		c.awaitAnswers(ctx)
@@ -98,11 +98,11 @@ func (c *Controller) ElectLeaders(ctx context.Context, r *kmsg.ElectLeadersReque
 	return resp
 }
 
-func uncleanPolicy(r *kmsg.ElectLeadersRequest) bestlog.Policy {
-	policy := bestlog.Unclean
+func uncleanPolicy(r *kmsg.ElectLeadersRequest) logelection.Policy {
+	policy := logelection.Unclean
 	r.UnknownTags.Each(func(tag uint32, _ []byte) {
 		if tag == private.ForceTag {
-			policy = bestlog.Forced
+			policy = logelection.Forced
 		}
 	})
 	return policy
@@ -110,11 +110,11 @@ func uncleanPolicy(r *kmsg.ElectLeadersRequest) bestlog.Policy {
 
 // awaitAnswers gives the running brokers time to describe their logs, as a new controller has no answers yet.
 func (c *Controller) awaitAnswers(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, bestlog.AnswerWait)
+	ctx, cancel := context.WithTimeout(ctx, logelection.AnswerWait)
 	defer cancel()
-	due := func(v bestlog.Election) bool { return !v.AnswersOverdue && v.AnswersDue() }
-	for c.active() && slices.ContainsFunc(c.openElections(&bestlog.Query{Limit: math.MaxInt}).Elections, due) {
-		if !peer.Sleep(ctx, 100*time.Millisecond, nil) {
+	due := func(v logelection.Election) bool { return !v.AnswersOverdue && v.AnswersDue() }
+	for c.active() && slices.ContainsFunc(c.openElections(&logelection.Query{Limit: math.MaxInt}).Elections, due) {
+		if !timing.Sleep(ctx, 100*time.Millisecond) {
 			return
 		}
 	}
@@ -133,12 +133,12 @@ func appendElection(recs []kmeta.Record, out *kmsg.ElectLeadersResponseTopic, n 
 }
 
 // asked decides an election that a client asked for. With the policy Careful, it is that of the preferred replica.
-func (e *election) asked(t *metadata.Topic, n int32, policy bestlog.Policy) (*kmeta.PartitionChangeRecord, *refusal) {
+func (e *election) asked(t *metadata.Topic, n int32, policy logelection.Policy) (*kmeta.PartitionChangeRecord, *refusal) {
 	if n < 0 || int(n) >= len(t.Partitions) {
 		return nil, refuse(kerr.UnknownTopicOrPartition, fmt.Sprintf("No such partition as %s-%d", t.Name, n))
 	}
 	p := t.Partitions[n]
-	preferred := policy == bestlog.Careful
+	preferred := policy == logelection.Careful
 	if (preferred && p.Leader == p.Replicas[0]) || (!preferred && p.Leader >= 0) {
 		return nil, refuse(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
@@ -47,7 +47,7 @@ func (c *Controller) decideErasure(img *metadata.Image, ch *configChange) ([]kme
 	if id, forget := strings.CutPrefix(ch.ops[0].key, metadata.ForgetErasePrefix); forget && len(ch.ops) == 1 {
 		own := func(key, _ string) bool { return strings.HasPrefix(key, metadata.ErasePrefix+id+".") }
 		maps.DeleteFunc(after, func(key, value string) bool { return !own(key, value) })
-		if stored, _ := erasure.Parse(metadata.ErasePrefix, after); len(after) > 0 && (len(stored) != 1 || stored[0].Topic != ch.name) {
+		if stored, _ := erasedkeys.Parse(metadata.ErasePrefix, after); len(after) > 0 && (len(stored) != 1 || stored[0].Topic != ch.name) {
 			return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("%.40q is not an erase request of topic %s.", id, ch.name))
 		}
 		return difference(&configChange{resource: metadata.BrokerResource}, after, nil), nil
@@ -56,7 +56,7 @@ func (c *Controller) decideErasure(img *metadata.Image, ch *configChange) ([]kme
 	for _, op := range ch.ops {
 		sent[op.key] = *op.value
 	}
-	requests, err := erasure.Parse(metadata.EraseConfigPrefix, sent)
+	requests, err := erasedkeys.Parse(metadata.EraseConfigPrefix, sent)
 	if err != nil || len(requests) != 1 || requests[0].Topic != ch.name || requests[0].Salt != c.options.ClusterID {
 		return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("Expected one erase request for topic %s of this cluster (%v).", ch.name, err))
 	}
@@ -73,8 +73,8 @@ func (c *Controller) decideErasure(img *metadata.Image, ch *configChange) ([]kme
 		}
 		return nil, nil
 	}
-	all, ofTopic := erasure.StoredBytes(metadata.ErasePrefix, before, r.Topic)
-	size, _ := erasure.StoredBytes(metadata.ErasePrefix, added, r.Topic)
+	all, ofTopic := erasedkeys.StoredBytes(metadata.ErasePrefix, before, r.Topic)
+	size, _ := erasedkeys.StoredBytes(metadata.ErasePrefix, added, r.Topic)
 	if err := checkErasureSize(r.Topic, all+size, ofTopic+size); err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func checkErasureSize(topic string, all, ofTopic int) error {
 	return nil
 }
 
-func (c *Controller) checkErasable(img *metadata.Image, r *erasure.Request) error {
+func (c *Controller) checkErasable(img *metadata.Image, r *erasedkeys.Request) error {
 	t := img.Topic(r.Topic)
 	if _, internal := internalTopics[r.Topic]; internal {
 		return refuse(kerr.InvalidTopicException, "Keys cannot be erased from an internal topic.")
@@ -108,7 +108,7 @@ func (c *Controller) checkErasable(img *metadata.Image, r *erasure.Request) erro
 		}
 	}
 	// An end from an earlier leader epoch would spare the records that were written since.
-	if !slices.EqualFunc(t.Partitions, r.Ends, func(p *metadata.Partition, end erasure.Position) bool {
+	if !slices.EqualFunc(t.Partitions, r.Ends, func(p *metadata.Partition, end erasedkeys.Position) bool {
 		return int32(p.LeaderEpoch) == int32(end.Epoch)
 	}) {
 		return refuse(kerr.FencedLeaderEpoch, "The partitions or their leaders have changed meanwhile.")

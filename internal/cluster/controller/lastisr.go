@@ -10,7 +10,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
 // This file keeps a partition's metadata.LastISR. See docs/decisions/0054.
@@ -55,7 +55,7 @@ func (ch *partitionChange) beginHistory(u metadata.UncleanElection) {
 }
 
 // noteWinner notes what the election of a broker by its log means for the records.
-func (ch *partitionChange) noteWinner(v *bestlog.Election, winner bestlog.Replica) {
+func (ch *partitionChange) noteWinner(v *logelection.Election, winner logelection.Replica) {
 	// A start that the winner has already must not displace a higher one, which a crash may have kept it from applying.
 	if start := v.LogStart(); start > min(winner.Log.Start, ch.last.Deleted.Start) {
 		ch.noteDeleted(start)
@@ -64,17 +64,17 @@ func (ch *partitionChange) noteWinner(v *bestlog.Election, winner bestlog.Replic
 		u.End = max(u.End, winner.Log.End)
 	}
 	loss := v.Loss(winner.Broker)
-	if loss.Kind != bestlog.NoLoss {
+	if loss.Kind != logelection.NoLoss {
 		ch.beginHistory(metadata.UncleanElection{End: winner.Log.End, LostFrom: loss.From, LostTo: loss.To})
 	}
-	if loss.Kind == bestlog.PossibleLoss {
+	if loss.Kind == logelection.PossibleLoss {
 		ch.last.Unheard = v.Unheard()
 	}
 }
 
 // noteLateAnswer takes the answer of a member that the last unclean election went without. Once all of them have ruled out its
 // possible loss, it returns the records that withdraw that. keeps I13
-func (ch *partitionChange) noteLateAnswer(broker int32, a bestlog.Answer) (recs []kmeta.Record) {
+func (ch *partitionChange) noteLateAnswer(broker int32, a logelection.Answer) (recs []kmeta.Record) {
 	l := &ch.last
 	if a.Log == nil || a.LeaderEpoch < l.Unclean.Epoch || !slices.Contains(l.Unheard, broker) {
 		return nil
@@ -102,7 +102,7 @@ func (ch *partitionChange) noteDeleted(start metadata.Offset) {
 }
 
 // recordDeletions returns the records for the log start offsets that a leader reports.
-func (e *election) recordDeletions(report *bestlog.Report, seen map[*metadata.Partition]bool) (recs []kmeta.Record, err error) {
+func (e *election) recordDeletions(report *logelection.Report, seen map[*metadata.Partition]bool) (recs []kmeta.Record, err error) {
 	for _, d := range report.Deletions {
 		ch, refused := e.changeByID(d.TopicID, d.Partition, seen)
 		if refused != nil {

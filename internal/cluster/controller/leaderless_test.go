@@ -9,7 +9,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/private"
 )
 
@@ -138,7 +138,7 @@ func TestOnlyReplicaLeadsWhenItReturns(t *testing.T) {
 func TestLossUnderAnotherControllerIsCompared(t *testing.T) {
 	replacedDisk := kmeta.UUID{9}
 	for _, elrVersion := range []int16{0, 1} {
-		for _, directory := range []kmeta.UUID{metadata.LostDirectory, replacedDisk} {
+		for _, directory := range []kmeta.UUID{kmeta.LostDirectory, replacedDisk} {
 			s := withPartition(t, elrVersion, 1, 2)
 			topic := s.Image().Topic("t").ID
 			r := kmeta.NewPartitionChangeRecord()
@@ -147,8 +147,8 @@ func TestLossUnderAnotherControllerIsCompared(t *testing.T) {
 				r.ISR, r.EligibleLeaderReplicas, r.LastKnownELR = []int32{}, []int32{1}, []int32{1}
 			}
 			s.commit(func(*metadata.Image) []kmeta.Record { return []kmeta.Record{r} })
-			s.reportLog(1, &bestlog.Log{Lost: true})
-			s.reportLog(2, new(bestlog.Describe(0, 5, 5, []bestlog.EpochStart{{}})))
+			s.reportLog(1, &logelection.Log{Lost: true})
+			s.reportLog(2, new(logelection.Describe(0, 5, 5, []logelection.EpochStart{{}})))
 			if p := s.partition(); p.Leader != 2 {
 				t.Errorf("ELR version %d: %+v", elrVersion, p)
 			}
@@ -156,8 +156,8 @@ func TestLossUnderAnotherControllerIsCompared(t *testing.T) {
 	}
 }
 
-func (s *site) reportLog(id int32, log *bestlog.Log) {
+func (s *site) reportLog(id int32, log *logelection.Log) {
 	s.t.Helper()
-	a := bestlog.Answer{TopicID: s.Image().Topic("t").ID, LeaderEpoch: s.partition().LeaderEpoch, Directory: kmeta.UUID{byte(id)}, Log: log}
-	s.must(s.compareLogs(s.t.Context(), &bestlog.Report{Broker: id, BrokerEpoch: s.Image().Broker(id).Epoch, Answers: []bestlog.Answer{a}}))
+	a := logelection.Answer{TopicID: s.Image().Topic("t").ID, LeaderEpoch: s.partition().LeaderEpoch, Directory: kmeta.UUID{byte(id)}, Log: log}
+	s.must(s.compareLogs(s.t.Context(), &logelection.Report{Broker: id, BrokerEpoch: s.Image().Broker(id).Epoch, Answers: []logelection.Answer{a}}))
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
 // This file has the rules for the brokers that the balancer's operations concern.
@@ -28,7 +28,7 @@ func (c *Controller) endMaintenance(img *metadata.Image, recs []kmeta.Record) []
 		ended := excluding(e.avoided, remaining)
 		e.avoided = excluding(e.avoided, ended)
 		return e.changes(func(p *metadata.Partition) bool { return p.Leader >= 0 && slices.Contains(ended, p.Replicas[0]) },
-			func(ch *partitionChange) { ch.preferred, ch.policy = true, bestlog.Careful })
+			func(ch *partitionChange) { ch.preferred, ch.policy = true, logelection.Careful })
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
 // Values of a partition's leader recovery state (KIP-704). Without an ELR, the last member of the ISR stays in it even if it loses
@@ -32,7 +32,7 @@ type partitionChange struct {
 	preferred                       bool                 // the first replica leads if it can
 	balanced                        bool                 // the balancer starts its reassignment
 	handOver                        bool                 // the leader stays only if no other replica can lead
-	policy                          bestlog.Policy       // who may lead if no complete replica can
+	policy                          logelection.Policy   // who may lead if no complete replica can
 	asked                           bool                 // an operator asks for the election, and has waited for the brokers' answers
 }
 
@@ -46,7 +46,7 @@ func (e *election) change(t *metadata.Topic, n int32) *partitionChange {
 		last: p.LastISR(),
 	}
 	if e.unclean {
-		ch.policy = bestlog.Unclean
+		ch.policy = logelection.Unclean
 	}
 	if p.Leader < 0 {
 		ch.incomplete = e.incomplete(p)
@@ -154,7 +154,7 @@ func (ch *partitionChange) directory(brokerID int32) kmeta.UUID {
 		return ch.before.Directory(brokerID)
 	}
 	// Even a broker with one directory has to report it. That tells it that a log which it already has is of an earlier assignment.
-	return metadata.UnassignedDirectory
+	return kmeta.UnassignedDirectory
 }
 
 // completeReassignment drops the old replicas once the new ones are in sync. A lower replication
@@ -242,8 +242,8 @@ func (ch *partitionChange) elect(elr []int32) (leader int32, clean bool) {
 	online := slices.DeleteFunc(including(candidates, complete), func(id int32) bool { return !ch.online(id) })
 	switch last := ch.lastLeader(); {
 	case ch.mayAllHaveCrashed(online):
-		if ch.policy == bestlog.Unclean { // being quiet is too little to give up a complete replica
-			ch.policy = bestlog.Careful
+		if ch.policy == logelection.Unclean { // being quiet is too little to give up a complete replica
+			ch.policy = logelection.Careful
 		}
 		return ch.electBestLog(), false
 	case len(online) > 0:
@@ -263,7 +263,7 @@ func (ch *partitionChange) electBestLog() int32 {
 	v.AnswersOverdue = v.AnswersOverdue || ch.asked
 	leader := v.Winner(ch.policy)
 	// An unclean election needs no answers where it has no choice, and goes without those that do not come.
-	if leader < 0 && ch.policy != bestlog.Careful && (v.Running() == 1 || v.AnswersOverdue) {
+	if leader < 0 && ch.policy != logelection.Careful && (v.Running() == 1 || v.AnswersOverdue) {
 		if leader = v.Best(); !ch.online(leader) {
 			return ch.electFirstOnline()
 		}
@@ -278,7 +278,7 @@ func (ch *partitionChange) electBestLog() int32 {
 // electFirstOnline is Kafka's unclean election. It returns -1 if the policy forbids it.
 func (ch *partitionChange) electFirstOnline() int32 {
 	i := slices.IndexFunc(ch.replicas, ch.online)
-	if i < 0 || ch.policy == bestlog.Careful {
+	if i < 0 || ch.policy == logelection.Careful {
 		return -1
 	}
 	ch.beginHistory(metadata.UncleanElection{End: metadata.UnknownOffset, LostFrom: 0, LostTo: metadata.UnknownOffset})

@@ -172,11 +172,11 @@ func newPartition(img *metadata.Image, topic kmeta.UUID, n int32, replicas []int
 // defaultDirectory is where a broker will put a new replica. A broker with several directories chooses, and reports it.
 func defaultDirectory(b *metadata.Broker) kmeta.UUID {
 	if b == nil {
-		return metadata.UnassignedDirectory
+		return kmeta.UnassignedDirectory
 	}
 	usable := excluding(b.Directories, b.CordonedDirectories)
 	if len(usable) != 1 {
-		return metadata.UnassignedDirectory
+		return kmeta.UnassignedDirectory
 	}
 	return usable[0]
 }

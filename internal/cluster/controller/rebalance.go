@@ -6,7 +6,7 @@ import (
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
 // runElections returns leadership to preferred replicas, and elects uncleanly where a topic has come to allow it.
@@ -36,7 +36,7 @@ func (c *Controller) runElections() {
 					preferred := c.Image().Broker(p.Replicas[0])
 					return p.Leader >= 0 && p.Leader != p.Replicas[0] && preferred != nil && c.options.Liveness.Disk(preferred) == liveness.DiskHealthy
 				},
-				func(ch *partitionChange) { ch.preferred, ch.policy = true, bestlog.Careful })
+				func(ch *partitionChange) { ch.preferred, ch.policy = true, logelection.Careful })
 		})
 	}
 	every("unclean.leader.election.interval.ms", time.Millisecond, "unclean", func(p *metadata.Partition) bool { return p.Leader < 0 }, nil)

@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // sessions are the heartbeats that the active controller has seen in its epoch.
@@ -103,7 +103,7 @@ func (c *Controller) hasRemoteBrokers(img *metadata.Image) bool {
 
 // pause waits for d, and then for as long as the node is alone. It reports whether the controller is still open.
 func (c *Controller) pause(d time.Duration) bool {
-	peer.Sleep(c.ctx, d, nil)
+	timing.Sleep(c.ctx, d)
 	_, err := c.quorum.Log().State().Await(c.ctx, func(s metalog.State) bool { return c.hasRemoteBrokers(s.Image) })
 	return err == nil && c.ctx.Err() == nil
 }
@@ -113,7 +113,7 @@ func (c *Controller) runSessions() {
 	defer c.options.Liveness.Wait()
 	timeout := c.sessionTimeout()
 	reach := &reachability{c: c, timeout: timeout}
-	for ticks := 0; c.pause(peer.UntilTick(c.options.NodeID, liveness.Tick)); ticks++ {
+	for ticks := 0; c.pause(timing.UntilTick(c.options.NodeID, liveness.Tick)); ticks++ {
 		if ticks%10 == 0 {
 			reach.review()
 			c.relieveStalled()
@@ -140,7 +140,7 @@ func (c *Controller) runSessions() {
 			if err != nil {
 				c.fencedAt.Store(int64(c.Image().Offset())) // the next offset may never be written
 				c.logger.Warn("cannot fence a broker", "error", err)
-				peer.Sleep(c.ctx, 10*liveness.Tick, nil)
+				timing.Sleep(c.ctx, 10*liveness.Tick)
 				break
 			}
 			if dead != nil {

@@ -60,7 +60,7 @@ func newSite(t testing.TB) *site {
 func (s *site) open() {
 	s.t.Helper()
 	log, err := storage.OpenLog(storage.LogOptions{
-		FS: s.fs, Dir: testDir, Partition: storage.TopicPartition{Topic: metadataTopic}, TopicID: storage.TopicID{15: 1},
+		FS: s.fs, Dir: testDir, Partition: storage.TopicPartition{Topic: metadataTopic}, TopicID: kmeta.UUID{15: 1},
 		Config: storage.DefaultConfig(), Metadata: true,
 	})
 	if err != nil {

@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -188,7 +188,7 @@ func (c *Controller) findToken(secret []byte, img, searched *metadata.Image) str
 // runTokenExpiry removes expired tokens from the metadata. Logins refuse them before that.
 func (c *Controller) runTokenExpiry() {
 	interval := c.static("delegation.token.expiry.check.interval.ms").Duration(time.Millisecond)
-	for peer.Sleep(c.ctx, interval, nil) {
+	for timing.Sleep(c.ctx, interval) {
 		for more := c.active(); more; {
 			err := c.write(c.ctx, func(d draft) (recs []kmeta.Record, _ error) {
 				nowMs := time.Now().UnixMilli()

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -83,7 +84,7 @@ func (j *Newcomer) retry(ctx context.Context, step func(context.Context) error) 
 	timeout := j.o.Timeout
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	backoff := peer.Backoff{Max: time.Second}
+	backoff := timing.Backoff{Max: time.Second}
 	var cause error
 	for warnAt := time.Now(); ; {
 		err := step(limited)

@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/liveness"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Options of a Broker.
@@ -69,7 +69,7 @@ func Register(ctx context.Context, o Options) (*Broker, error) {
 }
 
 func (b *Broker) awaitRegistration(ctx context.Context) error {
-	backoff := peer.Backoff{Max: 100 * time.Millisecond}
+	backoff := timing.Backoff{Max: 100 * time.Millisecond}
 	var refused error
 	for warnAt := time.Now().Add(2 * time.Second); ; {
 		err := b.register(ctx)
@@ -205,7 +205,7 @@ func (b *Broker) followQuorum(ctx context.Context) {
 }
 
 func (b *Broker) runHeartbeats(ctx context.Context) {
-	backoff := peer.Backoff{Max: b.o.Interval / 4}
+	backoff := timing.Backoff{Max: b.o.Interval / 4}
 	for failing := false; ctx.Err() == nil; {
 		_, published := b.o.Published.Watch()
 		err := b.keepSession(ctx)
@@ -288,7 +288,7 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 		if resp.ShouldShutdown {
 			break
 		}
-		peer.Sleep(ctx, 50*time.Millisecond, nil)
+		timing.Sleep(ctx, 50*time.Millisecond)
 	}
 	_, err := b.o.Published.Await(ctx, func(img *metadata.Image) bool { return !img.Broker(b.o.Registration.BrokerID).Active() })
 	return err

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -124,7 +125,7 @@ func (p *Pinger) run(ctx context.Context, address string, v *voter) {
 		p.renew()
 		p.mu.Unlock()
 		if broke := connected && conn == nil; !broke {
-			peer.Sleep(ctx, peer.UntilTick(p.o.BrokerID, p.o.Timeout.pingInterval()), w.finished)
+			timing.SleepOrWake(ctx, timing.UntilTick(p.o.BrokerID, p.o.Timeout.pingInterval()), w.finished)
 		}
 	}
 	if conn != nil {

@@ -7,13 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // publishAddress corrects this voter's endpoints in the voters record.
 func (q *Quorum) publishAddress() {
-	backoff := peer.Backoff{Max: time.Minute}
+	backoff := timing.Backoff{Max: time.Minute}
 	for {
 		s, err := q.status.Await(q.ctx, q.addressOutdated)
 		if err != nil {
@@ -24,7 +24,7 @@ func (q *Quorum) publishAddress() {
 		} else if q.ctx.Err() == nil {
 			q.o.Logger.Warn("cannot publish this voter's address yet", "address", q.ownAddress(), "listed", s.Voters.Address(q.o.NodeID), "error", err)
 		}
-		peer.Sleep(q.ctx, time.Second+backoff.Next(), nil)
+		timing.Sleep(q.ctx, time.Second+backoff.Next())
 	}
 }
 

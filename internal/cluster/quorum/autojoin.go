@@ -7,12 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/base/timing"
 )
 
 // AutoJoin asks the leader to make this controller a voter whenever it is none, until ctx ends.
 func (q *Quorum) AutoJoin(ctx context.Context) {
-	for peer.Sleep(ctx, time.Second, nil) {
+	for timing.Sleep(ctx, time.Second) {
 		s, err := q.status.Await(ctx, func(s Status) bool { return s.LeaderAddress != "" && s.Voters.KRaftVersion > 0 && !q.votesIn(s.Voters) })
 		if err != nil {
 			return

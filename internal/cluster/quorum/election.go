@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/base/timing"
 )
 
 // runTicks is raft's clock. It counts ticks, not time, so a pause of this process starts no election.
@@ -24,7 +24,7 @@ func (q *Quorum) runTicks() {
 			interval = q.o.Timers.election() / electionTicks << min(max(s.Epoch-q.log.EpochBefore(s.End)-1, 0), 3)
 			interval = max(interval, min(lastWrite, slowDiskMax)*2/electionTicks) // the voters store their votes as slowly
 		}
-		if !peer.Sleep(q.ctx, peer.UntilTick(q.o.NodeID, interval), nil) {
+		if !timing.Sleep(q.ctx, timing.UntilTick(q.o.NodeID, interval)) {
 			return
 		}
 		q.driveAndLog(func() error {

@@ -111,7 +111,7 @@ func (c *cluster) open(h *host) (err error) {
 	config := storage.DefaultConfig()
 	config.IndexBytesMax, config.RetentionMs = 256, -1
 	p.file, err = storage.OpenLog(storage.LogOptions{
-		FS: o.FS, Dir: testDir, Partition: storage.MetadataPartition, TopicID: storage.TopicID(metadataTopicID), Config: config, Metadata: true,
+		FS: o.FS, Dir: testDir, Partition: storage.MetadataPartition, TopicID: metadataTopicID, Config: config, Metadata: true,
 	})
 	if err != nil {
 		return err

@@ -12,11 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/record"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // A Refusal is a change of the voters that is not allowed, with Kafka's code for it.
@@ -116,7 +116,7 @@ func (q *Quorum) checkReady(ctx context.Context, voter kmeta.QuorumVoter) error 
 		return refuse(kerr.RequestTimedOut, "Aborted add voter operation for %s since it cannot be used at %s: %v", key, address, err)
 	}
 	for time.Since(q.observers.all()[key].caughtUpAt) > q.liveWithin() {
-		if !peer.Sleep(ctx, pollInterval, nil) {
+		if !timing.Sleep(ctx, pollInterval) {
 			return refuse(kerr.RequestTimedOut, "Aborted add voter operation for %s since it is lagging behind", key)
 		}
 	}
@@ -126,7 +126,7 @@ func (q *Quorum) checkReady(ctx context.Context, voter kmeta.QuorumVoter) error 
 // probe checks that the node at address is the given one, and that it can send raft messages to this node.
 func (q *Quorum) probe(ctx context.Context, address string, key replicaKey) error {
 	stream, err := q.openStream(ctx, address)
-	for errors.Is(err, syscall.ECONNREFUSED) && peer.Sleep(ctx, pollInterval, nil) { // it may just be starting
+	for errors.Is(err, syscall.ECONNREFUSED) && timing.Sleep(ctx, pollInterval) { // it may just be starting
 		stream, err = q.openStream(ctx, address)
 	}
 	if err != nil {
@@ -139,7 +139,7 @@ func (q *Quorum) probe(ctx context.Context, address string, key replicaKey) erro
 	body, err := greeting.encode()
 	for began := time.Now(); err == nil && ctx.Err() == nil; {
 		err = stream.Send(ctx, &private.Message{APIKey: private.RaftKey, Body: body})
-		peer.Sleep(ctx, pollInterval/5, nil)
+		timing.Sleep(ctx, pollInterval/5)
 		if heard, at := q.lastHeard(key.id); heard == key && !at.Before(began) {
 			return nil
 		}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/metadata"
@@ -36,7 +37,7 @@ func (q *Quorum) runNotices() {
 	recovered := func(s metalog.State) bool { return s.Image.Recovery().Start > 0 }
 	reports := rate.Sometimes{Interval: 30 * time.Second}
 	var notLost metadata.Offset // the start of the recovery whose former quorum was seen with a leader
-	for peer.Sleep(q.ctx, noticeEvery, nil) {
+	for timing.Sleep(q.ctx, noticeEvery) {
 		state, err := q.log.State().Await(q.ctx, recovered)
 		if err != nil {
 			return
@@ -113,7 +114,7 @@ func (q *Quorum) notify(id int32, address string, r metadata.Recovery) {
 		if err == nil {
 			defer stream.Close()
 			err = stream.Send(ctx, &private.Message{APIKey: private.RaftKey, Body: body})
-			peer.Sleep(ctx, pollInterval, nil) // a message has no response that says when it has arrived
+			timing.Sleep(ctx, pollInterval) // a message has no response that says when it has arrived
 		}
 		if err != nil {
 			q.o.Logger.Debug("cannot reach a former voter", "address", address, "error", err)

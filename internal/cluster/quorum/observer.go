@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
@@ -49,7 +50,7 @@ type observer struct {
 func (q *Quorum) runObserver() {
 	o := &observer{q: q, resume: -1, foreign: map[string]bool{}, dials: map[string]int{}}
 	defer o.disconnect()
-	backoff := peer.Backoff{Max: pollInterval}
+	backoff := timing.Backoff{Max: pollInterval}
 	for q.ctx.Err() == nil {
 		if q.status.Load().Leader == q.o.NodeID {
 			o.disconnect()
@@ -66,7 +67,7 @@ func (q *Quorum) runObserver() {
 		if !needed || len(seeds) == 0 {
 			o.leader = leaderHint{s.Leader, s.Epoch, s.LeaderAddress}
 			o.disconnect()
-			peer.Sleep(q.ctx, 2*pollInterval, nil)
+			timing.Sleep(q.ctx, 2*pollInterval)
 			continue
 		}
 		if o.leader.address == "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/wire/peer"
@@ -197,7 +198,7 @@ func (q *Quorum) runLink(ctx context.Context, l *link) {
 		}
 		if errors.Is(err, ErrKafkaVoter) {
 			q.o.Logger.Error("cannot use a voter", "address", l.address, "error", err)
-			peer.Sleep(ctx, 2*q.o.Dialer.Timeout(), nil)
+			timing.Sleep(ctx, 2*q.o.Dialer.Timeout())
 		}
 		if err != nil {
 			q.o.Logger.Debug("cannot reach a voter", "address", l.address, "error", err)

@@ -7,7 +7,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/base/timing"
 )
 
 // slowDiskMax is how long a leader waits for its disk if a voter with a healthy disk can take over.
@@ -125,7 +125,7 @@ func (q *Quorum) repeat(ctx context.Context, heartbeats map[*link][]byte, leads 
 		for l, body := range heartbeats {
 			l.put(body)
 		}
-		peer.Sleep(ctx, q.o.Timers.tick(), nil)
+		timing.Sleep(ctx, q.o.Timers.tick())
 	}
 	return false
 }

@@ -56,7 +56,7 @@ type Node struct {
 	Dialer      *peer.Dialer
 	Dirs        []string // log.dirs
 	// IsStray reports whether an image leaves the node's directory of a partition without a replica.
-	IsStray func(*metadata.Image, storage.TopicPartition, storage.TopicID) bool
+	IsStray func(*metadata.Image, storage.TopicPartition, kmeta.UUID) bool
 }
 
 // Compare compares the metadata log in a node's metadata directory with those in other log directories.

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/erase"
-	"github.com/quire-log/quire/internal/wire/route"
 )
 
 // A Client reaches a cluster as one user.
@@ -217,15 +217,15 @@ func (c *Cluster) askAll(ctx context.Context, q erase.Query, skip map[int32]eras
 // never answers.
 func askUnlessFenced[T any](
 	ctx context.Context, c *Cluster, brokers []int32, ask func(context.Context, int32) (T, error),
-) []route.Answer[int32, T] {
+) []scatter.Answer[int32, T] {
 	contexts, cancels := map[int32]context.Context{}, map[int32]context.CancelFunc{}
 	for _, id := range brokers {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		contexts[id], cancels[id] = ctx, cancel
 	}
-	pending := route.Scatter(brokers, len(brokers), func(id int32) (T, error) { return ask(contexts[id], id) })
-	done := make(chan []route.Answer[int32, T])
+	pending := scatter.Ask(brokers, len(brokers), func(id int32) (T, error) { return ask(contexts[id], id) })
+	done := make(chan []scatter.Answer[int32, T])
 	go func() { done <- pending.Gather() }()
 	for {
 		select {

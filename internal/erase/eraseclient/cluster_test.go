@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/erase"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/testing/must"
 )
 
@@ -67,7 +67,7 @@ func resume(t *testing.T, step func(*Cluster) error) (calls int) {
 func TestAPausedCountGoesOn(t *testing.T) {
 	var counted map[int32]erase.Copy
 	calls := resume(t, func(c *Cluster) (err error) {
-		counted, _, err = c.Count(t.Context(), &erasure.Request{}, time.Now().Add(time.Hour))
+		counted, _, err = c.Count(t.Context(), &erasedkeys.Request{}, time.Now().Add(time.Hour))
 		return err
 	})
 	if calls != 3 || len(counted) != 3 {

@@ -15,26 +15,26 @@ import (
 
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/erase"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
 // NewRequest returns a request for keys of a topic, once the controller has said that it would accept it. keeps I1
-func (c *Cluster) NewRequest(ctx context.Context, topic string, keys [][]byte) (*erasure.Request, error) {
+func (c *Cluster) NewRequest(ctx context.Context, topic string, keys [][]byte) (*erasedkeys.Request, error) {
 	t, err := c.Topic(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	r := &erasure.Request{ID: strings.ToLower(rand.Text()[:12]), Topic: topic, TopicID: t.TopicID, Salt: c.id}
+	r := &erasedkeys.Request{ID: strings.ToLower(rand.Text()[:12]), Topic: topic, TopicID: t.TopicID, Salt: c.id}
 	for _, key := range keys {
-		d := erasure.DigestOf(r.Salt, key)
+		d := erasedkeys.DigestOf(r.Salt, key)
 		r.Digests = append(r.Digests, d[:]...)
 	}
 	return r, c.Submit(ctx, r, true)
 }
 
 // Submit sets the request's ends, and sends it to the controller. keeps I3
-func (c *Cluster) Submit(ctx context.Context, r *erasure.Request, validateOnly bool) error {
+func (c *Cluster) Submit(ctx context.Context, r *erasedkeys.Request, validateOnly bool) error {
 	return client.Retry{Every: pollPause, Until: time.Now().Add(c.Patience)}.Do(ctx, func() error {
 		err := cmp.Or(c.refresh(ctx), c.findEnds(ctx, r, validateOnly))
 		if err == nil {
@@ -57,14 +57,14 @@ func (c *Cluster) Submit(ctx context.Context, r *erasure.Request, validateOnly b
 }
 
 // findEnds asks the leaders where their logs end. A partition without a leader has no record in its current epoch.
-func (c *Cluster) findEnds(ctx context.Context, r *erasure.Request, epochsOnly bool) error {
+func (c *Cluster) findEnds(ctx context.Context, r *erasedkeys.Request, epochsOnly bool) error {
 	t, err := c.Topic(ctx, r.Topic)
 	if err != nil {
 		return err
 	}
 	r.Ends = nil
 	for _, p := range t.Partitions {
-		r.Ends = append(r.Ends, erasure.Position{Epoch: erasure.Epoch(p.LeaderEpoch)})
+		r.Ends = append(r.Ends, erasedkeys.Position{Epoch: erasedkeys.Epoch(p.LeaderEpoch)})
 	}
 	if epochsOnly {
 		return nil
@@ -91,7 +91,7 @@ func (c *Cluster) findEnds(ctx context.Context, r *erasure.Request, epochsOnly b
 
 // Count returns what the leaders have found, and the number of partitions. It asks again after an election.
 func (c *Cluster) Count(
-	ctx context.Context, r *erasure.Request, deadline time.Time,
+	ctx context.Context, r *erasedkeys.Request, deadline time.Time,
 ) (counted map[int32]erase.Copy, partitions int, _ error) {
 	counted = map[int32]erase.Copy{}
 	resumedRetry := c.retry

@@ -20,7 +20,6 @@ import (
 	"github.com/quire-log/quire/internal/kafkatools/javacompat/jopt"
 	"github.com/quire-log/quire/internal/kafkatools/toolclient"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
@@ -311,7 +310,7 @@ func addController(ctx context.Context, a *client.Admin, env command.Env, server
 	switch {
 	case err != nil || !formatted:
 		return jopt.Terse("Unable to read meta.properties from %s", dir)
-	case meta.DirectoryID == (storage.TopicID{}):
+	case meta.DirectoryID == (kmeta.UUID{}):
 		return jopt.Terse("No directory id found in %s", dir)
 	}
 	listeners, err := controllerListeners(server)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/kafkatools/javacompat"
@@ -212,12 +213,12 @@ func (p *perfRun) throttle(ctx context.Context, start time.Time, sent int64) {
 	}
 	if p.sender != nil {
 		if lingers, ok := p.sender.lingers(time.Now()); ok && lingers < wait {
-			client.Pause(ctx, lingers)
+			timing.Sleep(ctx, lingers)
 			p.sender.flush(ctx)
 			wait -= max(lingers, 0)
 		}
 	}
-	client.Pause(ctx, wait)
+	timing.Sleep(ctx, wait)
 }
 
 // latencySamplesMax bounds the latencies that are kept. With more records, every nth is sampled.

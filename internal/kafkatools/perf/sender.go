@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/kafkatools/javacompat"
 	"github.com/quire-log/quire/internal/record"
@@ -112,7 +113,7 @@ func newPerfSender(ctx context.Context, run *perfRun, largest int64) *perfSender
 	ctx, cancel := context.WithTimeout(ctx, min(perfStartMost, c.MaxBlock))
 	defer cancel()
 	for err = s.refresh(ctx); err != nil && ctx.Err() == nil && isRetriable(err); err = s.refresh(ctx) {
-		client.Pause(ctx, perfBackoff)
+		timing.Sleep(ctx, perfBackoff)
 	}
 	if err == nil && c.Idempotent {
 		err = s.newProducer(ctx)
@@ -356,7 +357,7 @@ func isRetriable(err error) bool {
 
 // recover prepares to resend the failed batches before the waiting ones. It refreshes the metadata, and the producer id if needed.
 func (s *perfSender) recover(ctx context.Context, pending, failed []*pendingBatch) []*pendingBatch {
-	client.Pause(ctx, max(s.config.RetryBackoff, time.Millisecond))
+	timing.Sleep(ctx, max(s.config.RetryBackoff, time.Millisecond))
 	all := append(failed, pending...)
 	slices.SortFunc(all, func(a, b *pendingBatch) int { return cmp.Compare(a.number, b.number) })
 	all = slices.DeleteFunc(all, func(p *pendingBatch) bool {

@@ -23,7 +23,6 @@ import (
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
-	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
@@ -351,7 +350,7 @@ func boolCompare(a, b bool) int {
 
 // directory formats one directory.
 func (f *formatting) directory(env command.Env, fsys vfs.FS, dir string) error {
-	meta := logdir.Meta{ClusterID: f.clusterID, NodeID: f.nodeID, DirectoryID: storage.TopicID(kmeta.RandomUUID())}
+	meta := logdir.Meta{ClusterID: f.clusterID, NodeID: f.nodeID, DirectoryID: kmeta.RandomUUID()}
 	kind := "data directory"
 	if dir == f.metadataDir {
 		kind = "metadata directory"
@@ -360,7 +359,7 @@ func (f *formatting) directory(env command.Env, fsys vfs.FS, dir string) error {
 		}
 		for _, v := range f.voters {
 			if v.VoterID == f.nodeID {
-				kind, meta.DirectoryID = "dynamic metadata voter directory", storage.TopicID(v.VoterDirectoryID)
+				kind, meta.DirectoryID = "dynamic metadata voter directory", v.VoterDirectoryID
 			}
 		}
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/quire-log/quire/internal/kafkatools/release"
 	"github.com/quire-log/quire/internal/kafkatools/toolclient"
 	"github.com/quire-log/quire/internal/kmeta"
-	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
@@ -228,7 +227,7 @@ func (c *storageConfig) info(env command.Env) int {
 	list("Found log directory:", "Found log directories:", found)
 	if first != nil {
 		directory := ""
-		if first.DirectoryID != (storage.TopicID{}) {
+		if first.DirectoryID != (kmeta.UUID{}) {
 			directory = "directory.id=" + first.DirectoryID.String() + ", "
 		}
 		fmt.Fprintf(env.Stdout, "Found metadata: {cluster.id=%s, %snode.id=%d, version=1}\n\n", first.ClusterID, directory, first.NodeID)

@@ -12,7 +12,6 @@ import (
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 )
 
@@ -55,7 +54,7 @@ func TestStorageFormat(t *testing.T) {
 		lines[2] != "Formatting metadata directory DIR/a with metadata.version 4.3-IV0." {
 		t.Fatalf("code %d, %s%s", code, out, complaints)
 	}
-	seen := make(map[storage.TopicID]bool)
+	seen := make(map[kmeta.UUID]bool)
 	for _, name := range []string{"a", "b"} {
 		meta, ok, err := logdir.Formatted(vfs.OS(), filepath.Join(dir, name))
 		if err != nil || !ok || meta.ClusterID != testCluster || meta.NodeID != 1 {
@@ -115,7 +114,7 @@ func TestStorageFormatStandalone(t *testing.T) {
 		t.Fatalf("%v, %+v", err, s)
 	}
 	v := s.Voters.Voters[0]
-	if storage.TopicID(v.VoterDirectoryID) != meta.DirectoryID || v.VoterID != 1 || s.KRaftVersion.KRaftVersion != 1 ||
+	if v.VoterDirectoryID != meta.DirectoryID || v.VoterID != 1 || s.KRaftVersion.KRaftVersion != 1 ||
 		len(v.Endpoints) != 1 || v.Endpoints[0].Host != "localhost" || v.Endpoints[0].Port != 9093 || v.Endpoints[0].Name != "CONTROLLER" {
 		t.Errorf("%+v", v)
 	}

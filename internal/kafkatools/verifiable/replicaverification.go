@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/command"
 	"github.com/quire-log/quire/internal/kafkatools/javacompat"
@@ -249,7 +250,7 @@ func (c *replicaCheck) run(ctx context.Context) error {
 			reported = time.Now()
 		}
 		if quiet {
-			client.Pause(ctx, 100*time.Millisecond) // a broker that is down, or behind, answers at once
+			timing.Sleep(ctx, 100*time.Millisecond) // a broker that is down, or behind, answers at once
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -68,11 +69,6 @@ func (all Events) with(e Event) Events {
 	return append(all, e)
 }
 
-type partitionID struct {
-	topic  metadata.UUID
-	number int32
-}
-
 // A History is safe for concurrent use.
 type History struct {
 	nodeID  int32
@@ -80,9 +76,9 @@ type History struct {
 
 	mu               lock.Mutex
 	replayed         metadata.Offset
-	events           map[partitionID]*Events // immutable
-	extended         map[extension]*Events   // by the last delta
-	growth           map[metadata.UUID]Growth
+	events           map[kmeta.TopicIDPartition]*Events // immutable
+	extended         map[extension]*Events              // by the last delta
+	growth           map[kmeta.UUID]Growth
 	changes          []Change
 	streaks          map[int32]streak // by node
 	shrinks, expands int64
@@ -92,7 +88,7 @@ type History struct {
 func New(nodeID int32) *History {
 	return &History{
 		nodeID: nodeID, started: time.Now().Truncate(time.Millisecond),
-		events: map[partitionID]*Events{}, growth: map[metadata.UUID]Growth{}, streaks: map[int32]streak{},
+		events: map[kmeta.TopicIDPartition]*Events{}, growth: map[kmeta.UUID]Growth{}, streaks: map[int32]streak{},
 	}
 }
 
@@ -103,7 +99,7 @@ func (h *History) Of(img *metadata.Image, t *metadata.Topic, partition int32) Ev
 	if img.Offset() > h.replayed { // keeps I2
 		return Events{}
 	}
-	return append(Events{}, *cmp.Or(h.events[partitionID{t.ID, partition}], &Events{})...)
+	return append(Events{}, *cmp.Or(h.events[kmeta.TopicIDPartition{TopicID: t.ID, Partition: partition}], &Events{})...)
 }
 
 // A Growth is an increase of a topic's partition count.
@@ -142,7 +138,7 @@ func (h *History) Replayed(d *metadata.Delta, at time.Time) {
 	for _, t := range d.Deleted {
 		delete(h.growth, t.ID)
 		for n := range t.Partitions {
-			delete(h.events, partitionID{t.ID, int32(n)})
+			delete(h.events, kmeta.TopicIDPartition{TopicID: t.ID, Partition: int32(n)})
 		}
 	}
 	for _, t := range d.Created {
@@ -161,7 +157,7 @@ func (h *History) Replayed(d *metadata.Delta, at time.Time) {
 }
 
 func (h *History) changed(d *metadata.Delta, t *metadata.Topic, n int32, at time.Time) {
-	id, old := partitionID{t.ID, n}, d.Before.TopicByID(t.ID)
+	id, old := kmeta.TopicIDPartition{TopicID: t.ID, Partition: n}, d.Before.TopicByID(t.ID)
 	add := func(broker int32, kind, cause string) {
 		h.add(id, Event{at.UnixMilli(), broker, kind, cause})
 	}
@@ -202,7 +198,7 @@ type extension struct {
 }
 
 // add appends to a partition's events. A broker's start or failure gives many partitions the same events, so they share one list.
-func (h *History) add(id partitionID, e Event) {
+func (h *History) add(id kmeta.TopicIDPartition, e Event) {
 	old := h.events[id]
 	key := extension{old, e}
 	if h.extended[key] == nil {
@@ -218,7 +214,7 @@ func (h *History) add(id partitionID, e Event) {
 func (h *History) restarted(img *metadata.Image, broker int32, at time.Time) {
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
-			if id := (partitionID{t.ID, int32(n)}); slices.Contains(p.Replicas, broker) && !slices.Contains(p.ISR, broker) {
+			if id := (kmeta.TopicIDPartition{TopicID: t.ID, Partition: int32(n)}); slices.Contains(p.Replicas, broker) && !slices.Contains(p.ISR, broker) {
 				h.add(id, Event{at.UnixMilli(), broker, Restarted, UncleanRestart})
 			}
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/base/timing"
 )
 
 const (
@@ -37,7 +37,7 @@ func (d *Demo) startTraffic() {
 // keepRunning runs a client, and a new one after it has ended. keeps I3
 func (d *Demo) keepRunning(id string, work func(context.Context, *kgo.Client) error, options ...kgo.Opt) {
 	d.running.Go(func() {
-		for again := true; again; again = peer.Sleep(d.ctx, restartPause, nil) {
+		for again := true; again; again = timing.Sleep(d.ctx, restartPause) {
 			client, err := d.connect(id, options...)
 			if err == nil {
 				err = work(d.ctx, client)
@@ -52,7 +52,7 @@ func (d *Demo) keepRunning(id string, work func(context.Context, *kgo.Client) er
 
 func (t topic) produce(ctx context.Context, client *kgo.Client) (err error) {
 	random, n, due := rand.New(rand.NewPCG(2, 2)), t.backlog, 0.0
-	for began := time.Now(); err == nil && peer.Sleep(ctx, tick, nil); {
+	for began := time.Now(); err == nil && timing.Sleep(ctx, tick); {
 		var records []*kgo.Record
 		for due += t.perTick * (1 + 0.6*math.Sin(time.Since(began).Seconds()/4)); due >= 1; due, n = due-1, n+1 {
 			records = append(records, t.record(random, n))
@@ -68,7 +68,7 @@ func pay(ctx context.Context, client *kgo.Client) (err error) {
 	random := rand.New(rand.NewPCG(3, 3))
 	for n := 1; err == nil && ctx.Err() == nil; n++ {
 		err = client.BeginTransaction()
-		for i := 0; i < perTransaction && err == nil && peer.Sleep(ctx, 2*tick, nil); i++ {
+		for i := 0; i < perTransaction && err == nil && timing.Sleep(ctx, 2*tick); i++ {
 			err = client.ProduceSync(ctx, payment(random, n*perTransaction+i)).FirstErr()
 		}
 		err = cmp.Or(err, client.EndTransaction(ctx, err == nil && n%4 != 0))
@@ -79,7 +79,7 @@ func pay(ctx context.Context, client *kgo.Client) (err error) {
 // consume reads at most perTick records at each tick, or all if that is 0.
 func consume(perTick int, stay time.Duration) func(context.Context, *kgo.Client) error {
 	return func(ctx context.Context, client *kgo.Client) (err error) {
-		for began := time.Now(); err == nil && time.Since(began) < stay && peer.Sleep(ctx, tick, nil); {
+		for began := time.Now(); err == nil && time.Since(began) < stay && timing.Sleep(ctx, tick); {
 			err = client.PollRecords(ctx, perTick).Err()
 		}
 		return err

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // loadWaitMax bounds how long a request is held for a coordinator that is loading.
@@ -26,7 +26,7 @@ func AwaitCoordinator(_ *node.Node, next wire.Handler) wire.Handler {
 			req.Waits()
 			resp = resp.Await(ctx)
 			for coordinatorIsLoading(resp) && time.Since(req.Received) < loadWaitMax &&
-				peer.Sleep(ctx, time.Millisecond, nil) {
+				timing.Sleep(ctx, time.Millisecond) {
 				resp.Done()
 				resp = next(ctx, req).Await(ctx)
 			}

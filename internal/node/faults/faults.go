@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/wire"
@@ -119,7 +120,7 @@ func (f *Set) Intercept(n *node.Node, next wire.Handler) wire.Handler {
 			resp = next(ctx, req).Await(ctx)
 		}
 		switch {
-		case !peer.Sleep(ctx, fault.Delay, nil) || fault.Disconnect:
+		case !timing.Sleep(ctx, fault.Delay) || fault.Disconnect:
 			resp.Done()
 			return wire.Close(errInjected)
 		case fault.Err != nil:

@@ -20,11 +20,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/node"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Options of a cluster.
@@ -167,7 +167,7 @@ func (c *Cluster) Restart(ctx context.Context, ids ...int) error {
 		return err
 	}
 	for !c.settled() {
-		if !peer.Sleep(ctx, 2*time.Millisecond, nil) {
+		if !timing.Sleep(ctx, 2*time.Millisecond) {
 			return fmt.Errorf("waiting for the brokers to see each other: %w", ctx.Err())
 		}
 	}

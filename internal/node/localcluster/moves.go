@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/client"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
@@ -95,7 +96,7 @@ func (c *Cluster) MoveLeader(ctx context.Context, topic string, partition int32,
 		_, err = (&kmsg.ElectLeadersRequest{
 			TimeoutMillis: 30_000, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: []int32{partition}}},
 		}).RequestWith(ctx, via)
-		if !peer.Sleep(ctx, pollEvery, nil) {
+		if !timing.Sleep(ctx, pollEvery) {
 			err = ctx.Err()
 		}
 	}
@@ -142,7 +143,7 @@ func (c *Cluster) findCoordinator(ctx context.Context, kind Coordinator, key str
 		}
 		found := resp.Coordinators[0]
 		err = client.BrokerError(found.ErrorCode, found.ErrorMessage)
-		if !errors.Is(err, kerr.CoordinatorNotAvailable) || !peer.Sleep(ctx, pollEvery, nil) {
+		if !errors.Is(err, kerr.CoordinatorNotAvailable) || !timing.Sleep(ctx, pollEvery) {
 			return int(found.NodeID), err
 		}
 	}
@@ -169,7 +170,7 @@ func (c *Cluster) MoveCoordinator(ctx context.Context, kind Coordinator, key str
 func (c *Cluster) Rebalance(ctx context.Context, group string) (member string, err error) {
 	for {
 		member, err = c.removeMember(ctx, group)
-		if !client.Is(err, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator) || !peer.Sleep(ctx, pollEvery, nil) {
+		if !client.Is(err, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator) || !timing.Sleep(ctx, pollEvery) {
 			return member, err
 		}
 	}

@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // EventDiverged is the kind of the event that reports replicas with different committed records.
@@ -27,7 +27,7 @@ const recomparePause = 30 * time.Second
 func (s *Scrubber) runComparisons(ctx context.Context) {
 	var due map[*replica.Partition]time.Time // when to compare again; the zero time if the replica agrees
 	var agreedIn *metadata.Image             // the image under which no comparison was left to do
-	for peer.Sleep(ctx, tick, nil) {
+	for timing.Sleep(ctx, tick) {
 		img := s.o.Image()
 		if img == agreedIn {
 			continue

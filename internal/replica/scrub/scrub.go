@@ -12,6 +12,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/ratelimit"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/storage"
@@ -90,7 +91,7 @@ func (s *Scrubber) Stats() Stats {
 }
 
 func (s *Scrubber) runPasses(ctx context.Context) {
-	for ended := (time.Time{}); peer.Sleep(ctx, tick, nil); {
+	for ended := (time.Time{}); timing.Sleep(ctx, tick); {
 		if s.o.BytesPerSecond() == 0 || (!ended.IsZero() && time.Since(ended) < s.o.Interval) {
 			continue
 		}
@@ -117,7 +118,7 @@ const stallTicks = 3
 
 func (s *Scrubber) runSuspects(ctx context.Context) {
 	var known map[*replica.Partition]suspicion
-	for peer.Sleep(ctx, tick, nil) {
+	for timing.Sleep(ctx, tick) {
 		next := map[*replica.Partition]suspicion{}
 		paused, now := s.o.BytesPerSecond() == 0, time.Now()
 		for _, p := range s.o.Replicas.Partitions() {

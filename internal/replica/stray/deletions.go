@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -14,7 +15,7 @@ const deletionsMax = 100_000
 const wholeTopic = -1
 
 type deletion struct {
-	topic     metadata.UUID
+	topic     kmeta.UUID
 	partition int32
 }
 
@@ -75,7 +76,7 @@ func (d *Deletions) add(key deletion, r removal) {
 	}
 }
 
-func (d *Deletions) hasTopic(topic metadata.UUID) bool {
+func (d *Deletions) hasTopic(topic kmeta.UUID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_, deleted := d.removals[deletion{topic, wholeTopic}]
@@ -83,7 +84,7 @@ func (d *Deletions) hasTopic(topic metadata.UUID) bool {
 }
 
 // removalOf returns the removal of the replica that this node had in a leader epoch, if there was one.
-func (d *Deletions) removalOf(topic metadata.UUID, partition int32, epoch metadata.Epoch) (removal, bool) {
+func (d *Deletions) removalOf(topic kmeta.UUID, partition int32, epoch metadata.Epoch) (removal, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r, removed := d.removals[deletion{topic, partition}]
@@ -92,7 +93,7 @@ func (d *Deletions) removalOf(topic metadata.UUID, partition int32, epoch metada
 
 // Disposable reports whether the replica that this node had in a leader epoch can be deleted without a comparison: its topic
 // was deleted, or it was removed as a spare. keeps I5
-func (d *Deletions) Disposable(topic metadata.UUID, partition int32, epoch metadata.Epoch) bool {
+func (d *Deletions) Disposable(topic kmeta.UUID, partition int32, epoch metadata.Epoch) bool {
 	r, removed := d.removalOf(topic, partition, epoch)
 	return d.hasTopic(topic) || (removed && r.spare)
 }

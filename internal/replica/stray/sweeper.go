@@ -13,11 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/storage/logfile"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -66,7 +67,7 @@ func (s *Sweeper) Run(ctx context.Context) {
 		began := time.Now()
 		s.Sweep(ctx)
 		pause := min(max(costFactor*time.Since(began), sweepInterval), pauseMax)
-		if !peer.Sleep(ctx, pause, nil) {
+		if !timing.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -100,7 +101,7 @@ func (s *Sweeper) Sweep(ctx context.Context) {
 // in use, or that logdir is about to remove.
 func (s *Sweeper) sweep(ctx context.Context, l logdir.Leftover) error {
 	img := s.o.Image()
-	topic := metadata.UUID(l.TopicID)
+	topic := kmeta.UUID(l.TopicID)
 	switch {
 	case l.InUse:
 		return nil
@@ -132,7 +133,7 @@ func (s *Sweeper) leaving(img *metadata.Image) bool {
 
 // exact reports whether the directory's topic has retention.exact.
 func (s *Sweeper) exact(img *metadata.Image, l logdir.Leftover) bool {
-	t := img.TopicByID(metadata.UUID(l.TopicID))
+	t := img.TopicByID(kmeta.UUID(l.TopicID))
 	if t == nil {
 		return false
 	}
@@ -154,7 +155,7 @@ func (s *Sweeper) unexpiredContent(ctx context.Context, img *metadata.Image, l l
 	if !s.exact(img, l) {
 		return d, nil
 	}
-	oldestKept := time.Now().UnixMilli() - s.o.ConfigFor(img, img.TopicByID(metadata.UUID(l.TopicID)).Name).RetentionMs
+	oldestKept := time.Now().UnixMilli() - s.o.ConfigFor(img, img.TopicByID(kmeta.UUID(l.TopicID)).Name).RetentionMs
 	var unexpired []segment
 	for _, segment := range d.segments {
 		if segment.newest >= oldestKept {
@@ -237,11 +238,11 @@ func (s *Sweeper) Remove(paths []string, allowed func(topic string) bool) error 
 
 // OfTopic returns the directories that may hold records of a topic or of an earlier one with its name, for an erasure.
 // It first removes the -delete directories among them.
-func (s *Sweeper) OfTopic(name string, id metadata.UUID) (left []logdir.Leftover, _ error) {
+func (s *Sweeper) OfTopic(name string, id kmeta.UUID) (left []logdir.Leftover, _ error) {
 	all, err := s.o.Logs.Leftovers()
 	img := s.o.Image()
 	for _, l := range all {
-		own := metadata.UUID(l.TopicID)
+		own := kmeta.UUID(l.TopicID)
 		ofOtherTopic := own != id && img.TopicByID(own) != nil
 		if !l.MayBeOf(name) || ofOtherTopic {
 			continue

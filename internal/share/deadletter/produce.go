@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // leaderCheckInterval is how often a write to another broker checks that the broker still leads the partition.
@@ -32,7 +32,7 @@ func (x *write) produce(ctx context.Context, batch record.Batch) error {
 		return x.append(ctx, partition, batch)
 	}
 	watcher.Go(func() { // so that a silent broker costs no more than its failover
-		for peer.Sleep(ctx, leaderCheckInterval, nil) {
+		for timing.Sleep(ctx, leaderCheckInterval) {
 			if t := x.options.Image().TopicByID(x.topic.ID); t == nil || t.Partitions[partition].Leader != leader {
 				cancel()
 			}

@@ -7,8 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/coordinator/share"
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // archiveBackoffMax is the longest pause between two attempts to write dead letters.
@@ -23,7 +24,7 @@ func (p *partition) startArchiving() {
 	p.m.use(p.key)
 	p.m.background(func() {
 		defer p.m.leave(p)
-		for backoff := (peer.Backoff{Max: archiveBackoffMax}); ; {
+		for backoff := (timing.Backoff{Max: archiveBackoffMax}); ; {
 			if more, err := p.archive(); !more {
 				return
 			} else if err == nil {
@@ -43,7 +44,7 @@ func (p *partition) archive() (more bool, err error) {
 	if s == nil {
 		p.archiving = false
 		p.mu.Unlock()
-		p.m.resumeLater(PartitionID{p.key.TopicID, p.key.Partition}) // a failed save discards the state without a change of leader
+		p.m.resumeLater(kmeta.TopicIDPartition{TopicID: p.key.TopicID, Partition: p.key.Partition}) // a failed save discards the state without a change of leader
 		return false, nil
 	}
 	due, version := s.DeadLetters(), s.Version()
@@ -80,7 +81,7 @@ func (p *partition) archive() (more bool, err error) {
 // stillWaits reports whether the stored state has an offset as archiving. A dead letter can wait for long, and meanwhile its group
 // can be deleted and created again. The state epoch then starts again too, and would not fence a write of s. keeps I4
 func (p *partition) stillWaits(s *loadedState, offset int64) bool {
-	for backoff := (peer.Backoff{Max: archiveBackoffMax}); ; {
+	for backoff := (timing.Backoff{Max: archiveBackoffMax}); ; {
 		stored, err := p.call(p.m.ctx, share.Read, share.State{LeaderEpoch: int32(s.leaderEpoch)})
 		if !errors.Is(err, kerr.CoordinatorNotAvailable) || !backoff.Wait(p.m.ctx, nil) {
 			return err == nil && stored.StateEpoch == s.stateEpoch && slices.ContainsFunc(stored.Batches, func(b share.Batch) bool {

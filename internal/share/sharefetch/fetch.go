@@ -59,7 +59,7 @@ func (c *call) admitted() (entries []*entry, news bool) {
 		if !e.fetching {
 			continue
 		}
-		if err := c.admit(e.PartitionID); err != nil {
+		if err := c.admit(e.TopicIDPartition); err != nil {
 			news = c.fail(e, err) || news
 			continue
 		}
@@ -68,7 +68,7 @@ func (c *call) admitted() (entries []*entry, news bool) {
 			e.partition.recheck()
 		}
 		if c.Epoch == openEpoch {
-			c.result(e.PartitionID) // the first response lists every partition
+			c.result(e.TopicIDPartition) // the first response lists every partition
 		}
 		entries = append(entries, e)
 	}
@@ -77,7 +77,7 @@ func (c *call) admitted() (entries []*entry, news bool) {
 
 // fail records an error, and reports whether the partition had none before.
 func (c *call) fail(e *entry, err error) (news bool) {
-	c.result(e.PartitionID).FetchErr = err
+	c.result(e.TopicIDPartition).FetchErr = err
 	news, e.failing = !e.failing, true
 	return news
 }
@@ -105,7 +105,7 @@ func (c *call) pass(entries []*entry, last bool) (done, unfinished bool) {
 		if e.failing, unfinished = false, unfinished || v.unfinished; len(acquired) == 0 {
 			continue
 		}
-		r := c.result(e.PartitionID)
+		r := c.result(e.TopicIDPartition)
 		r.FetchErr, r.Acquired, r.Records, done = nil, acquired, v.cursor, true
 		bytesLeft -= v.cursor.Size
 		for _, a := range acquired {

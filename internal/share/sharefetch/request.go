@@ -16,13 +16,7 @@ import (
 	"github.com/quire-log/quire/internal/storage"
 )
 
-// A PartitionID names a partition.
-type PartitionID struct {
-	TopicID   kmeta.UUID
-	Partition int32
-}
-
-func (id PartitionID) within(t *metadata.Topic) bool {
+func hasPartition(t *metadata.Topic, id kmeta.TopicIDPartition) bool {
 	return id.Partition >= 0 && int(id.Partition) < len(t.Partitions)
 }
 
@@ -41,7 +35,7 @@ type Request struct {
 
 // A PartitionRequest carries acknowledgements. In a fetch it also adds its partition to the session.
 type PartitionRequest struct {
-	PartitionID
+	kmeta.TopicIDPartition
 	Acks []sharepartition.Ack
 }
 
@@ -51,7 +45,7 @@ type Fetch struct {
 	MinBytes, MaxBytes    int64
 	MaxRecords, BatchSize int64
 	Strict                bool // the record_limit acquire mode
-	Forget                []PartitionID
+	Forget                []kmeta.TopicIDPartition
 }
 
 // A Response must be released after its records are sent.
@@ -63,7 +57,7 @@ type Response struct {
 
 // A PartitionResponse is the outcome for one partition.
 type PartitionResponse struct {
-	PartitionID
+	kmeta.TopicIDPartition
 	FetchErr, AckErr error
 	Acquired         []sharepartition.Range
 	Records          *storage.Cursor // nil if nothing was acquired
@@ -87,7 +81,7 @@ type call struct {
 	*Request
 	s       *session
 	config  groupConfig
-	results map[PartitionID]*PartitionResponse
+	results map[kmeta.TopicIDPartition]*PartitionResponse
 }
 
 // Handle applies a request's acknowledgements and then acquires records. conn ends with the client's connection.
@@ -106,7 +100,7 @@ func (m *Manager) Handle(conn context.Context, r *Request) (Response, error) {
 		return Response{}, err
 	}
 	defer s.mu.Unlock()
-	c := call{r, s, m.configOf(r.Group), map[PartitionID]*PartitionResponse{}}
+	c := call{r, s, m.configOf(r.Group), map[kmeta.TopicIDPartition]*PartitionResponse{}}
 	c.acknowledge()
 	if r.Epoch == closeEpoch {
 		s.close()
@@ -119,9 +113,9 @@ func (m *Manager) Handle(conn context.Context, r *Request) (Response, error) {
 	return c.response(), nil
 }
 
-func (c *call) result(id PartitionID) *PartitionResponse {
+func (c *call) result(id kmeta.TopicIDPartition) *PartitionResponse {
 	if c.results[id] == nil {
-		c.results[id] = &PartitionResponse{PartitionID: id}
+		c.results[id] = &PartitionResponse{TopicIDPartition: id}
 	}
 	return c.results[id]
 }
@@ -140,14 +134,14 @@ func (c *call) response() Response {
 }
 
 // admit checks that a partition exists, that the client may read it, and that this broker leads it.
-func (c *call) admit(id PartitionID) error {
+func (c *call) admit(id kmeta.TopicIDPartition) error {
 	o := &c.s.m.options
 	switch t := o.Image().TopicByID(id.TopicID); {
 	case t == nil:
 		return kerr.UnknownTopicID
 	case !c.MayRead(t.Name):
 		return kerr.TopicAuthorizationFailed
-	case !id.within(t):
+	case !hasPartition(t, id):
 		return kerr.UnknownTopicOrPartition
 	}
 	if r := o.Replica(id.TopicID, id.Partition); r != nil {
@@ -159,7 +153,7 @@ func (c *call) admit(id PartitionID) error {
 func (c *call) acknowledge() {
 	for _, p := range c.Partitions {
 		if len(p.Acks) > 0 || c.Fetch == nil {
-			r := c.result(p.PartitionID)
+			r := c.result(p.TopicIDPartition)
 			r.acks = append(r.acks, p.Acks...)
 		}
 	}
@@ -178,6 +172,6 @@ func (c *call) acknowledge() {
 		c.Waits()
 	}
 	inParallel(valid, func(r *PartitionResponse) {
-		r.AckErr = c.s.byID[r.PartitionID].partition.acknowledge(c.config, c.s.member, r.acks)
+		r.AckErr = c.s.byID[r.TopicIDPartition].partition.acknowledge(c.config, c.s.member, r.acks)
 	})
 }

@@ -8,11 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/quire-log/quire/internal/base/lock"
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/coordinator/share"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica"
 	"github.com/quire-log/quire/internal/share/deadletter"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -26,9 +27,9 @@ const (
 type resumer struct {
 	mu           lock.Mutex // guards the fields below. Nothing is taken under it
 	due, running bool
-	again        map[PartitionID]bool // to search although the leader epoch is the same
+	again        map[kmeta.TopicIDPartition]bool // to search although the leader epoch is the same
 
-	searched map[PartitionID]replica.Epoch // belongs to the goroutine that runs
+	searched map[kmeta.TopicIDPartition]replica.Epoch // belongs to the goroutine that runs
 }
 
 // Apply follows a metadata change that the replicas have already applied. It does not block. keeps I6
@@ -39,12 +40,12 @@ func (m *Manager) Apply(img *metadata.Image) {
 }
 
 // resumeLater has the partitions searched that this broker has begun to lead, and the given ones.
-func (m *Manager) resumeLater(again ...PartitionID) {
+func (m *Manager) resumeLater(again ...kmeta.TopicIDPartition) {
 	r := &m.resumer
 	r.mu.Lock()
 	for _, id := range again {
 		if r.again == nil {
-			r.again = map[PartitionID]bool{}
+			r.again = map[kmeta.TopicIDPartition]bool{}
 		}
 		r.again[id] = true
 	}
@@ -55,9 +56,9 @@ func (m *Manager) resumeLater(again ...PartitionID) {
 		return
 	}
 	m.background(func() {
-		for more := true; more && peer.Sleep(m.ctx, resumeDelay, nil); {
+		for more := true; more && timing.Sleep(m.ctx, resumeDelay); {
 			r.mu.Lock()
-			maps.DeleteFunc(r.searched, func(id PartitionID, _ replica.Epoch) bool { return r.again[id] })
+			maps.DeleteFunc(r.searched, func(id kmeta.TopicIDPartition, _ replica.Epoch) bool { return r.again[id] })
 			r.due, r.again = false, nil
 			r.mu.Unlock()
 			complete := m.resume()
@@ -76,10 +77,10 @@ func (m *Manager) resume() (complete bool) {
 	if len(groups) == 0 {
 		return true
 	}
-	led, fresh := map[PartitionID]replica.Epoch{}, []PartitionID(nil)
+	led, fresh := map[kmeta.TopicIDPartition]replica.Epoch{}, []kmeta.TopicIDPartition(nil)
 	for t := range img.Topics() {
 		for i := range t.Partitions {
-			id := PartitionID{t.ID, int32(i)}
+			id := kmeta.TopicIDPartition{TopicID: t.ID, Partition: int32(i)}
 			r := m.options.Replica(id.TopicID, id.Partition)
 			if r == nil {
 				continue
@@ -92,7 +93,7 @@ func (m *Manager) resume() (complete bool) {
 			}
 		}
 	}
-	var failed []PartitionID
+	var failed []kmeta.TopicIDPartition
 	for _, group := range groups {
 		for some := range slices.Chunk(fresh, searchedAtOnce) {
 			failed = append(failed, m.resumeGroup(group, some, led)...)
@@ -106,7 +107,7 @@ func (m *Manager) resume() (complete bool) {
 }
 
 // resumeGroup loads the share partitions of a group that have archiving records. It returns the partitions to search again.
-func (m *Manager) resumeGroup(group string, ids []PartitionID, epochs map[PartitionID]replica.Epoch) (failed []PartitionID) {
+func (m *Manager) resumeGroup(group string, ids []kmeta.TopicIDPartition, epochs map[kmeta.TopicIDPartition]replica.Epoch) (failed []kmeta.TopicIDPartition) {
 	requests := make([]share.Request, len(ids))
 	for i, id := range ids {
 		requests[i] = share.Request{Key: share.Key{GroupID: group, TopicID: id.TopicID, Partition: id.Partition}, State: share.State{LeaderEpoch: int32(epochs[id])}}
@@ -115,7 +116,7 @@ func (m *Manager) resumeGroup(group string, ids []PartitionID, epochs map[Partit
 		var kept []share.Request
 		for i, result := range m.options.States.Do(m.ctx, op, requests...) {
 			if r := requests[i]; result.Code == kerr.CoordinatorNotAvailable.Code {
-				failed = append(failed, PartitionID{r.TopicID, r.Partition})
+				failed = append(failed, kmeta.TopicIDPartition{TopicID: r.TopicID, Partition: r.Partition})
 			} else if result.Code == 0 && keep(result.State) {
 				kept = append(kept, r)
 			}
@@ -129,7 +130,7 @@ func (m *Manager) resumeGroup(group string, ids []PartitionID, epochs map[Partit
 	for _, r := range requests {
 		p := m.use(r.Key)
 		if !p.loadNow() {
-			failed = append(failed, PartitionID{r.TopicID, r.Partition})
+			failed = append(failed, kmeta.TopicIDPartition{TopicID: r.TopicID, Partition: r.Partition})
 		}
 		m.leave(p)
 	}

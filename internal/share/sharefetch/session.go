@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/share/sharepartition"
 )
 
@@ -35,12 +36,12 @@ type session struct {
 	removed bool
 	detach  func() bool // stops watching the connection
 	entries []*entry
-	byID    map[PartitionID]*entry
+	byID    map[kmeta.TopicIDPartition]*entry
 	turn    int // which entry is read first
 }
 
 type entry struct {
-	PartitionID
+	kmeta.TopicIDPartition
 	// fetching is false for a forgotten partition, which stays while the member holds records of it.
 	fetching  bool
 	failing   bool       // its last fetch had an error
@@ -87,7 +88,7 @@ func (m *Manager) find(key sessionKey, create bool) (*session, error) {
 	case len(m.sessions) >= m.limits.sessions:
 		return nil, kerr.ShareSessionLimitReached
 	}
-	s := &session{m: m, mu: newLongLock(), sessionKey: sessionKey{strings.Clone(key.group), strings.Clone(key.member)}, byID: map[PartitionID]*entry{}}
+	s := &session{m: m, mu: newLongLock(), sessionKey: sessionKey{strings.Clone(key.group), strings.Clone(key.member)}, byID: map[kmeta.TopicIDPartition]*entry{}}
 	m.sessions[s.sessionKey] = s
 	return s, nil
 }
@@ -131,10 +132,10 @@ func (s *session) close() {
 // update adds and forgets the partitions of a fetch.
 func (s *session) update(r *Request) {
 	for _, p := range r.Partitions {
-		e := s.byID[p.PartitionID]
+		e := s.byID[p.TopicIDPartition]
 		if e == nil {
-			e = &entry{PartitionID: p.PartitionID}
-			s.byID[e.PartitionID], s.entries = e, append(s.entries, e)
+			e = &entry{TopicIDPartition: p.TopicIDPartition}
+			s.byID[e.TopicIDPartition], s.entries = e, append(s.entries, e)
 		} else if !e.fetching && e.partition != nil {
 			e.partition.recheck()
 		}
@@ -154,7 +155,7 @@ func (s *session) trim() {
 		if !e.fetching {
 			return e.partition == nil || !e.partition.holds(s.member)
 		}
-		if t := img.TopicByID(e.TopicID); t != nil && e.within(t) {
+		if t := img.TopicByID(e.TopicID); t != nil && hasPartition(t, e.TopicIDPartition) {
 			return false
 		}
 		unknown++
@@ -170,7 +171,7 @@ func (s *session) drop(chosen func(*entry) bool) {
 			return false
 		}
 		e.fetching = false // for a fetch that is waiting
-		if delete(s.byID, e.PartitionID); e.partition != nil {
+		if delete(s.byID, e.TopicIDPartition); e.partition != nil {
 			leaving = append(leaving, e.partition)
 		}
 		return true

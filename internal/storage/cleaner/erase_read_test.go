@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -53,7 +53,7 @@ func TestReadRecordsSkipsWhatWasErased(t *testing.T) {
 			}
 		}
 		erasing := cfg
-		erasing.Filter = erasure.NewSet(storagetest.EraseRequest(l, "x")).BatchFilter()
+		erasing.Filter = erasedkeys.NewSet(storagetest.EraseRequest(l, "x")).BatchFilter()
 		l.SetConfig(erasing)
 		check(l, "before the rewrite")
 		storagetest.Must(t, ApplyFilter(t.Context(), l, nil))

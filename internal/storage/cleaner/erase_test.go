@@ -16,7 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/batchfile"
@@ -26,9 +26,9 @@ import (
 )
 
 // request adds an erasure of keys up to the log's end to its config, and takes their records out of the model.
-func (k *keyedLog) request(requests *[]*erasure.Request, keys ...string) {
+func (k *keyedLog) request(requests *[]*erasedkeys.Request, keys ...string) {
 	*requests = append(*requests, storagetest.EraseRequest(k.l, keys...))
-	k.cfg.Filter = erasure.NewSet(*requests...).BatchFilter()
+	k.cfg.Filter = erasedkeys.NewSet(*requests...).BatchFilter()
 	k.l.SetConfig(k.cfg)
 	maps.DeleteFunc(k.written, func(_ Offset, text string) bool {
 		key, _, _ := strings.Cut(text, "=")
@@ -75,7 +75,7 @@ func TestEraseModel(t *testing.T) {
 	for seed := range uint64(golden.Scale(10, 200)) {
 		k := newKeyedLog(t, seed)
 		k.codecs = append(k.codecs, record.Gzip, record.Snappy, record.Zstd)
-		var requests []*erasure.Request
+		var requests []*erasedkeys.Request
 		for step := range 30 {
 			when := fmt.Sprintf("seed %d, step %d", seed, step)
 			switch k.rng.IntN(6) {
@@ -117,7 +117,7 @@ func TestEraseCrash(t *testing.T) {
 		for n, crashed := 1, true; crashed; n += golden.Scale(3, 1) {
 			k := newKeyedLog(t, seed)
 			k.write(25)
-			k.request(new([]*erasure.Request), "k1", "k2")
+			k.request(new([]*erasedkeys.Request), "k1", "k2")
 			k.mem.CrashAfter(n)
 			if crashed = ApplyFilter(t.Context(), k.l, nil) != nil; !crashed && n < 20 {
 				t.Fatalf("an erasure took %d operations", n)
@@ -142,7 +142,7 @@ func TestFollowerWritesNoErasedRecord(t *testing.T) {
 	k := newKeyedLog(t, 1)
 	defer k.l.Abandon()
 	k.write(30)
-	k.request(new([]*erasure.Request), "k3")
+	k.request(new([]*erasedkeys.Request), "k3")
 	k.write(10)
 	disk := storagetest.NewMem(t)
 	follower := storagetest.Open(t, disk, k.cfg)
@@ -164,7 +164,7 @@ func TestEraseRewritesOnlyWhatItMust(t *testing.T) {
 	batch, err := b.Batch(nil)
 	storagetest.Must(t, err, storagetest.ErrOf(k.l.Append(batch, storage.AppendOptions{LeaderEpoch: 1})))
 	k.write(20)
-	k.request(new([]*erasure.Request), "rare")
+	k.request(new([]*erasedkeys.Request), "rare")
 	before := k.l.LogSegments()
 
 	usage, err := k.mem.Usage(k.l.Dir())
@@ -187,14 +187,14 @@ func TestEraseGoesOnPastACorruptSegment(t *testing.T) {
 	k := newKeyedLog(t, 3)
 	defer k.l.Abandon()
 	k.write(40)
-	k.request(new([]*erasure.Request), "k1", "k2", "k3")
+	k.request(new([]*erasedkeys.Request), "k1", "k2", "k3")
 	first := k.l.LogSegments()[0]
 	f, err := k.mem.OpenFile(k.l.Dir()+"/"+first.FileName(), os.O_RDWR, 0)
 	storagetest.Must(t, err, storagetest.ErrOf(f.WriteAt(bytes.Repeat([]byte{0xAA}, 4), record.HeaderSize)), f.Close())
 	if err := ApplyFilter(t.Context(), k.l, nil); !errors.As(err, new(*batchfile.CorruptError)) || !k.l.FilterPending() {
 		t.Fatalf("got %v", err)
 	}
-	if n, err := CountFiltered(k.l, erasure.Of(k.l).Filter(k.l.Partition().Partition)); n != 0 || err == nil {
+	if n, err := CountFiltered(k.l, erasedkeys.Of(k.l).Filter(k.l.Partition().Partition)); n != 0 || err == nil {
 		t.Fatalf("a scan finds %d records, and %v", n, err)
 	}
 }
@@ -220,7 +220,7 @@ func BenchmarkErase(b *testing.B) {
 						linkDir(b, from, o.Dir)
 						l, err := storage.OpenLog(o)
 						storagetest.Must(b, err)
-						o.Config.Filter = erasure.NewSet(storagetest.EraseRequest(l, keys...)).BatchFilter()
+						o.Config.Filter = erasedkeys.NewSet(storagetest.EraseRequest(l, keys...)).BatchFilter()
 						l.SetConfig(o.Config)
 						b.StartTimer()
 						storagetest.Must(b, ApplyFilter(b.Context(), l, nil))
@@ -247,7 +247,7 @@ func TestAFollowerThatWaitsForTheLockFiltersAgain(t *testing.T) {
 		leader.write(1)
 		batches, err := vfs.ReadFile(leader.mem, leader.l.Files().Path(logfile.Name(0, logfile.LogSuffix)))
 		storagetest.Must(t, err)
-		leader.request(new([]*erasure.Request), "k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7", "k8", "k9", "k10", "k11")
+		leader.request(new([]*erasedkeys.Request), "k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7", "k8", "k9", "k10", "k11")
 		appended := make(chan error)
 		storagetest.Must(t, follower.l.WithLock(func(storage.Locked) error {
 			go func() { appended <- storagetest.ErrOf(follower.l.AppendAsFollower(batches)) }()
@@ -256,7 +256,7 @@ func TestAFollowerThatWaitsForTheLockFiltersAgain(t *testing.T) {
 			return nil
 		}), <-appended)
 		count := func(l *storage.Log) int64 {
-			n, err := CountFiltered(l, erasure.Of(l).Filter(l.Partition().Partition))
+			n, err := CountFiltered(l, erasedkeys.Of(l).Filter(l.Partition().Partition))
 			storagetest.Must(t, err)
 			return n
 		}

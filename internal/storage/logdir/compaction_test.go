@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
@@ -55,7 +56,7 @@ func isClean(l *storage.Log) bool { return l.Segments()[0].Bytes < 300 }
 
 func created(t *testing.T, m *Manager, topic string) *storage.Log {
 	t.Helper()
-	l, err := m.CreateNewLog(TopicPartition{Topic: topic, Partition: 0}, storage.RandomID())
+	l, err := m.CreateNewLog(TopicPartition{Topic: topic, Partition: 0}, kmeta.RandomUUID())
 	if err != nil {
 		t.Fatal(err)
 	}

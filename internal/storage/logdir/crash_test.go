@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/testing/golden"
@@ -35,7 +36,7 @@ func crashingLife(t *testing.T, seed uint64) error {
 	fs := vfs.NewMem()
 	dirs := []string{"/a", "/b"}
 	for i, d := range dirs {
-		if err := Format(fs, d, Meta{"c", 1, storage.TopicID{0: 0x33, 15: byte(i)}}, nil); err != nil {
+		if err := Format(fs, d, Meta{"c", 1, kmeta.UUID{0: 0x33, 15: byte(i)}}, nil); err != nil {
 			return err
 		}
 	}
@@ -47,9 +48,9 @@ func crashingLife(t *testing.T, seed uint64) error {
 			return fmt.Errorf("round %d: %w", round, err)
 		}
 		// Metadata remembers what was made, though the power went before anybody heard of it.
-		err = m.LoadLogs(t.Context(), func(tp TopicPartition, id storage.TopicID) bool {
+		err = m.LoadLogs(t.Context(), func(tp TopicPartition, id kmeta.UUID) bool {
 			k, ok := known[tp]
-			return ok && id == storage.TopicID{0: 0x44, 1: k.life}
+			return ok && id == kmeta.UUID{0: 0x44, 1: k.life}
 		})
 		if err != nil {
 			return fmt.Errorf("round %d: %w", round, err)
@@ -92,7 +93,7 @@ func oneStep(m *Manager, rng *rand.Rand, known map[TopicPartition]knownLog, live
 	switch step := rng.IntN(12); {
 	case !exists:
 		*lives++
-		if _, err := m.CreateLog(tp, storage.TopicID{0: 0x44, 1: *lives}); err != nil {
+		if _, err := m.CreateLog(tp, kmeta.UUID{0: 0x44, 1: *lives}); err != nil {
 			return err
 		}
 		known[tp] = knownLog{life: *lives}

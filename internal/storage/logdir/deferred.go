@@ -4,7 +4,7 @@ import (
 	"context"
 	"maps"
 
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // After a clean shutdown, LoadLogs can leave logs unread, so that a start does not take longer with their number. Such a
@@ -13,12 +13,12 @@ import (
 // A deferredLog is a log that LoadLogs has not opened.
 type deferredLog struct {
 	dir *dataDir
-	id  storage.TopicID // the one that the metadata had at the start
+	id  kmeta.UUID // the one that the metadata had at the start
 }
 
 // Defer makes LoadLogs skip the cleanly closed logs for which topicID returns true. Such a log is a stray unless it turns
 // out to have that id. Retention first calls openAll, which must create them all: only the caller keeps their configs current.
-func (m *Manager) Defer(topicID func(TopicPartition) (storage.TopicID, bool), openAll func(context.Context)) {
+func (m *Manager) Defer(topicID func(TopicPartition) (kmeta.UUID, bool), openAll func(context.Context)) {
 	m.mayDefer, m.openAllDeferred = topicID, openAll
 }
 
@@ -67,7 +67,7 @@ func (m *Manager) openDeferred(tp TopicPartition) {
 		l.dir.partitions++
 		m.mu.Unlock()
 	} else {
-		m.loadAs(l.dir, foundDir{tp.String(), tp}, func(_ TopicPartition, id storage.TopicID) bool { return id == l.id }, true, false)
+		m.loadAs(l.dir, foundDir{tp.String(), tp}, func(_ TopicPartition, id kmeta.UUID) bool { return id == l.id }, true, false)
 	}
 	m.dropDeferred(tp) // only now, so that the partition's checkpoint entries never look stale
 	if h, failed, _ := m.lookup(tp); h == nil && failed.err == nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/storagetest"
@@ -42,7 +43,7 @@ func TestStartWithoutDescriptors(t *testing.T) {
 		if m.Log(tp) != nil {
 			t.Fatal("opened without a descriptor")
 		}
-		if _, err := m.CreateLog(tp, storage.TopicID{9}); err == nil {
+		if _, err := m.CreateLog(tp, kmeta.UUID{9}); err == nil {
 			t.Error("the log of another topic was taken")
 		}
 		l, err := m.CreateLog(tp, id)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -36,7 +36,7 @@ type dataDir struct {
 	journal atomic.Pointer[journal.Journal]
 
 	// knownID is meta.DirectoryID for those who must not wait for the disk, as the holder of mu may.
-	knownID atomic.Pointer[storage.TopicID]
+	knownID atomic.Pointer[kmeta.UUID]
 
 	// failure is why the directory is offline, or nil. onFailure is called when it is set.
 	failure   atomic.Pointer[error]
@@ -288,11 +288,11 @@ func (d *dataDir) fail(err error) {
 }
 
 // id returns the directory.id, or zero if it is not known yet.
-func (d *dataDir) id() storage.TopicID {
+func (d *dataDir) id() kmeta.UUID {
 	if id := d.knownID.Load(); id != nil {
 		return *id
 	}
-	return storage.TopicID{}
+	return kmeta.UUID{}
 }
 
 // setMeta needs mu, unless the directory is not in use yet.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/cleaner"
@@ -310,7 +311,7 @@ func TestDiskFullReal(t *testing.T) {
 	if err := os.MkdirAll(data, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := Format(vfs.OS(), data, Meta{"test-cluster", 1, storage.TopicID{1}}, nil); err != nil {
+	if err := Format(vfs.OS(), data, Meta{"test-cluster", 1, kmeta.UUID{1}}, nil); err != nil {
 		t.Fatal(err)
 	}
 	o := ManagerOptions{FS: vfs.OS(), Dirs: []string{data}, NodeID: 1, RecoveryThreads: 1, Disk: DiskOptions{WatermarkBytes: 300_000, ReserveBytes: 80_000}}

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
@@ -85,7 +85,7 @@ func TestManagerOnGoldens(t *testing.T) {
 				}
 				queued += len(m.dirs[i].found.deleted)
 				for _, l := range info.Logs {
-					if !slices.Contains(partitions, filepath.Base(l.Dir())) || (l.TopicID() == (storage.TopicID{})) != (tt.name == "plain-torn" && filepath.Base(l.Dir()) == "three-2") {
+					if !slices.Contains(partitions, filepath.Base(l.Dir())) || (l.TopicID() == (kmeta.UUID{})) != (tt.name == "plain-torn" && filepath.Base(l.Dir()) == "three-2") {
 						t.Errorf("%s has id %v", l.Dir(), l.TopicID())
 					}
 				}

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -112,7 +113,7 @@ func DurableOffset(fsys vfs.FS, dir string) (Offset, error) {
 // A StoredPartition is a partition's directory.
 type StoredPartition struct {
 	TopicPartition
-	TopicID storage.TopicID
+	TopicID kmeta.UUID
 	Path    string
 }
 

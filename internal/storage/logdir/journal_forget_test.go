@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/journal"
 	"github.com/quire-log/quire/internal/testing/storagetest"
@@ -108,7 +108,7 @@ func TestErasureOfManyBusyLogsPurgesOnce(t *testing.T) {
 		}
 		for _, l := range logs {
 			c := l.Config()
-			c.Filter = erasure.NewSet(storagetest.EraseRequest(l, "secret"))
+			c.Filter = erasedkeys.NewSet(storagetest.EraseRequest(l, "secret"))
 			l.SetConfig(c)
 		}
 		var removed atomic.Int32

@@ -14,7 +14,8 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/journal"
@@ -325,7 +326,7 @@ func TestErasurePurgesTheJournal(t *testing.T) {
 		other := w.create(w.manager, "other", 0)
 		w.produce(l, slices.Repeat([]string{"secret"}, 9)...) // also in a spare file
 		w.produce(other, "kept")
-		set := erasure.NewSet(storagetest.EraseRequest(l, "secret"))
+		set := erasedkeys.NewSet(storagetest.EraseRequest(l, "secret"))
 		rewrite, err := l.BeginRewrite(t.Context())
 		storagetest.Must(t, err)
 		defer rewrite.End()
@@ -439,7 +440,7 @@ func TestStrayGetsItsJournalEntries(t *testing.T) {
 	durable(t, func(t *testing.T, w *world, l *storage.Log) {
 		w.produce(l, "only copy")
 		w.cutPower(l)
-		storagetest.Must(t, w.open().LoadLogs(t.Context(), func(TopicPartition, storage.TopicID) bool { return false }))
+		storagetest.Must(t, w.open().LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return false }))
 		w.wantInStray("only copy")
 	})
 }

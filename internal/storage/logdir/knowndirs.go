@@ -13,7 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/kmeta"
 )
 
 // knownDirsFile, in the metadata directory, is a JSON object that maps the id of each log directory this node has used to
@@ -83,7 +83,7 @@ func (m *Manager) loadKnownDirs() (err error) {
 func (m *Manager) configuredDirs() map[string]string {
 	dirs := map[string]string{}
 	for _, d := range m.dirs[:len(m.o.Dirs)] {
-		if id := d.id(); id != (storage.TopicID{}) {
+		if id := d.id(); id != (kmeta.UUID{}) {
 			dirs[id.String()] = d.path
 		}
 	}
@@ -125,7 +125,7 @@ func (m *Manager) missingDirs() map[string]string {
 // registration, and each of its replicas with its assigned directory id. Call it before the broker registers again. If
 // a replica has no log, these ids count as known directories. If all have one, directories that are no longer
 // configured are forgotten.
-func (m *Manager) CheckAssignments(registered []storage.TopicID, replicas map[TopicPartition]storage.TopicID) error {
+func (m *Manager) CheckAssignments(registered []kmeta.UUID, replicas map[TopicPartition]kmeta.UUID) error {
 	absent := maps.Clone(replicas)
 	for _, d := range m.dirs {
 		for _, f := range d.found.live {
@@ -137,7 +137,7 @@ func (m *Manager) CheckAssignments(registered []storage.TopicID, replicas map[To
 	defer k.mu.Unlock()
 	if len(absent) > 0 {
 		for _, id := range slices.AppendSeq(slices.Clone(registered), maps.Values(absent)) {
-			if _, known := k.paths[id.String()]; !known && !id.Reserved() {
+			if _, known := k.paths[id.String()]; !known && !id.IsReserved() {
 				k.paths[id.String()] = ""
 			}
 		}

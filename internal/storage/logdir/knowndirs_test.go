@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
 func TestDirectoryMissingFromConfig(t *testing.T) {
-	tp, a, b := TopicPartition{Topic: "t", Partition: 1}, storage.TopicID{0: 0x11}, storage.TopicID{0: 0x11, 15: 1}
+	tp, a, b := TopicPartition{Topic: "t", Partition: 1}, kmeta.UUID{0: 0x11}, kmeta.UUID{0: 0x11, 15: 1}
 	for _, source := range []string{"file", "registration", "assignment"} {
 		for _, remedy := range []string{"configured", "lost", "replaced", "moved"} {
 			if remedy == "replaced" && source != "file" {
@@ -21,7 +21,7 @@ func TestDirectoryMissingFromConfig(t *testing.T) {
 				w.create(m, "t", 0)
 				w.append(w.create(m, "t", 1), 3)
 				w.close(m, 1)
-				registered, replicas := []storage.TopicID{a}, map[TopicPartition]storage.TopicID{tp: {}}
+				registered, replicas := []kmeta.UUID{a}, map[TopicPartition]kmeta.UUID{tp: {}}
 				switch source {
 				case "registration":
 					registered = append(registered, b)
@@ -40,7 +40,7 @@ func TestDirectoryMissingFromConfig(t *testing.T) {
 					}
 					storagetest.Must(t, storagetest.ErrOf(m.CreateNewLog(TopicPartition{Topic: "new", Partition: 0}, topicIDOf("new"))))
 					w.close(m, 1)
-					registered = []storage.TopicID{a}
+					registered = []kmeta.UUID{a}
 				}
 				want := Offset(0)
 				switch remedy {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -17,7 +18,7 @@ import (
 // Package stray decides when one is removed.
 type Leftover struct {
 	Partition TopicPartition // from its name, in which a long topic is shortened
-	TopicID   storage.TopicID
+	TopicID   kmeta.UUID
 	Kind      logfile.DirKind
 	Dir       *logfile.Dir
 	Bytes     int64 // of its segments, like the size of a log; index files may be sparse

@@ -13,12 +13,13 @@ import (
 
 	"github.com/quire-log/quire/internal/base/units"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
 
 // A keepFunc reports whether the metadata assigns a partition with this topic id to the node. See LoadLogs.
-type keepFunc = func(tp TopicPartition, id storage.TopicID) bool
+type keepFunc = func(tp TopicPartition, id kmeta.UUID) bool
 
 // LoadLogs opens and recovers the logs of all partitions, several at a time. keep gets each partition with the topic id
 // from its partition.metadata, or zero. If it returns false, the directory is renamed to -stray. A nil keep keeps all.
@@ -137,25 +138,25 @@ func (m *Manager) loadAs(d *dataDir, f foundDir, keep keepFunc, clean, afterFail
 
 // topicIDIn returns the topic id in a partition's directory, or zero without a partition.metadata. The file counts as
 // missing only if the log directory is still mounted.
-func (m *Manager) topicIDIn(d *dataDir, dir string) (storage.TopicID, error) {
+func (m *Manager) topicIDIn(d *dataDir, dir string) (kmeta.UUID, error) {
 	name := path.Join(dir, logfile.PartitionMetadata)
 	id, err := storage.ReadPartitionMetadata(m.o.FS, name)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return id, err
 	}
 	if err := d.checkMounted(); err != nil {
-		return storage.TopicID{}, err
+		return kmeta.UUID{}, err
 	}
 	if id, err = storage.ReadPartitionMetadata(m.o.FS, name); !errors.Is(err, fs.ErrNotExist) {
 		return id, err
 	}
 	_, err = m.o.FS.Stat(dir)
-	return storage.TopicID{}, err
+	return kmeta.UUID{}, err
 }
 
 // open opens the log of tp in d with its checkpoint entries. afterFailure means that an fsync of its files may have
 // failed since they were last opened. The caller holds tp's stripe.
-func (m *Manager) open(d *dataDir, tp TopicPartition, id storage.TopicID, idRead, clean, afterFailure bool) error {
+func (m *Manager) open(d *dataDir, tp TopicPartition, id kmeta.UUID, idRead, clean, afterFailure bool) error {
 	o := m.logOptions(d, tp)
 	o.TopicID, o.TopicIDRead, o.Clean, o.AfterFailure = id, idRead, clean, afterFailure
 	l, err := storage.OpenLog(o)
@@ -211,13 +212,13 @@ func (m *Manager) logOptions(d *dataDir, tp TopicPartition) storage.LogOptions {
 }
 
 // makeStray renames a directory that the metadata does not know. It deletes nothing, in case the metadata is wrong.
-func (m *Manager) makeStray(d *dataDir, f foundDir, id storage.TopicID) error {
+func (m *Manager) makeStray(d *dataDir, f foundDir, id kmeta.UUID) error {
 	if err := m.replayStray(d, f.tp); err != nil {
 		return err
 	}
 	name := logfile.FormatDirName(f.tp, logfile.DirStray)
 	cause := fmt.Sprintf("the metadata has no partition %s with topic id %v on this node", f.tp, id)
-	if id == (storage.TopicID{}) {
+	if id == (kmeta.UUID{}) {
 		cause = "its " + logfile.PartitionMetadata + " is missing, so its topic id is unknown"
 	}
 	m.log.Error("stray partition: its directory is renamed and kept, and an empty log may replace it; "+
@@ -228,7 +229,7 @@ func (m *Manager) makeStray(d *dataDir, f foundDir, id storage.TopicID) error {
 	if err := m.rename(d, f.name, name); err != nil {
 		return err
 	}
-	if id != (storage.TopicID{}) { // without an id, it may be the log of the present topic
+	if id != (kmeta.UUID{}) { // without an id, it may be the log of the present topic
 		m.forgetWatermark(d, f.tp)
 	}
 	return nil
@@ -244,21 +245,21 @@ func (m *Manager) rename(d *dataDir, name, newName string) error {
 // CreateLog creates a partition's log in the directory with the fewest partitions. It returns an open log of the same
 // topic id unchanged. Errors: *TopicIDError; *FailedError if the log exists but could not be opened; *DirsOfflineError
 // if it may exist in an offline directory (see CreateNewLog).
-func (m *Manager) CreateLog(tp TopicPartition, id storage.TopicID) (*storage.Log, error) {
+func (m *Manager) CreateLog(tp TopicPartition, id kmeta.UUID) (*storage.Log, error) {
 	return m.create(tp, id, false, true)
 }
 
 // CreateNewLog is CreateLog for a partition that was just created, which no offline directory can hold.
-func (m *Manager) CreateNewLog(tp TopicPartition, id storage.TopicID) (*storage.Log, error) {
+func (m *Manager) CreateNewLog(tp TopicPartition, id kmeta.UUID) (*storage.Log, error) {
 	return m.create(tp, id, true, false)
 }
 
 // CreateFirstLog is CreateLog for a partition that was assigned while the node was down. It reports no lost log.
-func (m *Manager) CreateFirstLog(tp TopicPartition, id storage.TopicID) (*storage.Log, error) {
+func (m *Manager) CreateFirstLog(tp TopicPartition, id kmeta.UUID) (*storage.Log, error) {
 	return m.create(tp, id, false, false)
 }
 
-func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected bool) (*storage.Log, error) {
+func (m *Manager) create(tp TopicPartition, id kmeta.UUID, isNew, expected bool) (*storage.Log, error) {
 	stripe := m.stripe(tp)
 	stripe.Lock()
 	defer stripe.Unlock()
@@ -268,7 +269,7 @@ func (m *Manager) create(tp TopicPartition, id storage.TopicID, isNew, expected 
 	case closed:
 		return nil, errClosed
 	case held != nil:
-		if have := held.log.TopicID(); have != id && have != (storage.TopicID{}) && id != (storage.TopicID{}) {
+		if have := held.log.TopicID(); have != id && have != (kmeta.UUID{}) && id != (kmeta.UUID{}) {
 			return nil, &storage.TopicIDError{Partition: tp, Have: have, Want: id}
 		}
 		return held.log, nil
@@ -331,10 +332,10 @@ func (m *Manager) reportRecreated(d *dataDir, tp TopicPartition) {
 
 // reopen retries a log that could not be opened for lack of free space or file descriptors. The caller holds tp's
 // stripe.
-func (m *Manager) reopen(tp TopicPartition, id storage.TopicID, failed failedLog) (*storage.Log, error) {
+func (m *Manager) reopen(tp TopicPartition, id kmeta.UUID, failed failedLog) (*storage.Log, error) {
 	d := failed.dir
 	have, err := storage.ReadPartitionMetadata(m.o.FS, path.Join(d.path, failed.name, logfile.PartitionMetadata))
-	if err == nil && have != id && id != (storage.TopicID{}) {
+	if err == nil && have != id && id != (kmeta.UUID{}) {
 		return nil, &storage.TopicIDError{Partition: tp, Have: have, Want: id}
 	}
 	if err == nil {
@@ -367,7 +368,7 @@ func (m *Manager) unreadDirs() (paths []string) {
 	return paths
 }
 
-func (m *Manager) createIn(d *dataDir, tp TopicPartition, id storage.TopicID) error {
+func (m *Manager) createIn(d *dataDir, tp TopicPartition, id kmeta.UUID) error {
 	if err := d.checkMounted(); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/testing/storagetest"
@@ -108,9 +109,9 @@ func TestStray(t *testing.T) {
 		t.Fatal(err)
 	}
 	m = w.open()
-	asked := map[TopicPartition]storage.TopicID{}
+	asked := map[TopicPartition]kmeta.UUID{}
 	var mu sync.Mutex
-	err := m.LoadLogs(t.Context(), func(tp TopicPartition, id storage.TopicID) bool {
+	err := m.LoadLogs(t.Context(), func(tp TopicPartition, id kmeta.UUID) bool {
 		mu.Lock()
 		defer mu.Unlock()
 		asked[tp] = id
@@ -119,7 +120,7 @@ func TestStray(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := (map[TopicPartition]storage.TopicID{{Topic: "known", Partition: 0}: topicIDOf("known"), {Topic: "unknown", Partition: 0}: topicIDOf("unknown"), {Topic: "bare", Partition: 0}: {}}); !maps.Equal(asked, want) {
+	if want := (map[TopicPartition]kmeta.UUID{{Topic: "known", Partition: 0}: topicIDOf("known"), {Topic: "unknown", Partition: 0}: topicIDOf("unknown"), {Topic: "bare", Partition: 0}: {}}); !maps.Equal(asked, want) {
 		t.Errorf("asked for %v", asked)
 	}
 	if got, want := w.ls("/data"), "bare-0.*-stray known-0 unknown-0.*-stray"; got != want {
@@ -231,7 +232,7 @@ func TestFewestPartitions(t *testing.T) {
 	var paths []string
 	for i, info := range infos {
 		paths = append(paths, info.Path)
-		if info.ID != (storage.TopicID{0: 0x11, 15: byte(i)}) || info.Usage.Total == 0 || info.Err != nil {
+		if info.ID != (kmeta.UUID{0: 0x11, 15: byte(i)}) || info.Usage.Total == 0 || info.Err != nil {
 			t.Errorf("%+v", info)
 		}
 	}
@@ -280,7 +281,7 @@ func TestInterruptedLoad(t *testing.T) {
 		m = w.open()
 		ctx, cancel := context.WithCancel(t.Context())
 		n := 0
-		err := m.LoadLogs(ctx, func(TopicPartition, storage.TopicID) bool {
+		err := m.LoadLogs(ctx, func(TopicPartition, kmeta.UUID) bool {
 			if n++; n == 3 {
 				cancel()
 			}
@@ -325,20 +326,20 @@ func TestLogMissing(t *testing.T) {
 	w.bubble(func(t *testing.T) {
 		m := w.start()
 		old, fresh := TopicPartition{Topic: "old"}, TopicPartition{Topic: "fresh"}
-		if _, err := m.CreateNewLog(fresh, storage.TopicID{1}); err != nil {
+		if _, err := m.CreateNewLog(fresh, kmeta.UUID{1}); err != nil {
 			t.Fatal(err)
 		}
 		if causes := w.causes("log-missing"); len(causes) > 0 {
 			t.Errorf("of a new partition: %q", causes)
 		}
-		if l, err := m.CreateLog(old, storage.TopicID{2}); err != nil || l.EndOffset() != 0 {
+		if l, err := m.CreateLog(old, kmeta.UUID{2}); err != nil || l.EndOffset() != 0 {
 			t.Fatalf("%v, %v", l, err)
 		}
 		if causes := w.causes("log-missing"); len(causes) != 1 || !strings.Contains(causes[0], "recreated empty") {
 			t.Errorf("causes %q", causes)
 		}
 		w.wantSaid("level=WARN", "partition=old-0", "directory=/data/old-0")
-		if _, err := m.CreateLog(old, storage.TopicID{2}); err != nil { // it is there
+		if _, err := m.CreateLog(old, kmeta.UUID{2}); err != nil { // it is there
 			t.Fatal(err)
 		}
 		if causes := w.causes("log-missing"); len(causes) != 1 {

@@ -3,7 +3,7 @@ package logdir
 import (
 	"testing"
 
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 	"github.com/quire-log/quire/internal/testing/tables"
 )
@@ -23,7 +23,7 @@ func TestNewLogHasNotLostTheRecordsOfAStray(t *testing.T) {
 	w.close(m, 7)
 	storagetest.Put(t, w.fs, "/a/replication-offset-checkpoint", "0\n1\norders 0 5\n")
 	m = w.open()
-	storagetest.Must(t, m.LoadLogs(t.Context(), func(TopicPartition, storage.TopicID) bool { return false }))
+	storagetest.Must(t, m.LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return false }))
 	if loss := m.Loss(w.create(m, "orders", 0).Partition()); loss != (Loss{LostLog, -1}) {
 		t.Errorf("the loss is %+v", loss)
 	}

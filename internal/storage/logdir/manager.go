@@ -93,7 +93,7 @@ type Manager struct {
 	flushSlots    chan struct{} // shared by all logs
 
 	// See Defer.
-	mayDefer        func(TopicPartition) (storage.TopicID, bool)
+	mayDefer        func(TopicPartition) (kmeta.UUID, bool)
 	openAllDeferred func(context.Context)
 
 	// stripes serialise the creation and deletion of each partition.
@@ -321,8 +321,8 @@ func (m *Manager) markDirsInUse() error {
 		}
 		d.releaseReserveAtStart(m.o.Disk)
 		err := d.markInUse()
-		if err == nil && d.meta.DirectoryID == (storage.TopicID{}) {
-			meta := Meta{ClusterID: m.meta.ClusterID, NodeID: m.meta.NodeID, DirectoryID: storage.RandomID()}
+		if err == nil && d.meta.DirectoryID == (kmeta.UUID{}) {
+			meta := Meta{ClusterID: m.meta.ClusterID, NodeID: m.meta.NodeID, DirectoryID: kmeta.RandomUUID()}
 			if err = writeMeta(m.o.FS, d.path, meta); err == nil {
 				d.setMeta(meta)
 			}
@@ -454,7 +454,7 @@ func (m *Manager) MetadataLog(c storage.Config) (*storage.Log, error) {
 		FS:        m.o.FS,
 		Dir:       path.Join(m.metadataDir.path, logfile.MetadataPartition.String()),
 		Partition: logfile.MetadataPartition,
-		TopicID:   storage.TopicID(kmeta.MetadataTopicID),
+		TopicID:   kmeta.MetadataTopicID,
 		Config:    c,
 		Metadata:  true,
 		Events:    m.o.Events,
@@ -480,7 +480,7 @@ func (m *Manager) PreviousBrokerEpoch() int64 { return m.previousEpoch }
 // A DirInfo describes a data directory.
 type DirInfo struct {
 	Path   string
-	ID     storage.TopicID // directory.id
+	ID     kmeta.UUID // directory.id
 	Usage  vfs.Usage
 	Disk   DiskState
 	Err    error // why it is offline, or nil

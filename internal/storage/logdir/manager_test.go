@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
@@ -37,7 +38,7 @@ func newWorld(t *testing.T, dirs ...string) *world {
 	t.Helper()
 	w := &world{t: t, fs: vfs.NewMem()}
 	for i, d := range dirs {
-		if err := Format(w.fs, d, Meta{"test-cluster", 1, storage.TopicID{0: 0x11, 15: byte(i)}}, nil); err != nil {
+		if err := Format(w.fs, d, Meta{"test-cluster", 1, kmeta.UUID{0: 0x11, 15: byte(i)}}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -203,8 +204,8 @@ func (w *world) ls(dir string) string {
 }
 
 // topicIDOf is the id that a topic has in these tests.
-func topicIDOf(topic string) storage.TopicID {
-	id := storage.TopicID{0: 0x22}
+func topicIDOf(topic string) kmeta.UUID {
+	id := kmeta.UUID{0: 0x22}
 	copy(id[1:], topic)
 	return id
 }
@@ -215,7 +216,7 @@ func TestManagerStopsAndStarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := w.start()
-	if got, want := m.Meta(), (Meta{"test-cluster", 1, storage.TopicID{0: 0x11}}); got != want {
+	if got, want := m.Meta(), (Meta{"test-cluster", 1, kmeta.UUID{0: 0x11}}); got != want {
 		t.Errorf("meta %+v, want %+v", got, want)
 	}
 	if got := m.PreviousBrokerEpoch(); got != 41 {
@@ -336,7 +337,7 @@ func TestManagerRefusals(t *testing.T) {
 	})
 	t.Run("two clusters", func(t *testing.T) {
 		w := newWorld(t, "/a")
-		if err := Format(w.fs, "/b", Meta{"else", 1, storage.TopicID{9, 9}}, nil); err != nil {
+		if err := Format(w.fs, "/b", Meta{"else", 1, kmeta.UUID{9, 9}}, nil); err != nil {
 			t.Fatal(err)
 		}
 		w.o.Dirs = []string{"/a", "/b"}
@@ -379,11 +380,11 @@ func TestOldMeta(t *testing.T) {
 	storagetest.Put(t, w.fs, "/b/meta.properties", "version=1\nnode.id=1\ncluster.id=test-cluster\n")
 	m := w.open()
 	a, _, err := Formatted(w.fs, "/a")
-	if err != nil || a.DirectoryID == (storage.TopicID{}) || a.NodeID != 1 || a.ClusterID != "test-cluster" || m.Meta() != a {
+	if err != nil || a.DirectoryID == (kmeta.UUID{}) || a.NodeID != 1 || a.ClusterID != "test-cluster" || m.Meta() != a {
 		t.Errorf("/a became %+v, %v; meta %+v", a, err, m.Meta())
 	}
 	b, _, err := Formatted(w.fs, "/b")
-	if err != nil || b.DirectoryID == (storage.TopicID{}) || b.DirectoryID == a.DirectoryID {
+	if err != nil || b.DirectoryID == (kmeta.UUID{}) || b.DirectoryID == a.DirectoryID {
 		t.Errorf("/b became %+v, %v", b, err)
 	}
 	if text := storagetest.Get(t, w.fs, "/a/meta.properties"); !strings.Contains(text, "version=1\n") || !strings.HasPrefix(text, "#\n#") {
@@ -454,7 +455,7 @@ func TestMetadataLog(t *testing.T) {
 		if again, err := m.MetadataLog(storage.DefaultConfig()); again != l || err != nil {
 			t.Errorf("asked again: %v, %v", again, err)
 		}
-		if len(m.Logs()) != 0 || len(m.Dirs()) != len(dirs) || m.Meta().DirectoryID != (storage.TopicID{0: 0x11, 15: 1}) {
+		if len(m.Logs()) != 0 || len(m.Dirs()) != len(dirs) || m.Meta().DirectoryID != (kmeta.UUID{0: 0x11, 15: 1}) {
 			t.Errorf("logs %v, dirs %v, meta %v", m.Logs(), m.Dirs(), m.Meta())
 		}
 		w.close(m, 1)

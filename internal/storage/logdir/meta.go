@@ -12,6 +12,7 @@ import (
 	"github.com/magiconair/properties"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -52,7 +53,7 @@ var metaLoader = properties.Loader{Encoding: properties.ISO_8859_1, DisableExpan
 type Meta struct {
 	ClusterID   string // "" if a version 0 file has none
 	NodeID      int32  // -1 if a version 0 file has none
-	DirectoryID storage.TopicID
+	DirectoryID kmeta.UUID
 }
 
 // A DirError says what is wrong with a data directory, and what to do.
@@ -123,10 +124,10 @@ func parseMeta(b []byte) (Meta, error) {
 		meta.NodeID = int32(n)
 	}
 	if id, ok := props.Get(keyDirectoryID); ok {
-		if meta.DirectoryID, err = storage.ParseTopicID(id); err != nil {
+		if meta.DirectoryID, err = kmeta.ParseUUID(id); err != nil {
 			return Meta{}, fmt.Errorf("%s: %w", keyDirectoryID, err)
 		}
-		if meta.DirectoryID.Reserved() {
+		if meta.DirectoryID.IsReserved() {
 			return Meta{}, fmt.Errorf("%s %v is a reserved id: remove the line, and the next start generates a new one",
 				keyDirectoryID, meta.DirectoryID)
 		}
@@ -195,8 +196,8 @@ func Format(fsys vfs.FS, dir string, meta Meta, bootstrap []byte) error {
 	case meta.NodeID < 0:
 		return dirErrorf(dir, "cannot be formatted for node id %d", meta.NodeID)
 	}
-	if meta.DirectoryID == (storage.TopicID{}) {
-		meta.DirectoryID = storage.RandomID()
+	if meta.DirectoryID == (kmeta.UUID{}) {
+		meta.DirectoryID = kmeta.RandomUUID()
 	}
 	if err := makeDir(fsys, dir); err != nil {
 		return &DirError{dir, err}
@@ -238,7 +239,7 @@ func makeDir(fsys vfs.FS, dir string) error {
 // checkMetas checks the directories' meta.properties against each other and against the configured ids.
 func checkMetas(dirs []*dataDir, nodeID int32, clusterID string) (Meta, error) {
 	var first *dataDir
-	seen := make(map[storage.TopicID]string)
+	seen := make(map[kmeta.UUID]string)
 	for _, d := range dirs {
 		if d.offline() != nil {
 			continue
@@ -257,7 +258,7 @@ func checkMetas(dirs []*dataDir, nodeID int32, clusterID string) (Meta, error) {
 					wrongClusterHint)
 			}
 		}
-		if id := d.meta.DirectoryID; id != (storage.TopicID{}) {
+		if id := d.meta.DirectoryID; id != (kmeta.UUID{}) {
 			if other, twice := seen[id]; twice {
 				return Meta{}, dirErrorf(d.path, "duplicate directory ID %v, found in %s too: if one is a copy, "+
 					"remove the line directory.id from its %s", id, other, metaFile)

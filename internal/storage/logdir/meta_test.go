@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage/checkpoint"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/golden"
 	"github.com/quire-log/quire/internal/testing/storagetest"
 )
 
-var testDirID = storage.TopicID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
+var testDirID = kmeta.UUID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
 
 func TestMetaBytes(t *testing.T) {
 	when := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -41,13 +41,13 @@ func TestParseMeta(t *testing.T) {
 		err  string // part of it; "": none
 	}{
 		{"version=1\ncluster.id=c\nnode.id=3\ndirectory.id=" + id, Meta{"c", 3, testDirID}, ""},
-		{"version=1\ncluster.id=c\nnode.id=3", Meta{"c", 3, storage.TopicID{}}, ""},
-		{"! old\r\nversion : 1\r\n  cluster.id c\r\nnode.id=\\\n 3\r\n", Meta{"c", 3, storage.TopicID{}}, ""},
-		{"version=1\ncluster.id=c\nnode.id=3\nsomething=else", Meta{"c", 3, storage.TopicID{}}, ""},
-		{"version=0\nbroker.id=5\ncluster.id=c", Meta{"c", 5, storage.TopicID{}}, ""},
-		{"broker.id=5", Meta{"", 5, storage.TopicID{}}, ""},
-		{"version=0\nbroker.id=-1", Meta{"", -1, storage.TopicID{}}, ""},
-		{"", Meta{"", -1, storage.TopicID{}}, ""},
+		{"version=1\ncluster.id=c\nnode.id=3", Meta{"c", 3, kmeta.UUID{}}, ""},
+		{"! old\r\nversion : 1\r\n  cluster.id c\r\nnode.id=\\\n 3\r\n", Meta{"c", 3, kmeta.UUID{}}, ""},
+		{"version=1\ncluster.id=c\nnode.id=3\nsomething=else", Meta{"c", 3, kmeta.UUID{}}, ""},
+		{"version=0\nbroker.id=5\ncluster.id=c", Meta{"c", 5, kmeta.UUID{}}, ""},
+		{"broker.id=5", Meta{"", 5, kmeta.UUID{}}, ""},
+		{"version=0\nbroker.id=-1", Meta{"", -1, kmeta.UUID{}}, ""},
+		{"", Meta{"", -1, kmeta.UUID{}}, ""},
 		{"version=2\ncluster.id=c\nnode.id=3", Meta{}, `unknown version "2"`},
 		{"version=1\nnode.id=3", Meta{}, "cluster.id is missing"},
 		{"version=1\ncluster.id=c", Meta{}, "node.id is missing"},
@@ -89,10 +89,10 @@ func TestFormat(t *testing.T) {
 		}
 	}
 	m = vfs.NewMem()
-	if err := Format(m, "d", Meta{"c", 0, storage.TopicID{}}, nil); err != nil {
+	if err := Format(m, "d", Meta{"c", 0, kmeta.UUID{}}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got, _, _ := Formatted(m, "d"); got.DirectoryID == (storage.TopicID{}) {
+	if got, _, _ := Formatted(m, "d"); got.DirectoryID == (kmeta.UUID{}) {
 		t.Error("no directory id was drawn")
 	}
 	for _, bad := range []Meta{{"", 1, testDirID}, {"c", -1, testDirID}} {
@@ -178,7 +178,7 @@ func TestGoldenDirectoryFiles(t *testing.T) {
 		storagetest.Put(t, m, "data/"+path.Base(name), string(b))
 	}
 	meta, ok, err := Formatted(m, "data")
-	if want := (Meta{"Z29sZGVuLWNsdXN0ZXItMQ", 1, meta.DirectoryID}); meta != want || !ok || err != nil || meta.DirectoryID == (storage.TopicID{}) {
+	if want := (Meta{"Z29sZGVuLWNsdXN0ZXItMQ", 1, meta.DirectoryID}); meta != want || !ok || err != nil || meta.DirectoryID == (kmeta.UUID{}) {
 		t.Errorf("meta %+v, %v, %v", meta, ok, err)
 	}
 	theirs := strings.SplitAfterN(storagetest.Get(t, m, "data/meta.properties"), "\n", 3)
@@ -256,7 +256,7 @@ func FuzzMeta(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if meta.DirectoryID == (storage.TopicID{}) || meta.NodeID < 0 {
+		if meta.DirectoryID == (kmeta.UUID{}) || meta.NodeID < 0 {
 			return // version 0: what we write again has both
 		}
 		again, err := parseMeta(appendMeta(nil, meta, time.Unix(0, 0)))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/textfile"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -106,7 +107,7 @@ func restoreMeta(fsys vfs.FS, dir string, copied []byte, log *slog.Logger) error
 }
 
 // ownMetaReplacement is metaReplacement, if the copy shows that the volume is the one with that directory id.
-func (d *dataDir) ownMetaReplacement(id storage.TopicID) []byte {
+func (d *dataDir) ownMetaReplacement(id kmeta.UUID) []byte {
 	copied := metaReplacement(d.fs, d.path)
 	if meta, err := parseMeta(copied); err != nil || meta.DirectoryID != id {
 		return nil
@@ -184,7 +185,7 @@ func ReplaceMeta(fsys vfs.FS, dir string, meta Meta) error { return writeMeta(fs
 func (m *Manager) replaceUnidentified(d *dataDir, f foundDir, damage error) error {
 	if m.o.LedElsewhere != nil && m.o.LedElsewhere(f.tp) {
 		m.log.Warn("a partition's directory has no topic id, so the partition is copied from its leader", "error", damage)
-		return m.makeStray(d, f, storage.TopicID{})
+		return m.makeStray(d, f, kmeta.UUID{})
 	}
 	command := RepairCommand(slices.Compact([]string{d.path, m.metadataDir.path})...)
 	return fmt.Errorf("%w; unless another broker can lead the partition, stop the node, and run `%s`", damage, command)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logcopy"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -152,7 +153,7 @@ func (v *move) createFuture() error {
 	if _, err := logfile.Touch(v.to.fs, v.future.Path(copyingMark)); err != nil {
 		return err
 	}
-	if id := v.h.log.TopicID(); id != (storage.TopicID{}) { // package stray needs it if the move is interrupted
+	if id := v.h.log.TopicID(); id != (kmeta.UUID{}) { // package stray needs it if the move is interrupted
 		if err := storage.WritePartitionMetadata(v.to.fs, v.future.Path(logfile.PartitionMetadata), id); err != nil {
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/lock"
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 )
@@ -244,7 +245,7 @@ func (m *Manager) failLogs(d *dataDir) {
 // an empty directory that still accepts files.
 func (d *dataDir) checkMounted() error { return d.checkMountedAs(d.id()) }
 
-func (d *dataDir) checkMountedAs(known storage.TopicID) error {
+func (d *dataDir) checkMountedAs(known kmeta.UUID) error {
 	err := d.checkDirectoryID(known)
 	if err != nil && d.ownMetaReplacement(known) != nil { // only the file is damaged, and restoreMeta follows
 		return nil
@@ -252,7 +253,7 @@ func (d *dataDir) checkMountedAs(known storage.TopicID) error {
 	return err
 }
 
-func (d *dataDir) checkDirectoryID(known storage.TopicID) error {
+func (d *dataDir) checkDirectoryID(known kmeta.UUID) error {
 	meta, formatted, err := Formatted(d.fs, d.path)
 	var damaged *DirError
 	switch {
@@ -264,9 +265,9 @@ func (d *dataDir) checkDirectoryID(known storage.TopicID) error {
 		return err
 	case !formatted:
 		return fmt.Errorf("%s is missing: is the volume mounted?: %w", metaFile, fs.ErrNotExist)
-	case known != (storage.TopicID{}) && meta.DirectoryID == (storage.TopicID{}):
+	case known != (kmeta.UUID{}) && meta.DirectoryID == (kmeta.UUID{}):
 		return fmt.Errorf("%s has no directory.id: the file is damaged, or %w", metaFile, errOtherVolume)
-	case known != (storage.TopicID{}) && known != meta.DirectoryID:
+	case known != (kmeta.UUID{}) && known != meta.DirectoryID:
 		return fmt.Errorf("%s gives directory.id %v, which was %v: %w", metaFile, meta.DirectoryID, known, errOtherVolume)
 	}
 	return nil
@@ -416,8 +417,8 @@ func (m *Manager) rescan(d *dataDir) ([]foundDir, error) {
 	if err := now.markInUse(); err != nil {
 		return nil, err
 	}
-	if now.meta.DirectoryID == (storage.TopicID{}) {
-		now.meta = Meta{ClusterID: m.meta.ClusterID, NodeID: m.meta.NodeID, DirectoryID: storage.RandomID()}
+	if now.meta.DirectoryID == (kmeta.UUID{}) {
+		now.meta = Meta{ClusterID: m.meta.ClusterID, NodeID: m.meta.NodeID, DirectoryID: kmeta.RandomUUID()}
 		if err := writeMeta(m.o.FS, d.path, now.meta); err != nil {
 			return nil, err
 		}
@@ -462,7 +463,7 @@ func (m *Manager) reopenFailed(d *dataDir, f foundDir, keep keepFunc) bool {
 			return true
 		}
 		// The topic was recreated in another directory while this one was offline.
-		keep = func(TopicPartition, storage.TopicID) bool { return false }
+		keep = func(TopicPartition, kmeta.UUID) bool { return false }
 	}
 	afterFailure := old != nil || failed.dir == d && failed.afterFailure
 	if old != nil && old.dir == d {

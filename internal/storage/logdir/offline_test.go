@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
 	"github.com/quire-log/quire/internal/testing/storagetest"
@@ -142,7 +143,7 @@ func TestUnreadDirectoryIsTakenBack(t *testing.T) {
 		broken.Store(true)
 		m = w.open()
 		var gone atomic.Bool
-		if err := m.LoadLogs(t.Context(), func(tp TopicPartition, _ storage.TopicID) bool { return tp.Topic != "old" || !gone.Load() }); err != nil {
+		if err := m.LoadLogs(t.Context(), func(tp TopicPartition, _ kmeta.UUID) bool { return tp.Topic != "old" || !gone.Load() }); err != nil {
 			t.Fatal(err)
 		}
 		m.Start()
@@ -230,7 +231,7 @@ func TestDirectoryGoesWhileItIsRead(t *testing.T) {
 						}
 						m = w.open()
 						armed.Store(true)
-						_ = m.LoadLogs(t.Context(), func(TopicPartition, storage.TopicID) bool { return true })
+						_ = m.LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return true })
 						m.Start()
 					} else {
 						gone.Store(true)
@@ -312,13 +313,13 @@ func TestAnotherVolumeIsNotTakenBack(t *testing.T) {
 		}},
 		{"another one", "another volume", func(w *world) {
 			_ = w.fs.RemoveAll("/b")
-			if err := Format(w.fs, "/b", Meta{"test-cluster", 1, storage.TopicID{9}}, nil); err != nil {
+			if err := Format(w.fs, "/b", Meta{"test-cluster", 1, kmeta.UUID{9}}, nil); err != nil {
 				w.t.Fatal(err)
 			}
 		}},
 		{"another cluster's", "invalid cluster.id", func(w *world) {
 			_ = w.fs.RemoveAll("/b")
-			if err := Format(w.fs, "/b", Meta{"someone-else", 1, storage.TopicID{0: 0x11, 15: 1}}, nil); err != nil {
+			if err := Format(w.fs, "/b", Meta{"someone-else", 1, kmeta.UUID{0: 0x11, 15: 1}}, nil); err != nil {
 				w.t.Fatal(err)
 			}
 		}},
@@ -488,7 +489,7 @@ func TestUnmountedDirectoryIsTakenBack(t *testing.T) {
 		if err := os.MkdirAll(d, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := Format(vfs.OS(), d, Meta{"test-cluster", 1, storage.TopicID{0: 0x11, 15: byte(i)}}, nil); err != nil {
+		if err := Format(vfs.OS(), d, Meta{"test-cluster", 1, kmeta.UUID{0: 0x11, 15: byte(i)}}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // subsystems lists the folders of internal/ from the top down. A subsystem imports only from lower rows,
-// and only tests import internal/testing.
+// and only tests import internal/testing. A folder with a row of its own is no part of the subsystem above it.
 var subsystems = [][]string{
 	{"cli"},
 	{"kafkatools"},
@@ -26,7 +26,7 @@ var subsystems = [][]string{
 	{"cluster"},
 	{"replica"},
 	{"wire"},
-	{"security", "erasure"},
+	{"security", "erase/erasedkeys"},
 	{"storage", "metadata"},
 	{"private"},
 	{"record", "kmeta", "config"},
@@ -40,7 +40,7 @@ var sharedByFamilies = map[string][]string{
 }
 
 // automated are the families whose functions cli/kubernetes calls.
-var automated = []string{"operate", "serve", "users"}
+var automated = []string{"cluster", "serve", "users"}
 
 // importsOtherFamily reports whether a folder of a subsystem may not import another of its folders.
 func importsOtherFamily(subsystem, family, folder string) bool {
@@ -66,6 +66,9 @@ func TestLayers(t *testing.T) {
 	split := func(pkg string) (subsystem, folder string) {
 		if rest, ok := strings.CutPrefix(pkg, internal); ok {
 			parts := strings.Split(rest+"/", "/")
+			if nested := parts[0] + "/" + parts[1]; rowOf(nested) >= 0 {
+				return nested, ""
+			}
 			return parts[0], parts[1]
 		}
 		return "", ""

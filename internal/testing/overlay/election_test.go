@@ -1,10 +1,10 @@
 package overlay
 
 const (
-	logFile     = "metadata/bestlog/log.go"
-	ruleFile    = "metadata/bestlog/rule.go"
-	waitFile    = "metadata/bestlog/wait.go"
-	lossFile    = "metadata/bestlog/loss.go"
+	logFile     = "metadata/logelection/log.go"
+	ruleFile    = "metadata/logelection/rule.go"
+	waitFile    = "metadata/logelection/wait.go"
+	lossFile    = "metadata/logelection/loss.go"
 	lastISRFile = "cluster/controller/lastisr.go"
 )
 

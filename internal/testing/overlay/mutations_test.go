@@ -36,7 +36,7 @@ var historyMutations = []mutation{
 	{"a follower truncates to its own end of the epoch", "replica/follower.go", "offset = min(offset, end)", ""},
 	{"a follower restarts below the leader's start", "replica/follower.go", "if Offset(r.LogStartOffset) >= asked.end &&", "if false &&"},
 	{"a compacted log of an earlier assignment is emptied", "replica/review.go", "return append(events, assignedAnew)", "return events"},
-	{"an added replica has no directory yet", "cluster/controller/partitionchange.go", "return metadata.UnassignedDirectory", "return defaultDirectory(ch.e.img.Broker(brokerID))"},
+	{"an added replica has no directory yet", "cluster/controller/partitionchange.go", "return kmeta.UnassignedDirectory", "return defaultDirectory(ch.e.img.Broker(brokerID))"},
 	{"a replica that may be elected is not emptied", "metadata/directories.go", "!p.KnownComplete(brokerID) && ", ""},
 	{"a left-over log reports no directory", "replica/completeness.go", "duties{directory: reportNothing}", "duties{}"},
 	{"a fetch from before a loss joins no ISR", "replica/review.go", "[]event{foundLossInUse}", "[]event{foundLoss}"},

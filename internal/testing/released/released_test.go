@@ -22,7 +22,7 @@ import (
 
 	"github.com/quire-log/quire"
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/storage/classic"
+	"github.com/quire-log/quire/internal/storage/kafka07"
 	"github.com/quire-log/quire/internal/testing/golden"
 )
 
@@ -173,7 +173,7 @@ func (t releasedTest) checkTopics(addr string) {
 }
 
 func (t releasedTest) checkClassic(dir string) {
-	l, err := classic.Open(classic.Options{FS: vfs.OS(), Dir: dir, Config: classic.DefaultConfig(), Cut: func(c classic.Cut) { t.Error(c) }})
+	l, err := kafka07.Open(kafka07.Options{FS: vfs.OS(), Dir: dir, Config: kafka07.DefaultConfig(), Cut: func(c kafka07.Cut) { t.Error(c) }})
 	t.must(err)
 	defer l.Close()
 	var got []string
@@ -182,10 +182,10 @@ func (t releasedTest) checkClassic(dir string) {
 		t.must(err)
 		var response bytes.Buffer
 		t.must(send.WriteTo(&response))
-		e, err := classic.FirstEntry(response.Bytes()[6:]) // after the length and the error code
+		e, err := kafka07.FirstEntry(response.Bytes()[6:]) // after the length and the error code
 		t.must(err)
 		t.must(e.Check(), e.Messages(1<<20, func(p []byte) error { got = append(got, string(p)); return nil }))
-		at += classic.Offset(len(e))
+		at += kafka07.Offset(len(e))
 	}
 	if want := strings.Fields("none last gzip last snappy last"); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

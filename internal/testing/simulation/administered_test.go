@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
 )
 
@@ -50,7 +51,7 @@ func (a *administrator) changeConfig(kind kmsg.ConfigResourceType, name string, 
 // A topicModel is created, grown, configured, deleted and created again. It does not exist while it has no partitions.
 type topicModel struct {
 	name       string
-	id         metadata.UUID
+	id         kmeta.UUID
 	partitions int32
 	configs    map[string]string
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
 // crashWithShortLastLeader writes x and y, and crashes all brokers. A is the last leader, and loses y.
@@ -53,7 +53,7 @@ func TestBestLogLeadsAfterACrashOfAll(t *testing.T) {
 
 func TestElectionWaitsForASetTime(t *testing.T) {
 	scenario(t, func(c *cluster) {
-		c.must(c.setDefault(bestlog.TimeoutKey, 60_000))
+		c.must(c.setDefault(logelection.TimeoutKey, 60_000))
 		c.must(c.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1"))
 		c.crashWithShortLastLeader()
 		c.start(B)
@@ -121,7 +121,7 @@ func TestUncleanElectionWaitsForABrokerThatIsStarting(t *testing.T) {
 		c.stop(A)
 		c.damage(A, "t-0", ".log", func([]byte) []byte { return nil })
 		c.start(A)
-		c.staysLeaderless(2 * bestlog.AnswerWait)
+		c.staysLeaderless(2 * logelection.AnswerWait)
 		release := c.net.hold(func(p packet) bool { return p.key == kmsg.BrokerHeartbeat && p.from == best })
 		c.boot(best)
 		time.Sleep(500 * time.Millisecond)

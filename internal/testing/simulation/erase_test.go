@@ -13,7 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/erase"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/storage"
@@ -31,7 +31,7 @@ type erasing struct {
 
 type sentErasure struct {
 	id, key      string
-	end          erasure.Position
+	end          erasedkeys.Position
 	acknowledged bool
 }
 
@@ -90,8 +90,8 @@ func (e *erasing) request(ctx context.Context) bool {
 	}
 	n := len(e.requests)
 	sent := sentErasure{id: fmt.Sprint(n), key: erasedKeyAt(int64(n % 4)), end: *a.Replicas[0].End}
-	digest := erasure.DigestOf(clusterID, []byte(sent.key))
-	configs, _ := erasure.Request{ID: sent.id, Topic: erasedTopic, TopicID: e.topicID(erasedTopic), Salt: clusterID, Ends: []erasure.Position{sent.end}, Digests: digest[:]}.Configs(metadata.EraseConfigPrefix)
+	digest := erasedkeys.DigestOf(clusterID, []byte(sent.key))
+	configs, _ := erasedkeys.Request{ID: sent.id, Topic: erasedTopic, TopicID: e.topicID(erasedTopic), Salt: clusterID, Ends: []erasedkeys.Position{sent.end}, Digests: digest[:]}.Configs(metadata.EraseConfigPrefix)
 	e.mu.Lock()
 	e.requests = append(e.requests, sent)
 	e.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 )
 
 const fsyncOn = "log.flush.interval.messages=1"
@@ -106,7 +106,7 @@ func TestFsyncThatIsTurnedOnAfterThePowerCutCountsForNothing(t *testing.T) {
 
 func TestOneIntactMemberLeadsAfterTheTimeLimitUnderAnyController(t *testing.T) {
 	scenario(t, func(c *cluster) {
-		c.must(c.setDefault(bestlog.TimeoutKey, 60_000))
+		c.must(c.setDefault(logelection.TimeoutKey, 60_000))
 		c.put("x")
 		c.cutPower(A, B, C)
 		c.start(B)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/quire-log/quire/internal/wire/peer"
+	"github.com/quire-log/quire/internal/base/timing"
 )
 
 // clientHost is the host of all clients. A node's host is its id.
@@ -180,7 +180,7 @@ func (n *network) dialer(from int32) func(context.Context, string, string) (net.
 		target := netip.MustParseAddrPort(address)
 		there := packet{from: from, to: int32(target.Addr().As4()[3]), port: int(target.Port()), key: -1}
 		back := packet{from: there.to, to: from, port: there.port, key: -1, response: true}
-		for pause := time.Millisecond; peer.Sleep(ctx, pause, nil); pause = time.Second {
+		for pause := time.Millisecond; timing.Sleep(ctx, pause); pause = time.Second {
 			if c, err := n.connect(address, there, back); c != nil || err != nil {
 				return c, err
 			}
@@ -230,7 +230,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		if n > 0 || err != nil {
 			return n, err
 		}
-		peer.Sleep(context.Background(), wait, c.signal)
+		timing.SleepOrWake(context.Background(), wait, c.signal)
 	}
 }
 

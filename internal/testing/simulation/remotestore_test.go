@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/tiered/objectstore"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // The remote store is the directory /store of cluster.remote. Brokers reach it as a directory or through a fakeS3.
@@ -93,7 +93,7 @@ func (c *cluster) callStore(ctx context.Context, key string, call func() ([]byte
 	case storeRefuses:
 		return errStoreFault
 	case storeIsSlow:
-		peer.Sleep(ctx, 2*time.Second, nil)
+		timing.Sleep(ctx, 2*time.Second)
 	case storeHangs:
 		<-ctx.Done()
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 var topics = []string{"a", "b", "c"}
@@ -81,7 +81,7 @@ func (c *cluster) startWorkload(replicas func() []int32, shrinking string) (stop
 		}
 }
 
-func (w *workload) pause(ms time.Duration) bool { return peer.Sleep(w.ctx, ms*time.Millisecond, nil) }
+func (w *workload) pause(ms time.Duration) bool { return timing.Sleep(w.ctx, ms*time.Millisecond) }
 
 // newRandom returns a source for one client. Only the test's own goroutine may call it.
 func (w *workload) newRandom() *rand.Rand { return rand.New(rand.NewPCG(w.random.Uint64(), 0)) }

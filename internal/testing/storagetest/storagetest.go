@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logfile"
@@ -26,7 +27,7 @@ func Config() storage.Config {
 
 func Options(fsys vfs.FS, cfg storage.Config) storage.LogOptions {
 	return storage.LogOptions{
-		FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: storage.TopicID{15: 200}, Config: cfg, Maintained: true,
+		FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: kmeta.UUID{15: 200}, Config: cfg, Maintained: true,
 	}
 }
 

@@ -20,11 +20,11 @@ import (
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/security/auth"
+	"github.com/quire-log/quire/internal/security/routeacl"
 	"github.com/quire-log/quire/internal/serde"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/route"
 )
 
 // Prefix starts the path of every route.
@@ -243,8 +243,8 @@ func (a *API) viewOnce(ctx context.Context) func() *health.View {
 
 // serve runs a route on the broker that owns its subject. keeps I2
 func (c *call) serve(e *endpoint) (any, error) {
-	subject := route.Subject{Topic: c.path("topic"), Group: c.group()}
-	if d := route.Needs(private.ConsoleKey, e.name()).Check(c.session, subject); d != nil {
+	subject := routeacl.Subject{Topic: c.path("topic"), Group: c.group()}
+	if d := routeacl.Needs(private.ConsoleKey, e.name()).Check(c.session, subject); d != nil {
 		return nil, c.forbidden(d.Operation, d.Resource, d.Name)
 	}
 	return e.handle(c)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/quire-log/quire/internal/erase"
 	"github.com/quire-log/quire/internal/erase/eraseclient"
-	"github.com/quire-log/quire/internal/erasure"
+	"github.com/quire-log/quire/internal/erase/erasedkeys"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
@@ -74,7 +74,7 @@ func erasureRoute(handle func(*eraseCall) (any, error)) func(*call) (any, error)
 	}
 }
 
-func (e *eraseCall) newRequest() (*erasure.Request, error) {
+func (e *eraseCall) newRequest() (*erasedkeys.Request, error) {
 	if len(e.body.Key) == 0 {
 		return nil, badRequest("give a key; an empty one cannot be erased")
 	}

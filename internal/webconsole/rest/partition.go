@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/quire-log/quire/internal/admin"
-	"github.com/quire-log/quire/internal/metadata/bestlog"
+	"github.com/quire-log/quire/internal/metadata/logelection"
 	"github.com/quire-log/quire/internal/record"
 	"github.com/quire-log/quire/internal/security/acl"
 	"github.com/quire-log/quire/internal/storage"
@@ -82,7 +82,7 @@ func listElections(c *call) (any, error) {
 		return c.node.Admin.Elections(c.ctx, t.Name, electionsListed), nil
 	}
 	report := c.node.Admin.Elections(c.ctx, t.Name, math.MaxInt)
-	report.Elections = slices.DeleteFunc(report.Elections, func(e bestlog.Status) bool { return int64(e.Partition) != partition })
+	report.Elections = slices.DeleteFunc(report.Elections, func(e logelection.Status) bool { return int64(e.Partition) != partition })
 	report.Total = len(report.Elections)
 	return report, nil
 }

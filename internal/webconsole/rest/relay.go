@@ -10,13 +10,14 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
 	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/routeacl"
 	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
-	"github.com/quire-log/quire/internal/wire/route"
 )
 
 const (
@@ -38,7 +39,7 @@ func (a *API) serveRelayed(ctx context.Context, req *wire.Request) (status int, 
 	var r Request
 	req.Authorizer = a.node.Authorizer
 	fromNode := req.Conn.Listener() == a.node.InterBrokerListener &&
-		route.Needs(private.ConsoleKey, route.Any).Check(req.Session(), route.Subject{}) == nil
+		routeacl.Needs(private.ConsoleKey, routeacl.Any).Check(req.Session(), routeacl.Subject{}) == nil
 	switch {
 	case !fromNode:
 		return Encode(Errorf(http.StatusForbidden, "a relayed console request needs the inter-broker listener, and CLUSTER_ACTION and ALTER on the cluster: add the nodes to super.users"))
@@ -152,13 +153,13 @@ func gather[T any](c *call, t *metadata.Topic, share func() ([]T, error), join f
 	brokers, gaps := c.contributors(t)
 	delete(brokers, c.node.ID)
 	others := slices.Sorted(maps.Keys(brokers))
-	pending := route.Scatter(others, brokersAtOnce, func(id int32) ([]T, error) {
+	pending := scatter.Ask(others, brokersAtOnce, func(id int32) ([]T, error) {
 		if view := c.view(); view.Silent(id) {
 			return nil, silentBroker(id, view.Answers[id])
 		}
 		return shareOf[T](ctx, c, id)
 	})
-	own := route.Answer[int32, []T]{From: c.node.ID}
+	own := scatter.Answer[int32, []T]{From: c.node.ID}
 	own.Value, own.Err = share()
 	all := []T{}
 	for _, got := range slices.Insert(pending.Gather(), 0, own) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/wire/route"
+	"github.com/quire-log/quire/internal/security/routeacl"
 )
 
 func TestRoutesAreDocumented(t *testing.T) {
@@ -28,7 +28,7 @@ func TestEndpointsMatchTheRouteTable(t *testing.T) {
 	for _, e := range endpoints() {
 		served = append(served, e.name())
 	}
-	if listed := route.Names(private.ConsoleKey); !slices.Equal(served, listed) {
+	if listed := routeacl.Names(private.ConsoleKey); !slices.Equal(served, listed) {
 		t.Errorf("the endpoints serve %q, and the table lists %q", served, listed)
 	}
 }

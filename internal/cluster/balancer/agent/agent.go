@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
 	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/kmeta"
@@ -16,7 +17,6 @@ import (
 	"github.com/quire-log/quire/internal/replica/logmove"
 	"github.com/quire-log/quire/internal/storage"
 	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 const (
@@ -123,7 +123,7 @@ func (a *Agent) Run(ctx context.Context) {
 				started = append(started, m)
 			}
 		}
-		peer.Sleep(ctx, loadEvery+time.Duration(len(a.o.Logs.Logs()))*loadPerReplica, nil)
+		timing.SleepOrWake(ctx, loadEvery+time.Duration(len(a.o.Logs.Logs()))*loadPerReplica, nil)
 		if !img.Balancing() {
 			idle, cancel := context.WithTimeout(ctx, loadEveryIdle)
 			_, _ = a.o.Image.Await(idle, (*metadata.Image).Balancing) // the next report is due either way

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/watch"
 )
 
@@ -68,16 +69,8 @@ func (k *keySet) run(ctx context.Context, log *slog.Logger) {
 			log.Info("fetched the JWKS again", "keys", len(next.keys))
 		}
 		k.state.Store(next)
-		sleep(ctx, fetchIntervalMin, nil) // keeps I2
-		sleep(ctx, pause-fetchIntervalMin, k.wanted)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
-	select {
-	case <-ctx.Done():
-	case <-wake:
-	case <-time.After(d):
+		timing.Sleep(ctx, fetchIntervalMin) // keeps I2
+		timing.SleepOrWake(ctx, pause-fetchIntervalMin, k.wanted)
 	}
 }
 

@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/admin"
+	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/admin/manage"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/command"
+	"github.com/quire-log/quire/internal/metadata"
+)
+
+const lossesAbout = `Examples:
+  quire cluster losses
+  quire cluster losses --acknowledge
+
+Usage: quire cluster losses [ID]... [--acknowledge] [--all] [--json]
+
+Lists the acknowledged records that the cluster has lost, or may have lost, with their partitions, offsets and causes.
+A loss stays a finding, also across restarts, until --acknowledge says that you have seen it. That changes no records.
+It applies to the losses that it lists: those with the given ids, or all.
+Exit code: 0 done, 1 failed, 2 usage error.
+`
+
+// Losses is `quire cluster losses`.
+func Losses(env command.Env, args []string) int {
+	p := command.NewParser(env, "quire cluster losses", lossesAbout)
+	c := &clusterCommand{Parser: p, connection: connect.FlagsWithTimeout(p)}
+	acknowledge := p.Flags.Bool("acknowledge", false, "end the findings and alerts of the listed losses")
+	all := p.Flags.Bool("all", false, "also list the losses that were acknowledged")
+	asJSON := p.Flags.Bool("json", false, "print JSON")
+	ids, ok, code := p.Parse(args)
+	if !ok {
+		return code
+	}
+	return c.run(func(ctx context.Context) error {
+		var report admin.LossReport
+		if err := c.get(ctx, "/losses", nil, &report); err != nil {
+			return err
+		}
+		var err error
+		if report.Losses, err = selectLosses(report.Losses, ids, *all); err != nil {
+			return err
+		}
+		if *acknowledge {
+			if err := c.acknowledgeLosses(ctx, report.Losses); err != nil {
+				return err
+			}
+		}
+		if *asJSON {
+			return json.NewEncoder(env.Stdout).Encode(report)
+		}
+		c.showLosses(report.Losses)
+		return nil
+	})
+}
+
+// selectLosses returns the losses with the ids. Without ids it returns those that are not acknowledged, or all.
+func selectLosses(losses []metadata.StoredLoss, ids []string, all bool) ([]metadata.StoredLoss, error) {
+	for _, id := range ids {
+		if !slices.ContainsFunc(losses, func(l metadata.StoredLoss) bool { return l.ID == id }) {
+			return nil, fmt.Errorf("no loss has the id %q; quire cluster losses --all lists them", id)
+		}
+	}
+	return slices.DeleteFunc(losses, func(l metadata.StoredLoss) bool {
+		if len(ids) > 0 {
+			return !slices.Contains(ids, l.ID)
+		}
+		return l.Acknowledged && !all
+	}), nil
+}
+
+func (c *clusterCommand) acknowledgeLosses(ctx context.Context, losses []metadata.StoredLoss) error {
+	var changes []manage.StateChange
+	for i, l := range losses {
+		if !l.Acknowledged {
+			changes = append(changes, manage.AcknowledgeLoss(l.ID))
+			losses[i].Acknowledged = true
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return c.change(ctx, changes...)
+}
+
+func (c *clusterCommand) showLosses(losses []metadata.StoredLoss) {
+	if len(losses) == 0 {
+		c.say("No loss of records waits to be acknowledged.")
+		return
+	}
+	var rows [][]string
+	waiting := false
+	for _, l := range losses {
+		partition, offsets, loss, state := "-", "unknown", "possible", "acknowledged"
+		if l.Topic != "" {
+			partition = fmt.Sprintf("%s-%d", l.Topic, l.Partition)
+		}
+		if known := findings.LostOffsets(l.Loss); known != "" {
+			offsets = known
+		}
+		if l.Certain {
+			loss = "certain"
+		}
+		if !l.Acknowledged {
+			state, waiting = "new", true
+		}
+		found := time.UnixMilli(l.TimeMs).UTC().Format(time.RFC3339)
+		rows = append(rows, []string{l.ID, found, partition, offsets, loss, state, fmt.Sprintf("%s: %s", l.Cause, l.Detail)})
+	}
+	command.WriteTable(c.Env.Stdout, []string{"ID", "FOUND", "PARTITION", "OFFSETS", "LOSS", "STATE", "CAUSE"}, rows)
+	if waiting {
+		c.say("\nOnce you have dealt with them, run quire cluster losses --acknowledge.")
+	}
+}

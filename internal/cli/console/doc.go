@@ -1,3 +1,0 @@
-// Package console implements the commands for records: quire produce, quire consume and quire topic trim.
-// It keeps the invariants of package command.
-package console

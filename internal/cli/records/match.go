@@ -1,0 +1,105 @@
+package records
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"github.com/tidwall/gjson"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quire-log/quire/internal/serde"
+)
+
+// A matcher holds the filters of `quire consume` for keys, headers and substrings. A record must pass all that are given.
+type matcher struct {
+	keys, headers      []string
+	keyPart, valuePart string
+}
+
+func (m *matcher) define(flags *pflag.FlagSet) {
+	flags.StringArrayVarP(&m.keys, "key", "k", nil, "print only records with this `KEY`; repeat it for any of several")
+	flags.StringArrayVarP(&m.headers, "header", "H", nil, "print only records with this header, as `NAME[=VALUE]`; may be repeated")
+	flags.StringVar(&m.keyPart, "key-contains", "", "print only records whose key contains `TEXT`")
+	flags.StringVar(&m.valuePart, "value-contains", "", "print only records whose value contains `TEXT`")
+}
+
+// check refuses an empty filter, which is often an unset variable in a script, and would pass every record.
+func (m *matcher) check(flags *pflag.FlagSet) error {
+	for _, name := range []string{"key-contains", "value-contains"} {
+		if f := flags.Lookup(name); f.Changed && f.Value.String() == "" {
+			return fmt.Errorf("--%s is empty", name)
+		}
+	}
+	if slices.Contains(m.headers, "") {
+		return errors.New("--header is empty")
+	}
+	return nil
+}
+
+// matches reports whether a record passes the matcher. It fails if it needs a registry that does not answer.
+func (d *decoder) matches(ctx context.Context, r *kgo.Record) (bool, error) {
+	for _, wanted := range d.headers {
+		name, value, hasValue := strings.Cut(wanted, "=")
+		isWanted := func(h kgo.RecordHeader) bool {
+			return d.equal([]byte(h.Key), name) && (!hasValue || d.equal(h.Value, value))
+		}
+		if !slices.ContainsFunc(r.Headers, isWanted) {
+			return false, nil
+		}
+	}
+	key, value := serde.Field{Data: r.Key, IsKey: true}, serde.Field{Data: r.Value, Key: r.Key}
+	if d.keys != nil {
+		isWanted := func(text []byte) bool {
+			return slices.ContainsFunc(d.keys, func(wanted string) bool { return d.equal(text, wanted) })
+		}
+		if ok, err := d.test(ctx, r, key, d.keyFormat, isWanted); !ok {
+			return false, err
+		}
+	}
+	if d.keyPart != "" {
+		if ok, err := d.test(ctx, r, key, d.keyFormat, func(text []byte) bool { return d.contains(text, d.keyPart) }); !ok {
+			return false, err
+		}
+	}
+	if d.valuePart != "" {
+		return d.test(ctx, r, value, d.valueFormat, func(text []byte) bool { return d.contains(text, d.valuePart) })
+	}
+	return true, nil
+}
+
+// test tries the bytes of a key or a value. If those are not text, or a format is given, it also tries their decoded form.
+func (d *decoder) test(ctx context.Context, r *kgo.Record, f serde.Field, format string, passes func([]byte) bool) (bool, error) {
+	switch {
+	case f.Data == nil:
+		return false, nil
+	case passes(f.Data):
+		return true, nil
+	case format == "" && serde.IsText(f.Data):
+		return false, nil
+	}
+	decoded := d.decodeField(ctx, r, f, format)
+	if decoded.Unavailable() {
+		return false, untestable("the filter", r, decoded.Err)
+	}
+	if decoded.JSON == nil {
+		return false, nil
+	}
+	parsed := gjson.ParseBytes(decoded.JSON) // a string is also tried without its quotes
+	return passes(decoded.JSON) || (parsed.Type == gjson.String && passes([]byte(parsed.Str))), nil
+}
+
+func (d *decoder) equal(text []byte, wanted string) bool {
+	return string(text) == wanted || (d.ignoreCase && strings.EqualFold(string(text), wanted))
+}
+
+func (d *decoder) contains(text []byte, part string) bool {
+	if d.ignoreCase {
+		text, part = bytes.ToLower(text), strings.ToLower(part)
+	}
+	return bytes.Contains(text, []byte(part))
+}

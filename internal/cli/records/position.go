@@ -1,0 +1,204 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/base/units"
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+)
+
+// A position is a place in each partition of a topic. The zero position is the start.
+type position struct {
+	kind int
+	n    int64
+}
+
+const (
+	atOffset = iota
+	fromEnd  // n is 0 or negative
+	atTime   // n is in ms since 1970
+)
+
+func parsePosition(text string) (position, error) {
+	n, notNumber := strconv.ParseInt(text, 10, 64)
+	at, notTime := units.ParseTime(text)
+	age, notAge := units.ParseDuration(text)
+	switch {
+	case text == "start" || text == "earliest":
+		return position{}, nil
+	case text == "end" || text == "latest":
+		return position{kind: fromEnd}, nil
+	case notNumber == nil && n < 0:
+		return position{fromEnd, n}, nil
+	case notNumber == nil:
+		return position{atOffset, n}, nil
+	case notAge == nil:
+		at = time.Now().Add(-age)
+	case notTime != nil:
+		return position{}, fmt.Errorf("%q is not a position: write start, end, 42, -10, 1h or 2026-01-31T12:00:00Z", text)
+	}
+	return position{atTime, max(at.UnixMilli(), 0)}, nil
+}
+
+// timestampHint returns a remark in parentheses if an offset looks like a time in milliseconds, or "".
+func timestampHint(offset int64) string {
+	if offset < 1e12 || offset >= 1e13 { // 2001 to 2286
+		return ""
+	}
+	return " (for a time, write " + time.UnixMilli(offset).UTC().Format(time.RFC3339Nano) + ")"
+}
+
+func isNegative(partition int32) bool { return partition < 0 }
+
+// offset returns where a group without a committed offset begins: at the start, at the end or at a time.
+func (p position) offset() kgo.Offset {
+	switch p.kind {
+	case atTime:
+		return kgo.NewOffset().AfterMilli(p.n)
+	case fromEnd:
+		return kgo.NewOffset().AtEnd()
+	}
+	return kgo.NewOffset().AtStart()
+}
+
+// A span is the offsets of a partition from next up to end, which is excluded.
+type span struct {
+	next, end int64
+	logEnd    int64 // the end offset of the partition
+}
+
+// spansOf finds two positions in some partitions of a topic, or in all. A position outside a log moves to its nearest end.
+func spansOf(
+	ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, only []int32, from, until position,
+) (map[int32]*span, error) {
+	for _, p := range only {
+		if err := checkPartition(t, p); err != nil {
+			return nil, err
+		}
+	}
+	chosen := *t
+	chosen.Partitions = nil
+	for _, p := range t.Partitions {
+		if only != nil && !slices.Contains(only, p.Partition) {
+			continue
+		}
+		if p.Leader < 0 {
+			return nil, fmt.Errorf("partition %d of %s has no leader; --partition selects the others", p.Partition, *t.Topic)
+		}
+		chosen.Partitions = append(chosen.Partitions, p)
+	}
+	var starts, ends map[client.TopicPartition]int64
+	err := client.Retry{}.Do(ctx, func() (err error) {
+		if starts, ends, err = a.Offsets(ctx, &chosen); errors.Is(err, kerr.LeaderNotAvailable) { // it had one just now, and may return
+			return client.Transient(err)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	var found [2]map[client.TopicPartition]int64
+	for i, at := range []position{from, until} {
+		found[i] = map[client.TopicPartition]int64{}
+		if at.kind == atTime {
+			if found[i], err = a.ListOffsets(ctx, client.SortedPartitions(ends), at.n); err != nil {
+				return nil, err
+			}
+		}
+		for p, end := range ends {
+			offset := found[i][p]
+			switch {
+			case at.kind == atOffset:
+				offset = at.n
+			case at.kind == fromEnd:
+				offset = end + at.n
+			case offset < 0: // no record is that late
+				offset = end
+			}
+			found[i][p] = min(max(offset, starts[p]), end)
+		}
+	}
+	spans := map[int32]*span{}
+	for p := range ends {
+		spans[p.Partition] = &span{found[0][p], found[1][p], ends[p]}
+	}
+	return spans, nil
+}
+
+// dropExhausted deletes the spans that have no record left for a consumer. franz-go does not tell when it has passed aborted
+// records or emptied batches, waits behind an open transaction, or finds its records deleted.
+func dropExhausted(ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, spans map[int32]*span, committed bool) error {
+	now, err := connect.Topic(ctx, a, *t.Topic)
+	if err != nil {
+		return err
+	}
+	if now.TopicID != t.TopicID {
+		return fmt.Errorf("topic %s was deleted and created again", *t.Topic)
+	}
+	for _, p := range slices.Sorted(maps.Keys(spans)) {
+		exhausted, err := spans[p].exhausted(ctx, a, now, p, committed)
+		if err != nil || !exhausted {
+			return err // one partition with records is reason enough to wait
+		}
+		delete(spans, p)
+	}
+	return nil
+}
+
+func (s span) exhausted(
+	ctx context.Context, a *client.Admin, t *kmsg.MetadataResponseTopic, partition int32, committed bool,
+) (bool, error) {
+	if int(partition) >= len(t.Partitions) || t.Partitions[partition].Leader < 0 {
+		return false, nil
+	}
+	req, isolation := kmsg.NewPtrFetchRequest(), kgo.ReadUncommitted()
+	if committed {
+		req.IsolationLevel, isolation = 1, kgo.ReadCommitted()
+	}
+	for s.next < s.end {
+		ask := kmsg.NewFetchRequestTopicPartition()
+		ask.Partition, ask.FetchOffset, ask.PartitionMaxBytes = partition, s.next, 64<<10
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: *t.Topic, TopicID: t.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{ask}}}
+		resp, err := client.CallBroker[*kmsg.FetchResponse](ctx, a, "fetch", t.Partitions[partition].Leader, req)
+		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return false, err
+		}
+		answer := &resp.Topics[0].Partitions[0]
+		if answer.ErrorCode == kerr.OffsetOutOfRange.Code {
+			p := client.TopicPartition{Topic: *t.Topic, Partition: partition}
+			starts, err := a.ListOffsets(ctx, []client.TopicPartition{p}, client.OffsetSpecs["earliest"])
+			if err != nil || starts[p] <= s.next {
+				return false, err
+			}
+			s.next = starts[p]
+			continue
+		}
+		if answer.ErrorCode != 0 {
+			return false, nil // the consumer gets the same error, and retries or fails
+		}
+		opts := kgo.ProcessFetchPartitionOpts{Offset: s.next, IsolationLevel: isolation}
+		read, next := kgo.ProcessFetchPartition(opts, answer, kgo.DefaultDecompressor(), nil)
+		switch {
+		case read.Err != nil:
+			return false, fmt.Errorf("%s at offset %d: %w", client.TopicPartition{Topic: *t.Topic, Partition: partition}, s.next, read.Err)
+		case len(read.Records) > 0:
+			return read.Records[0].Offset >= s.end, nil
+		case next <= s.next: // nothing more can be read, unless the broker throttles this client
+			behindOpenTransaction := committed && answer.LastStableOffset <= s.next
+			return resp.ThrottleMillis == 0 && (behindOpenTransaction || answer.HighWatermark >= s.end), nil
+		}
+		s.next = next
+	}
+	return true, nil
+}

@@ -1,0 +1,193 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/cli/connect"
+	"github.com/quire-log/quire/internal/client"
+	"github.com/quire-log/quire/internal/command"
+)
+
+const trimAbout = `Example:
+  quire topic trim orders --before 2026-01-31
+  quire topic trim orders --before 7d --dry-run
+  quire topic trim orders --before 1500 --partition 0
+
+Usage: quire topic trim TOPIC --before POSITION [--dry-run] [--yes]
+
+Shows what it would delete in each partition, asks, and deletes the records before POSITION. That cannot be undone.
+POSITION is an offset, a time such as 2026-01-31T12:00:00Z, an age such as 7d, -N to keep the last N offsets of each partition,
+or end to delete all records. With a time, each partition then starts at its first record that is not older.
+`
+
+// A partitionTrim is a row of the plan of `quire topic trim`.
+type partitionTrim struct {
+	Partition int32 `json:"partition"`
+	Start     int64 `json:"startOffset"`
+	NewStart  int64 `json:"newStartOffset"`
+	End       int64 `json:"endOffset"`
+}
+
+// A trimPlan is what `quire topic trim` deletes.
+type trimPlan struct {
+	Topic      string          `json:"topic"`
+	Partitions []partitionTrim `json:"partitions"`
+	Applied    bool            `json:"applied"`
+
+	topicID [16]byte
+}
+
+// Trim is `quire topic trim`.
+func Trim(env command.Env, args []string) int {
+	c := command.NewParser(env, "quire topic trim", trimAbout)
+	conn, yes, dryRun, asJSON := connect.FlagsWithTimeout(c), c.YesFlag(), c.DryRunFlag(), c.JSONFlag()
+	text := c.Flags.String("before", "", "delete the records before `POSITION`")
+	partitions := c.Flags.Int32SliceP("partition", "p", nil, "trim only partition `N`; may be repeated")
+	c.Flags.Lookup("partition").DefValue = "" // the help then shows no default
+	words, ok, code := c.ParseWords(args, 1, 1, "a topic")
+	if !ok {
+		return code
+	}
+	before, err := parsePosition(*text)
+	switch {
+	case !c.Flags.Changed("before"):
+		return c.UsageError("expected --before with an offset or a time")
+	case err != nil:
+		return c.UsageError("--before: %v", err)
+	case slices.ContainsFunc(*partitions, isNegative):
+		return c.UsageError("--partition is negative")
+	}
+	return conn.Run(c, func(ctx context.Context, a *client.Admin) error {
+		plan, err := planTrim(ctx, a, words[0], *partitions, before)
+		if err != nil {
+			return err
+		}
+		out := env.Stdout
+		if *asJSON {
+			out = env.Stderr
+		}
+		plan.write(out)
+		switch deleted, _ := plan.totals(); {
+		case deleted == 0:
+			fmt.Fprintln(out, "\nNo record is before that position. Nothing was changed.")
+		case *dryRun:
+			fmt.Fprintf(out, "\nThis would delete %s. Nothing was changed.\n", plan.amount())
+		default:
+			question := fmt.Sprintf("Delete %s of %s from %s?", plan.amount(), plan.Topic, a.Address())
+			if err := command.Confirm(ctx, env, question, *yes); err != nil {
+				return err
+			}
+			if err := plan.apply(ctx, a); err != nil {
+				return err
+			}
+			fmt.Fprintf(out, "\nDeleted %s of %s.\n", plan.amount(), plan.Topic)
+		}
+		if *asJSON {
+			return command.WriteJSON(env.Stdout, plan)
+		}
+		return nil
+	})
+}
+
+func planTrim(ctx context.Context, a *client.Admin, topic string, only []int32, before position) (*trimPlan, error) {
+	t, err := connect.Topic(ctx, a, topic)
+	if err != nil {
+		return nil, err
+	}
+	if t.IsInternal {
+		return nil, fmt.Errorf("%s is an internal topic, which holds the state of groups or transactions; it cannot be trimmed", topic)
+	}
+	spans, err := spansOf(ctx, a, t, only, position{}, before)
+	if err != nil {
+		return nil, err
+	}
+	plan := &trimPlan{Topic: topic, topicID: t.TopicID}
+	for _, p := range slices.Sorted(maps.Keys(spans)) {
+		s := spans[p]
+		// A timestamp that is read as an offset, or the offset of another partition, must not delete everything.
+		if before.kind == atOffset && before.n > s.logEnd {
+			return nil, fmt.Errorf("offset %d is beyond the end of partition %d, which is %d%s; "+
+				"--partition selects partitions, and --before end deletes all records", before.n, p, s.logEnd, timestampHint(before.n))
+		}
+		plan.Partitions = append(plan.Partitions, partitionTrim{p, s.next, s.end, s.logEnd})
+	}
+	return plan, nil
+}
+
+// totals counts offsets. Compaction and transaction markers make these upper bounds for records.
+func (p *trimPlan) totals() (deleted, kept int64) {
+	for _, row := range p.Partitions {
+		deleted += row.NewStart - row.Start
+		kept += row.End - row.NewStart
+	}
+	return deleted, kept
+}
+
+// amount is a phrase such as "up to 3 records".
+func (p *trimPlan) amount() string {
+	deleted, kept := p.totals()
+	if kept == 0 {
+		return fmt.Sprintf("all records (up to %d) in %s", deleted, command.Count(int64(len(p.Partitions)), "partition"))
+	}
+	return "up to " + command.Count(deleted, "record")
+}
+
+func (p *trimPlan) write(w io.Writer) {
+	var rows [][]string
+	for _, r := range p.Partitions {
+		var cells []string
+		for _, n := range []int64{int64(r.Partition), r.Start, r.NewStart, r.End, r.NewStart - r.Start} {
+			cells = append(cells, command.Cell(&n))
+		}
+		rows = append(rows, cells)
+	}
+	command.WriteTable(w, []string{"PARTITION", "START", "NEW-START", "END", "DELETES"}, rows)
+}
+
+// apply deletes up to the offsets of the plan, so it keeps records that were written since.
+func (p *trimPlan) apply(ctx context.Context, a *client.Admin) error {
+	t, err := connect.Topic(ctx, a, p.Topic) // the question may have been open for long
+	if err != nil {
+		return err
+	}
+	if t.TopicID != p.topicID {
+		return fmt.Errorf("topic %s was deleted and created again; nothing was changed", p.Topic)
+	}
+	topic := kmsg.DeleteRecordsRequestTopic{Topic: p.Topic}
+	for _, row := range p.Partitions {
+		if row.NewStart > row.Start {
+			part := kmsg.DeleteRecordsRequestTopicPartition{Partition: row.Partition, Offset: row.NewStart}
+			topic.Partitions = append(topic.Partitions, part)
+		}
+	}
+	req := &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{topic}, TimeoutMillis: a.TimeoutMillis()}
+	resp, err := client.Call[*kmsg.DeleteRecordsResponse](ctx, a, "deleteRecords", req)
+	if err != nil {
+		return fmt.Errorf("%w\nSome partitions may have been trimmed; see quire topic describe %s", err, p.Topic)
+	}
+	var failures []error
+	for _, answer := range resp.Topics {
+		for _, part := range answer.Partitions {
+			err := client.Needs(client.BrokerError(part.ErrorCode, nil), "Delete on topic "+p.Topic)
+			if client.Is(err, kerr.PolicyViolation) {
+				err = errors.New("the topic's cleanup.policy must include delete; quire erase removes single keys")
+			}
+			if err != nil {
+				failures = append(failures, fmt.Errorf("partition %d: %w", part.Partition, err))
+			}
+		}
+	}
+	if len(failures) > 0 {
+		return fmt.Errorf("%d of %s failed; %w", len(failures), command.Count(int64(len(topic.Partitions)), "partition"), failures[0])
+	}
+	p.Applied = true
+	return nil
+}

@@ -1,0 +1,36 @@
+package erasedkeys
+
+import "github.com/quire-log/quire/internal/storage"
+
+// This file is the whole interface to the log: a Set is the storage.BatchFilter of its config.
+
+// BatchFilter returns s for storage.Config.Filter. It is nil for the empty set.
+func (s *Set) BatchFilter() storage.BatchFilter {
+	if s == nil {
+		return nil
+	}
+	return s
+}
+
+// Of returns the requests that a log applies now.
+func Of(l *storage.Log) *Set {
+	set, _ := l.Config().Filter.(*Set)
+	return set
+}
+
+// Reaches is Covers.
+func (s *Set) Reaches(partition int32, epoch Epoch, offset Offset) bool {
+	return s.Covers(partition, Position{epoch, offset})
+}
+
+// Apply is Filter.Batches.
+func (s *Set) Apply(partition int32, batches []byte) (_ []byte, changed bool) {
+	return s.Filter(partition).Batches(batches)
+}
+
+// Files returns a Filter with that Pace.
+func (s *Set) Files(partition int32, pace func(bytes int) error) storage.FileFilter {
+	f := s.Filter(partition)
+	f.Pace = pace
+	return f
+}

@@ -1,0 +1,146 @@
+package erasedkeys
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	// KeysMax bounds the keys of one request.
+	KeysMax = 50_000
+	// DigestSize is the bytes of a Digest.
+	DigestSize = 16
+	// partBytes is below Kafka's limit for the value of a config.
+	partBytes = 30_000
+	version   = 1
+)
+
+// A Digest stands for a key.
+type Digest [DigestSize]byte
+
+// DigestOf returns the start of the SHA-256 of the salt and the key. keeps I1
+func DigestOf(salt string, key []byte) Digest {
+	var buf [128]byte
+	sum := sha256.Sum256(append(append(buf[:0], salt...), key...))
+	return Digest(sum[:DigestSize])
+}
+
+// A Position orders the batches of all replicas of a partition, even of those that have diverged.
+type Position struct {
+	Epoch  Epoch  `json:"epoch"`
+	Offset Offset `json:"offset"`
+}
+
+func (p Position) before(end Position) bool {
+	return p.Epoch < end.Epoch || p.Epoch == end.Epoch && p.Offset < end.Offset
+}
+
+// A Request asks to erase keys from one topic. It is immutable.
+type Request struct {
+	ID      string     `json:"-"`
+	Version int        `json:"version"`
+	Topic   string     `json:"topic"`
+	TopicID [16]byte   `json:"topic_id"`
+	Time    int64      `json:"time"` // ms
+	Salt    string     `json:"salt"`
+	Ends    []Position `json:"ends"`    // by partition; nil covers every batch
+	Digests []byte     `json:"digests"` // one after the other
+}
+
+// Keys is the number of its keys.
+func (r *Request) Keys() int { return len(r.Digests) / DigestSize }
+
+// Unbounded returns a copy that covers every batch.
+func (r Request) Unbounded() *Request {
+	r.Ends = nil
+	return &r
+}
+
+// covers reports whether a batch that begins at a position is covered. Message formats 0 and 1 have the epoch -1. keeps I2
+func (r *Request) covers(partition int32, at Position) bool {
+	return r.Ends == nil || int(partition) < len(r.Ends) && at.before(r.Ends[partition])
+}
+
+// Configs returns the request as the configs PREFIXID.0, PREFIXID.1 and so on. Their values, joined, are its JSON.
+func (r Request) Configs(prefix string) (map[string]string, error) {
+	r.Version = version
+	text, err := json.Marshal(r)
+	configs := map[string]string{}
+	for part := range slices.Chunk(text, partBytes) {
+		configs[prefix+r.ID+"."+strconv.Itoa(len(configs))] = string(part)
+	}
+	return configs, err
+}
+
+// StoredBytes returns the size of all requests among configs, and of those for a topic name. It does not decode them:
+// Configs puts the topic near the start of the first part.
+func StoredBytes(prefix string, configs map[string]string, topic string) (all, ofTopic int) {
+	start := fmt.Sprintf(`{"version":%d,"topic":%q,`, version, topic)
+	for key, value := range configs {
+		rest, isRequest := strings.CutPrefix(key, prefix)
+		if !isRequest {
+			continue
+		}
+		all += len(value)
+		id, _, _ := strings.Cut(rest, ".")
+		if strings.HasPrefix(configs[prefix+id+".0"], start) {
+			ofTopic += len(value)
+		}
+	}
+	return all, ofTopic
+}
+
+var validID = regexp.MustCompile(`^[0-9a-z-]{1,40}$`)
+
+// Parse returns the requests among configs, oldest first. The error names those that it left out.
+func Parse(prefix string, configs map[string]string) (requests []*Request, _ error) {
+	ids := map[string]bool{}
+	for key := range configs {
+		if rest, ok := strings.CutPrefix(key, prefix); ok {
+			id, _, _ := strings.Cut(rest, ".")
+			ids[id] = true
+		}
+	}
+	var errs []error
+	for id := range ids {
+		var text []byte
+		for n := 0; configs[prefix+id+"."+strconv.Itoa(n)] != ""; n++ {
+			text = append(text, configs[prefix+id+"."+strconv.Itoa(n)]...)
+		}
+		if r, err := decode(id, text); err != nil {
+			errs = append(errs, fmt.Errorf("erase request %.40q: %w", id, err))
+		} else {
+			requests = append(requests, r)
+		}
+	}
+	slices.SortFunc(requests, func(a, b *Request) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.ID, b.ID)) })
+	return requests, errors.Join(errs...)
+}
+
+func decode(id string, text []byte) (*Request, error) {
+	r := &Request{ID: id}
+	switch err := json.Unmarshal(text, r); {
+	case err != nil:
+		return nil, err
+	case r.Version != version:
+		return nil, fmt.Errorf("it has version %d, and this release reads %d", r.Version, version)
+	case !validID.MatchString(id) || len(r.Ends) == 0:
+		return nil, errors.New("its id is invalid, or it names no partition")
+	}
+	return r, r.CheckKeys()
+}
+
+// CheckKeys checks the number of digests.
+func (r *Request) CheckKeys() error {
+	if r.Keys() == 0 || r.Keys() > KeysMax || len(r.Digests)%DigestSize != 0 {
+		return fmt.Errorf("a request takes 1 to %d keys", KeysMax)
+	}
+	return nil
+}
