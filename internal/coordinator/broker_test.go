@@ -28,7 +28,8 @@ func newBroker(t testing.TB, fs vfs.FS, dir string, c storage.Config) *broker {
 	t.Helper()
 	b := &broker{t: t, id: 1, log: slog.New(slog.DiscardHandler)}
 	b.image.Store(metadata.Empty())
-	if err := logdir.Format(fs, dir, logdir.Meta{ClusterID: kmeta.RandomUUID().String(), NodeID: b.id, DirectoryID: kmeta.RandomUUID()}, nil); err != nil {
+	if err := logdir.Format(fs, dir, logdir.Meta{ClusterID: kmeta.RandomUUID().String(), NodeID: b.id, DirectoryID: kmeta.RandomUUID()},
+		nil); err != nil {
 		t.Fatal(err)
 	}
 	logs, err := logdir.OpenManager(logdir.ManagerOptions{

@@ -43,5 +43,7 @@ func (b *Broker) HasOnline(directory kmeta.UUID) bool {
 
 // Cordoned reports whether none of the broker's directories takes new replicas.
 func (b *Broker) Cordoned() bool {
-	return len(b.Directories) > 0 && !slices.ContainsFunc(b.Directories, func(id kmeta.UUID) bool { return !slices.Contains(b.CordonedDirectories, id) })
+	return len(b.Directories) > 0 && !slices.ContainsFunc(b.Directories, func(id kmeta.UUID) bool {
+		return !slices.Contains(b.CordonedDirectories, id)
+	})
 }

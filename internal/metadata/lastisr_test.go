@@ -54,7 +54,8 @@ func TestLastISRIsDerived(t *testing.T) {
 // A member that has crashed is in neither the ISR nor the ELR. It must still say that it has lost its log.
 func TestAMemberIsNotNewlyAssigned(t *testing.T) {
 	p := &Partition{
-		Leader: -1, Replicas: []int32{1, 2, 3}, Directories: []kmeta.UUID{{15: 9, 0: 1}, kmeta.UnassignedDirectory, kmeta.UnassignedDirectory},
+		Leader: -1, Replicas: []int32{1, 2, 3}, Directories: []kmeta.UUID{{15: 9, 0: 1}, kmeta.UnassignedDirectory,
+			kmeta.UnassignedDirectory},
 		lastISR: &LastISR{Members: []int32{1, 2}},
 	}
 	if p.NewlyAssigned(2) || !p.NewlyAssigned(3) {

@@ -42,7 +42,8 @@ func TestEmpty(t *testing.T) {
 	if img.Offset() != -1 || img.Epoch() != -1 || len(img.Records()) != 0 || img.TopicCount() != 0 || img.NextProducerID() != 0 || img.MetadataVersion() != 0 {
 		t.Errorf("empty image at %d, with %v", img.Offset(), img.Records())
 	}
-	if img.Topic("t") != nil || img.TopicByID(kmeta.UUID{1}) != nil || img.Broker(1) != nil || img.Controller(1) != nil || img.Quota(nil) != nil ||
+	if img.Topic("t") != nil || img.TopicByID(kmeta.UUID{1}) != nil || img.Broker(1) != nil || img.Controller(1) != nil ||
+		img.Quota(nil) != nil ||
 		img.Configs(TopicResource, "t") != nil || img.ConfigResources(TopicResource) != nil || img.Feature(GroupVersion) != 0 {
 		t.Error("an empty image has something")
 	}
@@ -65,7 +66,8 @@ func TestPartitionChange(t *testing.T) {
 		{"the same leader", func(r *kmeta.PartitionChangeRecord) { r.Leader = 1 }, func(p *Partition) { p.LeaderEpoch = 6 }},
 		{"no leader", func(r *kmeta.PartitionChangeRecord) { r.Leader = -1 }, func(p *Partition) { p.Leader, p.LeaderEpoch = -1, 6 }},
 		{"recovered", func(r *kmeta.PartitionChangeRecord) { r.LeaderRecoveryState = 0 }, func(p *Partition) { p.LeaderRecoveryState = 0 }},
-		{"directories", func(r *kmeta.PartitionChangeRecord) { r.Directories = []kmeta.UUID{{1}, {3}} }, func(p *Partition) { p.Directories = []kmeta.UUID{{1}, {3}} }},
+		{"directories", func(r *kmeta.PartitionChangeRecord) { r.Directories = []kmeta.UUID{{1}, {3}} },
+			func(p *Partition) { p.Directories = []kmeta.UUID{{1}, {3}} }},
 		{"replicas, with no word of directories", func(r *kmeta.PartitionChangeRecord) {
 			r.Replicas, r.AddingReplicas, r.RemovingReplicas = []int32{3, 2, 1}, []int32{3}, []int32{1}
 		}, func(p *Partition) {
@@ -234,7 +236,9 @@ func TestGoneAndBack(t *testing.T) {
 	if q := img.Quota([]QuotaEntity{{"user", nil}}); q == nil || q.Values["k"] != 2 {
 		t.Errorf("the quota is %v", q)
 	}
-	_, _, err := NewReplayer(img).Replay([]kmeta.Record{partitionRecord(7, 0), &kmeta.RemoveTopicRecord{TopicID: kmeta.UUID{7}}, partitionRecord(7, 1)}, 20, 0)
+	_, _, err := NewReplayer(img).Replay([]kmeta.Record{
+		partitionRecord(7, 0), &kmeta.RemoveTopicRecord{TopicID: kmeta.UUID{7}}, partitionRecord(7, 1),
+	}, 20, 0)
 	if err == nil {
 		t.Error("a partition came to a topic that was gone")
 	}
@@ -307,7 +311,8 @@ func TestReplayErrors(t *testing.T) {
 		{&kmeta.TopicRecord{Name: "x", TopicID: kmeta.UUID{1}}, "TOPIC_RECORD: topic id " + kmeta.UUID{1}.String() + " of x is that of t1"},
 		{partitionRecord(9, 0), "PARTITION_RECORD: no topic with id " + id.String()},
 		{partitionRecord(1, -1), "PARTITION_RECORD: partition -1 of topic id " + kmeta.UUID{1}.String() + ": a topic has at most 1048576"},
-		{partitionRecord(1, 1<<20), "PARTITION_RECORD: partition 1048576 of topic id " + kmeta.UUID{1}.String() + ": a topic has at most 1048576"},
+		{partitionRecord(1, 1<<20),
+			"PARTITION_RECORD: partition 1048576 of topic id " + kmeta.UUID{1}.String() + ": a topic has at most 1048576"},
 		{&kmeta.PartitionRecord{TopicID: kmeta.UUID{1}, Replicas: []int32{1}, Directories: []kmeta.UUID{{}, {}}},
 			"PARTITION_RECORD: partition 0 of topic id " + kmeta.UUID{1}.String() + ": 2 directories for 1 replicas"},
 		{partitionRecord(1, 2), "after it: topic t1 has 3 partitions, but no partition 1"},
@@ -360,7 +365,9 @@ func manyTopics(b *testing.B) *Image {
 		id := kmeta.UUID{byte(n), byte(n >> 8), 1}
 		recs = append(recs, &kmeta.TopicRecord{Name: fmt.Sprintf("topic-%d", n), TopicID: id})
 		for p := range int32(3) {
-			recs = append(recs, &kmeta.PartitionRecord{PartitionID: p, TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: []kmeta.UUID{{1}}})
+			recs = append(recs, &kmeta.PartitionRecord{
+				PartitionID: p, TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: []kmeta.UUID{{1}},
+			})
 		}
 	}
 	return replaySnapshot(b, recs, 0, 0)
@@ -372,7 +379,9 @@ func BenchmarkCreateTopicAmong10000(b *testing.B) {
 	for n := 0; b.Loop(); n++ {
 		_, _, err := NewReplayer(img).Replay([]kmeta.Record{
 			&kmeta.TopicRecord{Name: "one-more", TopicID: kmeta.UUID{2}},
-			&kmeta.PartitionRecord{TopicID: kmeta.UUID{2}, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: []kmeta.UUID{{1}}},
+			&kmeta.PartitionRecord{
+				TopicID: kmeta.UUID{2}, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: []kmeta.UUID{{1}},
+			},
 		}, Offset(n+1), 0)
 		if err != nil {
 			b.Fatal(err)

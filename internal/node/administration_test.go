@@ -206,7 +206,7 @@ func TestUpdateFeatures(t *testing.T) {
 		if message != c.message || (code == 95) != (c.message != "") || code != 95 && code != 0 {
 			t.Errorf("%s=%d: code %d, %q, want %q", c.feature, c.level, code, message, c.message)
 		}
-		if got := n.image().Feature(c.feature); got != c.after {
+		if got := n.Image().Feature(c.feature); got != c.after {
 			t.Errorf("%s=%d left level %d, want %d", c.feature, c.level, got, c.after)
 		}
 	}

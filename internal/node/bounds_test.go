@@ -18,9 +18,11 @@ func TestLeaderHints(t *testing.T) {
 	n := dataNode(t, "", "listeners", "PLAINTEXT://0.0.0.0:0")
 	c := dialNode(t, n)
 	c.topic("t", 1)
-	img := n.image()
+	img := n.Image()
 	// The partition goes from this node while metadata still shows it here, as in the moment before a change is shown.
-	if err := n.replicas.Apply(img, &metadata.Delta{Before: img, After: img, Deleted: []*metadata.Topic{img.Topic("t")}}); err != nil {
+	if err := n.broker.replicas.Apply(img, &metadata.Delta{
+		Before: img, After: img, Deleted: []*metadata.Topic{img.Topic("t")},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	resp := c.ask(kafkatest.Produce(10, "t", [16]byte{}, 1, pack(t, nil, "v"))).(*kmsg.ProduceResponse)
@@ -39,7 +41,7 @@ func TestNameOfAYoungerTopic(t *testing.T) {
 	n := dataNode(t, "")
 	c := dialNode(t, n)
 	c.topic("t", 1)
-	img := n.image()
+	img := n.Image()
 	younger := kmeta.RandomUUID()
 	next, delta, err := metadata.NewReplayer(img).Replay([]kmeta.Record{
 		&kmeta.RemoveTopicRecord{TopicID: img.Topic("t").ID},
@@ -49,7 +51,7 @@ func TestNameOfAYoungerTopic(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.replicas.Apply(next, delta); err != nil { // and not shown yet
+	if err := n.broker.replicas.Apply(next, delta); err != nil { // and not shown yet
 		t.Fatal(err)
 	}
 	for _, v := range []int16{12, 13} {
@@ -58,7 +60,7 @@ func TestNameOfAYoungerTopic(t *testing.T) {
 			t.Errorf("v%d: error %d, want %d", v, p.ErrorCode, kerr.NotLeaderForPartition.Code)
 		}
 	}
-	if end := n.replicas.PartitionByID(younger, 0).Log().EndOffset(); end != 0 {
+	if end := n.broker.replicas.PartitionByID(younger, 0).Log().EndOffset(); end != 0 {
 		t.Errorf("%d records came to the younger topic", end)
 	}
 }

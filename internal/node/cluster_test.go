@@ -129,7 +129,7 @@ func TestApiVersionsBytes(t *testing.T) {
 func TestMetadata(t *testing.T) {
 	n := startNode(t, "broker.rack", "r1")
 	createTopics(t, n, "a", "b")
-	host, port := splitAddr(n.listeners[0].bound.Addr())
+	host, port := splitAddr(n.net.listeners[0].bound.Addr())
 	for version := int16(0); version <= 13; version++ {
 		all := kmsg.NewPtrMetadataRequest()
 		if version == 0 {
@@ -169,7 +169,7 @@ func TestMetadata(t *testing.T) {
 func TestMetadataLookups(t *testing.T) {
 	n := startNode(t)
 	createTopics(t, n, "a")
-	id := n.image().Topic("a").ID
+	id := n.Image().Topic("a").ID
 	byName := func(name string) kmsg.MetadataRequestTopic {
 		rt := kmsg.NewMetadataRequestTopic()
 		rt.Topic = &name
@@ -228,7 +228,7 @@ func TestAdvertised(t *testing.T) {
 		"inter.broker.listener.name", "ONE",
 		"advertised.listeners", "ONE://one.example:1111,TWO://two.example:2222,THREE://:0")
 	for i, want := range []string{"one.example:1111", "two.example:2222", ""} {
-		_, port := splitAddr(n.listeners[i].bound.Addr())
+		_, port := splitAddr(n.net.listeners[i].bound.Addr())
 		address := fmt.Sprintf("127.0.0.1:%d", port)
 		if name, resolves := resolvedMachineName(); want == "" && resolves {
 			want = fmt.Sprintf("%s:%d", name, port)

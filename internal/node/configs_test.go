@@ -29,7 +29,7 @@ func startForConfigs(t *testing.T, properties ...string) *Node {
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "orders", 1, 1
 	r.Topics = append(r.Topics, topic)
-	if resp := n.createTopics(t.Context(), r); resp.Topics[0].ErrorCode != 0 {
+	if resp := n.broker.createTopics(t.Context(), r); resp.Topics[0].ErrorCode != 0 {
 		t.Fatalf("create orders: code %d", resp.Topics[0].ErrorCode)
 	}
 	return n
@@ -178,7 +178,7 @@ func TestDescribeConfigsOf(t *testing.T) {
 // A change is seen by the describe after it, and acts on the log at once.
 func TestChangesActAtOnce(t *testing.T) {
 	n := startForConfigs(t)
-	segmentMs := func() int64 { return n.logConfig(n.image(), "orders").SegmentMs }
+	segmentMs := func() int64 { return n.cfg.logConfig(n.Image(), "orders").SegmentMs }
 	value := func(key string) string {
 		_, _, entries := describe(n, resourceTopic, "orders", key)
 		return entries[key]
@@ -207,12 +207,12 @@ func TestChangesActAtOnce(t *testing.T) {
 	if got := value("segment.ms"); !strings.HasPrefix(got, "10000 LONG DYNAMIC_BROKER_CONFIG") || segmentMs() != 10000 {
 		t.Errorf("%s, and for the log %d", got, segmentMs())
 	}
-	p := n.replicas.Partition("orders", 0)
+	p := n.broker.replicas.Partition("orders", 0)
 	if got := p.Log().Config().SegmentMs; got != 10000 {
 		t.Errorf("the open log has segment.ms %d", got)
 	}
 	alter(n, resourceBroker, "", false, "min.insync.replicas=2")
-	if got := n.minISR(n.image(), "orders"); got != 2 {
+	if got := n.cfg.minISR(n.Image(), "orders"); got != 2 {
 		t.Errorf("min.insync.replicas is %d", got)
 	}
 }
@@ -327,7 +327,7 @@ func TestListConfigResources(t *testing.T) {
 // What each topic option does to a log's settings, and that no field is forgotten.
 func TestLogConfig(t *testing.T) {
 	n := startForConfigs(t)
-	plain := n.logConfig(n.image(), "orders")
+	plain := n.cfg.logConfig(n.Image(), "orders")
 	for _, c := range []struct{ change, diff string }{
 		{"segment.bytes=2000000", "SegmentBytes"},
 		{"internal.segment.bytes=2000", "SegmentBytes"},
@@ -359,7 +359,7 @@ func TestLogConfig(t *testing.T) {
 			t.Fatalf("%s: %d %s", c.change, code, message)
 		}
 		var fields []string
-		for line := range strings.SplitSeq(cmp.Diff(plain, n.logConfig(n.image(), "orders")), "\n") {
+		for line := range strings.SplitSeq(cmp.Diff(plain, n.cfg.logConfig(n.Image(), "orders")), "\n") {
 			if name, _, ok := strings.Cut(strings.TrimLeft(line, "+ \u00a0\t"), ":"); ok && strings.HasPrefix(line, "+") {
 				fields = append(fields, name)
 			}
@@ -369,14 +369,14 @@ func TestLogConfig(t *testing.T) {
 		}
 		alter(n, resourceTopic, "orders", false, key)
 	}
-	if got := n.logConfig(n.image(), "orders"); got != plain {
+	if got := n.cfg.logConfig(n.Image(), "orders"); got != plain {
 		t.Errorf("in the end: %s", cmp.Diff(plain, got))
 	}
 	alter(n, resourceBroker, "", false, "producer.id.expiration.ms=5")
-	if got := n.logConfig(n.image(), "orders").ProducerExpirationMs; got != 5 {
+	if got := n.cfg.logConfig(n.Image(), "orders").ProducerExpirationMs; got != 5 {
 		t.Errorf("producers expire after %d ms", got)
 	}
-	if got := maps.Clone(n.image().Configs(metadata.TopicResource, "orders")); len(got) != 0 {
+	if got := maps.Clone(n.Image().Configs(metadata.TopicResource, "orders")); len(got) != 0 {
 		t.Errorf("left over: %v", got)
 	}
 }
@@ -402,7 +402,7 @@ func TestChangesOutliveTheNode(t *testing.T) {
 	n.Abort()
 	n = start()
 	defer n.Close(context.Background())
-	img := n.image()
+	img := n.Image()
 	for _, c := range []struct {
 		kind      int8
 		name, key string

@@ -20,29 +20,29 @@ func OpenSchemaRegistry(l config.Layers) (*serde.Registry, error) {
 }
 
 // schemaRegistry returns the registry that the settings name now, or nil.
-func (n *Node) schemaRegistry() *serde.Registry {
-	return n.schemas.Use(config.RegistryPrefix, n.layers(n.image()).SchemaRegistry())
+func (h *httpServers) schemaRegistry() *serde.Registry {
+	return h.schemas.Use(config.RegistryPrefix, h.cfg.layers(h.broker.image()).SchemaRegistry())
 }
 
 // newConsoleAPI is needed without a console too, to answer the consoles of other nodes.
-func (n *Node) newConsoleAPI() *rest.API {
+func (h *httpServers) newConsoleAPI() *rest.API {
 	return rest.New(rest.Node{
-		ID: n.id, ClusterID: n.clusterID, IsBroker: n.broker != nil, Image: n.image, Config: n.layers,
-		Server: func() *wire.Server { return n.wire }, Authorizer: n.authorizer,
-		NeedsLogin:          func() bool { return webconsole.NeedsLogin(n.consoleListeners()) },
-		InterBrokerListener: n.fileLayers().InterBrokerListener(),
-		Admin:               n.admin, Logs: n.logs, Replicas: n.replicas, Brokers: n.toBrokers, Schemas: n.schemaRegistry,
-		LogConfig: n.logConfigWith,
+		ID: h.id, ClusterID: h.clusterID, IsBroker: h.broker.registered(), Image: h.broker.image, Config: h.cfg.layers,
+		Server: func() *wire.Server { return h.broker.server }, Authorizer: h.access.authorizer,
+		NeedsLogin:          func() bool { return webconsole.NeedsLogin(h.consoleListeners()) },
+		InterBrokerListener: h.cfg.fileLayers().InterBrokerListener(),
+		Admin:               h.admin, Logs: h.logs, Replicas: h.broker.replicas, Brokers: h.broker.peers, Schemas: h.schemaRegistry,
+		LogConfig: h.cfg.logConfigWith,
 	})
 }
 
-func (n *Node) ownConsoleListeners() (all []webconsole.Listener) {
-	for _, l := range n.listeners {
+func (w *network) ownConsoleListeners() (all []webconsole.Listener) {
+	for _, l := range w.listeners {
 		if !l.controller {
-			secure := n.tls[l.name]
+			secure := w.tls[l.name]
 			certificate := secure != nil && secure.Config().Server().ClientAuth == tls.RequireAndVerifyClientCert
 			all = append(all, webconsole.Listener{Name: l.name, Login: l.login, TLS: secure != nil, Certificate: certificate})
-		} else if l.protocol != "PLAINTEXT" && !n.fileLayers().HasRole("broker") {
+		} else if l.protocol != "PLAINTEXT" && !w.cfg.isBroker() {
 			all = append(all, webconsole.Listener{Name: l.name, Foreign: true})
 		}
 	}
@@ -50,11 +50,14 @@ func (n *Node) ownConsoleListeners() (all []webconsole.Listener) {
 }
 
 // consoleListeners lists the Kafka listeners whose demands the console must match.
-func (n *Node) consoleListeners() []webconsole.Listener {
-	all := n.ownConsoleListeners()
-	for b := range n.image().Brokers() {
+func (h *httpServers) consoleListeners() []webconsole.Listener {
+	all := h.net.ownConsoleListeners()
+	for b := range h.broker.image().Brokers() {
 		for _, e := range b.Endpoints {
-			if own := n.listenerNamed(e.Listener); e.Protocol != metadata.ProtocolPlaintext && (own == nil || own.endpoint().Protocol != e.Protocol) {
+			if e.Protocol == metadata.ProtocolPlaintext {
+				continue
+			}
+			if own := h.net.listenerNamed(e.Listener); own == nil || own.endpoint().Protocol != e.Protocol {
 				all = append(all, webconsole.Listener{Name: fmt.Sprintf("%s of broker %d", e.Listener, b.ID), Foreign: true})
 			}
 		}
@@ -62,63 +65,64 @@ func (n *Node) consoleListeners() []webconsole.Listener {
 	return all
 }
 
-func (n *Node) consoleConfigured() bool {
-	return strings.TrimSpace(n.cfg.Console.ConfiguredListener) != ""
+func (c *configuration) consoleConfigured() bool {
+	return strings.TrimSpace(c.Console.ConfiguredListener) != ""
 }
 
-func (n *Node) consoleExposure() webconsole.Exposure {
-	host, _, _ := net.SplitHostPort(n.cfg.Console.Listener) // validated by its row
+func (w *network) consoleExposure() webconsole.Exposure {
+	host, _, _ := net.SplitHostPort(w.cfg.Console.Listener) // validated by its row
 	return webconsole.Exposure{
 		Loopback:      config.IsLoopback(host),
-		TLS:           n.tls[config.ConsoleListener] != nil,
-		AllowInsecure: n.cfg.Console.AllowInsecure,
+		TLS:           w.tls[config.ConsoleListener] != nil,
+		AllowInsecure: w.cfg.Console.AllowInsecure,
 	}
 }
 
 // checkConsole checks the settings of the schema registry, and refuses a console.listener that is less protected than the Kafka listeners.
-func (n *Node) checkConsole() error {
-	registry, err := OpenSchemaRegistry(n.fileLayers())
-	if registry.Close(); err != nil || !n.consoleConfigured() {
+func (w *network) checkConsole() error {
+	registry, err := OpenSchemaRegistry(w.cfg.fileLayers())
+	registry.Close()
+	if err != nil || !w.cfg.consoleConfigured() {
 		return err
 	}
-	if err := n.consoleExposure().Check(n.ownConsoleListeners()); err != nil {
+	if err := w.consoleExposure().Check(w.ownConsoleListeners()); err != nil {
 		return &ListenerError{Key: "console.listener", Err: err}
 	}
 	return nil
 }
 
 // listenConsole opens console.listener. A default port that is in use does not stop the start.
-func (n *Node) listenConsole() error {
-	address := n.cfg.Console.Listener
-	if address == "" || !n.options.Console && !n.consoleConfigured() {
+// With byDefault, it opens the default address if the setting is missing.
+func (h *httpServers) listenConsole(byDefault bool) error {
+	address := h.cfg.Console.Listener
+	wanted := byDefault || h.cfg.consoleConfigured()
+	if address == "" || !wanted {
 		return nil
 	}
-	l, err := n.options.Listen("tcp", address)
-	if err != nil && n.consoleConfigured() {
+	l, err := h.net.listen("tcp", address)
+	if err != nil && h.cfg.consoleConfigured() {
 		return &ListenerError{Key: "console.listener", Err: err}
 	} else if err != nil {
-		n.log.Warn("no web console is served: set console.listener to another address, or leave it empty", "error", err)
+		h.log.Warn("no web console is served: set console.listener to another address, or leave it empty", "error", err)
 		return nil
 	}
 	o := webconsole.Options{
-		NodeID: n.id, API: n.consoleAPI, Listeners: n.consoleListeners, Exposure: n.consoleExposure(), Hosts: n.consoleHosts(), Audit: n.audit, Log: n.log,
+		NodeID: h.id, API: h.consoleAPI, Listeners: h.consoleListeners, Exposure: h.net.consoleExposure(),
+		Hosts: h.net.consoleHosts(), Audit: h.access.audit, Log: h.log,
 	}
-	if secure := n.tls[config.ConsoleListener]; secure != nil {
+	if secure := h.net.tls[config.ConsoleListener]; secure != nil {
 		o.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return secure.Config().Server(), nil }}
 	}
-	n.console = webconsole.Start(l, o)
-	n.log.Info("serving the web console", "url", n.console.URL())
+	h.console = webconsole.Start(l, o)
+	h.log.Info("serving the web console", "url", h.console.URL())
 	return nil
 }
 
-func (n *Node) consoleHosts() []string {
-	bound, _, _ := net.SplitHostPort(n.cfg.Console.Listener) // validated by its row
-	hosts := append([]string{bound}, n.cfg.Console.AllowedHosts...)
-	for _, l := range n.listeners {
+func (w *network) consoleHosts() []string {
+	bound, _, _ := net.SplitHostPort(w.cfg.Console.Listener) // validated by its row
+	hosts := append([]string{bound}, w.cfg.Console.AllowedHosts...)
+	for _, l := range w.listeners {
 		hosts = append(hosts, l.endpoint().Host)
 	}
 	return hosts
 }
-
-// ConsoleURL is the URL of the web console, "" if there is none.
-func (n *Node) ConsoleURL() string { return n.console.URL() }

@@ -26,12 +26,12 @@ func TestFindCoordinator(t *testing.T) {
 			}
 		}
 	}
-	topic := n.image().Topic("__consumer_offsets")
+	topic := n.Image().Topic("__consumer_offsets")
 	if len(topic.Partitions) != 7 || len(topic.Partitions[0].Replicas) != 1 {
 		t.Errorf("%d partitions, %d replicas", len(topic.Partitions), len(topic.Partitions[0].Replicas))
 	}
 	want := map[string]string{"cleanup.policy": "compact", "segment.bytes": "2000000", "compression.type": "producer"}
-	if got := n.image().Configs(2, "__consumer_offsets"); fmt.Sprint(got) != fmt.Sprint(want) {
+	if got := n.Image().Configs(2, "__consumer_offsets"); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("configs %v, want %v", got, want)
 	}
 }
@@ -60,7 +60,8 @@ func TestFindCoordinatorRefused(t *testing.T) {
 func TestFindShareCoordinator(t *testing.T) {
 	n := startNode(t, "share.coordinator.state.topic.num.partitions", "2")
 	r := &kmsg.FindCoordinatorRequest{CoordinatorType: 2, CoordinatorKeys: []string{"a:b:b8fm4nsFRJ-ukjsbt3t9zQ:0"}}
-	if c := ask[*kmsg.FindCoordinatorResponse](t, n.Addr(), 6, r).Coordinators[0]; c.ErrorCode != 0 || c.NodeID != n.id || n.image().Topic("__share_group_state") == nil {
+	if c := ask[*kmsg.FindCoordinatorResponse](t, n.Addr(), 6, r).Coordinators[0]; c.ErrorCode != 0 || c.NodeID != n.id ||
+		n.Image().Topic("__share_group_state") == nil {
 		t.Errorf("got %+v", c)
 	}
 }

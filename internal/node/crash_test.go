@@ -31,9 +31,9 @@ func TestCrashesOfFirstStart(t *testing.T) {
 		if err != nil {
 			t.Fatalf("crash after %d operations: %v", seed, err)
 		}
-		for topic := range n.image().Topics() {
+		for topic := range n.Image().Topics() {
 			for i := range topic.Partitions {
-				if p := n.replicas.Partition(topic.Name, int32(i)); p == nil || p.CheckLeader(-1) != nil {
+				if p := n.broker.replicas.Partition(topic.Name, int32(i)); p == nil || p.CheckLeader(-1) != nil {
 					t.Fatalf("crash after %d operations: %s-%d is not led", seed, topic.Name, i)
 				}
 			}

@@ -34,7 +34,7 @@ func (m *shareMember) lettersAre(t *testing.T, n *Node, want ...string) {
 	t.Helper()
 	must.Eventually(t, "all records are archived", func() bool { return strings.HasSuffix(m.progress()[0], " 0") })
 	var got []string
-	if p := n.replicas.Partition("dlq.t", 0); p != nil {
+	if p := n.broker.replicas.Partition("dlq.t", 0); p != nil {
 		for c := newClient(t, n, kgo.ConsumeTopics("dlq.t")); len(got) < int(p.HighWatermark()); {
 			for _, r := range c.PollFetches(t.Context()).Records() {
 				text := fmt.Sprintf("%.8s", r.Value)
@@ -74,7 +74,7 @@ func TestDeadLetters(t *testing.T) {
 	m.lettersAre(t, n, rejectedLetter("b", 1), rejectedLetter("d", 3),
 		"e topic=t partition=0 offset=4 group=q delivery.count=2 message=Offset delivery count exceeded the threshold.")
 	pageHas(t, n, "/metrics", `quire_share_dead_letters_total{group="q",outcome="written"} 3`, `quire_findings{kind="dead_letters"} 0`)
-	must.Eventually(t, "nothing is left in memory", func() bool { return n.shares.fetches.Stats().Partitions == 0 })
+	must.Eventually(t, "nothing is left in memory", func() bool { return n.broker.coordinators.shares.fetches.Stats().Partitions == 0 })
 }
 
 func TestNoDeadLettersBeforeTheFeature(t *testing.T) {
@@ -115,7 +115,7 @@ func TestLostDeadLettersAreReported(t *testing.T) {
 			m := joinShare(t, n, "m", fromEarliest, toLetters, strings.Replace(withCopies, "true", fmt.Sprint(!c.noCopies), 1))
 			m.gets("0-2x1")
 			if c.deleteRecords {
-				must.Get(n.replicas.Partition("t", 0).DeleteRecords(2))
+				must.Get(n.broker.replicas.Partition("t", 0).DeleteRecords(2))
 			}
 			m.expects(m.ackRequest(0, sharepartition.Reject, sharepartition.Reject, sharepartition.Reject), nil)
 			m.lettersAre(t, n, c.letters...)

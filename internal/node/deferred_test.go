@@ -55,7 +55,7 @@ func restartHistory(t *testing.T, seed uint64, deferLogs bool) (answers []string
 	}
 	read := func(topic string) string {
 		p := c.ask(kafkatest.Fetch(12, kafkatest.FetchTopic(topic, [16]byte{}, 0))).(*kmsg.FetchResponse).Topics[0].Partitions[0]
-		b, err := n.replicas.Partition(topic, 0).Bounds()
+		b, err := n.broker.replicas.Partition(topic, 0).Bounds()
 		return fmt.Sprint(p.ErrorCode, len(p.RecordBatches), b, err != nil)
 	}
 	start()
@@ -81,7 +81,7 @@ func restartHistory(t *testing.T, seed uint64, deferLogs bool) (answers []string
 		case 4:
 			answer = "fetch " + read(topic)
 		case 5:
-			_, err := n.replicas.Partition(topic, 0).DeleteRecords(-1)
+			_, err := n.broker.replicas.Partition(topic, 0).DeleteRecords(-1)
 			answer = fmt.Sprint("delete records ", err != nil)
 			// Whether a producer without records is remembered depends on how often the log was opened since.
 			producers[topic], sequences[topic] = producers[topic]+1, 0
@@ -175,7 +175,9 @@ func TestDeferredLogsAreCheckedInTheBackground(t *testing.T) {
 	defer n.Abort()
 	must.Eventually(t, "all logs were tried", func() bool { return len(n.logs.Logs()) == deferLogsAbove && len(n.logs.Dirs()[0].Failed) == 1 })
 	must.Eventually(t, "the damage is reported", func() bool {
-		return slices.ContainsFunc(n.events.Last(100, nil), func(e storage.TimedEvent) bool { return e.Kind == "log-failed" && e.Partition.Partition == 7 })
+		return slices.ContainsFunc(n.broker.events.Last(100, nil), func(e storage.TimedEvent) bool {
+			return e.Kind == "log-failed" && e.Partition.Partition == 7
+		})
 	})
 }
 
@@ -192,7 +194,9 @@ func TestDeferredLogsOfAFailedDirectoryComeBack(t *testing.T) {
 		onY = append(onY, l.Partition().Partition)
 	}
 	must.Eventually(t, "the controller knows each log's directory, without which it is not deferred", func() bool {
-		return !slices.ContainsFunc(n.image().Topic("t").Partitions, func(p *metadata.Partition) bool { return p.Directory(n.id).IsReserved() })
+		return !slices.ContainsFunc(n.Image().Topic("t").Partitions, func(p *metadata.Partition) bool {
+			return p.Directory(n.id).IsReserved()
+		})
 	})
 	must.Succeed(t, n.Close(t.Context()))
 
@@ -201,14 +205,14 @@ func TestDeferredLogsOfAFailedDirectoryComeBack(t *testing.T) {
 	broken.Store(true)
 	fs.FailEvery(syscall.EIO, func(_, name string) bool { return broken.Load() && strings.HasPrefix(name, "y/") })
 	for _, partition := range onY[:2] { // the first takes the directory offline, and the third stays deferred
-		if err := n.replicas.Partition("t", partition).CheckLeader(-1); err == nil || n.logs.Dirs()[1].Err == nil {
+		if err := n.broker.replicas.Partition("t", partition).CheckLeader(-1); err == nil || n.logs.Dirs()[1].Err == nil {
 			t.Fatalf("partition %d: %v; its directory: %v", partition, err, n.logs.Dirs()[1].Err)
 		}
 	}
 	broken.Store(false)
 	for partition := range int32(6) {
 		must.Eventually(t, "the partition has its record", func() bool {
-			b, err := n.replicas.Partition("t", partition).Bounds()
+			b, err := n.broker.replicas.Partition("t", partition).Bounds()
 			return err == nil && b.HighWatermark == 1
 		})
 	}
@@ -253,7 +257,7 @@ func TestFetchThatCannotOpenAFileIsRetriable(t *testing.T) {
 	for _, cause := range []error{syscall.EMFILE, syscall.ENOENT, syscall.EIO} {
 		fs := vfs.NewMem()
 		n := restartWithDeferredLog(t, fs)
-		must.Succeed(t, n.replicas.Partition("t", 0).CheckLeader(-1))
+		must.Succeed(t, n.broker.replicas.Partition("t", 0).CheckLeader(-1))
 		var broken atomic.Bool
 		fs.FailEvery(cause, func(_, name string) bool { return broken.Load() && strings.Contains(name, "t-0/") })
 		c := dialNode(t, n)
@@ -280,9 +284,11 @@ func TestDamageWhileStoppedIsReported(t *testing.T) {
 
 	n = startWith(t, o)
 	must.Eventually(t, "the offline partition has a finding", func() bool {
-		return slices.ContainsFunc(n.admin.Findings(t.Context()), func(f admin.Finding) bool { return f.Problem && strings.HasPrefix(f.Text, "t-2 is offline") })
+		return slices.ContainsFunc(n.http.admin.Findings(t.Context()), func(f admin.Finding) bool {
+			return f.Problem && strings.HasPrefix(f.Text, "t-2 is offline")
+		})
 	})
-	lost := slices.DeleteFunc(n.events.Last(100, nil), func(e storage.TimedEvent) bool { return e.Kind != storage.EventLogShorter })
+	lost := slices.DeleteFunc(n.broker.events.Last(100, nil), func(e storage.TimedEvent) bool { return e.Kind != storage.EventLogShorter })
 	if len(lost) != 1 || lost[0].Partition.Partition != 1 || !strings.Contains(lost[0].Cause, "offsets 0 to 1,") {
 		t.Errorf("events of lost records: %+v", lost)
 	}

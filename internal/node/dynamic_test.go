@@ -15,18 +15,19 @@ import (
 
 // acting is all that follows from the settings of a running node: of the logs of a topic, of compaction, of groups and transactions.
 func acting(n *Node) string {
-	img := n.image()
+	img := n.Image()
 	var b strings.Builder
-	log := n.replicas.Partition("orders", 0).Log()
+	log := n.broker.replicas.Partition("orders", 0).Log()
 	fmt.Fprintf(&b, "log %+v\n", log.Config()) // as the log itself has it
 	cleaner, percent, delay := n.logs.DynamicSettings()
 	fmt.Fprintf(&b, "cleaner %+v, percent %v, delay %d\n", cleaner, percent, delay)
-	fmt.Fprintf(&b, "groups %+v\n", coordinator.GroupConfig(n.layers(img)))
-	fmt.Fprintf(&b, "verifies %v, in sync %d\n", n.transactions.VerificationEnabled(), n.minISR(img, "orders"))
-	fmt.Fprintf(&b, "connections %+v\n", n.wire.ConnectionLimits())
-	b.WriteString(fmt.Sprintln(n.replicas.Limits()))
-	fmt.Fprintf(&b, "balancer %+v\n", n.balancerSettings(img))
-	fmt.Fprintln(&b, n.scrubber.Rate(), n.mover.Rate(), fmt.Sprint(n.tiered.Limits()), n.replicas.Partition("tiered", 0).Log().Config())
+	fmt.Fprintf(&b, "groups %+v\n", coordinator.GroupConfig(n.cfg.layers(img)))
+	fmt.Fprintf(&b, "verifies %v, in sync %d\n", n.broker.coordinators.transactions.VerificationEnabled(), n.cfg.minISR(img, "orders"))
+	fmt.Fprintf(&b, "connections %+v\n", n.broker.server.ConnectionLimits())
+	b.WriteString(fmt.Sprintln(n.broker.replicas.Limits()))
+	fmt.Fprintf(&b, "balancer %+v\n", n.cfg.balancerSettings(img))
+	fmt.Fprintln(&b, n.broker.scrubber.Rate(), n.broker.mover.Rate(), fmt.Sprint(n.broker.tiered.Limits()),
+		n.broker.replicas.Partition("tiered", 0).Log().Config())
 	return b.String()
 }
 
@@ -34,9 +35,11 @@ func acting(n *Node) string {
 // without a restart, and none any more when it is taken back.
 func TestDynamicOptionsAct(t *testing.T) {
 	n := startForConfigs(t, "remote.log.storage.system.enable", "true", "remote.log.storage.url", "file://"+t.TempDir(), "rlmm.config.remote.log.metadata.topic.num.partitions", "1")
-	if code := n.createTopics(t.Context(), &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
-		Topic: "tiered", NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "remote.storage.enable", Value: new("true")}},
-	}}}).Topics[0].ErrorCode; code != 0 {
+	if code := n.broker.createTopics(t.Context(), &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000,
+		Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic: "tiered", NumPartitions: 1, ReplicationFactor: 1,
+			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "remote.storage.enable", Value: new("true")}},
+		}}}).Topics[0].ErrorCode; code != 0 {
 		t.Fatalf("creating a tiered topic: code %d", code)
 	}
 	// Other values than the default, for those whose type alone gives none.
@@ -65,7 +68,7 @@ func TestDynamicOptionsAct(t *testing.T) {
 		c.Name, c.Op, c.Value = key, op, &value
 		in.Configs = append(in.Configs, c)
 		r.Resources = append(r.Resources, in)
-		if out := n.forward(t.Context(), r, acl.Session{}).(*kmsg.IncrementalAlterConfigsResponse).Resources[0]; out.ErrorCode != 0 {
+		if out := n.broker.forward(t.Context(), r, acl.Session{}).(*kmsg.IncrementalAlterConfigsResponse).Resources[0]; out.ErrorCode != 0 {
 			t.Errorf("%s=%s: error %d: %s", key, value, out.ErrorCode, orNull(out.ErrorMessage))
 		}
 	}

@@ -37,7 +37,7 @@ func askExplain(t *testing.T, n *Node, path string, into any) int {
 // The admin listener says what keeps a segment, with the setting and where it came from, why the cleaner waits, and what happened.
 func TestExplainOverHTTP(t *testing.T) {
 	n := startForConfigs(t, "admin.listener", "127.0.0.1:0", "log.retention.ms", "7200000")
-	l := n.replicas.Partition("orders", 0).Log()
+	l := n.broker.replicas.Partition("orders", 0).Log()
 	b := record.NewBuilder()
 	b.Add(record.Record{Timestamp: time.Now().Add(-time.Hour).UnixMilli(), Key: []byte("k"), Value: []byte("v")})
 	batch, err := b.Batch(nil)

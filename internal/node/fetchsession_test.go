@@ -63,7 +63,7 @@ func TestASessionTellsWhatAFullFetchTells(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for step := range 1000 {
 		number := random.IntN(partitions)
-		p := n.replicas.Partition("t", int32(number))
+		p := n.broker.replicas.Partition("t", int32(number))
 		put := func() { must.Succeed(t, storagetest.ErrOf(p.Append(pack(t, nil, "v"), 1, storage.AppendOptions{}))) }
 		req := s.request()
 		switch action := random.IntN(10); action {
@@ -85,13 +85,13 @@ func TestASessionTellsWhatAFullFetchTells(t *testing.T) {
 		default:
 			var moved []int
 			for i := range s.offsets {
-				if end := int64(n.replicas.Partition("t", int32(i)).HighWatermark()); end != s.offsets[i] {
+				if end := int64(n.broker.replicas.Partition("t", int32(i)).HighWatermark()); end != s.offsets[i] {
 					s.offsets[i], moved = end, append(moved, i)
 				}
 			}
 			req = s.request(moved...)
 			for _, i := range moved { // an answer without records leaves them out
-				q := n.replicas.Partition("t", int32(i))
+				q := n.broker.replicas.Partition("t", int32(i))
 				s.known[int32(i)] = fmt.Sprint("code 0, offsets ", q.Log().StartOffset(), q.HighWatermark(), q.HighWatermark(), ", bytes 0")
 			}
 		}
@@ -112,7 +112,7 @@ func TestASessionFollowsTheIsolationLevel(t *testing.T) {
 	open := pack(t, func(b *record.Builder) {
 		b.Attributes, b.ProducerID, b.ProducerEpoch, b.BaseSequence = record.AttrTransactional, 1, 0, 0
 	}, "v")
-	must.Succeed(t, storagetest.ErrOf(n.replicas.Partition("t", 0).Append(open, 1, storage.AppendOptions{})))
+	must.Succeed(t, storagetest.ErrOf(n.broker.replicas.Partition("t", 0).Append(open, 1, storage.AppendOptions{})))
 	for _, moved := range [][]int{{0}, nil, nil} {
 		req := s.request(moved...)
 		req.IsolationLevel = 1

@@ -33,43 +33,44 @@ var errNoClusterID = errors.New("it is not formatted, and a node of a cluster do
 	"mount the right volume, or run `quire kafka-storage format --cluster-id ID --config FILE` with the id that all nodes share")
 
 // findCluster returns nil unless the node must join a cluster to be formatted. It writes nothing.
-func (n *Node) findCluster(ctx context.Context, dirs []string, nodeID int32) (*join.Newcomer, error) {
-	quiet := &Node{options: n.options, static: n.static, log: slog.New(slog.DiscardHandler)} // format warns of unreadable directories
-	_, bare, err := quiet.planFormat(n.options.FS, dirs, nodeID)
-	if !errors.Is(err, errNoClusterID) || len(bare) < len(dirs) {
+func (d *dataDirs) findCluster(ctx context.Context, dirs []string, nodeID int32) (*join.Newcomer, error) {
+	quiet := slog.New(slog.DiscardHandler) // format warns of unreadable directories
+	_, unformatted, err := d.planFormat(dirs, nodeID, quiet)
+	if !errors.Is(err, errNoClusterID) || len(unformatted) < len(dirs) {
 		return nil, nil
 	}
-	l := n.fileLayers()
-	n.id = nodeID
-	addresses := n.otherControllers(&metalog.Voters{})
+	l := d.cfg.fileLayers()
+	d.id = nodeID
+	addresses := d.cfg.otherControllers(&metalog.Voters{})
 	switch {
 	case !l.Joins():
 		return nil, nil
 	case nodeID < 0 && !l.HasRole("broker"):
 		return nil, errors.New("a node that is only a controller cannot choose its id: set node.id to one that no other node has")
 	}
-	n.id = max(nodeID, 0)
-	n.prepareDialers()
-	n.options.Joining()
+	d.id = max(nodeID, 0)
+	d.net.prepareDialers()
+	d.options.Joining()
 	return join.Find(ctx, join.Options{
-		NodeID: nodeID, Dir: bare[0], LostDirs: splitList(n.cfg.Logs.LostDirs),
-		Addresses: addresses, Dialer: &n.controllerDialer, ControllerListener: l.ControllerListener(), IsController: n.isController(),
-		Endpoints: n.endpoints(false), Registration: n.registration,
-		Timeout: n.cfg.Broker.RegistrationTimeout, RunningWithin: n.cfg.Quorum.RequestTimeout, Log: n.log,
+		NodeID: nodeID, Dir: unformatted[0], LostDirs: splitList(d.cfg.Logs.LostDirs),
+		Addresses: addresses, Dialer: &d.net.controllerDialer, ControllerListener: l.ControllerListener(),
+		IsController: d.cfg.isController(),
+		Endpoints:    d.net.endpoints(false), Registration: d.net.registration,
+		Timeout: d.cfg.Broker.RegistrationTimeout, RunningWithin: d.cfg.Quorum.RequestTimeout, Log: d.log,
 	})
 }
 
 // format gives the data directories a meta.properties when none has one: for the cluster that the node joins, or else for a new one.
 // When some have, the others must, as in Kafka, unless no node has run yet: then a first start was interrupted, and goes on.
 // nodeID < 0: not configured; the directories' own, else a free one, else 1. It returns what the directories agree on.
-func (n *Node) format(ctx context.Context, fsys vfs.FS, dirs []string, nodeID int32, joining *join.Newcomer) (logdir.Meta, error) {
-	dataDirs, metadataDir, err := n.directories()
+func (d *dataDirs) format(ctx context.Context, dirs []string, nodeID int32, joining *join.Newcomer) (logdir.Meta, error) {
+	dataDirs, metadataDir, err := d.cfg.directories()
 	if err != nil {
 		return logdir.Meta{}, err
 	}
-	meta, bare, err := n.planFormat(fsys, dirs, nodeID)
+	meta, unformatted, err := d.planFormat(dirs, nodeID, d.log)
 	ids := map[string]kmeta.UUID{}
-	for _, dir := range bare {
+	for _, dir := range unformatted {
 		ids[dir] = kmeta.RandomUUID()
 	}
 	if joining != nil && errors.Is(err, errNoClusterID) {
@@ -82,54 +83,55 @@ func (n *Node) format(ctx context.Context, fsys vfs.FS, dirs []string, nodeID in
 	if err != nil {
 		return meta, err
 	}
-	for _, dir := range bare {
+	for _, dir := range unformatted {
 		own := logdir.Meta{ClusterID: meta.ClusterID, NodeID: meta.NodeID, DirectoryID: ids[dir]}
-		if err := n.formatDir(fsys, dir, own); errors.Is(err, fs.ErrExist) {
-			return meta, fmt.Errorf("%s: formatting: %w, but it is not a directory: a file, or a symbolic link to nothing, is in its place", dir, err)
+		if err := d.formatDir(dir, own); errors.Is(err, fs.ErrExist) {
+			return meta, fmt.Errorf("%s: formatting: %w, but it is not a directory: "+
+				"a file, or a symbolic link to nothing, is in its place", dir, err)
 		} else if err != nil {
 			return meta, fmt.Errorf("%s: formatting: %w", dir, err)
 		}
-		n.log.Info("formatted a log directory", "dir", dir, "cluster", meta.ClusterID, "node", meta.NodeID)
+		d.log.Info("formatted a log directory", "dir", dir, "cluster", meta.ClusterID, "node", meta.NodeID)
 	}
-	if joining != nil && len(bare) == len(dirs) {
-		return meta, joining.NoteJoined(fsys, metadataDir)
+	if joining != nil && len(unformatted) == len(dirs) {
+		return meta, joining.NoteJoined(d.fs, metadataDir)
 	}
 	return meta, nil
 }
 
 // formatDir formats a directory with Options.Bootstrap and Options.Voters.
-func (n *Node) formatDir(fsys vfs.FS, dir string, meta logdir.Meta) error {
-	_, metadataDir, err := n.directories()
+func (d *dataDirs) formatDir(dir string, meta logdir.Meta) error {
+	_, metadataDir, err := d.cfg.directories()
 	if err != nil {
 		return err
 	}
-	if voters := n.options.Voters; len(voters) > 0 && dir == metadataDir {
+	if voters := d.options.Voters; len(voters) > 0 && dir == metadataDir {
 		if i := slices.IndexFunc(voters, func(v kmeta.QuorumVoter) bool { return v.VoterID == meta.NodeID }); i >= 0 {
 			meta.DirectoryID = voters[i].VoterDirectoryID
-			if err := WriteVoters(fsys, dir, voters); err != nil {
+			if err := WriteVoters(d.fs, dir, voters); err != nil {
 				return err
 			}
 		}
 	}
-	return FormatAs(fsys, dir, meta, n.options.Bootstrap...)
+	return FormatAs(d.fs, dir, meta, d.options.Bootstrap...)
 }
 
 // planFormat makes the checks of format, and returns the directories to format, also with errNoClusterID. It writes nothing.
-func (n *Node) planFormat(fsys vfs.FS, dirs []string, nodeID int32) (logdir.Meta, []string, error) {
+func (d *dataDirs) planFormat(dirs []string, nodeID int32, log *slog.Logger) (logdir.Meta, []string, error) {
 	var meta logdir.Meta
-	var bare []string
+	var unformatted []string
 	found := false
 	for _, dir := range dirs {
-		m, formatted, err := logdir.Formatted(fsys, dir)
+		m, formatted, err := logdir.Formatted(d.fs, dir)
 		switch {
 		case err != nil:
 			// A directory that cannot be read goes offline by itself, unless it is the only one: the manager decides.
-			n.log.Warn("reading meta.properties", "dir", dir, "error", err)
+			log.Warn("reading meta.properties", "dir", dir, "error", err)
 		case !formatted:
-			bare = append(bare, dir)
-		case n.options.ClusterID != "" && m.ClusterID != "" && m.ClusterID != n.options.ClusterID:
-			return meta, nil, &OtherClusterError{Dir: dir, Stored: m.ClusterID, Configured: n.options.ClusterID}
-		case !found || meta.ClusterID == "" && m.ClusterID != "":
+			unformatted = append(unformatted, dir)
+		case d.options.ClusterID != "" && m.ClusterID != "" && m.ClusterID != d.options.ClusterID:
+			return meta, nil, &OtherClusterError{Dir: dir, Stored: m.ClusterID, Configured: d.options.ClusterID}
+		case !found || (meta.ClusterID == "" && m.ClusterID != ""):
 			meta, found = m, true
 		}
 	}
@@ -141,47 +143,52 @@ func (n *Node) planFormat(fsys vfs.FS, dirs []string, nodeID int32) (logdir.Meta
 	}
 	meta.NodeID = nodeID
 	if !found {
-		meta.ClusterID = cmp.Or(n.options.ClusterID, kmeta.RandomUUID().String())
+		meta.ClusterID = cmp.Or(d.options.ClusterID, kmeta.RandomUUID().String())
 	}
-	for _, dir := range bare {
-		if err := empty(fsys, dir); err != nil {
+	for _, dir := range unformatted {
+		if err := checkEmpty(d.fs, dir); err != nil {
 			return meta, nil, err
 		}
 	}
-	if l := n.fileLayers(); !found && len(bare) > 0 && n.options.ClusterID == "" {
+	if l := d.cfg.fileLayers(); !found && len(unformatted) > 0 && d.options.ClusterID == "" {
 		if l.Clustered() {
-			return meta, bare, &logdir.DirError{Dir: bare[0], Err: errNoClusterID}
+			return meta, unformatted, &logdir.DirError{Dir: unformatted[0], Err: errNoClusterID}
 		}
 		if others := l.BootstrapServers(); len(others) > 0 && len(l.Voters()) == 0 {
-			return meta, nil, fmt.Errorf("controller.quorum.bootstrap.servers names another node, %s, but this node has the controller role and no controller listener, "+
-				"so it would start a second cluster: add CONTROLLER://HOST:PORT to listeners, or set process.roles=broker; for a single node, remove that setting", others[0])
+			return meta, nil, fmt.Errorf("controller.quorum.bootstrap.servers names another node, %s, "+
+				"but this node has the controller role and no controller listener, so it would start a second cluster: "+
+				"add CONTROLLER://HOST:PORT to listeners, or set process.roles=broker; "+
+				"for a single node, remove that setting", others[0])
 		}
 	}
-	if found && len(bare) > 0 && begun(fsys, dirs) {
-		// It may be a disk that is not mounted: formatted, it would hide what it holds.
-		return meta, nil, &logdir.DirError{Dir: bare[0], Err: fmt.Errorf("no `meta.properties` found in %s, though other log directories have one: mount the right volume, or, if it is new, run `quire kafka-storage format --ignore-formatted --cluster-id %s --config FILE`", bare[0], meta.ClusterID)}
+	if found && len(unformatted) > 0 && hasRun(d.fs, dirs) {
+		// It may be a disk that is not mounted: formatting it would hide what it holds.
+		err := fmt.Errorf("no `meta.properties` found in %s, though other log directories have one: mount the right volume, or, "+
+			"if it is new, run `quire kafka-storage format --ignore-formatted --cluster-id %s --config FILE`",
+			unformatted[0], meta.ClusterID)
+		return meta, nil, &logdir.DirError{Dir: unformatted[0], Err: err}
 	}
-	return meta, bare, nil
+	return meta, unformatted, nil
 }
 
 // checkMissingDirs refuses what format would refuse, before locking creates a directory that does not exist.
-func (n *Node) checkMissingDirs(fsys vfs.FS, dirs []string, nodeID int32) error {
+func (d *dataDirs) checkMissingDirs(dirs []string, nodeID int32) error {
 	missing := func(dir string) bool {
-		_, err := fsys.Stat(dir)
+		_, err := d.fs.Stat(dir)
 		return errors.Is(err, fs.ErrNotExist)
 	}
 	if !slices.ContainsFunc(dirs, missing) {
 		return nil
 	}
 	// If none is missing afterwards, another process is formatting them, and the locks decide.
-	if _, _, err := n.planFormat(fsys, dirs, nodeID); slices.ContainsFunc(dirs, missing) {
+	if _, _, err := d.planFormat(dirs, nodeID, d.log); slices.ContainsFunc(dirs, missing) {
 		return err
 	}
 	return nil
 }
 
-// begun tells whether a node has run on the directories: the metadata log has a segment.
-func begun(fsys vfs.FS, dirs []string) bool {
+// hasRun reports whether a node has run on the directories: the metadata log has a segment.
+func hasRun(fsys vfs.FS, dirs []string) bool {
 	for _, dir := range dirs {
 		entries, err := fsys.ReadDir(path.Join(dir, storage.MetadataPartition.String()))
 		if err == nil && slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".log") }) {
@@ -191,8 +198,8 @@ func begun(fsys vfs.FS, dirs []string) bool {
 	return false
 }
 
-// empty tells why a directory must not be formatted: something in it looks like a partition.
-func empty(fsys vfs.FS, dir string) error {
+// checkEmpty refuses to format a directory if something in it looks like a partition.
+func checkEmpty(fsys vfs.FS, dir string) error {
 	entries, err := fsys.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -211,9 +218,10 @@ func empty(fsys vfs.FS, dir string) error {
 
 // readBootstrap reads the records that a new metadata log begins with. Kafka 4.4 puts them in the log's first snapshot
 // (KIP-1170), and earlier releases in bootstrap.checkpoint. Without either it returns nil, for a new cluster's.
-func (n *Node) readBootstrap(dir string) ([]kmeta.Record, error) {
-	for _, name := range []string{path.Join(dir, storage.MetadataPartition.String(), metalog.SnapshotID{}.Name()), path.Join(dir, "bootstrap.checkpoint")} {
-		data, err := vfs.ReadFile(n.options.FS, name)
+func readBootstrap(fsys vfs.FS, dir string) ([]kmeta.Record, error) {
+	firstSnapshot := path.Join(dir, storage.MetadataPartition.String(), metalog.SnapshotID{}.Name())
+	for _, name := range []string{firstSnapshot, path.Join(dir, "bootstrap.checkpoint")} {
+		data, err := vfs.ReadFile(fsys, name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {

@@ -96,7 +96,7 @@ func checkContents(t *testing.T, n *Node, contents []byte, before map[string]int
 			t.Fatal(err)
 		}
 		i := strings.LastIndexByte(want.Partition, '-')
-		topic := n.image().Topic(want.Partition[:i])
+		topic := n.Image().Topic(want.Partition[:i])
 		if topic == nil || topic.ID.String() != want.TopicID {
 			t.Errorf("%s: topic = %v, want id %s", want.Partition, topic, want.TopicID)
 			continue
@@ -109,7 +109,7 @@ func checkContents(t *testing.T, n *Node, contents []byte, before map[string]int
 		for _, d := range want.Partition[i+1:] {
 			part = part*10 + d - '0'
 		}
-		p := n.replicas.Partition(topic.Name, part)
+		p := n.broker.replicas.Partition(topic.Name, part)
 		if p == nil || p.Log() == nil {
 			t.Errorf("%s: not open", want.Partition)
 			continue

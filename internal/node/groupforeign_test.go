@@ -97,7 +97,7 @@ func TestJoinsOfDeadConnections(t *testing.T) {
 			t.Fatalf("%d groups are not empty, %d goroutines, %d before", busy, now, before)
 		}
 	}
-	if members, err := n.groups.Members(); members != 0 || err != nil {
+	if members, err := n.broker.coordinators.groups.Members(); members != 0 || err != nil {
 		t.Errorf("%d members and ids are left: %v", members, err)
 	}
 }

@@ -20,7 +20,7 @@ import (
 // anything that it must be behind.
 func TestGroupLagOfOneMoment(t *testing.T) {
 	n, c := groupsNode(t, "")
-	p := n.replicas.Partition("t", 0)
+	p := n.broker.replicas.Partition("t", 0)
 	c.ask(commitOf("g", "t", 0))
 	stop := make(chan struct{})
 	var done sync.WaitGroup
@@ -52,7 +52,7 @@ func TestGroupLagOfOneMoment(t *testing.T) {
 		}
 	})
 	for looked := 0; ; looked++ {
-		lags, complete := n.admin.GroupLags(10, "g")
+		lags, complete := n.http.admin.GroupLags(10, "g")
 		if len(lags) != 1 || !complete {
 			t.Fatalf("%+v, %v", lags, complete)
 		}
@@ -88,7 +88,7 @@ func TestGroupLag(t *testing.T) {
 		aged               bool // an hour, or nearly nothing
 	}{{0, 13, false}, {7, 6, false}, {12, 1, true}, {13, 0, false}, {99, 0, false}} {
 		c.ask(commitOf("g", "t", q.committed))
-		lags, complete := n.admin.GroupLags(10, "")
+		lags, complete := n.http.admin.GroupLags(10, "")
 		if len(lags) != 1 || !complete {
 			t.Fatalf("%+v, %v", lags, complete)
 		}
@@ -98,15 +98,15 @@ func TestGroupLag(t *testing.T) {
 			t.Errorf("committed %d: %+v", q.committed, l)
 		}
 	}
-	if _, err := n.replicas.Partition("t", 0).DeleteRecords(6); err != nil {
+	if _, err := n.broker.replicas.Partition("t", 0).DeleteRecords(6); err != nil {
 		t.Fatal(err)
 	}
 	c.ask(commitOf("g", "t", 2))
-	if lags, _ := n.admin.GroupLags(10, ""); lags[0].Records != 7 {
+	if lags, _ := n.http.admin.GroupLags(10, ""); lags[0].Records != 7 {
 		t.Errorf("after deletion: %+v", lags)
 	}
 	c.ask(commitOf("h", "t", 2))
-	if lags, complete := n.admin.GroupLags(1, ""); len(lags) != 1 || complete {
+	if lags, complete := n.http.admin.GroupLags(1, ""); len(lags) != 1 || complete {
 		t.Errorf("%d lags of two, complete %v", len(lags), complete)
 	}
 	get := func(path string) string {

@@ -201,8 +201,8 @@ func TestTownOfMembers(t *testing.T) {
 				create := kafkatest.Version(kmsg.NewPtrCreateTopicsRequest(), 7)
 				topic := kmsg.NewCreateTopicsRequestTopic()
 				topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", townPartitions, 1
-				create.Topics = append(create.Topics, topic, coordinator.TopicSpec(coordinator.OffsetsTopic, n.layers(n.image())))
-				if code := n.createTopics(ctx, create).Topics[0].ErrorCode; code != 0 {
+				create.Topics = append(create.Topics, topic, coordinator.TopicSpec(coordinator.OffsetsTopic, n.cfg.layers(n.Image())))
+				if code := n.broker.createTopics(ctx, create).Topics[0].ErrorCode; code != 0 {
 					t.Fatalf("topics: %d", code)
 				}
 				w := &town{t: t, n: n, has: map[string]int32{}}
@@ -234,7 +234,7 @@ func TestTownOfMembers(t *testing.T) {
 				lives.Wait()
 				want := w.committed
 				time.Sleep(2 * time.Minute)
-				lags, _ := n.admin.GroupLags(10, "g")
+				lags, _ := n.http.admin.GroupLags(10, "g")
 				if len(lags) != 1 || lags[0].Committed != want {
 					t.Errorf("%+v, want %d committed", lags, want)
 				}
@@ -256,15 +256,18 @@ func TestTownOfMembers(t *testing.T) {
 // raiseLeaderEpoch reports the only replica of a topic's partition 0 as lost, to which the controller answers with a new epoch.
 func raiseLeaderEpoch(t *testing.T, n *Node, topic string) {
 	t.Helper()
-	before := n.image().Topic(topic)
-	r := &kmsg.AssignReplicasToDirsRequest{BrokerID: n.id, BrokerEpoch: n.broker.Epoch(), Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{
-		ID:     kmeta.LostDirectory,
-		Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{TopicID: before.ID, Partitions: make([]kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition, 1)}},
-	}}}
-	if code := n.controller.AssignReplicasToDirs(t.Context(), r).ErrorCode; code != 0 {
+	before := n.Image().Topic(topic)
+	r := &kmsg.AssignReplicasToDirsRequest{BrokerID: n.id, BrokerEpoch: n.broker.lifecycle.Epoch(),
+		Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{
+			ID: kmeta.LostDirectory,
+			Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{
+				TopicID: before.ID, Partitions: make([]kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition, 1),
+			}},
+		}}}
+	if code := n.controller.controller.AssignReplicasToDirs(t.Context(), r).ErrorCode; code != 0 {
 		t.Fatalf("AssignReplicasToDirs: error %d", code)
 	}
-	if _, err := n.published.Await(t.Context(), func(img *metadata.Image) bool {
+	if _, err := n.broker.published.Await(t.Context(), func(img *metadata.Image) bool {
 		return img.Topic(topic).Partitions[0].LeaderEpoch > before.Partitions[0].LeaderEpoch
 	}); err != nil {
 		t.Fatal(err)

@@ -1,70 +1,38 @@
 package node
 
 import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/api"
-	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// image returns the metadata that clients may see.
-func (n *Node) image() *metadata.Image { return n.published.Load() }
-
-func (n *Node) apiNode(image func() *metadata.Image) *api.Node {
-	return &api.Node{
-		ID: n.id, ClusterID: n.clusterID, Image: image, Config: n.internalTopicLayers(), Advertised: n.advertised, Log: n.log,
-		Authorizer: n.authorizer, Audit: n.audit, Quotas: n.quotas,
-		TLS:          api.TLS{Check: n.checkTLS, Reload: n.reloadTLS},
-		KRaftVersion: func() int16 { return n.quorum.Status().Load().Voters.KRaftVersion },
-	}
-}
-
-// apiTable wires the request handlers.
-func (n *Node) apiTable() []wire.API {
-	self := n.apiNode(n.image)
-	table := api.Broker{
-		Data:         &api.Data{Node: self, Replicas: n.replicas, LogDirs: n.logs.Dirs, Mover: n.mover, Transactions: n.transactions, Observer: n.admin},
-		Metadata:     &api.Metadata{Node: self, CreateTopics: n.createTopics, Loggers: n.loggers},
-		Groups:       &api.Groups{Image: n.image, Coordinator: n.groups, Shares: n.shares.groups},
-		Shares:       &api.Shares{Node: self, Groups: n.shares.groups, States: n.shares.states, Fetches: n.shares.fetches, Observer: n.admin},
-		Transactions: &api.Transactions{Image: n.image, Coordinator: n.transactions},
-		Forward:      n.forward,
+// kafkaAPIs wires the handlers of Kafka's requests. observer counts their traffic.
+func (b *brokerRole) kafkaAPIs(observer *admin.Server) []wire.API {
+	self, c := b.apiNode(b.image), &b.coordinators
+	return api.Broker{
+		Data: &api.Data{
+			Node: self, Replicas: b.replicas, LogDirs: b.logs.Dirs, Mover: b.mover, Transactions: c.transactions, Observer: observer,
+		},
+		Metadata: &api.Metadata{Node: self, CreateTopics: b.createTopics, Loggers: b.loggers},
+		Groups:   &api.Groups{Image: b.image, Coordinator: c.groups, Shares: c.shares.groups},
+		Shares: &api.Shares{
+			Node: self, Groups: c.shares.groups, States: c.shares.states, Fetches: c.shares.fetches, Observer: observer,
+		},
+		Transactions: &api.Transactions{Image: b.image, Coordinator: c.transactions},
+		Forward:      b.forward,
 	}.Table()
-	for i, row := range table {
-		for _, intercept := range n.options.Hooks.Interceptors {
-			row.Handle = intercept(n, row.Handle)
-		}
-		table[i].Handle = n.admin.Measure(kmsg.Key(row.Key), row.Handle)
-	}
-	return table
 }
 
 // backupAPI serves quire backup.
-func (n *Node) backupAPI() wire.API {
+func (b *brokerRole) backupAPI() wire.API {
 	h := &api.Backup{
-		Node: n.apiNode(n.image), Replicas: n.replicas, Transactions: n.transactions, Erasures: n.eraseRequests,
-		RequestBytesMax: int(n.cfg.Network.RequestBytesMax),
+		Node: b.apiNode(b.image), Replicas: b.replicas, Transactions: b.coordinators.transactions, Erasures: b.cfg.eraseRequests,
+		RequestBytesMax: int(b.cfg.Network.RequestBytesMax),
 	}
 	return h.API()
 }
 
-// advertised returns this node's address for a connection: the advertised one, with the machine's name if that has no host, as in Kafka.
-// Where Kafka would not start or would name no leader, it is the one that the client dialled.
-func (n *Node) advertised(c *wire.Conn) (host string, port int32, ok bool) {
-	l := n.listenerNamed(c.Listener())
-	if l == nil {
-		return "", 0, false
-	}
-	if l.advertisedHost != "" {
-		n.loopback.check(n.log, l, c.RemoteIP(), c.LocalAddr())
-		return l.advertisedHost, int32(l.advertisedPort), true
-	}
-	if l.hostless {
-		if name, resolves := l.machineName(); resolves {
-			return name, int32(l.advertisedPort), true
-		}
-	}
-	host, port = splitAddr(c.LocalAddr())
-	return host, port, true
+// eraseAPI serves quire erase.
+func (b *brokerRole) eraseAPI() wire.API {
+	return (&api.Erase{Node: b.apiNode(b.image), Eraser: b.eraser}).API()
 }

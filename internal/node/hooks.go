@@ -27,9 +27,6 @@ type TestHooks struct {
 	KeepLogsDeferred bool
 }
 
-// ID is node.id.
-func (n *Node) ID() int32 { return n.id }
-
 // EnsureTopics creates those of TestHooks.Topics that do not exist. In a cluster, call it when all brokers run.
 func (n *Node) EnsureTopics(ctx context.Context) error {
 	return n.CreateMissingTopics(ctx, n.options.Hooks.Topics)
@@ -37,11 +34,12 @@ func (n *Node) EnsureTopics(ctx context.Context) error {
 
 // CreateMissingTopics creates those of the topics that do not exist. Its error wraps a *kerr.Error.
 func (n *Node) CreateMissingTopics(ctx context.Context, topics []kmsg.CreateTopicsRequestTopic) error {
-	r := kmsg.NewPtrCreateTopicsRequest()
-	if r.Version, r.Topics = 7, topics; len(r.Topics) == 0 {
+	if len(topics) == 0 {
 		return nil
 	}
-	for _, t := range n.createTopics(ctx, r).Topics {
+	r := kmsg.NewPtrCreateTopicsRequest()
+	r.Version, r.Topics = 7, topics
+	for _, t := range n.broker.createTopics(ctx, r).Topics {
 		if e := kerr.TypedErrorForCode(t.ErrorCode); e != nil && e != kerr.TopicAlreadyExists {
 			refusal := *e
 			refusal.Description = *cmp.Or(t.ErrorMessage, &e.Description)

@@ -32,7 +32,8 @@ func TestInternalTopicsKeepTheirState(t *testing.T) {
 				c.expects(create(kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value}), kerr.InvalidConfig)
 			}
 			c.expects(create(), nil)
-			if cfg := n.logConfig(n.image(), topic); cfg.Delete || cfg.Compact != (topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic) {
+			if cfg := n.cfg.logConfig(n.Image(), topic); cfg.Delete ||
+				cfg.Compact != (topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic) {
 				t.Errorf("the broker's defaults apply: delete %v, compact %v", cfg.Delete, cfg.Compact)
 			}
 			for _, change := range unsafe {
@@ -47,7 +48,8 @@ func TestInternalTopicsKeepTheirState(t *testing.T) {
 			remove := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 60_000, TopicNames: []string{topic}}
 			c.expects(grow, kerr.InvalidPartitions)
 			c.expects(remove, kerr.InvalidRequest)
-			c.expects(&kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: n.image().Topic(topic).ID}}}, kerr.InvalidRequest)
+			c.expects(&kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: n.Image().Topic(topic).ID}}},
+				kerr.InvalidRequest)
 			c.expects(&kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{
 				{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}},
 			}}, kerr.InvalidTopicException)
@@ -56,7 +58,8 @@ func TestInternalTopicsKeepTheirState(t *testing.T) {
 				t.Fatal(message)
 			}
 			if unsafe != nil {
-				if code, message := alter(n, kmsg.ConfigResourceTypeTopic, topic, false, unsafe[len(unsafe)-1]); code != 0 || !n.logConfig(n.image(), topic).Delete {
+				if code, message := alter(n, kmsg.ConfigResourceTypeTopic, topic, false, unsafe[len(unsafe)-1]); code != 0 ||
+					!n.cfg.logConfig(n.Image(), topic).Delete {
 					t.Errorf("the setting does not allow %s: %s", unsafe[len(unsafe)-1], message)
 				}
 				c.expects(grow, nil)

@@ -252,13 +252,15 @@ func TestWipedNodeJoinsOnlyWhenItsDisksAreGivenUp(t *testing.T) {
 	onSite(t, func(s site) {
 		first := s.start(1, "metadata.max.retention.bytes", "1")
 		second := s.start(2)
-		must.Succeed(s, first.metadataLog.WriteSnapshot())
+		must.Succeed(s, first.quorum.metadataLog.WriteSnapshot())
 		s.await(func() bool { return first.Image().Broker(2).Active() })
-		created, err := (&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 2}}}).RequestWith(s.Context(), first.toController)
+		created, err := (&kmsg.CreateTopicsRequest{
+			Version: 7, TimeoutMillis: 10000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 2}},
+		}).RequestWith(s.Context(), first.quorum.toController)
 		must.Succeed(s, err)
 		must.Succeed(s, kerr.ErrorForCode(created.Topics[0].ErrorCode))
-		must.Succeed(s, first.metadataLog.WriteSnapshot())
-		s.await(func() bool { return first.metadataLog.Base().End > 0 }) // so that a newcomer reads a snapshot
+		must.Succeed(s, first.quorum.metadataLog.WriteSnapshot())
+		s.await(func() bool { return first.quorum.metadataLog.Base().End > 0 }) // so that a newcomer reads a snapshot
 		lost := second.logs.Meta().DirectoryID.String()
 		second.Abort()
 		s.await(func() bool { return first.Image().Broker(2).Fenced })

@@ -13,7 +13,7 @@ import (
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/node/settings"
-	"github.com/quire-log/quire/internal/wire"
+	"github.com/quire-log/quire/internal/security/quota"
 )
 
 // requestMemoryShare is the fraction of the process's memory limit that large requests may take if queued.max.request.bytes is
@@ -21,35 +21,33 @@ import (
 const requestMemoryShare = 8
 
 // queuedBytesMax is queued.max.request.bytes, or its default under a memory limit.
-func (n *Node) queuedBytesMax() int64 {
-	configured := n.cfg.Network.QueuedBytesMax
+func (c *configuration) queuedBytesMax() int64 {
+	configured := c.Network.QueuedBytesMax
 	if limit := debug.SetMemoryLimit(-1); configured <= 0 && limit < math.MaxInt64 {
 		return limit / requestMemoryShare
 	}
 	return configured
 }
 
-// limitConnections applies the connection limits of an image.
-func (n *Node) limitConnections(img *metadata.Image) {
-	cfg := n.dynamic(img)
+// limitConnections applies the connection limits of an image to all servers.
+func (w *network) limitConnections(img *metadata.Image, quotas *quota.Manager) {
+	cfg := w.cfg.dynamic(img)
 	var names []string
-	for _, l := range n.listeners {
+	for _, l := range w.listeners {
 		names = append(names, l.name)
 	}
 	limits := settings.ConnectionLimits(cfg.layers, names)
-	limits.ThrottleIP, limits.PerIPOverrides = n.quotas.Connect, n.resolveOverrides(cfg.PerIPOverrides)
-	for _, l := range n.listeners {
+	limits.ThrottleIP, limits.PerIPOverrides = quotas.Connect, w.resolveOverrides(cfg.PerIPOverrides)
+	for _, l := range w.listeners {
 		if l.controller {
 			limits.Exempt = append(limits.Exempt, l.name)
 		}
 	}
-	if len(n.listeners)-len(limits.Exempt) > 1 { // as in Kafka, the inter-broker listener is exempt unless it is the only one
+	if len(w.listeners)-len(limits.Exempt) > 1 { // as in Kafka, the inter-broker listener is exempt unless it is the only one
 		limits.Exempt = append(limits.Exempt, cfg.layers.InterBrokerListener())
 	}
-	for _, server := range []*wire.Server{n.wire, n.controllerWire} {
-		if server != nil {
-			server.SetConnectionLimits(limits)
-		}
+	for _, server := range w.servers {
+		server.SetConnectionLimits(limits)
 	}
 }
 
@@ -57,7 +55,7 @@ func (n *Node) limitConnections(img *metadata.Image) {
 const resolveTimeout = 2 * time.Second
 
 // resolveOverrides parses a validated list of host:count.
-func (n *Node) resolveOverrides(list string) map[netip.Addr]int {
+func (w *network) resolveOverrides(list string) map[netip.Addr]int {
 	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
 	defer cancel()
 	overrides := map[netip.Addr]int{}
@@ -66,7 +64,7 @@ func (n *Node) resolveOverrides(list string) map[netip.Addr]int {
 		count, badCount := strconv.Atoi(strings.TrimSpace(item[colon+1:]))
 		addresses, badHost := net.DefaultResolver.LookupNetIP(ctx, "ip", strings.Trim(item[:max(colon, 0)], "[] "))
 		if err := errors.Join(badCount, badHost); err != nil {
-			n.log.Error("ignoring an entry of max.connections.per.ip.overrides", "entry", item, "error", err)
+			w.log.Error("ignoring an entry of max.connections.per.ip.overrides", "entry", item, "error", err)
 			continue
 		}
 		for _, a := range addresses {

@@ -96,6 +96,13 @@ func (l *listener) bind(listen func(network, address string) (net.Listener, erro
 	return nil
 }
 
+// release frees the listener's port, which a later bind takes again.
+func (l *listener) release() error {
+	bound := l.bound
+	l.bound = nil
+	return bound.Close()
+}
+
 // endpoint is how the listener is registered: a host must be named there, whatever clients dial.
 func (l *listener) endpoint() metadata.Endpoint {
 	host := l.advertisedHost

@@ -129,14 +129,14 @@ func defaultLogConfig(cfg *settings.Dynamic, layers config.Layers) configDraft {
 }
 
 // logConfig returns the settings of a topic's logs under an image.
-func (n *Node) logConfig(img *metadata.Image, topic string) storage.Config {
-	return n.logConfigWith(img, topic, img.Configs(metadata.TopicResource, topic))
+func (c *configuration) logConfig(img *metadata.Image, topic string) storage.Config {
+	return c.logConfigWith(img, topic, img.Configs(metadata.TopicResource, topic))
 }
 
-func (n *Node) logConfigWith(img *metadata.Image, topic string, overrides map[string]string) storage.Config {
-	cfg := n.dynamic(img)
+func (c *configuration) logConfigWith(img *metadata.Image, topic string, overrides map[string]string) storage.Config {
+	cfg := c.dynamic(img)
 	draft := cfg.log
-	draft.hold.Offsets = &n.holdOffsets
+	draft.hold.Offsets = &c.holdOffsets
 	for key := range overrides {
 		draft.set(key, overrides, cfg.layers)
 	}
@@ -187,10 +187,16 @@ func (d *configDraft) set(key string, overrides map[string]string, layers config
 }
 
 // minISR is a topic's min.insync.replicas. The controller allows a broker's own value only while ELR is off.
-func (n *Node) minISR(img *metadata.Image, topic string) int {
+func (c *configuration) minISR(img *metadata.Image, topic string) int {
 	o, ok := config.Lookup(config.Topic(), "min.insync.replicas")
 	if !ok {
 		return 1
 	}
-	return int(config.TopicValue(o, img.Configs(metadata.TopicResource, topic), n.layers(img)).Int64())
+	return int(config.TopicValue(o, img.Configs(metadata.TopicResource, topic), c.layers(img)).Int64())
+}
+
+// fsyncsBeforeAck reports whether this node's logs of a topic are durable.
+func (c *configuration) fsyncsBeforeAck(img *metadata.Image, topic string) bool {
+	logConfig := c.logConfig(img, topic)
+	return logConfig.Durable()
 }

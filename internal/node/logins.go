@@ -16,35 +16,34 @@ import (
 	"github.com/quire-log/quire/internal/wire"
 )
 
-// What listeners demand of clients, by sasl.enabled.mechanisms, sasl.jaas.config and their kin. PLAIN's users are in the file and
-// are read at the start; SCRAM's are in the cluster's metadata, and asked for at each login.
+// This file reads the SASL settings of the listeners. PLAIN's users are in server.properties, and are read at the start. SCRAM's
+// users are in the cluster's metadata, and are looked up at each login.
 
-// prepareLogins reads the TLS and SASL settings, and starts to fetch JWKS. Its errors hold no secret.
-func (n *Node) prepareLogins() error {
-	if err := n.readLogins(); err != nil {
-		return err
-	}
-	for _, l := range n.listeners {
+// startLogins starts to fetch JWKS, and warns of SASL settings that have no effect.
+func (w *network) startLogins() {
+	for _, l := range w.listeners {
 		if l.unopened {
-			n.log.Warn("the controller listener is not opened, so no other node can join: configure a SASL mechanism for it", "listener", l.name)
+			w.log.Warn("the controller listener is not opened, so no other node can join: configure a SASL mechanism for it",
+				"listener", l.name)
 		}
 		if l.login != nil {
-			n.startMechanisms(l)
+			w.startMechanisms(l)
 		}
 	}
-	for key := range n.static {
-		if base, _ := config.Base(key); base == "sasl.jaas.config" && !n.readsJAAS(key) {
-			n.log.Warn("ignored a JAAS setting: configure a listener with listener.name.LISTENER.MECHANISM.sasl.jaas.config, in lower case", "key", key)
+	for key := range w.cfg.static {
+		if base, _ := config.Base(key); base == "sasl.jaas.config" && !w.readsJAAS(key) {
+			w.log.Warn("ignored a JAAS setting: configure a listener with "+
+				"listener.name.LISTENER.MECHANISM.sasl.jaas.config, in lower case",
+				"key", key)
 		}
 	}
-	return nil
 }
 
-func (n *Node) startMechanisms(l *listener) {
-	log := n.log.With("listener", l.name)
+func (w *network) startMechanisms(l *listener) {
+	log := w.log.With("listener", l.name)
 	for _, m := range l.login.Mechanisms {
 		if server, ok := m.(*oauth.Server); ok {
-			n.background.Go(func() { server.Run(n.running, log) })
+			w.background.Go(func() { server.Run(w.running, log) })
 		}
 	}
 }
@@ -52,42 +51,40 @@ func (n *Node) startMechanisms(l *listener) {
 func usesSASL(protocol string) bool { return strings.HasPrefix(protocol, "SASL_") }
 
 // saslSettings are the sasl.* values of a listener's mechanism.
-func (n *Node) saslSettings(listener, mechanism string) map[string]string {
+func (c *configuration) saslSettings(listener, mechanism string) map[string]string {
 	prefix := config.ListenerPrefix(listener)
-	return n.fileLayers().WithPrefix("sasl.", "", prefix, prefix+strings.ToLower(mechanism)+".")
+	return c.fileLayers().WithPrefix("sasl.", "", prefix, prefix+strings.ToLower(mechanism)+".")
 }
 
-func (n *Node) readLogins() (err error) {
-	if err := n.prepareTLS(); err != nil {
+func (w *network) readLogins() (err error) {
+	if err := w.prepareTLS(); err != nil {
 		return err
 	}
-	if n.adminAccess, err = admin.ParseAccess(n.fileLayers()); err != nil {
+	if w.adminAccess, err = admin.ParseAccess(w.cfg.fileLayers()); err != nil {
 		return err
 	}
-	for _, l := range n.listeners {
+	for _, l := range w.listeners {
 		if !usesSASL(l.protocol) {
 			continue
 		}
-		l.login, err = n.loginOf(l)
-		if l.unopened = err != nil && l.controller && !n.fileLayers().Clustered(); err != nil && !l.unopened {
+		l.login, err = w.loginOf(l)
+		if err == nil {
+			continue
+		}
+		if !l.controller || w.cfg.fileLayers().Clustered() {
 			return err
 		}
+		l.unopened = true // a single node does not need its controller listener
 	}
-	if err := n.checkConsole(); err != nil {
+	if err := w.checkConsole(); err != nil {
 		return err
 	}
-	return n.preparePeerLogins()
+	return w.preparePeerLogins()
 }
 
-// CheckLogins refuses properties, in order by config.CheckStatic, with which a start would find that a listener's logins are not.
+// CheckLogins returns the error that a start would find in the TLS and SASL settings. The properties have passed config.CheckStatic.
 func CheckLogins(properties map[string]string) error {
-	n := &Node{}
-	n.configure(properties)
-	var err error
-	if n.listeners, err = parseListeners(n.static); err != nil {
-		return err
-	}
-	return n.readLogins()
+	return inspectOnly(Options{Properties: properties}).net.readSettings()
 }
 
 // jaasKey is the key of a listener's JAAS configuration for a mechanism.
@@ -96,32 +93,32 @@ func jaasKey(l *listener, mechanism string) string {
 }
 
 // readsJAAS tells whether a key says something of a mechanism that some listener offers.
-func (n *Node) readsJAAS(key string) bool {
-	if m := n.controllerDialer.SASL; m != nil && key == jaasKey(&listener{name: n.fileLayers().ControllerListener()}, m.Name()) {
+func (w *network) readsJAAS(key string) bool {
+	if m := w.controllerDialer.SASL; m != nil && key == jaasKey(&listener{name: w.cfg.fileLayers().ControllerListener()}, m.Name()) {
 		return true
 	}
-	return slices.ContainsFunc(n.listeners, func(l *listener) bool {
+	return slices.ContainsFunc(w.listeners, func(l *listener) bool {
 		return l.login != nil && slices.ContainsFunc(l.login.Mechanisms, func(m auth.Mechanism) bool { return jaasKey(l, m.Name()) == key })
 	})
 }
 
-func (n *Node) loginOf(l *listener) (*wire.Login, error) {
-	cfg := settings.ParseLogin(n.static, l.name, "")
+func (w *network) loginOf(l *listener) (*wire.Login, error) {
+	cfg := settings.ParseLogin(w.cfg.static, l.name, "")
 	login := &wire.Login{
 		TokenBytesMax: max(cfg.TokenBytesMax, 0),
-		FailedDelay:   n.cfg.Security.FailedLoginDelay,
+		FailedDelay:   w.cfg.Security.FailedLoginDelay,
 		SessionMax:    map[string]time.Duration{},
 	}
 	for _, name := range cfg.Mechanisms {
 		if _, twice := login.SessionMax[name]; twice {
 			continue
 		}
-		m, err := n.mechanism(l, name)
+		m, err := w.mechanism(l, name)
 		if err != nil {
 			return nil, err
 		}
 		login.Mechanisms = append(login.Mechanisms, m)
-		login.SessionMax[name] = settings.ParseLogin(n.static, l.name, name).SessionMax
+		login.SessionMax[name] = settings.ParseLogin(w.cfg.static, l.name, name).SessionMax
 	}
 	if len(login.Mechanisms) == 0 {
 		return nil, fmt.Errorf("listener %s: sasl.enabled.mechanisms is empty, so no client could authenticate", l.name)
@@ -129,16 +126,16 @@ func (n *Node) loginOf(l *listener) (*wire.Login, error) {
 	return login, nil
 }
 
-func (n *Node) mechanism(l *listener, name string) (m auth.Mechanism, err error) {
+func (w *network) mechanism(l *listener, name string) (m auth.Mechanism, err error) {
 	key := jaasKey(l, name)
-	jaas, configured := n.static[key]
+	jaas, configured := w.cfg.static[key]
 	var options map[string]string
 	if configured {
 		if options, err = auth.ModuleOptions(jaas, name); err != nil {
 			return nil, fmt.Errorf("%s: %w", key, err)
 		}
 	}
-	if err := auth.CheckJVMAllows(name, n.saslSettings(l.name, name)); err != nil {
+	if err := auth.CheckJVMAllows(name, w.cfg.saslSettings(l.name, name)); err != nil {
 		return nil, fmt.Errorf("listener %s: %w", l.name, err)
 	}
 	switch name {
@@ -153,13 +150,13 @@ func (n *Node) mechanism(l *listener, name string) (m auth.Mechanism, err error)
 		}
 		return auth.NewPlain(users), nil
 	case auth.ScramSHA256.Name:
-		m = n.scram(auth.ScramSHA256)
+		m = w.scram(auth.ScramSHA256)
 	case auth.ScramSHA512.Name:
-		m = n.scram(auth.ScramSHA512)
+		m = w.scram(auth.ScramSHA512)
 	case oauth.Name:
-		m, err = oauth.NewServer(n.saslSettings(l.name, name), options)
+		m, err = oauth.NewServer(w.cfg.saslSettings(l.name, name), options)
 	case kerberos.Name:
-		m, err = kerberos.NewServer(n.saslSettings(l.name, name), options)
+		m, err = kerberos.NewServer(w.cfg.saslSettings(l.name, name), options)
 	default:
 		err = fmt.Errorf("sasl.enabled.mechanisms has %s, but Quire supports %s", name, saslclient.Supported)
 	}
@@ -170,23 +167,25 @@ func (n *Node) mechanism(l *listener, name string) (m auth.Mechanism, err error)
 }
 
 // scram logs in the users whose credentials the newest image has.
-func (n *Node) scram(h *auth.ScramHash) *auth.Scram {
+func (w *network) scram(h *auth.ScramHash) *auth.Scram {
 	s := auth.NewScram(h, func(user string) (auth.Credential, bool) {
-		c := n.metadataLog.Image().ScramCredential(user, h.Number)
+		c := w.committed().ScramCredential(user, h.Number)
 		if c == nil {
 			return auth.Credential{}, false
 		}
 		return auth.Credential{Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations}, true
 	})
-	if secret := n.cfg.Security.TokenSecret; secret != "" {
+	if secret := w.cfg.Security.TokenSecret; secret != "" {
 		s.Tokens = func(id string) (auth.Token, bool) {
-			t := n.metadataLog.Image().DelegationToken(id)
+			t := w.committed().DelegationToken(id)
 			if t == nil {
 				return auth.Token{}, false
 			}
 			// An owner of another type must not become the user of the same name.
 			owner, _ := auth.ParsePrincipal(t.Owner)
-			return auth.Token{Owner: owner.Name, HMAC: auth.TokenHMAC(secret, id), Expires: time.UnixMilli(t.ExpirationTimestamp)}, owner.Type == auth.UserType && owner.Name != ""
+			ownedByUser := owner.Type == auth.UserType && owner.Name != ""
+			expires := time.UnixMilli(t.ExpirationTimestamp)
+			return auth.Token{Owner: owner.Name, HMAC: auth.TokenHMAC(secret, id), Expires: expires}, ownedByUser
 		}
 	}
 	return s

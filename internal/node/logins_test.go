@@ -59,7 +59,7 @@ func alterScram(t *testing.T, n *Node, r *kmsg.AlterUserSCRAMCredentialsRequest)
 // Real clients log in by each mechanism, produce, and stay outside with a wrong name or password.
 func TestClientsLogIn(t *testing.T) {
 	n := startNode(t, withLogins()...)
-	address := n.listenerNamed("SASL").bound.Addr().String()
+	address := n.net.listenerNamed("SASL").bound.Addr().String()
 	add := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	add.Upsertions = append(add.Upsertions, upsertion(t, auth.ScramSHA256, "carol", "carol-secret"), upsertion(t, auth.ScramSHA512, "da,v=e", "dave-secret"))
 	if got := alterScram(t, n, add); got != "carol:0 da,v=e:0" {
@@ -116,7 +116,8 @@ func TestClientsLogInAgain(t *testing.T) {
 	// franz-go logs in again a second before a login ends, and no connection may do so within a second.
 	n := startNode(t, withLogins("listener.name.sasl.plain.connections.max.reauth.ms", "2500")...)
 	logins := new(loginCount)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(n.listenerNamed("SASL").bound.Addr().String()), kgo.SASL(plain.Auth{User: "alice", Pass: "alice-secret"}.AsMechanism()),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(n.net.listenerNamed("SASL").bound.Addr().String()),
+		kgo.SASL(plain.Auth{User: "alice", Pass: "alice-secret"}.AsMechanism()),
 		kgo.WithHooks(logins))
 	if err != nil {
 		t.Fatal(err)
@@ -262,7 +263,7 @@ func TestLoginsTellNoSecrets(t *testing.T) {
 	if text := string(resp.AppendTo(nil)); strings.Contains(text, "alice-secret") || strings.Contains(text, "hunter2") || !strings.Contains(text, "listener.name.sasl.plain.sasl.jaas.config") {
 		t.Error("DescribeConfigs tells a password, or lacks its key")
 	}
-	for _, e := range n.image().Broker(n.id).Endpoints {
+	for _, e := range n.Image().Broker(n.id).Endpoints {
 		if want := map[string]int16{"PLAINTEXT": 0, "SASL": 2}[e.Listener]; e.Protocol != want {
 			t.Errorf("listener %s is registered as protocol %d", e.Listener, e.Protocol)
 		}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica/lossreport"
@@ -10,19 +9,17 @@ import (
 )
 
 // startLossReports runs before the logs are opened, which is when most losses are found.
-func (n *Node) startLossReports() error {
-	dirs, metadataDir, err := n.directories()
+func (b *brokerRole) startLossReports() error {
+	dirs, metadataDir, err := b.cfg.directories()
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(dirs, metadataDir) {
-		dirs = append(dirs, metadataDir)
-	}
-	n.losses = lossreport.Open(lossreport.Options{
-		FS: n.options.FS, Dirs: dirs, Send: n.toController.ReportLosses, Log: n.loggers.named(loggerReplica),
-		Stored: func(id string) bool { return n.metadataLog.Image().HasLoss(id) },
+	dirs = withMetadataDir(dirs, metadataDir)
+	b.losses = lossreport.Open(lossreport.Options{
+		FS: b.fs, Dirs: dirs, Send: b.quorum.toController.ReportLosses, Log: b.loggers.named(loggerReplica),
+		Stored: func(id string) bool { return b.quorum.metadataLog.Image().HasLoss(id) },
 	})
-	n.background.Go(func() { n.losses.Run(n.running) })
+	b.run(b.losses.Run)
 	return nil
 }
 
@@ -35,9 +32,9 @@ var lossCauses = map[storage.EventKind]metadata.LossCause{
 
 // reportLossOf reports the loss that an event shows, if the partition has no other replica. Otherwise the election knows whether
 // one of them has the records.
-func (n *Node) reportLossOf(e storage.Event) {
+func (b *brokerRole) reportLossOf(e storage.Event) {
 	cause, isLoss := lossCauses[e.Kind]
-	img := n.newest.Load()
+	img := b.newest.Load()
 	if !isLoss || img == nil {
 		return
 	}
@@ -51,12 +48,12 @@ func (n *Node) reportLossOf(e storage.Event) {
 	}
 	l := metadata.Loss{
 		Topic: t.Name, TopicID: t.ID.String(), Partition: e.Partition.Partition, From: e.Offset, To: metadata.UnknownOffset,
-		Epoch: p.LeaderEpoch, Cause: cause, Detail: fmt.Sprintf("on broker %d, the only replica: %s", n.id, e.Cause),
+		Epoch: p.LeaderEpoch, Cause: cause, Detail: fmt.Sprintf("on broker %d, the only replica: %s", b.id, e.Cause),
 	}
 	if e.End > e.Offset {
 		l.To, l.Certain = e.End, true
 	}
-	if err := n.losses.Report(l); err != nil {
-		n.log.Error("a loss of records is forgotten if this node stops before the controller has it", "error", err)
+	if err := b.losses.Report(l); err != nil {
+		b.log.Error("a loss of records is forgotten if this node stops before the controller has it", "error", err)
 	}
 }

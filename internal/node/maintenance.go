@@ -2,81 +2,86 @@ package node
 
 import (
 	"context"
+	"time"
 
-	"github.com/quire-log/quire/internal/cluster/balancer"
 	"github.com/quire-log/quire/internal/cluster/balancer/agent"
 	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/replica/logmove"
 	"github.com/quire-log/quire/internal/replica/scrub"
+	"github.com/quire-log/quire/internal/replica/stray"
 )
 
 // moveWorkersMax bounds num.replica.alter.log.dirs.threads.
 const moveWorkersMax = 64
 
-// startMaintenance starts the scrub, the moves between log directories, retention holds and the broker's part in balancing. All idle without the broker role.
-func (n *Node) startMaintenance() {
-	n.mover = logmove.New(logmove.Options{
-		Logs: n.logs, Moved: n.replicas.DirectoriesChanged, Events: n.event,
-		BytesPerSecond: func() int64 { return n.balancer.MoveRate(n.dynamic(n.image()).Logs.MoveBytesPerSecond) },
+// startMaintenance starts the scrub, the moves between log directories, retention holds and the broker's part in balancing.
+// All of them idle on a node that is no broker.
+func (b *brokerRole) startMaintenance() {
+	b.strays = stray.New(stray.Options{
+		NodeID: b.id, Logs: b.logs, Image: b.image, ConfigFor: b.cfg.logConfig, Deletions: &b.quorum.deletions, Brokers: b.peers,
+		Log: b.loggers.named(loggerStorage),
 	})
-	n.balancer = agent.New(agent.Options{
-		NodeID: n.id, Image: n.published, Settings: n.balancerSettings, Logs: n.logs, Mover: n.mover,
-		OpenDeferred: func() { n.replicas.OpenDeferred(n.running) }, Report: n.toController.ReportLoad, Log: n.log,
+	b.mover = logmove.New(logmove.Options{
+		Logs: b.logs, Moved: b.replicas.DirectoriesChanged, Events: b.event,
+		BytesPerSecond: func() int64 { return b.balancer.MoveRate(b.cfg.dynamic(b.image()).Logs.MoveBytesPerSecond) },
 	})
-	workers := len(n.logs.Dirs())
-	if threads := n.cfg.Logs.MoveThreads; threads != nil {
+	b.balancer = agent.New(agent.Options{
+		NodeID: b.id, Image: b.published, Settings: b.cfg.balancerSettings, Logs: b.logs, Mover: b.mover,
+		OpenDeferred: func() { b.replicas.OpenDeferred(b.running) }, Report: b.quorum.toController.ReportLoad, Log: b.log,
+	})
+	workers := len(b.logs.Dirs())
+	if threads := b.cfg.Logs.MoveThreads; threads != nil {
 		workers = *threads
 	}
 	for range min(max(workers, 1), moveWorkersMax) {
-		n.background.Go(func() { n.mover.Work(n.running) })
+		b.run(b.mover.Work)
 	}
-	n.scrubber = scrub.New(scrub.Options{
-		NodeID: n.id, Replicas: n.replicas, Image: n.image, Brokers: n.toBrokers, Events: n.event, Log: n.loggers.named(loggerStorage),
-		BytesPerSecond: func() int64 { return n.dynamic(n.image()).Logs.ScrubBytesPerSecond }, Interval: n.cfg.Logs.ScrubInterval,
-		CleanedTo: n.logs.CleanedTo,
+	b.scrubber = scrub.New(scrub.Options{
+		NodeID: b.id, Replicas: b.replicas, Image: b.image, Brokers: b.peers, Events: b.event, Log: b.loggers.named(loggerStorage),
+		BytesPerSecond: func() int64 { return b.cfg.dynamic(b.image()).Logs.ScrubBytesPerSecond },
+		Interval:       b.cfg.Logs.ScrubInterval, CleanedTo: b.logs.CleanedTo,
 	})
-	if n.broker != nil {
+	if b.registered() {
 		holds := &hold.Tracker{
-			Offsets: &n.holdOffsets, NodeID: n.id, RetentionCheckMs: n.cfg.Logs.RetentionCheckMs, Image: n.published,
-			ConfigFor: n.logConfig, Replicas: n.replicas, Groups: n.groups, Brokers: n.toBrokers,
+			Offsets: &b.cfg.holdOffsets, NodeID: b.id, RetentionCheckMs: b.cfg.Logs.RetentionCheckMs, Image: b.published,
+			ConfigFor: b.cfg.logConfig, Replicas: b.replicas, Groups: b.coordinators.groups, Brokers: b.peers,
 		}
-		n.background.Go(func() { n.scrubber.RunRepairs(n.running) })
-		n.background.Go(func() { holds.Run(n.running) })
-		n.background.Go(func() { n.balancer.Run(n.running) })
-		n.background.Go(n.stopIfDecommissioned)
+		b.run(b.scrubber.RunRepairs)
+		b.run(holds.Run)
+		b.run(b.balancer.Run)
 	}
-	n.background.Go(func() {
-		if _, err := n.published.Await(n.running, n.servesWithOthers); err == nil {
-			n.scrubber.Run(n.running)
+	b.background.Go(func() {
+		if _, err := b.published.Await(b.running, b.servesWithOthers); err == nil {
+			b.scrubber.Run(b.running)
 		}
 	})
-}
-
-func (n *Node) balancerSettings(img *metadata.Image) balancer.Settings {
-	return balancer.SettingsOf(img, n.static)
-}
-
-// stopIfDecommissioned stops the node cleanly once the cluster has let it go.
-func (n *Node) stopIfDecommissioned() {
-	if n.balancer.AwaitDecommission(n.running) != nil {
-		return
-	}
-	n.removeLastRecords()
-	n.log.Info("this node was decommissioned and stops")
-	go func() { // Close waits for the calling goroutine
-		ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
-		defer cancel()
-		_ = n.Close(ctx) // the node's owner gets the error from its own call
-	}()
 }
 
 // servesWithOthers reports whether this node is an unfenced broker, and not the only broker.
-func (n *Node) servesWithOthers(img *metadata.Image) bool {
-	for b := range img.Brokers() {
-		if b.ID != n.id {
-			return img.Broker(n.id).Active()
+func (b *brokerRole) servesWithOthers(img *metadata.Image) bool {
+	for other := range img.Brokers() {
+		if other.ID != b.id {
+			return img.Broker(b.id).Active()
 		}
 	}
 	return false
+}
+
+// lastSweepMax bounds how long a decommissioned broker compares its stray directories with their partitions.
+const lastSweepMax = time.Minute
+
+// removeLastRecords runs on a decommissioned broker, which will not start again. It names what has to stay.
+func (b *brokerRole) removeLastRecords() {
+	ctx, cancel := context.WithTimeout(b.running, lastSweepMax)
+	defer cancel()
+	b.strays.Sweep(ctx)
+	left, err := b.strays.List()
+	if err != nil {
+		b.log.Warn("this decommissioned node may still have records: wipe its log directories", "error", err)
+	}
+	for _, d := range left {
+		b.log.Warn("this decommissioned node still has records: delete the directory if they are not needed",
+			"directory", d.Path, "bytes", d.Bytes, "cause", d.Reason)
+	}
 }

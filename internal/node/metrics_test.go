@@ -17,7 +17,7 @@ import (
 // adminPage returns the body of an HTTP route.
 func adminPage(n *Node, path string) string {
 	w := httptest.NewRecorder()
-	n.admin.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+	n.http.admin.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 	return w.Body.String()
 }
 
@@ -46,7 +46,7 @@ func TestErrorAndTopicMetrics(t *testing.T) {
 
 func TestConfigChangesAreLogged(t *testing.T) {
 	var out strings.Builder
-	n := &Node{log: slog.New(slog.NewTextHandler(&out, nil))}
+	log := slog.New(slog.NewTextHandler(&out, nil))
 	img := metadata.Empty()
 	for _, r := range []*kmeta.ConfigRecord{
 		{Name: "log.retention.ms", Value: new("5")},
@@ -58,7 +58,7 @@ func TestConfigChangesAreLogged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.logConfigChanges(d)
+		logConfigChanges(log, d)
 		img = next
 	}
 	want := `msg="config set" resource=BROKER name=1 key=log.retention.ms value=5

@@ -1,51 +1,25 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"runtime"
-	"sync"
+	"slices"
 	"sync/atomic"
-	"time"
 
-	"github.com/quire-log/quire/internal/admin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/quire-log/quire/internal/base/vfs"
-	"github.com/quire-log/quire/internal/base/watch"
-	"github.com/quire-log/quire/internal/cluster/balancer/agent"
 	"github.com/quire-log/quire/internal/cluster/controller"
-	"github.com/quire-log/quire/internal/cluster/lifecycle"
-	"github.com/quire-log/quire/internal/cluster/liveness"
-	"github.com/quire-log/quire/internal/cluster/metalog"
 	"github.com/quire-log/quire/internal/cluster/quorum"
 	"github.com/quire-log/quire/internal/config"
-	"github.com/quire-log/quire/internal/coordinator"
-	"github.com/quire-log/quire/internal/erase"
-	"github.com/quire-log/quire/internal/hold"
 	"github.com/quire-log/quire/internal/kmeta"
 	"github.com/quire-log/quire/internal/metadata"
-	"github.com/quire-log/quire/internal/metadata/history"
-	"github.com/quire-log/quire/internal/node/settings"
 	"github.com/quire-log/quire/internal/replica"
-	"github.com/quire-log/quire/internal/replica/logmove"
-	"github.com/quire-log/quire/internal/replica/lossreport"
-	"github.com/quire-log/quire/internal/replica/scrub"
-	"github.com/quire-log/quire/internal/replica/stray"
-	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/security/audit"
-	"github.com/quire-log/quire/internal/security/quota"
-	"github.com/quire-log/quire/internal/security/tlsconfig"
-	"github.com/quire-log/quire/internal/serde"
-	"github.com/quire-log/quire/internal/storage"
-	"github.com/quire-log/quire/internal/storage/logdir"
-	"github.com/quire-log/quire/internal/tiered"
-	"github.com/quire-log/quire/internal/webconsole"
-	"github.com/quire-log/quire/internal/webconsole/rest"
 	"github.com/quire-log/quire/internal/wire"
-	"github.com/quire-log/quire/internal/wire/peer"
 )
 
 // Options of a node. Properties are those of server.properties; what they leave out makes a whole node on ./data at 127.0.0.1:9092.
@@ -71,87 +45,29 @@ type Options struct {
 	Hooks TestHooks
 }
 
-// A Node is a running broker, controller, or both.
+// A Node is a running broker, controller, or both. It only orders the start and the stop of its parts.
 type Node struct {
-	id          int32
-	clusterID   string
-	incarnation kmeta.UUID
-	log         *slog.Logger
-	loggers     *loggers
-	options     Options
-	static      map[string]string // server.properties, with defaults
-	cfg         *settings.Static  // static, parsed
-	lastDynamic atomic.Pointer[dynamicConfig]
-	listeners   []*listener
-	tls         map[string]*tlsconfig.Reloader // by listener name
-	logs        *logdir.Manager
-	events      storage.EventRing
+	*shared
+	options    Options
+	dirs       *dataDirs
+	controller *controllerRole // nil without the controller role
+	broker     *brokerRole
+	http       *httpServers
+	served     []wire.API // Kafka's APIs, as the broker listeners serve them
 
-	metadataLog      *metalog.Log
-	history          *history.History
-	quorum           *quorum.Quorum
-	controller       *controller.Controller // nil without the controller role
-	controllerWire   *wire.Server           // likewise
-	controllerDialer peer.Dialer
-	toController     *controller.Client
-	clocks           liveness.Clocks
-	clockAhead       atomic.Bool // see retentionTime
-
-	broker       *lifecycle.Broker // nil without the broker role
-	brokerDialer peer.Dialer
-	toBrokers    *peer.Brokers
-	replicas     *replica.Manager
-	tiered       *tiered.Manager // nil unless tiered storage is on
-	mover        *logmove.Mover
-	balancer     *agent.Agent
-	eraser       *erase.Eraser
-	strays       *stray.Sweeper
-	losses       *lossreport.Reporter
-	deletions    stray.Deletions
-	scrubber     *scrub.Scrubber
-	holdOffsets  hold.Offsets
-	groups       *coordinator.Groups
-	shares       *shares
-	groupEvents  admin.GroupEvents
-	transactions *coordinator.Transactions
-	served       []wire.API
-	wire         *wire.Server
-
-	authorizer *acl.Authorizer // nil without authorizer.class.name
-	audit      *audit.Log
-	quotas     *quota.Manager
-
-	admin       *admin.Server
-	adminAccess admin.Access
-	adminAddr   string // empty without an admin listener
-
-	loopback loopbackWarnings
-
-	consoleAPI *rest.API
-	console    *webconsole.Server // nil without a console listener
-	schemas    serde.Switch
-
-	// newest is the image that replicas are being made to follow. published is the one that clients see.
-	newest    atomic.Pointer[metadata.Image]
-	published *watch.Value[*metadata.Image]
-	ready     atomic.Bool // clients are served
-	// leaderlessAt is when watchQuorum last found no leader.
-	leaderlessAt atomic.Pointer[time.Time]
-
-	// running ends when the node stops or fails, and with it the goroutines of background.
-	running    context.Context
-	fail       context.CancelCauseFunc
-	background sync.WaitGroup
-	serving    sync.WaitGroup
-	stopping   atomic.Bool
-	stopErr    error
-	stopped    chan struct{}
+	stopping atomic.Bool
+	stopErr  error
+	stopped  chan struct{}
 }
 
 var errSlowStart = errors.New("the start took longer than server.max.startup.time.ms")
 
 // Start returns a node that serves. A broker of a cluster waits for a majority of the controllers.
 func Start(ctx context.Context, o Options) (*Node, error) {
+	o = o.withDefaults()
+	if runtime.GOOS == "windows" && o.FS == vfs.OS() { // logs rename open files, and fsync directories
+		return nil, errors.New("a node cannot keep its logs on a Windows file system: use WSL, a container or an in-memory node")
+	}
 	n, err := start(ctx, o)
 	if damage, ok := errors.AsType[*metadataDamage](err); ok {
 		if err := damage.setAside(ctx); err != nil {
@@ -162,158 +78,174 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	return n, err
 }
 
-func start(ctx context.Context, o Options) (_ *Node, err error) {
+func (o Options) withDefaults() Options {
 	if o.FS == nil {
 		o.FS = vfs.OS()
-	}
-	if runtime.GOOS == "windows" && o.FS == vfs.OS() { // logs rename open files, and fsync directories
-		return nil, errors.New("a node cannot keep its logs on a Windows file system: use WSL, a container or an in-memory node")
-	}
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if network := o.Hooks.Network; network != nil {
 		o.Listen, o.Dial = network.Listen, network.DialContext
 	}
-	if o.Joining == nil {
-		o.Joining = func() {}
-	}
 	if o.Listen == nil {
 		o.Listen = net.Listen
 	}
-	loggers := newLoggers(o.Log)
-	n := &Node{options: o, log: loggers.named(loggerServer), loggers: loggers}
-	n.configure(o.Properties)
-	n.incarnation, n.published, n.stopped = kmeta.RandomUUID(), watch.New(metadata.Empty()), make(chan struct{})
-	n.running, n.fail = context.WithCancelCause(context.Background())
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, n.abandonStart())
-		}
-	}()
+	if o.Joining == nil {
+		o.Joining = func() {}
+	}
+	return o
+}
+
+// start makes one attempt, and leaves nothing running if that fails.
+func start(ctx context.Context, o Options) (*Node, error) {
+	n := &Node{shared: newShared(o), options: o, stopped: make(chan struct{})}
+	n.dirs = &dataDirs{process: n.process, cfg: n.cfg, net: n.net, options: o}
+	n.broker = newBroker(n.shared, o.Hooks)
+	n.http = &httpServers{shared: n.shared, broker: n.broker}
+
 	warnings, err := config.CheckStatic(o.Properties)
 	for _, w := range warnings {
 		n.log.Warn(w)
 	}
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, n.abandonStart())
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.StartupMax, errSlowStart)
-	defer func() {
-		if cancel(); err != nil && context.Cause(ctx) == errSlowStart {
+	defer cancel()
+	if err := n.startParts(ctx); err != nil {
+		if context.Cause(ctx) == errSlowStart {
 			err = fmt.Errorf("%w: %w", errSlowStart, err)
 		}
-	}()
-	if n.listeners, err = parseListeners(n.static); err != nil {
-		return nil, err
-	}
-	if err := n.prepareLogins(); err != nil {
-		return nil, err
-	}
-	if err := n.prepareAuthorization(); err != nil {
-		return nil, err
-	}
-	if err := n.reservePorts(); err != nil {
-		return nil, err
-	}
-	if err := n.openLogs(ctx); err != nil {
-		return nil, n.adviseOnMeta(err)
-	}
-	if err := n.joinQuorum(ctx); err != nil {
-		return nil, err
-	}
-	if err := n.startRoles(ctx); err != nil {
-		return nil, err
+		return nil, errors.Join(err, n.abandonStart())
 	}
 	n.ready.Store(true)
 	if !o.Hooks.KeepLogsDeferred {
-		n.background.Go(func() { n.replicas.OpenDeferred(n.running) })
+		n.run(n.broker.replicas.OpenDeferred)
 	}
 	context.AfterFunc(n.running, n.stopIfFailed)
 	return n, nil
 }
 
-// startRoles registers the broker, loads its logs by the cluster's metadata, unfences it, and then listens. keeps I1
-func (n *Node) startRoles(ctx context.Context) error {
-	if n.quorum.Sole() {
-		if err := n.await(ctx, n.registerController); err != nil {
-			return err
-		}
-	} else {
-		n.options.Joining()
-	}
-	if n.fileLayers().HasRole("broker") {
-		if err := n.await(ctx, n.registerBroker); err != nil {
-			return err
-		}
-	}
-	if err := n.startLossReports(); err != nil {
+// startParts first checks the settings and the ports, so that a mistake in them changes nothing on disk.
+func (n *Node) startParts(ctx context.Context) (err error) {
+	if err := n.net.readSettings(); err != nil {
 		return err
 	}
-	img := n.metadataLog.TakeDelta().After
-	n.newest.Store(img)
-	n.warnOfIgnoredACLs(img)
-	if err := n.layers(img).CheckStoredAccess(); err != nil {
+	n.net.startLogins()
+	if err := n.access.open(n.cfg, n.quorum); err != nil {
 		return err
 	}
-	if err := n.loadReplicas(ctx, img); err != nil {
+	if err := n.net.reservePorts(); err != nil {
 		return err
 	}
-	n.published.Store(img)
-	n.startCoordinators()
-	n.strays = n.newSweeper()
-	n.startMaintenance()
-	n.startEraser()
-	n.admin = n.newAdmin()
-	n.served = n.apiTable()
-	n.consoleAPI = n.newConsoleAPI()
-	n.wire = n.newServer(append(n.served, asReport(n.admin.QueryAPI()), asReport(n.consoleAPI.RelayAPI()), n.backupAPI(), n.eraseAPI()))
-	n.limitConnections(img)
-	n.reloadTLS()
-	n.background.Go(n.runPublisher)
-	if n.isController() {
-		n.background.Go(n.keepControllerRegistered)
+	if n.logs, err = n.dirs.open(ctx, n.broker.logCallbacks()); err != nil {
+		return n.dirs.adviseOnMeta(err)
 	}
-	if n.broker != nil {
-		n.awaitErasures(ctx)
-		if err := n.await(ctx, n.unfence); err != nil {
-			return err
-		}
-	}
-	n.logs.Start()
-	if err := n.listenAdmin(); err != nil {
+	if err := n.joinQuorum(ctx); err != nil {
 		return err
 	}
-	if err := n.listen(n.wire, false); err != nil {
+	if err := n.startBroker(ctx); err != nil {
 		return err
 	}
-	if n.broker != nil { // after the listeners, because it may ask this broker
-		n.background.Go(func() { n.strays.Run(n.running) })
+	// keeps I1
+	if err := n.http.listenAdmin(); err != nil {
+		return err
 	}
-	return n.listenConsole() // last, so that its default port yields to a listener
+	if err := n.broker.serve(); err != nil {
+		return err
+	}
+	return n.http.listenConsole(n.options.Console) // last, so that its default port yields to a listener
 }
 
-// await runs a step of the start that needs the active controller.
-func (n *Node) await(ctx context.Context, step func(context.Context) error) error {
-	timeout := n.cfg.Broker.RegistrationTimeout
-	limited, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	defer context.AfterFunc(n.running, cancel)()
-	err := step(limited)
-	switch {
-	case err == nil || limited.Err() == nil:
-		return err
-	case ctx.Err() != nil || n.running.Err() != nil:
-		return cmp.Or(context.Cause(n.running), ctx.Err())
+// joinQuorum opens the metadata log, starts the controller if the node has that role, and joins the quorum.
+func (n *Node) joinQuorum(ctx context.Context) error {
+	if err := n.quorum.openLog(n.logs); err != nil {
+		return n.dirs.adviseOnMetadata(err)
 	}
-	return fmt.Errorf("this node did not join the cluster within initial.broker.registration.timeout.ms (%v): %w", timeout, cmp.Or(n.quorum.Problem(), err))
+	n.net.watchStores()
+	if err := n.quorum.open(ctx, n.logs); err != nil {
+		return err
+	}
+	var local *controller.Controller
+	if n.cfg.isController() {
+		n.controller = &controllerRole{shared: n.shared}
+		if err := n.controller.start(n.http.nodeReportAPI()); err != nil {
+			return err
+		}
+		local = n.controller.controller
+	}
+	n.run(n.probeDisks)
+	if err := n.quorum.start(local); err != nil {
+		return err
+	}
+	if n.quorum.Sole() {
+		return n.quorum.await(ctx, n.controller.register)
+	}
+	n.options.Joining()
+	return nil
 }
+
+// probeDisks also times idle disks, once there is another node that could take over.
+func (n *Node) probeDisks(ctx context.Context) {
+	n.logs.ProbeDisks(ctx, n.fs, func() bool { return n.quorum.hasPeers(n.quorum.committed()) })
+}
+
+// startBroker returns when the broker is unfenced, and its partitions take requests. Its listeners are still closed.
+func (n *Node) startBroker(ctx context.Context) error {
+	if err := n.broker.load(ctx); err != nil {
+		return err
+	}
+	if n.broker.registered() {
+		n.run(n.stopIfDecommissioned)
+	}
+	n.http.create()
+	n.served = n.apiTable()
+	n.broker.follow(slices.Concat(n.served, n.http.relayAPIs(), []wire.API{n.broker.backupAPI(), n.broker.eraseAPI()}))
+	if n.controller != nil {
+		n.background.Go(func() { n.controller.keepRegistered(n.broker.published) })
+	}
+	return n.broker.activate(ctx)
+}
+
+// apiTable wraps the broker's handlers in the interceptors of tests, and in the request metrics.
+func (n *Node) apiTable() []wire.API {
+	table := n.broker.kafkaAPIs(n.http.admin)
+	for i, row := range table {
+		for _, intercept := range n.options.Hooks.Interceptors {
+			row.Handle = intercept(n, row.Handle)
+		}
+		table[i].Handle = n.http.admin.Measure(kmsg.Key(row.Key), row.Handle)
+	}
+	return table
+}
+
+// ID is node.id.
+func (n *Node) ID() int32 { return n.id }
 
 // Image is the metadata that the node shows to clients.
-func (n *Node) Image() *metadata.Image { return n.image() }
+func (n *Node) Image() *metadata.Image { return n.broker.image() }
 
 // Quorum is what the node knows of the controller quorum.
 func (n *Node) Quorum() quorum.Status { return n.quorum.Status().Load() }
 
 // Replicas are the node's partitions.
-func (n *Node) Replicas() *replica.Manager { return n.replicas }
+func (n *Node) Replicas() *replica.Manager { return n.broker.replicas }
+
+// Addr is where this machine reaches the first broker listener, or the first controller listener of a node that is no broker.
+func (n *Node) Addr() string {
+	for _, l := range n.net.listeners {
+		if l.controller && n.broker.registered() {
+			continue
+		}
+		host, port := splitAddr(l.bound.Addr())
+		if wildcard(host) {
+			host = "localhost"
+		}
+		return net.JoinHostPort(host, itoa(int(port)))
+	}
+	return ""
+}
+
+// AdminAddr is the address of the admin listener, "" if there is none.
+func (n *Node) AdminAddr() string { return n.http.adminAddr }
+
+// ConsoleURL is the URL of the web console, "" if there is none.
+func (n *Node) ConsoleURL() string { return n.http.console.URL() }

@@ -34,11 +34,11 @@ func TestMetadataIsOutdatedUntilReplicasFollowIt(t *testing.T) {
 		time.Sleep(2 * catchUpMax)
 		call[*kmsg.CreateTopicsResponse](first, &kmsg.CreateTopicsRequest{Version: 5, TimeoutMillis: 10_000,
 			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 2}}})
-		s.await(func() bool { return second.newest.Load().Topic("t") != nil })
-		if !second.metadataMayBeOutdated() {
+		s.await(func() bool { return second.broker.newest.Load().Topic("t") != nil })
+		if !second.quorum.mayBeOutdated(second.Image()) {
 			s.Error("the metadata counts as current before the replicas follow it")
 		}
 		close(disk.gate)
-		s.await(func() bool { return !second.metadataMayBeOutdated() })
+		s.await(func() bool { return !second.quorum.mayBeOutdated(second.Image()) })
 	})
 }

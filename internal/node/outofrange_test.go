@@ -23,7 +23,7 @@ func groupEventsOf(t *testing.T, n *Node, query string) (events []admin.GroupEve
 		t.Fatal(err)
 	}
 	w := httptest.NewRecorder()
-	n.admin.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/groups/events?"+values.Encode(), nil))
+	n.http.admin.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/groups/events?"+values.Encode(), nil))
 	if err := json.Unmarshal(w.Body.Bytes(), &events); err != nil {
 		t.Fatalf("%v: %s", err, w.Body)
 	}
@@ -72,7 +72,7 @@ func TestOutOfRangeEvents(t *testing.T) {
 	outside(99)
 	outside(99)
 	last("never existed", 99, 0, 3)
-	p := n.replicas.Partition("t", 0)
+	p := n.broker.replicas.Partition("t", 0)
 	if _, err := p.DeleteRecords(6); err != nil {
 		t.Fatal(err)
 	}

@@ -94,7 +94,7 @@ func provokePanic(t *testing.T, name string) {
 	var err error
 	if c.overHTTP {
 		server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-			_, err := wire.LocalClient{Server: n.wire}.Request(ctx, kmsg.NewPtrListGroupsRequest())
+			_, err := wire.LocalClient{Server: n.broker.server}.Request(ctx, kmsg.NewPtrListGroupsRequest())
 			t.Errorf("the request returned with %v", err)
 		}))
 		defer server.Close()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 	"time"
 
 	"github.com/quire-log/quire/internal/base/textfile"
@@ -24,36 +23,26 @@ const (
 	leaderPoll = 500 * time.Millisecond
 )
 
-// ledElsewhere reports whether another broker leads a partition, and does not rely on this broker's replica.
-func (n *Node) ledElsewhere(tp storage.TopicPartition) bool {
-	t := n.newest.Load().Topic(tp.Topic)
-	if t == nil || int(tp.Partition) >= len(t.Partitions) {
-		return false
-	}
-	p := t.Partitions[tp.Partition]
-	return p.Leader >= 0 && !slices.Contains(p.ISR, n.id)
-}
-
 // adviseOnMeta gives an error about a damaged meta.properties the command that repairs it, with every argument that the node knows.
-func (n *Node) adviseOnMeta(err error) error {
-	dirs, metadataDir, dirErr := n.directories()
+func (d *dataDirs) adviseOnMeta(err error) error {
+	dirs, metadataDir, dirErr := d.cfg.directories()
 	if dirErr != nil || !errors.Is(err, logdir.ErrMetaDamaged) {
 		return err
 	}
 	dirs = withMetadataDir(dirs, metadataDir)
 	command := logdir.RepairCommand(dirs...)
 	for _, dir := range dirs {
-		if meta, _, unreadable := logdir.Formatted(n.options.FS, dir); unreadable == nil && meta.ClusterID != "" && meta.NodeID >= 0 {
+		if meta, _, unreadable := logdir.Formatted(d.fs, dir); unreadable == nil && meta.ClusterID != "" && meta.NodeID >= 0 {
 			return fmt.Errorf("%w, or run `%s`", err, command)
 		}
 	}
 	nodeID, clusterID, hints := "N", "ID", ""
-	if id := n.cfg.NodeID; id != nil && *id >= 0 {
+	if id := d.cfg.NodeID; id != nil && *id >= 0 {
 		nodeID = itoa(int(*id))
 	} else {
 		hints += ". Replace N by the node id in this node's earlier log output"
 	}
-	if id := n.options.ClusterID; id != "" {
+	if id := d.options.ClusterID; id != "" {
 		clusterID = textfile.ShellQuote(id)
 	} else {
 		hints += ". Replace ID by the cluster.id in another node's meta.properties, or in this node's earlier log output"
@@ -64,22 +53,23 @@ func (n *Node) adviseOnMeta(err error) error {
 // A metadataDamage ends the start of a node whose metadata log is damaged, and which can copy it from other nodes.
 type metadataDamage struct {
 	cause error
-	node  *Node
+	dirs  *dataDirs
 }
 
 func (d *metadataDamage) Error() string { return d.cause.Error() }
+
 func (d *metadataDamage) Unwrap() error { return d.cause }
 
 // adviseOnMetadata gives an error about the content of the metadata log its remedy. An error of the operating system has none.
-func (n *Node) adviseOnMetadata(err error) error {
+func (d *dataDirs) adviseOnMetadata(err error) error {
 	if _, ofSystem := errors.AsType[*fs.PathError](err); err == nil || ofSystem || vfs.Exhausted(err) {
 		return err
 	}
-	if n.replicatesMetadata() {
-		return &metadataDamage{err, n}
+	if d.cfg.replicatesMetadata() {
+		return &metadataDamage{err, d}
 	}
 	_, corrupt := errors.AsType[*storage.CorruptError](err)
-	if _, dir, dirErr := n.directories(); dirErr == nil && (corrupt || errors.Is(err, storage.ErrPartitionMetadata)) {
+	if _, dir, dirErr := d.cfg.directories(); dirErr == nil && (corrupt || errors.Is(err, storage.ErrPartitionMetadata)) {
 		return fmt.Errorf("%w. Restore the file from a backup, or run `%s`", err, logdir.RepairCommand(dir))
 	}
 	return err
@@ -87,41 +77,41 @@ func (n *Node) adviseOnMetadata(err error) error {
 
 // setAside empties the metadata log, if an active controller has all that was committed. The next start then copies it, and does
 // not vote until it has caught up. Without an active controller, the damaged log may be the newest that is left.
-func (d *metadataDamage) setAside(ctx context.Context) (err error) {
-	n := d.node
-	_, metadataDir, err := n.directories()
+func (damage *metadataDamage) setAside(ctx context.Context) (err error) {
+	d := damage.dirs
+	_, metadataDir, err := d.cfg.directories()
 	if err != nil {
 		return err
 	}
-	n.log.Warn("the metadata log is damaged: looking for an active controller to copy it from", "error", d.cause)
-	leader, err := n.awaitOtherLeader(ctx)
+	d.log.Warn("the metadata log is damaged: looking for an active controller to copy it from", "error", damage.cause)
+	leader, err := d.awaitOtherLeader(ctx)
 	if leader == "" {
 		return errors.Join(fmt.Errorf("%w. No other node is the active controller, so this copy may be the newest, and is kept. "+
 			"Start the other controllers and then this node, which copies their log. If most of them are lost, run "+
-			"`quire cluster recover FILE --dry-run` on each node that is left", d.cause), err)
+			"`quire cluster recover FILE --dry-run` on each node that is left", damage.cause), err)
 	}
-	held, err := logdir.LockDirs(n.options.FS, []string{metadataDir})
+	held, err := logdir.LockDirs(d.fs, []string{metadataDir})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, held.Close()) }()
-	kept, err := metalog.SetAsideDamaged(n.options.FS, path.Join(metadataDir, storage.MetadataPartition.String()))
+	kept, err := metalog.SetAsideDamaged(d.fs, path.Join(metadataDir, storage.MetadataPartition.String()))
 	if err != nil {
-		return fmt.Errorf("%w; setting it aside: %w", d.cause, err)
+		return fmt.Errorf("%w; setting it aside: %w", damage.cause, err)
 	}
-	n.log.Warn("the damaged metadata log is set aside, and copied from the active controller", "kept", kept, "controller", leader)
+	d.log.Warn("the damaged metadata log is set aside, and copied from the active controller", "kept", kept, "controller", leader)
 	return nil
 }
 
 // awaitOtherLeader returns the address of the active controller, or "" if the other controllers name none that answers.
-func (n *Node) awaitOtherLeader(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, min(leaderWait, n.cfg.Broker.RegistrationTimeout))
+func (d *dataDirs) awaitOtherLeader(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, min(leaderWait, d.cfg.Broker.RegistrationTimeout))
 	defer cancel()
-	others := n.otherControllers(&metalog.Voters{})
+	others := d.cfg.otherControllers(&metalog.Voters{})
 	for {
-		named, err := quorum.FindLeader(ctx, &n.controllerDialer, others, n.clusterID)
+		named, err := quorum.FindLeader(ctx, &d.net.controllerDialer, others, d.clusterID)
 		if named != "" { // the others may still name this node, which does not listen
-			if own, _ := quorum.FindLeader(ctx, &n.controllerDialer, []string{named}, n.clusterID); own == named {
+			if own, _ := quorum.FindLeader(ctx, &d.net.controllerDialer, []string{named}, d.clusterID); own == named {
 				return named, nil
 			}
 		}

@@ -37,7 +37,7 @@ func joinShare(t *testing.T, n *Node, name string, configs ...string) *shareMemb
 	if code, message := alter(n, kmsg.ConfigResourceTypeGroupConfig, "q", false, configs...); code != 0 {
 		t.Fatal(message)
 	}
-	m := &shareMember{dataClient: dialNode(t, n), group: "q", name: name, topicID: n.image().Topic("t").ID}
+	m := &shareMember{dataClient: dialNode(t, n), group: "q", name: name, topicID: n.Image().Topic("t").ID}
 	must.Eventually(t, "an assignment", func() bool {
 		a := m.heartbeat(0).Assignment
 		return a != nil && len(a.TopicPartitions) == 1
@@ -124,7 +124,8 @@ func TestShareDeliveryLimitAndLag(t *testing.T) {
 	m := joinShare(t, n, "m", fromEarliest, "share.delivery.count.limit=2")
 	m.gets("0-3x1")
 	m.expects(m.ackRequest(0, sharepartition.Accept, sharepartition.Release, sharepartition.Reject), nil)
-	if lags, _ := n.admin.GroupLags(10, "q"); m.progress()[0] != "0 2" || len(lags) != 1 || lags[0].Committed != 1 || lags[0].Records != 2 || !lags[0].Exact {
+	if lags, _ := n.http.admin.GroupLags(10, "q"); m.progress()[0] != "0 2" || len(lags) != 1 || lags[0].Committed != 1 ||
+		lags[0].Records != 2 || !lags[0].Exact {
 		t.Errorf("progress %q, lags %+v", m.progress(), lags)
 	}
 	m.gets("1-1x2")
@@ -139,7 +140,10 @@ func TestShareDeliveryLimitAndLag(t *testing.T) {
 		}
 	}
 	m.nc.Close()
-	must.Eventually(t, "nothing is left in memory", func() bool { s := n.shares.fetches.Stats(); return s.Sessions+s.Partitions == 0 })
+	must.Eventually(t, "nothing is left in memory", func() bool {
+		s := n.broker.coordinators.shares.fetches.Stats()
+		return s.Sessions+s.Partitions == 0
+	})
 }
 
 func TestShareSessions(t *testing.T) {
@@ -204,7 +208,7 @@ func TestShareSkipsWhatIsNotDeliverable(t *testing.T) {
 	m := joinShare(t, n, "m", "share.auto.offset.reset=by_duration:P60000D", "share.isolation.level=read_committed")
 	m.gets("0-1x1")
 	m.expects(m.ackRequest(0, sharepartition.Release, sharepartition.Release), nil)
-	if _, err := n.replicas.Partition("t", 0).DeleteRecords(1); err != nil {
+	if _, err := n.broker.replicas.Partition("t", 0).DeleteRecords(1); err != nil {
 		t.Fatal(err)
 	}
 	p := newRawProducer(t, n, false)
@@ -294,7 +298,7 @@ func TestShareQuotaAndACLs(t *testing.T) {
 func TestGoldenShareGroups(t *testing.T) {
 	n := startOn(t, golden.Unpack(t, "groups"))
 	t.Cleanup(n.Abort)
-	m := &shareMember{dataClient: dialNode(t, n), name: "m", topicID: n.image().Topic("share-in").ID}
+	m := &shareMember{dataClient: dialNode(t, n), name: "m", topicID: n.Image().Topic("share-in").ID}
 	m.awaitGroups(n)
 	for _, line := range said(t, "kafka-share-groups.sh --bootstrap-server 127.0.0.1:19140 --all-groups --describe") {
 		m.group = line[0]
@@ -309,7 +313,7 @@ func TestGoldenShareGroups(t *testing.T) {
 func TestShareGroupReadsAnAddedPartitionFromItsStart(t *testing.T) {
 	n, _ := shareNode(t)
 	m := joinShare(t, n, "m")
-	next := int32(len(n.image().Topic("t").Partitions))
+	next := int32(len(n.Image().Topic("t").Partitions))
 	m.expects(&kmsg.CreatePartitionsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: next + 1}}}, nil)
 	must.Eventually(t, "the new partition is assigned", func() bool {
 		a := m.heartbeat(0).Assignment

@@ -45,7 +45,7 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 	}
 	var want [4]int16
 	for i := range want {
-		if strings.HasPrefix(n.replicas.Partition("t", int32(i)).Log().Dir(), "b/") {
+		if strings.HasPrefix(n.broker.replicas.Partition("t", int32(i)).Log().Dir(), "b/") {
 			want[i] = kerr.KafkaStorageError.Code
 		}
 	}
@@ -65,12 +65,12 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 	c.topic("new", 2) // finds its place on the other
 	ends := map[int32]storage.Offset{}
 	for i := range int32(4) {
-		ends[i] = n.replicas.Partition("t", i).HighWatermark()
+		ends[i] = n.broker.replicas.Partition("t", i).HighWatermark()
 	}
 	broken.Store(false)
 	must.Eventually(t, "the directory is back", func() bool { return fetch() == [4]int16{} })
 	for i, end := range ends {
-		if hw := n.replicas.Partition("t", i).HighWatermark(); hw != end {
+		if hw := n.broker.replicas.Partition("t", i).HighWatermark(); hw != end {
 			t.Errorf("partition %d: high watermark %d, was %d", i, hw, end)
 		}
 	}
@@ -78,7 +78,7 @@ func TestAFailedDirectoryServesAgain(t *testing.T) {
 		t.Errorf("produce: %v", codes)
 	}
 	kinds := map[string]int{}
-	for _, e := range n.events.Last(100, nil) {
+	for _, e := range n.broker.events.Last(100, nil) {
 		kinds[string(e.Kind)]++
 	}
 	if kinds["dir-offline"] != 1 || kinds["dir-online"] != 1 {
@@ -99,13 +99,13 @@ func TestADirectoryThatWasAwayAtTheStartIsRegistered(t *testing.T) {
 	fs.FailEvery(syscall.EIO, func(_, name string) bool { return broken.Load() && (name == "b" || strings.HasPrefix(name, "b/")) })
 	n = mustStart(t, o)
 	defer n.Abort()
-	registered := func() int { return len(n.image().Broker(n.id).Directories) }
+	registered := func() int { return len(n.Image().Broker(n.id).Directories) }
 	if got := registered(); got != 1 || n.logs.Dirs()[1].Err == nil {
 		t.Fatalf("%d directories are registered, the second: %v", got, n.logs.Dirs()[1].Err)
 	}
 	broken.Store(false)
 	must.Eventually(t, "both are registered", func() bool { return registered() == 2 })
-	ids := n.image().Broker(n.id).Directories
+	ids := n.Image().Broker(n.id).Directories
 	for i, d := range n.logs.Dirs() {
 		if d.Err != nil || ids[i] != d.ID {
 			t.Errorf("directory %d is %v (%v), registered %v", i, d.ID, d.Err, ids[i])
@@ -115,7 +115,7 @@ func TestADirectoryThatWasAwayAtTheStartIsRegistered(t *testing.T) {
 	c.topic("t", 4)
 	used := map[string]bool{}
 	for i := range int32(4) {
-		dir, _, _ := strings.Cut(n.replicas.Partition("t", i).Log().Dir(), "/")
+		dir, _, _ := strings.Cut(n.broker.replicas.Partition("t", i).Log().Dir(), "/")
 		used[dir] = true
 	}
 	if !used["b"] {
@@ -137,10 +137,10 @@ func TestALogThatComesBackShorterBeginsAnEpoch(t *testing.T) {
 	for range 2 {
 		produce()
 	}
-	before := n.image().Topic("t").Partitions
+	before := n.Image().Topic("t").Partitions
 	shorter := -1
 	for i := range before {
-		if dir := n.replicas.Partition("t", int32(i)).Log().Dir(); strings.HasPrefix(dir, "b/") {
+		if dir := n.broker.replicas.Partition("t", int32(i)).Log().Dir(); strings.HasPrefix(dir, "b/") {
 			shorter = i
 		}
 	}
@@ -151,7 +151,7 @@ func TestALogThatComesBackShorterBeginsAnEpoch(t *testing.T) {
 	})
 	produce()
 	must.Eventually(t, "the directory is offline", func() bool { return n.logs.Dirs()[1].Err != nil })
-	f, err := fs.OpenFile(n.replicas.Partition("t", int32(shorter)).Log().Dir()+"/00000000000000000000.log", os.O_RDWR, 0o644)
+	f, err := fs.OpenFile(n.broker.replicas.Partition("t", int32(shorter)).Log().Dir()+"/00000000000000000000.log", os.O_RDWR, 0o644)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func TestALogThatComesBackShorterBeginsAnEpoch(t *testing.T) {
 		}
 		return true
 	})
-	after := n.newest.Load().Topic("t").Partitions // replicas serve by an image before it is published
+	after := n.broker.newest.Load().Topic("t").Partitions // replicas serve by an image before it is published
 	for i := range after {
 		want := before[i].LeaderEpoch
 		if i == shorter {
@@ -183,7 +183,8 @@ func TestALogThatComesBackShorterBeginsAnEpoch(t *testing.T) {
 			t.Errorf("produce: error %d, offset %d", p.ErrorCode, p.BaseOffset)
 		}
 	}
-	if epoch, end := n.replicas.Partition("t", int32(shorter)).Log().EndOffsetForEpoch(before[shorter].LeaderEpoch); epoch != before[shorter].LeaderEpoch || end != 1 {
+	if epoch, end := n.broker.replicas.Partition("t",
+		int32(shorter)).Log().EndOffsetForEpoch(before[shorter].LeaderEpoch); epoch != before[shorter].LeaderEpoch || end != 1 {
 		t.Errorf("epoch %d ends at %d", epoch, end)
 	}
 }

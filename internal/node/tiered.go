@@ -18,16 +18,17 @@ import (
 )
 
 // openRemoteStore returns nil if tiered storage is off. It refuses tiered topics that this broker would serve with records missing.
-func (n *Node) openRemoteStore(img *metadata.Image) (objectstore.Store, error) {
-	enabled, address := n.cfg.Remote.Enabled, n.cfg.Remote.URL
+func (b *brokerRole) openRemoteStore(img *metadata.Image) (objectstore.Store, error) {
+	enabled, address := b.cfg.Remote.Enabled, b.cfg.Remote.URL
 	if topics := img.TieredTopics(); len(topics) > 0 && (!enabled || address == "") {
-		return nil, fmt.Errorf("these topics have remote.storage.enable=true: %s. They need remote.log.storage.system.enable=true and remote.log.storage.url; "+
+		return nil, fmt.Errorf("these topics have remote.storage.enable=true: %s. "+
+			"They need remote.log.storage.system.enable=true and remote.log.storage.url; "+
 			"Quire cannot read segments that a Kafka plug-in wrote", strings.Join(topics, ", "))
 	}
-	if open := n.options.Hooks.OpenRemoteStore; open != nil && enabled {
+	if open := b.hooks.OpenRemoteStore; open != nil && enabled {
 		return open(address)
 	}
-	return OpenRemoteStore(n.layers(img))
+	return OpenRemoteStore(b.cfg.layers(img))
 }
 
 // ErrNoRemoteURL refuses tiered storage that is configured only for a Kafka plug-in.
@@ -51,27 +52,30 @@ func OpenRemoteStore(l config.Layers) (objectstore.Store, error) {
 }
 
 // newTiered needs the replica manager, and must precede its first fetch.
-func (n *Node) newTiered(store objectstore.Store) *tiered.Manager {
-	return tiered.NewManager(n.running, tiered.Options{
-		NodeID: n.id, ClusterID: n.clusterID, Store: store, Image: n.published, Config: n.internalTopicLayers(), Replicas: n.replicas, Brokers: n.toBrokers,
-		CreateTopics: n.createTopics, Log: n.loggers.named(loggerStorage),
+func (b *brokerRole) newTiered(store objectstore.Store) *tiered.Manager {
+	return tiered.NewManager(b.running, tiered.Options{
+		NodeID: b.id, ClusterID: b.clusterID, Store: store, Image: b.published, Config: b.cfg.internalTopicLayers(),
+		Replicas: b.replicas, Brokers: b.peers, CreateTopics: b.createTopics, Log: b.loggers.named(loggerStorage),
 	})
 }
 
-func (n *Node) startTiered() error {
-	if n.tiered == nil {
+func (b *brokerRole) startTiered() error {
+	if b.tiered == nil {
 		return nil
 	}
-	if err := tiered.CheckReadable(n.replicas); err != nil {
+	if err := tiered.CheckReadable(b.replicas); err != nil {
 		return err
 	}
-	n.background.Go(n.tiered.Run)
+	b.background.Go(b.tiered.Run)
 	return nil
 }
 
-func (n *Node) remoteStart(ctx context.Context, p *replica.Partition, localStart storage.Offset, leaderHas func(storage.Epoch, storage.Offset) (bool, error)) (storage.RemoteStart, error) {
-	if n.tiered == nil {
-		return storage.RemoteStart{}, errors.New("the leader has moved records to remote storage, but remote.log.storage.system.enable is false on this broker")
+func (b *brokerRole) remoteStart(
+	ctx context.Context, p *replica.Partition, localStart storage.Offset, leaderHas func(storage.Epoch, storage.Offset) (bool, error),
+) (storage.RemoteStart, error) {
+	if b.tiered == nil {
+		return storage.RemoteStart{}, errors.New("the leader has moved records to remote storage, " +
+			"but remote.log.storage.system.enable is false on this broker")
 	}
-	return n.tiered.FollowerStart(ctx, p, localStart, leaderHas)
+	return b.tiered.FollowerStart(ctx, p, localStart, leaderHas)
 }

@@ -27,7 +27,7 @@ func tieredNode(t *testing.T, properties ...string) (*Node, *shareMember) {
 	for range 2 {
 		c.put("t", pack(t, nil, strings.Repeat("x", 600_000)))
 	}
-	must.Eventually(t, "a segment is only remote", func() bool { return n.replicas.Partition("t", 0).Log().LocalStartOffset() == 1 })
+	must.Eventually(t, "a segment is only remote", func() bool { return n.broker.replicas.Partition("t", 0).Log().LocalStartOffset() == 1 })
 	return n, &shareMember{dataClient: c}
 }
 
@@ -62,13 +62,13 @@ func TestRemoteLogMetadataIsProtected(t *testing.T) {
 		req := &kmsg.MetadataRequest{Version: 9, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new(tiered.MetadataTopic)}}}
 		return c.ask(req).(*kmsg.MetadataResponse).Topics[0].ErrorCode == 0
 	})
-	if got := len(n.image().Topic(tiered.MetadataTopic).Partitions); got != 2 {
+	if got := len(n.Image().Topic(tiered.MetadataTopic).Partitions); got != 2 {
 		t.Errorf("it was created with %d partitions", got)
 	}
 	if code, message := alter(n, kmsg.ConfigResourceTypeTopic, tiered.MetadataTopic, false, "cleanup.policy=compact,delete", "flush.messages"); code != 0 {
 		t.Fatal(message)
 	}
-	if cfg := n.logConfig(n.image(), tiered.MetadataTopic); cfg.Delete || cfg.Compact || cfg.FlushMessages != 1 {
+	if cfg := n.cfg.logConfig(n.Image(), tiered.MetadataTopic); cfg.Delete || cfg.Compact || cfg.FlushMessages != 1 {
 		t.Errorf("its records can be lost: %+v", cfg)
 	}
 	c.expects(&kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: tiered.MetadataTopic, Count: 3}}}, kerr.InvalidPartitions)
@@ -82,7 +82,7 @@ func TestLagNeedsNoRemoteRead(t *testing.T) {
 	c.expects(&kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
 	}}, nil)
-	if lags, _ := n.admin.GroupLags(10, "g"); len(lags) != 1 || lags[0].Records != 2 || lags[0].Seconds <= 0 {
+	if lags, _ := n.http.admin.GroupLags(10, "g"); len(lags) != 1 || lags[0].Records != 2 || lags[0].Seconds <= 0 {
 		t.Errorf("%+v", lags)
 	}
 }
@@ -97,7 +97,7 @@ func TestClientsCannotChangeRemoteLogMetadata(t *testing.T) {
 	}
 	byName := deletion(kmsg.DeleteTopicsRequestTopic{Topic: new(tiered.MetadataTopic)})
 	c.expects(byName, kerr.InvalidRequest)
-	c.expects(deletion(kmsg.DeleteTopicsRequestTopic{TopicID: n.image().Topic(tiered.MetadataTopic).ID}), kerr.InvalidRequest)
+	c.expects(deletion(kmsg.DeleteTopicsRequestTopic{TopicID: n.Image().Topic(tiered.MetadataTopic).ID}), kerr.InvalidRequest)
 	c.expects(deletion(kmsg.DeleteTopicsRequestTopic{Topic: new("t")}), nil)
 	c.expects(byName, nil)
 }
@@ -115,9 +115,10 @@ func TestRemoteCopyLag(t *testing.T) {
 	for range 3 {
 		c.put("t", pack(t, nil, strings.Repeat("x", 600_000)))
 	}
-	log := remotelog.Of(n.replicas.Partition("t", 0).Log())
+	log := remotelog.Of(n.broker.replicas.Partition("t", 0).Log())
 	must.Eventually(t, "the segment with enough bytes after it is uploaded", func() bool { return log.CopiedEnd() >= 1 })
-	if u, err := log.NextUpload(n.replicas.Partition("t", 0).HighWatermark); u != nil || err != nil || log.CopiedEnd() != 1 || log.Status().LagSegments != 0 {
+	if u, err := log.NextUpload(n.broker.replicas.Partition("t", 0).HighWatermark); u != nil || err != nil || log.CopiedEnd() != 1 ||
+		log.Status().LagSegments != 0 {
 		t.Fatalf("the second segment is due: %v, %v, %+v", u, err, log.Status())
 	}
 	set("remote.copy.lag.ms=1")

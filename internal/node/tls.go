@@ -19,8 +19,8 @@ const storeCheckInterval = 5 * time.Second
 func encrypts(protocol string) bool { return strings.HasSuffix(protocol, "SSL") }
 
 // prepareTLS loads the stores of every listener that this node serves or connects to.
-func (n *Node) prepareTLS() error {
-	s := n.fileLayers()
+func (w *network) prepareTLS() error {
+	s := w.cfg.fileLayers()
 	served := map[string]bool{}
 	peers := []string{s.ControllerListener(), s.InterBrokerListener()}
 	for _, name := range peers {
@@ -28,18 +28,18 @@ func (n *Node) prepareTLS() error {
 			served[name] = false
 		}
 	}
-	for _, l := range n.listeners {
+	for _, l := range w.listeners {
 		if encrypts(l.protocol) {
 			served[l.name] = true
 		}
 	}
-	if n.cfg.Admin.TLS {
+	if w.cfg.Admin.TLS {
 		served[config.AdminListener] = true
 	}
-	if n.cfg.Console.TLS {
+	if w.cfg.Console.TLS {
 		served[config.ConsoleListener] = true
 	}
-	n.tls = map[string]*tlsconfig.Reloader{}
+	w.tls = map[string]*tlsconfig.Reloader{}
 	for _, name := range slices.Sorted(maps.Keys(served)) {
 		r, err := tlsconfig.NewReloader(tlsSettings(s, name), slices.Contains(peers, name))
 		if err != nil && !served[name] && name != s.ControllerListener() {
@@ -54,9 +54,9 @@ func (n *Node) prepareTLS() error {
 		if served[name] && len(r.Config().Server().Certificates) == 0 {
 			return fmt.Errorf("listener %s uses TLS but has no certificate: set ssl.keystore.location, or start from `quire init --secure DIR`", name)
 		}
-		n.tls[name] = r
+		w.tls[name] = r
 	}
-	n.controllerDialer.TLS, n.brokerDialer.TLS = n.tls[s.ControllerListener()], n.tls[s.InterBrokerListener()]
+	w.controllerDialer.TLS, w.brokerDialer.TLS = w.tls[s.ControllerListener()], w.tls[s.InterBrokerListener()]
 	return nil
 }
 
@@ -98,40 +98,40 @@ func TLSDifferences(l config.Layers) (all []string, _ error) {
 }
 
 // watchStores applies the dynamic TLS settings in the local metadata, and then follows changes of the files.
-func (n *Node) watchStores() {
-	if len(n.tls) == 0 {
+func (w *network) watchStores() {
+	if len(w.tls) == 0 {
 		return
 	}
-	n.reloadTLS()
-	for name, r := range n.tls {
+	w.reloadTLS()
+	for name, r := range w.tls {
 		if own, _ := r.Config().FirstToExpire(); own != nil {
 			if err := tlsconfig.CheckValidity(own); err != nil {
-				n.log.Error("clients and other nodes will refuse this listener's certificate", "listener", name, "error", err)
+				w.log.Error("clients and other nodes will refuse this listener's certificate", "listener", name, "error", err)
 			}
 		}
 	}
-	n.background.Go(func() {
-		for timing.Sleep(n.running, storeCheckInterval) {
-			n.reloadTLS()
+	w.background.Go(func() {
+		for timing.Sleep(w.running, storeCheckInterval) {
+			w.reloadTLS()
 		}
 	})
 }
 
 // reloadTLS gives new connections the current settings and files. Open connections stay as they are.
-func (n *Node) reloadTLS() {
-	for name, r := range n.tls {
-		settings := func() tlsconfig.Settings { return tlsSettings(n.layers(n.metadataLog.Image()), name) }
-		if changed, err := r.Reload(settings, n.ready.Load()); err != nil {
-			n.log.Error("cannot reload TLS settings; the previous ones stay in use", "listener", name, "error", err)
+func (w *network) reloadTLS() {
+	for name, r := range w.tls {
+		settings := func() tlsconfig.Settings { return tlsSettings(w.cfg.layers(w.committed()), name) }
+		if changed, err := r.Reload(settings, w.ready.Load()); err != nil {
+			w.log.Error("cannot reload TLS settings; the previous ones stay in use", "listener", name, "error", err)
 		} else if changed {
-			n.log.Info("reloaded TLS settings", "listener", name)
+			w.log.Info("reloaded TLS settings", "listener", name)
 		}
 	}
 }
 
 // controllerCertificate is the first to expire of the controller listener's chain, or nil without TLS.
-func (n *Node) controllerCertificate() *x509.Certificate {
-	r := n.tls[n.fileLayers().ControllerListener()]
+func (w *network) controllerCertificate() *x509.Certificate {
+	r := w.tls[w.cfg.fileLayers().ControllerListener()]
 	if r == nil {
 		return nil
 	}
@@ -139,9 +139,9 @@ func (n *Node) controllerCertificate() *x509.Certificate {
 	return own
 }
 
-func (n *Node) checkTLS(next config.Layers) error {
-	for _, name := range slices.Sorted(maps.Keys(n.tls)) {
-		if err := n.tls[name].Check(tlsSettings(next, name)); err != nil {
+func (w *network) checkTLS(next config.Layers) error {
+	for _, name := range slices.Sorted(maps.Keys(w.tls)) {
+		if err := w.tls[name].Check(tlsSettings(next, name)); err != nil {
 			return fmt.Errorf("listener %s: %w", name, err)
 		}
 	}

@@ -74,7 +74,7 @@ func committed(t testing.TB, n *Node, topic string, want int) []string {
 func stable(t testing.TB, n *Node, topic string, partition int32) {
 	t.Helper()
 	must.Eventually(t, topic+" is stable", func() bool {
-		p := n.replicas.Partition(topic, partition)
+		p := n.broker.replicas.Partition(topic, partition)
 		return p.LastStableOffset() == p.HighWatermark()
 	})
 }
@@ -230,7 +230,7 @@ func TestDecisionOutlivesTheNode(t *testing.T) {
 			}
 		}
 		must.Eventually(t, want, func() bool { return stateOf(t, n, "x") == want })
-		if p := n.replicas.Partition("t", 0); p.LastStableOffset() != 0 {
+		if p := n.broker.replicas.Partition("t", 0); p.LastStableOffset() != 0 {
 			t.Errorf("without a marker, %d is stable", p.LastStableOffset())
 		}
 		n.Abort()
@@ -241,7 +241,7 @@ func TestDecisionOutlivesTheNode(t *testing.T) {
 		if commit {
 			committed(t, n, "t", 1)
 		}
-		if end := n.replicas.Partition("t", 0).Log().EndOffset(); end != 2 {
+		if end := n.broker.replicas.Partition("t", 0).Log().EndOffset(); end != 2 {
 			t.Errorf("the log ends at %d, want a record and a marker", end)
 		}
 		n.Abort()
@@ -286,7 +286,7 @@ func TestGoldenTransactions(t *testing.T) {
 					t.Fatal(err)
 				}
 				i := strings.LastIndexByte(want.Partition, '-')
-				p := n.replicas.Partition(want.Partition[:i], int32(want.Partition[i+1]-'0'))
+				p := n.broker.replicas.Partition(want.Partition[:i], int32(want.Partition[i+1]-'0'))
 				if p == nil || int64(p.LastStableOffset()) != want.LastStable {
 					t.Errorf("%s: last stable offset %d, want %d", want.Partition, p.LastStableOffset(), want.LastStable)
 				}
@@ -319,7 +319,7 @@ func TestGoldenTransactions(t *testing.T) {
 				for _, topic := range s.Topics {
 					for _, q := range topic.Partitions {
 						must.Eventually(t, fmt.Sprint(o.TransactionalID, " is closed in ", topic.Topic, "-", q), func() bool {
-							info, _ := n.replicas.Partition(topic.Topic, q).Log().Producers().Get(s.ProducerID)
+							info, _ := n.broker.replicas.Partition(topic.Topic, q).Log().Producers().Get(s.ProducerID)
 							return info.CurrentTxnStart < 0
 						})
 					}

@@ -173,7 +173,7 @@ func powerLoss(t *testing.T, seed uint64, v2, durable bool) {
 			want, offset = append(want, fmt.Sprint(i)), i
 		}
 	}
-	if err := n.replicas.Partition("a", 0).Log().Flush(); err != nil { // as the kernel may at any time
+	if err := n.broker.replicas.Partition("a", 0).Log().Flush(); err != nil { // as the kernel may at any time
 		t.Fatal(err)
 	}
 	fs = fs.AfterCrash(seed)
@@ -241,8 +241,8 @@ func TestTopicRecreatedDuringTransaction(t *testing.T) {
 		c.topic("t", 1)
 		before := p.stableOffset("t")
 		p.end(true)
-		must.Eventually(t, "complete", func() bool { return n.transactions.Describe("x").State == txn.CompleteCommit })
-		if after, end := p.stableOffset("t"), n.replicas.Partition("t", 0).HighWatermark(); before != -1 || after != -1 || end != 1 {
+		must.Eventually(t, "complete", func() bool { return n.broker.coordinators.transactions.Describe("x").State == txn.CompleteCommit })
+		if after, end := p.stableOffset("t"), n.broker.replicas.Partition("t", 0).HighWatermark(); before != -1 || after != -1 || end != 1 {
 			t.Errorf("v2 %v: offset %d before the commit and %d after it; the log ends at %d", v2, before, after, end)
 		}
 	}

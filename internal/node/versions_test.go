@@ -37,7 +37,7 @@ func TestTxnOffsetCommitByTopicID(t *testing.T) {
 			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", TopicID: topic, Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}},
 		}, want)
 	}
-	topic := n.image().Topic("t").ID
+	topic := n.Image().Topic("t").ID
 	commit(6, [16]byte{1}, -1, kerr.UnknownTopicID)
 	commit(6, topic, 3, kerr.GroupIDNotFound)
 	commit(5, topic, 3, kerr.IllegalGeneration)

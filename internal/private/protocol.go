@@ -8,7 +8,8 @@ const (
 	PingKey int16 = 30001
 	// LoadKey carries a broker's load to the balancer, as JSON. The response lists the moves between its log directories.
 	LoadKey int16 = 30002
-	// ElectionKey carries a broker's description of its logs, or a query of the open elections, as JSON. Package logelection has the messages.
+	// ElectionKey carries a broker's description of its logs, or a query of the open elections, as JSON. Package logelection has the
+	// messages.
 	ElectionKey int16 = 30003
 )
 

@@ -28,7 +28,9 @@ func TestShorterLogWaitsForAnEpoch(t *testing.T) {
 	had := p.Log()
 	cameBack := func(records int) *storage.Log {
 		t.Helper()
-		l, err := storage.OpenLog(storage.LogOptions{FS: c.fs, Dir: "elsewhere/t-0", Partition: p.TopicPartition(), TopicID: id, Config: storage.DefaultConfig()})
+		l, err := storage.OpenLog(storage.LogOptions{
+			FS: c.fs, Dir: "elsewhere/t-0", Partition: p.TopicPartition(), TopicID: id, Config: storage.DefaultConfig(),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,9 @@ func testConfig() Config {
 }
 
 func testOptions(fsys vfs.FS, cfg Config) LogOptions {
-	return LogOptions{FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: kmeta.UUID{15: 200}, Config: cfg, Maintained: true}
+	return LogOptions{
+		FS: fsys, Dir: "/data/orders-3", Partition: testPartition, TopicID: kmeta.UUID{15: 200}, Config: cfg, Maintained: true,
+	}
 }
 
 // newMem is a memory file system with a durable directory /data.

@@ -62,7 +62,10 @@ type segment struct {
 }
 
 func newCatalog(j remoteMetadata, broker int32) *catalog {
-	return &catalog{remoteMetadata: j, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {}, tokens: map[string]bool{}, partitions: map[namedPartition]*remotePartition{}}
+	return &catalog{
+		remoteMetadata: j, broker: broker, busy: make(chan struct{}, 1), skipped: func(error) {}, tokens: map[string]bool{},
+		partitions: map[namedPartition]*remotePartition{},
+	}
 }
 
 func (c *catalog) lock()   { c.busy <- struct{}{} }

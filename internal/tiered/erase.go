@@ -22,7 +22,8 @@ import (
 )
 
 // A partition's leader reads each remote segment that an erasure may cover. If one has erased records, it uploads a copy without
-// them, and then deletes the original (I9). When none is left it notes that in the remote metadata, so that the next leader need not read them again.
+// them, and then deletes the original (I9). When none is left it notes that in the remote metadata, so that the next leader need not
+// read them again.
 
 const (
 	// erasedPrefix begins the key of that note: TOPIC:TOPICID:PARTITION:FINGERPRINT:OFFSET. The segments that were recorded below the
@@ -50,11 +51,14 @@ func (c *catalog) replayErased(key string) {
 	partition, partitionErr := strconv.ParseInt(fields[2], 10, 32)
 	below, belowErr := strconv.ParseInt(fields[4], 10, 64)
 	if cmp.Or(idErr, partitionErr, belowErr) == nil {
-		c.partition(namedPartition{storage.TopicPartition{Topic: fields[0], Partition: int32(partition)}, topicID}).erased = erasedMark{fields[3], storage.Offset(below)}
+		c.partition(namedPartition{
+			storage.TopicPartition{Topic: fields[0], Partition: int32(partition)}, topicID,
+		}).erased = erasedMark{fields[3], storage.Offset(below)}
 	}
 }
 
-// unerased returns the segments, in any state, that the remote metadata does not know to be free of set's records, and the mark that will say so.
+// unerased returns the segments, in any state, that the remote metadata does not know to be free of set's records, and the mark that
+// will say so.
 func (c *catalog) unerased(id namedPartition, set *erasedkeys.Set) (_ []segment, next erasedMark) {
 	c.lock()
 	defer c.unlock()
@@ -143,14 +147,16 @@ func (t *tier) eraseFrom(c *catalog, l leadership, s segment, set *erasedkeys.Se
 	if err := t.permit(true); err != nil {
 		return err
 	}
-	if s.state, err = c.update(t.ctx, l.namedPartition, s.ID, deleteStarted, []byte(replacedByCopy)); err != nil || s.state != deleteStarted {
+	if s.state, err = c.update(t.ctx, l.namedPartition, s.ID, deleteStarted, []byte(replacedByCopy)); err != nil ||
+		s.state != deleteStarted {
 		return err
 	}
 	_ = l.publish() // so that no read needs the original; the next round reports an error
 	return t.remove(c, l.namedPartition, s, nil)
 }
 
-func (t *tier) countErased(ctx context.Context, p namedPartition, s *remotelog.Segment, f *erasedkeys.Filter) (_ *segmentStream, n int64, _ error) {
+func (t *tier) countErased(ctx context.Context, p namedPartition, s *remotelog.Segment, f *erasedkeys.Filter) (_ *segmentStream, n int64,
+	_ error) {
 	m, err := readManifest(ctx, t.store, p, s)
 	if err != nil {
 		return nil, 0, unreadable(s, err)
@@ -226,7 +232,8 @@ func (m *Manager) noteErasure(id namedPartition, err error) {
 
 // CountErased reads every remote segment of a partition that set may cover, and returns how many records f erases from them.
 // tiered is false if the partition has no remote segment.
-func (m *Manager) CountErased(ctx context.Context, p *replica.Partition, set *erasedkeys.Set, f *erasedkeys.Filter) (total int64, tiered bool, failed error) {
+func (m *Manager) CountErased(ctx context.Context, p *replica.Partition, set *erasedkeys.Set, f *erasedkeys.Filter) (total int64,
+	tiered bool, failed error) {
 	c, id, err := m.catalogOf(ctx, p)
 	if c == nil || err != nil {
 		return 0, err != nil, err

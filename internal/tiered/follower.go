@@ -34,7 +34,8 @@ func (m *Manager) FollowerStart(ctx context.Context, p *replica.Partition, local
 	return storage.RemoteStart{}, fmt.Errorf("%s lists no segment for offset %d that Quire can read", MetadataTopic, localStart-1)
 }
 
-func (t *tier) stateAt(ctx context.Context, p namedPartition, s *remotelog.Segment, offset storage.Offset) (start storage.RemoteStart, err error) {
+func (t *tier) stateAt(ctx context.Context, p namedPartition, s *remotelog.Segment, offset storage.Offset) (start storage.RemoteStart,
+	err error) {
 	m, err := readManifest(ctx, t.store, p, s)
 	if err != nil {
 		return start, err

@@ -78,7 +78,8 @@ type task struct {
 func NewManager(ctx context.Context, o Options) *Manager {
 	settings := func() config.Layers { return o.Config(o.Image.Load()) }
 	m := &Manager{
-		o: o, catalogs: map[metadataPartition]*catalog{}, eraseFailures: map[namedPartition]error{}, warnings: rate.Sometimes{Interval: 10 * time.Second},
+		o: o, catalogs: map[metadataPartition]*catalog{}, eraseFailures: map[namedPartition]error{},
+		warnings: rate.Sometimes{Interval: 10 * time.Second},
 		interval: time.Duration(min(settings().Of("remote.log.manager.task.interval.ms").Int64(), math.MaxInt32)) * time.Millisecond,
 	}
 	m.owner = &ownership{
@@ -158,7 +159,8 @@ func (m *Manager) probeSegment() error {
 	for _, p := range m.o.Replicas.Partitions() {
 		if log := p.Log(); log != nil && p.CheckLeader(-1) == nil {
 			if s := remotelog.Of(log).Oldest(); s != nil {
-				if _, err := readManifest(m.ctx, m.store, namedPartition{p.TopicPartition(), p.TopicID()}, s); s == remotelog.Of(log).Oldest() {
+				if _, err := readManifest(m.ctx, m.store, namedPartition{p.TopicPartition(), p.TopicID()},
+					s); s == remotelog.Of(log).Oldest() {
 					return unreadable(s, err)
 				}
 			}

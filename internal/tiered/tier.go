@@ -38,7 +38,8 @@ type tier struct {
 	failed   []failedUpload
 }
 
-func newTier(ctx context.Context, store objectstore.Store, settings func() config.Layers, onFailure func(namedPartition, error), permit func(deleting bool) error) *tier {
+func newTier(ctx context.Context, store objectstore.Store, settings func() config.Layers, onFailure func(namedPartition, error),
+	permit func(deleting bool) error) *tier {
 	limiter := func(key string) *ratelimit.Limiter {
 		return ratelimit.New(func() int64 { return settings().Of(key).Int64() })
 	}
@@ -94,7 +95,8 @@ func (t *tier) lead(c *catalog, l leadership) (uploaded bool, err error) {
 	} else if isForeign(err) {
 		return false, err
 	}
-	if err != nil && len(c.segments(l.namedPartition, func(s segment) bool { return s.abandoned || s.state == copyStarted })) >= leftoversMax {
+	if err != nil && len(c.segments(l.namedPartition,
+		func(s segment) bool { return s.abandoned || s.state == copyStarted })) >= leftoversMax {
 		return false, fmt.Errorf("uploads are paused while the store fails, and resume by themselves: %w", err)
 	}
 	u, uploadErr := remotelog.Of(l.log).NextUpload(l.highWatermark)

@@ -148,13 +148,17 @@ func (b *broker) start(w *world) {
 	b.log = log
 	b.Cleanup(b.log.Abandon)
 	b.TopicPartition, b.highWatermark, b.catalog = b.log.Partition(), b.log.EndOffset, newCatalog(w, 1)
-	b.tier = newTier(b.Context(), w, func() config.Layers { return config.Layers{} }, func(namedPartition, error) {}, func(bool) error { return nil })
+	b.tier = newTier(b.Context(), w, func() config.Layers { return config.Layers{} }, func(namedPartition, error) {}, func(bool) error {
+		return nil
+	})
 	b.blocks.capacity = blockCacheBytesMin // whatever memory this machine has
 	must(b, b.catalog.refresh(b.ctx), b.inform())
 }
 
 func (b *broker) inform() error {
-	err := remotelog.Of(b.log).SetSegments(b.catalog.finished(b.namedPartition, reader{b.tier, b.namedPartition}, func() *metadata.Image { return b.image }))
+	err := remotelog.Of(b.log).SetSegments(b.catalog.finished(b.namedPartition, reader{b.tier, b.namedPartition}, func() *metadata.Image {
+		return b.image
+	}))
 	return errors.Join(err, b.confirmCopies(b.catalog, b.namedPartition, b.log))
 }
 

@@ -122,7 +122,10 @@ func (p electionPlan) mayLose() bool {
 
 func (p electionPlan) question() string {
 	switch {
-	case slices.ContainsFunc(p.possible, func(e logelection.Status) bool { return e.Loss != nil && e.Loss.Kind == logelection.CertainLoss }):
+	case slices.ContainsFunc(p.possible, func(e logelection.Status) bool {
+		return e.Loss != nil &&
+			e.Loss.Kind == logelection.CertainLoss
+	}):
 		return "Elect now, and lose acknowledged records for good?"
 	case p.mayLose():
 		return "Elect now, and perhaps lose acknowledged records for good?"

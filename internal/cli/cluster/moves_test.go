@@ -21,7 +21,8 @@ func (c *growingCluster) produce(topic string, partition, bytes int) {
 	c.Helper()
 	line := string(slices.Repeat([]byte("x"), 50_000)) + "\n"
 	input := string(slices.Repeat([]byte(line), bytes/50_000))
-	if code, _, stderr := clitest.Run(records.Produce, input, topic, "--partition", fmt.Sprint(partition), "--bootstrap-server", c.nodes[2].Addr()); code != 0 {
+	if code, _, stderr := clitest.Run(records.Produce, input, topic, "--partition", fmt.Sprint(partition), "--bootstrap-server",
+		c.nodes[2].Addr()); code != 0 {
 		c.Fatal(stderr)
 	}
 }

@@ -163,7 +163,8 @@ func largeLog(t *testing.T, messages int) (string, []imported) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "my_topic_0")
 	l, err := kafka07.Open(kafka07.Options{
-		FS: vfs.OS(), Dir: dir, Partition: kafka07.TopicPartition{Topic: "my_topic"}, Config: kafka07.Config{SegmentBytes: 1 << 20, MessageBytesMax: 1 << 20},
+		FS: vfs.OS(), Dir: dir, Partition: kafka07.TopicPartition{Topic: "my_topic"},
+		Config: kafka07.Config{SegmentBytes: 1 << 20, MessageBytesMax: 1 << 20},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -100,7 +100,8 @@ func (o *options) check(given func(flag string) bool) error {
 	case o.Source == o.Target:
 		return errors.New("the target must be a new topic: a topic cannot be repartitioned in place")
 	case controller.CheckTopicName(progressPrefix+o.Target) != nil:
-		return fmt.Errorf("the target's name is too long: the progress is kept in a topic whose name is %d characters longer", len(progressPrefix))
+		return fmt.Errorf("the target's name is too long: the progress is kept in a topic whose name is %d characters longer",
+			len(progressPrefix))
 	case given("partitions") && (o.Partitions < 1 || o.Partitions > math.MaxInt32):
 		return errors.New("--partitions must be a number of partitions, at least 1")
 	case given("partitioner") && partitioner.Named(o.Partitioner) == nil:

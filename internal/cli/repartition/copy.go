@@ -139,7 +139,10 @@ func (j *job) write(ctx context.Context, records []*kgo.Record, origins []origin
 		origins[i].targetOffset, entry.Ends[p] = r.Offset, r.Offset+1
 		entry.Bytes[p] += int64(size(r))
 	}
-	j.produce(ctx, &kgo.Record{Topic: j.progressTopic.name, Partition: originPartition, Value: encodeOrigins(origins, j.state.SourcePartitions, j.state.Partitions)})
+	j.produce(ctx, &kgo.Record{
+		Topic: j.progressTopic.name, Partition: originPartition,
+		Value: encodeOrigins(origins, j.state.SourcePartitions, j.state.Partitions),
+	})
 	return nil
 }
 

@@ -160,6 +160,7 @@ func (j *job) conclude(ctx context.Context) error {
 		return fmt.Errorf("%s arrived in %s after the finish. Stop the producer, and append them to %s with --copy-late; they then follow newer records of their keys",
 			count(n, "record"), j.Source, j.Target)
 	}
-	j.say("Finished: %s has all %s of %s. Start the clients on %[1]s. Once nothing uses %[3]s, you can delete %[3]s and %[4]s.", j.Target, count(j.state.Copied, "record"), j.Source, j.progressTopic.name)
+	j.say("Finished: %s has all %s of %s. Start the clients on %[1]s. Once nothing uses %[3]s, you can delete %[3]s and %[4]s.", j.Target,
+		count(j.state.Copied, "record"), j.Source, j.progressTopic.name)
 	return nil
 }

@@ -238,7 +238,8 @@ func (j *job) taken() error {
 // begin takes over, and creates what is missing.
 func (j *job) begin(ctx context.Context, codec kgo.CompressionCodec) (err error) {
 	if j.progressTopic == nil {
-		if j.progressTopic, err = j.create(ctx, progressPrefix+j.Target, progressPartitions, j.source.replicas, j.progressConfigs()); err != nil {
+		if j.progressTopic, err = j.create(ctx, progressPrefix+j.Target, progressPartitions, j.source.replicas,
+			j.progressConfigs()); err != nil {
 			return err
 		}
 	}

@@ -136,7 +136,8 @@ func (j *job) eachOrigin(ctx context.Context, visit func(origin) error) error {
 		return nil
 	})
 	if err == nil && seen != j.state.Copied {
-		err = fmt.Errorf("topic %s has the origins of %d records instead of %d: run the command again", j.progressTopic.name, seen, j.state.Copied)
+		err = fmt.Errorf("topic %s has the origins of %d records instead of %d: run the command again", j.progressTopic.name, seen,
+			j.state.Copied)
 	}
 	return err
 }
@@ -144,7 +145,8 @@ func (j *job) eachOrigin(ctx context.Context, visit func(origin) error) error {
 // readProgress applies the committed entries before an offset, or with -1 all that can be read.
 func (j *job) readProgress(ctx context.Context, to int64) error {
 	if len(j.progressTopic.leaders) != progressPartitions {
-		return fmt.Errorf("topic %s exists, and quire topic repartition did not create it: choose another name for the target", j.progressTopic.name)
+		return fmt.Errorf("topic %s exists, and quire topic repartition did not create it: choose another name for the target",
+			j.progressTopic.name)
 	}
 	if to < 0 {
 		ends, err := j.offsets(ctx, j.progressTopic, client.LastStable)

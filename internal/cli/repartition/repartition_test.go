@@ -162,7 +162,8 @@ func TestDeniedAtOnce(t *testing.T) {
 	t.Setenv("QUIRE_PROFILE_DIR", t.TempDir())
 	c := quiretest.StartCluster(t, 1, quiretest.With("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), quiretest.With("allow.everyone.if.no.acl.found", "true"))
 	w := newWorld(t, c.Addrs(), 1, 3)
-	must.Get(w.admin.CreateACLs(t.Context(), kadm.NewACLs().TransactionalIDs(progressPrefix+w.target).Allow("User:other").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral)))
+	must.Get(w.admin.CreateACLs(t.Context(), kadm.NewACLs().TransactionalIDs(progressPrefix+w.target).Allow("User:other").
+		Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral)))
 	if out := w.run("-p 4", 1, "Write on the transactional id"); strings.Contains(out, "did not succeed within") {
 		t.Error(out)
 	}

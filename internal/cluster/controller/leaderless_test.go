@@ -158,6 +158,10 @@ func TestLossUnderAnotherControllerIsCompared(t *testing.T) {
 
 func (s *site) reportLog(id int32, log *logelection.Log) {
 	s.t.Helper()
-	a := logelection.Answer{TopicID: s.Image().Topic("t").ID, LeaderEpoch: s.partition().LeaderEpoch, Directory: kmeta.UUID{byte(id)}, Log: log}
-	s.must(s.compareLogs(s.t.Context(), &logelection.Report{Broker: id, BrokerEpoch: s.Image().Broker(id).Epoch, Answers: []logelection.Answer{a}}))
+	a := logelection.Answer{
+		TopicID: s.Image().Topic("t").ID, LeaderEpoch: s.partition().LeaderEpoch, Directory: kmeta.UUID{byte(id)}, Log: log,
+	}
+	s.must(s.compareLogs(s.t.Context(), &logelection.Report{
+		Broker: id, BrokerEpoch: s.Image().Broker(id).Epoch, Answers: []logelection.Answer{a},
+	}))
 }

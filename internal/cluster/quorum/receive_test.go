@@ -28,7 +28,10 @@ const testDir = "__cluster_metadata-0"
 func openVoter(t testing.TB, fsys *vfs.Mem) *Quorum {
 	t.Helper()
 	logger := slog.New(slog.DiscardHandler)
-	file, err := storage.OpenLog(storage.LogOptions{FS: fsys, Dir: testDir, Partition: storage.MetadataPartition, TopicID: metadataTopicID, Config: storage.DefaultConfig(), Metadata: true})
+	file, err := storage.OpenLog(storage.LogOptions{
+		FS: fsys, Dir: testDir, Partition: storage.MetadataPartition, TopicID: metadataTopicID, Config: storage.DefaultConfig(),
+		Metadata: true,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

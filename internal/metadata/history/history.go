@@ -214,7 +214,8 @@ func (h *History) add(id kmeta.TopicIDPartition, e Event) {
 func (h *History) restarted(img *metadata.Image, broker int32, at time.Time) {
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
-			if id := (kmeta.TopicIDPartition{TopicID: t.ID, Partition: int32(n)}); slices.Contains(p.Replicas, broker) && !slices.Contains(p.ISR, broker) {
+			if id := (kmeta.TopicIDPartition{TopicID: t.ID, Partition: int32(n)}); slices.Contains(p.Replicas, broker) &&
+				!slices.Contains(p.ISR, broker) {
 				h.add(id, Event{at.UnixMilli(), broker, Restarted, UncleanRestart})
 			}
 		}

@@ -44,7 +44,8 @@ func (p *partition) archive() (more bool, err error) {
 	if s == nil {
 		p.archiving = false
 		p.mu.Unlock()
-		p.m.resumeLater(kmeta.TopicIDPartition{TopicID: p.key.TopicID, Partition: p.key.Partition}) // a failed save discards the state without a change of leader
+		// a failed save discards the state without a change of leader
+		p.m.resumeLater(kmeta.TopicIDPartition{TopicID: p.key.TopicID, Partition: p.key.Partition})
 		return false, nil
 	}
 	due, version := s.DeadLetters(), s.Version()

@@ -107,7 +107,8 @@ func (m *Manager) resume() (complete bool) {
 }
 
 // resumeGroup loads the share partitions of a group that have archiving records. It returns the partitions to search again.
-func (m *Manager) resumeGroup(group string, ids []kmeta.TopicIDPartition, epochs map[kmeta.TopicIDPartition]replica.Epoch) (failed []kmeta.TopicIDPartition) {
+func (m *Manager) resumeGroup(group string, ids []kmeta.TopicIDPartition,
+	epochs map[kmeta.TopicIDPartition]replica.Epoch) (failed []kmeta.TopicIDPartition) {
 	requests := make([]share.Request, len(ids))
 	for i, id := range ids {
 		requests[i] = share.Request{Key: share.Key{GroupID: group, TopicID: id.TopicID, Partition: id.Partition}, State: share.State{LeaderEpoch: int32(epochs[id])}}

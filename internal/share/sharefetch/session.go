@@ -88,7 +88,10 @@ func (m *Manager) find(key sessionKey, create bool) (*session, error) {
 	case len(m.sessions) >= m.limits.sessions:
 		return nil, kerr.ShareSessionLimitReached
 	}
-	s := &session{m: m, mu: newLongLock(), sessionKey: sessionKey{strings.Clone(key.group), strings.Clone(key.member)}, byID: map[kmeta.TopicIDPartition]*entry{}}
+	s := &session{
+		m: m, mu: newLongLock(), sessionKey: sessionKey{strings.Clone(key.group), strings.Clone(key.member)},
+		byID: map[kmeta.TopicIDPartition]*entry{},
+	}
 	m.sessions[s.sessionKey] = s
 	return s, nil
 }

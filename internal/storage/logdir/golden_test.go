@@ -85,7 +85,8 @@ func TestManagerOnGoldens(t *testing.T) {
 				}
 				queued += len(m.dirs[i].found.deleted)
 				for _, l := range info.Logs {
-					if !slices.Contains(partitions, filepath.Base(l.Dir())) || (l.TopicID() == (kmeta.UUID{})) != (tt.name == "plain-torn" && filepath.Base(l.Dir()) == "three-2") {
+					if !slices.Contains(partitions, filepath.Base(l.Dir())) ||
+						(l.TopicID() == (kmeta.UUID{})) != (tt.name == "plain-torn" && filepath.Base(l.Dir()) == "three-2") {
 						t.Errorf("%s has id %v", l.Dir(), l.TopicID())
 					}
 				}

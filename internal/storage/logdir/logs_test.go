@@ -120,7 +120,8 @@ func TestStray(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := (map[TopicPartition]kmeta.UUID{{Topic: "known", Partition: 0}: topicIDOf("known"), {Topic: "unknown", Partition: 0}: topicIDOf("unknown"), {Topic: "bare", Partition: 0}: {}}); !maps.Equal(asked, want) {
+	if want := (map[TopicPartition]kmeta.UUID{{Topic: "known", Partition: 0}: topicIDOf("known"),
+		{Topic: "unknown", Partition: 0}: topicIDOf("unknown"), {Topic: "bare", Partition: 0}: {}}); !maps.Equal(asked, want) {
 		t.Errorf("asked for %v", asked)
 	}
 	if got, want := w.ls("/data"), "bare-0.*-stray known-0 unknown-0.*-stray"; got != want {

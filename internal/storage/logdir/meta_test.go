@@ -178,7 +178,8 @@ func TestGoldenDirectoryFiles(t *testing.T) {
 		storagetest.Put(t, m, "data/"+path.Base(name), string(b))
 	}
 	meta, ok, err := Formatted(m, "data")
-	if want := (Meta{"Z29sZGVuLWNsdXN0ZXItMQ", 1, meta.DirectoryID}); meta != want || !ok || err != nil || meta.DirectoryID == (kmeta.UUID{}) {
+	if want := (Meta{"Z29sZGVuLWNsdXN0ZXItMQ", 1, meta.DirectoryID}); meta != want || !ok || err != nil ||
+		meta.DirectoryID == (kmeta.UUID{}) {
 		t.Errorf("meta %+v, %v, %v", meta, ok, err)
 	}
 	theirs := strings.SplitAfterN(storagetest.Get(t, m, "data/meta.properties"), "\n", 3)

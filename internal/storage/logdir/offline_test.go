@@ -143,7 +143,10 @@ func TestUnreadDirectoryIsTakenBack(t *testing.T) {
 		broken.Store(true)
 		m = w.open()
 		var gone atomic.Bool
-		if err := m.LoadLogs(t.Context(), func(tp TopicPartition, _ kmeta.UUID) bool { return tp.Topic != "old" || !gone.Load() }); err != nil {
+		if err := m.LoadLogs(t.Context(), func(tp TopicPartition, _ kmeta.UUID) bool {
+			return tp.Topic != "old" ||
+				!gone.Load()
+		}); err != nil {
 			t.Fatal(err)
 		}
 		m.Start()
@@ -231,7 +234,9 @@ func TestDirectoryGoesWhileItIsRead(t *testing.T) {
 						}
 						m = w.open()
 						armed.Store(true)
-						_ = m.LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return true })
+						if err := m.LoadLogs(t.Context(), func(TopicPartition, kmeta.UUID) bool { return true }); err != nil {
+							t.Logf("the injected fault failed the load: %v", err)
+						}
 						m.Start()
 					} else {
 						gone.Store(true)

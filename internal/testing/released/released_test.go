@@ -173,7 +173,9 @@ func (t releasedTest) checkTopics(addr string) {
 }
 
 func (t releasedTest) checkClassic(dir string) {
-	l, err := kafka07.Open(kafka07.Options{FS: vfs.OS(), Dir: dir, Config: kafka07.DefaultConfig(), Cut: func(c kafka07.Cut) { t.Error(c) }})
+	l, err := kafka07.Open(kafka07.Options{
+		FS: vfs.OS(), Dir: dir, Config: kafka07.DefaultConfig(), Cut: func(c kafka07.Cut) { t.Error(c) },
+	})
 	t.must(err)
 	defer l.Close()
 	var got []string

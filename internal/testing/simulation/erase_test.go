@@ -91,7 +91,10 @@ func (e *erasing) request(ctx context.Context) bool {
 	n := len(e.requests)
 	sent := sentErasure{id: fmt.Sprint(n), key: erasedKeyAt(int64(n % 4)), end: *a.Replicas[0].End}
 	digest := erasedkeys.DigestOf(clusterID, []byte(sent.key))
-	configs, _ := erasedkeys.Request{ID: sent.id, Topic: erasedTopic, TopicID: e.topicID(erasedTopic), Salt: clusterID, Ends: []erasedkeys.Position{sent.end}, Digests: digest[:]}.Configs(metadata.EraseConfigPrefix)
+	configs, _ := erasedkeys.Request{
+		ID: sent.id, Topic: erasedTopic, TopicID: e.topicID(erasedTopic), Salt: clusterID, Ends: []erasedkeys.Position{sent.end},
+		Digests: digest[:],
+	}.Configs(metadata.EraseConfigPrefix)
 	e.mu.Lock()
 	e.requests = append(e.requests, sent)
 	e.mu.Unlock()

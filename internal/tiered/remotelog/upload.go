@@ -137,7 +137,8 @@ func (u *Upload) Scan(ctx context.Context, each func(batch []byte)) error {
 
 // Replacement returns the upload of content in the place of a remote segment, whose batches it has without the records
 // of set. It needs no Release.
-func Replacement(log *storage.Log, set *erasedkeys.Set, s *Segment, content *io.SectionReader, aborted []Abort, atEnd storage.RemoteStart) *Upload {
+func Replacement(log *storage.Log, set *erasedkeys.Set, s *Segment, content *io.SectionReader, aborted []Abort,
+	atEnd storage.RemoteStart) *Upload {
 	u := &Upload{Segment: *s, Content: content, Index: Index{Aborted: aborted}, History: atEnd.Epochs, ProducerSnapshot: atEnd.ProducerSnapshot, log: log}
 	u.Bytes = content.Size()
 	u.outdated = func() bool { return log.Err() != nil || erasedkeys.Of(log).Fingerprint() != set.Fingerprint() }

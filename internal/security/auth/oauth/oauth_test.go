@@ -22,6 +22,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/security/certgen"
 	"github.com/quire-log/quire/internal/testing/must"
 )
@@ -85,7 +86,7 @@ func TestKeyRotation(t *testing.T) {
 			if key := served.Load(); key != nil {
 				return keysOf(*key), nil
 			}
-			sleep(ctx, httpTimeout, nil)
+			timing.Sleep(ctx, httpTimeout)
 			return nil, context.DeadlineExceeded
 		}
 		go s.Run(t.Context(), slog.New(slog.DiscardHandler))

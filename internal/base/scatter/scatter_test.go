@@ -1,4 +1,4 @@
-package routeacl
+package scatter
 
 import (
 	"errors"
@@ -6,24 +6,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/security/acl"
 )
 
-// keeps I2
-func TestUnlistedRouteNeedsAlter(t *testing.T) {
-	p := Needs(private.AdminKey, "/absent")
-	if p.Resource != acl.Cluster || !slices.Equal(p.Operations, []acl.Operation{acl.Alter}) {
-		t.Errorf("it needs %+v", p)
-	}
-}
-
-// keeps I3
+// keeps I1
 func TestGatherKeepsOrderAndFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		errDown, began := errors.New("down"), time.Now()
-		pending := Scatter([]int{3, 1, 2}, 2, func(id int) (int, error) {
+		pending := Ask([]int{3, 1, 2}, 2, func(id int) (int, error) {
 			time.Sleep(time.Duration(id) * time.Second)
 			if id == 1 {
 				return 0, errDown
@@ -31,7 +20,7 @@ func TestGatherKeepsOrderAndFailures(t *testing.T) {
 			return 10 * id, nil
 		})
 		if waited := time.Since(began); waited > 0 {
-			t.Errorf("Scatter waited for %v", waited)
+			t.Errorf("Ask waited for %v", waited)
 		}
 		want := []Answer[int, int]{{3, 30, nil}, {1, 0, errDown}, {2, 20, nil}}
 		if got := pending.Gather(); !slices.Equal(got, want) {
@@ -40,10 +29,10 @@ func TestGatherKeepsOrderAndFailures(t *testing.T) {
 	})
 }
 
-func TestScatterBoundsItsQuestions(t *testing.T) {
+func TestAskBoundsItsQuestions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		Scatter(make([]int, 5), 2, func(int) (int, error) {
+		Ask(make([]int, 5), 2, func(int) (int, error) {
 			time.Sleep(time.Second)
 			return 0, nil
 		}).Gather()

@@ -1,0 +1,39 @@
+package node
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/security/acl"
+)
+
+// forward sends an admin request to the active controller. It returns when this broker shows the result too.
+func (b *brokerRole) forward(ctx context.Context, req kmsg.Request, from acl.Session) kmsg.Response {
+	resp := b.quorum.toController.Forward(ctx, req, from)
+	committed := b.quorum.metadataLog.Image().Offset()
+	if _, err := b.published.Await(ctx, func(img *metadata.Image) bool { return img.Offset() >= committed }); err != nil {
+		b.log.Debug("answering before this broker shows the change", "error", err) // the response holds anyway
+	}
+	return resp
+}
+
+func (b *brokerRole) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
+	from := acl.FromContext(ctx)
+	resp := b.forward(ctx, req, from)
+	if from != (acl.Session{}) { // for a client, by a request that is not audited itself
+		b.access.audit.Change(from, req, resp)
+	}
+	return resp.(*kmsg.CreateTopicsResponse)
+}
+
+func (b *brokerRole) allocateProducerIDs(ctx context.Context) (first int64, count int32, err error) {
+	req := &kmsg.AllocateProducerIDsRequest{BrokerID: b.id, BrokerEpoch: b.lifecycle.Epoch()}
+	resp, err := req.RequestWith(ctx, b.quorum.toController)
+	if err != nil {
+		return 0, 0, err
+	}
+	return resp.ProducerIDStart, resp.ProducerIDLen, kerr.ErrorForCode(resp.ErrorCode)
+}

@@ -1,0 +1,95 @@
+package node
+
+import (
+	"context"
+	"slices"
+
+	"github.com/quire-log/quire/internal/base/vfs"
+	"github.com/quire-log/quire/internal/coordinator"
+	"github.com/quire-log/quire/internal/kmeta"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/wire/peer"
+)
+
+// loadReplicas opens the logs of the partitions that img gives this broker.
+// A node that is only a controller gets an empty manager.
+func (b *brokerRole) loadReplicas(ctx context.Context, img *metadata.Image) error {
+	b.peers = peer.NewBrokers(&b.net.brokerDialer, b.cfg.fileLayers().InterBrokerListener(), b.newest.Load)
+	if !b.registered() {
+		b.replicas = replica.NewManager(replica.Options{NodeID: b.id, Logs: b.logs})
+		if b.logs.HasPartitions() { // left from its time as a broker; retention must not touch them
+			return nil
+		}
+		return b.logs.LoadLogs(ctx, nil) // so that a stop counts as clean
+	}
+	store, err := b.openRemoteStore(img)
+	if err != nil {
+		return err
+	}
+	b.replicas = replica.NewManager(replica.Options{
+		NodeID: b.id, Logs: b.logs, ConfigFor: b.cfg.logConfig, MinISR: b.cfg.minISR, Log: b.loggers.named(loggerReplica),
+		FollowDurability: []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic, coordinator.ShareStateTopic},
+		Controller:       b.quorum.toController, Brokers: b.peers, BrokerEpoch: b.lifecycle.Epoch, Isolated: b.mayBeReplaced,
+		ReportLogs: b.quorum.toController.ReportLogs, ReportLoss: b.losses.Report, Events: b.event,
+		RemoteStart:  b.remoteStart,
+		BalancerRate: func(img *metadata.Image) int64 { return b.cfg.balancerSettings(img).Throttle },
+		LagMax:       b.cfg.Replica.LagMax, OpenThreads: b.cfg.Logs.RecoveryThreads, Deleted: b.quorum.deletions.Disposable,
+		Fetch: replica.FetchOptions{
+			Fetchers: func(img *metadata.Image) int { return b.cfg.dynamic(img).ReplicaFetchers },
+			MaxWait:  b.cfg.Replica.FetchWaitMax, Backoff: b.cfg.Replica.FetchBackoff, Timeout: b.cfg.Replica.SocketTimeout,
+			MinBytes: b.cfg.Replica.FetchBytesMin, PartitionMaxBytes: b.cfg.Replica.FetchBytesMax,
+			ResponseMaxBytes: b.cfg.Replica.ResponseBytesMax, ServesConsumers: b.cfg.Replica.Selector != "",
+		},
+	})
+	if store != nil {
+		b.tiered = b.newTiered(store)
+	}
+	b.deferLogs(img)
+	err = b.logs.LoadLogs(ctx, func(tp storage.TopicPartition, id kmeta.UUID) bool {
+		return hosts(b.id, b.newest.Load(), tp, id)
+	})
+	if err != nil {
+		return err
+	}
+	b.followStorage(img)
+	b.replicas.Load(img)
+	return b.startTiered()
+}
+
+// deferLogsAbove is the number of partitions that a start opens in about a tenth of a second.
+const deferLogsAbove = 1000
+
+// deferLogs lets a cluster's only broker serve before it has opened its logs.
+// No election depends on what they hold. See docs/decisions/0052.
+func (b *brokerRole) deferLogs(img *metadata.Image) {
+	onlyBroker := len(slices.Collect(img.Brokers())) <= 1
+	worthwhile := img.PartitionCount() > deferLogsAbove || b.hooks.KeepLogsDeferred
+	if !onlyBroker || !worthwhile {
+		return
+	}
+	self := img.Broker(b.id)
+	b.logs.Defer(func(tp storage.TopicPartition) (kmeta.UUID, bool) {
+		t := img.Topic(tp.Topic)
+		if t == nil || !hosts(b.id, img, tp, t.ID) {
+			return kmeta.UUID{}, false
+		}
+		p := t.Partitions[tp.Partition]
+		dir := p.Directory(b.id) // any other has to be reported before the broker is unfenced
+		return t.ID, len(p.Replicas) == 1 && !dir.IsReserved() && self.HasOnline(dir)
+	}, b.replicas.OpenDeferred)
+}
+
+// mayBeReplaced reports whether other brokers may have taken over without this broker's knowledge.
+// A stalled disk can keep it from applying the metadata that says so.
+func (b *brokerRole) mayBeReplaced() bool {
+	return b.lifecycle.Isolated() || b.logs.DataSpeed() >= vfs.Slow
+}
+
+// hosts reports whether img gives a broker a replica of the partition.
+func hosts(broker int32, img *metadata.Image, tp storage.TopicPartition, id kmeta.UUID) bool {
+	t := img.Topic(tp.Topic)
+	return t != nil && t.ID == id && tp.Partition >= 0 && int(tp.Partition) < len(t.Partitions) &&
+		slices.Contains(t.Partitions[tp.Partition].Replicas, broker)
+}
