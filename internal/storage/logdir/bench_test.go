@@ -84,9 +84,9 @@ func BenchmarkIdleRetention10k(b *testing.B) {
 	if err := m.LoadLogs(b.Context(), nil); err != nil {
 		b.Fatal(err)
 	}
-	m.applyRetention(b.Context())
+	m.retention.apply(b.Context())
 	b.ReportAllocs()
 	for b.Loop() {
-		m.applyRetention(b.Context())
+		m.retention.apply(b.Context())
 	}
 }

@@ -12,7 +12,9 @@ import (
 // below the high watermark.
 
 // SetDiskPercent sets retention.disk.percent. 0 means no limit.
-func (m *Manager) SetDiskPercent(percent float64) { m.diskPercent.Store(math.Float64bits(percent)) }
+func (m *Manager) SetDiskPercent(percent float64) {
+	m.retention.diskPercent.Store(math.Float64bits(percent))
+}
 
 // A deletionCandidate is a segment that retention.disk.percent may delete.
 type deletionCandidate struct {
@@ -23,24 +25,24 @@ type deletionCandidate struct {
 
 // enforceDiskPercent deletes segments in each directory that exceeds the limit. It reads no segment unless the limit is
 // exceeded.
-func (m *Manager) enforceDiskPercent(ctx context.Context) {
-	percent := math.Float64frombits(m.diskPercent.Load())
+func (r *retention) enforceDiskPercent(ctx context.Context) {
+	percent := math.Float64frombits(r.diskPercent.Load())
 	if percent <= 0 {
 		return
 	}
-	for _, d := range m.dirs {
+	for _, d := range r.dirs.dirs {
 		if d.offline() != nil || ctx.Err() != nil {
 			continue
 		}
-		usage, err := m.o.FS.Usage(d.path)
+		usage, err := r.fs.Usage(d.path)
 		if err != nil {
 			continue // Dirs logs the error
 		}
 		if !usage.Known() {
-			m.log.Warn("retention.disk.percent does not apply to a directory whose volume reports no size", "directory", d.path)
+			r.log.Warn("retention.disk.percent does not apply to a directory whose volume reports no size", "directory", d.path)
 			continue
 		}
-		held := m.logsIn(d, nil)
+		held := r.logs.logsIn(d, nil)
 		over := -int64(float64(usage.Total) / 100 * percent)
 		for _, h := range held {
 			over += h.log.Size()
@@ -48,10 +50,10 @@ func (m *Manager) enforceDiskPercent(ctx context.Context) {
 		if over <= 0 {
 			continue
 		}
-		for h, n := range m.chooseOldest(held, over) {
+		for h, n := range r.chooseOldest(held, over) {
 			hw, _ := watermark(h)
 			if _, err := h.log.DeleteOldestSegments(hw, n); err != nil {
-				m.log.Error("could not delete old segments", "partition", h.tp.String(), "error", err)
+				r.log.Error("could not delete old segments", "partition", h.tp.String(), "error", err)
 			}
 		}
 	}
@@ -59,11 +61,11 @@ func (m *Manager) enforceDiskPercent(ctx context.Context) {
 
 // chooseOldest picks the oldest segments that add up to bytes, or all candidates. It returns how many to delete from
 // each log.
-func (m *Manager) chooseOldest(held []*managedLog, bytes int64) map[*managedLog]int {
+func (r *retention) chooseOldest(held []*managedLog, bytes int64) map[*managedLog]int {
 	var all []deletionCandidate
 	for _, h := range held {
 		hw, ok := watermark(h)
-		if !ok || h.log.Err() != nil || !h.log.Config().Delete || m.cleaner.Busy(h.tp) {
+		if !ok || h.log.Err() != nil || !h.log.Config().Delete || r.cleaner.Busy(h.tp) {
 			continue
 		}
 		if h.log.Tiered() {

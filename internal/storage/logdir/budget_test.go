@@ -27,28 +27,28 @@ func TestShedOldest(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		m.fakeWatermarks()
-		m.enforceDiskPercent(t.Context())
+		m.retention.enforceDiskPercent(t.Context())
 		if n := len(a.Segments()) + len(b.Segments()); n != 7 {
 			t.Fatalf("%d segments without a budget", n)
 		}
 		one := a.Segments()[0].Bytes
 		over := a.Size() + b.Size() + kept.Size() - 3*one
-		chosen := m.chooseOldest(m.logsIn(nil, nil), 3*one)
+		chosen := m.retention.chooseOldest(m.logsIn(nil, nil), 3*one)
 		w.fs.SetCapacity(over * 2)
 		m.SetDiskPercent(50)
 		if n := chosen[m.logs[TopicPartition{Topic: "a", Partition: 0}]]; n != 2 {
 			t.Errorf("%d of a chosen, want its first two", n)
 		}
-		m.enforceDiskPercent(t.Context())
+		m.retention.enforceDiskPercent(t.Context())
 		if a.StartOffset() != 40 || b.StartOffset() != 20 || kept.StartOffset() != 0 {
 			t.Errorf("log starts %d, %d, %d; want 40, 20, 0", a.StartOffset(), b.StartOffset(), kept.StartOffset())
 		}
-		m.enforceDiskPercent(t.Context())
+		m.retention.enforceDiskPercent(t.Context())
 		if a.StartOffset() != 40 || b.StartOffset() != 20 {
 			t.Error("within the budget, more went")
 		}
 		m.SetDiskPercent(0.001)
-		m.enforceDiskPercent(t.Context())
+		m.retention.enforceDiskPercent(t.Context())
 		if n := len(a.Segments()) + len(b.Segments()); n != 2 || kept.StartOffset() != 0 {
 			t.Errorf("%d segments; want the active ones alone", n)
 		}
@@ -79,7 +79,7 @@ func TestShedDoesNotCountOnSegmentsThatAreNotUploaded(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		m.fakeWatermarks()
-		if chosen := m.chooseOldest(m.logsIn(nil, nil), 1); chosen[m.logs[TopicPartition{Topic: "local"}]] != 1 {
+		if chosen := m.retention.chooseOldest(m.logsIn(nil, nil), 1); chosen[m.logs[TopicPartition{Topic: "local"}]] != 1 {
 			t.Errorf("chose %v, want a segment of the local topic", chosen)
 		}
 	})
@@ -101,7 +101,7 @@ func TestTieredLogStartIsSavedBeforeSegmentsGo(t *testing.T) {
 		if _, err := l.DeleteRecords(20); err != nil {
 			t.Fatal(err)
 		}
-		m.applyRetention(t.Context())
+		m.retention.apply(t.Context())
 		m.Abort()
 		m = w.start()
 		defer m.Abort()

@@ -23,34 +23,34 @@ const (
 )
 
 // shareSyncs prepares a directory for this many logs that need fsyncs. It returns how many may work at once. The caller calls end.
-func (m *Manager) shareSyncs(d *dataDir, logs int) (atOnce int, end func() error) {
+func (ds *dirSet) shareSyncs(d *dataDir, logs int) (atOnce int, end func() error) {
 	atOnce, end = syncingLogsMax, func() error { return nil }
 	if logs >= sharedSyncLogsMin {
-		if endSharing := m.watched.ShareSyncs(d.path); endSharing != nil {
+		if endSharing := ds.watched.ShareSyncs(d.path); endSharing != nil {
 			atOnce, end = sharingLogsMax, endSharing
 		}
 	}
-	affordable := vfs.ProcessBudget().Files / descriptorsPerLog / len(m.dirs)
-	return max(1, m.o.RecoveryThreads, min(atOnce, affordable)), end
+	affordable := vfs.ProcessBudget().Files / descriptorsPerLog / len(ds.dirs)
+	return max(1, ds.o.RecoveryThreads, min(atOnce, affordable)), end
 }
 
 // loadConcurrency is shareSyncs for opening this many logs at the start. num.recovery.threads.per.data.dir still bounds the reading of
 // large ones.
-func (m *Manager) loadConcurrency(d *dataDir, logs int) (atOnce int, end func()) {
+func (ds *dirSet) loadConcurrency(d *dataDir, logs int) (atOnce int, end func()) {
 	if d.clean || logs < sharedSyncLogsMin {
-		return max(1, m.o.RecoveryThreads), func() {}
+		return max(1, ds.o.RecoveryThreads), func() {}
 	}
-	atOnce, endSharing := m.shareSyncs(d, logs)
+	atOnce, endSharing := ds.shareSyncs(d, logs)
 	return atOnce, func() {
 		if err := endSharing(); err != nil {
-			m.log.Warn("could not sync the volume, so each log was fsynced by itself", "directory", d.path, "error", err)
+			ds.log.Warn("could not sync the volume, so each log was fsynced by itself", "directory", d.path, "error", err)
 		}
 	}
 }
 
 // closeLogs closes the logs of a directory. The failure of one does not keep the others from closing.
-func (m *Manager) closeLogs(d *dataDir, held []*managedLog) (err error) {
-	atOnce, end := m.shareSyncs(d, countWritten(held))
+func (ds *dirSet) closeLogs(d *dataDir, held []*managedLog) (err error) {
+	atOnce, end := ds.shareSyncs(d, countWritten(held))
 	defer func() { err = errors.Join(err, end()) }()
 	var group errgroup.Group
 	group.SetLimit(atOnce)

@@ -19,18 +19,18 @@ func (d *dataDir) cleanedTo(tp TopicPartition) Offset {
 }
 
 // CleanedTo returns the offset below which a log has been compacted, or -1. It outlasts a change of cleanup.policy.
-func (m *Manager) CleanedTo(tp TopicPartition) Offset {
-	if h := m.managed(tp); h != nil {
+func (lt *logTable) CleanedTo(tp TopicPartition) Offset {
+	if h := lt.managed(tp); h != nil {
 		return h.dir.cleanedTo(tp)
 	}
 	return -1
 }
 
 // setCleaned stores a log's first dirty offset, unless the log was deleted.
-func (m *Manager) setCleaned(h *managedLog, to Offset) error {
+func (lt *logTable) setCleaned(h *managedLog, to Offset) error {
 	d := h.dir
 	d.mu.Lock()
-	if m.Log(h.tp) != h.log {
+	if lt.Log(h.tp) != h.log {
 		d.mu.Unlock()
 		return nil
 	}
@@ -66,12 +66,17 @@ type cleanable struct {
 	h *managedLog
 }
 
-func (c cleanable) Log() cleaner.Log            { return c.h.log }
-func (c cleanable) FirstDirtyOffset() Offset    { return c.h.dir.cleanedTo(c.h.tp) }
+func (c cleanable) Log() cleaner.Log { return c.h.log }
+
+func (c cleanable) FirstDirtyOffset() Offset { return c.h.dir.cleanedTo(c.h.tp) }
+
 func (c cleanable) SetCleanedTo(o Offset) error { return c.m.setCleaned(c.h, o) }
-func (c cleanable) Removed() bool               { return c.m.Log(c.h.tp) != c.h.log }
-func (c cleanable) ApplyRetention()             { c.m.retainLog(c.h) }
-func (c cleanable) FailDir(err error)           { c.h.dir.fail(err) }
+
+func (c cleanable) Removed() bool { return c.m.Log(c.h.tp) != c.h.log }
+
+func (c cleanable) ApplyRetention() { c.m.retention.applyTo(c.h) }
+
+func (c cleanable) FailDir(err error) { c.h.dir.fail(err) }
 
 func (c cleanable) HighWatermark() Offset {
 	c.m.refreshWatermark(c.h)

@@ -19,16 +19,16 @@ type deferredLog struct {
 // Defer makes LoadLogs skip the cleanly closed logs for which topicID returns true. Such a log is a stray unless it turns
 // out to have that id. Retention first calls openAll, which must create them all: only the caller keeps their configs current.
 func (m *Manager) Defer(topicID func(TopicPartition) (kmeta.UUID, bool), openAll func(context.Context)) {
-	m.mayDefer, m.openAllDeferred = topicID, openAll
+	m.mayDefer, m.retention.openDeferred = topicID, openAll
 }
 
 // Deferred reports whether the partition has a deferred log.
-func (m *Manager) Deferred(tp TopicPartition) bool { return m.deferredIn(tp) != nil }
+func (lt *logTable) Deferred(tp TopicPartition) bool { return lt.deferredIn(tp) != nil }
 
-func (m *Manager) deferredIn(tp TopicPartition) *dataDir {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.deferred[tp].dir
+func (lt *logTable) deferredIn(tp TopicPartition) *dataDir {
+	lt.mu.RLock()
+	defer lt.mu.RUnlock()
+	return lt.deferred[tp].dir
 }
 
 // deferLogs defers what it may of a directory's logs, and returns the others.
@@ -79,20 +79,20 @@ func (m *Manager) openDeferred(tp TopicPartition) {
 	}
 }
 
-func (m *Manager) dropDeferred(tp TopicPartition) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if l, ok := m.deferred[tp]; ok {
-		delete(m.deferred, tp)
+func (lt *logTable) dropDeferred(tp TopicPartition) {
+	lt.mu.Lock()
+	defer lt.mu.Unlock()
+	if l, ok := lt.deferred[tp]; ok {
+		delete(lt.deferred, tp)
 		l.dir.partitions--
 	}
-	if len(m.deferred) == 0 {
-		m.deferred = nil // a map keeps its largest size
+	if len(lt.deferred) == 0 {
+		lt.deferred = nil // a map keeps its largest size
 	}
 }
 
-func (m *Manager) anyDeferred() bool {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return len(m.deferred) > 0
+func (lt *logTable) anyDeferred() bool {
+	lt.mu.RLock()
+	defer lt.mu.RUnlock()
+	return len(lt.deferred) > 0
 }

@@ -92,28 +92,16 @@ func (m *Manager) watchDisks(context.Context) {
 		if d.offline() == nil {
 			m.sampleGrowth(d)
 			m.watchDisk(d, true)
-			m.overrideFloors(d)
+			m.retention.overrideFloors(d)
 			m.retestRefusal(d)
 		}
 	}
 }
 
-// overrideFloors applies retention to the logs with a floor if their disk is low, since the next check may come too late.
-func (m *Manager) overrideFloors(d *dataDir) {
-	if !d.disk.low.Load() {
-		return
-	}
-	for _, h := range m.logsIn(d, nil) {
-		if h.log.Config().Floor != nil {
-			m.retainLog(h)
-		}
-	}
-}
-
 // watchDisk checks one directory. A start passes makeReserve=false, because writing the reserve takes time.
-func (m *Manager) watchDisk(d *dataDir, makeReserve bool) {
-	o := m.o.Disk
-	usage, err := m.o.FS.Usage(d.path)
+func (ds *dirSet) watchDisk(d *dataDir, makeReserve bool) {
+	o := ds.o.Disk
+	usage, err := ds.o.FS.Usage(d.path)
 	if err != nil || !usage.Known() || o.WatermarkBytes <= 0 {
 		return
 	}
@@ -129,59 +117,59 @@ func (m *Manager) watchDisk(d *dataDir, makeReserve bool) {
 	switch {
 	case !wasFull && usage.Usable < watermark:
 		w.full.Store(true)
-		m.log.Error("a log directory is full: produce and replication to its partitions are refused until space is freed",
+		ds.log.Error("a log directory is full: produce and replication to its partitions are refused until space is freed",
 			"directory", d.path, "usable", usage.Usable, "watermark", watermark)
-		m.event(TopicPartition{}, storage.EventDiskFull, "%s has %d bytes left, less than disk.watermark.bytes allows (%d)",
+		ds.event(TopicPartition{}, storage.EventDiskFull, "%s has %d bytes left, less than disk.watermark.bytes allows (%d)",
 			d.path, usage.Usable, watermark)
 	case wasFull && usage.Usable >= resumeAt:
 		w.full.Store(false)
 		w.samples = nil // the old samples no longer predict anything
-		m.log.Info("a log directory has free space again; produce is accepted",
+		ds.log.Info("a log directory has free space again; produce is accepted",
 			"directory", d.path, "usable", usage.Usable)
-		m.event(TopicPartition{}, storage.EventDiskFreed, "%s has %d bytes left", d.path, usage.Usable)
+		ds.event(TopicPartition{}, storage.EventDiskFreed, "%s has %d bytes left", d.path, usage.Usable)
 	}
 	w.low.Store(w.full.Load() || usage.Usable < lowFactor*watermark)
 	switch {
 	case w.full.Load() && usage.Usable < watermark/4 && w.reserved:
-		if err := m.o.FS.Remove(path.Join(d.path, reserveFile)); err == nil || errors.Is(err, fs.ErrNotExist) {
+		if err := ds.o.FS.Remove(path.Join(d.path, reserveFile)); err == nil || errors.Is(err, fs.ErrNotExist) {
 			w.reserved, w.releaseFailed = false, false
-			m.log.Warn("released the reserve file of a full log directory", "directory", d.path, "bytes", reserve)
+			ds.log.Warn("released the reserve file of a full log directory", "directory", d.path, "bytes", reserve)
 		} else if !w.releaseFailed {
 			w.releaseFailed = true // retried at each check, but logged once
-			m.log.Error("the reserve of a full log directory could not be released",
+			ds.log.Error("the reserve of a full log directory could not be released",
 				"directory", d.path, "bytes", reserve, "error", err)
 		}
 	case makeReserve && !w.full.Load() && !w.reserved && reserve > 0 && usage.Usable > watermark+reserve:
-		if w.reserved = m.writeReserve(d, reserveFile, reserve); w.reserved {
+		if w.reserved = ds.writeReserve(d, reserveFile, reserve); w.reserved {
 			w.samples = nil // writing the reserve is not growth
 		}
 	}
 	if makeReserve && o.ReserveBytes > 0 {
-		m.writeStartReserve(d, min(startReserveBytes, usage.Total/100), usage.Usable)
+		ds.writeStartReserve(d, min(startReserveBytes, usage.Total/100), usage.Usable)
 	}
 	if len(w.samples) == 0 {
-		if now, err := m.o.FS.Usage(d.path); err == nil {
+		if now, err := ds.o.FS.Usage(d.path); err == nil {
 			usage = now // the first sample is taken after the reserves were written
 		}
 	}
-	m.forecast(d, usage.Usable-watermark)
+	ds.forecast(d, usage.Usable-watermark)
 }
 
 // writeStartReserve writes a start reserve of want bytes. On a full disk it keeps the file of an earlier run or takes
 // half of the free space, and grows later. disk.mu is held.
-func (m *Manager) writeStartReserve(d *dataDir, want, usable int64) {
+func (ds *dirSet) writeStartReserve(d *dataDir, want, usable int64) {
 	w := &d.disk
 	if w.startReserved >= want || w.full.Load() && w.startReserved > 0 {
 		return
 	}
 	if w.full.Load() {
 		var existing int64
-		if info, err := m.o.FS.Stat(path.Join(d.path, startReserveFile)); err == nil {
+		if info, err := ds.o.FS.Stat(path.Join(d.path, startReserveFile)); err == nil {
 			existing = info.Size()
 		}
 		want = min(want, max(existing, usable/2))
 	}
-	if want > 0 && m.writeReserve(d, startReserveFile, want) {
+	if want > 0 && ds.writeReserve(d, startReserveFile, want) {
 		w.startReserved = want
 		w.samples = nil // writing the reserve is not growth
 	}
@@ -189,28 +177,28 @@ func (m *Manager) writeStartReserve(d *dataDir, want, usable int64) {
 
 // writeReserve writes a reserve file of the given size, and reports success. It writes under a temporary name, so that
 // an existing reserve is always complete and survives a failed attempt to grow it.
-func (m *Manager) writeReserve(d *dataDir, file string, bytes int64) bool {
+func (ds *dirSet) writeReserve(d *dataDir, file string, bytes int64) bool {
 	name := path.Join(d.path, file)
-	if info, err := m.o.FS.Stat(name); err == nil && info.Size() >= bytes {
-		return info.Size() == bytes || m.shrinkReserve(name, bytes)
+	if info, err := ds.o.FS.Stat(name); err == nil && info.Size() >= bytes {
+		return info.Size() == bytes || ds.shrinkReserve(name, bytes)
 	}
-	f, err := m.o.FS.OpenFile(name+unfinishedSuffix, logfile.CreateFlags|os.O_TRUNC, 0o644)
+	f, err := ds.o.FS.OpenFile(name+unfinishedSuffix, logfile.CreateFlags|os.O_TRUNC, 0o644)
 	if err != nil {
 		return d.reserveFailed(err)
 	}
 	if err = errors.Join(vfs.Allocate(f, bytes), f.Close()); err == nil {
-		err = m.o.FS.Rename(name+unfinishedSuffix, name)
+		err = ds.o.FS.Rename(name+unfinishedSuffix, name)
 	}
 	if err != nil {
-		_ = m.o.FS.Remove(name + unfinishedSuffix) // if this fails, the next start removes it
+		_ = ds.o.FS.Remove(name + unfinishedSuffix) // if this fails, the next start removes it
 		return d.reserveFailed(err)
 	}
 	return true
 }
 
 // shrinkReserve makes a reserve smaller, which needs no space.
-func (m *Manager) shrinkReserve(name string, bytes int64) bool {
-	f, err := m.o.FS.OpenFile(name, os.O_RDWR, 0o644)
+func (ds *dirSet) shrinkReserve(name string, bytes int64) bool {
+	f, err := ds.o.FS.OpenFile(name, os.O_RDWR, 0o644)
 	if err != nil {
 		return false
 	}
@@ -247,7 +235,7 @@ func (d *dataDir) releaseReserveAtStart(o DiskOptions) {
 
 // forecast estimates from the recent samples when a directory will be full. free is the space above the watermark.
 // disk.mu is held.
-func (m *Manager) forecast(d *dataDir, free int64) {
+func (ds *dirSet) forecast(d *dataDir, free int64) {
 	w, now := &d.disk, time.Now()
 	for len(w.samples) > 1 && now.Sub(w.samples[0].at) > forecastSpan {
 		w.samples = w.samples[1:]
@@ -260,7 +248,7 @@ func (m *Manager) forecast(d *dataDir, free int64) {
 	w.forecast.Store(&f)
 	if f.filling && f.fullIn < forecastWarnBelow && free > 0 && now.Sub(w.warned) >= time.Hour {
 		w.warned = now
-		m.log.Warn("a log directory is filling up", "directory", d.path, "full_in", f.fullIn.Round(time.Minute),
+		ds.log.Warn("a log directory is filling up", "directory", d.path, "full_in", f.fullIn.Round(time.Minute),
 			"bytes_left", free, "filled_by", d.growth.describe(float64(free)/f.fullIn.Seconds()))
 	}
 }

@@ -26,7 +26,7 @@ func TestVolumeWithoutASizeIsNotFull(t *testing.T) {
 	fill(t, l, 20)
 	fill(t, l, 20)
 	m.fakeWatermarks()
-	m.enforceDiskPercent(t.Context())
+	m.retention.enforceDiskPercent(t.Context())
 	if l.StartOffset() != 0 {
 		t.Errorf("retention.disk.percent deleted up to offset %d", l.StartOffset())
 	}

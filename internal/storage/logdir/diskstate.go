@@ -31,66 +31,66 @@ func (s DiskState) Stalled() bool { return s.Speed == vfs.Stalled }
 func (s DiskState) TakesWrites() bool { return !s.Full && !s.Stalled() && s.Refused == nil }
 
 // DiskStates describes the data directories, in the order of log.dirs. It never waits for a disk.
-func (m *Manager) DiskStates() []DiskState {
-	states := make([]DiskState, 0, len(m.o.Dirs))
-	for _, d := range m.dirs[:len(m.o.Dirs)] {
-		states = append(states, m.diskState(d))
+func (ds *dirSet) DiskStates() []DiskState {
+	states := make([]DiskState, 0, len(ds.o.Dirs))
+	for _, d := range ds.dirs[:len(ds.o.Dirs)] {
+		states = append(states, ds.diskState(d))
 	}
 	return states
 }
 
 // MetadataDiskState describes the directory of the metadata log, which may be a data directory too. It never waits for a disk.
-func (m *Manager) MetadataDiskState() DiskState { return m.diskState(m.metadataDir) }
+func (ds *dirSet) MetadataDiskState() DiskState { return ds.diskState(ds.metadataDir) }
 
 // MetadataSpeed is the speed of that directory.
-func (m *Manager) MetadataSpeed() vfs.Speed {
-	return m.watched.Disk(m.metadataDir.path).Activity().Speed
+func (ds *dirSet) MetadataSpeed() vfs.Speed {
+	return ds.watched.Disk(ds.metadataDir.path).Activity().Speed
 }
 
 // DataSpeed is the speed of the slowest data directory.
-func (m *Manager) DataSpeed() (slowest vfs.Speed) {
-	for _, d := range m.dirs[:len(m.o.Dirs)] {
-		slowest = max(slowest, m.watched.Disk(d.path).Activity().Speed)
+func (ds *dirSet) DataSpeed() (slowest vfs.Speed) {
+	for _, d := range ds.dirs[:len(ds.o.Dirs)] {
+		slowest = max(slowest, ds.watched.Disk(d.path).Activity().Speed)
 	}
 	return slowest
 }
 
 // ProbeDisks runs vfs.Disk.Probe for each directory, until ctx ends. fsys is ManagerOptions.FS as the caller gave it.
-func (m *Manager) ProbeDisks(ctx context.Context, fsys vfs.FS, always func() bool) {
+func (ds *dirSet) ProbeDisks(ctx context.Context, fsys vfs.FS, always func() bool) {
 	var probes sync.WaitGroup
-	for _, d := range m.dirs {
-		probes.Go(func() { m.watched.Disk(d.path).Probe(ctx, fsys, always) })
+	for _, d := range ds.dirs {
+		probes.Go(func() { ds.watched.Disk(d.path).Probe(ctx, fsys, always) })
 	}
 	probes.Wait()
 }
 
-func (m *Manager) diskState(d *dataDir) DiskState {
-	s := DiskState{Path: d.path, Full: d.disk.full.Load(), DiskActivity: m.watched.Disk(d.path).Activity()}
+func (ds *dirSet) diskState(d *dataDir) DiskState {
+	s := DiskState{Path: d.path, Full: d.disk.full.Load(), DiskActivity: ds.watched.Disk(d.path).Activity()}
 	if f := d.disk.forecast.Load(); f != nil {
 		s.FullIn, s.Filling, s.Foreign = f.fullIn, f.filling, f.foreign
 	}
 	if at := d.disk.refusedAt.Load(); at != nil {
-		s.RefusedUntil = at.Add(millis(m.o.Disk.CheckMs)) // the next check found it working
+		s.RefusedUntil = at.Add(millis(ds.o.Disk.CheckMs)) // the next check found it working
 	}
 	return s
 }
 
 // OfflineCauses returns why each data directory is offline, or nil for it, in the order of log.dirs. It never waits for a disk.
-func (m *Manager) OfflineCauses() []error {
-	causes := make([]error, 0, len(m.o.Dirs))
-	for _, d := range m.dirs[:len(m.o.Dirs)] {
+func (ds *dirSet) OfflineCauses() []error {
+	causes := make([]error, 0, len(ds.o.Dirs))
+	for _, d := range ds.dirs[:len(ds.o.Dirs)] {
 		causes = append(causes, d.offline())
 	}
 	return causes
 }
 
 // CheckServes returns an error if every data directory is offline or stalled. A full one still serves reads and deletions.
-func (m *Manager) CheckServes() error {
+func (ds *dirSet) CheckServes() error {
 	var causes []error
-	for _, d := range m.dirs[:len(m.o.Dirs)] {
+	for _, d := range ds.dirs[:len(ds.o.Dirs)] {
 		if err := d.offline(); err != nil {
 			causes = append(causes, fmt.Errorf("the log directory %s is offline: %w", d.path, err))
-		} else if s := m.diskState(d); s.Stalled() {
+		} else if s := ds.diskState(d); s.Stalled() {
 			causes = append(causes, fmt.Errorf("the disk of %s has not finished a write for %v", d.path, s.Waiting.Round(time.Second)))
 		} else {
 			return nil
@@ -100,11 +100,11 @@ func (m *Manager) CheckServes() error {
 }
 
 // retestRefusal ends the refusal of a disk once a new file can be written, and no other refusal has followed it for one check.
-func (m *Manager) retestRefusal(d *dataDir) {
+func (ds *dirSet) retestRefusal(d *dataDir) {
 	if d.disk.full.Load() {
 		d.disk.refusedAt.Store(new(time.Now()))
 	}
-	disk := m.watched.Disk(d.path)
+	disk := ds.watched.Disk(d.path)
 	refusal := disk.Activity().Refused
 	if refusal == nil {
 		return
@@ -118,8 +118,8 @@ func (m *Manager) retestRefusal(d *dataDir) {
 	case vfs.Exhausted(err):
 		d.disk.refusedAt.Store(new(time.Now()))
 	case err != nil:
-		m.log.Warn("cannot write a test file to a log directory that has refused a write", "directory", d.path, "error", err)
-	case time.Since(refusal.At) >= millis(m.o.Disk.CheckMs):
+		ds.log.Warn("cannot write a test file to a log directory that has refused a write", "directory", d.path, "error", err)
+	case time.Since(refusal.At) >= millis(ds.o.Disk.CheckMs):
 		disk.ForgetRefusal(refusal)
 	}
 }

@@ -43,7 +43,7 @@ func TestExactRetentionOfACompactedTopic(t *testing.T) {
 			fill(t, l, 9)
 		}
 		time.Sleep(2 * time.Second)
-		if m.applyRetention(t.Context()); hasOnDisk(t, w, l, "first key") || !hasOnDisk(t, w, l, "k1") || m.CleanerStatuses()[0].Err != nil {
+		if m.retention.apply(t.Context()); hasOnDisk(t, w, l, "first key") || !hasOnDisk(t, w, l, "k1") || m.CleanerStatuses()[0].Err != nil {
 			t.Errorf("the log starts at %d: %+v, %+v", l.StartOffset(), l.Segments(), m.CleanerStatuses())
 		}
 	})
@@ -61,7 +61,7 @@ func TestExactRetentionOfEarlierRecords(t *testing.T) {
 		storagetest.Must(t, m.Close(1))
 		exact = true
 		m = w.start()
-		m.applyRetention(t.Context())
+		m.retention.apply(t.Context())
 		m.Abort()
 		m = w.start()
 		defer m.Abort()
@@ -69,11 +69,11 @@ func TestExactRetentionOfEarlierRecords(t *testing.T) {
 			t.Fatalf("after a kill the log starts at %d, want 1", l.StartOffset())
 		}
 		time.Sleep(100 * time.Second)
-		if m.applyRetention(t.Context()); l.StartOffset() != 1 {
+		if m.retention.apply(t.Context()); l.StartOffset() != 1 {
 			t.Fatal("a record was deleted before retention.ms had passed since its append")
 		}
 		time.Sleep(6 * time.Second)
-		m.applyRetention(t.Context())
+		m.retention.apply(t.Context())
 		if time.Sleep(time.Millisecond); l.StartOffset() != 2 || hasOnDisk(t, w, l, "next day") {
 			t.Errorf("a timestamp in the future keeps %+v", l.Segments())
 		}
@@ -131,7 +131,7 @@ func TestLowDiskOverridesAFloor(t *testing.T) {
 		fill(t, l, 10)
 		time.Sleep(time.Minute)
 		m.watchDisks(t.Context())
-		if m.applyRetention(t.Context()); l.StartOffset() != 0 {
+		if m.retention.apply(t.Context()); l.StartOffset() != 0 {
 			t.Fatal("unread records were deleted")
 		}
 		defer fillDisk(t, w, 150_000).Close()

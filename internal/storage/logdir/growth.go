@@ -90,9 +90,9 @@ func fastest(rates map[string]float64, n int) []TopicGrowth {
 
 // FastestTopics returns the n topics that grew most on this node over the last minutes, the fastest first. It returns
 // none in the first two minutes.
-func (m *Manager) FastestTopics(n int) []TopicGrowth {
+func (ds *dirSet) FastestTopics(n int) []TopicGrowth {
 	rates := map[string]float64{}
-	for _, d := range m.dirs[:len(m.o.Dirs)] {
+	for _, d := range ds.dirs[:len(ds.o.Dirs)] {
 		d.growth.rates(rates)
 	}
 	return fastest(rates, n)

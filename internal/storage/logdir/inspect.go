@@ -120,27 +120,27 @@ type StoredPartition struct {
 // Check makes the checks of OpenManager without locking or changing anything, so a node may be running. A negative
 // o.NodeID accepts the stored one. It also returns the partitions that LoadLogs would ask about.
 func Check(o ManagerOptions) (Meta, []StoredPartition, error) {
-	m := &Manager{o: o, log: o.Log}
-	m.o.FS = unlocked{o.FS}
-	if err := m.openDirs(); err != nil {
+	ds := &dirSet{o: o, log: o.Log}
+	ds.o.FS = unlocked{o.FS}
+	if err := ds.openDirs(func() {}); err != nil {
 		return Meta{}, nil, err
 	}
 	if o.NodeID < 0 {
-		m.o.NodeID = m.metadataDir.meta.NodeID
+		ds.o.NodeID = ds.metadataDir.meta.NodeID
 	}
-	if err := m.checkDirs(); err != nil {
+	if err := ds.checkDirs(); err != nil {
 		return Meta{}, nil, err
 	}
 	var stored []StoredPartition
-	for _, d := range m.dirs {
+	for _, d := range ds.dirs {
 		for _, f := range d.found.live {
 			dir := path.Join(d.path, f.name)
-			if id, err := m.topicIDIn(d, dir); err == nil { // otherwise a start takes only this partition offline
+			if id, err := ds.topicIDIn(d, dir); err == nil { // otherwise a start takes only this partition offline
 				stored = append(stored, StoredPartition{f.tp, id, dir})
 			}
 		}
 	}
-	return m.meta, stored, nil
+	return ds.meta, stored, nil
 }
 
 // unlocked is a file system on which taking a lock does nothing.

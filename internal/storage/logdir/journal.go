@@ -122,9 +122,9 @@ func (d *dataDir) purgeJournal(logs ...TopicPartition) error {
 
 // purgeEarlierLog precedes the arrival of a log in d. It has no mark yet, so after a crash the entries of an earlier log of its name
 // would be reported as lost.
-func (m *Manager) purgeEarlierLog(d *dataDir, tp TopicPartition) {
+func (ds *dirSet) purgeEarlierLog(d *dataDir, tp TopicPartition) {
 	if err := d.purgeJournal(tp); err != nil {
-		m.log.Warn("the journal keeps records of an earlier log of this name", "partition", tp.String(), "directory", d.path, "error", err)
+		ds.log.Warn("the journal keeps records of an earlier log of this name", "partition", tp.String(), "directory", d.path, "error", err)
 	}
 }
 
@@ -147,9 +147,9 @@ func (m *Manager) PurgeFormerLogs(topic string) (err error) {
 }
 
 // JournalStats describes the journal of each directory that has one, by path.
-func (m *Manager) JournalStats() map[string]journal.Stats {
+func (ds *dirSet) JournalStats() map[string]journal.Stats {
 	stats := map[string]journal.Stats{}
-	for _, d := range m.dirs {
+	for _, d := range ds.dirs {
 		if j := d.journal.Load(); j != nil {
 			stats[d.path] = j.Stats()
 		}
@@ -166,10 +166,10 @@ func (d *dataDir) closeJournal() error {
 }
 
 // abandonJournal closes the files of a directory's journal, and leaves them as they are.
-func (m *Manager) abandonJournal(d *dataDir) {
+func (ds *dirSet) abandonJournal(d *dataDir) {
 	if j := d.journal.Load(); j != nil {
 		if err := j.Abandon(); err != nil {
-			m.log.Warn("could not close the journal", "directory", d.path, "error", err)
+			ds.log.Warn("could not close the journal", "directory", d.path, "error", err)
 		}
 	}
 }

@@ -134,7 +134,7 @@ func (d *durableLife) step() error {
 			return err
 		}
 		known.deleted = to
-		m.retainLog(m.managed(tp))
+		m.retention.applyTo(m.managed(tp))
 		return nil
 	case n == 6:
 		do("move")

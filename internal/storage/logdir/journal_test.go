@@ -350,7 +350,7 @@ func TestExactRetentionAndDeletionPurgeTheJournal(t *testing.T) {
 		l.SetConfig(c)
 		w.produce(l, "expiring")
 		time.Sleep(111 * time.Second)
-		if m.applyRetention(t.Context()); w.journalHas("expiring") {
+		if m.retention.apply(t.Context()); w.journalHas("expiring") {
 			t.Error("the journal has an expired record")
 		}
 		w.produce(l, "deleted")

@@ -59,14 +59,14 @@ func KnownDirs(fsys vfs.FS, metadataDir string) (dirs map[string]string, err err
 }
 
 // loadKnownDirs reads the file and adds the configured directories.
-func (m *Manager) loadKnownDirs() (err error) {
-	k := &m.known
-	if k.saved, err = KnownDirs(m.o.FS, m.metadataDir.path); err != nil {
+func (ds *dirSet) loadKnownDirs() (err error) {
+	k := &ds.known
+	if k.saved, err = KnownDirs(ds.o.FS, ds.metadataDir.path); err != nil {
 		return err
 	}
-	k.paths, k.lost = map[string]string{}, slices.Clone(m.o.LostDirs)
+	k.paths, k.lost = map[string]string{}, slices.Clone(ds.o.LostDirs)
 	maps.Copy(k.paths, k.saved)
-	for id, dir := range m.configuredDirs() {
+	for id, dir := range ds.configuredDirs() {
 		if _, known := k.saved[id]; known {
 			continue
 		}
@@ -76,13 +76,13 @@ func (m *Manager) loadKnownDirs() (err error) {
 			}
 		}
 	}
-	return m.saveKnownDirs()
+	return ds.saveKnownDirs()
 }
 
 // configuredDirs maps the ids of log.dirs, as far as they could be read, to their paths.
-func (m *Manager) configuredDirs() map[string]string {
+func (ds *dirSet) configuredDirs() map[string]string {
 	dirs := map[string]string{}
-	for _, d := range m.dirs[:len(m.o.Dirs)] {
+	for _, d := range ds.dirs[:len(ds.o.Dirs)] {
 		if id := d.id(); id != (kmeta.UUID{}) {
 			dirs[id.String()] = d.path
 		}
@@ -91,18 +91,18 @@ func (m *Manager) configuredDirs() map[string]string {
 }
 
 // saveKnownDirs writes the file if it has changed. known.mu is held, or the Manager is not shared yet.
-func (m *Manager) saveKnownDirs() error {
-	k := &m.known
+func (ds *dirSet) saveKnownDirs() error {
+	k := &ds.known
 	for _, id := range k.lost {
 		delete(k.paths, id)
 	}
-	maps.Copy(k.paths, m.configuredDirs())
-	if maps.Equal(k.paths, k.saved) || k.saved == nil && len(k.paths) == 1 && len(m.dirs) == 1 {
+	maps.Copy(k.paths, ds.configuredDirs())
+	if maps.Equal(k.paths, k.saved) || k.saved == nil && len(k.paths) == 1 && len(ds.dirs) == 1 {
 		return nil
 	}
 	b, err := json.Marshal(k.paths)
 	if err == nil {
-		err = vfs.WriteFile(m.o.FS, path.Join(m.metadataDir.path, knownDirsFile), b)
+		err = vfs.WriteFile(ds.o.FS, path.Join(ds.metadataDir.path, knownDirsFile), b)
 	}
 	if err == nil {
 		k.saved = maps.Clone(k.paths)
@@ -111,11 +111,11 @@ func (m *Manager) saveKnownDirs() error {
 }
 
 // missingDirs returns the known directories that are not configured.
-func (m *Manager) missingDirs() map[string]string {
-	m.known.mu.Lock()
-	defer m.known.mu.Unlock()
-	missing := maps.Clone(m.known.paths)
-	for id := range m.configuredDirs() {
+func (ds *dirSet) missingDirs() map[string]string {
+	ds.known.mu.Lock()
+	defer ds.known.mu.Unlock()
+	missing := maps.Clone(ds.known.paths)
+	for id := range ds.configuredDirs() {
 		delete(missing, id)
 	}
 	return missing
@@ -125,14 +125,14 @@ func (m *Manager) missingDirs() map[string]string {
 // registration, and each of its replicas with its assigned directory id. Call it before the broker registers again. If
 // a replica has no log, these ids count as known directories. If all have one, directories that are no longer
 // configured are forgotten.
-func (m *Manager) CheckAssignments(registered []kmeta.UUID, replicas map[TopicPartition]kmeta.UUID) error {
+func (ds *dirSet) CheckAssignments(registered []kmeta.UUID, replicas map[TopicPartition]kmeta.UUID) error {
 	absent := maps.Clone(replicas)
-	for _, d := range m.dirs {
+	for _, d := range ds.dirs {
 		for _, f := range d.found.live {
 			delete(absent, f.tp)
 		}
 	}
-	k := &m.known
+	k := &ds.known
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(absent) > 0 {
@@ -142,7 +142,7 @@ func (m *Manager) CheckAssignments(registered []kmeta.UUID, replicas map[TopicPa
 			}
 		}
 	} else if len(replicas) > 0 {
-		maps.DeleteFunc(k.paths, func(_, dir string) bool { return !slices.Contains(m.o.Dirs, dir) })
+		maps.DeleteFunc(k.paths, func(_, dir string) bool { return !slices.Contains(ds.o.Dirs, dir) })
 	}
-	return m.saveKnownDirs()
+	return ds.saveKnownDirs()
 }

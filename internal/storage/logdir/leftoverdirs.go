@@ -94,13 +94,13 @@ func (l *Leftover) read() error {
 	return err
 }
 
-func (m *Manager) inUse(l Leftover) bool {
+func (lt *logTable) inUse(l Leftover) bool {
 	if l.Kind != logfile.DirFuture {
 		return false
 	}
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.moves[l.Partition] != nil || m.failed[l.Partition].name == path.Base(l.Dir.Name())
+	lt.mu.RLock()
+	defer lt.mu.RUnlock()
+	return lt.moves[l.Partition] != nil || lt.failed[l.Partition].name == path.Base(l.Dir.Name())
 }
 
 // RemoveLeftover durably removes a directory, without the delay of a deleted log. keeps M4
@@ -123,7 +123,7 @@ func (m *Manager) RemoveLeftover(l Leftover) error {
 	for _, queued := range m.remover.take(func(q removal) bool { return q.dir == r.dir && q.name == r.name }) {
 		r = queued
 	}
-	if err := r.do(m); err != nil {
+	if err := m.remover.remove(r); err != nil {
 		return err
 	}
 	return r.dir.syncNames()

@@ -74,27 +74,27 @@ func (m *Manager) loadDir(ctx context.Context, d *dataDir, keep keepFunc) error 
 }
 
 // dropStaleEntries drops the checkpoint entries of partitions that a fully loaded directory does not have.
-func (m *Manager) dropStaleEntries(d *dataDir) {
+func (lt *logTable) dropStaleEntries(d *dataDir) {
 	d.retainOnly(func(tp TopicPartition) bool {
-		if m.deferredIn(tp) == d {
+		if lt.deferredIn(tp) == d {
 			return true
 		}
-		_, failed, _ := m.lookup(tp)
+		_, failed, _ := lt.lookup(tp)
 		return failed.dir == d
 	}, func(tp TopicPartition) bool {
-		h := m.managed(tp)
+		h := lt.managed(tp)
 		return h != nil && h.dir == d
 	})
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	lt.mu.Lock()
+	defer lt.mu.Unlock()
 	d.loaded = true
 }
 
 // currentKeep returns the argument of LoadLogs.
-func (m *Manager) currentKeep() keepFunc {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.keep
+func (lt *logTable) currentKeep() keepFunc {
+	lt.mu.RLock()
+	defer lt.mu.RUnlock()
+	return lt.keep
 }
 
 // load opens one log. An error is recorded in m.failed.
@@ -138,19 +138,19 @@ func (m *Manager) loadAs(d *dataDir, f foundDir, keep keepFunc, clean, afterFail
 
 // topicIDIn returns the topic id in a partition's directory, or zero without a partition.metadata. The file counts as
 // missing only if the log directory is still mounted.
-func (m *Manager) topicIDIn(d *dataDir, dir string) (kmeta.UUID, error) {
+func (ds *dirSet) topicIDIn(d *dataDir, dir string) (kmeta.UUID, error) {
 	name := path.Join(dir, logfile.PartitionMetadata)
-	id, err := storage.ReadPartitionMetadata(m.o.FS, name)
+	id, err := storage.ReadPartitionMetadata(ds.o.FS, name)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return id, err
 	}
 	if err := d.checkMounted(); err != nil {
 		return kmeta.UUID{}, err
 	}
-	if id, err = storage.ReadPartitionMetadata(m.o.FS, name); !errors.Is(err, fs.ErrNotExist) {
+	if id, err = storage.ReadPartitionMetadata(ds.o.FS, name); !errors.Is(err, fs.ErrNotExist) {
 		return id, err
 	}
-	_, err = m.o.FS.Stat(dir)
+	_, err = ds.o.FS.Stat(dir)
 	return kmeta.UUID{}, err
 }
 
@@ -235,11 +235,11 @@ func (m *Manager) makeStray(d *dataDir, f foundDir, id kmeta.UUID) error {
 	return nil
 }
 
-func (m *Manager) rename(d *dataDir, name, newName string) error {
-	if err := m.o.FS.Rename(path.Join(d.path, name), path.Join(d.path, newName)); err != nil {
+func (ds *dirSet) rename(d *dataDir, name, newName string) error {
+	if err := ds.o.FS.Rename(path.Join(d.path, name), path.Join(d.path, newName)); err != nil {
 		return err
 	}
-	return m.o.FS.SyncDir(d.path)
+	return ds.o.FS.SyncDir(d.path)
 }
 
 // CreateLog creates a partition's log in the directory with the fewest partitions. It returns an open log of the same
@@ -486,37 +486,37 @@ func (m *Manager) TruncateFullyAndStartAt(tp TopicPartition, offset Offset) erro
 // LowerCheckpoints stores the offsets of a log that was shorter than the stored ones when it was opened. Call it before the first
 // append: after a crash the old recovery point would vouch for unflushed bytes, and the old high watermark for uncommitted records.
 // Opening does not do this itself, because the old values are the evidence of the loss until the caller has recorded that.
-func (m *Manager) LowerCheckpoints(tp TopicPartition) error {
-	h := m.managed(tp)
+func (lt *logTable) LowerCheckpoints(tp TopicPartition) error {
+	h := lt.managed(tp)
 	if h == nil || !h.dir.savedBeyond(h, h.log.EndOffset()) {
 		return nil
 	}
-	return m.writeCheckpoints(h.dir)
+	return lt.writeCheckpoints(h.dir)
 }
 
 // DeleteRecordsDurably is the log's DeleteRecords, but stores the new log start offset at once.
-func (m *Manager) DeleteRecordsDurably(tp TopicPartition, offset Offset) error {
-	h := m.managed(tp)
+func (lt *logTable) DeleteRecordsDurably(tp TopicPartition, offset Offset) error {
+	h := lt.managed(tp)
 	if h == nil {
 		return fmt.Errorf("%s: %w", tp, fs.ErrNotExist)
 	}
 	if _, err := h.log.DeleteRecords(offset); err != nil {
 		return err
 	}
-	return m.writeLogStarts(h.dir)
+	return lt.writeLogStarts(h.dir)
 }
 
 // StoreDurableStart stores the log start offset of a durable log at once, so that no power cut brings deleted records back.
 // Other logs wait for the periodic checkpoint, as in Kafka.
-func (m *Manager) StoreDurableStart(tp TopicPartition) error {
-	h := m.managed(tp)
+func (lt *logTable) StoreDurableStart(tp TopicPartition) error {
+	h := lt.managed(tp)
 	if h == nil || !h.log.Durable() {
 		return nil
 	}
 	if start, needed := logStart(h); !needed || start <= h.dir.savedStart(h) {
 		return nil
 	}
-	return m.writeLogStarts(h.dir)
+	return lt.writeLogStarts(h.dir)
 }
 
 func (m *Manager) truncate(tp TopicPartition, cut func(*storage.Log) error) error {

@@ -29,13 +29,13 @@ const (
 )
 
 // Loss returns what the partition has lost.
-func (m *Manager) Loss(tp TopicPartition) Loss {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if h := m.logs[tp]; h != nil {
+func (lt *logTable) Loss(tp TopicPartition) Loss {
+	lt.mu.RLock()
+	defer lt.mu.RUnlock()
+	if h := lt.logs[tp]; h != nil {
 		return h.loss
 	}
-	return Loss{LostLog, m.storedWatermark(tp)}
+	return Loss{LostLog, lt.storedWatermark(tp)}
 }
 
 // mergeWatermarks returns the high watermarks that directories have stored. A partition that one of them holds gets that directory's or
@@ -57,22 +57,22 @@ func mergeWatermarks(dirs []*dataDir) map[TopicPartition]Offset {
 }
 
 // storedWatermark returns -1 if there is none. mu is held.
-func (m *Manager) storedWatermark(tp TopicPartition) Offset {
-	if hw, ok := m.storedWatermarks[tp]; ok {
+func (lt *logTable) storedWatermark(tp TopicPartition) Offset {
+	if hw, ok := lt.storedWatermarks[tp]; ok {
 		return hw
 	}
 	return -1
 }
 
 // forgetWatermark drops the high watermark that d has stored for a stray. The next log of that name has not lost those records.
-func (m *Manager) forgetWatermark(d *dataDir, tp TopicPartition) {
+func (lt *logTable) forgetWatermark(d *dataDir, tp TopicPartition) {
 	d.mu.Lock()
 	hw, listed := d.checkpoints[highWatermarks].entries[tp]
 	d.mu.Unlock()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if listed && m.logs[tp] == nil && m.storedWatermarks[tp] == hw { // otherwise it is that of a log in another directory
-		delete(m.storedWatermarks, tp)
+	lt.mu.Lock()
+	defer lt.mu.Unlock()
+	if listed && lt.logs[tp] == nil && lt.storedWatermarks[tp] == hw { // otherwise it is that of a log in another directory
+		delete(lt.storedWatermarks, tp)
 	}
 }
 
@@ -138,8 +138,8 @@ func (s lossSigns) kind() LossKind {
 }
 
 // setLoss replaces the loss of an open log. The caller holds tp's stripe.
-func (m *Manager) setLoss(tp TopicPartition, loss Loss) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.logs[tp].loss = loss
+func (lt *logTable) setLoss(tp TopicPartition, loss Loss) {
+	lt.mu.Lock()
+	defer lt.mu.Unlock()
+	lt.logs[tp].loss = loss
 }

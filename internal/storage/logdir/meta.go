@@ -63,6 +63,7 @@ type DirError struct {
 }
 
 func (e *DirError) Error() string { return fmt.Sprintf("%s: %v", e.Dir, e.Err) }
+
 func (e *DirError) Unwrap() error { return e.Err }
 
 func dirErrorf(dir, format string, args ...any) error {

@@ -50,8 +50,8 @@ func readMetaCopy(fsys vfs.FS, dir string) []byte {
 }
 
 // copyMetas brings the copies up to date, after the start has accepted the originals.
-func (m *Manager) copyMetas() {
-	for _, d := range m.dirs {
+func (ds *dirSet) copyMetas() {
+	for _, d := range ds.dirs {
 		if d.offline() != nil {
 			continue
 		}
@@ -60,7 +60,7 @@ func (m *Manager) copyMetas() {
 			err = vfs.WriteFile(d.fs, path.Join(d.path, metaCopyFile), withChecksum(content))
 		}
 		if err != nil {
-			m.log.Warn("cannot keep a copy of meta.properties", "directory", d.path, "error", err)
+			ds.log.Warn("cannot keep a copy of meta.properties", "directory", d.path, "error", err)
 		}
 	}
 }

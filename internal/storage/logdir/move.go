@@ -56,10 +56,10 @@ type FutureLog struct {
 }
 
 // FutureLogs lists the moves in progress, in no order.
-func (m *Manager) FutureLogs() (all []FutureLog) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	for tp, v := range m.moves {
+func (lt *logTable) FutureLogs() (all []FutureLog) {
+	lt.mu.RLock()
+	defer lt.mu.RUnlock()
+	for tp, v := range lt.moves {
 		f, end := FutureLog{Partition: tp, Dir: v.to.path}, Offset(0)
 		if c := v.copy.Load(); c != nil {
 			f.Size, end = c.Progress()
@@ -231,11 +231,11 @@ func (d *dataDir) inherit(h *managedLog) {
 }
 
 // promote does step 5.
-func (m *Manager) promote(d *dataDir, f foundDir) error {
-	if err := m.rename(d, f.name, f.tp.String()); err != nil {
+func (ds *dirSet) promote(d *dataDir, f foundDir) error {
+	if err := ds.rename(d, f.name, f.tp.String()); err != nil {
 		return err
 	}
-	return m.o.FS.Remove(path.Join(d.path, f.tp.String(), copiedMark))
+	return ds.o.FS.Remove(path.Join(d.path, f.tp.String(), copiedMark))
 }
 
 // recoverMoves completes or discards the moves that the last run left unfinished.
@@ -287,12 +287,12 @@ func (m *Manager) recoverMove(d *dataDir, f foundDir) error {
 }
 
 // holdFuture keeps a partition that has no log from being recreated, because the -future directory f may be its only copy.
-func (m *Manager) holdFuture(d *dataDir, f foundDir) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.logs[f.tp] == nil && m.failed[f.tp].err == nil && m.deferred[f.tp].dir == nil {
+func (lt *logTable) holdFuture(d *dataDir, f foundDir) {
+	lt.mu.Lock()
+	defer lt.mu.Unlock()
+	if lt.logs[f.tp] == nil && lt.failed[f.tp].err == nil && lt.deferred[f.tp].dir == nil {
 		err := fmt.Errorf("its move to %s was interrupted: restart with all log directories online", d.path)
-		m.failed[f.tp] = failedLog{dir: d, name: f.name, err: err}
+		lt.failed[f.tp] = failedLog{dir: d, name: f.name, err: err}
 		d.partitions++
 	}
 }

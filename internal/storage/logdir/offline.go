@@ -216,16 +216,16 @@ func (p *prober) checkLog(m *Manager, tp TopicPartition, every time.Duration) bo
 
 // failureOf returns the directory and the error of a log that has failed, or that a disk error kept from opening.
 // Otherwise both are nil.
-func (m *Manager) failureOf(tp TopicPartition) (*dataDir, error) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if h := m.logs[tp]; h != nil {
+func (lt *logTable) failureOf(tp TopicPartition) (*dataDir, error) {
+	lt.mu.RLock()
+	defer lt.mu.RUnlock()
+	if h := lt.logs[tp]; h != nil {
 		if err := h.log.Err(); err != nil {
 			return h.dir, err
 		}
 		return nil, nil
 	}
-	if f, ok := m.failed[tp]; ok && isDirFault(f.err) && !errors.Is(f.err, fs.ErrNotExist) {
+	if f, ok := lt.failed[tp]; ok && isDirFault(f.err) && !errors.Is(f.err, fs.ErrNotExist) {
 		return f.dir, f.err
 	}
 	return nil, nil
@@ -505,11 +505,11 @@ func (d *dataDir) keepEntries(h *managedLog) {
 	}
 }
 
-func (m *Manager) dropFailed(tp TopicPartition) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if f, ok := m.failed[tp]; ok {
-		delete(m.failed, tp)
+func (lt *logTable) dropFailed(tp TopicPartition) {
+	lt.mu.Lock()
+	defer lt.mu.Unlock()
+	if f, ok := lt.failed[tp]; ok {
+		delete(lt.failed, tp)
 		f.dir.partitions--
 	}
 }

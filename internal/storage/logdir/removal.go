@@ -101,7 +101,7 @@ func (r *removals) take(pick func(removal) bool) (taken []removal) {
 	return taken
 }
 
-func (r *removals) run(ctx context.Context, m *Manager) {
+func (r *removals) run(ctx context.Context) {
 	for {
 		due, ok, wake := r.next()
 		var timeout <-chan time.Time
@@ -119,8 +119,8 @@ func (r *removals) run(ctx context.Context, m *Manager) {
 		if !ok {
 			continue
 		}
-		if err := item.do(m); err != nil {
-			m.log.Error("could not remove the directory of a deleted partition; it is retried",
+		if err := r.remove(item); err != nil {
+			item.dir.log.Error("could not remove the directory of a deleted partition; it is retried",
 				"directory", path.Join(item.dir.path, item.name), "error", err)
 			if errors.Is(err, syscall.EIO) {
 				item.dir.fail(err)
@@ -129,20 +129,20 @@ func (r *removals) run(ctx context.Context, m *Manager) {
 	}
 }
 
-func (r removal) do(m *Manager) error {
-	if r.log != nil {
-		r.log.Abandon()
+func (r *removals) remove(item removal) error {
+	if item.log != nil {
+		item.log.Abandon()
 	}
-	dir := path.Join(r.dir.path, r.name)
-	err := m.o.FS.RemoveAll(dir)
+	dir := path.Join(item.dir.path, item.name)
+	err := item.dir.fs.RemoveAll(dir)
 	if err == nil {
-		err = r.dir.purgeJournal(r.tp)
+		err = item.dir.purgeJournal(item.tp)
 	}
-	m.remover.setFailure(dir, err)
+	r.setFailure(dir, err)
 	if err != nil {
 		return err
 	}
-	m.log.Info("removed the directory of a deleted partition", "directory", dir)
+	item.dir.log.Info("removed the directory of a deleted partition", "directory", dir)
 	return nil
 }
 

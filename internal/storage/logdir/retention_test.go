@@ -126,10 +126,10 @@ func TestIdleRetentionReadsNothing(t *testing.T) {
 		t.Run(rule.name, func(t *testing.T) {
 			m, disk := retained(t, 20, rule.ms, rule.bytes)
 			defer m.Abort()
-			m.applyRetention(t.Context())
+			m.retention.apply(t.Context())
 			for range 3 {
 				before := disk.asked.Load()
-				m.applyRetention(t.Context())
+				m.retention.apply(t.Context())
 				if n := disk.asked.Load() - before; n != 0 {
 					t.Errorf("the disk was asked %d times", n)
 				}
@@ -145,11 +145,11 @@ func TestIdleRetentionReadsNothing(t *testing.T) {
 func BenchmarkRetentionPass(b *testing.B) {
 	m, disk := retained(b, 10_000, 7*24*testHour, 1<<30)
 	defer m.Abort()
-	m.applyRetention(b.Context())
+	m.retention.apply(b.Context())
 	before := disk.asked.Load()
 	b.ReportAllocs()
 	for b.Loop() {
-		m.applyRetention(b.Context())
+		m.retention.apply(b.Context())
 	}
 	b.ReportMetric(float64(disk.asked.Load()-before)/float64(b.N), "asked/op")
 }

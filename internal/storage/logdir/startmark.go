@@ -17,8 +17,8 @@ import (
 const startMarkPrefix = "09223372036854775807.start-"
 
 // markLogStarts marks logs that were just closed. A failure loses nothing unless the directory is then moved.
-func (m *Manager) markLogStarts(closed []*managedLog) {
-	if len(m.o.Dirs) < 2 {
+func (ds *dirSet) markLogStarts(closed []*managedLog) {
+	if len(ds.o.Dirs) < 2 {
 		return
 	}
 	for _, h := range closed {
@@ -27,8 +27,8 @@ func (m *Manager) markLogStarts(closed []*managedLog) {
 			continue
 		}
 		name := path.Join(h.log.Dir(), startMarkPrefix+strconv.FormatInt(int64(start), 10)+logfile.CleanedSuffix)
-		if _, err := logfile.Touch(m.o.FS, name); err != nil {
-			m.log.Warn("cannot note the log start offset in a partition's directory: if you move it by hand, deleted records return",
+		if _, err := logfile.Touch(ds.o.FS, name); err != nil {
+			ds.log.Warn("cannot note the log start offset in a partition's directory: if you move it by hand, deleted records return",
 				"file", name, "error", err)
 		}
 	}
@@ -36,8 +36,8 @@ func (m *Manager) markLogStarts(closed []*managedLog) {
 
 // adoptLogStarts stores the marked log start offsets of the partitions that are new to their log directory, before opening their
 // logs removes the marks.
-func (m *Manager) adoptLogStarts() {
-	for _, d := range m.dirs {
+func (ds *dirSet) adoptLogStarts() {
+	for _, d := range ds.dirs {
 		if d.offline() != nil || d.metadataOnly {
 			continue
 		}
@@ -46,8 +46,8 @@ func (m *Manager) adoptLogStarts() {
 			if _, known := d.checkpoints[recoveryPoints].entries[f.tp]; known {
 				continue
 			}
-			if start := m.markedLogStart(path.Join(d.path, f.name)); start > starts.entries[f.tp] {
-				m.log.Info("a partition was moved here, and keeps its log start offset", "partition", f.tp.String(), "offset", start)
+			if start := ds.markedLogStart(path.Join(d.path, f.name)); start > starts.entries[f.tp] {
+				ds.log.Info("a partition was moved here, and keeps its log start offset", "partition", f.tp.String(), "offset", start)
 				starts.entries[f.tp], starts.changed, adopted = start, true, true
 			}
 		}
@@ -55,14 +55,14 @@ func (m *Manager) adoptLogStarts() {
 			continue
 		}
 		if err := d.write(logStarts, func(none []*managedLog) []*managedLog { return none }); err != nil {
-			m.log.Error("checkpoint write failed", "directory", d.path, "error", err)
+			ds.log.Error("checkpoint write failed", "directory", d.path, "error", err)
 		}
 	}
 }
 
 // markedLogStart returns 0 without a mark. A directory that cannot be read fails when its log is opened.
-func (m *Manager) markedLogStart(dir string) (start Offset) {
-	entries, _ := m.o.FS.ReadDir(dir)
+func (ds *dirSet) markedLogStart(dir string) (start Offset) {
+	entries, _ := ds.o.FS.ReadDir(dir)
 	for _, e := range entries {
 		digits, isMark := strings.CutPrefix(strings.TrimSuffix(e.Name(), logfile.CleanedSuffix), startMarkPrefix)
 		if offset, err := strconv.ParseInt(digits, 10, 64); isMark && err == nil {
