@@ -50,7 +50,7 @@ func (a *Server) showCluster(w http.ResponseWriter, r *http.Request) {
 	if r.FormValue("status") == "true" {
 		report, err = a.status(r)
 	} else {
-		report, err = a.clusterReport(r, a.awaitView(r.Context(), isLocal(r)))
+		report, err = a.clusterReport(r, a.views.awaitView(r.Context(), isLocal(r)))
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -61,7 +61,7 @@ func (a *Server) showCluster(w http.ResponseWriter, r *http.Request) {
 
 // Cluster returns the result of /cluster. It fails only for a bad query.
 func (a *Server) Cluster(ctx context.Context, query url.Values) (*ClusterReport, error) {
-	return a.clusterReport(routeRequest(ctx, "/cluster", query), a.View(ctx))
+	return a.clusterReport(routeRequest(ctx, "/cluster", query), a.views.view(ctx))
 }
 
 // clusterReport reports on the cluster as if the operations in the query had been started. Operations is what really runs.
@@ -106,7 +106,8 @@ func (a *Server) loads(r *http.Request, view *health.View) map[int32]*balancer.L
 	if view.Image.Broker(a.node.ID) != nil {
 		loads[a.node.ID] = a.node.Load()
 	}
-	for _, got := range ask[*balancer.Load](a, routeRequest(r.Context(), "/cluster/load", nil), a.balancingPeers(r, view), nil) {
+	for _, got := range ask[*balancer.Load](a.peers, routeRequest(r.Context(), "/cluster/load", nil), a.peers.balancingPeers(r, view),
+		nil) {
 		if got.Err == nil && got.Value != nil {
 			loads[got.From] = got.Value
 		}
@@ -115,8 +116,8 @@ func (a *Server) loads(r *http.Request, view *health.View) map[int32]*balancer.L
 }
 
 // balancingPeers are the peers that answer, and whose release knows the balancer.
-func (a *Server) balancingPeers(r *http.Request, view *health.View) []int32 {
-	return slices.DeleteFunc(a.peers(r), func(id int32) bool { return view.Silent(id) || !view.Image.Balances(id) })
+func (ps *peerSet) balancingPeers(r *http.Request, view *health.View) []int32 {
+	return slices.DeleteFunc(ps.of(r), func(id int32) bool { return view.Silent(id) || !view.Image.Balances(id) })
 }
 
 // addOperations adds those that a query names.

@@ -36,7 +36,7 @@ func (a clusterMetrics) Collect(ch chan<- prometheus.Metric) {
 	gauge("quire_quorum_leader", "Node id of the quorum's leader; -1 if this node knows none.", int64(q.Leader))
 	gauge("quire_quorum_high_watermark", "High watermark of the metadata log.", int64(q.HighWatermark))
 
-	view := a.scrapeView(context.Background())
+	view := a.views.scrapeView(context.Background())
 	a.collectHealth(ch, view)
 	c := a.count(view)
 	gauge("quire_unreachable_brokers", "Brokers that do not answer this node while no controller can fence them.", c.unreachable)

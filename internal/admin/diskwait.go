@@ -19,8 +19,8 @@ const (
 
 var errDiskHangs = errors.New("the node waits for a disk")
 
-func (a *Server) diskDelayed() bool {
-	return max(a.node.Logs.DataSpeed(), a.node.Logs.MetadataSpeed()) >= vfs.Delayed
+func diskDelayed(logs Logs) bool {
+	return max(logs.DataSpeed(), logs.MetadataSpeed()) >= vfs.Delayed
 }
 
 // A DiskWait runs the parts of reports that read files, or take a lock that is held across I/O. Such work must not use its own DiskWait.
@@ -32,7 +32,8 @@ type DiskWait struct {
 
 // NewDiskWait returns one that gives work at least that much time.
 func (a *Server) NewDiskWait(patience time.Duration) *DiskWait {
-	return &DiskWait{patience, a.diskDelayed, make(chan struct{}, diskWorkMax)}
+	delayed := func() bool { return diskDelayed(a.node.Logs) }
+	return &DiskWait{patience, delayed, make(chan struct{}, diskWorkMax)}
 }
 
 // UnlessDiskHangs returns the result of work. It waits as long as the disks answer, and otherwise fails.

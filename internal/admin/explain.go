@@ -118,7 +118,7 @@ func (a *Server) explainWithNotes(
 		if _, held := img.Config(metadata.TopicResource, topic, hold.GroupsKey); held && slices.Contains(keys, "retention.ms") {
 			settings = append(settings, a.topicSettings(img, topic, holdKeys)...)
 		}
-		remote, failures := a.askLeaders(r, t, asked)
+		remote, failures := a.peers.askLeaders(r, t, asked)
 		all := []explanation{}
 		hung := false // so that many partitions wait for the disk once
 		for _, p := range asked {
@@ -204,8 +204,8 @@ func (a *Server) explainConfig(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("topics have no setting %q", r.FormValue("key")), http.StatusNotFound)
 		return
 	}
-	if peers := a.peers(r); len(peers) > 0 && img.Broker(a.node.ID) == nil { // a controller's own defaults apply to no log
-		got := ask[Setting](a, r, peers[:1], nil)[0]
+	if peers := a.peers.of(r); len(peers) > 0 && img.Broker(a.node.ID) == nil { // a controller's own defaults apply to no log
+		got := ask[Setting](a.peers, r, peers[:1], nil)[0]
 		if got.Err != nil {
 			http.Error(w, got.Err.Error(), http.StatusBadGateway)
 			return
@@ -235,7 +235,7 @@ func (a *Server) storageEvents(r *http.Request) []StorageEvent {
 	topic, partition, kind := r.FormValue("topic"), r.FormValue("partition"), r.FormValue("kind")
 	all := []StorageEvent{}
 	var node *int32
-	if isLocal(r) || len(a.peers(r)) > 0 {
+	if isLocal(r) || len(a.peers.of(r)) > 0 {
 		node = &a.node.ID
 	}
 	for _, e := range a.node.StorageEvents.Last(limit, func(e *storage.Event) bool {
@@ -248,7 +248,7 @@ func (a *Server) storageEvents(r *http.Request) []StorageEvent {
 		}
 		all = append(all, shown)
 	}
-	all = append(all, gather(a, r, func(err error) StorageEvent {
+	all = append(all, gather(a.peers, r, func(err error) StorageEvent {
 		return StorageEvent{At: time.Now().UnixMilli(), Kind: eventUnreachable, Offset: -1, Cause: err.Error()}
 	})...)
 	slices.SortStableFunc(all, func(x, y StorageEvent) int { return cmp.Compare(y.At, x.At) })

@@ -87,7 +87,7 @@ func (a *Server) groupEvents(r *http.Request) []GroupEvent {
 	list := a.node.GroupEvents.list(func(e *GroupEvent) bool {
 		return (name == "" || e.Group == name || e.Kind == eventOutOfRange) && (topic == "" || e.Topic == topic) && (kind == "" || e.Kind == kind)
 	})
-	if remote := gather(a, r, func(err error) GroupEvent {
+	if remote := gather(a.peers, r, func(err error) GroupEvent {
 		return GroupEvent{Time: time.Now(), Group: name, Kind: eventUnreachable, Cause: err.Error()}
 	}); len(remote) > 0 {
 		list = append(list, remote...)

@@ -2,7 +2,9 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"log/slog"
 	"math"
 	"net/http"
 	"slices"
@@ -75,21 +77,44 @@ type lagMeasurement struct {
 	loading        bool // some groups could not be read, so that neither list has them
 }
 
+// A LagMeter measures how far the groups that this broker coordinates are behind. It asks the leaders of their partitions.
+type LagMeter struct {
+	peers    *peerSet
+	diskWait *DiskWait
+
+	// These are the parts of the node that it reads. Options describes them.
+	id         int32
+	image      func() *metadata.Image
+	replicas   Replicas
+	groups     Groups
+	brokers    coordinator.Brokers
+	readShares func(ctx context.Context, only string, limit int) []coordinator.ShareProgress
+	log        *slog.Logger
+}
+
+func newLagMeter(o Options, peers *peerSet, diskWait *DiskWait) *LagMeter {
+	return &LagMeter{
+		peers: peers, diskWait: diskWait,
+		id: o.ID, image: o.Image, replicas: o.Replicas, groups: o.Groups,
+		brokers: o.Brokers, readShares: o.ShareProgress, log: o.Log,
+	}
+}
+
 // GroupLags returns the lag of the groups that this broker coordinates, or only of the one named, on at most limit partitions.
 // complete is false if there are more, if groups are still loading, or if a partition's leader did not answer.
-func (a *Server) GroupLags(limit int, only string) (lags []GroupLag, complete bool) {
-	m := a.measureLags(limit, only)
+func (lm *LagMeter) GroupLags(limit int, only string) (lags []GroupLag, complete bool) {
+	m := lm.measureLags(limit, only)
 	return m.known, m.complete()
 }
 
 func (m lagMeasurement) complete() bool { return len(m.unknown) == 0 && !m.cut && !m.loading }
 
 // explainGaps names the brokers whose answers a measurement lacks. It names no topic, which the caller may not be allowed to see.
-func (a *Server) explainGaps(m lagMeasurement) (causes []string) {
+func (lm *LagMeter) explainGaps(m lagMeasurement) (causes []string) {
 	if m.loading {
-		causes = append(causes, fmt.Sprintf("some groups of broker %d are still loading, or wait for a disk", a.node.ID))
+		causes = append(causes, fmt.Sprintf("some groups of broker %d are still loading, or wait for a disk", lm.id))
 	}
-	img, leaders := a.node.Image(), map[int32]bool{}
+	img, leaders := lm.image(), map[int32]bool{}
 	for _, l := range m.unknown {
 		if t := img.Topic(l.Topic); t != nil && int(l.Partition) < len(t.Partitions) {
 			leaders[t.Partitions[l.Partition].Leader] = true
@@ -113,16 +138,16 @@ type groupPositions struct {
 }
 
 // groupPositions waits for the coordinators, which write to their logs.
-func (a *Server) groupPositions(limit int, only string) groupPositions {
-	offsets, hasOffsets := a.node.Groups.CommittedOffsets(only, limit)
-	shares, hasShares := a.shareProgress(only, limit)
+func (lm *LagMeter) groupPositions(limit int, only string) groupPositions {
+	offsets, hasOffsets := lm.groups.CommittedOffsets(only, limit)
+	shares, hasShares := lm.shareProgress(only, limit)
 	return groupPositions{offsets, shares, hasOffsets && hasShares}
 }
 
-func (a *Server) measureLags(limit int, only string) lagMeasurement {
-	stored, err := UnlessDiskHangs(a.diskWait, func() groupPositions { return a.groupPositions(limit, only) })
+func (lm *LagMeter) measureLags(limit int, only string) lagMeasurement {
+	stored, err := UnlessDiskHangs(lm.diskWait, func() groupPositions { return lm.groupPositions(limit, only) })
 	m := lagMeasurement{known: []GroupLag{}, loading: err != nil || !stored.complete}
-	img := a.node.Image()
+	img := lm.image()
 	var lags []GroupLag
 	var places []Place
 	add := func(topic *metadata.Topic, l GroupLag) {
@@ -146,7 +171,7 @@ func (a *Server) measureLags(limit int, only string) lagMeasurement {
 		l := GroupLag{Group: s.GroupID, Partition: s.Partition, Committed: s.StartOffset, Share: true, Completed: int64(s.Complete)}
 		add(img.TopicByID(s.TopicID), l)
 	}
-	unread := a.UnreadAt(places)
+	unread := lm.UnreadAt(places)
 	for i, l := range lags {
 		var ok bool
 		if l.Unread, ok = unread[places[i]]; !ok {
@@ -168,16 +193,16 @@ func sortLags(lags []GroupLag) {
 }
 
 // UnreadAt asks the leader of each place what follows it. The result lacks the places whose leader did not answer.
-func (a *Server) UnreadAt(places []Place) map[Place]Unread {
+func (lm *LagMeter) UnreadAt(places []Place) map[Place]Unread {
 	byLeader, seen := map[int32][]Place{}, make(map[Place]bool, len(places))
 	for _, p := range places {
 		if leader := p.Topic.Partitions[p.Partition].Leader; leader >= 0 && !seen[p] {
 			byLeader[leader], seen[p] = append(byLeader[leader], p), true
 		}
 	}
-	own := byLeader[a.node.ID]
-	delete(byLeader, a.node.ID)
-	remote := a.askForUnread(byLeader)
+	own := byLeader[lm.id]
+	delete(byLeader, lm.id)
+	remote := lm.askForUnread(byLeader)
 	all := make(map[Place]Unread, len(seen))
 	keep := func(places []Place, answers []*Unread) {
 		for i, u := range answers {
@@ -186,10 +211,10 @@ func (a *Server) UnreadAt(places []Place) map[Place]Unread {
 			}
 		}
 	}
-	keep(own, a.ownUnread(own))
+	keep(own, lm.ownUnread(own))
 	for _, got := range remote.Gather() {
 		if got.Err != nil {
-			a.node.Log.Debug("failed to get offsets for group lag", "broker", got.From, "error", got.Err)
+			lm.log.Debug("failed to get offsets for group lag", "broker", got.From, "error", got.Err)
 		}
 		keep(byLeader[got.From], got.Value)
 	}
@@ -197,21 +222,21 @@ func (a *Server) UnreadAt(places []Place) map[Place]Unread {
 }
 
 // ownUnread has nil for each place that this broker does not lead, and for all while a disk keeps it from reading them.
-func (a *Server) ownUnread(places []Place) []*Unread {
-	all, err := UnlessDiskHangs(a.diskWait, func() []*Unread { return a.readUnread(places) })
+func (lm *LagMeter) ownUnread(places []Place) []*Unread {
+	all, err := UnlessDiskHangs(lm.diskWait, func() []*Unread { return lm.readUnread(places) })
 	if err != nil {
 		return make([]*Unread, len(places))
 	}
 	return all
 }
 
-func (a *Server) readUnread(places []Place) []*Unread {
+func (lm *LagMeter) readUnread(places []Place) []*Unread {
 	all, budget := make([]*Unread, len(places)), int64(lagBytesMax)
 	for i, p := range places {
 		if p.Topic == nil {
 			continue
 		}
-		if r := a.node.Replicas.Partition(p.Topic.Name, p.Partition); r != nil && r.TopicID() == p.Topic.ID {
+		if r := lm.replicas.Partition(p.Topic.Name, p.Partition); r != nil && r.TopicID() == p.Topic.ID {
 			log := r.Log()
 			if bounds, err := r.Bounds(); log != nil && err == nil {
 				all[i] = new(unreadIn(log, bounds, p.Offset, r.StoredFor, &budget))
@@ -263,15 +288,15 @@ const lagsShownMax = 100_000
 
 // showLags answers GET /groups/lag[?group=G] on the admin listener.
 func (a *Server) showLags(w http.ResponseWriter, r *http.Request) {
-	m := a.measureLags(lagsShownMax, r.FormValue("group"))
+	m := a.Lag.measureLags(lagsShownMax, r.FormValue("group"))
 	lags, complete := m.known, m.complete()
 	type response struct {
 		Complete   bool       `json:"complete"`
 		Partitions []GroupLag `json:"partitions"`
 		Missing    []string   `json:"missing,omitempty"` // why coordinators or leaders have not answered
 	}
-	missing := a.explainGaps(m)
-	for _, got := range ask[response](a, r, a.peers(r), nil) {
+	missing := a.Lag.explainGaps(m)
+	for _, got := range ask[response](a.peers, r, a.peers.of(r), nil) {
 		lags = append(lags, got.Value.Partitions...)
 		missing = append(missing, got.Value.Missing...)
 		complete = complete && got.Err == nil && got.Value.Complete
@@ -295,4 +320,32 @@ const noCoordinator = "some groups have no coordinator: a partition of " + coord
 func (a *Server) lacksCoordinator() bool {
 	t := a.node.Image().Topic(coordinator.OffsetsTopic)
 	return t != nil && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader < 0 })
+}
+
+// A Position is a group's committed offset, or a share group's start offset.
+type Position struct {
+	Group     string `json:"group"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// Positions returns where the groups that this broker coordinates are in a topic.
+func (lm *LagMeter) Positions(topic *metadata.Topic) (all []Position) {
+	offsets, _ := lm.groups.CommittedOffsets("", lagsShownMax)
+	for _, g := range offsets {
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				if t.Topic == topic.Name && p.Offset >= 0 {
+					all = append(all, Position{g.Group, p.Partition, p.Offset})
+				}
+			}
+		}
+	}
+	shares, _ := lm.shareProgress("", lagsShownMax)
+	for _, s := range shares {
+		if s.TopicID == topic.ID {
+			all = append(all, Position{s.GroupID, s.Partition, s.StartOffset})
+		}
+	}
+	return all
 }

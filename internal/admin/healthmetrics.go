@@ -30,7 +30,7 @@ var (
 
 // collectHealth counts the entries of /health. While there is a controller, their sum over all nodes is the cluster's.
 func (a *Server) collectHealth(ch chan<- prometheus.Metric, view *health.View) {
-	all := a.nodeFindings()
+	all := a.checks.nodeFindings()
 	if view.Quorum != nil || view.Outdated != nil {
 		all = append(all, a.clusterFindings(context.Background(), view, all)...)
 		if !view.Behind {

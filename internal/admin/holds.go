@@ -15,13 +15,13 @@ import (
 )
 
 // holds yields the report of each partition with retention.hold.groups that this broker leads.
-func (a *Server) holds() iter.Seq2[storage.TopicPartition, *inspect.RetentionReport] {
+func (sc *selfCheck) holds() iter.Seq2[storage.TopicPartition, *inspect.RetentionReport] {
 	return func(yield func(storage.TopicPartition, *inspect.RetentionReport) bool) {
-		for _, l := range a.node.Logs.Logs() {
+		for _, l := range sc.logs.Logs() {
 			if !hold.Leads(l) {
 				continue
 			}
-			r := a.node.Logs.ExplainRetention(l.Partition(), remotelog.Tiers)
+			r := sc.logs.ExplainRetention(l.Partition(), remotelog.Tiers)
 			if r != nil && r.Floor != nil && !yield(l.Partition(), r) {
 				return
 			}
@@ -29,17 +29,17 @@ func (a *Server) holds() iter.Seq2[storage.TopicPartition, *inspect.RetentionRep
 	}
 }
 
-func (a *Server) holdFindings() (all []Finding) {
-	for tp, r := range a.holds() {
+func (sc *selfCheck) holdFindings() (all []Finding) {
+	for tp, r := range sc.holds() {
 		all = append(all, findings.Held(tp, r.Floor)...)
 	}
 	return all
 }
 
 // olderReplicas lists the other brokers with a replica of p that ignore retention.exact and holds.
-func (a *Server) olderReplicas(img *metadata.Image, p *metadata.Partition) (older []int32) {
+func (sc *selfCheck) olderReplicas(img *metadata.Image, p *metadata.Partition) (older []int32) {
 	for _, id := range p.Replicas {
-		if id != a.node.ID && img.Broker(id).IgnoresRetention() {
+		if id != sc.id && img.Broker(id).IgnoresRetention() {
 			older = append(older, id)
 		}
 	}
@@ -53,7 +53,7 @@ func (c storageMetrics) collectHolds(ch chan<- prometheus.Metric) {
 		ms, bytesCap []int64
 	}
 	topics := map[string]*topicHold{}
-	for tp, r := range c.server.holds() {
+	for tp, r := range c.server.checks.holds() {
 		t := topics[tp.Topic]
 		if t == nil {
 			t = &topicHold{held: map[string]int64{}}

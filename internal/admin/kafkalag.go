@@ -22,11 +22,11 @@ func (p Place) topicPartition() storage.TopicPartition {
 }
 
 // unreadByKafkaRequests is for a leader that runs Kafka or an earlier release. It counts offsets, since no request counts records.
-func (a *Server) unreadByKafkaRequests(ctx context.Context, leader int32, places []Place) ([]*Unread, error) {
+func (lm *LagMeter) unreadByKafkaRequests(ctx context.Context, leader int32, places []Place) ([]*Unread, error) {
 	// All three only grow, so asking in ascending order keeps them in that order.
-	starts, err1 := a.listOffsets(ctx, leader, places, earliest, readUncommitted)
-	stables, err2 := a.listOffsets(ctx, leader, places, latest, readCommitted)
-	ends, err3 := a.listOffsets(ctx, leader, places, latest, readUncommitted)
+	starts, err1 := lm.listOffsets(ctx, leader, places, earliest, readUncommitted)
+	stables, err2 := lm.listOffsets(ctx, leader, places, latest, readCommitted)
+	ends, err3 := lm.listOffsets(ctx, leader, places, latest, readUncommitted)
 	if err := cmp.Or(err1, err2, err3); err != nil {
 		return nil, err
 	}
@@ -41,10 +41,10 @@ func (a *Server) unreadByKafkaRequests(ctx context.Context, leader int32, places
 			all[i].BeyondEnd = p.Offset > end
 		}
 	}
-	return all, a.fetchAges(ctx, leader, places, all)
+	return all, lm.fetchAges(ctx, leader, places, all)
 }
 
-func (a *Server) listOffsets(ctx context.Context, leader int32, places []Place, timestamp int64, isolation int8,
+func (lm *LagMeter) listOffsets(ctx context.Context, leader int32, places []Place, timestamp int64, isolation int8,
 ) (map[storage.TopicPartition]int64, error) {
 	req, asked := kmsg.NewPtrListOffsetsRequest(), map[storage.TopicPartition]bool{}
 	req.ReplicaID, req.IsolationLevel = -1, isolation
@@ -55,7 +55,7 @@ func (a *Server) listOffsets(ctx context.Context, leader int32, places []Place, 
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.Topic.Name, Partitions: partitions})
 		}
 	}
-	resp, err := a.node.Brokers.Request(ctx, leader, req)
+	resp, err := lm.brokers.Request(ctx, leader, req)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (a *Server) listOffsets(ctx context.Context, leader int32, places []Place, 
 
 // fetchAges sets Seconds from the first unread record of each place, until lagBytesMax are read. It takes a request for
 // each, because only the first partition of a fetch is sure to return a batch.
-func (a *Server) fetchAges(ctx context.Context, leader int32, places []Place, all []*Unread) error {
+func (lm *LagMeter) fetchAges(ctx context.Context, leader int32, places []Place, all []*Unread) error {
 	budget := lagBytesMax
 	for i, u := range all {
 		if u == nil {
@@ -81,7 +81,7 @@ func (a *Server) fetchAges(ctx context.Context, leader int32, places []Place, al
 		p := places[i]
 		p.Offset = max(p.Offset, u.LogStart)
 		for u.Records > 0 && budget > 0 { // passes over markers and empty batches
-			batches, err := a.fetchBatch(ctx, leader, p)
+			batches, err := lm.fetchBatch(ctx, leader, p)
 			if err != nil {
 				return err
 			}
@@ -103,11 +103,11 @@ func (a *Server) fetchAges(ctx context.Context, leader int32, places []Place, al
 }
 
 // fetchBatch returns the batch at a place, or nothing if the leader has an error for the partition.
-func (a *Server) fetchBatch(ctx context.Context, leader int32, at Place) ([]byte, error) {
+func (lm *LagMeter) fetchBatch(ctx context.Context, leader int32, at Place) ([]byte, error) {
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.Partition, at.Offset, record.HeaderSize
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: at.Topic.Name, TopicID: at.Topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	resp, err := a.node.Brokers.Request(ctx, leader, req)
+	resp, err := lm.brokers.Request(ctx, leader, req)
 	if err != nil {
 		return nil, err
 	}

@@ -54,7 +54,7 @@ func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- constMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	lags := m.server.measureLags(unlimited, "")
+	lags := m.server.Lag.measureLags(unlimited, "")
 	for subject, total := range lags.totals() {
 		if total.unknown > 0 {
 			gauge(m.unknown, float64(total.unknown), subject.group, subject.topic)

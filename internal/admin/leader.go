@@ -108,7 +108,7 @@ func (a *Server) noteOutdated(r *http.Request, t *metadata.Topic, all []explanat
 	if isLocal(r) || a.node.Quorum.Status().Load().Leader >= 0 {
 		return
 	}
-	view := a.View(r.Context())
+	view := a.views.view(r.Context())
 	for i := range all {
 		e, notes := &all[i], []string{"there is no active controller, so the leader and the ISR are the last known ones"}
 		for _, id := range t.Partitions[e.Partition].ISR {

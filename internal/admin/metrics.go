@@ -1,31 +1,18 @@
 package admin
 
 import (
-	"context"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/quire-log/quire/internal/wire"
 )
 
 // metrics are a node's own: several nodes in one process do not share them.
 type metrics struct {
 	server   *Server
 	registry *prometheus.Registry
-
-	requests *prometheus.CounterVec
-	errors   *prometheus.CounterVec
-	closed   *prometheus.CounterVec
-	bytesIn  *prometheus.CounterVec
-	bytesOut *prometheus.CounterVec
-	seconds  *prometheus.HistogramVec
 
 	desc struct {
 		connections, partitions, topics, metadataOffset *prometheus.Desc
@@ -42,22 +29,9 @@ func (a *Server) detailedPartitions() int {
 
 func newMetrics(a *Server) *metrics {
 	m := &metrics{server: a, registry: prometheus.NewRegistry()}
-	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
-		c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, append([]string{"api"}, labels...))
-		m.registry.MustRegister(c)
-		return c
-	}
-	m.requests = counter("quire_requests_total", "Requests handled, by API.")
-	m.errors = counter("quire_request_errors_total", "Error codes in responses, by API and error name. Each partition counts separately.", "error")
-	m.closed = counter("quire_requests_refused_total", "Requests that caused their connection to be closed, by API.")
-	m.bytesIn = counter("quire_request_bytes_total", "Bytes of request bodies, by API.")
-	m.bytesOut = counter("quire_streamed_bytes_total", "Bytes of streamed responses, such as fetched records, by API.")
-	m.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "quire_request_seconds", Help: "Request handling time, including waits, by API.",
-		Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10},
-	}, []string{"api"})
+	a.Observer.register(m.registry)
 	m.registry.MustRegister(newTLSMetrics(a.node.TLS))
-	m.registry.MustRegister(m.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, nil)
@@ -79,7 +53,7 @@ func newMetrics(a *Server) *metrics {
 	m.desc.topicEnd = desc("quire_topic_high_watermarks", "Sum of the high watermarks of the partitions that this broker leads.", "topic")
 	m.desc.omitted = desc("quire_log_series_omitted_partitions",
 		"Replicas that have no series of their own because of metrics.partitions.max. The totals by topic include them.")
-	m.registry.MustRegister(m, &a.traffic, storageMetrics{a, newStorageDescs()}, newLagMetrics(a), clusterMetrics{a})
+	m.registry.MustRegister(m, storageMetrics{a, newStorageDescs()}, newLagMetrics(a), clusterMetrics{a})
 	m.registry.MustRegister(shareMetrics{a}, tieredMetrics{a}, quotaMetrics{a.node.Quotas})
 	return m
 }
@@ -163,32 +137,4 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	gauge(m.desc.omitted, float64(max(replicas-detailed, 0)))
-}
-
-// Measure wraps a handler so that /metrics counts its requests. The series are looked up once, not per request.
-func (a *Server) Measure(key kmsg.Key, handle wire.Handler) wire.Handler {
-	m, name := a.metrics, key.Name()
-	countError := func(code int16) { m.errors.WithLabelValues(name, kerr.TypedErrorForCode(code).Message).Inc() }
-	requests, closed := m.requests.WithLabelValues(name), m.closed.WithLabelValues(name)
-	in, out, seconds := m.bytesIn.WithLabelValues(name), m.bytesOut.WithLabelValues(name), m.seconds.WithLabelValues(name)
-	record := func(resp wire.Response, received time.Time) wire.Response {
-		requests.Inc()
-		resp.ErrorCodes(countError)
-		if b := resp.Body(); b != nil {
-			out.Add(float64(b.Len()))
-		}
-		if _, closes := resp.Closes(); closes {
-			closed.Inc()
-		}
-		seconds.Observe(time.Since(received).Seconds())
-		return resp
-	}
-	return func(ctx context.Context, req *wire.Request) wire.Response {
-		in.Add(float64(len(req.Body)))
-		resp, received := handle(ctx, req), req.Received // a deferred response outlives req
-		if !resp.Pending() {
-			return record(resp, received) // without allocating a closure
-		}
-		return resp.After(func(resp wire.Response) wire.Response { return record(resp, received) })
-	}
 }

@@ -36,10 +36,10 @@ type nodeReport struct {
 }
 
 func (a *Server) showNodeReport(w http.ResponseWriter) {
-	writeJSON(w, nodeReport{a.node.ID, time.Now().UnixMilli(), a.immediateFindings(), a.cleanStart()})
+	writeJSON(w, nodeReport{a.node.ID, time.Now().UnixMilli(), a.checks.immediateFindings(), a.checks.cleanStart()})
 }
 
-func (a *Server) cleanStart() bool { return a.node.Logs.PreviousBrokerEpoch() >= 0 }
+func (sc *selfCheck) cleanStart() bool { return sc.logs.PreviousBrokerEpoch() >= 0 }
 
 // NodeReportAPI serves a node's report, and no other route, on controller listeners. server returns nil until the node has started.
 func NodeReportAPI(server func() *Server) wire.API {
@@ -59,27 +59,27 @@ func NodeReportAPI(server func() *Server) wire.API {
 type nodeAnswers = []scatter.Answer[int32, *health.NodeReport]
 
 // askNodes asks the other brokers, fenced or not, and the voters that are no brokers. It asks nobody for a local request.
-func (a *Server) askNodes(ctx context.Context, local bool) *scatter.Pending[int32, *health.NodeReport] {
-	img := a.reportImage()
+func (vw *viewer) askNodes(ctx context.Context, local bool) *scatter.Pending[int32, *health.NodeReport] {
+	img := vw.reportImage()
 	var ids []int32
 	if !local {
-		ids = slices.DeleteFunc(a.nodesToAsk(img), func(id int32) bool { return id == a.node.ID })
+		ids = slices.DeleteFunc(vw.nodesToAsk(img), func(id int32) bool { return id == vw.id })
 	}
 	return scatter.Ask(ids, len(ids), func(id int32) (*health.NodeReport, error) {
 		if b := img.Broker(id); b != nil {
-			return a.askBroker(ctx, b)
+			return vw.askBroker(ctx, b)
 		}
-		return a.askController(ctx, id)
+		return vw.askController(ctx, id)
 	})
 }
 
-func (a *Server) nodesToAsk(img *metadata.Image) (ids []int32) {
+func (vw *viewer) nodesToAsk(img *metadata.Image) (ids []int32) {
 	for b := range img.Brokers() {
-		if a.node.Brokers != nil {
+		if vw.brokers != nil {
 			ids = append(ids, b.ID)
 		}
 	}
-	voters := a.node.Quorum.Status().Load().Voters.IDs() // empty if a static quorum was found through its bootstrap servers
+	voters := vw.quorum.Status().Load().Voters.IDs() // empty if a static quorum was found through its bootstrap servers
 	for c := range img.Controllers() {
 		mayVote := len(voters) == 0 || slices.Contains(voters, c.ID)
 		if mayVote && img.Broker(c.ID) == nil && img.NodeHas(c.ID, private.HealthFeature) {
@@ -89,7 +89,7 @@ func (a *Server) nodesToAsk(img *metadata.Image) (ids []int32) {
 	return ids
 }
 
-func (a *Server) askBroker(ctx context.Context, b *metadata.Broker) (*health.NodeReport, error) {
+func (vw *viewer) askBroker(ctx context.Context, b *metadata.Broker) (*health.NodeReport, error) {
 	timeout := answerTimeout
 	if b.Fenced {
 		timeout = fencedTimeout
@@ -97,18 +97,18 @@ func (a *Server) askBroker(ctx context.Context, b *metadata.Broker) (*health.Nod
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if !b.Has(private.HealthFeature) {
-		return nil, a.ping(ctx, b.ID)
+		return nil, vw.peers.ping(ctx, b.ID)
 	}
-	return askForReport(ctx, b.ID, a.node.Brokers.Request)
+	return askForReport(ctx, b.ID, vw.brokers.Request)
 }
 
 // errUndecided is the result of a controller that did not answer in its short time. The active controller knows whether it is down.
 var errUndecided = errors.New("no answer yet")
 
-func (a *Server) askController(ctx context.Context, id int32) (*health.NodeReport, error) {
+func (vw *viewer) askController(ctx context.Context, id int32) (*health.NodeReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
-	report, err := askForReport(ctx, id, a.node.Controllers)
+	report, err := askForReport(ctx, id, vw.controllers)
 	if err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, errUndecided
 	}

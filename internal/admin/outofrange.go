@@ -28,7 +28,7 @@ const (
 const sameLately = 64
 
 // OffsetOutOfRange remembers that a client asked for an offset that a partition does not have.
-func (a *Server) OffsetOutOfRange(c group.Client, p *replica.Partition, offset int64) {
+func (ob *Observer) OffsetOutOfRange(c group.Client, p *replica.Partition, offset int64) {
 	log := p.Log()
 	if log == nil {
 		return
@@ -38,20 +38,20 @@ func (a *Server) OffsetOutOfRange(c group.Client, p *replica.Partition, offset i
 		Time: time.Now(), Kind: eventOutOfRange, Count: 1,
 		Client: strings.Clone(c.ID), Host: c.Host, Topic: tp.Topic, Partition: &tp.Partition, Position: &offset,
 	}
-	if a.node.GroupEvents.again(&e) {
+	if ob.groupEvents.again(&e) {
 		return
 	}
 	start := int64(log.StartOffset())
 	skipped := max(0, start-offset)
 	e.Skipped = &skipped
-	e.Reason, e.Cause = a.whyMissing(tp, offset, start, int64(p.HighWatermark()))
-	a.node.GroupEvents.put(e)
+	e.Reason, e.Cause = ob.whyMissing(tp, offset, start, int64(p.HighWatermark()))
+	ob.groupEvents.put(e)
 }
 
 // whyMissing finds out why an offset outside of [start, end] is not there.
-func (a *Server) whyMissing(tp storage.TopicPartition, offset, start, end int64) (reason, cause string) {
+func (ob *Observer) whyMissing(tp storage.TopicPartition, offset, start, end int64) (reason, cause string) {
 	last := func(want func(e *storage.Event) bool) []storage.TimedEvent {
-		return a.node.StorageEvents.Last(outOfRangeEvents, func(e *storage.Event) bool { return e.Partition == tp && want(e) })
+		return ob.storageEvents.Last(outOfRangeEvents, func(e *storage.Event) bool { return e.Partition == tp && want(e) })
 	}
 	if offset < start {
 		moved := last(func(e *storage.Event) bool { return e.Kind == storage.EventLogStart && int64(e.Offset) > offset })

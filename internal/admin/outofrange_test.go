@@ -7,7 +7,7 @@ import (
 )
 
 func TestWhyAnOffsetIsMissing(t *testing.T) {
-	n := &Server{node: Options{StorageEvents: new(storage.EventRing)}}
+	n := &Observer{storageEvents: new(storage.EventRing)}
 	tp := storage.TopicPartition{Topic: "t"}
 	for _, q := range []struct {
 		event  storage.Event
@@ -21,7 +21,7 @@ func TestWhyAnOffsetIsMissing(t *testing.T) {
 		{storage.Event{Partition: tp, Kind: "log-start", Offset: 20, MovedBy: storage.MovedByRequest}, 19, goneByRequest},
 		{storage.Event{Partition: tp, Kind: "log-start", Offset: 30, MovedBy: storage.MovedByLeader}, 29, goneLongAgo},
 	} {
-		n.node.StorageEvents.Add(q.event)
+		n.storageEvents.Add(q.event)
 		start := int64(8)
 		if q.event.Kind == storage.EventLogStart {
 			start = int64(q.event.Offset)

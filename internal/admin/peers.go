@@ -19,11 +19,9 @@ import (
 
 	"github.com/quire-log/quire/internal/base/scatter"
 	"github.com/quire-log/quire/internal/base/timing"
+	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/private"
-	"github.com/quire-log/quire/internal/security/acl"
-	"github.com/quire-log/quire/internal/security/quota"
-	"github.com/quire-log/quire/internal/wire"
 	"github.com/quire-log/quire/internal/wire/peer"
 )
 
@@ -35,57 +33,32 @@ const (
 	pingAfter   = 200 * time.Millisecond
 	// peersAtOnce limits the brokers that one request asks at the same time.
 	peersAtOnce = 32
-	// queryBytesMax bounds the path and query of a request over a Kafka listener.
-	queryBytesMax = 1 << 20
 )
 
-// QueryAPI serves the routes on Kafka listeners, to other nodes and to Quire's commands.
-func (a *Server) QueryAPI() wire.API {
-	return wire.API{Key: private.AdminKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
-		if len(req.Body) > queryBytesMax {
-			return wire.Reply(private.AdminResponse(http.StatusRequestURITooLong, []byte("the query is too long")))
-		}
-		req.Waits()
-		req.Authorizer = a.node.Authorizer
-		defer a.throttle(req, time.Now())
-		r, err := http.NewRequestWithContext(acl.NewContext(ctx, req.Session()), http.MethodGet, string(req.Body), nil)
-		if err != nil {
-			return wire.Reply(private.AdminResponse(http.StatusBadRequest, []byte(err.Error())))
-		}
-		if denial := authorize(req.Session(), r); denial != nil {
-			return wire.Reply(private.AdminResponse(http.StatusForbidden, []byte(denial.String())))
-		}
-		b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
-		a.ServeHTTP(b, r)
-		return wire.Reply(private.AdminResponse(b.status, b.Bytes()))
-	}}
-}
-
-// throttle counts a query as request time, including what other brokers spend on it. Known brokers are exempt.
-func (a *Server) throttle(req *wire.Request, began time.Time) {
-	s, now := req.Session(), time.Now()
-	if s.Authorizer == nil || !s.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
-		req.Throttle(a.node.Quotas.Handled(quota.Client{User: s.Principal.Name, ID: s.ClientID}, now.Sub(began), now))
-	}
+// A peerSet asks the other brokers for their part of a report.
+type peerSet struct {
+	id      int32 // of this node
+	image   func() *metadata.Image
+	brokers coordinator.Brokers // nil: no other broker can be reached
 }
 
 // isLocal reports whether a request is about this node alone.
 func isLocal(r *http.Request) bool { return r.URL.Query().Get("local") == "true" }
 
-// peers are the other unfenced brokers, or none for a local request. keeps I4
-func (a *Server) peers(r *http.Request) []int32 {
+// of returns the brokers to ask for a request: the other unfenced ones, or none if the request is local. keeps I4
+func (ps *peerSet) of(r *http.Request) []int32 {
 	if isLocal(r) {
 		return nil
 	}
-	return a.otherBrokers()
+	return ps.otherBrokers()
 }
 
-func (a *Server) otherBrokers() (ids []int32) {
-	if a.node.Brokers == nil {
+func (ps *peerSet) otherBrokers() (ids []int32) {
+	if ps.brokers == nil {
 		return nil
 	}
-	for b := range a.node.Image().Brokers() {
-		if b.ID != a.node.ID && !b.Fenced {
+	for b := range ps.image().Brokers() {
+		if b.ID != ps.id && !b.Fenced {
 			ids = append(ids, b.ID)
 		}
 	}
@@ -93,7 +66,7 @@ func (a *Server) otherBrokers() (ids []int32) {
 }
 
 // ask repeats r as a local request on each broker. edit, if not nil, changes the query for a broker.
-func ask[T any](a *Server, r *http.Request, brokers []int32, edit func(broker int32, query url.Values)) []scatter.Answer[int32, T] {
+func ask[T any](ps *peerSet, r *http.Request, brokers []int32, edit func(broker int32, query url.Values)) []scatter.Answer[int32, T] {
 	ctx, cancel := context.WithTimeout(r.Context(), peerTimeout)
 	defer cancel()
 	return scatter.Ask(brokers, peersAtOnce, func(broker int32) (value T, _ error) {
@@ -102,7 +75,7 @@ func ask[T any](a *Server, r *http.Request, brokers []int32, edit func(broker in
 		if edit != nil {
 			edit(broker, query)
 		}
-		if err := a.query(ctx, broker, private.AdminRequest(r.URL.Path, query), &value); err != nil {
+		if err := ps.query(ctx, broker, private.AdminRequest(r.URL.Path, query), &value); err != nil {
 			return value, fmt.Errorf("asking broker %d: %s", broker, peer.Explain(err))
 		}
 		return value, nil
@@ -115,7 +88,7 @@ type refusedError string
 func (e refusedError) Error() string { return string(e) }
 
 // requestUnlessSilent gives a busy broker until the end of ctx, but gives up early on one that does not answer a ping either.
-func (a *Server) requestUnlessSilent(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+func (ps *peerSet) requestUnlessSilent(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -125,11 +98,11 @@ func (a *Server) requestUnlessSilent(ctx context.Context, broker int32, req kmsg
 			return
 		}
 		// The end of the request must not interrupt the ping, which would cost the pool its connections. A live broker answers at once.
-		if err := a.ping(context.WithoutCancel(ctx), broker); err != nil {
+		if err := ps.ping(context.WithoutCancel(ctx), broker); err != nil {
 			cancel(err)
 		}
 	})
-	resp, err := a.node.Brokers.Request(ctx, broker, req)
+	resp, err := ps.brokers.Request(ctx, broker, req)
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
@@ -137,8 +110,8 @@ func (a *Server) requestUnlessSilent(ctx context.Context, broker int32, req kmsg
 }
 
 // query decodes a broker's JSON response into value.
-func (a *Server) query(ctx context.Context, broker int32, req *private.Message, value any) error {
-	resp, err := a.requestUnlessSilent(ctx, broker, req)
+func (ps *peerSet) query(ctx context.Context, broker int32, req *private.Message, value any) error {
+	resp, err := ps.requestUnlessSilent(ctx, broker, req)
 	if err != nil {
 		return err
 	}
@@ -162,8 +135,8 @@ func decodeAnswer(resp kmsg.Response, value any) error {
 const eventUnreachable = "unreachable"
 
 // gather joins the lists of all peers. missing makes the entry for a broker that does not answer.
-func gather[T any](a *Server, r *http.Request, missing func(error) T) (all []T) {
-	for _, got := range ask[[]T](a, r, a.peers(r), nil) {
+func gather[T any](ps *peerSet, r *http.Request, missing func(error) T) (all []T) {
+	for _, got := range ask[[]T](ps, r, ps.of(r), nil) {
 		all = append(all, got.Value...)
 		if got.Err != nil {
 			all = append(all, missing(got.Err))
@@ -173,8 +146,8 @@ func gather[T any](a *Server, r *http.Request, missing func(error) T) (all []T) 
 }
 
 // askLeaders returns the explanations of the partitions that other brokers lead, and the errors of those that did not answer.
-func (a *Server) askLeaders(r *http.Request, t *metadata.Topic, partitions []int32) (map[int32]explanation, map[int32]error) {
-	peers, led := a.peers(r), map[int32][]string{}
+func (ps *peerSet) askLeaders(r *http.Request, t *metadata.Topic, partitions []int32) (map[int32]explanation, map[int32]error) {
+	peers, led := ps.of(r), map[int32][]string{}
 	for _, p := range partitions {
 		if leader := t.Partitions[p].Leader; slices.Contains(peers, leader) {
 			led[leader] = append(led[leader], strconv.Itoa(int(p)))
@@ -182,11 +155,21 @@ func (a *Server) askLeaders(r *http.Request, t *metadata.Topic, partitions []int
 	}
 	byPartition, byBroker := map[int32]explanation{}, map[int32]error{}
 	narrow := func(broker int32, query url.Values) { query.Set("partition", strings.Join(led[broker], ",")) }
-	for _, got := range ask[[]explanation](a, r, slices.Collect(maps.Keys(led)), narrow) {
+	for _, got := range ask[[]explanation](ps, r, slices.Collect(maps.Keys(led)), narrow) {
 		byBroker[got.From] = got.Err
 		for _, e := range got.Value {
 			byPartition[e.Partition] = e
 		}
 	}
 	return byPartition, byBroker
+}
+
+// ping fails unless a broker answers within answerTimeout. It uses a request that Kafka serves too.
+func (ps *peerSet) ping(ctx context.Context, broker int32) error {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "quire", "ping"
+	_, err := ps.brokers.Request(ctx, broker, req)
+	return err
 }

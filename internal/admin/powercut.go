@@ -75,12 +75,12 @@ func (a *Server) showFlush(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, fmt.Sprintf("offset: %q is not a metadata offset", text), http.StatusBadRequest)
 			return
 		}
-		if err := a.awaitMetadata(r.Context(), metadata.Offset(offset)); err != nil {
+		if err := a.views.awaitMetadata(r.Context(), metadata.Offset(offset)); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
 	}
-	writeJSON(w, a.flushReport(a.reportImage()))
+	writeJSON(w, a.flushReport(a.views.reportImage()))
 }
 
 // flushReports returns the reports of the brokers that answer.
@@ -90,7 +90,7 @@ func (a *Server) flushReports(r *http.Request, view *health.View) map[int32]flus
 		reports[a.node.ID] = a.flushReport(img)
 	}
 	flush := routeRequest(r.Context(), "/cluster/flush", url.Values{"offset": {fmt.Sprint(int64(img.Offset()))}})
-	for _, got := range ask[flushReport](a, flush, a.balancingPeers(r, view), nil) {
+	for _, got := range ask[flushReport](a.peers, flush, a.peers.balancingPeers(r, view), nil) {
 		if got.Err == nil {
 			reports[got.From] = got.Value
 		}
@@ -118,7 +118,7 @@ func silentBrokers(img *metadata.Image, reports map[int32]flushReport) []int32 {
 }
 
 func (a *Server) showPowerCut(w http.ResponseWriter, r *http.Request) {
-	writeJSON(w, a.powerCut(r, a.awaitView(r.Context(), isLocal(r))))
+	writeJSON(w, a.powerCut(r, a.views.awaitView(r.Context(), isLocal(r))))
 }
 
 func (a *Server) powerCut(r *http.Request, view *health.View) PowerCutReport {

@@ -27,14 +27,14 @@ const (
 )
 
 // askForUnread asks other brokers. An answer is in the order of its places. It may be shorter, and has nil for what is unknown.
-func (a *Server) askForUnread(byLeader map[int32][]Place) *scatter.Pending[int32, []*Unread] {
+func (lm *LagMeter) askForUnread(byLeader map[int32][]Place) *scatter.Pending[int32, []*Unread] {
 	leaders := slices.Collect(maps.Keys(byLeader))
-	if a.node.Brokers == nil {
+	if lm.brokers == nil {
 		leaders = nil
 	}
 	return scatter.Ask(leaders, len(leaders), func(leader int32) (all []*Unread, _ error) {
 		for places := range slices.Chunk(byLeader[leader], placesPerQuery) {
-			some, err := a.unreadOn(leader, places)
+			some, err := lm.unreadOn(leader, places)
 			if all = append(all, some...); err != nil {
 				return all, err
 			}
@@ -43,16 +43,16 @@ func (a *Server) askForUnread(byLeader map[int32][]Place) *scatter.Pending[int32
 	})
 }
 
-func (a *Server) unreadOn(leader int32, places []Place) ([]*Unread, error) {
+func (lm *LagMeter) unreadOn(leader int32, places []Place) ([]*Unread, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
-	if a.node.Image().RunsKafka(leader) {
-		return a.unreadByKafkaRequests(ctx, leader, places)
+	if lm.image().RunsKafka(leader) {
+		return lm.unreadByKafkaRequests(ctx, leader, places)
 	}
 	var answers []*Unread
-	err := a.query(ctx, leader, private.AdminRequest(unreadPath, url.Values{"at": {formatPlaces(places)}}), &answers)
+	err := lm.peers.query(ctx, leader, private.AdminRequest(unreadPath, url.Values{"at": {formatPlaces(places)}}), &answers)
 	if _, refused := errors.AsType[refusedError](err); refused { // an earlier release lacks the route
-		return a.unreadByKafkaRequests(ctx, leader, places)
+		return lm.unreadByKafkaRequests(ctx, leader, places)
 	}
 	if err != nil || len(answers) != len(places) {
 		return nil, cmp.Or(err, fmt.Errorf("%d answers for %d offsets", len(answers), len(places)))
@@ -67,7 +67,7 @@ func (a *Server) showUnread(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	if err := json.NewEncoder(w).Encode(a.ownUnread(places)); err != nil {
+	if err := json.NewEncoder(w).Encode(a.Lag.ownUnread(places)); err != nil {
 		a.node.Log.Debug("failed to answer a query of unread records", "error", err)
 	}
 }

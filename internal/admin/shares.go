@@ -24,10 +24,10 @@ func (e *GroupEvents) AddUndelivered(u sharefetch.Undelivered) {
 }
 
 // shareProgress returns the share partitions that have a start offset. complete is false if some could not be looked at.
-func (a *Server) shareProgress(only string, limit int) (started []coordinator.ShareProgress, complete bool) {
+func (lm *LagMeter) shareProgress(only string, limit int) (started []coordinator.ShareProgress, complete bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
-	all := a.node.ShareProgress(ctx, only, limit)
+	all := lm.readShares(ctx, only, limit)
 	complete = len(all) <= limit
 	for _, s := range all {
 		if s.Code != 0 {

@@ -38,7 +38,7 @@ func (a *Server) status(r *http.Request) (*Status, error) {
 	} else {
 		ofNodes = a.startNodeChecks(r)
 	}
-	view := a.awaitView(r.Context(), isLocal(r))
+	view := a.views.awaitView(r.Context(), isLocal(r))
 
 	found := []Finding{findings.NotChecked("the logs, disks and groups", s.FindingsError)}
 	if ofNodes != nil {

@@ -19,16 +19,17 @@ import (
 const storeProbeTimeout = 2500 * time.Millisecond
 
 // storeFindings tests the object store. That costs requests, so only /health does it.
-func (a *Server) storeFindings(ctx context.Context) []Finding {
-	if a.node.Tiered == nil {
+func (sc *selfCheck) storeFindings(ctx context.Context) []Finding {
+	if sc.tiered == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeProbeTimeout)
 	defer cancel()
-	if err := a.node.Tiered.Probe(ctx); err != nil {
+	if err := sc.tiered.Probe(ctx); err != nil {
 		return []Finding{{
-			Problem: true, Subject: "tiering", Kind: findings.RemoteStorage, Node: &a.node.ID,
-			Text: fmt.Sprintf("the test of remote storage failed on broker %d: %v", a.node.ID, err), Fix: findings.RemoteStorageFix(objectstore.Damaged(err)),
+			Problem: true, Subject: "tiering", Kind: findings.RemoteStorage, Node: &sc.id,
+			Text: fmt.Sprintf("the test of remote storage failed on broker %d: %v", sc.id, err),
+			Fix:  findings.RemoteStorageFix(objectstore.Damaged(err)),
 		}}
 	}
 	return nil

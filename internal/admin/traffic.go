@@ -28,10 +28,10 @@ type topicTraffic struct {
 type topicBytes struct{ in, out atomic.Int64 }
 
 // Produced counts bytes that were appended to a topic.
-func (a *Server) Produced(t *metadata.Topic, bytes int64) { a.traffic.of(t.ID).in.Add(bytes) }
+func (ob *Observer) Produced(t *metadata.Topic, bytes int64) { ob.traffic.of(t.ID).in.Add(bytes) }
 
 // Fetched counts bytes that were read from a topic.
-func (a *Server) Fetched(t *metadata.Topic, bytes int64) { a.traffic.of(t.ID).out.Add(bytes) }
+func (ob *Observer) Fetched(t *metadata.Topic, bytes int64) { ob.traffic.of(t.ID).out.Add(bytes) }
 
 func (t *topicTraffic) find(id kmeta.UUID) *topicBytes {
 	t.mu.RLock()
@@ -69,4 +69,12 @@ func (t *topicTraffic) Collect(ch chan<- prometheus.Metric) {
 			ch <- constMetric(topicBytesOut, prometheus.CounterValue, float64(b.out.Load()), topic.Name)
 		}
 	}
+}
+
+// Traffic returns the bytes of a topic that this broker has appended and sent.
+func (ob *Observer) Traffic(t *metadata.Topic) (in, out int64) {
+	if b := ob.traffic.find(t.ID); b != nil {
+		return b.in.Load(), b.out.Load()
+	}
+	return 0, 0
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/quire-log/quire/internal/base/timing"
 	"github.com/quire-log/quire/internal/base/vfs"
 	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/coordinator"
 	"github.com/quire-log/quire/internal/metadata"
 	"github.com/quire-log/quire/internal/storage"
 )
@@ -24,79 +25,103 @@ var errNoLeader = errors.New("the controller quorum has no leader")
 // errBehind is the cause of an outdated view that lies on this node.
 var errBehind = errors.New("is behind with its metadata")
 
-// View asks the active controller and the other nodes whether they answer. If this node knows no controller, it does not wait for one.
-func (a *Server) View(ctx context.Context) *health.View {
-	if a.node.Quorum.Status().Load().Leader >= 0 {
-		return a.awaitView(ctx, false)
+// A viewer builds the health.View of the cluster, from the metadata and from what the other nodes answer.
+type viewer struct {
+	peers  *peerSet
+	checks *selfCheck
+
+	// These are the parts of the node that it reads. Options describes them.
+	id          int32
+	image       func() *metadata.Image
+	logs        Logs
+	brokers     coordinator.Brokers
+	quorum      *quorum.Quorum
+	controller  kmsg.Requestor
+	minISR      func(img *metadata.Image, topic string) int
+	controllers func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
+}
+
+func newViewer(o Options, peers *peerSet, checks *selfCheck) *viewer {
+	return &viewer{
+		peers: peers, checks: checks,
+		id: o.ID, image: o.Image, logs: o.Logs, brokers: o.Brokers,
+		quorum: o.Quorum, controller: o.Controller, minISR: o.MinISR, controllers: o.Controllers,
 	}
-	v := a.newView(a.askNodes(ctx, false).Gather())
-	a.markOutdated(v, errNoLeader)
+}
+
+// view asks the active controller and the other nodes whether they answer. If this node knows no controller, it does not wait for one.
+func (vw *viewer) view(ctx context.Context) *health.View {
+	if vw.quorum.Status().Load().Leader >= 0 {
+		return vw.awaitView(ctx, false)
+	}
+	v := vw.newView(vw.askNodes(ctx, false).Gather())
+	vw.markOutdated(v, errNoLeader)
 	return v
 }
 
 // awaitView outlasts the election of a controller. Its image has all metadata that was committed before the call, unless it is outdated.
 // A local view asks only the controller.
-func (a *Server) awaitView(ctx context.Context, local bool) *health.View {
-	answers := a.askNodes(ctx, local)
+func (vw *viewer) awaitView(ctx context.Context, local bool) *health.View {
+	answers := vw.askNodes(ctx, local)
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout+answerTimeout/5) // for both waits together
 	defer cancel()
-	q, err := a.describeQuorum(ctx)
+	q, err := vw.describeQuorum(ctx)
 	if err == nil {
-		err = a.awaitMetadata(ctx, metadata.Offset(q.HighWatermark-1))
+		err = vw.awaitMetadata(ctx, metadata.Offset(q.HighWatermark-1))
 	}
-	v := a.newView(answers.Gather())
+	v := vw.newView(answers.Gather())
 	if err == nil {
 		v.Quorum = q
 	} else {
-		a.markOutdated(v, err)
+		vw.markOutdated(v, err)
 	}
 	return v
 }
 
 // markOutdated blames the controllers only if this node can follow them. One that waits for its metadata disk misses their elections.
-func (a *Server) markOutdated(v *health.View, cause error) {
+func (vw *viewer) markOutdated(v *health.View, cause error) {
 	switch {
-	case a.metadataDelayed():
-		v.Outdated, v.Behind = fmt.Errorf("node %d %w, because it waits for its disk", a.node.ID, errBehind), true
-	case a.node.Quorum.Status().Load().Leader < 0:
+	case vw.metadataDelayed():
+		v.Outdated, v.Behind = fmt.Errorf("node %d %w, because it waits for its disk", vw.id, errBehind), true
+	case vw.quorum.Status().Load().Leader < 0:
 		v.Outdated = errNoLeader
 	default:
 		v.Outdated, v.Behind = cause, errors.Is(cause, errBehind)
 	}
 }
 
-func (a *Server) metadataDelayed() bool { return a.node.Logs.MetadataSpeed() >= vfs.Delayed }
+func (vw *viewer) metadataDelayed() bool { return vw.logs.MetadataSpeed() >= vfs.Delayed }
 
 // scrapeView asks other nodes only on the active controller, which alone has the Quorum, or if there is none.
-func (a *Server) scrapeView(ctx context.Context) *health.View {
-	switch status := a.node.Quorum.Status().Load(); {
+func (vw *viewer) scrapeView(ctx context.Context) *health.View {
+	switch status := vw.quorum.Status().Load(); {
 	case status.Leader < 0:
-		return a.View(ctx)
+		return vw.view(ctx)
 	case status.Active:
-		v := a.awaitView(ctx, false)
+		v := vw.awaitView(ctx, false)
 		// With a working disk it fences a dead broker within seconds. One that is not fenced may only refuse this controller's login.
-		if disk := a.node.Logs.MetadataDiskState(); disk.Speed < vfs.Slow && disk.Refused == nil {
+		if disk := vw.logs.MetadataDiskState(); disk.Speed < vfs.Slow && disk.Refused == nil {
 			maps.DeleteFunc(v.Answers, func(_ int32, failure error) bool { return failure != nil })
 		}
 		return v
 	}
-	return a.newView(nil)
+	return vw.newView(nil)
 }
 
 // reportImage is the image that clients see. While a disk delays its publication, it is the newer one that the quorum has committed.
-func (a *Server) reportImage() *metadata.Image {
-	if a.diskDelayed() {
-		return a.node.Quorum.Log().Image()
+func (vw *viewer) reportImage() *metadata.Image {
+	if diskDelayed(vw.logs) {
+		return vw.quorum.Log().Image()
 	}
-	return a.node.Image()
+	return vw.image()
 }
 
-func (a *Server) newView(answers nodeAnswers) *health.View {
-	img, voters := a.reportImage(), a.node.Quorum.Status().Load().Voters
+func (vw *viewer) newView(answers nodeAnswers) *health.View {
+	img, voters := vw.reportImage(), vw.quorum.Status().Load().Voters
 	v := &health.View{
-		Node: a.node.ID, Image: img, Answers: map[int32]error{}, Voters: voters.IDs(), DynamicQuorum: voters.KRaftVersion > 0,
-		Reports: map[int32]health.NodeReport{a.node.ID: {Findings: a.immediateFindings(), CleanStart: a.cleanStart()}},
-		MinISR:  func(topic string) int { return a.node.MinISR(img, topic) },
+		Node: vw.id, Image: img, Answers: map[int32]error{}, Voters: voters.IDs(), DynamicQuorum: voters.KRaftVersion > 0,
+		Reports: map[int32]health.NodeReport{vw.id: {Findings: vw.checks.immediateFindings(), CleanStart: vw.checks.cleanStart()}},
+		MinISR:  func(topic string) int { return vw.minISR(img, topic) },
 	}
 	for _, got := range answers {
 		if !errors.Is(got.Err, errUndecided) {
@@ -106,38 +131,28 @@ func (a *Server) newView(answers nodeAnswers) *health.View {
 			v.Reports[got.From] = *got.Value
 		}
 	}
-	if a.node.Quorum.Status().Load().Leader < 0 {
-		if noLeader, ok := errors.AsType[*quorum.NoLeaderError](a.node.Quorum.Problem()); ok {
+	if vw.quorum.Status().Load().Leader < 0 {
+		if noLeader, ok := errors.AsType[*quorum.NoLeaderError](vw.quorum.Problem()); ok {
 			v.SilentVoters = noLeader.Silent
 		}
 	}
 	return v
 }
 
-// ping fails unless a broker answers within answerTimeout. It uses a request that Kafka serves too.
-func (a *Server) ping(ctx context.Context, broker int32) error {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "quire", "ping"
-	_, err := a.node.Brokers.Request(ctx, broker, req)
-	return err
-}
-
 // metadataPatience is how long a view waits for the controller, and for its metadata. That is futile if this node's disk holds them up.
-func (a *Server) metadataPatience() time.Duration {
-	if a.metadataDelayed() {
+func (vw *viewer) metadataPatience() time.Duration {
+	if vw.metadataDelayed() {
 		return answerTimeout / 2
 	}
 	return answerTimeout
 }
 
-func (a *Server) describeQuorum(ctx context.Context) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.metadataPatience())
+func (vw *viewer) describeQuorum(ctx context.Context) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
+	ctx, cancel := context.WithTimeout(ctx, vw.metadataPatience())
 	defer cancel()
 	resp, err := (&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: storage.MetadataPartition.Topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
-	}}).RequestWith(ctx, a.node.Controller)
+	}}).RequestWith(ctx, vw.controller)
 	if err != nil {
 		return nil, err
 	}
@@ -148,12 +163,12 @@ func (a *Server) describeQuorum(ctx context.Context) (*kmsg.DescribeQuorumRespon
 	return q, kerr.ErrorForCode(q.ErrorCode)
 }
 
-func (a *Server) awaitMetadata(ctx context.Context, offset metadata.Offset) error {
-	ctx, cancel := context.WithTimeout(ctx, a.metadataPatience())
+func (vw *viewer) awaitMetadata(ctx context.Context, offset metadata.Offset) error {
+	ctx, cancel := context.WithTimeout(ctx, vw.metadataPatience())
 	defer cancel()
-	for a.reportImage().Offset() < offset && !a.node.Quorum.Log().State().Load().InTransaction {
+	for vw.reportImage().Offset() < offset && !vw.quorum.Log().State().Load().InTransaction {
 		if !timing.Sleep(ctx, 5*time.Millisecond) {
-			return fmt.Errorf("node %d %w", a.node.ID, errBehind)
+			return fmt.Errorf("node %d %w", vw.id, errBehind)
 		}
 	}
 	return nil

@@ -1,13 +1,12 @@
 package node
 
 import (
-	"github.com/quire-log/quire/internal/admin"
 	"github.com/quire-log/quire/internal/api"
 	"github.com/quire-log/quire/internal/wire"
 )
 
 // kafkaAPIs wires the handlers of Kafka's requests. observer counts their traffic.
-func (b *brokerRole) kafkaAPIs(observer *admin.Server) []wire.API {
+func (b *brokerRole) kafkaAPIs(observer api.Observer) []wire.API {
 	self, c := b.apiNode(b.image), &b.coordinators
 	return api.Broker{
 		Data: &api.Data{

@@ -207,12 +207,12 @@ func (n *Node) startBroker(ctx context.Context) error {
 
 // apiTable wraps the broker's handlers in the interceptors of tests, and in the request metrics.
 func (n *Node) apiTable() []wire.API {
-	table := n.broker.kafkaAPIs(n.http.admin)
+	table := n.broker.kafkaAPIs(n.http.admin.Observer)
 	for i, row := range table {
 		for _, intercept := range n.options.Hooks.Interceptors {
 			row.Handle = intercept(n, row.Handle)
 		}
-		table[i].Handle = n.http.admin.Measure(kmsg.Key(row.Key), row.Handle)
+		table[i].Handle = n.http.admin.Observer.Measure(kmsg.Key(row.Key), row.Handle)
 	}
 	return table
 }

@@ -43,7 +43,8 @@ func TestExactRetentionOfACompactedTopic(t *testing.T) {
 			fill(t, l, 9)
 		}
 		time.Sleep(2 * time.Second)
-		if m.retention.apply(t.Context()); hasOnDisk(t, w, l, "first key") || !hasOnDisk(t, w, l, "k1") || m.CleanerStatuses()[0].Err != nil {
+		if m.retention.apply(t.Context()); hasOnDisk(t, w, l, "first key") || !hasOnDisk(t, w, l, "k1") ||
+			m.CleanerStatuses()[0].Err != nil {
 			t.Errorf("the log starts at %d: %+v, %+v", l.StartOffset(), l.Segments(), m.CleanerStatuses())
 		}
 	})

@@ -165,7 +165,7 @@ func TestDeletedRecordsStayDeletedAfterTheirSegmentsAreRemoved(t *testing.T) {
 				storagetest.Must(t, l.Roll())
 				w.produce(l, "kept")
 				storagetest.Must(t, l.Flush(), w.manager.DeleteRecordsDurably(l.Partition(), 1))
-				w.manager.retainLog(w.manager.managed(l.Partition()))
+				w.manager.retention.applyTo(w.manager.managed(l.Partition()))
 				switch stop {
 				case "kill, then power cut":
 					w.manager.Abort()
@@ -195,8 +195,8 @@ func TestDeletedRecordsStayDeletedIfTheirSegmentCannotBeRenamed(t *testing.T) {
 		w.fs.FailNth(1, syscall.ENOSPC, func(op, name string) bool {
 			return op == "rename" && strings.Contains(name, "00000000000000000000.log")
 		})
-		w.manager.retainLog(w.manager.managed(l.Partition()))
-		w.manager.retainLog(w.manager.managed(l.Partition()))
+		w.manager.retention.applyTo(w.manager.managed(l.Partition()))
+		w.manager.retention.applyTo(w.manager.managed(l.Partition()))
 		storagetest.Must(t, w.manager.Close(1))
 		if l := w.start().Log(l.Partition()); l.StartOffset() != 1 {
 			t.Fatalf("the log starts at %d, want 1: %v", l.StartOffset(), valuesOf(t, l))
@@ -215,7 +215,7 @@ func TestZeroedTimeIndexExpiresNothing(t *testing.T) {
 		w.o.ConfigFor = func(string) storage.Config { return storage.DefaultConfig() }
 		w.start()
 		w.wantValues(l, "first", "second")
-		w.manager.retainLog(w.manager.managed(l.Partition()))
+		w.manager.retention.applyTo(w.manager.managed(l.Partition()))
 		w.wantValues(l, "first", "second")
 	}, func(o *ManagerOptions) { o.HighWatermark = func(TopicPartition) (Offset, bool) { return 2, true } })
 }

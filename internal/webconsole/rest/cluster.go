@@ -105,7 +105,7 @@ func (c *call) brokers(usages []usage) (all []broker) {
 func (c *call) usage() ([]usage, error) {
 	u := usage{Broker: c.node.ID, At: time.Now().UnixMilli(), Connections: c.node.Server().Connections()}
 	for t := range c.img.Topics() {
-		in, out := c.node.Admin.Traffic(t)
+		in, out := c.node.Admin.Observer.Traffic(t)
 		u.BytesIn, u.BytesOut = u.BytesIn+in, u.BytesOut+out
 		for range c.led(t) {
 			u.Leaders++

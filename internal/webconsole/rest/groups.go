@@ -146,7 +146,7 @@ type groupDetail struct {
 
 func (c *call) detail(row groupRow) *groupDetail {
 	awaitMembers := c.startMembers(row) // both may wait for a commit, so they run side by side
-	offsets, complete := c.node.Admin.GroupLags(offsetsMax, row.ID)
+	offsets, complete := c.node.Admin.Lag.GroupLags(offsetsMax, row.ID)
 	g := awaitMembers()
 	g.MemberCount, g.Offsets, g.LagComplete = len(g.Members), offsets, complete
 	if !complete {
@@ -188,7 +188,7 @@ func (c *call) addUncommitted(g *groupDetail) {
 			}
 		}
 	}
-	unread := c.node.Admin.UnreadAt(places)
+	unread := c.node.Admin.Lag.UnreadAt(places)
 	for _, u := range unread {
 		g.UncommittedRecords += u.Records
 	}
@@ -242,7 +242,7 @@ func listCommits(c *call) (any, error) {
 	}
 	only := int32(c.number("partition", -1, 0, int64(len(topic.Partitions)-1)))
 	share := func() ([]admin.Position, error) {
-		return slices.DeleteFunc(c.node.Admin.Positions(topic), func(p admin.Position) bool {
+		return slices.DeleteFunc(c.node.Admin.Lag.Positions(topic), func(p admin.Position) bool {
 			return only >= 0 && p.Partition != only || !c.session.Has(acl.Describe, acl.Group, p.Group)
 		}), nil
 	}

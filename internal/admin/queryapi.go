@@ -1,0 +1,45 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/quire-log/quire/internal/private"
+	"github.com/quire-log/quire/internal/security/acl"
+	"github.com/quire-log/quire/internal/security/quota"
+	"github.com/quire-log/quire/internal/wire"
+)
+
+// queryBytesMax bounds the path and query of a request over a Kafka listener.
+const queryBytesMax = 1 << 20
+
+// QueryAPI serves the routes on Kafka listeners, to other nodes and to Quire's commands.
+func (a *Server) QueryAPI() wire.API {
+	return wire.API{Key: private.AdminKey, Handle: func(ctx context.Context, req *wire.Request) wire.Response {
+		if len(req.Body) > queryBytesMax {
+			return wire.Reply(private.AdminResponse(http.StatusRequestURITooLong, []byte("the query is too long")))
+		}
+		req.Waits()
+		req.Authorizer = a.node.Authorizer
+		defer a.throttle(req, time.Now())
+		r, err := http.NewRequestWithContext(acl.NewContext(ctx, req.Session()), http.MethodGet, string(req.Body), nil)
+		if err != nil {
+			return wire.Reply(private.AdminResponse(http.StatusBadRequest, []byte(err.Error())))
+		}
+		if denial := authorize(req.Session(), r); denial != nil {
+			return wire.Reply(private.AdminResponse(http.StatusForbidden, []byte(denial.String())))
+		}
+		b := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
+		a.ServeHTTP(b, r)
+		return wire.Reply(private.AdminResponse(b.status, b.Bytes()))
+	}}
+}
+
+// throttle counts a query as request time, including what other brokers spend on it. Known brokers are exempt.
+func (a *Server) throttle(req *wire.Request, began time.Time) {
+	s, now := req.Session(), time.Now()
+	if s.Authorizer == nil || !s.Has(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+		req.Throttle(a.node.Quotas.Handled(quota.Client{User: s.Principal.Name, ID: s.ClientID}, now.Sub(began), now))
+	}
+}

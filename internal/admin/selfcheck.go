@@ -1,0 +1,243 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/quire-log/quire/internal/admin/findings"
+	"github.com/quire-log/quire/internal/cluster/quorum"
+	"github.com/quire-log/quire/internal/config"
+	"github.com/quire-log/quire/internal/hold"
+	"github.com/quire-log/quire/internal/metadata"
+	"github.com/quire-log/quire/internal/metadata/history"
+	"github.com/quire-log/quire/internal/replica"
+	"github.com/quire-log/quire/internal/replica/scrub"
+	"github.com/quire-log/quire/internal/replica/stray"
+	"github.com/quire-log/quire/internal/security/tlsconfig"
+	"github.com/quire-log/quire/internal/share/deadletter"
+	"github.com/quire-log/quire/internal/storage"
+	"github.com/quire-log/quire/internal/tiered"
+)
+
+// A selfCheck finds what is wrong with this node: with its disks, logs, groups and certificates.
+type selfCheck struct {
+	cache findings.Cache // of the checks that read logs and groups
+	lag   *LagMeter
+
+	// These are the parts of the node that it reads. Options describes them.
+	id               int32
+	image            func() *metadata.Image
+	config           func(*metadata.Image) config.Layers
+	logs             Logs
+	replicas         Replicas
+	deadLetters      func() []deadletter.Stats
+	tiered           *tiered.Manager
+	quorum           *quorum.Quorum
+	history          *history.History
+	scrub            func() scrub.Stats
+	strays           func() ([]stray.Directory, error)
+	tls              map[string]*tlsconfig.Reloader
+	isBroker         bool
+	unreportedLosses func() []metadata.Loss
+	log              *slog.Logger
+}
+
+func newSelfCheck(o Options, lag *LagMeter) *selfCheck {
+	return &selfCheck{
+		lag: lag,
+		id:  o.ID, image: o.Image, config: o.Config, logs: o.Logs,
+		replicas: o.Replicas, deadLetters: o.DeadLetters, tiered: o.Tiered, quorum: o.Quorum,
+		history: o.History, scrub: o.Scrub, strays: o.Strays, tls: o.TLS,
+		isBroker: o.IsBroker, unreportedLosses: o.UnreportedLosses, log: o.Log,
+	}
+}
+
+func (sc *selfCheck) ownFindings(ctx context.Context) []Finding {
+	ofStore := make(chan []Finding, 1) // both checks may wait, so they run side by side
+	go func() { ofStore <- sc.storeFindings(ctx) }()
+	all := sc.nodeFindings()
+	return append(all, <-ofStore...)
+}
+
+func (sc *selfCheck) nodeFindings() []Finding {
+	ofData := sc.dataFindings() // first, because it may wait
+	return append(sc.immediateFindings(), ofData...)
+}
+
+// immediateFindings need no disk, and no lock that is held across I/O. keeps I6
+func (sc *selfCheck) immediateFindings() []Finding {
+	all := []Finding{}
+	if err := sc.quorum.Problem(); err != nil {
+		all = append(all, quorumProblem(sc.id, err))
+	}
+	if corrupt := sc.scrub().Unrepaired; len(corrupt) > 0 {
+		all = append(all, findings.New(true, findings.Corruption, fmt.Sprintf("broker %d has not repaired %s", sc.id, abridge(corrupt)),
+			"bring another replica into the ISR; quire explain events shows why the repair failed").OnNode(sc.id))
+	}
+	if diverged := sc.scrub().Diverged; len(diverged) > 0 {
+		const fix = "replace one replica only: the one that differs from two others, or else the one with the lower epoch. " +
+			"Stop its broker, move its directory of the partition out of log.dirs, and start it"
+		all = append(all, findings.New(true, findings.Corruption, "replicas have diverged: "+abridge(diverged), fix).OnNode(sc.id))
+	}
+	all = append(all, findings.UnreportedLosses(sc.id, sc.unreportedLosses())...)
+	return append(all, slices.Concat(sc.diskFindings(), sc.certificateFindings())...)
+}
+
+func (sc *selfCheck) dataFindings() []Finding {
+	all, ok := sc.cache.Get(diskDelayed(sc.logs), func() []Finding {
+		img := sc.image()
+		return findings.Merge(slices.Concat(sc.strayFindings(), sc.logFindings(img), sc.failedLogFindings(), sc.writeFindings(),
+			sc.holdFindings(), sc.groupFindings(img), findings.DeadLetterWrites(sc.deadLetters(), sc.id, time.Now())))
+	})
+	if !ok {
+		text := fmt.Sprintf("broker %d is still checking its logs and groups", sc.id)
+		return []Finding{findings.New(false, findings.Pending, text, "retry shortly").OnNode(sc.id)}
+	}
+	return all
+}
+
+// diskFindings never waits for a disk. So it is not among the dataFindings, which are old while a disk hangs.
+func (sc *selfCheck) diskFindings() (all []Finding) {
+	offline, ofMetadata := sc.logs.OfflineCauses(), sc.logs.MetadataDiskState()
+	separate := true
+	for i, state := range sc.logs.DiskStates() {
+		disk := findings.Disk{
+			DiskState: state, Broker: sc.id, Offline: offline[i], Fastest: sc.logs.FastestTopics(1),
+			Data: sc.isBroker, Metadata: state.Path == ofMetadata.Path,
+		}
+		separate = separate && !disk.Metadata
+		all = append(all, disk.Check()...)
+	}
+	if separate {
+		all = append(all, findings.Disk{DiskState: ofMetadata, Broker: sc.id, Metadata: true}.Check()...)
+	}
+	return all
+}
+
+// writeFindings reports the partitions that this broker leads and that take no writes, unless another finding has the cause.
+func (sc *selfCheck) writeFindings() (all []Finding) {
+	dirs := sc.logs.Dirs()
+	for _, r := range sc.replicas.Partitions() {
+		if leader, _ := r.Leader(); leader != sc.id {
+			continue
+		}
+		w := findings.Writes{Partition: r.TopicPartition(), Broker: sc.id, Refused: r.LastRefusal(), Dirs: dirs}
+		if offline, ok := errors.AsType[*replica.OfflineError](r.CheckLeader(-1)); ok {
+			w.Offline = offline
+		}
+		if log := r.Log(); log != nil {
+			w.LogDir = path.Dir(log.Dir())
+		}
+		all = append(all, w.Check(time.Now())...)
+	}
+	return all
+}
+
+func (sc *selfCheck) certificateFindings() (all []Finding) {
+	for _, listener := range slices.Sorted(maps.Keys(sc.tls)) {
+		own, trusted := sc.tls[listener].Config().FirstToExpire()
+		all = append(all, findings.Certificates(sc.id, listener, own, trusted, time.Now())...)
+	}
+	return all
+}
+
+func (sc *selfCheck) strayFindings() []Finding {
+	strays, err := sc.strays()
+	if err != nil { // an offline directory has its own finding
+		sc.log.Debug("failed to search a log directory for stray directories", "error", err)
+	}
+	return findings.Strays(sc.id, strays)
+}
+
+// failedLogFindings runs after logFindings, which has tried the deferred logs.
+func (sc *selfCheck) failedLogFindings() (all []Finding) {
+	for _, dir := range sc.logs.Dirs() {
+		for tp, err := range dir.Failed {
+			if dir.Err == nil { // else the directory has a finding
+				f := findings.FailedLog(tp, sc.id, err)
+				if r := sc.replicas.Partition(tp.Topic, tp.Partition); r != nil {
+					f.StopsWrites = r.Metadata().Leader == sc.id
+				}
+				all = append(all, f)
+			}
+		}
+	}
+	return all
+}
+
+func (sc *selfCheck) logFindings(img *metadata.Image) (all []Finding) {
+	settings, cleanerErrs := sc.config(img), map[storage.TopicPartition]error{}
+	for _, s := range sc.logs.CleanerStatuses() {
+		cleanerErrs[s.Partition] = s.Err
+	}
+	p := findings.Partition{
+		Now:              time.Now().UnixMilli(),
+		RetentionCheckMs: settings.Of("log.retention.check.interval.ms").Int64(),
+		TransactionMaxMs: settings.Of("transaction.max.timeout.ms").Int64(),
+		CleanerOff:       !settings.Of("log.cleaner.enable").Bool() || settings.Of("log.cleaner.threads").Int64() == 0,
+	}
+	for t := range img.Topics() {
+		p.Growth = sc.history.GrowthOf(t)
+		for n := range t.Partitions {
+			r := sc.replicas.Partition(t.Name, int32(n))
+			if r == nil {
+				continue
+			}
+			if log := r.Log(); log != nil {
+				all = append(all, findings.UnconfirmedCopy(log, sc.id)...)
+			}
+			bounds, notLeader := r.Bounds()
+			if p.Log, p.Bounds, p.CleanerErr = r.Log(), bounds, cleanerErrs[r.TopicPartition()]; notLeader != nil || p.Log == nil {
+				continue
+			}
+			p.OlderReplicas, p.StoredFor = sc.olderReplicas(img, t.Partitions[n]), r.StoredFor
+			found, err := p.Check()
+			if all = append(all, found...); err != nil {
+				sc.log.Debug("failed to check a partition", "partition", r.TopicPartition().String(), "error", err)
+			}
+		}
+	}
+	return all
+}
+
+func (sc *selfCheck) groupFindings(img *metadata.Image) (all []Finding) {
+	lags := sc.lag.measureLags(unlimited, "")
+	if lags.loading {
+		f := findings.NotChecked(fmt.Sprint("some groups of broker ", sc.id), "they are still loading, or wait for a disk")
+		all = append(all, f.OnNode(sc.id))
+	}
+	layers := sc.config(img)
+	for _, l := range lags.known {
+		tp := storage.TopicPartition{Topic: l.Topic, Partition: l.Partition}
+		if l.BeyondEnd {
+			all = append(all, findings.BeyondEnd(l.Group, tp, l.Committed, l.LogEnd))
+		}
+		value := func(key string) config.Value {
+			o, _ := config.Lookup(config.Topic(), key)
+			return config.TopicValue(o, img.Configs(metadata.TopicResource, l.Topic), layers)
+		}
+		if l.Records == 0 || !slices.Contains(value("cleanup.policy").Items(), "delete") {
+			continue
+		}
+		p := findings.Position{
+			Group: l.Group, Partition: tp, Committed: l.Committed, LogStart: l.LogStart, LogEnd: l.LogEnd, LogBytes: -1,
+			LagMs: int64(l.Seconds * 1000), RetentionMs: value("retention.ms").Int64(), RetentionBytes: value("retention.bytes").Int64(),
+		}
+		if slices.Contains(value(hold.GroupsKey).Items(), l.Group) { // holdFindings says when it loses records
+			p.RetentionMs, p.RetentionBytes = -1, -1
+		}
+		if r := sc.replicas.Partition(l.Topic, l.Partition); r != nil {
+			if log := r.Log(); log != nil && !log.Tiered() {
+				p.LogBytes = log.Size()
+			}
+		}
+		all = append(all, p.Check()...)
+	}
+	return all
+}
