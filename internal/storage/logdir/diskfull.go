@@ -190,7 +190,9 @@ func (ds *dirSet) writeReserve(d *dataDir, file string, bytes int64) bool {
 		err = ds.o.FS.Rename(name+unfinishedSuffix, name)
 	}
 	if err != nil {
-		_ = ds.o.FS.Remove(name + unfinishedSuffix) // if this fails, the next start removes it
+		if err := ds.o.FS.Remove(name + unfinishedSuffix); err != nil {
+			ds.log.Debug("an incomplete reserve file stays until the next start", "directory", d.path, "error", err)
+		}
 		return d.reserveFailed(err)
 	}
 	return true

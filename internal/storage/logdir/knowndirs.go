@@ -97,7 +97,8 @@ func (ds *dirSet) saveKnownDirs() error {
 		delete(k.paths, id)
 	}
 	maps.Copy(k.paths, ds.configuredDirs())
-	if maps.Equal(k.paths, k.saved) || k.saved == nil && len(k.paths) == 1 && len(ds.dirs) == 1 {
+	neverHadOthers := k.saved == nil && len(k.paths) == 1 && len(ds.dirs) == 1
+	if maps.Equal(k.paths, k.saved) || neverHadOthers {
 		return nil
 	}
 	b, err := json.Marshal(k.paths)
